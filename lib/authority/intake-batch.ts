@@ -63,7 +63,7 @@ export class IntakeBatch {
   take(arrival: IncomingStatement): AdmissionResult {
     let { trusts } = this.#admission.view
     let ancestors = this.#countAncestors()
-    const ruling = this.#takeOne(arrival)
+    const result = this.#takeOne(arrival)
     // The list is immutable, so a new identity means that the chain changed.
     while (trusts !== this.#admission.view.trusts || ancestors < this.#countAncestors()) {
       trusts = this.#admission.view.trusts
@@ -72,7 +72,7 @@ export class IntakeBatch {
       if (ancestors > 0) this.#wants.clear()
       for (const deferred of this.#deferred.takeAll()) this.#takeOne(deferred)
     }
-    return ruling
+    return result
   }
 
   #countAncestors(): number {
@@ -89,27 +89,26 @@ export class IntakeBatch {
       const { code, message } = error
       return this.#record({ tag: 'refused', code, message, id: null }, from)
     }
-    const ruling = this.#admission.take(statement, this.#nowMs)
-    this.#record(ruling, from)
-    const { id } = ruling
-    if (id === null) return ruling
+    const result = this.#admission.take(statement, this.#nowMs)
+    this.#record(result, from)
+    const { id } = result
+    if (id === null) return result
     const hex = toHex(id)
     const { view } = this.#admission
     this.#wants.recordAttempt(view, hex, statement.entries.length)
     this.#senders.set(hex, from)
-    const isNewlyPending = ruling.tag === 'pending' && ruling.isNew
+    const isNewlyPending = result.tag === 'pending' && result.isNew
     const earlier = isNewlyPending ? this.#deferred.takeById(id) : []
-    if (shouldDefer({ hex, result: ruling }, statement, view))
-      this.#deferred.add({ id, bytes, from })
-    return this.#mergeDeferred(ruling, earlier)
+    if (shouldDefer({ hex, result }, statement, view)) this.#deferred.add({ id, bytes, from })
+    return this.#mergeDeferred(result, earlier)
   }
 
   /** Merges deferred copies into a newly pending statement and returns the best result. */
   #mergeDeferred(
-    ruling: AdmissionResult,
+    result: AdmissionResult,
     earlier: ReturnType<DeferredStatements['takeById']>
   ): AdmissionResult {
-    let best = ruling
+    let best = result
     for (const arrival of earlier) {
       const next = this.#takeOne(arrival)
       if (next.tag === 'admitted' || next.tag === 'kept') best = next
@@ -117,8 +116,8 @@ export class IntakeBatch {
     return best
   }
 
-  #record(ruling: AdmissionResult, from: string): AdmissionResult {
-    this.#results.push({ result: ruling, from })
-    return ruling
+  #record(result: AdmissionResult, from: string): AdmissionResult {
+    this.#results.push({ result, from })
+    return result
   }
 }

@@ -104,8 +104,8 @@ export type Event =
   | { readonly tag: 'clear'; readonly release: ReleaseName }
   /** Operator approval, which also lifts a `host` quarantine. */
   | { readonly tag: 'apply'; readonly release: ReleaseName }
-  /** The plan allows one retry of a first failure, or (`room`) the host has been repaired. */
-  | { readonly tag: 'retry'; readonly release: ReleaseName; readonly room?: boolean }
+  /** The plan allows one retry of a first failure, or (`isRepaired`) the host has been repaired. */
+  | { readonly tag: 'retry'; readonly release: ReleaseName; readonly isRepaired?: boolean }
   | ({ readonly tag: 'analysis'; readonly release: ReleaseName } & AnalysisAction)
   | { readonly tag: 'tick' }
 

@@ -189,8 +189,8 @@ function dispatchExternal(builder: StepBuilder, event: ExternalEvent): boolean {
     case 'clear':
     case 'apply':
     case 'retry': {
-      const isRepaired = event.tag === 'retry' && event.room === true
-      const lifted = lifts[isRepaired ? 'room' : event.tag](builder.state, event.release)
+      const isRepaired = event.tag === 'retry' && event.isRepaired === true
+      const lifted = lifts[isRepaired ? 'repair' : event.tag](builder.state, event.release)
       builder.lines(lifted)
       const isUnblocked = event.tag === 'apply' && rehearsal.unblock(builder, event.release)
       return lifted.length > 0 || isUnblocked
@@ -204,7 +204,7 @@ const lifts = {
   clear: liftedByClear,
   apply: liftedByApply,
   retry: liftedByPlan,
-  room: liftedByRepair
+  repair: liftedByRepair
 }
 
 function onFlipped(builder: StepBuilder, seq: number): boolean {

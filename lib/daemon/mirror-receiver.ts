@@ -20,8 +20,8 @@ export function createMirrorReceiver(
       const verdict = await authority.intake(bytes, 'mirror')
       return !isPeerFault(verdict) && matchesId(verdict.id, id)
     },
-    lacks: (id) => !ignored.has(toHex(id)) && pool.get(id) === null,
-    hear: (bytes, id) => {
+    wantsEvidence: (id) => !ignored.has(toHex(id)) && pool.get(id) === null,
+    takeEvidence: (bytes, id) => {
       const offer = network.publish(bytes)
       if (offer.answer === 'ignored') {
         if (ignored.size >= ignoredMax) ignored.clear()

@@ -44,7 +44,7 @@ export interface OpenNodeOptions {
   readonly local: LocalApp
   readonly onFatal: (error: unknown) => void
   /** The app's user, an extra check for trees, and capability overrides. */
-  readonly machine: Pick<DeployerOptions, 'user' | 'check' | 'means'>
+  readonly deployer: Pick<DeployerOptions, 'user' | 'check' | 'capabilities'>
   /** Returns the self-update status. */
   readonly self: () => Promise<SelfUpdateView | null>
 }
@@ -53,7 +53,7 @@ export interface OpenNodeOptions {
 export async function openNode(context: DaemonContext, options: OpenNodeOptions): Promise<Node> {
   const { own, local, onFatal, self } = options
   const { clock, disk, log, home, authority, pool, identity, config, mirrors } = context
-  const { user = null } = options.machine
+  const { user = null } = options.deployer
   const readings = await MetricHistory.open(disk, log, join(home, 'daemon', 'readings'))
   const store = createNodeStore(context)
   const repairSource = new RepairSource(context, store, (name) => releaseFacts(context, name))
@@ -65,7 +65,7 @@ export async function openNode(context: DaemonContext, options: OpenNodeOptions)
     pair: identity.pair
   })
   const running = () => describeRunningRelease(authority.trustState, node.runs())
-  const wire = await createNodeNetwork(context, { running })
+  const gossip = await createNodeNetwork(context, { running })
   const node: Node = new Node(
     { clock, disk, log },
     {
@@ -77,9 +77,9 @@ export async function openNode(context: DaemonContext, options: OpenNodeOptions)
       readings,
       ...deployerDeps(deployer),
       canMigrateDown: async (pointer) => await canMigrateDown(disk, deployer.home, pointer),
-      alarms: () => hostAlarms(deployer, wire),
+      alarms: () => hostAlarms(deployer, gossip),
       store,
-      wire,
+      gossip,
       ...(await localSources(config, disk)),
       eras: createEraAdapter(disk, deployer)
     },
@@ -88,7 +88,7 @@ export async function openNode(context: DaemonContext, options: OpenNodeOptions)
   )
   own(node)
   await node.ready()
-  const storage = createHomeStorage(context, store, (bytes) => wire.publish(bytes))
+  const storage = createHomeStorage(context, store, (bytes) => gossip.publish(bytes))
   const onImported = async (names: readonly string[]) => await node.onImported(names)
   const onImport = (done: Promise<unknown>) => deployer.repair.trees?.pauseUntil(done)
   const bundles = new BundleService(storage, { channel: config.channel, onImport, onImported })
@@ -97,25 +97,25 @@ export async function openNode(context: DaemonContext, options: OpenNodeOptions)
     await previewParamsChange(disk, deployer.home, { release, running: current })
   const quit: ControlDeps['quit'] = async (quitOptions) => await deployer.quit(quitOptions)
   const callbacks = { machine: readDeployment, params, self, quit, traffic: deployer.traffic }
-  const controlDeps = { clock, identity, authority, pool, store, wire, mirrors, ...callbacks }
+  const controlDeps = { clock, identity, authority, pool, store, gossip, mirrors, ...callbacks }
   const control: ControlApi = createControlHandlers(node, controlDeps, bundles)
   const server = new ControlServer(control, socketPath(join(home, 'run'), 'ctl.sock'))
   own(server)
   await server.ready()
   own(store)
   await store.ready()
-  own(wire)
-  await wire.ready()
+  own(gossip)
+  await gossip.ready()
   await node.attach()
-  own(publishStatus(context, node, wire, deployer.failures))
+  own(publishStatus(context, node, gossip, deployer.failures))
   bundles.open()
   own(mirrors)
   await mirrors.ready()
-  mirrors.follow(createMirrorReceiver(context, wire))
+  mirrors.follow(createMirrorReceiver(context, gossip))
   // Owned again, so that its downloads end before the store closes.
   own(deployer.repair)
   repairSource.open()
-  log('ready', { address: wire.address() ?? '', release: node.runs() })
+  log('ready', { address: gossip.address() ?? '', release: node.runs() })
   return node
 }
 
@@ -128,7 +128,7 @@ function createDeployer(
   const { clock, disk, log, home } = context
   const { local, onFatal } = options
   return new Deployer(clock, disk, log, {
-    ...options.machine,
+    ...options.deployer,
     home,
     source,
     local: () => local,
@@ -168,10 +168,10 @@ function deployerDeps(
   deployer: Deployer
 ): Pick<
   NodeDeps,
-  'machine' | 'responsibility' | 'isMemoryLow' | 'describeDiskShortfall' | 'verify' | 'traffic'
+  'deployer' | 'responsibility' | 'isMemoryLow' | 'describeDiskShortfall' | 'verify' | 'traffic'
 > {
   return {
-    machine: deployer,
+    deployer,
     traffic: deployer.traffic,
     responsibility: () => deployer.responsibility,
     isMemoryLow: async () => await deployer.isMemoryLow(),

@@ -19,7 +19,7 @@ export async function openPeerCache(disk: Disk, log: Log, path: string): Promise
   const text = bytes === null || bytes.byteLength > bytesMax ? '' : toText(bytes)
   const queue = new SerialQueue()
   return {
-    kept: text.split('\n').filter((line) => line !== ''),
+    saved: text.split('\n').filter((line) => line !== ''),
     keep: (peers) => {
       const content = fromText(peers.map((peer) => `${peer}\n`).join(''))
       queue.run(() => disk.writeDurable(path, content)).catch(logError)

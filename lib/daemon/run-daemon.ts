@@ -38,7 +38,7 @@ export async function runDaemon(
       own,
       local,
       onFatal,
-      machine: { user },
+      deployer: { user },
       self: async () => await selfUpdate.view()
     })
     own(backUpStatements(context, statementBackupPath(home)))

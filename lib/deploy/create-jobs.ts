@@ -12,7 +12,7 @@ import { Rehearsal } from './shadow/rehearsal.ts'
 import type { Freezer } from './snapshot/take-snapshot.ts'
 import { Migrator } from './state/migrator.ts'
 
-interface JobParts extends Pick<DeployerOptions, 'means' | 'local'> {
+interface JobParts extends Pick<DeployerOptions, 'capabilities' | 'local'> {
   readonly clock: Clock
   readonly disk: Disk
   readonly log: Log
@@ -27,7 +27,7 @@ interface JobParts extends Pick<DeployerOptions, 'means' | 'local'> {
 /** Assembles the rehearsals and migrations of a deployer. */
 export function createJobs(parts: JobParts): BackgroundJobs {
   const { clock, disk, log, home, files, failures, local, emit } = parts
-  const { means: sandbox = shadowCapabilities() } = parts
+  const { capabilities: sandbox = shadowCapabilities() } = parts
   const verify = async (release: string) => await files.verifyInstalled(release)
   const state = new Migrator(clock, disk, log, { ...sandbox, home, local, verify, failures })
   const rehearsal = new Rehearsal(clock, disk, log, {

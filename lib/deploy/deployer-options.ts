@@ -22,7 +22,7 @@ export interface DeployerOptions {
   /** Defaults to the daemon's user. */
   readonly user?: AppUser | null
   /** Overrides the detected sandbox capabilities. */
-  readonly means?: Pick<RehearsalOptions, 'jail' | 'watches'>
+  readonly capabilities?: Pick<RehearsalOptions, 'jail' | 'watches'>
   /** Receives every metric that the app reports. */
   readonly onMetric?: MetricListener
   /** Returns those of `releases` that an era forbids, according to the journal notes. */

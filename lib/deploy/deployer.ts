@@ -157,7 +157,7 @@ export class Deployer extends Resource {
 
   /** Sends a line to every app that has a control stream. */
   async notifyApps(line: string): Promise<void> {
-    for (const slot of ['a', 'b'] as const) await this.#processes?.control.tell(slot, line)
+    for (const slot of ['a', 'b'] as const) await this.#processes?.control.sendLine(slot, line)
   }
 
   /** Resolves when all queued commands have run. */

@@ -38,7 +38,10 @@ export function measureEvidence({
     subset.flatMap(({ rollout }) => preflight.evictable(rollout.hex) ?? [])
   const reports = ordered.map((evidence) => evidence.reports())
   const all = [...reports, ...preflightOf(ordered), ...censuses]
-  const permanentBytes = permanent.reduce((sum, { count }) => sum + count * OVERHEAD_BYTES.voice, 0)
+  const permanentBytes = permanent.reduce(
+    (sum, { count }) => sum + count * OVERHEAD_BYTES.rankedRecord,
+    0
+  )
   return {
     bytes: all.reduce((sum, { bytes }) => sum + bytes, permanentBytes),
     evictable: lazily([

@@ -18,7 +18,7 @@ export const OVERHEAD_BYTES = {
   statement: 260,
   reporter: 700,
   census: 1_200,
-  voice: 1_900
+  rankedRecord: 1_900
 } as const
 
 /** Records between checks. This many use less than a thirtieth of the default budget. */

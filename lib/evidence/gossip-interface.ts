@@ -40,7 +40,7 @@ export interface EvidencePool {
    * The membership of the signer of `item`, to be sent first because the peer may lack it. Returns
    * null if it is not needed. Pools that never need one omit this method.
    */
-  vouch?(item: Bytes): Bytes | null
+  membershipFor?(item: Bytes): Bytes | null
   /** Null if the key is not a member. */
   seatOf?(nodeKey: Bytes): object | null
 }

@@ -26,7 +26,7 @@ import type { SeatedNode } from './weight-delays.ts'
 export interface PoolView {
   /** Returns null for an unknown release. */
   rollout(hex: string): Rollout | null
-  fold(hex: string): Aggregate
+  aggregate(hex: string): Aggregate
   reporters(hex: string): readonly Reporter[]
   verdicts(hex: string): MajorityVerdict
   members(nowMs: number): readonly CensusMember[]

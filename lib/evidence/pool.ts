@@ -150,17 +150,17 @@ export class Pool implements EvidencePool, PoolView {
     return null
   }
 
-  vouch(item: Bytes): Bytes | null {
-    return item[0] === 0x75 ? null : this.#memberships.vouch(item)
+  membershipFor(item: Bytes): Bytes | null {
+    return item[0] === 0x75 ? null : this.#memberships.membershipFor(item)
   }
 
   rollout(hex: string): Rollout | null {
     return this.#rollouts.get(hex)?.rollout ?? null
   }
 
-  fold(hex: string): Aggregate {
+  aggregate(hex: string): Aggregate {
     // The trust state may briefly list a release that the pool has not opened yet.
-    return this.#rollouts.get(hex)?.fold() ?? emptyAggregate
+    return this.#rollouts.get(hex)?.aggregate() ?? emptyAggregate
   }
 
   reporters(hex: string): readonly Reporter[] {
@@ -232,7 +232,7 @@ export class Pool implements EvidencePool, PoolView {
   lacksVerdict(hex: string, kind: VerdictKind, nodeKey: Bytes): boolean {
     const evidence = this.#rollouts.get(hex)
     if (evidence === undefined) return false
-    return evidence.verdicts.hasRoom(
+    return evidence.verdicts.canStore(
       kind,
       verdictRank(evidence.rollout.lottery, nodeKey),
       toHex(nodeKey)

@@ -284,7 +284,7 @@ export class StaticCores {
 
   #failuresFor({ tree }: Artifact): RouteFailures {
     const name = toHex(tree.key)
-    const entry = this.#failures.get(name) ?? { wrong: new Set<string>(), lostBytes: 0 }
+    const entry = this.#failures.get(name) ?? { invalidRoutes: new Set<string>(), lostBytes: 0 }
     this.#failures.set(name, entry)
     return entry
   }

@@ -316,7 +316,7 @@ export class ConnectionManager {
   }
 
   #scheduleBacklogCheck(): void {
-    this.#timers.once('guard', backlogCheckIntervalMs, () => {
+    this.#timers.once('backlog-check', backlogCheckIntervalMs, () => {
       for (const { peer } of this.#peers.values()) {
         if (peer.channel.backlog > backlogMax) this.#abort(peer, 'too many unpaired channels')
       }

@@ -41,7 +41,7 @@ export interface Frame {
 /** Decodes a frame from a ready peer and passes it to its handler. Throws decoding errors. */
 export function dispatchFrame(handlers: FrameHandlers, peer: Peer, { number, bytes }: Frame): void {
   const { statements, broadcast, antiEntropy, exchange, versions, data, status } = handlers
-  if (!peer.heard && evidenceFrames.has(number)) return
+  if (!peer.acceptsEvidence && evidenceFrames.has(number)) return
   switch (number) {
     case FRAME.push:
       return broadcast.handlePush(peer, decodePush(bytes))

@@ -88,14 +88,14 @@ export class GossipNetwork extends Resource {
         : new SharedSwarm(options.network, options.swarm, accept)
     this.#connections = this.#createConnectionManager()
     this.#handlers = this.#createHandlers()
-    const cacheStore = options.passive ?? { kept: [], keep: () => undefined }
+    const cacheStore = options.passive ?? { saved: [], keep: () => undefined }
     this.#peerCache = new PeerCache(this.#context, cacheStore, this.#swarm)
     this.#search = this.#createSearch()
     this.#maintenance = new SwarmMaintenance(this.#context, this.#swarm, {
       network: options.network,
       fleetSize: options.fleetSize ?? (() => 0),
       report: this.#errorLogger('tending'),
-      turnOver: (isDue) => this.#connections.rotateOutbound(isDue)
+      rotatePeer: (isDue) => this.#connections.rotateOutbound(isDue)
     })
     this.#lookups = new LookupRetry(this.#context, {
       lookUp: () => this.#swarm.refresh(this.#errorLogger('refresh')),
@@ -119,7 +119,7 @@ export class GossipNetwork extends Resource {
     // Listen first, because the data port is sent to each peer as it connects.
     await this.#handlers.data.listen()
     await this.#swarm.open(this.#errorLogger('listen'))
-    this.#peerCache.visit(cachedPeerDials)
+    this.#peerCache.dial(cachedPeerDials)
     this.#maintenance.start()
     this.#publishMembership()
     this.#lookups.start()
@@ -181,8 +181,8 @@ export class GossipNetwork extends Resource {
   }
 
   /** The current search step, 1 to 6, or 0 if no search is running. */
-  get rung(): number {
-    return this.#search.rung
+  get searchStep(): number {
+    return this.#search.step
   }
 
   /** Closes all connections and stays offline until `resume`, for example to save power. */
@@ -195,12 +195,12 @@ export class GossipNetwork extends Resource {
   async resume(): Promise<void> {
     await this.#handlers.data.listen()
     await this.#swarm.resume()
-    this.#peerCache.visit(cachedPeerDials)
+    this.#peerCache.dial(cachedPeerDials)
     this.#maintenance.reconnect()
   }
 
   /** Runs anti-entropy with all peers now, so that an imminent halt uses all available evidence. */
-  walk(): void {
+  startSyncRound(): void {
     this.#handlers.antiEntropy.startAll()
   }
 
@@ -370,7 +370,7 @@ export class GossipNetwork extends Resource {
   #onAuthorityChange(): void {
     this.#publishMembership()
     this.#handlers.broadcast.retryIgnored()
-    this.#timers.once('rewalk', this.#context.scaled(2 * SECOND), () =>
+    this.#timers.once('resync', this.#context.scaled(2 * SECOND), () =>
       this.#handlers.antiEntropy.startSome(2)
     )
   }

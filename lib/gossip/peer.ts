@@ -110,11 +110,11 @@ export class Peer {
 
   /** Only outbound peers and members count towards sync decisions, since anyone can dial in. */
   get counted(): boolean {
-    return this.heard && (this.outbound || this.member !== null)
+    return this.acceptsEvidence && (this.outbound || this.member !== null)
   }
 
   /** Evidence is accepted from ready peers, unless they run a release that was never admitted. */
-  get heard(): boolean {
+  get acceptsEvidence(): boolean {
     return this.ready && this.verdict !== 'unadmitted'
   }
 

@@ -17,7 +17,7 @@ const stageType = 32
 
 /** Whether enough anti-entropy rounds began after `sinceSteadyMs` and have had time to deliver. */
 export function hasSettled(
-  peers: readonly Pick<Peer, 'counted' | 'heard'>[],
+  peers: readonly Pick<Peer, 'counted' | 'acceptsEvidence'>[],
   rounds: readonly SyncRound[],
   {
     sinceSteadyMs,
@@ -27,7 +27,9 @@ export function hasSettled(
 ): boolean {
   // An open network has no certificates, so a node that every peer dialled would count none.
   const countsInbound = isOpen && !peers.some((peer) => peer.counted)
-  const counted = peers.filter((peer) => (countsInbound ? peer.heard : peer.counted)).length
+  const counted = peers.filter((peer) =>
+    countsInbound ? peer.acceptsEvidence : peer.counted
+  ).length
   const completed = rounds.filter(
     (round) =>
       (round.counted || countsInbound) && round.startedMs >= sinceSteadyMs && round.doneMs <= nowMs

@@ -13,7 +13,7 @@ import { artifactIndex } from '../records/authority/platforms.ts'
 
 export interface AlarmMonitorDeps {
   readonly pool: Pick<PoolView, 'freshness' | 'claim' | 'attestations'>
-  readonly wire: Pick<NodeDeps['wire'], 'search'>
+  readonly gossip: Pick<NodeDeps['gossip'], 'search'>
   readonly events: EventPublisher
   readonly platform: string
 }
@@ -31,7 +31,7 @@ export class AlarmMonitor {
 
   constructor(deps: AlarmMonitorDeps) {
     this.#deps = deps
-    this.#search = new SearchTrigger(deps.pool, deps.wire)
+    this.#search = new SearchTrigger(deps.pool, deps.gossip)
   }
 
   /** Active alarm codes. */

@@ -28,7 +28,7 @@ export interface CutoverExecutorDeps {
   readonly ports: NodePorts
   readonly services: Pick<
     NodeDeps,
-    'authority' | 'machine' | 'store' | 'builder' | 'homes' | 'isMemoryLow'
+    'authority' | 'deployer' | 'store' | 'builder' | 'homes' | 'isMemoryLow'
   >
   readonly options: Pick<NodeOptions, 'platform'>
   readonly queue: FailStopQueue
@@ -57,15 +57,15 @@ export class CutoverExecutor {
   constructor(deps: CutoverExecutorDeps) {
     this.#deps = deps
     const { ports, services } = deps
-    this.#state = services.machine.recovered.state
-    this.#persisted = readPersistedState(services.machine.notes)
+    this.#state = services.deployer.recovered.state
+    this.#persisted = readPersistedState(services.deployer.notes)
     this.#fetcher = new ReleaseFetcher({
       clock: ports.clock,
       disk: ports.disk,
       log: ports.log,
       store: services.store,
       builder: services.builder ?? null,
-      machine: services.machine,
+      deployer: services.deployer,
       homes: services.homes ?? [],
       emit: (event) => this.push(event),
       publish: (event, facts) => deps.events.publish(event, facts),
@@ -91,9 +91,9 @@ export class CutoverExecutor {
   /** Executes the recovery step, then handles host events, including any buffered meanwhile. */
   async recover(): Promise<void> {
     const { queue, services, nowMs } = this.#deps
-    const { machine } = services
-    await queue.add(async () => await this.#execute(machine.recovered, nowMs()))
-    machine.onEvent((event) => this.push(event))
+    const { deployer } = services
+    await queue.add(async () => await this.#execute(deployer.recovered, nowMs()))
+    deployer.onEvent((event) => this.push(event))
   }
 
   /** Starts fetching and seeding. Call it once the store is open. */
@@ -134,7 +134,7 @@ export class CutoverExecutor {
   /** Persists state as journal notes. Must run on the queue. */
   async persist(after: PersistedState): Promise<void> {
     for (const [key, text] of changedNotes(this.#persisted, after)) {
-      await this.#deps.services.machine.note(key, text)
+      await this.#deps.services.deployer.note(key, text)
     }
     this.#persisted = after
   }
@@ -151,18 +151,18 @@ export class CutoverExecutor {
     }
     if (state.fault !== null) return
     const notes = [...changedNotes(before, this.#persisted), note]
-    await this.#deps.services.machine.append(lines, state, notes)
+    await this.#deps.services.deployer.append(lines, state, notes)
   }
 
   /** Journals a step, then executes its idempotent commands. */
   async #execute(next: Step, nowMs: number): Promise<void> {
     const { services, events, onChange } = this.#deps
-    const { machine, authority } = services
+    const { deployer, authority } = services
     const { trustState } = authority
     const resumeOf = (release: string) => resumeNumber(trustState, fromZ32(release))
     const after = afterStep(this.#persisted, next, { ms: nowMs, resumeOf })
     // A single write: a crash between the two would leave a treated node that never reports.
-    await machine.append(next.lines, next.state, changedNotes(this.#persisted, after))
+    await deployer.append(next.lines, next.state, changedNotes(this.#persisted, after))
     this.#state = next.state
     this.#persisted = after
     for (const line of next.lines) {
@@ -171,7 +171,7 @@ export class CutoverExecutor {
       }
     }
     for (const command of next.commands) {
-      if (!machine.perform(command)) this.#perform(command)
+      if (!deployer.perform(command)) this.#perform(command)
       if (command.tag === 'prepare') this.#fetcher.seed(command.release)
       if (command.tag === 'gc') await this.#pruneCores(command.keep)
     }

@@ -42,7 +42,7 @@ export interface DecisionState extends Pick<NodeFacts, 'sources' | 'highest'> {
 
 /** Builds the input for a rollout decision. */
 export function buildDecisionInput(
-  services: Pick<NodeDeps, 'pool' | 'wire' | 'readings' | 'responsibility'>,
+  services: Pick<NodeDeps, 'pool' | 'gossip' | 'readings' | 'responsibility'>,
   options: NodeOptions,
   current: DecisionState,
   time: { readonly nowMs: number; readonly steadyMs: number }
@@ -97,11 +97,11 @@ export function buildDecisionInput(
       }
     },
     network: {
-      peers: services.wire.peers().length,
-      nameOf: (key) => services.wire.status?.table.nameOf(key) ?? null,
-      settledSince: (sinceMs) => services.wire.settled(time.steadyMs - (time.nowMs - sinceMs)),
-      coverage: (release, resume) => services.wire.coverage(release, resume),
-      clockSkewMs: services.wire.clockSkewMs(),
+      peers: services.gossip.peers().length,
+      nameOf: (key) => services.gossip.status?.table.nameOf(key) ?? null,
+      settledSince: (sinceMs) => services.gossip.settled(time.steadyMs - (time.nowMs - sinceMs)),
+      coverage: (release, resume) => services.gossip.coverage(release, resume),
+      clockSkewMs: services.gossip.clockSkewMs(),
       trustSettled: current.trustSettled
     }
   }

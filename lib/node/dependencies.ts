@@ -29,7 +29,7 @@ export interface NodeDeps {
   readonly authority: Authority
   readonly pool: Pool
   readonly ownEvidence: OwnEvidenceLog
-  readonly machine: Pick<
+  readonly deployer: Pick<
     Deployer,
     'home' | 'recovered' | 'notes' | 'onEvent' | 'append' | 'note' | 'perform' | 'view'
   > & { readonly recoveredMs?: number }
@@ -70,14 +70,14 @@ export interface NodeDeps {
   readonly explainIneligible?: (release: string) => Promise<string>
   /** Host support for eras. Without it the app is neither checked nor notified. */
   readonly eras?: EraPorts
-  readonly wire: Pick<
+  readonly gossip: Pick<
     GossipNetwork,
     | 'publish'
     | 'onStream'
     | 'onChange'
     | 'peers'
     | 'address'
-    | 'walk'
+    | 'startSyncRound'
     | 'settled'
     | 'coverage'
     | 'clockSkewMs'

@@ -43,7 +43,7 @@ export class DiskSpaceMonitor {
     for (const release of waiting) {
       const text = await describeShortfall(release)
       if (text !== '') shortfalls.set(release, text)
-      else if (before.has(release)) await executor.step({ tag: 'retry', release, room: true })
+      else if (before.has(release)) await executor.step({ tag: 'retry', release, isRepaired: true })
     }
     this.#shortfalls = shortfalls
   }

@@ -7,7 +7,7 @@ import type { NodeDeps, NodePorts } from './dependencies.ts'
 import type { FailStopQueue } from './fail-stop-queue.ts'
 
 interface NodeTimeDeps {
-  readonly services: Pick<NodeDeps, 'authority' | 'machine' | 'wire'>
+  readonly services: Pick<NodeDeps, 'authority' | 'deployer' | 'gossip'>
   readonly queue: FailStopQueue
   /** Durably shifts every stored time. Runs on the queue. */
   readonly onJump: (shift: TimeMap) => Promise<void>
@@ -23,17 +23,17 @@ export class NodeTime {
   #maySchedule = false
 
   constructor({ clock, log }: NodePorts, deps: NodeTimeDeps) {
-    const { authority, machine } = deps.services
+    const { authority, deployer } = deps.services
     this.#log = log
     this.#deps = deps
     this.calendar =
       clock instanceof BoundedClock ? clock : new BoundedClock(clock).follow(authority)
-    this.#timeline = new Timeline(this.calendar, machine.recoveredMs)
+    this.#timeline = new Timeline(this.calendar, deployer.recoveredMs)
   }
 
   /** `CLOCK_SKEW` if a signed date, or every one of several peers, contradicts the clock. */
   get codes(): readonly Code[] {
-    const skews = this.#deps.services.wire.peers().map(({ skewMs }) => skewMs)
+    const skews = this.#deps.services.gossip.peers().map(({ skewMs }) => skewMs)
     const leastMs = Math.max(Math.min(...skews), -Math.max(...skews))
     const offMs = Math.max(this.calendar.behindMs, skews.length < 2 ? 0 : leastMs)
     return offMs > maxClockSkewMs ? ['CLOCK_SKEW'] : []

@@ -71,7 +71,7 @@ export class Node extends Resource {
     this.#options = options
     const queue = (this.#queue = new FailStopQueue(onFatal))
     const events = (this.#events = new EventPublisher(ports.log))
-    const { pool, wire } = parts
+    const { pool, gossip } = parts
     const { platform } = options
     const time = (this.#time = new NodeTime(ports, {
       services: parts,
@@ -79,7 +79,7 @@ export class Node extends Resource {
       onJump: async (shift) => await this.#controller.shiftTimes(shift)
     }))
     const nowMs = () => time.nowMs()
-    this.#alarms = new AlarmMonitor({ pool, wire, events, platform })
+    this.#alarms = new AlarmMonitor({ pool, gossip, events, platform })
     const executor = (this.#executor = new CutoverExecutor({
       ports,
       services: parts,
@@ -92,10 +92,10 @@ export class Node extends Resource {
       mayPause: (release) => this.#controller.mayPause(release),
       onChange: () => this.#controller.scheduleReconcile()
     }))
-    const { machine, explainIneligible = noText } = parts
+    const { deployer, explainIneligible = noText } = parts
     const changed = () => this.#controller.scheduleReconcile()
     const operator = new OperatorSettings({
-      machine,
+      deployer,
       queue,
       executor,
       events,
@@ -131,7 +131,7 @@ export class Node extends Resource {
   /** Recovers and starts the app, without using the network. */
   protected async start(): Promise<void> {
     const { disk, log } = this.#ports
-    const { authority, machine, pool } = this.#services
+    const { authority, deployer, pool } = this.#services
     this.own({
       close: async () => {
         this.#controller.close()
@@ -142,7 +142,7 @@ export class Node extends Resource {
       }
     })
     // Load brakes first, because recovery may resume a handover that they should block.
-    const path = `${machine.home.path}/evidence`
+    const path = `${deployer.home.path}/evidence`
     this.#evidence = await EvidenceStore.open(disk, log, { path, pool, nowMs: this.#dateMs() })
     authority.protect(() => this.#inUse())
     this.own(trackAuthority(pool, authority))
@@ -155,10 +155,10 @@ export class Node extends Resource {
 
   /** Joins the network. The store and the gossip network must be open. */
   async attach(): Promise<void> {
-    const { authority, pool, store, wire } = this.#services
+    const { authority, pool, store, gossip } = this.#services
     this.own({ close: store.onAlarm(({ code, text }) => this.#events.alarm(code, text)) })
     const replication = new Replication(
-      { clock: this.#ports.clock, authority, pool, store, wire },
+      { clock: this.#ports.clock, authority, pool, store, gossip },
       {
         onChange: () => this.#controller.scheduleReconcile(),
         onFeedStatement: (feed, id) => this.#controller.onFeedStatement(feed, id),
@@ -181,7 +181,7 @@ export class Node extends Resource {
   async status(): Promise<StatusView> {
     const snapshot = await this.#snapshot()
     const gen = snapshot.state.pointer?.gen
-    const { gens } = this.#services.machine.home
+    const { gens } = this.#services.deployer.home
     return buildStatus({
       ...snapshot,
       stateDigest: gen === undefined ? null : await gens.digestOf(gen)
@@ -315,12 +315,12 @@ export class Node extends Resource {
   }
 
   #authorityInput(): AuthorityCheckInput {
-    const { authority, pool, wire } = this.#services
+    const { authority, pool, gossip } = this.#services
     return {
       trustState: authority.trustState,
       pool,
       nowMs: this.#dateMs(),
-      clockSkewMs: wire.clockSkewMs(),
+      clockSkewMs: gossip.clockSkewMs(),
       platform: this.#options.platform,
       attest: this.#options.attest ?? 0
     }
@@ -347,7 +347,7 @@ export class Node extends Resource {
   }
 
   async #snapshot(): Promise<NodeSnapshot> {
-    const { machine, wire, pool } = this.#services
+    const { deployer, gossip, pool } = this.#services
     const { state, persisted } = this.#executor
     return {
       options: this.#options,
@@ -359,10 +359,10 @@ export class Node extends Resource {
       eras: this.#eras.view,
       analysis: this.#controller.analysis.view,
       decision: this.#controller.decision,
-      launcher: await machine.view(),
+      launcher: await deployer.view(),
       download: this.#executor.download,
       shortfalls: this.#controller.shortfalls,
-      wire,
+      gossip,
       member: pool.seatOf(this.#options.pair.key) !== null,
       slotClashes: pool.doubledSlots(),
       alarms: [

@@ -36,7 +36,7 @@ export interface ReleaseFetcherDeps {
   readonly store: Pick<ReleaseStore, 'fetchTree' | 'fetchCore' | 'blocks' | 'rebuild' | 'drop'>
   /** Null to always download prebuilt trees. */
   readonly builder: Pick<SourceBuilder, 'check' | 'build'> | null
-  readonly machine: Pick<Deployer, 'home'>
+  readonly deployer: Pick<Deployer, 'home'>
   /** Other homes on this host, whose trees are copied if they verify. */
   readonly homes: readonly string[]
   readonly emit: (event: Event) => void
@@ -119,7 +119,7 @@ export class ReleaseFetcher {
     this.#work = this.#work.then(async () => {
       if (this.#stop.signal.aborted) return
       try {
-        const tree = this.#deps.machine.home.tree(release)
+        const tree = this.#deps.deployer.home.tree(release)
         const result = await this.#deps.store.rebuild(artifact, tree)
         this.#deps.log('seeding', { release, result })
       } catch (error) {
@@ -166,7 +166,7 @@ export class ReleaseFetcher {
       this.#deps.emit({ tag: 'failed', op, reason: 'held' })
       return
     }
-    const { home } = this.#deps.machine
+    const { home } = this.#deps.deployer
     const names = await this.#deps.disk.list(`${home.path}/versions`)
     const versions = names.filter(isReleaseName)
     // Reuse a tree that is still on disk; `verify` hashes it again.
@@ -208,8 +208,8 @@ export class ReleaseFetcher {
     target: FetchTarget,
     signal: AbortSignal
   ): Promise<void> {
-    const { store, machine, publish } = this.#deps
-    const { home } = machine
+    const { store, deployer, publish } = this.#deps
+    const { home } = deployer
     await home.discard(op)
     if (await this.#tryBuild(op, release, target, signal)) return
     await home.discard(op)
@@ -255,10 +255,10 @@ export class ReleaseFetcher {
     target: FetchTarget,
     signal: AbortSignal
   ): Promise<boolean> {
-    const { builder, disk, store, machine, log } = this.#deps
+    const { builder, disk, store, deployer, log } = this.#deps
     const { source } = target.known.body
     if (builder === null || source === null) return false
-    const into = machine.home.work(op)
+    const into = deployer.home.work(op)
     const folder = `${into}.source`
     try {
       await builder.check()
@@ -293,7 +293,7 @@ export class ReleaseFetcher {
     const bases: LocalTree[] = []
     const reuse: string[] = []
     for (const name of versions) {
-      const folder = this.#deps.machine.home.tree(name)
+      const folder = this.#deps.deployer.home.tree(name)
       const treeDigest = this.#deps.find(name)?.artifact.treeDigest
       if (treeDigest === undefined) reuse.push(folder)
       else bases.push({ folder, treeDigest })

@@ -86,7 +86,7 @@ export class RolloutController {
       executor,
       describeShortfall: services.describeDiskShortfall ?? noShortfall
     })
-    this.#memory = rolloutNote.read(deps.services.machine.notes)
+    this.#memory = rolloutNote.read(deps.services.deployer.notes)
   }
 
   get decision(): Decision | null {
@@ -233,7 +233,7 @@ export class RolloutController {
     this.#scanned = trustState
     try {
       const releases = admittedReleases(trustState, options.channel)
-      const unpacked = await ports.disk.list(`${services.machine.home.path}/versions`)
+      const unpacked = await ports.disk.list(`${services.deployer.home.path}/versions`)
       await this.#sources.scan(releases, { ...options, store: services.store, unpacked })
     } catch (error) {
       if (!isOtaError(error)) throw error
@@ -250,7 +250,7 @@ export class RolloutController {
   async #persist(memory: RolloutMemory, nowMs: number): Promise<void> {
     if (memory === this.#memory) return
     const { services } = this.#deps
-    await services.machine.note(rolloutNote.key, rolloutNote.encode(memory))
+    await services.deployer.note(rolloutNote.key, rolloutNote.encode(memory))
     const isEnrolled = countEnrolments(memory) > countEnrolments(this.#memory)
     this.#memory = memory
     if (isEnrolled) await services.readings?.cut(nowMs)
@@ -264,7 +264,7 @@ export class RolloutController {
       memory: this.#memory,
       persisted: executor.persisted,
       trustSettled,
-      sources: this.#sources.observe(services.wire.peers().length),
+      sources: this.#sources.observe(services.gossip.peers().length),
       highest: services.authority.height(options.channel),
       overrides: operator.overrides,
       unfit: [...operator.unfit, ...eras.unfit],
@@ -277,7 +277,10 @@ export class RolloutController {
   #settleMs(steadyMs: number): number | null {
     const { services, executor } = this.#deps
     const { trustState } = services.authority
-    const observed = { peers: services.wire.peers(), isInstalled: executor.state.pointer !== null }
+    const observed = {
+      peers: services.gossip.peers(),
+      isInstalled: executor.state.pointer !== null
+    }
     return this.#firstInstall.leftMs(trustState, observed, steadyMs)
   }
 

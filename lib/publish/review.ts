@@ -93,7 +93,7 @@ export interface ReviewOptions {
   readonly trust: Trust | null
   readonly builds: readonly OwnBuild[]
   /** The local platform, such as `linux-x64`. */
-  readonly here: string
+  readonly localPlatform: string
   /** Cache build metadata for comparison with the next release. */
   readonly remember: boolean
 }
@@ -111,7 +111,7 @@ export async function reviewRelease(
   const last = trustState === null ? null : await previousRelease(publisher, trustState, release)
   const builds = new Map<Artifact, OwnBuild>()
   for (const build of options.builds) {
-    const artifact = artifactFor(release, build, options.here)
+    const artifact = artifactFor(release, build, options.localPlatform)
     if (builds.has(artifact)) {
       throw new OtaError('USAGE', `--build is given twice for ${artifact.platform}`)
     }
@@ -155,8 +155,8 @@ export function listHooks(otaJson: OtaJson): readonly string[] {
 }
 
 /** Selects the artifact for a build: the given platform, the local one, or the only one. */
-function artifactFor(release: Release, { platform }: OwnBuild, here: string): Artifact {
-  const wanted = platform ?? here
+function artifactFor(release: Release, { platform }: OwnBuild, localPlatform: string): Artifact {
+  const wanted = platform ?? localPlatform
   const [match] = artifactsFor(release.artifacts, wanted)
   const [only] = release.artifacts
   if (match !== undefined) return match

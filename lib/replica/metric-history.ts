@@ -173,15 +173,17 @@ export class MetricHistory {
 
 /** Time of the oldest enrolment with unreported metrics; `Infinity` if there is none. */
 export function measuredSinceMs({ runs }: RolloutMemory): number {
-  const open = Object.values(runs).flatMap(({ mine }) =>
-    mine.filter(({ dataMask = 0, metrics, over }) => dataMask > 0 && !metrics && !over)
+  const open = Object.values(runs).flatMap(({ enrolments }) =>
+    enrolments.filter(
+      ({ dataMask = 0, metrics, isFinished }) => dataMask > 0 && !metrics && !isFinished
+    )
   )
   return Math.min(Infinity, ...open.map(({ enrolMs }) => enrolMs))
 }
 
 /** The number of this node's enrolments, published or not. */
 export function countEnrolments({ runs }: RolloutMemory): number {
-  return Object.values(runs).reduce((all, { mine }) => all + mine.length, 0)
+  return Object.values(runs).reduce((all, { enrolments }) => all + enrolments.length, 0)
 }
 
 function mergeTallies(spans: readonly Span[], name: string): Tally {

@@ -16,7 +16,7 @@ interface ParticipantDeps {
   readonly authority: Pick<Authority, 'trustState'>
   readonly pool: Pool
   readonly ownEvidence: OwnEvidenceLog
-  readonly wire: Pick<GossipNetwork, 'publish'>
+  readonly gossip: Pick<GossipNetwork, 'publish'>
   readonly nodeKey: Bytes
   /** Called synchronously by every step. Must reject unless `memory` is on disk. */
   readonly persist: (memory: RolloutMemory, nowMs: number) => Promise<void>
@@ -44,8 +44,8 @@ export class Participant {
 
   /** Publishes the evidence signed before a restart, which peers may have lost. */
   republish(): void {
-    const { ownEvidence, wire } = this.#deps
-    for (const evidence of ownEvidence.all()) wire.publish(evidence.wire)
+    const { ownEvidence, gossip } = this.#deps
+    for (const evidence of ownEvidence.all()) gossip.publish(evidence.wire)
   }
 
   step(input: DecideInput): Step {
@@ -83,8 +83,8 @@ export class Participant {
   }
 
   async #publish(drafts: readonly EvidenceDraft[], nowMs: number): Promise<void> {
-    const { ownEvidence, wire } = this.#deps
+    const { ownEvidence, gossip } = this.#deps
     const signed = await ownEvidence.signOnce(drafts, Math.floor(nowMs / 1_000))
-    for (const evidence of signed) wire.publish(evidence.wire)
+    for (const evidence of signed) gossip.publish(evidence.wire)
   }
 }

@@ -17,7 +17,7 @@ interface ReplicationDeps {
   /** Already open; null to take part in gossip only. */
   readonly store: Pick<ReleaseStore, 'openFeeds' | 'onBlock' | 'replicate'> | null
   /** Null when offline. */
-  readonly wire: Pick<GossipNetwork, 'publish' | 'onStream' | 'onChange'> | null
+  readonly gossip: Pick<GossipNetwork, 'publish' | 'onStream' | 'onChange'> | null
 }
 
 interface ReplicationHooks {
@@ -54,11 +54,11 @@ export class Replication extends Resource {
   }
 
   protected override async start(): Promise<void> {
-    const { authority, store, wire } = this.#deps
+    const { authority, store, gossip } = this.#deps
     const { onChange, schedule = runNow } = this.#hooks
-    if (wire !== null) this.own({ close: wire.onChange(onChange) })
-    if (wire !== null && store !== null) {
-      this.own({ close: wire.onStream((stream, peer) => store.replicate(stream, peer)) })
+    if (gossip !== null) this.own({ close: gossip.onChange(onChange) })
+    if (gossip !== null && store !== null) {
+      this.own({ close: gossip.onStream((stream, peer) => store.replicate(stream, peer)) })
     }
     if (store !== null) {
       this.own({ close: store.onBlock((feed, _, bytes) => this.#receive(feed, bytes)) })
@@ -78,10 +78,10 @@ export class Replication extends Resource {
 
   /** Whether the block was useful. Duplicates are, or a feed read again would count as junk. */
   async #receive(feed: Bytes, bytes: Bytes): Promise<boolean> {
-    const { clock, authority, pool, wire } = this.#deps
+    const { clock, authority, pool, gossip } = this.#deps
     const { onChange, onFeedEvidence, onFeedStatement, sourceName } = this.#hooks
     if (bytes[0] === evidenceByte) {
-      const offer = wire?.publish(bytes) ?? pool.offer(bytes, clock.wallMs())
+      const offer = gossip?.publish(bytes) ?? pool.offer(bytes, clock.wallMs())
       onFeedEvidence?.(offer)
       if (offer.answer === 'accepted') onChange()
       return offer.answer === 'accepted' || offer.answer === 'duplicate'

@@ -21,18 +21,18 @@ export function beaconAlarm(pool: Beacons, nowMs: number): 'STALE' | 'FROZEN' | 
 /** Widens the peer search while beacons are overdue or name missing statements (S37, S39, S40). */
 export class SearchTrigger {
   readonly #pool: Beacons
-  readonly #wire: Pick<GossipNetwork, 'search'>
+  readonly #gossip: Pick<GossipNetwork, 'search'>
   #isSearching = false
   #minorityClaim: { readonly digest: string; readonly sinceMs: number } | null = null
 
-  constructor(pool: Beacons, wire: Pick<GossipNetwork, 'search'>) {
+  constructor(pool: Beacons, gossip: Pick<GossipNetwork, 'search'>) {
     this.#pool = pool
-    this.#wire = wire
+    this.#gossip = gossip
   }
 
   update(nowMs: number): void {
     const shouldSearch = beaconAlarm(this.#pool, nowMs) !== null || this.#hasOpenClaim(nowMs)
-    if (shouldSearch !== this.#isSearching) this.#wire.search(shouldSearch)
+    if (shouldSearch !== this.#isSearching) this.#gossip.search(shouldSearch)
     this.#isSearching = shouldSearch
   }
 

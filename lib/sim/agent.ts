@@ -209,7 +209,7 @@ export class Agent {
 
   /** The newest stage in which it is a control. */
   #controlStage(): number {
-    const enrolments = Object.values(this.memory.runs).flatMap((run) => run.mine)
+    const enrolments = Object.values(this.memory.runs).flatMap((run) => run.enrolments)
     return enrolments.findLast(({ arm }) => arm === 'control')?.stage ?? 0
   }
 
@@ -217,7 +217,7 @@ export class Agent {
     const current = this.#treatment
     const tries = current !== null && equal(current.release, release) ? current.tries : 0
     const run = this.memory.runs[toHex(release)]
-    const stage = run?.mine.findLast(({ arm }) => arm === 'treated')?.stage ?? 0
+    const stage = run?.enrolments.findLast(({ arm }) => arm === 'treated')?.stage ?? 0
     this.#starting = null
     this.#previous = this.running
     this.running = release

@@ -21,7 +21,7 @@ import type { MajorityVerdict } from '../evidence/reports/verdict-set.ts'
 
 /** The cached query results for one rollout. */
 interface RolloutCache {
-  readonly fold: Aggregate
+  readonly aggregate: Aggregate
   readonly reading: MajorityVerdict
   reporters: readonly Reporter[] | null
 }
@@ -54,8 +54,8 @@ export class CachedPoolView implements PoolView {
     return this.#pool.rollout(hex)
   }
 
-  fold(hex: string): Aggregate {
-    return this.#cacheFor(hex).fold
+  aggregate(hex: string): Aggregate {
+    return this.#cacheFor(hex).aggregate
   }
 
   reporters(hex: string): readonly Reporter[] {
@@ -138,8 +138,8 @@ export class CachedPoolView implements PoolView {
   #cacheFor(hex: string): RolloutCache {
     const cached = this.#caches.get(hex)
     if (cached !== undefined) return cached
-    const fold = this.#pool.fold(hex)
-    const cache: RolloutCache = { fold, reading: this.#pool.verdicts(hex), reporters: null }
+    const aggregate = this.#pool.aggregate(hex)
+    const cache: RolloutCache = { aggregate, reading: this.#pool.verdicts(hex), reporters: null }
     this.#caches.set(hex, cache)
     return cache
   }

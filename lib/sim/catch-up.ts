@@ -14,7 +14,7 @@ type Run = RolloutMemory['runs'][string]
 export function skipCensus(memory: RolloutMemory, rollout: Rollout, nowMs: number): RolloutMemory {
   const { hex } = rollout
   const interval = censusInterval(nowMs)
-  const census = { anchor: hex, interval, dueMs: nowMs, said: true, told: [hex] }
+  const census = { anchor: hex, interval, dueMs: nowMs, isPublished: true, reportedAnchors: [hex] }
   return { ...memory, census }
 }
 

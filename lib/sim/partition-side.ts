@@ -106,7 +106,7 @@ export class PartitionSide {
       run?.solo,
       run?.bakeMs,
       run?.startMs,
-      run?.calledUp
+      run?.reservesActive
     ].join(' ')
     const isSame = fingerprint === this.#fingerprint
     this.#fingerprint = fingerprint

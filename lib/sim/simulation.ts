@@ -270,7 +270,11 @@ export class Simulation {
     }
     const isDone = agent.nextMs === Infinity && !agent.follows
     if (!isDone || this.#wakesAll || !equal(agent.running, this.network.release)) return
-    if (agent.memory.runs[this.#hex]?.mine.every(({ over, reserve }) => over && reserve !== true)) {
+    if (
+      agent.memory.runs[this.#hex]?.enrolments.every(
+        ({ isFinished, reserve }) => isFinished && reserve !== true
+      )
+    ) {
       this.#fleet.free(agent)
     }
   }

@@ -21,7 +21,7 @@ import type { Agent } from './agent.ts'
 import { tierOf, type SimFleet } from './fleet.ts'
 
 type Run = RolloutMemory['runs'][string]
-type Enrolment = Run['mine'][number]
+type Enrolment = Run['enrolments'][number]
 
 /**
  * Selects the nodes that need to run `decide`. A node that neither acts nor reports only updates
@@ -145,7 +145,8 @@ export class WakePlanner {
     if (starts === 0 || this.#votes[index] === 1 || this.#inCensus[index] === 1) return false
     const enrolments = this.#enrolments(agent)
     return (
-      enrolments.length > 0 && enrolments.every(({ over, reserve }) => over && reserve !== true)
+      enrolments.length > 0 &&
+      enrolments.every(({ isFinished, reserve }) => isFinished && reserve !== true)
     )
   }
 
@@ -154,20 +155,22 @@ export class WakePlanner {
     const { index, starts, failures } = agent
     if (this.#votes[index] === 1 || agent.isAnalysing) return true
     const { census } = agent.memory
-    const hasReported = census !== null && census.said && census.interval * HOUR + HOUR > nowMs
+    const hasReported =
+      census !== null && census.isPublished && census.interval * HOUR + HOUR > nowMs
     if (this.#inCensus[index] === 1 && !hasReported) return true
     const enrolments = this.#enrolments(agent)
     // A hold may request a report from this reserve node.
     if (
       enrolments.some(
-        (entry) => entry.reserve === true && !entry.speaks && entry.stage === run.stage
+        (entry) => entry.reserve === true && !entry.isReporter && entry.stage === run.stage
       )
     ) {
       return true
     }
     if (enrolments.some(needsRestart)) return true
     // A node that failed may be waiting for its one retry.
-    if (starts > 0) return agent.isBusy || (failures > 0 && enrolments.some(({ over }) => !over))
+    if (starts > 0)
+      return agent.isBusy || (failures > 0 && enrolments.some(({ isFinished }) => !isFinished))
     const stage = this.#stages[index] ?? 0
     if (run.phase === 'shadow') return agent.isBusy || stage === 1
     if (run.stage < 1) return false
@@ -181,7 +184,7 @@ export class WakePlanner {
     const { checkpointsMs } = policy.gate
     let untilMs = agent.nextEventMs
     for (const enrolment of this.#enrolments(agent)) {
-      if (enrolment.over || needsRestart(enrolment)) continue
+      if (enrolment.isFinished || needsRestart(enrolment)) continue
       const sinceMs =
         enrolment.arm === 'treated' ? agent.startedMs : (enrolment.sinceMs ?? enrolment.enrolMs)
       untilMs = Math.min(untilMs, sinceMs + (checkpointsMs[enrolment.seq] ?? Infinity))
@@ -191,13 +194,13 @@ export class WakePlanner {
   }
 
   #enrolments({ memory }: Agent): readonly Enrolment[] {
-    return memory.runs[this.#rollout.hex]?.mine ?? []
+    return memory.runs[this.#rollout.hex]?.enrolments ?? []
   }
 }
 
 /** Whether a control has yet to restart its current version. */
-function needsRestart({ restarts, sinceMs, over }: Enrolment): boolean {
-  return restarts === true && sinceMs === undefined && !over
+function needsRestart({ restarts, sinceMs, isFinished }: Enrolment): boolean {
+  return restarts === true && sinceMs === undefined && !isFinished
 }
 
 /** The memory of a waking node: the watcher's rollout progress plus the node's own fields. */
@@ -206,12 +209,18 @@ export function catchUpMemory(agent: Agent, watcher: Agent, hex: string): Agent[
   const observed = watcher.memory.runs[hex]
   if (observed === undefined) return memory
   const own = memory.runs[hex]
-  const { mine, failedMs, failedTries } = own ?? { mine: [], failedMs: null, failedTries: 0 }
-  const shadowFlag = own?.toldShadow === true ? { toldShadow: true } : {}
+  const { enrolments, failedMs, failedTries } = own ?? {
+    enrolments: [],
+    failedMs: null,
+    failedTries: 0
+  }
+  const shadowFlag = own?.isShadowReported === true ? { isShadowReported: true } : {}
   // A node with no state of its own can share the watcher's object.
-  const isPlain = mine.length === 0 && failedTries === 0 && own?.toldShadow !== true
-  const isShared = isPlain && observed.mine.length === 0 && observed.failedTries === 0
+  const isPlain = enrolments.length === 0 && failedTries === 0 && own?.isShadowReported !== true
+  const isShared = isPlain && observed.enrolments.length === 0 && observed.failedTries === 0
   if (isShared && own === observed) return memory
-  const run: Run = isShared ? observed : { ...observed, mine, failedMs, failedTries, ...shadowFlag }
+  const run: Run = isShared
+    ? observed
+    : { ...observed, enrolments, failedMs, failedTries, ...shadowFlag }
   return { ...memory, runs: { ...memory.runs, [hex]: run } }
 }

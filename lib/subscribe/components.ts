@@ -46,7 +46,7 @@ export interface Components {
   readonly authority: Authority
   readonly pool: Pool
   readonly store: ReleaseStore
-  readonly wire: GossipNetwork
+  readonly gossip: GossipNetwork
   readonly participant: Participant
   readonly search: SearchTrigger
 }
@@ -80,7 +80,7 @@ export async function openComponents(
   const store = own(createSubscriptionStore(io, options))
   await store.ready()
   const replica = { authority, pool, identity, running: () => memory.value.running }
-  const wire = own(createSubscriptionNetwork(io, withInviteAddresses(options), replica))
+  const gossip = own(createSubscriptionNetwork(io, withInviteAddresses(options), replica))
   const { pair } = identity
   const ownEvidence = await OwnEvidenceLog.open(disk, `${folder}/said`, {
     network: authority.trustState.network,
@@ -94,13 +94,13 @@ export async function openComponents(
     authority,
     pool,
     ownEvidence,
-    wire,
+    gossip,
     nodeKey: pair.key,
     persist
   })
   own(participant).republish()
-  const search = new SearchTrigger(pool, wire)
-  return { identity, memory, authority, pool, store, wire, participant, search }
+  const search = new SearchTrigger(pool, gossip)
+  return { identity, memory, authority, pool, store, gossip, participant, search }
 }
 
 /** Runs before any peer connects, so that a brake keeps its original receipt time (S104). */

@@ -13,7 +13,7 @@ interface DecisionState extends Pick<NodeFacts, 'sources' | 'highest'> {
   readonly identity: Identity
   readonly trustState: TrustState
   readonly pool: Pool
-  readonly wire: GossipNetwork
+  readonly gossip: GossipNetwork
   readonly persisted: SubscriptionState
   readonly staged: Bytes | null
   readonly eras: EraFacts
@@ -27,7 +27,7 @@ export function buildSubscriptionInput(
   state: DecisionState,
   { nowMs, steadyMs }: { readonly nowMs: number; readonly steadyMs: number }
 ): DecideInput {
-  const { identity, trustState, pool, wire, persisted, eras } = state
+  const { identity, trustState, pool, gossip, persisted, eras } = state
   const { running, previous, failed, rollout } = persisted
   const { key } = identity.pair
   return {
@@ -60,10 +60,10 @@ export function buildSubscriptionInput(
       treatment: toTreatment(persisted)
     },
     network: {
-      peers: wire.peers().length,
-      settledSince: (sinceMs) => wire.settled(steadyMs - (nowMs - sinceMs)),
-      coverage: (release, resume) => wire.coverage(release, resume),
-      clockSkewMs: wire.clockSkewMs(),
+      peers: gossip.peers().length,
+      settledSince: (sinceMs) => gossip.settled(steadyMs - (nowMs - sinceMs)),
+      coverage: (release, resume) => gossip.coverage(release, resume),
+      clockSkewMs: gossip.clockSkewMs(),
       trustSettled: state.trustSettled
     },
     memory: rollout

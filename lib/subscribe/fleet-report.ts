@@ -23,13 +23,13 @@ export class SubscriptionStatus {
     this.#identity = shareStatus ? { name, labels: list } : null
   }
 
-  update({ wire, identity: { pair } }: Components, input: DecideInput, decision: Decision): void {
+  update({ gossip, identity: { pair } }: Components, input: DecideInput, decision: Decision): void {
     const identity = this.#identity
     if (identity === null) return
     const isFirst = this.#latest === null
     const first = (this.#latest = { input, decision })
-    if (!isFirst) return wire.status.refresh()
-    wire.status.report({
+    if (!isFirst) return gossip.status.refresh()
+    gossip.status.report({
       pair,
       read: () => ({ ...identity, ...buildReport(this.#latest ?? first) })
     })

@@ -102,9 +102,9 @@ export class SubscriptionNode extends Resource {
     this.#scheduleReconcile(0)
   }
 
-  async #connect({ authority, pool, store, wire }: Components): Promise<void> {
+  async #connect({ authority, pool, store, gossip }: Components): Promise<void> {
     const replication = new Replication(
-      { clock: this.#io.clock, authority, pool, store, wire },
+      { clock: this.#io.clock, authority, pool, store, gossip },
       {
         onChange: () => this.#scheduleReconcile(debounceMs),
         sourceName: (feed) => `feed ${toZ32(feed)}`,
@@ -112,7 +112,7 @@ export class SubscriptionNode extends Resource {
       }
     )
     await this.own(replication).ready()
-    await wire.ready()
+    await gossip.ready()
   }
 
   /** Throws `USAGE` unless the node is open. */
@@ -145,7 +145,7 @@ export class SubscriptionNode extends Resource {
   }
 
   peers(): readonly PeerInfo[] {
-    return this.#components === null ? [] : this.#components.wire.peers().map(peerInfo)
+    return this.#components === null ? [] : this.#components.gossip.peers().map(peerInfo)
   }
 
   params(): ReleaseParams {
@@ -155,8 +155,8 @@ export class SubscriptionNode extends Resource {
 
   /** Suspends or resumes all network activity. */
   async setSuspended(isSuspended: boolean): Promise<void> {
-    const { wire } = this.#requireOpen()
-    await (isSuspended ? wire.suspend() : wire.resume())
+    const { gossip } = this.#requireOpen()
+    await (isSuspended ? gossip.suspend() : gossip.resume())
   }
 
   freshness(): Freshness {
@@ -260,10 +260,10 @@ export class SubscriptionNode extends Resource {
   /** Decides now, publishes the resulting evidence and emits events. */
   reconcile(): Reconciled {
     const nowMs = this.#nowMs()
-    const { authority, memory, pool, wire, participant, search } = this.#requireOpen()
+    const { authority, memory, pool, gossip, participant, search } = this.#requireOpen()
     const { trustState } = authority
-    const clockSkewMs = wire.clockSkewMs()
-    const isSettled = wire.settled(0)
+    const clockSkewMs = gossip.clockSkewMs()
+    const isSettled = gossip.settled(0)
     const eras = this.#eras.update(memory, { trustState, pool, clockSkewMs, isSettled, nowMs })
     const base = this.#input(nowMs, eras.facts)
     const input = this.#driver?.prepareInput(base) ?? base
@@ -274,7 +274,7 @@ export class SubscriptionNode extends Resource {
     this.#halted = decision.halted
     this.#status.update(this.components, input, decision)
     this.#evidenceEvents.update(pool, this.#admitted(), nowMs)
-    this.#peerEvents.update(wire.peers())
+    this.#peerEvents.update(gossip.peers())
     search.update(nowMs)
     const { previous } = memory.value
     this.#decisionEvents.update(decision, this.#admitted(), { nowMs, previous })
@@ -301,15 +301,15 @@ export class SubscriptionNode extends Resource {
   }
 
   #input(nowMs: number, eras: EraFacts): DecideInput {
-    const { identity, memory, authority, pool, wire } = this.#requireOpen()
+    const { identity, memory, authority, pool, gossip } = this.#requireOpen()
     const { trustState } = authority
     const steadyMs = this.#io.clock.steadyMs()
-    const observed = { peers: wire.peers(), isInstalled: memory.value.running !== null }
+    const observed = { peers: gossip.peers(), isInstalled: memory.value.running !== null }
     const state = {
       identity,
       trustState,
       pool,
-      wire,
+      gossip,
       persisted: memory.value,
       staged: this.#staged,
       eras,

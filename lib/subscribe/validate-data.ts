@@ -38,7 +38,7 @@ export async function validateData(
   }
   // A desktop app may bring the only Node on its machine.
   const argv = run[0] === 'node' ? [process.execPath, ...run.slice(1)] : run
-  const { end, said } = await runBounded(argv, {
+  const { end, output } = await runBounded(argv, {
     cwd: tree,
     env,
     timeMs,
@@ -49,7 +49,7 @@ export async function validateData(
     describeValidationFailure(end, timeMs) ??
     ((await isUnchanged(disk, tree, artifact)) ? null : modifiedByValidation)
   if (problem === null) return
-  const lines = said.trimEnd().split(/\r?\n/).map(escapeText)
+  const lines = output.trimEnd().split(/\r?\n/).map(escapeText)
   const text = [`release "${escapeText(release.label)}": ${problem}`, ...lines].join('\n')
   throw new OtaError('HEALTH_FAILED', text.trimEnd(), { facts: { release: release.id } })
 }

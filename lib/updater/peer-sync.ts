@@ -28,8 +28,11 @@ async function waitUntil(
 }
 
 /** For each connected peer, whether it has the same statements. Empty until a trust is known. */
-export function peerAgreement({ authority: { trustState }, wire }: Components): readonly boolean[] {
-  const peers = wire.peers().filter(({ ready }) => ready)
+export function peerAgreement({
+  authority: { trustState },
+  gossip
+}: Components): readonly boolean[] {
+  const peers = gossip.peers().filter(({ ready }) => ready)
   if (trustState.trust === null || peers.length === 0) return []
   const own = authorityDigest(trustState)
   return peers.map(({ digest }) => digest !== null && equal(digest, own))
@@ -37,10 +40,10 @@ export function peerAgreement({ authority: { trustState }, wire }: Components): 
 
 /** Exchanges statements and evidence in both directions. Returns false if `signal` aborts first. */
 export async function syncWithPeers(components: Components, signal: AbortSignal): Promise<boolean> {
-  const { wire } = components
+  const { gossip } = components
   if (!(await waitUntil(() => peerAgreement(components).includes(true), signal))) return false
   let changedMs = performance.now()
-  const unsubscribe = wire.onChange(() => {
+  const unsubscribe = gossip.onChange(() => {
     changedMs = performance.now()
   })
   const isQuiet = (): boolean =>
@@ -50,8 +53,8 @@ export async function syncWithPeers(components: Components, signal: AbortSignal)
   const sinceMs = Math.floor(performance.now())
   // Peers limit the rate of rounds, so back off.
   for (let waitMs = 200; !signal.aborted; waitMs *= 2) {
-    wire.walk()
-    if (await waitUntil(() => wire.settled(sinceMs), signal, waitMs)) return true
+    gossip.startSyncRound()
+    if (await waitUntil(() => gossip.settled(sinceMs), signal, waitMs)) return true
     if (2 * waitMs > roundsMsMax) return !signal.aborted
   }
   return false

@@ -80,7 +80,7 @@ test('S19 a release without a quorum is not fetched', async (t) => {
 test('S19 the quorum is rechecked before unpacking and can be restored', async (t) => {
   const ctx = await upgradable(t)
   let isDelivered = false
-  ctx.machine.beforeAppend = async (lines) => {
+  ctx.deployer.beforeAppend = async (lines) => {
     const isWanted = lines.some((line) => line.tag === 'edge' && line.edge === 1)
     if (isWanted && !isDelivered) {
       isDelivered = true
@@ -91,7 +91,7 @@ test('S19 the quorum is rechecked before unpacking and can be restored', async (
   await ctx.run(HOUR)
   t.ok(isDelivered, 'the release was the target while it had a quorum')
   t.is(ctx.store.fetched, 0, 'the release was not unpacked')
-  t.is(ctx.machine.state.op, null)
+  t.is(ctx.deployer.state.op, null)
   t.alike((await ctx.node.status()).quarantine, [], 'the failure is not attributed to the release')
   await ctx.deliver(signed(second, [3]))
   await ctx.run(2 * HOUR)
@@ -105,12 +105,12 @@ test('S19 the quorum is rechecked after the fetch', async (t) => {
   await ctx.run(HOUR)
   t.is(ctx.store.fetched, 1)
   t.absent(ctx.actions.some((action) => action === 'do verify' || action === 'do place'))
-  t.is(ctx.machine.state.op, null)
+  t.is(ctx.deployer.state.op, null)
 })
 
 test('S19 the quorum is rechecked before cutover; the committed release stays', async (t) => {
   const ctx = await upgradable(t)
-  ctx.machine.beforeAppend = async (lines) => {
+  ctx.deployer.beforeAppend = async (lines) => {
     const isTurn = lines.some((line) => line.tag === 'edge' && line.edge === 7)
     if (isTurn) await ctx.deliver(without2)
   }
@@ -132,7 +132,7 @@ test('S64 during the trial an abort rolls back and a pause does not', async (t) 
   ] as const) {
     const ctx = await upgradable(t)
     await ctx.deliver(second)
-    const isOnTrial = () => ctx.machine.state.op?.state === 'trial'
+    const isOnTrial = () => ctx.deployer.state.op?.state === 'trial'
     for (let guard = 0; guard < 100 && !isOnTrial(); guard++) await ctx.run(2 * MINUTE)
     t.ok(isOnTrial())
     await ctx.deliver(control({ action }))

@@ -111,7 +111,7 @@ test('S81: replaying an older list does not activate a cancelled era', async (t)
 
 test('an era statement without a quorum is ignored', async (t) => {
   const plans = await plansOf(announced, dated, eraStatement({ action: 'cancel', seq: 9 }, [1]))
-  t.alike([plans[0]?.seq, plans[0]?.stand], [2, 'dated'])
+  t.alike([plans[0]?.seq, plans[0]?.status], [2, 'dated'])
 })
 
 test('conflicting era statements are disputed until a higher one arrives', async (t) => {
@@ -260,7 +260,7 @@ test('S83: a fleet-decided date is locked in, postponed or abandoned', async (t)
 
     const ready = step(plans, { nowMs: before, backing: { ready: true, backedPpm: 0, nodes: 100 } })
     t.is(phaseOf(ready), 'signalling', 'a single node cannot lock in a date')
-    t.ok(ready.memory.eras[0]?.backs, 'it signals support')
+    t.ok(ready.memory.eras[0]?.signalsLockIn, 'it signals support')
     const backing = { ready: false, backedPpm: PPM / 2 + 1, nodes: 100 }
     const locked = step(plans, { memory: ready.memory, nowMs: before, backing })
     t.is(phaseOf(locked), 'locked-in')
@@ -268,7 +268,7 @@ test('S83: a fleet-decided date is locked in, postponed or abandoned', async (t)
 
     const late = { ready: true, backedPpm: 0, nodes: 100 }
     const tooLate = step(plans, { nowMs: atMs - HOUR, backing: late })
-    t.absent(tooLate.memory.eras[0]?.backs, 'no new votes on the last day')
+    t.absent(tooLate.memory.eras[0]?.signalsLockIn, 'no new votes on the last day')
     const away = step(plans, { memory: started.memory, nowMs: atMs + HOUR, backing })
     t.is(phaseOf(away), 'active', 'a node that was offline follows the fleet')
   }
@@ -280,7 +280,7 @@ test('S83: near the threshold a fleet agrees, a day before the date', async (t) 
     let memories = Array.from({ length: 100 }, () => noEras)
     for (let hour = 0; hour < 30; hour++) {
       const nowMs = atMs - 30 * HOUR + hour * HOUR
-      const backed = memories.filter(({ eras }) => eras[0]?.backs === true).length
+      const backed = memories.filter(({ eras }) => eras[0]?.signalsLockIn === true).length
       memories = memories.map((memory, n) => {
         const backing = { ready: n < first, backedPpm: (backed * PPM) / 100, nodes: 100 }
         return step(plans, { memory, nowMs, backing }).memory

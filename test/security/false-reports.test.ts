@@ -157,14 +157,14 @@ const tenth = (hex: string) => `operator-${Number.parseInt(hex.slice(0, 2), 16) 
 test('S102 false failure reports from one operator do not halt a release', (t) => {
   const ctx = fleet(5_000, tenth)
   reportStage(ctx, (hex) => tenth(hex) === 'operator-3')
-  const fold = ctx.pool.fold(ctx.hex)
-  t.ok(fold.failed > 3, `${fold.failed} of ${fold.n} treated nodes report failure`)
-  t.is(fold.x, 1, 'one per cent of the arm counts, and at least one node')
-  t.ok(evaluateGate(fold, ctx.rollout).haltLg < thresholds(ctx.rollout).halt)
+  const aggregate = ctx.pool.aggregate(ctx.hex)
+  t.ok(aggregate.failed > 3, `${aggregate.failed} of ${aggregate.n} treated nodes report failure`)
+  t.is(aggregate.x, 1, 'one per cent of the arm counts, and at least one node')
+  t.ok(evaluateGate(aggregate, ctx.rollout).haltLg < thresholds(ctx.rollout).halt)
   const unlabelled = fleet(5_000)
   reportStage(unlabelled, (hex) => tenth(hex) === 'operator-3')
   t.ok(
-    evaluateGate(unlabelled.pool.fold(unlabelled.hex), unlabelled.rollout).haltLg >=
+    evaluateGate(unlabelled.pool.aggregate(unlabelled.hex), unlabelled.rollout).haltLg >=
       thresholds(unlabelled.rollout).halt,
     'without labels the same reports would have halted it'
   )
@@ -173,7 +173,7 @@ test('S102 false failure reports from one operator do not halt a release', (t) =
 test('S102 a crash reported by every operator halts the release', (t) => {
   const ctx = fleet(5_000, tenth)
   reportStage(ctx, () => true)
-  const fold = ctx.pool.fold(ctx.hex)
-  t.is(fold.x, fold.failed, 'failures seen by the typical operator are not capped')
-  t.ok(evaluateGate(fold, ctx.rollout).haltLg >= thresholds(ctx.rollout).halt)
+  const aggregate = ctx.pool.aggregate(ctx.hex)
+  t.is(aggregate.x, aggregate.failed, 'failures seen by the typical operator are not capped')
+  t.ok(evaluateGate(aggregate, ctx.rollout).haltLg >= thresholds(ctx.rollout).halt)
 })

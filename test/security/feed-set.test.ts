@@ -37,7 +37,7 @@ async function feedNode(
   { folder, ...options }: NodeOptions & { readonly folder: string }
 ): Promise<FeedNode> {
   const node = await actNode(t, network, options)
-  const { authority, pool, wire } = node
+  const { authority, pool, gossip } = node
   const { store } = await openStore(t, folder, { stallMs: 500 })
   const alarms: FeedAlarm[] = []
   store.onAlarm((alarm) => alarms.push(alarm))
@@ -52,7 +52,7 @@ async function feedNode(
     await store.openFeeds(authority.trustState.trust?.body.feeds ?? [])
   authority.onChange(() => void open())
   await open()
-  const stop = wire.onStream((stream, peer) => store.replicate(stream, peer))
+  const stop = gossip.onStream((stream, peer) => store.replicate(stream, peer))
   t.teardown(stop, { order: 1 })
   return { ...node, store, blocks, alarms }
 }
@@ -82,7 +82,7 @@ test('S29 a new node that sees both branches still receives every statement', as
   await until('the other', () => two.authority.trustState.trust?.body.version === 2)
   t.alike([paused(one, network), knows(two, network.release)], [false, false])
 
-  const peers = [one, two].map(({ wire }) => wire.address()!)
+  const peers = [one, two].map(({ gossip }) => gossip.address()!)
   const fresh = await feedNode(t, network, { folder: `${dir}/3`, peers })
   link(t, asStore(a), fresh)
   link(t, asStore(b), fresh)
@@ -106,7 +106,7 @@ test('S35 a control reaches all nodes without any working feed', async (t) => {
   const { first, release, pause } = network.statements
   const nodes: FeedNode[] = []
   for (const number of [0, 1, 2]) {
-    const before = nodes.at(-1)?.wire.address()
+    const before = nodes.at(-1)?.gossip.address()
     const peers = before ? [before] : []
     nodes.push(await feedNode(t, network, { folder: `${dir}/${number}`, knows: [first], peers }))
   }
@@ -126,10 +126,10 @@ test('S35 a control reaches all nodes without any working feed', async (t) => {
   await owner.close()
   const publisher = await actNode(t, network, {
     knows: [first, release, pause],
-    peers: [head.wire.address()!]
+    peers: [head.gossip.address()!]
   })
   await until('one node has it', () => paused(head, network))
-  await publisher.wire.close()
+  await publisher.gossip.close()
   await until('all have it', () => nodes.every((node) => paused(node, network)))
   t.is(last.store.feeds().length, 4)
   t.alike(

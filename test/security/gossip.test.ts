@@ -21,16 +21,16 @@ import {
 test('S79 a version mismatch closes gossip but keeps replication', async (t) => {
   const network = makeNetwork()
   const old = await makeNode(t, network, { knows: [network.first] })
-  const peers = [old.wire.address()!]
+  const peers = [old.gossip.address()!]
   const streams: object[] = []
   const newer = await makeNode(t, network, { peers, versions: { low: 3, high: 4 } })
-  newer.wire.onStream((stream) => streams.push(stream))
+  newer.gossip.onStream((stream) => streams.push(stream))
   await until('both know', () =>
     [old, newer].every(({ events }) => events.some(({ event }) => event === 'gossip-version'))
   )
   const facts = old.events.find(({ event }) => event === 'gossip-version')?.facts
   t.alike(facts && 'code' in facts && facts.code, 'PROTOCOL_RANGE')
-  const [seen] = old.wire.peers()
+  const [seen] = old.gossip.peers()
   t.alike([seen?.protoLow, seen?.protoHigh, seen?.ready], [3, 4, false], 'both ranges are shown')
   t.is(streams.length, 1, 'the stream still replicates')
   t.is(newer.authority.trustState.held.size, 0, 'nothing was exchanged on the channel')
@@ -39,20 +39,20 @@ test('S79 a version mismatch closes gossip but keeps replication', async (t) => 
 test('S79 an invalid HELLO closes the connection', async (t) => {
   const network = makeNetwork()
   const node = await makeNode(t, network, { knows: [network.first] })
-  const address = node.wire.address()!
+  const address = node.gossip.address()!
   const bad = [encodeHello({ ...hello, low: 3, high: 2 }), alloc(3), alloc(70_000), alloc(0)]
   for (const greeting of bad) {
     const rogue = await dialAsRogue(t, network, { address, greeting })
     await until('cut', () => rogue.gone)
   }
-  t.is(node.wire.peers().length, 0)
+  t.is(node.gossip.peers().length, 0)
   t.is(node.events.filter(({ event }) => event === 'gossip-cut').length, bad.length)
 })
 
 test('S86 peers over the inbound limit are redirected and disconnected', async (t) => {
   const network = makeNetwork()
   const node = await makeNode(t, network, { knows: [network.first], inboundMax: 2 })
-  const address = node.wire.address()!
+  const address = node.gossip.address()!
   const guests = await Promise.all([
     makeNode(t, network, { peers: [address] }),
     makeNode(t, network, { peers: [address] })
@@ -65,16 +65,16 @@ test('S86 peers over the inbound limit are redirected and disconnected', async (
     rogue.frames.some(({ number }) => number === FRAME.exchange),
     'other peers are suggested'
   )
-  t.is(node.wire.peers().filter(({ outbound }) => !outbound).length, 2)
+  t.is(node.gossip.peers().filter(({ outbound }) => !outbound).length, 2)
   const other = await makeNode(t, network)
-  const dialler = await makeNode(t, network, { inboundMax: 0, peers: [other.wire.address()!] })
-  await until('a full node still dials', () => dialler.wire.peers().some(({ ready }) => ready))
+  const dialler = await makeNode(t, network, { inboundMax: 0, peers: [other.gossip.address()!] })
+  await until('a full node still dials', () => dialler.gossip.peers().some(({ ready }) => ready))
 })
 
 test('S114 three rejects ban a peer but not the statements it sent', async (t) => {
   const network = makeNetwork()
   const node = await makeNode(t, network, { knows: [network.first] })
-  const address = node.wire.address()!
+  const address = node.gossip.address()!
   const rogue = await dialAsRogue(t, network, { address })
   await until('greeted', () => rogue.hellos === 1)
   rogue.channel.send(FRAME.auth, network.second)
@@ -85,7 +85,7 @@ test('S114 three rejects ban a peer but not the statements it sent', async (t) =
   await until('banned', () => rogue.gone)
   t.alike(byes(rogue), [BYE.banned])
   const honest = await makeNode(t, network, { knows: [network.first, network.second] })
-  const both = await makeNode(t, network, { peers: [address, honest.wire.address()!] })
+  const both = await makeNode(t, network, { peers: [address, honest.gossip.address()!] })
   await until('second trust', () => sameTrustState(node, honest) && sameTrustState(both, honest))
   t.pass('the ban applies only to the connection')
 })
@@ -93,13 +93,13 @@ test('S114 three rejects ban a peer but not the statements it sent', async (t) =
 test('S114 a flood is rate-limited while honest peers are served', async (t) => {
   const network = makeNetwork()
   const node = await makeNode(t, network, { knows: [network.first] })
-  const rogue = await dialAsRogue(t, network, { address: node.wire.address()! })
+  const rogue = await dialAsRogue(t, network, { address: node.gossip.address()! })
   await until('greeted', () => rogue.hellos === 1)
   for (let frame = 0; frame < 100; frame++) {
     const items = Array.from({ length: 60 }, (_, index) => item(1, frame * 60 + index))
     rogue.channel.send(FRAME.push, encodePush(items))
   }
-  const honest = await makeNode(t, network, { peers: [node.wire.address()!] })
+  const honest = await makeNode(t, network, { peers: [node.gossip.address()!] })
   await until('an honest peer is served meanwhile', () => sameTrustState(node, honest))
   t.ok(node.pool.items.size <= 300, `${node.pool.items.size} of 6000 examined`)
   t.is(rejects(node.events), 0)
@@ -109,7 +109,7 @@ test('S114 a flood is rate-limited while honest peers are served', async (t) => 
 test('S114 opening too many channels closes the connection', async (t) => {
   const network = makeNetwork()
   const node = await makeNode(t, network, { knows: [network.first] })
-  const rogue = await dialAsRogue(t, network, { address: node.wire.address()! })
+  const rogue = await dialAsRogue(t, network, { address: node.gossip.address()! })
   await until('greeted', () => rogue.hellos === 1)
   const mux = Protomux.from(rogue.stream)
   const encoding = { preencode: noop, encode: noop, decode: () => alloc(0) }
@@ -132,13 +132,13 @@ test('malformed frames never make a handler throw', async (t) => {
   const network = makeNetwork()
   const node = await makeNode(t, network, { knows: [network.first] })
   for (const number of Object.values(FRAME)) {
-    const rogue = await dialAsRogue(t, network, { address: node.wire.address()! })
+    const rogue = await dialAsRogue(t, network, { address: node.gossip.address()! })
     await until('greeted', () => rogue.hellos === 1)
     for (const byte of [0, 1, 0x7f, 0xfd, 0xff]) rogue.channel.send(number, alloc(99).fill(byte))
     await until('judged', () => rogue.gone)
   }
-  t.is(node.wire.peers().length, 0, 'each was disconnected after three rejects')
-  const honest = await makeNode(t, network, { peers: [node.wire.address()!] })
+  t.is(node.gossip.peers().length, 0, 'each was disconnected after three rejects')
+  const honest = await makeNode(t, network, { peers: [node.gossip.address()!] })
   await until('the node lives', () => sameTrustState(node, honest))
   t.is(handlerFaults(node.events), 0)
 })
@@ -152,15 +152,17 @@ test('S113 a members-only network sends non-members only HELLO and BYE', async (
   }
   const node = await makeNode(t, network, { knows, ...certified('n0', 0) })
   const streams: string[] = []
-  node.wire.onStream((_, { key }) => streams.push(toHex(key)))
-  const address = node.wire.address()!
+  node.gossip.onStream((_, { key }) => streams.push(toHex(key)))
+  const address = node.gossip.address()!
   const rogue = await dialAsRogue(t, network, { address })
   const member = await makeNode(t, network, { knows, peers: [address], ...certified('n1', 1) })
   // A new node with an invite presents its certificate even though it has no trust yet.
   const newcomer = await makeNode(t, network, { peers: [address], ...certified('n2', 2) })
-  await until('members are in', () => node.wire.peers().filter(({ ready }) => ready).length === 2)
+  await until('members are in', () => node.gossip.peers().filter(({ ready }) => ready).length === 2)
   await until('trust', () => sameTrustState(newcomer, node))
-  const proven = node.wire.peers().flatMap(({ member: key }) => (key === null ? [] : [toHex(key)]))
+  const proven = node.gossip
+    .peers()
+    .flatMap(({ member: key }) => (key === null ? [] : [toHex(key)]))
   const [n1, n2] = [pairOf('n1').key, pairOf('n2').key]
   t.alike(new Set(proven), new Set([toHex(n1), toHex(n2)]))
   await until('sent away', () => rogue.gone)
@@ -170,7 +172,7 @@ test('S113 a members-only network sends non-members only HELLO and BYE', async (
     [FRAME.bye],
     'nothing but BYE'
   )
-  t.alike(streams.toSorted(), [member, newcomer].map(({ wire }) => toHex(wire.key)).toSorted())
+  t.alike(streams.toSorted(), [member, newcomer].map(({ gossip }) => toHex(gossip.key)).toSorted())
 })
 
 function noop(): void {

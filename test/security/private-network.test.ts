@@ -26,7 +26,7 @@ test('S107 static peers sync with clocks at 1970 or 2099', async (t) => {
   const nodes: Node[] = [source]
   for (const wallMs of wrongClocks.slice(1)) {
     // Connect in a chain, so statements must pass through every node.
-    nodes.push(await makeNode(t, network, { wallMs, peers: [nodes.at(-1)!.wire.address()!] }))
+    nodes.push(await makeNode(t, network, { wallMs, peers: [nodes.at(-1)!.gossip.address()!] }))
   }
   const last = nodes.at(-1)!
   await until('trust and era at the far end', () => sameTrustState(source, last))
@@ -59,20 +59,20 @@ test('S107 four rendezvous nodes form a DHT regardless of their clocks', async (
   t.absent(nodes.some(({ authority }) => authority.trustState.trust === null))
   const { key } = pairOf('rendezvous 0')
   const listed = formatPeer({ host: '127.0.0.1', port: ports[0]!, key })
-  t.is(rendezvous[0]!.wire.address(), listed, 'the address is predictable')
+  t.is(rendezvous[0]!.gossip.address(), listed, 'the address is predictable')
 })
 
 test('S107 clock skew is measured against five peers and does not block sync', async (t) => {
   const network = makeNetwork()
   const peers: string[] = []
   for (let number = 0; number < 5; number++) {
-    const { wire } = await makeNode(t, network, { knows: [network.first] })
-    peers.push(wire.address()!)
+    const { gossip } = await makeNode(t, network, { knows: [network.first] })
+    peers.push(gossip.address()!)
   }
   const late = await makeNode(t, network, { peers, wallMs: () => nowMs - 3 * HOUR })
-  await until('a median', () => late.wire.clockSkewMs() !== null)
+  await until('a median', () => late.gossip.clockSkewMs() !== null)
   // Allow a margin: the wall clocks are frozen, but elapsed time is real.
-  const skewMs = late.wire.clockSkewMs() ?? 0
+  const skewMs = late.gossip.clockSkewMs() ?? 0
   t.ok(Math.abs(skewMs - 3 * HOUR) < HOUR, `${skewMs} ms`)
   await until('trust', () => late.authority.trustState.trust !== null)
 })

@@ -52,12 +52,12 @@ function counting(lists: { count: number }): (authority: Authority) => GossipAut
 const paused = ({ authority }: ActNode, { release }: ActNetwork): boolean =>
   refusals(authority.trustState, release).paused.length > 0
 
-const addressOf = (node: ActNode): string => node.wire.address()!
+const addressOf = (node: ActNode): string => node.gossip.address()!
 
 const waitForPeers = async (node: ActNode, peers: number): Promise<void> => {
   await until(
     `${peers} peers`,
-    () => node.wire.peers().filter(({ ready }) => ready).length >= peers
+    () => node.gossip.peers().filter(({ ready }) => ready).length >= peers
   )
 }
 
@@ -99,7 +99,7 @@ test('S44 a withheld control is fetched from an honest peer', async (t) => {
     equal(authorityDigest(node.authority.trustState), authorityDigest(honest.authority.trustState))
   )
   t.absent(hiders.some((hider) => paused(hider, network)))
-  t.is(node.wire.peers().length, 3, 'withholding peers stay connected')
+  t.is(node.gossip.peers().length, 3, 'withholding peers stay connected')
 })
 
 test('S44 a statement listed but not served is requested from the next peer', async (t) => {
@@ -117,22 +117,22 @@ test('S44 a statement listed but not served is requested from the next peer', as
   // Timers are accelerated, so the first peer is asked several times.
   await until('the pause', () => paused(node, network))
   t.is(rejects(node.events), 0)
-  t.ok(node.wire.peers().some(({ key, ready }) => ready && equal(key, lister.wire.key)))
+  t.ok(node.gossip.peers().some(({ key, ready }) => ready && equal(key, lister.gossip.key)))
 })
 
 test('S40 S44 an unknown beacon digest triggers requests to all peers', async (t) => {
   const network = actNetwork([5])
   const { node, knows, asked } = await surrounded(t, network)
   const named = await beaconOf(network, network.statements.pause)
-  node.wire.publish(beaconBy(network, 5, named))
+  node.gossip.publish(beaconBy(network, 5, named))
   const claim = node.pool.claim(testNowMs)
   t.alike([claim?.code, claim?.by, claim?.majority], ['WITHHELD', ['p5'], true])
   await asked('both peers were asked')
-  node.wire.publish(beaconBy(network, 5, named, { seq: 2 }))
+  node.gossip.publish(beaconBy(network, 5, named, { seq: 2 }))
   t.is(node.pool.claim(testNowMs)?.alarm, true, 'twice in a row')
 
-  node.wire.search(true)
-  t.is(node.wire.rung, 1)
+  node.gossip.search(true)
+  t.is(node.gossip.searchStep, 1)
   await asked('asked again by the search')
   const late = { count: 0 }
   const peers = [addressOf(node)]
@@ -142,8 +142,8 @@ test('S40 S44 an unknown beacon digest triggers requests to all peers', async (t
   await actNode(t, network, { knows: [...knows, network.statements.pause], peers })
   await until('the pause', () => paused(node, network))
   t.is(node.pool.claim(testNowMs), null, 'the claim is resolved')
-  node.wire.search(false)
-  t.is(node.wire.rung, 0)
+  node.gossip.search(false)
+  t.is(node.gossip.searchStep, 0)
   t.ok(node.events.some(({ event }) => event === 'search-over'))
 })
 
@@ -152,13 +152,13 @@ test('S40 one beacon of three is no majority, and a past digest is ignored', asy
   const { node, asked } = await surrounded(t, network)
   const behind = beaconBodyFor(node.authority)
   await node.authority.intake(network.statements.pause, 'test')
-  node.wire.publish(beaconBy(network, 5, behind))
+  node.gossip.publish(beaconBy(network, 5, behind))
   t.is(node.pool.claim(testNowMs), null, 'a digest this node had: the beacon is behind')
   const unknown = { ...behind, digest: idOf(99) }
-  node.wire.publish(beaconBy(network, 6, unknown))
+  node.gossip.publish(beaconBy(network, 6, unknown))
   t.is(node.pool.claim(testNowMs)?.majority, false)
   await asked('the request')
-  node.wire.publish(beaconBy(network, 7, unknown))
+  node.gossip.publish(beaconBy(network, 7, unknown))
   t.is(node.pool.claim(testNowMs)?.majority, true, 'two of three beacons')
 })
 
@@ -166,10 +166,10 @@ test('S39 a withheld trust announced by a beacon is detected and fetched', async
   const network = actNetwork([5])
   const { node, asked } = await surrounded(t, network)
   const second = secondTrust(network, {})
-  node.wire.publish(beaconBy(network, 5, await beaconOf(network, second)))
+  node.gossip.publish(beaconBy(network, 5, await beaconOf(network, second)))
   t.is(node.pool.claim(testNowMs)?.code, 'TRUST_WITHHELD')
   await asked('all were asked')
-  node.wire.search(true)
+  node.gossip.search(true)
   const { first } = network.statements
   await actNode(t, network, { knows: [first, second], peers: [addressOf(node)] })
   await until('the trust', () => node.authority.trustState.trust?.body.version === 2)
@@ -179,9 +179,9 @@ test('S39 a withheld trust announced by a beacon is detected and fetched', async
 test('S39 a false claim is dropped when its beacon key is removed', async (t) => {
   const network = actNetwork([5])
   const { node } = await surrounded(t, network)
-  node.wire.publish(beaconBy(network, 5, { trustVersion: 9, trustId: idOf(9), digest: idOf(99) }))
+  node.gossip.publish(beaconBy(network, 5, { trustVersion: 9, trustId: idOf(9), digest: idOf(99) }))
   t.is(node.pool.claim(testNowMs)?.code, 'TRUST_WITHHELD')
-  node.wire.search(true)
+  node.gossip.search(true)
   const { first } = network.statements
   const knows = [first, secondTrust(network, { beacons: [6] })]
   await actNode(t, network, { knows, peers: [addressOf(node)] })

@@ -41,7 +41,7 @@ export function splitIntoWindows(
     const previousEnd = windows[windows.length - 1]?.source.end ?? 0
     windows.push({
       target,
-      source: expandToWindow(sourceHull(group), previousEnd, { sourceSize, most: max })
+      source: expandToWindow(sourceHull(group), previousEnd, { sourceSize, max })
     })
     group = []
   }
@@ -75,8 +75,7 @@ function sliceLargeFile({ target, partner }: FilePair, max: number): readonly Fi
     const to = Math.min(size, from + step)
     slices.push({
       target: { start: target.start + from, end: target.start + to },
-      partner:
-        partner === null ? null : proportionalRange(partner, { from, to, size, margin, most: max })
+      partner: partner === null ? null : proportionalRange(partner, { from, to, size, margin, max })
     })
   }
   return slices
@@ -89,10 +88,10 @@ function proportionalRange(
     readonly to: number
     readonly size: number
     readonly margin: number
-    readonly most: number
+    readonly max: number
   }
 ): ByteRange {
-  const { from, to, size, margin, most: max } = slice
+  const { from, to, size, margin, max } = slice
   const partnerSize = partner.end - partner.start
   const start = Math.max(0, Math.floor((from * partnerSize) / size) - margin)
   const end = Math.min(partnerSize, Math.ceil((to * partnerSize) / size) + margin)
@@ -115,7 +114,7 @@ function sourceHull(group: readonly FilePair[]): ByteRange | null {
 function expandToWindow(
   hull: ByteRange | null,
   previousEnd: number,
-  { sourceSize, most: max }: { readonly sourceSize: number; readonly most: number }
+  { sourceSize, max }: { readonly sourceSize: number; readonly max: number }
 ): ByteRange {
   const centre = hull ?? {
     start: Math.min(previousEnd, sourceSize),

@@ -35,26 +35,26 @@ export interface UpdateCheckResult {
  */
 export async function checkForUpdates(
   node: Pick<Node, 'status'>,
-  { clock, authority, pool, wire }: Pick<ControlDeps, 'clock' | 'authority' | 'pool' | 'wire'>
+  { clock, authority, pool, gossip }: Pick<ControlDeps, 'clock' | 'authority' | 'pool' | 'gossip'>
 ): Promise<UpdateCheckResult> {
   const before = authority.trustState
-  if (readyPeers(wire).length === 0) {
+  if (readyPeers(gossip).length === 0) {
     throw new OtaError('NO_PEERS', 'no peer is connected', {
       hint: 'see the peers with: ota-node status'
     })
   }
   // Starting a search queries all peers at once. A search already in progress is left running.
-  const isSearching = wire.rung > 0
-  wire.search(true)
+  const isSearching = gossip.searchStep > 0
+  gossip.search(true)
   await waitForAnswers(
     clock,
-    () => countAgreeing(wire, authority.trustState) === readyPeers(wire).length
+    () => countAgreeing(gossip, authority.trustState) === readyPeers(gossip).length
   )
-  if (!isSearching && isUpToDate(pool, clock.wallMs())) wire.search(false)
+  if (!isSearching && isUpToDate(pool, clock.wallMs())) gossip.search(false)
   const { trustState } = authority
   const news = newlyAdmitted(before, trustState)
   const newest = findNewerRelease(trustState, await node.status())
-  const asked = readyPeers(wire).length
+  const asked = readyPeers(gossip).length
   const peersText = `${pluralize(asked, 'peer')} asked`
   if (news.length === 0 && newest === null) {
     throw new OtaError('NOTHING_TO_DO', `${peersText}, there is nothing new`)
@@ -64,7 +64,7 @@ export async function checkForUpdates(
   const next = newest === null ? 'no newer release' : `newest release ${toShortZ32(newest)}`
   return {
     asked,
-    agree: countAgreeing(wire, trustState),
+    agree: countAgreeing(gossip, trustState),
     news,
     newest: newest && toZ32(newest),
     message: `${peersText}: ${received}, ${next}`
@@ -77,13 +77,13 @@ function isUpToDate(pool: ControlDeps['pool'], nowMs: number): boolean {
   return (state === 'none' || state === 'fresh') && pool.claim(nowMs) === null
 }
 
-function readyPeers(wire: ControlDeps['wire']): ReturnType<ControlDeps['wire']['peers']> {
-  return wire.peers().filter((peer) => peer.ready)
+function readyPeers(gossip: ControlDeps['gossip']): ReturnType<ControlDeps['gossip']['peers']> {
+  return gossip.peers().filter((peer) => peer.ready)
 }
 
-function countAgreeing(wire: ControlDeps['wire'], trustState: TrustState): number {
+function countAgreeing(gossip: ControlDeps['gossip'], trustState: TrustState): number {
   const digest = authorityDigest(trustState)
-  return readyPeers(wire).filter((peer) => peer.digest !== null && equal(peer.digest, digest))
+  return readyPeers(gossip).filter((peer) => peer.digest !== null && equal(peer.digest, digest))
     .length
 }
 

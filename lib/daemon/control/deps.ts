@@ -17,7 +17,10 @@ export interface ControlDeps {
   readonly authority: Pick<Authority, 'trustState' | 'height'>
   readonly pool: Pool
   readonly store: Pick<ReleaseStore, 'feeds'>
-  readonly wire: Pick<GossipNetwork, 'peers' | 'search' | 'rung' | 'behind' | 'relayAddress'> & {
+  readonly gossip: Pick<
+    GossipNetwork,
+    'peers' | 'search' | 'searchStep' | 'behind' | 'relayAddress'
+  > & {
     readonly status?: { readonly hasClone: boolean }
   }
   readonly mirrors: Pick<MirrorSet, 'views'>

@@ -22,7 +22,7 @@ export function createControlHandlers(
 ): ControlApi {
   return {
     status: async () => {
-      const relay = deps.wire.relayAddress()
+      const relay = deps.gossip.relayAddress()
       const mirrors = deps.mirrors.views()
       const status = await node.status()
       const names = { running: node.runs(), next: status.next?.release ?? null }
@@ -34,7 +34,7 @@ export function createControlHandlers(
       return {
         ...status,
         slot: ownSlot(deps),
-        cloned: deps.wire.status?.hasClone === true,
+        cloned: deps.gossip.status?.hasClone === true,
         mirrors,
         relay,
         behind,

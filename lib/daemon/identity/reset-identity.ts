@@ -122,8 +122,10 @@ async function forget({ disk }: Ports, home: string): Promise<void> {
     const journal: JournalFile = await JournalFile.open(disk, home, () => journal.lastMs)
     if (journal.fault !== null) throw new OtaError(journal.fault, `cannot write to ${home}/journal`)
     const memory = rolloutNote.read(journal.notes)
-    const runs = Object.entries(memory.runs).map(([id, run]) => [id, { ...run, mine: [] }] as const)
-    const fresh = { ...memory, runs: Object.fromEntries(runs), census: null, eraWord: null }
+    const runs = Object.entries(memory.runs).map(
+      ([id, run]) => [id, { ...run, enrolments: [] }] as const
+    )
+    const fresh = { ...memory, runs: Object.fromEntries(runs), census: null, eraSignal: null }
     await journal.note(rolloutNote.key, rolloutNote.encode(fresh))
   }
   for (const name of ['keys', 'said']) await disk.remove(join(home, 'daemon', name))

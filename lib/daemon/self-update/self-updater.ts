@@ -65,9 +65,9 @@ export class SelfUpdater {
       own,
       local: daemonAppSettings,
       onFatal: (error) => this.#onError(error),
-      machine: {
+      deployer: {
         check: async (tree) => await checkDaemon(disk, tree),
-        means: {
+        capabilities: {
           jail: async () => await Promise.resolve(noJail),
           watches: () => Promise.resolve(null)
         }

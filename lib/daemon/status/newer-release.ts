@@ -14,10 +14,10 @@ export interface BehindView {
 
 /** Returns null unless the signed release is known: a peer's claim alone proves nothing. */
 export function findNewerFleetRelease({
-  wire,
+  gossip,
   authority
-}: Pick<ControlDeps, 'wire' | 'authority'>): BehindView | null {
-  const claim = wire.behind()
+}: Pick<ControlDeps, 'gossip' | 'authority'>): BehindView | null {
+  const claim = gossip.behind()
   const known = claim === null ? null : findHeldRelease(authority.trustState, claim.release)
   if (claim === null || known === null) return null
   const { label, head } = known.body

@@ -11,7 +11,7 @@ import { buildFleetReport } from './fleet-report.ts'
 export function publishStatus(
   { config, identity, pool }: DaemonContext,
   node: Node,
-  wire: GossipNetwork,
+  gossip: GossipNetwork,
   failures: FailureStore
 ): Closable {
   const read = async () => {
@@ -19,8 +19,8 @@ export function publishStatus(
     const name = publicName(config, status.member && !pool.isOpen)
     return buildFleetReport({ status, why, name, failures: failures.all })
   }
-  if (config.policy.status !== 'off') wire.status.report({ pair: identity.pair, read })
-  return { close: node.onEvent(() => wire.status.refresh()) }
+  if (config.policy.status !== 'off') gossip.status.report({ pair: identity.pair, read })
+  return { close: node.onEvent(() => gossip.status.refresh()) }
 }
 
 /** Without an invite the publisher may be a stranger, so the host name is not disclosed. */

@@ -104,7 +104,7 @@ export class AppControl {
   }
 
   /** Sends a line that needs no answer. Returns false if it was not delivered. */
-  async tell(slot: SlotName, line: string): Promise<boolean> {
+  async sendLine(slot: SlotName, line: string): Promise<boolean> {
     try {
       return await this.#send(slot, line)
     } catch (error) {

@@ -60,7 +60,7 @@ export async function probeFailure(
 }
 
 /** Only exit code 0 passes (S89). */
-export function commandFailure({ end, said: rawOutput }: CommandResult): string | null {
+export function commandFailure({ end, output: rawOutput }: CommandResult): string | null {
   const output = rawOutput.trim() === '' ? '' : `: ${rawOutput.trim().slice(-excerptMax)}`
   if (end.timedOut) return `command timed out${output}`
   if (end.overflowed) return `command printed too much${output}`

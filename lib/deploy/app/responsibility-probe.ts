@@ -42,7 +42,7 @@ export class ResponsibilityProbe {
 }
 
 /** The number on the last output line; null if the command failed or printed none. */
-export function parseResponsibility({ end, said: output }: CommandResult): number | null {
+export function parseResponsibility({ end, output }: CommandResult): number | null {
   const text = output.trim().split('\n').at(-1) ?? ''
   const succeeded = end.exit === 0 && !end.timedOut && !end.overflowed
   return succeeded && /^\d{1,3}$/.test(text) && Number(text) <= maxValue ? Number(text) : null

@@ -122,7 +122,7 @@ export class DataSlots {
     if (spec.validate === undefined) return null
     const { cwd, env } = spawnOrder(spec, gen, home.places(release, gen))
     const bounds = { cwd, env, timeMs, signal }
-    const { end, said: output } = await this.#runner.run(spec.validate, bounds)
+    const { end, output } = await this.#runner.run(spec.validate, bounds)
     const message = describeValidationFailure(end, timeMs)
     if (message !== null) {
       return { reason: 'validation', message, exitCode: end.exit, signal: end.signal, output }

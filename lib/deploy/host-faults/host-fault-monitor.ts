@@ -180,7 +180,7 @@ export class HostFaultMonitor {
       if (this.#isClosed) return
       log('host-fault-repaired', { release, text: fault.text })
       failures.clear(release)
-      this.forward({ tag: 'retry', release, room: true })
+      this.forward({ tag: 'retry', release, isRepaired: true })
     }
     this.#cancelPoll = null
     this.watch()

@@ -42,17 +42,17 @@ export function evaluateShadow(end: JailRunResult, rules: ShadowRules): ShadowVe
   const network = evaluateNetwork(end, rules)
   const isWritten = end.written.length > 0
   const hasFailed = isWritten || end.answer === 'fail'
-  const doubt = hasFailed ? whyInconclusive(end, rules) : null
-  const outcome = doubt === null ? (hasFailed ? 'fail' : end.answer) : 'unavailable'
+  const inconclusiveReason = hasFailed ? whyInconclusive(end, rules) : null
+  const outcome = inconclusiveReason === null ? (hasFailed ? 'fail' : end.answer) : 'unavailable'
   const shadow: ShadowAnswer = rules.shadow === 'off' ? 'off' : outcome
   const why = [
     ...(isWritten ? [`the app wrote to the live state: ${end.written.join(', ')}`] : []),
     ...(end.why === '' ? [] : [end.why]),
-    ...(doubt === null ? [] : [doubt]),
+    ...(inconclusiveReason === null ? [] : [inconclusiveReason]),
     ...(network.why === '' ? [] : [network.why])
   ]
   const reasons: readonly (ShadowReason | null)[] = [
-    isWritten && doubt === null ? 'shadow-write' : null,
+    isWritten && inconclusiveReason === null ? 'shadow-write' : null,
     network.answer === 'fail' ? 'phone-home' : null,
     shadow === 'fail' ? end.reason : null
   ]

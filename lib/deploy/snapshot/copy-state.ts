@@ -20,8 +20,8 @@ const { COPYFILE_EXCL, COPYFILE_FICLONE_FORCE, O_NOFOLLOW, O_NONBLOCK, O_RDONLY 
 
 export interface CopyOptions {
   /** The source does not change. An overlay needs this: its behaviour is undefined otherwise. */
-  readonly still: boolean
-  readonly ways?: readonly CopyMethod[]
+  readonly isSourceStable: boolean
+  readonly methods?: readonly CopyMethod[]
   /** Size limit for a full copy. */
   readonly maxBytes?: number
   /** Program search path. */
@@ -78,7 +78,7 @@ interface Task {
 
 async function tryMethods(task: Task, options: CopyOptions): Promise<CopyResult> {
   const reasons: string[] = []
-  for (const method of options.ways ?? copyMethods) {
+  for (const method of options.methods ?? copyMethods) {
     const reason = await findObstacle(method, task, options)
     if (reason !== null) {
       reasons.push(`${method}: ${reason}`)
@@ -108,7 +108,7 @@ async function findObstacle(
     case 'reflink':
       return (await canReflink(from, into)) ? null : 'the file system does not support reflinks'
     case 'overlay':
-      if (!options.still) return 'the state is in use'
+      if (!options.isSourceStable) return 'the state is in use'
       if (plan.excluded.length > 0) return 'parts of the state are left out'
       if (!(await isOwnedByJailUser(from))) return 'the files do not belong to the jail user'
       return (await canOverlay(into, options.path)) ? null : 'overlays cannot be mounted'

@@ -21,7 +21,7 @@ export type Consistency = 'crash' | 'freeze' | 'still'
 
 export type Snapshot = CopyResult & { readonly consistency: Consistency; readonly ms: number }
 
-export interface SnapshotOptions extends Omit<CopyOptions, 'still'> {
+export interface SnapshotOptions extends Omit<CopyOptions, 'isSourceStable'> {
   readonly asked: 'crash' | 'freeze'
   /** Null: the app does not run. */
   readonly app: Freezer | null
@@ -44,13 +44,15 @@ export async function takeSnapshot(
     consistency,
     ms: Math.round(clock.steadyMs() - start)
   })
-  if (app === null) return done('still', await copyState(from, into, { ...rest, still: true }))
-  if (mode === 'crash') return done('crash', await copyState(from, into, { ...rest, still: false }))
+  if (app === null)
+    return done('still', await copyState(from, into, { ...rest, isSourceStable: true }))
+  if (mode === 'crash')
+    return done('crash', await copyState(from, into, { ...rest, isSourceStable: false }))
   try {
     if (!(await app.freeze()))
       return done('crash', unavailable('the app did not confirm the freeze'))
     const frozen = clock.steadyMs()
-    const result = await copyState(from, into, { ...rest, still: false })
+    const result = await copyState(from, into, { ...rest, isSourceStable: false })
     const took = Math.round(clock.steadyMs() - frozen)
     if (result.tag === 'unavailable' || took <= frozenMs) return done('freeze', result)
     return done('crash', unavailable(`the copy took ${took} ms, but a freeze lasts ${frozenMs} ms`))

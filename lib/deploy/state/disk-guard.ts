@@ -13,7 +13,7 @@ class OutOfSpace extends Error {}
  * `over` means that the hook exceeded its limit; `none` that the disk filled up for another reason.
  */
 export class DiskGuard {
-  room: 'enough' | 'over' | 'none' = 'enough'
+  space: 'enough' | 'over' | 'none' = 'enough'
   readonly #clock: Clock
   readonly #folder: string
   readonly #maxBytes: number | null
@@ -25,7 +25,7 @@ export class DiskGuard {
     this.#maxBytes = maxBytes
   }
 
-  /** Runs `work`. Returns null if it was aborted for lack of space; `room` gives the cause. */
+  /** Runs `work`. Returns null if it was aborted for lack of space; `space` gives the cause. */
   async during<T>(
     work: (signal: AbortSignal) => Promise<T>,
     outer: AbortSignal | undefined
@@ -65,7 +65,7 @@ export class DiskGuard {
 
   /** Walks the folder only if free space has dropped enough, and once at the end. */
   async #isFull(when: { readonly startFree: number; readonly atEnd: boolean }): Promise<boolean> {
-    if (this.room !== 'enough') return true
+    if (this.space !== 'enough') return true
     const folder = this.#folder
     const { startFree, atEnd } = when
     const free = await freeDiskBytes(folder)
@@ -74,9 +74,9 @@ export class DiskGuard {
     if (!isLow && !atEnd && startFree - free < maxBytes) return false
     const { bytes } = await measureState(folder)
     if (bytes > maxBytes || (isLow && bytes > Math.max(startFree / 4, diskMarginBytes / 8)))
-      this.room = 'over'
-    else if (isLow) this.room = 'none'
-    return this.room !== 'enough'
+      this.space = 'over'
+    else if (isLow) this.space = 'none'
+    return this.space !== 'enough'
   }
 }
 

@@ -36,7 +36,7 @@ export interface HookOutcome {
   /** The end of its output. */
   readonly output: string
   /** The disk space status; see `DiskGuard`. */
-  readonly room: 'enough' | 'over' | 'none'
+  readonly space: 'enough' | 'over' | 'none'
 }
 
 const RESULT_BYTES = MIB
@@ -81,8 +81,8 @@ export async function runHook(clock: Clock, jail: Jail, job: HookJob): Promise<H
         }),
       job.signal
     )
-    if (end === null) return { verdict: outOfSpace, result: null, output: '', room: guard.room }
-    return await outcomeOf(job, end, { file: join(result, 'result.json'), room: guard.room })
+    if (end === null) return { verdict: outOfSpace, result: null, output: '', space: guard.space }
+    return await outcomeOf(job, end, { file: join(result, 'result.json'), space: guard.space })
   } finally {
     await fs.rm(result, { recursive: true, force: true })
   }
@@ -97,7 +97,7 @@ const outOfSpace: HookVerdict = {
 async function outcomeOf(
   job: HookJob,
   end: JailExit,
-  at: { readonly file: string; readonly room: HookOutcome['room'] }
+  at: { readonly file: string; readonly space: HookOutcome['space'] }
 ): Promise<HookOutcome> {
   const result = job.requiresResult ? await readResult(at.file) : null
   const hasResult = job.requiresResult ? result !== null : null
@@ -106,7 +106,7 @@ async function outcomeOf(
     result,
     exitCode: end.exit,
     output: toText(end.output).split('\n').slice(-20).join('\n').slice(-2_048),
-    room: at.room
+    space: at.space
   }
 }
 

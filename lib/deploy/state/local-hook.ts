@@ -8,7 +8,7 @@ import { interpretHookExit } from './hook-verdict.ts'
 export interface LocalHookFailure {
   readonly tag: 'retry' | 'failed'
   readonly text: string
-  readonly said: string
+  readonly output: string
   readonly exitCode: number | null
 }
 
@@ -24,7 +24,7 @@ export async function runLocalHook(
   const argv = hooks[when]
   if (argv === null) return null
   const { LANG = 'C.UTF-8' } = process.env
-  const { end, said } = await runBounded(argv, {
+  const { end, output } = await runBounded(argv, {
     cwd: '/',
     env: { PATH: systemPath, LANG, ...env },
     timeMs: hooks.timeoutMs
@@ -32,11 +32,11 @@ export async function runLocalHook(
   const verdict = interpretHookExit(end, hooks.dialect)
   if (verdict.tag === 'done' || verdict.tag === 'absent') return null
   const text = verdict.tag === 'retry' ? 'asked to be retried later' : verdict.text
-  return { tag: verdict.tag, text, said, exitCode: end.exit }
+  return { tag: verdict.tag, text, output, exitCode: end.exit }
 }
 
 /** A failed hook as `status` and `why` show it. */
 export function hookFailure(release: string, when: string, hook: LocalHookFailure): FailureInput {
-  const { text, said: output, exitCode } = hook
+  const { text, output, exitCode } = hook
   return { release, source: 'hook', message: `[hooks] ${when}: ${text}`, exitCode, output }
 }

@@ -94,8 +94,8 @@ async function readableState(
   if (process.getuid?.() !== 0) return old
   const { uid } = await onDisk('stat', old, async () => await lstat(old))
   if (uid === Number(jailUser)) return old
-  const ways = ['reflink', 'copy'] as const
-  const result = await copyState(old, join(scratch, 'old'), { still: true, ways })
+  const methods = ['reflink', 'copy'] as const
+  const result = await copyState(old, join(scratch, 'old'), { isSourceStable: true, methods })
   if (result.tag === 'copied') {
     await chownForJail(result.copy.path, jail.path)
     return result.copy.path
@@ -147,14 +147,14 @@ class TransitionRunner {
     const [owner, hook] = down ? [before, downHook(before)] : [after, after.ota.migrate]
     if (hook === null) return this.#failed('migrate', 'the release has no migration command')
     const label = down ? 'migrate.down' : 'migrate'
-    const { verdict, output, result, room } = await this.#runHook(owner, {
+    const { verdict, output, result, space } = await this.#runHook(owner, {
       hook,
       reads: { OTA_STATE_OLD: this.#old },
       writes: { OTA_STATE_NEW: made },
       requiresResult: true
     })
-    if (room === 'none') return this.#failed('disk', `${label}: the disk is full`)
-    if (room === 'over') return this.#failed('migrate', `${label}: exceeded the disk limit`)
+    if (space === 'none') return this.#failed('disk', `${label}: the disk is full`)
+    if (space === 'over') return this.#failed('migrate', `${label}: exceeded the disk limit`)
     if (verdict.tag === 'retry') return { tag: 'retry' }
     if (verdict.tag !== 'done' || result === null) {
       return this.#failed('migrate', `${label}: ${textOf(verdict)}`, output)
@@ -173,14 +173,14 @@ class TransitionRunner {
   ): Promise<TransitionResult | { readonly tag: 'counted'; readonly side: CheckedState }> {
     const { check, state: rules } = version.ota
     if (check === null) return { tag: 'counted', side: { rules, found: null } }
-    const { verdict, result, output, room } = await this.#runHook(version, {
+    const { verdict, result, output, space } = await this.#runHook(version, {
       hook: check,
       reads: { OTA_STATE_DIR: state },
       writes: {},
       requiresResult: true
     })
     if (verdict.tag === 'retry') return { tag: 'retry' }
-    if (room === 'none') return this.#failed('disk', `check ${when}: the disk is full`)
+    if (space === 'none') return this.#failed('disk', `check ${when}: the disk is full`)
     // A failed check of the old version is not the new version's fault (S76).
     const reason = when === 'before' ? 'baseline-bad' : 'check'
     if (verdict.tag !== 'done' || result === null) {

@@ -70,7 +70,7 @@ export class CensusSet {
     this.ref = ref
   }
 
-  hasRoom(ticket: bigint, hex: string): boolean {
+  canStore(ticket: bigint, hex: string): boolean {
     const worst = this.#order[censusMax - 1]
     return worst === undefined || ticket < worst.ticket || worst.hex === hex
   }

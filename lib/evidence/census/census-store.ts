@@ -73,7 +73,7 @@ export class CensusStore {
     const { interval, signer } = evidence
     const placement = this.place(anchor, interval, signer, nowMs)
     const hex = toHex(signer)
-    if (placement === null || !placement.set.hasRoom(placement.ticket, hex)) return ignored
+    if (placement === null || !placement.set.canStore(placement.ticket, hex)) return ignored
     const id = evidenceId(evidence)
     const { ref } = placement.set
     if (placement.set.holds(toHex(id), hex)) return { ...duplicate, id, ref }

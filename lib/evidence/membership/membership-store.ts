@@ -32,7 +32,7 @@ interface StoredMembership {
 
 /**
  * Stores memberships and resolves node keys to seats. Memberships outside the common slots are sent
- * along with their nodes' evidence (see `vouch`) and retained while in use.
+ * along with their nodes' evidence (see `membershipFor`) and retained while in use.
  */
 export class MembershipStore {
   readonly #slots: SlotRegistry
@@ -91,7 +91,7 @@ export class MembershipStore {
   }
 
   /** The membership that peers need to accept this evidence, or null if they already have it. */
-  vouch(evidence: Bytes): Bytes | null {
+  membershipFor(evidence: Bytes): Bytes | null {
     if (!this.#common.isPartial) return null
     const seat = this.#slots.slotOf(signerIn(evidence))
     if (seat === null || this.#common.has(seat.slotId)) return null

@@ -143,7 +143,7 @@ function toCandidate<T>(
 ): CandidateRecord | null {
   const hex = toHex(evidence.signer)
   const { ref, rank, payload } = details
-  if (!records.hasRoom({ hex, rank, seq: evidence.seq })) return null
+  if (!records.canStore({ hex, rank, seq: evidence.seq })) return null
   return {
     ref,
     has: (idHex) => records.has(hex, idHex),

@@ -48,7 +48,7 @@ export class RankedRecords<T> {
   }
 
   /** Whether a record could be stored. Called before its signature is verified. */
-  hasRoom({ hex, rank, seq }: { readonly hex: string; rank: U64; seq: number }): boolean {
+  canStore({ hex, rank, seq }: { readonly hex: string; rank: U64; seq: number }): boolean {
     const existing = this.#find(hex)
     if (existing !== undefined) return seq >= seqOf(existing)
     const worst = this.#order[this.#max - 1]
@@ -76,7 +76,7 @@ export class RankedRecords<T> {
 
   /** Estimated memory use. */
   get bytes(): number {
-    return this.#order.length * OVERHEAD_BYTES.voice
+    return this.#order.length * OVERHEAD_BYTES.rankedRecord
   }
 
   clear(): void {

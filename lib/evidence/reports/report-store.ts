@@ -79,7 +79,7 @@ export class ReportStore {
     const arm = entry.armOf(evidence, seat)
     const claimedArm = body.tag === 'enrol' ? body.enrol.arm : body.outcome.arm
     if (arm === null || arm !== claimedArm) return ignored
-    if (!entry.hasRoom(evidence, arm, hex)) return ignored
+    if (!entry.canStore(evidence, arm, hex)) return ignored
     const id = evidenceId(evidence)
     const ref = entry.refOf(evidence, arm)
     if (entry.holds(evidence, arm, hex, toHex(id))) return { ...duplicate, id, ref }
@@ -99,7 +99,7 @@ export class ReportStore {
     const { word } = evidence.body.verdict
     const rank = verdictRank(rollout.lottery, evidence.signer)
     // The cutoff uses the signed fleet size, so nodes that join late compute the same one (S105).
-    if (rank >= verdictCutoff(rollout.bands.nodes) || !verdicts.hasRoom(word, rank, hex)) {
+    if (rank >= verdictCutoff(rollout.bands.nodes) || !verdicts.canStore(word, rank, hex)) {
       return ignored
     }
     const id = evidenceId(evidence)

@@ -23,7 +23,7 @@ export interface ReportPosition {
   readonly stratum: number
   readonly rank: bigint
   /** Whether a hold has doubled the number of reporters. */
-  readonly calledUp?: boolean
+  readonly reservesActive?: boolean
 }
 
 /** A reporting key, as bytes and in hex. */
@@ -49,7 +49,7 @@ export class RolloutEvidence {
   readonly #aggregator: Aggregator
   readonly #isSeated: (node: ReporterKey) => boolean
   #verdictCache: { readonly version: number; readonly reading: MajorityVerdict } | null = null
-  #aggregateCache: { readonly version: number; readonly fold: Aggregate } | null = null
+  #aggregateCache: { readonly version: number; readonly aggregate: Aggregate } | null = null
   #version = 0
   /** Set once the reports are evicted, so that peers cannot fill the sets again. */
   #isEvicted = false
@@ -88,9 +88,9 @@ export class RolloutEvidence {
   }
 
   /** Whether a report has a rank among the k of its set. */
-  hasRoom(evidence: Evidence, arm: Arm, hex: string): boolean {
+  canStore(evidence: Evidence, arm: Arm, hex: string): boolean {
     const set = this.#setFor(evidence, arm)
-    return set?.hasRoom(this.#rank(evidence), hex) ?? false
+    return set?.canStore(this.#rank(evidence), hex) ?? false
   }
 
   /** Whether this exact report is stored. */
@@ -128,14 +128,14 @@ export class RolloutEvidence {
     return isInserted
   }
 
-  fold(): Aggregate {
+  aggregate(): Aggregate {
     if (this.#aggregateCache?.version !== this.#version) {
       this.#aggregateCache = {
         version: this.#version,
-        fold: this.#aggregator.aggregate([...this.#sets.values()])
+        aggregate: this.#aggregator.aggregate([...this.#sets.values()])
       }
     }
-    return this.#aggregateCache.fold
+    return this.#aggregateCache.aggregate
   }
 
   /** All reporters. In a small plan, that is every enrolled node. */
@@ -144,11 +144,11 @@ export class RolloutEvidence {
   }
 
   /** Whether a report is still needed: its set has fewer than k reporters of lower rank. */
-  needsReport({ stage, arm, stratum, rank, calledUp }: ReportPosition): boolean {
+  needsReport({ stage, arm, stratum, rank, reservesActive }: ReportPosition): boolean {
     const set = this.#sets.get(setKey(stage, arm, stratum))
     if (set === undefined) return true
     const { k, more } = set.options
-    return set.isAmong(calledUp === true ? more : k, { rank, hex: '' })
+    return set.isAmong(reservesActive === true ? more : k, { rank, hex: '' })
   }
 
   /** Whether any node has reported. */

@@ -65,7 +65,7 @@ export class StageSet {
   }
 
   /** Whether a rank would be among those that are kept. */
-  hasRoom(rank: bigint, hex: string): boolean {
+  canStore(rank: bigint, hex: string): boolean {
     return this.isAmong(this.options.more, { rank, hex })
   }
 

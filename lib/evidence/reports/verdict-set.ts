@@ -41,7 +41,7 @@ export class VerdictSet {
   version = 0
   #views: { readonly version: number; readonly views: readonly SetView[] } | null = null
 
-  hasRoom(kind: VerdictKind, rank: bigint, hex: string): boolean {
+  canStore(kind: VerdictKind, rank: bigint, hex: string): boolean {
     const worst = this.#order[kind][verdictsMax - 1]
     return worst === undefined || rank < worst.rank || worst.hex === hex
   }

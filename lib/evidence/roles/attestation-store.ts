@@ -74,15 +74,15 @@ export class AttestationStore implements RoleStore<AttestationPayload> {
     return slotRecords(this.#slot(record)).some(({ idHex }) => idHex === record.idHex)
   }
 
-  hasRoom(record: AttestationRecord): boolean {
+  canStore(record: AttestationRecord): boolean {
     return slotRecords(merge(this.#slot(record), record)).includes(record)
   }
 
-  add(record: AttestationRecord): 'news' | 'quiet' {
+  add(record: AttestationRecord): 'fresh' | 'stale' {
     const slots = this.#releases.get(record.payload.hex) ?? new Map<string, AttestationSlot>()
     slots.set(slotKey(record), merge(this.#slot(record), record))
     this.#releases.set(record.payload.hex, slots)
-    return 'news'
+    return 'fresh'
   }
 
   setContext(context: RoleContext): void {

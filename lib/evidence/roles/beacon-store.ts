@@ -52,17 +52,17 @@ export class BeaconStore implements RoleStore<Beacon> {
     return entry?.records.some(({ idHex }) => idHex === record.idHex) ?? false
   }
 
-  hasRoom(record: BeaconRecord): boolean {
+  canStore(record: BeaconRecord): boolean {
     return merge(this.#entries(record.signer), record).some(({ records }) =>
       records.includes(record)
     )
   }
 
-  add(record: BeaconRecord): 'news' | 'quiet' {
+  add(record: BeaconRecord): 'fresh' | 'stale' {
     const highest = this.#entries(record.signer)[0]?.seq ?? -1
     this.#keys.set(record.signer, merge(this.#entries(record.signer), record))
     // An older beacon is kept as a fallback but not relayed.
-    return record.seq < highest ? 'quiet' : 'news'
+    return record.seq < highest ? 'stale' : 'fresh'
   }
 
   setContext(context: RoleContext): void {

@@ -74,14 +74,14 @@ export class BrakeStore implements RoleStore<BrakePayload> {
   }
 
   /** Refuses a key's fourth brake in an epoch. Expired brakes stay stored, which blocks replays. */
-  hasRoom(record: RoleRecord<BrakePayload>): boolean {
+  canStore(record: RoleRecord<BrakePayload>): boolean {
     const existing = this.#groups.get(recordKey(record))
     if (existing !== undefined)
       return this.#selectVariants([...existing.records, record]).includes(record)
     return this.#withinQuota([...this.#groups.values(), newGroup(record)]).has(recordKey(record))
   }
 
-  add(record: RoleRecord<BrakePayload>): 'news' | 'quiet' {
+  add(record: RoleRecord<BrakePayload>): 'fresh' | 'stale' {
     const key = recordKey(record)
     const existing = this.#groups.get(key)
     const records = this.#selectVariants([...(existing?.records ?? []), record])
@@ -90,7 +90,7 @@ export class BrakeStore implements RoleStore<BrakePayload> {
     const counted = this.#withinQuota([...this.#groups.values()])
     for (const name of this.#groups.keys()) if (!counted.has(name)) this.#groups.delete(name)
     // A lifted brake is stored to block replays, but not relayed.
-    return records.some(({ id }) => isLifted(this.#context.trustState, id)) ? 'quiet' : 'news'
+    return records.some(({ id }) => isLifted(this.#context.trustState, id)) ? 'stale' : 'fresh'
   }
 
   setContext(context: RoleContext): void {

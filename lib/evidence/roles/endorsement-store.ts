@@ -61,16 +61,16 @@ export class EndorsementStore implements RoleStore<EndorsementPayload> {
     return this.#recordsFor(payload.hex).some((record) => record.idHex === idHex)
   }
 
-  hasRoom(record: EndorsementRecord): boolean {
+  canStore(record: EndorsementRecord): boolean {
     return newest([...this.#recordsFor(record.payload.hex), record]).includes(record)
   }
 
-  add(record: EndorsementRecord): 'news' {
+  add(record: EndorsementRecord): 'fresh' {
     this.#byRelease.set(
       record.payload.hex,
       newest([...this.#recordsFor(record.payload.hex), record])
     )
-    return 'news'
+    return 'fresh'
   }
 
   setContext(context: RoleContext): void {

@@ -162,10 +162,10 @@ export class RoleEvidence {
     if (store.has(record)) return { ...duplicate, ...base }
     if (record.tsMs > nowMs + maxClockSkewMs) return this.#handleFutureDated(record, evidence)
     // Include the id so that gossip does not request the record again.
-    if (record.endMs < nowMs || !store.hasRoom(record)) return { ...ignored, ...base }
+    if (record.endMs < nowMs || !store.canStore(record)) return { ...ignored, ...base }
     if (!this.#verify(evidence)) return { ...rejected, id: record.id }
     this.#version++
-    if (store.add(record) === 'quiet') return { ...ignored, ...base }
+    if (store.add(record) === 'stale') return { ...ignored, ...base }
     return { ...base, answer: 'accepted', spread: 'eager' }
   }
 
@@ -187,7 +187,7 @@ export class RoleEvidence {
 
   #restoreInto(store: RoleStore<unknown>, evidence: Evidence, receivedMs: number): void {
     const record = store.read(evidence, receivedMs)
-    if (record === null || !store.hasRoom(record) || !this.#verify(evidence)) return
+    if (record === null || !store.canStore(record) || !this.#verify(evidence)) return
     store.add(record)
     this.#version++
   }

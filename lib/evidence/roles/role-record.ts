@@ -28,9 +28,9 @@ export interface RoleStore<T> {
   refOf(record: RoleRecord<T>): SetRef
   has(record: RoleRecord<T>): boolean
   /** Whether the record would be stored. Called before the signature is verified. */
-  hasRoom(record: RoleRecord<T>): boolean
+  canStore(record: RoleRecord<T>): boolean
   /** Adds a verified record. Returns `news` if it should be relayed. */
-  add(record: RoleRecord<T>): 'news' | 'quiet'
+  add(record: RoleRecord<T>): 'fresh' | 'stale'
   /** Drops records whose key or release is no longer in the trust state. */
   setContext(context: RoleContext): void
   /** The records that peers would still accept. */

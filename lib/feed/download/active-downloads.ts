@@ -46,7 +46,7 @@ export class ActiveDownloads {
     const { cores, stallMs, mirrors, ...deps } = this.#deps
     const { onAlarm, signal } = options
     if (this.#stopError !== null) throw this.#stopError
-    const downloadDeps = { ...deps, resting: this.#cooldowns, onAlarm }
+    const downloadDeps = { ...deps, cooldowns: this.#cooldowns, onAlarm }
     const download = new CoreDownload(downloadDeps, await cores.openActive(ref.key), {
       stallMs,
       signal,

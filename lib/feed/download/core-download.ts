@@ -41,8 +41,8 @@ interface Wait {
   /** Timeout for this wait, even if other blocks keep arriving. */
   readonly withinMs: number
   readonly promise: Promise<Bytes>
-  readonly fail: (error: unknown) => void
-  readonly give: (block: Bytes) => void
+  readonly reject: (error: unknown) => void
+  readonly resolve: (block: Bytes) => void
 }
 
 /** A sparse download of one core: only the requested blocks are fetched. */
@@ -167,7 +167,7 @@ export class CoreDownload {
   stop(error: unknown): void {
     this.#stopError ??= error
     this.#scheduler.close()
-    for (const waiter of this.#waiters) waiter.fail(error)
+    for (const waiter of this.#waiters) waiter.reject(error)
     this.#waiters.clear()
   }
 
@@ -189,10 +189,10 @@ export class CoreDownload {
   }
 
   #addWaiter(index: number, withinMs: number): Wait {
-    let [give, fail]: [Wait['give'], Wait['fail']] = [noop, noop]
-    const promise = new Promise<Bytes>((resolve, reject) => {
-      give = resolve
-      fail = reject
+    let [resolve, reject]: [Wait['resolve'], Wait['reject']] = [noop, noop]
+    const promise = new Promise<Bytes>((onBlock, onError) => {
+      resolve = onBlock
+      reject = onError
     })
     // The promise is never awaited if the block turns out to be on disk.
     promise.catch(noop)
@@ -201,8 +201,8 @@ export class CoreDownload {
       sinceMs: this.#deps.clock.steadyMs(),
       withinMs,
       promise,
-      give,
-      fail
+      resolve,
+      reject
     }
     this.#waiters.add(waiter)
     this.#start()
@@ -238,7 +238,7 @@ export class CoreDownload {
     this.#lastBlockMs = this.#deps.clock.steadyMs()
     this.#cache.put(index, block)
     this.#options.onBytes(block.byteLength)
-    for (const waiter of this.#waiters) if (waiter.index === index) waiter.give(block)
+    for (const waiter of this.#waiters) if (waiter.index === index) waiter.resolve(block)
   }
 
   #expireWaiters(nowMs: number): void {
@@ -247,7 +247,7 @@ export class CoreDownload {
       const isLate = nowMs - waiter.sinceMs >= waiter.withinMs
       if (!isLate && nowMs - Math.max(waiter.sinceMs, this.#lastBlockMs) < limitMs) continue
       this.#waiters.delete(waiter)
-      waiter.fail(this.#timeoutError(Math.min(limitMs, waiter.withinMs)))
+      waiter.reject(this.#timeoutError(Math.min(limitMs, waiter.withinMs)))
     }
   }
 

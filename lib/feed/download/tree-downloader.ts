@@ -31,7 +31,7 @@ export interface TreeRequest {
 /** Route failures for one tree. Kept across attempts so that a bad route is not retried. */
 export interface RouteFailures {
   /** Routes that produced invalid data. */
-  readonly wrong: Set<string>
+  readonly invalidRoutes: Set<string>
   /** Cost of the largest failed route other than chunks. */
   lostBytes: number
 }
@@ -134,10 +134,10 @@ export class TreeDownloader {
   }
 
   #withoutFailed(routes: readonly DownloadRoute[]): DownloadRoute[] {
-    const { wrong } = this.#deps.failures
-    const hadPatch = routes.some((route) => usesPatch(route) && wrong.has(routeKey(route)))
+    const { invalidRoutes } = this.#deps.failures
+    const hadPatch = routes.some((route) => usesPatch(route) && invalidRoutes.has(routeKey(route)))
     const usable = routes.filter(
-      (route) => !wrong.has(routeKey(route)) && !(hadPatch && usesPatch(route))
+      (route) => !invalidRoutes.has(routeKey(route)) && !(hadPatch && usesPatch(route))
     )
     // Chunks can fail because a local file changed, so they remain the last resort.
     return usable.length > 0 ? usable : routes.filter(({ tag }) => tag === 'chunks')
@@ -154,7 +154,7 @@ export class TreeDownloader {
     if (!isOtaError(error)) return
     const { failures, log } = this.#deps
     const isInvalid = invalidDataCodes.some((code) => isOtaError(error, code))
-    if (isInvalid) failures.wrong.add(routeKey(route))
+    if (isInvalid) failures.invalidRoutes.add(routeKey(route))
     else this.#unavailable.add(routeKey(route))
     if (route.tag !== 'chunks') failures.lostBytes = Math.max(failures.lostBytes, route.cost)
     const core = toHex(this.#request.artifact.tree.key)
@@ -171,10 +171,10 @@ export class TreeDownloader {
     const { open, log } = this.#deps
     const { artifact } = this.#request
     const stored = await this.#storedBytes(items)
-    const toCome = Math.min(costMax, await remainingBytes(open, artifact, route))
+    const bytesLeft = Math.min(costMax, await remainingBytes(open, artifact, route))
     const limit = this.#budget(items)
-    if (toCome === 0 || stored + toCome <= limit) return true
-    log('fetch-budget', { route: route.tag, stored, toCome, limit })
+    if (bytesLeft === 0 || stored + bytesLeft <= limit) return true
+    log('fetch-budget', { route: route.tag, stored, toCome: bytesLeft, limit })
     return false
   }
 
@@ -184,10 +184,10 @@ export class TreeDownloader {
 
   #budget(items: readonly PatchIndexItem[]): number {
     const { artifact, lgwinMax } = this.#request
-    const { wrong, lostBytes } = this.#deps.failures
+    const { invalidRoutes, lostBytes } = this.#deps.failures
     const solid = items.find((item) => item.kind === 'solid' && item.place.lgwin <= lgwinMax)
     // If the solid stream failed, the budget must allow for chunks instead.
-    const isUsable = !this.#unavailable.has('solid') && !wrong.has('solid')
+    const isUsable = !this.#unavailable.has('solid') && !invalidRoutes.has('solid')
     const solidBytes = solid?.kind === 'solid' && isUsable ? solid.place.bytes : null
     return downloadBudget({ treeBytes: artifact.tree.bytes, solidBytes, lostBytes })
   }

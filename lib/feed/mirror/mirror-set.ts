@@ -24,9 +24,9 @@ export interface MirrorConsumer {
   wants(ids: readonly AuthId[]): readonly Bytes[]
   /** Receives a requested statement. Returns false if it shows that the mirror misbehaves. */
   take(bytes: Bytes, id: Bytes): Promise<boolean>
-  lacks(evidence: Bytes): boolean
+  wantsEvidence(evidence: Bytes): boolean
   /** Like `take`, for evidence. */
-  hear(bytes: Bytes, id: Bytes): boolean
+  takeEvidence(bytes: Bytes, id: Bytes): boolean
   /** Whether the node also gets updates from peers. */
   hasPeers(): boolean
 }
@@ -191,11 +191,11 @@ export class MirrorSet extends Resource {
     }
     this.#missingCores.delete(mirror)
     await this.#readStatements(mirror, index.statements, consumer)
-    const missing = index.evidence.filter((id) => consumer.lacks(id))
+    const missing = index.evidence.filter((id) => consumer.wantsEvidence(id))
     for (const id of missing.slice(0, maxFilesPerPoll)) {
       if (this.#stop.signal.aborted) return
       const bytes = await mirror.evidence(id)
-      if (bytes !== null && !consumer.hear(bytes, id)) throw invalidContentError('evidence')
+      if (bytes !== null && !consumer.takeEvidence(bytes, id)) throw invalidContentError('evidence')
     }
   }
 

@@ -214,7 +214,7 @@ export class BlockScheduler {
       const decision = decideHedge(first, this.#windowFor(peer), context.isEnd)
       if (decision === 'no') continue
       // The first request also fetches the core's length and can go to only one peer at a time.
-      const isMoved = decision === 'instead' || this.#core.length === 0
+      const isMoved = decision === 'move' || this.#core.length === 0
       if (!isMoved && !this.#requests.duplicate(index, peer)) continue
       if (isMoved && !this.#requests.move(index, peer)) this.#pending.delete(index)
       else if (isMoved) {

@@ -64,7 +64,7 @@ export interface PeerSelectorDeps {
   readonly clock: Clock
   readonly random: Random
   readonly log: Log
-  readonly resting: PeerCooldowns
+  readonly cooldowns: PeerCooldowns
   readonly streams: () => readonly object[]
   readonly dataOf: (stream: object) => object | null
   readonly onAlarm: ((alarm: PeerAlarm) => void) | undefined
@@ -73,7 +73,7 @@ export interface PeerSelectorDeps {
 }
 
 interface PeerStats {
-  readonly pace: RateMeter
+  readonly meter: RateMeter
   /** Since when the peer has continuously had pending requests. Null while idle. */
   sinceMs: number | null
   blockMs: number
@@ -133,7 +133,7 @@ export class PeerSelector {
     const nowMs = this.#deps.clock.steadyMs()
     this.#lastMs = nowMs
     const stats = this.#statsFor(from, nowMs)
-    stats.pace.add(bytes, nowMs)
+    stats.meter.add(bytes, nowMs)
     stats.blockMs = nowMs
   }
 
@@ -197,9 +197,9 @@ export class PeerSelector {
   }
 
   #untriedStreams(nowMs: number): object[] {
-    const { resting, streams } = this.#deps
+    const { cooldowns, streams } = this.#deps
     return streams().filter(
-      (stream) => !this.#triedAtMs.has(stream) && !resting.has(remoteKey(stream), nowMs)
+      (stream) => !this.#triedAtMs.has(stream) && !cooldowns.has(remoteKey(stream), nowMs)
     )
   }
 
@@ -232,11 +232,13 @@ export class PeerSelector {
     }
     const isFull = peers.length >= fetchPeersMax && this.#untriedStreams(nowMs).length > 0
     for (const peer of peers) {
-      const { sinceMs, blockMs, pace } = this.#statsFor(peer, nowMs)
+      const { sinceMs, blockMs, meter } = this.#statsFor(peer, nowMs)
       if (sinceMs === null || this.activePeers.length < 2) continue
-      const rate = pace.rate(nowMs)
+      const rate = meter.rate(nowMs)
       const others = this.activePeers.filter((other) => other !== peer)
-      const best = Math.max(...others.map((other) => this.#statsFor(other, nowMs).pace.rate(nowMs)))
+      const best = Math.max(
+        ...others.map((other) => this.#statsFor(other, nowMs).meter.rate(nowMs))
+      )
       const isSlow = nowMs - sinceMs >= slowAfterMs && rate < slowBytes
       if (isSlow && (isFull || best > fasterFactor * Math.max(rate, 1))) {
         this.#drop(peer, 'slow', { rate, best })
@@ -268,14 +270,14 @@ export class PeerSelector {
   #startCooldown(peer: HypercorePeer, reason: DropReason): string {
     const name = toHex(peer.remotePublicKey)
     const nowMs = this.#deps.clock.steadyMs()
-    this.#deps.resting.add(name, nowMs + cooldownMs[reason])
+    this.#deps.cooldowns.add(name, nowMs + cooldownMs[reason])
     this.#deps.log('peer-dropped', { peer: name, why: reason, core: toHex(this.#core.key) })
     this.#close(peer)
     return name
   }
 
   #isOnCooldown(peer: HypercorePeer, nowMs: number): boolean {
-    return this.#deps.resting.has(toHex(peer.remotePublicKey), nowMs)
+    return this.#deps.cooldowns.has(toHex(peer.remotePublicKey), nowMs)
   }
 
   /** Closes this core's channel and leaves the connection open. */
@@ -288,7 +290,7 @@ export class PeerSelector {
   #statsFor(peer: HypercorePeer, nowMs: number): PeerStats {
     const existing = this.#stats.get(peer)
     if (existing !== undefined) return existing
-    const stats = { pace: new RateMeter(nowMs, slowAfterMs), sinceMs: null, blockMs: nowMs }
+    const stats = { meter: new RateMeter(nowMs, slowAfterMs), sinceMs: null, blockMs: nowMs }
     this.#stats.set(peer, stats)
     return stats
   }

@@ -22,11 +22,11 @@ export function decideHedge(
   pending: PeerLatency & { readonly elapsedMs: number; readonly tries: number },
   idlePeer: PeerLatency,
   isEndgame: boolean
-): 'beside' | 'instead' | 'no' {
+): 'duplicate' | 'move' | 'no' {
   const usualMs = pending.answerMs ?? 0
   const lateMs = Math.max(minHedgeDelayMs * 2 ** pending.tries, lateFactor * usualMs)
-  if (pending.elapsedMs >= lateMs) return 'beside'
+  if (pending.elapsedMs >= lateMs) return 'duplicate'
   const isClearlyFaster =
     idlePeer.answerMs !== null && idlePeer.answerMs + minSavingMs < usualMs - pending.elapsedMs
-  return isEndgame && isClearlyFaster ? 'instead' : 'no'
+  return isEndgame && isClearlyFaster ? 'move' : 'no'
 }

@@ -22,8 +22,8 @@ export interface FeedReaderEvents {
   block(feed: Bytes, index: number, bytes: Bytes): Promise<boolean>
   /** The feed was rejected permanently. `proof` should be stored. */
   ended(alarm: FatalAlarm, proof: unknown): Promise<void>
-  /** Called on each poll. `isHeard` is true if the feed is available from peers. */
-  polled(feed: Bytes, isHeard: boolean): Promise<void>
+  /** Called on each poll. `hasResponded` is true if the feed is available from peers. */
+  polled(feed: Bytes, hasResponded: boolean): Promise<void>
 }
 
 export interface FeedReaderOptions {

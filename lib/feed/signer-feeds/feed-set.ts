@@ -197,13 +197,13 @@ export class FeedSet {
     for (const listener of this.#alarmListeners) listener(alarm)
   }
 
-  async #updateLiveness(feed: Bytes, isHeard: boolean): Promise<void> {
+  async #updateLiveness(feed: Bytes, hasResponded: boolean): Promise<void> {
     const name = toHex(feed)
     const nowMs = this.#clock.steadyMs()
     const elapsedMs = nowMs - (this.#lastPollMs.get(name) ?? nowMs)
     this.#lastPollMs.set(name, nowMs)
     if (this.#liveness === null || this.#isOwn(feed)) return
-    const observation = { elapsedMs, hasPeers: this.#hasPeers(), isHeard }
+    const observation = { elapsedMs, hasPeers: this.#hasPeers(), hasResponded }
     const { before, after } = await this.#liveness.observe(feed, observation)
     if (before.isDead && !after.isDead) {
       this.#log('feed-back', { feed: name })
@@ -233,7 +233,7 @@ export class FeedSet {
         // Delete the local copy so that this node does not serve a forked branch.
         if (!this.#isOwn(alarm.feed)) this.#cores.erase(alarm.feed).catch(inBackground)
       },
-      polled: async (feed, isHeard) => await this.#updateLiveness(feed, isHeard)
+      polled: async (feed, hasResponded) => await this.#updateLiveness(feed, hasResponded)
     }
   }
 

@@ -20,15 +20,15 @@ export interface FeedObservation {
   /** Without peers, silence says nothing about the feed. */
   readonly hasPeers: boolean
   /** A peer has the feed, and this node has read at least one of its blocks. */
-  readonly isHeard: boolean
+  readonly hasResponded: boolean
 }
 
 /** Applies one observation. A dead feed recovers as soon as it is available again. */
 export function updateLiveness(
   liveness: FeedLiveness,
-  { elapsedMs, hasPeers, isHeard }: FeedObservation
+  { elapsedMs, hasPeers, hasResponded }: FeedObservation
 ): FeedLiveness {
-  if (isHeard) return initialLiveness
+  if (hasResponded) return initialLiveness
   if (!hasPeers) return liveness
   const silentMs = Math.min(deadAfterMs, liveness.silentMs + Math.min(elapsedMs, maxIntervalMs))
   return { silentMs, isDead: silentMs >= deadAfterMs }

@@ -205,7 +205,7 @@ export class DataConnections {
   }
 
   #scheduleIdleCheck(): void {
-    this.#timers.once('look', idleCheckIntervalMs, () => {
+    this.#timers.once('idle-check', idleCheckIntervalMs, () => {
       for (const state of this.#states.values()) this.#closeIfIdle(state)
       this.#scheduleIdleCheck()
     })

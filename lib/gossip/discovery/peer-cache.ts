@@ -15,14 +15,14 @@ const minConnectedMs = 10 * MINUTE
 const dialTimeoutMs = 15 * SECOND
 
 export interface PeerCacheDialler {
-  visit(peer: StaticPeer): void
+  dialAddress(peer: StaticPeer): void
   forget(key: Bytes): void
 }
 
 /** Persistence for the cache. Losing it is harmless. */
 export interface PeerCacheStore {
   /** The saved `HOST:PORT#KEY` addresses. Invalid entries are ignored. */
-  readonly kept: readonly string[]
+  readonly saved: readonly string[]
   readonly keep: (peers: readonly string[]) => void
 }
 
@@ -48,7 +48,7 @@ export class PeerCache {
     this.#store = store
     this.#dialler = dialler
     this.#timers = new TimerGroup(context.clock)
-    for (const text of store.kept.slice(0, maxCachedPeers)) {
+    for (const text of store.saved.slice(0, maxCachedPeers)) {
       const peer = tryParsePeer(text)
       if (peer !== null) this.#peers.set(toHex(peer.key), peer)
     }
@@ -63,10 +63,10 @@ export class PeerCache {
   }
 
   /** Dials `count` random cached peers that are not connected, and removes those that fail. */
-  visit(count: number): void {
+  dial(count: number): void {
     const disconnected = [...this.#peers].filter(([name]) => !this.#connected.has(name))
     for (const [name, peer] of sampleItems(this.#context.random, disconnected, count)) {
-      this.#dialler.visit(peer)
+      this.#dialler.dialAddress(peer)
       this.#timers.once(`visit ${name}`, dialTimeoutMs, () => {
         this.#dialler.forget(peer.key)
         if (!this.#connected.has(name)) this.#remove(name)

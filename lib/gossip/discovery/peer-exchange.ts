@@ -67,7 +67,7 @@ export class PeerExchange {
    * Asks all peers for more keys and dials `count` known ones at random, regardless of the current
    * peer count. This helps an isolated group find the rest of the network (S37).
    */
-  reachOut(count: number): void {
+  findPeers(count: number): void {
     for (const peer of this.#options.peers()) {
       if (peer.ready) peer.send(FRAME.exchange, encodeExchange([]))
     }

@@ -44,7 +44,7 @@ export class SharedSwarm implements SwarmAdapter {
     this.#topics.refresh(onError)
   }
 
-  meet(subscriptions: readonly TopicSubscription[], onError: (error: unknown) => void): void {
+  setTopics(subscriptions: readonly TopicSubscription[], onError: (error: unknown) => void): void {
     this.#subscriptions = subscriptions
     if (!this.#isClosed) this.#topics.update(subscriptions, onError)
   }
@@ -59,7 +59,7 @@ export class SharedSwarm implements SwarmAdapter {
     if (!this.#isClosed) this.#topics.update(this.#subscriptions, noop)
   }
 
-  revisit(): void {
+  redialStaticPeers(): void {
     // The app manages its own static peers.
   }
 
@@ -74,7 +74,7 @@ export class SharedSwarm implements SwarmAdapter {
     this.#swarm.joinPeer(key)
   }
 
-  visit({ key }: StaticPeer): void {
+  dialAddress({ key }: StaticPeer): void {
     this.#swarm.joinPeer(key)
   }
 

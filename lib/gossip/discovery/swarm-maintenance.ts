@@ -22,7 +22,7 @@ export interface SwarmMaintenanceOptions {
   readonly fleetSize: () => number
   readonly report: (error: unknown) => void
   /** May replace one outbound peer. `isDue` is true once an hour. */
-  readonly turnOver: (isDue: boolean) => void
+  readonly rotatePeer: (isDue: boolean) => void
 }
 
 /**
@@ -31,7 +31,7 @@ export interface SwarmMaintenanceOptions {
  */
 export class SwarmMaintenance {
   readonly #context: Pick<GossipContext, 'clock' | 'random' | 'log'>
-  readonly #swarm: Pick<SwarmAdapter, 'key' | 'meet' | 'refresh' | 'revisit'>
+  readonly #swarm: Pick<SwarmAdapter, 'key' | 'setTopics' | 'refresh' | 'redialStaticPeers'>
   readonly #options: SwarmMaintenanceOptions
   readonly #timers: TimerGroup
   #bits = 0
@@ -40,7 +40,7 @@ export class SwarmMaintenance {
 
   constructor(
     context: Pick<GossipContext, 'clock' | 'random' | 'log'>,
-    swarm: Pick<SwarmAdapter, 'key' | 'meet' | 'refresh' | 'revisit'>,
+    swarm: Pick<SwarmAdapter, 'key' | 'setTopics' | 'refresh' | 'redialStaticPeers'>,
     options: SwarmMaintenanceOptions
   ) {
     this.#context = context
@@ -57,8 +57,8 @@ export class SwarmMaintenance {
   }
 
   start(): void {
-    this.#timers.once('move', firstReshardMs, () => this.#reshard())
-    this.#timers.once('look', sleepCheckIntervalMs, () => this.#checkForSleep())
+    this.#timers.once('reshard', firstReshardMs, () => this.#reshard())
+    this.#timers.once('sleep-check', sleepCheckIntervalMs, () => this.#checkForSleep())
     this.#scheduleRotation(1)
   }
 
@@ -68,13 +68,13 @@ export class SwarmMaintenance {
 
   /** Redials static peers and repeats the topic lookups now. */
   reconnect(): void {
-    this.#swarm.revisit(this.#options.report)
+    this.#swarm.redialStaticPeers(this.#options.report)
     this.#swarm.refresh(this.#options.report)
   }
 
   #scheduleRotation(count: number): void {
-    this.#timers.once('turn', rotationIntervalMs, () => {
-      this.#options.turnOver(count % rotationsPerHour === 0)
+    this.#timers.once('rotation', rotationIntervalMs, () => {
+      this.#options.rotatePeer(count % rotationsPerHour === 0)
       this.#scheduleRotation(count + 1)
     })
   }
@@ -89,12 +89,12 @@ export class SwarmMaintenance {
       this.#context.log('gossip-shards', { nodes, shards: 2 ** this.#bits })
     if (this.#bits > 0 || previousBits > 0) {
       const sharding = { bits: this.#bits, turn: this.#turn }
-      this.#swarm.meet(
+      this.#swarm.setTopics(
         topicsForNode(this.#options.network, this.#swarm.key, sharding),
         this.#options.report
       )
     }
-    this.#timers.once('move', reshardIntervalMs, () => this.#reshard())
+    this.#timers.once('reshard', reshardIntervalMs, () => this.#reshard())
   }
 
   #checkForSleep(): void {
@@ -105,7 +105,7 @@ export class SwarmMaintenance {
       this.#context.log('gossip-awake', { sleptMs: gapMs })
       this.reconnect()
     }
-    this.#timers.once('look', sleepCheckIntervalMs, () => this.#checkForSleep())
+    this.#timers.once('sleep-check', sleepCheckIntervalMs, () => this.#checkForSleep())
   }
 
   #now(): { readonly wallMs: number; readonly steadyMs: number } {

@@ -63,12 +63,12 @@ export interface SwarmAdapter {
   open(onError: (error: unknown) => void): Promise<void>
   refresh(onError: (error: unknown) => void): void
   /** Replaces the set of joined topics. */
-  meet(subscriptions: readonly TopicSubscription[], onError: (error: unknown) => void): void
+  setTopics(subscriptions: readonly TopicSubscription[], onError: (error: unknown) => void): void
   /** Closes all connections and stops dialling and listening until `resume`. */
   suspend(): Promise<void>
   resume(): Promise<void>
   /** Resolves and dials the static peers again. */
-  revisit(onError: (error: unknown) => void): void
+  redialStaticPeers(onError: (error: unknown) => void): void
   /**
    * Rejoins the network, with a new key and port unless either is fixed. Returns whether they
    * changed. `onLeaving` is called before the old swarm is closed.
@@ -76,7 +76,7 @@ export interface SwarmAdapter {
   renew(onError: (error: unknown) => void, onLeaving: () => void): Promise<boolean>
   dial(key: Bytes): void
   /** Dials a peer at its last known address, without a DHT lookup. */
-  visit(peer: StaticPeer): void
+  dialAddress(peer: StaticPeer): void
   forget(key: Bytes): void
   address(): string | null
   /** `HOST:PORT#KEY` of the relay that this node runs, if any. */
@@ -127,7 +127,7 @@ export class OwnedSwarm implements SwarmAdapter {
     if (Array.isArray(this.#options.bootstrap)) dht.detectOpenPort().catch(onError)
   }
 
-  meet(subscriptions: readonly TopicSubscription[], onError: (error: unknown) => void): void {
+  setTopics(subscriptions: readonly TopicSubscription[], onError: (error: unknown) => void): void {
     this.#subscriptions = subscriptions
     this.#join(this.#instance, onError)
   }
@@ -140,7 +140,7 @@ export class OwnedSwarm implements SwarmAdapter {
     await this.#instance.swarm.resume()
   }
 
-  revisit(onError: (error: unknown) => void): void {
+  redialStaticPeers(onError: (error: unknown) => void): void {
     for (const peer of this.#options.peers) this.#dialStaticPeer(this.#instance, peer, onError)
   }
 
@@ -187,7 +187,7 @@ export class OwnedSwarm implements SwarmAdapter {
     this.#instance.swarm.joinPeer(key)
   }
 
-  visit(peer: StaticPeer): void {
+  dialAddress(peer: StaticPeer): void {
     const { dht, swarm } = this.#instance
     // Cached hosts are IP addresses, so there is no DNS lookup that could fail.
     const dial = (): void => void (this.#isClosed || swarm.destroyed || swarm.joinPeer(peer.key))

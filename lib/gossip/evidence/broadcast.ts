@@ -154,7 +154,7 @@ export class Broadcast {
   send(peer: Peer, item: Bytes): void {
     const state = this.#states.get(peer)
     if (state === undefined || state.out.length >= inboxMax) return
-    const membership = this.#context.pool.vouch?.(item) ?? null
+    const membership = this.#context.pool.membershipFor?.(item) ?? null
     if (membership !== null && !state.sentMemberships.has(membership)) {
       state.sentMemberships.add(membership)
       evictOldest(state.sentMemberships, maxSentMemberships)

@@ -13,15 +13,15 @@ const restartDelayMs = HOUR
 /** `dueMs` is the monotonic time of the next step, or null if no search is running. */
 export interface SearchState {
   /** The last step taken, or 0. */
-  readonly rung: number
+  readonly step: number
   readonly dueMs: number | null
 }
 
-export const idleSearch: SearchState = { rung: 0, dueMs: null }
+export const idleSearch: SearchState = { step: 0, dueMs: null }
 
 /** Starts a search with its first step due immediately. A running search is unchanged. */
 export function beginSearch(state: SearchState, nowMs: number): SearchState {
-  return state.dueMs === null ? { rung: 0, dueMs: nowMs } : state
+  return state.dueMs === null ? { step: 0, dueMs: nowMs } : state
 }
 
 /**
@@ -31,13 +31,13 @@ export function beginSearch(state: SearchState, nowMs: number): SearchState {
 export function advanceSearch(
   state: SearchState,
   nowMs: number
-): { readonly ladder: SearchState; readonly rung: SearchStep | null } {
+): { readonly state: SearchState; readonly step: SearchStep | null } {
   const { dueMs } = state
-  if (dueMs === null || nowMs < dueMs) return { ladder: state, rung: null }
+  if (dueMs === null || nowMs < dueMs) return { state, step: null }
   // Always in the range 1 to 6.
-  const step = ((state.rung % lastStep) + 1) as SearchStep
+  const step = ((state.step % lastStep) + 1) as SearchStep
   return {
-    ladder: { rung: step, dueMs: nowMs + (step === lastStep ? restartDelayMs : stepIntervalMs) },
-    rung: step
+    state: { step, dueMs: nowMs + (step === lastStep ? restartDelayMs : stepIntervalMs) },
+    step
   }
 }

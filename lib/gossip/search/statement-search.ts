@@ -30,8 +30,8 @@ export class StatementSearch {
   }
 
   /** The last step taken, 1 to 6, or 0 if no search is running. */
-  get rung(): number {
-    return this.#state.rung
+  get step(): number {
+    return this.#state.step
   }
 
   get isRunning(): boolean {
@@ -46,7 +46,7 @@ export class StatementSearch {
   stop(): void {
     this.#cancel?.()
     this.#cancel = null
-    if (this.isRunning) this.#context.log('search-over', { rung: this.rung })
+    if (this.isRunning) this.#context.log('search-over', { rung: this.step })
     this.#state = idleSearch
   }
 
@@ -59,7 +59,7 @@ export class StatementSearch {
   #advance(): void {
     const { clock, random, log } = this.#context
     const nowMs = clock.steadyMs()
-    const { ladder: state, rung: step } = advanceSearch(this.#state, nowMs)
+    const { state, step } = advanceSearch(this.#state, nowMs)
     this.#state = state
     // Set the timer first, because the step may stop the search.
     const waitMs = Math.max(1, (state.dueMs ?? nowMs) - nowMs) + random.next() * jitterMs

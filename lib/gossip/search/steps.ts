@@ -12,10 +12,10 @@ const outOfBandMessage = 'no peer has the missing statements: import them from a
 
 export interface SearchStepDeps {
   readonly log: Log
-  readonly swarm: Pick<SwarmAdapter, 'key' | 'refresh' | 'revisit' | 'renew'>
+  readonly swarm: Pick<SwarmAdapter, 'key' | 'refresh' | 'redialStaticPeers' | 'renew'>
   readonly links: Pick<ConnectionManager, 'peers' | 'leave' | 'shedInbound'>
-  readonly exchange: Pick<PeerExchange, 'reachOut'>
-  readonly peerCache: Pick<PeerCache, 'visit'>
+  readonly exchange: Pick<PeerExchange, 'findPeers'>
+  readonly peerCache: Pick<PeerCache, 'dial'>
   /** Returns the error handler for a named step. */
   readonly failed: (step: string) => (error: unknown) => void
 }
@@ -26,10 +26,10 @@ export function createSearchSteps(deps: SearchStepDeps): SearchActions {
   return {
     1: () => swarm.refresh(failed('refresh')),
     2: () => {
-      exchange.reachOut(extraDials)
-      peerCache.visit(extraDials)
+      exchange.findPeers(extraDials)
+      peerCache.dial(extraDials)
     },
-    3: () => swarm.revisit(failed('static peers')),
+    3: () => swarm.redialStaticPeers(failed('static peers')),
     4: () => renew(deps),
     5: () => log('search-shed', { peers: links.shedInbound() }),
     6: () => log('out-of-band', { text: outOfBandMessage })

@@ -136,7 +136,7 @@ export class VersionExchange {
   }
 
   #schedulePoll(): void {
-    this.#timers.once('look', this.#context.scaled(pollIntervalMs), () => {
+    this.#timers.once('poll', this.#context.scaled(pollIntervalMs), () => {
       this.#announceRunning()
       if (this.classifyPeers()) this.#context.changed()
       this.#schedulePoll()

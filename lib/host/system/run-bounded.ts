@@ -35,7 +35,7 @@ export interface ProcessExit {
 /** The exit status and last output of a program. */
 export interface CommandResult {
   readonly end: ProcessExit
-  readonly said: string
+  readonly output: string
 }
 
 /**
@@ -76,7 +76,7 @@ export async function runBounded(
     const settle = (exit: number | null, signal: string | null): void => {
       clearTimeout(timer)
       abort?.removeEventListener('abort', kill)
-      resolve({ end: { exit, signal, timedOut, overflowed, hasResult: null }, said: output })
+      resolve({ end: { exit, signal, timedOut, overflowed, hasResult: null }, output })
     }
     child.once('error', (error) => {
       output = error.message

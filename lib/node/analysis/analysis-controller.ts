@@ -39,7 +39,7 @@ const noTraffic: TrafficPort = {
 
 interface AnalysisControllerDeps {
   readonly ports: NodePorts
-  readonly services: Pick<NodeDeps, 'authority' | 'machine' | 'traffic' | 'canMigrateDown'>
+  readonly services: Pick<NodeDeps, 'authority' | 'deployer' | 'traffic' | 'canMigrateDown'>
   readonly queue: FailStopQueue
   readonly executor: CutoverExecutor
   readonly events: EventPublisher
@@ -60,7 +60,7 @@ export class AnalysisController {
     const { ports, services } = deps
     this.#deps = deps
     this.#traffic = services.traffic ?? noTraffic
-    this.#store = new AnalysisStore(ports, `${services.machine.home.path}/daemon/analysis`)
+    this.#store = new AnalysisStore(ports, `${services.deployer.home.path}/daemon/analysis`)
     this.#sampler = new TrafficSampler(ports.clock, this.#traffic, this.#store)
   }
 

@@ -20,7 +20,7 @@ import type { EraMemory } from '../../rollout/eras/memory.ts'
 
 export interface EraControllerDeps {
   readonly clock: Clock
-  readonly services: Pick<NodeDeps, 'authority' | 'machine' | 'pool' | 'wire' | 'eras'>
+  readonly services: Pick<NodeDeps, 'authority' | 'deployer' | 'pool' | 'gossip' | 'eras'>
   readonly queue: FailStopQueue
   readonly executor: CutoverExecutor
   readonly events: EventPublisher
@@ -58,7 +58,7 @@ export class EraController {
 
   constructor(deps: EraControllerDeps) {
     this.#deps = deps
-    this.#memory = erasNote.read(deps.services.machine.notes)
+    this.#memory = erasNote.read(deps.services.deployer.notes)
   }
 
   close(): void {
@@ -116,7 +116,7 @@ export class EraController {
         waitsForClock,
         supported: running === null ? null : this.#isSupported(plan.name, running),
         sharePpm: share.ppm,
-        voices: share.voices,
+        voices: share.reporters,
         needPpm: plan.thresholdPpm
       }
     })
@@ -132,13 +132,13 @@ export class EraController {
       plans,
       memory: this.#memory,
       nowMs: nowMs(),
-      isClockOff: isClockOff(services.wire.clockSkewMs()),
+      isClockOff: isClockOff(services.gossip.clockSkewMs()),
       counters: this.#needsCounters(plans) ? ((await services.eras?.counters()) ?? {}) : {},
       backing: (plan) =>
-        services.wire.settled(0) ? eraBacking(services.pool, plan, nowMs()) : noBacking
+        services.gossip.settled(0) ? eraBacking(services.pool, plan, nowMs()) : noBacking
     })
     if (step.memory !== this.#memory) {
-      await services.machine.note(erasNote.key, erasNote.encode(step.memory))
+      await services.deployer.note(erasNote.key, erasNote.encode(step.memory))
       this.#memory = step.memory
     }
     this.#states = step.eras

@@ -13,7 +13,7 @@ import {
 import { overridesNote } from '../journal-notes.ts'
 
 export interface OperatorSettingsDeps {
-  readonly machine: Pick<NodeDeps['machine'], 'notes' | 'note'>
+  readonly deployer: Pick<NodeDeps['deployer'], 'notes' | 'note'>
   readonly queue: FailStopQueue
   readonly executor: CutoverExecutor
   readonly events: EventPublisher
@@ -38,7 +38,7 @@ export class OperatorSettings {
 
   constructor(deps: OperatorSettingsDeps) {
     this.#deps = deps
-    this.#overrides = overridesNote.read(deps.machine.notes)
+    this.#overrides = overridesNote.read(deps.deployer.notes)
     deps.events.onEvent((event, facts) => this.#onEvent(event, facts))
   }
 
@@ -153,7 +153,7 @@ export class OperatorSettings {
     if (overrides === this.#overrides) return false
     const text = overridesNote.encode(overrides)
     if (text === overridesNote.encode(this.#overrides)) return false
-    await this.#deps.machine.note(overridesNote.key, text)
+    await this.#deps.deployer.note(overridesNote.key, text)
     this.#overrides = overrides
     return true
   }

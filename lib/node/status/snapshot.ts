@@ -20,7 +20,7 @@ export interface NodeSnapshot {
   readonly unfit: readonly IneligibleRelease[]
   readonly decision: Decision | null
   readonly launcher: LauncherView
-  readonly wire: Pick<NodeDeps['wire'], 'peers' | 'address'>
+  readonly gossip: Pick<NodeDeps['gossip'], 'peers' | 'address'>
   readonly member: boolean
   /** Number of slots claimed by two keys, whose evidence is not counted. */
   readonly slotClashes: number

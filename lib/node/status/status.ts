@@ -29,7 +29,7 @@ import type {
 
 /** Builds the result of `ota-node status`. */
 export function buildStatus(snapshot: NodeSnapshot): StatusView {
-  const { options, authorityInput, state, persisted, decision, launcher, wire, overrides } =
+  const { options, authorityInput, state, persisted, decision, launcher, gossip, overrides } =
     snapshot
   const { trustState } = authorityInput
   const { op, pointer } = state
@@ -81,10 +81,10 @@ export function buildStatus(snapshot: NodeSnapshot): StatusView {
     freshness: freshnessView(authorityInput),
     worst: mostSevere([...alarms, ...conditionCodes(snapshot)]) ?? notInstalledCode(snapshot),
     eras: snapshot.eras ?? [],
-    peers: wire.peers().length,
+    peers: gossip.peers().length,
     clockSkewMs: authorityInput.clockSkewMs,
     daemon: options.daemon,
-    address: wire.address(),
+    address: gossip.address(),
     pids: options.pids,
     alarms
   }

@@ -64,8 +64,8 @@ function hintFor(snapshot: NodeSnapshot, first: ConditionView | null): Pick<WhyV
 }
 
 /** A node without peers may wait for its turn forever. */
-function isWaitingWithoutPeers({ wire }: NodeSnapshot, first: ConditionView | null): boolean {
-  return wire.peers().length === 0 && first !== null && turnConditions.includes(first.id)
+function isWaitingWithoutPeers({ gossip }: NodeSnapshot, first: ConditionView | null): boolean {
+  return gossip.peers().length === 0 && first !== null && turnConditions.includes(first.id)
 }
 
 const turnConditions = ['queue', 'place', 'shadow', 'gate', 'jitter']

@@ -47,10 +47,10 @@ export async function openSeeder(home: Home, options: SeedOptions): Promise<Seed
   operation.signal.addEventListener('abort', onAbort)
   const { peer } = session
   return {
-    address: peer.wire?.address() ?? '',
+    address: peer.gossip?.address() ?? '',
     trees,
     nodes: () => peer.census(),
-    peers: () => peer.wire?.peers().length ?? 0,
+    peers: () => peer.gossip?.peers().length ?? 0,
     close
   }
 }

@@ -54,8 +54,8 @@ export function draftAnnounce(
   }
   const plans = eraPlans(trustState)
   const existing = plans.find((plan) => plan.name === name)
-  if (existing !== undefined && existing.stand !== 'cancelled') {
-    throw new OtaError('USAGE', `era "${name}" is already ${existing.stand}`, {
+  if (existing !== undefined && existing.status !== 'cancelled') {
+    throw new OtaError('USAGE', `era "${name}" is already ${existing.status}`, {
       hint: `see: ota-publish era show`
     })
   }
@@ -152,7 +152,7 @@ function draftEraStatement(
 
 function requireActiveEra(trustState: TrustState, name: string): EraPlan {
   const plan = eraPlans(trustState).find((era) => era.name === name)
-  if (plan !== undefined && plan.stand !== 'cancelled') return plan
+  if (plan !== undefined && plan.status !== 'cancelled') return plan
   const status = plan === undefined ? 'is not announced' : 'is cancelled'
   throw new OtaError('USAGE', `era "${name}" ${status}`, {
     hint: `announce it first: ota-publish era announce ${name}`
@@ -197,15 +197,15 @@ function checkDateRange({ trust }: TrustState, plan: EraPlan, atMs: number, nowM
 function checkSupport({ name, thresholdPpm, censuses }: EraPlan, readiness: Readiness): void {
   if (readiness.ready) return
   const { share, inRow } = readiness
-  const have = share.voices === 0 ? 'no node has reported' : `${percent(share.ppm)} support it`
+  const have = share.reporters === 0 ? 'no node has reported' : `${percent(share.ppm)} support it`
   const rows = inRow > 0 ? `, in ${inRow} of ${censuses} hourly censuses in a row` : ''
   const text = `era "${name}" needs ${percent(thresholdPpm)} of the fleet: ${have}${rows}`
   throw new OtaError('ERA_SHARE_LOW', text, {
     hint:
-      share.voices === 0
+      share.reporters === 0
         ? 'connect to peers with --peers or --bootstrap'
         : 'upgrade the remaining nodes first, or use --force',
-    facts: { sharePpm: share.ppm, needPpm: thresholdPpm, voices: share.voices }
+    facts: { sharePpm: share.ppm, needPpm: thresholdPpm, voices: share.reporters }
   })
 }
 
@@ -215,9 +215,9 @@ function percent(ppm: number): string {
 
 /** Returns the lowest unused bit. Eras sharing a bit would count each other's support. */
 function freeBit(plans: readonly EraPlan[], nowMs: number): number {
-  const isOver = ({ stand, date, issuedMs }: EraPlan): boolean => {
+  const isOver = ({ status, date, issuedMs }: EraPlan): boolean => {
     if (date?.source === 'time') return date.atMs + bitReservedMs <= nowMs
-    return stand === 'cancelled' || (date !== null && issuedMs + counterBitReservedMs <= nowMs)
+    return status === 'cancelled' || (date !== null && issuedMs + counterBitReservedMs <= nowMs)
   }
   const taken = new Set(plans.filter((plan) => !isOver(plan)).map(({ bit }) => bit))
   const free = Array.from({ length: bitsMax }, (_, bit) => bit).find((bit) => !taken.has(bit))

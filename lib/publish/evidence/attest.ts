@@ -32,12 +32,12 @@ export async function compareBuild(
   build: {
     readonly folder: string
     readonly platform: string | null
-    readonly here: string
+    readonly localPlatform: string
     readonly exclude?: readonly string[]
   }
 ): Promise<BuildComparison> {
   const { artifacts } = release.body
-  const wanted = build.platform ?? build.here
+  const wanted = build.platform ?? build.localPlatform
   const matchIndex = artifactIndex(artifacts, wanted)
   const index = matchIndex < 0 && build.platform === null && artifacts.length === 1 ? 0 : matchIndex
   const artifact = artifacts[index]

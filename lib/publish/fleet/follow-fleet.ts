@@ -14,7 +14,7 @@ export function followFleet(
   nowMs: number
 ): RolloutMemory {
   const index = releases.findLastIndex(
-    ({ hex, first }) => !first && (pool.fold(hex).n > 0 || pool.verdicts(hex).voters > 0)
+    ({ hex, first }) => !first && (pool.aggregate(hex).n > 0 || pool.verdicts(hex).voters > 0)
   )
   const started = releases[index]
   if (started === undefined) return memory

@@ -15,7 +15,7 @@ export class NodePoller {
   readonly #authority: Authority
   readonly #peer: PublisherPeer
   #connectedMs: number | null = null
-  #wire: PublisherPeer['wire'] = null
+  #gossip: PublisherPeer['gossip'] = null
   #polledMs = -Infinity
 
   constructor(clock: Clock, authority: Authority, peer: PublisherPeer) {
@@ -32,23 +32,23 @@ export class NodePoller {
   /** Whether every known node has answered or has had the time to. */
   get isComplete(): boolean {
     const { connectedForMs } = this
-    const statuses = this.#peer.wire?.status.table.list() ?? []
+    const statuses = this.#peer.gossip?.status.table.list() ?? []
     return connectedForMs >= answerMs || statuses.every(({ ageMs }) => ageMs <= connectedForMs)
   }
 
   read(): NodeList {
-    const { wire, pool } = this.#peer
-    const table = wire?.status.table
-    const peers = wire?.peers().filter(({ ready }) => ready).length ?? 0
+    const { gossip, pool } = this.#peer
+    const table = gossip?.status.table
+    const peers = gossip?.peers().filter(({ ready }) => ready).length ?? 0
     const intervalMs = (table?.size ?? 0) > 200 ? 30 * SECOND : 10 * SECOND
-    if (peers === 0 || wire !== this.#wire) this.#connectedMs = null
-    this.#wire = wire
+    if (peers === 0 || gossip !== this.#gossip) this.#connectedMs = null
+    this.#gossip = gossip
     const isDue =
       this.#connectedMs === null || this.#clock.steadyMs() >= this.#polledMs + intervalMs
     if (peers > 0 && isDue) {
       this.#polledMs = this.#clock.steadyMs()
       this.#connectedMs ??= this.#polledMs
-      wire?.status.poll()
+      gossip?.status.poll()
     }
     const nowMs = this.#clock.wallMs()
     const sample = table?.isSample ?? false

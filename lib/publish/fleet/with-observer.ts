@@ -66,7 +66,7 @@ async function syncView(
     const hasEvidence = !needsEvidence || peer.isSettled(startMs)
     if (nowMs - changedMs >= quietMs && observer.nodes.isComplete && hasEvidence) return
     // Evidence is accepted only after its memberships, which takes a second round.
-    if (tick % 4 === 0 && observer.nodes.connectedForMs < 3 * SECOND) peer.wire?.walk()
+    if (tick % 4 === 0 && observer.nodes.connectedForMs < 3 * SECOND) peer.gossip?.startSyncRound()
     context.out.progress('syncing with peers', pluralize(peers, 'peer'))
     await sleep(clock, SECOND / 4, context.signal)
   }

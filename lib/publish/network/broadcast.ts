@@ -38,15 +38,15 @@ export async function waitForPeers(
   options: { readonly what: string; readonly reach: number; readonly sinceSteadyMs: number }
 ): Promise<number> {
   const { what, reach, sinceSteadyMs } = options
-  const { wire } = localPeer
-  if (wire === null) return 0
-  const ready = (): number => wire.peers().filter((peer) => peer.ready).length
+  const { gossip } = localPeer
+  if (gossip === null) return 0
+  const ready = (): number => gossip.peers().filter((peer) => peer.ready).length
   let lastSyncMs = sinceSteadyMs
   const isDelivered = (): boolean => {
     const nowMs = publisher.clock.steadyMs()
     if (nowMs - lastSyncMs >= SYNC_INTERVAL_MS && ready() > 0) {
       lastSyncMs = nowMs
-      wire.walk()
+      gossip.startSyncRound()
     }
     context.out.progress(`sending ${what}`, pluralize(ready(), 'peer'))
     return ready() >= reach && localPeer.isSettled(sinceSteadyMs)
@@ -58,7 +58,7 @@ export async function waitForPeers(
   })
   checkClockSkew(
     what,
-    wire.peers().filter((peer) => peer.ready)
+    gossip.peers().filter((peer) => peer.ready)
   )
   return ready()
 }

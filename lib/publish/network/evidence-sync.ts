@@ -36,7 +36,7 @@ export async function waitForInitialSync(
   const endMs = startMs + (context.timeoutMs ?? SYNC_TIMEOUT_MS)
   while (!context.signal.aborted && publisher.clock.steadyMs() < endMs) {
     if (peer.isSettled(startMs)) return
-    context.out.progress('syncing with peers', pluralize(peer.wire?.peers().length ?? 0, 'peer'))
+    context.out.progress('syncing with peers', pluralize(peer.gossip?.peers().length ?? 0, 'peer'))
     await sleep(publisher.clock, POLL_MS / 4, context.signal)
   }
 }
@@ -56,7 +56,7 @@ export async function syncUntilStable(
   const endMs = sinceMs + (context.timeoutMs ?? SYNC_TIMEOUT_MS)
   let before = 0
   for (let tick = 0; !context.signal.aborted && clock.steadyMs() < endMs; tick++) {
-    const { wire, pool } = peer
+    const { gossip, pool } = peer
     const count = countNodes(pool)
     if (peer.isSettled(sinceMs)) {
       if (count > 0 && count === before) return
@@ -64,7 +64,7 @@ export async function syncUntilStable(
       sinceMs = clock.steadyMs()
     }
     // Peers allow a short burst, then one request every ten seconds.
-    if (tick % (tick < BURST_SECONDS ? 2 : 10) === 0) wire?.walk()
+    if (tick % (tick < BURST_SECONDS ? 2 : 10) === 0) gossip?.startSyncRound()
     context.out.progress('counting', pluralize(count, 'node'))
     await sleep(publisher.clock, POLL_MS, context.signal)
   }

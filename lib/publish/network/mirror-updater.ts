@@ -40,7 +40,7 @@ export class MirrorUpdater {
     this.#authority = authority
     const markStale = (): void => void (this.#isStale = true)
     this.close = authority.onChange(markStale)
-    peer.wire?.onChange(markStale)
+    peer.gossip?.onChange(markStale)
   }
 
   /** Exports pending changes. A failure is reported once and retried on the next call. */

@@ -154,7 +154,7 @@ export class PeerSession {
     // If that port has been taken meanwhile, the next attempt accepts any.
     this.#seedingPort = null
     await this.#openStore(network, lastPort)
-    const bound = parsePeer(this.peer.wire?.address() ?? '')
+    const bound = parsePeer(this.peer.gossip?.address() ?? '')
     this.#seedingPort = bound.port
     await writeSeederRecord(publisher, {
       ...network,

@@ -71,7 +71,7 @@ export class PublisherPeer extends Resource {
   readonly pool: Pool
   #network: PublisherNetworkOptions | null = null
   #store: ReleaseStore | null = null
-  #wire: GossipNetwork | null = null
+  #gossip: GossipNetwork | null = null
   #evidence: EvidenceStore | null = null
 
   constructor(publisher: PublisherContext, authority: Authority, options: PublisherPeerOptions) {
@@ -89,8 +89,8 @@ export class PublisherPeer extends Resource {
   }
 
   /** Null while offline. Each `connect` replaces it. */
-  get wire(): GossipNetwork | null {
-    return this.#wire
+  get gossip(): GossipNetwork | null {
+    return this.#gossip
   }
 
   /** False if it dials nobody and has no fixed address at which others could dial it. */
@@ -114,23 +114,23 @@ export class PublisherPeer extends Resource {
     await this.disconnect()
     this.#network = network
     if (feeds) await this.#startStore()
-    const wire = network === null ? null : await this.#createWire(network, lastPort)
-    if (wire !== null) this.#connected.push(wire)
+    const gossip = network === null ? null : await this.#createGossip(network, lastPort)
+    if (gossip !== null) this.#connected.push(gossip)
     const { clock } = this.#publisher
-    const deps = { clock, authority: this.#authority, pool: this.pool, store: this.#store, wire }
+    const deps = { clock, authority: this.#authority, pool: this.pool, store: this.#store, gossip }
     const onChange = (): void => void this.#saveEvidence().catch(inBackground)
     const replication = new Replication(deps, { onChange })
     this.#connected.push(replication)
     await replication.ready()
-    if (wire === null) return
-    await wire.ready()
-    this.#wire = wire
+    if (gossip === null) return
+    await gossip.ready()
+    this.#gossip = gossip
     this.#connected.push({ close: async () => await this.saveCensus() })
   }
 
   /** Closes the connections, then the store, even if a step fails. */
   async disconnect(): Promise<void> {
-    this.#wire = this.#store = null
+    this.#gossip = this.#store = null
     const last = this.#connected.pop()
     if (last === undefined) return
     try {
@@ -156,7 +156,7 @@ export class PublisherPeer extends Resource {
     })
   }
 
-  async #createWire(
+  async #createGossip(
     network: PublisherNetworkOptions,
     lastPort: number | null
   ): Promise<GossipNetwork> {
@@ -207,7 +207,7 @@ export class PublisherPeer extends Resource {
         const isListed = feeds.some((feed) => equal(feed, localFeed.key))
         if (!isListed || inactive.some(({ key }) => equal(key, localFeed.key))) continue
         const answered =
-          this.#wire === null ? 0 : await localFeed.settle({ peers: 2, withinMs: settleMs })
+          this.#gossip === null ? 0 : await localFeed.settle({ peers: 2, withinMs: settleMs })
         if ((isRestored && answered === 0) || !(await localFeed.isCurrent())) {
           this.#log('feed-skipped', { feed: toHex(localFeed.key) })
           skipped += 1
@@ -254,18 +254,18 @@ export class PublisherPeer extends Resource {
   }
 
   #offer(wire: Bytes): OfferResult {
-    return this.#wire?.publish(wire) ?? this.pool.offer(wire, this.#publisher.clock.wallMs())
+    return this.#gossip?.publish(wire) ?? this.pool.offer(wire, this.#publisher.clock.wallMs())
   }
 
   /** Whether evidence has been exchanged since then. Nodes that dial in count, unlike on a node. */
   isSettled(sinceSteadyMs: number): boolean {
-    return this.#wire?.settled(sinceSteadyMs, { anyPeer: true }) ?? false
+    return this.#gossip?.settled(sinceSteadyMs, { anyPeer: true }) ?? false
   }
 
   /** Counts peers with the same authority digest. */
   countSyncedPeers(): number {
     const digest = authorityDigest(this.#authority.trustState)
-    const peers = this.#wire?.peers() ?? []
+    const peers = this.#gossip?.peers() ?? []
     return peers.filter((peer) => peer.digest !== null && equal(peer.digest, digest)).length
   }
 

@@ -76,7 +76,7 @@ export interface ChannelStatus {
   readonly attested: readonly Attestations[]
   readonly attestNeed: number
   /** Shadow results, operator votes and the external endorsement. */
-  readonly assent: ApprovalsView
+  readonly approvals: ApprovalsView
 }
 
 /** Evaluates rollouts as a non-member, keeping decision state in memory between polls. */
@@ -109,7 +109,7 @@ export class RolloutObserver {
     const isOpen = rows.some(({ release }) => this.outcomeOf(release) === null)
     if (isOpen && list.peers > 0 && steadyMs >= this.#syncedMs + syncIntervalMs) {
       this.#syncedMs = steadyMs
-      this.#peer.wire?.walk()
+      this.#peer.gossip?.startSyncRound()
     }
     return rows
   }
@@ -169,7 +169,7 @@ export class RolloutObserver {
     const { facts, view } = evaluated
     const { id, hex, known: release } = facts
     const { artifacts, policy, label } = release.body
-    const assent = approvalsView({ pool, trustState, nowMs }, id)
+    const approvals = approvalsView({ pool, trustState, nowMs }, id)
     const nodeRows = list.nodes.filter((node) => (node.channel ?? channel) === channel)
     const observed: ObservedRollout = {
       release: toZ32(id),
@@ -178,7 +178,7 @@ export class RolloutObserver {
       peers: list.peers,
       outcome: this.outcomeOf(release),
       view,
-      shadows: assent.shadows,
+      shadows: approvals.shadows,
       nodes: countedNodes(nodeRows),
       scale: sampleScale(list)
     }
@@ -201,13 +201,13 @@ export class RolloutObserver {
         brakes: pool.brakes(hex, nowMs),
         attested: artifacts.map((_, index) => pool.attestations(hex, index, nowMs)),
         attestNeed: Math.max(attestNeeded(trustState), policy.others.attest),
-        assent
+        approvals
       }
     ]
   }
 
   #input(channel: string, memory: RolloutMemory, nowMs: number): DecideInput {
-    const { wire, pool } = this.#peer
+    const { gossip, pool } = this.#peer
     return {
       nowMs,
       trustState: this.#authority.trustState,
@@ -233,11 +233,11 @@ export class RolloutObserver {
         treatment: null
       },
       network: {
-        peers: wire?.peers().length ?? 0,
-        nameOf: (key) => wire?.status.table.nameOf(key) ?? null,
+        peers: gossip?.peers().length ?? 0,
+        nameOf: (key) => gossip?.status.table.nameOf(key) ?? null,
         settledSince: () => this.#peer.isSettled(0),
-        coverage: (release, resume) => wire?.coverage(release, resume) ?? 0,
-        clockSkewMs: wire?.clockSkewMs() ?? null,
+        coverage: (release, resume) => gossip?.coverage(release, resume) ?? 0,
+        clockSkewMs: gossip?.clockSkewMs() ?? null,
         trustSettled: true
       },
       memory

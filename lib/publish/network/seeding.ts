@@ -68,7 +68,7 @@ export async function waitForCopies(
   peer: PublisherPeer,
   { draft, wait }: { readonly draft: Draft; readonly wait: 'alone' | number }
 ): Promise<Copies> {
-  if (wait === 'alone' || peer.wire === null) return { whole: 0, patches: null, of: '' }
+  if (wait === 'alone' || peer.gossip === null) return { whole: 0, patches: null, of: '' }
   const count = (): Copies => countCopies(peer, draft)
   const later = draft.body.tag === 'release' ? '; they wait for any earlier rollout' : ''
   const withinMs = context.timeoutMs ?? WAIT_MS
@@ -76,7 +76,7 @@ export async function waitForCopies(
     publisher,
     () => {
       const { whole, of } = count()
-      const peers = peer.wire?.peers().length ?? 0
+      const peers = peer.gossip?.peers().length ?? 0
       const have = `${whole} of ${wait}, ${pluralize(peers, 'peer')}`
       context.out.progress(`waiting for copies${of}`, have)
       return whole >= wait

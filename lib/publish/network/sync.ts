@@ -39,7 +39,7 @@ export async function syncStatements(
   { peer, authority }: OpenHome
 ): Promise<boolean> {
   const { clock } = publisher
-  if (peer.wire === null || !peer.canHavePeers) return false
+  if (peer.gossip === null || !peer.canHavePeers) return false
   let state = authority.trustState
   let changedMs = clock.steadyMs()
   let agreedMs: number | null = null
@@ -51,7 +51,7 @@ export async function syncStatements(
       changedMs = nowMs
       agreedMs = null
     }
-    const connected = peer.wire.peers().filter(({ ready }) => ready).length
+    const connected = peer.gossip.peers().filter(({ ready }) => ready).length
     const agreeing = countCaughtUp({ peer, authority })
     agreedMs = agreeing === 0 ? null : (agreedMs ?? nowMs)
     const isLate = nowMs - changedMs >= (timeoutMs ?? SYNC_MS)
@@ -73,7 +73,7 @@ export async function syncStatements(
 function countCaughtUp({ peer, authority }: OpenHome): number {
   if (authority.trustState.trust === null || authority.isBusy) return 0
   const own = authorityDigest(authority.trustState)
-  return (peer.wire?.peers() ?? []).filter(({ digest, offers = [] }) => {
+  return (peer.gossip?.peers() ?? []).filter(({ digest, offers = [] }) => {
     if (digest !== null && equal(digest, own)) return true
     return offers.length > 0 && authority.wants(offers).length === 0
   }).length
@@ -108,7 +108,7 @@ export async function prepareCommit(
 ): Promise<void> {
   const [number] = signingSlots(draft.network, draft.body)
   if (number === undefined) return
-  const isOnline = home.peer.wire !== null
+  const isOnline = home.peer.gossip !== null
   const wasUnsynced = await isUnsynced(publisher, 'statements')
   const timeoutMs = wasUnsynced
     ? context.timeoutMs

@@ -33,7 +33,7 @@ export async function syncUntil(
   const endMs = publisher.clock.steadyMs() + request.withinMs
   while (!request.isDone() && publisher.clock.steadyMs() < endMs) {
     signal.throwIfAborted()
-    out.progress(request.what, pluralize(peer.wire?.peers().length ?? 0, 'peer'))
+    out.progress(request.what, pluralize(peer.gossip?.peers().length ?? 0, 'peer'))
     await sleep(publisher.clock, SECOND / 4, signal)
   }
 }

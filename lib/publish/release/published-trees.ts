@@ -140,13 +140,13 @@ async function download(
   cores: readonly CoreRef[]
 ): Promise<void> {
   const { out, signal } = operation
-  const { store, wire } = session.peer
+  const { store, gossip } = session.peer
   const what = 'downloading earlier releases'
   const offered = (): readonly CoreRef[] => cores.filter((core) => store.holders(core) > 0)
   await syncUntil(operation, session, {
     what,
     withinMs: CONNECT_MS,
-    isDone: () => wire?.peers().length !== 0
+    isDone: () => gossip?.peers().length !== 0
   })
   await syncUntil(operation, session, {
     what,

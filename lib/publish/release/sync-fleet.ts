@@ -62,7 +62,7 @@ export async function countChannel(
     if (estimate !== count) [count, changedMs] = [estimate, clock.steadyMs()]
     if (clock.steadyMs() >= changedMs + STABLE_MS && peer.isSettled(startMs)) break
     // Memberships and the census that depends on them take separate rounds.
-    if (tick % 2 === 0 && tick <= 4) peer.wire?.walk()
+    if (tick % 2 === 0 && tick <= 4) peer.gossip?.startSyncRound()
     out.progress('counting', pluralize(count, 'node'))
     await sleep(clock, SECOND / 2, signal)
   }

@@ -73,8 +73,8 @@ class Parser {
   value(depth: number): Json {
     if (depth > depthMax) this.#fail(`nested deeper than ${depthMax}`, 'reduce the nesting')
     this.#take(space)
-    if (this.#eat('{')) return this.#object(depth + 1)
-    if (this.#eat('[')) return this.#list(depth + 1)
+    if (this.#consume('{')) return this.#object(depth + 1)
+    if (this.#consume('[')) return this.#list(depth + 1)
     const token = this.#take(literal) || this.#take(number) || this.#take(string)
     if (token === '') this.#failExpected('a value')
     // Cast: the token is one literal, number or string of JSON.
@@ -93,7 +93,7 @@ class Parser {
   #object(depth: number): ReadonlyMap<string, Json> {
     const map = new Map<string, Json>()
     this.#take(space)
-    if (this.#eat('}')) return map
+    if (this.#consume('}')) return map
     do {
       this.#take(space)
       const token = this.#take(string)
@@ -101,23 +101,23 @@ class Parser {
       const key = JSON.parse(token) as string // Cast: a token of `string`.
       if (map.has(key)) this.#fail(`duplicate key "${key}"`, 'keep one of them')
       this.#take(space)
-      if (!this.#eat(':')) this.#failExpected('":"')
+      if (!this.#consume(':')) this.#failExpected('":"')
       map.set(key, this.value(depth))
       this.#take(space)
-    } while (this.#eat(','))
-    if (!this.#eat('}')) this.#failExpected('"," or "}"')
+    } while (this.#consume(','))
+    if (!this.#consume('}')) this.#failExpected('"," or "}"')
     return map
   }
 
   #list(depth: number): readonly Json[] {
     const values: Json[] = []
     this.#take(space)
-    if (this.#eat(']')) return values
+    if (this.#consume(']')) return values
     do {
       values.push(this.value(depth))
       this.#take(space)
-    } while (this.#eat(','))
-    if (!this.#eat(']')) this.#failExpected('"," or "]"')
+    } while (this.#consume(','))
+    if (!this.#consume(']')) this.#failExpected('"," or "]"')
     return values
   }
 
@@ -128,7 +128,7 @@ class Parser {
     return found
   }
 
-  #eat(character: string): boolean {
+  #consume(character: string): boolean {
     if (this.#text[this.#offset] !== character) return false
     this.#offset += 1
     return true

@@ -8,7 +8,7 @@ import { minPlanDurationMs } from '../plan/validate-policy.ts'
 
 export interface CompletionInput {
   readonly trustState: TrustState
-  readonly pool: Pick<PoolView, 'verdicts' | 'isOpen' | 'fold'>
+  readonly pool: Pick<PoolView, 'verdicts' | 'isOpen' | 'aggregate'>
   readonly nowMs: number
 }
 
@@ -42,6 +42,6 @@ export function isPresumedCompleted(
 ): boolean {
   if (!pool.isOpen || nowMs < body.head.issuedMs + minPlanDurationMs(body.policy) + 7 * DAY)
     return false
-  const { done, failed } = pool.fold(toHex(id))
+  const { done, failed } = pool.aggregate(toHex(id))
   return failed === 0 || done > failed
 }

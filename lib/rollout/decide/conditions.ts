@@ -158,7 +158,10 @@ const hostTriesMax = 3
 
 /** Whether the first attempt failed and its single retry is still pending. */
 export function awaitsRetry(run: Run): boolean {
-  return run.failedTries === 1 && run.mine.some(({ arm, over }) => arm === 'treated' && !over)
+  return (
+    run.failedTries === 1 &&
+    run.enrolments.some(({ arm, isFinished }) => arm === 'treated' && !isFinished)
+  )
 }
 
 /** Heavy nodes may have to wait, so that a small stage never exposes much of the fleet's weight. */

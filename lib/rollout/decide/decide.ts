@@ -139,7 +139,7 @@ function applyResume(context: RolloutContext, run: Run): Run {
   const fresh = newRun(resume, input.nowMs)
   const stage = run.phase === 'halted' && haltRollsBack(context, run.haltStage ?? 1) ? 1 : run.stage
   if (facts.rollout.bands.small || stage <= 1) return fresh
-  return { ...fresh, phase: 'filling', stage, saidStage: stage }
+  return { ...fresh, phase: 'filling', stage, verdictStage: stage }
 }
 
 /** Records when a completion was learned from verdicts. A late joiner's delay starts then. */
@@ -150,7 +150,7 @@ function recordCompletions(builder: DecisionBuilder, releases: readonly ReleaseF
       continue
     const { nowMs } = builder.input
     const run = newRun(facts.rollout.resume, nowMs)
-    builder.setRun(facts.hex, { ...run, phase: 'completed', away: true, learnedMs: nowMs })
+    builder.setRun(facts.hex, { ...run, phase: 'completed', isCatchingUp: true, learnedMs: nowMs })
   }
 }
 

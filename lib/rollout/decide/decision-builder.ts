@@ -42,7 +42,7 @@ export class DecisionBuilder {
   }
 
   setEraSignal(signal: EraSignalMemory | null): void {
-    if (signal !== (this.memory.eraWord ?? null)) this.#replace({ eraWord: signal })
+    if (signal !== (this.memory.eraSignal ?? null)) this.#replace({ eraSignal: signal })
   }
 
   /** Records when each abort was first seen, and forgets lifted aborts. */

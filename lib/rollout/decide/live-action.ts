@@ -79,8 +79,8 @@ function recoverEnrolment({ input, facts }: RolloutContext, run: Run): Run {
   const { body, seq } = decodeEvidence(fromChars(live.chars), input.trustState.network)
   if (body.tag !== 'enrol' && body.tag !== 'outcome') return run
   const { stratum } = body.tag === 'enrol' ? body.enrol : body.outcome
-  const enrolment = { arm, stage, stratum, enrolMs, speaks: true, seq, over: seq >= 5 }
-  return { ...run, mine: [...run.mine, enrolment] }
+  const enrolment = { arm, stage, stratum, enrolMs, isReporter: true, seq, isFinished: seq >= 5 }
+  return { ...run, enrolments: [...run.enrolments, enrolment] }
 }
 
 /** After a resume without rollback, nodes already on the release enrol as treated. */
@@ -104,7 +104,7 @@ function enrolRunning(
 }
 
 function isTreated(run: Run): boolean {
-  return run.mine.some(({ arm }) => arm === 'treated')
+  return run.enrolments.some(({ arm }) => arm === 'treated')
 }
 
 /** Records a late or out-of-turn upgrade locally, without publishing it. */
@@ -114,20 +114,21 @@ function enrolSilently(run: Run, stage: number, nowMs: number): Run {
     stage,
     stratum: 0,
     enrolMs: nowMs,
-    speaks: false,
+    isReporter: false,
     seq: 0,
-    over: true
+    isFinished: true
   }
-  return { ...run, mine: [...run.mine, enrolment] }
+  return { ...run, enrolments: [...run.enrolments, enrolment] }
 }
 
 /** Controls enrol after the same kind of jitter delay as treated nodes. */
 function isControlDue(context: RolloutContext, run: Run, stage: number | null): boolean {
   const { facts, input, wakeup } = context
-  if (facts.rollout.bands.small || run.away || run.solo || isExcludedFromArms(context)) return false
+  if (facts.rollout.bands.small || run.isCatchingUp || run.solo || isExcludedFromArms(context))
+    return false
   if (run.phase !== 'filling' && run.phase !== 'baking' && run.phase !== 'hold') return false
   if (run.stage < 1 || (stage !== null && stage <= run.stage)) return false
-  if (run.mine.some((enrolment) => enrolment.stage === run.stage)) return false
+  if (run.enrolments.some((enrolment) => enrolment.stage === run.stage)) return false
   const band = facts.rollout.bands.list[run.stage - 1]
   if (band === undefined) return false
   const { lottery, policy } = facts.rollout

@@ -50,9 +50,9 @@ const enrolment = json.object<OwnEnrolment>({
   stage: ['stage', json.number],
   stratum: ['stratum', json.number],
   enrolMs: ['enrolMs', json.number],
-  speaks: ['speaks', json.boolean],
+  isReporter: ['speaks', json.boolean],
   seq: ['seq', json.number],
-  over: ['over', json.boolean],
+  isFinished: ['over', json.boolean],
   restarts: ['restarts', json.optional(json.oneOf(true))],
   sinceMs: ['sinceMs', json.optional(json.number)],
   reserve: ['reserve', json.optional(json.boolean)],
@@ -63,7 +63,7 @@ const enrolment = json.object<OwnEnrolment>({
 
 const suspension = json.object<Suspension>({
   sinceMs: ['sinceMs', json.number],
-  byPeople: ['byPeople', json.boolean]
+  isManual: ['byPeople', json.boolean]
 })
 
 const phase = json.oneOf(
@@ -90,24 +90,24 @@ const run = json.object<Run>({
   enrolledAtBake: ['enrolledAtBake', json.number],
   held: ['held', json.boolean],
   heldSinceMs: ['heldSinceMs', json.nullable(json.number)],
-  stood: ['stood', json.optional(json.nullable(suspension))],
+  suspension: ['stood', json.optional(json.nullable(suspension))],
   lapsedMs: ['lapsedMs', json.optional(json.nullable(json.number))],
   openHeldMs: ['openHeldMs', json.optional(json.number)],
   solo: ['solo', json.boolean],
   unchecked: ['unchecked', json.optional(json.boolean)],
-  toldShadow: ['toldShadow', json.optional(json.boolean)],
-  away: ['away', json.boolean],
+  isShadowReported: ['toldShadow', json.optional(json.boolean)],
+  isCatchingUp: ['away', json.boolean],
   crossedMs: ['crossedMs', json.nullable(json.number)],
   haltStage: ['haltStage', json.nullable(json.number)],
   learnedMs: ['learnedMs', json.nullable(json.number)],
-  mine: ['mine', json.array(enrolment)],
-  saidStage: ['saidStage', json.number],
-  saidWord: ['saidWord', json.oneOf('none', 'widen-to', 'halted', 'completed')],
+  enrolments: ['mine', json.array(enrolment)],
+  verdictStage: ['saidStage', json.number],
+  verdictKind: ['saidWord', json.oneOf('none', 'widen-to', 'halted', 'completed')],
   nextMs: ['nextMs', json.nullable(json.number)],
   front: ['front', json.record(json.number)],
   late: ['late', json.array(json.string)],
   doubled: ['doubled', json.boolean],
-  calledUp: ['calledUp', json.optional(json.boolean)],
+  reservesActive: ['calledUp', json.optional(json.boolean)],
   failedMs: ['failedMs', json.nullable(json.number)],
   failedTries: ['failedTries', json.number]
 })
@@ -116,8 +116,8 @@ const census = json.object<CensusMemory>({
   anchor: ['anchor', json.string],
   interval: ['interval', json.number],
   dueMs: ['dueMs', json.number],
-  said: ['said', json.boolean],
-  told: ['told', json.array(json.string)],
+  isPublished: ['said', json.boolean],
+  reportedAnchors: ['told', json.array(json.string)],
   quietUntil: ['quietUntil', json.optional(json.number)],
   reportsFrom: ['reportsFrom', json.optional(json.number)],
   seen: ['seen', json.optional(json.number)]
@@ -127,7 +127,7 @@ const eraSignal = json.object<EraSignalMemory>({
   anchor: ['anchor', json.string],
   interval: ['interval', json.number],
   dueMs: ['dueMs', json.number],
-  told: ['told', json.array(json.string)]
+  reportedAnchors: ['told', json.array(json.string)]
 })
 
 /** Stored in the node's `rollout` note and in the library's `memory.json`. */
@@ -136,5 +136,5 @@ export const rolloutMemoryFormat = json.object<RolloutMemory>({
   runs: ['runs', json.record(run)],
   census: ['census', json.nullable(census)],
   aborted: ['aborted', json.record(json.number)],
-  eraWord: ['eraWord', json.optional(json.nullable(eraSignal))]
+  eraSignal: ['eraWord', json.optional(json.nullable(eraSignal))]
 })

@@ -10,20 +10,20 @@ function mapStamps<T extends object>(value: T, map: TimeMap): T {
 function mapRun(run: Run, map: TimeMap): Run {
   return {
     ...mapStamps(run, map),
-    ...(run.stood ? { stood: mapStamps(run.stood, map) } : {}),
-    mine: run.mine.map((enrolment) => mapStamps(enrolment, map)),
+    ...(run.suspension ? { suspension: mapStamps(run.suspension, map) } : {}),
+    enrolments: run.enrolments.map((enrolment) => mapStamps(enrolment, map)),
     front: mapTimes(run.front, map, Object.keys(run.front))
   }
 }
 
 /** Applies `map` to every timestamp that a rollout measures a duration from. */
 export function mapRolloutTimes(memory: RolloutMemory, map: TimeMap): RolloutMemory {
-  const { runs, aborted, census, eraWord } = memory
+  const { runs, aborted, census, eraSignal } = memory
   return {
     ...memory,
     runs: Object.fromEntries(Object.entries(runs).map(([hex, run]) => [hex, mapRun(run, map)])),
     aborted: mapTimes(aborted, map, Object.keys(aborted)),
     census: mapTimes(census, map, ['dueMs']),
-    ...(eraWord ? { eraWord: mapTimes(eraWord, map, ['dueMs']) } : {})
+    ...(eraSignal ? { eraSignal: mapTimes(eraSignal, map, ['dueMs']) } : {})
   }
 }

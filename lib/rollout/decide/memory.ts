@@ -32,11 +32,11 @@ export interface OwnEnrolment {
   readonly stratum: number
   readonly enrolMs: number
   /** The node was drawn as a reporter and publishes its outcomes. */
-  readonly speaks: boolean
+  readonly isReporter: boolean
   /** Sequence number of the last outcome; 0 right after enrolling. */
   readonly seq: number
   /** No further outcomes follow, for example after a failure or after leaving the arm. */
-  readonly over: boolean
+  readonly isFinished: boolean
   /** The node is a control that restarts first. Its age then counts from `sinceMs`. */
   readonly restarts?: true
   readonly sinceMs?: number
@@ -53,7 +53,7 @@ export interface OwnEnrolment {
 export interface Suspension {
   readonly sinceMs: number
   /** Caused by a brake or pause. The bake then restarts instead of continuing. */
-  readonly byPeople: boolean
+  readonly isManual: boolean
 }
 
 /** This node's state for one rollout and resume number. */
@@ -72,7 +72,7 @@ export interface Run {
   readonly held: boolean
   readonly heldSinceMs: number | null
   /** Set while the rollout is suspended, such as by a brake, a pause or stale beacons. */
-  readonly stood?: Suspension | null
+  readonly suspension?: Suspension | null
   /** End of the last brake or pause in this stage. The bake restarts from there. */
   readonly lapsedMs?: number | null
   /** Open membership: when evidence first held the release. The hold ends after `openHold`. */
@@ -82,17 +82,17 @@ export interface Run {
   /** The first stage opened without a passed shadow. Never cleared. */
   readonly unchecked?: boolean
   /** This node's shadow result was published or is no longer needed. */
-  readonly toldShadow?: boolean
+  readonly isShadowReported?: boolean
   /** The node missed part of the rollout. It follows the majority and does not report. */
-  readonly away: boolean
+  readonly isCatchingUp: boolean
   readonly crossedMs: number | null
   readonly haltStage: number | null
   /** When the end of the rollout was learned. The rollback delay counts from it. */
   readonly learnedMs: number | null
-  readonly mine: readonly OwnEnrolment[]
+  readonly enrolments: readonly OwnEnrolment[]
   /** The highest stage that this node gave a verdict for. */
-  readonly saidStage: number
-  readonly saidWord: 'none' | 'widen-to' | 'halted' | 'completed'
+  readonly verdictStage: number
+  readonly verdictKind: 'none' | 'widen-to' | 'halted' | 'completed'
   /** Small plan: since when this node has been next. `front` has the same for other nodes. */
   readonly nextMs: number | null
   readonly front: Readonly<Record<string, number>>
@@ -100,7 +100,7 @@ export interface Run {
   /** Small plan: deadlines are doubled after a stall without a failure. */
   readonly doubled: boolean
   /** Reserve reporters are called up because the stage has been held for one bake. */
-  readonly calledUp?: boolean
+  readonly reservesActive?: boolean
   /** Time of the failed attempt that awaits its single retry. */
   readonly failedMs: number | null
   readonly failedTries: number
@@ -115,7 +115,7 @@ export interface RolloutMemory {
   /** When each abort was learned, keyed by hex release id. */
   readonly aborted: Readonly<Record<string, number>>
   /** State of the era census. Null or absent if no era is upcoming. */
-  readonly eraWord?: EraSignalMemory | null
+  readonly eraSignal?: EraSignalMemory | null
 }
 
 export interface EraSignalMemory {
@@ -124,7 +124,7 @@ export interface EraSignalMemory {
   readonly interval: number
   readonly dueMs: number
   /** Anchors already reported in this interval. */
-  readonly told: readonly string[]
+  readonly reportedAnchors: readonly string[]
 }
 
 export interface CensusMemory extends AbsenceState {
@@ -133,9 +133,9 @@ export interface CensusMemory extends AbsenceState {
   readonly interval: number
   /** When to publish: a per-node delay after the anchor or interval changed. */
   readonly dueMs: number
-  readonly said: boolean
+  readonly isPublished: boolean
   /** Anchors already reported in this interval. */
-  readonly told: readonly string[]
+  readonly reportedAnchors: readonly string[]
 }
 
 export const emptyMemory: RolloutMemory = { v: 1, runs: {}, census: null, aborted: {} }

@@ -72,7 +72,7 @@ export function findLiveRelease(
   )
   // A node that was offline joins the rollout the fleet has started, even if it is not the newest.
   const begun = candidates.find(
-    ({ hex }) => input.pool.fold(hex).n > 0 || input.pool.verdicts(hex).voters > 0
+    ({ hex }) => input.pool.aggregate(hex).n > 0 || input.pool.verdicts(hex).voters > 0
   )
   return begun ?? candidates[candidates.length - 1] ?? current ?? null
 }

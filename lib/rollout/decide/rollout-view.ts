@@ -26,7 +26,7 @@ export function buildRolloutView(
   const run = live === null ? undefined : input.memory.runs[live.hex]
   if (live === null || run === undefined) return { ...emptyView, members }
   const { rollout } = live
-  const aggregate = input.pool.fold(live.hex)
+  const aggregate = input.pool.aggregate(live.hex)
   const small = rollout.bands.small
   return {
     ...emptyView,

@@ -34,8 +34,10 @@ export function eraBitsOf(
     const isRecent = begunMs !== null && options.nowMs < begunMs + signalAfterStartMs
     if (phase === 'cancelled' || (phase === 'active' && !isRecent)) continue
     if (options.supports(plan.name)) bits |= 1 << plan.bit
-    const backs = memory.eras.some((stored) => stored.plan.name === plan.name && stored.backs)
-    if (backs && plan.bit < lockBit) bits |= 1 << (plan.bit + lockBit)
+    const signalsLockIn = memory.eras.some(
+      (stored) => stored.plan.name === plan.name && stored.signalsLockIn
+    )
+    if (signalsLockIn && plan.bit < lockBit) bits |= 1 << (plan.bit + lockBit)
   }
   return bits >>> 0
 }

@@ -15,7 +15,7 @@ export interface EraReport {
 /** How much of the fleet supports an era. */
 export interface EraShare {
   /** Number of reporting nodes. */
-  readonly voices: number
+  readonly reporters: number
   /** Weighted share in ppm; 0 without reports. */
   readonly ppm: number
   /** The 99 % lower confidence bound. Equals `ppm` if all nodes reported. */
@@ -66,7 +66,7 @@ export function eraShare(reports: readonly EraReport[], bit: number, nodes: numb
   const margin = isComplete
     ? 0
     : zScore * Math.sqrt((ppm * (PPM - ppm)) / Math.max(1, reports.length))
-  return { voices: reports.length, ppm, leastPpm: Math.max(0, Math.floor(ppm - margin)) }
+  return { reporters: reports.length, ppm, leastPpm: Math.max(0, Math.floor(ppm - margin)) }
 }
 
 /**
@@ -79,7 +79,7 @@ export function eraReadiness(
 ): Readiness {
   const shares = [now, ...hours].map((reports) => eraShare(reports, bit, nodes))
   const firstBelow = shares.findIndex(
-    (sample) => sample.voices === 0 || sample.leastPpm < thresholdPpm
+    (sample) => sample.reporters === 0 || sample.leastPpm < thresholdPpm
   )
   const inRow = firstBelow < 0 ? shares.length : firstBelow
   const [share = eraShare([], bit, nodes)] = shares

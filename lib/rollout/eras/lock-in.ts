@@ -13,14 +13,14 @@ const minVisiblePpm = 900_000
 /** A node's lock-in state for one date. Neither flag is ever cleared. */
 export interface LockInState {
   /** This node signals lock-in in its census. */
-  readonly backs: boolean
+  readonly signalsLockIn: boolean
   /** A majority signalled lock-in, so the era begins at its date. */
   readonly locked: boolean
   /** The largest fleet size seen so far. */
-  readonly most?: number
+  readonly maxFleetSize?: number
 }
 
-export const initialLockIn: LockInState = { backs: false, locked: false }
+export const initialLockIn: LockInState = { signalsLockIn: false, locked: false }
 
 /** The fleet's support as observed by one node. */
 export interface Backing {
@@ -36,8 +36,8 @@ export interface Backing {
 export const noBacking: Backing = { ready: false, backedPpm: 0, nodes: 0 }
 
 /** Whether the fleet must confirm the date. A forced date applies regardless of support. */
-export function needsLockIn({ stand, onShort }: Pick<EraPlan, 'stand' | 'onShort'>): boolean {
-  return stand === 'dated' && onShort !== 'force'
+export function needsLockIn({ status, onShort }: Pick<EraPlan, 'status' | 'onShort'>): boolean {
+  return status === 'dated' && onShort !== 'force'
 }
 
 /** The deadline for reaching the threshold, in unix ms. Null for counter-based dates. */
@@ -57,14 +57,15 @@ export function updateLockIn(
 ): LockInState {
   const deadlineMs = lockInDeadlineMs(plan)
   const isOpen = deadlineMs === null || nowMs < deadlineMs
-  const { most: maxNodes = 0 } = before
+  const { maxFleetSize: maxNodes = 0 } = before
   // A node in a partition must not mistake it for the whole fleet.
   const seesFleet = backing.nodes > 0 && backing.nodes * PPM >= maxNodes * minVisiblePpm
   const hasMajority = seesFleet && backing.backedPpm * 2 > PPM
-  const backs = before.backs || hasMajority || (isOpen && seesFleet && backing.ready)
+  const signalsLockIn =
+    before.signalsLockIn || hasMajority || (isOpen && seesFleet && backing.ready)
   const locked = before.locked || hasMajority
   // Ignore growth below 5 %: the estimate fluctuates, and every change is written to disk.
   const hasGrown = backing.nodes * 20 > maxNodes * 21
-  if (backs === before.backs && locked === before.locked && !hasGrown) return before
-  return { backs, locked, most: Math.max(maxNodes, backing.nodes) }
+  if (signalsLockIn === before.signalsLockIn && locked === before.locked && !hasGrown) return before
+  return { signalsLockIn, locked, maxFleetSize: Math.max(maxNodes, backing.nodes) }
 }

@@ -19,7 +19,7 @@ export const eraPlanFormat = json.object<EraPlan>({
   name: ['name', json.string],
   bit: ['bit', json.number],
   seq: ['seq', json.number],
-  stand: ['stand', json.oneOf('announced', 'dated', 'cancelled', 'void', 'disputed')],
+  status: ['stand', json.oneOf('announced', 'dated', 'cancelled', 'void', 'disputed')],
   date: ['date', json.nullable(date)],
   issuedMs: ['issuedMs', json.number],
   noticeMs: ['noticeMs', json.number],
@@ -31,9 +31,9 @@ export const eraPlanFormat = json.object<EraPlan>({
 const era = json.object<StoredEra>({
   plan: ['plan', eraPlanFormat],
   begunMs: ['begunMs', json.nullable(json.number)],
-  backs: ['backs', json.withDefault(json.boolean, false)],
+  signalsLockIn: ['backs', json.withDefault(json.boolean, false)],
   locked: ['locked', json.withDefault(json.boolean, false)],
-  most: ['most', json.optional(json.number)]
+  maxFleetSize: ['most', json.optional(json.number)]
 })
 
 /** Stored in the node's `eras` note and in the library's `memory.json`. */

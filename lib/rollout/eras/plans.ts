@@ -19,7 +19,7 @@ export interface EraPlan {
   /** The era's census bit, 0 to 31. */
   readonly bit: number
   readonly seq: number
-  readonly stand: 'announced' | 'dated' | 'cancelled' | 'void' | 'disputed'
+  readonly status: 'announced' | 'dated' | 'cancelled' | 'void' | 'disputed'
   /** Null unless the era is dated. */
   readonly date: EraDate | null
   readonly issuedMs: number
@@ -54,13 +54,13 @@ function planOf(newest: readonly KnownEra[]): readonly EraPlan[] {
   const [known, ...conflicts] = newest.toSorted((a, b) => (toHex(a.id) < toHex(b.id) ? -1 : 1))
   if (known === undefined) return []
   const { name, bit, seq, noticeMs, thresholdPpm, censuses, onShort, head } = known.body
-  const stand = conflicts.length > 0 ? 'disputed' : planStatus(known.body)
-  const date = stand === 'dated' ? dateOf(known.body) : null
+  const status = conflicts.length > 0 ? 'disputed' : planStatus(known.body)
+  const date = status === 'dated' ? dateOf(known.body) : null
   const terms = { noticeMs, thresholdPpm, censuses, onShort }
-  return [{ name, bit, seq, stand, date, issuedMs: head.issuedMs, ...terms }]
+  return [{ name, bit, seq, status, date, issuedMs: head.issuedMs, ...terms }]
 }
 
-function planStatus(era: Era): EraPlan['stand'] {
+function planStatus(era: Era): EraPlan['status'] {
   if (era.action === 'announce') return 'announced'
   if (era.action === 'cancel') return 'cancelled'
   return isTooSoon(era) ? 'void' : 'dated'

@@ -107,7 +107,7 @@ function evaluateEra(name: string, input: EraInput): { stored: StoredEra; state:
   }
   const isNew = previous === null || !isSamePlan(previous.plan, plan)
   const stored: StoredEra = isNew ? { plan, begunMs: null, ...initialLockIn } : previous
-  if (plan.date === null) return withPhase(stored, plan.stand === 'dated' ? 'void' : plan.stand)
+  if (plan.date === null) return withPhase(stored, plan.status === 'dated' ? 'void' : plan.status)
   return evaluateDated(stored, plan.date, input)
 }
 
@@ -121,8 +121,8 @@ function evaluateDated(
   const { nowMs } = input
   const signal = signals
     ? updateLockIn(stored, plan, { backing: input.backing(plan), nowMs })
-    : { backs: false, locked: true }
-  const isSame = (['backs', 'locked', 'most'] as const).every(
+    : { signalsLockIn: false, locked: true }
+  const isSame = (['signalsLockIn', 'locked', 'maxFleetSize'] as const).every(
     (name) => signal[name] === stored[name]
   )
   const updated = isSame ? stored : { ...stored, ...signal }

@@ -57,7 +57,7 @@ export function takeCensus(
   const isSame = stored !== null && stored.anchor === name && stored.interval === interval
   const settleMs = newest?.rollout.policy.gate.settleMs ?? delayMsMax
   // An anchor can recur within the hour when a rollout ends. Report each only once.
-  const reported = stored !== null && stored.interval === interval ? stored.told : []
+  const reported = stored !== null && stored.interval === interval ? stored.reportedAnchors : []
   const windowMs = Math.min(delayMsMax, settleMs)
   const delayMs = fleetSize(input, newest) === 0 ? delayByTicket : uniformDelay
   const due: CensusMemory = isSame
@@ -66,19 +66,23 @@ export function takeCensus(
         anchor: name,
         interval,
         dueMs: nowMs + delayMs(input, anchor, { interval, windowMs }),
-        said: reported.includes(name),
-        told: reported,
+        isPublished: reported.includes(name),
+        reportedAnchors: reported,
         ...absenceStateAt(input, interval)
       }
   // Wait until this node's membership is known; the entry would not count without it.
   const isReady =
     (isShortLived(self) || wakeup.reached(due.dueMs)) && input.pool.seatOf(self.nodeKey) !== null
-  if (due.said || !isReady) return { memory: due, evidence: [] }
+  if (due.isPublished || !isReady) return { memory: due, evidence: [] }
   // Small fleets are counted in full, including nodes that have just returned.
   const isQuiet = isFutureInterval(due.quietUntil, interval) && fleetSize(input, newest) > censusMax
   if (isQuiet) return { memory: due, evidence: [] }
   const sampled = isSampled(input, anchor, { interval, newest })
-  const updated = { ...due, said: true, told: [...due.told, due.anchor] }
+  const updated = {
+    ...due,
+    isPublished: true,
+    reportedAnchors: [...due.reportedAnchors, due.anchor]
+  }
   return {
     memory: updated,
     evidence: sampled ? [draftCensus(input, anchor, { interval, seq: 0 })] : []
@@ -95,7 +99,7 @@ export function takeEraCensus(
   { wakeup, newest }: { readonly wakeup: NextWakeup; readonly newest: ReleaseFacts | null }
 ): { readonly memory: EraSignalMemory | null; readonly evidence: readonly EvidenceDraft[] } {
   const { nowMs, memory, self, trustState, pool } = input
-  const stored = memory.eraWord ?? null
+  const stored = memory.eraSignal ?? null
   if (!self.member || self.eras?.ahead !== true) return { memory: null, evidence: [] }
   const seat = pool.seatOf(self.nodeKey)
   if (seat === null) return { memory: stored, evidence: [] }
@@ -103,19 +107,19 @@ export function takeEraCensus(
   const interval = censusInterval(nowMs, tenMinutes)
   wakeup.reached((interval + 1) * tenMinutes.everyMs)
   const name = toHex(anchor)
-  const reported = stored !== null && stored.interval === interval ? stored.told : []
+  const reported = stored !== null && stored.interval === interval ? stored.reportedAnchors : []
   const isSame = stored !== null && stored.anchor === name && stored.interval === interval
   const windowMs = eraDelayMsMax
   const dueMs = isSame ? stored.dueMs : nowMs + uniformDelay(input, anchor, { interval, windowMs })
   const isReported = reported.includes(name)
   if (isReported || !wakeup.reached(dueMs)) {
     return {
-      memory: isSame ? stored : { anchor: name, interval, dueMs, told: reported },
+      memory: isSame ? stored : { anchor: name, interval, dueMs, reportedAnchors: reported },
       evidence: []
     }
   }
   const sampled = isSampled(input, trustState.network, { interval, newest })
-  const after = { anchor: name, interval, dueMs, told: [...reported, name] }
+  const after = { anchor: name, interval, dueMs, reportedAnchors: [...reported, name] }
   return {
     memory: after,
     evidence: sampled ? [draftCensus(input, anchor, { interval, seq: 1 })] : []

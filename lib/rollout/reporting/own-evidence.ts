@@ -37,7 +37,7 @@ export function enrol(
   { arm, stage, position }: EnrolmentRequest
 ): EvidenceUpdate {
   const { input } = context
-  if (run.mine.some((enrolled) => enrolled.stage === stage)) return { run, evidence: [] }
+  if (run.enrolments.some((enrolled) => enrolled.stage === stage)) return { run, evidence: [] }
   const { stratum } = position
   const role = reporterRole(context, { arm, stage, position })
   const publishes = role === 'reporter'
@@ -49,14 +49,14 @@ export function enrol(
     stage,
     stratum,
     enrolMs: input.nowMs,
-    speaks: publishes,
+    isReporter: publishes,
     seq: 0,
-    over: role === 'none',
+    isFinished: role === 'none',
     ...(isRestarted ? { restarts: true as const } : {})
   }
   const enrolled = role === 'reserve' ? { ...base, reserve: true } : base
   const evidence = publishes ? [draftEnrolment(context, enrolled)] : []
-  return { run: { ...run, mine: [...run.mine, enrolled] }, evidence }
+  return { run: { ...run, enrolments: [...run.enrolments, enrolled] }, evidence }
 }
 
 /** Bit mask of the policy's metrics for which this node has a baseline. */
@@ -139,19 +139,19 @@ function mayReport(context: RolloutContext, { arm, stage, position }: EnrolmentR
 
 /** Builds the due outcomes for all of this node's enrolments in the rollout. */
 export function reportOutcomes(context: RolloutContext, run: Run): EvidenceUpdate {
-  const isQuiet = ({ over, reserve, speaks: publishes }: OwnEnrolment) =>
-    over && (reserve !== true || publishes || run.calledUp !== true)
-  if (run.mine.every(isQuiet)) return { run, evidence: [] }
+  const isQuiet = ({ isFinished, reserve, isReporter: publishes }: OwnEnrolment) =>
+    isFinished && (reserve !== true || publishes || run.reservesActive !== true)
+  if (run.enrolments.every(isQuiet)) return { run, evidence: [] }
   let next = run
   const evidence: EvidenceDraft[] = []
-  run.mine.forEach((enrolled, i) => {
-    const update = enrolled.over ? null : nextOutcome(context, next, enrolled)
+  run.enrolments.forEach((enrolled, i) => {
+    const update = enrolled.isFinished ? null : nextOutcome(context, next, enrolled)
     if (update !== null) next = applyUpdate(next, i, update)
-    const current = next.mine[i] ?? enrolled
+    const current = next.enrolments[i] ?? enrolled
     const called = callUp(context, next, current)
     if (called !== null) next = applyUpdate(next, i, called)
     // Reserve reporters record outcomes without publishing them.
-    evidence.push(...(called?.evidence ?? (current.speaks ? (update?.evidence ?? []) : [])))
+    evidence.push(...(called?.evidence ?? (current.isReporter ? (update?.evidence ?? []) : [])))
   })
   return { run: next, evidence }
 }
@@ -167,28 +167,28 @@ function nextOutcome(
 }
 
 function applyUpdate(run: Run, i: number, update: OutcomeUpdate): Run {
-  const enrolled = run.mine.map((existing, j) => (i === j ? update.mine : existing))
-  return { ...run, ...update.run, mine: enrolled }
+  const enrolled = run.enrolments.map((existing, j) => (i === j ? update.enrolment : existing))
+  return { ...run, ...update.run, enrolments: enrolled }
 }
 
 /** During a hold, a reserve reporter publishes its earlier enrolment and latest outcome. */
 function callUp(context: RolloutContext, run: Run, enrolled: OwnEnrolment): OutcomeUpdate | null {
-  if (run.calledUp !== true || enrolled.reserve !== true || enrolled.speaks) return null
+  if (run.reservesActive !== true || enrolled.reserve !== true || enrolled.isReporter) return null
   const { arm, stage, stratum, seq, failed } = enrolled
   if (stage !== run.stage) return null
   const { input, facts } = context
   const rank = reporterRank(facts.rollout.lottery, stage, input.self.nodeKey)
-  const place = { stage, arm, stratum, rank, calledUp: true }
+  const place = { stage, arm, stratum, rank, reservesActive: true }
   if (!input.pool.lacksReport(facts.hex, place)) return null
   const evidence = [draftEnrolment(context, enrolled)]
   const result = failed === undefined ? 'ok' : 'fail'
   const { cause, tries } = failed ?? { cause: 'none' as const, tries: 0 }
   if (seq > 0) evidence.push(draftOutcome(context, enrolled, { seq, result, cause, tries }))
-  return { mine: { ...enrolled, speaks: true }, evidence }
+  return { enrolment: { ...enrolled, isReporter: true }, evidence }
 }
 
 interface OutcomeUpdate {
-  readonly mine: OwnEnrolment
+  readonly enrolment: OwnEnrolment
   readonly evidence: readonly EvidenceDraft[]
   readonly run?: Partial<Run>
 }
@@ -201,13 +201,13 @@ function treatedOutcome(
   const { treatment } = context.input.node
   const { facts } = context
   if (treatment === null || toHex(treatment.release) !== facts.hex) {
-    if (enrolled.seq > 0 || !enrolled.speaks || !hasHostFault(context)) return null
+    if (enrolled.seq > 0 || !enrolled.isReporter || !hasHostFault(context)) return null
     const evidence = [draftOutcome(context, enrolled, withdrawal)]
-    return { mine: { ...enrolled, seq: withdrawal.seq }, evidence }
+    return { enrolment: { ...enrolled, seq: withdrawal.seq }, evidence }
   }
   const isOwn = treatment.resume === run.resume
   if (treatment.state === 'failed') {
-    return isOwn ? failedUpgradeOutcome(context, run, { mine: enrolled, treatment }) : null
+    return isOwn ? failedUpgradeOutcome(context, run, { enrolment: enrolled, treatment }) : null
   }
   // After a resume, age counts from the new enrolment and earlier attempts are ignored.
   const sinceMs = isOwn ? treatment.startedMs : enrolled.enrolMs
@@ -226,7 +226,10 @@ function reserveFailure(
 function failedUpgradeOutcome(
   context: RolloutContext,
   run: Run,
-  { mine: enrolled, treatment }: { readonly mine: OwnEnrolment; readonly treatment: Treatment }
+  {
+    enrolment: enrolled,
+    treatment
+  }: { readonly enrolment: OwnEnrolment; readonly treatment: Treatment }
 ): OutcomeUpdate | null {
   const { input, facts } = context
   const tries = Math.max(1, treatment.tries)
@@ -242,7 +245,7 @@ function failedUpgradeOutcome(
     const evidence = [
       draftOutcome(context, enrolled, { seq: 1, result: 'ok', cause: treatment.cause, tries })
     ]
-    return { mine: { ...enrolled, seq: 1 }, evidence, run: memory }
+    return { enrolment: { ...enrolled, seq: 1 }, evidence, run: memory }
   }
   const age = input.nowMs - treatment.startedMs
   const seq = Math.min(5, Math.max(enrolled.seq, checkpointsPassed(context, age)) + 1)
@@ -256,7 +259,7 @@ function controlOutcome(context: RolloutContext, enrolled: OwnEnrolment): Outcom
   const { running } = context.input.node
   const hasSwitched = running !== null && toHex(running) === context.facts.hex
   if (hasSwitched || runsNewerRelease(context.input, context.facts))
-    return { mine: { ...enrolled, over: true }, evidence: [] }
+    return { enrolment: { ...enrolled, isFinished: true }, evidence: [] }
   if (enrolled.restarts) return restartOutcome(context, enrolled)
   return checkpointOutcome(context, enrolled, { sinceMs: enrolled.enrolMs, tries: 0 })
 }
@@ -275,7 +278,7 @@ function restartOutcome(context: RolloutContext, enrolled: OwnEnrolment): Outcom
   if (restarted === null || restarted.atMs < enrolled.enrolMs) return null
   const since = { ...enrolled, sinceMs: restarted.atMs }
   const update = checkpointOutcome(context, since, { sinceMs: since.sinceMs, tries: 0 })
-  return update ?? { mine: since, evidence: [] }
+  return update ?? { enrolment: since, evidence: [] }
 }
 
 /**
@@ -304,7 +307,7 @@ function checkpointOutcome(
   if (analysis === 'pending') return null
   const current = { ...enrolled, ...captureMetrics(context, enrolled, seq) }
   const evidence = [draftOutcome(context, current, { seq, result: 'ok', cause: 'none', tries })]
-  return { mine: { ...current, seq, over: seq >= 5 }, evidence }
+  return { enrolment: { ...current, seq, isFinished: seq >= 5 }, evidence }
 }
 
 /** A failure is a node's final outcome in a stage. */
@@ -315,7 +318,7 @@ function recordFailure(
 ): OutcomeUpdate {
   const evidence = [draftOutcome(context, enrolled, { seq, result: 'fail', cause, tries })]
   return {
-    mine: { ...enrolled, seq, over: true, ...reserveFailure(enrolled, cause, tries) },
+    enrolment: { ...enrolled, seq, isFinished: true, ...reserveFailure(enrolled, cause, tries) },
     evidence
   }
 }

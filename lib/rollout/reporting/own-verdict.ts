@@ -10,7 +10,7 @@ import { draftEvidence, type EvidenceUpdate } from './own-evidence.ts'
 export function reportVerdict(context: RolloutContext, run: Run): EvidenceUpdate {
   const due = dueVerdict(run, context)
   const unchanged = { run, evidence: [] }
-  if (due === null || run.away) return unchanged
+  if (due === null || run.isCatchingUp) return unchanged
   const { input, facts } = context
   const { nodeKey, member } = input.self
   const { rollout } = facts
@@ -22,7 +22,7 @@ export function reportVerdict(context: RolloutContext, run: Run): EvidenceUpdate
     seat.issuedMs < rollout.votersBeforeMs &&
     !rollout.excluded.has(toHex(nodeKey)) &&
     verdictRank(rollout.lottery, nodeKey) < verdictCutoff(rollout.bands.nodes)
-  const updated: Run = { ...run, saidStage: due.stage, saidWord: due.word }
+  const updated: Run = { ...run, verdictStage: due.stage, verdictKind: due.word }
   if (!isVoter || !input.pool.lacksVerdict(facts.hex, due.word, nodeKey)) {
     return { run: updated, evidence: [] }
   }
@@ -40,9 +40,9 @@ function dueVerdict(
 ): { readonly word: 'widen-to' | 'halted' | 'completed'; readonly stage: number } | null {
   const last = facts.rollout.bands.list.length
   // A node publishes at most one final verdict.
-  if (run.saidWord === 'halted' || run.saidWord === 'completed') return null
+  if (run.verdictKind === 'halted' || run.verdictKind === 'completed') return null
   if (run.phase === 'halted') return { word: 'halted', stage: run.haltStage ?? 1 }
   if (run.phase === 'completed') return { word: 'completed', stage: last }
-  if (run.phase !== 'filling' || run.stage <= run.saidStage) return null
+  if (run.phase !== 'filling' || run.stage <= run.verdictStage) return null
   return { word: 'widen-to', stage: run.stage }
 }

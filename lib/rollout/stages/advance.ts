@@ -28,9 +28,9 @@ export function adoptMajorityVerdict(context: RolloutContext, run: Run): Run {
   const verdict = input.pool.verdicts(facts.hex)
   if (verdict.tag !== 'halted' && verdict.tag !== 'completed') return run
   if (run.phase === 'halted' || run.phase === 'completed' || run.phase === 'ended') return run
-  const lacksEvidence = run.away || run.phase === 'waiting' || !isCovered(context, run)
+  const lacksEvidence = run.isCatchingUp || run.phase === 'waiting' || !isCovered(context, run)
   if (!lacksEvidence) return run
   return verdict.tag === 'halted'
-    ? { ...run, phase: 'halted', haltStage: verdict.stage, away: true }
-    : { ...run, phase: 'completed', away: true }
+    ? { ...run, phase: 'halted', haltStage: verdict.stage, isCatchingUp: true }
+    : { ...run, phase: 'completed', isCatchingUp: true }
 }

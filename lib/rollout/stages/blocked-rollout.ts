@@ -27,20 +27,20 @@ export function yieldsTo(
   if (queued.length === 0) return false
   if (run.phase === 'stalled') return true
   if (run.phase === 'waiting') return isLastNode(context, run, queued)
-  if (run.phase === 'shadow') return !run.stood && isShadowOverdue(context, run)
+  if (run.phase === 'shadow') return !run.suspension && isShadowOverdue(context, run)
   if (run.phase !== 'filling' && run.phase !== 'baking' && run.phase !== 'hold') return false
   const { bands } = facts.rollout
   const treated = input.pool.reporters(facts.hex).filter(({ arm }) => arm === 'treated')
   const failures = treated.filter(({ live }) => live.tries > 0)
   // Peers may have moved on before a retry succeeded.
-  const hasBegun = queued.some(({ hex }) => input.pool.fold(hex).n > 0)
+  const hasBegun = queued.some(({ hex }) => input.pool.aggregate(hex).n > 0)
   const hasFailed = failures.some(({ live }) => hasBegun || live.result === 'fail' || live.seq < 2)
   if (hasFailed && (bands.small || bands.nodes <= singleFailureNodesMax)) return true
   if (treated.length > 0 && treated.every(isWithdrawn)) return true
-  if (run.stood) return false
+  if (run.suspension) return false
   if (bands.small) return run.phase === 'hold' || isSmallPlanIdle(context, run)
   if (run.phase === 'filling') return cannotFill(context, run)
-  const isSilent = () => input.pool.fold(facts.hex).silence(input.nowMs).treated > 0
+  const isSilent = () => input.pool.aggregate(facts.hex).silence(input.nowMs).treated > 0
   return run.phase === 'hold' && (run.held || isSilent())
 }
 
@@ -57,7 +57,7 @@ function isShadowOverdue({ facts, wakeup }: RolloutContext, run: Run): boolean {
 
 /** Whether all turns of a stage have passed, and only offline nodes could complete its quota. */
 function cannotFill(context: RolloutContext, run: Run): boolean {
-  if (run.solo && context.input.pool.fold(context.facts.hex).n > 0) return false
+  if (run.solo && context.input.pool.aggregate(context.facts.hex).n > 0) return false
   if (!haveTurnsPassed(context, run)) return false
   const missing = nodesYetToUpgrade(context, run)
   return missing !== null && missing.every((member) => isOffline(context, run, member))
@@ -105,7 +105,7 @@ export function describeAwaited(context: RolloutContext, run: Run): string | nul
   }
   const isActive = run.phase === 'filling' || run.phase === 'baking' || run.phase === 'hold'
   if (!facts.rollout.bands.small && (isActive || run.phase === 'stalled')) {
-    const isFilling = run.bakeMs === null && !(run.solo && input.pool.fold(facts.hex).n > 0)
+    const isFilling = run.bakeMs === null && !(run.solo && input.pool.aggregate(facts.hex).n > 0)
     const missing = isFilling ? (nodesYetToUpgrade(context, run) ?? []) : []
     return describe(missing, 'upgrade') ?? describe(stillBaking(context, run), 'report')
   }

@@ -64,16 +64,16 @@ export function newRun(resume: number, nowMs: number): Run {
     enrolledAtBake: 0,
     held: false,
     heldSinceMs: null,
-    stood: null,
+    suspension: null,
     lapsedMs: null,
     solo: false,
-    away: false,
+    isCatchingUp: false,
     crossedMs: null,
     haltStage: null,
     learnedMs: null,
-    mine: [],
-    saidStage: 1,
-    saidWord: 'none',
+    enrolments: [],
+    verdictStage: 1,
+    verdictKind: 'none',
     nextMs: null,
     front: {},
     late: [],
@@ -118,7 +118,7 @@ export function isCovered(context: RolloutContext, run: Run): boolean {
   if (rollout.policy.plan.nodes <= 1) return true
   if (input.network.coverage(rollout.id, rollout.resume) < need) return scheduleRecheck(context)
   if (rollout.bands.small) return true
-  const aggregate = input.pool.fold(facts.hex)
+  const aggregate = input.pool.aggregate(facts.hex)
   const nodes = Math.min(rollout.bands.nodes, input.pool.census(input.nowMs).nodes || Infinity)
   return rollout.bands.list.every((band) => {
     // A partitioned node sees only part of the reports of finished stages (S63).
@@ -157,21 +157,21 @@ export function authorityCheckInput({
 export interface SuspensionCause {
   readonly text: string
   /** True for a brake or pause. */
-  readonly byPeople: boolean
+  readonly isManual: boolean
 }
 
 /** Why the rollout is suspended, even mid-stage (brake, pause, trust, approvals, time), or null. */
 export function suspensionCause({ input, facts, wakeup }: RolloutContext): SuspensionCause | null {
-  if (facts.paused) return { text: 'paused by the signers', byPeople: true }
+  if (facts.paused) return { text: 'paused by the signers', isManual: true }
   const checkInput = authorityCheckInput(input)
   const brake = checkBrake(checkInput, facts)
   if (!brake.ok) {
     const { untilMs } = input.pool.brakes(facts.hex, input.nowMs)
     if (untilMs !== null) wakeup.reached(untilMs)
-    return { text: brake.text, byPeople: true }
+    return { text: brake.text, isManual: true }
   }
   const text = unmetPrecondition({ input, facts, wakeup }, checkInput)
-  return text === null ? null : { text, byPeople: false }
+  return text === null ? null : { text, isManual: false }
 }
 
 export function suspensionReason(context: RolloutContext): string | null {
@@ -283,7 +283,7 @@ export function bandAt({ facts }: RolloutContext, stage: number): Band | undefin
 /** The highest stage with at least a quarter of its quota enrolled. Always 1 in a small plan. */
 export function haltStageOf({ input, facts }: RolloutContext): number {
   if (facts.rollout.bands.small) return 1
-  const { stages } = input.pool.fold(facts.hex)
+  const { stages } = input.pool.aggregate(facts.hex)
   let highest = 1
   for (const band of facts.rollout.bands.list) {
     const need = Math.max(1, Math.floor(band.qT / 4))

@@ -27,13 +27,15 @@ export function isExcludedFromArms(context: RolloutContext): boolean {
 }
 
 /** The control enrolment whose restart is still pending. */
-function dueRestart({ mine }: Run): OwnEnrolment | undefined {
-  return mine.find(({ restarts, sinceMs, over }) => restarts && sinceMs === undefined && !over)
+function dueRestart({ enrolments }: Run): OwnEnrolment | undefined {
+  return enrolments.find(
+    ({ restarts, sinceMs, isFinished }) => restarts && sinceMs === undefined && !isFinished
+  )
 }
 
 /** Whether a pending restart may begin. A suspension blocks it just as it blocks an upgrade. */
 export function mayRestartNow(context: RolloutContext, run: Run): boolean {
-  if (dueRestart(run) === undefined || run.stood) return false
+  if (dueRestart(run) === undefined || run.suspension) return false
   return context.input.node.busy === null && suspensionReason(context) === null
 }
 
@@ -58,6 +60,6 @@ export function armText(context: RolloutContext, run: Run): string {
   const reason = exclusionReason(context)
   if (reason !== null) return `; excluded from the comparison: ${reason}`
   if (dueRestart(run) !== undefined) return '; control node, restart pending'
-  const isDone = run.mine.some(({ restarts, sinceMs }) => restarts && sinceMs !== undefined)
+  const isDone = run.enrolments.some(({ restarts, sinceMs }) => restarts && sinceMs !== undefined)
   return isDone ? '; control node, restarted' : ''
 }

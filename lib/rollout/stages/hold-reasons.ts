@@ -10,7 +10,7 @@ import { isWithdrawn } from '../../evidence/reports/reporter.ts'
 export function reasonsToWait(context: RolloutContext, run: Run): readonly string[] {
   const { input, facts } = context
   const { rollout } = facts
-  const aggregate = input.pool.fold(facts.hex)
+  const aggregate = input.pool.aggregate(facts.hex)
   const band = bandAt(context, run.stage)
   const next = bandAt(context, run.stage + 1)
   const soloReason = soloStallReason(context, run)
@@ -72,7 +72,7 @@ export function evidenceToHold(context: RolloutContext, run: Run): readonly stri
   const reasons: string[] = []
   if (run.held) reasons.push('treated nodes fail more often than controls')
   const { ceilingLg } = evaluateGate(
-    context.input.pool.fold(context.facts.hex),
+    context.input.pool.aggregate(context.facts.hex),
     context.facts.rollout
   )
   if (ceilingLg >= thresholds(context.facts.rollout).ceiling) {
@@ -97,7 +97,7 @@ export function isOpenHoldOver(
 function exceededStops({ input, facts }: RolloutContext): readonly string[] {
   const stops = stopsOf(facts.rollout.policy) ?? []
   if (stops.length === 0) return []
-  const aggregate = input.pool.fold(facts.hex)
+  const aggregate = input.pool.aggregate(facts.hex)
   return stops.flatMap((stop) => {
     const silent = () => aggregate.silence(input.nowMs).treated
     const bad = stop.what === 'failed' ? aggregate.failed : silent()

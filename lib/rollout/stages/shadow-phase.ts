@@ -61,7 +61,7 @@ export function leaveShadow(
   }
   if (state === 'passed') return fill(run, 1, nowMs)
   // A late node may find that others have already started stage 1.
-  const isBegun = input.pool.fold(facts.hex).n > 0
+  const isBegun = input.pool.aggregate(facts.hex).n > 0
   if (!isBegun && (state === 'open' || others.shadow === 'require')) return run
   return { ...fill(run, 1, nowMs), solo: true, unchecked: true }
 }
@@ -77,7 +77,8 @@ export function isShadowTurn(
 ): boolean {
   const { input, facts, wakeup } = context
   const { rollout, hex } = facts
-  if (run.phase !== 'shadow' || run.stood || stage !== 1 || run.toldShadow === true) return false
+  if (run.phase !== 'shadow' || run.suspension || stage !== 1 || run.isShadowReported === true)
+    return false
   if (!input.self.member || seat === null || seat.issuedMs >= rollout.reportersBeforeMs)
     return false
   if (rollout.excluded.has(toHex(input.self.nodeKey))) return false
@@ -103,8 +104,8 @@ export function reportShadow(
   const found = input.node.shadowed ?? null
   const { id, resume } = facts.rollout
   const isOwn = found !== null && toHex(found.release) === facts.hex && found.resume === run.resume
-  if (!isOwn || run.toldShadow === true) return { run, evidence: [] }
-  const updated = { ...run, toldShadow: true }
+  if (!isOwn || run.isShadowReported === true) return { run, evidence: [] }
+  const updated = { ...run, isShadowReported: true }
   const { u, stratum } = rolloutPosition(context)
   if (!input.self.member || !input.pool.lacksShadow(facts.hex, u))
     return { run: updated, evidence: [] }

@@ -95,12 +95,12 @@ function stepActive(context: RolloutContext, run: Run): Run {
   // A failure that gets no retry stops the next node, unless the signers widened the rollout.
   const hasFailed = progress.failed.length > 0 && context.facts.widenTo === 0
   if (!hasFailed && isCompleted(context, progress)) return { ...run, phase: 'completed' }
-  if (!run.stood && isOpenWaitOver(context, run)) return proceedIndependently(context, run)
+  if (!run.suspension && isOpenWaitOver(context, run)) return proceedIndependently(context, run)
   if (hasFailed && !input.pool.isOpen) return { ...run, phase: 'stalled', nextMs: null }
   const isSilent = progress.silent.length > (run.doubled ? progress.members : 1)
-  if (run.stood || isSilent || hasFailed || progress.tries >= 2) {
+  if (run.suspension || isSilent || hasFailed || progress.tries >= 2) {
     // Suspended time does not count towards the hold.
-    const since = run.stood ? null : (run.heldSinceMs ?? nowMs)
+    const since = run.suspension ? null : (run.heldSinceMs ?? nowMs)
     const onHold: Run =
       run.phase === 'hold' && run.heldSinceMs === since && run.nextMs === null
         ? run
@@ -160,7 +160,7 @@ function isCompleted(context: RolloutContext, progress: SmallPlanProgress): bool
   // may never appear: a restored home or a clone signs a second one, which cancels both.
   const { census } = input.memory
   const isSigned =
-    census?.interval === censusInterval(input.nowMs) && census.told.includes(facts.hex)
+    census?.interval === censusInterval(input.nowMs) && census.reportedAnchors.includes(facts.hex)
   if (input.self.member && !isSigned && !live.has(toHex(input.self.nodeKey))) return false
   // A live node that never reports is awaited only until the last checkpoint.
   const isReportAwaited = silent.some(

@@ -64,7 +64,7 @@ export function soloStallReason(context: RolloutContext, run: Run): string | nul
  */
 export function isSoloTurn(context: RolloutContext, run: Run, u: U64): boolean {
   const { input, facts, wakeup } = context
-  if (run.mine.some(({ arm }) => arm === 'treated')) return true
+  if (run.enrolments.some(({ arm }) => arm === 'treated')) return true
   const { lost, isUnderWay, nextMs } = soloProgress(context, run)
   if (lost >= canariesMax || isUnderWay || !wakeup.reached(nextMs)) return false
   const { settleMs } = facts.rollout.policy.gate

@@ -66,7 +66,7 @@ function leaveWaiting(context: RolloutContext, run: Run): Run {
   if (bandAt(context, 1)?.approve === 1 && facts.widenTo < 1) return run
   const verdict = input.pool.verdicts(facts.hex)
   if (verdict.tag === 'stage' && verdict.stage > 1) {
-    return { ...startStage(run, verdict.stage, input.nowMs), away: true }
+    return { ...startStage(run, verdict.stage, input.nowMs), isCatchingUp: true }
   }
   // A params release has no new program to run in a shadow.
   const isSkipped = policy.others.shadow === 'off' || facts.known.body.kind === 'params'
@@ -84,14 +84,14 @@ function startStage(run: Run, stage: number, nowMs: number): Run {
     bakeTimes: 1,
     heldSinceMs: null,
     lapsedMs: null,
-    calledUp: false
+    reservesActive: false
   }
 }
 
 /** Checks the halt threshold, then the hold threshold (with hysteresis), then the phase's exit. */
 function stepActive(context: RolloutContext, run: Run): Run {
   const { input, facts } = context
-  const aggregate = input.pool.fold(facts.hex)
+  const aggregate = input.pool.aggregate(facts.hex)
   const bounds = thresholds(facts.rollout)
   // With open membership evidence never halts, or Sybil nodes could freeze the fleet (S61).
   if (!input.pool.isOpen && hasHaltEvidence(context, run)) {
@@ -108,7 +108,7 @@ function stepActive(context: RolloutContext, run: Run): Run {
 /** Whether the evidence calls for a halt. `confirmHalt` then checks that it is complete. */
 function hasHaltEvidence(context: RolloutContext, run: Run): boolean {
   const { input, facts } = context
-  const { haltLg } = evaluateGate(input.pool.fold(facts.hex), facts.rollout)
+  const { haltLg } = evaluateGate(input.pool.aggregate(facts.hex), facts.rollout)
   if (haltLg >= thresholds(facts.rollout).halt) return true
   return failFast(context) || hasFailedEverywhere(context, run) || hasFailedShadows(context)
 }
@@ -119,7 +119,7 @@ function hasHaltEvidence(context: RolloutContext, run: Run): boolean {
  */
 function hasFailedEverywhere(context: RolloutContext, run: Run): boolean {
   const { input, facts } = context
-  const { n, failed, stages } = input.pool.fold(facts.hex)
+  const { n, failed, stages } = input.pool.aggregate(facts.hex)
   if (facts.rollout.policy.gate.failFast === 'off' || n === 0 || failed < n) return false
   const online = countOnlineNodes(context, run, run.stage)
   if (online === null || (stages[run.stage]?.treated ?? 0) < online) return false
@@ -169,7 +169,7 @@ function leaveFilling(context: RolloutContext, run: Run): Run {
   const { input, facts, wakeup } = context
   const band = bandAt(context, run.stage)
   if (band === undefined) return followMajority(context, run)
-  const aggregate = input.pool.fold(facts.hex)
+  const aggregate = input.pool.aggregate(facts.hex)
   const counts = aggregate.stages[run.stage]
   const treated = counts?.treated ?? 0
   const controls = counts?.controls ?? 0
@@ -188,7 +188,7 @@ function leaveFilling(context: RolloutContext, run: Run): Run {
   ) {
     return { ...run, phase: 'baking', bakeMs: nowMs, enrolledAtBake: treated }
   }
-  if (run.stood) return run
+  if (run.suspension) return run
   if (soloStallReason(context, run) !== null) return { ...run, phase: 'stalled' }
   if (treated === 0 && maySkip(context, run, band)) {
     return bandAt(context, run.stage + 1) === undefined
@@ -234,7 +234,8 @@ function leaveBaking(context: RolloutContext, run: Run): Run {
   const { input, facts, wakeup } = context
   const band = bandAt(context, run.stage)
   if (band === undefined || run.bakeMs === null) return run
-  if (run.stood) return run.phase === 'hold' ? run : { ...run, phase: 'hold', heldSinceMs: null }
+  if (run.suspension)
+    return run.phase === 'hold' ? run : { ...run, phase: 'hold', heldSinceMs: null }
   const jumped = followMajority(context, run)
   if (jumped !== run) return jumped
   const hard = evidenceToHold(context, run)
@@ -248,16 +249,17 @@ function leaveBaking(context: RolloutContext, run: Run): Run {
   }
   const since = run.heldSinceMs ?? input.nowMs
   // Waiting alone may never decide, so call up the reserve reporters after one more bake.
-  const calledUp = run.calledUp === true || wakeup.reached(since + band.bakeMs)
-  const isSame = run.phase === 'hold' && run.heldSinceMs === since && run.calledUp === calledUp
+  const reservesActive = run.reservesActive === true || wakeup.reached(since + band.bakeMs)
+  const isSame =
+    run.phase === 'hold' && run.heldSinceMs === since && run.reservesActive === reservesActive
   const open = input.pool.isOpen ? { openHeldMs: run.openHeldMs ?? since } : {}
   const onHold: Run = isSame
     ? run
-    : { ...run, ...open, phase: 'hold', heldSinceMs: since, calledUp }
+    : { ...run, ...open, phase: 'hold', heldSinceMs: since, reservesActive }
   if (input.pool.isOpen && !isOpenHoldOver(context, onHold)) return onHold
   if (!wakeup.reached(since + stallBakes * band.bakeMs)) return onHold
   if (hard.length === 0 && awaitsAnalyses(context, run.stage)) return onHold
-  const hasNoFailures = hard.length === 0 && input.pool.fold(facts.hex).failed === 0
+  const hasNoFailures = hard.length === 0 && input.pool.aggregate(facts.hex).failed === 0
   const next = bandAt(context, run.stage + 1)
   // A small sample cannot pass the safety test. Continue if nothing failed, otherwise stall.
   if (hasNoFailures && next !== undefined && next.approve === 0 && isSmallSample(context)) {
@@ -272,7 +274,7 @@ function effectiveBakeMs(
   { stage }: Run,
   { bakeMs }: Band
 ): number {
-  const { stages } = input.pool.fold(facts.hex)
+  const { stages } = input.pool.aggregate(facts.hex)
   const isFirst = stages.slice(0, stage).every((counts) => counts.treated === 0)
   return isFirst ? Math.max(bakeMs, facts.rollout.bands.list[0]?.bakeMs ?? 0) : bakeMs
 }
@@ -283,7 +285,7 @@ function isSmallSample({ facts }: RolloutContext): boolean {
 
 /** A node that was offline jumps to the stage reported by the majority of voters. */
 function followMajority({ input, facts }: RolloutContext, run: Run): Run {
-  if (!run.away) return run
+  if (!run.isCatchingUp) return run
   const verdict = input.pool.verdicts(facts.hex)
   return verdict.tag === 'stage' && verdict.stage > run.stage
     ? startStage(run, verdict.stage, input.nowMs)

@@ -10,15 +10,15 @@ import { suspensionCause, type RolloutContext } from './context.ts'
 export function applySuspension(context: RolloutContext, run: Run): Run {
   const { nowMs } = context.input
   const cause = suspensionCause(context)
-  const suspension = run.stood ?? null
+  const suspension = run.suspension ?? null
   if (cause !== null) {
-    const bySigners = cause.byPeople || suspension?.byPeople === true
-    if (suspension?.byPeople === bySigners) return run
+    const bySigners = cause.isManual || suspension?.isManual === true
+    if (suspension?.isManual === bySigners) return run
     const sinceMs = suspension?.sinceMs ?? nowMs
-    return { ...run, stood: { sinceMs, byPeople: bySigners }, heldSinceMs: null, nextMs: null }
+    return { ...run, suspension: { sinceMs, isManual: bySigners }, heldSinceMs: null, nextMs: null }
   }
   if (suspension !== null) {
-    return suspension.byPeople
+    return suspension.isManual
       ? restartStage(context, run, nowMs)
       : continueStage(run, suspension.sinceMs, nowMs)
   }
@@ -39,16 +39,16 @@ export function discountAbsence({ input }: RolloutContext, run: Run): Run {
 
 /** Restarts the bake, or the jitter delays if the stage was still filling. */
 function restartStage({ input, facts }: RolloutContext, run: Run, atMs: number): Run {
-  const reset = { stood: null, lapsedMs: atMs, heldSinceMs: null, nextMs: null, front: {} }
+  const reset = { suspension: null, lapsedMs: atMs, heldSinceMs: null, nextMs: null, front: {} }
   if (run.bakeMs === null) return { ...run, ...reset, startMs: atMs }
-  const enrolledAtBake = input.pool.fold(facts.hex).stages[run.stage]?.treated ?? 0
+  const enrolledAtBake = input.pool.aggregate(facts.hex).stages[run.stage]?.treated ?? 0
   return { ...run, ...reset, bakeMs: atMs, enrolledAtBake }
 }
 
 /** Shifts the stage's timer by the suspended time, but never backwards if the clock jumps (S47). */
 function continueStage(run: Run, sinceMs: number, nowMs: number): Run {
   const shift = (ms: number) => ms + Math.max(0, nowMs - Math.max(ms, sinceMs))
-  const reset = { stood: null, heldSinceMs: null, nextMs: null, front: {} }
+  const reset = { suspension: null, heldSinceMs: null, nextMs: null, front: {} }
   if (run.bakeMs === null) return { ...run, ...reset, startMs: shift(run.startMs) }
   return { ...run, ...reset, bakeMs: shift(run.bakeMs) }
 }

@@ -52,8 +52,8 @@ export function evaluateTurn(context: RolloutContext, run: Run, position: Rollou
 }
 
 function smallTurn(context: RolloutContext, run: Run): Turn {
-  const base = { shadow: true, jitter: true, counted: !run.away, underHold: false }
-  const enrolment = run.mine.find(({ arm }) => arm === 'treated')
+  const base = { shadow: true, jitter: true, counted: !run.isCatchingUp, underHold: false }
+  const enrolment = run.enrolments.find(({ arm }) => arm === 'treated')
   if (run.failedTries > 0 && run.failedMs !== null) {
     const isOver = context.wakeup.reached(run.failedMs + checkpointMs(context, 0))
     return {
@@ -63,7 +63,7 @@ function smallTurn(context: RolloutContext, run: Run): Turn {
     }
   }
   // A node that withdrew because of its host queues again.
-  const hasWithdrawn = enrolment?.speaks === true && enrolment.seq === withdrawal.seq
+  const hasWithdrawn = enrolment?.isReporter === true && enrolment.seq === withdrawal.seq
   if (enrolment !== undefined && !hasWithdrawn)
     return { ...base, place: run.phase === 'filling', text: () => "it is this node's turn" }
   if (run.phase === 'waiting')
@@ -80,7 +80,7 @@ function smallTurn(context: RolloutContext, run: Run): Turn {
     if (run.phase !== 'filling' && failed.length > 0)
       return smallReasons(context, progress).join('; ')
     if (index < 0) return 'this node is not in the census yet'
-    if (index < free && (run.phase !== 'hold' || run.stood))
+    if (index < free && (run.phase !== 'hold' || run.suspension))
       return 'next in order, confirming with peers'
     const counts = `${inFlight.length + retrying.length} upgrading, ${good.length} succeeded`
     return withAwaited(context, run, `${index} ahead in the queue, ${counts}`)
@@ -115,7 +115,7 @@ function stagedTurn(context: RolloutContext, run: Run, position: RolloutPosition
   const opened = waits ? { ...run, startMs: effectiveStartMs(context, run) } : run
   const jitter = place && (!hasJitter || context.wakeup.reached(turnMs(context, opened, run.stage)))
   const shadow = !run.solo || isSoloTurn(context, run, u)
-  const counted = isOwn && !run.away && !isInQuietPeriod(context, run)
+  const counted = isOwn && !run.isCatchingUp && !isInQuietPeriod(context, run)
   const underHold = counted && jitter && mayUpgradeUnderHold(context, run)
   const turn = { place, shadow, jitter, text, counted, underHold }
   const delay = waits ? describeQuietPeriod(context, run) : null
@@ -143,13 +143,13 @@ function mayUpgradeUnderHold(context: RolloutContext, run: Run): boolean {
   const { input, facts, wakeup } = context
   const { rollout } = facts
   const band = rollout.bands.list[run.stage - 1]
-  const aggregate = input.pool.fold(facts.hex)
+  const aggregate = input.pool.aggregate(facts.hex)
   if (band === undefined || evidenceToHold(context, run).length === 0) return false
   // After a brake or pause, continue only once the evidence has cleared (S104).
   if ((run.lapsedMs ?? null) !== null) return false
-  const maxTreated = run.calledUp === true ? band.moreT : band.kT
+  const maxTreated = run.reservesActive === true ? band.moreT : band.kT
   if ((aggregate.stages[run.stage]?.treated ?? 0) >= maxTreated) return false
-  if (run.mine.some(({ arm, stage }) => arm === 'treated' && stage === run.stage)) return true
+  if (run.enrolments.some(({ arm, stage }) => arm === 'treated' && stage === run.stage)) return true
   const last = lastSwitched(context, run.stage)
   if (last === null) return true
   const openMs = last.receivedMs + checkpointMs(context, 0)
@@ -170,7 +170,7 @@ interface Switched {
 
 /** The latest enrolment time and the largest jitter draw among a stage's treated nodes. */
 function lastSwitched(context: RolloutContext, stage: number): Switched | null {
-  const aggregate = context.input.pool.fold(context.facts.hex)
+  const aggregate = context.input.pool.aggregate(context.facts.hex)
   const byStage = cache.get(aggregate) ?? new Map<number, Switched | null>()
   cache.set(aggregate, byStage)
   const cached = byStage.get(stage)

@@ -89,10 +89,10 @@ export function runRealGossip(graph: Graph, random: Random, options: GossipRunOp
     const spread = new Broadcast(hub, (_peer, reason) => {
       throw new Error(reason)
     })
-    const walk = new AntiEntropy(hub, spread)
-    const handlers = { broadcast: spread, antiEntropy: walk, statements }
+    const antiEntropy = new AntiEntropy(hub, spread)
+    const handlers = { broadcast: spread, antiEntropy, statements }
     // Cast: evidence frames use only these handlers.
-    return { pool, spread, walk, parts: handlers as unknown as FrameHandlers }
+    return { pool, spread, antiEntropy, parts: handlers as unknown as FrameHandlers }
   })
   const ends = Array.from({ length: graph.nodes }, () => new Map<number, Peer>())
   const deliver = (from: number, to: number, frame: Frame): void => {
@@ -113,15 +113,15 @@ export function runRealGossip(graph: Graph, random: Random, options: GossipRunOp
       const peer = peerOf([node, other], options.isMember?.(other) === true, send)
       ends[node]?.set(other, peer)
       nodes[node]?.spread.joined(peer)
-      nodes[node]?.walk.joined(peer)
+      nodes[node]?.antiEntropy.joined(peer)
     }
   }
   if (options.item !== null) nodes[0]?.spread.publish(options.item)
   queue.play(options.forMs, (callback) => callback())
   const copies = nodes.reduce((sum, { pool }) => sum + pool.offers, 0)
-  for (const { spread, walk } of nodes) {
+  for (const { spread, antiEntropy } of nodes) {
     spread.close()
-    walk.close()
+    antiEntropy.close()
   }
   return {
     nodes: graph.nodes,
@@ -184,7 +184,7 @@ export function peerOf(
     outbound: node > other,
     ready: true,
     counted: true,
-    heard: true,
+    acceptsEvidence: true,
     member: isMember ? linkKey : null,
     label: String(other),
     sid,

@@ -71,7 +71,7 @@ async function openWire(): Promise<GossipNetwork> {
   })
   await authority.intake(bytesOf(network.first), 'the bench')
   const [host = '', port = ''] = bootstrap.split(':')
-  const wire = new GossipNetwork(clock, realRandom(), noop, {
+  const gossip = new GossipNetwork(clock, realRandom(), noop, {
     authority,
     pool: new Pool(authority.trustState),
     options: {
@@ -87,15 +87,15 @@ async function openWire(): Promise<GossipNetwork> {
       nodePair: null
     }
   })
-  await wire.ready()
-  return wire
+  await gossip.ready()
+  return gossip
 }
 
-async function openStore(wire: GossipNetwork): Promise<ReleaseStore> {
+async function openStore(gossip: GossipNetwork): Promise<ReleaseStore> {
   const options = { disk: realDisk(), folder: join(folder, 'store'), cache: true }
   const store = new ReleaseStore(clock, realRandom(), noop, options)
   await store.ready()
-  wire.onStream((stream, info) => {
+  gossip.onStream((stream, info) => {
     streams.push(stream as (typeof streams)[number])
     store.replicate(stream, info)
   })
@@ -108,14 +108,14 @@ function receivedBytes(): number {
 }
 
 /** Reports the peer count every second. */
-function countPeers(wire: GossipNetwork): void {
-  report({ peers: wire.peers().length })
-  clock.after(SECOND, () => countPeers(wire))
+function countPeers(gossip: GossipNetwork): void {
+  report({ peers: gossip.peers().length })
+  clock.after(SECOND, () => countPeers(gossip))
 }
 
 compileLess()
-const wire = await openWire()
-const store = await openStore(wire)
+const gossip = await openWire()
+const store = await openStore(gossip)
 if (tree !== undefined) {
   const pack = await packTree(realDisk(), tree, platform)
   await store.buildTreeCore(pack)
@@ -125,7 +125,7 @@ if (tree !== undefined) {
 } else {
   report({ open: true })
 }
-countPeers(wire)
+countPeers(gossip)
 createInterface({ input: process.stdin }).on('line', (line) => {
   const artifact = deserialize(JSON.parse(line) as ArtifactJson)
   const before = receivedBytes()

@@ -81,7 +81,7 @@ class Fixture {
     return this.testDaemon.state?.pointer?.release.slice(0, 1)
   }
 
-  async said(): Promise<AppStatus> {
+  async reported(): Promise<AppStatus> {
     const { listens } = await this.testDaemon.deployer.view()
     const text = await httpGet(Number(listens['http']?.split(':').at(-1)))
     return JSON.parse(text) as AppStatus
@@ -95,22 +95,22 @@ test('parameters reach a running app, and stay through restarts of daemon and ap
     c: 'new code'
   })
   await fixture.take('a')
-  const first = await fixture.said()
+  const first = await fixture.reported()
   t.is(first.greeting, 'hello')
   await fixture.take('b')
   t.is(fixture.running, 'b')
-  t.alike(await fixture.said(), { ...first, greeting: 'good day' }, 'same process')
+  t.alike(await fixture.reported(), { ...first, greeting: 'good day' }, 'same process')
   await fixture.restart()
-  t.alike(await fixture.said(), { ...first, greeting: 'good day' })
+  t.alike(await fixture.reported(), { ...first, greeting: 'good day' })
   process.kill(first.pid, 'SIGKILL')
   await fixture.testDaemon.until(({ slots }) => slots.a?.status === 'starting')
   await fixture.testDaemon.until(({ slots }) => slots.a?.status === 'healthy')
-  const second = await fixture.said()
+  const second = await fixture.reported()
   t.not(second.pid, first.pid)
   t.is(second.greeting, 'good day', 'a restart keeps the parameters')
   await fixture.take('c')
   t.is(fixture.running, 'c')
-  const third = await fixture.said()
+  const third = await fixture.reported()
   t.not(third.pid, second.pid, 'new code restarts the app')
   t.is(third.greeting, 'good day', 'parameters are inherited')
 })
@@ -123,7 +123,7 @@ test('refused or unhealthy parameters are rolled back without a restart', async 
     d: { greeting: 'good day' }
   })
   await fixture.take('a')
-  const first = await fixture.said()
+  const first = await fixture.reported()
   for (const [letter, code] of [
     ['b', 'params'],
     ['c', 'health']
@@ -133,14 +133,14 @@ test('refused or unhealthy parameters are rolled back without a restart', async 
     t.ok(state !== null && isQuarantined(state, letter.repeat(52)), letter)
     t.is(state?.quarantine.at(-1)?.code, code)
     t.is(fixture.running, 'a')
-    t.alike(await fixture.said(), first, 'same process, old values')
+    t.alike(await fixture.reported(), first, 'same process, old values')
   }
   await fixture.take('d')
-  t.is((await fixture.said()).greeting, 'good day')
+  t.is((await fixture.reported()).greeting, 'good day')
   const undo = { tag: 'undo', release: 'd'.repeat(52), atMs: Date.now(), why: 'halted' } as const
   fixture.testDaemon.dispatch(undo)
   await fixture.testDaemon.until(({ op, pointer }) => op === null && pointer?.release[0] === 'a')
-  t.alike(await fixture.said(), first, 'a fleet undo restores the parameters')
+  t.alike(await fixture.reported(), first, 'a fleet undo restores the parameters')
 })
 
 test('a parameter restarts only the part that needs it', async (t) => {
@@ -151,19 +151,19 @@ test('a parameter restarts only the part that needs it', async (t) => {
     d: { workers: 9 }
   })
   await fixture.take('a')
-  const first = await fixture.said()
+  const first = await fixture.reported()
   t.alike(first.workers, { count: 1, starts: 1 })
   await fixture.take('b')
-  t.alike(await fixture.said(), { ...first, workers: { count: 4, starts: 2 } }, 'workers only')
+  t.alike(await fixture.reported(), { ...first, workers: { count: 4, starts: 2 } }, 'workers only')
   await fixture.take('c')
-  const third = await fixture.said()
+  const third = await fixture.reported()
   t.not(third.pid, first.pid, 'the whole app')
   t.alike([third.cache, third.workers.count], ['large', 4])
   // A value that violates the schema fails before the cutover.
   fixture.testDaemon.dispatch({ tag: 'want', release: 'd'.repeat(52), kind: 'params' })
   const state = await fixture.testDaemon.until(({ quarantine }) => quarantine.length > 0)
   t.is(state.quarantine[0]?.code, 'tree-rule')
-  t.alike(await fixture.said(), third)
+  t.alike(await fixture.reported(), third)
 })
 
 test('an upgrade that changes nothing works, and keeps the parameters', async (t) => {
@@ -174,10 +174,10 @@ test('an upgrade that changes nothing works, and keeps the parameters', async (t
   })
   await fixture.take('a')
   await fixture.take('b')
-  const before = await fixture.said()
+  const before = await fixture.reported()
   await fixture.take('c')
   t.is(fixture.running, 'c')
-  const after = await fixture.said()
+  const after = await fixture.reported()
   t.is(after.greeting, 'hi')
   t.not(after.pid, before.pid, 'a code release always restarts the app')
 })

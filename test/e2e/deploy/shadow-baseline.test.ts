@@ -18,7 +18,7 @@ async function install(folder: string, old: string, next: string, ota: object = 
   const local = { env: { LIVE: live } }
   await fixture.install('old', { from: { 'app.js': old, 'ota.json': inlineOtaJson(ota) }, local })
   await fixture.install('next', { from: { 'app.js': next, 'ota.json': inlineOtaJson(ota) }, local })
-  return { room: fixture, from, data: () => readFileSync(join(live, 'data'), 'utf8') }
+  return { fixture, from, data: () => readFileSync(join(live, 'data'), 'utf8') }
 }
 
 test('a failure that the jail may have caused is inconclusive', slow, async (t) => {
@@ -35,7 +35,7 @@ test('a failure that the jail may have caused is inconclusive', slow, async (t) 
     ['fixed state path', fixedPath, fixedPath, {}]
   ] as const
   const done = cases.map(async ([name, old, next, ota]) => {
-    const { room: fixture, from, data } = await install(await t.tmp(), old, next, ota)
+    const { fixture, from, data } = await install(await t.tmp(), old, next, ota)
     const { event, report } = await fixture.shadow('next', { from })
     t.is(event?.tag === 'shadowed' && event.shadow, 'unavailable', name)
     t.ok(report && formatShadowReport(report)[0]?.startsWith('shadow inconclusive'), name)
@@ -47,7 +47,7 @@ test('a failure that the jail may have caused is inconclusive', slow, async (t) 
 test('a broken release fails, even if it damages its copy of the state', slow, async (t) => {
   const old = `require('fs').readFileSync(${statePath}); ${serve}`
   const next = `require('fs').rmSync(${statePath}); process.exit(3)`
-  const { room: fixture, from } = await install(await t.tmp(), old, next, {
+  const { fixture, from } = await install(await t.tmp(), old, next, {
     state: { class: 'external' }
   })
   const { event } = await fixture.shadow('next', { from })
@@ -58,7 +58,7 @@ test('a broken release fails, even if it damages its copy of the state', slow, a
 test('an app that appends to its state passes on a copy', slow, async (t) => {
   const appends = `require('fs').appendFileSync(${statePath}, 'two'); ${serve}`
   const ota = { state: { class: 'append-only' } }
-  const { room: fixture, from, data } = await install(await t.tmp(), serve, appends, ota)
+  const { fixture, from, data } = await install(await t.tmp(), serve, appends, ota)
   t.is((await fixture.shadow('next', { from })).report?.shadow, 'pass')
   t.is(data(), 'one')
   await fixture.live('old', { CORESTORE: '' })
@@ -66,7 +66,7 @@ test('an app that appends to its state passes on a copy', slow, async (t) => {
 })
 
 test('a skipped shadow leaves a report, which is validated when read', async (t) => {
-  const { room: fixture, from } = await install(await t.tmp(), serve, serve, {
+  const { fixture, from } = await install(await t.tmp(), serve, serve, {
     state: { class: 'external' }
   })
   execFileSync('ln', ['data', 'link'], { cwd: fixture.home.places('old', from.gen).state })

@@ -25,12 +25,12 @@ async function runShadow(
   code: string,
   ota: object = {},
   how: Parameters<ShadowFixture['shadow']>[2] = {}
-): Promise<{ outcome: string; why: string; room: ShadowFixture }> {
+): Promise<{ outcome: string; why: string; fixture: ShadowFixture }> {
   const fixture = await ShadowFixture.open(folder)
   await fixture.install('app', { from: { 'app.js': code, 'ota.json': inlineOtaJson(ota) } })
   const { event, report } = await fixture.shadow('app', { phoneHome: 'off' }, how)
   const outcome = event?.tag === 'failed' ? event.reason : `${event?.tag} ${report?.shadow}`
-  return { outcome, why: report?.why.join('; ') ?? '', room: fixture }
+  return { outcome, why: report?.why.join('; ') ?? '', fixture }
 }
 
 test('a good version passes its shadow run, which is then cleaned up', slow, async (t) => {

@@ -23,12 +23,12 @@ function countLogged({ log }: TestStore, event: string): number {
 async function pair(t: TestContext, root: string) {
   const publisher = await openStore(t, `${root}/p`)
   const node = await openStore(t, `${root}/n`)
-  return { publisher, node, wire: link(t, publisher, node) }
+  return { publisher, node, gossip: link(t, publisher, node) }
 }
 
 test('S109 a patched node serves the full tree after the publisher has left', async (t) => {
   const root = await t.tmp()
-  const { publisher, node, wire } = await pair(t, root)
+  const { publisher, node, gossip } = await pair(t, root)
   const a = await release(root, spec(1))
   const b = await release(root, spec(2), [a])
   await publish(publisher, b)
@@ -38,7 +38,7 @@ test('S109 a patched node serves the full tree after the publisher has left', as
   await node.store.fetchTree(b.artifact, { into, bases: [baseOf(a)], onProgress })
   await verifyTree(disk, into, b.artifact)
   t.alike(routesTaken(node), ['patch'])
-  t.ok(wire.bytes.value < 20_000, `${wire.bytes.value} bytes on the wire`)
+  t.ok(gossip.bytes.value < 20_000, `${gossip.bytes.value} bytes on the wire`)
   const last = seen.at(-1)!
   t.is(last.route, 'patch')
   t.is(last.blocks, last.blocksNeeded)
@@ -46,7 +46,7 @@ test('S109 a patched node serves the full tree after the publisher has left', as
   t.ok(last.rate > 0 && last.peers === 1 && last.msLeft === 0)
   await rename(into, `${root}/version`)
   t.is(await node.store.rebuild(b.artifact, `${root}/version`), 'rebuilt')
-  await wire.cut()
+  await gossip.cut()
   await publisher.store.close()
   const newcomer = await openStore(t, `${root}/c`)
   link(t, node, newcomer)
@@ -58,7 +58,7 @@ test('S109 a patched node serves the full tree after the publisher has left', as
 
 test('a patch chain upgrades an older release and removes intermediate trees', async (t) => {
   const root = await t.tmp()
-  const { publisher, node, wire } = await pair(t, root)
+  const { publisher, node, gossip } = await pair(t, root)
   const a = await release(root, spec(1))
   const b = await release(root, spec(2), [a])
   const c = await release(root, spec(3), [b])
@@ -70,7 +70,7 @@ test('a patch chain upgrades an older release and removes intermediate trees', a
   await verifyTree(disk, into, d.artifact)
   t.alike(routesTaken(node), ['chain'])
   t.alike(await disk.list(`${root}/op`), ['tree'])
-  t.ok(wire.bytes.value < 40_000, `${wire.bytes.value} bytes on the wire`)
+  t.ok(gossip.bytes.value < 40_000, `${gossip.bytes.value} bytes on the wire`)
 })
 
 test('a node without a base uses the solid stream and can resume it', async (t) => {
@@ -165,7 +165,7 @@ test('a corrupt solid stream falls back to chunks', async (t) => {
 
 test('a similar base without a patch downloads only the missing chunks', async (t) => {
   const root = await t.tmp()
-  const { publisher, node, wire } = await pair(t, root)
+  const { publisher, node, gossip } = await pair(t, root)
   const text = noise(1_000 * KIB, 3)
   const now = await release(root, similarFiles(text))
   await publish(publisher, now)
@@ -175,19 +175,19 @@ test('a similar base without a patch downloads only the missing chunks', async (
   await verifyTree(disk, into, now.artifact)
   t.alike(routesTaken(node), ['solid'], 'most chunks are missing')
   const close = await release(root, { ...similarFiles(text), more: noise(20 * KIB, 4) })
-  const before = wire.bytes.value
+  const before = gossip.bytes.value
   await node.store.drop(now.artifact.tree)
   await node.store.drop(now.artifact.patch!)
   const again = { into: `${root}/again`, bases: [baseOf(close)] }
   await node.store.fetchTree(now.artifact, again)
   await verifyTree(disk, again.into, now.artifact)
   t.alike(routesTaken(node), ['solid', 'chunks'])
-  t.ok(wire.bytes.value - before < 100 * KIB, `${wire.bytes.value - before} bytes on the wire`)
+  t.ok(gossip.bytes.value - before < 100 * KIB, `${gossip.bytes.value - before} bytes on the wire`)
 })
 
 test('a release that exhausts its fetch budget is HELD', async (t) => {
   const root = await t.tmp()
-  const { publisher, node, wire } = await pair(t, root)
+  const { publisher, node, gossip } = await pair(t, root)
   const text = noise(300 * KIB, 3)
   const a = await release(root, { a: text.subarray(0, 80 * KIB) })
   const bad = await corrupted(await release(root, similarFiles(text), [a]), flipped)
@@ -197,8 +197,8 @@ test('a release that exhausts its fetch budget is HELD', async (t) => {
   t.is(await codeOf(pending), 'HELD')
   await t.exception(pending, /fetch budget exceeded: the release has used \d+ of \d+ bytes/)
   t.is(countLogged(node, 'PATCH_FAILED'), 2, 'the patch and the stream')
-  const before = wire.bytes.value
+  const before = gossip.bytes.value
   t.is(await codeOf(node.store.fetchTree(bad.artifact, options)), 'HELD')
-  t.ok(wire.bytes.value - before < 8 * KIB, 'a repeated fetch transfers nothing')
+  t.ok(gossip.bytes.value - before < 8 * KIB, 'a repeated fetch transfers nothing')
   t.is(await disk.stat(options.into), null)
 })

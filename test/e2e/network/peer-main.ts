@@ -14,7 +14,7 @@ const { hasTrust, ...options } = JSON.parse(process.argv[2] ?? '') as NodeOption
   hasTrust?: boolean
 }
 const network = makeNetwork()
-const { wire, authority } = await makeNode({ teardown: () => undefined }, network, {
+const { gossip, authority } = await makeNode({ teardown: () => undefined }, network, {
   host: null,
   knows: hasTrust === true ? [network.first, network.second] : [],
   settleMs: () => 5_000,
@@ -23,9 +23,9 @@ const { wire, authority } = await makeNode({ teardown: () => undefined }, networ
 process.on('disconnect', () => process.exit())
 setInterval(() => {
   const report: PeerReport = {
-    key: toHex(wire.key),
-    relay: wire.relayAddress(),
-    peers: wire.peers().flatMap(({ key, ready }) => (ready ? [toHex(key)] : [])),
+    key: toHex(gossip.key),
+    relay: gossip.relayAddress(),
+    peers: gossip.peers().flatMap(({ key, ready }) => (ready ? [toHex(key)] : [])),
     trustVersion: authority.trustState.trust?.body.version ?? 0
   }
   process.send?.(report)

@@ -31,7 +31,7 @@ const runs = (node: TestFleetNode, release: Bytes): boolean =>
 const conditionOf = (node: TestFleetNode, id: string) =>
   node.decision?.conditions.find((entry) => entry.id === id)
 const enrolments = (node: TestFleetNode, release: Bytes) =>
-  node.memory.runs[toHex(release)]?.mine ?? []
+  node.memory.runs[toHex(release)]?.enrolments ?? []
 
 /** Finds a node whose stage has not opened yet. */
 function findWaitingNode(fleet: TestFleet, release: Bytes): TestFleetNode {
@@ -56,7 +56,7 @@ test('--now upgrades out of turn and excludes the node from the evidence', (t) =
   t.ok(runs(node, release))
   const treated = enrolments(node, release).filter(({ arm }) => arm === 'treated')
   t.alike(
-    treated.map(({ speaks, over }) => [speaks, over]),
+    treated.map(({ isReporter, isFinished }) => [isReporter, isFinished]),
     [[false, true]]
   )
   fleet.run(6 * HOUR)
@@ -134,7 +134,7 @@ test('a node that skips ahead manually neither blocks nor counts in the earlier 
       passed.length >= 0.9 * (nodes - 1) && !passed.includes(node),
       `${passed.length} took the second`
     )
-    t.ok(enrolments(node, second).every(({ over }) => over))
+    t.ok(enrolments(node, second).every(({ isFinished }) => isFinished))
   }
 })
 

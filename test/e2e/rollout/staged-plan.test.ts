@@ -216,7 +216,7 @@ test('S58 a report for the wrong arm is ignored', (t) => {
     return fleet.pool.add(sealEvidence(bare, new Uint8Array(64)), fleet.nowMs).answer
   }
   t.is(offer(enrol('treated')), 'ignored')
-  t.is(fleet.pool.fold(toHex(release)).n, 0)
+  t.is(fleet.pool.aggregate(toHex(release)).n, 0)
   t.is(offer(enrol('control')), 'accepted', 'the assigned arm is accepted')
 })
 

@@ -28,7 +28,7 @@ function fleet(lags: readonly (0 | 1 | 2)[], overrides: object = {}) {
   const first = new Map<number, number>()
   testFleet.run(2 * DAY, () => {
     for (const { index, memory } of testFleet.nodes) {
-      const enrolment = memory.runs[toHex(release)]?.mine.find(({ arm }) => arm === 'treated')
+      const enrolment = memory.runs[toHex(release)]?.enrolments.find(({ arm }) => arm === 'treated')
       if (enrolment !== undefined && !first.has(index)) first.set(index, enrolment.stage)
     }
     return testFleet.running(release) === 80

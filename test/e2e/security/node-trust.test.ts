@@ -239,7 +239,7 @@ test('S91 a release that lost its quorum keeps running but is not installed', as
 /** Requests a rollback, as a fleet verdict or an abort would. */
 async function undo(ctx: NodeHarness, running: Statement): Promise<void> {
   const atMs = ctx.clock.wallMs()
-  ctx.machine.tell({ tag: 'undo', release: nameOf(running), atMs, why: 'aborted' })
+  ctx.deployer.tell({ tag: 'undo', release: nameOf(running), atMs, why: 'aborted' })
   await ctx.run(HOUR)
 }
 
@@ -247,7 +247,7 @@ const alarmsOf = (ctx: NodeHarness): readonly unknown[] =>
   ctx.logged.map(({ facts }) => facts['code'])
 
 /** The slot that serves now. */
-const slotOf = (ctx: NodeHarness): 'a' | 'b' => ctx.machine.routed ?? 'a'
+const slotOf = (ctx: NodeHarness): 'a' | 'b' => ctx.deployer.routed ?? 'a'
 
 test('S97 a rollback does not require a quorum for the previous release', async (t) => {
   const ctx = await startNode(t, release(1, {}, [1, 3]))
@@ -255,8 +255,8 @@ test('S97 a rollback does not require a quorum for the previous release', async 
   const next = release(2, {}, [2, 3])
   await ctx.deliver(next)
   // Stop during the trial.
-  for (let i = 0; i < 60 && ctx.machine.state.op?.state !== 'trial'; i++) await ctx.run(MINUTE)
-  t.is(ctx.machine.state.op?.state, 'trial')
+  for (let i = 0; i < 60 && ctx.deployer.state.op?.state !== 'trial'; i++) await ctx.run(MINUTE)
+  t.is(ctx.deployer.state.op?.state, 'trial')
   const roles = { release: { members: [2, 3, 11], threshold: 2 } }
   const second = signTrust(open.id, makeTrust({ version: 2, membership: 'open', roles }), [1, 2])
   await ctx.deliver(second)
@@ -265,10 +265,10 @@ test('S97 a rollback does not require a quorum for the previous release', async 
     [2],
     'the previous release is no longer permitted'
   )
-  ctx.machine.tell({ tag: 'unhealthy', slot: slotOf(ctx) })
+  ctx.deployer.tell({ tag: 'unhealthy', slot: slotOf(ctx) })
   await ctx.run(MINUTE)
   t.is(ctx.node.runs(), before)
-  t.is(ctx.machine.state.quarantine.find(({ release: id }) => id === nameOf(next))?.why, 'own')
+  t.is(ctx.deployer.state.quarantine.find(({ release: id }) => id === nameOf(next))?.why, 'own')
 })
 
 test('S97 only a local failure allows a rollback below the floor', async (t) => {
@@ -286,7 +286,7 @@ test('S97 only a local failure allows a rollback below the floor', async (t) => 
   t.ok(alarmsOf(ctx).includes('NOTHING_PERMITTED'))
 
   const crashing = await startNode(t, oldest)
-  crashing.machine.broken.add(nameOf(fix))
+  crashing.deployer.broken.add(nameOf(fix))
   await crashing.deliver(fix)
   await crashing.run(HOUR)
   t.is(crashing.node.runs(), nameOf(oldest), 'a local crash loop overrides the floor')
@@ -300,7 +300,7 @@ test('S97 an aborted release with no predecessor keeps running', async (t) => {
   await undo(ctx, oldest)
   t.is(ctx.node.runs(), nameOf(oldest))
   t.ok(alarmsOf(ctx).includes('NOTHING_PERMITTED'))
-  t.is(ctx.machine.routed, slotOf(ctx), 'its port is open')
+  t.is(ctx.deployer.routed, slotOf(ctx), 'its port is open')
 })
 
 test('S23 S96 a release under a trust that raised the epoch needs no reset anywhere', async (t) => {

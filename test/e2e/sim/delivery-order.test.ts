@@ -56,7 +56,7 @@ test('observers aggregate shuffled evidence to identical results', longTimeout, 
   const result = sim.run()
   const { trustState, release } = sim.network
   const hex = toHex(release)
-  const expected = serialize(sim.pool.fold(hex))
+  const expected = serialize(sim.pool.aggregate(hex))
   const random = new SeededRandom(seed)
   const seat = { issuedMs: sim.network.seatedMs, operator: 'fleet', lag: 0 } as const
   const nowMs = simEpochMs + result.restedMs
@@ -70,7 +70,7 @@ test('observers aggregate shuffled evidence to identical results', longTimeout, 
     for (const evidence of [...order.slice(split), ...duplicates, ...order.slice(0, split)]) {
       pool.add(evidence, nowMs)
     }
-    const bits = serialize(pool.fold(hex))
+    const bits = serialize(pool.aggregate(hex))
     if (bits !== expected) wrong.push(`viewer ${i}`)
     if (pool.verdicts(hex).tag !== sim.pool.verdicts(hex).tag) wrong.push(`majority at ${i}`)
   }

@@ -20,15 +20,15 @@ function simulate(seed: number) {
     evidence.push(toHex(canonical))
   }
   const result = createSimulation({ seed, nodes: 300, effect: crash(20), onSaid }).run()
-  return { story: result, said: evidence }
+  return { result, evidence }
 }
 
 test('the seed determines the result and all evidence', longTimeout, (t) => {
   const seed = seedFor(7)
   const first = simulate(seed)
   t.alike(simulate(seed), first, replay(seed))
-  t.unlike(simulate(seed + 1).story.moments, first.story.moments, replay(seed))
-  t.ok(first.said.length > 50, `${first.said.length} statements were compared`)
+  t.unlike(simulate(seed + 1).result.moments, first.result.moments, replay(seed))
+  t.ok(first.evidence.length > 50, `${first.evidence.length} statements were compared`)
 })
 
 test('skipping idle nodes gives the same result as evaluating every node', longTimeout, (t) => {

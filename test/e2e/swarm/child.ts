@@ -41,7 +41,7 @@ const follow = (): void =>
   })
 follow()
 await authority.intake(first, 'test')
-const wire = new GossipNetwork(clock, realRandom(), log, {
+const gossip = new GossipNetwork(clock, realRandom(), log, {
   authority,
   pool,
   options: {
@@ -80,23 +80,23 @@ authority.onChange(() => {
   follow()
   reportArrivals()
 })
-wire.onChange(reportArrivals)
+gossip.onChange(reportArrivals)
 process.on('message', (command: SwarmCommand) => {
   if (command === 'look') {
-    const peers = wire.peers().filter(({ ready }) => ready)
+    const peers = gossip.peers().filter(({ ready }) => ready)
     send({
       tag: 'seen',
-      key: toHex(wire.key),
+      key: toHex(gossip.key),
       peers: peers.map(({ key, outbound }) => ({ key: toHex(key), outbound })),
       rssBytes: process.memoryUsage().rss,
       cpuMs: (process.cpuUsage().user + process.cpuUsage().system) / 1_000,
-      traffic: wire.traffic,
+      traffic: gossip.traffic,
       rejects
     })
   } else if (command === 'release') void authority.intake(release, 'test')
-  else if (command === 'brake') wire.publish(brakeBy(network, person(1)))
-  else void wire.close().then(() => process.exit(0))
+  else if (command === 'brake') gossip.publish(brakeBy(network, person(1)))
+  else void gossip.close().then(() => process.exit(0))
 })
 process.on('disconnect', () => process.exit(1))
-await wire.ready()
+await gossip.ready()
 send({ tag: 'up' })

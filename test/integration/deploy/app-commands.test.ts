@@ -21,9 +21,9 @@ const app = { name: 'app', uid: 4711, gid: 4712 }
 const printIdentity = ['/bin/sh', '-c', 'id -u; id -G; grep NoNewPrivs /proc/self/status']
 
 test('a release command runs as the app user', { skip: !isRoot }, async (t) => {
-  const { end, said } = await new AppCommandRunner(app).run(printIdentity, bounds)
+  const { end, output } = await new AppCommandRunner(app).run(printIdentity, bounds)
   t.is(end.exit, 0)
-  const [uid, groups, noNewPrivs] = said.split('\n')
+  const [uid, groups, noNewPrivs] = output.split('\n')
   t.alike([uid, groups], ['4711', '4712'])
   t.is(noNewPrivs?.split('\t')[1], '1', 'it cannot gain privileges')
   const folder = await mkdtemp(join(tmpdir(), 'upswell-key-'))
@@ -31,13 +31,13 @@ test('a release command runs as the app user', { skip: !isRoot }, async (t) => {
   await writeFile(join(folder, 'key'), 'secret')
   const reads = await new AppCommandRunner(app).run(['/bin/cat', join(folder, 'key')], bounds)
   t.not(reads.end.exit, 0, 'the daemon key is not accessible')
-  t.absent(reads.said.includes('secret'))
+  t.absent(reads.output.includes('secret'))
 })
 
 test('a command is killed on flood or timeout, and its children with it', async (t) => {
   const left = await runBounded(['/bin/sh', '-c', 'sleep 600 & echo $!'], bounds)
   t.is(left.end.exit, 0)
-  while (startTime(Number(left.said)) !== null) await later(5)
+  while (startTime(Number(left.output)) !== null) await later(5)
   t.pass('the child process has exited')
   const flood = await runBounded(['/bin/sh', '-c', 'yes'], bounds)
   t.ok(flood.end.overflowed)
@@ -50,7 +50,7 @@ test('responsibility must be an integer from 0 to 100 on the last line', (t) => 
   const ended = { exit: 0, signal: null, timedOut: false, overflowed: false, hasResult: null }
   const ran = (ownEvidence: string, end: Partial<CommandResult['end']> = {}): CommandResult => ({
     end: { ...ended, ...end },
-    said: ownEvidence
+    output: ownEvidence
   })
   t.is(parseResponsibility(ran('0\n')), 0)
   t.is(parseResponsibility(ran('(node) a warning\n100\n')), 100)

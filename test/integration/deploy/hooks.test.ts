@@ -93,7 +93,7 @@ test('an operator hook has time and output limits, and its children are killed',
   for (const code of [1, 2, 30, 31, 126, 127]) {
     const failure = await run(hooks(`echo why; exit ${code}`))
     t.alike(
-      [failure?.tag, failure?.text, failure?.said],
+      [failure?.tag, failure?.text, failure?.output],
       ['failed', `exited with code ${code}`, 'why\n']
     )
   }

@@ -45,7 +45,7 @@ test('a snapshot has the same contents and reports its method', async (t) => {
   const from = writeState(folder)
   symlinkSync('/etc/passwd', join(from, 'link'))
   const shares = await canReflink(from, folder)
-  const result = await copyState(from, join(folder, 'into'), { still: false })
+  const result = await copyState(from, join(folder, 'into'), { isSourceStable: false })
   if (result.tag !== 'copied') return t.fail(result.why)
   const { how, bytes, files, path } = result.copy
   t.is(how, shares ? 'reflink' : 'copy')
@@ -62,12 +62,12 @@ test('sockets are skipped and hard links are refused', async (t) => {
   const from = writeState(folder)
   const server = createServer()
   await new Promise<void>((resolve) => server.listen(join(from, 'socket'), resolve))
-  const result = await copyState(from, join(folder, 'into'), { still: false })
+  const result = await copyState(from, join(folder, 'into'), { isSourceStable: false })
   server.close()
   if (result.tag !== 'copied') return t.fail(result.why)
   t.absent(readdirSync(result.copy.path).includes('socket'))
   linkSync(join(from, 'a'), join(folder, 'elsewhere'))
-  const refused = await copyState(from, join(folder, 'again'), { still: false })
+  const refused = await copyState(from, join(folder, 'again'), { isSourceStable: false })
   t.is(reasonOf(refused), 'the state is not copied: "a" has 2 names (hard links)')
   t.absent(existsSync(join(folder, 'again')))
 })
@@ -78,7 +78,7 @@ test('a corestore is left out of a copy: two writers of one log would fork it', 
   mkdirSync(join(from, 'store/cores'), { recursive: true })
   writeFileSync(join(from, 'store/CORESTORE'), '')
   writeFileSync(join(from, 'store/cores/1'), 'log')
-  const result = await copyState(from, join(folder, 'into'), { still: true })
+  const result = await copyState(from, join(folder, 'into'), { isSourceStable: true })
   if (result.tag !== 'copied') return t.fail(result.why)
   t.alike(result.copy.excluded, ['store'])
   t.not(result.copy.how, 'overlay', 'an overlay would expose it')
@@ -90,8 +90,8 @@ test('when no method works, the reason for each is reported', async (t) => {
   const folder = await t.tmp()
   const from = writeState(folder)
   const result = await copyState(from, join(folder, 'into'), {
-    still: false,
-    ways: ['overlay', 'copy'],
+    isSourceStable: false,
+    methods: ['overlay', 'copy'],
     maxBytes: 5
   })
   const why = 'overlay: the state is in use; copy: it has 6 bytes, at most 5 are copied'
@@ -110,7 +110,7 @@ test('a copy needs 1.2 times its size in free space', { skip: !isRoot }, async (
   execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=1m', 'tmpfs', disk])
   try {
     const into = join(disk, 'into')
-    const result = await copyState(from, into, { still: false, ways: ['copy'] })
+    const result = await copyState(from, into, { isSourceStable: false, methods: ['copy'] })
     t.ok(
       reasonOf(result).startsWith('the state cannot be copied: copy: it needs 1.1 MB of free disk'),
       reasonOf(result)
@@ -127,12 +127,18 @@ test('an overlay on stopped state captures all writes of a jail', { skip }, asyn
   if (jail.tag === 'none' || !(await canOverlay(folder))) return skipTest(t, 'needs overlayfs')
   truncateSync(join(from, 'a'), 64 * MIB)
   if (isRoot) {
-    const other = await copyState(from, join(folder, 'other'), { still: true, ways: ['overlay'] })
+    const other = await copyState(from, join(folder, 'other'), {
+      isSourceStable: true,
+      methods: ['overlay']
+    })
     t.ok(reasonOf(other).endsWith('the files do not belong to the jail user'), reasonOf(other))
     execFileSync('chown', ['-R', '65534:65534', from])
   }
   const start = clock.steadyMs()
-  const result = await copyState(from, join(folder, 'into'), { still: true, ways: ['overlay'] })
+  const result = await copyState(from, join(folder, 'into'), {
+    isSourceStable: true,
+    methods: ['overlay']
+  })
   t.comment(`layer over 64 MiB: ${Math.round(clock.steadyMs() - start)} ms`)
   if (result.tag !== 'copied' || result.copy.layer === null) return t.fail(reasonOf(result))
   const { path, layer } = result.copy

@@ -16,7 +16,7 @@ import { DrivenClock } from '../../support/net/clocks.ts'
 import { MemoryDisk } from '../../support/memory-disk.ts'
 import { link, openStore, signer, until } from '../../support/feed/stores.ts'
 
-const quiet = { elapsedMs: 30 * SECOND, hasPeers: true, isHeard: false }
+const quiet = { elapsedMs: 30 * SECOND, hasPeers: true, hasResponded: false }
 
 function after(
   polls: number,
@@ -45,7 +45,7 @@ test('S35 time without peers or in suspend does not count as silence', (t) => {
 
 test('S35 any activity makes a dead feed live again', (t) => {
   const dead = { silentMs: 7 * DAY, isDead: true }
-  t.alike(updateLiveness(dead, { ...quiet, isHeard: true }), initialLiveness)
+  t.alike(updateLiveness(dead, { ...quiet, hasResponded: true }), initialLiveness)
   t.alike(
     updateLiveness(dead, { ...quiet, hasPeers: false }),
     dead,
@@ -81,12 +81,12 @@ test('S35 FEED_DEAD reports the dead feed across restarts; the live feed keeps w
   const first = await start()
   await clock.drive(8 * DAY)
   t.is(first.isDead(deadKey), false, 'not dead without peers')
-  const wire = link(t, live, first)
+  const gossip = link(t, live, first)
   await until(() => first.texts.length === 1)
   await clock.drive(6 * DAY)
   await until(async () => (await disk.read(note)) !== null)
   t.alike(first.alarms, [])
-  await wire.cut()
+  await gossip.cut()
   await first.store.close()
 
   const second = await start()

@@ -27,8 +27,8 @@ import {
 const idleConsumer = {
   wants: () => [],
   take: async () => true,
-  lacks: () => false,
-  hear: () => true,
+  wantsEvidence: () => false,
+  takeEvidence: () => true,
   hasPeers: () => true
 }
 

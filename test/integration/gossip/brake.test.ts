@@ -25,20 +25,21 @@ test('S104 a brake reaches a chain of eight nodes and a late joiner', async (t) 
   const { first, release } = network.statements
   const nodes: ActNode[] = []
   for (let number = 0; number < 8; number++) {
-    const before = nodes.at(-1)?.wire.address()
+    const before = nodes.at(-1)?.gossip.address()
     const peers = before ? [before] : []
     nodes.push(await actNode(t, network, { knows: [first, release], peers }))
   }
   const [head] = nodes
-  const joined = (): boolean => nodes.every(({ wire }) => wire.peers().some(({ ready }) => ready))
+  const joined = (): boolean =>
+    nodes.every(({ gossip }) => gossip.peers().some(({ ready }) => ready))
   await until('everybody has a peer', joined)
   const sinceMs = performance.now()
-  t.is(head!.wire.publish(brakeBy(network, person(1))).answer, 'accepted')
+  t.is(head!.gossip.publish(brakeBy(network, person(1))).answer, 'accepted')
   await until('braked everywhere', () => nodes.every((node) => liveBrakes(node, network) === 1))
   t.comment(`seven hops in ${Math.round(performance.now() - sinceMs)} ms`)
   const acting = nodes.map(({ pool }) => pool.brakes(toHex(network.release), testNowMs))
   t.ok(acting.every(({ acts, live }) => acts && live[0]?.label === 'p1'))
-  const late = await actNode(t, network, { peers: [nodes.at(-1)!.wire.address()!] })
+  const late = await actNode(t, network, { peers: [nodes.at(-1)!.gossip.address()!] })
   await until('the late node syncs', () => liveBrakes(late, network) === 1)
 })
 
@@ -47,15 +48,15 @@ test('brakes, beacons and an attestation of several keys cross a mesh of eight',
   const { first, release } = network.statements
   const nodes: ActNode[] = []
   for (let number = 0; number < 8; number++) {
-    const peers = nodes.slice(-3).map(({ wire }) => wire.address()!)
+    const peers = nodes.slice(-3).map(({ gossip }) => gossip.address()!)
     nodes.push(await actNode(t, network, { knows: [first, release], peers }))
   }
-  const isMeshed = (): boolean => nodes.every(({ wire }) => wire.peers().length >= 3)
+  const isMeshed = (): boolean => nodes.every(({ gossip }) => gossip.peers().length >= 3)
   await until('a mesh', isMeshed)
-  for (const n of [1, 2, 3]) nodes[n]!.wire.publish(brakeBy(network, person(n)))
+  for (const n of [1, 2, 3]) nodes[n]!.gossip.publish(brakeBy(network, person(n)))
   const named = beaconBodyFor(nodes[0]!.authority)
-  for (const n of [5, 6, 7]) nodes[n]!.wire.publish(beaconBy(network, n, named))
-  nodes[4]!.wire.publish(attestBy(network, person(8)))
+  for (const n of [5, 6, 7]) nodes[n]!.gossip.publish(beaconBy(network, n, named))
+  nodes[4]!.gossip.publish(attestBy(network, person(8)))
   await until('three brakes, three beacons and one attestation everywhere', () =>
     nodes.every((node) => liveBrakes(node, network) === 3 && beacons(node) === 3)
   )
@@ -80,11 +81,11 @@ test('S104 anti-entropy delivers evidence published while a node was offline', a
   const { first, release } = network.statements
   const knows = [first, release]
   const one = await actNode(t, network, { knows })
-  one.wire.publish(brakeBy(network, person(1)))
+  one.gossip.publish(brakeBy(network, person(1)))
   const two = await actNode(t, network, { knows })
-  two.wire.publish(brakeBy(network, person(2)))
-  two.wire.publish(beaconBy(network, 5, beaconBodyFor(two.authority)))
-  const peers = [one, two].map(({ wire }) => wire.address()!)
+  two.gossip.publish(brakeBy(network, person(2)))
+  two.gossip.publish(beaconBy(network, 5, beaconBodyFor(two.authority)))
+  const peers = [one, two].map(({ gossip }) => gossip.address()!)
   const three = await actNode(t, network, { knows, peers })
   await until('both brakes and the beacon on all sides', () =>
     [one, two, three].every((node) => liveBrakes(node, network) === 2 && beacons(node) === 1)
@@ -97,9 +98,9 @@ async function setupWithRogue(t: Parameters<typeof actNode>[0]) {
   const network = actNetwork()
   const { first, release } = network.statements
   const node = await actNode(t, network, { knows: [first, release] })
-  const address = node.wire.address()!
+  const address = node.gossip.address()!
   const behind = await actNode(t, network, { knows: [first, release], peers: [address] })
-  await until('a neighbour', () => behind.wire.peers().some(({ ready }) => ready))
+  await until('a neighbour', () => behind.gossip.peers().some(({ ready }) => ready))
   const rogue = await dialAsRogue(t, network, { address })
   await greeted(rogue)
   const push = (items: readonly Bytes[]): void => rogue.channel.send(FRAME.push, encodePush(items))
@@ -139,7 +140,7 @@ test('S114 a bad signature, a wrong network and a truncated item lead to a ban',
   t.alike(byes(rogue), [BYE.banned])
   t.is(behind.pool.offers, 0, 'nothing was forwarded')
   t.is(liveBrakes(node, network), 0)
-  behind.wire.publish(good)
+  behind.gossip.publish(good)
   await until('the good copy comes after the bad one', () => liveBrakes(node, network) === 1)
 })
 
@@ -167,7 +168,7 @@ test('S79 S114 a flood of 10,000 unauthorized items does not block other peers',
   }
   const fresh = await actNode(t, network, { peers: [address] })
   await until('a newcomer is greeted and served', () => sameTrustState(fresh, node))
-  behind.wire.publish(brakeBy(network, person(1)))
+  behind.gossip.publish(brakeBy(network, person(1)))
   await until('a brake gets through', () => liveBrakes(fresh, network) === 1)
   t.is(node.pool.verified.count, 1, 'only the brake signature was verified')
   t.ok(node.pool.offers <= 500, `${node.pool.offers} of 10,000 were processed`)

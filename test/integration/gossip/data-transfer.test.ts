@@ -14,7 +14,7 @@ test('a release is fetched over a data connection or over the swarm', { timeout 
   const knows = [network.first]
   const seed = await createStoreNode(t, network, { knows })
   const artifact = await publishNoise(t, seed)
-  const peers = [seed.wire.address()!]
+  const peers = [seed.gossip.address()!]
   const fetch = async ({ store, folder }: StoreNode): Promise<void> => {
     await store.fetchTree(artifact, { into: `${folder}/into` })
     await verifyTree(disk, `${folder}/into`, artifact)
@@ -38,7 +38,7 @@ test('a fetch switches to a data connection and back when it breaks', { timeout 
   const throttled = { clock, uploadBytesPerSecond: MIB }
   const seed = await createStoreNode(t, network, { knows }, throttled)
   const artifact = await publishNoise(t, seed)
-  const peers = [seed.wire.address()!]
+  const peers = [seed.gossip.address()!]
   const node = await createStoreNode(t, network, { knows, peers }, { stallMs: 2 * MINUTE })
   const into = `${node.folder}/into`
   const fetching = node.store.fetchTree(artifact, { into })

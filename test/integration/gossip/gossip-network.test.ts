@@ -29,26 +29,26 @@ test('a node with only the network id syncs statements and evidence from a peer'
   const { first, second, era } = network
   const old = await makeNode(t, network, { knows: [first, second, era] })
   for (let number = 0; number < 100; number++) old.pool.offer(item(2, number))
-  const fresh = await makeNode(t, network, { peers: [old.wire.address()!] })
+  const fresh = await makeNode(t, network, { peers: [old.gossip.address()!] })
   await until('equal trust state', () => sameTrustState(old, fresh))
   await until('all evidence', () => fresh.pool.items.size === 100)
   t.is(fresh.authority.trustState.trust?.body.version, 2)
   t.is(fresh.authority.trustState.eras.length, 1)
-  t.ok(fresh.wire.peers().every(({ outbound, ready }) => outbound && ready))
+  t.ok(fresh.gossip.peers().every(({ outbound, ready }) => outbound && ready))
 })
 
 test('three nodes that know one address find each other without any other DHT node', async (t) => {
   const network = makeNetwork()
   const middle = await makeNode(t, network, { knows: [network.first] })
-  const byName = middle.wire.address()!.replace('127.0.0.1', 'localhost')
+  const byName = middle.gossip.address()!.replace('127.0.0.1', 'localhost')
   const left = await makeNode(t, network, { peers: [byName] })
-  const right = await makeNode(t, network, { peers: [middle.wire.address()!] })
+  const right = await makeNode(t, network, { peers: [middle.gossip.address()!] })
   await until(
     'trust everywhere',
     () => sameTrustState(middle, left) && sameTrustState(middle, right)
   )
-  left.wire.publish(item(1, 1))
-  right.wire.publish(item(2, 2))
+  left.gossip.publish(item(1, 1))
+  right.gossip.publish(item(2, 2))
   await until('both items everywhere', () =>
     [left, middle, right].every(({ pool }) => pool.items.size === 2)
   )
@@ -60,11 +60,11 @@ test('three nodes that know one address find each other without any other DHT no
 test('S37 a cached peer is reached without static peers or a DHT', async (t) => {
   const network = makeNetwork()
   const known = await makeNode(t, network, { knows: [network.first], keyPair: pairOf('known') })
-  const kept = [known.wire.address()!, `127.0.0.1:9#${'y'.repeat(52)}`]
-  const passive = { kept, keep: () => undefined }
+  const saved = [known.gossip.address()!, `127.0.0.1:9#${'y'.repeat(52)}`]
+  const passive = { saved, keep: () => undefined }
   const back = await makeNode(t, network, { passive })
   await until('trust', () => sameTrustState(known, back))
-  t.is(back.wire.peers().length, 1)
+  t.is(back.gossip.peers().length, 1)
 })
 
 test('a static peer that starts late is reached', async (t) => {
@@ -76,7 +76,7 @@ test('a static peer that starts late is reached', async (t) => {
   })
   const late = await makeNode(t, network, { knows: [network.first], port, keyPair })
   await until('trust', () => sameTrustState(early, late))
-  t.is(late.wire.address()?.startsWith(`127.0.0.1:${port}#`), true)
+  t.is(late.gossip.address()?.startsWith(`127.0.0.1:${port}#`), true)
 })
 
 test('statements and evidence reach all eight nodes of a DHT', async (t) => {
@@ -88,7 +88,7 @@ test('statements and evidence reach all eight nodes of a DHT', async (t) => {
   while (nodes.length < 8) nodes.push(await makeNode(t, network, options))
   const [head, ...rest] = nodes
   await until('trust everywhere', () => rest.every((node) => sameTrustState(head!, node)))
-  nodes.forEach(({ wire }, number) => wire.publish(item(1 + (number % 2), number)))
+  nodes.forEach(({ gossip }, number) => gossip.publish(item(1 + (number % 2), number)))
   await until('every statement everywhere', () => nodes.every(({ pool }) => pool.items.size === 8))
   await nodes[5]!.authority.intake(network.second, 'test')
   await until('second trust everywhere', () => rest.every((node) => sameTrustState(head!, node)))
@@ -107,16 +107,16 @@ test('anti-entropy reconciles in both directions and then settles', async (t) =>
   }
   const three = await makeNode(t, network, {
     knows,
-    peers: [one.wire.address()!, two.wire.address()!]
+    peers: [one.gossip.address()!, two.gossip.address()!]
   })
   await until('300 everywhere', () =>
     [one, two, three].every(({ pool }) => pool.items.size === 300)
   )
-  await until('settled', () => three.wire.settled(sinceMs))
-  t.is(three.wire.settled(steadyMs() + 1), false, 'not from now on')
-  t.is(one.wire.settled(sinceMs), false, 'inbound strangers do not count')
-  t.is(three.wire.coverage(new Uint8Array(32).fill(2), 0), 1_000_000)
-  t.is(three.wire.clockSkewMs(), null, 'two peers are too few to estimate skew')
+  await until('settled', () => three.gossip.settled(sinceMs))
+  t.is(three.gossip.settled(steadyMs() + 1), false, 'not from now on')
+  t.is(one.gossip.settled(sinceMs), false, 'inbound strangers do not count')
+  t.is(three.gossip.coverage(new Uint8Array(32).fill(2), 0), 1_000_000)
+  t.is(three.gossip.clockSkewMs(), null, 'two peers are too few to estimate skew')
 })
 
 /** Without a trust statement the pool treats every node as a member, so check `isOpen` too. */
@@ -149,7 +149,7 @@ async function countEachOther(t: TestContext, places?: PoolOptions['places']): P
       network,
       makePool: ({ trustState }: Authority) => new Pool(trustState, places && { places })
     }
-    const before = nodes.at(-1)?.wire.address()
+    const before = nodes.at(-1)?.gossip.address()
     const node = await makeNodeWith(t, deps, {
       knows: slot === 0 ? [network.first] : [],
       peers: before ? [before] : [],
@@ -165,7 +165,7 @@ async function countEachOther(t: TestContext, places?: PoolOptions['places']): P
       pool.sets().some(({ ref, count }) => ref.type === 0 && count === (places?.common ?? 3))
     )
   )
-  nodes.forEach(({ wire }, slot) => {
+  nodes.forEach(({ gossip }, slot) => {
     const draft = {
       subject: network.id.slice(0, 16),
       stage: 0,
@@ -175,14 +175,14 @@ async function countEachOther(t: TestContext, places?: PoolOptions['places']): P
       body: { tag: 'census', census } as const
     }
     const evidence = signEvidence(network.id, pairOf(`node ${slot}`), draft, nowMs / 1_000)
-    t.is(wire.publish(evidence.wire).answer, 'accepted')
+    t.is(gossip.publish(evidence.wire).answer, 'accepted')
   })
   await until('three in the census everywhere', () =>
     nodes.every(({ pool }) => pool.members(nowMs).length === 3)
   )
   t.ok(nodes.every((node) => nodes.every((_, slot) => isEnrolled(node, slot))))
   await until('certificates are shown', () =>
-    nodes[1]!.wire.peers().every(({ member }) => member !== null)
+    nodes[1]!.gossip.peers().every(({ member }) => member !== null)
   )
   t.absent(nodes.some(({ events }) => events.some(({ event }) => event === 'gossip-reject')))
 }

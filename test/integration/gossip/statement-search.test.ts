@@ -33,24 +33,24 @@ test('S40 a search runs every step and reconnects to its peers under a new key',
   const fixed = await makeNode(t, network, { knows })
   const node = await makeNode(t, network, {
     knows,
-    peers: [fixed.wire.address()!],
+    peers: [fixed.gossip.address()!],
     timers: fastTimers()
   })
-  await until('a peer', () => node.wire.peers().some(({ ready }) => ready))
-  const { key } = node.wire
-  node.wire.search(true)
-  node.wire.search(true)
+  await until('a peer', () => node.gossip.peers().some(({ ready }) => ready))
+  const { key } = node.gossip
+  node.gossip.search(true)
+  node.gossip.search(true)
   await until('a new key', () => hasLogged(node, 'search-renewed'))
-  t.absent(equal(node.wire.key, key))
-  await until('the static peer again', () => node.wire.peers().some(({ ready }) => ready))
+  t.absent(equal(node.gossip.key, key))
+  await until('the static peer again', () => node.gossip.peers().some(({ ready }) => ready))
   await until('it is known by the new key alone', () => {
-    const [peer, ...more] = fixed.wire.peers()
-    return more.length === 0 && peer !== undefined && equal(peer.key, node.wire.key)
+    const [peer, ...more] = fixed.gossip.peers()
+    return more.length === 0 && peer !== undefined && equal(peer.key, node.gossip.key)
   })
   await until('the last step', () => hasLogged(node, 'out-of-band'))
   t.alike(loggedSteps(node).slice(0, 6), [1, 2, 3, 4, 5, 6], 'each once, in order')
-  node.wire.search(false)
-  t.is(node.wire.rung, 0)
+  node.gossip.search(false)
+  t.is(node.gossip.searchStep, 0)
   await until('statements pass as before', () => sameTrustState(node, fixed))
   await fixed.authority.intake(network.second, 'test')
   await until('second trust', () => sameTrustState(node, fixed))
@@ -60,24 +60,24 @@ test('S37 a search drops half the inbound peers and keeps a configured key', asy
   const network = makeNetwork()
   const keyPair = pairOf('kept')
   const node = await makeNode(t, network, { knows: [network.first], keyPair, timers: fastTimers() })
-  const address = node.wire.address()!
+  const address = node.gossip.address()!
   const rogues: Rogue[] = []
   for (let number = 0; number < 4; number++) {
     const rogue = await dialAsRogue(t, network, { address })
     await greeted(rogue)
     rogues.push(rogue)
   }
-  await until('four inbound', () => node.wire.peers().length === 4)
-  node.wire.search(true)
+  await until('four inbound', () => node.gossip.peers().length === 4)
+  node.gossip.search(true)
   await until('two are dropped', () => rogues.filter(({ gone }) => gone).length === 2)
   t.alike(
     rogues.flatMap((rogue) => byes(rogue)),
     [BYE.full, BYE.full]
   )
-  t.is(toHex(node.wire.key), toHex(keyPair.key))
-  t.is(node.wire.address(), address)
+  t.is(toHex(node.gossip.key), toHex(keyPair.key))
+  t.is(node.gossip.address(), address)
   t.absent(hasLogged(node, 'search-renewed'))
-  node.wire.search(false)
+  node.gossip.search(false)
 })
 
 /** A fake application swarm that records calls. */
@@ -104,22 +104,22 @@ test('S40 a search escalates every five minutes until it is stopped', async (t) 
   const node = await makeNode(t, network, { swarm: fakeSwarm(calls), timers: clock })
   await clock.drive(MINUTE)
   calls.length = 0
-  node.wire.search(true)
+  node.gossip.search(true)
   t.alike([loggedSteps(node), calls], [[1], ['refresh']], 'the first topic lookup is immediate')
   await clock.drive(5 * MINUTE - 1)
-  t.is(node.wire.rung, 1)
+  t.is(node.gossip.searchStep, 1)
   // Up to 30 s of jitter keeps the fleet from searching in lockstep.
   await clock.drive(30 * SECOND + 1)
-  t.is(node.wire.rung, 2)
+  t.is(node.gossip.searchStep, 2)
   await clock.drive(11 * MINUTE)
   t.alike(loggedSteps(node), [1, 2, 3, 4])
   // A node without peers also refreshes independently of the search.
   const moves = calls.filter((call) => call !== 'refresh')
   t.alike(moves, ['leave', 'join'], 'rejoined')
-  node.wire.search(false)
+  node.gossip.search(false)
   await clock.drive(3 * HOUR)
   t.alike(loggedSteps(node), [1, 2, 3, 4])
-  node.wire.search(true)
+  node.gossip.search(true)
   await clock.drive(HOUR)
   t.alike(loggedSteps(node).slice(4), [1, 2, 3, 4, 5, 6], 'a new search starts at step 1')
   t.ok(hasLogged(node, 'out-of-band'))
@@ -143,8 +143,8 @@ test('S37 HELLO advertises the newest beacon, and a newer one is requested at on
   })
   const nowS = hello.clockS
   const beacon = beaconBy(network, 5, beaconBodyFor(node.authority), { seq: 7 })
-  t.is(node.wire.publish(beacon).answer, 'accepted')
-  const address = node.wire.address()!
+  t.is(node.gossip.publish(beacon).answer, 'accepted')
+  const address = node.gossip.address()!
   const connect = async (beaconTsS: number): Promise<Rogue> => {
     const greeting = encodeHello({ ...hello, beaconTsS, beaconSeq: 8 })
     const rogue = await dialAsRogue(t, network, { address, greeting })

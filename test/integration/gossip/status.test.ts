@@ -16,33 +16,33 @@ const network = makeNetwork()
 const knows = [network.first]
 const pair = pairOf('web')
 const timeout = { timeout: 120_000 }
-const via = ({ wire }: Node) => ({ knows, peers: [wire.address()!] })
-const seenBy = ({ wire }: Node) => wire.status.table.list()[0]
+const via = ({ gossip }: Node) => ({ knows, peers: [gossip.address()!] })
+const seenBy = ({ gossip }: Node) => gossip.status.table.list()[0]
 
 test('status reaches an observer through a relay, whatever the clocks', timeout, async (t) => {
   const relay = await makeNode(t, network, { knows })
-  const older = await dialAsRogue(t, network, { address: relay.wire.address()! })
+  const older = await dialAsRogue(t, network, { address: relay.gossip.address()! })
   const observer = await makeNode(t, network, via(relay))
   const ahead = await makeNode(t, network, { ...via(relay), wallMs: () => nowMs + 400 * DAY })
   let state = 'waiting'
   const read = () => makeReport({ state })
-  ahead.wire.status.report({ pair, read })
+  ahead.gossip.status.report({ pair, read })
   await until('the announcement', () => seenBy(observer)?.report.state === 'waiting')
   state = 'upgrading'
-  observer.wire.status.poll()
+  observer.gossip.status.poll()
   await until('the answer', () => seenBy(observer)?.report.state === 'upgrading')
   t.ok(seenBy(observer)!.ageMs < MINUTE)
   state = 'trial'
-  ahead.wire.status.refresh()
+  ahead.gossip.status.refresh()
   await until('the change', () => seenBy(observer)?.report.state === 'trial')
 
-  await ahead.wire.close()
+  await ahead.gossip.close()
   state = 'running'
   const reset = await makeNode(t, network, { ...via(relay), wallMs: () => 0 })
   await until('its earlier record', () => seenBy(reset) !== undefined)
-  reset.wire.status.report({ pair, read })
+  reset.gossip.status.report({ pair, read })
   await until('a record after the clock reset', () => seenBy(observer)?.report.state === 'running')
-  t.is(observer.wire.status.table.nameOf(pair.key), 'web')
+  t.is(observer.gossip.status.table.nameOf(pair.key), 'web')
   t.ok(older.frames.length > 0 && !older.gone)
   t.ok(
     older.frames.every(({ number }) => number < FRAME.status),
@@ -53,9 +53,9 @@ test('status reaches an observer through a relay, whatever the clocks', timeout,
 test('a new peer receives the records of 1,000 nodes with their ages', timeout, async (t) => {
   const relay = await makeNode(t, network, { knows })
   for (let index = 0; index < 1_000; index++) {
-    relay.wire.status.table.add({ ...makeRecord(`web-${index}`, 1, network.id), ageMs: DAY })
+    relay.gossip.status.table.add({ ...makeRecord(`web-${index}`, 1, network.id), ageMs: DAY })
   }
-  const { table } = (await makeNode(t, network, via(relay))).wire.status
+  const { table } = (await makeNode(t, network, via(relay))).gossip.status
   await until('all records', () => table.size === 1_000)
   t.ok(table.list().every(({ ageMs }) => ageMs >= DAY && ageMs < DAY + MINUTE))
 })

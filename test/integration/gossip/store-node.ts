@@ -40,7 +40,7 @@ export async function createStoreNode(
   const [data, swarm]: [DataStream[], DataStream[]] = [[], []]
   const dials: (() => object | null)[] = []
   let mayDial = false
-  node.wire.onStream((stream, info) => {
+  node.gossip.onStream((stream, info) => {
     // Cast: the library's streams are untyped.
     const list = info.isData ? data : swarm
     list.push(stream as DataStream)

@@ -17,15 +17,15 @@ const hasLogged = ({ events }: Pick<Node, 'events'>, name: string): boolean =>
 test('a suspended node disconnects and catches up on resume', async (t) => {
   const network = makeNetwork()
   const fixed = await makeNode(t, network, { knows: [network.first] })
-  const node = await makeNode(t, network, { peers: [fixed.wire.address()!] })
+  const node = await makeNode(t, network, { peers: [fixed.gossip.address()!] })
   await until('a peer', () => sameTrustState(node, fixed))
-  await node.wire.suspend()
-  await until('gone', () => fixed.wire.peers().length === 0)
+  await node.gossip.suspend()
+  await until('gone', () => fixed.gossip.peers().length === 0)
   await fixed.authority.intake(network.second, 'test')
   t.absent(sameTrustState(node, fixed))
-  await node.wire.resume()
+  await node.gossip.resume()
   await until('the second trust', () => sameTrustState(node, fixed))
-  t.is(node.wire.peers().length, 1)
+  t.is(node.gossip.peers().length, 1)
 })
 
 test('waking from system sleep is detected', async (t) => {

@@ -28,11 +28,11 @@ const fresh: Running = { channel: 'stable', epoch: 1, seq: 2 }
 const unknownRelease = (): Running => ({ channel: 'stable', epoch: 1, seq: 9 })
 const newest: NewestRelease = { release: idOfStatement(second), epoch: 1, seq: 2 }
 
-const addressOf = ({ wire }: ActNode): string => wire.address()!
-const seenBy = ({ wire }: ActNode, other: ActNode) =>
-  wire.peers().find(({ key }) => toHex(key) === toHex(other.wire.key))
+const addressOf = ({ gossip }: ActNode): string => gossip.address()!
+const seenBy = ({ gossip }: ActNode, other: ActNode) =>
+  gossip.peers().find(({ key }) => toHex(key) === toHex(other.gossip.key))
 const verdictOf = (node: ActNode, other: ActNode) => seenBy(node, other)?.verdict
-const advisedRelease = ({ wire }: ActNode): Bytes | null => wire.behind()?.release ?? null
+const advisedRelease = ({ gossip }: ActNode): Bytes | null => gossip.behind()?.release ?? null
 
 const loggedRangeError = ({ events }: ActNode): boolean =>
   events.some(({ facts }) => 'code' in facts && facts.code === 'PROTOCOL_RANGE')
@@ -44,7 +44,7 @@ test('S79 a node with both protocol versions bridges versions 1 and 2', async (t
   const peers = [addressOf(one), addressOf(both)]
   const streams: string[] = []
   const two = await actNode(t, network, { peers, versions: { low: 2, high: 2 } })
-  two.wire.onStream((_, { key }) => streams.push(toHex(key)))
+  two.gossip.onStream((_, { key }) => streams.push(toHex(key)))
   await until('the oldest and newest nodes sync', () => sameTrustState(two, one))
   t.alike(
     [seenBy(both, one), seenBy(both, two)].map((peer) => [peer?.protoLow, peer?.protoHigh]),
@@ -53,13 +53,13 @@ test('S79 a node with both protocol versions bridges versions 1 and 2', async (t
       [2, 2]
     ]
   )
-  one.wire.publish(brakeBy(network, person(1)))
+  one.gossip.publish(brakeBy(network, person(1)))
   await until('a brake of the oldest reaches the newest', () => liveBrakes(two, network) === 1)
   await two.authority.intake(pause, 'test')
   await until('a pause of the newest reaches the oldest', () => sameTrustState(one, two))
   t.is(seenBy(two, one)?.ready, false, 'they have no version in common')
   t.ok(loggedRangeError(one) && loggedRangeError(two), 'both log PROTOCOL_RANGE')
-  t.ok(streams.includes(toHex(one.wire.key)), 'the connection stays open for replication')
+  t.ok(streams.includes(toHex(one.gossip.key)), 'the connection stays open for replication')
   t.is(rejects([...one.events, ...both.events, ...two.events]), 0)
 })
 
@@ -87,7 +87,7 @@ test('S79 an outdated peer is notified, stays connected and is re-evaluated', as
     [late, legacy].every((node) => sameTrustState(node, ahead))
   )
   t.is(advisedRelease(legacy), null, 'version 1 has no BEHIND frame')
-  late.wire.publish(brakeBy(network, person(1)))
+  late.gossip.publish(brakeBy(network, person(1)))
   await until('its evidence is heard', () => liveBrakes(ahead, network) === 1)
   now.running = fresh
   await until('it upgraded and says so', () => verdictOf(ahead, late) === 'current')
@@ -105,11 +105,11 @@ test('S79 evidence from a peer is ignored unless its release is admitted', async
     running: unknownRelease
   })
   await until('judged', () => verdictOf(node, unadmitted) === 'unadmitted')
-  unadmitted.wire.publish(brakeBy(network, person(1)))
+  unadmitted.gossip.publish(brakeBy(network, person(1)))
   // This peer upgraded while disconnected and brings the release statement with it.
   const knows = [first, release, wireOf(second)]
   const upgraded = await actNode(t, network, { knows, peers, running: () => fresh })
-  upgraded.wire.publish(brakeBy(network, person(2)))
+  upgraded.gossip.publish(brakeBy(network, person(2)))
   await until('heard', () => liveBrakes(node, network) === 1)
   await until('its release came along', () => verdictOf(node, upgraded) === 'current')
   t.is(liveBrakes(node, network), 1, 'the unadmitted peer is still ignored')

@@ -85,7 +85,7 @@ async function openFetcher(t: TestContext, setup: SetupOptions = {}) {
               if (setup.built) throw setup.built
             }
           },
-    machine: { home },
+    deployer: { home },
     homes: setup.homes ?? [],
     emit: (event) => void events.push(event),
     publish: (event, facts) => void published.push({ event, facts }),

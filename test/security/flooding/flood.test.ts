@@ -21,9 +21,9 @@ test('S114 a flood of unsigned brakes is cut after three and not forwarded', asy
   const network = actNetwork()
   const { first, release } = network.statements
   const node = await actNode(t, network, { knows: [first, release] })
-  const address = node.wire.address()!
+  const address = node.gossip.address()!
   const behind = await actNode(t, network, { knows: [first, release], peers: [address] })
-  await until('a neighbour', () => behind.wire.peers().some(({ ready }) => ready))
+  await until('a neighbour', () => behind.gossip.peers().some(({ ready }) => ready))
   const rogue = await dialAsRogue(t, network, { address })
   await greeted(rogue)
   const unsigned = brakeBy(network, person(1)).slice()
@@ -34,7 +34,7 @@ test('S114 a flood of unsigned brakes is cut after three and not forwarded', asy
   await until('sent away', () => rogue.gone)
   t.is(rejects(node.events), 3)
   t.is(behind.pool.offers, 0, 'nothing was delivered')
-  node.wire.publish(brakeBy(network, person(2)))
+  node.gossip.publish(brakeBy(network, person(2)))
   await until('an honest brake passes', () => liveBrakes(behind, network) === 1)
   t.ok(node.pool.verified.count <= 8, `${node.pool.verified.count} signatures were checked`)
   t.is(liveBrakes(node, network), 1)

@@ -23,20 +23,20 @@ import { person, testNowMs } from '../../support/statements.ts'
 const network = actNetwork()
 const { first, release, pause } = network.statements
 const knows = [first, release]
-const addressOf = ({ wire }: Pick<ActNode, 'wire'>): string => wire.address()!
+const addressOf = ({ gossip }: Pick<ActNode, 'gossip'>): string => gossip.address()!
 const paused = ({ authority }: Pick<ActNode, 'authority'>): boolean =>
   refusals(authority.trustState, network.release).paused.length > 0
 
 test('S37 a cached peer delivers a pause when silent peers fill all inbound slots', async (t) => {
   const honest = await actNode(t, network, { knows, keyPair: pairOf('kept') })
-  const passive = { kept: [addressOf(honest)], keep: () => undefined }
+  const passive = { saved: [addressOf(honest)], keep: () => undefined }
   const node = await actNode(t, network, { knows, passive, inboundMax: 6 })
   for (let mute = 0; mute < 6; mute++) {
     await greeted(await dialAsRogue(t, network, { address: addressOf(node) }))
   }
   await honest.authority.intake(pause, 'test')
   await until('the pause', () => paused(node))
-  t.is(node.wire.peers().filter(({ outbound }) => !outbound).length, 6, 'they are still there')
+  t.is(node.gossip.peers().filter(({ outbound }) => !outbound).length, 6, 'they are still there')
 })
 
 /** A pool that drops all evidence from one signer. */
@@ -60,11 +60,11 @@ test('S44 one honest peer of four defeats censorship of a signer', async (t) => 
     censors.push(await makeNodeWith(t, { network, makePool }, { knows, peers }))
   }
   const honest = await actNode(t, network, { knows, peers })
-  const relays = [...censors, honest].map(({ wire }) => wire.address()!)
+  const relays = [...censors, honest].map(({ gossip }) => gossip.address()!)
   const reader = await actNode(t, network, { knows, peers: relays })
-  await until('four ways', () => reader.wire.peers().filter(({ ready }) => ready).length === 4)
-  author.wire.publish(brakeBy(network, person(1)))
-  author.wire.publish(brakeBy(network, person(2)))
+  await until('four ways', () => reader.gossip.peers().filter(({ ready }) => ready).length === 4)
+  author.gossip.publish(brakeBy(network, person(1)))
+  author.gossip.publish(brakeBy(network, person(2)))
   await until('both brakes', () => liveBrakes(reader, network) === 2)
   t.absent(censors.some(({ pool }) => pool.brakes('', testNowMs).acts))
   t.is(rejects([...author.events, ...reader.events]), 0)
@@ -106,14 +106,15 @@ test('S47 clock skew neither blocks statements nor causes bans', async (t) => {
   await until('trust and release', () => others.every((node) => sameTrustState(node, right)))
   await right.authority.intake(pause, 'test')
   await until('the pause', () => nodes.every(paused))
-  right.wire.publish(brakeBy(network, person(1)))
+  right.gossip.publish(brakeBy(network, person(1)))
   const last = nodes.at(-1)!
   await until('a brake, where the clock is right', () => liveBrakes(last, network) === 1)
-  const isOff = (ms: number): boolean => Math.round((last.wire.clockSkewMs() ?? 0) / MINUTE) === ms
+  const isOff = (ms: number): boolean =>
+    Math.round((last.gossip.clockSkewMs() ?? 0) / MINUTE) === ms
   t.ok(isOff(0), 'one clock that is ten days off does not affect the median of five')
   for (const hours of [3, 0]) {
     clocks.at(-1)!.offMs = hours * HOUR
-    for (const { wire } of nodes) wire.walk()
+    for (const { gossip } of nodes) gossip.startSyncRound()
     await until(`a clock that is set is seen to be ${hours} h off`, () => isOff(-60 * hours))
   }
   t.is(rejects(nodes.flatMap(({ events }) => events)), 0)

@@ -81,7 +81,7 @@ async function join(
   return await makeNodeWith(t, { network: fleet.network, makePool }, { wallMs, ...options })
 }
 
-const addressOf = (observer: Observer): string => observer.wire.address()!
+const addressOf = (observer: Observer): string => observer.gossip.address()!
 
 /** Copies the fleet's evidence into a node's pool. */
 function copyEvidence(fleet: TestFleet, { pool }: Observer): void {
@@ -103,7 +103,7 @@ function decideOver(
     const input = fleet.inputOf({ ...of, memory })
     const { network } = input
     const coverage = (release: Bytes, resume: number): number =>
-      observer.wire.coverage(release, resume)
+      observer.gossip.coverage(release, resume)
     const decision = fleet.decide({
       ...input,
       nowMs: fleet.nowMs + passedMs,
@@ -145,9 +145,9 @@ async function deceive(t: TestContext, fleet: TestFleet, release: Bytes): Promis
   copyEvidence(fleet, honest)
   const liar = await join(t, fleet, { isLiar: true })
   const reader = await join(t, fleet, { peers: [addressOf(honest), addressOf(liar)] })
-  await until('both are met', () => reader.wire.peers().filter(({ ready }) => ready).length === 2)
+  await until('both are met', () => reader.gossip.peers().filter(({ ready }) => ready).length === 2)
   for (let number = 0; number < lies; number++) {
-    liar.wire.publish(lie(fleet, release, number, number % 2 === 0))
+    liar.gossip.publish(lie(fleet, release, number, number % 2 === 0))
   }
   await until('the fleet', () => reader.pool.members(fleet.nowMs).length === 20)
   return reader
@@ -200,12 +200,12 @@ test('S63 a node halts only once it has enough of the evidence', async (t) => {
   const reader = await join(t, fleet, { peers: peers.map(addressOf) })
   const reportCount = (): number => reader.pool.reporters(name).length
   await until('failure reports', () => reportCount() === reports.length - good.length)
-  await until('reduced coverage', () => reader.wire.coverage(release, 0) < 900_000)
+  await until('reduced coverage', () => reader.gossip.coverage(release, 0) < 900_000)
   const before = decideOver(fleet, reader, late, HOUR)
   t.absent(haltedIn(before, release))
   for (const { pool } of peers) pool.withheld = new Set()
   await until('the rest', () => reportCount() === reports.length)
-  await until('all of it', () => reader.wire.coverage(release, 0) === 1_000_000)
+  await until('all of it', () => reader.gossip.coverage(release, 0) === 1_000_000)
   t.ok(haltedIn(decideOver(fleet, reader, late, HOUR), release))
 })
 

@@ -58,12 +58,15 @@ export async function floodWire(
   const network = makeNetwork()
   const timers = patient ? { timers: leapingClock() } : {}
   const node = await makeNode(t, network, { knows: [network.first], ...timers })
-  const address = node.wire.address()!
+  const address = node.gossip.address()!
   const [left, right] = [
     await makeNode(t, network, { peers: [address] }),
     await makeNode(t, network, { peers: [address] })
   ]
-  await until('two honest peers', () => node.wire.peers().filter(({ ready }) => ready).length === 2)
+  await until(
+    'two honest peers',
+    () => node.gossip.peers().filter(({ ready }) => ready).length === 2
+  )
   const startCpu = cpuUsage()
   let [sent, connections, cut, probes, slowestProbeMs, warm] = [0, 0, 0, 0, 0, 0]
   let [rejected, faults] = [0, 0]
@@ -78,7 +81,7 @@ export async function floodWire(
     sendMalformed(rogue, { seed, from: sent, count })
     sent += count
     const begun = performance.now()
-    left.wire.publish(probe)
+    left.gossip.publish(probe)
     await until('an honest statement at the far end', () => right.pool.has(probe))
     probes++
     slowestProbeMs = Math.max(slowestProbeMs, performance.now() - begun)

@@ -49,10 +49,10 @@ export async function serveNode(
     authority,
     pool,
     store: { feeds: () => [] },
-    wire: {
+    gossip: {
       peers: () => [],
       search: () => undefined,
-      rung: 0,
+      searchStep: 0,
       relayAddress: () => null,
       behind: () => null
     },

@@ -79,12 +79,12 @@ export class TestDaemon {
   #watchers = new Set<() => void>()
 
   private constructor(
-    machine: Deployer,
+    deployer: Deployer,
     log: Log,
     root: string,
     customReleases: ReadonlyMap<string, CustomRelease>
   ) {
-    this.deployer = machine
+    this.deployer = deployer
     this.#log = log
     this.#root = root
     this.#customReleases = customReleases
@@ -110,7 +110,7 @@ export class TestDaemon {
       const deadlines = { startMs: 60_000, trialMs }
       facts.set(name, { ...(await scanRelease(folder)), kind, deadlines })
     }
-    const machine = new Deployer(realClock(), realDisk(), log, {
+    const deployer = new Deployer(realClock(), realDisk(), log, {
       home,
       local: () => options.local ?? { ...noLocalApp, shadow: 'off', phoneHome: 'off' },
       facts: { platform: 'linux', arch: 'x64', node: '20.20.2', daemon: '0.1.0' },
@@ -119,10 +119,10 @@ export class TestDaemon {
       crashAfter: options.crashAfter,
       onLost: options.onLost ?? (() => undefined)
     })
-    await machine.ready()
-    const daemon = new TestDaemon(machine, log, root, laid)
-    await daemon.#applyStep(machine.recovered)
-    machine.onEvent((event) => daemon.dispatch(event))
+    await deployer.ready()
+    const daemon = new TestDaemon(deployer, log, root, laid)
+    await daemon.#applyStep(deployer.recovered)
+    deployer.onEvent((event) => daemon.dispatch(event))
     return daemon
   }
 

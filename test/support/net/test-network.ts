@@ -173,7 +173,7 @@ export const item = (kind: number, number: number): Bytes =>
   concat([Uint8Array.of(kind, number >> 8, number & 0xff), alloc(130).fill(7)])
 
 export interface Node<P extends EvidencePool = OpenPool> {
-  readonly wire: GossipNetwork
+  readonly gossip: GossipNetwork
   readonly authority: Authority
   readonly pool: P
   readonly events: { readonly event: string; readonly facts: object }[]
@@ -230,7 +230,7 @@ export async function makeNodeWith<P extends EvidencePool>(
     steadyMs: () => timers.steadyMs(),
     after: (delayMs, fn) => timers.after(delayMs, fn)
   }
-  const wire = new GossipNetwork(clock, realRandom(), log, {
+  const gossip = new GossipNetwork(clock, realRandom(), log, {
     authority: visible,
     pool,
     options: {
@@ -247,9 +247,9 @@ export async function makeNodeWith<P extends EvidencePool>(
       ...rest
     }
   })
-  await wire.ready()
-  t.teardown(() => wire.close())
-  return { wire, authority, pool, events }
+  await gossip.ready()
+  t.teardown(() => gossip.close())
+  return { gossip, authority, pool, events }
 }
 
 /** Polls until `condition` is true; rejects after `limitMs`. */

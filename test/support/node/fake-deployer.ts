@@ -18,7 +18,7 @@ import type { Pointer } from '../../../lib/records/current-pointer.ts'
 import type { MemoryDisk } from '../memory-disk.ts'
 import { testNowMs } from '../statements.ts'
 
-type Machine = NodeDeps['machine']
+type Machine = NodeDeps['deployer']
 
 const noTraffic = { connections: 0, open: 0, lost: 0 }
 

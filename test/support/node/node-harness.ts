@@ -17,7 +17,7 @@ import { MemoryDisk } from '../memory-disk.ts'
 import { nodePair, testNowMs, wire, type TestNetwork } from '../statements.ts'
 import { FakeDeployer } from './fake-deployer.ts'
 
-type Wire = NodeDeps['wire']
+type Wire = NodeDeps['gossip']
 
 /** A fake gossip network, without peers by default. */
 export class FakeGossipNetwork implements Wire {
@@ -61,7 +61,7 @@ export class FakeGossipNetwork implements Wire {
     return null
   }
 
-  walk(): void {}
+  startSyncRound(): void {}
 
   settled(): boolean {
     return true
@@ -107,9 +107,9 @@ export class NodeHarness {
   readonly network: TestNetwork
   readonly disk: MemoryDisk
   readonly actions: string[]
-  readonly machine: FakeDeployer
+  readonly deployer: FakeDeployer
   readonly store = new FakeStore()
-  readonly wire: FakeGossipNetwork
+  readonly gossip: FakeGossipNetwork
   readonly clock: SimClock
   readonly logged: LoggedEvent[] = []
   readonly failures: unknown[] = []
@@ -121,7 +121,7 @@ export class NodeHarness {
 
   private constructor(
     network: TestNetwork,
-    durable: { readonly disk: MemoryDisk; readonly machine: FakeDeployer },
+    durable: { readonly disk: MemoryDisk; readonly deployer: FakeDeployer },
     deps: {
       readonly authority: Authority
       readonly ownEvidence: OwnEvidenceLog
@@ -133,12 +133,12 @@ export class NodeHarness {
     this.clock = new SimClock(deps.startMs)
     this.network = network
     this.disk = durable.disk
-    this.machine = durable.machine
-    this.actions = durable.machine.actions
+    this.deployer = durable.deployer
+    this.actions = durable.deployer.actions
     this.authority = deps.authority
     const pool = (this.pool = new Pool(deps.authority.trustState))
-    this.wire = new FakeGossipNetwork(this.actions, pool, this.clock)
-    const { disk, machine, store, authority } = this
+    this.gossip = new FakeGossipNetwork(this.actions, pool, this.clock)
+    const { disk, deployer, store, authority } = this
     const clock = {
       wallMs: () => this.clock.wallMs() + this.clockErrorMs,
       steadyMs: () => this.clock.steadyMs(),
@@ -150,11 +150,11 @@ export class NodeHarness {
         authority,
         pool,
         ownEvidence: deps.ownEvidence,
-        machine,
+        deployer,
         store,
-        wire: this.wire,
+        gossip: this.gossip,
         verify: async (name) =>
-          await Promise.resolve(machine.changed.has(name) ? 'tree-rule' : null),
+          await Promise.resolve(deployer.changed.has(name) ? 'tree-rule' : null),
         ...(deps.eras === undefined ? {} : { eras: deps.eras })
       },
       deps.options,
@@ -176,10 +176,10 @@ export class NodeHarness {
     }: NodeHarnessOptions = {}
   ): Promise<NodeHarness> {
     const disk = before?.disk ?? new MemoryDisk()
-    const machine = before?.machine ?? new FakeDeployer(disk, [])
-    machine.actions.length = 0
+    const deployer = before?.deployer ?? new FakeDeployer(disk, [])
+    deployer.actions.length = 0
     disk.beforeWrite = (verb, path) => {
-      if (path === 'home/said') machine.actions.push(`${verb} said`)
+      if (path === 'home/said') deployer.actions.push(`${verb} said`)
     }
     const pair = wants.pair ?? nodePair(1)
     const authority = await Authority.open(disk, () => {}, {
@@ -202,7 +202,7 @@ export class NodeHarness {
     }
     const harness = new NodeHarness(
       network,
-      { disk, machine },
+      { disk, deployer },
       { authority, ownEvidence, options, eras, startMs }
     )
     await harness.node.ready()

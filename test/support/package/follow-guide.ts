@@ -21,9 +21,9 @@ export async function followGuide(t: TestContext, before: string | null = null):
   t.teardown(async () => await shell.close(), { order: -1 })
 
   const [first] = readExamples('README.md').filter((part) => part.tag === 'shown')
-  const { said } = shell.run(`${first?.command} 2>/dev/null`)
-  t.is(normalize(said), normalize(first?.expected ?? ''), 'the first example of the README')
-  t.ok(said.includes('halted in stage 1'), 'a bad release is halted')
+  const { output } = shell.run(`${first?.command} 2>/dev/null`)
+  t.is(normalize(output), normalize(first?.expected ?? ''), 'the first example of the README')
+  t.ok(output.includes('halted in stage 1'), 'a bad release is halted')
   lap('the first example')
 
   return await followPage(t, shell, 'docs/guides/getting-started.md', before)
@@ -47,7 +47,7 @@ export async function followPage(
     }
     if (part.tag !== 'block' || part.language !== 'sh' || part.text.startsWith('npm ')) continue
     const [title = ''] = part.text.split('\n')
-    const { exit, said: error } = await shell.runBlock(part.text)
+    const { exit, output: error } = await shell.runBlock(part.text)
     t.is(exit, 0, exit === 0 ? title : error)
     followed++
     lap(title)

@@ -29,7 +29,7 @@ export class GuideShell {
   }
 
   /** Runs a command and returns its exit code and combined output. */
-  run(command: string): { readonly exit: number | null; readonly said: string } {
+  run(command: string): { readonly exit: number | null; readonly output: string } {
     const options = {
       cwd: this.#project,
       env: this.#env,
@@ -41,7 +41,7 @@ export class GuideShell {
       ['-ec', this.#substitute(command)],
       options
     )
-    return { exit: status, said: stdout + stderr }
+    return { exit: status, output: stdout + stderr }
   }
 
   /** Repeats a command until its output matches, or throws on timeout. */
@@ -51,7 +51,7 @@ export class GuideShell {
       async () => {
         // Use fetch, so that curl is not required.
         const [, url] = /^curl (.*)/.exec(this.#substitute(command)) ?? []
-        output = url === undefined ? this.run(command).said : await fetchText(url)
+        output = url === undefined ? this.run(command).output : await fetchText(url)
         return matchesOutput(output, expected)
       },
       () => `${command} printed ${output}\n${this.#logs()}`
@@ -59,7 +59,9 @@ export class GuideShell {
   }
 
   /** Runs a shell block. A final long-running command is left in the background. */
-  async runBlock(block: string): Promise<{ readonly exit: number | null; readonly said: string }> {
+  async runBlock(
+    block: string
+  ): Promise<{ readonly exit: number | null; readonly output: string }> {
     const { now, stays } = split(block)
     const done = this.run(nonInteractive(now))
     if (stays !== null && done.exit === 0) await this.#start(stays)

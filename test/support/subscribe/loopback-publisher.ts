@@ -80,7 +80,7 @@ export class LoopbackPublisher {
     this.#authority = deps.authority
     this.#store = deps.store
     this.#pool = deps.pool
-    this.#gossip = deps.wire
+    this.#gossip = deps.gossip
     this.#nowMs = deps.nowMs
   }
 
@@ -107,13 +107,13 @@ export class LoopbackPublisher {
       folder: join(folder, 'store')
     })
     await store.ready()
-    const wire = openGossip(authority, pool, bootstrap)
-    await wire.ready()
-    wire.onStream((stream, peer) => store.replicate(stream, peer))
+    const gossip = openGossip(authority, pool, bootstrap)
+    await gossip.ready()
+    gossip.onStream((stream, peer) => store.replicate(stream, peer))
     authority.onChange((trustState) => pool.setContext({ trustState }))
-    t.teardown(() => wire.close(), { order: 1 })
+    t.teardown(() => gossip.close(), { order: 1 })
     t.teardown(() => store.close(), { order: 2 })
-    return new LoopbackPublisher(t, root, { network, authority, store, pool, wire, nowMs })
+    return new LoopbackPublisher(t, root, { network, authority, store, pool, gossip, nowMs })
   }
 
   /** The join string. It has a checkpoint, so a first install needs no further sources. */
@@ -213,7 +213,7 @@ interface Deps {
   readonly authority: Authority
   readonly store: ReleaseStore
   readonly pool: Pool
-  readonly wire: GossipNetwork
+  readonly gossip: GossipNetwork
   readonly nowMs: number
 }
 

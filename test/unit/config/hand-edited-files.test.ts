@@ -24,7 +24,7 @@ test('a config is read in any common encoding, and errors suggest a fix', async 
   t.is(await parse(asUtf16(text)), 'stage beta')
   t.is(await parse(fromText(text.replaceAll('\n', ''))), 'stage beta')
   const peer = `10.0.0.2:4000#${'y'.repeat(52)}`
-  const mistakes: readonly (readonly [text: string, said: string])[] = [
+  const mistakes: readonly (readonly [text: string, message: string])[] = [
     [
       '\nlevel = \u201cstage\u201d',
       'F:2 is not valid TOML: invalid value; \u201c is a typographic quote: replace it with "'
@@ -75,7 +75,7 @@ test('a plan is read in any common encoding, and ambiguous input is rejected', (
   const plan = '{ "policy": 1,\n "plan": "short" }'
   t.is(read(asUtf16(plan), 'p.json'), '5 stages')
   t.is(read(asUtf16('policy = 1\r\nplan = "short"'), 'P.TOML'), '5 stages')
-  const mistakes: readonly (readonly [text: string, said: string])[] = [
+  const mistakes: readonly (readonly [text: string, message: string])[] = [
     ['{ "plan": "short",\n "plan": "urgent" }', 'p.json, line 2, column 8: duplicate key "plan"'],
     ['{ "plan": "Short" }', 'policy plan: must be one of standard, short, '],
     ['{ "plan": "Short" }', ', not "Short"'],

@@ -284,7 +284,7 @@ test('host failures are retried three times, release failures once after complet
     const isStillBlocked = isQuarantined(sim.state, releaseB)
     t.is(isStillBlocked, reason === 'port', 'only a full disk is retried daily')
     if (reason === 'disk') failing()
-    sim.dispatch({ tag: 'retry', release: releaseB, room: true })
+    sim.dispatch({ tag: 'retry', release: releaseB, isRepaired: true })
     t.absent(isQuarantined(sim.state, releaseB), 'a repair lifts the quarantine')
     failing()
     sim.dispatch({ tag: 'apply', release: releaseB })

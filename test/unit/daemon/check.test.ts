@@ -42,10 +42,10 @@ interface Options {
   /** Statements the peers deliver when queried. */
   readonly theirs?: readonly Statement[]
   readonly running?: { readonly epoch: number; readonly seq: number } | null
-  readonly rung?: number
+  readonly searchStep?: number
 }
 
-async function setUp({ peers, theirs = [], running = null, rung = 0 }: Options) {
+async function setUp({ peers, theirs = [], running = null, searchStep = 0 }: Options) {
   const node = await nodeOf(network)
   const { authority } = node
   const asked: boolean[] = []
@@ -63,8 +63,8 @@ async function setUp({ peers, theirs = [], running = null, rung = 0 }: Options) 
     member: null,
     ready: true
   })
-  const wire = {
-    rung,
+  const gossip = {
+    searchStep,
     relayAddress: () => null,
     behind: () => null,
     peers: () => Array.from({ length: peers }, peer),
@@ -86,7 +86,7 @@ async function setUp({ peers, theirs = [], running = null, rung = 0 }: Options) 
     run: async () =>
       await checkForUpdates(
         { status },
-        { clock, authority, pool: new Pool(authority.trustState), wire }
+        { clock, authority, pool: new Pool(authority.trustState), gossip }
       )
   }
 }
@@ -119,7 +119,7 @@ test('an already known newer release is still reported', async (t) => {
 })
 
 test('check finishes in bounded time and leaves an existing search running', async (t) => {
-  const { asked, clock, run } = await setUp({ peers: 1, rung: 3, theirs: [release] })
+  const { asked, clock, run } = await setUp({ peers: 1, searchStep: 3, theirs: [release] })
   await run()
   t.ok(clock.steadyMs() <= 7_000, `${clock.steadyMs()} ms`)
   t.alike(asked, [true], 'the search is not stopped')

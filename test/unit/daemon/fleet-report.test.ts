@@ -38,7 +38,7 @@ async function openNode(t: TestContext) {
 test('status fails before the first install and after it failed', async (t) => {
   const { harness, node, report } = await openNode(t)
   t.is((await node.status()).worst, 'APP_DOWN')
-  harness.machine.broken.add(toZ32(idOfStatement(first)))
+  harness.deployer.broken.add(toZ32(idOfStatement(first)))
   await node.attach()
   await harness.run(2 * MINUTE)
   t.is((await node.status()).worst, 'APP_DOWN')

@@ -21,23 +21,23 @@ test('known peers survive a restart, one per line', async (t) => {
   const disk = new MemoryDisk()
   const { log } = captureLog()
   const first = await openPeerCache(disk, log, path)
-  t.alike(first.kept, [], 'nothing is known yet')
+  t.alike(first.saved, [], 'nothing is known yet')
   first.keep(['10.0.0.1:1#a'])
   first.keep(['10.0.0.1:1#a', '10.0.0.2:2#b'])
   const lines = async (): Promise<number> =>
     toText((await disk.read(path)) ?? alloc(0)).split('\n').length
   while ((await lines()) < 3) await Promise.resolve()
-  t.alike((await openPeerCache(disk, log, path)).kept, ['10.0.0.1:1#a', '10.0.0.2:2#b'])
+  t.alike((await openPeerCache(disk, log, path)).saved, ['10.0.0.1:1#a', '10.0.0.2:2#b'])
 })
 
 test('an unreadable peers file does not prevent startup', async (t) => {
   const disk = new MemoryDisk()
   const { log, events } = captureLog()
   await disk.writeDurable(path, fromText('x'.repeat(65_537)))
-  t.alike((await openPeerCache(disk, log, path)).kept, [])
+  t.alike((await openPeerCache(disk, log, path)).saved, [])
   const closed = Object.assign(new MemoryDisk(), { read: refuse, writeDurable: refuse })
   const store = await openPeerCache(closed, log, path)
-  t.alike(store.kept, [])
+  t.alike(store.saved, [])
   store.keep(['10.0.0.1:1#a'])
   while (events.length < 2) await new Promise((resolve) => setImmediate(resolve))
   t.alike(events, ['peers-file', 'peers-file'], 'both errors are logged, not thrown')

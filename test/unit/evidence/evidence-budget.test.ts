@@ -64,7 +64,8 @@ function flood(pool: Pool, release: Bytes, count: number, seq: 0 | 1 = 0): reado
   return nodes.filter((node) => pool.add(report(release, node, seq), nowMs).answer === 'accepted')
 }
 
-const enrolled = (pool: Pool, release: Bytes): number => pool.fold(toHex(release)).controlsEnrolled
+const enrolled = (pool: Pool, release: Bytes): number =>
+  pool.aggregate(toHex(release)).controlsEnrolled
 
 /** Some two thousand reports fit. */
 const options = { verify: () => true, seatOf: () => seat, channel: 'stable', bytesMax: 2 * MIB }

@@ -44,7 +44,7 @@ test('a small fleet needs no attached membership proofs', (t) => {
   const answers = slots.slice(0, 5).map((slot) => pool.offer(slot, nowMs))
   t.ok(answers.every(({ answer, spread }) => answer === 'accepted' && spread === 'eager'))
   t.is(commonOf(pool).length, 5)
-  t.is(pool.vouch(census(3)), null)
+  t.is(pool.membershipFor(census(3)), null)
 })
 
 test('nodes of a large fleet keep the same slots regardless of arrival order', (t) => {
@@ -66,7 +66,7 @@ test('memberships of reporters are attached and survive eviction', (t) => {
   for (const n of numbers.slice(9, 20)) author.offer(slots[n]!, nowMs)
   for (const n of reporters) {
     author.offer(slots[n]!, nowMs)
-    const slot = author.vouch(census(n))
+    const slot = author.membershipFor(census(n))
     // Common slots are gossiped separately.
     reader.offer(slot ?? slots[n]!, nowMs)
     t.is(reader.offer(census(n), nowMs).answer, 'accepted')

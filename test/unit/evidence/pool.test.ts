@@ -95,9 +95,9 @@ const open = () => new Pool(trustState, { verify: () => true, seatOf: () => seat
 
 /** Serializes the aggregate and its gate statistic. */
 function summarize(pool: Pool): string {
-  const fold = pool.fold(hex)
-  const { blocks, x, n, failed, done, controlsEnrolled, stages } = fold
-  const { crashLg } = evaluateGate(fold, rollout)
+  const aggregate = pool.aggregate(hex)
+  const { blocks, x, n, failed, done, controlsEnrolled, stages } = aggregate
+  const { crashLg } = evaluateGate(aggregate, rollout)
   return JSON.stringify({
     blocks,
     x,
@@ -164,12 +164,12 @@ test('an equivocating node is excluded, and the proof is forwarded', (t) => {
   const treated = keys.filter((key) => armIn(key, 1) === 'treated')
   for (const key of treated)
     pool.add(makeReport({ key, stage: 1, checkpoint: 0, fails: true }), nowMs)
-  const before = pool.fold(hex)
+  const before = pool.aggregate(hex)
   t.alike([before.failed, before.n], [treated.length, treated.length])
   const [liar] = treated
   const other = makeReport({ key: liar!, stage: 1, checkpoint: 0, fails: true, mask: 1 })
   t.is(pool.add(other, nowMs).answer, 'accepted', 'the conflict is accepted as proof')
-  const after = pool.fold(hex)
+  const after = pool.aggregate(hex)
   t.alike([after.failed, after.n], [treated.length - 1, treated.length - 1])
   const stored = pool.sets().flatMap(({ members }) => members)
   t.is(stored.length, treated.length + 1, 'both reports are advertised')
@@ -186,7 +186,7 @@ test('an ok after a failure is a contradiction, in either order of arrival', (t)
   ]) {
     const pool = open()
     for (const item of order) pool.add(item, nowMs)
-    t.is(pool.fold(hex).n, 0)
+    t.is(pool.aggregate(hex).n, 0)
     t.is(pool.sets().flatMap(({ members }) => members).length, 2)
   }
 })
@@ -195,10 +195,10 @@ test('equivocation in one stage excludes the node from other stages', (t) => {
   const pool = open()
   const key = keys.find((item) => armIn(item, 1) === 'control' && armIn(item, 2) === 'treated')!
   pool.add(makeReport({ key, stage: 2, checkpoint: 0, fails: true }), nowMs)
-  t.is(pool.fold(hex).n, 1)
+  t.is(pool.aggregate(hex).n, 1)
   pool.add(makeReport({ key, stage: 1, checkpoint: -1 }), nowMs)
   pool.add(makeReport({ key, stage: 1, checkpoint: -1, mask: 1 }), nowMs)
-  t.is(pool.fold(hex).n, 0)
+  t.is(pool.aggregate(hex).n, 0)
 })
 
 test('a set keeps the k smallest ranks and ignores the rest before verifying', (t) => {
@@ -218,8 +218,8 @@ test('a set keeps the k smallest ranks and ignores the rest before verifying', (
   })
   const answers = records.map((item) => pool.add(item, nowMs).answer)
   t.ok(answers.includes('ignored'))
-  const fold = pool.fold(toHex(setup.release))
-  t.ok(fold.controlsEnrolled <= 50, 'the signed k plus an equal number of reserves')
+  const aggregate = pool.aggregate(toHex(setup.release))
+  t.ok(aggregate.controlsEnrolled <= 50, 'the signed k plus an equal number of reserves')
   t.is(verified, answers.filter((answer) => answer === 'accepted').length)
   const [view] = pool.sets()
   t.unlike(toHex(view!.kthRank), 'ffffffffffffffff', 'a full set advertises its last rank')
@@ -261,13 +261,13 @@ test('S60 only keys with a slot may report; a report is deferred until its membe
     Math.floor(nowMs / 1_000)
   )
   t.is(pool.offer(report.wire, nowMs).answer, 'ignored', 'ten thousand such keys change nothing')
-  t.is(pool.fold(toHex(setup.release)).n, 0)
+  t.is(pool.aggregate(toHex(setup.release)).n, 0)
   const membership = makeMembership({ network: network.id, slot: 3, node: 1 })
   t.is(pool.offer(membership.wire, nowMs).answer, 'accepted')
-  t.is(pool.fold(toHex(setup.release)).n, 1)
+  t.is(pool.aggregate(toHex(setup.release)).n, 1)
   const twin = makeMembership({ network: network.id, slot: 3, node: 2 })
   t.is(pool.offer(twin.wire, nowMs).answer, 'accepted', 'the clash is accepted as proof')
-  t.is(pool.fold(toHex(setup.release)).n, 0, 'two keys in one slot are absent')
+  t.is(pool.aggregate(toHex(setup.release)).n, 0, 'two keys in one slot are absent')
   t.is(pool.doubledSlots(), 1)
 })
 
@@ -308,12 +308,12 @@ test('hiding failed controls changes the statistic and lowers coverage', (t) => 
       if (!(arm === 'control' && fails)) planted.add(report, nowMs)
     }
   }
-  const honest = evaluateGate(both.fold(hex), rollout).crashLg
-  const hidden = evaluateGate(planted.fold(hex), rollout).crashLg
+  const honest = evaluateGate(both.aggregate(hex), rollout).crashLg
+  const hidden = evaluateGate(planted.aggregate(hex), rollout).crashLg
   t.ok(hidden > honest, 'the exclusion shows in the bits')
   t.ok(honest < 0n, 'the full set shows no regression')
   t.ok(
-    planted.fold(hex).controlsEnrolled < both.fold(hex).controlsEnrolled,
+    planted.aggregate(hex).controlsEnrolled < both.aggregate(hex).controlsEnrolled,
     'coverage shows it too'
   )
 })
@@ -362,11 +362,11 @@ test('S91 evidence is kept while a release awaits signatures under a new trust',
   const pool = open()
   const key = keys.find((item) => armIn(item, 1) === 'treated')!
   t.is(pool.add(makeReport({ key, stage: 1, checkpoint: -1 }), nowMs).answer, 'accepted')
-  const before = pool.fold(hex)
+  const before = pool.aggregate(hex)
   // After a rotation the release is stored but not admitted.
   pool.setContext({ trustState: { ...trustState, releases: [] } })
   pool.setContext({ trustState: { ...trustState } })
-  t.alike(pool.fold(hex), before)
+  t.alike(pool.aggregate(hex), before)
   pool.setContext({ trustState: { ...trustState, releases: [], held: new Map() } })
   t.is(pool.rollout(hex), null, 'evidence is dropped with its release')
 })

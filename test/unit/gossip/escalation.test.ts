@@ -15,11 +15,11 @@ function collectSteps(
   from: SearchState = beginSearch(idleSearch, 0)
 ): string[] {
   const taken: string[] = []
-  let ladder = from
+  let state = from
   for (let nowMs = 0; nowMs <= untilMs; nowMs += everyMs) {
-    const next = advanceSearch(ladder, nowMs)
-    ladder = next.ladder
-    if (next.rung !== null) taken.push(`${next.rung} at ${nowMs / MINUTE}`)
+    const next = advanceSearch(state, nowMs)
+    state = next.state
+    if (next.step !== null) taken.push(`${next.step} at ${nowMs / MINUTE}`)
   }
   return taken
 }
@@ -43,19 +43,19 @@ test('S37 after the last step the search pauses for an hour and repeats', (t) =>
 })
 
 test('no step is skipped after a long sleep', (t) => {
-  const woken = advanceSearch({ rung: 1, dueMs: 5 * MINUTE }, 9 * HOUR)
-  t.is(woken.rung, 2)
-  t.alike(woken.ladder, { rung: 2, dueMs: 9 * HOUR + 5 * MINUTE })
-  t.is(advanceSearch(woken.ladder, 9 * HOUR).rung, null, 'not repeated at the same instant')
+  const woken = advanceSearch({ step: 1, dueMs: 5 * MINUTE }, 9 * HOUR)
+  t.is(woken.step, 2)
+  t.alike(woken.state, { step: 2, dueMs: 9 * HOUR + 5 * MINUTE })
+  t.is(advanceSearch(woken.state, 9 * HOUR).step, null, 'not repeated at the same instant')
 })
 
 test('an idle search does not escalate, and a running one is not restarted', (t) => {
-  t.alike(advanceSearch(idleSearch, HOUR), { ladder: idleSearch, rung: null })
-  const { ladder } = advanceSearch(beginSearch(idleSearch, 7), 7)
-  t.is(beginSearch(ladder, 8), ladder)
+  t.alike(advanceSearch(idleSearch, HOUR), { state: idleSearch, step: null })
+  const { state } = advanceSearch(beginSearch(idleSearch, 7), 7)
+  t.is(beginSearch(state, 8), state)
   t.alike(
     beginSearch(idleSearch, 9),
-    { rung: 0, dueMs: 9 },
+    { step: 0, dueMs: 9 },
     'the next search starts at the first step'
   )
 })

@@ -49,9 +49,9 @@ function createCache(cached: readonly string[] = []) {
   const forgotten: string[] = []
   const passive = new PeerCache(
     { clock, random: { next: () => 0.5, fill: (bytes) => bytes } },
-    { kept: cached, keep: (list) => (saved = list) },
+    { saved: cached, keep: (list) => (saved = list) },
     {
-      visit: (peer) => dialled.push(formatPeer(peer)),
+      dialAddress: (peer) => dialled.push(formatPeer(peer)),
       forget: (key) => forgotten.push(toHex(key))
     }
   )
@@ -77,7 +77,7 @@ test('S37 a peer with a stable key is cached after ten minutes connected', (t) =
 test('S37 startup dials some cached peers and evicts unreachable ones', (t) => {
   const cached = [1, 2, 3, 4, 5, 6].map(addressOf)
   const { clock, passive, dialled, forgotten, saved } = createCache(cached)
-  passive.visit(4)
+  passive.dial(4)
   t.is(new Set(dialled).size, 4)
   const [first] = dialled
   const answers = [1, 2, 3, 4, 5, 6].find((number) => addressOf(number) === first)!
@@ -86,7 +86,7 @@ test('S37 startup dials some cached peers and evicts unreachable ones', (t) => {
   t.is(saved().length, 3, 'one answered, two were not asked')
   t.ok(saved().includes(first!))
   t.is(forgotten.length, 4, 'every dial is cancelled')
-  passive.visit(8)
+  passive.dial(8)
   t.is(dialled.length, 6, 'connected peers are not redialled')
 })
 
@@ -106,6 +106,6 @@ test('a full cache replaces one random entry', (t) => {
 test('malformed entries are ignored', (t) => {
   const { passive, dialled } = createCache(['', 'h', '#', 'h:1#zz', 'h:99999#' + 'y'.repeat(52)])
   t.is(passive.size, 0)
-  passive.visit(4)
+  passive.dial(4)
   t.is(dialled.length, 0)
 })

@@ -60,7 +60,7 @@ test('S37 a member drops non-members until half its outbound peers are members',
 test('rotation is checked every five minutes and is due hourly', async (t) => {
   const clock = new DrivenClock()
   const checks: boolean[] = []
-  const swarm = { key: alloc(32), meet: noop, refresh: noop, revisit: noop }
+  const swarm = { key: alloc(32), setTopics: noop, refresh: noop, redialStaticPeers: noop }
   const maintenance = new SwarmMaintenance(
     { clock, random: new SeededRandom(5), log: noop },
     swarm,
@@ -68,7 +68,7 @@ test('rotation is checked every five minutes and is due hourly', async (t) => {
       network: alloc(32),
       fleetSize: () => 0,
       report: noop,
-      turnOver: (isDue) => checks.push(isDue)
+      rotatePeer: (isDue) => checks.push(isDue)
     }
   )
   maintenance.start()
@@ -83,7 +83,7 @@ test('rotation is checked every five minutes and is due hourly', async (t) => {
 test('an empty census, as after an outage, leaves the shard count unchanged', async (t) => {
   const clock = new DrivenClock()
   const sizes = [100_000, 0, 0, 1_000]
-  const swarm = { key: alloc(32), meet: noop, refresh: noop, revisit: noop }
+  const swarm = { key: alloc(32), setTopics: noop, refresh: noop, redialStaticPeers: noop }
   const maintenance = new SwarmMaintenance(
     { clock, random: new SeededRandom(5), log: noop },
     swarm,
@@ -91,7 +91,7 @@ test('an empty census, as after an outage, leaves the shard count unchanged', as
       network: alloc(32),
       fleetSize: () => sizes.shift() ?? 0,
       report: noop,
-      turnOver: noop
+      rotatePeer: noop
     }
   )
   t.teardown(() => maintenance.close())

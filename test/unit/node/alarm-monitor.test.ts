@@ -59,7 +59,7 @@ function sendBeacon(harness: NodeHarness, by: number, seq: number, overrides: ob
 
 function sendEvidence(harness: NodeHarness, evidence: Evidence): void {
   harness.pool.offer(evidence.wire, harness.clock.wallMs())
-  harness.wire.changed('evidence')
+  harness.gossip.changed('evidence')
 }
 
 const alarmsOf = (harness: NodeHarness): readonly unknown[] =>
@@ -68,12 +68,12 @@ const alarmsOf = (harness: NodeHarness): readonly unknown[] =>
 test('S37 stale and frozen states drive alarm, search and status; a beacon clears both', async (t) => {
   const harness = await upgradable(t)
   t.alike((await harness.node.status()).freshness.state, 'fresh')
-  t.absent(harness.wire.searching)
+  t.absent(harness.gossip.searching)
   await harness.run(50 * MINUTE)
   const stale = await harness.node.status()
   t.alike([stale.freshness.state, stale.worst], ['stale', 'STALE'])
   t.alike(stale.alarms, ['STALE'])
-  t.ok(harness.wire.searching)
+  t.ok(harness.gossip.searching)
   await harness.run(DAY)
   const frozen = await harness.node.status()
   t.alike([frozen.freshness.state, frozen.worst], ['frozen', 'FROZEN'])
@@ -84,7 +84,7 @@ test('S37 stale and frozen states drive alarm, search and status; a beacon clear
   await harness.run(MINUTE)
   const fresh = await harness.node.status()
   t.alike([fresh.freshness.state, fresh.alarms, fresh.worst], ['fresh', [], null])
-  t.absent(harness.wire.searching)
+  t.absent(harness.gossip.searching)
   t.alike(harness.logged.findLast(({ event }) => event === 'over')?.facts, { code: 'FROZEN' })
 })
 
@@ -99,7 +99,7 @@ test('S37 a frozen node starts no upgrade but finishes one in progress', async (
     true
   )
   sendBeacon(harness, 21, 9)
-  const isOnTrial = () => harness.machine.state.op?.state === 'trial'
+  const isOnTrial = () => harness.deployer.state.op?.state === 'trial'
   for (let i = 0; i < 50 && !isOnTrial(); i++) {
     if (i % 20 === 0) sendBeacon(harness, 21, 10 + i)
     await harness.run(2 * MINUTE)
@@ -108,7 +108,7 @@ test('S37 a frozen node starts no upgrade but finishes one in progress', async (
   await harness.run(2 * DAY)
   t.is((await harness.node.status()).freshness.state, 'frozen')
   t.is(harness.node.runs(), nameOf(second))
-  t.is(harness.machine.state.op, null, 'the trial committed while frozen')
+  t.is(harness.deployer.state.op, null, 'the trial committed while frozen')
 })
 
 test('S40 a majority beacon claim blocks upgrades; a minority causes one search', async (t) => {
@@ -117,12 +117,12 @@ test('S40 a majority beacon claim blocks upgrades; a minority causes one search'
   sendBeacon(harness, 22, 1)
   sendBeacon(harness, 23, 2, other)
   await harness.run(2 * MINUTE)
-  t.ok(harness.wire.searching, 'a minority starts a search')
+  t.ok(harness.gossip.searching, 'a minority starts a search')
   const one = await harness.node.status()
   t.alike([one.freshness.claim?.code, one.freshness.claim?.majority], ['WITHHELD', false])
   t.alike([one.worst, one.alarms], [null, []])
   await harness.run(29 * MINUTE)
-  t.absent(harness.wire.searching, 'once')
+  t.absent(harness.gossip.searching, 'once')
   sendBeacon(harness, 23, 3, other)
   sendBeacon(harness, 22, 3, other)
   await harness.run(2 * MINUTE)
@@ -130,7 +130,7 @@ test('S40 a majority beacon claim blocks upgrades; a minority causes one search'
   t.alike([majority.freshness.claim?.majority, majority.worst], [true, 'WITHHELD'])
   t.alike(majority.freshness.claim?.by, ['p22', 'p23'])
   t.alike(alarmsOf(harness), ['WITHHELD'], 'raised after two in a row')
-  t.ok(harness.wire.searching)
+  t.ok(harness.gossip.searching)
   await harness.deliver(second)
   await harness.run(20 * MINUTE)
   t.is((await harness.node.why(null)).conditions[0]?.code, 'WITHHELD')
@@ -150,7 +150,7 @@ test('S104 a brake from a feed takes effect, is gossiped and survives a restart'
   t.is(await block(idOf(9), 0, evidence.wire), true)
   t.is(await block(idOf(9), 1, evidence.wire), true, 'a duplicate is valid too')
   t.is(await block(idOf(9), 2, evidence.wire.subarray(0, 50)), false)
-  t.ok(harness.wire.published.some((bytes) => toText(bytes) === toText(evidence.wire)))
+  t.ok(harness.gossip.published.some((bytes) => toText(bytes) === toText(evidence.wire)))
   for (let i = 0; i < 40; i++) {
     sendBeacon(harness, 21, 20 + i)
     await harness.run(5 * MINUTE)

@@ -98,7 +98,7 @@ function snapshotOf(fleet: TestFleet, overrides: Overrides = {}): NodeSnapshot {
       traffic: { a: noTraffic, b: noTraffic },
       refused: 0
     },
-    wire: { peers: () => [], address: () => null },
+    gossip: { peers: () => [], address: () => null },
     member: true,
     slotClashes: overrides.doubled ?? 0,
     alarms: [],

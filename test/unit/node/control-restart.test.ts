@@ -79,7 +79,7 @@ test('a control enrols in its journal before it restarts, and keeps its version'
 test('a daemon crash at any edge of a restart leaves the app unchanged', async (t) => {
   for (const edge of [4, 6, 13, 14, 15, 16, 17]) {
     const before = await control(t)
-    before.machine.beforeAppend = (lines) => {
+    before.deployer.beforeAppend = (lines) => {
       const isTarget = lines.some(
         (line) => line.tag === 'edge' && line.edge === edge && line.from?.release === line.release
       )
@@ -88,14 +88,14 @@ test('a daemon crash at any edge of a restart leaves the app unchanged', async (
     await before.run(HOUR)
     t.is(before.failures.length, 1, `died at edge ${edge}`)
     await before.close()
-    before.machine.beforeAppend = () => {}
-    before.machine.recover(false)
+    before.deployer.beforeAppend = () => {}
+    before.deployer.recover(false)
     const after = await NodeHarness.open(network, { before, startMs: before.clock.wallMs() })
     t.teardown(async () => await after.close())
     await after.node.attach()
     await after.run(2 * HOUR)
     t.is(after.node.runs(), nameOf(first))
-    const { a, b } = after.machine.slots
+    const { a, b } = after.deployer.slots
     t.is([a, b].filter((slot) => slot !== null).length, 1, 'one process')
     t.alike(after.failures, [])
     const [report] = after.pool.reporters(toHex(idOfStatement(second)))
@@ -127,10 +127,10 @@ test('a crash loop after the trial is rolled back, and reported as a failure', a
   t.is((await harness.node.status()).state, 'idle', 'its trial is over')
   const report = () => harness.pool.reporters(toHex(idOfStatement(next)))[0]?.live
   t.is(report()?.result, 'ok')
-  const slot = harness.machine.slots.a === null ? 'b' : 'a'
-  harness.machine.broken.add(nameOf(next))
+  const slot = harness.deployer.slots.a === null ? 'b' : 'a'
+  harness.deployer.broken.add(nameOf(next))
   for (let i = 0; i < 3; i++) {
-    harness.machine.tell({ tag: 'exited', slot, restarting: true })
+    harness.deployer.tell({ tag: 'exited', slot, restarting: true })
     await harness.run(SECOND)
   }
   t.is(harness.node.runs(), nameOf(next), 'the previous version is tested first')

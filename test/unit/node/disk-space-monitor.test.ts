@@ -25,27 +25,27 @@ function setUp(state: CutoverState) {
   return {
     events,
     shortage,
-    room: new DiskSpaceMonitor({ executor: { state, step }, describeShortfall: roomText })
+    monitor: new DiskSpaceMonitor({ executor: { state, step }, describeShortfall: roomText })
   }
 }
 
 test('S75 a shortage is reported, and freeing space triggers a retry', async (t) => {
-  const { events, shortage, room } = setUp(quarantined('host', 'disk'))
-  await room.poll(0)
-  t.is(room.shortfalls.get(release), shortage.text)
+  const { events, shortage, monitor } = setUp(quarantined('host', 'disk'))
+  await monitor.poll(0)
+  t.is(monitor.shortfalls.get(release), shortage.text)
   shortage.text = ''
-  await room.poll(1)
+  await monitor.poll(1)
   t.alike(events, [], 'polling is rate limited')
-  await room.poll(MINUTE)
-  t.alike(events, [{ tag: 'retry', release, room: true }])
-  t.is(room.shortfalls.size, 0)
+  await monitor.poll(MINUTE)
+  t.alike(events, [{ tag: 'retry', release, isRepaired: true }])
+  t.is(monitor.shortfalls.size, 0)
 })
 
 test('without an observed shortage there is no early retry', async (t) => {
   const full = setUp(quarantined('host', 'disk'))
   full.shortage.text = ''
-  for (const at of [0, MINUTE, 2 * MINUTE]) await full.room.poll(at)
+  for (const at of [0, MINUTE, 2 * MINUTE]) await full.monitor.poll(at)
   const port = setUp(quarantined('host', 'port'))
-  for (const at of [0, MINUTE]) await port.room.poll(at)
-  t.alike([full.events, port.events, port.room.shortfalls.size], [[], [], 0])
+  for (const at of [0, MINUTE]) await port.monitor.poll(at)
+  t.alike([full.events, port.events, port.monitor.shortfalls.size], [[], [], 0])
 })

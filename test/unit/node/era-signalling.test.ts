@@ -71,10 +71,10 @@ async function runPartitioned(
 ): Promise<void> {
   for (let hour = 0; hour < hours; hour++) {
     for (const side of sides) {
-      const offsets = side.map(({ wire }) => wire.published.length)
+      const offsets = side.map(({ gossip }) => gossip.published.length)
       for (const harness of side) await harness.run(HOUR)
-      const messages = side.flatMap(({ wire }, n) => wire.published.slice(offsets[n]))
-      for (const { wire } of side) for (const message of messages) wire.publish(message)
+      const messages = side.flatMap(({ gossip }, n) => gossip.published.slice(offsets[n]))
+      for (const { gossip } of side) for (const message of messages) gossip.publish(message)
     }
   }
 }
@@ -93,7 +93,7 @@ async function atDate(
   const restarted: NodeHarness[] = []
   for (const before of nodes) {
     await before.close()
-    before.machine.recover(false)
+    before.deployer.recover(false)
     const after = await NodeHarness.open(network, { before, eras, startMs: atMs })
     t.teardown(() => after.close())
     await after.run(MINUTE)

@@ -48,7 +48,7 @@ const dated = era({ action: 'date', seq: 2, at: atMs, onShort: 'force' })
 
 /** Fake era ports that record the notifications sent to apps. */
 class FakeEraPorts implements EraPorts {
-  readonly told: string[] = []
+  readonly notices: string[] = []
   readonly supports: Readonly<Record<string, readonly string[]>>
   height = 0
 
@@ -65,7 +65,7 @@ class FakeEraPorts implements EraPorts {
   }
 
   notifyApp(_list: readonly string[], news: readonly string[]): Promise<void> {
-    this.told.push(...news)
+    this.notices.push(...news)
     return Promise.resolve()
   }
 }
@@ -95,7 +95,7 @@ const phaseOf = async (harness: NodeHarness): Promise<string | undefined> =>
   (await harness.node.status()).eras.find(({ name }) => name === 'mesh-2')?.phase
 
 const serves = (harness: NodeHarness): boolean =>
-  Object.values(harness.machine.slots).some((slot) => slot !== null)
+  Object.values(harness.deployer.slots).some((slot) => slot !== null)
 
 test('a node that supports the era switches on its date and notifies its app', async (t) => {
   const apps = new FakeEraPorts({ [nameOf(first)]: ['mesh-2'] })
@@ -108,7 +108,7 @@ test('a node that supports the era switches on its date and notifies its app', a
   t.is(await phaseOf(harness), 'dated')
   await runTo(harness, atMs)
   t.is(await phaseOf(harness), 'active')
-  t.alike(apps.told, ['announced mesh-2', `dated mesh-2 time:${atMs}`, 'active mesh-2'])
+  t.alike(apps.notices, ['announced mesh-2', `dated mesh-2 time:${atMs}`, 'active mesh-2'])
   t.ok(serves(harness))
   t.is((await harness.node.status()).worst, null)
   t.alike(harness.failures, [])
@@ -147,7 +147,7 @@ test('an era activates at its date after a restart, without a network', async (t
     await before.deliver(announced, dated)
     await before.run(MINUTE)
     await before.close()
-    before.machine.recover(false)
+    before.deployer.recover(false)
     const after = await NodeHarness.open(network, { before, eras: apps })
     t.teardown(() => after.close())
     await runTo(after, atMs)
@@ -171,7 +171,7 @@ test('a release runs only if it supports the active era', async (t) => {
     const harness = await running(t, apps)
     await harness.deliver(...says)
     await harness.close()
-    harness.machine.recover(true)
+    harness.deployer.recover(true)
     const after = await NodeHarness.open(network, { before: harness, eras: apps, startMs: atMs })
     t.teardown(() => after.close())
     t.is(serves(after), runs, `${supports?.join() ?? 'unknown'} with ${says.length} statements`)
@@ -209,8 +209,8 @@ test('every node can tell which share supports an era, without a server', async 
     await harness.run(MINUTE)
     nodes.push(harness)
   }
-  const messages = nodes.flatMap(({ wire }) => wire.published)
-  for (const { wire } of nodes) for (const message of messages) wire.publish(message)
+  const messages = nodes.flatMap(({ gossip }) => gossip.published)
+  for (const { gossip } of nodes) for (const message of messages) gossip.publish(message)
   for (const harness of nodes) {
     const [view] = (await harness.node.status()).eras
     t.alike([view?.sharePpm, view?.voices], [750_000, 4])
@@ -236,12 +236,12 @@ test('an era dated by an app counter activates at that value', async (t) => {
 test('a skewed clock delays the switch until it is corrected', async (t) => {
   const harness = await running(t, new FakeEraPorts({ [nameOf(first)]: ['mesh-2'] }))
   await harness.deliver(announced, dated)
-  harness.wire.skewMs = 10 * DAY
+  harness.gossip.skewMs = 10 * DAY
   await runTo(harness, atMs + HOUR)
   const [view] = (await harness.node.status()).eras
   t.alike([view?.phase, view?.waitsForClock], ['dated', true])
   t.is((await harness.node.status()).worst, 'CLOCK_SKEW')
-  harness.wire.skewMs = 0
+  harness.gossip.skewMs = 0
   await harness.run(2 * MINUTE)
   t.is(await phaseOf(harness), 'active')
 })

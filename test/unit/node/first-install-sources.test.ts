@@ -35,7 +35,7 @@ async function installs(harness: NodeHarness, withinMs: number): Promise<string 
 for (const peers of [[], [peer]]) {
   test(`with ${peers.length} peers, the newest imported release is installed`, async (t) => {
     const harness = await emptyNode(t, [1, 2])
-    harness.wire.views = peers
+    harness.gossip.views = peers
     store(harness, 1, 2)
     await harness.node.attach()
     t.is(await installs(harness, 5 * SECOND), nameOf(2))
@@ -82,7 +82,7 @@ test('failures during an outage do not count once a peer connects', async (t) =>
   await harness.node.attach()
   t.is(await installs(harness, 90 * SECOND), null)
   offered.push(1, 2, 3)
-  harness.wire.views = [peer]
+  harness.gossip.views = [peer]
   await harness.node.onImported([])
   t.is(await installs(harness, 5 * SECOND), nameOf(1))
 })

@@ -7,7 +7,7 @@ test("a node without its release's statement takes only the newest release", asy
   t.is(before.node.runs(), nameOf(2))
   await before.close()
   await before.disk.remove(`home/statements/trusted/${nameOf(2)}`)
-  before.machine.recover(true)
+  before.deployer.recover(true)
   const harness = await openNode(t, { before, startMs: before.clock.wallMs() + 30 * DAY })
   await harness.node.attach()
   await harness.run(3 * HOUR)

@@ -88,7 +88,7 @@ test('a first install journals each step before performing it', async (t) => {
 test('no command runs when the journal cannot be written', async (t) => {
   const harness = await openNode(t)
   await harness.deliver(network.first, first)
-  harness.machine.beforeAppend = () => {
+  harness.deployer.beforeAppend = () => {
     throw new OtaError('NO_SPACE', 'the journal cannot be written')
   }
   await harness.node.attach()
@@ -101,18 +101,19 @@ test('no command runs when the journal cannot be written', async (t) => {
 test('a journal failure stops the upgrade and leaves the app running', async (t) => {
   for (const edge of [1, 2, 3, 4, 6, 7, 13, 14, 15]) {
     const harness = await running(t)
-    harness.machine.beforeAppend = (lines) => {
+    harness.deployer.beforeAppend = (lines) => {
       const isTarget = lines.some((line) => line.tag === 'edge' && line.edge === edge)
       if (isTarget) throw new OtaError('NO_PERMISSION', 'read-only')
     }
     await harness.deliver(second)
     await harness.run(20 * MINUTE)
-    const edges = harness.machine.lines
+    const edges = harness.deployer.lines
       .filter((line) => line.tag === 'edge')
       .map((line) => line.edge)
     if (harness.failures.length !== 1) t.fail(`${harness.failures.length} failures at edge ${edge}`)
     if (edges.lastIndexOf(edge) > edges.lastIndexOf(18)) t.fail(`edge ${edge} was passed`)
-    if (harness.machine.slots.a?.release !== nameOf(first)) t.fail(`the app exited at edge ${edge}`)
+    if (harness.deployer.slots.a?.release !== nameOf(first))
+      t.fail(`the app exited at edge ${edge}`)
     const flips = harness.actions.filter((action) => action === 'do flip').length
     if (flips !== (edge === 15 ? 1 : 0)) t.fail(`${flips} flips at edge ${edge}`)
     await harness.close()
@@ -123,15 +124,15 @@ test('a journal failure stops the upgrade and leaves the app running', async (t)
 test('after a crash at any edge the next start completes the upgrade', async (t) => {
   for (const edge of [1, 4, 7, 13, 14, 15]) {
     const before = await running(t)
-    before.machine.beforeAppend = (lines) => {
+    before.deployer.beforeAppend = (lines) => {
       const isTarget = lines.some((line) => line.tag === 'edge' && line.edge === edge)
       if (isTarget) throw new OtaError('NO_SPACE', 'full')
     }
     await before.deliver(second)
     await before.run(MINUTE)
     await before.close()
-    before.machine.beforeAppend = () => {}
-    before.machine.recover(true)
+    before.deployer.beforeAppend = () => {}
+    before.deployer.recover(true)
     const after = await openNode(t, { before })
     await after.node.attach()
     await after.run(HOUR)
@@ -143,7 +144,7 @@ test('after a crash at any edge the next start completes the upgrade', async (t)
 
 test('evidence is stored before publishing and republished after a restart', async (t) => {
   const harness = await running(t)
-  const { published } = harness.wire
+  const { published } = harness.gossip
   t.ok(published.length > 0, 'a member reports its release')
   await harness.deliver(second)
   await harness.run(HOUR)
@@ -154,22 +155,22 @@ test('evidence is stored before publishing and republished after a restart', asy
   const before = published.map((bytes) => bytes.join())
   const originals = new Set(before)
   await harness.close()
-  harness.machine.recover(true)
+  harness.deployer.recover(true)
   const again = await openNode(t, { before: harness })
   await again.node.attach()
-  const emitted = again.wire.published.map((bytes) => bytes.join())
+  const emitted = again.gossip.published.map((bytes) => bytes.join())
   t.ok(emitted.length > 0 && emitted.every((bytes) => originals.has(bytes)), 'byte for byte')
 })
 
 test('evidence that cannot be stored is not published', async (t) => {
   const harness = await running(t)
-  const count = harness.wire.published.length
+  const count = harness.gossip.published.length
   harness.disk.beforeWrite = (_, path) => {
     if (path === 'home/said') throw new OtaError('NO_SPACE', 'full')
   }
   await harness.deliver(second)
   await harness.run(4 * HOUR)
-  t.is(harness.wire.published.length, count)
+  t.is(harness.gossip.published.length, count)
   t.is(harness.failures.length, 1)
 })
 
@@ -180,7 +181,7 @@ test('S19 removing a signer just before the cutover prevents it', async (t) => {
     membership: 'open',
     roles: { release: { members: [1, 3], threshold: 2 } }
   })
-  harness.machine.beforeAppend = async (lines) => {
+  harness.deployer.beforeAppend = async (lines) => {
     const isTurn = lines.some((line) => line.tag === 'edge' && line.edge === 7)
     if (isTurn) await harness.deliver(signTrust(network.id, without, [1, 2]))
   }
@@ -191,21 +192,21 @@ test('S19 removing a signer just before the cutover prevents it', async (t) => {
   t.is(guards?.facts['why'], '1 of 2 signatures (p1) under trust 2')
   t.absent(harness.actions.includes('do start'))
   t.is(harness.node.runs(), nameOf(first), 'the installed release stays without its quorum')
-  t.is(harness.machine.state.op?.state ?? 'idle', 'waiting')
+  t.is(harness.deployer.state.op?.state ?? 'idle', 'waiting')
   t.is((await harness.node.why(nameOf(second))).first, 'signatures')
 })
 
 test('an abort just before the cutover prevents it', async (t) => {
   const harness = await running(t)
   const abort = makeControl(network.id, idOfStatement(second), { action: 'abort' })
-  harness.machine.beforeAppend = async (lines) => {
+  harness.deployer.beforeAppend = async (lines) => {
     const isTurn = lines.some((line) => line.tag === 'edge' && line.edge === 7)
     if (isTurn) await harness.deliver(signControl(network.id, abort))
   }
   await harness.deliver(second)
   await harness.run(HOUR)
   t.absent(harness.actions.includes('do start'))
-  t.is(harness.machine.state.op, null)
+  t.is(harness.deployer.state.op, null)
   const status = await harness.node.status()
   t.alike(status.quarantine, [
     { release: nameOf(second), why: 'fleet', code: 'HALTED', reason: 'aborted', retryMs: null }
@@ -214,20 +215,20 @@ test('an abort just before the cutover prevents it', async (t) => {
 
 test('S47 clock skew raises an alarm and blocks upgrades until corrected', async (t) => {
   const harness = await running(t)
-  harness.wire.skewMs = 2 * HOUR
+  harness.gossip.skewMs = 2 * HOUR
   await harness.deliver(second)
   await harness.run(10 * MINUTE)
   t.is(harness.node.runs(), nameOf(first))
   t.ok((await harness.node.status()).alarms.includes('CLOCK_SKEW'))
-  harness.wire.skewMs = null
-  harness.wire.changed('peers')
+  harness.gossip.skewMs = null
+  harness.gossip.changed('peers')
   await harness.run(HOUR)
   t.is(harness.node.runs(), nameOf(second))
 })
 
 test('a crashing version is rolled back, reported and quarantined', async (t) => {
   const harness = await running(t)
-  harness.machine.broken.add(nameOf(second))
+  harness.deployer.broken.add(nameOf(second))
   await harness.deliver(second)
   await harness.run(HOUR)
   t.is(harness.node.runs(), nameOf(first))
@@ -247,7 +248,7 @@ test('an operator’s hold is journaled, kept over a restart, and lifted', async
   t.alike([next?.release, state], [nameOf(second), 'waiting'], 'the release is still fetched')
   t.is(await codeOf(harness.node.apply(nameOf(second))), 'HELD')
   await harness.close()
-  harness.machine.recover(false)
+  harness.deployer.recover(false)
   const after = await openNode(t, { before: harness })
   t.is((await after.node.status()).held, true)
   await after.node.attach()
@@ -281,13 +282,13 @@ test('invalid operator commands are refused with a code', async (t) => {
 test('at level stage a release waits for operator approval', async (t) => {
   const before = await running(t)
   await before.close()
-  before.machine.recover(true)
+  before.deployer.recover(true)
   const harness = await openNode(t, { before, level: 'stage' })
   await harness.node.attach()
   await harness.deliver(second)
   await harness.run(HOUR)
   t.is(harness.node.runs(), nameOf(first))
-  t.is(harness.machine.state.op?.state, 'waiting', 'fetched and staged')
+  t.is(harness.deployer.state.op?.state, 'waiting', 'fetched and staged')
   t.alike(await harness.node.apply(''), { release: nameOf(second), waits: null })
   await harness.run(HOUR)
   t.is(harness.node.runs(), nameOf(second))
@@ -311,7 +312,7 @@ test('a closed node ignores all input', async (t) => {
   await harness.close()
   await harness.close()
   await harness.deliver(second)
-  harness.machine.tell({ tag: 'exited', slot: 'a', restarting: false })
+  harness.deployer.tell({ tag: 'exited', slot: 'a', restarting: false })
   await harness.run(HOUR)
   t.alike(harness.actions, [])
   t.is(harness.clock.step(Infinity), false, 'no timer is left')
@@ -325,8 +326,8 @@ test('modified release files raise an alarm after the next start', async (t) => 
   t.is(harness.node.runs(), nameOf(first))
   t.alike((await harness.node.status()).alarms, [])
   await harness.close()
-  harness.machine.changed.add(nameOf(first))
-  harness.machine.recover(true)
+  harness.deployer.changed.add(nameOf(first))
+  harness.deployer.recover(true)
   const after = await openNode(t, { before: harness })
   await after.node.attach()
   await after.run(2 * MINUTE)

@@ -54,7 +54,7 @@ async function restartNode(
   wants: Partial<NodeOptions> = {}
 ): Promise<NodeHarness> {
   await harness.close()
-  harness.machine.recover(true)
+  harness.deployer.recover(true)
   const after = await openNode(t, { before: harness, wants })
   await after.node.attach()
   return after
@@ -148,7 +148,7 @@ test('a node fetches outside its window and upgrades inside it', async (t) => {
   await harness.deliver(second)
   await harness.run(10 * HOUR)
   t.is(harness.node.runs(), nameOf(first))
-  t.is(harness.machine.state.op?.state, 'waiting', 'fetched and staged')
+  t.is(harness.deployer.state.op?.state, 'waiting', 'fetched and staged')
   t.ok(/^window closed, opens in 4 h 4\d min$/.test((await unmet(harness)) ?? ''))
   await harness.run(4 * HOUR)
   t.is(harness.node.runs(), nameOf(first))
@@ -237,7 +237,7 @@ test('--now bypasses local jitter', async (t) => {
 
 test('S50 a release with unmet requirements is tried once and explained', async (t) => {
   const harness = await running(t)
-  harness.machine.unfit.add(nameOf(second))
+  harness.deployer.unfit.add(nameOf(second))
   await harness.deliver(second)
   await harness.run(DAY)
   t.is(harness.node.runs(), nameOf(first))
@@ -319,8 +319,8 @@ test('forget removes the previous version early', async (t) => {
 test('a release that exceeds maxPause waits for a window or approval', async (t) => {
   const slow = async (wants: Partial<NodeOptions>): Promise<NodeHarness> => {
     const harness = await running(t, wants)
-    harness.machine.plan = { handover: 'exclusive', shadow: 'prefer', maxPauseMs: 1_000 }
-    harness.machine.startMs = 5_000
+    harness.deployer.plan = { handover: 'exclusive', shadow: 'prefer', maxPauseMs: 1_000 }
+    harness.deployer.startMs = 5_000
     await harness.deliver(second)
     await harness.run(HOUR)
     return harness

@@ -35,7 +35,7 @@ async function timeUntil(harness: NodeHarness, isMet: () => unknown): Promise<nu
   return Infinity
 }
 
-function isCommitted({ machine: { pointer } }: NodeHarness, seq: number): boolean {
+function isCommitted({ deployer: { pointer } }: NodeHarness, seq: number): boolean {
   return pointer?.release === nameOf(seq) && pointer.phase === 'committed'
 }
 
@@ -53,16 +53,16 @@ async function trialAndRollout(harness: NodeHarness): Promise<readonly number[]>
   // The fake network must not take the node's own reports for postdated ones.
   const { clock } = harness
   const nowMs = () => Math.max(clock.wallMs() + harness.clockErrorMs, testNowMs + clock.steadyMs())
-  harness.wire.publish = (bytes) => harness.pool.offer(bytes, nowMs())
+  harness.gossip.publish = (bytes) => harness.pool.offer(bytes, nowMs())
   const trialMs = await timeUntil(harness, () => isCommitted(harness, 2))
-  return [trialMs, await timeUntil(harness, () => harness.machine.state.lastGood === nameOf(2))]
+  return [trialMs, await timeUntil(harness, () => harness.deployer.state.lastGood === nameOf(2))]
 }
 
 /** Stops the daemon, and starts another at once with a clock that is off by `errorMs`. */
 async function restart(t: TestContext, before: NodeHarness, errorMs: number): Promise<NodeHarness> {
   await before.close()
-  before.machine.recover(true)
-  before.machine.recoveredMs = before.clock.wallMs()
+  before.deployer.recover(true)
+  before.deployer.recoveredMs = before.clock.wallMs()
   const harness = await openNode(t, { before, startMs: before.clock.wallMs() + errorMs })
   await harness.node.attach()
   return harness
@@ -124,7 +124,7 @@ test('a node that starts in 1970 installs, and reports the clock until it is set
 test('two peers reveal a clock that is ahead, and one does not', async (t) => {
   const harness = await upgradedNode(t, 1)
   const hasAlarm = async (...skews: number[]): Promise<boolean> => {
-    harness.wire.views = skews.map((skewMs) => ({ trustVersion: 1, skewMs }) as PeerView)
+    harness.gossip.views = skews.map((skewMs) => ({ trustVersion: 1, skewMs }) as PeerView)
     return (await harness.node.status()).alarms.includes('CLOCK_SKEW')
   }
   t.absent(await hasAlarm(-HOUR))

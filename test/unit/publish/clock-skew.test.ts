@@ -11,12 +11,12 @@ import { memoryContext } from '../../support/cli/publisher-context.ts'
 /** Waits for peers with these clock skews. Returns the peer count or the error text. */
 async function publishWithSkews(skewsMs: readonly number[]): Promise<number | string> {
   const publisherContext = memoryContext(new MemoryDisk())
-  const wire = {
+  const gossip = {
     peers: () => skewsMs.map((skewMs) => ({ ready: true, skewMs })),
-    walk: () => undefined
+    startSyncRound: () => undefined
   }
   // Only these members are used.
-  const peer = { wire, isSettled: () => true } as unknown as PublisherPeer
+  const peer = { gossip, isSettled: () => true } as unknown as PublisherPeer
   const signal = new AbortController().signal
   const context = { out: { progress: () => undefined }, timeoutMs: null, signal }
   const since = { what: 'brake x', reach: 1, sinceSteadyMs: publisherContext.clock.steadyMs() }

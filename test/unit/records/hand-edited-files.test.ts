@@ -67,7 +67,7 @@ test('ota.json and params.json read the same in every encoding', (t) => {
 })
 
 test('syntax errors give the position, the token and a hint', (t) => {
-  const typos: readonly (readonly [slip: string, said: string])[] = [
+  const typos: readonly (readonly [input: string, message: string])[] = [
     [
       ', \u201cversion": "1" }',
       'expected a key in double quotes, got \u201c | \u201c is a typographic quote'

@@ -38,7 +38,7 @@ async function openVoter(disk: MemoryDisk): Promise<(choice: VoteChoice) => Prom
     authority: { trustState },
     pool,
     ownEvidence: await OwnEvidenceLog.open(disk, 'said', signer),
-    wire: { publish: (bytes) => pool.offer(bytes, nowMs) },
+    gossip: { publish: (bytes) => pool.offer(bytes, nowMs) },
     nodeKey: signer.pair.key,
     persist: () => Promise.resolve()
   })

@@ -25,7 +25,7 @@ test('feed blocks deliver statements and evidence, and invalid ones are refused'
   const store = new FakeStore()
   const delivered: string[] = []
   const replication = new Replication(
-    { clock: new SimClock(testNowMs), authority, pool, store, wire: null },
+    { clock: new SimClock(testNowMs), authority, pool, store, gossip: null },
     { onChange: noop, onFeedStatement: (_, id) => delivered.push(toHex(id)) }
   )
   await replication.ready()

@@ -19,7 +19,7 @@ function censuses(times: readonly number[], clockSkewMs: number | null = null) {
     const network = { ...base.network, clockSkewMs }
     const input: DecideInput = { ...base, nowMs, memory, self, network }
     const interval = nowMs / HOUR
-    const census = { anchor: '', interval, dueMs: 0, said: true, told: [] }
+    const census = { anchor: '', interval, dueMs: 0, isPublished: true, reportedAnchors: [] }
     memory = { ...memory, census: { ...census, ...absenceStateAt(input, interval) } }
     const fromMs = reportsFromMs({ ...input, memory })
     return { hours: self.absentFor, silent: fromMs !== null && fromMs > nowMs }

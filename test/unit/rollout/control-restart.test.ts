@@ -29,7 +29,7 @@ function startRollout(prepare: (fleet: TestFleet) => void = () => undefined) {
 }
 
 const enrolments = ({ memory }: TestFleetNode, release: Bytes) =>
-  memory.runs[toHex(release)]?.mine ?? []
+  memory.runs[toHex(release)]?.enrolments ?? []
 const isControl = (node: TestFleetNode, release: Bytes) =>
   enrolments(node, release).some(({ arm }) => arm === 'control')
 const reportsBy = (fleet: TestFleet, { index }: TestFleetNode) =>

@@ -52,7 +52,12 @@ test('after a resume, an upgraded node re-enrols unless the release failed on it
   fleet.run(10 * SECOND)
   const input = fleet.inputOf(treated)
   const { treatment } = input.node
-  const run = { ...input.memory.runs[toHex(next)]!, mine: [], phase: 'filling', stage: 1 } as const
+  const run = {
+    ...input.memory.runs[toHex(next)]!,
+    enrolments: [],
+    phase: 'filling',
+    stage: 1
+  } as const
   const memory = { ...input.memory, runs: { ...input.memory.runs, [toHex(next)]: run } }
   const enrols = (state: 'running' | 'failed') =>
     fleet

@@ -12,7 +12,7 @@ function fleet(count: number, supporting: number, weight = 1): readonly EraRepor
 }
 
 test('era support is the weighted share of census reports', (t) => {
-  t.alike(eraShare(fleet(100, 95), 3, 100), { voices: 100, ppm: 950_000, leastPpm: 950_000 })
+  t.alike(eraShare(fleet(100, 95), 3, 100), { reporters: 100, ppm: 950_000, leastPpm: 950_000 })
   t.is(eraShare(fleet(100, 95), 2, 100).ppm, 50_000, 'each era has its own bit')
   const heavy = [...fleet(1, 1, 9), ...fleet(1, 0)]
   t.is(eraShare(heavy, 3, 2).ppm, 900_000, 'one node with 90 % of the weight')

@@ -16,7 +16,7 @@ const file = {
 }
 
 const armOf = ({ memory }: TestFleetNode, release: Bytes) =>
-  memory.runs[toHex(release)]?.mine[0]?.arm ?? null
+  memory.runs[toHex(release)]?.enrolments[0]?.arm ?? null
 
 /** Twenty minutes into the first stage, with one node of either arm. */
 function setupArms() {

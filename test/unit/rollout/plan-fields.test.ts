@@ -89,7 +89,7 @@ test('nodes outside the selector neither upgrade nor act as controls', (t) => {
     testFleet.nodes.filter(isChosen)
   )
   const others = testFleet.nodes.filter((node) => !isChosen(node))
-  t.ok(others.every(({ memory }) => (memory.runs[toHex(release)]?.mine ?? []).length === 0))
+  t.ok(others.every(({ memory }) => (memory.runs[toHex(release)]?.enrolments ?? []).length === 0))
   t.is(conditionText(others[0], 'selector'), 'for site = a')
 })
 
@@ -120,7 +120,9 @@ test('no node upgrades or enrols outside the release window', (t) => {
   testFleet.run(10 * HOUR)
   t.is(testFleet.running(release), 0)
   t.ok(
-    testFleet.nodes.every(({ memory }) => (memory.runs[toHex(release)]?.mine ?? []).length === 0)
+    testFleet.nodes.every(
+      ({ memory }) => (memory.runs[toHex(release)]?.enrolments ?? []).length === 0
+    )
   )
   testFleet.run(3 * HOUR, () => testFleet.running(release) > 0)
   t.ok(testFleet.running(release) > 0, 'nodes upgrade inside the window')

@@ -63,7 +63,7 @@ test('each stratum is counted separately, with unlabelled nodes in their own', l
   fleet.run(MINUTE)
   const release = fleet.release(2, read(['site = a', 'site = b']))
   fleet.run(30 * MINUTE)
-  const { strata } = fleet.pool.fold(toHex(release))
+  const { strata } = fleet.pool.aggregate(toHex(release))
   t.alike(
     strata.map(({ stratum }) => stratum >> 4),
     [0, 1, 2]

@@ -79,16 +79,20 @@ async function publishBeacons(
   }
 }
 
-function reportBeacon({ out }: CommandContext, { wire }: PublisherPeer, evidence: Evidence): void {
-  const peers = wire?.peers().filter(({ ready }) => ready).length ?? 0
+function reportBeacon(
+  { out }: CommandContext,
+  { gossip }: PublisherPeer,
+  evidence: Evidence
+): void {
+  const peers = gossip?.peers().filter(({ ready }) => ready).length ?? 0
   const { seq, body } = evidence
   const version = body.tag === 'beacon' ? body.beacon.trustVersion : 0
   const text = `beacon ${seq}  trust ${version}  to ${pluralize(peers, 'peer')}`
   out.result('beacon', { beacon: evidenceId(evidence), seq, trust: version, peers }, text)
 }
 
-function warnSkew(context: CommandContext, { wire }: PublisherPeer): void {
-  const skewMs = wire?.clockSkewMs() ?? 0
+function warnSkew(context: CommandContext, { gossip }: PublisherPeer): void {
+  const skewMs = gossip?.clockSkewMs() ?? 0
   if (Math.abs(skewMs) < aheadMsMax) return
   const skew = formatDuration(Math.abs(skewMs))
   context.out.warn(

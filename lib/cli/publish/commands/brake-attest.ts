@@ -162,7 +162,7 @@ async function compareLocalBuild(
   const { out, flags } = context
   const { authority, release } = request
   const { source } = release.body
-  const build = { platform: flags.text('platform'), here: thisPlatform() }
+  const build = { platform: flags.text('platform'), localPlatform: thisPlatform() }
   if (!flags.has('recipe')) {
     const name = flags.required('build')
     const folder = await resolveTree(context, publisher, name)

@@ -105,7 +105,7 @@ async function syncVerdicts(
   channel: string
 ): Promise<number | null> {
   const nodes = await countChannel(context, session, channel)
-  if ((session.peer.wire?.peers().length ?? 0) === 0)
+  if ((session.peer.gossip?.peers().length ?? 0) === 0)
     context.out.warn('without peers, it is unknown whether the fleet has halted that release')
   return nodes
 }

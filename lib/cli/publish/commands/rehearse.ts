@@ -115,9 +115,9 @@ async function simulate(
   { out, signal }: CommandContext,
   options: SimulationOptions
 ): Promise<SimulationResult | null> {
-  const played = (forMs: number): void =>
+  const onProgress = (forMs: number): void =>
     out.progress('rehearsing', `seed ${options.seed}, ${formatDuration(forMs)} simulated`)
-  return await runSimulation(options, { signal, played })
+  return await runSimulation(options, { signal, onProgress })
 }
 
 function reportRun({ out }: CommandContext, result: SimulationResult, runs: number): void {

@@ -49,8 +49,8 @@ export function rolloutData(row: ChannelStatus) {
   }
 }
 
-function approvalData({ assent }: ChannelStatus): { readonly [key: string]: OutputValue } {
-  const { shadows, votes, endorsement } = assent
+function approvalData({ approvals }: ChannelStatus): { readonly [key: string]: OutputValue } {
+  const { shadows, votes, endorsement } = approvals
   return {
     shadows: shadows && { ...shadows },
     votes: votes && { ...votes },
@@ -80,15 +80,15 @@ function disputesOf({ attested }: ChannelStatus) {
   return attested.flatMap(({ conflicts }) => conflicts)
 }
 
-export type HaltedRollout = Pick<ChannelStatus, 'release' | 'view' | 'assent'>
+export type HaltedRollout = Pick<ChannelStatus, 'release' | 'view' | 'approvals'>
 
 export function abortCommand(row: HaltedRollout): string {
   return `ota-publish abort ${toShortZ32(row.release.id)} --reason "${haltReason(row)}"`
 }
 
 /** Describes a halt, for use as an abort reason. */
-export function haltReason({ view, assent }: HaltedRollout): string {
-  return `halted: ${haltEvidence(view, assent.shadows)}`
+export function haltReason({ view, approvals }: HaltedRollout): string {
+  return `halted: ${haltEvidence(view, approvals.shadows)}`
 }
 
 /** Formats a rollout as one line, plus lines for its verdict, votes, brakes and disputes. */
@@ -127,7 +127,7 @@ export function rolloutLines(context: CommandContext, row: ChannelStatus): reado
 
 /** Shows any shadow results, votes and endorsement. */
 function approvalLines({
-  assent: { shadows, votes, endorsement }
+  approvals: { shadows, votes, endorsement }
 }: ChannelStatus): readonly string[] {
   const lines: string[] = []
   if (shadows !== null) {

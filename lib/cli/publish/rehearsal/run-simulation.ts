@@ -12,7 +12,7 @@ const youngMb = 96
 export interface SimulationControl {
   readonly signal: AbortSignal
   /** Called each simulated hour with the elapsed time. */
-  readonly played: (forMs: number) => void
+  readonly onProgress: (forMs: number) => void
   /** Overrides the worker threshold. */
   readonly largeNodes?: number
 }
@@ -22,16 +22,16 @@ export async function runSimulation(
   options: SimulationOptions,
   control: SimulationControl
 ): Promise<SimulationResult | null> {
-  const { signal, played } = control
+  const { signal, onProgress } = control
   if (options.nodes >= (control.largeNodes ?? largeNodes)) {
     const file = join(import.meta.dirname, 'thread.js')
-    return await runInThread({ file, input: options, youngMb, signal, onProgress: played })
+    return await runInThread({ file, input: options, youngMb, signal, onProgress })
   }
   const hours = new Simulation(options).play()
   for (;;) {
     const next = hours.next()
     if (next.done === true) return next.value
-    played(next.value)
+    onProgress(next.value)
     await new Promise((resolve) => setImmediate(resolve))
     if (signal.aborted) return null
   }

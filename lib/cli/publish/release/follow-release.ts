@@ -45,7 +45,7 @@ export async function followRelease(
     out.note(`${pluralize(whole, 'peer')} with a full copy`)
     return { data: { ...data, copies: whole } }
   }
-  const address = peer.wire?.address() ?? null
+  const address = peer.gossip?.address() ?? null
   if (!session.isSeeder) out.note('another command of this home is seeding it')
   else
     out.result(
@@ -63,7 +63,7 @@ export async function followRelease(
     await sleep(clock, POLL_MS, signal)
   }
   if (result === 'halted') {
-    peer.wire?.status.poll()
+    peer.gossip?.status.poll()
     await sleep(clock, REASONS_MS, signal)
     progress.update()
   }

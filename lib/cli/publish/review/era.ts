@@ -43,19 +43,19 @@ function dateLines(era: Era): readonly string[] {
 
 /** One line of `era show`. */
 export function eraRow(plan: EraPlan, { share }: Readiness, nowMs: number): readonly string[] {
-  const support = `${formatShare(share.ppm)} of ${pluralize(share.voices, 'node')} support it`
+  const support = `${formatShare(share.ppm)} of ${pluralize(share.reporters, 'node')} support it`
   const need = plan.thresholdPpm === 0 ? 'forced' : `needs ${formatShare(plan.thresholdPpm)}`
   return [escapeText(plan.name), statusText(plan, nowMs), support, need]
 }
 
 /** An era for `--json`. */
 export function eraData(plan: EraPlan, { share, ready, inRow }: Readiness, nowMs: number) {
-  const { name, bit, seq, stand, date, thresholdPpm, censuses, onShort } = plan
+  const { name, bit, seq, status, date, thresholdPpm, censuses, onShort } = plan
   return {
     era: name,
     bit,
     seq,
-    stand: hasBegun(plan, nowMs) ? 'begun' : stand,
+    stand: hasBegun(plan, nowMs) ? 'begun' : status,
     at: date === null ? null : { ...date },
     needPpm: thresholdPpm,
     censuses,
@@ -64,13 +64,13 @@ export function eraData(plan: EraPlan, { share, ready, inRow }: Readiness, nowMs
     inRow,
     sharePpm: share.ppm,
     leastPpm: share.leastPpm,
-    voices: share.voices
+    voices: share.reporters
   }
 }
 
 function statusText(plan: EraPlan, nowMs: number): string {
-  const { stand, date } = plan
-  if (date === null) return stand === 'void' ? 'its date is void: too soon' : stand
+  const { status, date } = plan
+  if (date === null) return status === 'void' ? 'its date is void: too soon' : status
   if (date.source === 'counter') return `begins at ${escapeText(date.counter)} ${date.at}`
   if (hasBegun(plan, nowMs)) return `began ${formatTime(date.atMs)}`
   return `begins ${formatTime(date.atMs)}, in ${formatDuration(date.atMs - nowMs)}`

@@ -86,7 +86,7 @@ async function render(
     case 'release': {
       const { release } = body
       const remember = !context.dryRun
-      const options = { trustState, trust, builds, here: thisPlatform(), remember }
+      const options = { trustState, trust, builds, localPlatform: thisPlatform(), remember }
       const review = await reviewRelease(publisher, release, options)
       const files = release.artifacts.reduce((sum, { entries }) => sum + entries, 0)
       const subject = `release ${out.id(draft.id)} of ${name}, ${pluralize(files, 'file')}`

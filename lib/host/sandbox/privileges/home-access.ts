@@ -52,7 +52,7 @@ export async function withHomeAccess(user: AppUser, home: string): Promise<AppUs
 /** The output of a short program run as `user`; null if it fails. */
 export async function outputAs(user: AppUser, argv: readonly string[]): Promise<string | null> {
   const bounds = { cwd: '/', env: { PATH: systemPath }, timeMs: 30_000 }
-  const { end, said: output } = await new AppCommandRunner(user).run(argv, bounds)
+  const { end, output } = await new AppCommandRunner(user).run(argv, bounds)
   return end.exit === 0 ? output.trim() : null
 }
 

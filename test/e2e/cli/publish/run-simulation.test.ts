@@ -16,7 +16,7 @@ test('a worker gives the same result as the main thread', longTimeout, async (t)
       return await runSimulation(fleet, {
         signal,
         largeNodes,
-        played: (forMs) => progress.push(forMs)
+        onProgress: (forMs) => progress.push(forMs)
       })
     })
   )
@@ -27,15 +27,15 @@ test('a worker gives the same result as the main thread', longTimeout, async (t)
 
 test('a simulation in a worker can be aborted', longTimeout, async (t) => {
   const stop = new AbortController()
-  const played = (): void => stop.abort()
-  t.is(await runSimulation(fleet, { signal: stop.signal, largeNodes: 1, played }), null)
+  const onProgress = (): void => stop.abort()
+  t.is(await runSimulation(fleet, { signal: stop.signal, largeNodes: 1, onProgress }), null)
 })
 
 test('a worker crash is reported as INTERNAL', longTimeout, async (t) => {
   const { signal } = new AbortController()
   // An invalid policy makes the worker throw.
   const broken = { ...fleet, policy: null as never }
-  const error = await runSimulation(broken, { signal, largeNodes: 1, played: () => {} }).catch(
+  const error = await runSimulation(broken, { signal, largeNodes: 1, onProgress: () => {} }).catch(
     (thrown: unknown) => thrown
   )
   t.ok(isOtaError(error, 'INTERNAL'))

@@ -89,7 +89,7 @@ test('the shell and Python clients track active eras', async (t) => {
     await rig.start(slot, release)
     await rig.waitFor('healthy', slot)
     await writeFile(join(rig.home.path, 'eras'), 'active mesh-1\nactive mesh-2\n')
-    t.ok(await rig.processes.control.tell(slot, 'OTA=era-active:mesh-2'))
+    t.ok(await rig.processes.control.sendLine(slot, 'OTA=era-active:mesh-2'))
     for (;;) {
       const { slots } = await rig.view()
       if (slots[slot]?.word?.status.endsWith('eras= mesh-1 mesh-2') === true) break

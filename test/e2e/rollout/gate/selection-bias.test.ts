@@ -33,18 +33,21 @@ function goodRelease(seed: number, basePpm = 50_000) {
 
 type Recording = ReturnType<typeof goodRelease>
 
-function foldOf(
+function aggregateOf(
   { open, hex }: Recording,
   list: readonly Evidence[]
-): { pool: Pool; fold: Aggregate } {
+): { pool: Pool; aggregate: Aggregate } {
   const pool = open()
   for (const evidence of list) pool.add(evidence, simEpochMs + 12 * 3_600_000)
-  return { pool, fold: pool.fold(hex) }
+  return { pool, aggregate: pool.aggregate(hex) }
 }
 
-function wouldHalt(recording: Recording, { pool, fold }: { pool: Pool; fold: Aggregate }): boolean {
+function wouldHalt(
+  recording: Recording,
+  { pool, aggregate }: { pool: Pool; aggregate: Aggregate }
+): boolean {
   const rollout = pool.rollout(recording.hex)!
-  return evaluateGate(fold, rollout).haltLg >= thresholds(rollout).halt
+  return evaluateGate(aggregate, rollout).haltLg >= thresholds(rollout).halt
 }
 
 const fails = ({ body }: Evidence) => body.tag === 'outcome' && body.outcome.result === 'fail'
@@ -58,40 +61,41 @@ test('cherry-picked reports cannot halt a node that has the full set', longTimeo
   const picked = recording.reports.filter(
     (report) => isTreated(report) === bad.has(toHex(report.signer))
   )
-  t.ok(wouldHalt(recording, foldOf(recording, picked)), 'the picked reports alone would halt')
-  const own = foldOf(recording, recording.reports)
+  t.ok(wouldHalt(recording, aggregateOf(recording, picked)), 'the picked reports alone would halt')
+  const own = aggregateOf(recording, recording.reports)
   t.absent(wouldHalt(recording, own), 'the full set does not cross the threshold')
   for (const evidence of picked) own.pool.add(evidence, simEpochMs + 12 * 3_600_000)
-  const union = { pool: own.pool, fold: own.pool.fold(recording.hex) }
+  const union = { pool: own.pool, aggregate: own.pool.aggregate(recording.hex) }
   t.absent(wouldHalt(recording, union), 'adding the bundle does not cross it either')
 })
 
 test('withheld control failures bias the gate until they arrive', longTimeout, (t) => {
   const recording = goodRelease(seedFor(22))
   const shown = recording.reports.filter((report) => isTreated(report) || !fails(report))
-  const hidden = foldOf(recording, shown)
-  const whole = foldOf(recording, recording.reports)
+  const hidden = aggregateOf(recording, shown)
+  const whole = aggregateOf(recording, recording.reports)
   const share = shown.length / recording.reports.length
   t.ok(share > 0.95, `${Math.round(share * 100)} % of the statements are shown`)
-  const lg = (it: typeof whole) => evaluateGate(it.fold, it.pool.rollout(recording.hex)!).crashLg
+  const lg = (it: typeof whole) =>
+    evaluateGate(it.aggregate, it.pool.rollout(recording.hex)!).crashLg
   t.ok(lg(hidden) > lg(whole), 'withholding reports biases the evidence')
   t.absent(wouldHalt(recording, whole), 'the full set does not halt')
   for (const evidence of recording.reports) hidden.pool.add(evidence, simEpochMs + 12 * 3_600_000)
-  const healed = { pool: hidden.pool, fold: hidden.pool.fold(recording.hex) }
+  const healed = { pool: hidden.pool, aggregate: hidden.pool.aggregate(recording.hex) }
   t.is(lg(healed), lg(whole), 'identical evidence')
 })
 
 test('aggregation is independent of order and duplicates', longTimeout, (t) => {
   const recording = goodRelease(seedFor(23))
   const some = recording.reports.slice(0, 400)
-  const expected = JSON.stringify(bits(foldOf(recording, some).fold))
+  const expected = JSON.stringify(bits(aggregateOf(recording, some).aggregate))
   const order = shuffledSubarray(some, { minLength: some.length })
   const again = subarray(some)
   const holds = property(order, again, again, (list, first, twice) => {
     const pool = recording.open()
     for (const report of [...first, ...list, ...twice])
       pool.add(report, simEpochMs + 12 * 3_600_000)
-    return JSON.stringify(bits(pool.fold(recording.hex))) === expected
+    return JSON.stringify(bits(pool.aggregate(recording.hex))) === expected
   })
   assert(holds, { numRuns: 40 })
   t.pass('forty orders')

@@ -62,7 +62,7 @@ async function restore(t: TestContext) {
   t.teardown(() => peer.close(), { order: -1 })
   await peer.ready()
   await peer.connect({ network, feeds: true })
-  const online = [...isolated, '--peers', peer.wire?.address() ?? '']
+  const online = [...isolated, '--peers', peer.gossip?.address() ?? '']
   return { signers, join, draft, peer, authority, online }
 }
 

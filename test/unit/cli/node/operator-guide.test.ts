@@ -66,7 +66,7 @@ test('the commands in docs/guides/operating.md give the documented output', asyn
       await writeFile(file, part.config.replace('JOIN', joinString))
       await readConfig({ file, named: true, env: {}, flags: {} })
     } else {
-      const lines = box.machine.lines.map((line, at) => encodeJournalLine(line, at + 1, testNowMs))
+      const lines = box.deployer.lines.map((line, at) => encodeJournalLine(line, at + 1, testNowMs))
       await writeFile(join(home, 'journal'), concat(lines))
       const { running } = await box.node.status()
       const command = part.command

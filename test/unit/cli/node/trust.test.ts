@@ -276,10 +276,10 @@ test('a running daemon gives the same dump plus feed states', async (t) => {
     store: {
       feeds: () => [{ key: idOf(9), state: 'forked' as const, isDead: false, length: 7, peers: 2 }]
     },
-    wire: {
+    gossip: {
       peers: () => [],
       search: () => undefined,
-      rung: 0,
+      searchStep: 0,
       relayAddress: () => null,
       behind: () => null
     },

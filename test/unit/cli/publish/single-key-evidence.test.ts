@@ -133,7 +133,7 @@ test('a builder attests a matching tree, and a different one only as a dispute',
     'BUILD_MISMATCH'
   )
   t.is(await codeOf(() => checkAttestIntent(equals, { folder: 'x', dispute: true })), 'USAGE')
-  const windows = { folder: '/b', platform: 'win32-x64', here: 'linux-x64' }
+  const windows = { folder: '/b', platform: 'win32-x64', localPlatform: 'linux-x64' }
   t.is(await codeOf(() => compareBuild(context, first, windows)), 'USAGE', 'no such artifact')
 
   const signer = { key: testSigningKey(6), nowMs: testNowMs }

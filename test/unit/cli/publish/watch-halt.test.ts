@@ -97,7 +97,7 @@ function haltedRow(release: HaltedRollout['release']): HaltedRollout {
       reasons: ['worse than tolerated'],
       queued: []
     },
-    assent: { shadows: null, votes: null, endorsement: null }
+    approvals: { shadows: null, votes: null, endorsement: null }
   }
 }
 

@@ -110,12 +110,12 @@ test('a request is hedged when it is late or no other block remains', (t) => {
   const quick = { answerMs: 100 }
   const first = { answerMs: 500, elapsedMs: 1_900, tries: 0 }
   t.is(decideHedge(first, quick, false), 'no')
-  t.is(decideHedge({ ...first, elapsedMs: 2_100 }, quick, false), 'beside')
+  t.is(decideHedge({ ...first, elapsedMs: 2_100 }, quick, false), 'duplicate')
   t.is(decideHedge({ ...first, elapsedMs: 2_100, tries: 1 }, quick, false), 'no', 'backs off')
-  t.is(decideHedge({ ...first, elapsedMs: 2_100 }, { answerMs: null }, false), 'beside')
+  t.is(decideHedge({ ...first, elapsedMs: 2_100 }, { answerMs: null }, false), 'duplicate')
   const slow = { answerMs: 5_000, elapsedMs: 2_100, tries: 0 }
   t.is(decideHedge(slow, quick, false), 'no', 'as promised')
-  t.is(decideHedge(slow, quick, true), 'instead')
+  t.is(decideHedge(slow, quick, true), 'move')
   t.is(decideHedge(slow, { answerMs: null }, true), 'no', 'the peer has not been measured')
   t.is(decideHedge({ ...slow, answerMs: 1_100, elapsedMs: 0 }, quick, true), 'no', 'not worth it')
 })

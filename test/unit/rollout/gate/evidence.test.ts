@@ -67,10 +67,10 @@ test('failures after the bake halt the rollout without new control reports', (t)
   const treated = drawn(1, 'treated')
   const controls = drawn(1, 'control')
   for (const key of [...treated, ...controls]) say(key, { stage: 1, seq: 4 })
-  const before = evaluateGate(pool.fold(hex), rollout)
+  const before = evaluateGate(pool.aggregate(hex), rollout)
   t.ok(before.haltLg < thresholds(rollout).hold, 'healthy for four hours')
   for (const key of treated.slice(0, 12)) say(key, { stage: 1, seq: 5, fails: true })
-  const after = evaluateGate(pool.fold(hex), rollout)
+  const after = evaluateGate(pool.aggregate(hex), rollout)
   t.ok(after.haltLg >= thresholds(rollout).halt, `E ${toE(after.crashLg)} before a day has passed`)
 })
 
@@ -79,7 +79,7 @@ test('a control counts only up to its last report once its own stage opens', (t)
   for (const key of [...drawn(1, 'treated'), ...drawn(1, 'control')]) say(key, { stage: 1, seq: 4 })
   const [first] = drawn(1, 'treated')
   say(first!, { stage: 1, seq: 5, fails: true })
-  const late = () => pool.fold(hex).blocks.find(({ checkpoint }) => checkpoint === 4)!
+  const late = () => pool.aggregate(hex).blocks.find(({ checkpoint }) => checkpoint === 4)!
   const all = late().nC
   const second = drawn(2, 'treated')
   for (const key of second) say(key, { stage: 2, seq: 0 })
@@ -101,16 +101,16 @@ test('a crash on one platform of two is not diluted by the other', (t) => {
     const answer = say(key, { stage: 1, seq: 0, stratum })
     t.is(answer, stratum === 0 ? 'accepted' : 'ignored', 'a platform without an artifact')
   }
-  const fold = pool.fold(hex)
+  const aggregate = pool.aggregate(hex)
   const block = { stage: 1, checkpoint: 0, y: 4, nT: 100, nC: 300 }
   const counts = [
     { stratum: 0, x: 1, n: 100 },
     { stratum: 1, x: 9, n: 100 }
   ]
   const blocks = counts.map(({ stratum, x }) => ({ ...block, stratum, x }))
-  const apart = evaluateGate({ ...fold, blocks, x: 10, n: 200, strata: counts }, rollout)
+  const apart = evaluateGate({ ...aggregate, blocks, x: 10, n: 200, strata: counts }, rollout)
   const mixed = evaluateGate(
-    { ...fold, blocks, x: 10, n: 200, strata: [{ stratum: 0, x: 10, n: 200 }] },
+    { ...aggregate, blocks, x: 10, n: 200, strata: [{ stratum: 0, x: 10, n: 200 }] },
     rollout
   )
   t.ok(apart.crashLg > mixed.crashLg, `${toE(apart.crashLg)} apart, ${toE(mixed.crashLg)} together`)
@@ -126,11 +126,11 @@ test('reserve reporters count only after one of them reports', (t) => {
   )
   const first = all.filter((key) => byRank(key) < band.lineT)
   for (const key of first) say(key, { stage: 1, seq: 0 })
-  t.is(pool.fold(hex).n, Math.min(band.kT, first.length), 'the planned k reporters')
+  t.is(pool.aggregate(hex).n, Math.min(band.kT, first.length), 'the planned k reporters')
   const [called] = all.filter((key) => byRank(key) >= band.lineT)
   t.ok(called !== undefined, 'a reserve reporter exists')
   say(called!, { stage: 1, seq: 0 })
-  t.is(pool.fold(hex).n, first.length + 1, 'all reporters count')
+  t.is(pool.aggregate(hex).n, first.length + 1, 'all reporters count')
 })
 
 test('doubling the reporters stays within the evidence limits', (t) => {

@@ -58,10 +58,11 @@ for (const scenario of scenarios) {
       t.is(run.phase, step.is, `at ${step.at}`)
       if (step.stage !== undefined) t.is(run.stage, step.stage, `stage at ${step.at}`)
       if (step.held !== undefined) t.is(run.held, step.held, `evidence at ${step.at}`)
-      if (step.calledUp !== undefined) t.is(run.calledUp === true, step.calledUp, `at ${step.at}`)
+      if (step.calledUp !== undefined)
+        t.is(run.reservesActive === true, step.calledUp, `at ${step.at}`)
       if (step.bakeTimes !== undefined) t.is(run.bakeTimes, step.bakeTimes)
       if (step.solo !== undefined) t.is(run.solo, step.solo)
-      if (step.stood !== undefined) t.is(run.stood !== null, step.stood, `held at ${step.at}`)
+      if (step.stood !== undefined) t.is(run.suspension !== null, step.stood, `held at ${step.at}`)
       if (step.haltStage !== undefined) t.is(run.haltStage, step.haltStage)
       covered.add(`${from} > ${run.phase}`)
       from = run.phase

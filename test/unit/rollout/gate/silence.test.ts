@@ -15,9 +15,9 @@ test('S62 silence is compared with the controls, and 1 % is discounted', (t) => 
   const { hold, halt } = thresholds(rollout)
   const isHeld = (n: number, treated: number, controls: number) => {
     const silence = () => ({ treated, controls })
-    const fold = { ...pool.fold(hex), n, controlsEnrolled: 3 * n, silence }
-    t.ok(evaluateGate(fold, rollout).haltLg < halt, 'the rollout never halts')
-    return holdLg(fold, rollout, 0) >= hold
+    const aggregate = { ...pool.aggregate(hex), n, controlsEnrolled: 3 * n, silence }
+    t.ok(evaluateGate(aggregate, rollout).haltLg < halt, 'the rollout never halts')
+    return holdLg(aggregate, rollout, 0) >= hold
   }
   t.absent(isHeld(200, 2, 0), 'two of the first two hundred')
   t.absent(isHeld(3_400, 34, 0), 'one in a hundred of a whole rollout')

@@ -88,7 +88,7 @@ export function runStagedScenario(scenario: StagedScenario): readonly Run[] {
   const facts = channelReleases(network.trustState, 'stable').find(
     (release) => release.hex === hex
   )!
-  let run: Run = { ...newRun(0, simEpochMs), away: scenario.away === true }
+  let run: Run = { ...newRun(0, simEpochMs), isCatchingUp: scenario.away === true }
   let observed: NodeObservations = { settled: true, coverage: 100, census: [0, 0] }
   return scenario.steps.map((step) => {
     observed = { ...observed, ...step, stages: { ...observed.stages, ...step.stages } }
@@ -120,11 +120,11 @@ function inputOf({
   network
 }: StepContext): DecideInput {
   const open = scenario.open === true
-  const fold = fakeFold(observed)
+  const aggregate = fakeAggregate(observed)
   const [before, nodes] = observed.census ?? [0, 0]
   const view: PoolView = {
     rollout: (hex) => rolloutsOf(network.trustState).get(hex) ?? null,
-    fold: () => fold,
+    aggregate: () => aggregate,
     reporters: () => fakeReporters(observed),
     verdicts: () =>
       observed.verdict ? { ...observed.verdict, voters: 64 } : { tag: 'none', voters: 0 },
@@ -184,7 +184,7 @@ function inputOf({
   }
 }
 
-function fakeFold({ stages = {}, silent = 0 }: NodeObservations): Aggregate {
+function fakeAggregate({ stages = {}, silent = 0 }: NodeObservations): Aggregate {
   const list = Object.entries(stages).map(([stage, counts]) => ({ stage: Number(stage), counts }))
   const sum = (at: number) => list.reduce((all, { counts }) => all + (counts[at] ?? 0), 0)
   const byStage: Aggregate['stages'][number][] = []
