@@ -71,6 +71,12 @@ export function weakestQuorum({ quorums }: Tally): QuorumProgress | null {
   return open[0] ?? null
 }
 
+/** Like `weakestQuorum`, among those that `key` has signed. A rotation has two sets of signers. */
+export function quorumOfSigner(count: Tally, key: Bytes): QuorumProgress | null {
+  const quorums = count.quorums.filter(({ signers }) => signers.some((one) => equal(one.key, key)))
+  return weakestQuorum(quorums.length > 0 ? { ...count, quorums } : count)
+}
+
 /**
  * Throws `THRESHOLD_NOT_MET` or `DRAW_INCOMPLETE`, listing missing signers. `arg` is the request's
  * command-line name.

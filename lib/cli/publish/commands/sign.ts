@@ -12,7 +12,7 @@ import {
   type Draft
 } from '../../../publish/drafts/request.ts'
 import { isEligibleSigner, selectSigningKeys } from '../../../publish/sign.ts'
-import { requireQuorum, weakestQuorum, tally } from '../../../publish/tally.ts'
+import { quorumOfSigner, requireQuorum, tally } from '../../../publish/tally.ts'
 import type { TrustState } from '../../../trust/state/trust-state.ts'
 import type { KnownRelease } from '../../../trust/state/known-statement.ts'
 import { findHeldRelease } from '../../../trust/state/derive-state.ts'
@@ -92,7 +92,7 @@ function reportSignature(
 ): void {
   const { out } = context
   const count = tally(draft, entries, { trust, named })
-  const quorum = weakestQuorum(count)
+  const quorum = quorumOfSigner(count, info.key)
   const counts = trust === null || isEligibleSigner(draft, trust, info.key)
   const progress = quorum === null || !counts ? '' : `  signature ${quorum.have} of ${quorum.need}`
   const data = { ...tallyData(draft, count), key: info.label, file: path, counts }

@@ -38,6 +38,8 @@ test('a whole quorum is replaced without invalidating the live release (S91)', a
     'enrol=file:d.card'
   ]
   await signers.must('a', ...propose, '-o', 'file:t2.req')
+  const one = await signers.run('a', 'sign', 'file:t2.req', '-y', '-o', 'file:first.sig')
+  t.ok(one.stdout.includes('signature 1 of 2'), "the count is that of the signer's own quorum")
   const t2 = await signers.sign('t2', 'a', 'b', 'd', 'e')
   const commit = ['trust', 'commit', 'file:t2.req', ...t2, '--alone', '-y', '--json']
 
