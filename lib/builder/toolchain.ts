@@ -29,7 +29,9 @@ export async function findTools(
   const path = `${bin}:${systemPath}`
   if (mountedFolders.some((folder) => isWithin(prefix, folder))) return { path, places: [] }
   if (prefix === '/' || isWithin(home, prefix)) return { path: systemPath, places: [] }
-  return { path, places: [{ path: prefix, at: prefix }] }
+  if (!isWithin(prefix, '/tmp')) return { path, places: [{ path: prefix, at: prefix }] }
+  // The jail's own /tmp would cover the mount.
+  return { path: `/node/bin:${systemPath}`, places: [{ path: prefix, at: '/node' }] }
 }
 
 /**

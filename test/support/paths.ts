@@ -1,4 +1,4 @@
-import { join } from 'node:path'
+import { delimiter, join } from 'node:path'
 
 /** The repository root. No other test file depends on its own depth in the tree. */
 export const repoRoot = join(import.meta.dirname, '..', '..', '..')
@@ -12,3 +12,6 @@ export function distPath(path: string): string {
 export function binPath(program: 'ota-node' | 'ota-publish'): string {
   return distPath(`bin/${program}.js`)
 }
+
+/** Other Node binaries, supplied by `.ci/run` and `npm run test:encoder`. */
+export const otherNodes = (process.env['OTA_OTHER_NODES'] ?? '').split(delimiter).filter(Boolean)

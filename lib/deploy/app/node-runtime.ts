@@ -1,8 +1,9 @@
 import * as fs from 'node:fs/promises'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { OtaError } from '../../base/errors.ts'
 import { onDisk } from '../../host/system/system-errors.ts'
 import { runningNode } from '../../host/launcher/running-node.ts'
+import { bundledLibraries } from '../../host/sandbox/jail/node-mounts.ts'
 import { outputAs } from '../../host/sandbox/privileges/home-access.ts'
 import type { AppUser } from '../../host/sandbox/privileges/app-user.ts'
 
@@ -14,28 +15,41 @@ export async function provideNode(home: string, user: AppUser): Promise<string |
   const runs = async (node: string): Promise<boolean> =>
     (await outputAs(user, ['env', node, '--version']))?.endsWith(process.version) === true
   if (await runs(process.execPath)) return null
-  const folder = join(home, 'runtime')
-  const copy = join(folder, 'node')
-  if (await runs(copy)) return folder
+  const prefix = join(home, 'runtime')
+  const copy = join(prefix, 'bin', 'node')
+  if (await runs(copy)) return dirname(copy)
   await onDisk('copy Node to', copy, async () => {
     const temporary = join(home, 'tmp', 'node')
-    await fs.mkdir(folder, { recursive: true, mode: 0o700 })
-    await fs.chmod(folder, 0o755)
-    await fs.copyFile(runningNode(), temporary, fs.constants.COPYFILE_FICLONE)
-    // copyFile keeps the owner of the original, who might be the app user.
-    await fs.chown(temporary, 0, 0)
-    await fs.chmod(temporary, 0o555)
-    const file = await fs.open(temporary)
-    try {
-      await file.sync()
-    } finally {
-      await file.close()
+    await makeFolder(prefix)
+    for (const { path, at } of await bundledLibraries(process.execPath)) {
+      await install(path, join(prefix, at), temporary)
     }
-    await fs.rename(temporary, copy)
+    await install(runningNode(), copy, temporary)
   })
-  if (await runs(copy)) return folder
+  if (await runs(copy)) return dirname(copy)
   const text = `[app] user "${user.name}" can run neither ${process.execPath} nor its copy ${copy}`
   throw new OtaError('CONFIG_INVALID', text, {
     hint: 'start ota-node with a Node that every user can run, for example one in /usr/local'
   })
+}
+
+/** Replaces `to` atomically with a copy that every user can run and only root can change. */
+async function install(from: string, to: string, temporary: string): Promise<void> {
+  await makeFolder(dirname(to))
+  await fs.copyFile(from, temporary, fs.constants.COPYFILE_FICLONE)
+  // copyFile keeps the owner of the original, who might be the app user.
+  await fs.chown(temporary, 0, 0)
+  await fs.chmod(temporary, 0o555)
+  const file = await fs.open(temporary)
+  try {
+    await file.sync()
+  } finally {
+    await file.close()
+  }
+  await fs.rename(temporary, to)
+}
+
+async function makeFolder(path: string): Promise<void> {
+  await fs.mkdir(path, { recursive: true, mode: 0o700 })
+  await fs.chmod(path, 0o755)
 }

@@ -1,11 +1,14 @@
 /** Reproducible builds from source bundles inside the sandbox. */
 import { once } from 'node:events'
 import {
+  chmodSync,
   existsSync,
   mkdirSync,
+  mkdtempSync,
   readdirSync,
   readFileSync,
   readlinkSync,
+  rmSync,
   writeFileSync
 } from 'node:fs'
 import { createServer, type AddressInfo } from 'node:net'
@@ -21,9 +24,13 @@ import {
   type VerifiedSource
 } from '../../../lib/builder/build.ts'
 import { makeBundle, type GitBundleSource } from '../../../lib/builder/git.ts'
-import { removeWorkspace, type BuildWorkspace } from '../../../lib/builder/workspace.ts'
+import {
+  buildMountPoint,
+  removeWorkspace,
+  type BuildWorkspace
+} from '../../../lib/builder/workspace.ts'
 import { recipeFile } from '../../../lib/records/build-recipe.ts'
-import { findTools, hasVersion } from '../../../lib/builder/toolchain.ts'
+import { checkToolchain, findTools, hasVersion } from '../../../lib/builder/toolchain.ts'
 import {
   buildScript,
   git,
@@ -264,6 +271,21 @@ test('a toolchain mismatch is CANNOT_BUILD and runs no step', { skip }, async (t
     t.absent(hasVersion(text, '20.20.2'), text)
   }
   t.alike((await findTools(process.execPath, '/')).places, [], 'a home is never mounted')
+})
+
+test('a build can use a Node that is installed under /tmp', { skip }, async (t) => {
+  const prefix = mkdtempSync('/tmp/upswell-node-')
+  t.teardown(() => rmSync(prefix, { recursive: true }))
+  chmodSync(prefix, 0o755)
+  mkdirSync(join(prefix, 'bin'))
+  writeFileSync(join(prefix, 'bin/node'), '#!/bin/sh\necho v1.2.3\n', { mode: 0o755 })
+  const { path, places } = await findTools(join(prefix, 'bin/node'), '/nonexistent')
+  const workspace = newWorkspace(await t.tmp())
+  const { recipe: read, checkout } = await opened(workspace, await t.tmp(), sourceFiles)
+  const writable = [{ path: checkout.tree, at: buildMountPoint }]
+  const command = { env: new Map([['PATH', path]]), readOnly: places, writable }
+  const toolchain = new Map([['node', '1.2.3']])
+  await t.execution(checkToolchain(workspace, { ...read, toolchain }, command))
 })
 
 test('filters, submodules, bad recipes and damaged bundles are rejected', { skip }, async (t) => {

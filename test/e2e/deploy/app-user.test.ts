@@ -14,7 +14,9 @@ import {
   outputAs,
   withHomeAccess
 } from '../../../lib/host/sandbox/privileges/home-access.ts'
+import { bundledLibraries } from '../../../lib/host/sandbox/jail/node-mounts.ts'
 import type { AppUser } from '../../../lib/host/sandbox/privileges/app-user.ts'
+import { otherNodes } from '../../support/paths.ts'
 import { TestDaemon } from '../../support/host/test-daemon.ts'
 import { requestApp, local, tryUpgrade } from '../../support/host/live-app.ts'
 
@@ -100,10 +102,6 @@ test('a home that cannot be used is refused with the reason', options, async (t)
 })
 
 test('the app gets a copy of a Node that its user cannot reach', options, async (t) => {
-  const top = await t.tmp()
-  const [node, home] = [join(top, 'private/node'), join(top, 'home')]
-  await fs.mkdir(join(top, 'private'), { mode: 0o700 })
-  await fs.copyFile(process.execPath, node)
   const script = `
     import { environment } from '${import.meta.resolve('../../../lib/deploy/app/environment.js')}'
     import { realDisk } from '${import.meta.resolve('../../../lib/host/system/disk.js')}'
@@ -112,8 +110,20 @@ test('the app gets a copy of a Node that its user cannot reach', options, async 
     const home = new Home(realDisk(), process.argv[1], ${JSON.stringify(first)})
     await home.prepare()
     process.stdout.write(environment(home.places('a', '0-1'), {}).PATH)`
-  const args = ['--input-type=module', '-e', script, home]
-  const { stdout } = await promisify(execFile)(node, args)
-  const used = await outputAs(first, ['env', `PATH=${stdout}`, 'node', '-p', 'process.execPath'])
-  t.is(used, join(home, 'runtime/node'))
+  // The other Nodes of CI load shared libraries from their prefix.
+  for (const program of [process.execPath, ...otherNodes.slice(0, 1)]) {
+    const top = await t.tmp()
+    const [prefix, home] = [join(top, 'private'), join(top, 'home')]
+    await fs.mkdir(prefix, { mode: 0o700 })
+    for (const { path, at } of [
+      { path: program, at: 'bin/node' },
+      ...(await bundledLibraries(program))
+    ]) {
+      await fs.cp(path, join(prefix, at), { dereference: true })
+    }
+    const args = ['--input-type=module', '-e', script, home]
+    const { stdout } = await promisify(execFile)(join(prefix, 'bin/node'), args)
+    const used = await outputAs(first, ['env', `PATH=${stdout}`, 'node', '-p', 'process.execPath'])
+    t.is(used, join(home, 'runtime/bin/node'), program)
+  }
 })

@@ -1,15 +1,13 @@
 /** Compression must be identical across Node versions so that any node can rebuild a core. */
 import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
-import { delimiter } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import test from 'brittle'
 import { compressOnThisThread } from '../../../lib/artifact/compression.ts'
 import { encodeCorpus, type Encoded } from '../../support/artifact/encoder-corpus.ts'
+import { otherNodes } from '../../support/paths.ts'
 
 const recorded = JSON.parse(readFileSync('fixtures/encoder/encoder-1.json', 'utf8')) as Encoded
-/** Other Node binaries to compare, supplied by `.ci/run` and `npm run test:encoder`. */
-const otherNodes = (process.env['OTA_OTHER_NODES'] ?? '').split(delimiter).filter(Boolean)
 
 test('S109 this Node version reproduces the recorded encoding', async (t) => {
   t.alike(await encodeCorpus(), recorded)

@@ -1,12 +1,13 @@
 import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import * as fs from 'node:fs/promises'
-import { dirname, join, normalize } from 'node:path'
+import { dirname, join, normalize, relative } from 'node:path'
 import { promisify } from 'node:util'
 import type { Mount } from './job.ts'
 import { systemPath, systemMounts } from './system-mounts.ts'
 
-const jailBin = '/node/bin'
+const jailPrefix = '/node'
+const jailBin = `${jailPrefix}/bin`
 
 /** The search path and the mounts that make this process's Node available in a jail. */
 export async function nodeMounts(): Promise<{
@@ -43,6 +44,16 @@ export function libraryMounts(
       at: found.startsWith(origin) ? join(jailBin, found.slice(origin.length)) : normalize(found)
     }))
     .filter(({ at }) => !mounted.some((folder) => at.startsWith(`${folder}/`)))
+}
+
+/**
+ * The libraries that a copy of this Node binary at `bin/node` needs beside it. Each `at` is relative
+ * to the copy's prefix.
+ */
+export async function bundledLibraries(program: string): Promise<readonly Mount[]> {
+  return libraryMounts(program, await traceLibraries(program), [])
+    .filter(({ path, at }) => at !== path && at.startsWith(`${jailPrefix}/`))
+    .map(({ path, at }) => ({ path, at: relative(jailPrefix, at) }))
 }
 
 /** What `ldd` would print. A static binary prints its version instead, which lists no library. */
