@@ -1,5 +1,7 @@
 import { readFileSync } from 'node:fs'
 import type { Clock } from '../../base/ports.ts'
+import { KIB } from '../../base/units.ts'
+import { codeRangeBytes } from '../../host/system/code-range.ts'
 
 /**
  * An exit above this share of the limit counts as out of memory. A process that is denied memory
@@ -8,7 +10,10 @@ import type { Clock } from '../../base/ports.ts'
 const fullShare = 0.8
 const maxPollMs = 1_000
 
-/** Polls memory use, because `prlimit` does not report when its limit is hit. */
+/**
+ * Polls memory use, because `prlimit` does not report when its limit is hit. That limit also allows
+ * for Node's code range, so a process that uses the allowance for data is killed here.
+ */
 export class MemoryMonitor {
   readonly #clock: Clock
   readonly #pid: number
@@ -36,19 +41,30 @@ export class MemoryMonitor {
   }
 
   #poll(): void {
-    const bytes = privateBytes(this.#pid)
-    if (bytes !== null) this.#share = bytes / this.#limit
+    try {
+      this.#share = usedShare(this.#pid, this.#limit) ?? this.#share
+      if (this.#share > 1) return void process.kill(this.#pid, 'SIGKILL')
+    } catch {
+      // The process has just exited; the launcher reports that.
+    }
     this.#cancel = this.#clock.after(this.#everyMs, () => this.#poll())
   }
 }
 
-/** What RLIMIT_DATA counts; null for a process that is gone, or where there is no `/proc`. */
-function privateBytes(pid: number): number | null {
-  try {
-    const kib = /^VmData:\s+(\d+) kB$/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]
-    return kib === undefined ? null : Number(kib) * 1_024
-  } catch {
-    // The process has just exited; the launcher reports that.
-    return null
+/** The share of `limit` in use, as RLIMIT_DATA counts it. Null for a process that is exiting. */
+function usedShare(pid: number, limit: number): number | null {
+  const read = (name: string): string => readFileSync(`/proc/${pid}/${name}`, 'latin1')
+  const dataBytes = (): number | null => {
+    const kib = /^VmData:\s+(\d+) kB$/m.exec(read('status'))?.[1]
+    return kib === undefined ? null : Number(kib) * KIB
   }
+  const bytes = dataBytes()
+  if (bytes === null) return null
+  if (bytes < fullShare * limit) return bytes / limit
+  // A cgroup counts resident memory instead, and reports its own kills.
+  if (/^Max data size\s+unlimited/m.test(read('limits'))) return 0
+  const reserved = codeRangeBytes(pid)
+  // The map of an exiting process is empty, and so is its size when read again.
+  const current = dataBytes()
+  return current === null ? null : (Math.min(bytes, current) - reserved) / limit
 }

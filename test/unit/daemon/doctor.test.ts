@@ -41,7 +41,14 @@ const good: MachineFacts = {
   ],
   space: { freeBytes: 10_000_000_000, needBytes: 70_000_000 },
   capabilities: withCapabilities('reflink', 'netwatch-full'),
-  confinement: { cgroup: null, setpriv: '/s', prlimit: '/p', isRoot: true, nofileHard: null },
+  confinement: {
+    cgroup: null,
+    setpriv: '/s',
+    prlimit: '/p',
+    isRoot: true,
+    nofileHard: null,
+    codeRangeBytes: 0
+  },
   systemd: { runs: true, unit: 'ota-node@demo.service' },
   launcherPid: 7,
   hasCgroup: true,

@@ -1,6 +1,7 @@
 /** Builds the `unshare` and `bwrap` command lines that create a jail. */
 import * as fs from 'node:fs/promises'
 import { tmpdir } from 'node:os'
+import { codeRangeBytes } from '../../system/code-range.ts'
 import { jailUser, type JailJob, type Overlay, type Mount, type SessionJob } from './job.ts'
 import { systemPath, type SystemMounts } from './system-mounts.ts'
 import { setupScript } from './setup-script.ts'
@@ -194,8 +195,9 @@ function identity(scratch: Scratch): JailJob['readOnly'] {
 function programArgv({ argv, env, limits }: JailJob): readonly string[] {
   const fullEnv = new Map([['PATH', systemPath], ...env])
   const variables = [...fullEnv].map(([name, value]) => `${name}=${value}`)
+  const dataBytes = limits.memoryBytes + codeRangeBytes('self')
   return [
-    ['prlimit', `--nproc=${limits.processes}`, `--data=${limits.memoryBytes}`],
+    ['prlimit', `--nproc=${limits.processes}`, `--data=${dataBytes}`],
     [`--fsize=${limits.fileBytes}`, '--core=0', 'sh', '-c', begin, 'sh', 'env', '-i'],
     variables,
     argv

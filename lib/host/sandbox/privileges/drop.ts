@@ -2,6 +2,7 @@
 import { constants } from 'node:fs'
 import { access, readFile } from 'node:fs/promises'
 import { isAbsolute, join } from 'node:path'
+import { codeRangeBytes } from '../../system/code-range.ts'
 import { findProgram, systemPath } from '../jail/system-mounts.ts'
 import { findDelegatedCgroup } from './cgroup.ts'
 import {
@@ -93,7 +94,8 @@ export async function detectConfinement({ readOnly = false } = {}): Promise<Conf
     readOnly ? Promise.resolve(null) : findDelegatedCgroup(),
     hardOpenFiles()
   ])
-  return { setpriv, prlimit, cgroup, nofileHard, isRoot: process.getuid?.() === 0 }
+  const isRoot = process.getuid?.() === 0
+  return { setpriv, prlimit, cgroup, nofileHard, isRoot, codeRangeBytes: codeRangeBytes('self') }
 }
 
 /** Null if unlimited or unknown. */

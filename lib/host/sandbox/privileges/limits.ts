@@ -20,6 +20,8 @@ export interface ConfinementSupport {
   readonly isRoot: boolean
   /** Hard limit of open files of this process; null: none. */
   readonly nofileHard: number | null
+  /** Address space that this Node reserves and RLIMIT_DATA counts. Apps get the same Node. */
+  readonly codeRangeBytes: number
 }
 
 export type LimitMechanism = 'cgroup' | 'prlimit' | 'nothing'
@@ -75,14 +77,16 @@ export function stricter(a: Limits, b: Limits): Limits {
  * The `prlimit` command prefix; empty if it is not installed. It limits the data segment, because a
  * JavaScript engine reserves far more address space than it uses.
  */
-export function prlimitArgv(view: LimitsView, { prlimit }: ConfinementSupport): readonly string[] {
+export function prlimitArgv(view: LimitsView, support: ConfinementSupport): readonly string[] {
+  const { prlimit, codeRangeBytes } = support
   if (prlimit === null) return []
+  const { value, by } = view.memory
   return [
     prlimit,
     '--core=0:0',
     ...flag('nofile', view.nofile),
     ...flag('nproc', view.pids),
-    ...flag('data', view.memory)
+    ...flag('data', { value: value === null ? null : value + codeRangeBytes, by })
   ]
 }
 

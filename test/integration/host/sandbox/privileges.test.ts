@@ -37,7 +37,8 @@ const capabilities: ConfinementSupport = {
   setpriv: '/usr/bin/setpriv',
   prlimit: '/usr/bin/prlimit',
   isRoot: true,
-  nofileHard: 4_096
+  nofileHard: 4_096,
+  codeRangeBytes: 0
 }
 const request: SpawnRequest = {
   cwd: '/home/x/versions/r1',
