@@ -14,8 +14,8 @@ import {
   outputAs,
   withHomeAccess
 } from '../../../lib/host/sandbox/privileges/home-access.ts'
-import { bundledLibraries } from '../../../lib/host/sandbox/jail/node-mounts.ts'
 import type { AppUser } from '../../../lib/host/sandbox/privileges/app-user.ts'
+import { copyNode } from '../../support/host/copy-node.ts'
 import { otherNodes } from '../../support/paths.ts'
 import { TestDaemon } from '../../support/host/test-daemon.ts'
 import { requestApp, local, tryUpgrade } from '../../support/host/live-app.ts'
@@ -115,14 +115,9 @@ test('the app gets a copy of a Node that its user cannot reach', options, async 
     const top = await t.tmp()
     const [prefix, home] = [join(top, 'private'), join(top, 'home')]
     await fs.mkdir(prefix, { mode: 0o700 })
-    for (const { path, at } of [
-      { path: program, at: 'bin/node' },
-      ...(await bundledLibraries(program))
-    ]) {
-      await fs.cp(path, join(prefix, at), { dereference: true })
-    }
+    const node = await copyNode(program, prefix)
     const args = ['--input-type=module', '-e', script, home]
-    const { stdout } = await promisify(execFile)(join(prefix, 'bin/node'), args)
+    const { stdout } = await promisify(execFile)(node, args)
     const used = await outputAs(first, ['env', `PATH=${stdout}`, 'node', '-p', 'process.execPath'])
     t.is(used, join(home, 'runtime/bin/node'), program)
   }

@@ -3,6 +3,8 @@
 import test, { type TestContext } from 'brittle'
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
 import { toHex, type Bytes } from '../../../lib/base/bytes.ts'
 import { isOtaError } from '../../../lib/base/errors.ts'
 import { coreBlockBytesMax } from '../../../lib/base/limits.ts'
@@ -162,9 +164,15 @@ test('a large core is streamed in bounded memory', async (t) => {
   const hasher = new CoreHasher()
   for await (const item of many()) hasher.push(item)
   let peak = 0
+  let samples = 0
+  // Garbage is not retained memory, and when it is collected depends on the Node version.
+  setFlagsFromString('--expose-gc')
+  const collectGarbage = runInNewContext('gc') as () => void
   const sampleMemory = (): void => {
+    if (samples++ % 16 === 0) collectGarbage()
     peak = Math.max(peak, process.memoryUsage().arrayBuffers)
   }
+  collectGarbage()
   const start = process.memoryUsage().arrayBuffers
   const file = join(await t.tmp(), 'large.bundle')
   const cores = [{ core: hasher.core(), blocks: many }]

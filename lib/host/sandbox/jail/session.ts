@@ -1,5 +1,4 @@
 /** Runs a long-lived program in a jail and exchanges lines with it. */
-import { spawn } from 'node:child_process'
 import { assert } from '../../../base/assert.ts'
 import { concat, toText } from '../../../base/bytes.ts'
 import { OtaError } from '../../../base/errors.ts'
@@ -10,6 +9,7 @@ import type { Jail } from './jail.ts'
 import type { SessionJob } from './job.ts'
 import { ownerOf, sessionArgv, withScratch } from './command-line.ts'
 import { chownForJail } from './spawn.ts'
+import { spawnIsolated } from './spawn-isolated.ts'
 
 /** Bytes of trailing output to keep. */
 const tailBytes = 64 * 1_024
@@ -64,15 +64,11 @@ interface Session {
 }
 
 async function spawnSession(
-  [name = '', ...rest]: readonly string[],
+  argv: readonly string[],
   { path, job, handlers }: Session
 ): Promise<SessionExit> {
   return await new Promise((resolve, reject) => {
-    const child = spawn(name, rest, {
-      detached: true,
-      env: { PATH: path, LC_ALL: 'C' },
-      stdio: ['ignore', 'pipe', 'pipe', 'pipe', 'pipe']
-    })
+    const child = spawnIsolated(argv, { path, pipes: 4 })
     const [, stdout, stderr, ready, channel] = child.stdio
     const output = tail([stdout, stderr])
     let started = false

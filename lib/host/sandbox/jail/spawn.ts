@@ -1,10 +1,11 @@
-import { execFile, spawn } from 'node:child_process'
+import { execFile } from 'node:child_process'
 import * as fs from 'node:fs/promises'
 import { constants } from 'node:os'
 import { promisify } from 'node:util'
 import { concat, type Bytes } from '../../../base/bytes.ts'
 import { onDisk } from '../../system/system-errors.ts'
 import { jailUser, type JailExit, type JailJob } from './job.ts'
+import { spawnIsolated } from './spawn-isolated.ts'
 
 /** A shell reports death by signal as 128 plus the signal number. */
 const signalBase = 128
@@ -19,17 +20,12 @@ interface Part {
  * `started` tells whether it wrote to descriptor 3.
  */
 export function spawnBounded(
-  [name = '', ...rest]: readonly string[],
+  argv: readonly string[],
   path: string,
   { limits, signal }: Pick<JailJob, 'limits' | 'signal'>
 ): Promise<{ readonly end: JailExit; readonly started: boolean }> {
   return new Promise((resolve, reject) => {
-    const child = spawn(name, rest, {
-      // A new session cuts off access to the controlling terminal.
-      detached: true,
-      env: { PATH: path, LC_ALL: 'C' },
-      stdio: ['ignore', 'pipe', 'pipe', 'pipe']
-    })
+    const child = spawnIsolated(argv, { path, pipes: 3 })
     const [, stdout, stderr, ready] = child.stdio
     const parts: Part[] = []
     let [printed, started, timedOut, overflowed] = [0, false, false, false]

@@ -1,11 +1,12 @@
 // The app keeps serving when its executable, tree or home is removed or moved.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { constants, copyFile, mkdir, readFile, rename, rm, symlink } from 'node:fs/promises'
+import { mkdir, readFile, rename, rm, symlink } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import test from 'brittle'
 import { startTime } from '../../../../lib/host/launcher/pid-files.ts'
+import { copyNode } from '../../../support/host/copy-node.ts'
 import { httpGet } from '../../../support/host/http-load.ts'
 import { later, LauncherRig } from '../../../support/host/launcher-rig.ts'
 
@@ -25,8 +26,8 @@ async function daemonPid({ home }: LauncherRig): Promise<number> {
 
 test('an executable deleted, linked or moved while it runs does no harm', slow, async (t) => {
   const folder = await t.tmp()
-  const [program, link] = [join(folder, 'node-20'), join(folder, 'node')]
-  await copyFile(process.execPath, program, constants.COPYFILE_FICLONE)
+  const program = await copyNode(process.execPath, join(folder, 'prefix'))
+  const link = join(folder, 'node')
   await symlink(program, link)
   const rig = await LauncherRig.open(folder, [], link)
   t.teardown(async () => await rig.close())

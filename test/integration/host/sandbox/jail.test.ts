@@ -1,5 +1,5 @@
 /** Isolation and resource limits of the sandbox, for each available backend. */
-import { spawn } from 'node:child_process'
+import { execFileSync, spawn } from 'node:child_process'
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { createServer, type Server } from 'node:net'
 import { join } from 'node:path'
@@ -9,6 +9,7 @@ import { isOtaError } from '../../../../lib/base/errors.ts'
 import { MIB } from '../../../../lib/base/units.ts'
 import { findJail, runJailed, type Jail } from '../../../../lib/host/sandbox/jail/jail.ts'
 import type { JailExit, JailJob } from '../../../../lib/host/sandbox/jail/job.ts'
+import { nodeMounts } from '../../../../lib/host/sandbox/jail/node-mounts.ts'
 import { isIsolated } from '../../../../lib/host/sandbox/egress/isolation.ts'
 
 const limits = {
@@ -30,6 +31,12 @@ const skip = jails.length === 0
 async function inJail(jail: Jail, job: Partial<JailJob>): Promise<JailExit> {
   const base = { cwd: '/tmp', readOnly: [], writable: [], env: new Map(), limits, argv: [] }
   return await runJailed(jail, { ...base, ...job })
+}
+
+/** A job that runs `script` with this process's Node, which may be outside the system folders. */
+async function nodeJob(script: string): Promise<Partial<JailJob>> {
+  const { path, places } = await nodeMounts()
+  return { argv: ['node', '-e', script], readOnly: places, env: new Map([['PATH', path]]) }
 }
 
 async function shell(jail: Jail, script: string, more: Partial<JailJob> = {}): Promise<string> {
@@ -88,7 +95,7 @@ test(
       for (const jail of jails) {
         const connect = `require('net').connect(${port}, '127.0.0.1')
         .on('connect', () => console.log('in')).on('error', (e) => console.log(e.code))`
-        const result = await inJail(jail, { argv: ['node', '-e', connect] })
+        const result = await inJail(jail, await nodeJob(connect))
         t.ok(/^E[A-Z]+$/m.test(toText(result.output)), 'the connection fails')
         t.ok(isIsolated(await shell(jail, 'cat /proc/net/dev')), 'no interface leads outside')
         const env = await shell(jail, 'env', { env: new Map([['GIVEN', 'a=b c']]) })
@@ -96,14 +103,10 @@ test(
         const expected = ['', 'GIVEN', 'PATH', 'PWD']
         t.alike(new Set(names), new Set(expected), 'the shell adds PWD')
         t.ok(env.includes('GIVEN=a=b c'))
-        const identity = await shell(
-          jail,
-          'id -u; ls -1 /proc | grep -c "^[0-9]"; ls /proc/self/fd | wc -l'
-        )
-        const [uid, processes, files] = identity.split('\n').map(Number)
+        const identity = await shell(jail, 'id -u; ls -1 /proc | grep -c "^[0-9]"')
+        const [uid, processes] = identity.split('\n').map(Number)
         t.is(uid, 65_534)
         t.ok((processes ?? 99) < 10, `${processes} processes are seen`)
-        t.ok((files ?? 99) <= 5, `${files} files are open`)
       }
     } finally {
       delete process.env['OTA_TEST_SECRET']
@@ -111,6 +114,29 @@ test(
     }
   }
 )
+
+test('a jail gets none of the files that this process inherited', { skip }, async (t) => {
+  const secret = join(await t.tmp(), 'passphrase')
+  writeFileSync(secret, 'secret')
+  const module = import.meta.resolve('../../../../lib/host/sandbox/jail/jail.js')
+  for (const jail of jails) {
+    const code = `
+      import { findJail, runJailed } from '${module}'
+      const { jail } = await findJail({ kinds: ['${jail.kind}'] })
+      const argv = ['sh', '-c', 'for fd in /proc/$$/fd/*; do readlink $fd; done']
+      const limits = ${JSON.stringify(limits)}
+      const job = { cwd: '/tmp', readOnly: [], writable: [], env: new Map(), limits, argv }
+      process.stdout.write((await runJailed(jail, job)).output)`
+    const script = 'exec "$1" --input-type=module -e "$2" 63<"$0"'
+    const open = execFileSync('bash', ['-c', script, secret, process.execPath, code]).toString()
+    const files = open.split('\n').filter((line) => line !== '' && line !== '/dev/null')
+    t.alike(
+      files.map((line) => line.split(':')[0]),
+      ['socket', 'socket'],
+      'only its output'
+    )
+  }
+})
 
 async function listening(server: Server): Promise<number> {
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
@@ -150,12 +176,12 @@ test('time, process, output, memory and file limits are enforced', { skip }, asy
       limits: { ...limits, outputBytes: 100_000 }
     })
     t.alike([loud.overflowed, loud.output.byteLength, loud.exit], [true, 100_000, null])
-    const greedy = ['node', '-e', 'Buffer.alloc(900e6, 1); console.log("got it")']
+    const greedy = await nodeJob('fs.writeSync(1, "started"); Buffer.alloc(900e6, 1)')
     const overMemory = await inJail(jail, {
-      argv: greedy,
+      ...greedy,
       limits: { ...limits, memoryBytes: 512 * MIB }
     })
-    t.ok(overMemory.exit !== 0 && !toText(overMemory.output).includes('got it'), 'memory')
+    t.ok(overMemory.exit !== 0 && toText(overMemory.stdout) === 'started', 'memory')
     const disk = await inJail(jail, { argv: ['sh', '-c', 'head -c 20000000 /dev/zero > /tmp/x'] })
     t.ok(disk.exit !== 0, 'tmp and files are bounded')
     const work = await t.tmp()

@@ -1,0 +1,48 @@
+import { spawn, type ChildProcess } from 'node:child_process'
+import { closeSync, openSync, readdirSync, readFileSync } from 'node:fs'
+
+/** `O_CLOEXEC`, as `/proc/PID/fdinfo` shows it. */
+const closeOnExec = 0o2_000_000
+
+/**
+ * Starts a jail's first process with no input and `pipes` pipes from descriptor 1 on. It gets none
+ * of this process's environment, terminal or open files.
+ */
+export function spawnIsolated(
+  [name = '', ...args]: readonly string[],
+  { path, pipes }: { readonly path: string; readonly pipes: number }
+): ChildProcess {
+  const inherited = new Set(inheritableDescriptors())
+  const devNull = openSync('/dev/null', 'r')
+  try {
+    // `spawn` cannot close a descriptor in the child, but it can replace one.
+    const stdio = Array.from({ length: Math.max(pipes, ...inherited) + 1 }, (_, fd) => {
+      if (fd >= 1 && fd <= pipes) return 'pipe' as const
+      return inherited.has(fd) ? devNull : ('ignore' as const)
+    })
+    // A new session cuts off access to the controlling terminal.
+    return spawn(name, args, { detached: true, env: { PATH: path, LC_ALL: 'C' }, stdio })
+  } finally {
+    closeSync(devNull)
+  }
+}
+
+/** Node protects its own descriptors, but not those of addons or high ones from its parent. */
+function inheritableDescriptors(): readonly number[] {
+  try {
+    return readdirSync('/proc/self/fdinfo').map(Number).filter(isInheritable)
+  } catch {
+    // Without `/proc` no jail starts, and its setup reports that.
+    return []
+  }
+}
+
+function isInheritable(fd: number): boolean {
+  try {
+    const flags = /^flags:\s+(\d+)$/m.exec(readFileSync(`/proc/self/fdinfo/${fd}`, 'latin1'))?.[1]
+    return (Number.parseInt(flags ?? '0', 8) & closeOnExec) === 0
+  } catch {
+    // It was closed after the listing.
+    return false
+  }
+}
