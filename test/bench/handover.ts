@@ -1,4 +1,4 @@
-import { mkdtemp, rm } from 'node:fs/promises'
+import { mkdtemp } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { table } from './delta/report.ts'
@@ -16,6 +16,7 @@ import {
   type Exclusive
 } from './handover/rounds.ts'
 import { readFlags } from '../support/flags.ts'
+import { removeTree } from '../support/remove-tree.ts'
 
 /**
  * Measures latency and lost requests during handovers.
@@ -59,7 +60,7 @@ async function inFolder<T>(work: (folder: string) => Promise<T>): Promise<T> {
   try {
     return await work(folder)
   } finally {
-    await rm(folder, { recursive: true, force: true })
+    removeTree(folder)
   }
 }
 

@@ -1,4 +1,3 @@
-import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { packTree, type Pack } from '../../../lib/artifact/pack.ts'
 import {
@@ -14,6 +13,7 @@ import { realRandom } from '../../../lib/host/system/random.ts'
 import { realDisk } from '../../../lib/host/system/disk.ts'
 import type { Artifact } from '../../../lib/records/authority/release.ts'
 import { link } from './metered-link.ts'
+import { removeTree } from '../../support/remove-tree.ts'
 
 /** Total traffic of one fetch, including handshake, proofs and headers. */
 export interface Fetched {
@@ -110,7 +110,7 @@ async function fetchFrom(
     await wire.cut()
     await node.store.close()
     await realDisk().remove(into)
-    await rm(folder, { recursive: true, force: true })
+    removeTree(folder)
   }
 }
 

@@ -1,5 +1,5 @@
 /** Runs all measurements for one release pair in worker processes. */
-import { mkdtemp, rm } from 'node:fs/promises'
+import { mkdtemp } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { ApplyCost } from './measure-apply.ts'
@@ -9,6 +9,7 @@ import { cacheFolder, pathExists, downloadPair } from './download.ts'
 import type { Pair } from './release-pairs.ts'
 import { CommandFailed, run } from './run-command.ts'
 import { measureBaselines, type BaselineSizes } from './baselines.ts'
+import { removeTree } from '../../support/remove-tree.ts'
 
 /** A tree's digest and core key as computed by one Node version. */
 export interface Identity {
@@ -78,7 +79,7 @@ export async function measure(
     return error instanceof CommandFailed ? error.message : String(error)
   } finally {
     await run('chmod', ['-R', 'u+rwX', scratch])
-    await rm(scratch, { recursive: true, force: true })
+    removeTree(scratch)
   }
 }
 

@@ -4,12 +4,16 @@ import { join } from 'node:path'
 import { runProgram } from '../../../lib/cli/shared/program.ts'
 import { nodeProgram } from '../../../lib/cli/node/program.ts'
 import { publishProgram } from '../../../lib/cli/publish/program.ts'
+import { bundledLibraries } from '../../../lib/host/sandbox/jail/node-mounts.ts'
 import * as library from '../../../lib/index.ts'
 
 /** The release that the fixtures were recorded from. */
 const RELEASED = '253e776d72b82690ea0f7eaa400c98b7ef03e189'
 
 export const repository = process.cwd()
+
+/** The release does not mount a Node's shared libraries in its jail, so it cannot migrate with them. */
+export const releaseLacksJail = (await bundledLibraries(process.execPath)).length > 0
 
 type Streams = Parameters<typeof runProgram>[1]
 

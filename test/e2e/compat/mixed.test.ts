@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import test from 'brittle'
 import { livingPid } from '../../../lib/host/launcher/pid-files.ts'
 import { addressesInInvite } from '../../../lib/replica/invite-addresses.ts'
-import { current, released } from './builds.ts'
+import { current, released, releaseLacksJail } from './builds.ts'
 import { at, LOOPBACK, Workspace } from './workspace.ts'
 
 test('an old node joins with an invite that carries addresses', async (t) => {
@@ -22,7 +22,7 @@ test('an old node joins with an invite that carries addresses', async (t) => {
 
 test(
   'an old node and a new daemon under an old launcher complete a rollout',
-  { timeout: 540_000 },
+  { timeout: 540_000, skip: releaseLacksJail },
   async (t) => {
     const old = await released()
     const w = new Workspace()

@@ -1,5 +1,5 @@
 import test from 'brittle'
-import { current, released } from './builds.ts'
+import { current, released, releaseLacksJail } from './builds.ts'
 import { assertContract } from '../../support/compat/contract.ts'
 import { readHomes } from './homes.ts'
 import { runScenario } from './scenario.ts'
@@ -7,7 +7,7 @@ import { at, Workspace } from './workspace.ts'
 
 test(
   'output and files keep their format, and the release opens them',
-  { timeout: 540_000 },
+  { timeout: 540_000, skip: releaseLacksJail },
   async (t) => {
     const w = new Workspace()
     t.teardown(() => w.close())

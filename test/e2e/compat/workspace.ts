@@ -10,6 +10,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { repository, type Build } from './builds.ts'
 import { Observations } from '../../support/compat/contract.ts'
 import { preloadUrl } from './preload.ts'
+import { removeTree } from '../../support/remove-tree.ts'
 
 export const LOOPBACK = '--bootstrap none --host 127.0.0.1'
 
@@ -215,7 +216,7 @@ export class Workspace {
     for (const entry of fs.readdirSync(this.root, { recursive: true, withFileTypes: true })) {
       if (entry.isDirectory()) fs.chmodSync(join(entry.parentPath, entry.name), 0o700)
     }
-    fs.rmSync(this.root, { recursive: true, force: true })
+    removeTree(this.root)
   }
 }
 

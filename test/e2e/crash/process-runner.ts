@@ -1,7 +1,7 @@
 /** Runs a crash case against a real launcher and daemon. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdir, mkdtemp, readFile, rm } from 'node:fs/promises'
+import { mkdir, mkdtemp, readFile } from 'node:fs/promises'
 import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -15,6 +15,7 @@ import type { JournalLine } from '../../../lib/records/journal-line.ts'
 import { decodeJournal } from '../../../lib/records/journal.ts'
 import { decodePointer, type Pointer } from '../../../lib/records/current-pointer.ts'
 import { releases, type AppName } from '../../support/host/test-daemon.ts'
+import { removeTree } from '../../support/remove-tree.ts'
 
 /** An upgrade of real programs whose daemon is killed. */
 export interface CrashCase {
@@ -60,7 +61,7 @@ export async function runCrashCase(crashCase: CrashCase): Promise<string | null>
   } finally {
     launcher.kill('SIGTERM')
     if (launcher.exitCode === null) await once(launcher, 'exit')
-    await rm(folder, { recursive: true, force: true, maxRetries: 5 })
+    removeTree(folder)
   }
 }
 

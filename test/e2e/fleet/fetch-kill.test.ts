@@ -2,7 +2,6 @@
 import test, { type TestContext } from 'brittle'
 import { fork } from 'node:child_process'
 import type { EventEmitter } from 'node:events'
-import { rmSync } from 'node:fs'
 import { mkdtemp } from 'node:fs/promises'
 import { createServer, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
@@ -19,6 +18,7 @@ import { FuzzRandom } from '../../security/fuzz/random.ts'
 import { baseOf, publish, release, spec, type Release } from '../../support/feed/releases.ts'
 import { openStore } from '../../support/feed/stores.ts'
 import type { FetchTask, FetchMessage } from './fetch-process.ts'
+import { removeTree } from '../../support/remove-tree.ts'
 
 /** Kills per download strategy. Set TEST_DEATHS for more. */
 const killsPerStrategy = Number(process.env['TEST_DEATHS'] ?? 2)
@@ -163,7 +163,7 @@ let cachedReleases: Promise<readonly [Release, Release, Release]> | null = null
 
 async function releases(): Promise<readonly [Release, Release, Release]> {
   const root = await mkdtemp(join(tmpdir(), 'upswell-killed-'))
-  process.once('exit', () => rmSync(root, { recursive: true, force: true }))
+  process.once('exit', () => removeTree(root))
   const a = await release(root, makeTreeSpec(1))
   const b = await release(root, makeTreeSpec(2), [a])
   return [a, b, await release(root, makeTreeSpec(3), [b])]

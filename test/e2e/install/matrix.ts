@@ -1,8 +1,9 @@
 import { execFileSync } from 'node:child_process'
-import { chmod, mkdir, mkdtemp, rm } from 'node:fs/promises'
+import { chmod, mkdir, mkdtemp } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import pLimit from 'p-limit'
+import { removeTree } from '../../support/remove-tree.ts'
 
 export interface CaseContext {
   /** Shared by all cases. */
@@ -55,7 +56,7 @@ export async function runMatrix(
   else {
     // Installed releases are read-only.
     execFileSync('chmod', ['-R', 'u+rwX', root])
-    await rm(root, { recursive: true, maxRetries: 5 })
+    removeTree(root)
   }
   process.stdout.write(`${cases.length - failed} passed, ${failed} failed\n`)
   process.exitCode = failed === 0 ? 0 : 1

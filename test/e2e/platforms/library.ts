@@ -1,9 +1,10 @@
 /** Apps on another system follow a publisher on this machine. */
 import assert from 'node:assert/strict'
-import { readdirSync, readFileSync, rmSync } from 'node:fs'
+import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { noise, writeTree } from '../../support/artifact/trees.ts'
 import { networkFlags, type Machines } from './signer.ts'
+import { removeTree } from '../../support/remove-tree.ts'
 
 const scripts = {
   'options.mjs': `import { readFileSync } from 'node:fs'
@@ -48,7 +49,7 @@ const releaseFlags = ['--plan', 'fast', '--platform', 'any', '--alone']
 async function release({ linux }: Machines, version: number): Promise<void> {
   const folder = join(linux.folder, 'app')
   const otaJson = { ota: 1, name: 'app', version: `${version}.0.0`, start: ['node', 'main.mjs'] }
-  rmSync(folder, { recursive: true, force: true })
+  removeTree(folder)
   await writeTree(folder, {
     'ota.json': JSON.stringify({ ...otaJson, state: { class: 'none' } }),
     'main.mjs': {

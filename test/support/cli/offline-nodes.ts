@@ -1,6 +1,6 @@
 // A publisher and nodes with no peers, which exchange releases as files.
 import type { TestContext } from 'brittle'
-import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, readFileSync, writeFileSync } from 'node:fs'
 import { mkdtemp } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -14,6 +14,7 @@ import { runNodeCli, type NodeCliResult } from './node-cli.ts'
 import { repoRoot } from '../paths.ts'
 import { reservePort } from '../ports.ts'
 import { signalGroup } from '../../../lib/host/system/signal-group.ts'
+import { removeTree } from '../remove-tree.ts'
 
 /** A single signer of an open network. Releases an app that responds with its label. */
 export class OfflinePublisher {
@@ -95,7 +96,7 @@ export class OfflineNode {
         const pid = livingPid(join(home, 'run', 'pids'), name)
         if (pid !== null) signalGroup(pid, 'SIGKILL')
       }
-      rmSync(home, { recursive: true, force: true, maxRetries: 5 })
+      removeTree(home)
     })
     return machine
   }

@@ -2,7 +2,6 @@
 import type { TestContext } from 'brittle'
 import createTestnet from '@hyperswarm/testnet'
 import type { ChildProcess } from 'node:child_process'
-import { rmSync } from 'node:fs'
 import { cp, mkdir, mkdtemp, readdir, readFile, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -23,6 +22,7 @@ import { publishInProcess } from './in-process-publisher.ts'
 import { repoRoot } from '../paths.ts'
 import { cacheDerivedKeys } from '../key-cache.ts'
 import { signalGroup } from '../../../lib/host/system/signal-group.ts'
+import { removeTree } from '../remove-tree.ts'
 
 /** The `small` plan with timings shortened for tests. */
 export const plan = {
@@ -64,7 +64,7 @@ export async function createFleetEnvironment(
   const cleanUp = (): void => {
     killAll()
     killGroups(homesOf(root, nodes))
-    if (!keepFiles) rmSync(root, { recursive: true, force: true, maxRetries: 5 })
+    if (!keepFiles) removeTree(root)
   }
   // brittle exits without running teardowns when a test throws or times out.
   process.once('exit', cleanUp)

@@ -1,7 +1,8 @@
 import { readFileSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
-import { configure, pause, resume } from 'brittle'
+import { configure, pause, resume, Test, type TestContext } from 'brittle'
 import { compileLess } from '../../../lib/host/system/v8-flags.ts'
+import { makeWritable } from '../remove-tree.ts'
 
 /** Entry point of a test process: `node child.js FILE`, with the random seed in `TEST_SEED`. */
 const [file = ''] = process.argv.slice(2)
@@ -10,6 +11,13 @@ const [file = ''] = process.argv.slice(2)
 compileLess()
 // The default timeout only catches hangs, so it allows for a heavily loaded machine.
 configure({ timeout: 150_000 })
+// Brittle removes a temporary folder last, and fails on the read-only release trees in it.
+const { tmp } = Test.prototype
+Test.prototype.tmp = async function (this: TestContext) {
+  const folder = await tmp.call(this)
+  this.teardown(() => makeWritable(folder), { order: Number.MAX_VALUE, force: true })
+  return folder
+}
 // Loading fast-check takes longer than most test files do, so only its users pay for it.
 if (/from ['"]fast-check['"]/.test(readFileSync(file, 'utf8'))) {
   const { configureGlobal } = await import('fast-check')

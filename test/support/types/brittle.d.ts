@@ -16,7 +16,7 @@ declare module 'brittle' {
     execution(fn: Promise<unknown> | (() => unknown), message?: string): Promise<void>
     plan(count: number): void
     comment(...message: unknown[]): void
-    teardown(fn: () => unknown, options?: { order?: number }): void
+    teardown(fn: () => unknown, options?: { order?: number; force?: boolean }): void
     timeout(ms: number): void
     /** A folder that is removed at the end of the test. */
     tmp(): Promise<string>
@@ -27,6 +27,7 @@ declare module 'brittle' {
     readonly skip?: boolean
   }
   export function configure(options: { readonly timeout: number }): void
+  export const Test: { readonly prototype: { tmp: (this: TestContext) => Promise<string> } }
   export function pause(): void
   export function resume(): void
   type TestBody = (t: TestContext) => unknown

@@ -9,6 +9,7 @@ import { startTime } from '../../../../lib/host/launcher/pid-files.ts'
 import { copyNode } from '../../../support/host/copy-node.ts'
 import { httpGet } from '../../../support/host/http-load.ts'
 import { later, LauncherRig } from '../../../support/host/launcher-rig.ts'
+import { removeTree } from '../../../support/remove-tree.ts'
 
 const [v1, v2] = ['1'.repeat(52), '2'.repeat(52)]
 const slow = { timeout: 180_000 }
@@ -41,7 +42,7 @@ test('an executable deleted, linked or moved while it runs does no harm', slow, 
   const port = await rig.port()
 
   await rm(program)
-  await rm(rig.home.tree(v1), { recursive: true })
+  removeTree(rig.home.tree(v1))
   t.is(await httpGet(port), 'one', 'the running app is unaffected')
   const before = await daemonPid(rig)
   process.kill(before, 'SIGKILL')

@@ -214,8 +214,8 @@ test('other processes of the same user do not count against a jail', { skip }, a
         t.ok(Number(max) >= 2_100, `shared limit is ${max}`)
         if (hasOwnProcessLimit !== true) continue
       }
-      const argv = ['node', '-e', 'console.log("begun")']
-      const { exit, output } = await inJail(jail, { argv, limits: { ...limits, processes: 50 } })
+      const job = await nodeJob('console.log("begun")')
+      const { exit, output } = await inJail(jail, { ...job, limits: { ...limits, processes: 50 } })
       t.alike([exit, toText(output)], [0, 'begun\n'], jail.kind)
     }
   } finally {
