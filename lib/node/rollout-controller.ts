@@ -70,6 +70,7 @@ export class RolloutController {
   #memory: RolloutMemory
   #decision: Decision | null = null
   #isOpen = false
+  #isReconcileDue = false
   #cancelTimer: () => void = () => undefined
   #cancelReconcile: (() => void) | null = null
 
@@ -165,21 +166,25 @@ export class RolloutController {
 
   scheduleReconcile(): void {
     const { ports, queue } = this.#deps
-    if (!this.#isOpen || this.#cancelReconcile !== null) return
-    this.#cancelReconcile = ports.clock.after(debounceMs, () => {
+    if (!this.#isOpen) return
+    this.#isReconcileDue = true
+    this.#cancelReconcile ??= ports.clock.after(debounceMs, () => {
       this.#cancelReconcile = null
-      queue.push(async () => await this.#reconcile())
+      queue.push(async () => await this.#reconcileIfDue())
     })
   }
 
   /** Runs a scheduled reconcile immediately, so that the caller sees an up-to-date decision. */
   async flush(): Promise<void> {
-    await this.#deps.queue.add(async () => {
-      if (this.#cancelReconcile === null) return
-      this.#cancelReconcile()
-      this.#cancelReconcile = null
-      await this.#reconcile()
-    })
+    await this.#deps.queue.add(async () => await this.#reconcileIfDue())
+  }
+
+  async #reconcileIfDue(): Promise<void> {
+    if (!this.#isReconcileDue) return
+    this.#isReconcileDue = false
+    this.#cancelReconcile?.()
+    this.#cancelReconcile = null
+    await this.#reconcile()
   }
 
   async #reconcile(): Promise<void> {

@@ -74,3 +74,19 @@ test('queued upgrades run in order, and one without a source waits', async (t) =
   await harness.run(HOUR)
   t.is(harness.node.runs(), nameOf(four))
 })
+
+test('an import returns with a current decision even if the node was busy', async (t) => {
+  const next = signRelease(network.id, makeRelease(network.id, { seq: 2, label: '2.0.0' }))
+  const harness = await NodeHarness.open(network)
+  t.teardown(() => harness.close())
+  await harness.deliver(network.first, release)
+  await harness.node.attach()
+  await harness.run(HOUR)
+
+  await harness.deliver(next)
+  const explained = harness.node.onImported([nameOf(next)]).then(() => harness.node.why(null))
+  // The debounce timer fires while the import waits for the queue.
+  const untilMs = harness.clock.wallMs() + SECOND
+  while (harness.clock.step(untilMs)) continue
+  t.is((await explained).label, '2.0.0')
+})
