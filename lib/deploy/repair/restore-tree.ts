@@ -36,7 +36,8 @@ export async function restoreTree(
     await setAside(disk, options.home, path)
     await disk.makeFolder(path)
   }
-  await disk.chmod(path, 0o755)
+  // Only root can move files into or out of a read-only folder.
+  for (const folder of [source, path]) await disk.chmod(folder, 0o755)
   const changed: (readonly string[])[] = []
   for (const name of new Set([...(await disk.list(source)), ...(await disk.list(path))])) {
     changed.push(await restoreTree(disk, join(source, name), join(path, name), options))

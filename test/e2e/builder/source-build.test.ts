@@ -12,6 +12,7 @@ import {
   writeFileSync
 } from 'node:fs'
 import { createServer, type AddressInfo } from 'node:net'
+import { homedir } from 'node:os'
 import { join } from 'node:path'
 import test from 'brittle'
 import { equal, toHex } from '../../../lib/base/bytes.ts'
@@ -42,6 +43,7 @@ import {
   sourceFiles,
   type Files
 } from '../../support/host/source-fixtures.ts'
+import { repoRoot } from '../../support/paths.ts'
 
 const disk = realDisk()
 /** Needs git and namespaces, which containers and hardened kernels may not allow. */
@@ -152,8 +154,8 @@ test('a build cannot reach host files, processes or the network', { skip }, asyn
   await once(listener, 'listening')
   const { port } = listener.address() as AddressInfo
   const tries = `const fs = require('fs'), net = require('net')
-const tried = (name, deed) => { try { deed(); console.log('DID ' + name) } catch (e) {} }
-for (const path of ['/root', '/home', '${folder}', '/etc/shadow', '/etc/ssh', '/var', '/run'])
+const tried = (name, action) => { try { action(); console.log('DID ' + name) } catch (e) {} }
+for (const path of ['${homedir()}/.profile', '${repoRoot}', '${folder}', '/etc/shadow', '/etc/ssh', '/var', '/run'])
   tried('read ' + path, () => {
     if (fs.statSync(path).isDirectory()) fs.readdirSync(path)
     else fs.readFileSync(path)
@@ -270,7 +272,10 @@ test('a toolchain mismatch is CANNOT_BUILD and runs no step', { skip }, async (t
   for (const text of ['v20.20.20', 'v120.20.2', 'v20.20.2-rc1', '20.20.2.1', 'v20x20y2']) {
     t.absent(hasVersion(text, '20.20.2'), text)
   }
-  t.alike((await findTools(process.execPath, '/')).places, [], 'a home is never mounted')
+  mkdirSync(join(folder, 'home/bin'), { recursive: true })
+  writeFileSync(join(folder, 'home/bin/node'), '')
+  const inHome = await findTools(join(folder, 'home/bin/node'), join(folder, 'home'))
+  t.alike(inHome.places, [], 'a home is never mounted')
 })
 
 test('a build can use a Node that is installed under /tmp', { skip }, async (t) => {
