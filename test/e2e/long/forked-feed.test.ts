@@ -1,7 +1,7 @@
 // The publisher is lost after two nodes have a release. A second machine with the same keys then
 // forks its feed.
 import test from 'brittle'
-import { cp, rm } from 'node:fs/promises'
+import { cp, mkdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
@@ -63,11 +63,14 @@ test(
   }
 )
 
-/** Copies the publisher without its store and commits offline, which forks the feed. */
+/** Copies the publisher with an empty store and commits offline, which forks the feed. */
 async function forkPublisher({ root, ceremony }: TestFleet, shipped: Shipped): Promise<string> {
   const home = join(root, 'twin')
   await cp(ceremony.publisher.home, home, { recursive: true })
-  await rm(join(home, 'state', 'upswell', 'publish', 'store'), { recursive: true })
+  const store = join(home, 'state', 'upswell', 'publish', 'store')
+  await rm(store, { recursive: true })
+  // A publisher that notices the loss leaves its feed alone.
+  await mkdir(join(store, 'cores'), { recursive: true })
   const clone = { ...ceremony.publisher, home }
   const request = join(root, 'other.req')
   const channel = ['--channel', 'other', '--kind', 'code', '--plan', 'small']

@@ -64,7 +64,10 @@ export async function damageEachFile(t: TestContext, count = Infinity): Promise<
       if (node.read(key) !== original.read(key)) throw new Error(`${key} changed`)
     }
     if ((await node.status())?.held !== true) throw new Error('the hold is lost')
-    if (node.logged('edge') !== undefined) throw new Error('the node changed its release')
+    // A rebuilt journal starts with an edge that names no release.
+    const edges = node.events.filter(({ event }) => event === 'edge')
+    if (edges.some(({ facts }) => facts['release'] !== null))
+      throw new Error('the node changed its release')
     await node.must('unhold')
     await node.must('rollback', '--yes')
     await node.serves('1.0.0 has data')
