@@ -29,7 +29,8 @@ const refusingMax = 16
 const helloTimeoutMs = 10 * SECOND
 const proofTimeoutMs = 5 * SECOND
 const flushDelayMs = 200
-const backlogCheckIntervalMs = 500
+/** Time for a burst of channels to be paired. */
+const backlogGraceMs = 500
 /** Limit on unpaired channels per peer, which protomux would otherwise queue without bound. */
 const backlogMax = 256
 
@@ -72,7 +73,6 @@ export class ConnectionManager {
     this.#events = events
     this.#bans = new BanList(context.clock)
     this.#timers = new TimerGroup(context.clock)
-    this.#scheduleBacklogCheck()
   }
 
   get peers(): readonly Peer[] {
@@ -130,6 +130,7 @@ export class ConnectionManager {
       peer.phase = 'closed'
       if (this.#peers.get(name)?.peer === peer) this.#peers.delete(name)
     })
+    stream.on('data', () => this.#checkBacklog(peer))
     channel.sendHello(encodeHello(this.#options.hello()))
     if (!guest && this.#context.authority.access() === 'any') this.#events.stream(stream, peer)
     this.#timers.after(helloTimeoutMs, () => {
@@ -315,12 +316,11 @@ export class ConnectionManager {
     return phase !== 'closed' && this.#context.authority.access() === 'any'
   }
 
-  #scheduleBacklogCheck(): void {
-    this.#timers.once('backlog-check', backlogCheckIntervalMs, () => {
-      for (const { peer } of this.#peers.values()) {
-        if (peer.channel.backlog > backlogMax) this.#abort(peer, 'too many unpaired channels')
-      }
-      this.#scheduleBacklogCheck()
+  #checkBacklog(peer: Peer): void {
+    const isExceeded = (): boolean => peer.phase !== 'closed' && peer.channel.backlog > backlogMax
+    if (this.#closed || !isExceeded()) return
+    this.#timers.once(`backlog ${toHex(peer.key)}`, backlogGraceMs, () => {
+      if (isExceeded()) this.#abort(peer, 'too many unpaired channels')
     })
   }
 }

@@ -49,6 +49,23 @@ test('S79 an invalid HELLO closes the connection', async (t) => {
   t.is(node.events.filter(({ event }) => event === 'gossip-cut').length, bad.length)
 })
 
+test('a peer that opens many channels which stay unpaired is disconnected', async (t) => {
+  const network = makeNetwork()
+  const node = await makeNode(t, network, { knows: [network.first] })
+  const protocol = 'never-paired'
+  node.gossip.onStream((stream) => {
+    Protomux.from(stream).pair({ protocol }, () => new Promise(() => {}))
+  })
+  const rogue = await dialAsRogue(t, network, { address: node.gossip.address()! })
+  await until('ready', () => node.gossip.peers().some(({ ready }) => ready))
+  const mux = Protomux.from(rogue.stream)
+  for (let i = 0; i < 300; i++)
+    mux.createChannel({ protocol, id: Uint8Array.of(i >> 8, i) })?.open()
+  await until('disconnected', () => rogue.gone)
+  const cut = node.events.find(({ event }) => event === 'gossip-cut')?.facts
+  t.is(cut && 'why' in cut && cut.why, 'too many unpaired channels')
+})
+
 test('S86 peers over the inbound limit are redirected and disconnected', async (t) => {
   const network = makeNetwork()
   const node = await makeNode(t, network, { knows: [network.first], inboundMax: 2 })

@@ -11,7 +11,7 @@ declare module 'hyperswarm' {
       readonly remotePort: number | null
     } | null
     readonly destroyed: boolean
-    on(event: 'close', fn: () => void): void
+    on(event: 'close' | 'data', fn: () => void): void
     on(event: 'error', fn: (error: Error) => void): void
     end(): void
     destroy(error?: Error): void

@@ -20,20 +20,22 @@ declare module 'protomux' {
       readonly encoding: Encoding
       readonly onmessage: (value: Uint8Array) => void
     }): Message
-    open(handshake: Uint8Array): void
+    open(handshake?: Uint8Array): void
     close(): void
   }
   export default class Protomux {
     static from(stream: object): Protomux
     /** Number of unpaired remote channels. Internal API, covered by a contract test. */
     readonly _remoteBacklog: number
+    /** Calls `notify` when the peer opens a channel, which stays unpaired until that resolves. */
+    pair(options: { readonly protocol: string }, notify: () => Promise<void>): void
     createChannel(options: {
       readonly protocol: string
       readonly id: Uint8Array
-      readonly handshake: Encoding
-      readonly onopen: (handshake: Uint8Array) => void
-      readonly onclose: () => void
-      readonly ondrain: () => void
+      readonly handshake?: Encoding
+      readonly onopen?: (handshake: Uint8Array) => void
+      readonly onclose?: () => void
+      readonly ondrain?: () => void
     }): MuxChannel | null
   }
 }
