@@ -268,7 +268,6 @@ export class AppUpdater implements Updater {
     })
   }
 
-  /** Updates `next` from the shared state, and announces it once. */
   #isRollbackDue(atMs: number): boolean {
     // Converted once, so that setting the clock does not change the delay.
     if (atMs !== this.#rollbackTime.atMs) {
@@ -277,6 +276,7 @@ export class AppUpdater implements Updater {
     return performance.now() >= this.#rollbackTime.steadyMs
   }
 
+  /** Updates `next` from the shared state, and announces it once. */
   #observe(state: UpdaterState): void {
     if (state.current?.confirmedMs !== null || !this.#isCurrent(state.current)) {
       this.#trialLock?.close()

@@ -5,7 +5,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { livingPid } from '../../lib/host/launcher/pid-files.ts'
+import { runningPid } from '../../lib/host/launcher/pid-files.ts'
 import { readFlags } from '../support/flags.ts'
 import { later, LauncherRig } from '../support/host/launcher-rig.ts'
 import { table } from './delta/report.ts'
@@ -54,7 +54,7 @@ async function startProxy(folder: string, proxy: 'bytes' | 'hold'): Promise<Subj
   await rig.install(release, 'good', { start, handover: { proxy }, health: { interval: 2 } })
   await writeFile(join(rig.home.tree(release), 'server.js'), app)
   await rig.serve('a', release)
-  const pid = proxy === 'hold' ? livingPid(join(rig.home.run, 'pids'), 'p') : rig.launcher.pid
+  const pid = proxy === 'hold' ? runningPid(join(rig.home.run, 'pids'), 'p') : rig.launcher.pid
   return { name: proxy, port: await rig.port(), pid: pid!, rig, rounds: [] }
 }
 

@@ -7,7 +7,7 @@ import { diskMarginBytes } from '../../base/limits.ts'
 import type { Disk } from '../../base/ports.ts'
 import { Home } from '../../deploy/home/home.ts'
 import { probeCapabilities, type Capabilities } from '../../deploy/host-capabilities.ts'
-import { livingPid } from '../../host/launcher/pid-files.ts'
+import { runningPid } from '../../host/launcher/pid-files.ts'
 import { readRunSpec } from '../../deploy/app/runspec.ts'
 import { detectConfinement, execErrno } from '../../host/sandbox/privileges/drop.ts'
 import type { ConfinementSupport } from '../../host/sandbox/privileges/limits.ts'
@@ -53,7 +53,7 @@ const maxEntries = 200_000
 /** Takes about two seconds and leaves the home unchanged. */
 export async function inspectMachine(disk: Disk, home: string): Promise<MachineFacts> {
   const pointer = tryDecodePointer(await disk.read(join(home, 'current')))
-  const launcherPid = livingPid(join(home, 'run'), 'launcher.pid')
+  const launcherPid = runningPid(join(home, 'run'), 'launcher.pid')
   const isData =
     pointer !== null && (await readDataSpec(disk, new Home(disk, home), pointer.release)) !== null
   return {

@@ -3,7 +3,7 @@ import * as fs from 'node:fs/promises'
 import { isIPv4 } from 'node:net'
 import { endianness, networkInterfaces } from 'node:os'
 import { join } from 'node:path'
-import { livingPid } from '../../host/launcher/pid-files.ts'
+import { runningPid } from '../../host/launcher/pid-files.ts'
 import { errnoOf } from '../../host/system/system-errors.ts'
 import type { HostFault, RequirementOf } from './requirement.ts'
 
@@ -74,8 +74,8 @@ function kernelAddress(host: string): string {
 
 /** The open files of the launcher, its proxy and the app; null if they cannot be listed. */
 async function ownDescriptors(run: string): Promise<ReadonlySet<string> | null> {
-  const launcher = livingPid(run, 'launcher.pid')
-  const groups = ['a', 'b', 'p'].map((name) => livingPid(join(run, 'pids'), name))
+  const launcher = runningPid(run, 'launcher.pid')
+  const groups = ['a', 'b', 'p'].map((name) => runningPid(join(run, 'pids'), name))
   const targets = new Set<string>()
   for (const pid of (await fs.readdir('/proc')).filter((name) => /^\d+$/.test(name))) {
     const stat = await readOrEmpty(`/proc/${pid}/stat`)

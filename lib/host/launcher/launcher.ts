@@ -22,7 +22,7 @@ import {
 } from './requests.ts'
 import { OutputLog } from './output-log.ts'
 import { endStrays } from './process-group.ts'
-import { removePidFile, livingPid, writePidFile } from './pid-files.ts'
+import { removePidFile, runningPid, writePidFile } from './pid-files.ts'
 import { errnoOf, bestEffort } from '../system/system-errors.ts'
 import { Confinement } from './confinement.ts'
 import { ControlServer } from './control-server.ts'
@@ -105,7 +105,7 @@ export class Launcher {
   async start(): Promise<void> {
     mkdirSync(this.#run, { recursive: true, mode: 0o700 })
     this.#lock = takeLauncherLock(this.#run)
-    const running = livingPid(this.#run, 'launcher.pid')
+    const running = runningPid(this.#run, 'launcher.pid')
     if (this.#lock === null || (running !== null && running !== process.pid)) {
       this.#lock?.release()
       const by = running === null ? 'another launcher' : `process ${running}`

@@ -39,7 +39,7 @@ export function removePidFile(folder: string, name: string): void {
 }
 
 /** The recorded PID, if that same process still runs. */
-export function livingPid(folder: string, name: string): number | null {
+export function runningPid(folder: string, name: string): number | null {
   const recorded = readPidFile(join(folder, name))
   return recorded !== null && startTime(recorded.pid) === recorded.start ? recorded.pid : null
 }
@@ -52,7 +52,7 @@ export function listPidFiles(
     const { signal: recorded, graceMs } = parseFields(readOrNull(join(folder, name)) ?? '')
     const signal = stopSignals.find((known) => known === recorded)
     const stop = signal !== undefined && typeof graceMs === 'number' ? { signal, graceMs } : null
-    return { name, pid: livingPid(folder, name), stop }
+    return { name, pid: runningPid(folder, name), stop }
   })
 }
 

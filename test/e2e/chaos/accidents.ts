@@ -1,7 +1,7 @@
 /** Each accident, followed by the remedy that the manual gives for it, if any. */
 import { lstatSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { livingPid } from '../../../lib/host/launcher/pid-files.ts'
+import { runningPid } from '../../../lib/host/launcher/pid-files.ts'
 import { FuzzRandom } from '../../security/fuzz/random.ts'
 import { damage } from '../../support/damage/each-file.ts'
 import type { ChaosNode } from './chaos-node.ts'
@@ -161,7 +161,7 @@ export async function runAccident(
 
 async function killProcess({ fleet, node, log }: Context, names: readonly string[]): Promise<void> {
   const find = (): number[] =>
-    names.flatMap((name) => livingPid(join(node.home, 'run', 'pids'), name) ?? [])
+    names.flatMap((name) => runningPid(join(node.home, 'run', 'pids'), name) ?? [])
   await fleet.until('convergence', `a process to kill on ${node.name}`, () => find().length > 0)
   log(node.describe())
   signalAll(find(), 'SIGKILL')

@@ -1,7 +1,7 @@
 import { cpSync, rmSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'brittle'
-import { livingPid } from '../../../lib/host/launcher/pid-files.ts'
+import { runningPid } from '../../../lib/host/launcher/pid-files.ts'
 import { addressesInInvite } from '../../../lib/replica/invite-addresses.ts'
 import { current, released, releaseLacksJail } from './builds.ts'
 import { at, LOOPBACK, Workspace } from './workspace.ts'
@@ -46,7 +46,7 @@ test(
     }
 
     // Upgrade the package in place. The running launcher starts its next daemon from the new files.
-    const pidOf = (name: string): number | null => livingPid(w.path('new/run/pids'), name)
+    const pidOf = (name: string): number | null => runningPid(w.path('new/run/pids'), name)
     const [app, daemon] = [pidOf('a'), pidOf('daemon')]
     if (app === null || daemon === null) throw new Error('the pid files are unreadable')
     rmSync(w.path('package/dist'), { recursive: true })

@@ -4,7 +4,7 @@ import { closeSync, mkdirSync, openSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
 import { Launcher } from '../../../lib/host/launcher/launcher.ts'
-import { livingPid } from '../../../lib/host/launcher/pid-files.ts'
+import { runningPid } from '../../../lib/host/launcher/pid-files.ts'
 import { TestDaemon } from '../../support/host/test-daemon.ts'
 import { httpGet } from '../../support/host/http-load.ts'
 import { later } from '../../support/host/launcher-rig.ts'
@@ -58,7 +58,7 @@ async function launch(t: TestContext, home: string): Promise<Launcher> {
 
 async function otherPid(home: string, name: string, before: number | null): Promise<number> {
   for (;;) {
-    const pid = livingPid(join(home, 'run', 'pids'), name)
+    const pid = runningPid(join(home, 'run', 'pids'), name)
     if (pid !== null && pid !== before) return pid
     await later(20)
   }

@@ -7,7 +7,7 @@ import test, { type TestContext } from 'brittle'
 import { noLocalApp, type LocalApp } from '../../../lib/deploy/app/runspec.ts'
 import type { LaunchConfig } from '../../../lib/host/launcher/types.ts'
 import { Launcher } from '../../../lib/host/launcher/launcher.ts'
-import { livingPid } from '../../../lib/host/launcher/pid-files.ts'
+import { runningPid } from '../../../lib/host/launcher/pid-files.ts'
 import { TestDaemon, releases } from '../../support/host/test-daemon.ts'
 import { httpGet } from '../../support/host/http-load.ts'
 import { later, makeTree } from '../../support/host/launcher-rig.ts'
@@ -94,8 +94,8 @@ test('the launcher starts the app even if the daemon keeps failing', slow, async
     const daemon = [process.execPath, '-e', `process.exit(${code})`]
     const launcher = await launch(t, home, { daemon, backoff: { leastMs: 20, mostMs: 100 } })
     const pids = join(home, 'run', 'pids')
-    while (livingPid(pids, 'a') === null) await later(20)
-    const pid = livingPid(pids, 'a')
+    while (runningPid(pids, 'a') === null) await later(20)
+    const pid = runningPid(pids, 'a')
     const late = await openDaemon(t, home)
     t.is(await answer(late), 'good', `daemons end with ${code}`)
     const { slots } = await late.deployer.view()

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import test from 'brittle'
 import { startMeasuredNode } from '../../support/fleet/measured-node.ts'
 import { assert } from '../../../lib/base/assert.ts'
-import { livingPid } from '../../../lib/host/launcher/pid-files.ts'
+import { runningPid } from '../../../lib/host/launcher/pid-files.ts'
 import { phaseOf } from '../../support/fleet/test-fleet.ts'
 import { reservePort } from '../../support/ports.ts'
 
@@ -23,7 +23,7 @@ test(
     t.is(member.status?.running?.label, '1.0.0')
     t.is(member.status?.rollout?.good, 0, 'no success is reported while the analysis is pending')
     const baseline = member.status?.analysis?.old
-    const daemon = livingPid(join(member.home, 'run', 'pids'), 'daemon')
+    const daemon = runningPid(join(member.home, 'run', 'pids'), 'daemon')
     assert(daemon !== null, 'the daemon is running')
     process.kill(daemon, 'SIGKILL')
     database.listen(databasePort, '127.0.0.1')

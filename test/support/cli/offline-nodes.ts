@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { isOtaError } from '../../../lib/base/errors.ts'
 import { callDaemon } from '../../../lib/control/client.ts'
-import { livingPid } from '../../../lib/host/launcher/pid-files.ts'
+import { runningPid } from '../../../lib/host/launcher/pid-files.ts'
 import type { NodeStatus } from '../../demo/fleet.ts'
 import { start as startProgram, stop } from '../../demo/processes.ts'
 import { InProcessSigners } from './in-process-cli.ts'
@@ -93,7 +93,7 @@ export class OfflineNode {
     writeFileSync(join(home, 'ota-node.toml'), [...lines, ...swarm, ...urls].join('\n'))
     t.teardown(() => {
       for (const name of ['daemon', 'a', 'b']) {
-        const pid = livingPid(join(home, 'run', 'pids'), name)
+        const pid = runningPid(join(home, 'run', 'pids'), name)
         if (pid !== null) signalGroup(pid, 'SIGKILL')
       }
       removeTree(home)

@@ -12,7 +12,7 @@ import { callDaemon } from '../../../lib/control/client.ts'
 import { runDaemon } from '../../../lib/daemon/run-daemon.ts'
 import type { NodeStatus } from '../../../lib/daemon/status/node-status.ts'
 import { Launcher } from '../../../lib/host/launcher/launcher.ts'
-import { livingPid } from '../../../lib/host/launcher/pid-files.ts'
+import { runningPid } from '../../../lib/host/launcher/pid-files.ts'
 import { realDisk } from '../../../lib/host/system/disk.ts'
 import { signalGroup } from '../../../lib/host/system/signal-group.ts'
 import { runNodeCli, type NodeCliResult } from '../cli/node-cli.ts'
@@ -209,7 +209,7 @@ export class Site {
 
 function killProcesses({ home }: SiteNode): void {
   for (const name of ['daemon', 'a', 'b']) {
-    const pid = livingPid(join(home, 'run', 'pids'), name)
+    const pid = runningPid(join(home, 'run', 'pids'), name)
     if (pid !== null) signalGroup(pid, 'SIGKILL')
   }
 }

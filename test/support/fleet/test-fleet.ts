@@ -5,7 +5,7 @@ import type { ChildProcess } from 'node:child_process'
 import { cp, mkdir, mkdtemp, readdir, readFile, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { livingPid } from '../../../lib/host/launcher/pid-files.ts'
+import { runningPid } from '../../../lib/host/launcher/pid-files.ts'
 import { Ceremony } from '../../demo/ceremony.ts'
 import { Fleet, type Member } from '../../demo/fleet.ts'
 import {
@@ -108,7 +108,7 @@ function homesOf(root: string, nodes: number): readonly string[] {
 function killGroups(homes: readonly string[]): void {
   for (const home of homes) {
     for (const name of ['daemon', 'a', 'b']) {
-      const pid = livingPid(join(home, 'run', 'pids'), name)
+      const pid = runningPid(join(home, 'run', 'pids'), name)
       if (pid !== null) signalGroup(pid, 'SIGKILL')
     }
   }

@@ -18,7 +18,7 @@ import type { Pointer } from '../../../lib/records/current-pointer.ts'
 import type { MemoryDisk } from '../memory-disk.ts'
 import { testNowMs } from '../statements.ts'
 
-type Machine = NodeDeps['deployer']
+type DeployerPort = NodeDeps['deployer']
 
 const noTraffic = { connections: 0, open: 0, lost: 0 }
 
@@ -26,7 +26,7 @@ const noTraffic = { connections: 0, open: 0, lost: 0 }
  * A fake deployer whose journal, pointer and processes outlive node restarts. It records every call
  * in `actions`, in order.
  */
-export class FakeDeployer implements Machine {
+export class FakeDeployer implements DeployerPort {
   readonly home: Home
   readonly actions: string[]
   notes = new Map<string, string>()

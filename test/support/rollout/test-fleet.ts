@@ -79,8 +79,6 @@ export interface TestFleetOptions {
   readonly behaves?: (node: TestFleetNode, release: string, tries: number) => Behaviour
   /** A node's shadow result. Default: 'ok'. */
   readonly shadows?: (node: TestFleetNode) => 'ok' | 'fail' | 'unable'
-  /** Failure of controls: nodes whose old version breaks by itself. */
-  readonly startMs?: number
   readonly latencyMs?: number
   readonly coverage?: number
   readonly open?: boolean

@@ -2,12 +2,12 @@
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test from 'brittle'
-import { livingPid, writePidFile } from '../../../../lib/host/launcher/pid-files.ts'
+import { runningPid, writePidFile } from '../../../../lib/host/launcher/pid-files.ts'
 
 test('a reused pid is not mistaken for the recorded process', async (t) => {
   const folder = await t.tmp()
   writePidFile(folder, 'a', process.pid)
-  t.is(livingPid(folder, 'a'), process.pid)
+  t.is(runningPid(folder, 'a'), process.pid)
   const recorded = JSON.parse(await readFile(join(folder, 'a'), 'utf8')) as Record<string, unknown>
   const cases = [
     [{ ...recorded, start: '1' }, null, 'it started at another time'],
@@ -18,6 +18,6 @@ test('a reused pid is not mistaken for the recorded process', async (t) => {
   ] as const
   for (const [record, pid, label] of cases) {
     await writeFile(join(folder, 'b'), record === '' ? '' : JSON.stringify(record))
-    t.is(livingPid(folder, 'b'), pid, label)
+    t.is(runningPid(folder, 'b'), pid, label)
   }
 })
