@@ -191,10 +191,15 @@ export class GossipNetwork extends Resource {
     await this.#swarm.suspend()
   }
 
-  /** Listens and dials again. */
+  /** Listens and dials again. Throws `CONFIG_INVALID` and stays suspended if the port is taken. */
   async resume(): Promise<void> {
     await this.#handlers.data.listen()
-    await this.#swarm.resume()
+    try {
+      await this.#swarm.resume()
+    } catch (error) {
+      this.#handlers.data.close()
+      throw error
+    }
     this.#peerCache.dial(cachedPeerDials)
     this.#maintenance.reconnect()
   }

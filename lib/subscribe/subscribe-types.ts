@@ -236,7 +236,7 @@ export interface Subscription extends AsyncIterable<SubscriptionEvent> {
    * leaves the topic and keeps the app's connections open.
    */
   suspend(): Promise<void>
-  /** Reconnects immediately. */
+  /** Reconnects immediately. If `port` is taken, throws `CONFIG_INVALID` and stays suspended. */
   resume(): Promise<void>
   /** Leaves the network. A store or swarm supplied by the app stays open. Idempotent. */
   close(): Promise<void>

@@ -30,6 +30,26 @@ export class DirectDialDht extends HyperDHT {
     // Using the peer as its own relay makes it answer the handshake directly.
     return super.connect(key, address ? { ...options, relayAddresses: [address] } : options)
   }
+
+  /** dht-rpc never binds again after a failure. This leaves it suspended, so that it can. */
+  override async resume(): Promise<void> {
+    try {
+      await super.resume()
+    } catch (error) {
+      this.io._binding = Promise.resolve()
+      await this.suspend()
+      throw error
+    }
+  }
+
+  /** After a failed bind dht-rpc leaves its interface watcher open, and the process cannot exit. */
+  override async destroy(options?: { readonly force?: boolean }): Promise<void> {
+    try {
+      await super.destroy(options)
+    } finally {
+      await this.io.networkInterfaces.destroy()
+    }
+  }
 }
 
 /** A DHT node that works as the only one. It relies on internals of the pinned dht-rpc version. */

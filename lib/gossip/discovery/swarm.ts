@@ -137,7 +137,9 @@ export class OwnedSwarm implements SwarmAdapter {
   }
 
   async resume(): Promise<void> {
-    await this.#instance.swarm.resume()
+    await this.#instance.swarm.resume().catch((cause: unknown) => {
+      throw this.#bindError(cause)
+    })
   }
 
   redialStaticPeers(onError: (error: unknown) => void): void {
@@ -171,7 +173,12 @@ export class OwnedSwarm implements SwarmAdapter {
       return false
     }
     const fresh = this.#createInstance(freshPair())
-    await this.#open(fresh, onError)
+    try {
+      await this.#open(fresh, onError)
+    } catch (error) {
+      await this.#destroy(fresh).catch(noop)
+      throw error
+    }
     if (this.#isClosed) {
       await this.#destroy(fresh)
       return false
@@ -249,11 +256,7 @@ export class OwnedSwarm implements SwarmAdapter {
     try {
       await instance.dht.bind()
     } catch (cause) {
-      const { host, port } = this.#options
-      throw new OtaError('CONFIG_INVALID', `cannot listen on ${host ?? '*'}:${port ?? 0} (UDP)`, {
-        hint: 'another program may be using this port; choose a different one',
-        cause
-      })
+      throw this.#bindError(cause)
     }
     // Not awaited: announcing can be slow, and direct connections already work.
     instance.swarm.listen().catch(onError)
@@ -262,6 +265,14 @@ export class OwnedSwarm implements SwarmAdapter {
     for (const relay of this.#relays) instance.dht.addAddress(relay).catch(onError)
     this.#detectOpenPort(instance, onError)
     this.#startServices(instance, onError).catch(onError)
+  }
+
+  #bindError(cause: unknown): OtaError {
+    const { host, port } = this.#options
+    return new OtaError('CONFIG_INVALID', `cannot listen on ${host ?? '*'}:${port ?? 0} (UDP)`, {
+      hint: 'another program may be using this port; choose a different one',
+      cause
+    })
   }
 
   /** Starts the rendezvous and relay roles, if configured. */

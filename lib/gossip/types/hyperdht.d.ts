@@ -36,6 +36,9 @@ declare module 'hyperdht' {
     protected readonly listening: Iterable<{ refresh(): void }>
     protected readonly bootstrapNodes: DhtAddress[]
     protected readonly io: {
+      /** The last attempt to bind, which every later operation awaits. */
+      _binding: Promise<void> | null
+      readonly networkInterfaces: { destroy(): Promise<unknown> }
       table: { readonly id: Uint8Array; closest(target: Uint8Array): unknown }
     }
     /** Routes by key hash. Only those of local servers have a handler. */
@@ -54,6 +57,8 @@ declare module 'hyperdht' {
       onConnection: (connection: Connection) => void
     ): { listen(keyPair: SwarmKeyPair): Promise<unknown> }
     bind(): Promise<void>
+    suspend(): Promise<void>
+    resume(): Promise<void>
     localAddress(): DhtAddress | null
     connect(key: Uint8Array, options?: ConnectOptions): unknown
     /** Yields the peers announced on a topic, one result per DHT node. */
