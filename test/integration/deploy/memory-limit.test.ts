@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { promisify } from 'node:util'
 import test from 'brittle'
 import { MIB } from '../../../lib/base/units.ts'
-import { MemoryMonitor } from '../../../lib/deploy/app/memory-monitor.ts'
+import { MemoryMonitor, readProcFile } from '../../../lib/deploy/app/memory-monitor.ts'
 import { realClock } from '../../../lib/host/system/clock.ts'
 import { parseCodeRange } from '../../../lib/host/system/code-range.ts'
 import { otherNodes } from '../../support/paths.ts'
@@ -42,12 +42,23 @@ test('a Node app starts under a small limit, and cannot exceed it', async (t) =>
 })
 
 /** Starts a process that holds `bytes`, and monitors it. The first poll is synchronous. */
-async function monitorApp(node: string, rlimit: number | 'unlimited', bytes: number) {
+async function monitorApp(
+  node: string,
+  rlimit: number | 'unlimited',
+  bytes: number,
+  cgroup = '/system.slice/app.service'
+) {
   const script = `globalThis.held = Buffer.alloc(${bytes}); console.log(); process.stdin.resume()`
   const child = spawn('prlimit', [`--data=${rlimit}`, node, '-e', script])
   const exited = once(child, 'exit')
   await once(child.stdout, 'data')
-  const monitor = new MemoryMonitor(realClock(), { pid: child.pid!, limit, intervalMs: 1_000 })
+  const read = (pid: number, name: string) =>
+    name === 'cgroup' ? `0::${cgroup}\n` : readProcFile(pid, name)
+  const monitor = new MemoryMonitor(
+    realClock(),
+    { pid: child.pid!, limit, intervalMs: 1_000 },
+    read
+  )
   monitor.stop()
   child.stdin.on('error', () => undefined).end()
   await exited
@@ -62,6 +73,9 @@ test('the monitor kills for data above the limit, but not for a code range', asy
   }
 })
 
-test('the monitor leaves a process in a cgroup to the kernel', async (t) => {
-  t.alike(await monitorApp(process.execPath, 'unlimited', limit), { isFull: false, signal: null })
+test('the monitor ignores a process without an rlimit, or in a cgroup with an inherited one', async (t) => {
+  const ignored = { isFull: false, signal: null }
+  t.alike(await monitorApp(process.execPath, 'unlimited', limit), ignored)
+  const cgroup = '/system.slice/app.service/slot-a'
+  t.alike(await monitorApp(process.execPath, 2_048 * MIB, limit, cgroup), ignored)
 })

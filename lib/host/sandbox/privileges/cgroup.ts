@@ -53,6 +53,11 @@ export async function createSlotCgroup(
   return isDone ? folder : null
 }
 
+/** Whether the text of `/proc/PID/cgroup` places a process in a slot's group or below it. */
+export function isInSlotCgroup(membership: string): boolean {
+  return /^0::.*\/slot-[ab](\/|$)/m.test(membership)
+}
+
 /** The host's OOM kill count; 0 if unknown. */
 export async function machineOomKills(): Promise<number> {
   const text = await read('/proc/vmstat')
