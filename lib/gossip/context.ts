@@ -1,10 +1,14 @@
 /** Dependencies shared by the gossip components. */
 import type { Bytes } from '../base/bytes.ts'
 import type { Clock, Random, Log } from '../base/ports.ts'
+import { MINUTE } from '../base/units.ts'
 import type { EvidencePool, SetRef } from '../evidence/gossip-interface.ts'
 import type { AuthId, Heads } from '../records/frames/authority.ts'
 import type { AdmissionVerdict } from '../trust/intake/admit.ts'
 import type { TrafficCounters } from './traffic-counters.ts'
+
+const fullSettleMs = MINUTE
+const minIntervalMs = 500
 
 /** The view of the authority that gossip needs. */
 export interface AuthoritySource {
@@ -40,7 +44,7 @@ export interface GossipContext {
   readonly pool: EvidencePool
   /** Totals across all connections. */
   readonly traffic: TrafficCounters
-  /** Shortens an interval by the factor `settle` / 60 s, to no less than half a second. */
+  /** Applies `scaleInterval` with the current plan's `settle`. */
   scaled(ms: number): number
   /** True until the node has a trust. Statements are then requested from every peer. */
   catchingUp(): boolean
@@ -50,4 +54,10 @@ export interface GossipContext {
   changed(): void
   /** Notifies listeners of accepted evidence, and requests any statements a beacon reveals. */
   accepted(item: Bytes, ref: SetRef | null): void
+}
+
+/** Shortens an interval by the factor `settleMs` / 60 s, to no less than half a second. */
+export function scaleInterval(ms: number, settleMs = fullSettleMs): number {
+  const share = Math.min(1, settleMs / fullSettleMs)
+  return Math.min(ms, Math.max(minIntervalMs, ms * share))
 }

@@ -3,7 +3,7 @@ import { alloc, type Bytes } from '../base/bytes.ts'
 import { errorMessage, type Facts } from '../base/errors.ts'
 import { peersInMax } from '../base/limits.ts'
 import type { Clock, Random, Log } from '../base/ports.ts'
-import { MINUTE, SECOND } from '../base/units.ts'
+import { SECOND } from '../base/units.ts'
 import { Resource } from '../base/resource.ts'
 import type { OfferResult } from '../evidence/gossip-interface.ts'
 import { wireVersions } from '../records/frames/version-exchange.ts'
@@ -19,7 +19,7 @@ import { ConnectionManager } from './connection-manager.ts'
 import { LookupRetry } from './discovery/lookup-retry.ts'
 import { PeerCache } from './discovery/peer-cache.ts'
 import type { Peer } from './peer.ts'
-import type { GossipContext } from './context.ts'
+import { scaleInterval, type GossipContext } from './context.ts'
 import { StatementSync } from './statements/statement-sync.ts'
 import { StatusGossip } from './status/status-gossip.ts'
 import { beaconSet, knowsNewerBeacon } from './search/newest-beacon.ts'
@@ -38,8 +38,6 @@ import { createTrafficCounters, type TrafficCounters } from './traffic-counters.
 import { toPeerView } from './peer-view.ts'
 import { AntiEntropy } from './evidence/anti-entropy.ts'
 
-const fullSettleMs = MINUTE
-const minIntervalMs = 500
 const membershipDelayMs = 50
 /** Cached peers dialled at startup, in addition to the twelve found by lookup. */
 const cachedPeerDials = 4
@@ -261,10 +259,7 @@ export class GossipNetwork extends Resource {
       pool: deps.pool,
       network,
       traffic: createTrafficCounters(),
-      scaled: (ms) => {
-        const share = Math.min(1, (settleMs?.() ?? fullSettleMs) / fullSettleMs)
-        return Math.min(ms, Math.max(minIntervalMs, ms * share))
-      },
+      scaled: (ms) => scaleInterval(ms, settleMs?.()),
       catchingUp: () => authority.heads().trustVersion === 0,
       searching: () => this.#search.isRunning,
       changed: () => this.#emit('peers'),
