@@ -43,6 +43,18 @@ test('a file fails if it throws, exits early or with an error, is empty or hangs
   t.is(results[0]?.reason, 'did not finish: timed out after 0.1 s')
 })
 
+test('a file fails if it stays alive after its last test, but not during one', async (t) => {
+  const { results } = await run(
+    t,
+    `import { setTimeout } from 'node:timers/promises'
+    process.env.TEST_EXIT_MS = '100'
+    test('slow', async (t) => t.is(await setTimeout(500, 1), 1))
+    test('leaks', (t) => t.ok(setInterval(() => {}, 1000)))`
+  )
+  t.is(summarize(results), '2 passed, 1 failed, 0 skipped')
+  t.ok(/^still running after its last test; open: .*timer/.test(results[2]?.reason ?? ''))
+})
+
 test('files are selected by suite or path, and the longest starts first', (t) => {
   const [unit, e2e, long] = ['t/unit/a', 't/e2e/b', 't/e2e/long/c']
   const files = [unit, e2e, long]

@@ -3,8 +3,12 @@ import { pathToFileURL } from 'node:url'
 import { configure, pause, resume, Test, type TestContext } from 'brittle'
 import { compileLess } from '../../../lib/host/system/v8-flags.ts'
 import { makeWritable } from '../remove-tree.ts'
+import { failOnLeak } from './leak-check.ts'
 
-/** Entry point of a test process: `node child.js FILE`, with the random seed in `TEST_SEED`. */
+/**
+ * Entry point of a test process: `node child.js FILE`. `TEST_SEED` is the random seed, and
+ * `TEST_EXIT_MS` the time allowed for exiting after the last test.
+ */
 const [file = ''] = process.argv.slice(2)
 
 // Most test processes end before optimised code would pay for itself.
@@ -26,3 +30,4 @@ if (/from ['"]fast-check['"]/.test(readFileSync(file, 'utf8'))) {
 pause()
 await import(pathToFileURL(file).href)
 resume()
+failOnLeak(Number(process.env['TEST_EXIT_MS'] ?? 60_000))

@@ -32,7 +32,8 @@ export function parseTap(output: string, crash: string | null): TestResult[] {
     const name = body.find((line) => line.startsWith('# '))?.slice(2) ?? 'the test file'
     results.push({ name, status: 'failed', reason: `did not finish: ${crash ?? 'early exit'}` })
   } else if (!results.some(({ status }) => status === 'failed')) {
-    const reason = crash ?? (results.length === 0 ? 'contains no tests' : null)
+    const [leak] = body.flatMap((line) => /^# (still running .*)/.exec(line)?.[1] ?? [])
+    const reason = leak ?? crash ?? (results.length === 0 ? 'contains no tests' : null)
     if (reason !== null) results.push({ name: 'the test file', status: 'failed', reason })
   }
   return results
