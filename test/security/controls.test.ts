@@ -7,6 +7,7 @@ import type { Policy } from '../../lib/records/authority/policy.ts'
 import type { Release } from '../../lib/records/authority/release.ts'
 import type { Statement } from '../../lib/records/authority/statement.ts'
 import { readPolicyFile } from '../../lib/rollout/plan/read-policy-file.ts'
+import { quickPlan, stagesOf } from '../support/rollout/quick-plan.ts'
 import { toZ32 } from '../../lib/trust/z32.ts'
 import { NodeHarness } from '../support/node/node-harness.ts'
 import { TestFleet } from '../support/rollout/test-fleet.ts'
@@ -172,18 +173,7 @@ test('S66 rejects a widen beyond the signed stages', async (t) => {
 
 /** Three stages; a bake of ten minutes each. */
 function stages(nodes: number, overrides: object = {}): Policy {
-  return readPolicyFile(
-    {
-      plan: 'custom',
-      stages: [25, 50, 100].map((share) => ({ share, bake: '10m' })),
-      prefetch: '1m',
-      shadow: { policy: 'off' },
-      gate: { settle: '5s', checkpoints: ['1m', '3m', '10m', '30m', '60m'] },
-      deadlines: { migrate: '10s', start: '10s', shadow: '10s' },
-      ...overrides
-    },
-    { nodes }
-  ).policy
+  return quickPlan(nodes, { stages: stagesOf([25, 50, 100], '10m'), ...overrides })
 }
 
 function createFleet(overrides: object = {}): { fleet: TestFleet; next: Bytes } {

@@ -51,7 +51,7 @@ test('S27 junk leaves memory flat, and a dropped feed costs no more bytes', asyn
   }
   const node = await reader(t, `${dir}/node`)
   await node.store.openFeeds([feed])
-  const gossip = link(t, asStore(owner), node)
+  const connection = link(t, asStore(owner), node)
   await until(() => node.read.blocks >= 128)
   const before = inUse()
   let peak = 0
@@ -63,7 +63,7 @@ test('S27 junk leaves memory flat, and a dropped feed costs no more bytes', asyn
   t.ok(peak < 8 * MIB, `${Math.round(peak / KIB)} KiB more for 16 MiB of junk`)
   t.is(node.read.blocks, feedJunkBlocksMax, 'no further blocks are read')
   await until(() => owner.core.peers.length === 0)
-  const bytes = gossip.bytes.value
+  const bytes = connection.bytes.value
   await owner.core.append(batch(256))
   const other = await openStore(t, `${dir}/other`)
   const own = await other.store.ownFeed(signer(2))
@@ -71,7 +71,10 @@ test('S27 junk leaves memory flat, and a dropped feed costs no more bytes', asyn
   link(t, other, node)
   await node.store.openFeeds([feed, own.key])
   await until(() => node.read.blocks === feedJunkBlocksMax + 1)
-  t.ok(gossip.bytes.value - bytes < 16 * KIB, `${gossip.bytes.value - bytes} bytes for another MiB`)
+  t.ok(
+    connection.bytes.value - bytes < 16 * KIB,
+    `${connection.bytes.value - bytes} bytes for another MiB`
+  )
 })
 
 test('S27 a useful block resets the junk count', async (t) => {

@@ -82,9 +82,9 @@ test('S49 a release of two platforms has patches for each, a node fetches its ow
   for (const core of [own.tree, other.tree, own.patch, other.patch]) {
     t.ok(core !== null && (await publisher.store.hasWhole(core)), 'the core is complete')
   }
-  const gossip = link(t, publisher, node)
+  const connection = link(t, publisher, node)
   await node.store.fetchTree(own, { into: signers.file('tree') })
-  t.ok(gossip.bytes.value < own.tree.bytes + 20_000, 'the other platform was not downloaded')
+  t.ok(connection.bytes.value < own.tree.bytes + 20_000, 'the other platform was not downloaded')
   t.absent(await node.store.hasWhole(other.tree))
 })
 

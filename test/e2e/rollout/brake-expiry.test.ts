@@ -4,22 +4,13 @@ import test from 'brittle'
 import { toHex, type Bytes } from '../../../lib/base/bytes.ts'
 import { DAY, HOUR, MINUTE } from '../../../lib/base/units.ts'
 import type { Policy } from '../../../lib/records/authority/policy.ts'
-import { readPolicyFile } from '../../../lib/rollout/plan/read-policy-file.ts'
+import { quickPlan, stagesOf } from '../../support/rollout/quick-plan.ts'
 import { TestFleet, type TestFleetNode } from '../../support/rollout/test-fleet.ts'
 
 /** Three stages with bakes of half an hour. */
 function plan(nodes: number): Policy {
-  return readPolicyFile(
-    {
-      plan: 'custom',
-      stages: [40, 70, 100].map((share) => ({ share, bake: '30m' })),
-      prefetch: '1m',
-      shadow: { policy: 'off' },
-      gate: { settle: '30s', checkpoints: ['2m', '10m', '60m', '3h', '6h'] },
-      deadlines: { migrate: '10s', start: '10s', shadow: '10s' }
-    },
-    { nodes }
-  ).policy
+  const gate = { settle: '30s', checkpoints: ['2m', '10m', '60m', '3h', '6h'] }
+  return quickPlan(nodes, { stages: stagesOf([40, 70, 100], '30m'), gate })
 }
 
 const phaseOf = (node: TestFleetNode | undefined) => node?.decision?.view.phase

@@ -5,17 +5,12 @@ import { DAY, HOUR, MINUTE } from '../../../lib/base/units.ts'
 import type { Policy, Window } from '../../../lib/records/authority/policy.ts'
 import { findOperatorBlock } from '../../../lib/rollout/decide/operator-conditions.ts'
 import { readPolicyFile } from '../../../lib/rollout/plan/read-policy-file.ts'
+import { quickPlan } from '../../support/rollout/quick-plan.ts'
 import { TestFleet, type TestFleetNode } from '../../support/rollout/test-fleet.ts'
 import type { OperatorPolicy } from '../../../lib/rollout/decide/input.ts'
 
 function plan(nodes: number, overrides: object = {}): Policy {
-  const gate = { settle: '5s', checkpoints: ['1m', '3m', '10m', '30m', '60m'] }
-  const times = { migrate: '10s', start: '10s', shadow: '10s' }
-  const shadow = { policy: 'off' }
-  const stages = [25, 50, 100].map((share) => ({ share, bake: '8m' }))
-  const bakes = { plan: 'custom', stages, prefetch: '1m', fillWithin: '30m' }
-  return readPolicyFile({ ...bakes, shadow, gate, deadlines: times, ...overrides }, { nodes })
-    .policy
+  return quickPlan(nodes, { fillWithin: '30m', ...overrides })
 }
 
 function createFleet(nodes = 100): { readonly fleet: TestFleet; readonly first: Bytes } {

@@ -1,25 +1,17 @@
 /** Tests that a sharp drop in the census holds a rollout. */
 import test from 'brittle'
 import { HOUR, MINUTE } from '../../../lib/base/units.ts'
-import { readPolicyFile } from '../../../lib/rollout/plan/read-policy-file.ts'
+import { quickPlan, stagesOf } from '../../support/rollout/quick-plan.ts'
 import { TestFleet } from '../../support/rollout/test-fleet.ts'
 
 const nodes = 120
 
 /** The first bake lasts as long as the test. */
-const { policy } = readPolicyFile(
-  {
-    plan: 'custom',
-    stages: [20, 50, 100].map((share) => ({ share, bake: '5h' })),
-    prefetch: '1m',
-    undoSpread: '1m',
-    fillWithin: '2h',
-    shadow: { policy: 'off' },
-    gate: { settle: '5s', checkpoints: ['1m', '3m', '10m', '30m', '60m'] },
-    deadlines: { migrate: '10s', start: '10s', shadow: '10s' }
-  },
-  { nodes }
-)
+const policy = quickPlan(nodes, {
+  stages: stagesOf([20, 50, 100], '5h'),
+  undoSpread: '1m',
+  fillWithin: '2h'
+})
 
 test('S63 losing 40 % of the fleet holds the rollout until the nodes return', (t) => {
   const fleet = new TestFleet({ latencyMs: 10_000, nodes })

@@ -8,7 +8,7 @@ import type { Policy } from '../../../lib/records/authority/policy.ts'
 import type { Artifact } from '../../../lib/records/authority/release.ts'
 import { encodeEvidence, sealEvidence } from '../../../lib/records/evidence/envelope.ts'
 import type { EvidenceDraft } from '../../../lib/records/evidence/types.ts'
-import { readPolicyFile } from '../../../lib/rollout/plan/read-policy-file.ts'
+import { quickPlan, stagesOf } from '../../support/rollout/quick-plan.ts'
 import { makeRelease } from '../../support/statements.ts'
 import {
   TestFleet,
@@ -16,27 +16,14 @@ import {
   type TestFleetOptions
 } from '../../support/rollout/test-fleet.ts'
 
-/** Five stages with bakes of minutes. */
-function quickPlan(nodes: number, overrides: object = {}): Policy {
-  return readPolicyFile(
-    {
-      plan: 'custom',
-      stages: [5, 20, 50, 75, 100].map((share, i) => ({ share, bake: i === 0 ? '8m' : '4m' })),
-      prefetch: '1m',
-      undoSpread: '1m',
-      fillWithin: '2h',
-      shadow: { policy: 'off' },
-      gate: { settle: '5s', checkpoints: ['1m', '3m', '10m', '30m', '60m'] },
-      deadlines: { migrate: '10s', start: '10s', shadow: '10s' },
-      ...overrides
-    },
-    { nodes }
-  ).policy
+function fiveStagePlan(nodes: number, overrides: object = {}): Policy {
+  const stages = stagesOf([5, 20, 50, 75, 100], '4m', '8m')
+  return quickPlan(nodes, { stages, undoSpread: '1m', fillWithin: '2h', ...overrides })
 }
 
 function createFleet(options: TestFleetOptions): { fleet: TestFleet; first: Bytes } {
   const fleet = new TestFleet({ latencyMs: 10_000, ...options })
-  const first = fleet.release(1, quickPlan(options.nodes))
+  const first = fleet.release(1, fiveStagePlan(options.nodes))
   fleet.installed(first)
   fleet.run(MINUTE)
   return { fleet, first }
@@ -53,7 +40,7 @@ const stageOf = (node: TestFleetNode | undefined) => node?.decision?.view.stage 
 
 test('two hundred nodes widen stage by stage and complete, the hold-back last', (t) => {
   const { fleet } = createFleet({ nodes: 200 })
-  const release = fleet.release(2, quickPlan(200))
+  const release = fleet.release(2, fiveStagePlan(200))
   let exposedAtFirst = 0
   fleet.run(6 * HOUR, () => {
     if (stageOf(fleet.nodes[0]) === 1)
@@ -73,7 +60,7 @@ test('two hundred nodes widen stage by stage and complete, the hold-back last', 
 
 test('S68 a crashing release is halted in its first stage and rolled back', (t) => {
   const { fleet, first } = createFleet({ nodes: 200, behaves: () => 'crash' })
-  const release = fleet.release(2, quickPlan(200))
+  const release = fleet.release(2, fiveStagePlan(200))
   fleet.run(HOUR)
   t.alike(fleet.nodes[0]?.decision?.halted, [release])
   t.is(stageOf(fleet.nodes[0]), 1)
@@ -88,7 +75,7 @@ test('S68 a crashing release is halted in its first stage and rolled back', (t) 
 
 test('S64 healthy nodes also roll back when exposure is low', (t) => {
   const { fleet, first } = createFleet({ nodes: 200, behaves: goodFirst(3) })
-  const release = fleet.release(2, quickPlan(200))
+  const release = fleet.release(2, fiveStagePlan(200))
   fleet.run(2 * HOUR, () => fleet.nodes[0]?.decision?.halted.length === 1)
   const upgraded = fleet.running(release)
   t.ok(upgraded > 0, `${upgraded} healthy nodes run it when it halts`)
@@ -98,7 +85,7 @@ test('S64 healthy nodes also roll back when exposure is low', (t) => {
 
 test('S64 onHalt "stop" ends upgrades without rolling back', (t) => {
   const { fleet } = createFleet({ nodes: 200, behaves: goodFirst(3) })
-  const release = fleet.release(2, quickPlan(200, { onHalt: 'stop' }))
+  const release = fleet.release(2, fiveStagePlan(200, { onHalt: 'stop' }))
   fleet.run(2 * HOUR, () => fleet.nodes[0]?.decision?.halted.length === 1)
   const upgraded = fleet.running(release)
   fleet.run(10 * MINUTE)
@@ -108,7 +95,7 @@ test('S64 onHalt "stop" ends upgrades without rolling back', (t) => {
 
 test('S63 without coverage the evidence holds and stalls, and does not halt', (t) => {
   const { fleet } = createFleet({ nodes: 200, behaves: () => 'crash', coverage: 800_000 })
-  const release = fleet.release(2, quickPlan(200))
+  const release = fleet.release(2, fiveStagePlan(200))
   fleet.run(2 * HOUR)
   t.alike(fleet.nodes[0]?.decision?.halted, [])
   t.is(phaseOf(fleet.nodes[0]), 'stalled')
@@ -122,7 +109,7 @@ test('S63 without coverage the evidence holds and stalls, and does not halt', (t
 
 test('S62 a stage does not advance without its quota of reports', (t) => {
   const { fleet } = createFleet({ nodes: 200 })
-  const release = fleet.release(2, quickPlan(200))
+  const release = fleet.release(2, fiveStagePlan(200))
   for (const node of fleet.nodes) node.mute = true
   fleet.run(4 * HOUR)
   t.is(stageOf(fleet.nodes[0]), 1)
@@ -132,14 +119,14 @@ test('S62 a stage does not advance without its quota of reports', (t) => {
 
 test('S69 a newer release waits; `supersedes` ends the active rollout at its current stage', (t) => {
   const { fleet } = createFleet({ nodes: 200 })
-  const second = fleet.release(2, quickPlan(200))
+  const second = fleet.release(2, fiveStagePlan(200))
   fleet.run(10 * MINUTE)
-  const third = fleet.release(3, quickPlan(200))
+  const third = fleet.release(3, fiveStagePlan(200))
   fleet.run(MINUTE)
   t.alike(fleet.nodes[0]?.decision?.view.release, second)
   t.alike(fleet.nodes[0]?.decision?.view.queued, [third])
   const upgraded = fleet.running(second)
-  const fourth = fleet.release(4, quickPlan(200), { supersedes: second })
+  const fourth = fleet.release(4, fiveStagePlan(200), { supersedes: second })
   fleet.run(2 * MINUTE)
   t.alike(fleet.nodes[0]?.decision?.view.release, fourth)
   t.ok(fleet.running(second) <= upgraded + 1, 'never started again')
@@ -150,7 +137,7 @@ test('S69 a newer release waits; `supersedes` ends the active rollout at its cur
 
 test('S66 a widen skips waiting, but not the first bake', (t) => {
   const { fleet } = createFleet({ nodes: 200 })
-  const release = fleet.release(2, quickPlan(200))
+  const release = fleet.release(2, fiveStagePlan(200))
   fleet.run(2 * MINUTE)
   fleet.control(release, { action: 'widen', stage: 3 })
   fleet.run(MINUTE)
@@ -161,7 +148,7 @@ test('S66 a widen skips waiting, but not the first bake', (t) => {
 
 test('S57 an invalid signed policy blocks every node', (t) => {
   const { fleet } = createFleet({ nodes: 10 })
-  const policy = quickPlan(10)
+  const policy = fiveStagePlan(10)
   const gate = { ...policy.gate, rho0: 9_000 }
   const release = fleet.release(2, { ...policy, gate })
   fleet.run(2 * HOUR)
@@ -173,7 +160,7 @@ test('S57 an invalid signed policy blocks every node', (t) => {
 
 test('missing attestations block the release with a failed condition', (t) => {
   const { fleet } = createFleet({ nodes: 10 })
-  const policy = quickPlan(10)
+  const policy = fiveStagePlan(10)
   const release = fleet.release(2, { ...policy, others: { ...policy.others, attest: 2 } })
   fleet.run(2 * HOUR)
   t.is(fleet.running(release), 0)
@@ -183,7 +170,10 @@ test('missing attestations block the release with a failed condition', (t) => {
 
 test('without shadow runs, a solo canary precedes the first stage', (t) => {
   const { fleet } = createFleet({ nodes: 200, shadows: () => 'unable' })
-  const release = fleet.release(2, quickPlan(200, { shadow: { policy: 'prefer', wait: '10m' } }))
+  const release = fleet.release(
+    2,
+    fiveStagePlan(200, { shadow: { policy: 'prefer', wait: '10m' } })
+  )
   fleet.run(9 * MINUTE)
   t.is(fleet.running(release), 0, 'waiting for shadow results')
   fleet.run(3 * MINUTE)
@@ -195,7 +185,7 @@ test('without shadow runs, a solo canary precedes the first stage', (t) => {
 
 test('S58 a report for the wrong arm is ignored', (t) => {
   const { fleet } = createFleet({ nodes: 200 })
-  const release = fleet.release(2, quickPlan(200))
+  const release = fleet.release(2, fiveStagePlan(200))
   fleet.run(10)
   const rollout = fleet.pool.rollout(toHex(release))!
   const seed = rollout.lottery.seed
@@ -224,7 +214,7 @@ test('S49 another platform or channel is not eligible, with the reason', (t) => 
   const { fleet } = createFleet({ nodes: 10 })
   const node = fleet.nodes[0]!
   node.self = { platform: 'win32-x64' }
-  fleet.release(2, quickPlan(10))
+  fleet.release(2, fiveStagePlan(10))
   fleet.step(node)
   const condition = node.decision?.conditions.find(({ id }) => id === 'platform')
   t.is(condition?.ok, false)
@@ -244,7 +234,7 @@ test('S51 a release missing a component for this platform is not installed', (t)
     const artifacts = Object.entries(offered).flatMap(([platform, components]) =>
       components.map((component): Artifact => ({ ...whole!, platform, component }))
     )
-    fleet.release(2, quickPlan(10), { artifacts })
+    fleet.release(2, fiveStagePlan(10), { artifacts })
     fleet.step(fleet.nodes[0]!)
     t.is(fleet.nodes[0]?.decision?.act.tag, 'wait')
     return fleet.nodes[0]?.decision?.conditions.find(({ id }) => id === 'platform')
@@ -260,7 +250,7 @@ test('S51 a release missing a component for this platform is not installed', (t)
 
 test('S106 rollbacks after an abort are spread over time', (t) => {
   const { fleet } = createFleet({ nodes: 200 })
-  const release = fleet.release(2, quickPlan(200))
+  const release = fleet.release(2, fiveStagePlan(200))
   fleet.run(8 * HOUR, () => fleet.running(release) > 120)
   const upgraded = fleet.running(release)
   fleet.control(release, { action: 'abort' })
@@ -273,7 +263,7 @@ test('S106 rollbacks after an abort are spread over time', (t) => {
 test('a resume after a halt starts again with new reporters, and excluded keys stay out', (t) => {
   let broken = true
   const { fleet } = createFleet({ nodes: 200, behaves: () => (broken ? 'crash' : 'good') })
-  const release = fleet.release(2, quickPlan(200))
+  const release = fleet.release(2, fiveStagePlan(200))
   fleet.run(HOUR)
   t.alike(fleet.nodes[0]?.decision?.halted, [release])
   broken = false

@@ -5,7 +5,7 @@ import { toHex, type Bytes } from '../../../lib/base/bytes.ts'
 import { DAY, HOUR, MINUTE, SECOND } from '../../../lib/base/units.ts'
 import type { Policy } from '../../../lib/records/authority/policy.ts'
 import type { Decision } from '../../../lib/rollout/decide/decision.ts'
-import { readPolicyFile } from '../../../lib/rollout/plan/read-policy-file.ts'
+import { quickPlan } from '../../support/rollout/quick-plan.ts'
 import { idOf } from '../../support/statements.ts'
 import {
   TestFleet,
@@ -13,29 +13,15 @@ import {
   type TestFleetOptions
 } from '../../support/rollout/test-fleet.ts'
 
-/** Three stages with bakes of minutes. */
-function quickPlan(nodes: number, overrides: object = {}): Policy {
-  return readPolicyFile(
-    {
-      plan: 'custom',
-      stages: [25, 50, 100].map((share) => ({ share, bake: '8m' })),
-      prefetch: '1m',
-      undoSpread: '1m',
-      fillWithin: '30m',
-      shadow: { policy: 'off' },
-      gate: { settle: '5s', checkpoints: ['1m', '3m', '10m', '30m', '60m'] },
-      deadlines: { migrate: '10s', start: '10s', shadow: '10s' },
-      ...overrides
-    },
-    { nodes }
-  ).policy
+function threeStagePlan(nodes: number, overrides: object = {}): Policy {
+  return quickPlan(nodes, { undoSpread: '1m', fillWithin: '30m', ...overrides })
 }
 
 const beacons = { beacon: { members: [21, 22, 23], threshold: 1 } }
 
 function createFleet(options: Partial<TestFleetOptions> = {}): { fleet: TestFleet; first: Bytes } {
   const fleet = new TestFleet({ nodes: 100, latencyMs: 10_000, ...options })
-  const first = fleet.release(1, quickPlan(fleet.nodes.length))
+  const first = fleet.release(1, threeStagePlan(fleet.nodes.length))
   fleet.installed(first)
   if (options.roles?.beacon !== undefined) fleet.beacon(21, 1)
   fleet.run(MINUTE)
@@ -71,7 +57,7 @@ const isCompleted = (fleet: TestFleet) => () =>
 
 test('S104 a brake suspends a stage without stalling, and the bake then restarts', (t) => {
   const { fleet } = createFleet()
-  const release = fleet.release(2, quickPlan(100))
+  const release = fleet.release(2, threeStagePlan(100))
   runUntilBaking(fleet, release)
   const upgraded = fleet.running(release)
   t.is(fleet.brake(release, 2 * HOUR), 'accepted')
@@ -97,7 +83,7 @@ test('S104 a brake suspends a stage without stalling, and the bake then restarts
 
 test('S104 a node offline during a brake restarts the bake from its expiry', (t) => {
   const { fleet } = createFleet()
-  const release = fleet.release(2, quickPlan(100))
+  const release = fleet.release(2, threeStagePlan(100))
   runUntilBaking(fleet, release)
   const sleeper = waitingNode(fleet, release)
   sleeper.off = true
@@ -113,7 +99,7 @@ test('S104 a node offline during a brake restarts the bake from its expiry', (t)
 
 test('S104 a brake restarts the fill deadline from its expiry', (t) => {
   const { fleet } = createFleet()
-  const release = fleet.release(2, quickPlan(100))
+  const release = fleet.release(2, threeStagePlan(100))
   fleet.run(2 * HOUR, () => fleet.running(release) > 0)
   t.is(phaseOf(fleet.nodes[0]), 'filling')
   fleet.brake(release, 2 * HOUR)
@@ -125,7 +111,7 @@ test('S104 a brake restarts the fill deadline from its expiry', (t) => {
 
 test('halts and rollbacks still happen during a brake', (t) => {
   const { fleet, first } = createFleet()
-  const release = fleet.release(2, quickPlan(100))
+  const release = fleet.release(2, threeStagePlan(100))
   runUntilBaking(fleet, release)
   fleet.brake(release, DAY)
   fleet.run(MINUTE)
@@ -144,7 +130,7 @@ test('halts and rollbacks still happen during a brake', (t) => {
 
 test('a brake on another release, or below the key threshold, has no effect', (t) => {
   const { fleet, first } = createFleet({ roles: { brake: { members: [1, 2, 3], threshold: 2 } } })
-  const release = fleet.release(2, quickPlan(100))
+  const release = fleet.release(2, threeStagePlan(100))
   runUntilBaking(fleet, release)
   t.is(fleet.brake(first, DAY), 'accepted')
   t.is(fleet.brake(release, DAY), 'accepted')
@@ -162,7 +148,7 @@ test('S37 stale beacons pause the bake, and the next beacon resumes it', (t) => 
   const { fleet } = createFleet({ roles: beacons })
   const heardMs = fleet.nowMs - MINUTE
   const stages = [25, 50, 100].map((share) => ({ share, bake: '2h' }))
-  const release = fleet.release(2, quickPlan(100, { stages }))
+  const release = fleet.release(2, threeStagePlan(100, { stages }))
   runUntilBaking(fleet, release)
   const node = waitingNode(fleet, release)
   const bakeMs = runOf(node, release)?.bakeMs ?? 0
@@ -203,7 +189,7 @@ test('S37 a first install proceeds when stale but not when frozen', (t) => {
 
 test('S39 S40 upgrades stop when most beacons name unavailable statements', (t) => {
   const { fleet } = createFleet({ roles: beacons })
-  const release = fleet.release(2, quickPlan(100))
+  const release = fleet.release(2, threeStagePlan(100))
   runUntilBaking(fleet, release)
   const node = waitingNode(fleet, release)
   for (const by of [21, 22, 23]) fleet.beacon(by, 5)
@@ -229,7 +215,7 @@ test('S39 S40 upgrades stop when most beacons name unavailable statements', (t) 
 
 test('S47 a temporary forward clock jump does not shorten the bake', (t) => {
   const { fleet } = createFleet()
-  const release = fleet.release(2, quickPlan(100))
+  const release = fleet.release(2, threeStagePlan(100))
   runUntilBaking(fleet, release)
   const node = waitingNode(fleet, release)
   const input = fleet.inputOf(node)
@@ -247,7 +233,7 @@ test('S47 a temporary forward clock jump does not shorten the bake', (t) => {
 
 test('S47 with over an hour of clock skew a node neither reports nor upgrades', (t) => {
   const { fleet } = createFleet()
-  const release = fleet.release(2, quickPlan(100))
+  const release = fleet.release(2, threeStagePlan(100))
   const node = waitingNode(fleet, release)
   fleet.run(10 * MINUTE)
   const input = fleet.inputOf(node)

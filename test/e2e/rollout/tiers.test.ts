@@ -3,21 +3,12 @@ import test from 'brittle'
 import { toHex } from '../../../lib/base/bytes.ts'
 import { DAY, MINUTE } from '../../../lib/base/units.ts'
 import { armShares, computeBands, noTiers } from '../../../lib/evidence/stage-bands.ts'
-import { readPolicyFile } from '../../../lib/rollout/plan/read-policy-file.ts'
+import { quickPlan, stagesOf } from '../../support/rollout/quick-plan.ts'
 import { compilePlan } from '../../../lib/rollout/plan/presets.ts'
 import { TestFleet } from '../../support/rollout/test-fleet.ts'
 
 function plan(overrides: object = {}) {
-  const file = {
-    plan: 'custom',
-    stages: [10, 30, 60, 100].map((share, i) => ({ share, bake: i === 0 ? '16m' : '8m' })),
-    prefetch: '1m',
-    shadow: { policy: 'off' },
-    gate: { settle: '5s', checkpoints: ['1m', '3m', '10m', '30m', '60m'] },
-    deadlines: { migrate: '10s', start: '10s', shadow: '10s' },
-    ...overrides
-  }
-  return readPolicyFile(file, { nodes: 80 }).policy
+  return quickPlan(80, { stages: stagesOf([10, 30, 60, 100], '8m', '16m'), ...overrides })
 }
 
 function fleet(lags: readonly (0 | 1 | 2)[], overrides: object = {}) {

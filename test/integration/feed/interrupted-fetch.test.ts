@@ -50,7 +50,7 @@ test('an aborted fetch leaves no files, and a retry succeeds', async (t) => {
       if (call === at) abort.abort(new Error('broken off'))
     })
     const node = await openStore(t, `${root}/${route}`, { disk: watched })
-    const gossip = link(t, publisher, node)
+    const connection = link(t, publisher, node)
     const into = `${root}/op-${route}/tree`
     for (let i = 1; i <= 12; i += 1) {
       abort = new AbortController()
@@ -68,7 +68,7 @@ test('an aborted fetch leaves no files, and a retry succeeds', async (t) => {
     at = Infinity
     await node.store.fetchTree(c.artifact, { into, ...sources })
     await verifyTree(disk, into, c.artifact)
-    t.ok(gossip.isOpen())
+    t.ok(connection.isOpen())
     t.alike(await disk.list(`${root}/op-${route}`), ['tree'])
   }
 })
@@ -81,11 +81,11 @@ test('a full disk fails a fetch up front, and a retry works once space is freed'
   let free = MIB
   const small = { ...disk, freeBytes: async () => free }
   const node = await openStore(t, `${root}/n`, { disk: small })
-  const gossip = link(t, publisher, node)
+  const connection = link(t, publisher, node)
   const options = { into: `${root}/into` }
-  const before = gossip.bytes.value
+  const before = connection.bytes.value
   t.is(await codeOf(node.store.fetchTree(built.artifact, options)), 'NO_SPACE')
-  t.ok(gossip.bytes.value - before < KIB, 'nothing was requested')
+  t.ok(connection.bytes.value - before < KIB, 'nothing was requested')
   free = 1_000 * MIB
   await node.store.fetchTree(built.artifact, options)
   await verifyTree(disk, options.into, built.artifact)
@@ -136,7 +136,7 @@ test('feeds are still read after a full disk made the store reopen', async (t) =
     return true
   })
   await node.store.openFeeds([own.key])
-  const gossip = link(t, writer, node)
+  const connection = link(t, writer, node)
   await until(() => texts.length === 1)
   free = MIB
   await clock.advance(30 * SECOND)
@@ -148,5 +148,5 @@ test('feeds are still read after a full disk made the store reopen', async (t) =
   await own.append(fromText('two'))
   await until(() => texts.length === 3)
   t.alike(texts, ['0 one', '0 one', '1 two'], 'from the first on, as after a start')
-  t.ok(gossip.isOpen())
+  t.ok(connection.isOpen())
 })

@@ -94,10 +94,10 @@ test('S31 a peer whose blocks fail verification is reported and not used again',
     ['HASH_MISMATCH']
   )
   t.is(await disk.stat(into), null)
-  const gossip = link(t, seed, node)
+  const connection = link(t, seed, node)
   await node.store.fetchTree(artifact, options)
   await verifyTree(disk, into, artifact)
-  t.ok(gossip.isOpen())
+  t.ok(connection.isOpen())
   t.is(alarms.length, 1, 'the faulty peer gets no more requests')
 })
 

@@ -65,10 +65,10 @@ test('a node with seeding off fetches but does not serve', async (t) => {
   const a = await release(root, spec(1))
   const b = await release(root, spec(2), [a])
   await publish(publisher, b)
-  const gossip = link(t, publisher, closed)
+  const connection = link(t, publisher, closed)
   await closed.store.fetchTree(b.artifact, { into: `${root}/one`, bases: [baseOf(a)] })
   t.is(await closed.store.rebuild(b.artifact, `${root}/one`), 'sparse')
-  await gossip.cut()
+  await connection.cut()
   await closed.store.buildTreeCore(b.pack)
   // Recently opened cores stay advertised for 30 seconds, so reopen the store.
   await closed.store.close()

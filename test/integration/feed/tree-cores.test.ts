@@ -82,7 +82,7 @@ test('S109 nodes rebuild the full core after a partial fetch and can seed a new 
   const artifact = artifactOf(pack)
   await publisher.store.buildTreeCore(pack)
   publisher.store.holders(pack.core)
-  const gossip = link(t, publisher, node)
+  const connection = link(t, publisher, node)
   const into = `${root}/tmp-op`
   await node.store.fetchTree(artifact, { into, reuse: [before] })
   t.absent(await node.store.hasWhole(pack.core), 'most of it was never fetched')
@@ -92,7 +92,7 @@ test('S109 nodes rebuild the full core after a partial fetch and can seed a new 
   t.is(await node.store.rebuild(artifact, folder), 'rebuilt')
   t.ok(await node.store.hasWhole(pack.core))
   await until(() => publisher.store.holders(pack.core) === 1)
-  await gossip.cut()
+  await connection.cut()
   await publisher.store.close()
   // S108: with the publisher gone, the upgraded node is the only source.
   const newcomer = await openStore(t, `${root}/c`)
@@ -110,9 +110,9 @@ test('peers that request a core during its rebuild receive all of it', async (t)
   const pack = await packTree(disk, await writeTree(`${root}/from`, after()))
   const artifact = artifactOf(pack)
   await publisher.store.buildTreeCore(pack)
-  const gossip = link(t, publisher, node)
+  const connection = link(t, publisher, node)
   await node.store.fetchTree(artifact, { into: `${root}/version`, reuse: [before] })
-  await gossip.cut()
+  await connection.cut()
   // Four peers with only the sparse node as source must wait for the rebuild.
   const fetches: Promise<void>[] = []
   const wires: ReturnType<typeof link>[] = []
@@ -169,9 +169,9 @@ test('a fetch from a peer without the needed blocks fails with TIMEOUT and clean
   const pack = await packTree(disk, await writeTree(`${root}/from`, after()))
   const artifact = artifactOf(pack)
   await publisher.store.buildTreeCore(pack)
-  const gossip = link(t, publisher, sparse)
+  const connection = link(t, publisher, sparse)
   await sparse.store.fetchTree(artifact, { into: `${root}/version`, reuse: [before] })
-  await gossip.cut()
+  await connection.cut()
   link(t, sparse, node)
   const into = `${root}/into`
   t.is(await codeOf(node.store.fetchTree(artifact, { into, reuse: [] })), 'TIMEOUT')

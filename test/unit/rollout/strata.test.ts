@@ -5,24 +5,14 @@ import { isOtaError } from '../../../lib/base/errors.ts'
 import { MINUTE } from '../../../lib/base/units.ts'
 import { rolloutsOf } from '../../../lib/evidence/rollouts.ts'
 import { strataOf, withStrata } from '../../../lib/records/authority/strata-extension.ts'
-import { readPolicyFile } from '../../../lib/rollout/plan/read-policy-file.ts'
+import { quickPlan, quickPlanFile } from '../../support/rollout/quick-plan.ts'
 import { checkPolicy } from '../../../lib/rollout/plan/validate-policy.ts'
 import { longTimeout } from '../../support/sim/simulation.ts'
 import { makeArtifact } from '../../support/statements.ts'
 import { TestFleet } from '../../support/rollout/test-fleet.ts'
 
-const fastPlan = {
-  plan: 'custom',
-  stages: [25, 50, 100].map((share) => ({ share, bake: '8m' })),
-  prefetch: '1m',
-  shadow: { policy: 'off' },
-  deadlines: { migrate: '10s', start: '10s', shadow: '10s' }
-}
-const gate = { settle: '5s', checkpoints: ['1m', '3m', '10m', '30m', '60m'] }
-
 function read(strata: unknown, overrides: object = {}) {
-  return readPolicyFile({ ...fastPlan, gate: { ...gate, strata }, ...overrides }, { nodes: 60 })
-    .policy
+  return quickPlan(60, { gate: { ...quickPlanFile.gate, strata }, ...overrides })
 }
 
 function errorMessage(fn: () => unknown): string {

@@ -12,23 +12,13 @@ import {
   isHeavy,
   totalWeight
 } from '../../../lib/evidence/weight-delays.ts'
-import { readPolicyFile } from '../../../lib/rollout/plan/read-policy-file.ts'
+import { quickPlan, stagesOf } from '../../support/rollout/quick-plan.ts'
 import { compilePlan } from '../../../lib/rollout/plan/presets.ts'
 import { hash } from '../../../lib/trust/hash.ts'
 import { longTimeout } from '../../support/sim/simulation.ts'
 import { TestFleet } from '../../support/rollout/test-fleet.ts'
 
-const plan = readPolicyFile(
-  {
-    plan: 'custom',
-    stages: [10, 30, 60, 100].map((share, i) => ({ share, bake: i === 0 ? '16m' : '8m' })),
-    prefetch: '1m',
-    shadow: { policy: 'off' },
-    gate: { settle: '5s', checkpoints: ['1m', '3m', '10m', '30m', '60m'] },
-    deadlines: { migrate: '10s', start: '10s', shadow: '10s' }
-  },
-  { nodes: 80 }
-).policy
+const plan = quickPlan(80, { stages: stagesOf([10, 30, 60, 100], '8m', '16m') })
 
 function rolloutOf(): Rollout {
   const fleet = new TestFleet({ nodes: 1 })

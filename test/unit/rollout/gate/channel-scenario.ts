@@ -1,6 +1,6 @@
 import { toHex, type Bytes } from '../../../../lib/base/bytes.ts'
 import { DAY, HOUR, MINUTE, SECOND } from '../../../../lib/base/units.ts'
-import { readPolicyFile } from '../../../../lib/rollout/plan/read-policy-file.ts'
+import { quickPlan, stagesOf } from '../../../support/rollout/quick-plan.ts'
 import { channelReleases } from '../../../../lib/rollout/decide/release-facts.ts'
 import { rolloutStatus } from '../../../../lib/rollout/decide/release-queue.ts'
 import { TestFleet } from '../../../support/rollout/test-fleet.ts'
@@ -27,19 +27,11 @@ const nodes = 24
 const timeoutMs = 30 * DAY
 const units: Readonly<Record<string, number>> = { s: SECOND, m: MINUTE, h: HOUR }
 
-const { policy } = readPolicyFile(
-  {
-    plan: 'custom',
-    stages: [50, 100].map((share) => ({ share, bake: '8m' })),
-    prefetch: '1m',
-    fillWithin: '2h',
-    undoSpread: '1m',
-    shadow: { policy: 'off' },
-    gate: { settle: '5s', checkpoints: ['1m', '3m', '10m', '30m', '60m'] },
-    deadlines: { migrate: '10s', start: '10s', shadow: '10s' }
-  },
-  { nodes }
-)
+const policy = quickPlan(nodes, {
+  stages: stagesOf([50, 100], '8m'),
+  fillWithin: '2h',
+  undoSpread: '1m'
+})
 
 /** Runs a scenario of successive releases on one channel against a simulated fleet. */
 export class ChannelRunner {
