@@ -11,6 +11,7 @@ export interface RelayTarget {
   readonly ports: Readonly<Record<string, number>>
   /** The ports that expect a PROXY protocol header, by name. */
   readonly proxyProtocol?: Readonly<Record<string, ProxyProtocol>> | undefined
+  /** Includes connections that are still being established, so that a drain waits for them. */
   readonly links: Set<RelayConnection>
   readonly counts: { connections: number; lost: number }
   readonly meter: RequestMeter
@@ -62,6 +63,7 @@ export class RelayConnection {
   #lastMs = 0
   #requestOpen = false
   #requests = 0
+  #isConnecting = false
   #isClosing = false
   #isForwarding = false
   #finished = false
@@ -116,7 +118,7 @@ export class RelayConnection {
    */
   cut(): void {
     this.flush()
-    if (this.#target !== null && this.#isUnused && this.#canMove) {
+    if (this.#isConnecting || (this.#target !== null && this.#isUnused && this.#canMove)) {
       this.#client.pause()
       this.#upstream?.destroy()
       return
@@ -169,6 +171,10 @@ export class RelayConnection {
     const onread = sharedReads((bytes) => this.#forwardApp(upstream, bytes))
     const upstream: Socket = connect({ host, port, allowHalfOpen: true, noDelay: true, onread })
     this.#upstream = upstream
+    this.#isConnecting = true
+    this.#lastMs = performance.now()
+    this.#target = target
+    target.links.add(this)
     let failed = false
     const fail = (): void => {
       if (failed) return
@@ -197,8 +203,7 @@ export class RelayConnection {
       upstream.destroy()
       return
     }
-    this.#target = target
-    target.links.add(this)
+    this.#isConnecting = false
     target.counts.connections++
     target.served = true
     const observer = new ConnectionObserver(target.meter)
@@ -252,9 +257,10 @@ export class RelayConnection {
     if (this.#finished || this.#upstream !== upstream) return
     this.flush()
     this.#observer?.appFailed(performance.now())
-    const target = this.#target
+    this.#target?.links.delete(this)
+    const target = this.#isConnecting ? null : this.#target
     this.#target = null
-    target?.links.delete(this)
+    this.#isConnecting = false
     if (this.#bytesUp + this.#bytesDown === 0 && !this.#client.readableEnded) {
       this.#client.pause()
       if (target !== null) target.counts.connections--

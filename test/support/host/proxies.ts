@@ -40,6 +40,8 @@ interface Relayed {
   readonly port: number
   readonly target: RelayTarget
   readonly route: (to: RelayTarget | null) => void
+  /** Resolves when the relay next starts to connect, before that connection is established. */
+  readonly connecting: () => Promise<void>
 }
 
 /** A byte proxy that routes to `app`. */
@@ -53,10 +55,20 @@ export async function relayFor(t: TestContext, app: Server): Promise<Relayed> {
     served: false
   }
   let routed: RelayTarget | null = target
-  const relay = new Relay(() => routed)
+  const waiters: (() => void)[] = []
+  const relay = new Relay(() => {
+    waiters.shift()?.()
+    return routed
+  })
   const address = await relay.open('tcp', '127.0.0.1:0', 16)
   t.teardown(() => relay.close('tcp'))
-  return { relay, target, port: Number(address.split(':')[1]), route: (to) => void (routed = to) }
+  return {
+    relay,
+    target,
+    port: Number(address.split(':')[1]),
+    route: (to) => void (routed = to),
+    connecting: async () => await new Promise((resolve) => waiters.push(resolve))
+  }
 }
 
 /** A TCP client that records what it receives. */

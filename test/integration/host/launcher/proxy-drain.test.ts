@@ -65,6 +65,36 @@ test('bytes: an unanswered request is cut at the stall limit', async (t) => {
   t.absent(waiting.socket.closed)
 })
 
+test('bytes: a drain waits for a connection that is still being established', async (t) => {
+  let isAnswered = false
+  const app = net.createServer((socket) => {
+    socket.once('data', () => {
+      isAnswered = true
+      socket.end('done')
+    })
+  })
+  const { relay, port, target, route, connecting } = await relayFor(t, app)
+  const client = new RawClient(t, port, 'hello')
+  await connecting()
+  route(null)
+  t.is(await relay.drain(target, { lingerMs: 50, drainMaxMs: hour }), 0)
+  t.ok(isAnswered, 'the app may be stopped now')
+  t.is(await client.all(), 'done')
+})
+
+test('bytes: a connection still being established at the deadline waits for the next process', async (t) => {
+  const app = net.createServer((socket) => socket.pipe(socket))
+  const { relay, port, target, route, connecting } = await relayFor(t, app)
+  const client = new RawClient(t, port, 'hello')
+  await connecting()
+  route(null)
+  t.is(await relay.drain(target, { lingerMs: 0, drainMaxMs: 0 }), 0)
+  t.is(client.text, '')
+  route(target)
+  t.ok(await client.receives('hello'))
+  t.alike(target.counts, { connections: 1, lost: 0 })
+})
+
 test('hold: an event stream closes for a waiting client, which outlasts the drain', async (t) => {
   const pending: ServerResponse[] = []
   const app = createServer(({ url }, response) => {
