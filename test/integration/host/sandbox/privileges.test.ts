@@ -198,7 +198,7 @@ test('a started program has no groups or capabilities and has its limits', async
   t.is(Number.parseInt(row('CapEff'), 16), 0)
   t.ok(row('Max open files').startsWith('256'))
   t.ok(row('Max core file size').startsWith('0'))
-  t.ok(row('Max data size').startsWith('536870912'))
+  t.is(Number.parseInt(row('Max data size')), limits.memory + real.codeRangeBytes)
 })
 
 test('the privilege wrappers preserve the pid', async (t) => {
