@@ -1,5 +1,6 @@
 /** Packs a folder in two steps, so that callers can inspect it before the slow one. */
 import { isOtaError, OtaError } from '../../base/errors.ts'
+import { builds020, needsUpswell } from '../../base/package-version.ts'
 import { escapeText } from '../../base/format-text.ts'
 import { MIB } from '../../base/units.ts'
 import type { PublisherContext } from '../context.ts'
@@ -83,7 +84,8 @@ export async function scanFolder(
     if (warning !== null) out.warn(warning)
   }
   for (const name of await filesWithUnusualEncoding(publisher, packed)) {
-    out.warn(`nodes of version 0.2.0 reject ${name}: for them, save it as UTF-8 without a BOM`)
+    const needs = needsUpswell(`the encoding of ${name}`, builds020.second)
+    out.warn(`${needs}: for older nodes, save it as UTF-8 without a BOM`)
   }
   const secrets = await findSecrets(publisher.disk, folder, packed.pack.manifest)
   return { ...packed, exclude, secrets }

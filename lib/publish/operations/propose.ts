@@ -94,7 +94,7 @@ async function toProposal(
   if (kind === null) {
     throw new OtaError('USAGE', '--kind is missing', { hint: 'params, code or stateful' })
   }
-  // In a small plan, nodes of version 0.2.0 never report on a release that fixes theirs.
+  // In a small plan, nodes on 0.2.0+253e776 never report on a release that fixes theirs.
   const field = plan.policy.plan.small ? 'supersedes' : 'fixes'
   const ended =
     request.rollsBack === undefined ? request : { ...request, [field]: request.rollsBack }

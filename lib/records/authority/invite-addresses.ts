@@ -12,7 +12,7 @@ export interface InviteAddresses {
   readonly bootstrap: readonly string[] | null
 }
 
-/** Not critical, so version 0.2.0 accepts the invite and ignores the addresses. */
+/** Not critical, so 0.2.0+253e776 accepts the invite and ignores the addresses. */
 const TAG = 128
 export const inviteAddressesMax = 16
 const addressList = inOrder(inviteAddressesMax, text(330))

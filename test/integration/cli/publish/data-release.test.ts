@@ -38,7 +38,10 @@ test('data is released for any platform, with a warning if it stops a program', 
   writeFileSync(signers.file('site/ota.json'), `\ufeff${JSON.stringify(data)}\r\n`)
   const second = await signers.run('a', ...release('site'))
   t.is(second.exit, 0, 'a byte order mark is accepted')
-  t.ok(second.stderr.includes('0.2.0 reject ota.json') && !second.stderr.includes('will stop'))
+  t.ok(
+    second.stderr.includes('encoding of ota.json needs Upswell 0.2.0+b684761') &&
+      !second.stderr.includes('will stop')
+  )
 })
 
 test('data that no node could install is refused', slow, async (t) => {
