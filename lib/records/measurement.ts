@@ -18,6 +18,46 @@ export interface RequestCounts {
   readonly latencySumMs: number
 }
 
+/** A request that has waited this long for its answer counts as unanswered at once. */
+export const unansweredAfterMs = 5_000
+
+/**
+ * Cumulative outcomes on one route. The number of requests is `successes + failures + refusals +
+ * unanswered - late`. A request that the client gives up within a second is not counted.
+ */
+export interface RouteCounts {
+  /** Complete answers below status 400, and streams that have begun. */
+  readonly successes: number
+  /** 5xx, a gRPC status that blames the server, and dropped or truncated answers. */
+  readonly failures: number
+  /** 4xx, a gRPC status that blames the client, and 200 without a body. */
+  readonly refusals: number
+  /** Waited `unansweredAfterMs`, or a second or more until the client gave up. */
+  readonly unanswered: number
+  /** Unanswered requests that later became a success, failure or refusal, as long polls do. */
+  readonly late: number
+  /** Histogram of the successes; see `latencyBucket`. Trailing zeros are omitted. */
+  readonly latency: readonly number[]
+}
+
+/**
+ * By name: `GET /users/:id`, or `TCP name` and `TLS name` for the connections to a listen entry. A
+ * route that is absent has no requests. Names stay on the node.
+ */
+export type RouteTotals = Readonly<Record<string, RouteCounts>>
+
+/** Collects requests for paths that never worked, such as a scanner's. It has no successes. */
+export const unmatchedRoute = 'unmatched'
+/** The most routes that one measurement has. */
+export const maxRoutes = 1_000
+
+/** Cumulative counts of what the app printed, on both streams together. */
+export interface OutputCounts {
+  readonly lines: number
+  /** Lines that report an error, by their log level or form. A stack trace counts once. */
+  readonly errors: number
+}
+
 export type UnmeasuredReason =
   | 'old-launcher'
   | 'passed-sockets'
@@ -53,6 +93,10 @@ export interface AppMeasurement {
   /** Null exactly if `unmeasured` is set. */
   readonly http: RequestCounts | null
   readonly unmeasured: UnmeasuredReason | null
+  /** Absent without a proxy or with an old launcher. TLS and TCP have routes but no `http`. */
+  readonly routes?: RouteTotals
+  /** Absent with an old launcher. */
+  readonly output?: OutputCounts
   /** Cumulative CPU time of the app's processes; null while none runs. */
   readonly cpuMs: number | null
   /** Their current resident memory. */
