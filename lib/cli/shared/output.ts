@@ -1,5 +1,6 @@
 import type { Bytes } from '../../base/bytes.ts'
 import { toZ32, toShortZ32 } from '../../trust/z32.ts'
+import { LiveLines, type Screen } from './live-lines.ts'
 
 /** The `data` of an NDJSON line. Bytes are written as z-base-32. */
 export type OutputValue =
@@ -12,12 +13,9 @@ export type OutputValue =
   | { readonly [key: string]: OutputValue | undefined }
 
 /** The part of stdout or stderr that the CLI uses. */
-export interface OutputStream {
-  write(text: string): unknown
+export interface OutputStream extends Screen {
   once?(event: 'error', listener: () => void): unknown
   readonly isTTY?: boolean | undefined
-  /** Width of a terminal. */
-  readonly columns?: number | undefined
 }
 
 export interface OutputOptions {
@@ -52,7 +50,8 @@ export class Output {
   readonly #out: OutputStream
   readonly #err: OutputStream
   readonly options: OutputOptions
-  #lineShown = false
+  readonly #live: LiveLines
+  readonly #loggedPhases = new Set<string>()
   #shownAtMs = 0
   #phase = ''
 
@@ -60,6 +59,7 @@ export class Output {
     this.#out = out
     this.#err = err
     this.options = options
+    this.#live = new LiveLines(err)
   }
 
   /** Prints `text`, or `{tag, data}` with `--json`. Pass null text for a JSON-only result. */
@@ -92,28 +92,42 @@ export class Output {
 
   /**
    * Shows progress. A terminal gets one line, redrawn at most four times a second; other streams
-   * get a line whenever `phase` changes.
+   * get each `phase` once.
    */
   progress(phase: string, text: string): void {
-    const { quiet, json, progress } = this.options
-    if (quiet || json || !progress) return
+    if (!this.#showsProgress()) return
     if (this.#err.isTTY !== true) {
-      if (phase !== this.#phase) this.#err.write(`${phase}\n`)
-      this.#phase = phase
+      if (!this.#loggedPhases.has(phase)) this.#err.write(`${phase}\n`)
+      this.#loggedPhases.add(phase)
       return
     }
     const nowMs = Date.now()
-    if (this.#lineShown && nowMs - this.#shownAtMs < FRAME_MS && phase === this.#phase) return
+    if (nowMs - this.#shownAtMs < FRAME_MS && phase === this.#phase) return
     this.#phase = phase
     this.#shownAtMs = nowMs
-    this.#lineShown = true
-    this.#err.write(`\r\u001b[K${phase} ${text}`)
+    this.#live.draw([`${phase} ${text}`])
   }
 
-  /** Erases the progress line, if one is shown. */
+  /**
+   * Shows a status that the next output replaces. Returns false and shows nothing unless results go
+   * to a terminal; the caller then prints changes with `result`.
+   */
+  status(lines: readonly string[]): boolean {
+    if (!this.#showsProgress() || this.#out.isTTY !== true || this.#err.isTTY !== true) return false
+    this.#phase = ''
+    this.#live.draw(lines)
+    return true
+  }
+
+  /** Erases the progress or status, if one is shown. */
   clear(): void {
-    if (this.#lineShown) this.#err.write('\r\u001b[K')
-    this.#lineShown = false
+    this.#phase = ''
+    this.#live.clear()
+  }
+
+  #showsProgress(): boolean {
+    const { quiet, json, progress } = this.options
+    return progress && !quiet && !json
   }
 
   /** Formats an id: eight characters, or in full with `--long`. */
