@@ -235,7 +235,7 @@ export class FileExecutor {
   /** The operator's settings, with the shadow forced on if the signers require it. */
   #localFor(release: string): LocalApp {
     const local = this.#options.local()
-    const needsShadow = this.#options.release(release)?.policy?.others.shadow === 'require'
+    const needsShadow = this.#options.release(release)?.policy?.approvals.shadow === 'require'
     return needsShadow ? { ...local, shadow: 'require' } : local
   }
 

@@ -103,7 +103,7 @@ export function groupCount({ platforms, strata }: Pick<Rollout, 'platforms' | 's
 
 /** Stages by which a node is delayed: its tier, or 0 if the plan's order is purely random. */
 export function stageLag({ policy }: Rollout, { lag }: Pick<PoolSeat, 'lag'>): 0 | 1 | 2 {
-  return policy.how.order === 'random' ? 0 : lag
+  return policy.mode.order === 'random' ? 0 : lag
 }
 
 /** The date of trust 1, or 0 if it is not held. */

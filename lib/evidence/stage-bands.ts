@@ -10,26 +10,26 @@ export type Arm = 'treated' | 'control'
 /** One stage of the signed plan as a range of positions. Stages count from 1; 0 is the shadow. */
 export interface Band {
   readonly stage: number
-  readonly who: number
-  /** Index among the stages with the same `who` (target population), from 1. */
+  readonly population: number
+  /** Index among the stages with the same population, from 1. */
   readonly step: number
   readonly bakeMs: number
-  readonly kT: number
-  readonly kC: number
-  readonly qT: number
-  readonly qC: number
+  readonly maxTreated: number
+  readonly maxControls: number
+  readonly minTreated: number
+  readonly minControls: number
   readonly approve: number
   /** Fleet shares in ppm: this stage alone, and all stages up to and including it. */
   readonly widthPpm: number
   readonly reachPpm: number
-  /** Treated (T) and control (C) nodes report if their rank is below these cutoffs. */
-  readonly lineT: U64
-  readonly lineC: U64
+  /** Treated and control nodes report if their rank is below these cutoffs. */
+  readonly treatedCutoff: U64
+  readonly controlCutoff: U64
   /** Reporter counts and cutoffs once a hold has doubled the sample. */
-  readonly moreT: number
-  readonly moreC: number
-  readonly lineMoreT: U64
-  readonly lineMoreC: U64
+  readonly maxTreatedOnHold: number
+  readonly maxControlsOnHold: number
+  readonly treatedCutoffOnHold: U64
+  readonly controlCutoffOnHold: U64
 }
 
 /** The bands of a release. Every node derives the same ones from the signed plan. */
@@ -38,7 +38,7 @@ export interface Bands {
   /** Fleet size as signed. */
   readonly nodes: number
   readonly list: readonly Band[]
-  /** Boundaries T(step), indexed by `who`: T(0) = 0, then the end of each stage. */
+  /** Boundaries T(step), indexed by `population`: T(0) = 0, then the end of each stage. */
   readonly ends: readonly (readonly U64[])[]
 }
 
@@ -57,18 +57,18 @@ export function computeBands({ plan }: Policy): Bands {
   const reachedPpm = [0, 0]
   let extraReporters = 0
   const list = plan.stages.map((stage, i): Band => {
-    const who = stage.who === 1 ? 1 : 0
-    const previousPpm = reachedPpm[who] ?? 0
+    const population = stage.population === 1 ? 1 : 0
+    const previousPpm = reachedPpm[population] ?? 0
     const limitPpm = PPM - holdBackPpm
     const isLast = stage.sharePpm === PPM
     // Without the hold-back, the last stage would have no controls to compare with.
     const holdsBack = !small && isLast && nodes * holdBackPpm >= PPM && limitPpm > previousPpm
     const reachPpm = holdsBack ? limitPpm : stage.sharePpm
-    reachedPpm[who] = stage.sharePpm
-    const step = (steps[who] = (steps[who] ?? 0) + 1)
-    ends[who]?.push(reachPpm === PPM ? rankSpace : shareBound(reachPpm))
+    reachedPpm[population] = stage.sharePpm
+    const step = (steps[population] = (steps[population] ?? 0) + 1)
+    ends[population]?.push(reachPpm === PPM ? rankSpace : shareBound(reachPpm))
     const widthPpm = reachPpm - previousPpm
-    const reporters = stage.kT + stage.kC
+    const reporters = stage.maxTreated + stage.maxControls
     const canDouble =
       !small &&
       2 * reporters <= stageReportersMax &&
@@ -77,22 +77,24 @@ export function computeBands({ plan }: Policy): Bands {
     const factor = canDouble ? 2 : 1
     return {
       stage: i + 1,
-      who,
+      population,
       step,
       bakeMs: stage.bakeMs,
-      kT: small ? smallReportersMax : stage.kT,
-      kC: stage.kC,
-      qT: stage.qT,
-      qC: stage.qC,
+      maxTreated: small ? smallReportersMax : stage.maxTreated,
+      maxControls: stage.maxControls,
+      minTreated: stage.minTreated,
+      minControls: stage.minControls,
       approve: stage.approve,
       widthPpm,
       reachPpm,
-      lineT: small ? rankSpace : reporterCutoff(stage.kT, nodes, widthPpm),
-      lineC: reporterCutoff(stage.kC, nodes, PPM - reachPpm),
-      moreT: small ? smallReportersMax : factor * stage.kT,
-      moreC: factor * stage.kC,
-      lineMoreT: small ? rankSpace : reporterCutoff(factor * stage.kT, nodes, widthPpm),
-      lineMoreC: reporterCutoff(factor * stage.kC, nodes, PPM - reachPpm)
+      treatedCutoff: small ? rankSpace : reporterCutoff(stage.maxTreated, nodes, widthPpm),
+      controlCutoff: reporterCutoff(stage.maxControls, nodes, PPM - reachPpm),
+      maxTreatedOnHold: small ? smallReportersMax : factor * stage.maxTreated,
+      maxControlsOnHold: factor * stage.maxControls,
+      treatedCutoffOnHold: small
+        ? rankSpace
+        : reporterCutoff(factor * stage.maxTreated, nodes, widthPpm),
+      controlCutoffOnHold: reporterCutoff(factor * stage.maxControls, nodes, PPM - reachPpm)
     }
   })
   return { small, nodes, list, ends }
@@ -105,7 +107,7 @@ export function populationOf(stratum: number): number {
 
 export interface NodePosition {
   readonly u: U64
-  readonly who: number
+  readonly population: number
   /** Stages of delay for the node's tier: 0 leaf, 1 normal, 2 critical. */
   readonly lag: number
 }
@@ -114,11 +116,15 @@ export interface NodePosition {
  * A node's arm in step s, given its position u and lag L: treated if T(s−1−L) ≤ u < T(s−L), control
  * if u ≥ T(s−L). Null if it was treated earlier or is in another population.
  */
-export function armOf(bands: Bands, stage: number, { u, who, lag }: NodePosition): Arm | null {
+export function armOf(
+  bands: Bands,
+  stage: number,
+  { u, population, lag }: NodePosition
+): Arm | null {
   const band = bands.list[stage - 1]
-  if (band === undefined || band.who !== who) return null
+  if (band === undefined || band.population !== population) return null
   if (bands.small) return 'treated'
-  const ends = bands.ends[who] ?? []
+  const ends = bands.ends[population] ?? []
   const boundary = (step: number) => (step <= 0 ? 0n : (ends[step] ?? rankSpace))
   if (u >= boundary(band.step - lag)) return 'control'
   return u >= boundary(band.step - 1 - lag) ? 'treated' : null
@@ -135,10 +141,10 @@ export const noTiers: Tiers = [1, 0, 0]
  */
 export function armShares(
   { list }: Bands,
-  { who, step }: Band,
+  { population, step }: Band,
   tiers: Tiers
 ): { readonly treatedPpm: number; readonly controlsPpm: number } {
-  const populationBands = list.filter((band) => band.who === who)
+  const populationBands = list.filter((band) => band.population === population)
   const reach = (at: number) => (at <= 0 ? 0 : (populationBands[at - 1]?.reachPpm ?? PPM))
   const total = tiers.reduce((sum, count) => sum + count, 0)
   const mean = (share: (lag: number) => number) =>

@@ -71,15 +71,15 @@ function computeDelays(
   for (const { key, seat } of seated) {
     const { weight = 1 } = seat
     const u = drawPosition(rollout.lottery.seed, key)
-    const stage = stageOf(rollout.bands, { u, who: 0, lag: stageLag(rollout, seat) }) ?? 0
+    const stage = stageOf(rollout.bands, { u, population: 0, lag: stageLag(rollout, seat) }) ?? 0
     if (isHeavy(weight, total)) heavyNodes.push({ hex: toHex(key), weight, u, stage })
     else lightWeightByStage.set(stage, (lightWeightByStage.get(stage) ?? 0) + weight)
   }
   heavyNodes.sort((a, b) => (a.u < b.u ? -1 : a.u > b.u ? 1 : a.hex < b.hex ? -1 : 1))
   let load = 0
   let waiting: readonly HeavyNode[] = []
-  for (const { stage, who, reachPpm } of rollout.bands.list) {
-    if (who === 1) continue
+  for (const { stage, population, reachPpm } of rollout.bands.list) {
+    if (population === 1) continue
     load += lightWeightByStage.get(stage) ?? 0
     const candidates = [...waiting, ...heavyNodes.filter((node) => node.stage === stage)]
     waiting = candidates.filter((node) => {

@@ -170,7 +170,7 @@ function artifactFor(release: Release, { platform }: OwnBuild, localPlatform: st
 /** The stricter of trust and policy. A node may require more. */
 function attestsNeeded({ policy }: Release, trust: Trust): number {
   const build = trust.roles.find(({ role }) => role === ROLE.build)
-  return Math.max(build?.threshold ?? 0, policy.others.attest)
+  return Math.max(build?.threshold ?? 0, policy.approvals.attest)
 }
 
 function drawersOf({ drawers }: Release, trust: Trust | null): readonly string[] {
@@ -263,12 +263,12 @@ async function otaJsonIn(
 /** The default policy with this policy's plan, which is displayed separately. */
 function baselinePolicy(policy: Policy): Policy {
   const { riskPerStagePpm } = policy.gate
-  const { requires } = policy.who
-  const who = { ...defaultPolicy.who, requires }
+  const { requires } = policy.targeting
+  const targeting = { ...defaultPolicy.targeting, requires }
   return {
     ...defaultPolicy,
     plan: policy.plan,
     gate: { ...defaultPolicy.gate, riskPerStagePpm },
-    who
+    targeting
   }
 }

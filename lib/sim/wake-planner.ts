@@ -65,7 +65,7 @@ export class WakePlanner {
     for (let i = 0; i < size; i++) {
       const key = fleet.key(i)
       const u = positionOf(key)
-      this.#stages[i] = stageOf(bands, { u, who: 0, lag: isFlat ? 0 : lagOf(key) }) ?? 0
+      this.#stages[i] = stageOf(bands, { u, population: 0, lag: isFlat ? 0 : lagOf(key) }) ?? 0
     }
     const rankOf = verdictRanks(lottery)
     for (let i = 0; i < size; i++) {
@@ -79,7 +79,7 @@ export class WakePlanner {
   /** Opens a stage and returns its treated nodes and reporting controls. */
   openStage(stage: number): readonly number[] {
     const { lottery, bands } = this.#rollout
-    const cutoff = bands.list[stage - 1]?.lineMoreC ?? 0n
+    const cutoff = bands.list[stage - 1]?.controlCutoffOnHold ?? 0n
     const rankOf = reporterRanks(lottery, stage)
     const nodes: number[] = []
     for (let i = 0; i < this.#fleet.size; i++) {

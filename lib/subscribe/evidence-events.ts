@@ -64,7 +64,7 @@ export class EvidenceEvents {
   #checkVotes(pool: EvidenceView, known: KnownRelease, nowMs: number): void {
     const { policy } = known.body
     const hex = toHex(known.id)
-    const votes = policy.others.votesNeedPpm === 0 ? null : pool.votes(hex)
+    const votes = policy.approvals.votesNeedPpm === 0 ? null : pool.votes(hex)
     if (votes === null) return
     const { yes, no, of, endMs: untilMs } = votes
     const result = voteResult(votes, voteThresholds(policy), nowMs)

@@ -130,7 +130,7 @@ function reportStage(ctx: Fleet, fails: (hex: string) => boolean): void {
   const { lottery, bands } = ctx.rollout
   for (let i = 0; i < 1_500; i++) {
     const key = keyOf(i)
-    const arm = armOf(bands, 1, { u: drawPosition(lottery.seed, key), who: 0, lag: 0 })
+    const arm = armOf(bands, 1, { u: drawPosition(lottery.seed, key), population: 0, lag: 0 })
     if (arm === null) continue
     const failed = arm === 'treated' && fails(toHex(key))
     ctx.say(

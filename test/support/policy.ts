@@ -3,31 +3,31 @@ import type { Policy, Stage } from '../../lib/records/authority/policy.ts'
 
 /** A shortened `standard` plan: four stages with ten-minute bakes. */
 const testStages: readonly Stage[] = [50_000, 250_000, 500_000, 1_000_000].map((sharePpm) => ({
-  who: 0,
+  population: 0,
   sharePpm,
   bakeMs: 10 * MINUTE,
-  kT: 200,
-  kC: 600,
-  qT: 10,
-  qC: 10,
+  maxTreated: 200,
+  maxControls: 600,
+  minTreated: 10,
+  minControls: 10,
   approve: 0
 }))
 
 export interface PolicyChanges {
-  readonly how?: Partial<Policy['how']>
+  readonly mode?: Partial<Policy['mode']>
   readonly plan?: Partial<Policy['plan']>
   readonly gate?: Partial<Policy['gate']>
   readonly halt?: Partial<Policy['halt']>
-  readonly others?: Partial<Policy['others']>
+  readonly approvals?: Partial<Policy['approvals']>
   readonly time?: Partial<Policy['time']>
-  readonly who?: Partial<Policy['who']>
+  readonly targeting?: Partial<Policy['targeting']>
   readonly health?: Partial<Policy['health']>
 }
 
 /** A valid policy with the defaults of the schema; change groups of it by name. */
 export function testPolicy(changes: PolicyChanges = {}): Policy {
   return {
-    how: {
+    mode: {
       level: 'auto',
       critical: false,
       urgent: false,
@@ -35,7 +35,7 @@ export function testPolicy(changes: PolicyChanges = {}): Policy {
       order: 'leastResponsible',
       bypass: 3,
       control: 'observe',
-      ...changes.how
+      ...changes.mode
     },
     plan: {
       nodes: 2_000,
@@ -67,16 +67,16 @@ export function testPolicy(changes: PolicyChanges = {}): Policy {
       ...changes.gate
     },
     halt: { onHalt: 'undo', undoUpToPpm: 100_000, undoSpreadMs: 10 * MINUTE, ...changes.halt },
-    others: {
+    approvals: {
       shadow: 'prefer',
-      first: 5,
-      failures: 2,
-      waitMs: HOUR,
+      minShadows: 5,
+      shadowFailuresToHalt: 2,
+      shadowWaitMs: HOUR,
       attest: 0,
       votesNeedPpm: 0,
       votesAgainstPpm: 200_000,
       votesWithinMs: DAY,
-      ...changes.others
+      ...changes.approvals
     },
     time: {
       downloadMs: DAY,
@@ -95,13 +95,13 @@ export function testPolicy(changes: PolicyChanges = {}): Policy {
       endOfLifeMs: 0,
       ...changes.time
     },
-    who: {
+    targeting: {
       selector: '',
       from: null,
       barriers: [],
       deadends: [],
       requires: { daemon: '', protoLow: 1, protoHigh: 1, schemas: [], eras: [] },
-      ...changes.who
+      ...changes.targeting
     },
     health: {
       badForMs: 10 * SECOND,

@@ -48,7 +48,7 @@ export function dumpAttestations({
     release.body.artifacts.flatMap(({ platform, component }, index) => {
       const attestations = pool.attestations(toHex(release.id), index, nowMs)
       const { organisations, builders, conflicts } = attestations
-      const need = Math.max(buildersNeeded(trustState), release.body.policy.others.attest)
+      const need = Math.max(buildersNeeded(trustState), release.body.policy.approvals.attest)
       if (need === 0 && builders.length === 0 && conflicts.length === 0) return []
       return [
         {

@@ -15,7 +15,7 @@ export function withFastTimers(ota: OtaJson, policy: Policy | undefined): OtaJso
   const warmMs = Math.min(handover.warmMs, Math.floor((trialMs * 3) / 4))
   const observeMs = Math.min(handover.observeMs, trialMs - warmMs)
   const relax = (check: CheckRequirement): CheckRequirement =>
-    check === 'prefer' && policy.others.shadow === 'off' ? 'off' : check
+    check === 'prefer' && policy.approvals.shadow === 'off' ? 'off' : check
   return {
     ...ota,
     handover: { ...handover, warmMs, observeMs },

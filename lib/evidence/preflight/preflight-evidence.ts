@@ -65,14 +65,14 @@ export class PreflightEvidence {
   shadows(): ShadowSummary {
     const { version } = this.#shadows
     if (this.#shadowsCache?.version !== version) {
-      const shadows = summariseShadows(this.#shadows.all, this.rollout.policy.others.first)
+      const shadows = summariseShadows(this.#shadows.all, this.rollout.policy.approvals.minShadows)
       this.#shadowsCache = { version, shadows }
     }
     return this.#shadowsCache.shadows
   }
 
   lacksShadow(rank: U64): boolean {
-    return lacksShadow(this.#shadows.all, { rank, first: this.rollout.policy.others.first })
+    return lacksShadow(this.#shadows.all, { rank, first: this.rollout.policy.approvals.minShadows })
   }
 
   votes(): VoteTally {
@@ -109,7 +109,7 @@ export class PreflightEvidence {
     if (body.tag !== 'outcome' || seat.issuedMs >= reportersBeforeMs) return null
     const { result, cause, stratum } = body.outcome
     const rank = drawPosition(lottery.seed, signer)
-    const place = { u: rank, who: populationOf(stratum), lag: stageLag(this.rollout, seat) }
+    const place = { u: rank, population: populationOf(stratum), lag: stageLag(this.rollout, seat) }
     if (armOf(bands, 1, place) !== 'treated') return null
     const payload = { result, cause, operator: seat.operator }
     return toCandidate(this.#shadows, evidence, { ref: this.#refOf('shadow'), rank, payload })
@@ -119,7 +119,7 @@ export class PreflightEvidence {
   #readVote(evidence: Evidence, seat: PoolSeat): CandidateRecord | null {
     const { body, signer, seq, tsS } = evidence
     const { lottery, votersBeforeMs, policy } = this.rollout
-    if (body.tag !== 'vote' || policy.others.votesNeedPpm === 0) return null
+    if (body.tag !== 'vote' || policy.approvals.votesNeedPpm === 0) return null
     if (seat.mayVote !== true || seat.issuedMs >= votersBeforeMs) return null
     if (seq < 1 || seq > votesPerSlotMax || tsS * SECOND > this.#voteTerms.endMs) return null
     const { weight = 1, operator } = seat

@@ -50,7 +50,7 @@ export function votesEndMs(
     ({ body }) => body.action === 'resume' && body.resume === resume && equal(body.release, id)
   )
   const dates = [known.body.head.issuedMs, ...resumes.map(({ body }) => body.head.issuedMs)]
-  return Math.max(...dates) + policy.others.votesWithinMs
+  return Math.max(...dates) + policy.approvals.votesWithinMs
 }
 
 /** Counts each slot once. For an operator above its cap, the lowest ranks count. */

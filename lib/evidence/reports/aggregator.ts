@@ -126,16 +126,16 @@ export class Aggregator {
       treated.set(options.stage, (treated.get(options.stage) ?? 0) + reporters.size)
     }
     let opened = 0
-    for (const { stage, qT } of this.#rollout.bands.list) {
-      if ((treated.get(stage) ?? 0) >= Math.max(1, Math.floor(qT / 4))) opened = stage
+    for (const { stage, minTreated } of this.#rollout.bands.list) {
+      if ((treated.get(stage) ?? 0) >= Math.max(1, Math.floor(minTreated / 4))) opened = stage
     }
     return opened
   }
 
   #deadlines(set: StageSet): ReportDeadlines {
-    const { gate, how, time } = this.#rollout.policy
+    const { gate, mode, time } = this.#rollout.policy
     // A node that starts a process also gets the plan's time to migrate, start and shadow.
-    const startsProcess = set.options.arm === 'treated' || how.control === 'sham-restart'
+    const startsProcess = set.options.arm === 'treated' || mode.control === 'sham-restart'
     const startupMs = startsProcess ? time.migrateMs + time.startMs + time.shadowMs : 0
     return { checkpointsMs: gate.checkpointsMs, graceMs: time.reportMs + startupMs }
   }

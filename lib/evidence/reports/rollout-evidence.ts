@@ -72,7 +72,11 @@ export class RolloutEvidence {
     const { stratum } = body.tag === 'enrol' ? body.enrol : body.outcome
     const { lottery, bands } = this.rollout
     const u = drawPosition(lottery.seed, evidence.signer)
-    return armOf(bands, stage, { u, who: populationOf(stratum), lag: stageLag(this.rollout, seat) })
+    return armOf(bands, stage, {
+      u,
+      population: populationOf(stratum),
+      lag: stageLag(this.rollout, seat)
+    })
   }
 
   /** The stage in which a control upgrades, after which it may stop reporting as a control. */
@@ -82,7 +86,7 @@ export class RolloutEvidence {
     const { lottery, bands } = this.rollout
     const u = drawPosition(lottery.seed, signer)
     return (
-      stageOf(bands, { u, who: populationOf(stratum), lag: stageLag(this.rollout, seat) }) ??
+      stageOf(bands, { u, population: populationOf(stratum), lag: stageLag(this.rollout, seat) }) ??
       Infinity
     )
   }
@@ -242,9 +246,9 @@ export class RolloutEvidence {
       stage,
       arm,
       stratum,
-      k: arm === 'treated' ? band.kT : band.kC,
-      more: arm === 'treated' ? band.moreT : band.moreC,
-      line: arm === 'treated' ? band.lineT : band.lineC,
+      k: arm === 'treated' ? band.maxTreated : band.maxControls,
+      more: arm === 'treated' ? band.maxTreatedOnHold : band.maxControlsOnHold,
+      line: arm === 'treated' ? band.treatedCutoff : band.controlCutoff,
       inBake: checkpointsInBake(this.rollout, band.bakeMs)
     })
     this.#sets.set(key, set)

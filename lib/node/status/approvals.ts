@@ -17,7 +17,7 @@ export function approvalsView(
   const { ok, failed, unable } = pool.shadows(hex)
   const shadows = ok + failed + unable === 0 ? null : { ok, failed, unable }
   if (policy === undefined) return { shadows, votes: null, endorsement: null }
-  const tally = policy.others.votesNeedPpm === 0 ? null : pool.votes(hex)
+  const tally = policy.approvals.votesNeedPpm === 0 ? null : pool.votes(hex)
   const vote = checkVotes(input, hex, policy)
   const endorsed = checkEndorsement(input, hex, policy)
   const hasEndorser = endorserOf(policy.ext) !== 'none'

@@ -37,6 +37,6 @@ export interface NodeSnapshot {
 
 /** Whether the node or the release has level `notify`, which prevents installation. */
 export function isNotifyOnly({ authorityInput, options }: NodeSnapshot, id: Bytes): boolean {
-  const releaseLevel = rolloutsOf(authorityInput.trustState).get(toHex(id))?.policy.how.level
+  const releaseLevel = rolloutsOf(authorityInput.trustState).get(toHex(id))?.policy.mode.level
   return options.level === 'notify' || releaseLevel === 'notify'
 }

@@ -142,7 +142,7 @@ function drawerKeys(trustState: TrustState, labels: readonly string[]): readonly
 
 /** Copies requirements from `ota.json`, because nodes check them before downloading the tree. */
 function withRequirements(policy: Policy, all: readonly OtaJson[]): Policy {
-  const { requires } = policy.who
+  const { requires } = policy.targeting
   const daemon = all[0]?.requires.daemon ?? ''
   const schemas = [...(all[0]?.state.from ?? [])]
   for (const otaJson of all) {
@@ -155,14 +155,14 @@ function withRequirements(policy: Policy, all: readonly OtaJson[]): Policy {
     const message = `requires.daemon: "${daemon}" in ota.json, "${requires.daemon}" in the policy`
     throw new OtaError('POLICY_INVALID', message)
   }
-  const who = { ...policy.who, requires: { ...requires, daemon, schemas } }
-  const others = all.every(isDataRelease) ? withoutShadows(policy.others) : policy.others
-  return { ...policy, who, others, time: extendTimeouts(policy.time, all) }
+  const targeting = { ...policy.targeting, requires: { ...requires, daemon, schemas } }
+  const approvals = all.every(isDataRelease) ? withoutShadows(policy.approvals) : policy.approvals
+  return { ...policy, targeting, approvals, time: extendTimeouts(policy.time, all) }
 }
 
 /** A rollout must not wait for the shadows of a release that has nothing to run. */
-function withoutShadows(others: Policy['others']): Policy['others'] {
-  if (others.shadow !== 'require') return { ...others, shadow: 'off' }
+function withoutShadows(approvals: Policy['approvals']): Policy['approvals'] {
+  if (approvals.shadow !== 'require') return { ...approvals, shadow: 'off' }
   throw new OtaError(
     'POLICY_INVALID',
     'the plan requires shadow runs, but this is a data release',

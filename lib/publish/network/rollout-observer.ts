@@ -200,7 +200,7 @@ export class RolloutObserver {
         aborted: state === 'aborted',
         brakes: pool.brakes(hex, nowMs),
         attested: artifacts.map((_, index) => pool.attestations(hex, index, nowMs)),
-        attestNeed: Math.max(attestNeeded(trustState), policy.others.attest),
+        attestNeed: Math.max(attestNeeded(trustState), policy.approvals.attest),
         approvals
       }
     ]

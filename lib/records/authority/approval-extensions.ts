@@ -6,7 +6,7 @@ import type { Ext } from '../codec/collections.ts'
 import { key, ppm, text, within, uint } from '../codec/primitives.ts'
 import { policyTags } from './statement-body.ts'
 
-/** Vote parameters in addition to the policy's `others.votes…` fields. */
+/** Vote parameters in addition to the policy's `approvals.votes…` fields. */
 export interface Ballot {
   /** The share of the total weight that must vote, including abstentions. */
   readonly turnoutPpm: number
@@ -61,8 +61,8 @@ export function withApprovalExtensions(
       ? []
       : [{ tag: policyTags.endorser, bytes: encodeWhole(endorser, terms.endorser, 'endorser') }])
   ]
-  const others = ext.filter(({ tag }) => !replacedTags.includes(tag))
-  return [...others, ...added].toSorted((a, b) => a.tag - b.tag)
+  const approvals = ext.filter(({ tag }) => !replacedTags.includes(tag))
+  return [...approvals, ...added].toSorted((a, b) => a.tag - b.tag)
 }
 
 /** Decodes the extension with the given tag. */

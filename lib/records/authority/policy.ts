@@ -25,19 +25,18 @@ import {
   within
 } from '../codec/primitives.ts'
 
-/**
- * One stage of the plan. `kT` and `kC` are the numbers of treated and control reporters; `qT` and
- * `qC` are the quotas needed to start baking.
- */
+/** One stage of the plan. */
 export interface Stage {
-  /** The cohort: 0 for all nodes, 1 for those on the release that this one `fixes`. */
-  readonly who: number
+  /** 0 for all nodes, 1 for those on the release that this one `fixes`. */
+  readonly population: number
   readonly sharePpm: number
   readonly bakeMs: number
-  readonly kT: number
-  readonly kC: number
-  readonly qT: number
-  readonly qC: number
+  /** How many nodes of each arm report. */
+  readonly maxTreated: number
+  readonly maxControls: number
+  /** The quotas: how many must have enrolled before the bake starts. */
+  readonly minTreated: number
+  readonly minControls: number
   /** 0 none, 1 a quorum `widen`, 2 each operator's `apply`. */
   readonly approve: number
 }
@@ -68,7 +67,7 @@ export interface Waypoint {
  * validates the ranges, at `propose` and again on every node.
  */
 export interface Policy {
-  readonly how: {
+  readonly mode: {
     readonly level: 'notify' | 'stage' | 'auto'
     readonly critical: boolean
     readonly urgent: boolean
@@ -116,11 +115,11 @@ export interface Policy {
     readonly undoUpToPpm: number
     readonly undoSpreadMs: number
   }
-  readonly others: {
+  readonly approvals: {
     readonly shadow: 'off' | 'prefer' | 'require'
-    readonly first: number
-    readonly failures: number
-    readonly waitMs: number
+    readonly minShadows: number
+    readonly shadowFailuresToHalt: number
+    readonly shadowWaitMs: number
     /** Organisations that must attest. */
     readonly attest: number
     readonly votesNeedPpm: number
@@ -146,7 +145,7 @@ export interface Policy {
     /** 0 if unset. */
     readonly endOfLifeMs: number
   }
-  readonly who: {
+  readonly targeting: {
     readonly selector: string
     readonly from: { readonly min: OrderBound; readonly max: OrderBound } | null
     readonly barriers: readonly Waypoint[]
@@ -174,13 +173,13 @@ const flag: Codec<boolean> = oneOf<boolean>([false, true], INVALID)
 const upTo = (max: number): Codec<number> => within(u8, { min: 0, max, code: INVALID })
 
 const stage: Codec<Stage> = struct({
-  who: upTo(1),
+  population: upTo(1),
   sharePpm: ppm,
   bakeMs: ms,
-  kT: uint,
-  kC: uint,
-  qT: uint,
-  qC: uint,
+  maxTreated: uint,
+  maxControls: uint,
+  minTreated: uint,
+  minControls: uint,
   approve: upTo(2)
 })
 
@@ -195,7 +194,7 @@ const waypoint: Codec<Waypoint> = struct({ release: id, reason: note(64) })
 
 const bound: Codec<OrderBound> = struct({ epoch: uint, seq: u32 })
 
-const how: Codec<Policy['how']> = struct({
+const mode: Codec<Policy['mode']> = struct({
   level: oneOf(['notify', 'stage', 'auto'], INVALID),
   critical: flag,
   urgent: flag,
@@ -251,11 +250,11 @@ const halt: Codec<Policy['halt']> = struct({
   undoSpreadMs: ms
 })
 
-const others: Codec<Policy['others']> = struct({
+const approvals: Codec<Policy['approvals']> = struct({
   shadow: oneOf(['off', 'prefer', 'require'], INVALID),
-  first: u8,
-  failures: u8,
-  waitMs: ms,
+  minShadows: u8,
+  shadowFailuresToHalt: u8,
+  shadowWaitMs: ms,
   attest: uint,
   votesNeedPpm: ppm,
   votesAgainstPpm: ppm,
@@ -279,7 +278,7 @@ const time: Codec<Policy['time']> = struct({
   endOfLifeMs: ms
 })
 
-const who: Codec<Policy['who']> = struct({
+const targeting: Codec<Policy['targeting']> = struct({
   selector: text(512),
   from: opt(struct({ min: bound, max: bound })),
   barriers: list(16, waypoint),
@@ -302,13 +301,13 @@ const health: Codec<Policy['health']> = struct({
 
 /** The codec embedded in a release body. */
 export const policy: Codec<Policy> = struct({
-  how: withReadCache(how),
+  mode: withReadCache(mode),
   plan: withReadCache(plan),
   gate: withReadCache(gate),
   halt: withReadCache(halt),
-  others: withReadCache(others),
+  approvals: withReadCache(approvals),
   time: withReadCache(time),
-  who: withReadCache(who),
+  targeting: withReadCache(targeting),
   health: withReadCache(health),
   ext
 })

@@ -70,7 +70,8 @@ export const policyTags = {
   requiredAnalysis: 4,
   ballot: 16,
   endorser: 17,
-  analysis: 132
+  analysis: 132,
+  pace: 133
 } as const
 
 /** The policy extensions that this version does not support. */

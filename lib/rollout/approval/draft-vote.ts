@@ -50,7 +50,7 @@ export function draftVote(
       hint: 'see: ota-node why'
     })
   }
-  if (rollout.policy.others.votesNeedPpm === 0) {
+  if (rollout.policy.approvals.votesNeedPpm === 0) {
     throw new OtaError('NOTHING_TO_DO', `${releaseName} does not require a vote`, {
       hint: 'to skip it on this node only: ota-node skip'
     })

@@ -20,7 +20,7 @@ import {
   type Section
 } from '../plan/field-readers.ts'
 
-type Shares = Pick<Policy['others'], 'votesNeedPpm' | 'votesAgainstPpm' | 'votesWithinMs'>
+type Shares = Pick<Policy['approvals'], 'votesNeedPpm' | 'votesAgainstPpm' | 'votesWithinMs'>
 
 /** The operator vote and external endorsement that a release requires. */
 export interface ApprovalTerms {
@@ -32,14 +32,14 @@ export interface ApprovalTerms {
 /** Reads `votes` and `endorse`. The total voting weight, `votes.of`, defaults to `nodes`. */
 export function readApprovalTerms(
   file: Section,
-  others: Policy['others'],
+  approvals: Policy['approvals'],
   nodes: number
 ): ApprovalTerms {
   const section = file.section('votes')
   const votes = {
-    votesNeedPpm: section.get('need', others.votesNeedPpm, readShare),
-    votesAgainstPpm: section.get('against', others.votesAgainstPpm, readShare),
-    votesWithinMs: section.get('within', others.votesWithinMs, readDuration)
+    votesNeedPpm: section.get('need', approvals.votesNeedPpm, readShare),
+    votesAgainstPpm: section.get('against', approvals.votesAgainstPpm, readShare),
+    votesWithinMs: section.get('within', approvals.votesWithinMs, readDuration)
   }
   const turnoutPpm = section.get('turnout', 0, readShare)
   const weight = section.get('of', Math.max(1, nodes), readCount)
@@ -62,14 +62,14 @@ export function withApprovalTerms(
   { votes, ballot, endorser }: ApprovalTerms
 ): Policy {
   const ext = withApprovalExtensions(policy.ext, { ballot, endorser })
-  return { ...policy, others: { ...policy.others, ...votes }, ext }
+  return { ...policy, approvals: { ...policy.approvals, ...votes }, ext }
 }
 
 /** Returns the path and reason of the first invalid term, or null. */
-export function findApprovalError({ others, ext }: Policy): readonly [string, string] | null {
+export function findApprovalError({ approvals, ext }: Policy): readonly [string, string] | null {
   if (ballotOf(ext) === 'unreadable') return ['votes', 'the terms cannot be read']
   if (endorserOf(ext) === 'unreadable') return ['endorse', 'the key cannot be read']
-  const { votesNeedPpm, votesWithinMs } = others
+  const { votesNeedPpm, votesWithinMs } = approvals
   if (votesNeedPpm === 0) return null
   const isInRange = votesWithinMs >= MINUTE && votesWithinMs <= 90 * DAY
   return isInRange ? null : ['votes.within', 'must be between 1 minute and 90 days']

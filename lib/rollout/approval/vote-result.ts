@@ -53,8 +53,8 @@ export function checkVotes(
   hex: string,
   policy: Policy
 ): CheckOutcome {
-  const { others, gate } = policy
-  if (others.votesNeedPpm === 0) return { ok: true, text: 'no vote required' }
+  const { approvals, gate } = policy
+  if (approvals.votesNeedPpm === 0) return { ok: true, text: 'no vote required' }
   // Do not recount after completion: the voters' slots may no longer exist.
   if (pool.verdicts(hex).tag === 'completed')
     return { ok: true, text: 'the fleet has completed it' }
@@ -70,7 +70,7 @@ export function checkVotes(
 
 /** A lost vote ends the rollout, so that it does not block the next release. */
 export function isVotedDown(context: VoteContext, hex: string, policy: Policy): boolean {
-  const votes = policy.others.votesNeedPpm === 0 ? null : context.pool.votes(hex)
+  const votes = policy.approvals.votesNeedPpm === 0 ? null : context.pool.votes(hex)
   if (votes === null || context.pool.isOpen || context.nowMs <= votes.endMs) return false
   return !checkVotes(context, hex, policy).ok
 }
@@ -81,17 +81,17 @@ export function nextVoteChangeMs(
   hex: string,
   policy: Policy
 ): number | null {
-  const votes = policy.others.votesNeedPpm === 0 ? null : pool.votes(hex)
+  const votes = policy.approvals.votesNeedPpm === 0 ? null : pool.votes(hex)
   if (votes === null) return null
   const deadlines = [votes.endMs + 1, votes.endMs + policy.gate.openHoldMs + 1]
   return deadlines.find((atMs) => atMs > nowMs) ?? null
 }
 
-export function voteThresholds({ others, ext }: Policy): VoteThresholds {
+export function voteThresholds({ approvals, ext }: Policy): VoteThresholds {
   const ballot = ballotOf(ext)
   return {
-    needPpm: others.votesNeedPpm,
-    againstPpm: others.votesAgainstPpm,
+    needPpm: approvals.votesNeedPpm,
+    againstPpm: approvals.votesAgainstPpm,
     turnoutPpm: typeof ballot === 'string' ? 0 : ballot.turnoutPpm
   }
 }

@@ -202,7 +202,7 @@ export function checkAttestations(
   const { artifacts, policy } = known.body
   const need = Math.max(
     input.trustState.trust?.body.roles.find(({ role }) => role === ROLE.build)?.threshold ?? 0,
-    policy.others.attest,
+    policy.approvals.attest,
     input.attest
   )
   const index = artifactIndex(artifacts, input.platform)

@@ -169,14 +169,14 @@ function lateTurn({ facts, input, wakeup }: RolloutContext, run: Run | null): Tu
     { lottery, stage: bands.list.length, nodeKey: input.self.nodeKey },
     windowMs
   )
-  const jitter = wakeup.reached((run?.learnedMs ?? 0) + delay)
+  const isJitterOver = wakeup.reached((run?.learnedMs ?? 0) + delay)
   return {
-    place: true,
-    shadow: true,
-    jitter,
+    isAdmitted: true,
+    isSoloWaitOver: true,
+    isJitterOver,
     text: () => 'late joiner',
-    counted: false,
-    underHold: false
+    isCounted: false,
+    isAllowedUnderHold: false
   }
 }
 

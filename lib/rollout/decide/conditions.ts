@@ -183,7 +183,7 @@ function eligibilityConditions(context: RolloutContext): ConditionResults {
   const { artifacts, channel } = facts.known.body
   const offer = selectArtifact(artifacts, self.platform)
   const hasTree = result(offer.artifact !== null, offer.text)
-  const { requires, selector } = policy.who
+  const { requires, selector } = policy.targeting
   const isNewEnough = requires.daemon === '' || isAtLeast(self.daemon ?? '', requires.daemon)
   const supportsProtocol =
     requires.protoLow <= wireVersions.high && requires.protoHigh >= wireVersions.low
@@ -209,13 +209,13 @@ function eligibilityConditions(context: RolloutContext): ConditionResults {
 }
 
 /** Reports a schema mismatch from the policy, before the tree is downloaded. */
-function schemaMismatchText({ who }: Policy, schema: number | null): string {
-  return `requires state schema ${who.requires.schemas.join(', ')}, this node has ${schema}`
+function schemaMismatchText({ targeting }: Policy, schema: number | null): string {
+  return `requires state schema ${targeting.requires.schemas.join(', ')}, this node has ${schema}`
 }
 
 /** Describes the release's daemon requirements. A protocol mismatch takes priority. */
-function requiredText({ who }: Policy, supportsProtocol: boolean): string {
-  const { daemon, protoLow, protoHigh } = who.requires
+function requiredText({ targeting }: Policy, supportsProtocol: boolean): string {
+  const { daemon, protoLow, protoHigh } = targeting.requires
   if (!supportsProtocol) return `requires gossip protocol ${protoLow} to ${protoHigh}`
   return daemon === '' ? 'nothing required' : `requires daemon ${daemon}`
 }
@@ -225,10 +225,10 @@ function requiredText({ who }: Policy, supportsProtocol: boolean): string {
  * because a failure could then be caused by either (S82).
  */
 function eraCondition({ input, facts, wakeup }: RolloutContext): Omit<Condition, 'id'> {
-  const { who, time } = facts.rollout.policy
+  const { targeting, time } = facts.rollout.policy
   const active = input.self.eras?.active ?? []
   const nextMs = input.self.eras?.nextMs ?? null
-  const missing = who.requires.eras.filter((name) => !active.includes(name))
+  const missing = targeting.requires.eras.filter((name) => !active.includes(name))
   if (missing.length > 0) return result(false, `requires era ${missing.join(', ')} to be active`)
   const isNear = nextMs !== null && nextMs <= input.nowMs + time.trialMs
   if (isNear && !wakeup.reached(nextMs)) return result(false, 'an era would begin during its trial')
@@ -262,15 +262,19 @@ function fleetConditions(
     return { place: after, shadow: after, gate: after, jitter, ready }
   }
   if (run === null || turn === null) return { ready }
-  const evidence = facts.rollout.bands.small || turn.underHold ? [] : evidenceToHold(context, run)
+  const evidence =
+    facts.rollout.bands.small || turn.isAllowedUnderHold ? [] : evidenceToHold(context, run)
   const reasons = [...suspensionReasons(context), ...evidence]
   const isNow = includesId(facts.id, input.self.appliedNow ?? [])
   // A stalled rollout does not block `apply --now`.
   const isStopped = ['pending-halt', 'halted', 'stalled', 'ended'].includes(run.phase)
   const isBlocked = isStopped && !(isNow && run.phase === 'stalled')
   return {
-    place: result(turn.place, turn.text()),
-    shadow: result(turn.shadow && (isNow || run.phase !== 'shadow'), shadowText(context, run)),
+    place: result(turn.isAdmitted, turn.text()),
+    shadow: result(
+      turn.isSoloWaitOver && (isNow || run.phase !== 'shadow'),
+      shadowText(context, run)
+    ),
     gate: result(reasons.length === 0 && !isBlocked, [run.phase, ...reasons].join(': ')),
     jitter: delayCondition(context, run, turn),
     ready
@@ -284,7 +288,7 @@ function delayCondition(
 ): Omit<Condition, 'id'> {
   const isOver = isOwnDelayOver(context, run)
   return result(
-    turn.jitter && isOver,
+    turn.isJitterOver && isOver,
     isOver ? (turn.delay ?? 'random delay') : 'local random delay'
   )
 }

@@ -36,10 +36,10 @@ export function chooseLiveAction(state: DecisionState, facts: ReleaseFacts): Cho
   const chosen = actionForRelease(state, facts, { mode: 'live', turn })
   // In a small plan a node with a host fault enrols in order to withdraw, so that nobody waits.
   const mustWithdraw =
-    facts.rollout.bands.small && run.phase === 'filling' && turn.counted && hasHostFault(context)
+    facts.rollout.bands.small && run.phase === 'filling' && turn.isCounted && hasHostFault(context)
   if (chosen.act.tag === 'upgrade' || mustWithdraw) {
     const stage = position.stage ?? run.stage
-    const counted = turn.counted && !isTreated(run) && !isExcludedFromArms(context)
+    const counted = turn.isCounted && !isTreated(run) && !isExcludedFromArms(context)
     const enrolled = counted
       ? enrol(context, run, { arm: 'treated', stage, position })
       : { run: isTreated(run) ? run : enrolSilently(run, stage, builder.input.nowMs), evidence: [] }

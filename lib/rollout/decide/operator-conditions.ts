@@ -34,12 +34,12 @@ const consents = ['none', 'notify', 'ask'] as const
 export function evaluateOperatorConditions(context: RolloutContext, first: boolean): Results {
   const { input, facts } = context
   const { self } = input
-  const { how } = facts.rollout.policy
+  const { mode } = facts.rollout.policy
   const operator = self.operatorPolicy ?? defaultOperatorPolicy
   const isApplied = includesId(facts.id, [...self.applied, ...(self.appliedNow ?? [])])
-  const levelIndex = Math.min(levels.indexOf(self.level), levels.indexOf(how.level))
+  const levelIndex = Math.min(levels.indexOf(self.level), levels.indexOf(mode.level))
   const level = levels[levelIndex] ?? 'notify'
-  const consentIndex = Math.max(consents.indexOf(operator.consent), consents.indexOf(how.consent))
+  const consentIndex = Math.max(consents.indexOf(operator.consent), consents.indexOf(mode.consent))
   const consent = isManual(context) ? 'ask' : (consents[consentIndex] ?? 'ask')
   const isSkipped = includesId(facts.id, self.skipped)
   const holdText = operator.holdText === '' ? 'on hold' : `on hold: ${operator.holdText}`
@@ -116,10 +116,10 @@ export function mayExceedMaxPause(input: DecideInput, release: Bytes): boolean {
     ? findLiveRelease(input, releases)
     : releases.find(({ id }) => equal(id, release))
   if (!facts) return false
-  const { how, time } = facts.rollout.policy
+  const { mode, time } = facts.rollout.policy
   const { windows } = self.operatorPolicy ?? defaultOperatorPolicy
   const isApplied = includesId(facts.id, [...self.applied, ...(self.appliedNow ?? [])])
-  return isApplied || how.urgent || time.windows.length + windows.length > 0
+  return isApplied || mode.urgent || time.windows.length + windows.length > 0
 }
 
 /** False if a pin, skip, requirement, selector or barrier rules the release out for this node. */
@@ -141,7 +141,7 @@ export function isCandidateRelease(input: DecideInput, facts: ReleaseFacts): boo
 
 /** Whether the release's selector matches this node's labels. */
 export function matchesSelector(input: DecideInput, { rollout }: ReleaseFacts): boolean {
-  const { selector } = rollout.policy.who
+  const { selector } = rollout.policy.targeting
   if (selector === '') return true
   const matches = parseSelector(selector)
   return matches?.(nodeLabels(input)) === true
@@ -173,11 +173,11 @@ export function isOwnDelayOver(context: RolloutContext, run: Run | null): boolea
 /** The release's and the operator's windows must both be open. An empty list is always open. */
 function checkWindows(context: RolloutContext, operator: OperatorPolicy, first: boolean): Result {
   const { input, facts, wakeup } = context
-  const { how, time } = facts.rollout.policy
+  const { mode, time } = facts.rollout.policy
   const isSkipped = includesId(facts.id, operator.skipWindow)
   // Operators can always skip their own windows, but the release's only if its policy allows.
   const isCanary = nodeLabels(input)['canary'] === 'yes'
-  const releaseWindows = isCanary || (isSkipped && (how.bypass & 1) !== 0) ? [] : time.windows
+  const releaseWindows = isCanary || (isSkipped && (mode.bypass & 1) !== 0) ? [] : time.windows
   const operatorWindows = isSkipped ? [] : operator.windows
   if (time.windows.length + operator.windows.length === 0) return result(true, 'no window')
   if (first) return result(true, 'windows do not apply to a first install')
@@ -200,7 +200,7 @@ function checkWindows(context: RolloutContext, operator: OperatorPolicy, first: 
 
 /** Urgent and critical releases skip windows and the local delay, unless the operator opts out. */
 function isExpedited({ rollout }: ReleaseFacts, { urgentWaits }: OperatorPolicy): boolean {
-  const { urgent, critical, bypass } = rollout.policy.how
+  const { urgent, critical, bypass } = rollout.policy.mode
   return !urgentWaits && (urgent || (critical && (bypass & 2) !== 0))
 }
 

@@ -59,10 +59,11 @@ export function actionForRelease(
   const conditions = once(() => listConditions(results()))
   const act: RolloutAction = { tag: 'wait', untilMs: null }
   const { busy, staged } = input.node
-  const isTurn = shadows || turn === null || (turn.place && turn.shadow && turn.jitter)
+  const isTurn =
+    shadows || turn === null || (turn.isAdmitted && turn.isSoloWaitOver && turn.isJitterOver)
   const staging = once(() => {
     // Eligible nodes prefetch ahead of their turn, after a per-node delay.
-    const isNotify = input.self.level === 'notify' || facts.rollout.policy.how.level === 'notify'
+    const isNotify = input.self.level === 'notify' || facts.rollout.policy.mode.level === 'notify'
     if (isNotify || !(isTurn || shouldPrefetch(context, run))) return null
     // A hold still allows the download; a skip or a pin to another release does not.
     const mayFetch =

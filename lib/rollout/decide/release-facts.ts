@@ -127,7 +127,7 @@ function findPolicyError({ policy, known }: Rollout): string | null {
     throw error
   }
   const { fixes } = known.body
-  const forFixed = policy.plan.stages.some(({ who }) => who === 1)
+  const forFixed = policy.plan.stages.some(({ population }) => population === 1)
   if (!policy.plan.small && forFixed !== (fixes !== null)) {
     return 'policy stages: `fixes` and stages for the nodes on the fixed release require each other'
   }

@@ -82,8 +82,8 @@ export function findLiveRelease(
  * release arrives.
  */
 function isIdle({ nowMs }: DecideInput, { rollout }: ReleaseFacts): boolean {
-  const { time, how } = rollout.policy
-  return how.level === 'notify' || (time.endAtMs > 0 && nowMs >= time.endAtMs)
+  const { time, mode } = rollout.policy
+  return mode.level === 'notify' || (time.endAtMs > 0 && nowMs >= time.endAtMs)
 }
 
 export function queuedBehind(

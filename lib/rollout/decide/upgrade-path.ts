@@ -15,11 +15,11 @@ export interface UpgradeOrigin {
 /** The barrier release that must be installed first, or null (S50). */
 export function missedBarrier(
   { trustState, running }: UpgradeOrigin,
-  { who }: Policy
+  { targeting }: Policy
 ): Waypoint | null {
   const current = running === null ? null : findHeldRelease(trustState, running)
   if (current === null) return null
-  const missed = who.barriers.find(({ release }) => {
+  const missed = targeting.barriers.find(({ release }) => {
     const barrier = findHeldRelease(trustState, release)
     return barrier === null || compareOrder(current.body, barrier.body) < 0
   })
@@ -30,8 +30,8 @@ export function missedBarrier(
  * Whether state of the `current` schema may be migratable, going by the policy alone. The policy
  * lists only source schemas, so a higher one may be the release's own.
  */
-export function canMigrateSchema({ who }: Policy, current: number | null): boolean {
-  const { schemas } = who.requires
+export function canMigrateSchema({ targeting }: Policy, current: number | null): boolean {
+  const { schemas } = targeting.requires
   if (current === null || schemas.length === 0) return true
   return schemas.includes(current) || current > Math.max(...schemas)
 }
@@ -41,7 +41,7 @@ export function checkUpgradePath(
   origin: UpgradeOrigin,
   policy: Policy
 ): Record<'barrier' | 'dead-end', CheckOutcome> {
-  const { deadends, from } = policy.who
+  const { deadends, from } = policy.targeting
   const { trustState, running } = origin
   const current = running === null ? null : findHeldRelease(trustState, running)
   const deadEnd = deadends.find(({ release }) => running !== null && equal(release, running))

@@ -10,7 +10,7 @@ export const reportersPerRolloutMax = 14_400
 
 /** A preset replaces the plan, and a policy file overrides individual values. */
 export const defaultPolicy: Policy = {
-  how: {
+  mode: {
     level: 'auto',
     critical: false,
     urgent: false,
@@ -25,13 +25,13 @@ export const defaultPolicy: Policy = {
     members: 1,
     stages: [
       {
-        who: 0,
+        population: 0,
         sharePpm: 1_000_000,
         bakeMs: 15 * MINUTE,
-        kT: 1,
-        kC: 0,
-        qT: 0,
-        qC: 0,
+        maxTreated: 1,
+        maxControls: 0,
+        minTreated: 0,
+        minControls: 0,
         approve: 0
       }
     ],
@@ -58,11 +58,11 @@ export const defaultPolicy: Policy = {
     checkpointsMs: defaultCheckpointsMs
   },
   halt: { onHalt: 'undo', undoUpToPpm: 100_000, undoSpreadMs: 10 * MINUTE },
-  others: {
+  approvals: {
     shadow: 'prefer',
-    first: 5,
-    failures: 2,
-    waitMs: HOUR,
+    minShadows: 5,
+    shadowFailuresToHalt: 2,
+    shadowWaitMs: HOUR,
     attest: 0,
     votesNeedPpm: 0,
     votesAgainstPpm: 200_000,
@@ -84,7 +84,7 @@ export const defaultPolicy: Policy = {
     windows: [],
     endOfLifeMs: 0
   },
-  who: {
+  targeting: {
     selector: '',
     from: null,
     barriers: [],

@@ -13,11 +13,11 @@ export interface PlanCensus {
 
 /** A stage before its quotas are computed. */
 export interface StageDraft {
-  readonly who: number
+  readonly population: number
   readonly sharePpm: number
   readonly bakeMs: number
-  readonly kT: number
-  readonly kC: number
+  readonly maxTreated: number
+  readonly maxControls: number
   readonly approve: number
 }
 
@@ -40,7 +40,7 @@ export function compilePlan(preset: Preset, census: PlanCensus): Policy {
   if (preset === 'small') return smallPolicy(nodes, defaultPolicy)
   if (preset === 'fast') return fastPolicy(nodes)
   if (preset === 'urgent') {
-    const urgent = { ...defaultPolicy, how: { ...defaultPolicy.how, urgent: true } }
+    const urgent = { ...defaultPolicy, mode: { ...defaultPolicy.mode, urgent: true } }
     if (nodes <= smallNodesMax) return smallPolicy(nodes, urgent)
     return stagedPolicy(
       urgent,
@@ -63,13 +63,13 @@ export function isFastPlan({ time }: Policy): boolean {
 
 /** For trials and staging: the usual order and gate, with seconds to observe and no shadows. */
 function fastPolicy(nodes: number): Policy {
-  const { gate, halt, others, time } = defaultPolicy
+  const { gate, halt, approvals, time } = defaultPolicy
   const checkpointsMs = [2, 5, 10, 30, 60].map((seconds) => seconds * SECOND)
   const base: Policy = {
     ...defaultPolicy,
     gate: { ...gate, checkpointsMs, windowsOpenMs: 2 * SECOND, settleMs: SECOND },
     halt: { ...halt, undoSpreadMs: 2 * SECOND },
-    others: { ...others, shadow: 'off' },
+    approvals: { ...approvals, shadow: 'off' },
     time: { ...time, reportMs: 30 * SECOND, trialMs: 20 * SECOND }
   }
   if (nodes <= smallNodesMax) return smallPolicy(nodes, base)
@@ -89,14 +89,15 @@ export function withQuotas(
 ): readonly Stage[] {
   return drafts.map((draft, i) => {
     // The number of nodes on the broken release is unknown at signing, so these have no quota.
-    if (draft.who === 1) return { ...draft, qT: 0, qC: 0 }
+    if (draft.population === 1) return { ...draft, minTreated: 0, minControls: 0 }
     const previous = drafts[i - 1]
-    const low = previous === undefined || previous.who !== draft.who ? 0 : previous.sharePpm
+    const low =
+      previous === undefined || previous.population !== draft.population ? 0 : previous.sharePpm
     const high = reach(draft.sharePpm, low, nodes, holdBackPpm)
     const drawn = (ppm: number) => Math.floor((nodes * Math.max(0, ppm)) / PPM)
     const treated = drawn(high - low)
-    const qT = Math.min(treated, treatedQuota(draft.kT, treated))
-    return { ...draft, qT, qC: quota(draft.kC, drawn(PPM - high), 3) }
+    const minTreated = Math.min(treated, treatedQuota(draft.maxTreated, treated))
+    return { ...draft, minTreated, minControls: quota(draft.maxControls, drawn(PPM - high), 3) }
   })
 }
 
@@ -134,16 +135,23 @@ export function withFixStages(drafts: readonly StageDraft[]): readonly StageDraf
   const [first] = drafts
   const later = drafts[1] ?? first
   if (first === undefined || later === undefined) return drafts
-  const fixStages = [PPM / 4, PPM].map((sharePpm) => ({ ...later, who: 1, sharePpm, approve: 0 }))
-  const all = [...fixStages, ...drafts.map((draft) => ({ ...draft, who: 0 }))]
+  const fixStages = [PPM / 4, PPM].map((sharePpm) => ({
+    ...later,
+    population: 1,
+    sharePpm,
+    approve: 0
+  }))
+  const all = [...fixStages, ...drafts.map((draft) => ({ ...draft, population: 0 }))]
   // Stay within the reporter limit by taking controls from the last stages, which need them least.
-  let excess = all.reduce((sum, { kT, kC }) => sum + kT + kC, 0) - reportersPerRolloutMax
+  let excess =
+    all.reduce((sum, { maxTreated, maxControls }) => sum + maxTreated + maxControls, 0) -
+    reportersPerRolloutMax
   return all
     .toReversed()
     .map((draft) => {
-      const reduction = Math.max(0, Math.min(excess, Math.floor(draft.kC / 3)))
+      const reduction = Math.max(0, Math.min(excess, Math.floor(draft.maxControls / 3)))
       excess -= reduction
-      return { ...draft, kC: draft.kC - reduction }
+      return { ...draft, maxControls: draft.maxControls - reduction }
     })
     .toReversed()
 }
@@ -151,7 +159,7 @@ export function withFixStages(drafts: readonly StageDraft[]): readonly StageDraf
 /** Adapts a compiled policy for a release that `fixes` another. Small plans are unchanged. */
 export function withFixes(policy: Policy): Policy {
   const { plan } = policy
-  if (plan.small || plan.stages.some(({ who }) => who === 1)) return policy
+  if (plan.small || plan.stages.some(({ population }) => population === 1)) return policy
   const stages = withQuotas(withFixStages(plan.stages), plan.nodes, plan.holdBackPpm)
   return { ...policy, plan: { ...plan, stages } }
 }
@@ -171,11 +179,11 @@ function standardStages(nodes: number): readonly StageDraft[] {
   // Below 3,000 nodes, more controls compensate for fewer treated nodes.
   const controls = (i: number) => (nodes >= 3_000 ? 600 : i < 2 ? 1_800 : 400)
   return standardShares().map((sharePpm, i) => ({
-    who: 0,
+    population: 0,
     sharePpm,
     bakeMs: i === 0 ? 6 * HOUR : HOUR,
-    kT: 200,
-    kC: controls(i),
+    maxTreated: 200,
+    maxControls: controls(i),
     approve: 0
   }))
 }
@@ -189,11 +197,11 @@ function shortStages(nodes: number, bakes: { readonly firstMs: number; readonly 
   const isFullSample = nodes < fullSampleNodes
   const shares = isFullSample ? [5, 10, 15, 25, 40, 60, 80, 100] : [5, 10, 25, 50, 100]
   return shares.map((share, i): StageDraft => ({
-    who: 0,
+    population: 0,
     sharePpm: (share * PPM) / 100,
     bakeMs: i === 0 ? bakes.firstMs : bakes.laterMs,
-    kT: isFullSample ? fullSampleNodes : 600,
-    kC: isFullSample ? fullSampleNodes : 1_800,
+    maxTreated: isFullSample ? fullSampleNodes : 600,
+    maxControls: isFullSample ? fullSampleNodes : 1_800,
     approve: 0
   }))
 }
@@ -225,7 +233,16 @@ function stagedPolicy(
 /** One entry; a step bakes until its report at checkpoint 1. Few nodes may all fetch at once. */
 export function smallPolicy(nodes: number, base: Policy): Policy {
   const bakeMs = base.gate.checkpointsMs[1] ?? 15 * MINUTE
-  const stage = { who: 0, sharePpm: PPM, bakeMs, kT: nodes, kC: 0, qT: 0, qC: 0, approve: 0 }
+  const stage = {
+    population: 0,
+    sharePpm: PPM,
+    bakeMs,
+    maxTreated: nodes,
+    maxControls: 0,
+    minTreated: 0,
+    minControls: 0,
+    approve: 0
+  }
   return {
     ...base,
     plan: { ...base.plan, nodes, small: true, members: nodes, stages: [stage], prefetchMs: 0 }

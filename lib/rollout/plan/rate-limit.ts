@@ -30,7 +30,8 @@ export function withRateLimit(policy: Policy, perMinute: number): Policy {
     rejectField('rate.perMinute', 'plan small upgrades nodes in turn: remove this field')
   const stages = plan.stages.map((stage, i) => {
     const previous = plan.stages[i - 1]
-    const low = previous === undefined || previous.who !== stage.who ? 0 : previous.sharePpm
+    const low =
+      previous === undefined || previous.population !== stage.population ? 0 : previous.sharePpm
     const nodes = Math.ceil((plan.nodes * (stage.sharePpm - low)) / PPM)
     const bakeMs = Math.max(stage.bakeMs, Math.ceil((nodes * MINUTE) / perMinute))
     if (bakeMs > bakeMsMax) {

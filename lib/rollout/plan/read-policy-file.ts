@@ -69,10 +69,10 @@ export function readPolicyFile(
   const metrics = gateFile.get('metrics', [], readMetrics)
   const analysis = readAnalysis(file.section('analysis'), metrics)
   const strata = gateFile.get('strata', [], readStrata)
-  const control = gateFile.get('control', base.how.control, oneOf(['observe', 'sham-restart']))
+  const control = gateFile.get('control', base.mode.control, oneOf(['observe', 'sham-restart']))
   const gate = readGate(gateFile, base)
   const stops = file.get('extraStop', [], readStops)
-  const draft = { ...base, how: { ...readHow(file, base), control }, gate }
+  const draft = { ...base, mode: { ...readMode(file, base), control }, gate }
   const listed = readPlan(file, draft, {
     nodes: census.nodes,
     custom: preset === 'custom',
@@ -82,13 +82,13 @@ export function readPolicyFile(
   const plain: Policy = {
     ...policy,
     halt: readHalt(file, base),
-    others: readOthers(file, base),
+    approvals: readOthers(file, base),
     time: readTime(file, { ...base, gate }, parseTime),
-    who: readTargeting(file, base, find),
+    targeting: readTargeting(file, base, find),
     health: readHealth(file.section('health'), base)
   }
-  const approval = readApprovalTerms(file, plain.others, plain.plan.nodes)
-  const { selector } = plain.who
+  const approval = readApprovalTerms(file, plain.approvals, plain.plan.nodes)
+  const { selector } = plain.targeting
   if (selector !== '' && plain.plan.small) {
     rejectField('selector', 'plan small includes every member: use plan short, or set `stages`')
   }
@@ -118,21 +118,21 @@ function readChannel(value: unknown, path: string): string | null {
 
 const readKind = oneOf<'params' | 'code' | 'stateful'>(['params', 'code', 'stateful'])
 
-function readHow(file: Section, base: Policy): Policy['how'] {
-  const { how } = base
+function readMode(file: Section, base: Policy): Policy['mode'] {
+  const { mode } = base
   const bypass = file.section('bypass')
   const bit = (key: string, value: number) =>
-    bypass.get(key, (how.bypass & value) !== 0, readFlag) ? value : 0
+    bypass.get(key, (mode.bypass & value) !== 0, readFlag) ? value : 0
   const bits = bit('manual', 1) + bit('critical', 2)
   bypass.end()
   return {
-    level: file.get('level', how.level, oneOf(['notify', 'stage', 'auto'])),
-    critical: file.get('critical', how.critical, readFlag),
-    urgent: file.get('urgent', how.urgent, readFlag),
-    consent: file.get('consent', how.consent, oneOf(['none', 'notify', 'ask'])),
-    order: file.get('order', how.order, oneOf(['leastResponsible', 'random'])),
+    level: file.get('level', mode.level, oneOf(['notify', 'stage', 'auto'])),
+    critical: file.get('critical', mode.critical, readFlag),
+    urgent: file.get('urgent', mode.urgent, readFlag),
+    consent: file.get('consent', mode.consent, oneOf(['none', 'notify', 'ask'])),
+    order: file.get('order', mode.order, oneOf(['leastResponsible', 'random'])),
     bypass: bits,
-    control: how.control
+    control: mode.control
   }
 }
 
@@ -186,16 +186,16 @@ function readHalt(file: Section, base: Policy): Policy['halt'] {
   }
 }
 
-function readOthers(file: Section, base: Policy): Policy['others'] {
-  const { others } = base
+function readOthers(file: Section, base: Policy): Policy['approvals'] {
+  const { approvals } = base
   const shadow = file.section('shadow')
-  const result: Policy['others'] = {
-    ...others,
-    shadow: shadow.get('policy', others.shadow, oneOf(['off', 'prefer', 'require'])),
-    first: shadow.get('first', others.first, readCount),
-    failures: shadow.get('failures', others.failures, readCount),
-    waitMs: shadow.get('wait', others.waitMs, readDuration),
-    attest: file.get('attest', others.attest, (value, path) =>
+  const result: Policy['approvals'] = {
+    ...approvals,
+    shadow: shadow.get('policy', approvals.shadow, oneOf(['off', 'prefer', 'require'])),
+    minShadows: shadow.get('first', approvals.minShadows, readCount),
+    shadowFailuresToHalt: shadow.get('failures', approvals.shadowFailuresToHalt, readCount),
+    shadowWaitMs: shadow.get('wait', approvals.shadowWaitMs, readDuration),
+    attest: file.get('attest', approvals.attest, (value, path) =>
       value === 'trust' ? 0 : readCount(value, path)
     )
   }

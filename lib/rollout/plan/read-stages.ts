@@ -28,7 +28,7 @@ export function readPlan(
   const listed = file.get<readonly unknown[]>('stages', [], readList)
   const custom = options.custom || listed.length > 0
   const prefetchMs =
-    custom && !base.how.urgent ? defaultPrefetchMs(options.nodes) : base.plan.prefetchMs
+    custom && !base.mode.urgent ? defaultPrefetchMs(options.nodes) : base.plan.prefetchMs
   const plan = {
     ...base.plan,
     holdBackPpm: file.get('holdBack', base.plan.holdBackPpm, readShare),
@@ -42,8 +42,8 @@ export function readPlan(
     return smallPolicy(base.plan.members, { ...base, plan })
   }
   const reporters = new Section(file.take('gate') ?? {}, 'gate')
-  const kT = reporters.get('treated', null, readCount)
-  const kC = reporters.get('controls', null, readCount)
+  const maxTreated = reporters.get('treated', null, readCount)
+  const maxControls = reporters.get('controls', null, readCount)
   const drafts: readonly StageDraft[] = custom
     ? listed.map((entry, i) => readStage(new Section(entry, `stages[${i}]`), options.nodes))
     : base.plan.stages
@@ -55,12 +55,13 @@ export function readPlan(
   }
   const counted = drafts.map((draft, i) => ({
     ...draft,
-    kT: kT ?? draft.kT,
-    kC: kC ?? draft.kC,
+    maxTreated: maxTreated ?? draft.maxTreated,
+    maxControls: maxControls ?? draft.maxControls,
     bakeMs: (custom ? null : bakes?.[Math.min(i, bakes.length - 1)]) ?? draft.bakeMs
   }))
   const nodes = Math.max(1, options.nodes)
-  const drafted = fixes && !counted.some(({ who }) => who === 1) ? withFixStages(counted) : counted
+  const drafted =
+    fixes && !counted.some(({ population }) => population === 1) ? withFixStages(counted) : counted
   const stages = withQuotas(drafted, nodes, plan.holdBackPpm)
   return { ...base, plan: { ...plan, nodes, small: false, members: 0, stages } }
 }
@@ -75,11 +76,11 @@ function readStage(entry: Section, nodes: number): StageDraft {
     rejectField(entry.at('count'), `must be between 1 and the fleet size, ${nodes}`)
   }
   const stage = {
-    who: 0,
+    population: 0,
     sharePpm: share ?? Math.ceil(((count ?? 0) * PPM) / nodes),
     bakeMs: entry.get('bake', 60 * MINUTE, readDuration),
-    kT: 200,
-    kC: 600,
+    maxTreated: 200,
+    maxControls: 600,
     approve: entry.get('approve', 0, readApprove)
   }
   rejectKeys(entry, {

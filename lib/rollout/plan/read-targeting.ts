@@ -21,7 +21,7 @@ export const rejectReleaseLookup: FindRelease = (reference) =>
 const waypointsMax = 16
 
 /** Reads requirements, selector, `from` range, barriers and dead ends. */
-export function readTargeting(file: Section, base: Policy, find: FindRelease): Policy['who'] {
+export function readTargeting(file: Section, base: Policy, find: FindRelease): Policy['targeting'] {
   const requires = file.section('requires')
   const [protoLow, protoHigh] = requires.get('protocol', [1, 255] as const, readRange)
   const daemon = requires.get('daemon', '', readText)
@@ -42,12 +42,12 @@ export function readTargeting(file: Section, base: Policy, find: FindRelease): P
     from: readFrom(file, find),
     barriers: file.get('barriers', [], (value, path) => readWaypoints(value, path, find)),
     deadends: file.get('deadends', [], (value, path) => readWaypoints(value, path, find)),
-    requires: { ...base.who.requires, daemon, protoLow, protoHigh, eras }
+    requires: { ...base.targeting.requires, daemon, protoLow, protoHigh, eras }
   }
 }
 
 /** Reads `{ min, max }`: the range of releases that may upgrade to this one. */
-function readFrom(file: Section, find: FindRelease): Policy['who']['from'] {
+function readFrom(file: Section, find: FindRelease): Policy['targeting']['from'] {
   const from = file.section('from')
   const order = (key: 'min' | 'max'): OrderBound | null =>
     from.get<OrderBound | null>(key, null, (value, path) => find(readText(value, path)).order)

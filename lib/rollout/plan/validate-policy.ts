@@ -28,21 +28,21 @@ const reportersPerStageMax = 3_200
 export function checkPolicy(policy: Policy, kind: Release['kind'] = 'code'): void {
   checkPlan(policy.plan)
   checkGate(policy.gate)
-  const { halt, others, time, how } = policy
+  const { halt, approvals, time, mode } = policy
   checkShare('undoUpTo', halt.undoUpToPpm, 0, 100_000)
   checkDuration('undoSpread', halt.undoSpreadMs, 0, DAY)
-  checkRange('shadow.first', others.first, 1, 64)
-  checkRange('shadow.failures', others.failures, 1, others.first)
-  checkDuration('shadow.wait', others.waitMs, 0, 14 * DAY)
+  checkRange('shadow.first', approvals.minShadows, 1, 64)
+  checkRange('shadow.failures', approvals.shadowFailuresToHalt, 1, approvals.minShadows)
+  checkDuration('shadow.wait', approvals.shadowWaitMs, 0, 14 * DAY)
   checkDuration('deadlines.report', time.reportMs, 1, 14 * DAY)
   checkDuration('deadlines.start', time.startMs, 1, DAY)
   for (const name of ['downloadMs', 'migrateMs', 'shadowMs', 'trialMs'] as const) {
     checkDuration(`deadlines.${name.slice(0, -2)}`, time[name], 0, 14 * DAY)
   }
   checkRange('retry.host', time.retryHost, 0, 10)
-  const { protoLow, protoHigh } = policy.who.requires
+  const { protoLow, protoHigh } = policy.targeting.requires
   checkRange('requires.protocol', protoLow, 1, protoHigh)
-  if (how.control !== 'observe') {
+  if (mode.control !== 'observe') {
     const reason = policy.plan.small
       ? 'plan small has no controls'
       : 'a params release does not restart nodes'
@@ -54,7 +54,7 @@ export function checkPolicy(policy: Policy, kind: Release['kind'] = 'code'): voi
     checkRange(`windows[${i}].start`, startMinute, 0, 24 * 60 - 1)
     checkDuration(`windows[${i}].length`, lengthMs, 10 * MINUTE, 7 * DAY)
   })
-  const { selector } = policy.who
+  const { selector } = policy.targeting
   if (selector !== '' && parseSelector(selector) === null) failUnsupported('selector', selector)
   checkExtensions(policy)
 }
@@ -115,7 +115,7 @@ function checkPlan(plan: Policy['plan']): void {
   plan.stages.forEach((stage, i) => {
     checkStage(stage, i, plan.small)
     checkStageOrder(stage, previous, i)
-    total += stage.kT + stage.kC
+    total += stage.maxTreated + stage.maxControls
     previous = stage
   })
   if (total > reportersPerRolloutMax) {
@@ -130,25 +130,30 @@ function checkStage(stage: Stage, i: number, small: boolean): void {
   const path = `stages[${i}]`
   checkShare(`${path}.share`, stage.sharePpm, 1, PPM)
   checkDuration(`${path}.bake`, stage.bakeMs, SECOND, 14 * DAY)
-  checkRange(`${path}.who`, stage.who, 0, 1)
+  checkRange(`${path}.population`, stage.population, 0, 1)
   checkRange(`${path}.approve`, stage.approve, 0, 2)
   if (small) {
-    checkRange(`${path}.treated`, stage.kT, 1, 1_000)
-    checkRange(`${path}.controls`, stage.kC, 0, 0)
+    checkRange(`${path}.treated`, stage.maxTreated, 1, 1_000)
+    checkRange(`${path}.controls`, stage.maxControls, 0, 0)
     return
   }
-  checkRange(`${path}.treated`, stage.kT, 25, 2_400)
-  checkRange(`${path}.controls`, stage.kC, 25, 2_400)
-  checkRange(`${path}.treated + controls`, stage.kT + stage.kC, 50, reportersPerStageMax)
-  checkRange(`${path}.qT`, stage.qT, 0, stage.kT)
-  checkRange(`${path}.qC`, stage.qC, 0, stage.kC)
+  checkRange(`${path}.treated`, stage.maxTreated, 25, 2_400)
+  checkRange(`${path}.controls`, stage.maxControls, 25, 2_400)
+  checkRange(
+    `${path}.treated + controls`,
+    stage.maxTreated + stage.maxControls,
+    50,
+    reportersPerStageMax
+  )
+  checkRange(`${path}.minTreated`, stage.minTreated, 0, stage.maxTreated)
+  checkRange(`${path}.minControls`, stage.minControls, 0, stage.maxControls)
 }
 
 /** Shares must rise within a cohort. The fixed release's cohort comes first and ends at 100 %. */
 function checkStageOrder(stage: Stage, previous: Stage | null, i: number): void {
   if (previous === null) return
   const path = `stages[${i}].share`
-  if (previous.who === stage.who) {
+  if (previous.population === stage.population) {
     if (stage.sharePpm <= previous.sharePpm) {
       fail(
         path,
@@ -157,8 +162,8 @@ function checkStageOrder(stage: Stage, previous: Stage | null, i: number): void 
     }
     return
   }
-  if (previous.who < stage.who)
-    fail(`stages[${i}].who`, 'stages for the nodes on the fixed release must come first')
+  if (previous.population < stage.population)
+    fail(`stages[${i}].population`, 'stages for the nodes on the fixed release must come first')
   if (previous.sharePpm !== PPM) fail(path, 'the preceding stages must end at 100 %')
 }
 

@@ -29,5 +29,5 @@ export function allowsRetry({ facts }: RolloutContext): boolean {
   if (bands.small) return true
   const first = bands.list[0]
   if (first === undefined || policy.gate.failFast === 'off') return false
-  return Math.min(first.kT * PPM, bands.nodes * first.widthPpm) <= 4 * PPM
+  return Math.min(first.maxTreated * PPM, bands.nodes * first.widthPpm) <= 4 * PPM
 }

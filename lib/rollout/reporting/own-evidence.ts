@@ -115,10 +115,14 @@ function reporterRole(
   if (band === undefined || !mayReport(context, options)) return 'none'
   const rank = reporterRank(facts.rollout.lottery, stage, input.self.nodeKey)
   const place = { stage, arm, stratum: position.stratum, rank }
-  const isBelow = rank < (arm === 'treated' ? band.lineT : band.lineC)
+  const isBelow = rank < (arm === 'treated' ? band.treatedCutoff : band.controlCutoff)
   if (isBelow && input.pool.lacksReport(facts.hex, place)) return 'reporter'
-  const [k, more] = arm === 'treated' ? [band.kT, band.moreT] : [band.kC, band.moreC]
-  const isReserve = more > k && rank < (arm === 'treated' ? band.lineMoreT : band.lineMoreC)
+  const [k, more] =
+    arm === 'treated'
+      ? [band.maxTreated, band.maxTreatedOnHold]
+      : [band.maxControls, band.maxControlsOnHold]
+  const isReserve =
+    more > k && rank < (arm === 'treated' ? band.treatedCutoffOnHold : band.controlCutoffOnHold)
   return isReserve ? 'reserve' : 'none'
 }
 
@@ -132,8 +136,11 @@ function mayReport(context: RolloutContext, { arm, stage, position }: EnrolmentR
   if (seat.issuedMs >= rollout.reportersBeforeMs) return false
   // Peers know only the certified tier, so a node delayed by a higher local tier is not counted.
   return (
-    armOf(rollout.bands, stage, { u, who: populationOf(stratum), lag: stageLag(rollout, seat) }) ===
-    arm
+    armOf(rollout.bands, stage, {
+      u,
+      population: populationOf(stratum),
+      lag: stageLag(rollout, seat)
+    }) === arm
   )
 }
 

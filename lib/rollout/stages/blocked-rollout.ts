@@ -52,7 +52,7 @@ function isLastNode(context: RolloutContext, run: Run, queued: readonly ReleaseF
 
 /** A plan that requires a shadow waits for one indefinitely. */
 function isShadowOverdue({ facts, wakeup }: RolloutContext, run: Run): boolean {
-  return wakeup.reached(run.startMs + facts.rollout.policy.others.waitMs)
+  return wakeup.reached(run.startMs + facts.rollout.policy.approvals.shadowWaitMs)
 }
 
 /** Whether all turns of a stage have passed, and only offline nodes could complete its quota. */

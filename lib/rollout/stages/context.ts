@@ -107,7 +107,7 @@ function scheduleRecheck({ input, facts, wakeup }: RolloutContext): false {
 /** Shares of the fleet in both arms of a stage, tiers taken into account, in ppm. */
 export function armsAt({ input, facts }: RolloutContext, band: Band): ReturnType<typeof armShares> {
   const { bands, policy } = facts.rollout
-  return armShares(bands, band, policy.how.order === 'random' ? noTiers : input.pool.tiers())
+  return armShares(bands, band, policy.mode.order === 'random' ? noTiers : input.pool.tiers())
 }
 
 /** Whether local evidence is nearly complete, by peers' listings and by expected stage sizes. */
@@ -128,11 +128,11 @@ export function isCovered(context: RolloutContext, run: Run): boolean {
     const isTiny = nodes * treatedPpm <= tinyNodes * PPM
     // An empty stage may have been skipped before its controls enrolled.
     if (have === undefined || (isTiny && have.treated === 0)) return isTiny
-    const expected = Math.min(band.kT, (nodes * treatedPpm) / PPM)
+    const expected = Math.min(band.maxTreated, (nodes * treatedPpm) / PPM)
     return (
       (isFilled(have.treated, need, expected) ||
         isFilled(have.treated, need, countAssignedNodes(input, rollout, band.stage) ?? expected)) &&
-      isFilled(have.controls, need, Math.min(band.kC, (nodes * controlsPpm) / PPM))
+      isFilled(have.controls, need, Math.min(band.maxControls, (nodes * controlsPpm) / PPM))
     )
   })
 }
@@ -221,10 +221,10 @@ export function rolloutPosition(context: RolloutContext): RolloutPosition {
   const u = drawPosition(facts.rollout.lottery.seed, nodeKey)
   const seat = input.pool.seatOf(nodeKey)
   const stratum = stratumOf(context)
-  const random = facts.rollout.policy.how.order === 'random'
+  const random = facts.rollout.policy.mode.order === 'random'
   // A local tier above the certified one only delays the node, whose reports then do not count.
   const lag = random ? 0 : Math.max(seat?.lag ?? 0, input.self.tier)
-  const stage = stageOf(facts.rollout.bands, { u, who: populationOf(stratum), lag })
+  const stage = stageOf(facts.rollout.bands, { u, population: populationOf(stratum), lag })
   return { u, seat, stratum, stage }
 }
 
@@ -286,7 +286,7 @@ export function haltStageOf({ input, facts }: RolloutContext): number {
   const { stages } = input.pool.aggregate(facts.hex)
   let highest = 1
   for (const band of facts.rollout.bands.list) {
-    const need = Math.max(1, Math.floor(band.qT / 4))
+    const need = Math.max(1, Math.floor(band.minTreated / 4))
     if ((stages[band.stage]?.treated ?? 0) >= need) highest = band.stage
   }
   return highest

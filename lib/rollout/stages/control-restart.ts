@@ -10,7 +10,7 @@ import type { OwnEnrolment, Run } from '../decide/memory.ts'
 import { NextWakeup, suspensionReason, type RolloutContext } from './context.ts'
 
 export function restartsControls({ facts }: Pick<RolloutContext, 'facts'>): boolean {
-  return facts.rollout.policy.how.control === 'sham-restart'
+  return facts.rollout.policy.mode.control === 'sham-restart'
 }
 
 /** Why this node is excluded from both arms, or null. Decided before any treatment. */

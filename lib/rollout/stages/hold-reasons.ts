@@ -17,7 +17,9 @@ export function reasonsToWait(context: RolloutContext, run: Run): readonly strin
   if (soloReason !== null) return [soloReason]
   if (run.bakeMs === null && band !== undefined) {
     const { treated = 0, controls = 0 } = aggregate.stages[run.stage] ?? {}
-    return [`${treated} of ${band.qT} treated nodes and ${controls} of ${band.qC} controls report`]
+    return [
+      `${treated} of ${band.minTreated} treated nodes and ${controls} of ${band.minControls} controls report`
+    ]
   }
   const reasons: string[] = []
   const isHoldExpired = isOpenHoldOver(context, run)
@@ -26,7 +28,7 @@ export function reasonsToWait(context: RolloutContext, run: Run): readonly strin
   const withdrawn = treated < run.enrolledAtBake ? countWithdrawn(context, run) : 0
   const need = Math.ceil(((run.enrolledAtBake - withdrawn) * 9) / 10)
   // Nodes on a broken release never wait for proof: staying is no safer.
-  const needsProof = band?.who !== 1 && !isHoldExpired
+  const needsProof = band?.population !== 1 && !isHoldExpired
   const needsSuccess = next === undefined || (needsProof && aggregate.failed > 0)
   if (needsSuccess && aggregate.done === aggregate.failed)
     reasons.push('no node has reported success')

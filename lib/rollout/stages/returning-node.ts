@@ -43,7 +43,7 @@ export function isReportNeeded(
   position: RolloutPosition
 ): boolean {
   if (run.solo) return true
-  const quota = bandAt(context, run.stage)?.qT ?? 0
+  const quota = bandAt(context, run.stage)?.minTreated ?? 0
   return quota > 0 && isReporter(context, { arm: 'treated', stage: run.stage, position })
 }
 

@@ -26,12 +26,13 @@ type ShadowState = 'open' | 'failed' | 'passed' | 'unchecked'
  */
 function shadowState(context: RolloutContext, run: Run): ShadowState {
   const { input, facts, wakeup } = context
-  const { others } = facts.rollout.policy
+  const { approvals } = facts.rollout.policy
   const results = input.pool.shadows(facts.hex)
   if (isFailed(context, results)) return 'failed'
   const finished = results.ok + results.failed
   if (results.ok > 0 && finished >= requiredShadows(context, run)) return 'passed'
-  const isOver = wakeup.reached(run.startMs + others.waitMs) || isStageEmpty(context, run, 1)
+  const isOver =
+    wakeup.reached(run.startMs + approvals.shadowWaitMs) || isStageEmpty(context, run, 1)
   if (!isOver) return 'open'
   return results.ok > 0 ? 'passed' : 'unchecked'
 }
@@ -51,7 +52,7 @@ export function leaveShadow(
   const { nowMs } = input
   const run = applySuspension(context, previous)
   if (suspensionReason(context) !== null) return run
-  const { others, gate } = facts.rollout.policy
+  const { approvals, gate } = facts.rollout.policy
   const state = shadowState(context, run)
   if (state === 'failed') {
     // With open membership, evidence only holds for a limited time and never halts (S61).
@@ -62,7 +63,7 @@ export function leaveShadow(
   if (state === 'passed') return fill(run, 1, nowMs)
   // A late node may find that others have already started stage 1.
   const isBegun = input.pool.aggregate(facts.hex).n > 0
-  if (!isBegun && (state === 'open' || others.shadow === 'require')) return run
+  if (!isBegun && (state === 'open' || approvals.shadow === 'require')) return run
   return { ...fill(run, 1, nowMs), solo: true, unchecked: true }
 }
 
@@ -89,7 +90,7 @@ export function isShadowTurn(
 
 /** The number of settle periods until position `u` becomes eligible. */
 export function shadowTicks({ bands, policy }: Pick<Rollout, 'bands' | 'policy'>, u: bigint) {
-  let bound = (BigInt(policy.others.first) << 64n) / BigInt(bands.nodes)
+  let bound = (BigInt(policy.approvals.minShadows) << 64n) / BigInt(bands.nodes)
   let ticks = 0
   for (; bound <= u; bound *= 2n) ticks++
   return ticks
@@ -132,7 +133,7 @@ export function shadowText({ input, facts }: RolloutContext, run: Run): string {
   const { ok, failed, unable, causes } = input.pool.shadows(facts.hex)
   const causeList = causes.length === 0 ? '' : ` (${causes.join(', ')})`
   const results = `${ok} passed, ${failed} failed${causeList}, ${unable} could not run`
-  if (facts.rollout.policy.others.shadow === 'off') return 'no shadows required'
+  if (facts.rollout.policy.approvals.shadow === 'off') return 'no shadows required'
   if (run.phase === 'shadow') return `first shadows: ${results}`
   if (run.unchecked !== true) return ok > 0 ? `shadows: ${results}` : 'shadow phase finished'
   return `unchecked, no shadow passed: ${results}${run.solo ? '; one node upgrades first' : ''}`
@@ -140,7 +141,7 @@ export function shadowText({ input, facts }: RolloutContext, run: Run): string {
 
 function isFailed(context: RolloutContext, results: ShadowSummary): boolean {
   const { input, facts } = context
-  if (results.failed < facts.rollout.policy.others.failures) return false
+  if (results.failed < facts.rollout.policy.approvals.shadowFailuresToHalt) return false
   if (results.operators >= 2) return true
   const operators = new Set(
     input.pool.members(input.nowMs).map(({ key }) => input.pool.seatOf(key)?.operator)
@@ -153,5 +154,5 @@ function requiredShadows(context: RolloutContext, run: Run): number {
   const { bands, policy } = context.facts.rollout
   const expected = Math.round((bands.nodes * (bandAt(context, 1)?.widthPpm ?? PPM)) / PPM)
   const online = countOnlineNodes(context, run, 1) ?? expected
-  return Math.max(1, Math.min(policy.others.first, expected, online))
+  return Math.max(1, Math.min(policy.approvals.minShadows, expected, online))
 }

@@ -30,7 +30,7 @@ export function assignedNodes(
   stage: number
 ): readonly CensusMember[] | null {
   const members = pool.members(nowMs)
-  if (members.length >= censusMax || rollout.bands.list[stage - 1]?.who === 1) return null
+  if (members.length >= censusMax || rollout.bands.list[stage - 1]?.population === 1) return null
   const byStage = cache.get(members) ?? new Map<string, readonly CensusMember[]>()
   cache.set(members, byStage)
   const key = `${rollout.hex} ${stage}`
@@ -40,7 +40,7 @@ export function assignedNodes(
     const seat = pool.seatOf(member.key)
     const lag = seat === null ? 0 : stageLag(rollout, seat)
     const u = drawPosition(rollout.lottery.seed, member.key)
-    return armOf(rollout.bands, stage, { u, who: 0, lag }) === 'treated'
+    return armOf(rollout.bands, stage, { u, population: 0, lag }) === 'treated'
   })
   byStage.set(key, assigned)
   return assigned

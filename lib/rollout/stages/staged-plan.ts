@@ -69,7 +69,7 @@ function leaveWaiting(context: RolloutContext, run: Run): Run {
     return { ...startStage(run, verdict.stage, input.nowMs), isCatchingUp: true }
   }
   // A params release has no new program to run in a shadow.
-  const isSkipped = policy.others.shadow === 'off' || facts.known.body.kind === 'params'
+  const isSkipped = policy.approvals.shadow === 'off' || facts.known.body.kind === 'params'
   if (isSkipped) return startStage(run, 1, input.nowMs)
   return { ...run, phase: 'shadow', startMs: input.nowMs }
 }
@@ -149,7 +149,10 @@ function failFast(context: RolloutContext): boolean {
 
 export function isFailFastStage({ list, nodes }: Bands, stage: number): boolean {
   const band = list[stage - 1]
-  return band !== undefined && Math.min(band.kT * PPM, nodes * band.widthPpm) <= failFastMax * PPM
+  return (
+    band !== undefined &&
+    Math.min(band.maxTreated * PPM, nodes * band.widthPpm) <= failFastMax * PPM
+  )
 }
 
 /**
@@ -178,13 +181,13 @@ function leaveFilling(context: RolloutContext, run: Run): Run {
   const { treatedPpm } = armsAt(context, band)
   // Signed quotas assume tier 0. Nodes of higher tiers are missing from the first stages.
   const isReduced = treatedPpm < band.widthPpm
-  const qT = isReduced
-    ? Math.min(band.qT, treatedQuota(band.kT, (nodes * treatedPpm) / PPM))
-    : band.qT
+  const minTreated = isReduced
+    ? Math.min(band.minTreated, treatedQuota(band.maxTreated, (nodes * treatedPpm) / PPM))
+    : band.minTreated
   if (
     !run.solo &&
-    treated >= effectiveQuota(context, run, { qT, treated }) &&
-    controls >= band.qC
+    treated >= effectiveQuota(context, run, { minTreated, treated }) &&
+    controls >= band.minControls
   ) {
     return { ...run, phase: 'baking', bakeMs: nowMs, enrolledAtBake: treated }
   }
@@ -199,7 +202,10 @@ function leaveFilling(context: RolloutContext, run: Run): Run {
     return followMajority(context, run)
   }
   const isHalfFilled =
-    !run.solo && treated * 2 >= qT && controls * 2 >= band.qC && aggregate.failed === 0
+    !run.solo &&
+    treated * 2 >= minTreated &&
+    controls * 2 >= band.minControls &&
+    aggregate.failed === 0
   return isHalfFilled
     ? { ...run, phase: 'baking', bakeMs: nowMs, bakeTimes: 2, enrolledAtBake: treated }
     : { ...run, phase: 'stalled' }
@@ -221,13 +227,13 @@ function maySkip(context: RolloutContext, run: Run, band: Band): boolean {
 function effectiveQuota(
   context: RolloutContext,
   run: Run,
-  { qT, treated }: { readonly qT: number; readonly treated: number }
+  { minTreated, treated }: { readonly minTreated: number; readonly treated: number }
 ): number {
-  if (treated >= qT) return qT
+  if (treated >= minTreated) return minTreated
   const drawn =
     countOnlineNodes(context, run, run.stage) ??
     countAssignedNodes(context.input, context.facts.rollout, run.stage)
-  return drawn === null ? qT : Math.min(qT, Math.max(1, Math.ceil(drawn / 2)))
+  return drawn === null ? minTreated : Math.min(minTreated, Math.max(1, Math.ceil(drawn / 2)))
 }
 
 function leaveBaking(context: RolloutContext, run: Run): Run {

@@ -25,19 +25,21 @@ import { turnMs } from './staged-plan.ts'
 import type { Run } from '../decide/memory.ts'
 import { withdrawal } from '../../evidence/reports/reporter.ts'
 
-/** It is the node's turn when `place`, `shadow` and `jitter` are all true. */
+/** It is the node's turn when the first three fields are true. */
 export interface Turn {
-  readonly place: boolean
-  readonly shadow: boolean
-  readonly jitter: boolean
+  /** The rollout has reached the node's stage, or its position in the queue. */
+  readonly isAdmitted: boolean
+  /** No other node is the solo canary. */
+  readonly isSoloWaitOver: boolean
+  readonly isJitterOver: boolean
   /** The explanation for `why`. Lazy, because it is rarely read. */
   readonly text: () => string
   /** The reason for a delay beyond the normal jitter, if any. */
   readonly delay?: string
   /** The node upgrades in its assigned stage, so its reports count. */
-  readonly counted: boolean
+  readonly isCounted: boolean
   /** The node may upgrade despite a hold, to provide the evidence that resolves it. */
-  readonly underHold: boolean
+  readonly isAllowedUnderHold: boolean
 }
 
 const manualText = () => 'applied manually, out of turn; its reports are not counted'
@@ -46,30 +48,42 @@ export function evaluateTurn(context: RolloutContext, run: Run, position: Rollou
   const { input, facts } = context
   if ((input.self.appliedNow ?? []).some((id) => equal(id, facts.id))) {
     const text = manualText
-    return { place: true, shadow: true, jitter: true, text, counted: false, underHold: false }
+    return {
+      isAdmitted: true,
+      isSoloWaitOver: true,
+      isJitterOver: true,
+      text,
+      isCounted: false,
+      isAllowedUnderHold: false
+    }
   }
   return facts.rollout.bands.small ? smallTurn(context, run) : stagedTurn(context, run, position)
 }
 
 function smallTurn(context: RolloutContext, run: Run): Turn {
-  const base = { shadow: true, jitter: true, counted: !run.isCatchingUp, underHold: false }
+  const base = {
+    isSoloWaitOver: true,
+    isJitterOver: true,
+    isCounted: !run.isCatchingUp,
+    isAllowedUnderHold: false
+  }
   const enrolment = run.enrolments.find(({ arm }) => arm === 'treated')
   if (run.failedTries > 0 && run.failedMs !== null) {
     const isOver = context.wakeup.reached(run.failedMs + checkpointMs(context, 0))
     return {
       ...base,
-      place: isOver && run.phase === 'filling',
+      isAdmitted: isOver && run.phase === 'filling',
       text: () => 'waiting to retry'
     }
   }
   // A node that withdrew because of its host queues again.
   const hasWithdrawn = enrolment?.isReporter === true && enrolment.seq === withdrawal.seq
   if (enrolment !== undefined && !hasWithdrawn)
-    return { ...base, place: run.phase === 'filling', text: () => "it is this node's turn" }
+    return { ...base, isAdmitted: run.phase === 'filling', text: () => "it is this node's turn" }
   if (run.phase === 'waiting')
     return {
       ...base,
-      place: false,
+      isAdmitted: false,
       text: () => withAwaited(context, run, 'syncing with the fleet')
     }
   const progress = smallPlanProgress(context, run)
@@ -85,7 +99,7 @@ function smallTurn(context: RolloutContext, run: Run): Turn {
     const counts = `${inFlight.length + retrying.length} upgrading, ${good.length} succeeded`
     return withAwaited(context, run, `${index} ahead in the queue, ${counts}`)
   }
-  return { ...base, place: isSmallPlanTurn(context, run), text }
+  return { ...base, isAdmitted: isSmallPlanTurn(context, run), text }
 }
 
 function withAwaited(context: RolloutContext, run: Run, text: string): string {
@@ -102,27 +116,28 @@ function stagedTurn(context: RolloutContext, run: Run, position: RolloutPosition
   const { stage, u } = position
   const text = () =>
     isDelayed(context, run)
-      ? withAwaited(context, run, placeText(context, run, position))
-      : placeText(context, run, position)
+      ? withAwaited(context, run, positionText(context, run, position))
+      : positionText(context, run, position)
   const isOpen = run.phase === 'filling' || run.phase === 'baking' || run.phase === 'hold'
-  const place = isOpen && stage !== null && stage <= run.stage
+  const isAdmitted = isOpen && stage !== null && stage <= run.stage
   // Jitter applies only in the node's own stage or the one its weight allows, not to late nodes.
   const isOwn = stage === run.stage
   const hasJitter = isOwn || stageByWeight(context) === run.stage
   // A node back from a long absence may have to postpone its turn.
-  const isLater = place && isOwn && effectiveStartMs(context, run) > run.startMs
+  const isLater = isAdmitted && isOwn && effectiveStartMs(context, run) > run.startMs
   const waits = isLater && isReportNeeded(context, run, position)
   const opened = waits ? { ...run, startMs: effectiveStartMs(context, run) } : run
-  const jitter = place && (!hasJitter || context.wakeup.reached(turnMs(context, opened, run.stage)))
-  const shadow = !run.solo || isSoloTurn(context, run, u)
-  const counted = isOwn && !run.isCatchingUp && !isInQuietPeriod(context, run)
-  const underHold = counted && jitter && mayUpgradeUnderHold(context, run)
-  const turn = { place, shadow, jitter, text, counted, underHold }
+  const isJitterOver =
+    isAdmitted && (!hasJitter || context.wakeup.reached(turnMs(context, opened, run.stage)))
+  const isSoloWaitOver = !run.solo || isSoloTurn(context, run, u)
+  const isCounted = isOwn && !run.isCatchingUp && !isInQuietPeriod(context, run)
+  const isAllowedUnderHold = isCounted && isJitterOver && mayUpgradeUnderHold(context, run)
+  const turn = { isAdmitted, isSoloWaitOver, isJitterOver, text, isCounted, isAllowedUnderHold }
   const delay = waits ? describeQuietPeriod(context, run) : null
   return delay === null ? turn : { ...turn, delay }
 }
 
-function placeText(context: RolloutContext, run: Run, { stage, u }: RolloutPosition): string {
+function positionText(context: RolloutContext, run: Run, { stage, u }: RolloutPosition): string {
   const share = Number((u * 1_000n) >> 64n) / 10
   const reach = (context.facts.rollout.bands.list[run.stage - 1]?.reachPpm ?? 0) / (PPM / 100)
   const where =
@@ -147,7 +162,7 @@ function mayUpgradeUnderHold(context: RolloutContext, run: Run): boolean {
   if (band === undefined || evidenceToHold(context, run).length === 0) return false
   // After a brake or pause, continue only once the evidence has cleared (S104).
   if ((run.lapsedMs ?? null) !== null) return false
-  const maxTreated = run.reservesActive === true ? band.moreT : band.kT
+  const maxTreated = run.reservesActive === true ? band.maxTreatedOnHold : band.maxTreated
   if ((aggregate.stages[run.stage]?.treated ?? 0) >= maxTreated) return false
   if (run.enrolments.some(({ arm, stage }) => arm === 'treated' && stage === run.stage)) return true
   const last = lastSwitched(context, run.stage)

@@ -130,9 +130,9 @@ export class FixedThreshold implements CanaryAnalysis {
     this.#nodes = nodes
   }
 
-  begin({ widthPpm, kT }: Band): void {
+  begin({ widthPpm, maxTreated }: Band): void {
     this.#x = 0
-    this.#size = Math.min(kT, Math.round((this.#nodes * widthPpm) / 1_000_000))
+    this.#size = Math.min(maxTreated, Math.round((this.#nodes * widthPpm) / 1_000_000))
   }
 
   hear({ x }: ReportBatch): 'go' | 'halt' {

@@ -68,7 +68,7 @@ function exposureAtHalt(
   const bands = computeBands(policy).list
   for (const [block, band] of bands.entries()) {
     for (const arm of ['treated', 'controls'] as const) {
-      for (let i = 0; i < (arm === 'treated' ? band.kT : band.kC); i++) {
+      for (let i = 0; i < (arm === 'treated' ? band.maxTreated : band.maxControls); i++) {
         const operator = draw()
         const count = counts[operator]
         if (count === undefined) continue
@@ -93,7 +93,12 @@ function exposureAtHalt(
     const [x, y] = [capped('treated'), capped('controls')]
     const blocks = bands
       .slice(0, block + 1)
-      .map(({ kT, kC }, i) => ({ x: x[i] ?? 0, y: y[i] ?? 0, nT: kT, nC: kC }))
+      .map(({ maxTreated, maxControls }, i) => ({
+        x: x[i] ?? 0,
+        y: y[i] ?? 0,
+        nT: maxTreated,
+        nC: maxControls
+      }))
     const [failed, n] = [blocks.reduce((all, item) => all + item.x, 0), sumOf(counts)]
     const lies = liarBudget(failed, n, gate.liarBudgetPpm)
     const lg = minEvidence(

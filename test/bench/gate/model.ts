@@ -86,8 +86,8 @@ interface StageContext {
 function runStage(band: Band, context: StageContext): 'go' | 'halted' | 'stalled' {
   const { nodes, judge, next } = context
   const count = (ppm: number) => Math.round((nodes * ppm) / 1_000_000)
-  const treated = Math.min(band.kT, count(band.widthPpm))
-  const controls = Math.min(band.kC, nodes - count(band.reachPpm))
+  const treated = Math.min(band.maxTreated, count(band.widthPpm))
+  const controls = Math.min(band.maxControls, nodes - count(band.reachPpm))
   for (let time = 0; time <= repeatsMax; time++) {
     judge.begin(band, time > 0)
     let verdict: Verdict['word'] = 'go'

@@ -144,10 +144,10 @@ test('an upgrade waits for the maintenance window unless it is urgent', (t) => {
   fleet.run(12 * HOUR)
   const upgraded = fleet.nodes.slice(0, 50).filter((node) => runs(node, release))
   t.is(upgraded.length, 0)
-  const { how } = plan(100)
+  const { mode } = plan(100)
   const urgent = fleet.release(
     3,
-    { ...plan(100), how: { ...how, urgent: true } },
+    { ...plan(100), mode: { ...mode, urgent: true } },
     {
       supersedes: release
     }
@@ -162,7 +162,7 @@ test('with urgent = "no", windows also apply to urgent releases', (t) => {
   if (node === undefined) return t.fail('no node')
   node.self = { operatorPolicy: operatorPolicy({ windows: [night], urgentWaits: true }) }
   const small = readPolicyFile({ plan: 'small' }, { nodes: 1 }).policy
-  const release = fleet.release(2, { ...small, how: { ...small.how, urgent: true } })
+  const release = fleet.release(2, { ...small, mode: { ...small.mode, urgent: true } })
   fleet.run(5 * HOUR)
   t.absent(runs(node, release))
   fleet.run(DAY)
@@ -215,7 +215,7 @@ test('S50 a returning node installs the barrier release before later ones', (t) 
   fleet.run(9 * DAY)
   t.ok(everywhere(barrier)())
   const barriers = [{ release: barrier, reason: 'state' }]
-  const third = fleet.release(3, { ...small, who: { ...small.who, barriers } })
+  const third = fleet.release(3, { ...small, targeting: { ...small.targeting, barriers } })
   fleet.run(9 * DAY)
   t.ok(everywhere(third)(), 'nodes past the barrier upgrade directly')
   const away = fleet.addNode()
@@ -236,7 +236,7 @@ test('S50 a node blocked by a barrier reports the reason', (t) => {
   if (node === undefined) return t.fail('no node')
   const base = plan(1)
   const barriers = [{ release: Uint8Array.from({ length: 32 }, () => 9), reason: 'state' }]
-  const release = fleet.release(2, { ...base, who: { ...base.who, barriers } })
+  const release = fleet.release(2, { ...base, targeting: { ...base.targeting, barriers } })
   fleet.run(HOUR)
   t.absent(runs(node, release))
   t.ok(conditionOf(node, 'barrier')?.text.endsWith('must be installed first: state'))

@@ -161,7 +161,7 @@ test('S57 an invalid signed policy blocks every node', (t) => {
 test('missing attestations block the release with a failed condition', (t) => {
   const { fleet } = createFleet({ nodes: 10 })
   const policy = fiveStagePlan(10)
-  const release = fleet.release(2, { ...policy, others: { ...policy.others, attest: 2 } })
+  const release = fleet.release(2, { ...policy, approvals: { ...policy.approvals, attest: 2 } })
   fleet.run(2 * HOUR)
   t.is(fleet.running(release), 0)
   const condition = fleet.nodes[0]?.decision?.conditions.find(({ id }) => id === 'attestations')
@@ -191,7 +191,7 @@ test('S58 a report for the wrong arm is ignored', (t) => {
   const seed = rollout.lottery.seed
   const late = fleet.nodes.find(
     ({ key }) =>
-      armOf(rollout.bands, 1, { u: drawPosition(seed, key), who: 0, lag: 0 }) === 'control'
+      armOf(rollout.bands, 1, { u: drawPosition(seed, key), population: 0, lag: 0 }) === 'control'
   )!
   const enrol = (arm: 'treated' | 'control'): EvidenceDraft => ({
     subject: release.slice(0, 16),

@@ -33,7 +33,7 @@ test('the seed determines the result and all evidence', longTimeout, (t) => {
 
 test('skipping idle nodes gives the same result as evaluating every node', longTimeout, (t) => {
   const policy = quickStandard(200)
-  const restarting: Policy = { ...policy, how: { ...policy.how, control: 'sham-restart' } }
+  const restarting: Policy = { ...policy, mode: { ...policy.mode, control: 'sham-restart' } }
   const cases = [
     [3, crash(1), policy],
     [4, crash(8), policy],

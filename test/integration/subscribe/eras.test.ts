@@ -37,7 +37,7 @@ test('vote tallies are emitted, and ineligible votes are rejected', socketTimeou
   const publisher = await LoopbackPublisher.create(t)
   const policy = testPolicy({
     ...immediatePolicy,
-    others: { ...immediatePolicy.others, votesNeedPpm: 500_000 }
+    approvals: { ...immediatePolicy.approvals, votesNeedPpm: 500_000 }
   })
   const { name } = await publisher.release(1, { 'index.html': 'one' }, { policy })
   const plain = await publisher.release(2, { 'index.html': 'two' }, { policy: immediatePolicy })

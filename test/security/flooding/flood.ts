@@ -113,7 +113,13 @@ function offerAll(pool: Pool, items: readonly Bytes[]): Omit<FloodResult, 'verif
 /** A plan whose lists are short, so that a small flood fills them too. */
 function policy(): Policy {
   const plan = compilePlan('standard', { nodes: 3_000 })
-  const stages = plan.plan.stages.map((stage) => ({ ...stage, kC: 25, qC: 5, kT: 25, qT: 5 }))
+  const stages = plan.plan.stages.map((stage) => ({
+    ...stage,
+    maxControls: 25,
+    minControls: 5,
+    maxTreated: 25,
+    minTreated: 5
+  }))
   return { ...plan, plan: { ...plan.plan, stages } }
 }
 

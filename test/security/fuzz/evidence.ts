@@ -52,7 +52,7 @@ const memberships = nodes.map((node, slot) => makeMembership({ network: network.
 function reporter(arm: 'treated' | 'control'): number {
   for (let node = 3_000; node < 3_900; node++) {
     const u = drawPosition(rollout.lottery.seed, nodePair(node).key)
-    if (armOf(rollout.bands, 1, { u, who: 0, lag: 0 }) === arm) return node
+    if (armOf(rollout.bands, 1, { u, population: 0, lag: 0 }) === arm) return node
   }
   throw new Error(`invalid fuzz setup: no node is drawn as ${arm}`)
 }

@@ -234,8 +234,8 @@ function artifactBytes(good: Bytes, artifacts: number): number {
 }
 
 function policyAt(good: Bytes): number {
-  const how = { ...plainRelease.policy.how, level: 'notify' } as const
-  const notify = { ...plainRelease, policy: { ...plainRelease.policy, how } }
+  const mode = { ...plainRelease.policy.mode, level: 'notify' } as const
+  const notify = { ...plainRelease, policy: { ...plainRelease.policy, mode } }
   return place(good, bytesOf({ tag: 'release', release: notify }))
 }
 
@@ -276,18 +276,18 @@ function texts(): readonly Row[] {
 function policies(): readonly Row[] {
   const good = encodePolicy(policy)
   const enums: readonly (readonly [string, Policy, string])[] = [
-    ['level', { ...policy, how: { ...policy.how, level: 'notify' } }, '03'],
-    ['critical', { ...policy, how: { ...policy.how, critical: true } }, '02'],
-    ['urgent', { ...policy, how: { ...policy.how, urgent: false } }, '02'],
-    ['consent', { ...policy, how: { ...policy.how, consent: 'ask' } }, '03'],
-    ['order', { ...policy, how: { ...policy.how, order: 'random' } }, '02'],
-    ['bypass', { ...policy, how: { ...policy.how, bypass: 0 } }, '04'],
-    ['control', { ...policy, how: { ...policy.how, control: 'sham-restart' } }, '02'],
+    ['level', { ...policy, mode: { ...policy.mode, level: 'notify' } }, '03'],
+    ['critical', { ...policy, mode: { ...policy.mode, critical: true } }, '02'],
+    ['urgent', { ...policy, mode: { ...policy.mode, urgent: false } }, '02'],
+    ['consent', { ...policy, mode: { ...policy.mode, consent: 'ask' } }, '03'],
+    ['order', { ...policy, mode: { ...policy.mode, order: 'random' } }, '02'],
+    ['bypass', { ...policy, mode: { ...policy.mode, bypass: 0 } }, '04'],
+    ['control', { ...policy, mode: { ...policy.mode, control: 'sham-restart' } }, '02'],
     ['small', { ...policy, plan: { ...policy.plan, small: true } }, '02'],
     ['jitter', { ...policy, plan: { ...policy.plan, jitter: 251 } }, 'fde903'],
     ['failFast', { ...policy, gate: { ...policy.gate, failFast: 'off' } }, '02'],
     ['onHalt', { ...policy, halt: { ...policy.halt, onHalt: 'stop' } }, '02'],
-    ['shadow', { ...policy, others: { ...policy.others, shadow: 'off' } }, '03'],
+    ['shadow', { ...policy, approvals: { ...policy.approvals, shadow: 'off' } }, '03'],
     ['endBehavior', { ...policy, time: { ...policy.time, endBehavior: 'force' } }, '03']
   ]
   const listed = enums.map(([name, other, hex]): Row => {

@@ -82,7 +82,7 @@ export const wholeTrust: Trust = {
 }
 
 export const policy: Policy = {
-  how: {
+  mode: {
     level: 'auto',
     critical: false,
     urgent: true,
@@ -97,23 +97,23 @@ export const policy: Policy = {
     members: 0,
     stages: [
       {
-        who: 1,
+        population: 1,
         sharePpm: 50_000,
         bakeMs: 21_600_000,
-        kT: 200,
-        kC: 600,
-        qT: 100,
-        qC: 300,
+        maxTreated: 200,
+        maxControls: 600,
+        minTreated: 100,
+        minControls: 300,
         approve: 0
       },
       {
-        who: 0,
+        population: 0,
         sharePpm: 1_000_000,
         bakeMs: 3_600_000,
-        kT: 200,
-        kC: 600,
-        qT: 100,
-        qC: 300,
+        maxTreated: 200,
+        maxControls: 600,
+        minTreated: 100,
+        minControls: 300,
         approve: 2
       }
     ],
@@ -140,11 +140,11 @@ export const policy: Policy = {
     checkpointsMs: [300_000, 900_000, 3_600_000, 14_400_000, 86_400_000]
   },
   halt: { onHalt: 'undo', undoUpToPpm: 100_000, undoSpreadMs: 600_000 },
-  others: {
+  approvals: {
     shadow: 'prefer',
-    first: 5,
-    failures: 2,
-    waitMs: 3_600_000,
+    minShadows: 5,
+    shadowFailuresToHalt: 2,
+    shadowWaitMs: 3_600_000,
     attest: 2,
     votesNeedPpm: 0,
     votesAgainstPpm: 200_000,
@@ -169,7 +169,7 @@ export const policy: Policy = {
     ],
     endOfLifeMs: 0
   },
-  who: {
+  targeting: {
     selector: 'region=eu and not canary',
     from: { min: { epoch: 1, seq: 3 }, max: { epoch: 2, seq: 9 } },
     barriers: [{ release: filled(0x61), reason: 'schema 6' }],
@@ -219,10 +219,21 @@ export const plainRelease: Release = {
       nodes: 20,
       small: true,
       members: 20,
-      stages: [{ who: 0, sharePpm: 1_000_000, bakeMs: 1, kT: 20, kC: 0, qT: 0, qC: 0, approve: 0 }]
+      stages: [
+        {
+          population: 0,
+          sharePpm: 1_000_000,
+          bakeMs: 1,
+          maxTreated: 20,
+          maxControls: 0,
+          minTreated: 0,
+          minControls: 0,
+          approve: 0
+        }
+      ]
     },
     time: { ...policy.time, windows: [] },
-    who: {
+    targeting: {
       selector: '',
       from: null,
       barriers: [],

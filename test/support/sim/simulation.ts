@@ -33,10 +33,10 @@ export function quickStandard(nodes: number): Policy {
   const policy = compilePlan('standard', { nodes })
   const stages = policy.plan.stages.map((stage) => ({
     ...stage,
-    kT: 100,
-    kC: 200,
-    qT: Math.min(stage.qT, 50),
-    qC: Math.min(stage.qC, 100)
+    maxTreated: 100,
+    maxControls: 200,
+    minTreated: Math.min(stage.minTreated, 50),
+    minControls: Math.min(stage.minControls, 100)
   }))
   return { ...policy, plan: { ...policy.plan, stages } }
 }

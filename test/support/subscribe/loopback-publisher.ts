@@ -44,13 +44,13 @@ export const immediatePolicy = testPolicy({
     nodes: 1,
     stages: [
       {
-        who: 0,
+        population: 0,
         sharePpm: 1_000_000,
         bakeMs: 1_000,
-        kT: 25,
-        kC: 25,
-        qT: 0,
-        qC: 0,
+        maxTreated: 25,
+        maxControls: 25,
+        minTreated: 0,
+        minControls: 0,
         approve: 0
       }
     ],
@@ -59,7 +59,7 @@ export const immediatePolicy = testPolicy({
     prefetchMs: 0
   },
   halt: { undoSpreadMs: 0 },
-  others: { shadow: 'off' }
+  approvals: { shadow: 'off' }
 })
 
 /** A real peer on loopback that serves statements and releases signed with test keys. */

@@ -93,13 +93,13 @@ test('200 000 nodes fall into the published stages, reporters and verdict line',
     const key = nodeKey(i)
     const u = drawPosition(none, key)
     for (const [s, n] of below) if (u < (ends[s] ?? 0n)) below.set(s, n + 1)
-    const arm = armOf(bands, 1, { u, who: 0, lag: 0 })
+    const arm = armOf(bands, 1, { u, population: 0, lag: 0 })
     if (arm !== null) arms[arm].push({ i, r: reporterRank(lottery, 1, key) })
     voters.push({ i, r: verdictRank(lottery, key) })
   }
   t.alike([...below.values()], [10077, 20060, 29956, 99526, 129631])
-  const treated = smallest(arms.treated).slice(0, first?.kT)
-  const controls = smallest(arms.control).slice(0, first?.kC)
+  const treated = smallest(arms.treated).slice(0, first?.maxTreated)
+  const controls = smallest(arms.control).slice(0, first?.maxControls)
   t.alike(
     treated.slice(0, 3).map(({ i }) => i),
     [13418, 62614, 99821]

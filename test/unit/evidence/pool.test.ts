@@ -51,7 +51,7 @@ const hex = toHex(release)
 const rollout = rolloutsOf(trustState).get(hex)!
 const keys = Array.from({ length: 400 }, (_, i) => hash([Uint8Array.of(9, i & 255, i >> 8)]))
 const armIn = (key: Bytes, stage: number) =>
-  armOf(rollout.bands, stage, { u: drawPosition(rollout.lottery.seed, key), who: 0, lag: 0 })
+  armOf(rollout.bands, stage, { u: drawPosition(rollout.lottery.seed, key), population: 0, lag: 0 })
 
 interface ReportSpec {
   readonly key: Bytes
@@ -203,7 +203,7 @@ test('equivocation in one stage excludes the node from other stages', (t) => {
 
 test('a set keeps the k smallest ranks and ignores the rest before verifying', (t) => {
   const tight = compilePlan('standard', { nodes: 3_000 })
-  const stages = tight.plan.stages.map((stage) => ({ ...stage, kC: 25, qC: 5 }))
+  const stages = tight.plan.stages.map((stage) => ({ ...stage, maxControls: 25, minControls: 5 }))
   const setup = believing({ ...tight, plan: { ...tight.plan, stages } })
   let verified = 0
   const pool = new Pool(setup.trustState, { verify: () => ++verified > 0, seatOf: () => seat })
@@ -339,7 +339,7 @@ const answer = (policy: Policy, issuedMs: number) => {
   const bare = encodeEvidence(network.id, key, Math.floor(nowMs / 1_000), draft)
   const arm = armOf(rolloutsOf(setup.trustState).get(toHex(setup.release))!.bands, 1, {
     u: drawPosition(rolloutsOf(setup.trustState).get(toHex(setup.release))!.lottery.seed, key),
-    who: 0,
+    population: 0,
     lag: 0
   })
   return arm === 'treated' ? pool.add(sealEvidence(bare, alloc(64)), nowMs).answer : 'other arm'

@@ -69,9 +69,9 @@ const base = [network.first, first, next] as const
 test('votes and endorsements are checked again before activation', (t) => {
   const { policy } = makeRelease(network.id)
   const endorser = { key: person(9).key, name: 'auditor' }
-  const verdictWith = (terms: Partial<Policy['others']>, named: typeof endorser | null) => {
+  const verdictWith = (terms: Partial<Policy['approvals']>, named: typeof endorser | null) => {
     const ext = withApprovalExtensions([], { ballot: null, endorser: named })
-    const required = { ...policy, others: { ...policy.others, ...terms }, ext }
+    const required = { ...policy, approvals: { ...policy.approvals, ...terms }, ext }
     const release = makeRelease(network.id, { seq: 3, policy: required })
     const statement = signRelease(network.id, release, [1, 2])
     return verdict(trustStateOf(...base, statement), {}, idOfStatement(statement))

@@ -149,8 +149,8 @@ test('an oversized statement is rejected, with and without signatures', (t) => {
     release: filled(n),
     reason: 'x'.repeat(64)
   }))
-  const who = { ...plainRelease.policy.who, barriers: points, deadends: points }
-  const policy = { ...plainRelease.policy, who }
+  const targeting = { ...plainRelease.policy.targeting, barriers: points, deadends: points }
+  const policy = { ...plainRelease.policy, targeting }
   const notes = 'x'.repeat(1_024)
   t.is(
     refusalOf(() =>

@@ -53,11 +53,11 @@ test('S45 returning nodes skip two censuses, except in a small fleet', (t) => {
 
 test('a census reports whether the node can migrate its state to the release', (t) => {
   const plan = compilePlan('small', { nodes: 3 })
-  const requires = { ...plan.who.requires, schemas: [3, 5] }
+  const requires = { ...plan.targeting.requires, schemas: [3, 5] }
   const fleet = new TestFleet({ nodes: 3 })
   fleet.installed(fleet.release(1, plan))
   fleet.run(MINUTE)
-  const id = fleet.release(2, { ...plan, who: { ...plan.who, requires } })
+  const id = fleet.release(2, { ...plan, targeting: { ...plan.targeting, requires } })
   const [node] = fleet.nodes
   const reportFor = (schema: number | null): readonly unknown[] => {
     const base = fleet.inputOf(node!)

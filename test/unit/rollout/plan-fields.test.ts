@@ -163,7 +163,7 @@ test('a notify-only release does not block later ones', (t) => {
   const fleet = new TestFleet({ nodes: 5, latencyMs: 10_000 })
   const planned = readPolicyFile({ ...fastPlan, plan: 'small' }, { nodes: 5 }).policy
   fleet.installed(fleet.release(1, planned))
-  const notifyOnly = fleet.release(2, { ...planned, how: { ...planned.how, level: 'notify' } })
+  const notifyOnly = fleet.release(2, { ...planned, mode: { ...planned.mode, level: 'notify' } })
   fleet.run(HOUR)
   const next = fleet.release(3, planned)
   fleet.run(DAY, () => fleet.running(next) === 5)
@@ -245,7 +245,7 @@ test('release names in a plan file are resolved', (t) => {
   }
   const { policy } = readPolicyFile({ plan: 'standard', ...file }, { nodes: 5_000 }, find)
   checkPolicy(policy)
-  t.alike(policy.who.barriers, [{ release: id, reason: 'new state' }])
-  t.alike(policy.who.deadends, [{ release: id, reason: '' }])
-  t.alike(policy.who.from?.min, { epoch: 1, seq: 3 })
+  t.alike(policy.targeting.barriers, [{ release: id, reason: 'new state' }])
+  t.alike(policy.targeting.deadends, [{ release: id, reason: '' }])
+  t.alike(policy.targeting.from?.min, { epoch: 1, seq: 3 })
 })

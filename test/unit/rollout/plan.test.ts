@@ -64,10 +64,18 @@ test('every preset compiles to a valid policy', (t) => {
 
 test('quotas are half of the reporters, and the last stage keeps its controls', (t) => {
   const ten = compilePlan('standard', { nodes: 10_000 }).plan.stages
-  t.alike([ten[0]?.qT, ten[0]?.qC], [100, 300])
-  t.alike([ten[17]?.qT, ten[17]?.qC], [56, 150], '97 % while it bakes, 300 controls left')
+  t.alike([ten[0]?.minTreated, ten[0]?.minControls], [100, 300])
+  t.alike(
+    [ten[17]?.minTreated, ten[17]?.minControls],
+    [56, 150],
+    '97 % while it bakes, 300 controls left'
+  )
   const two = compilePlan('standard', { nodes: 2_000 }).plan.stages
-  t.alike([two[0]?.kC, two[1]?.kC, two[2]?.kC], [1_800, 1_800, 400], 'below 3,000 nodes')
+  t.alike(
+    [two[0]?.maxControls, two[1]?.maxControls, two[2]?.maxControls],
+    [1_800, 1_800, 400],
+    'below 3,000 nodes'
+  )
   t.is(reach(1_000_000, 958_822, 30, 30_000), 1_000_000, 'no hold-back of less than a node')
 })
 
@@ -114,7 +122,7 @@ test('custom stages get quotas for the fleet size', (t) => {
     { nodes: 400 }
   )
   t.alike(
-    policy.plan.stages.map((s) => [s.sharePpm, s.bakeMs, s.qT, s.qC, s.approve]),
+    policy.plan.stages.map((s) => [s.sharePpm, s.bakeMs, s.minTreated, s.minControls, s.approve]),
     [
       [100_000, 600_000, 13, 25, 0],
       [1_000_000, 300_000, 13, 1, 1]

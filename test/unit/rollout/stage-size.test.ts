@@ -22,7 +22,8 @@ test('the stage size is known unless the census misses too many nodes', longTime
     ({ stage }) =>
       fleet.nodes.filter(
         ({ key }) =>
-          armOf(bands, stage, { u: drawPosition(lottery.seed, key), who: 0, lag: 0 }) === 'treated'
+          armOf(bands, stage, { u: drawPosition(lottery.seed, key), population: 0, lag: 0 }) ===
+          'treated'
       ).length
   )
   t.is(fleet.pool.members(fleet.nowMs).length, 100, 'the census is complete')

@@ -54,7 +54,7 @@ test('heavy nodes never push a stage beyond its share of weight', longTimeout, (
       const deferred = heldByWeight(rollout, seated)
       const upgradeStage = (member: SeatedNode) =>
         deferred.get(toHex(member.key)) ??
-        stageOf(bands, { u: drawPosition(lottery.seed, member.key), who: 0, lag: 0 }) ??
+        stageOf(bands, { u: drawPosition(lottery.seed, member.key), population: 0, lag: 0 }) ??
         Infinity
       for (const { stage, reachPpm } of bands.list) {
         const upgraded = seated.filter((member) => upgradeStage(member) <= stage)
@@ -65,7 +65,11 @@ test('heavy nodes never push a stage beyond its share of weight', longTimeout, (
       }
       const isLater = ([hex, stage]: [string, number]) =>
         seated.some((member) => {
-          const own = stageOf(bands, { u: drawPosition(lottery.seed, member.key), who: 0, lag: 0 })
+          const own = stageOf(bands, {
+            u: drawPosition(lottery.seed, member.key),
+            population: 0,
+            lag: 0
+          })
           return toHex(member.key) === hex && isBigger(stage, own)
         })
       return [...deferred].every(isLater)

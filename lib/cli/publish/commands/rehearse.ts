@@ -59,7 +59,7 @@ export async function rehearse(context: CommandContext): Promise<CommandResult> 
   const basePpm = flags.share('base') ?? (requestRate > 0 && effect.tag !== 'crash' ? 0 : PPM / 100)
   const policy = requestRate > 0 ? simulated : withLatencyMetric(simulated, faults)
   // With a selector, simulate only the selected nodes.
-  const nodes = signed.who.selector === '' ? requestedNodes : signed.plan.nodes
+  const nodes = signed.targeting.selector === '' ? requestedNodes : signed.plan.nodes
   const plan = flags.text('plan') ?? presetFor(nodes)
   const { partition, offlinePpm, lie, shadows } = faults
   const cut = partition === null ? null : { ...partition }

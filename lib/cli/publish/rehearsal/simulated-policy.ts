@@ -18,16 +18,16 @@ export const anyRelease: FindRelease = () => ({ id: alloc(32), order: { epoch: 0
 
 /** Removes approvals, start and end times, and targeting, which would block a simulation. */
 export function toSimulatedPolicy(policy: Policy): SimulatedPolicy {
-  const { plan, who, others, time, how, ext } = policy
-  const allNodes = compilePlan('short', { nodes: plan.nodes }).who
-  const stages = plan.stages.filter((stage) => stage.who === 0)
-  const needsApproval = how.level !== 'auto' || how.consent === 'ask'
+  const { plan, targeting, approvals, time, mode, ext } = policy
+  const allNodes = compilePlan('short', { nodes: plan.nodes }).targeting
+  const stages = plan.stages.filter((stage) => stage.population === 0)
+  const needsApproval = mode.level !== 'auto' || mode.consent === 'ask'
   const conditions: readonly (readonly [string, boolean])[] = [
     ['approvals', needsApproval || plan.stages.some(({ approve }) => approve !== 0)],
-    ['votes', others.votesNeedPpm > 0],
-    ['attestations', others.attest > 0],
+    ['votes', approvals.votesNeedPpm > 0],
+    ['attestations', approvals.attest > 0],
     ['endorsement', endorserOf(ext) !== 'none'],
-    ['for whom it is', JSON.stringify({ ...who, selector: '' }) !== JSON.stringify(allNodes)],
+    ['for whom it is', JSON.stringify({ ...targeting, selector: '' }) !== JSON.stringify(allNodes)],
     ['start and end', time.startAtMs > 0 || time.endAtMs > 0],
     ['nodes of the broken release', stages.length < plan.stages.length]
   ]
@@ -35,11 +35,11 @@ export function toSimulatedPolicy(policy: Policy): SimulatedPolicy {
     given: conditions.filter(([, isAssumed]) => isAssumed).map(([name]) => name),
     policy: {
       ...policy,
-      how: { ...how, level: 'auto', consent: 'none' },
+      mode: { ...mode, level: 'auto', consent: 'none' },
       plan: { ...plan, stages: stages.map((stage) => ({ ...stage, approve: 0 })) },
-      others: { ...others, votesNeedPpm: 0, attest: 0 },
+      approvals: { ...approvals, votesNeedPpm: 0, attest: 0 },
       time: { ...time, startAtMs: 0, endAtMs: 0 },
-      who: allNodes,
+      targeting: allNodes,
       ext: withApprovalExtensions(ext, { ballot: null, endorser: null })
     }
   }

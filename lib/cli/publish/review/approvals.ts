@@ -11,8 +11,8 @@ export function approvalLines(out: Output, { policy, head }: Release): readonly 
   return [shadowLine(policy), ...voteLines({ policy, head }), ...endorseLines(out, policy.ext)]
 }
 
-function shadowLine({ others, plan }: Release['policy']): string {
-  const { shadow, first, failures, waitMs } = others
+function shadowLine({ approvals, plan }: Release['policy']): string {
+  const { shadow, minShadows, shadowFailuresToHalt, shadowWaitMs } = approvals
   if (shadow === 'off') return 'shadow first: no, nodes use their own setting'
   if (plan.small) {
     return shadow === 'require'
@@ -22,13 +22,13 @@ function shadowLine({ others, plan }: Release['policy']): string {
   const fallback =
     shadow === 'require'
       ? 'the rollout waits for at least one result'
-      : `with no result after ${formatDuration(waitMs)}, a single node upgrades unchecked`
-  const subject = `the first ${first} capable nodes test it before any cutover`
-  return `shadow first: ${subject}; ${pluralize(failures, 'failure')} halt it; ${fallback}`
+      : `with no result after ${formatDuration(shadowWaitMs)}, a single node upgrades unchecked`
+  const subject = `the first ${minShadows} capable nodes test it before any cutover`
+  return `shadow first: ${subject}; ${pluralize(shadowFailuresToHalt, 'failure')} halt it; ${fallback}`
 }
 
 function voteLines({ policy, head }: Pick<Release, 'policy' | 'head'>): readonly string[] {
-  const { votesNeedPpm, votesAgainstPpm, votesWithinMs } = policy.others
+  const { votesNeedPpm, votesAgainstPpm, votesWithinMs } = policy.approvals
   if (votesNeedPpm === 0) return ['operator votes: not required']
   const ballot = ballotOf(policy.ext)
   const { turnoutPpm, weight } =

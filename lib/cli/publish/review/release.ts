@@ -37,7 +37,7 @@ export function releaseLines(out: Output, draft: Draft, review: ReleaseReview): 
   }
   lines.push(...policyLines(out, review), planLine(release.policy), attestLine(review))
   lines.push(...approvalLines(out, release))
-  if (release.policy.how.control === 'sham-restart') {
+  if (release.policy.mode.control === 'sham-restart') {
     lines.push('control nodes restart their current release when treated nodes upgrade')
   }
   lines.push(

@@ -33,7 +33,10 @@ test('data is released for any platform, with a warning if it stops a program', 
   t.ok(first.stdout.includes('data release: nodes start no program'))
   const { trustState } = await requireAuthority(openContext(signers.person('a').home, {}))
   const [newest] = admittedReleases(trustState, 'stable')
-  t.alike([newest?.body.artifacts[0]?.platform, newest?.body.policy.others.shadow], ['any', 'off'])
+  t.alike(
+    [newest?.body.artifacts[0]?.platform, newest?.body.policy.approvals.shadow],
+    ['any', 'off']
+  )
 
   writeFileSync(signers.file('site/ota.json'), `\ufeff${JSON.stringify(data)}\r\n`)
   const second = await signers.run('a', ...release('site'))

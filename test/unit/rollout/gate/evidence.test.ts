@@ -44,7 +44,7 @@ function setup(policy: Policy) {
   const drawn = (stage: number, arm: 'treated' | 'control', below?: bigint) =>
     keys.filter((key) => {
       const band = rollout.bands.list[stage - 1]!
-      const line = below ?? (arm === 'treated' ? band.lineT : band.lineC)
+      const line = below ?? (arm === 'treated' ? band.treatedCutoff : band.controlCutoff)
       return armOn(rollout, stage, key) === arm && reporterRank(rollout.lottery, stage, key) < line
     })
   return { pool, hex, rollout, say: addReport, drawn }
@@ -59,7 +59,7 @@ interface ReportOptions {
 
 function armOn(rollout: Rollout, stage: number, key: Bytes) {
   const u = drawPosition(rollout.lottery.seed, key)
-  return armOf(rollout.bands, stage, { u, who: 0, lag: 0 })
+  return armOf(rollout.bands, stage, { u, population: 0, lag: 0 })
 }
 
 test('failures after the bake halt the rollout without new control reports', (t) => {
@@ -85,7 +85,7 @@ test('a control counts only up to its last report once its own stage opens', (t)
   for (const key of second) say(key, { stage: 2, seq: 0 })
   const gone = drawn(1, 'control').filter((key) => {
     const u = drawPosition(rollout.lottery.seed, key)
-    return stageOf(rollout.bands, { u, who: 0, lag: 0 }) === 2
+    return stageOf(rollout.bands, { u, population: 0, lag: 0 }) === 2
   })
   t.ok(gone.length > 5, `${gone.length} controls of stage 1 move in stage 2`)
   t.ok(all - late().nC > 0 && all - late().nC <= gone.length, 'only those controls are dropped')
@@ -119,15 +119,15 @@ test('a crash on one platform of two is not diluted by the other', (t) => {
 test('reserve reporters count only after one of them reports', (t) => {
   const { pool, hex, rollout, say, drawn } = setup(compilePlan('standard', { nodes }))
   const band = rollout.bands.list[0]!
-  t.is(band.moreT, 2 * band.kT)
+  t.is(band.maxTreatedOnHold, 2 * band.maxTreated)
   const byRank = (key: Bytes) => reporterRank(rollout.lottery, 1, key)
-  const all = drawn(1, 'treated', band.lineMoreT).toSorted((a, b) =>
+  const all = drawn(1, 'treated', band.treatedCutoffOnHold).toSorted((a, b) =>
     byRank(a) < byRank(b) ? -1 : 1
   )
-  const first = all.filter((key) => byRank(key) < band.lineT)
+  const first = all.filter((key) => byRank(key) < band.treatedCutoff)
   for (const key of first) say(key, { stage: 1, seq: 0 })
-  t.is(pool.aggregate(hex).n, Math.min(band.kT, first.length), 'the planned k reporters')
-  const [called] = all.filter((key) => byRank(key) >= band.lineT)
+  t.is(pool.aggregate(hex).n, Math.min(band.maxTreated, first.length), 'the planned k reporters')
+  const [called] = all.filter((key) => byRank(key) >= band.treatedCutoff)
   t.ok(called !== undefined, 'a reserve reporter exists')
   say(called!, { stage: 1, seq: 0 })
   t.is(pool.aggregate(hex).n, first.length + 1, 'all reporters count')
@@ -140,8 +140,12 @@ test('doubling the reporters stays within the evidence limits', (t) => {
     ['short', 1_000]
   ] as const) {
     const { list } = setup(compilePlan(plan, { nodes: size })).rollout.bands
-    for (const { moreT, moreC } of list) t.ok(moreT + moreC <= 3_200)
-    const all = list.reduce((sum, { moreT, moreC }) => sum + moreT + moreC, 0)
+    for (const { maxTreatedOnHold, maxControlsOnHold } of list)
+      t.ok(maxTreatedOnHold + maxControlsOnHold <= 3_200)
+    const all = list.reduce(
+      (sum, { maxTreatedOnHold, maxControlsOnHold }) => sum + maxTreatedOnHold + maxControlsOnHold,
+      0
+    )
     t.ok(all <= 21_600, `${plan} of ${size}: ${all}`)
   }
 })

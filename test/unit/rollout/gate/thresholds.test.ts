@@ -160,7 +160,7 @@ test('S69 a fix release upgrades affected nodes first, within the same bounds', 
     const fixed = withFixes(compilePlan(plan, { nodes }))
     checkPolicy(fixed)
     t.alike(
-      fixed.plan.stages.slice(0, 3).map(({ who, sharePpm }) => [who, sharePpm]),
+      fixed.plan.stages.slice(0, 3).map(({ population, sharePpm }) => [population, sharePpm]),
       [
         [1, 250_000],
         [1, 1_000_000],
