@@ -1,4 +1,4 @@
-import type { Command, Program } from '../shared/program.ts'
+import { versionCommand, type Command, type Program } from '../shared/program.ts'
 import { VERSION } from '../../base/package-version.ts'
 import { requireLinux } from '../../host/system/linux-only.ts'
 import { bundleCommands } from './definitions/import-export.ts'
@@ -8,20 +8,9 @@ import { serviceCommands } from './commands/install.ts'
 import { joinCommand } from './definitions/join.ts'
 import { offlineCommands } from './definitions/verify-trust.ts'
 import { longRunningCommands } from './definitions/run.ts'
-import { usage } from './usage.ts'
+import { overview } from './overview.ts'
 import { controlCommands } from './definitions/control.ts'
 import { resetIdentityCommand } from './definitions/reset-identity.ts'
-
-const versionCommand: Command = {
-  name: 'version',
-  usage: 'Usage: ota-node version\n',
-  flags: {},
-  args: { min: 0, max: 0, what: 'nothing' },
-  run: async ({ out }) => {
-    out.result('version', { version: VERSION }, `ota-node ${VERSION}`)
-    return await Promise.resolve({ data: { version: VERSION } })
-  }
-}
 
 function linuxOnly(command: Command, platform: NodeJS.Platform): Command {
   const hint = 'use ota-publish to sign, or upswell/updater to let an app update itself'
@@ -44,6 +33,6 @@ export function nodeProgram(platform = process.platform): Program {
     doctorCommand
   ].map((command) => linuxOnly(command, platform))
   // These only read files.
-  commands.push(...offlineCommands, ...configCommands, versionCommand)
-  return { name: 'ota-node', version: VERSION, usage, commands, hasHomes: true }
+  commands.push(...offlineCommands, ...configCommands, versionCommand('ota-node', VERSION))
+  return { name: 'ota-node', version: VERSION, overview, commands, hasHomes: true }
 }

@@ -4,30 +4,7 @@ import { assert } from '../../base/assert.ts'
 import { OtaError } from '../../base/errors.ts'
 import { suggest } from '../../base/suggest.ts'
 import { parseCount, parseDuration, parseShare } from '../../base/quantities.ts'
-
-/** `text` takes a value once, `list` any number of times, `switch` none. */
-interface FlagSpec {
-  readonly type: 'text' | 'list' | 'switch'
-  readonly short?: string
-}
-
-export type FlagTable = Readonly<Record<string, FlagSpec>>
-
-/** Flags every command of both programs takes. */
-export const COMMON_FLAGS: FlagTable = {
-  json: { type: 'switch' },
-  long: { type: 'switch' },
-  quiet: { type: 'switch', short: 'q' },
-  verbose: { type: 'switch', short: 'v' },
-  'no-progress': { type: 'switch' },
-  yes: { type: 'switch', short: 'y' },
-  'dry-run': { type: 'switch' },
-  timeout: { type: 'text' },
-  config: { type: 'text' },
-  home: { type: 'text' },
-  help: { type: 'switch', short: 'h' },
-  version: { type: 'switch' }
-}
+import { COMMON_FLAGS, type FlagTable } from './flag-spec.ts'
 
 type Values = Readonly<Record<string, unknown>>
 

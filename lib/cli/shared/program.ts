@@ -1,7 +1,9 @@
 /** Command dispatch for both programs: finds the command, runs it and reports the result. */
 import { EXIT, type Code } from '../../base/error-codes.ts'
 import { errorStack, errorMessage, OtaError, isOtaError } from '../../base/errors.ts'
-import { COMMON_FLAGS, parseFlags, type Flags, type FlagTable } from './flags.ts'
+import { COMMON_FLAGS } from './flag-spec.ts'
+import { parseFlags, type Flags } from './flags.ts'
+import { commandPage, overviewPage, type CommandHelp } from './help.ts'
 import { insertHomeFlags, formatHomeFlags } from './command-hints.ts'
 import { wrapHelp } from './wrap-help.ts'
 import { Output, type FinalResult, type OutputStream, type OutputValue } from './output.ts'
@@ -49,14 +51,16 @@ export interface CommandResult {
   readonly message?: string
 }
 
-export interface Command {
-  /** One word or two: `pack`, `keys new`. */
-  readonly name: string
-  /** The help page, with flags and an example. */
-  readonly usage: string
-  readonly flags: FlagTable
-  /** The allowed number of positional arguments, and their description for errors. */
-  readonly args: { readonly min: number; readonly max: number; readonly what: string }
+/** The allowed number of positional arguments, and their description for errors. */
+export interface Positionals {
+  readonly min: number
+  readonly max: number
+  readonly what: string
+}
+
+export interface Command extends CommandHelp {
+  /** Defaults to none. */
+  readonly args?: Positionals
   /** Whether arguments after `--` are accepted. */
   readonly rest?: boolean
   readonly run: (context: CommandContext) => Promise<CommandResult | void>
@@ -65,13 +69,25 @@ export interface Command {
 export interface Program {
   readonly name: string
   readonly version: string
-  /** The top-level help page. */
-  readonly usage: string
+  /** The list of commands on the top-level help page. */
+  readonly overview: string
   readonly commands: readonly Command[]
   /** Maps an alias such as `rollout status` to the arguments it expands to. */
   readonly aliases?: Readonly<Record<string, readonly string[]>>
   /** Whether hints repeat the `--home` and `--config` of the invocation. */
   readonly hasHomes?: boolean
+}
+
+/** The `version` command of a program. */
+export function versionCommand(program: string, version: string): Command {
+  return {
+    name: 'version',
+    description: 'Prints the version.',
+    run: async ({ out }) => {
+      out.result('version', { version }, `${program} ${version}`)
+      return await Promise.resolve({ data: { version } })
+    }
+  }
 }
 
 const INTERRUPTED = 130
@@ -89,13 +105,13 @@ export async function runProgram(program: Program, terminal: Terminal): Promise<
     if (invocation.tag === 'help') {
       out.result(
         'usage',
-        { text: invocation.text },
+        { text: `${wrapHelp(invocation.text, MAX_COLUMNS)}\n` },
         wrapForStream(terminal.stdout, invocation.text)
       )
       return finish(out, {})
     }
     if (invocation.tag === 'none') {
-      out.note(`${wrapForStream(terminal.stderr, program.usage)}\n`)
+      out.note(`${wrapForStream(terminal.stderr, program.overview)}\n`)
       throw new OtaError('USAGE', 'no command given')
     }
     if (invocation.tag === 'version') {
@@ -186,10 +202,11 @@ function unknownCommand(program: Program, words: readonly string[]): OtaError {
 function helpText(program: Program, words: readonly string[]): string {
   const end = words.findIndex((word) => word.startsWith('-'))
   const topic = end < 0 ? words : words.slice(0, end)
-  if (topic.length === 0) return program.usage
+  if (topic.length === 0) return overviewPage(program.overview)
   const group = program.commands.filter((c) => c.name.startsWith(`${topic[0]} `))
-  if (topic.length === 1 && group.length > 0) return group.map((c) => c.usage).join('\n')
-  return findCommand(program, topic).command.usage
+  const isGroup = topic.length === 1 && group.length > 0
+  const commands = isGroup ? group : [findCommand(program, topic).command]
+  return commands.map((command) => commandPage(program.name, command)).join('\n')
 }
 
 function createContext(
@@ -199,8 +216,8 @@ function createContext(
   out: Output
 ): CommandContext {
   const hint = `see: ${name} help ${command.name}`
-  const { flags, args, rest } = parseFlags(words, command.flags, hint)
-  const { min, max, what } = command.args
+  const { flags, args, rest } = parseFlags(words, command.flags ?? {}, hint)
+  const { min, max, what } = command.args ?? { min: 0, max: 0, what: 'nothing' }
   if (args.length < min) throw new OtaError('USAGE', `${command.name} needs ${what}`, { hint })
   if (args.length > max) {
     const extra = args.slice(max).join(' ')

@@ -9,7 +9,7 @@ interface Paragraph {
   text: string
 }
 
-/** Rewraps a help page, written for up to 100 columns, to `columns`. Examples are not wrapped. */
+/** Wraps a help page to `columns`. Examples are not wrapped. */
 export function wrapHelp(page: string, columns: number): string {
   const paragraphs: (Paragraph | string)[] = []
   for (const line of page.trimEnd().split('\n')) {

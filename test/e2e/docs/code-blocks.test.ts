@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import test from 'brittle'
 import { fromText } from '../../../lib/base/bytes.ts'
-import { COMMON_FLAGS } from '../../../lib/cli/shared/flags.ts'
+import { COMMON_FLAGS } from '../../../lib/cli/shared/flag-spec.ts'
 import type { Program } from '../../../lib/cli/shared/program.ts'
 import { nodeProgram } from '../../../lib/cli/node/program.ts'
 import { publishProgram } from '../../../lib/cli/publish/program.ts'
@@ -29,8 +29,9 @@ function checkCommandLine(program: Program, line: string): string | null {
   if (name === undefined) {
     return ['help', 'version'].includes(first) || isGroup ? null : `no command ${first}`
   }
-  const flags = program.commands.find((command) => command.name === name)?.flags
-  if (flags === undefined) return null
+  const command = program.commands.find((candidate) => candidate.name === name)
+  if (command === undefined) return null
+  const { flags = {} } = command
   const known = new Set([...Object.keys(flags), ...Object.keys(COMMON_FLAGS)])
   const unknownFlag = [...line.matchAll(/ --([a-z][a-z-]*)/g)].find(
     ([, flag = '']) => !known.has(flag)

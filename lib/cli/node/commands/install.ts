@@ -4,48 +4,39 @@ import { fromText, toText } from '../../../base/bytes.ts'
 import { isOtaError, OtaError } from '../../../base/errors.ts'
 import type { Disk } from '../../../base/ports.ts'
 import type { UnitFile, UnitOptions } from '../../../daemon/systemd/unit-files.ts'
+import { option, toggle } from '../../shared/flag-spec.ts'
 import type { Command, CommandContext, CommandResult } from '../../shared/program.ts'
 import type { NodeConfig } from '../../../config/schema.ts'
 import { resolveConfigFile, resolveHome } from '../paths.ts'
 
 const unitFolder = '/etc/systemd/system'
+const nameFlag = option('NAME', "the name of the service; default the home's folder name")
+const rootFlag = option('DIR', `use DIR${unitFolder}`)
 
 /** `ota-node install` and `uninstall`, which manage a home's systemd units. */
 export const serviceCommands: readonly Command[] = [
   {
     name: 'install',
-    usage: `Usage: ota-node install [--home DIR] [--config FILE] [--name NAME] [--socket]
-                        [--root DIR] [--force]
-
-Writes the systemd unit ota-node@NAME.service for this home. NAME defaults to the home's folder
-name. --socket adds a socket unit for each [app] listen address, so that connections queue while
-the launcher restarts. --dry-run prints the units; --root DIR writes them under another root. The
-service is not started; the command to start it is printed.
-
-Example:
-  $ ota-node install --home /var/lib/upswell/demo --dry-run
-`,
+    description: `Writes the systemd unit ota-node@NAME.service for this home, and prints the command
+that starts it.`,
     flags: {
-      name: { type: 'text' },
-      root: { type: 'text' },
-      socket: { type: 'switch' },
-      force: { type: 'switch' }
+      name: nameFlag,
+      socket:
+        toggle(`add a socket unit for each [app] listen address, so that connections queue while
+        the launcher restarts`),
+      root: rootFlag,
+      force: toggle('replace existing units that differ'),
+      'dry-run': toggle('print the units')
     },
-    args: { min: 0, max: 0, what: 'nothing' },
+    examples: ['--home /var/lib/upswell/demo --dry-run'],
     run: install
   },
   {
     name: 'uninstall',
-    usage: `Usage: ota-node uninstall [--home DIR] [--name NAME] [--root DIR]
-
-Removes the units that install wrote for this home. The home, including its keys, state and
-installed versions, is left unchanged.
-
-Example:
-  $ ota-node uninstall --home /var/lib/upswell/demo
-`,
-    flags: { name: { type: 'text' }, root: { type: 'text' } },
-    args: { min: 0, max: 0, what: 'nothing' },
+    description: `Removes the units that install wrote for this home. The home, including its keys, state and
+installed versions, is left unchanged.`,
+    flags: { name: nameFlag, root: rootFlag },
+    examples: ['--home /var/lib/upswell/demo'],
     run: uninstall
   }
 ]

@@ -1,3 +1,4 @@
+import { option, toggle, type FlagTable } from '../../shared/flag-spec.ts'
 import { OtaError } from '../../../base/errors.ts'
 import type { Command, CommandContext, CommandResult } from '../../shared/program.ts'
 import { parseDateTime } from '../../../host/system/date-time.ts'
@@ -7,31 +8,18 @@ import { inspectCommands } from './inspect.ts'
 export const controlCommands: readonly Command[] = [
   {
     name: 'status',
-    usage: `Usage: ota-node status [--home DIR] [--json]
-
-Shows the running and next release, peers, beacon freshness and trust expiry. Exits with 0, or the
+    description: `Shows the running and next release, peers, beacon freshness and trust expiry. Exits with 0, or the
 code of the most severe condition: app stopped by an era (40), operator action required (22), app
-unhealthy (20), trust (12), stale (13), disk (30), held or halted (17).
-
-Example:
-  $ ota-node status
-`,
-    flags: {},
-    args: { min: 0, max: 0, what: 'nothing' },
+unhealthy (20), trust (12), stale (13), disk (30), held or halted (17).`,
     run: async (context) => (await import('../commands/control.ts')).status(context)
   },
   {
     name: 'why',
-    usage: `Usage: ota-node why [RELEASE] [--home DIR] [--json]
-
-Explains why a release is or is not installed, listing the unmet conditions. --long lists every
+    synopsis: ['[RELEASE]'],
+    description: `Explains why a release is or is not installed, listing the unmet conditions. --long lists every
 condition, and this node's position in the rollout order with its proof, recomputed from the
-drawers' values.
-
-Example:
-  $ ota-node why r8qqpy5c
-`,
-    flags: {},
+drawers' values.`,
+    examples: ['r8qqpy5c'],
     args: { min: 0, max: 1, what: 'one release' },
     run: async (context) => (await import('../commands/control.ts')).why(context)
   },
@@ -41,9 +29,11 @@ Example:
   daemonCommand('hold', {
     description: `Suspends upgrades until the given time, or until unhold. The hold survives restarts. The
 app keeps running, and an upgrade already on trial finishes normally.`,
-    synopsis: ' [--until TIME] [--reason TEXT]',
-    example: ' --until 6h --reason "trade show"',
-    flags: { until: { type: 'text' }, reason: { type: 'text' } },
+    example: '--until 6h --reason "trade show"',
+    flags: {
+      until: option('TIME', 'a duration such as 6h, or a date and time'),
+      reason: option('TEXT', 'shown by "status" and "why"')
+    },
     args: ({ flags }) => ({
       ...optionalArg('until', untilMs(flags.text('until'))),
       ...optionalArg('reason', flags.text('reason'))
@@ -61,15 +51,17 @@ app keeps running, and an upgrade already on trial finishes normally.`,
   }),
   daemonCommand('unskip', { description: 'Undoes a skip.', names: ['release'] }),
   daemonCommand('apply', {
-    description: `Approves a release when the level is stage or consent is required; it starts in its turn.
---now starts it immediately on this node, ignoring rollout order, random delay, bake time and
-earlier rollouts; its reports are then not counted. --skip-window ignores maintenance windows.
-Neither flag bypasses trust, release order, quarantine, pause, halt, abort, floor, attestations,
+    description: `Approves a release when the level is stage or consent is required; it starts in its
+turn. No flag bypasses trust, release order, quarantine, pause, halt, abort, floor, attestations,
 requirements, shadow or trial.`,
-    synopsis: ' [RELEASE] [--now] [--skip-window]',
-    example: ' r8qqpy5c --now',
+    synopsis: '[RELEASE]',
+    example: 'r8qqpy5c --now',
     maxArgs: 1,
-    flags: { now: { type: 'switch' }, 'skip-window': { type: 'switch' } },
+    flags: {
+      now: toggle(`start immediately on this node, ignoring rollout order, random delay, bake time and
+        earlier rollouts; its reports are then not counted`),
+      'skip-window': toggle('ignore maintenance windows')
+    },
     args: ({ args, flags }) => ({
       release: args[0] ?? '',
       ...optionalArg('now', flags.has('now') ? 'yes' : null),
@@ -78,12 +70,11 @@ requirements, shadow or trial.`,
   }),
   daemonCommand('vote', {
     description: `Casts this node's vote on a release that requires one. No node starts the release until
-it is accepted. You can change the vote until voting closes; ota-node why shows the tally. The
-reason, at most 64 bytes, is visible to the whole network.`,
-    synopsis: ' RELEASE yes|no|abstain [--reason TEXT]',
+it is accepted. You can change the vote until voting closes; ota-node why shows the tally.`,
+    synopsis: 'RELEASE yes|no|abstain',
     names: ['release', 'choice'],
-    example: ' r8qqpy5c no --reason "breaks arm64"',
-    flags: { reason: { type: 'text' } },
+    example: 'r8qqpy5c no --reason "breaks arm64"',
+    flags: { reason: option('TEXT', 'at most 64 bytes, visible to the whole network') },
     args: ({ args, flags }) => ({
       release: args[0] ?? '',
       choice: args[1] ?? '',
@@ -91,11 +82,12 @@ reason, at most 64 bytes, is visible to the whole network.`,
     })
   }),
   daemonCommand('rollback', {
-    description: `Rolls back to the previous version and blocks the current one. With --to, fails unless
-RELEASE is the previous version. If the previous version cannot read the current state,
---accept-loss restores its old state; newer data stays on disk in its own generation, unused.`,
-    synopsis: ' [--to RELEASE] [--accept-loss]',
-    flags: { to: { type: 'text' }, 'accept-loss': { type: 'switch' } },
+    description: 'Rolls back to the previous version and blocks the current one.',
+    flags: {
+      to: option('RELEASE', 'fail unless RELEASE is the previous version'),
+      'accept-loss': toggle(`if the previous version cannot read the current state, restore its old
+        state; newer data stays on disk in its own generation, unused`)
+    },
     args: ({ flags }) => ({
       ...optionalArg('to', flags.text('to')),
       ...optionalArg('accept-loss', flags.has('accept-loss') ? 'yes' : null)
@@ -105,35 +97,33 @@ RELEASE is the previous version. If the previous version cannot read the current
     description: 'Resolves a stuck upgrade by keeping the running release.'
   }),
   daemonCommand('quit', {
-    description: `Stops the app, daemon and launcher, like sending SIGTERM to ota-node run. --keep-app
-leaves the app running unsupervised until the next ota-node run, and its output is discarded. This
-needs an app that owns its sockets (level 1 or 2, or no proxy). Under systemd, stop the unit
-instead: systemd would kill the remaining processes and restart the launcher.`,
-    synopsis: ' [--keep-app]',
-    flags: { 'keep-app': { type: 'switch' } },
+    description: `Stops the app, daemon and launcher, like sending SIGTERM to ota-node run. Under
+systemd, stop the unit instead: systemd would kill the remaining processes and restart the launcher.`,
+    flags: {
+      'keep-app':
+        toggle(`leave the app running unsupervised until the next ota-node run, and discard its
+        output; needs an app that owns its sockets (level 1 or 2, or no proxy)`)
+    },
     args: ({ flags }) => optionalArg('keep-app', flags.has('keep-app') ? 'yes' : null)
   }),
   daemonCommand('gc', {
     description: `Removes the previous version now. Normally it is kept until a day after the fleet
 completes the current release. State left behind by a rollback is never removed.`,
-    example: ' --force',
-    flags: { force: { type: 'switch' } },
+    example: '--force',
     force: 'you will no longer be able to roll back'
   }),
   daemonCommand('quarantine clear', {
     description: `Clears a release's quarantine, whatever the cause. The release is evaluated again and may
 start within a second; hold this node first to prevent that.`,
     names: ['release'],
-    example: ' r8qqpy5c --force',
-    flags: { force: { type: 'switch' } },
+    example: 'r8qqpy5c --force',
     force: 'the recorded failure of this release will be disregarded'
   }),
   daemonCommand('label', {
     description: 'Sets labels on this node and prints all of them. NAME= removes a label.',
-    synopsis: ' NAME=VALUE...',
-    example: ' site=berlin',
+    synopsis: 'NAME=VALUE...',
+    example: 'site=berlin',
     maxArgs: 32,
-    flags: {},
     args: ({ args }) => ({ labels: args.join(',') })
   }),
   ...inspectCommands
@@ -143,12 +133,12 @@ interface DaemonCommandSpec {
   readonly description: string
   /** Names of the required positional arguments. */
   readonly names?: readonly string[]
-  /** The arguments and flags in the usage line. Defaults to `names`. */
+  /** The arguments in the usage line. Defaults to `names`. */
   readonly synopsis?: string
   readonly example?: string
   /** The maximum number of arguments, if some are optional. */
   readonly maxArgs?: number
-  readonly flags?: Command['flags']
+  readonly flags?: FlagTable
   /** If set, the command requires `--force`; the text explains the consequence. */
   readonly force?: string
   /** Builds the arguments sent to the daemon. Defaults to the positionals, keyed by `names`. */
@@ -157,21 +147,14 @@ interface DaemonCommandSpec {
 
 function daemonCommand(name: string, spec: DaemonCommandSpec): Command {
   const { description, names = [], flags = {}, force } = spec
-  const synopsis = spec.synopsis ?? names.map((arg) => ` ${arg.toUpperCase()}`).join('')
-  const forced = force === undefined ? '' : ' --force'
-  const call = `ota-node ${name}`
-  const example = `${call}${spec.example ?? names.map(() => ' r8qqpy5c').join('')}`
+  const synopsis = spec.synopsis ?? names.join(' ').toUpperCase()
   const maxArgs = spec.maxArgs ?? names.length
   return {
     name,
-    usage: `Usage: ${call}${synopsis}${forced} [--home DIR]
-
-${description}
-
-Example:
-    $ ${example}
-`,
-    flags,
+    synopsis: [force === undefined ? synopsis : `${synopsis} --force`.trim()],
+    description,
+    flags: force === undefined ? flags : { ...flags, force: toggle(`required: ${force}`) },
+    examples: [spec.example ?? names.map(() => 'r8qqpy5c').join(' ')],
     args: {
       min: names.length,
       max: maxArgs,

@@ -4,7 +4,7 @@ import { existsSync, writeFileSync } from 'node:fs'
 import { runProgram, type CommandContext } from '../../../../lib/cli/shared/program.ts'
 import { requireAuthority } from '../../../../lib/publish/trust-store.ts'
 import { createPublisherContext } from '../../../../lib/cli/publish/io.ts'
-import { watchFlags } from '../../../../lib/cli/publish/flags.ts'
+import { publishProgram } from '../../../../lib/cli/publish/program.ts'
 import type { HaltedRollout } from '../../../../lib/cli/publish/output/rollout.ts'
 import { offerAbort } from '../../../../lib/cli/publish/commands/watch.ts'
 import { requireRelease } from '../../../../lib/publish/drafts/release.ts'
@@ -55,13 +55,11 @@ async function promptAbort(signers: InProcessSigners, release: string, input: re
       {
         name: 'ota-publish',
         version: '0',
-        usage: '',
-        commands: [
-          { name: 'see', usage: '', flags: watchFlags, args: { min: 0, max: 0, what: '' }, run }
-        ]
+        overview: '',
+        commands: [{ ...publishProgram().commands.find(({ name }) => name === 'watch')!, run }]
       },
       {
-        argv: ['see', '--home', signers.person('a').home],
+        argv: ['watch', '--home', signers.person('a').home],
         env: {},
         stdin: new FakeTerminal(input),
         stdout: sink,

@@ -1,14 +1,15 @@
 // Tests the shared CLI framework with a sample program run in memory.
 import test from 'brittle'
 import { insertHomeFlags, formatHomeFlags } from '../../../../lib/cli/shared/command-hints.ts'
+import { option, outputFlag, repeatable } from '../../../../lib/cli/shared/flag-spec.ts'
 import { OtaError } from '../../../../lib/base/errors.ts'
 import { runProgram, type Command, type Program } from '../../../../lib/cli/shared/program.ts'
 
 const commands: readonly Command[] = [
   {
     name: 'keys new',
-    usage: 'usage of keys new',
-    flags: { label: { type: 'text' } },
+    description: 'About keys new',
+    flags: { label: option('L', 'a name') },
     args: { min: 0, max: 0, what: 'no word' },
     run: async ({ flags, out }) => {
       out.result('key', { label: flags.required('label') }, `key ${flags.required('label')}`)
@@ -17,8 +18,8 @@ const commands: readonly Command[] = [
   },
   {
     name: 'pack',
-    usage: 'usage of pack',
-    flags: { output: { type: 'text', short: 'o' }, from: { type: 'list' } },
+    description: 'About pack',
+    flags: { output: outputFlag('FILE', 'the result'), from: repeatable('ID', 'a base') },
     args: { min: 1, max: 1, what: 'DIR' },
     run: async ({ flags, args, timeoutMs }) => ({
       data: { dir: args[0] ?? null, from: [...flags.list('from')], timeoutMs }
@@ -26,7 +27,7 @@ const commands: readonly Command[] = [
   },
   {
     name: 'run',
-    usage: 'usage of run',
+    description: 'About run',
     flags: {},
     args: { min: 0, max: 0, what: 'no word' },
     rest: true,
@@ -34,7 +35,7 @@ const commands: readonly Command[] = [
   },
   {
     name: 'fail',
-    usage: 'usage of fail',
+    description: 'About fail',
     flags: {},
     args: { min: 0, max: 1, what: 'a kind' },
     run: async ({ args, confirm }) => {
@@ -50,7 +51,7 @@ const commands: readonly Command[] = [
 const program: Program = {
   name: 'ota-test',
   version: '1.2.3',
-  usage: 'Usage: ota-test\n',
+  overview: 'Usage: ota-test\n',
   commands,
   aliases: { 'keys make': ['keys', 'new'] }
 }
@@ -171,11 +172,13 @@ test('without a command, usage is printed and the exit code is 2', async (t) => 
 })
 
 test('help and version print to stdout and exit with 0', async (t) => {
-  t.alike(await run('help'), { exit: 0, stdout: 'Usage: ota-test\n', stderr: '' })
-  t.is((await run('keys', '--help')).stdout, 'usage of keys new\n')
-  t.is((await run('help', 'pack')).stdout, 'usage of pack\n')
-  t.is((await run('pack', '--help')).stdout, 'usage of pack\n')
-  t.is((await run('help', 'keys')).stdout, 'usage of keys new\n')
+  const { exit, stdout, stderr } = await run('help')
+  t.alike([exit, stderr], [0, ''])
+  t.ok(stdout.startsWith('Usage: ota-test\n\nFlags of every command:\n  --home DIR '))
+  t.ok((await run('keys', '--help')).stdout.includes('\nAbout keys new\n'))
+  t.ok((await run('help', 'pack')).stdout.includes('\nAbout pack\n'))
+  t.ok((await run('pack', '--help')).stdout.includes('\nAbout pack\n'))
+  t.ok((await run('help', 'keys')).stdout.includes('\nAbout keys new\n'))
   t.is((await run('--version')).stdout, 'ota-test 1.2.3\n')
   t.is((await run('help', 'pakc')).exit, 2)
 })

@@ -1,5 +1,6 @@
 // Tests wrapping help text to the terminal width.
 import test from 'brittle'
+import { commandPage, overviewPage } from '../../../../lib/cli/shared/help.ts'
 import { wrapHelp } from '../../../../lib/cli/shared/wrap-help.ts'
 import { nodeProgram } from '../../../../lib/cli/node/program.ts'
 import { publishProgram } from '../../../../lib/cli/publish/program.ts'
@@ -36,9 +37,9 @@ Example:
 })
 
 test('every help page fits 80 columns without losing words', (t) => {
-  const pages = [nodeProgram(), publishProgram()].flatMap(({ usage, commands }) => [
-    usage,
-    ...commands.map((command) => command.usage)
+  const pages = [nodeProgram(), publishProgram()].flatMap(({ name, overview, commands }) => [
+    overviewPage(overview),
+    ...commands.map((command) => commandPage(name, command))
   ])
   t.ok(pages.length > 60, `${pages.length} pages`)
   for (const text of pages) {

@@ -1,5 +1,5 @@
-/** The overview printed by `ota-node help`. */
-export const usage = `Usage: ota-node COMMAND [FLAG]...
+/** The list of commands printed by `ota-node help`. */
+export const overview = `Usage: ota-node COMMAND [FLAG]...
 
 Runs an app, keeps it up to date, and rolls back failed upgrades.
 
@@ -40,8 +40,8 @@ Other
   import, export           transfer releases to offline nodes as files
   version
 
-Each app has its own home: --home DIR, or $XDG_STATE_HOME/upswell/node. Every command takes --json.
-For flags and examples: ota-node help COMMAND
+Each app has its own home: --home DIR, or $XDG_STATE_HOME/upswell/node. For a command's flags and
+examples, run: ota-node help COMMAND
 
 Example:
   $ ota-node run --invite demo.invite --listen http=tcp:127.0.0.1:8080

@@ -1,4 +1,4 @@
-/** The output of `ota-publish help`. */
+/** The list of commands printed by `ota-publish help`. */
 export const overview = `Usage: ota-publish COMMAND [FLAG]...
 
 Ships new versions of a program, signed by k of n people, to every machine that runs it.
@@ -41,10 +41,9 @@ Other
   export                   write releases to a bundle file or mirror folder
   log, show ID, version    list statements, show one, or print the version
 
-REQ is a signing request and SIG a signature file; neither contains secrets. Every command accepts
---json, --quiet, --verbose, --yes, --dry-run, --timeout and --home DIR. For details, run:
-ota-publish help COMMAND
+REQ is a signing request and SIG a signature file; neither contains secrets. For a command's flags
+and examples, run: ota-publish help COMMAND
 
 Example:
-    $ ota-publish rehearse --nodes 5000 --effect crash=5x
+  $ ota-publish rehearse --nodes 5000 --effect crash=5x
 `

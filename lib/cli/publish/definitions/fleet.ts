@@ -1,0 +1,91 @@
+/** Commands that serve releases to the fleet and show its state. */
+import { hidden, option, outputFlag, repeatable, toggle } from '../../shared/flag-spec.ts'
+import type { Command } from '../../shared/program.ts'
+import { keyFlags, networkFlags, signFlags } from './shared-flags.ts'
+
+const optionalRelease = { min: 0, max: 1, what: 'one release' }
+
+export const fleetCommands: readonly Command[] = [
+  {
+    name: 'seed',
+    synopsis: ['[RELEASE]...'],
+    description: `Serves statements, trees and patches until it is stopped; default the last ten
+releases of each channel. The cores of older ones are dropped.`,
+    flags: {
+      mirror: option('DIR', 'also keep a mirror folder up to date; see "export --mirror"'),
+      upload: option(
+        'SIZE',
+        `upload limit per second for trees and patches, such as 500kB or 2MB; statements are not
+        limited`
+      ),
+      ...networkFlags
+    },
+    args: { min: 0, max: 64, what: 'ids of releases' },
+    run: async (context) => (await import('../commands/join-seed.ts')).seed(context)
+  },
+  {
+    name: 'export',
+    synopsis: ['[RELEASE] (-o FILE | --mirror DIR)'],
+    description: `Writes a bundle for offline nodes: all statements, plus the trees and patches of
+RELEASE for every platform (default: each channel's latest that is not aborted). "ota-node import
+FILE" verifies it like data from a peer. Prints the latest join string with its checkpoint.`,
+    flags: {
+      output: outputFlag('FILE', 'the bundle to write; replaces an existing file'),
+      mirror: option(
+        'DIR',
+        `update a mirror folder with the last ten releases of each channel, or only RELEASE. Serve
+        it from a web server or file share and list it under [mirrors] urls in the node
+        configuration`
+      )
+    },
+    examples: ['-o r8.bundle'],
+    args: optionalRelease,
+    run: async (context) => (await import('../commands/export.ts')).exportRelease(context)
+  },
+  {
+    name: 'watch',
+    synopsis: ['[RELEASE]'],
+    description: `Shows each channel's rollout as a read-only peer: stage, evidence, brakes, disputes
+and freshness. After a halt, offers to draft and sign an abort on a terminal, and otherwise prints
+the command. Without peers the state is unknown. Exits 0 regardless of the state; use --json to read
+it.`,
+    flags: {
+      once: toggle('print once, after syncing with peers'),
+      // Signing the abort runs `sign`, which reads these.
+      ...hidden(signFlags),
+      ...keyFlags,
+      ...networkFlags
+    },
+    examples: ['--once'],
+    args: optionalRelease,
+    run: async (context) => (await import('../commands/watch.ts')).watch(context)
+  },
+  {
+    name: 'nodes',
+    description: `Lists each node's name, labels, version and state, when it was last seen, and why it
+waits or failed. Above 1,000 nodes the list is a random sample. Exits 75 if no peer answers.`,
+    flags: {
+      state: option('S', 'only nodes in this state, such as failed, waiting or offline'),
+      channel: option('C', 'only nodes of this channel'),
+      label: repeatable('K=V', 'only nodes with this label'),
+      ...networkFlags
+    },
+    examples: ['--state failed'],
+    run: async (context) => (await import('../commands/nodes.ts')).nodes(context)
+  },
+  {
+    name: 'dashboard',
+    description:
+      'Serves a live, read-only page about the fleet, and Prometheus metrics at /metrics. Needs no keys.',
+    flags: {
+      listen: option('[HOST:]PORT', 'default 127.0.0.1:7480; the page has no login'),
+      'allow-host': repeatable('NAME', 'accept this name in the Host header'),
+      webhook: option(
+        'URL',
+        'POST halts, stalls, completions and trust expiry as JSON; default $OTA_WEBHOOK_URL'
+      ),
+      ...networkFlags
+    },
+    run: async (context) => (await import('../commands/dashboard.ts')).dashboard(context)
+  }
+]

@@ -1,0 +1,173 @@
+/** Commands that pack, draft and publish releases. */
+import { option, outputFlag, repeatable, section, toggle } from '../../shared/flag-spec.ts'
+import type { Command } from '../../shared/program.ts'
+import { keyFlags, networkFlags } from './shared-flags.ts'
+
+const packFlags = {
+  platform: option(
+    'P',
+    `target platform, such as linux-x64, or any for a portable program; default any for a data
+    release, else this machine's`
+  ),
+  exclude: repeatable(
+    'PATTERN',
+    'leave out matching paths (gitignore syntax), in addition to those in .otaignore'
+  ),
+  compression: option(
+    'fast|best',
+    'best makes downloads smaller but can take minutes; default fast for release, best for pack'
+  ),
+  'patch-from': repeatable(
+    'RELEASE',
+    `create a patch from RELEASE, at most 8; default the last three releases of each channel that
+    are available locally`
+  ),
+  'patch-memory': option(
+    'SIZE',
+    'memory limit for patching, such as 512M; default as needed, up to 2G'
+  ),
+  'no-patches': toggle(
+    'skip patches and the solid stream; packing is faster, and nodes download the missing chunks'
+  ),
+  signatures: option(
+    'DIR',
+    `add files created after the build, such as code signatures; pass the same flag with --build to
+    "review", "sign" and "attest"`
+  )
+}
+
+const sourceFlags = section('Source', {
+  git: option('REPO', 'bundle a commit of this repository'),
+  tag: option('T', 'the tag of that commit; default HEAD'),
+  source: option('DIR', 'bundle the files of DIR, without history'),
+  into: option('DIR', 'also build it twice and write the tree to DIR, ready to pack')
+})
+
+const draftFlags = {
+  channel: option('C', 'default stable'),
+  plan: option(
+    'P',
+    'fast (for trials and staging), small, short, standard, urgent, or a policy file (JSON or TOML)'
+  ),
+  label: option('VERSION', 'default the version in ota.json'),
+  notes: option('FILE', 'release notes, at most 1 KiB'),
+  supersedes: option('RELEASE', 'end the rollout of RELEASE'),
+  fixes: option('RELEASE', 'end the rollout of RELEASE and upgrade its nodes first'),
+  output: outputFlag('REQ', 'the request for other signers; default CHANNEL-SEQ.req'),
+  ...section('Advanced', {
+    kind: option('K', 'code, params (settings only) or stateful (changes the state format)'),
+    nodes: option(
+      'N',
+      `fleet size; default the count from the last online command, or else the size the last release
+      was planned for`
+    ),
+    floor: option('RELEASE|self', 'the oldest release that nodes may run'),
+    draw: option('LABEL,...', 'signers whose one-time values randomise the rollout order'),
+    seq: option('N', 'sequence number, above the last; default the next not signed locally')
+  })
+}
+
+const publishFlags = {
+  wait: toggle(
+    `exit with the rollout's result: 0 completed, 17 halted, aborted or replaced, 20 the first
+    release failed, 75 no result within --timeout`
+  ),
+  seeds: option('N', 'exit once N peers have a full copy'),
+  alone: toggle('stay offline and exit; run "seed" later'),
+  again: toggle('draft a new release even if the files are unchanged'),
+  ...draftFlags,
+  ...keyFlags,
+  ...networkFlags
+}
+
+/** Flags of `promote` and `rollback`. */
+const republishFlags = {
+  force: toggle('accept a release that was halted, paused, aborted or rolled back'),
+  ...publishFlags,
+  label: option('VERSION', 'default the label of the earlier release')
+}
+
+export const releaseCommands: readonly Command[] = [
+  {
+    name: 'release',
+    synopsis: ['DIR', 'DIR|REQ SIG...'],
+    description: `Packs DIR, shows the review, signs, commits, and seeds until it is stopped, showing
+the rollout. If another command is seeding this home, it exits when the rollout ends. If others must
+sign, it writes a request and exits 10; the second form continues. Repeating the command never
+publishes twice.`,
+    flags: {
+      ...section('Packing', {
+        ...packFlags,
+        pack: repeatable('PACK', 'add the build for another platform, made with "pack"'),
+        'allow-secret': repeatable('PATH', 'publish a file or folder that looks like a secret'),
+        'allow-secrets': toggle('publish all such files')
+      }),
+      ...publishFlags
+    },
+    examples: ['build --plan fast --wait'],
+    args: { min: 1, max: 256, what: 'a folder' },
+    run: async (context) => (await import('../commands/release.ts')).release(context)
+  },
+  {
+    name: 'promote',
+    synopsis: ['RELEASE|CHANNEL'],
+    description: `Publishes the files of RELEASE, or of the newest release of CHANNEL, on another
+channel. It needs the usual signatures and continues like "release".`,
+    flags: {
+      to: option('CHANNEL', 'default stable'),
+      ...republishFlags,
+      channel: option('C', 'the same as --to')
+    },
+    examples: ['staging --to stable'],
+    args: { min: 1, max: 1, what: 'a release or channel' },
+    run: async (context) => (await import('../commands/promote-rollback.ts')).promote(context)
+  },
+  {
+    name: 'rollback',
+    synopsis: ['[RELEASE]'],
+    description: `Publishes the files of an earlier release as a new one, which ends the current
+rollout. It needs the usual signatures and continues like "release". The default plan is urgent, or
+fast if the current release used a fast one. To undo a state migration, use "abort".`,
+    flags: {
+      to: option('RELEASE', 'default the last good release before the current one'),
+      ...republishFlags
+    },
+    examples: ['--wait'],
+    args: { min: 0, max: 1, what: 'one release' },
+    run: async (context) => (await import('../commands/promote-rollback.ts')).rollback(context)
+  },
+  {
+    name: 'pack',
+    synopsis: ['TREE', '(--git REPO | --source DIR)'],
+    description: `Prepares TREE for release. TREE is a folder, an archive (.tar, .tgz, ...), or an
+executable with an ota.json next to it. Validates it, prints its tree digest and core key, creates
+patches from earlier releases and a solid stream, and reports download sizes. Leave the folder
+unchanged until the release is committed, and commit from this home. Warns about possible secrets,
+and about files that inflate downloads: ARCHIVE_INSIDE, INCOMPRESSIBLE, NOT_DELTA_ABLE.
+
+The second form bundles and validates source code for "propose". The source must have ota-build.json
+at its root. Requires git and a sandbox (bubblewrap or user namespaces).`,
+    flags: {
+      ...packFlags,
+      output: outputFlag('FILE', 'default NAME-PLATFORM.pack, or source-COMMIT.source'),
+      ...sourceFlags
+    },
+    examples: ['./build -o app.pack', '--git . --tag v1.2.0 -o app.source'],
+    args: { min: 0, max: 1, what: 'a folder' },
+    run: async (context) =>
+      Object.keys(sourceFlags).some((name) => context.flags.has(name))
+        ? await (await import('../commands/pack-source.ts')).packFromSource(context)
+        : await (await import('../commands/pack.ts')).pack(context)
+  },
+  {
+    name: 'propose',
+    synopsis: ['PACK... [SOURCE] --kind params|code|stateful'],
+    description: `Drafts the next release of a channel and writes a signing request. Pass one pack per
+platform; each node downloads only its own. With SOURCE, builders can attest with --recipe. With
+network flags it first syncs with peers, so that the number is unused.`,
+    flags: { ...draftFlags, ...networkFlags },
+    examples: ['app.pack --kind code --notes NOTES.md -o r1.req'],
+    args: { min: 1, max: 32, what: 'a pack file' },
+    run: async (context) => (await import('../commands/propose.ts')).propose(context)
+  }
+]

@@ -1,0 +1,185 @@
+/** Commands that control or simulate rollouts, and those for eras. */
+import { option, outputFlag, repeatable, toggle } from '../../shared/flag-spec.ts'
+import type { Command } from '../../shared/program.ts'
+import { keyFlags, networkFlags, oneRelease, reachFlags } from './shared-flags.ts'
+
+const controlFlags = {
+  reason: option('TEXT', 'explanation shown to signers and operators'),
+  output: outputFlag('REQ', 'default COMMAND-RELEASE.req')
+}
+
+const eraName = { min: 1, max: 1, what: 'the name of an era' }
+const eraRequest = outputFlag('REQ', 'default era-NAME-N.req')
+
+export const rolloutCommands: readonly Command[] = [
+  {
+    name: 'pause',
+    synopsis: ['RELEASE'],
+    description: 'Stops nodes from starting the release until it is resumed.',
+    flags: controlFlags,
+    examples: ['cque4cxk --reason "looking into it" -o pause.req'],
+    args: oneRelease,
+    run: async (context) => (await import('../commands/control.ts')).pauseRelease(context)
+  },
+  {
+    name: 'abort',
+    synopsis: ['RELEASE'],
+    description: 'Ends a rollout permanently; nodes roll back over ten minutes.',
+    flags: {
+      floor: option('RELEASE|self', 'the oldest release that nodes may run'),
+      ...controlFlags
+    },
+    examples: ['cque4cxk --reason "loses data" -o abort.req'],
+    args: oneRelease,
+    run: async (context) => (await import('../commands/control.ts')).abortRelease(context)
+  },
+  {
+    name: 'resume',
+    synopsis: ['RELEASE'],
+    description: `Lifts blocks on a release, or continues after a halt. Lists the locally stored
+brakes and disputes; with --peers or --bootstrap, syncs with peers first.`,
+    flags: {
+      lift: repeatable('ID', 'the block to lift; by default, prompts for each'),
+      exclude: repeatable('KEY', 'ignore reports from this key'),
+      ...controlFlags,
+      ...networkFlags
+    },
+    examples: ['cque4cxk --lift 8yqe3w5n -o resume.req'],
+    args: oneRelease,
+    run: async (context) => (await import('../commands/control.ts')).resumeRelease(context)
+  },
+  {
+    name: 'widen',
+    synopsis: ['RELEASE --to STAGE'],
+    description: `Advances a rollout to a later stage of its signed plan. Requires a quorum. Never
+skips the first bake, a halt, a brake or a pause.`,
+    flags: {
+      to: option('STAGE', 'stage number as shown by "watch", 2 or higher'),
+      ...controlFlags
+    },
+    examples: ['cque4cxk --to 3 --reason "baked over the weekend" -o widen.req'],
+    args: oneRelease,
+    run: async (context) => (await import('../commands/control.ts')).widenRelease(context)
+  },
+  {
+    name: 'brake',
+    synopsis: ['RELEASE --reason TEXT'],
+    description: `Holds a rollout immediately with one brake key: nodes do not start, widen or roll
+back the release. When the brake expires, the stage bakes again. Each key may have one active brake
+per release and issue three per epoch.`,
+    flags: {
+      reason: option(
+        'TEXT',
+        `explanation, at most 96 bytes; prefix it with "security:", "data-loss:" or "outage:" to set
+        the category`
+      ),
+      for: option('D', '1m to 24h, from when a node receives it; default 24h'),
+      ...reachFlags,
+      ...keyFlags,
+      ...networkFlags
+    },
+    examples: ['cque4cxk --reason "security: keys leak into the log" --for 6h'],
+    args: oneRelease,
+    run: async (context) => (await import('../commands/brake-attest.ts')).brake(context)
+  },
+  {
+    name: 'rehearse',
+    description: `Runs a rollout on a simulated fleet that decides as real nodes do. Nothing is signed
+or sent; the same seed gives the same result.`,
+    flags: {
+      plan: option('P', 'standard, short, small, urgent, fast, or a policy file; default by size'),
+      nodes: option('N', '1 to 1000000, default 10000'),
+      base: option(
+        'SHARE',
+        `baseline failure rate per bake, on either version; default 1%, or 0 with traffic unless the
+        effect is crash`
+      ),
+      traffic: option(
+        'N',
+        `requests per second and node, 0 to 1000, with 1% errors and four outages a day; default 10
+        if the effect or plan needs it, else 0`
+      ),
+      effect: option(
+        'none|crash=5x|errors=5x|latency=3x|latency=+20%|restart=+1%',
+        `crash multiplies the new version's failure rate, and errors its failed requests; latency
+        slows its responses; restart adds failures to any restart, on either version; default none.
+        crash=50x@3 affects only group 3 of eight`
+      ),
+      partition: option('30%@2h+6h', 'disconnect 30% of nodes, 2h after the release, for 6h'),
+      offline: option('SHARE', 'share of nodes that are offline for half of each day'),
+      liars: option(
+        '2%[:failed|ok|controls|silent|lost]',
+        `share of nodes that misreport: "failed" (default) or "ok" for the new version, "failed" as
+        controls, no reports at all (silent), or no reports on the new version (lost)`
+      ),
+      tiers: option('30%,10%', 'shares of normal and critical nodes, which upgrade later'),
+      shadows: option(
+        '30%[:failed|unable]',
+        `share of nodes where the release fails (in shadows and in production) or shadows cannot
+        run; by default all shadows pass, as they get no load`
+      ),
+      runs: option('R', '1 to 10000 runs with seeds N, N+1, ...; default 1'),
+      seed: option('N', 'random seed, a non-negative integer; default 1'),
+      html: option('FILE', 'write a self-contained HTML report with plots')
+    },
+    examples: ['--nodes 10000 --effect crash=5x --seed 1'],
+    run: async (context) => (await import('../commands/rehearse.ts')).rehearse(context)
+  },
+  {
+    name: 'era announce',
+    synopsis: ['NAME'],
+    description: `Drafts an era announcement. Once it is committed, each node reports whether its
+release supports the era ("eras" in ota.json) and warns if it does not. Nothing switches yet.`,
+    flags: {
+      share: option('S', 'fleet support required before a date can be set; default 95%'),
+      censuses: option('N', 'consecutive hourly censuses with that support, 1 to 4; default 3'),
+      notice: option('D', 'minimum notice before the era begins; 72h or more, default 7d'),
+      output: eraRequest
+    },
+    examples: ['mesh-2 -o mesh-2.req'],
+    args: eraName,
+    run: async (context) => (await import('../commands/era.ts')).eraAnnounce(context)
+  },
+  {
+    name: 'era date',
+    synopsis: ['NAME (--at TIME | --at-counter NAME:N)'],
+    description: `Sets or moves the start of an announced era. All nodes switch at that time; a node
+whose release does not support the era stops its app. Exits 40 if peers report too little support.`,
+    flags: {
+      at: option('TIME', '8d, 2026-11-21T18:00 (local) or 2026-11-21T18:00:00Z'),
+      'at-counter': option(
+        'NAME:N',
+        'a counter the app reports, such as a block height: height:120000'
+      ),
+      force: toggle('set the date with no minimum support'),
+      'if-short': option(
+        'postpone|fail',
+        `set the date before support is reached; if support is still short a day before, wait for a
+        new date (postpone) or abandon the era (fail)`
+      ),
+      output: eraRequest,
+      ...networkFlags
+    },
+    examples: ['mesh-2 --at 8d -o date.req'],
+    args: eraName,
+    run: async (context) => (await import('../commands/era.ts')).eraDate(context)
+  },
+  {
+    name: 'era cancel',
+    synopsis: ['NAME'],
+    description: 'Cancels an era that has not begun yet.',
+    flags: {
+      force: toggle('allow in the last 48 hours; disconnected nodes will still begin it'),
+      output: eraRequest
+    },
+    examples: ['mesh-2 -o cancel.req'],
+    args: eraName,
+    run: async (context) => (await import('../commands/era.ts')).eraCancel(context)
+  },
+  {
+    name: 'era show',
+    description: 'Lists each era with its start date and the fleet support reported by peers.',
+    flags: networkFlags,
+    run: async (context) => (await import('../commands/era.ts')).eraShow(context)
+  }
+]

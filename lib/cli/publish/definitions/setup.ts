@@ -1,0 +1,195 @@
+/** Commands that manage keys, the trust and membership. */
+import { option, outputFlag, repeatable, section, toggle } from '../../shared/flag-spec.ts'
+import type { Command } from '../../shared/program.ts'
+import { keyFlags, networkFlags, signerFlags, swarmFlags } from './shared-flags.ts'
+
+const memory = option(
+  'SIZE',
+  'key derivation memory, needed each time the key is unlocked: 64MiB to 1GiB, default 256MiB'
+)
+
+const addressFlags = section('Addresses for nodes', {
+  ...swarmFlags,
+  advertise: option('HOST', 'the name or address that nodes use, if it is not --host')
+})
+
+const trustFlags = {
+  expires: option('D', 'the lifetime of the trust; default 365d'),
+  'allow-split': toggle('allow thresholds that two disjoint groups of signers can meet')
+}
+
+const nextTrustFlags = {
+  need: repeatable('ROLE=K', 'set the threshold of a role'),
+  feed: repeatable('KEY', 'replace the feed list with these feeds'),
+  'raise-epoch': toggle('reset sequence numbers after a fast-forward attack with stolen keys'),
+  protocol: option('N', 'minimum gossip version; older nodes stop updating'),
+  number: option('N', 'the version; default the next one not seen or signed locally'),
+  ...trustFlags,
+  output: outputFlag('REQ', 'default tN.req')
+}
+
+export const setupCommands: readonly Command[] = [
+  {
+    name: 'keys new',
+    synopsis: ['--label L', '--label L --sign-with CMD|ssh-agent --public KEY'],
+    description: `Creates an encrypted signing key and its feed, and writes a public card to share.
+The feed key has no authority and is stored unencrypted in the home, mode 0600. With --sign-with the
+signing key is external and the key file holds only the draw secret.`,
+    flags: {
+      label: option('L', '1 to 32 of a-z 0-9 . -'),
+      public: option('KEY', 'FILE.pub of ssh-keygen -t ed25519, or the key in z32'),
+      memory,
+      output: outputFlag('CARD', 'default L.card'),
+      ...signerFlags
+    },
+    examples: ['--label signer-a'],
+    run: async (context) => (await import('../commands/keys.ts')).keysNew(context)
+  },
+  {
+    name: 'keys list',
+    description: 'Lists the keys in this home.',
+    examples: ['--long'],
+    run: async (context) => (await import('../commands/keys.ts')).keysList(context)
+  },
+  {
+    name: 'keys export',
+    synopsis: ['--label L'],
+    description: `Writes the encrypted key file for transfer to another machine. The feed and signing
+journal are not included, so sign with the key on one machine only.`,
+    flags: { label: option('L', 'the key to export'), output: outputFlag('FILE', 'default L.key') },
+    examples: ['--label signer-a -o signer-a.key'],
+    run: async (context) => (await import('../commands/keys.ts')).keysExport(context)
+  },
+  {
+    name: 'keys import',
+    synopsis: ['FILE'],
+    description: 'Imports a key file written by "keys export".',
+    examples: ['signer-a.key'],
+    args: { min: 1, max: 1, what: 'a key file' },
+    run: async (context) => (await import('../commands/keys.ts')).keysImport(context)
+  },
+  {
+    name: 'init',
+    synopsis: [
+      '--name NAME --card CARD... (--enroller CARD... | --open)',
+      '--name NAME --solo [--slots N | --open]'
+    ],
+    description: `Creates a network: writes a request for trust 1, which every listed key must sign.
+Addresses are saved in the home, as defaults for later commands and for invites.`,
+    flags: {
+      name: option('NAME', 'the name of the network'),
+      card: repeatable('CARD', 'a signer, in roles root, release and brake'),
+      root: option('K', 'signatures required to change the trust; default a majority'),
+      release: option('K', 'signatures required for a release; default a majority'),
+      brake: option('K', 'the threshold of role brake; default 1'),
+      enroller: repeatable('CARD', 'a key that may invite nodes'),
+      open: toggle('let anyone join without an invite'),
+      beacon: repeatable(
+        'CARD',
+        'an online key that announces the latest state; can only delay nodes'
+      ),
+      draw: repeatable('CARD', 'a key that may randomise the rollout order'),
+      builder: repeatable('ORG=CARD', 'a builder that attests releases for an organisation'),
+      attest: option('N', 'organisations that must attest a release; default 1 with builders'),
+      access: option('any|members', 'which peers nodes accept; default any'),
+      ...trustFlags,
+      output: outputFlag('REQ', 'default t1.req'),
+      ...section('Single signer', {
+        solo: toggle('use one key (created if needed) in every role, then sign and commit'),
+        slots: option('N', 'also write NAME.invite for up to N nodes'),
+        memory,
+        ...keyFlags
+      }),
+      ...addressFlags
+    },
+    examples: ['--name demo --card a.card --card b.card --card c.card --enroller a.card'],
+    run: async (context) => (await import('../commands/init.ts')).init(context)
+  },
+  {
+    name: 'join',
+    synopsis: ['[JOIN]'],
+    description: `Joins a network: saves the join string and syncs with peers. Without JOIN, prints
+the latest join string with its checkpoint.`,
+    flags: { timeout: option('D', 'how long to wait for peers; default 10s'), ...networkFlags },
+    args: { min: 0, max: 1, what: 'one join string' },
+    run: async (context) => (await import('../commands/join-seed.ts')).join(context)
+  },
+  {
+    name: 'trust show',
+    description: 'Shows the current roles and expiry. "review" shows a trust that is proposed.',
+    run: async (context) => (await import('../commands/trust.ts')).trustShow(context)
+  },
+  {
+    name: 'trust propose',
+    description: `Drafts the next trust. The root keys of both the current and the new trust must sign
+it. The roles are root, release, brake, beacon, draw, build and enrol.`,
+    flags: {
+      add: repeatable('ROLE=CARD', 'add a key to a role; a builder as build=ORG=CARD'),
+      drop: repeatable('ROLE=LABEL', 'remove a key from a role'),
+      ...nextTrustFlags
+    },
+    examples: ['--drop release=signer-c --add release=signer-d.card'],
+    run: async (context) => (await import('../commands/trust.ts')).trustPropose(context)
+  },
+  {
+    name: 'trust rotate',
+    synopsis: ['--drop LABEL --add CARD'],
+    description: `Replaces a signer in all of their roles. The new signer also signs the live releases
+("sign ID" or "sign REQ"); pass those signatures to "trust commit" with the others.`,
+    flags: {
+      drop: option('LABEL', 'the signer to remove'),
+      add: option('CARD', 'the signer to add'),
+      ...nextTrustFlags
+    },
+    examples: ['--drop signer-b --add signer-d.card -o t2.req'],
+    run: async (context) => (await import('../commands/trust.ts')).trustRotate(context)
+  },
+  {
+    name: 'trust revoke',
+    synopsis: ['LABEL...'],
+    description: 'Removes signers from all of their roles.',
+    flags: nextTrustFlags,
+    examples: ['signer-c -o t2.req'],
+    args: { min: 1, max: 64, what: 'the label of a signer' },
+    run: async (context) => (await import('../commands/trust.ts')).trustRevoke(context)
+  },
+  {
+    name: 'invite',
+    description: `Writes an invite, signed by a key of role enrol. The file is a secret. It carries
+the addresses saved by "init", unless others are given.`,
+    flags: {
+      slots: option('N', 'the number of nodes that may use it; default 1'),
+      label: repeatable('K=V', 'a label for its nodes'),
+      weight: option(
+        'W',
+        `1 to 65535: the relative importance of each of its nodes; default 1. Heavier nodes upgrade
+        later; votes and eras are weighted`
+      ),
+      until: option('D', 'the invite cannot be redeemed after D'),
+      vote: toggle('each of its slots may vote on releases that ask for votes'),
+      'no-addresses': toggle('leave out the addresses'),
+      output: outputFlag('FILE', 'default NAME.invite'),
+      ...addressFlags,
+      ...keyFlags
+    },
+    examples: ['--slots 20 --label operator=demo -o demo.invite'],
+    run: async (context) => (await import('../commands/invite.ts')).invite(context)
+  },
+  {
+    name: 'revoke',
+    synopsis: ['INVITE[:SLOT]...'],
+    description: `Revokes invites or single slots immediately, with one enrol key. Their nodes count
+as absent. Certificates stay valid until they are revoked. INVITE is an invite file, or the key or
+key prefix of a locally issued invite.`,
+    flags: {
+      seeds: option('N', 'wait until N peers have it; default 1'),
+      alone: toggle('do not wait for peers'),
+      timeout: option('D', 'default 10m'),
+      ...keyFlags,
+      ...networkFlags
+    },
+    examples: ['demo.invite:3 --alone'],
+    args: { min: 1, max: 64, what: 'an invite' },
+    run: async (context) => (await import('../commands/revoke.ts')).revoke(context)
+  }
+]

@@ -1,0 +1,62 @@
+/** Flags and arguments that commands in several files of this folder take. */
+import { option, outputFlag, repeatable, section, toggle } from '../../shared/flag-spec.ts'
+import type { Positionals } from '../../shared/program.ts'
+
+export const oneRelease: Positionals = { min: 1, max: 1, what: 'the id of a release' }
+
+export const swarmFlags = {
+  peers: repeatable('HOST:PORT#KEY,...', 'peers to always connect to'),
+  bootstrap: option(
+    'HOST:PORT,...',
+    'DHT nodes to use instead of the public DHT; "none" uses only --peers'
+  ),
+  host: option('ADDRESS', 'the address on which this home listens for peers'),
+  port: option('N', 'the port on which it listens; with a fixed port the peer key is stable')
+}
+
+/** Flags of commands that go online. */
+export const networkFlags = section('Network', {
+  ...swarmFlags,
+  invite: option('FILE', 'claim a slot in a members-only network; needed only once')
+})
+
+/** Flags for signing with a key file or an external signer. */
+export const signerFlags = section('Signing', {
+  'passphrase-fd': option(
+    'N',
+    `read the passphrase from a descriptor, as in --passphrase-fd 3 3<FILE; for several keys, one
+    line each in prompt order`
+  ),
+  'sign-with': option(
+    'CMD|ssh-agent',
+    `sign with a program that reads the bytes on stdin and prints a raw 64-byte signature (no shell
+    is used, but quotes work), or with an Ed25519 key from the agent at SSH_AUTH_SOCK`
+  )
+})
+
+/** Adds the choice among local keys to `signerFlags`. */
+export const keyFlags = section('Signing', {
+  key: option('LABEL', 'the key to sign with, if several are eligible'),
+  ...signerFlags
+})
+
+/** Flags of commands that publish with a single signature. */
+export const reachFlags = {
+  reach: option('N', 'wait until N peers have it, 1 to 8; default 1'),
+  alone: toggle('stay offline; "seed" or "watch" publishes it later'),
+  timeout: option('D', 'default 60s; after that it is stored and published later')
+}
+
+/** Flags that describe the signer's own build, given with `--build`. */
+export const ownBuildFlags = {
+  platform: option('P', 'the platform of --build, if the release has several'),
+  exclude: repeatable('PATTERN', 'leave paths out of --build, as in "pack"'),
+  signatures: option('DIR', 'code signatures to add to --build, as in "pack"')
+}
+
+export const signFlags = {
+  build: repeatable('[P=]DIR', 'sign only if your own build, for platform P, matches'),
+  ...ownBuildFlags,
+  append: toggle('also append the signature to your feed'),
+  output: outputFlag('SIG', 'default REQ.LABEL.sig')
+}

@@ -1,0 +1,136 @@
+/** Commands that review, sign, commit and list statements. */
+import { option, outputFlag, repeatable, toggle } from '../../shared/flag-spec.ts'
+import type { Command } from '../../shared/program.ts'
+import {
+  keyFlags,
+  networkFlags,
+  oneRelease,
+  ownBuildFlags,
+  reachFlags,
+  signerFlags,
+  signFlags
+} from './shared-flags.ts'
+
+const request = { min: 1, max: 1, what: 'a request file or the id of a statement' }
+const requestAndSignatures = { ...request, max: 256 }
+
+export const signingCommands: readonly Command[] = [
+  {
+    name: 'review',
+    synopsis: ['REQ|ID'],
+    description: `Shows a request, decoded from the bytes that will be signed, and the changes since
+the last release: files, hooks, state, egress, policy, plan, attestations and roles.`,
+    flags: {
+      build: repeatable(
+        '[P=]DIR',
+        'your own build, for platform P: its digest and core key must match the release'
+      ),
+      ...ownBuildFlags
+    },
+    examples: ['r1.req --build ./my-build'],
+    args: request,
+    run: async (context) => (await import('../commands/sign.ts')).review(context)
+  },
+  {
+    name: 'sign',
+    synopsis: ['REQ|ID'],
+    description: `Shows the review, asks for confirmation and writes a signature file for each
+eligible local key. Works offline. A key listed only in the next trust can also sign a release: pass
+its signature when committing that trust.`,
+    flags: { ...signFlags, ...keyFlags },
+    examples: ['r1.req --build ./my-build -o r1.b.sig'],
+    args: request,
+    run: async (context) => (await import('../commands/sign.ts')).sign(context)
+  },
+  {
+    name: 'verify',
+    synopsis: ['REQ|ID [SIG]...'],
+    description: 'Lists present and missing signatures. Exits 10 if the quorum is not met.',
+    examples: ['r1.req r1.a.sig r1.b.sig'],
+    args: requestAndSignatures,
+    run: async (context) => (await import('../commands/sign.ts')).verify(context)
+  },
+  {
+    name: 'commit',
+    synopsis: ['REQ|ID [SIG]...'],
+    description: `Validates the signed request, builds tree and patch cores from the local packs,
+appends to every live local feed, and waits until peers have all trees. When committing a trust, you
+can also pass signatures for stored releases: they count under that trust and are published after
+it.`,
+    flags: {
+      seeds: option('N', 'the number of peers to wait for; default 2'),
+      alone: toggle('do not wait for peers, as for the first release'),
+      drop: repeatable('RELEASE', 'allow a new trust to leave RELEASE without a quorum'),
+      timeout: option('D', 'default 10m'),
+      ...networkFlags
+    },
+    examples: ['r1.req r1.a.sig r1.b.sig --alone'],
+    args: requestAndSignatures,
+    run: async (context) => (await import('../commands/sign.ts')).commit(context)
+  },
+  {
+    name: 'attest',
+    synopsis: ['RELEASE (--build TREE | --recipe)'],
+    description: `Attests that your build of the source has the same digest as the released tree. The
+attestation is sent to peers, and appended to the builder's feed if the trust lists it.`,
+    flags: {
+      build: option('TREE', 'your own build of the same source'),
+      recipe: toggle("fetch the release's source and build it in an offline sandbox"),
+      ...ownBuildFlags,
+      dispute: toggle(
+        'report that your build differs, which blocks the release until a quorum resumes it'
+      ),
+      ...reachFlags,
+      ...keyFlags,
+      ...networkFlags
+    },
+    examples: ['cque4cxk --build ./my-build --key builder-a'],
+    args: oneRelease,
+    run: async (context) => (await import('../commands/brake-attest.ts')).attest(context)
+  },
+  {
+    name: 'endorse',
+    synopsis: ['RELEASE'],
+    description: `Endorses a release with the external key named in its policy, such as an auditor's.
+Nodes check the endorsement before each install, in addition to the quorum. With --sign-with no
+local key is needed.`,
+    flags: {
+      for: option('D', 'validity period; default the lifetime of the release'),
+      'take-back': toggle('withdraw an earlier endorsement'),
+      ...reachFlags,
+      ...signerFlags,
+      ...networkFlags
+    },
+    examples: ['cque4cxk --for 30d --sign-with "ssh auditor ./sign.sh"'],
+    args: oneRelease,
+    run: async (context) => (await import('../commands/endorse.ts')).endorse(context)
+  },
+  {
+    name: 'beacon run',
+    synopsis: ['--key LABEL'],
+    description: `Follows the network and publishes its state at intervals, so that a node missing
+updates notices. A beacon can only make nodes wait. Runs until it is stopped.`,
+    flags: {
+      key: option('LABEL', 'a key of role beacon'),
+      every: option('D', '1m to 30m, with 10% jitter; default 10m'),
+      ...signerFlags,
+      ...networkFlags
+    },
+    examples: ['--key beacon-a --passphrase-fd 3 3</run/keys/beacon-a'],
+    run: async (context) => (await import('../commands/beacon.ts')).beaconRun(context)
+  },
+  {
+    name: 'log',
+    description: 'Lists stored statements, brakes, attestations and beacons, oldest first.',
+    run: async (context) => (await import('../commands/log.ts')).log(context)
+  },
+  {
+    name: 'show',
+    synopsis: ['ID'],
+    description: 'Shows a statement, brake, attestation or beacon, and its signers.',
+    flags: { output: outputFlag('REQ', 'write the statement as a request for another signer') },
+    examples: ['cque4cxk -o r1.req'],
+    args: { min: 1, max: 1, what: 'the id of a statement' },
+    run: async (context) => (await import('../commands/log.ts')).show(context)
+  }
+]
