@@ -82,6 +82,11 @@ export function formatDuration(ms: number): string {
   return `${ms} ms`
 }
 
+/** Formats as `3 min ago`, and as at least a second. */
+export function formatAge(ageMs: number): string {
+  return `${formatDuration(Math.max(1, Math.round(ageMs / SECOND)) * SECOND)} ago`
+}
+
 /** Formats as `37.2 %`. */
 export function formatShare(ppm: number): string {
   return `${(ppm / 10_000).toFixed(1)} %`

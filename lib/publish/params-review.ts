@@ -2,7 +2,7 @@
 import type { Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import type { Manifest } from '../artifact/manifest.ts'
-import type { Release } from '../records/authority/release.ts'
+import type { Artifact, Release } from '../records/authority/release.ts'
 import {
   changedParams,
   decodeParams,
@@ -86,6 +86,19 @@ export async function checkParamsOnly(
   return true
 }
 
+/** Whether `params.json` is all that differs, apart from the version in `ota.json`. */
+export async function changesOnlyParams(
+  publisher: PublisherContext,
+  before: Artifact,
+  after: Artifact
+): Promise<boolean> {
+  if (!(await cachedOtaJson(publisher, before.treeDigest))?.params.size) return false
+  const old = await treeOf(publisher, before.treeDigest)
+  const now = await treeOf(publisher, after.treeDigest)
+  if (old === null || now === null) return false
+  return changedFiles(old, now).includes(paramsFile) && changedCodeFile(old, now) === null
+}
+
 interface Tree {
   readonly manifest: Manifest
   readonly otaJson: OtaJson
@@ -99,12 +112,13 @@ async function treeOf(publisher: PublisherContext, digest: Bytes): Promise<Tree 
   return manifest === null || otaJson === null ? null : { manifest, otaJson }
 }
 
+function changedFiles(old: Tree, now: Tree): readonly string[] {
+  const { added, removed, changed } = compareManifests(old.manifest, now.manifest)
+  return [...added, ...removed, ...changed.map((change) => change.now)].map(({ path }) => path)
+}
+
 /** Returns a changed file other than parameters, or null. */
 function changedCodeFile(old: Tree, now: Tree): string | null {
-  const { added, removed, changed } = compareManifests(old.manifest, now.manifest)
-  const files = [...added, ...removed, ...changed.map((change) => change.now)].map(
-    ({ path }) => path
-  )
-  const other = files.find((path) => path !== 'ota.json' && path !== paramsFile)
+  const other = changedFiles(old, now).find((path) => path !== 'ota.json' && path !== paramsFile)
   return other ?? (sameProgram(old.otaJson, now.otaJson) ? null : 'ota.json')
 }

@@ -54,10 +54,11 @@ export async function readPlan(
 export async function readPlanHead(
   publisher: PublisherContext,
   arg: string | null
-): Promise<Pick<PolicyFile, 'channel' | 'kind'>> {
-  if (arg === null || presets.some((name) => name === arg)) return { channel: null, kind: null }
-  const fields = Object.entries(planValues(await readPlanFile(publisher, arg), arg) ?? {})
-  const head = fields.filter(([name]) => name === 'channel' || name === 'kind')
+): Promise<Omit<PolicyFile, 'policy'>> {
+  const isFile = arg !== null && !presets.some((name) => name === arg)
+  const values = isFile ? planValues(await readPlanFile(publisher, arg), arg) : null
+  const names = new Set(['channel', 'kind', 'supersedes', 'fixes', 'floor'])
+  const head = Object.entries(values ?? {}).filter(([name]) => names.has(name))
   return readPolicyFile(Object.fromEntries(head), { nodes: 1 })
 }
 

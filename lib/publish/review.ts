@@ -9,6 +9,7 @@ import type { Artifact, Release } from '../records/authority/release.ts'
 import { ROLE } from '../records/authority/roles.ts'
 import type { Trust } from '../records/authority/trust.ts'
 import { stateIncompatibilities } from '../records/ota-json/state-compatibility.ts'
+import { hookCommands } from '../records/ota-json/hook-commands.ts'
 import type { OtaJson } from '../records/ota-json/types.ts'
 import type { Recipe } from '../records/build-recipe.ts'
 import { defaultPolicy } from '../rollout/plan/defaults.ts'
@@ -140,18 +141,7 @@ export async function reviewRelease(
 
 /** Lists the hook commands that nodes will run. */
 export function listHooks(otaJson: OtaJson): readonly string[] {
-  const { migrate, check, shadow, health, state, responsibility, validate } = otaJson
-  const hooks: [string, readonly string[] | null][] = [
-    ['validate', validate?.run ?? null],
-    ['migrate', migrate?.run ?? null],
-    ['migrate down', migrate?.down ?? null],
-    ['snapshot', typeof state.snapshot === 'string' ? null : state.snapshot],
-    ['check', check?.run ?? null],
-    ['shadow probe', shadow.probe],
-    ['health', health.probe.tag === 'command' ? health.probe.run : null],
-    ['responsibility', responsibility.tag === 'command' ? responsibility.run : null]
-  ]
-  return hooks.flatMap(([name, run]) => (run === null ? [] : [`${name}: ${run.join(' ')}`]))
+  return hookCommands(otaJson).map(({ name, run }) => `${name}: ${run.join(' ')}`)
 }
 
 /** Selects the artifact for a build: the given platform, the local one, or the only one. */

@@ -22,6 +22,8 @@ import { OtaError } from '../../base/errors.ts'
 import { withSession } from '../network/peer-session.ts'
 import type { PublisherContext } from '../context.ts'
 import type { PublisherNetworkOptions } from '../network/publisher-peer.ts'
+import { likelyBlocking } from '../release/queue.ts'
+import { releaseName } from '../release/select.ts'
 import { baseTreeFinder } from '../release/published-trees.ts'
 import {
   checkFileKind,
@@ -40,7 +42,7 @@ import { openExternalKey, unlockKey } from '../keys/key-store.ts'
 import { parseCount } from '../../base/quantities.ts'
 import { publishCommit, verifySigned } from '../operations/commit.ts'
 import { readJoin } from '../trust-store.ts'
-import { inferKind, withChannel } from '../release/channel-defaults.ts'
+import { fetchReplaced, withChannel } from '../release/channel-defaults.ts'
 import { readSeederRecord } from '../network/seeder-record.ts'
 import { resolveSettings, toNetworkOptions } from '../network/settings.ts'
 import { selectSigningKeys } from '../sign.ts'
@@ -141,7 +143,8 @@ async function propose(
     fixes,
     floor,
     drawers,
-    seq: null
+    seq: null,
+    force: options.force === true
   })
   const files = packs.map((file) => decodePackFile(bytesOf(file, 'the pack'), 'the pack'))
   const content = {
@@ -152,13 +155,23 @@ async function propose(
   const { draft, release } = await withSession(operation, session, async (peers) => {
     await peers.connect(null)
     await syncFleet(operation, peers)
+    await fetchReplaced(operation, peers, settings.channel, content)
     const request = {
       ...settings,
       ...content,
       nodes: nodes ?? (await countChannel(operation, peers, settings.channel)),
-      kind: await inferKind(operation, peers, settings, content)
+      defaultKind: 'code' as const
     }
-    return await draftRelease(operation, publisher, peers.authority.trustState, request)
+    const { trustState } = peers.authority
+    const proposed = await draftRelease(operation, publisher, trustState, request)
+    const earlier = likelyBlocking(trustState, { body: proposed.release }, publisher.clock.wallMs())
+    if (earlier !== null) {
+      const skip = `to skip the queue, set supersedes: '${toShortZ32(earlier.id)}'`
+      operation.out.note(
+        `if ${releaseName(earlier)} is still rolling out, this release waits for it; ${skip}`
+      )
+    }
+    return proposed
   })
   const text = toText(toLine(encodeDraftRequest(draft)))
   return {

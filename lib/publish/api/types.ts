@@ -58,7 +58,7 @@ export interface PackedTree extends FileText {
 export interface ProposeOptions {
   /** Default: `stable`. */
   readonly channel?: string
-  /** Default: `stateful` if the state's schema changes, otherwise `code`. */
+  /** Default: `stateful` if the state's schema changes, `params` if only those do, else `code`. */
   readonly kind?: 'params' | 'code' | 'stateful'
   /** A preset such as `fast`, or the path of a plan file. */
   readonly plan?: string
@@ -69,6 +69,8 @@ export interface ProposeOptions {
   readonly fixes?: string
   readonly floor?: string
   readonly draw?: readonly string[]
+  /** Accepts another app than the channel's, and binaries for another platform. */
+  readonly force?: boolean
 }
 
 export interface ReleaseRequest extends FileText {

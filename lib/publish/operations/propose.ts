@@ -7,11 +7,14 @@ import type { PublisherContext } from '../context.ts'
 import { proposeRelease, type Proposal } from '../drafts/release.ts'
 import { draftName, type Draft } from '../drafts/request.ts'
 import { estimateFleetSize } from '../fleet-size.ts'
+import { refuseOtherApp } from '../guards/app-name.ts'
+import { refuseForeignBinary } from '../guards/foreign-binary.ts'
 import { highestSigned } from '../keys/signing-journal.ts'
 import type { Operation } from '../operation.ts'
 import { cachedOtaJson, packedFolder, readOtaJson, type PackFile } from '../pack.ts'
 import { checkParamsOnly } from '../params-review.ts'
 import { readPlan } from '../read-plan.ts'
+import { inferKind } from '../release/infer-kind.ts'
 import { resolveRelease } from '../trust-store.ts'
 import type { Floor } from '../../records/authority/common-fields.ts'
 import type { Policy } from '../../records/authority/policy.ts'
@@ -39,9 +42,17 @@ export interface ReleaseSettings {
   readonly floor: string | null
   readonly drawers: readonly string[]
   readonly seq: number | null
+  /** Skips the checks for another app and for foreign binaries. */
+  readonly force?: boolean
 }
 
 export type ReleaseContent = Pick<Proposal, 'packs' | 'source'>
+
+type DraftRequest = ReleaseSettings &
+  ReleaseContent & {
+    /** The kind if none is given and the previous release is unavailable. Default: fail. */
+    readonly defaultKind?: Release['kind']
+  }
 
 export interface ProposedRelease {
   readonly draft: Draft
@@ -50,12 +61,12 @@ export interface ProposedRelease {
   readonly nodes: number
 }
 
-/** Works offline and stores nothing. Throws `USAGE` or `POLICY_INVALID`. */
+/** Works offline and stores nothing. Throws `USAGE`, `BAD_TREE` or `POLICY_INVALID`. */
 export async function draftRelease(
   operation: Operation,
   publisher: PublisherContext,
   trustState: TrustState,
-  request: ReleaseSettings & ReleaseContent
+  request: DraftRequest
 ): Promise<ProposedRelease> {
   const { nodes, warning } =
     request.nodes === null
@@ -63,6 +74,11 @@ export async function draftRelease(
       : { nodes: request.nodes, warning: null }
   const draft = proposeRelease(trustState, await toProposal(publisher, trustState, request, nodes))
   const release = releaseOf(draft)
+  // A rollback returns to files that the channel has carried.
+  if (request.force !== true && request.rollsBack === undefined) {
+    await refuseOtherApp(operation, publisher, trustState, { ...request, channel: release.channel })
+    for (const pack of request.packs) await refuseForeignBinary(publisher, pack)
+  }
   await validateParams(operation, publisher, trustState, release)
   await warnOfStoppedProgram(operation, publisher, trustState, { release, packs: request.packs })
   const { policy } = release
@@ -85,15 +101,15 @@ export function releaseOf(draft: Draft): Release {
 async function toProposal(
   publisher: PublisherContext,
   trustState: TrustState,
-  request: ReleaseSettings & ReleaseContent,
+  request: DraftRequest,
   nodes: number
 ): Promise<Proposal> {
   const plan = await readPlan(publisher, request.plan, nodes)
   const channel = request.channel ?? plan.channel ?? 'stable'
-  const kind = request.kind ?? plan.kind
-  if (kind === null) {
-    throw new OtaError('USAGE', '--kind is missing', { hint: 'params, code or stateful' })
-  }
+  const kind =
+    request.kind ??
+    plan.kind ??
+    (await chooseKind(publisher, trustState, { ...request, channel, policy: plan.policy }))
   // In a small plan, nodes on 0.2.0+253e776 never report on a release that fixes theirs.
   const field = plan.policy.plan.small ? 'supersedes' : 'fixes'
   const ended =
@@ -116,6 +132,20 @@ async function toProposal(
     signed: await signedNumbers(publisher, trustState, channel),
     nowMs: publisher.clock.wallMs()
   }
+}
+
+async function chooseKind(
+  publisher: PublisherContext,
+  trustState: TrustState,
+  request: DraftRequest & Pick<Proposal, 'channel' | 'policy'>
+): Promise<Release['kind']> {
+  const kind = (await inferKind(publisher, trustState, request)) ?? request.defaultKind
+  // A rollback migrates nothing.
+  if (kind === 'stateful' && request.rollsBack !== undefined) return 'code'
+  if (kind !== undefined) return kind
+  throw new OtaError('USAGE', '--kind is missing, and the previous release is not in this home', {
+    hint: 'params, code or stateful'
+  })
 }
 
 /** Pairs a pack with its `ota.json`, preferring the copy made when it was packed. */

@@ -1,9 +1,10 @@
-/** Fills in the channel and kind that a release's settings leave open. */
+/** Completes a release's settings, and fetches what it replaces. */
 import { OtaError } from '../../base/errors.ts'
 import { escapeText } from '../../base/format-text.ts'
 import type { OtaJson } from '../../records/ota-json/types.ts'
 import { admittedReleases } from '../../trust/state/release-order.ts'
 import type { PublisherContext } from '../context.ts'
+import { currentRelease } from '../guards/app-name.ts'
 import type { PeerSession } from '../network/peer-session.ts'
 import type { Operation } from '../operation.ts'
 import type { ReleaseContent, ReleaseSettings } from '../operations/propose.ts'
@@ -13,14 +14,21 @@ import { publishedOtaJson } from './published-trees.ts'
 
 export type ChannelSettings = ReleaseSettings & { readonly channel: string }
 
-/** Takes a missing channel or kind from the plan. The channel defaults to `stable`. */
+/** Takes missing settings from the plan. The channel defaults to `stable`. */
 export async function withChannel(
   publisher: PublisherContext,
   settings: ReleaseSettings
 ): Promise<ChannelSettings> {
   const plan = await readPlanHead(publisher, settings.plan)
   const channel = checkChannel(settings.channel ?? plan.channel ?? 'stable')
-  return { ...settings, channel, kind: settings.kind ?? plan.kind }
+  return {
+    ...settings,
+    channel,
+    kind: settings.kind ?? plan.kind,
+    supersedes: settings.supersedes ?? plan.supersedes,
+    fixes: settings.fixes ?? plan.fixes,
+    floor: settings.floor ?? plan.floor
+  }
 }
 
 export function checkChannel(name: string): string {
@@ -42,17 +50,18 @@ export async function replacedOtaJson(
   return artifact === null ? null : await publishedOtaJson(operation, session, artifact)
 }
 
-/** Unless a kind is given, a release is `stateful` if it changes the state's schema. */
-export async function inferKind(
+/** Fetches the metadata of the releases that a draft is checked against, if this home lacks it. */
+export async function fetchReplaced(
   operation: Operation,
   session: PeerSession,
-  { kind, channel }: ChannelSettings,
-  content: ReleaseContent
-): Promise<NonNullable<ReleaseSettings['kind']>> {
-  if (kind !== null) return kind
-  const before = await replacedOtaJson(operation, session, channel, content)
-  const migrates =
-    before !== null &&
-    content.packs.some(({ otaJson }) => otaJson.state.schema !== before.state.schema)
-  return migrates ? 'stateful' : 'code'
+  channel: string,
+  { packs }: ReleaseContent
+): Promise<void> {
+  const { trustState } = session.authority
+  const [newest = null] = admittedReleases(trustState, channel)
+  for (const release of new Set([newest, currentRelease(trustState, channel)])) {
+    const matching = packs.flatMap(({ file }) => matchingArtifact(release, file.artifact) ?? [])
+    const artifacts = matching.length > 0 ? matching : (release?.body.artifacts.slice(0, 1) ?? [])
+    for (const artifact of artifacts) await publishedOtaJson(operation, session, artifact)
+  }
 }

@@ -39,11 +39,13 @@ export function baseTreeFinder(operation: Operation, session: PeerSession): type
 /**
  * Returns the content of a published release, ready for a new draft. Patches that are no longer
  * available are made again. Throws `INCOMPLETE` if neither this home nor a peer has the files.
+ * `check` can read each pack's folder, which is removed afterwards.
  */
 export async function publishedContent(
   operation: Operation,
   session: PeerSession,
-  release: KnownRelease
+  release: KnownRelease,
+  check?: (pack: ReleaseContent['packs'][number]) => Promise<void>
 ): Promise<ReleaseContent> {
   const { publisher } = session
   const { artifacts, source } = release.body
@@ -84,6 +86,7 @@ export async function publishedContent(
       const patch = withoutPatches.has(artifact) ? patches.core : artifact.patch
       packs.push({ file: { folder, artifact: { ...artifact, patch } }, otaJson: packed.otaJson })
     }
+    for (const pack of packs) await check?.(pack)
     return { packs, source }
   })
 }

@@ -5,6 +5,7 @@ import { escapeText } from '../../base/format-text.ts'
 import { resolveRelease } from '../trust-store.ts'
 import type { Artifact } from '../../records/authority/release.ts'
 import { refusals } from '../../trust/queries/release-permission.ts'
+import { findHeldRelease } from '../../trust/state/derive-state.ts'
 import type { KnownRelease } from '../../trust/state/known-statement.ts'
 import { admittedReleases, compareOrder } from '../../trust/state/release-order.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
@@ -12,8 +13,8 @@ import { toShortZ32 } from '../../trust/z32.ts'
 
 export interface ReleaseHistory {
   readonly trustState: TrustState
-  /** Whether the fleet is known to have halted the release. */
-  readonly isHalted: (release: KnownRelease) => boolean
+  /** Says how the release is known to have failed in the fleet, or returns null. */
+  readonly failureOf: (release: KnownRelease) => string | null
 }
 
 /** Equal for two lists of artifacts exactly if they install the same files. */
@@ -30,14 +31,15 @@ export function releaseName({ id, body }: Pick<KnownRelease, 'id' | 'body'>): st
 
 /** Says why a release should not be published again, or returns null. */
 export function findObjection(
-  { trustState, isHalted }: ReleaseHistory,
+  { trustState, failureOf }: ReleaseHistory,
   release: KnownRelease
 ): string | null {
   const { aborted, paused, floor } = refusals(trustState, release.id)
   if (aborted.length > 0) return 'was aborted'
   if (paused.length > 0) return 'is paused'
   if (floor !== null) return `is below the floor of ${release.body.channel}`
-  if (isHalted(release)) return 'was halted'
+  const failure = failureOf(release)
+  if (failure !== null) return failure
   const fix = trustState.releases.find((other) => {
     const faulty = other.body.fixes ?? rolledBackBy(trustState, other)
     return faulty !== null && equal(faulty, release.id)
@@ -100,7 +102,10 @@ function rolledBackBy(trustState: TrustState, { body }: KnownRelease): Bytes | n
       compareOrder(other.body, body) < 0 &&
       treesKey(other.body.artifacts) === treesKey(body.artifacts)
   )
-  return copies.length > 0 && !copies.some(({ id }) => equal(id, ended)) ? ended : null
+  // A copy that is newer than the ended release was only queued behind it.
+  const endedBody = findHeldRelease(trustState, ended)?.body ?? body
+  const isReturn = copies.some((copy) => compareOrder(copy.body, endedBody) < 0)
+  return isReturn && !copies.some(({ id }) => equal(id, ended)) ? ended : null
 }
 
 /** A label may name several of the `preferred` releases if they have the same files. */

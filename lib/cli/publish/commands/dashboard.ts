@@ -7,6 +7,7 @@ import { serveDashboard, type ServerOptions } from '../../../dashboard/server.ts
 import { Webhook } from '../../../dashboard/webhook.ts'
 import { takeSnapshot } from '../../../publish/fleet/snapshot.ts'
 import type { DashboardData } from '../../../publish/fleet/types.ts'
+import { recordFailures } from '../../../publish/guards/failed-releases.ts'
 import { withObserver } from '../../../publish/fleet/with-observer.ts'
 import { requireAuthority } from '../../../publish/trust-store.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
@@ -42,6 +43,8 @@ export async function dashboard(context: CommandContext): Promise<CommandResult>
         if (clock.steadyMs() >= syncedMs) {
           for (const event of currentEvents(fleet, data)) webhook?.send(event)
         }
+        if (fleet.rollouts.some(({ state, failures }) => state === 'halted' || failures > 0))
+          await recordFailures(publisher, authority.trustState, observer, observer.poll())
         data = { ...fleet, adoption: recordAdoption(data.adoption, fleet) }
         await sleep(clock, SECOND, signal)
       }

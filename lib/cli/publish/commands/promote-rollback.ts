@@ -24,6 +24,10 @@ import { countChannel } from '../../../publish/release/sync-fleet.ts'
 import { draftFromStatement } from '../../../publish/drafts/request.ts'
 import { publishedContent } from '../../../publish/release/published-trees.ts'
 import { stateIncompatibilities } from '../../../records/ota-json/state-compatibility.ts'
+import { formatAge } from '../../../base/quantities.ts'
+import { readFailure, recordFailures } from '../../../publish/guards/failed-releases.ts'
+import { refuseForeignBinary } from '../../../publish/guards/foreign-binary.ts'
+import { RolloutObserver } from '../../../publish/network/rollout-observer.ts'
 import { toHex } from '../../../base/bytes.ts'
 import { toShortZ32, toZ32 } from '../../../trust/z32.ts'
 
@@ -33,12 +37,12 @@ export async function promote(context: CommandContext): Promise<CommandResult> {
   if (flags.has('to') && flags.has('channel'))
     throw new OtaError('USAGE', '--to and --channel are mutually exclusive')
   const channel = checkChannel(flags.text('to') ?? given.channel)
-  return await publishRelease(context, publisher, async (session) => {
-    const nodes = await syncVerdicts(context, session, channel)
+  return await publishRelease(context, publisher, 'files', async (session) => {
+    const { nodes, history } = await syncHistory(context, session, channel)
     const source = selectPromotion(session.authority.trustState, args[0] ?? '', channel)
     const { artifacts, label, notes } = source.body
     context.out.note(`promoting ${releaseName(source)} from ${source.body.channel} to ${channel}`)
-    refuseObjection(context, session, source)
+    refuseObjection(context, history, source)
     return await draftCandidate(context, session, {
       artifacts,
       settings: {
@@ -48,7 +52,10 @@ export async function promote(context: CommandContext): Promise<CommandResult> {
         label: given.label ?? label,
         notes: given.notes || notes
       },
-      prepare: () => publishedContent(context, session, source)
+      prepare: () =>
+        publishedContent(context, session, source, async (pack) => {
+          if (!flags.has('force')) await refuseForeignBinary(publisher, pack)
+        })
     })
   })
 }
@@ -64,10 +71,10 @@ export async function rollback(context: CommandContext): Promise<CommandResult> 
       'rollback always ends the current release: omit --fixes and --supersedes'
     )
   const { channel } = given
-  return await publishRelease(context, publisher, async (session) => {
-    const nodes = await syncVerdicts(context, session, channel)
+  return await publishRelease(context, publisher, 'rollback', async (session) => {
+    const { nodes, history } = await syncHistory(context, session, channel)
     const { current, target } = selectRollback(
-      historyOf(session),
+      history,
       channel,
       flags.text('to') ?? args[0] ?? null
     )
@@ -76,13 +83,12 @@ export async function rollback(context: CommandContext): Promise<CommandResult> 
       return asPending(draftFromStatement(current.statement))
     }
     out.note(`rolling ${channel} back from ${releaseName(current)} to ${releaseName(target)}`)
-    refuseObjection(context, session, target)
+    refuseObjection(context, history, target)
     return await draftCandidate(context, session, {
       artifacts: target.body.artifacts,
       settings: {
         ...given,
         nodes: given.nodes ?? nodes,
-        kind: given.kind ?? 'code',
         plan: given.plan ?? (isFastPlan(current.body.policy) ? 'fast' : 'urgent'),
         label: given.label ?? target.body.label,
         notes: given.notes || `Rollback of ${toShortZ32(current.id)} to ${toShortZ32(target.id)}`,
@@ -98,31 +104,38 @@ export async function rollback(context: CommandContext): Promise<CommandResult> 
   })
 }
 
-/** Only peers know which releases were halted. Returns the channel's size, which syncs with them. */
-async function syncVerdicts(
+/** Returns the channel's size, and what peers and this home know of failed releases. */
+async function syncHistory(
   context: CommandContext,
   session: PeerSession,
   channel: string
-): Promise<number | null> {
+): Promise<{ readonly nodes: number | null; readonly history: ReleaseHistory }> {
+  const { publisher, authority, peer } = session
   const nodes = await countChannel(context, session, channel)
-  if ((session.peer.gossip?.peers().length ?? 0) === 0)
+  const { trustState } = authority
+  const observer = new RolloutObserver(publisher, authority, peer)
+  if ((peer.gossip?.peers().length ?? 0) === 0)
     context.out.warn('without peers, it is unknown whether the fleet has halted that release')
-  return nodes
-}
-
-function historyOf({ authority, peer }: PeerSession): ReleaseHistory {
-  return {
-    trustState: authority.trustState,
-    isHalted: ({ id }) => peer.pool.verdicts(toHex(id)).tag === 'halted'
+  else await recordFailures(publisher, trustState, observer, observer.poll())
+  const failures = new Map<string, string>()
+  for (const release of trustState.releases) {
+    const failure = await readFailure(publisher, trustState, release)
+    const hex = toHex(release.id)
+    if (peer.pool.verdicts(hex).tag === 'halted') failures.set(hex, 'was halted')
+    else if (failure !== null) {
+      const text = failure.result === 'halted' ? 'was halted' : 'failed on every node that tried it'
+      failures.set(hex, `${text} (seen ${formatAge(publisher.clock.wallMs() - failure.seenMs)})`)
+    }
   }
+  return { nodes, history: { trustState, failureOf: ({ id }) => failures.get(toHex(id)) ?? null } }
 }
 
 function refuseObjection(
   { flags }: CommandContext,
-  session: PeerSession,
+  history: ReleaseHistory,
   release: KnownRelease
 ): void {
-  const objection = findObjection(historyOf(session), release)
+  const objection = findObjection(history, release)
   if (objection === null || flags.has('force')) return
   throw new OtaError('HALTED', `release ${releaseName(release)} ${objection}`, {
     hint: 'choose another release, or pass --force'

@@ -55,7 +55,7 @@ export async function propose(context: CommandContext): Promise<CommandResult> {
     planLine(release.policy),
     preceding === null
       ? 'starts when it is committed'
-      : `starts when ${before}, if it is still under way; --supersedes ends it`
+      : `starts when ${before}, if it is still under way; --supersedes ${out.id(preceding.id)} ends it`
   ])
   out.note(`${wroteMessage(context, path)}: signers review and sign it`)
   return { data }
@@ -76,7 +76,9 @@ export async function readReleaseSettings(
     fixes: flags.text('fixes'),
     floor: flags.text('floor'),
     drawers: flags.text('draw')?.split(',') ?? [],
-    seq: flags.count('seq', 1, SEQ_MAX)
+    seq: flags.count('seq', 1, SEQ_MAX),
+    // Left out unless it is set, because pending drafts are stored with a hash of the settings.
+    ...(flags.has('force') && { force: true })
   }
 }
 

@@ -10,6 +10,7 @@ import {
   asPending,
   beginRelease,
   draftCandidate,
+  hasSameOrder,
   publishRelease
 } from '../release/publish-release.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
@@ -28,7 +29,7 @@ import {
   scanFolder,
   type ScannedFolder
 } from '../../../publish/operations/pack.ts'
-import { releaseOf } from '../../../publish/operations/propose.ts'
+import { releaseOf, type ReleaseSettings } from '../../../publish/operations/propose.ts'
 import { findPending, withEntries, type PendingRelease } from '../../../publish/release/pending.ts'
 import { baseTreeFinder } from '../../../publish/release/published-trees.ts'
 import { readPackageJson, suggestOtaJson } from '../../../publish/release/suggest-ota-json.ts'
@@ -50,11 +51,16 @@ export async function release(context: CommandContext): Promise<CommandResult> {
       ...stored.draft.statement.entries,
       ...request.statement.entries
     ])
-    return await resume(context, publisher, { ...stored, draft, request: resolve(input) })
+    return await resume(context, publisher, settings, { ...stored, draft, request: resolve(input) })
   }
   const scanned = await scanInput(context, publisher, settings.channel)
   if (answers[0] !== undefined)
-    return await resume(context, publisher, await findAnswered(publisher, answers[0], scanned))
+    return await resume(
+      context,
+      publisher,
+      settings,
+      await findAnswered(publisher, answers[0], scanned)
+    )
   if (!flags.has('allow-secrets')) {
     refuseSecrets(
       scanned,
@@ -70,6 +76,7 @@ export async function release(context: CommandContext): Promise<CommandResult> {
   return await publishRelease(
     context,
     publisher,
+    'files',
     async (session) =>
       await draftCandidate(context, session, {
         artifacts: [scanned, ...others.packs].map(({ file }) => file.artifact),
@@ -86,12 +93,24 @@ export async function release(context: CommandContext): Promise<CommandResult> {
 async function resume(
   context: CommandContext,
   publisher: PublisherContext,
+  settings: ReleaseSettings,
   pending: PendingRelease
 ): Promise<CommandResult> {
-  releaseOf(pending.draft)
+  const { trustState } = await requireAuthority(publisher)
+  if (!hasSameOrder(trustState, { body: releaseOf(pending.draft) }, settings)) {
+    throw new OtaError(
+      'USAGE',
+      `--supersedes, --fixes and --floor cannot change the drafted ${draftName(pending.draft)}`,
+      {
+        hint: 'pass them with the folder and without signatures, which starts a new release'
+      }
+    )
+  }
   const { own } = await readAnswers(publisher, context.args.slice(1), pending.draft, [])
   const draft = withEntries(pending.draft, [...pending.draft.statement.entries, ...own])
-  return await publishRelease(context, publisher, () => Promise.resolve({ ...pending, draft }))
+  return await publishRelease(context, publisher, 'request', () =>
+    Promise.resolve({ ...pending, draft })
+  )
 }
 
 /** Returns null for a folder, an archive or an executable. */

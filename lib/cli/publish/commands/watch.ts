@@ -19,6 +19,8 @@ import { createPublisherContext, writeLine, wroteMessage } from '../io.ts'
 import { releaseState } from '../../../publish/fleet/snapshot.ts'
 import type { NodeList } from '../../../publish/fleet/types.ts'
 import { withObserver } from '../../../publish/fleet/with-observer.ts'
+import { recordFailures } from '../../../publish/guards/failed-releases.ts'
+import { ChangeFilter } from '../output/change-filter.ts'
 import { coverageLine } from '../output/nodes.ts'
 import { readNetworkOptions } from '../network-options.ts'
 import type { RolloutObserver, ChannelStatus } from '../../../publish/network/rollout-observer.ts'
@@ -53,6 +55,7 @@ export async function watch(context: CommandContext): Promise<CommandResult> {
     do {
       const list = observer.nodes.read()
       const all = observer.poll(list)
+      await recordFailures(publisher, authority.trustState, observer, all)
       const rows = all.filter(({ release }) => releaseId === null || equal(releaseId, release.id))
       if (rows.length === 0) {
         const known = authority.trustState.releases.find(
@@ -73,16 +76,20 @@ export async function watch(context: CommandContext): Promise<CommandResult> {
       }
       await sleep(publisher.clock, POLL_MS, signal)
     } while (!signal.aborted)
+    printer.end()
     return {}
   })
 }
 
-/** Prints status only when it changes. */
+/** Redraws the status on a terminal, and otherwise prints it when it changes. */
 class StatusPrinter {
   readonly #context: CommandContext
   readonly #publisher: PublisherContext
   readonly #authority: Authority
+  readonly #changes = new ChangeFilter()
   #rows: string | null = null
+  /** The status that a terminal shows in place. */
+  #live: readonly string[] = []
   #note = ''
   #freshness = ''
 
@@ -104,13 +111,22 @@ class StatusPrinter {
     const trust = this.#authority.trustState.trust?.body ?? null
     const lines = rows.map((row) => rolloutLines(this.#context, row))
     const text = [list.peers > 0, ...lines.flat()].join('\n')
-    if (text !== this.#rows) {
+    const next = rows
+      .filter(isOpenHalt)
+      .map((row) => out.withHomeFlags(`next: ${abortCommand(row)}`))
+    const live = [...lines.flat(), ...next, coverageLine(coverage)]
+    if (!this.#context.flags.has('once') && out.status(live)) this.#live = live
+    else if (text !== this.#rows) {
       this.#rows = text
+      let isNew = rows.length === 0
       for (const [index, row] of rows.entries()) {
-        out.result('rollout', rolloutData(row), lines[index] ?? null)
+        const own = lines[index] ?? []
+        if (!this.#changes.isNew(row, own) && !out.options.json) continue
+        isNew = true
+        out.result('rollout', rolloutData(row), own)
         if (isOpenHalt(row) && !this.#canPrompt()) out.note(`next: ${abortCommand(row)}`)
       }
-      out.result('coverage', coverage, coverageLine(coverage))
+      if (isNew) out.result('coverage', coverage, coverageLine(coverage))
     }
     const summary = `${beacons.freshness.state} ${beacons.claim?.code ?? ''} ${beacons.claim?.by.join() ?? ''}`
     if (summary !== this.#freshness) {
@@ -119,6 +135,11 @@ class StatusPrinter {
       out.result('freshness', freshnessData(beacons), line)
     }
     return { rollouts: rows.map(rolloutData), freshness: freshnessData(beacons), coverage }
+  }
+
+  /** Leaves the last status on the terminal. */
+  end(): void {
+    if (this.#live.length > 0) this.#context.out.result('rollout', {}, this.#live)
   }
 
   #canPrompt(): boolean {

@@ -51,11 +51,16 @@ const draftFlags = {
   ),
   label: option('VERSION', 'default the version in ota.json'),
   notes: option('FILE', 'release notes, at most 1 KiB'),
-  supersedes: option('RELEASE', 'end the rollout of RELEASE'),
+  supersedes: option('RELEASE', 'end the rollout of RELEASE instead of queueing behind it'),
   fixes: option('RELEASE', 'end the rollout of RELEASE and upgrade its nodes first'),
+  force: toggle(`accept another app than the channel's, and binaries for another platform`),
   output: outputFlag('REQ', 'the request for other signers; default CHANNEL-SEQ.req'),
   ...section('Advanced', {
-    kind: option('K', 'code, params (settings only) or stateful (changes the state format)'),
+    kind: option(
+      'K',
+      `code, params (settings only) or stateful (changes the state format); default according to
+      the changes`
+    ),
     nodes: option(
       'N',
       `fleet size; default the count from the last online command, or else the size the last release
@@ -82,8 +87,11 @@ const publishFlags = {
 
 /** Flags of `promote` and `rollback`. */
 const republishFlags = {
-  force: toggle('accept a release that was halted, paused, aborted or rolled back'),
   ...publishFlags,
+  force: toggle(
+    `accept a release that failed or was halted, paused, aborted or rolled back, another app than
+    the channel's, and binaries for another platform`
+  ),
   label: option('VERSION', 'default the label of the earlier release')
 }
 
@@ -161,12 +169,12 @@ at its root. Requires git and a sandbox (bubblewrap or user namespaces).`,
   },
   {
     name: 'propose',
-    synopsis: ['PACK... [SOURCE] --kind params|code|stateful'],
+    synopsis: ['PACK... [SOURCE]'],
     description: `Drafts the next release of a channel and writes a signing request. Pass one pack per
 platform; each node downloads only its own. With SOURCE, builders can attest with --recipe. With
 network flags it first syncs with peers, so that the number is unused.`,
     flags: { ...draftFlags, ...networkFlags },
-    examples: ['app.pack --kind code --notes NOTES.md -o r1.req'],
+    examples: ['app.pack --notes NOTES.md -o r1.req'],
     args: { min: 1, max: 32, what: 'a pack file' },
     run: async (context) => (await import('../commands/propose.ts')).propose(context)
   }

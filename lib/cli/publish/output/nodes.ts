@@ -1,13 +1,8 @@
 /** Formats node lists, and the line that says how current a view is. */
 import { escapeText, formatTable, pluralize } from '../../../base/format-text.ts'
-import { formatDuration } from '../../../base/quantities.ts'
-import { SECOND } from '../../../base/units.ts'
+import { formatAge } from '../../../base/quantities.ts'
 import { formatTime } from '../../../host/system/date-time.ts'
 import type { Coverage, NodeList, NodeRow } from '../../../publish/fleet/types.ts'
-
-function formatAge(ageMs: number): string {
-  return `${formatDuration(Math.max(1, Math.round(ageMs / SECOND)) * SECOND)} ago`
-}
 
 export function coverageLine({ atMs, peers, ageMs }: Coverage): string {
   const source = peers === 0 ? 'no peer answered' : pluralize(peers, 'peer')

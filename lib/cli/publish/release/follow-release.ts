@@ -1,20 +1,16 @@
 /** Seeds a published release and reports its rollout. */
-import { escapeText, pluralize } from '../../../base/format-text.ts'
+import { pluralize } from '../../../base/format-text.ts'
 import { sleep } from '../../../base/sleep.ts'
 import { SECOND, MINUTE } from '../../../base/units.ts'
-import { rolloutData, rolloutLines } from '../output/rollout.ts'
+import { ReleaseProgress } from './release-progress.ts'
+import type { ReleaseOrigin } from './skip-queue.ts'
 import type { OutputValue } from '../../shared/output.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { requireRelease } from '../../../publish/drafts/release.ts'
 import { draftName, type Draft } from '../../../publish/drafts/request.ts'
-import { describeReason } from '../../../publish/fleet/node-rows.ts'
 import type { PeerSession } from '../../../publish/network/peer-session.ts'
-import { RolloutObserver, type ChannelStatus } from '../../../publish/network/rollout-observer.ts'
-import { rolloutResult, type RolloutResult } from '../../../publish/release/rollout-result.ts'
+import type { RolloutResult } from '../../../publish/release/rollout-result.ts'
 import { releaseName } from '../../../publish/release/select.ts'
-import type { KnownRelease } from '../../../trust/state/known-statement.ts'
-import { compareOrder } from '../../../trust/state/release-order.ts'
-import { toZ32 } from '../../../trust/z32.ts'
 import { OtaError } from '../../../base/errors.ts'
 import { countCoreCopies } from '../../../publish/network/release-cores.ts'
 import { isLockWanted } from '../../../publish/home-locks.ts'
@@ -23,9 +19,6 @@ import { releaseOf } from '../../../publish/operations/propose.ts'
 const POLL_MS = SECOND / 2
 /** Time for the failed nodes' reasons to arrive after the verdict. */
 const REASONS_MS = 2 * SECOND
-/** Time for nodes to redial a seeder that has paused. */
-const CONNECT_MS = 15 * SECOND
-const FAILURES_SHOWN = 10
 
 /**
  * Runs until it is stopped or `--timeout` passes. It also ends with the rollout if `--wait` is set
@@ -34,7 +27,7 @@ const FAILURES_SHOWN = 10
 export async function followRelease(
   context: CommandContext,
   session: PeerSession,
-  draft: Draft,
+  { draft, origin }: { readonly draft: Draft; readonly origin: ReleaseOrigin },
   data: Readonly<Record<string, OutputValue>>
 ): Promise<CommandResult> {
   const { flags, out, signal } = context
@@ -54,19 +47,20 @@ export async function followRelease(
       `seeding${address === null ? '' : ` at ${address}`}; Ctrl-C stops seeding, not the rollout`
     )
   const release = requireRelease(authority.trustState, draft.id)
-  const progress = new ReleaseProgress(context, session, release)
+  const progress = new ReleaseProgress(context, session, release, origin)
   const endMs = clock.steadyMs() + (context.timeoutMs ?? Infinity)
   let result: RolloutResult | null = null
   while (!signal.aborted && clock.steadyMs() < endMs) {
-    result = progress.update()
+    result = await progress.update()
     if (result !== null && (flags.has('wait') || !session.isSeeder)) break
     await sleep(clock, POLL_MS, signal)
   }
   if (result === 'halted') {
     peer.gossip?.status.poll()
     await sleep(clock, REASONS_MS, signal)
-    progress.update()
+    await progress.update()
   }
+  progress.end()
   const final = { data: { ...data, result } }
   if (result === 'completed' || !flags.has('wait')) return final
   const name = `release ${releaseName(release)}`
@@ -116,62 +110,4 @@ async function seedUntilCopied(
       facts: { have, need }
     }
   )
-}
-
-/** Prints the channel's state when it changes, and each node's failure once. */
-class ReleaseProgress {
-  readonly #context: CommandContext
-  readonly #release: KnownRelease
-  readonly #observer: RolloutObserver
-  readonly #failed = new Set<string>()
-  /** What has been printed since the rollout last moved. */
-  readonly #shown = new Set<string>()
-  #position = ''
-
-  constructor(
-    context: CommandContext,
-    { publisher, authority, peer }: PeerSession,
-    release: KnownRelease
-  ) {
-    this.#context = context
-    this.#release = release
-    this.#observer = new RolloutObserver(publisher, authority, peer)
-  }
-
-  update(): RolloutResult | null {
-    const { out } = this.#context
-    const release = this.#release
-    const status = this.#observer.poll().find(({ channel }) => channel === release.body.channel)
-    if (status === undefined) return 'replaced'
-    const isConnecting =
-      status.nodeRows.length === 0 && this.#observer.nodes.connectedForMs < CONNECT_MS
-    if (status.state === 'unknown' || isConnecting) out.progress('waiting for nodes', '')
-    else this.#print(status)
-    return rolloutResult(release, status, this.#observer.outcomeOf(release))
-  }
-
-  #print(status: ChannelStatus): void {
-    const { out } = this.#context
-    // The first line holds counters that change with every report.
-    const lines = rolloutLines(this.#context, status).slice(1)
-    if (compareOrder(status.release.body, this.#release.body) < 0) {
-      lines.push(`  ${releaseName(this.#release)} starts when that rollout has ended.`)
-    }
-    const position = [status.state, status.running, status.view.failures].join()
-    if (position !== this.#position) this.#shown.clear()
-    this.#position = position
-    if (!this.#shown.has(lines.join())) out.result('rollout', rolloutData(status), lines)
-    this.#shown.add(lines.join())
-    const id = toZ32(this.#release.id)
-    for (const { key, name, state, target, detail, reason } of status.nodeRows) {
-      if (state !== 'failed' || target !== id || this.#failed.has(key)) continue
-      const { size } = this.#failed.add(key)
-      const text =
-        size > FAILURES_SHOWN
-          ? null
-          : `  failed on ${escapeText(name)}: ${escapeText(reason === null ? detail : describeReason(reason))}`
-      out.result('node-failed', { key, name, detail, code: reason?.code ?? null }, text)
-      if (size === FAILURES_SHOWN + 1) out.note('more nodes failed: see ota-publish nodes')
-    }
-  }
 }

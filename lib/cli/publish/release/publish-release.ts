@@ -7,6 +7,7 @@ import { createPublisherContext } from '../io.ts'
 import { readNetworkOptions } from '../network-options.ts'
 import { collectSignatures } from './collect-signatures.ts'
 import { followRelease } from './follow-release.ts'
+import { skipQueueHint, type ReleaseOrigin } from './skip-queue.ts'
 import { readSeedCount } from '../signing-helpers.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import type { PublisherContext } from '../../../publish/context.ts'
@@ -16,11 +17,12 @@ import { commitWithPeer, verifySigned } from '../../../publish/operations/commit
 import {
   draftRelease,
   releaseOf,
-  type ReleaseContent
+  type ReleaseContent,
+  type ReleaseSettings
 } from '../../../publish/operations/propose.ts'
 import { startSeeding } from '../../../publish/operations/seed.ts'
 import {
-  inferKind,
+  fetchReplaced,
   withChannel,
   type ChannelSettings
 } from '../../../publish/release/channel-defaults.ts'
@@ -32,11 +34,15 @@ import {
   savePending,
   type PendingRelease
 } from '../../../publish/release/pending.ts'
+import { likelyBlocking } from '../../../publish/release/queue.ts'
 import { releaseName, treesKey } from '../../../publish/release/select.ts'
 import { syncFleet, countChannel } from '../../../publish/release/sync-fleet.ts'
-import { reloadStatements, requireAuthority } from '../../../publish/trust-store.ts'
+import { reloadStatements, requireAuthority, resolveRelease } from '../../../publish/trust-store.ts'
 import type { Artifact } from '../../../records/authority/release.ts'
+import { findHeldRelease } from '../../../trust/state/derive-state.ts'
+import type { KnownRelease } from '../../../trust/state/known-statement.ts'
 import { admittedReleases } from '../../../trust/state/release-order.ts'
+import type { TrustState } from '../../../trust/state/trust-state.ts'
 
 /** What a command wants to publish. */
 export interface Candidate {
@@ -76,6 +82,7 @@ export async function beginRelease(
 export async function publishRelease(
   context: CommandContext,
   publisher: PublisherContext,
+  origin: ReleaseOrigin,
   select: (session: PeerSession) => Promise<PendingRelease>
 ): Promise<CommandResult> {
   const { out, flags } = context
@@ -101,7 +108,12 @@ export async function publishRelease(
       data,
       isNew ? `published ${name} on ${channel}` : `${name} is already published on ${channel}`
     )
-    if (network !== null) return await followRelease(context, session, draft, data)
+    if (network !== null) return await followRelease(context, session, { draft, origin }, data)
+    const earlier = likelyBlocking(authority.trustState, { body }, publisher.clock.wallMs())
+    if (earlier !== null) {
+      out.note(`if ${releaseName(earlier)} is still rolling out, this release waits for it`)
+      out.note(`  ${skipQueueHint(origin, earlier)}`)
+    }
     out.note('nodes receive it once "ota-publish seed" is running')
     return { data }
   })
@@ -119,7 +131,8 @@ export async function draftCandidate(
   if (
     newest !== undefined &&
     treesKey(newest.body.artifacts) === treesKey(artifacts) &&
-    !flags.has('again')
+    !flags.has('again') &&
+    hasSameOrder(authority.trustState, newest, settings)
   ) {
     out.note('the files are unchanged; --again publishes them as a new release')
     return asPending(draftFromStatement(newest.statement))
@@ -136,13 +149,36 @@ export async function draftCandidate(
   }
   const nodes = settings.nodes ?? (await countChannel(context, session, settings.channel))
   const content = await prepare()
-  const kind = await inferKind(context, session, settings, content)
-  const request = { ...settings, ...content, nodes, kind }
+  await fetchReplaced(context, session, settings.channel, content)
+  const request = { ...settings, ...content, nodes, defaultKind: 'code' as const }
   await reloadStatements(publisher, authority)
   const { draft } = await draftRelease(context, publisher, authority.trustState, request)
   const pending = { draft, fingerprint, request: null }
   if (!context.dryRun) await savePending(publisher, pending)
   return pending
+}
+
+/** False if the settings end a rollout or set a floor, and `published` does not. */
+export function hasSameOrder(
+  trustState: TrustState,
+  { body }: Pick<KnownRelease, 'body'>,
+  { supersedes, fixes, floor }: ReleaseSettings
+): boolean {
+  const isSame = (name: string | null, id: Bytes | null): boolean =>
+    name === null || (id !== null && isNamed(trustState, id, name))
+  const floorId = body.floor.tag === 'release' ? body.floor.id : null
+  return (
+    isSame(supersedes, body.supersedes) &&
+    isSame(fixes, body.fixes) &&
+    (floor === 'self' ? body.floor.tag === 'self' : isSame(floor, floorId))
+  )
+}
+
+/** A repeat has the label of the release it ends, so `resolveRelease` would find it ambiguous. */
+function isNamed(trustState: TrustState, id: Bytes, name: string): boolean {
+  const body = findHeldRelease(trustState, id)?.body
+  if (name === body?.label || name === `${body?.channel}/${body?.label}`) return true
+  return equal(resolveRelease(trustState, name), id)
 }
 
 export function asPending(draft: Draft): PendingRelease {

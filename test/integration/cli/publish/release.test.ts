@@ -60,7 +60,8 @@ test('release refuses bad input, and a repeat publishes only once', slow, async 
   t.ok((await signers.run('a', ...allowed)).stdout.includes('"start": ["node", "main.js"]'))
   t.absent(existsSync(otaJson), '--yes does not accept a guess')
   await new InProcessCli(home, 'y').run(...allowed.filter((arg) => arg !== '-y'))
-  t.is((await signers.must('a', ...allowed))['seq'], 3, 'the accepted suggestion is valid')
+  const renamed = await signers.must('a', ...allowed, '--force')
+  t.is(renamed['seq'], 3, 'the accepted suggestion is valid')
 })
 
 test('release waits for a second signer and continues the same draft', slow, async (t) => {

@@ -1,0 +1,20 @@
+import type { ChannelStatus } from '../../../publish/network/rollout-observer.ts'
+
+/** Keeps a log from repeating a rollout's status when only countdowns and counters have changed. */
+export class ChangeFilter {
+  readonly #channels = new Map<string, { position: string; readonly shown: Set<string> }>()
+
+  /** True if the rollout has moved, by a tenth of its nodes or more, or `lines` say something new. */
+  isNew(status: ChannelStatus, lines: readonly string[]): boolean {
+    const { channel, release, state, running, nodes, view } = status
+    const tenths = Math.ceil((10 * running) / Math.max(1, nodes))
+    const position = [release.body.seq, state, tenths, view.stage, view.failures].join()
+    const last = this.#channels.get(channel)
+    const shown = last?.position === position ? last.shown : new Set<string>()
+    this.#channels.set(channel, { position, shown })
+    const words = lines.join().replaceAll(/\b\d[\d.]*(?: (?:ms|s|min|h|d)\b)?/g, '')
+    const isNew = !shown.has(words)
+    shown.add(words)
+    return isNew
+  }
+}

@@ -1,0 +1,124 @@
+import { escapeText } from '../../../base/format-text.ts'
+import { formatDuration } from '../../../base/quantities.ts'
+import { SECOND } from '../../../base/units.ts'
+import { describeReason } from '../../../publish/fleet/node-rows.ts'
+import type { NodeList } from '../../../publish/fleet/types.ts'
+import { recordFailures } from '../../../publish/guards/failed-releases.ts'
+import type { PeerSession } from '../../../publish/network/peer-session.ts'
+import { RolloutObserver, type ChannelStatus } from '../../../publish/network/rollout-observer.ts'
+import { blockingRelease } from '../../../publish/release/queue.ts'
+import { rolloutResult, type RolloutResult } from '../../../publish/release/rollout-result.ts'
+import { releaseName } from '../../../publish/release/select.ts'
+import type { KnownRelease } from '../../../trust/state/known-statement.ts'
+import { toZ32 } from '../../../trust/z32.ts'
+import type { CommandContext } from '../../shared/program.ts'
+import { ChangeFilter } from '../output/change-filter.ts'
+import { coverageLine } from '../output/nodes.ts'
+import { rolloutData, rolloutLines } from '../output/rollout.ts'
+import { skipQueueHint, type ReleaseOrigin } from './skip-queue.ts'
+
+/** Time for nodes to redial a seeder that has paused. */
+const CONNECT_MS = 15 * SECOND
+const FAILURES_SHOWN = 10
+
+/**
+ * Shows the channel's state: in place on a terminal, and otherwise when it changes. Prints each
+ * node's failure once.
+ */
+export class ReleaseProgress {
+  readonly #context: CommandContext
+  readonly #session: PeerSession
+  readonly #release: KnownRelease
+  readonly #origin: ReleaseOrigin
+  readonly #observer: RolloutObserver
+  readonly #failed = new Set<string>()
+  readonly #changes = new ChangeFilter()
+  #printed = ''
+  #blocking: KnownRelease | null = null
+  /** The status that a terminal shows in place. */
+  #live: readonly string[] = []
+
+  constructor(
+    context: CommandContext,
+    session: PeerSession,
+    release: KnownRelease,
+    origin: ReleaseOrigin
+  ) {
+    this.#context = context
+    this.#session = session
+    this.#release = release
+    this.#origin = origin
+    this.#observer = new RolloutObserver(session.publisher, session.authority, session.peer)
+  }
+
+  async update(): Promise<RolloutResult | null> {
+    const { publisher, authority } = this.#session
+    const release = this.#release
+    const list = this.#observer.nodes.read()
+    const status = this.#observer.poll(list).find(({ channel }) => channel === release.body.channel)
+    if (status === undefined) return 'replaced'
+    const result = rolloutResult(release, status, this.#observer.outcomeOf(release))
+    const isConnecting =
+      status.nodeRows.length === 0 && this.#observer.nodes.connectedForMs < CONNECT_MS
+    if (status.state === 'unknown' || isConnecting) {
+      this.#live = []
+      this.#context.out.progress('waiting for nodes', '')
+    } else {
+      this.#printQueue(status)
+      this.#printStatus(status, list)
+      this.#printFailures(status)
+    }
+    await recordFailures(publisher, authority.trustState, this.#observer, [status])
+    return result
+  }
+
+  /** Leaves the last status on the terminal. */
+  end(): void {
+    if (this.#live.length > 0) this.#context.out.result('rollout', {}, this.#live)
+  }
+
+  #printQueue(status: ChannelStatus): void {
+    const blocking = blockingRelease(this.#session.authority.trustState, this.#release, status)
+    if (blocking === null || releaseName(blocking) === releaseName(this.#blocking ?? this.#release))
+      return
+    this.#blocking = blocking
+    const { out } = this.#context
+    out.note(
+      `${releaseName(this.#release)} is queued behind the rollout of ${releaseName(blocking)}`
+    )
+    out.note(`  ${skipQueueHint(this.#origin, blocking)}`)
+  }
+
+  #printStatus(status: ChannelStatus, list: NodeList): void {
+    const { out } = this.#context
+    // The first line holds counters that change with every report.
+    const lines = rolloutLines(this.#context, status).slice(1)
+    const { leftMs } = status.progress
+    const left = leftMs === null || leftMs < SECOND ? '' : `about ${formatDuration(leftMs)} left; `
+    const live = [...lines, `  ${left}${coverageLine(list)}`]
+    if (out.status(live)) {
+      this.#live = live
+      return
+    }
+    const text = [status.state, status.view.failures, ...lines].join()
+    const isNew = this.#changes.isNew(status, lines) || out.options.json
+    if (!isNew || text === this.#printed) return
+    this.#printed = text
+    out.result('rollout', rolloutData(status), lines)
+  }
+
+  #printFailures(status: ChannelStatus): void {
+    const { out } = this.#context
+    const id = toZ32(this.#release.id)
+    for (const { key, name, state, target, detail, reason } of status.nodeRows) {
+      if (state !== 'failed' || target !== id || this.#failed.has(key)) continue
+      const { size } = this.#failed.add(key)
+      const text =
+        size > FAILURES_SHOWN
+          ? null
+          : `  failed on ${escapeText(name)}: ${escapeText(reason === null ? detail : describeReason(reason))}`
+      out.result('node-failed', { key, name, detail, code: reason?.code ?? null }, text)
+      if (size === FAILURES_SHOWN + 1) out.note('more nodes failed: see ota-publish nodes')
+    }
+  }
+}

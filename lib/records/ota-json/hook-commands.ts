@@ -1,0 +1,22 @@
+import type { Argv, OtaJson } from './types.ts'
+
+export interface HookCommand {
+  readonly name: string
+  readonly run: Argv
+}
+
+/** The commands besides `start` that nodes will run. */
+export function hookCommands(otaJson: OtaJson): readonly HookCommand[] {
+  const { migrate, check, shadow, health, state, responsibility, validate } = otaJson
+  const hooks: [string, Argv | null][] = [
+    ['validate', validate?.run ?? null],
+    ['migrate', migrate?.run ?? null],
+    ['migrate down', migrate?.down ?? null],
+    ['snapshot', typeof state.snapshot === 'string' ? null : state.snapshot],
+    ['check', check?.run ?? null],
+    ['shadow probe', shadow.probe],
+    ['health', health.probe.tag === 'command' ? health.probe.run : null],
+    ['responsibility', responsibility.tag === 'command' ? responsibility.run : null]
+  ]
+  return hooks.flatMap(([name, run]) => (run === null ? [] : [{ name, run }]))
+}
