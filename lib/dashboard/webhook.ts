@@ -1,44 +1,57 @@
 import { createHash } from 'node:crypto'
-import { once } from 'node:events'
-import { request as httpRequest, type IncomingMessage } from 'node:http'
-import { request as httpsRequest } from 'node:https'
-import { fromText, toText } from '../base/bytes.ts'
+import { fromText, toText, type Bytes } from '../base/bytes.ts'
 import { errorMessage } from '../base/errors.ts'
-import { noop } from '../base/noop.ts'
 import { formatDuration } from '../base/quantities.ts'
 import { SerialQueue } from '../base/queue.ts'
 import { sleep } from '../base/sleep.ts'
 import { MINUTE, SECOND } from '../base/units.ts'
 import type { PublisherContext } from '../publish/context.ts'
 import type { FleetEvent } from './events.ts'
+import { formatOfRefusal, formatOfUrl, type WebhookFormat } from './webhook-formats.ts'
+import { postEvent, type WebhookResponse, type WebhookTarget } from './webhook-request.ts'
 
-const requestTimeoutMs = 10 * SECOND
 const retryMaxMs = 5 * MINUTE
 const storedIdsMax = 1_000
+/** Slack allows one message a second, and the other services more. */
+const chatIntervalMs = SECOND
 
 type WebhookDeps = Pick<PublisherContext, 'clock' | 'disk' | 'paths'> & {
   readonly warn: (text: string) => void
 }
 
+export interface WebhookOptions {
+  readonly url: URL
+  /** Null chooses by the URL, or else by how the receiver refuses `json`. */
+  readonly format: WebhookFormat | null
+  readonly key: Bytes | null
+}
+
+type Outcome = 'delivered' | 'stopped' | { readonly failure: string }
+
 /** Posts each event until it is accepted. Delivered ids are stored, so a restart repeats none. */
 export class Webhook {
   readonly #deps: WebhookDeps
-  readonly #url: URL
+  readonly #isFormatFixed: boolean
   readonly #path: string
   readonly #delivered = new Set<string>()
   readonly #pending = new Map<string, Promise<void>>()
+  readonly #requests = new SerialQueue()
   readonly #writes = new SerialQueue()
   readonly #closing = new AbortController()
+  #target: WebhookTarget
+  /** The steady time before which no request is sent. */
+  #notBeforeMs = 0
 
-  private constructor(deps: WebhookDeps, url: URL) {
+  private constructor(deps: WebhookDeps, { url, format, key }: WebhookOptions) {
     this.#deps = deps
-    this.#url = url
+    this.#target = { url, format: format ?? formatOfUrl(url), key }
+    this.#isFormatFixed = format !== null || this.#target.format !== 'json'
     const digest = createHash('sha256').update(url.href).digest('hex')
     this.#path = `${deps.paths.home}/webhook-${digest.slice(0, 16)}`
   }
 
-  static async open(deps: WebhookDeps, url: URL): Promise<Webhook> {
-    const webhook = new Webhook(deps, url)
+  static async open(deps: WebhookDeps, options: WebhookOptions): Promise<Webhook> {
+    const webhook = new Webhook(deps, options)
     const stored = await deps.disk.read(webhook.#path)
     if (stored !== null) for (const id of toText(stored).split('\n')) webhook.#delivered.add(id)
     return webhook
@@ -54,40 +67,75 @@ export class Webhook {
     this.#pending.set(id, delivery)
   }
 
-  /** Stops retrying, and waits for requests in flight. */
+  /** Stops retrying, and waits for the request in flight. */
   async close(): Promise<void> {
     this.#closing.abort()
     await Promise.all(this.#pending.values())
   }
 
+  /** Backs off outside the queue, so that an event that is always refused delays no other. */
   async #deliver(event: FleetEvent): Promise<void> {
-    const { clock, disk, warn } = this.#deps
-    const { signal } = this.#closing
+    const { clock, disk } = this.#deps
     for (let delayMs = SECOND; ; delayMs = Math.min(retryMaxMs, 2 * delayMs)) {
-      const failure = await post(this.#url, event).then(() => null, errorMessage)
-      if (failure === null) break
-      // The path of a webhook URL is usually its secret.
-      warn(
-        `webhook to ${this.#url.host} failed: ${failure}; retrying in ${formatDuration(delayMs)}`
-      )
-      await sleep(clock, delayMs, signal)
-      if (signal.aborted) return
+      const outcome = await this.#requests
+        .run(() => this.#attempt(event))
+        .catch((error: unknown) => ({ failure: errorMessage(error) }))
+      if (outcome === 'delivered') break
+      if (outcome === 'stopped') return
+      this.#warn(`failed: ${outcome.failure}; retrying in ${formatDuration(delayMs)}`)
+      await sleep(clock, delayMs, this.#closing.signal)
     }
     const ids = [...this.#delivered.add(event.id)].slice(-storedIdsMax)
     await this.#writes.run(() => disk.writeDurable(this.#path, fromText(ids.join('\n'))))
   }
+
+  /** Waits out `Retry-After` inside the queue, since it applies to every event. */
+  async #attempt(event: FleetEvent): Promise<Outcome> {
+    let target = this.#target
+    for (;;) {
+      const response = await this.#post(target, event)
+      if (response === null) return 'stopped'
+      const { status, body, retryAfterMs } = response
+      if (status >= 200 && status <= 299) {
+        this.#target = target
+        return 'delivered'
+      }
+      const failure = describeRefusal(response)
+      const maySwitch = !this.#isFormatFixed && target.format === 'json'
+      const format = maySwitch ? formatOfRefusal(target.url, status, body) : null
+      if (retryAfterMs !== null) {
+        this.#warn(`failed: ${failure}; retrying in ${formatDuration(retryAfterMs)}`)
+      } else if (format !== null) {
+        this.#warn(`refused the JSON event: ${failure}; trying --webhook-format ${format}`)
+        target = { ...target, format }
+      } else if (target.format === 'discord' && status === 404) {
+        // Discord blocks addresses that keep calling a deleted webhook.
+        this.#warn('does not exist; no more events will be sent')
+        this.#closing.abort()
+      } else return { failure }
+    }
+  }
+
+  /** Returns null if the webhook was closed first. */
+  async #post(target: WebhookTarget, event: FleetEvent): Promise<WebhookResponse | null> {
+    const { clock } = this.#deps
+    const { signal } = this.#closing
+    const waitMs = this.#notBeforeMs - clock.steadyMs()
+    if (waitMs > 0) await sleep(clock, waitMs, signal)
+    if (signal.aborted) return null
+    const response = await postEvent(target, event, clock.wallMs())
+    const intervalMs = target.format === 'json' ? 0 : chatIntervalMs
+    this.#notBeforeMs = clock.steadyMs() + (response.retryAfterMs ?? intervalMs)
+    return response
+  }
+
+  /** Names only the host, because the path of a webhook URL is usually its secret. */
+  #warn(text: string): void {
+    this.#deps.warn(`webhook to ${this.#target.url.host} ${text}`)
+  }
 }
 
-async function post(url: URL, event: FleetEvent): Promise<void> {
-  const request = (url.protocol === 'https:' ? httpsRequest : httpRequest)(url, {
-    method: 'POST',
-    headers: { 'content-type': 'application/json' },
-    signal: AbortSignal.timeout(requestTimeoutMs)
-  })
-  const [response] = (await once(request.end(JSON.stringify(event)), 'response')) as [
-    IncomingMessage
-  ]
-  request.on('error', noop).destroy()
-  const { statusCode = 0 } = response
-  if (statusCode < 200 || statusCode > 299) throw new Error(`HTTP status ${statusCode}`)
+/** Quotes only an error code such as Slack's, because other bodies can repeat the URL. */
+function describeRefusal({ status, body }: WebhookResponse): string {
+  return `HTTP status ${status}${/^[a-z]+(?:_[a-z]+){1,5}$/.test(body) ? ` (${body})` : ''}`
 }

@@ -64,9 +64,11 @@ function statusError(head: Head, nowMs: number): OtaError {
 }
 
 /** Reads `Retry-After`. A date is compared with the server's clock, since ours may be wrong. */
-function retryDelayMs({ headers }: Head, nowMs: number): number | null {
+export function retryDelayMs({ headers }: Head, nowMs: number): number | null {
   const value = headers['retry-after'] ?? ''
   const serverMs = Date.parse(headers.date ?? '') || nowMs
-  const delayMs = /^\d+$/.test(value) ? Number(value) * SECOND : Date.parse(value) - serverMs
+  const delayMs = /^\d+(?:\.\d+)?$/.test(value)
+    ? Number(value) * SECOND
+    : Date.parse(value) - serverMs
   return delayMs >= 0 ? Math.min(Math.max(delayMs, SECOND), DAY) : null
 }

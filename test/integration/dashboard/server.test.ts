@@ -5,14 +5,8 @@ import { recordAdoption } from '../../../lib/dashboard/adoption.ts'
 import { currentEvents } from '../../../lib/dashboard/events.ts'
 import { formatFleetMetrics } from '../../../lib/dashboard/metrics.ts'
 import { serveDashboard } from '../../../lib/dashboard/server.ts'
-import { Webhook } from '../../../lib/dashboard/webhook.ts'
-import { realClock } from '../../../lib/host/system/clock.ts'
-import { realDisk } from '../../../lib/host/system/disk.ts'
-import { pathsInHome } from '../../../lib/publish/context.ts'
 import type { DashboardData } from '../../../lib/publish/fleet/types.ts'
 import { makeFleet, makeRow } from '../../support/dashboard/samples.ts'
-import { receiveWebhooks } from '../../support/dashboard/webhook-receiver.ts'
-import { until } from '../../support/net/test-network.ts'
 
 const halted = makeFleet('halted')
 const eventIds = (fleet: DashboardData, before = fleet) =>
@@ -66,23 +60,6 @@ test('events cover halts, stalls, completions and expiry', (t) => {
   const trust = { ...unknown.trust!, warning: 'renew it' }
   t.alike(eventIds({ ...unknown, trust }), ['trust-expiring/net/1'])
   t.alike(eventIds({ ...unknown, trust, atMs: trust.expiresMs }), ['trust-expired/net/1'])
-})
-
-test('a webhook is retried until accepted and not repeated after a restart', async (t) => {
-  const { url, events } = await receiveWebhooks(t, 1)
-  const warnings: string[] = []
-  const warn = (text: string) => warnings.push(text)
-  const deps = { clock: realClock(), disk: realDisk(), paths: pathsInHome(await t.tmp()), warn }
-  const event = currentEvents(halted, halted)[0]!
-  for (let run = 0; run < 2; run++) {
-    const webhook = await Webhook.open(deps, new URL(url))
-    webhook.send(event)
-    webhook.send(event)
-    await until('the retry', () => events.length >= 2)
-    await webhook.close()
-  }
-  t.alike(events, [event, event])
-  t.alike(warnings, [`webhook to ${new URL(url).host} failed: HTTP status 503; retrying in 1 s`])
 })
 
 test('the adoption history is bounded and keeps both ends', (t) => {

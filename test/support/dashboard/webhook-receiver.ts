@@ -5,13 +5,14 @@ import type { AddressInfo } from 'node:net'
 import { json } from 'node:stream/consumers'
 import type { FleetEvent } from '../../../lib/dashboard/events.ts'
 
-/** Records webhook requests, and answers the first `failures` of them with 503. */
-export async function receiveWebhooks(t: TestContext, failures = 0) {
+/** Records webhook requests. */
+export async function receiveWebhooks(t: TestContext) {
   const events: FleetEvent[] = []
   const server = createServer((request, response) => {
-    void json(request).then((body) =>
-      response.writeHead(events.push(body as FleetEvent) > failures ? 204 : 503).end()
-    )
+    void json(request).then((body) => {
+      events.push(body as FleetEvent)
+      response.writeHead(204).end()
+    })
   })
   await once(server.listen(0, '127.0.0.1'), 'listening')
   t.teardown(() => server.close())

@@ -4,7 +4,9 @@ import { SECOND } from '../../../base/units.ts'
 import { recordAdoption } from '../../../dashboard/adoption.ts'
 import { currentEvents } from '../../../dashboard/events.ts'
 import { serveDashboard, type ServerOptions } from '../../../dashboard/server.ts'
-import { Webhook } from '../../../dashboard/webhook.ts'
+import { webhookFormats } from '../../../dashboard/webhook-formats.ts'
+import { signingKey } from '../../../dashboard/webhook-request.ts'
+import { Webhook, type WebhookOptions } from '../../../dashboard/webhook.ts'
 import { takeSnapshot } from '../../../publish/fleet/snapshot.ts'
 import type { DashboardData } from '../../../publish/fleet/types.ts'
 import { recordFailures } from '../../../publish/guards/failed-releases.ts'
@@ -21,14 +23,14 @@ const syncMs = 8 * SECOND
 export async function dashboard(context: CommandContext): Promise<CommandResult> {
   const { out, signal } = context
   const listen = readListenOptions(context)
-  const webhookUrl = readWebhookUrl(context)
+  const webhookOptions = readWebhookOptions(context)
   const publisher = createPublisherContext(context)
   const { clock } = publisher
   const authority = await requireAuthority(publisher)
   const network = await readNetworkOptions(context, publisher)
   if (context.dryRun) return {}
   const warn = (text: string): void => out.warn(text)
-  const webhook = webhookUrl && (await Webhook.open({ ...publisher, warn }, webhookUrl))
+  const webhook = webhookOptions && (await Webhook.open({ ...publisher, warn }, webhookOptions))
   return await withObserver(context, { publisher, authority, network }, async ({ observer }) => {
     let data: DashboardData = { ...takeSnapshot(observer, authority.trustState), adoption: {} }
     const server = await serveDashboard({ ...listen, read: () => data })
@@ -69,9 +71,16 @@ function readListenOptions({ flags }: CommandContext): Omit<ServerOptions, 'read
   return { host: ipv6 ?? name ?? '127.0.0.1', port: Number(digits), allowedHosts }
 }
 
-function readWebhookUrl({ flags, terminal }: CommandContext): URL | null {
-  const text = flags.text('webhook') ?? (terminal.env['OTA_WEBHOOK_URL'] || null)
-  if (text === null) return null
-  if (/^https?:\/\//i.test(text) && URL.canParse(text)) return new URL(text)
-  throw new OtaError('USAGE', 'the webhook must be an http:// or https:// URL')
+function readWebhookOptions({ flags, terminal: { env } }: CommandContext): WebhookOptions | null {
+  const text = flags.text('webhook') ?? (env['OTA_WEBHOOK_URL'] || null)
+  const format = flags.choice('webhook-format', webhookFormats)
+  if (text === null) {
+    if (format === null) return null
+    throw new OtaError('USAGE', '--webhook-format needs --webhook or OTA_WEBHOOK_URL')
+  }
+  if (!/^https?:\/\//i.test(text) || !URL.canParse(text)) {
+    throw new OtaError('USAGE', 'the webhook must be an http:// or https:// URL')
+  }
+  const secret = env['OTA_WEBHOOK_SECRET']?.trim() ?? ''
+  return { url: new URL(text), format, key: secret === '' ? null : signingKey(secret) }
 }

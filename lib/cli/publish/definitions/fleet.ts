@@ -82,7 +82,12 @@ waits or failed. Above 1,000 nodes the list is a random sample. Exits 75 if no p
       'allow-host': repeatable('NAME', 'accept this name in the Host header'),
       webhook: option(
         'URL',
-        'POST halts, stalls, completions and trust expiry as JSON; default $OTA_WEBHOOK_URL'
+        `POST halts, stalls, completions and trust expiry; default $OTA_WEBHOOK_URL. Requests are
+        signed if $OTA_WEBHOOK_SECRET is set`
+      ),
+      'webhook-format': option(
+        'F',
+        'json, slack, mattermost, discord or teams; default by the URL'
       ),
       ...networkFlags
     },
