@@ -1,5 +1,5 @@
-import ignore, { type Ignore } from 'ignore'
-import { alloc } from '../base/bytes.ts'
+import ignore from 'ignore'
+import { alloc, fromText } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import type { Disk } from '../base/ports.ts'
 import { lookAlikeHint, formatParseError, decodeUserText } from '../base/user-text.ts'
@@ -25,13 +25,13 @@ export async function applyExclusions(
   const disk = await applyExecFile(source, folder)
   const lines = [...((await readPatterns(disk, folder, ignoreFile)) ?? []), ...patterns]
   if (lines.length === 0) return { disk, excluded: [] }
-  const rules = compile(lines)
+  const matches = compile(lines)
   const excluded: string[] = []
   const visit = async (prefix: string): Promise<void> => {
     for (const name of await disk.list(`${folder}/${prefix}`)) {
       const path = prefix + name
       const isFolder = (await disk.stat(`${folder}/${path}`))?.type === 'folder'
-      if (rules.ignores(isFolder ? `${path}/` : path)) excluded.push(path)
+      if (matches(isFolder ? `${path}/` : path)) excluded.push(path)
       else if (isFolder) await visit(`${path}/`)
     }
   }
@@ -48,20 +48,33 @@ export async function applyExclusions(
 async function applyExecFile(disk: Disk, folder: string): Promise<Disk> {
   const lines = await readPatterns(disk, folder, execFile)
   if (lines === null) return disk
-  const rules = compile(lines)
+  const matches = compile(lines)
   const stat: Disk['stat'] = async (path) => {
     const found = await disk.stat(path)
     if (found?.type !== 'file' || !path.startsWith(`${folder}/`)) return found
-    return { ...found, exec: rules.ignores(path.slice(folder.length + 1)) }
+    return { ...found, exec: matches(path.slice(folder.length + 1)) }
   }
   return { ...disk, stat }
 }
 
-function compile(lines: readonly string[]): Ignore {
-  return ignore({ ignorecase: false, allowRelativePaths: true }).add(lines.map(normalize))
+/** The result expects a slash after the path of a folder. */
+function compile(lines: readonly string[]): (path: string) => boolean {
+  const patterns = lines.flatMap((line) => [...new Set([line, normalize(line)])])
+  const rules = ignore({ ignorecase: false, allowRelativePaths: true }).add(patterns.map(byteWise))
+  return (path) => rules.ignores(byteWise(path))
 }
 
-/** In git, stray white space or a leading `./` stops a match. Here that would publish the file. */
+/** Git matches bytes, so each byte outside ASCII becomes a letter of its own. */
+function byteWise(text: string): string {
+  return text.replaceAll(/\P{ASCII}/gu, (character) =>
+    String.fromCharCode(...Array.from(fromText(character), (byte) => 0x100 + byte))
+  )
+}
+
+/**
+ * In git, stray white space or a leading `./` stops a match. Here that would publish the file, so
+ * a pattern also applies without them.
+ */
 function normalize(pattern: string): string {
   return pattern
     .trimStart()

@@ -4,6 +4,7 @@ import { OtaError } from '../base/errors.ts'
 import { pathDepthMax, treeEntriesMax } from '../base/limits.ts'
 import type { TreeEntry } from './manifest.ts'
 import { ancestorFolders } from './path-rules.ts'
+import { linkTarget } from './symlink-rules.ts'
 
 type Link = Extract<TreeEntry, { readonly tag: 'link' }>
 
@@ -11,16 +12,6 @@ type Link = Extract<TreeEntry, { readonly tag: 'link' }>
 export interface LinkCopy {
   readonly path: string
   readonly original: Exclude<TreeEntry, Link>
-}
-
-/** The path in the tree that a valid link names. */
-export function linkTarget({ path, target }: Link): string {
-  const parts = path.split('/').slice(0, -1)
-  for (const part of target.split('/')) {
-    if (part === '..') parts.pop()
-    else parts.push(part)
-  }
-  return parts.join('/')
 }
 
 /** Lists the copies that replace all links. Throws `UNSUPPORTED` for a cycle or too many. */
@@ -36,6 +27,7 @@ export function planLinkCopies(entries: readonly TreeEntry[]): readonly LinkCopy
   const copies: LinkCopy[] = []
   const expand = (link: Link, at: string, depth: number): void => {
     const target = linkTarget(link)
+    if (target === '') throw cannotCopy(link)
     for (const entry of atOrBelow.get(target) ?? []) {
       if (depth > pathDepthMax || copies.length >= treeEntriesMax) throw cannotCopy(link)
       const path = at + entry.path.slice(target.length)

@@ -1,11 +1,19 @@
 /** The manifest: the canonical file list of a release tree, whose digest identifies the tree. */
 import { compare, copy, equal, fromText, type Bytes } from '../base/bytes.ts'
-import { OtaError } from '../base/errors.ts'
+import { OtaError, type Facts } from '../base/errors.ts'
 import { fileBytesMax, manifestBytesMax, pathBytesMax, treeEntriesMax } from '../base/limits.ts'
-import { GIB } from '../base/units.ts'
+import { MIB } from '../base/units.ts'
 import { hash } from '../trust/hash.ts'
+import { Refusals } from './refusals.ts'
 import { checkSymlinks } from './symlink-rules.ts'
-import { badPath, checkPath, foldPathCase, ancestorFolders, pathFromBytes } from './path-rules.ts'
+import {
+  badPath,
+  checkPath,
+  fileTooLarge,
+  foldPathCase,
+  ancestorFolders,
+  pathFromBytes
+} from './path-rules.ts'
 import { ByteReader, ByteWriter } from './byte-codec.ts'
 
 export type TreeEntry =
@@ -95,7 +103,7 @@ export function encodeManifest(manifest: Manifest, platform = ''): Bytes {
   }
   const bytes = out.join()
   if (bytes.byteLength > manifestBytesMax) {
-    throw new OtaError('BAD_TREE', `the manifest has more than ${manifestBytesMax} bytes`)
+    throw treeTooLarge(`a file list of more than ${manifestBytesMax / MIB} MiB`)
   }
   return bytes
 }
@@ -146,53 +154,75 @@ function decodeEntry(reader: ByteReader, type: number, path: string): TreeEntry 
   }
 }
 
-/** Checks paths, name collisions, parents and links. Entries must be sorted and unique. */
-function checkTree(entries: readonly TreeEntry[], platform: string): void {
-  if (entries.length === 0) throw new OtaError('BAD_TREE', 'the tree is empty')
-  if (entries.length > treeEntriesMax) {
-    const facts = { have: entries.length, max: treeEntriesMax }
-    throw new OtaError('BAD_TREE', `the tree has more than ${treeEntriesMax} entries`, { facts })
-  }
+/** The error for a tree that has `excess`. */
+export function treeTooLarge(excess: string, facts: Facts = {}): OtaError {
+  return new OtaError('BAD_TREE', `the tree has ${excess}`, {
+    hint: 'list what nodes do not need in .otaignore, remove development dependencies, or bundle the app',
+    facts
+  })
+}
+
+/** `have` is a lower bound if counting stopped at the limit. */
+export function tooManyEntries(have: number): OtaError {
+  const max = String(treeEntriesMax).replace(/\d{3}$/, ',$&')
+  return treeTooLarge(`more than ${max} entries (files, links and empty folders)`, {
+    have,
+    max: treeEntriesMax
+  })
+}
+
+/**
+ * Checks paths, name collisions, parents and links, and throws for all refused entries together
+ * with those already in `refusals`. Entries must be sorted and unique.
+ */
+export function checkTree(
+  entries: readonly TreeEntry[],
+  platform: string,
+  refusals = new Refusals()
+): void {
+  if (entries.length === 0 && refusals.isEmpty) throw new OtaError('BAD_TREE', 'the tree is empty')
+  if (entries.length > treeEntriesMax) throw tooManyEntries(entries.length)
   const names = new Map<string, 'file' | 'link' | 'folder'>()
   const folded = new Map<string, string>()
-  const links = new Map<string, string>()
   const impliedFolders = new Set<string>()
   let lastFolder = ''
   for (const entry of entries) {
-    checkPath(entry.path, platform)
     const folder = entry.path.slice(0, entry.path.lastIndexOf('/') + 1)
     if (folder !== lastFolder)
       for (const parent of ancestorFolders(entry.path)) addImpliedFolder(parent)
     lastFolder = folder
     registerPath(entry.path)
     names.set(entry.path, entry.tag)
-    if (entry.tag === 'link') links.set(entry.path, entry.target)
     if (entry.tag === 'file' && !(entry.size >= 0 && entry.size <= fileBytesMax)) {
-      throw badPath(entry.path, `is larger than ${fileBytesMax / GIB} GiB`)
+      refusals.add(fileTooLarge(entry.path))
     }
   }
-  // Listed folders are known to be empty here: a child would have failed in `addImpliedFolder`.
-  checkSymlinks(links, names)
+  // Listed folders are known to be empty here: a child is refused in `addImpliedFolder`.
+  const links = entries.filter((entry) => entry.tag === 'link')
+  checkSymlinks(links, names, refusals)
+  refusals.throwIfAny()
 
-  /** Records a path. Throws if it collides with another one after case folding. */
+  /** Records a path. Refuses it if it is invalid, or equals another one after case folding. */
   function registerPath(path: string): void {
+    refusals.attempt(() => checkPath(path, platform))
     const key = foldPathCase(path)
     const collision = folded.get(key)
-    if (collision !== undefined) {
+    if (collision === undefined) folded.set(key, path)
+    else {
       const message = `and ${JSON.stringify(collision)} are the same name on some file systems`
-      throw badPath(path, message, 'rename one of them')
+      refusals.add(badPath(path, message, 'rename one of them'))
     }
-    folded.set(key, path)
   }
 
   function addImpliedFolder(folder: string): void {
-    const known = names.get(folder)
-    if (known === undefined) {
+    // An absolute path is refused under its own name.
+    if (folder === '') return
+    if (!names.has(folder)) {
       registerPath(folder)
       names.set(folder, 'folder')
       impliedFolders.add(folder)
     } else if (!impliedFolders.has(folder)) {
-      throw badPath(folder, 'is an entry and has entries below it')
+      refusals.add(badPath(folder, 'is an entry and has entries below it'))
     }
   }
 }

@@ -1,7 +1,8 @@
 /** Rules that keep the paths in a release tree safe and portable. */
 import { fromText, toText, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
-import { pathBytesMax, pathDepthMax, pathPartBytesMax } from '../base/limits.ts'
+import { fileBytesMax, pathBytesMax, pathDepthMax, pathPartBytesMax } from '../base/limits.ts'
+import { GIB } from '../base/units.ts'
 
 const windowsDeviceNames = new Set(['con', 'prn', 'aux', 'nul'])
 for (let n = 0; n <= 9; n += 1) windowsDeviceNames.add(`com${n}`).add(`lpt${n}`)
@@ -10,6 +11,8 @@ for (let n = 0; n <= 9; n += 1) windowsDeviceNames.add(`com${n}`).add(`lpt${n}`)
 // oxlint-disable-next-line no-control-regex -- the controls are what is looked for
 const forbiddenChars = /[\u0000-\u001f\u007f-\u009f\\:]/u
 const nfcHint = 'macOS creates such names: rename it, or run "convmv -f utf8 -t utf8 --nfc"'
+const renameHint = 'such names are special on some systems: rename or exclude them'
+const shortenHint = 'shorten or exclude long paths'
 export const forbiddenOnWindows = /[<>"|?*]/u
 /** Fast path: printable ASCII has one byte per character and needs no normalisation. */
 const printableAscii = /^[\u0020-\u007e]*$/u
@@ -17,8 +20,18 @@ const printableAscii = /^[\u0020-\u007e]*$/u
 /** A `BAD_TREE` error for a path, JSON-quoted to keep control characters out of terminals. */
 export function badPath(path: string, reason: string, hint: string | null = null): OtaError {
   const facts = { path }
-  const text = `${JSON.stringify(path)} ${reason}`
+  const shown = path.length > pathBytesMax ? `${path.slice(0, 64)}…${path.slice(-64)}` : path
+  const text = `${JSON.stringify(shown)} ${reason}`
   return new OtaError('BAD_TREE', text, hint === null ? { facts } : { facts, hint })
+}
+
+export function tooDeep(path: string): OtaError {
+  return badPath(path, `is deeper than ${pathDepthMax} folders`, shortenHint)
+}
+
+export function fileTooLarge(path: string): OtaError {
+  const hint = 'split a large file, or let the app download it'
+  return badPath(path, `is larger than ${fileBytesMax / GIB} GiB`, hint)
 }
 
 /** Decodes a path. Throws `BAD_TREE` if it is not valid UTF-8. */
@@ -39,20 +52,19 @@ export function pathFromBytes(bytes: Bytes): string {
 export function checkPath(path: string, platform: string): void {
   const isAscii = printableAscii.test(path)
   if (utf8Length(path, isAscii) > pathBytesMax) {
-    throw badPath(path.slice(0, 64), `is a path of more than ${pathBytesMax} bytes`)
+    throw badPath(path, `is a path of more than ${pathBytesMax} bytes`, shortenHint)
   }
   if (!isAscii && path.normalize('NFC') !== path) {
     throw badPath(path, 'has a decomposed character (not Unicode normal form C)', nfcHint)
   }
   if (forbiddenChars.test(path)) {
-    const hint = 'these characters are special on some systems: rename it'
-    throw badPath(path, 'has a control character, a backslash or a colon', hint)
+    throw badPath(path, 'has a control character, a backslash or a colon', renameHint)
   }
   if (platform.startsWith('win32') && forbiddenOnWindows.test(path)) {
-    throw badPath(path, 'has a character that is not allowed on Windows')
+    throw badPath(path, 'has a character that is not allowed on Windows', renameHint)
   }
   const parts = path.split('/')
-  if (parts.length > pathDepthMax) throw badPath(path, `is deeper than ${pathDepthMax} folders`)
+  if (parts.length > pathDepthMax) throw tooDeep(path)
   for (const part of parts) checkPart(path, part, isAscii)
 }
 
@@ -64,13 +76,14 @@ function checkPart(path: string, part: string, isAscii: boolean): void {
   if (part === '') throw badPath(path, 'has an empty part: it must be relative and normalised')
   if (part === '.' || part === '..') throw badPath(path, `has the part "${part}"`)
   if (part.endsWith('.') || part.endsWith(' '))
-    throw badPath(path, 'has a part ending in dot or space')
+    throw badPath(path, 'has a part ending in dot or space', renameHint)
   if (utf8Length(part, isAscii) > pathPartBytesMax) {
-    throw badPath(path, `has a part of more than ${pathPartBytesMax} bytes`)
+    throw badPath(path, `has a part of more than ${pathPartBytesMax} bytes`, shortenHint)
   }
   const dot = part.indexOf('.')
   const base = (dot === -1 ? part : part.slice(0, dot)).toLowerCase()
-  if (windowsDeviceNames.has(base)) throw badPath(path, `has the Windows device name "${base}"`)
+  if (windowsDeviceNames.has(base))
+    throw badPath(path, `has the Windows device name "${base}"`, renameHint)
 }
 
 /**

@@ -1,13 +1,13 @@
 /** Builds a manifest by walking a folder and hashing its files. */
 import { alloc, compare, fromText, type Bytes } from '../base/bytes.ts'
-import { OtaError } from '../base/errors.ts'
 import { fileBytesMax, pathDepthMax, treeEntriesMax } from '../base/limits.ts'
-import { GIB, MIB } from '../base/units.ts'
-import type { Disk, Stat } from '../base/ports.ts'
+import { MIB } from '../base/units.ts'
+import type { Disk } from '../base/ports.ts'
 import { Hasher } from '../trust/hash.ts'
 import { TaskPool } from './task-pool.ts'
-import type { Manifest, TreeEntry } from './manifest.ts'
-import { badPath } from './path-rules.ts'
+import { checkTree, tooManyEntries, type Manifest, type TreeEntry } from './manifest.ts'
+import { badPath, fileTooLarge, tooDeep } from './path-rules.ts'
+import { Refusals } from './refusals.ts'
 import { readInto } from './content-sequence.ts'
 import type { WindowsScan } from './windows-scan.ts'
 
@@ -15,11 +15,13 @@ import type { WindowsScan } from './windows-scan.ts'
 const bufferBytes = MIB
 const setIdBits = 0o6000
 const ownerExec = 0o100
+const setIdHint = 'releases cannot have one: chmod u-s,g-s FILE'
+const utf8Hint = 'convert such names: convmv -f latin1 -t utf8'
 
 /**
  * Returns the manifest of a folder. Throws `BAD_TREE` for a device, FIFO, socket, set-id file or
- * non-UTF-8 name, or if a tree limit is exceeded (S33). The path and link rules are checked by
- * `encodeManifest`.
+ * non-UTF-8 name, or if a tree limit is exceeded (S33). The error then also covers the path and
+ * link rules, which are otherwise left to `encodeManifest`.
  */
 export async function scanTree(disk: Disk, folder: string): Promise<Manifest> {
   const root = await disk.stat(folder)
@@ -28,14 +30,17 @@ export async function scanTree(disk: Disk, folder: string): Promise<Manifest> {
     disk.isWindows === true
       ? await (await import('./windows-scan.ts')).openWindowsScan(disk, folder)
       : null
-  const walk: Walk = { disk, folder, windows, entries: [], pool: new TaskPool(), buffers: [] }
+  const [pool, refusals] = [new TaskPool(), new Refusals()]
+  const walk: Walk = { disk, folder, windows, entries: [], pool, refusals, buffers: [], count: 0 }
   try {
     await scanFolder(walk, '')
     await walk.pool.end()
   } finally {
     await walk.pool.settle()
   }
-  return { entries: sortEntries(windows?.withLinks(walk.entries) ?? walk.entries) }
+  const entries = sortEntries(windows?.withLinks(walk.entries) ?? walk.entries)
+  if (!refusals.isEmpty) checkTree(entries, '', refusals)
+  return { entries }
 }
 
 /** Sorts in manifest order, by the bytes of the full path: `a-b` comes before `a/b`. */
@@ -55,33 +60,43 @@ interface Walk {
   readonly pool: TaskPool
   /** Idle read buffers. Allocating one per file would take as long as reading the file. */
   readonly buffers: Bytes[]
+  readonly refusals: Refusals
+  /** Entries found so far, including those that are being hashed or were refused. */
+  count: number
 }
 
 async function scanFolder(walk: Walk, path: string): Promise<void> {
   const prefix = path === '' ? '' : `${path}/`
   const names = await walk.disk.list(`${walk.folder}/${path}`)
-  if (names.length === 0 && path !== '') walk.entries.push({ tag: 'folder', path })
+  if (names.length === 0 && path !== '') {
+    countEntry(walk)
+    walk.entries.push({ tag: 'folder', path })
+  }
   for (const name of names) {
-    if (walk.windows?.isHidden(prefix + name) === true) continue
-    if (walk.entries.length >= treeEntriesMax) {
-      throw new OtaError('BAD_TREE', `the tree has more than ${treeEntriesMax} entries`)
-    }
-    await scanEntry(walk, prefix + name)
+    if (walk.windows?.isHidden(prefix + name) !== true) await scanEntry(walk, prefix + name)
   }
 }
 
+function countEntry(walk: Walk): void {
+  walk.count += 1
+  if (walk.count > treeEntriesMax) throw tooManyEntries(walk.count)
+}
+
 async function scanEntry(walk: Walk, path: string): Promise<void> {
-  const { disk, entries } = walk
+  const { disk, entries, refusals } = walk
   const fullPath = `${walk.folder}/${path}`
   const stat = await disk.stat(fullPath)
+  if (stat?.type !== 'folder') countEntry(walk)
   // A name that is not UTF-8 no longer refers to the file once decoded.
-  if (stat === null) throw badPath(path, 'has a name that is not UTF-8')
+  if (stat === null) return refusals.add(badPath(path, 'has a name that is not UTF-8', utf8Hint))
   switch (stat.type) {
     case 'file':
-      checkFile(path, stat)
+      if ((stat.mode & setIdBits) !== 0) refusals.add(badPath(path, 'has a set-id bit', setIdHint))
+      if (stat.size > fileBytesMax) refusals.add(fileTooLarge(path))
       await walk.pool.start(async () => {
         const buffer = walk.buffers.pop() ?? alloc(bufferBytes)
-        const fileHash = await hashFile(disk, fullPath, stat.size, buffer)
+        // After a refusal, the rest is listed only to find the other refused paths.
+        const fileHash = await hashFile(disk, fullPath, refusals.isEmpty ? stat.size : 0, buffer)
         walk.buffers.push(buffer)
         const exec =
           stat.exec ?? (await walk.windows?.isExecutable(path)) ?? (stat.mode & ownerExec) !== 0
@@ -92,21 +107,12 @@ async function scanEntry(walk: Walk, path: string): Promise<void> {
       entries.push({ tag: 'link', path, target: await disk.readLink(fullPath) })
       return
     case 'folder':
-      if (path.split('/').length >= pathDepthMax) {
-        throw badPath(path, `is deeper than ${pathDepthMax} folders`)
-      }
-      await scanFolder(walk, path)
+      if (path.split('/').length < pathDepthMax) await scanFolder(walk, path)
+      else refusals.add(tooDeep(path))
       return
     case 'other':
-      throw badPath(path, 'is a device, fifo or socket', 'leave it out of the folder')
+      refusals.add(badPath(path, 'is a device, fifo or socket', 'leave it out of the folder'))
   }
-}
-
-function checkFile(path: string, stat: Stat): void {
-  if ((stat.mode & setIdBits) !== 0) {
-    throw badPath(path, 'has a set-id bit', 'releases cannot have one: chmod u-s,g-s FILE')
-  }
-  if (stat.size > fileBytesMax) throw badPath(path, `is larger than ${fileBytesMax / GIB} GiB`)
 }
 
 /** BLAKE2b-256 of the first `size` bytes of a file, read through one buffer. */

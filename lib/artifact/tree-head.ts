@@ -2,10 +2,16 @@
 import { equal, fromText, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import { headBytesMax, manifestBytesMax } from '../base/limits.ts'
-import { KIB } from '../base/units.ts'
+import { KIB, MIB } from '../base/units.ts'
 import type { Artifact } from '../records/authority/release.ts'
 import { encoderId, decompress, type Codec, type Compressed } from './compression.ts'
-import { totalFileBytes, decodeManifest, treeDigest, type Manifest } from './manifest.ts'
+import {
+  totalFileBytes,
+  decodeManifest,
+  treeDigest,
+  treeTooLarge,
+  type Manifest
+} from './manifest.ts'
 import { buildContentSequence, type ContentSequence } from './content-sequence.ts'
 import { decodeChunkTable, encodeChunkTable, type Chunk } from './chunk-table.ts'
 import { ByteReader, ByteWriter } from './byte-codec.ts'
@@ -58,7 +64,7 @@ export function encodeHead(
     .bytes(table)
     .join()
   if (bytes.byteLength > headBytesMax) {
-    throw new OtaError('BAD_TREE', `the file list needs more than ${headBytesMax} bytes`)
+    throw treeTooLarge(`a compressed index of more than ${headBytesMax / MIB} MiB`)
   }
   return bytes
 }

@@ -8,6 +8,7 @@ export interface TreeToPack {
   readonly platform: string
   /** Sum of file sizes. */
   readonly bytes: number
+  readonly entries?: number
 }
 
 /**

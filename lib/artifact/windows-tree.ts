@@ -2,9 +2,10 @@
 import { OtaError } from '../base/errors.ts'
 import type { Disk } from '../base/ports.ts'
 import { looksExecutable, magicBytes } from './executables.ts'
-import { linkTarget, planLinkCopies } from './link-copies.ts'
+import { planLinkCopies } from './link-copies.ts'
 import type { TreeEntry } from './manifest.ts'
 import { ancestorFolders, forbiddenOnWindows } from './path-rules.ts'
+import { linkTarget } from './symlink-rules.ts'
 import { forEachConcurrent } from './task-pool.ts'
 import { attributesFile, writeAttributes } from './windows-attributes.ts'
 

@@ -53,17 +53,17 @@ export const frameBytesMax = 64 * KIB
 /** Evidence statements in one frame. */
 export const frameStatementsMax = 64
 
-/** Entries of one tree: the largest npm tree measured had 8,711. */
-export const treeEntriesMax = 50_000
+/** Files, links and empty folders of one tree. Fits the `node_modules` of a large monorepo. */
+export const treeEntriesMax = 500_000
 export const pathBytesMax = 512
 export const pathPartBytesMax = 255
 export const pathDepthMax = 64
 export const fileBytesMax = GIB
 /** Head of a tree core, manifest and chunk table together (S32). */
-export const headBytesMax = 5_000_000
+export const headBytesMax = 64 * MIB
 export const chunkBytesMax = 256 * KIB
-/** A manifest before compression: 50,000 entries of the longest tree measured need 4.6 MB. */
-export const manifestBytesMax = 16 * MIB
+/** A manifest before compression: 500,000 entries with paths of 230 bytes. */
+export const manifestBytesMax = 128 * MIB
 /** A git bundle with history. It is downloaded in full before validation. */
 export const bundleBytesMax = 256 * MIB
 /** Block size of a git bundle's core. The last block may be shorter. */

@@ -21,7 +21,7 @@ import {
   type BuildCommand,
   type BuildWorkspace
 } from './workspace.ts'
-import { applyExclusions } from '../artifact/exclude.ts'
+import { viewInput } from '../artifact/input-view.ts'
 
 /** A release's source description, without the core that carries the bundle. */
 export type SourceFacts = Omit<Source, 'core'>
@@ -143,7 +143,7 @@ export async function buildRelease(workspace: BuildWorkspace, build: ReleaseBuil
 /** Packs the build output. An invalid tree counts as a failed build. */
 export async function packBuilt(disk: Disk, folder: string, platform: string): Promise<Pack> {
   try {
-    const included = await applyExclusions(disk, folder)
+    const included = await viewInput(disk, folder)
     return await packTree(included.disk, folder, platform)
   } catch (cause) {
     if (!(cause instanceof OtaError) || cause.code !== 'BAD_TREE') throw cause

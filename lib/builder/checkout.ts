@@ -1,6 +1,7 @@
 import { fromText, toText } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import { encodeManifest, treeDigest, type Manifest } from '../artifact/manifest.ts'
+import { withPlainLinks } from '../artifact/plain-links.ts'
 import { scanTree } from '../artifact/scan.ts'
 import { gitEnv, gitMissingError, plainAttributes } from './git.ts'
 import {
@@ -74,7 +75,7 @@ export async function checkOut(workspace: BuildWorkspace, bundle: string): Promi
   if (!objectName.test(commit) || !/^\d{1,12}$/.test(date))
     throw invalidBundle('its ref is not a commit')
   refuseSubmodules(listing.join('\n'))
-  const manifest = await scanTree(disk, tree)
+  const manifest = await scanTree(withPlainLinks(disk, tree), tree)
   await refuseFilters(workspace, tree, manifest)
   const listingHash = treeDigest(encodeManifest(manifest))
   return { commit, dateS, tree, manifest, listingHash }

@@ -1,6 +1,7 @@
 import * as fs from 'node:fs/promises'
 import { join } from 'node:path'
-import { encodeManifest, treeDigest } from '../artifact/manifest.ts'
+import { encodeManifest, treeDigest, type Manifest } from '../artifact/manifest.ts'
+import { withPlainLinks } from '../artifact/plain-links.ts'
 import { scanTree } from '../artifact/scan.ts'
 import { toHex } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
@@ -23,7 +24,8 @@ export async function addSignatures(
   { tree, signatures }: TreeWithSignatures,
   into: string
 ): Promise<{ readonly folder: string; readonly added: readonly string[] }> {
-  const [built, added] = [await scanTree(disk, tree), await scanTree(disk, signatures)]
+  const scan = (folder: string): Promise<Manifest> => scanTree(withPlainLinks(disk, folder), folder)
+  const [built, added] = [await scan(tree), await scan(signatures)]
   const paths = new Set(built.entries.map(({ path }) => path))
   const conflict = added.entries.find(({ path, tag }) => tag !== 'folder' && paths.has(path))
   if (conflict !== undefined) {

@@ -160,8 +160,8 @@ export class StaticCores {
     return await this.#mutex.run(toHex(artifact.tree.key), async () => {
       if (await this.isComplete(artifact.tree)) return 'whole'
       if (!(await this.#shouldSeed(artifact.tree))) return 'sparse'
-      const { platform, bytes } = artifact
-      return await this.#deps.work.packed({ folder, platform, bytes }, async (pack) => {
+      const { platform, bytes, entries } = artifact
+      return await this.#deps.work.packed({ folder, platform, bytes, entries }, async (pack) => {
         return await this.#rebuildFromPack(artifact, folder, pack)
       })
     })

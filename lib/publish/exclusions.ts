@@ -1,7 +1,9 @@
 /** Applies and stores the exclusion patterns of a packed tree. */
-import { applyExclusions } from '../artifact/exclude.ts'
+import { viewInput } from '../artifact/input-view.ts'
+import { RefusedPaths } from '../artifact/refusals.ts'
 import { fromText, toText, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
+import { showHidden } from '../base/user-text.ts'
 import { toZ32 } from '../trust/z32.ts'
 import type { PublisherContext } from './context.ts'
 import { packFolder, paramsFile, type Packed } from './pack.ts'
@@ -13,13 +15,24 @@ export async function packIncluded(
   platform: string,
   patterns: readonly string[]
 ): Promise<Packed & { readonly excluded: readonly string[] }> {
-  const { disk, excluded } = await applyExclusions(publisher.disk, folder, patterns)
-  const packed = await packFolder({ ...publisher, disk }, folder, platform)
+  const { disk, excluded } = await viewInput(publisher.disk, folder, patterns)
+  const packed = await packFolder({ ...publisher, disk }, folder, platform).catch(listRefusals)
   const needed = packed.otaJson.params.size === 0 ? ['ota.json'] : ['ota.json', paramsFile]
   const name = needed.find((file) => excluded.includes(file))
   if (name === undefined) return { ...packed, excluded }
   throw new OtaError('BAD_TREE', `${name} is excluded, but nodes need it`, {
     hint: `add the pattern "!/${name}" after the one that matches it`
+  })
+}
+
+function listRefusals(error: unknown): never {
+  if (!(error instanceof RefusedPaths)) throw error
+  const { errors, facts } = error
+  const lines = errors.map(({ message }) => `\n  ${showHidden(message)}`).join('')
+  const hints = new Set(errors.flatMap(({ hint }) => hint ?? []))
+  throw new OtaError('BAD_TREE', `${errors.length} paths cannot be in a release:${lines}`, {
+    hint: ['correct them, or list them in .otaignore', ...hints].join('\n  '),
+    facts
   })
 }
 

@@ -4,6 +4,8 @@ import { OtaError } from '../base/errors.ts'
 import { compressOnThisThread } from '../artifact/compression.ts'
 import { decodeManifest, encodeManifest, treeDigest, type Manifest } from '../artifact/manifest.ts'
 import { packTree, type Pack } from '../artifact/pack.ts'
+import { plainOtaJson } from '../artifact/plain-ota-json.ts'
+import { requiredVersion } from '../artifact/required-version.ts'
 import { decodeOtaJson } from '../records/ota-json/decode.ts'
 import { decodeParams, keepParams } from '../records/ota-json/params.ts'
 import type { OtaJson } from '../records/ota-json/types.ts'
@@ -21,6 +23,8 @@ import { anyPlatform } from '../records/authority/platforms.ts'
 export interface PackFile {
   readonly artifact: Artifact
   readonly folder: string
+  /** The oldest Upswell that can install the tree; absent if all can. */
+  readonly daemon?: string
 }
 
 export interface Packed {
@@ -56,7 +60,9 @@ export async function packFolder(
   if (params === null) keepParams(null, otaJson.params)
   else decodeParams(params, otaJson.params)
   const artifact = artifactOf(pack, platform)
-  return { file: { artifact, folder }, otaJson, pack }
+  const required = requiredVersion(pack)
+  const file = { artifact, folder, ...(required !== null && { daemon: required.version }) }
+  return { file, otaJson, pack }
 }
 
 /** Checks that the program named by `field` exists in the tree and is executable. */
@@ -98,7 +104,7 @@ export async function cachePack(
   await disk.writeDurable(`${base}.folder`, fromText(folder))
   const otaJson = await disk.read(`${folder}/ota.json`)
   // Keep a copy: the folder will contain the next version by the time the two are compared.
-  if (otaJson !== null) await disk.writeDurable(`${base}.ota`, otaJson)
+  if (otaJson !== null) await disk.writeDurable(`${base}.ota`, plainOtaJson(otaJson))
   const params = await readParams(publisher, folder)
   if (params !== null) await disk.writeDurable(`${base}.params`, params)
 }
@@ -202,7 +208,7 @@ export async function readOtaJson(publisher: PublisherContext, folder: string): 
   const bytes = await publisher.disk.read(path, otaJsonBytesMax)
   if (bytes === null) {
     throw new OtaError('BAD_TREE', `${folder} has no ota.json at its top level`, {
-      hint: 'it defines how to start and probe the program: see docs/ota-json.md'
+      hint: 'it says how the program is started: "ota-publish release" suggests one; see docs/ota-json.md'
     })
   }
   return decodeOtaJson(bytes)
@@ -233,7 +239,7 @@ const coreFormat = json.object<CoreRef>({
   bytes: ['bytes', json.count]
 })
 
-const packFormat = json.object<Artifact & Pick<PackFile, 'folder'>>(
+const packFormat = json.object<Artifact & Pick<PackFile, 'folder' | 'daemon'>>(
   {
     folder: ['folder', json.string],
     component: ['component', json.string],
@@ -242,24 +248,29 @@ const packFormat = json.object<Artifact & Pick<PackFile, 'folder'>>(
     entries: ['entries', json.count],
     bytes: ['bytes', json.count],
     tree: ['tree', coreFormat],
-    patch: ['patch', json.withDefault(json.nullable(coreFormat), null)]
+    patch: ['patch', json.withDefault(json.nullable(coreFormat), null)],
+    daemon: ['daemon', json.optional(json.string)]
   },
   { head: HEAD }
 )
 
 /** The pack file: one line of JSON. */
-export function encodePackFile({ artifact, folder }: PackFile): Bytes {
-  return fromText(`${json.stringify(packFormat, { ...artifact, folder })}\n`)
+export function encodePackFile({ artifact, ...rest }: PackFile): Bytes {
+  return fromText(`${json.stringify(packFormat, { ...artifact, ...rest })}\n`)
 }
 
 /** Throws `NOT_CANONICAL` for an invalid pack file. */
 export function decodePackFile(bytes: Bytes, path: string): PackFile {
-  const { folder, ...artifact } = json.parseOr(packFormat, decodeLossy(bytes), (problem): never => {
-    throw new OtaError('NOT_CANONICAL', `${path} is not a pack file: ${problem}`, {
-      hint: 'create one: ota-publish pack DIR -o FILE'
-    })
-  })
-  return { folder, artifact }
+  const { folder, daemon, ...artifact } = json.parseOr(
+    packFormat,
+    decodeLossy(bytes),
+    (problem): never => {
+      throw new OtaError('NOT_CANONICAL', `${path} is not a pack file: ${problem}`, {
+        hint: 'create one: ota-publish pack DIR -o FILE'
+      })
+    }
+  )
+  return { folder, artifact, ...(daemon !== undefined && { daemon }) }
 }
 
 function artifactOf(pack: Pack, platform: string): Artifact {

@@ -1,3 +1,4 @@
+import { VERSION } from '../base/package-version.ts'
 import type { Bytes } from '../base/bytes.ts'
 import type { Pool } from '../evidence/pool.ts'
 import type { GossipNetwork } from '../gossip/gossip-network.ts'
@@ -40,6 +41,7 @@ export function buildSubscriptionInput(
       member: running !== null && pool.seatOf(key) !== null,
       platform: state.platform,
       channel: state.channel,
+      daemon: VERSION,
       tier: 0,
       level: 'auto',
       hold: false,

@@ -4,7 +4,7 @@ import { copy, equal, toText, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import type { Disk } from '../../base/ports.ts'
 import { readDescriptor } from '../../host/system/read-descriptor.ts'
-import { unpackInput } from '../../builder/unpack-input.ts'
+import { unpackFiles, unpackInput } from '../../builder/unpack-input.ts'
 import { addSignatures } from '../../builder/signatures.ts'
 import type { PublisherContext } from '../../publish/context.ts'
 import { toLine } from '../../publish/z32-file.ts'
@@ -46,7 +46,7 @@ export async function resolveTree(
   const tree = await unpackInput(disk, absolute(path), paths.laid)
   const signatures = flags.text('signatures')
   if (signatures === null) return tree
-  const stages = { tree, signatures: await unpackInput(disk, absolute(signatures), paths.laid) }
+  const stages = { tree, signatures: await unpackFiles(disk, absolute(signatures), paths.laid) }
   const { folder, added } = await addSignatures(disk, stages, paths.laid)
   out.note(`added signature files: ${added.map(escapeText).join(', ')}`)
   return folder

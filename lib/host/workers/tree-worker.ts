@@ -1,12 +1,13 @@
 import { join } from 'node:path'
-import { Worker } from 'node:worker_threads'
+import { Worker, type ResourceLimits } from 'node:worker_threads'
 import { assert } from '../../base/assert.ts'
 import { copy, type Bytes } from '../../base/bytes.ts'
-import { OtaError } from '../../base/errors.ts'
+import { errorCode, isOtaError, OtaError } from '../../base/errors.ts'
+import { treeEntriesMax } from '../../base/limits.ts'
 import type { Disk } from '../../base/ports.ts'
-import { MIB } from '../../base/units.ts'
+import { KIB, MIB } from '../../base/units.ts'
 import type { Pack } from '../../artifact/pack.ts'
-import { inlineTreeWorker, type TreeWorker } from '../../artifact/tree-worker.ts'
+import { inlineTreeWorker, type TreeToPack, type TreeWorker } from '../../artifact/tree-worker.ts'
 import type {
   WorkerRequest,
   WorkerError,
@@ -16,10 +17,15 @@ import type {
   FromTreeWorker
 } from './tree-messages.ts'
 
-/** A tree up to this size takes less time than starting a thread. */
+/** A tree up to these sizes takes less time than starting a thread. */
 const smallBytes = 4 * MIB
+const smallEntries = 5_000
+
 /** JavaScript heap limits. File contents are in bounded buffers outside the heap. */
-const heap = { maxOldGenerationSizeMb: 192, maxYoungGenerationSizeMb: 8 }
+function heapFor(entries: number): ResourceLimits {
+  const maxOldGenerationSizeMb = Math.max(192, Math.ceil((entries * 4 * KIB) / MIB))
+  return { maxOldGenerationSizeMb, maxYoungGenerationSizeMb: 8 }
+}
 
 export interface TreeWorkerOptions {
   /** Trees up to this size are processed on the main thread; 4 MiB by default. */
@@ -32,31 +38,48 @@ export interface TreeWorkerOptions {
  */
 export function threadedTreeWork(disk: Disk, options: TreeWorkerOptions = {}): TreeWorker {
   const inline = inlineTreeWorker(disk)
-  const isSmall = (bytes: number): boolean => bytes <= (options.smallBytes ?? smallBytes)
+  const isSmall = ({ bytes, entries = 0 }: Pick<TreeToPack, 'bytes' | 'entries'>): boolean =>
+    bytes <= (options.smallBytes ?? smallBytes) && entries <= smallEntries
+  const unpack = async (
+    job: Extract<TreeJob, { readonly into: string }>,
+    handler: RequestHandler,
+    signal: AbortSignal | undefined
+  ): Promise<void> => {
+    try {
+      await new Thread(job, handler, job.artifact.entries).finish(signal)
+    } catch (error) {
+      // The local trees, which the job lists too, may be much larger than the new one.
+      if (!isOtaError(error) || errorCode(error.cause) !== 'ERR_WORKER_OUT_OF_MEMORY') throw error
+      await disk.remove(job.into)
+      await new Thread(job, handler, treeEntriesMax).finish(signal)
+    }
+  }
   return {
     unpackTree: async (job) => {
       const { artifact, into, reuse, readBlock, onNeed, signal } = job
-      if (isSmall(artifact.bytes)) return await inline.unpackTree(job)
+      if (isSmall(artifact)) return await inline.unpackTree(job)
       const handler = async (request: WorkerRequest): Promise<Bytes | null> => {
         if (request.tag === 'block') return await readBlock(request.index)
         if (request.tag === 'need') await onNeed?.(request.blocks)
         return null
       }
-      const thread = new Thread({ do: 'tree', artifact, into, reuse }, handler)
-      await thread.finish(signal)
+      await unpack({ do: 'tree', artifact, into, reuse }, handler, signal)
     },
     unpackPatch: async (job) => {
       const { artifact, into, from, patch, signal } = job
-      if (isSmall(artifact.bytes)) return await inline.unpackPatch(job)
+      if (isSmall(artifact)) return await inline.unpackPatch(job)
       const handler = async (request: WorkerRequest): Promise<Bytes | null> =>
         request.tag === 'patch' ? await patch.read(request.offset, request.size) : null
-      const thread = new Thread({ do: 'patch', artifact, into, from, size: patch.size }, handler)
-      await thread.finish(signal)
+      await unpack({ do: 'patch', artifact, into, from, size: patch.size }, handler, signal)
     },
     packed: async (tree, use) => {
-      if (isSmall(tree.bytes)) return await inline.packed(tree, use)
-      const { folder, platform } = tree
-      const thread = new Thread({ do: 'pack', folder, platform }, () => Promise.resolve(null))
+      if (isSmall(tree)) return await inline.packed(tree, use)
+      const { folder, platform, entries = 0 } = tree
+      const thread = new Thread(
+        { do: 'pack', folder, platform },
+        () => Promise.resolve(null),
+        entries
+      )
       try {
         const found = await thread.packed()
         return await use({ ...found, blocks: () => thread.blocks() } satisfies Pack)
@@ -85,11 +108,11 @@ class Thread {
   /** The error raised on this side by a request or an abort. */
   #localError: { readonly error: unknown } | null = null
 
-  constructor(job: TreeJob, handler: RequestHandler) {
+  constructor(job: TreeJob, handler: RequestHandler, entries: number) {
     this.#handler = handler
     this.#worker = new Worker(join(import.meta.dirname, 'tree-thread.js'), {
       workerData: job,
-      resourceLimits: heap,
+      resourceLimits: heapFor(entries),
       stdin: false
     })
     this.#ended = new Promise((resolve) => this.#worker.once('exit', () => resolve()))

@@ -1,6 +1,7 @@
 /** Validates a release proposal and turns it into a draft. */
 import { equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
+import { isAtLeast } from '../../base/parse.ts'
 import type { Floor } from '../../records/authority/common-fields.ts'
 import type { Policy } from '../../records/authority/policy.ts'
 import type { Release, Source } from '../../records/authority/release.ts'
@@ -51,9 +52,12 @@ export function proposeRelease(trustState: TrustState, proposal: Proposal): Draf
   checkOnePackPerPlatform(packs, proposal.source !== null)
   checkComponents(packs)
   refusePreRelease(channel, label)
-  const policy = withRequirements(
-    proposal.policy,
-    packs.map(({ otaJson }) => otaJson)
+  const policy = withRequiredVersion(
+    withRequirements(
+      proposal.policy,
+      packs.map(({ otaJson }) => otaJson)
+    ),
+    packs
   )
   checkPolicy(policy, proposal.kind)
   const drawers = drawerKeys(trustState, proposal.drawers)
@@ -141,7 +145,7 @@ function drawerKeys(trustState: TrustState, labels: readonly string[]): readonly
 }
 
 /** Copies requirements from `ota.json`, because nodes check them before downloading the tree. */
-function withRequirements(policy: Policy, all: readonly OtaJson[]): Policy {
+export function withRequirements(policy: Policy, all: readonly OtaJson[]): Policy {
   const { requires } = policy.targeting
   const daemon = all[0]?.requires.daemon ?? ''
   const schemas = [...(all[0]?.state.from ?? [])]
@@ -158,6 +162,15 @@ function withRequirements(policy: Policy, all: readonly OtaJson[]): Policy {
   const targeting = { ...policy.targeting, requires: { ...requires, daemon, schemas } }
   const approvals = all.every(isDataRelease) ? withoutShadows(policy.approvals) : policy.approvals
   return { ...policy, targeting, approvals, time: extendTimeouts(policy.time, all) }
+}
+
+/** Nodes that would reject one of the trees must not download it. */
+function withRequiredVersion(policy: Policy, packs: Proposal['packs']): Policy {
+  const { requires } = policy.targeting
+  const daemon = packs
+    .flatMap(({ file }) => file.daemon ?? [])
+    .reduce((newest, next) => (isAtLeast(newest, next) ? newest : next), requires.daemon)
+  return { ...policy, targeting: { ...policy.targeting, requires: { ...requires, daemon } } }
 }
 
 /** A rollout must not wait for the shadows of a release that has nothing to run. */

@@ -8,7 +8,7 @@ import type { EvidenceDraft } from '../../records/evidence/types.ts'
 import type { KnownRelease } from '../../trust/state/known-statement.ts'
 import { toZ32, toShortZ32 } from '../../trust/z32.ts'
 import type { PublisherContext } from '../context.ts'
-import { applyExclusions } from '../../artifact/exclude.ts'
+import { viewInput } from '../../artifact/input-view.ts'
 import { artifactIndex } from '../../records/authority/platforms.ts'
 
 export interface BuildComparison {
@@ -47,7 +47,7 @@ export async function compareBuild(
       hint: `it has ${platforms}: select the one you built with --platform`
     })
   }
-  const { disk } = await applyExclusions(publisher.disk, build.folder, build.exclude)
+  const { disk } = await viewInput(publisher.disk, build.folder, build.exclude)
   const { treeDigest } = await packTree(disk, build.folder, artifact.platform, compressOnThisThread)
   const isEqual = equal(treeDigest, artifact.treeDigest)
   return { index, artifact, treeDigest, isEqual }

@@ -12,7 +12,7 @@ import type { TrustState } from '../../trust/state/trust-state.ts'
 import type { KnownRelease } from '../../trust/state/known-statement.ts'
 import { admittedReleases, compareOrder } from '../../trust/state/release-order.ts'
 import type { PublisherPeer } from './publisher-peer.ts'
-import { applyExclusions } from '../../artifact/exclude.ts'
+import { viewInput } from '../../artifact/input-view.ts'
 import { saveExcludePatterns, loadExcludePatterns } from '../exclusions.ts'
 
 /** Releases per channel whose cores are retained. */
@@ -32,7 +32,7 @@ export async function buildTree(
     })
   }
   const exclude = await loadExcludePatterns(publisher, artifact.treeDigest)
-  const { disk } = await applyExclusions(publisher.disk, folder, exclude)
+  const { disk } = await viewInput(publisher.disk, folder, exclude)
   const pack = await packTree(disk, folder, artifact.platform)
   if (!equal(pack.treeDigest, artifact.treeDigest)) {
     throw new OtaError('HASH_MISMATCH', `${folder} has changed since it was packed`, {

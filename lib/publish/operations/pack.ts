@@ -1,4 +1,6 @@
 /** Packs a folder in two steps, so that callers can inspect it before the slow one. */
+import { withPlainOtaJson } from '../../artifact/plain-ota-json.ts'
+import { requiredVersion } from '../../artifact/required-version.ts'
 import { isOtaError, OtaError } from '../../base/errors.ts'
 import { builds020, needsUpswell } from '../../base/package-version.ts'
 import { escapeText } from '../../base/format-text.ts'
@@ -27,7 +29,7 @@ import { openAuthority, requireAuthority, resolveRelease } from '../trust-store.
 import { clientAddressWarning } from '../../records/ota-json/client-address.ts'
 import { isDataRelease } from '../../records/ota-json/data-release.ts'
 import { anyPlatform } from '../../records/authority/platforms.ts'
-import { detectEncoding, stripBom } from '../../base/user-text.ts'
+import { detectEncoding, showHidden, stripBom } from '../../base/user-text.ts'
 
 export interface ScannedFolder extends Packed {
   /** The patterns given besides `.otaignore`, and the paths left out. */
@@ -87,7 +89,20 @@ export async function scanFolder(
     const needs = needsUpswell(`the encoding of ${name}`, builds020.second)
     out.warn(`${needs}: for older nodes, save it as UTF-8 without a BOM`)
   }
-  const secrets = await findSecrets(publisher.disk, folder, packed.pack.manifest)
+  const required = requiredVersion(packed.pack)
+  if (required !== null) {
+    const needs = needsUpswell(showHidden(required.feature), required.version)
+    out.warn(`${needs}: older nodes will keep their current release`)
+  }
+  const nested = packed.pack.manifest.entries.find(({ path }) => path.endsWith('/.otaignore'))
+  if (nested !== undefined) {
+    out.warn(`${escapeText(nested.path)} has no effect: only the top-level .otaignore is read`)
+  }
+  const secrets = await findSecrets(
+    withPlainOtaJson(publisher.disk, folder),
+    folder,
+    packed.pack.manifest
+  )
   return { ...packed, exclude, secrets }
 }
 
@@ -109,7 +124,7 @@ async function filesWithUnusualEncoding(
 ): Promise<readonly string[]> {
   const found: string[] = []
   for (const name of otaJson.params.size === 0 ? ['ota.json'] : ['ota.json', paramsFile]) {
-    const bytes = await disk.read(`${file.folder}/${name}`)
+    const bytes = await withPlainOtaJson(disk, file.folder).read(`${file.folder}/${name}`)
     if (bytes === null) continue
     if (detectEncoding(bytes) !== 'utf-8' || stripBom(bytes) !== bytes) found.push(name)
   }

@@ -84,7 +84,10 @@ export async function publishedContent(
         { enabled, from: [], memoryBytes: null, compression: 'fast', findTrees }
       )
       const patch = withoutPatches.has(artifact) ? patches.core : artifact.patch
-      packs.push({ file: { folder, artifact: { ...artifact, patch } }, otaJson: packed.otaJson })
+      packs.push({
+        file: { ...packed.file, artifact: { ...artifact, patch } },
+        otaJson: packed.otaJson
+      })
     }
     for (const pack of packs) await check?.(pack)
     return { packs, source }

@@ -2,6 +2,7 @@ import type { Bytes } from '../../base/bytes.ts'
 import { GIB, MIB } from '../../base/units.ts'
 import { portVariable, readEnv, readHook, readStart } from './commands.ts'
 import { Field, namePattern, orEmpty } from './field.ts'
+import { blankComments } from './editor-forms.ts'
 import { parseJson } from './strict-json.ts'
 import { metricsKey, readMetrics } from './metrics-section.ts'
 import { readParams } from './params.ts'
@@ -14,38 +15,41 @@ import { destinationPattern } from './destination.ts'
 
 const versionPattern = /^[0-9]+(\.[0-9]+){0,2}$/
 const DAY_S = 86_400
+const keys = [
+  '$schema',
+  'ota',
+  'name',
+  'version',
+  'level',
+  'requires',
+  'start',
+  'validate',
+  'env',
+  'startTimeout',
+  'stop',
+  'listen',
+  'health',
+  'handover',
+  'state',
+  'migrate',
+  'check',
+  'shadow',
+  'limits',
+  'network',
+  'responsibility',
+  'eras',
+  'params',
+  'parts',
+  metricsKey
+] as const
 
 /**
  * Parses and validates `ota.json` for both publisher and node. Rejects unknown keys except `x-…`
  * and fills in the most conservative defaults. Throws `BAD_TREE` with the path and a hint.
  */
 export function decodeOtaJson(bytes: Bytes): OtaJson {
-  const get = new Field(parseJson(bytes), '').object(
-    'ota',
-    'name',
-    'version',
-    'level',
-    'requires',
-    'start',
-    'validate',
-    'env',
-    'startTimeout',
-    'stop',
-    'listen',
-    'health',
-    'handover',
-    'state',
-    'migrate',
-    'check',
-    'shadow',
-    'limits',
-    'network',
-    'responsibility',
-    'eras',
-    'params',
-    'parts',
-    metricsKey
-  )
+  const get = new Field(parseJson(bytes, 'ota.json', blankComments), '').object(...keys)
+  get('$schema').or('', (field) => field.text(1_024))
   get('ota').oneOf(1)
   const dataState = get('start').or(true, () => false) ? checkDataFields(get) : null
   const listen = get('listen').or([], readListen)

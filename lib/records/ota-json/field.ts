@@ -39,9 +39,7 @@ export class Field {
       if (known.includes(key) || key.startsWith('x-')) continue
       this.fail(
         `unknown key "${key}"`,
-        key === '$schema'
-          ? 'nodes reject this key: select ota.schema.json in the settings of your editor instead'
-          : `valid keys: ${keys.join(', ')}; custom keys start with "x-"`
+        `valid keys: ${keys.join(', ')}; custom keys start with "x-"`
       )
     }
     return (key) =>

@@ -22,9 +22,14 @@ const string = /"(?:[^"\\\p{Cc}]|\\["\\/bfnrt]|\\u[0-9a-fA-F]{4})*"/uy
 
 /**
  * Parses a JSON file of a release tree: UTF-8 or UTF-16, at most 64 KiB and 16 levels, and no
- * duplicate keys, which parsers resolve differently. Throws `BAD_TREE`.
+ * duplicate keys, which parsers resolve differently. `prepare` may rewrite the text first. Throws
+ * `BAD_TREE`.
  */
-export function parseJson(bytes: Bytes, file = 'ota.json'): Json {
+export function parseJson(
+  bytes: Bytes,
+  file = 'ota.json',
+  prepare = (text: string): string => text
+): Json {
   const reject = (reason: string, hint: string): never => {
     throw new OtaError('BAD_TREE', `${file}: ${reason}`, { hint, facts: { path: '' } })
   }
@@ -36,7 +41,7 @@ export function parseJson(bytes: Bytes, file = 'ota.json'): Json {
   const text = decodeStrictly(bytes)
   return text === null
     ? rejectSyntax(notUtf8(decodeLossy(bytes)))
-    : parseJsonText(text, rejectSyntax)
+    : parseJsonText(prepare(text), rejectSyntax)
 }
 
 /** Null for invalid bytes. Removes a byte order mark. */

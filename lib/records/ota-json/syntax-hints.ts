@@ -3,7 +3,8 @@ import { lookAlikeHint, showCharacter } from '../../base/user-text.ts'
 /** Common JSON mistakes and their fixes. The first match applies. */
 const mistakes: readonly (readonly [is: RegExp, hint: string])[] = [
   [/^$/, 'the file is empty, or its end was cut off'],
-  [/^(?:\/[/*]|#)/, 'JSON has no comments: delete it'],
+  [/^\/\*(?![^]*\*\/)/, 'the comment has no closing */'],
+  [/^(?:\/[/*]|#)/, 'JSON has no comments: delete it (ota.json allows // and /* */)'],
   [/^(?:```|~~~)/, 'delete the lines with ```: they are Markdown code fences'],
   [/^(?:<{7}|={7}|>{7}|\|{7})/, 'resolve the merge conflict and delete its markers'],
   [/^['`]/, 'use double quotes instead'],

@@ -125,7 +125,8 @@ test('symlinks must stay inside the tree, resolve and not loop', async (t) => {
     [link('a', '/etc/passwd')],
     [link('a', '../x'), file('x')],
     [link('d/a', '../..'), file('x')],
-    [link('d/a', '..'), file('x')],
+    [link('d/a', '../.'), file('x')],
+    [link('a', 'root/x'), link('root', '.'), file('x')],
     [link('a', 'missing')],
     [link('a', '')],
     [link('a', 'b/../c'), file('b/c'), file('c')],
@@ -141,6 +142,7 @@ test('symlinks must stay inside the tree, resolve and not loop', async (t) => {
     t.is(await encodeError(entries), 'BAD_TREE', first?.tag === 'link' ? first.target : '')
   }
   t.is(await encodeError([link('d/a', '../e'), file('e/f')]), null, 'an implied folder counts')
+  t.is(await encodeError([link('d/a', '..'), link('b', '.')]), null, 'and so does the root')
   const chain = Array.from({ length: 8 }, (_, i) => link(`l${i}`, `l${i + 1}`))
   t.is(await encodeError([...chain, file('l8')]), null)
 })
