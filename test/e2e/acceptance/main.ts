@@ -2,7 +2,6 @@
 import { execFileSync } from 'node:child_process'
 import { chown } from 'node:fs/promises'
 import { userInfo } from 'node:os'
-import { join, resolve } from 'node:path'
 import createTestnet from '@hyperswarm/testnet'
 import {
   matrixFlags,
@@ -12,7 +11,7 @@ import {
   type Case,
   type CaseContext
 } from '../install/matrix.ts'
-import { installInProject, packTarball } from '../install/package.ts'
+import { installCommands, installFlags } from '../install/package.ts'
 import { Shell } from '../install/shell.ts'
 import { readFlags } from '../../support/flags.ts'
 import { Cluster } from './cluster.ts'
@@ -25,8 +24,7 @@ const { values: flags } = readFlags({
   options: {
     scenario: { type: 'string', default: Object.keys(services).join() },
     user: { type: 'string', default: isRoot ? 'root,ordinary' : 'ordinary' },
-    tarball: { type: 'string' },
-    bin: { type: 'string' },
+    ...installFlags,
     'no-patches': { type: 'boolean', default: false },
     ...matrixFlags
   }
@@ -44,18 +42,12 @@ const testnet = await createTestnet(3)
 const bootstrap = testnet.bootstrap.map(({ host, port }) => `${host}:${port}`).join()
 let installed: Promise<string> | undefined
 
-async function install(root: string): Promise<string> {
-  if (flags.bin !== undefined) return resolve(flags.bin)
-  const tarball = flags.tarball ?? (await packTarball(join(root, 'package')))
-  return await installInProject(join(root, 'install'), [resolve(tarball)])
-}
-
 async function runService(
   { root, folder, signal, log }: CaseContext,
   create: (typeof services)[string],
   user: string
 ): Promise<void> {
-  const bin = await (installed ??= install(root))
+  const bin = await (installed ??= installCommands(root, flags))
   const account = isRoot && user === 'ordinary' ? { uid, gid } : undefined
   if (account !== undefined) await chown(folder, uid, gid)
   const shell = new Shell({ folder, bin, account, signal })

@@ -57,3 +57,15 @@ export async function installInProject(
   await npm(folder, ['install', ...args], node)
   return join(folder, 'node_modules', '.bin')
 }
+
+export const installFlags = { tarball: { type: 'string' }, bin: { type: 'string' } } as const
+
+/** The folder with the commands: `--bin`, or an installation of `--tarball` or the working tree. */
+export async function installCommands(
+  root: string,
+  flags: { readonly tarball?: string | undefined; readonly bin?: string | undefined }
+): Promise<string> {
+  if (flags.bin !== undefined) return resolve(flags.bin)
+  const tarball = flags.tarball ?? (await packTarball(join(root, 'package')))
+  return await installInProject(join(root, 'install'), [resolve(tarball)])
+}

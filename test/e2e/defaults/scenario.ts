@@ -1,0 +1,134 @@
+import assert from 'node:assert/strict'
+import { writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { EXIT } from '../../../lib/base/error-codes.ts'
+import { MINUTE, SECOND } from '../../../lib/base/units.ts'
+import { reservePort } from '../../support/ports.ts'
+import { readStatus, type ClusterNode } from '../acceptance/cluster.ts'
+import { CommandError, type Shell } from '../install/shell.ts'
+import { Visitors, writeSite } from './site.ts'
+import { formatMinutes, Timeline } from './timeline.ts'
+
+const goodReleaseMsMax = 25 * MINUTE
+/** Longer than the target, so that a slow release is measured and the later steps still run. */
+const stepTimeoutMs = 45 * MINUTE
+const pollMs = 2 * SECOND
+
+/** A first install, a good release, a broken one and its fix, with the README's commands. */
+export class DefaultsScenario {
+  readonly #shell: Shell
+  readonly #timeline: Timeline
+  readonly #nodes: ClusterNode[] = []
+  #visitors: readonly Visitors[] = []
+
+  constructor(shell: Shell, log: (text: string) => void) {
+    this.#shell = shell
+    this.#timeline = new Timeline(log)
+  }
+
+  async run(bootstrap: string): Promise<void> {
+    try {
+      await this.#install(bootstrap)
+      const goodMs = await this.#complete('2.0.0', 'a good release')
+      await this.#stopBroken('3.0.0', '2.0.0')
+      await this.#complete('4.0.0', 'its fix')
+      assert.ok(goodMs <= goodReleaseMsMax, `the good release took ${formatMinutes(goodMs)}`)
+      const failed = this.#answers().filter((answer) => !/ 200$|^3\.0\.0 404$/.test(answer))
+      assert.deepEqual(failed, [], `requests failed: ${failed.join(', ')}`)
+    } finally {
+      for (const [index, visitors] of this.#visitors.entries()) {
+        visitors.stop()
+        const counts = [...visitors.answers].map(([answer, count]) => `${count} × ${answer}`)
+        this.#timeline.note(`n${index} answered ${counts.join(', ')}`)
+      }
+    }
+  }
+
+  /** Only the homes and addresses differ from the README, since all nodes share this machine. */
+  async #install(bootstrap: string): Promise<void> {
+    const shell = this.#shell
+    this.#timeline.begin('first install')
+    const network = ['--bootstrap', bootstrap, '--host', '127.0.0.1']
+    await shell.withKey('init', '--name', 'demo', '--solo', '--slots', '1000', ...network)
+    for (const name of ['n0', 'n1', 'n2']) {
+      const [home, port] = [join(shell.folder, name), await reservePort()]
+      const local = ['--home', home, '--listen', `http=tcp:127.0.0.1:${port}`, ...network]
+      await shell.start(name, 'ota-node', 'run', '--invite', 'demo.invite', ...local)
+      this.#nodes.push({ home, port, status: null })
+    }
+    await this.#until('the nodes', () => this.#nodes.every(({ status }) => status !== null))
+    assert.equal(await this.#release('1.0.0'), 0, 'the first release failed')
+    await this.#until('1.0.0', () => this.#nodes.every(({ status }) => status?.running))
+    this.#visitors = this.#nodes.map(({ port }) => new Visitors(port))
+    const isIdle = (): boolean => this.#nodes.every(({ status }) => status?.state === 'idle')
+    await this.#until('the end of the first trial', isIdle)
+  }
+
+  /** Returns the time from the command's start to its exit. */
+  async #complete(version: string, step: string): Promise<number> {
+    this.#timeline.begin(`${step}, ${version}`)
+    assert.equal(await this.#release(version), 0, `${step} did not complete`)
+    const { elapsedMs } = this.#timeline
+    await this.#untilServing(version)
+    return elapsedMs
+  }
+
+  async #stopBroken(version: string, previous: string): Promise<void> {
+    this.#timeline.begin(`a release that answers 404, ${version}`)
+    assert.equal(await this.#release(version, true), EXIT.HALTED, 'it was not halted')
+    await this.#untilServing(previous)
+    const exposed = this.#answers().filter((answer) => answer === `${version} 404`).length
+    assert.equal(exposed, 1, `${exposed} nodes served it`)
+    const isHalted = (): boolean =>
+      this.#nodes.every(({ status }) => status?.rollout?.phase === 'halted')
+    await this.#until('the halt on every node', isHalted)
+  }
+
+  /** Returns the exit code of `release --wait`, whose output is kept in `release-VERSION.log`. */
+  async #release(version: string, isBroken = false): Promise<number | null> {
+    const shell = this.#shell
+    await writeSite(join(shell.folder, 'app'), version, isBroken)
+    let isOver = false
+    const command = shell
+      .withKey('release', 'app', '--wait', '--timeout', `${stepTimeoutMs / MINUTE}m`)
+      .then(
+        (lines) => ({ exitCode: 0, output: lines.map((line) => JSON.stringify(line)).join('\n') }),
+        (error: unknown) => {
+          if (error instanceof CommandError)
+            return { exitCode: error.exitCode, output: error.message }
+          throw error
+        }
+      )
+      .finally(() => (isOver = true))
+    const watched = this.#until('the verdict', () => isOver, 2 * stepTimeoutMs)
+    const [{ exitCode, output }] = await Promise.all([command, watched])
+    await writeFile(join(shell.folder, `release-${version}.log`), output)
+    const summary = output.match(/(?<="summary":").*?(?=",")/g)?.at(-1) ?? output.slice(-400)
+    this.#timeline.note(`release --wait exits ${exitCode}: ${summary}`)
+    return exitCode
+  }
+
+  async #untilServing(version: string): Promise<void> {
+    const isServing = (): boolean => this.#visitors.every((from) => from.version === version)
+    await this.#until(`${version} on every node`, isServing)
+  }
+
+  /** Each kind of answer, once for every node that gave it. */
+  #answers(): readonly string[] {
+    return this.#visitors.flatMap(({ answers }) => [...answers.keys()])
+  }
+
+  async #until(what: string, isDone: () => boolean, timeoutMs = 15 * MINUTE): Promise<void> {
+    const endMs = performance.now() + timeoutMs
+    for (;;) {
+      for (const [index, node] of this.#nodes.entries()) {
+        node.status = await readStatus(node.home)
+        this.#timeline.observe(`n${index}`, node.status)
+      }
+      if (isDone()) return
+      if (performance.now() > endMs) throw new Error(`timed out waiting for ${what}`)
+      await sleep(pollMs, undefined, { signal: this.#shell.signal })
+    }
+  }
+}
