@@ -47,6 +47,8 @@ export interface OpenNodeOptions {
   readonly deployer: Pick<DeployerOptions, 'user' | 'check' | 'capabilities'>
   /** Returns the self-update status. */
   readonly self: () => Promise<SelfUpdateView | null>
+  /** The home's app is the daemon itself. */
+  readonly isSelfUpdate?: boolean
 }
 
 /** Opens a home's components in dependency order and returns its `Node`. */
@@ -83,7 +85,7 @@ export async function openNode(context: DaemonContext, options: OpenNodeOptions)
       ...(await localSources(config, disk)),
       eras: createEraAdapter(disk, deployer)
     },
-    nodeOptions(context),
+    nodeOptions(context, options),
     onFatal
   )
   own(node)
@@ -188,7 +190,10 @@ export const hostFacts = {
   daemon: VERSION
 }
 
-function nodeOptions({ config, identity, join: networkJoin }: DaemonContext): NodeOptions {
+function nodeOptions(
+  { clock, config, identity, join: networkJoin }: DaemonContext,
+  { isSelfUpdate = false }: OpenNodeOptions
+): NodeOptions {
   const { policy } = config
   return {
     network: networkJoin.network,
@@ -206,6 +211,7 @@ function nodeOptions({ config, identity, join: networkJoin }: DaemonContext): No
     refusesRestart: policy.shamRestart === 'no',
     jitterMs: policy.jitter ?? 0,
     daemon: VERSION,
+    selfStartedMs: isSelfUpdate ? clock.steadyMs() : null,
     pids: { daemon: process.pid, launcher: process.ppid }
   }
 }

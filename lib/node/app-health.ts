@@ -6,8 +6,23 @@ import { quarantineKind } from '../cutover/failure-reasons.ts'
 import type { CutoverState } from '../cutover/state.ts'
 import type { Health } from '../rollout/decide/input.ts'
 
-/** The app's health; null during a handover or trial, whose result applies instead. */
-export function appHealth(state: CutoverState, nowMs: number): Health | null {
+/**
+ * The app's health. In a handover or trial, whose result applies instead, it is null unless the app
+ * has restarted. A daemon cannot see its own exits, so it passes its start as `daemonStartMs`.
+ */
+export function appHealth(
+  state: CutoverState,
+  nowMs: number,
+  daemonStartMs: number | null = null
+): Health | null {
+  const health = supervisedHealth(state, nowMs)
+  const exitMs = state.op?.state === 'trial' ? state.slots[state.live]?.exits.at(-1) : undefined
+  const restartedMs = daemonStartMs ?? exitMs
+  if (restartedMs === undefined) return health
+  return { loopedMs: null, isBad: false, ...health, restartedMs }
+}
+
+function supervisedHealth(state: CutoverState, nowMs: number): Health | null {
   const { op, pointer, slots, live, lateFailure } = state
   if (op?.state === 'back' || op?.state === 'stuck') {
     return { loopedMs: null, isBad: false, isUndecided: true }

@@ -52,6 +52,8 @@ export function buildDecisionInput(
   const { treatment, shadowed, restarted } = persisted
   // A parked node is not serving, so it takes the next release as a first install.
   const isParked = pointer !== null && state.parked.includes(pointer.release)
+  const { selfStartedMs = null } = options
+  const daemonStartMs = selfStartedMs === null ? null : time.nowMs - (time.steadyMs - selfStartedMs)
   return {
     nowMs: time.nowMs,
     trustState,
@@ -90,7 +92,7 @@ export function buildDecisionInput(
       sources: current.sources,
       highest: current.highest,
       ...current.analysis,
-      health: appHealth(state, time.nowMs),
+      health: appHealth(state, time.nowMs, daemonStartMs),
       // Computed lazily: needed only at enrolment and at the end of a bake.
       get metrics() {
         return localMetrics(services.readings, options.channel, current)

@@ -111,5 +111,7 @@ export interface NodeOptions {
   readonly jitterMs?: number
   /** The daemon's version, checked against release requirements. */
   readonly daemon: string
+  /** In a self-update home, whose app is this daemon: the steady time of its start. */
+  readonly selfStartedMs?: number | null
   readonly pids: { readonly daemon: number; readonly launcher: number }
 }

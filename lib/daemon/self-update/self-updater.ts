@@ -64,6 +64,7 @@ export class SelfUpdater {
     this.#node = await openNode(context, {
       own,
       local: daemonAppSettings,
+      isSelfUpdate: true,
       onFatal: (error) => this.#onError(error),
       deployer: {
         check: async (tree) => await checkDaemon(disk, tree),

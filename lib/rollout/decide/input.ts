@@ -102,7 +102,7 @@ export interface NodeFacts {
   readonly shadowed?: ShadowRunResult | null
   /** The last control restart, if any. */
   readonly restarted?: ControlRestart | null
-  /** Health of the running version. Null during a handover or trial, whose result applies. */
+  /** Health of the running version. Null during a handover, whose result applies. */
   readonly health?: Health | null
   /** Local values of the policy's metrics, in policy order. */
   readonly metrics?: MetricMeasurements | null
@@ -139,6 +139,8 @@ export interface Health {
   readonly isUndecided?: boolean
   /** The app is failing because of the host, which says nothing about the release. */
   readonly isHostFault?: boolean
+  /** When the process was last restarted, if that may have been the start of a crash loop. */
+  readonly restartedMs?: number
 }
 
 /** The result of a shadow run that was not part of an upgrade. */

@@ -1,8 +1,8 @@
 /** Decides which local failures say nothing, or nothing yet, about a release. */
 import { equal } from '../../base/bytes.ts'
-import { PPM } from '../../base/units.ts'
+import { MINUTE, PPM } from '../../base/units.ts'
 import type { OwnEnrolment } from '../decide/memory.ts'
-import type { RolloutContext } from '../stages/context.ts'
+import { checkpointMs, type RolloutContext } from '../stages/context.ts'
 
 /** Whether the release is quarantined here because of this host. */
 export function hasHostFault({ input, facts }: RolloutContext): boolean {
@@ -19,8 +19,15 @@ export function hasHostFault({ input, facts }: RolloutContext): boolean {
 export function isOutcomeDeferred(context: RolloutContext, { arm }: OwnEnrolment): boolean {
   const { isHostFault, isUndecided, isBad, loopedMs = null } = context.input.node.health ?? {}
   if (isHostFault === true) return true
-  if (isUndecided !== true) return false
+  if (isUndecided !== true) return isBad !== true && loopedMs === null && mayCrashAgain(context)
   return (arm === 'treated' && allowsRetry(context)) || (isBad !== true && loopedMs === null)
+}
+
+/** With checkpoints of seconds, a success could be due between the exits of a crash loop. */
+function mayCrashAgain(context: RolloutContext): boolean {
+  const restartedMs = context.input.node.health?.restartedMs
+  if (restartedMs === undefined) return false
+  return !context.wakeup.reached(restartedMs + Math.min(MINUTE, checkpointMs(context, 2)))
 }
 
 /** Whether a treated node retries its first failure before it counts. */

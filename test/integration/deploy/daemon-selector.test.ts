@@ -130,6 +130,21 @@ test('a failing daemon falls back to the previous one, then the packaged one', a
   for (const ms of [0, 1, 2, 3]) t.absent(selector.exited(true, ms), 'it has no fallback')
 })
 
+test('a daemon gets three starts in its trial, however slowly it crashes', async (t) => {
+  for (const phase of ['trial', 'committed'] as const) {
+    const { home, own: selector, script } = await open(t, {})
+    writeVersion(home, releaseA)
+    await selector.program(argv(script))
+    writeFileSync(join(home, 'current'), encodePointer({ ...readPointer(home)!, phase }))
+    const fallbacks = [0, 45_000, 90_000].map((ms) => {
+      selector.started(100)
+      selector.onHello()
+      return selector.exited(false, ms)
+    })
+    t.alike(fallbacks, [false, false, phase === 'trial'], phase)
+  }
+})
+
 test('a daemon that cannot read its configuration is not retried', async (t) => {
   const { home, own: selector, script } = await open(t, {})
   writeVersion(home, releaseA)

@@ -108,6 +108,18 @@ test('while both versions fail, the node does not switch between them', (t) => {
   t.alike([exclusive.serving, ...quarantines(exclusive)], [releaseA, 'host baseline-bad'])
 })
 
+test('an exit during the trial, or the start of a self-updating daemon, is a restart', (t) => {
+  const sim = installed(releaseA)
+  upgrade(sim, releaseB)
+  sim.advance(2 * MINUTE)
+  t.is(appHealth(sim.state, sim.nowMs), null)
+  t.is(appHealth(sim.state, sim.nowMs, 7)?.restartedMs, 7)
+  const exitMs = sim.nowMs
+  sim.exit(sim.state.live)
+  sim.advance(10 * SECOND)
+  t.alike([sim.state.op?.state, appHealth(sim.state, sim.nowMs)?.restartedMs], ['trial', exitMs])
+})
+
 test('a late failure caused by the host is not blamed on the release', (t) => {
   const sim = committed()
   sim.dispatch({ tag: 'unhealthy', slot: sim.state.live, fault: 'mount' })

@@ -106,3 +106,19 @@ test('an already unhealthy node upgrades but joins neither arm', (t) => {
   )
   t.ok(switched.length > 0 && switched.length < unhealthy.length, `${switched.length} of five`)
 })
+
+test('a node that keeps restarting reports no success until it has stayed up', (t) => {
+  const fleet = new TestFleet({ nodes: 2 })
+  const { policy } = readPolicyFile({ plan: 'fast' }, { nodes: 2 })
+  fleet.installed(fleet.release(1, policy))
+  const release = fleet.release(2, policy)
+  for (let starts = 0; starts < 5; starts++) {
+    for (const node of fleet.nodes)
+      node.health = { loopedMs: null, isBad: false, restartedMs: fleet.nowMs }
+    fleet.run(7_000)
+  }
+  t.is(fleet.running(release), 1)
+  t.ok(fleet.nodes.every((node) => lastOutcome(fleet, node) === null))
+  fleet.run(20_000)
+  t.is(fleet.nodes[0]?.decision?.view.phase, 'completed')
+})

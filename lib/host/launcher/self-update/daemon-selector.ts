@@ -16,6 +16,8 @@ type SlotName = 'a' | 'b'
 
 /** Consecutive starts allowed without taking control. */
 const silentMax = 3
+/** Starts allowed during a trial, however far apart, as for an app. */
+const trialStartsMax = 3
 const verifyTimeoutMs = 120_000
 const noTraffic = { connections: 0, open: 0, lost: 0 }
 
@@ -50,6 +52,7 @@ export class DaemonSelector {
   #pid: number | null = null
   #exits: readonly number[] = []
   #silent = 0
+  #trialExits = 0
   #isGreeted = false
   #next: { readonly slot: SlotName; readonly release: string; readonly gen: string } | null = null
 
@@ -124,7 +127,10 @@ export class DaemonSelector {
       silent: this.#silent,
       exits: length
     })
-    if (!final && this.#silent < silentMax && !isCrashLoop(this.#exits)) return false
+    const pointer = readPointer(this.#deps.home)
+    if (pointer?.phase === 'trial' && pointer.release === this.#release) this.#trialExits++
+    const hasStartsLeft = this.#silent < silentMax && this.#trialExits < trialStartsMax
+    if (!final && hasStartsLeft && !isCrashLoop(this.#exits)) return false
     this.#fallBack('does not stay up')
     return true
   }
@@ -203,6 +209,7 @@ export class DaemonSelector {
     this.#release = release
     this.#exits = []
     this.#silent = 0
+    this.#trialExits = 0
     this.#slots[slot] = slotView({ release, gen })
   }
 
