@@ -16,7 +16,7 @@ export type FleetEvent = {
   readonly expiresMs?: number
 }
 
-const reportedStates = new Set(['halted', 'stalled', 'completed', 'aborted', 'failed'])
+const reportedStates = new Set(['halted', 'stalled', 'completed', 'aborted', 'failed', 'rejected'])
 
 /**
  * The events that hold now. `before` adds a rollout that ended and was succeeded by the next one

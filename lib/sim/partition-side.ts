@@ -91,7 +91,8 @@ export class PartitionSide {
   }
 
   get ending(): SimulationEnding | null {
-    const phase = this.view?.phase
+    // The view also shows stalls that end by themselves.
+    const phase = this.view?.phase === 'stalled' ? this.run?.phase : this.view?.phase
     return phase === 'halted' || phase === 'completed' || phase === 'stalled' ? phase : null
   }
 

@@ -6,7 +6,7 @@ export const tones = ['bad', 'warn', 'busy', 'idle', 'good'] as const
 type Tone = (typeof tones)[number]
 
 const statesByTone: Readonly<Record<Tone, readonly string[]>> = {
-  bad: ['halted', 'aborted', 'failed', 'down', 'unhealthy', 'pending-halt'],
+  bad: ['halted', 'aborted', 'rejected', 'failed', 'down', 'unhealthy', 'pending-halt'],
   warn: ['stalled', 'hold', 'held', 'offline', 'rolling-back'],
   busy: ['filling', 'baking', 'shadow', 'installing', 'downloading', 'upgrading', 'trial'],
   idle: [],

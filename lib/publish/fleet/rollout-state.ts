@@ -7,7 +7,14 @@ import { describeRates, describeReason } from './node-rows.ts'
 import type { NodeList, NodeRow } from './types.ts'
 
 /** `installing` and `failed` apply to a channel's first release, which has no stages. */
-export type RolloutState = Phase | 'unknown' | 'aborted' | 'installing' | 'failed' | 'no rollout'
+export type RolloutState =
+  | Phase
+  | 'unknown'
+  | 'aborted'
+  | 'rejected'
+  | 'installing'
+  | 'failed'
+  | 'no rollout'
 
 export interface ObservedRollout {
   readonly release: string
@@ -15,9 +22,11 @@ export interface ObservedRollout {
   readonly isFirst: boolean
   readonly peers: number
   /** The result according to statements and evidence. */
-  readonly outcome: 'aborted' | 'halted' | 'completed' | null
+  readonly outcome: 'aborted' | 'halted' | 'completed' | 'rejected' | null
   readonly view: RolloutView
   readonly shadows: ApprovalsView['shadows']
+  /** Enrolled nodes, and the keys of those that withdrew. Absent before the first sync. */
+  readonly treated?: { readonly count: number; readonly withdrawn: ReadonlySet<string> } | undefined
   /** The channel's nodes. */
   readonly nodes: readonly NodeRow[]
   /** How many nodes each one stands for; above 1 in a sample. */
@@ -54,22 +63,75 @@ export function rolloutState(rollout: ObservedRollout): RolloutState {
   if (rollout.isFirst && outcome !== 'halted') return firstInstallState(rollout, online)
   if (outcome !== null) return outcome
   if (online.length === 0 && rollout.nodes.length > 0) return 'unknown'
+  if (isInstalledOutsidePlan(rollout, online)) return 'completed'
+  const isStalled = (node: NodeRow): boolean =>
+    node.rollout?.release === release && node.rollout.phase === 'stalled'
+  // A repaired node continues before its next report shows that.
+  const hasResumed = online.some((node) => isInstalling(node, release) && !isStalled(node))
+  if (hasResumed) return view.phase === 'stalled' || view.phase === 'none' ? 'filling' : view.phase
   // A stall is a timeout, which an observer that joined late has not waited for.
-  const stalled = online.filter(
-    (node) => node.rollout?.release === release && node.rollout.phase === 'stalled'
-  )
-  if (2 * stalled.length > online.length) return 'stalled'
-  return view.phase === 'none' ? 'no rollout' : view.phase
+  if (2 * online.filter(isStalled).length > online.length) return 'stalled'
+  if (view.phase === 'none') return 'no rollout'
+  if (view.phase === 'pending-halt' || view.phase === 'halted') return view.phase
+  return lacksMembers(rollout) || blockingNodes(rollout).length > 0 ? 'stalled' : view.phase
+}
+
+/** After `apply --now` on every node, none is left to report. */
+function isInstalledOutsidePlan(
+  { treated, release }: ObservedRollout,
+  online: readonly NodeRow[]
+): boolean {
+  if (treated?.count !== 0 || online.length === 0) return false
+  return online.every((node) => node.release === release && node.state === 'running')
+}
+
+function isInstalling({ state, target }: NodeRow, release: string): boolean {
+  return target === release && ['upgrading', 'trial'].includes(state)
+}
+
+function lacksMembers({ isFirst, nodes }: ObservedRollout): boolean {
+  return !isFirst && nodes.length > 0 && !nodes.some(({ member }) => member)
+}
+
+/** Conditions that neither time nor the node's turn will change. */
+const lastingConditions = new Set(['platform', 'requirements', 'dead-end', 'policy', 'selector'])
+
+function isUnable({ state, target, reason }: NodeRow, release: string): boolean {
+  if (target !== release) return false
+  // A node that the selector excludes has nothing to wait for.
+  if (state === 'running') return true
+  if (state === 'failed') return reason?.text.startsWith('host fault') === true
+  return state === 'waiting' && lastingConditions.has(reason?.code ?? '')
+}
+
+/**
+ * The nodes that cannot run the release, if the rollout needs one of them. Evidence does not show
+ * that for later stages, a first release, or nodes that are too old to withdraw.
+ */
+function blockingNodes(rollout: ObservedRollout): readonly NodeRow[] {
+  const { release, view, isFirst, treated } = rollout
+  const online = rollout.nodes.filter(({ state }) => state !== 'offline')
+  const others = online.filter((node) => node.release !== release)
+  const hasRun = others.length < online.length
+  if (hasRun && !view.small && !isFirst) return []
+  const needed = hasRun
+    ? others.filter(({ key, state }) => state !== 'held' && !treated?.withdrawn.has(key))
+    : others
+  return needed.every((node) => isUnable(node, release)) ? needed : []
 }
 
 function firstInstallState(rollout: ObservedRollout, online: readonly NodeRow[]): RolloutState {
   if (online.length === 0) return rollout.nodes.length === 0 ? 'waiting' : 'unknown'
   const installed = online.filter(({ release }) => release === rollout.release)
-  if (installed.length === 0) return failedNodes(rollout).length > 0 ? 'failed' : 'installing'
+  if (installed.length === 0 && failedNodes(rollout).length > 0) return 'failed'
   // A node without status shows its install only in the next census.
-  const expected = online.filter(({ state }) => state !== 'held' && state !== 'unknown')
-  const isDone = expected.every(({ release }) => release === rollout.release)
-  return isDone ? 'completed' : 'installing'
+  const expected = online.filter(
+    ({ state, reason }) => state !== 'held' && state !== 'unknown' && reason?.code !== 'selector'
+  )
+  if (installed.length > 0 && expected.every(({ release }) => release === rollout.release))
+    return 'completed'
+  const isBlocked = failedNodes(rollout).length === 0 && blockingNodes(rollout).length > 0
+  return isBlocked ? 'stalled' : 'installing'
 }
 
 /** The evidence behind a halt. */
@@ -102,10 +164,13 @@ export function summarizeRollout(rollout: ObservedRollout, state: RolloutState):
   if (state === 'completed') return `${label} is complete and runs on ${share}.`
   if (state === 'failed') return `${label} ${failure ?? 'failed'}.`
   if (nodes.length === 0) return `${label} is published, but no node has reported yet.`
-  if (!rollout.isFirst && !nodes.some(({ member }) => member)) {
+  if (state === 'rejected')
+    return `${label} was rejected: ${view.reasons[0] ?? 'it lost its vote'}${remaining}.`
+  if (lacksMembers(rollout)) {
     return `${label} cannot advance because no member can report: nodes need an invite.`
   }
-  const causes = failure === null ? [...view.reasons, view.awaited ?? ''] : [`it ${failure}`]
+  const cause = failure === null ? describeBlockingNodes(rollout) : `it ${failure}`
+  const causes = cause === null ? [...view.reasons, view.awaited ?? ''] : [cause]
   const notes = causes.filter((text) => text !== '').map((text) => `; ${text}`)
   return `${label} ${activities[state]} and runs on ${share}${notes.join('')}.`
 }
@@ -130,4 +195,13 @@ function describeFailures(rollout: ObservedRollout): string | null {
   const cause = first.reason === null ? '' : `: ${describeReason(first.reason)}`
   const rates = first.rates === null ? '' : `; ${describeRates(first.rates)}`
   return `failed on ${first.name}${more}${cause}${rates}`
+}
+
+function describeBlockingNodes(rollout: ObservedRollout): string | null {
+  const nodes = blockingNodes(rollout)
+  const first = nodes.find(({ reason }) => reason !== null) ?? nodes[0]
+  if (first === undefined) return null
+  const more = nodes.length === 1 ? '' : ` and ${pluralize(nodes.length - 1, 'other node')}`
+  const cause = first.reason === null ? '' : `: ${describeReason(first.reason)}`
+  return `it cannot run on ${first.name}${more}${cause}`
 }

@@ -10,6 +10,8 @@ import { approvalsView } from '../../node/status/approvals.ts'
 import type { ApprovalsView } from '../../node/status/views.ts'
 import type { PublisherContext } from '../context.ts'
 import { ROLE } from '../../records/authority/roles.ts'
+import { isWithdrawn } from '../../evidence/reports/reporter.ts'
+import { isVotedDown } from '../../rollout/approval/vote-result.ts'
 import { decide } from '../../rollout/decide/decide.ts'
 import type { Decision, RolloutView } from '../../rollout/decide/decision.ts'
 import type { DecideInput } from '../../rollout/decide/input.ts'
@@ -60,6 +62,8 @@ export interface ChannelStatus {
   readonly release: KnownRelease
   readonly view: RolloutView
   readonly state: RolloutState
+  /** For how long this observer has seen the release in that state. */
+  readonly stateAgeMs: number
   /** The verdict in a sentence. Escape it for a terminal. */
   readonly summary: string
   readonly progress: RolloutSummary
@@ -85,6 +89,7 @@ export class RolloutObserver {
   readonly #authority: Authority
   readonly #peer: PublisherPeer
   readonly #decisions = new Map<string, Decision>()
+  readonly #states = new Map<string, { readonly state: string; readonly sinceMs: number }>()
   #syncedMs = -Infinity
   readonly nodes: NodePoller
 
@@ -117,11 +122,16 @@ export class RolloutObserver {
   /** How a release's rollout ended, as of the last poll. */
   outcomeOf({ id, body }: KnownRelease): ObservedRollout['outcome'] {
     if (refusals(this.#authority.trustState, id).aborted.length > 0) return 'aborted'
-    const { tag } = this.#peer.pool.verdicts(toHex(id))
+    const hex = toHex(id)
+    const { tag } = this.#peer.pool.verdicts(hex)
     if (tag === 'halted' || tag === 'completed') return tag
     const decision = this.#decisions.get(body.channel)
     if (decision?.halted.some((other) => equal(other, id))) return 'halted'
-    return decision?.completed.some((other) => equal(other, id)) ? 'completed' : null
+    if (decision?.completed.some((other) => equal(other, id))) return 'completed'
+    // The votes on older releases may have been dropped.
+    const isFollowed = decision?.memory.runs[hex] !== undefined && this.#peer.isSettled(0)
+    const votes = { pool: this.#peer.pool, nowMs: this.#publisher.clock.wallMs() }
+    return isFollowed && isVotedDown(votes, hex, body.policy) ? 'rejected' : null
   }
 
   isFirst({ id, body }: KnownRelease): boolean {
@@ -179,6 +189,7 @@ export class RolloutObserver {
       outcome: this.outcomeOf(release),
       view,
       shadows: approvals.shadows,
+      treated: this.#treated(hex),
       nodes: countedNodes(nodeRows),
       scale: sampleScale(list)
     }
@@ -190,6 +201,7 @@ export class RolloutObserver {
         release,
         view,
         state,
+        stateAgeMs: this.#stateAgeMs(channel, `${hex} ${state}`),
         summary: progress.summary,
         progress,
         nodeRows,
@@ -204,6 +216,21 @@ export class RolloutObserver {
         approvals
       }
     ]
+  }
+
+  #treated(hex: string): ObservedRollout['treated'] {
+    if (!this.#peer.isSettled(0)) return undefined
+    const treated = this.#peer.pool.reporters(hex).filter(({ arm }) => arm === 'treated')
+    const withdrawn = treated.filter(isWithdrawn).map(({ key }) => toZ32(key))
+    return { count: treated.length - withdrawn.length, withdrawn: new Set(withdrawn) }
+  }
+
+  #stateAgeMs(channel: string, state: string): number {
+    const nowMs = this.#publisher.clock.steadyMs()
+    const last = this.#states.get(channel)
+    if (last?.state === state) return nowMs - last.sinceMs
+    this.#states.set(channel, { state, sinceMs: nowMs })
+    return 0
   }
 
   #input(channel: string, memory: RolloutMemory, nowMs: number): DecideInput {

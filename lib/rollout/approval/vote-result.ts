@@ -12,7 +12,7 @@ export interface VoteContext {
   readonly nowMs: number
 }
 
-/** `open`: undecided. `short`: closed without enough support. */
+/** `open`: undecided. `short`: it has too little support, and can get no more. */
 export type VoteState = 'open' | 'accepted' | 'refused' | 'short'
 
 /** The vote thresholds of a release, in ppm. */
@@ -40,7 +40,8 @@ export function voteResult(votes: VoteTally, thresholds: VoteThresholds, nowMs: 
     cast * PPM >= turnoutPpm * of &&
     !isVeto(no + missing)
   if (isMet) return 'accepted'
-  return isClosed ? 'short' : 'open'
+  const isLost = no > 0 && (yes + missing) * PPM < needPpm * (yes + no + missing)
+  return isClosed || isLost ? 'short' : 'open'
 }
 
 /**
@@ -71,7 +72,8 @@ export function checkVotes(
 /** A lost vote ends the rollout, so that it does not block the next release. */
 export function isVotedDown(context: VoteContext, hex: string, policy: Policy): boolean {
   const votes = policy.approvals.votesNeedPpm === 0 ? null : context.pool.votes(hex)
-  if (votes === null || context.pool.isOpen || context.nowMs <= votes.endMs) return false
+  if (votes === null || context.pool.isOpen) return false
+  if (voteResult(votes, voteThresholds(policy), context.nowMs) === 'open') return false
   return !checkVotes(context, hex, policy).ok
 }
 
@@ -110,7 +112,9 @@ function stateText(state: VoteState, { reasons, endMs }: VoteTally, nowMs: numbe
     case 'refused':
       return `refused by vote${reasonList}`
     case 'short':
-      return `the vote has closed, and it was not accepted${reasonList}`
+      return nowMs > endMs
+        ? `the vote has closed, and it was not accepted${reasonList}`
+        : `the remaining votes cannot accept it${reasonList}`
     case 'open':
       return `the vote is open for ${formatRoughDuration(endMs - nowMs)}${reasonList}`
     default:

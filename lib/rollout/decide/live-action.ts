@@ -6,14 +6,14 @@ import { isInQuietPeriod, effectiveStartMs } from '../stages/returning-node.ts'
 import { isExcludedFromArms, mayRestartNow } from '../stages/control-restart.ts'
 import { rolloutPosition, type RolloutContext, type RolloutPosition } from '../stages/context.ts'
 import { isShadowTurn } from '../stages/shadow-phase.ts'
-import { evaluateTurn } from '../stages/upgrade-turn.ts'
+import { evaluateTurn, type Turn } from '../stages/upgrade-turn.ts'
 import { isClockOff } from './authority-checks.ts'
 import type { ConditionId } from './decision.ts'
 import { actionForRelease, type DecisionState, type ChosenAction } from './release-action.ts'
 import type { DecisionBuilder } from './decision-builder.ts'
 import type { ReleaseFacts } from './release-facts.ts'
 import type { OwnEnrolment, Run } from './memory.ts'
-import { hasHostFault } from '../reporting/fault-attribution.ts'
+import { mustWithdraw } from '../reporting/withdrawal.ts'
 
 /** Chooses the action in a live rollout: upgrade when it is this node's turn, or be a control. */
 export function chooseLiveAction(state: DecisionState, facts: ReleaseFacts): ChosenAction | null {
@@ -34,10 +34,7 @@ export function chooseLiveAction(state: DecisionState, facts: ReleaseFacts): Cho
     return actionForRelease(state, facts, { mode: 'live', turn, shadows: true })
   }
   const chosen = actionForRelease(state, facts, { mode: 'live', turn })
-  // In a small plan a node with a host fault enrols in order to withdraw, so that nobody waits.
-  const mustWithdraw =
-    facts.rollout.bands.small && run.phase === 'filling' && turn.isCounted && hasHostFault(context)
-  if (chosen.act.tag === 'upgrade' || mustWithdraw) {
+  if (chosen.act.tag === 'upgrade' || enrolsWithoutUpgrade(context, run, turn)) {
     const stage = position.stage ?? run.stage
     const counted = turn.isCounted && !isTreated(run) && !isExcludedFromArms(context)
     const enrolled = counted
@@ -63,6 +60,21 @@ export function chooseLiveAction(state: DecisionState, facts: ReleaseFacts): Cho
   // The host runs one operation at a time, and a pending download goes first.
   const shouldRestart = chosen.act.tag === 'wait' && mayRestartNow(context, updated) && isEligible()
   return shouldRestart ? { ...chosen, act: { tag: 'restart', release: facts.id } } : chosen
+}
+
+/**
+ * A node that will never start the upgrade still enrols, so that nobody waits for it: at once to
+ * withdraw, or in its turn to report that the release failed while it was being prepared.
+ */
+function enrolsWithoutUpgrade(context: RolloutContext, run: Run, turn: Turn): boolean {
+  const { input, facts } = context
+  if (!turn.isCounted || isTreated(run)) return false
+  const isOpen = facts.rollout.bands.small ? run.phase === 'filling' : turn.isAdmitted
+  if (!isOpen) return false
+  const { treatment } = input.node
+  if (treatment === null || !equal(treatment.release, facts.id)) return mustWithdraw(context)
+  const hasFailed = treatment.state === 'failed' && treatment.resume === run.resume
+  return hasFailed && turn.isAdmitted && turn.isSoloWaitOver && turn.isJitterOver
 }
 
 /**

@@ -7,6 +7,7 @@ import { describeAwaited } from '../stages/blocked-rollout.ts'
 import { smallReasons } from '../stages/small-plan.ts'
 import { hasSucceeded, smallPlanProgress } from '../stages/small-plan-progress.ts'
 import { reasonsToHold, reasonsToWait } from '../stages/hold-reasons.ts'
+import { stallReason } from '../stages/stall.ts'
 import type { RolloutView } from './decision.ts'
 import type { DecideInput } from './input.ts'
 import type { Run } from './memory.ts'
@@ -28,11 +29,13 @@ export function buildRolloutView(
   const { rollout } = live
   const aggregate = input.pool.aggregate(live.hex)
   const small = rollout.bands.small
+  const stall = stallReason({ input, facts: live, wakeup }, run)
+  const reasons = blockingReasons(input, live, { run, wakeup })
   return {
     ...emptyView,
     release: live.id,
     resume: run.resume,
-    phase: run.phase,
+    phase: stall === null ? run.phase : 'stalled',
     stage: run.stage,
     stages: rollout.bands.list.length,
     widthPpm: small
@@ -49,7 +52,7 @@ export function buildRolloutView(
     members,
     e: toE(evaluateGate(aggregate, rollout).crashLg),
     reading: input.pool.verdicts(live.hex),
-    reasons: blockingReasons(input, live, { run, wakeup }),
+    reasons: stall === null ? reasons : [...new Set([stall, ...reasons])],
     awaited: describeAwaited({ input, facts: live, wakeup }, run),
     queued: queued.map(({ id }) => id)
   }

@@ -13,7 +13,8 @@ import { runsNewerRelease } from '../decide/release-queue.ts'
 import type { Treatment } from '../decide/input.ts'
 import type { OwnEnrolment, Run } from '../decide/memory.ts'
 import { withdrawal } from '../../evidence/reports/reporter.ts'
-import { allowsRetry, hasHostFault, isOutcomeDeferred } from './fault-attribution.ts'
+import { allowsRetry, isOutcomeDeferred } from './fault-attribution.ts'
+import { mustWithdraw } from './withdrawal.ts'
 
 /** Evidence to publish, and the updated run that prevents publishing it twice. */
 export interface EvidenceUpdate {
@@ -208,7 +209,7 @@ function treatedOutcome(
   const { treatment } = context.input.node
   const { facts } = context
   if (treatment === null || toHex(treatment.release) !== facts.hex) {
-    if (enrolled.seq > 0 || !enrolled.isReporter || !hasHostFault(context)) return null
+    if (enrolled.seq > 0 || !enrolled.isReporter || !mustWithdraw(context)) return null
     const evidence = [draftOutcome(context, enrolled, withdrawal)]
     return { enrolment: { ...enrolled, seq: withdrawal.seq }, evidence }
   }

@@ -2,17 +2,27 @@
 import { isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
 import { checkpointsInBake } from '../../evidence/reports/rollout-evidence.ts'
 import { equal } from '../../base/bytes.ts'
+import { HOUR } from '../../base/units.ts'
 import { requiresData } from '../analysis/gate-input.ts'
 import type { Run } from '../decide/memory.ts'
 import type { ReleaseFacts } from '../decide/release-facts.ts'
-import { bandAt, checkpointMs, isSettled, type RolloutContext } from './context.ts'
+import {
+  bandAt,
+  checkpointMs,
+  isSettled,
+  suspensionReason,
+  type RolloutContext
+} from './context.ts'
 import { nodeNames } from './node-names.ts'
-import { isOffline, nodesYetToUpgrade } from './presence.ts'
+import { haveTurnsPassed, isOffline, nodesYetToUpgrade } from './presence.ts'
 import { finalReportsAwaited, reportDueMs, smallPlanProgress } from './small-plan-progress.ts'
 import { hasMissedTurn } from './small-plan-queue.ts'
+import { missingApproval, stallReason } from './stall.ts'
 
 /** Up to this fleet size a single failure is a reason to publish a fix, not background noise. */
 const singleFailureNodesMax = 200
+/** How long a stage waits for online nodes that let their turns pass, such as held ones. */
+const lateNodesWaitMs = HOUR
 
 /**
  * Whether the rollout has failed or cannot finish, so that a queued release replaces it. A pending
@@ -25,17 +35,22 @@ export function yieldsTo(
 ): boolean {
   const { input, facts } = context
   if (queued.length === 0) return false
-  if (run.phase === 'stalled') return true
-  if (run.phase === 'waiting') return isLastNode(context, run, queued)
-  if (run.phase === 'shadow') return !run.suspension && isShadowOverdue(context, run)
-  if (run.phase !== 'filling' && run.phase !== 'baking' && run.phase !== 'hold') return false
+  if (run.phase === 'stalled' || stallReason(context, run) !== null) return true
+  if (run.phase === 'waiting')
+    return isLastNode(context, run, queued) || isOvertaken(context, run, queued)
   const { bands } = facts.rollout
+  const isFailureRare = bands.small || bands.nodes <= singleFailureNodesMax
+  const { ok, failed } = input.pool.shadows(facts.hex)
+  const hasFailedShadow = isFailureRare && failed > 0 && ok === 0
+  if (run.phase === 'shadow')
+    return hasFailedShadow || (!run.suspension && isShadowOverdue(context, run))
+  if (run.phase !== 'filling' && run.phase !== 'baking' && run.phase !== 'hold') return false
   const treated = input.pool.reporters(facts.hex).filter(({ arm }) => arm === 'treated')
   const failures = treated.filter(({ live }) => live.tries > 0)
   // Peers may have moved on before a retry succeeded.
   const hasBegun = queued.some(({ hex }) => input.pool.aggregate(hex).n > 0)
   const hasFailed = failures.some(({ live }) => hasBegun || live.result === 'fail' || live.seq < 2)
-  if (hasFailed && (bands.small || bands.nodes <= singleFailureNodesMax)) return true
+  if ((hasFailed && isFailureRare) || (hasFailedShadow && run.solo)) return true
   if (treated.length > 0 && treated.every(isWithdrawn)) return true
   if (run.suspension) return false
   if (bands.small) return run.phase === 'hold' || isSmallPlanIdle(context, run)
@@ -50,25 +65,30 @@ function isLastNode(context: RolloutContext, run: Run, queued: readonly ReleaseF
   return context.wakeup.reached(run.seenMs + checkpointMs(context, 0))
 }
 
+/** Whether the rollout still awaits an approval, while the newest release has all of its own. */
+function isOvertaken(context: RolloutContext, run: Run, queued: readonly ReleaseFacts[]): boolean {
+  const { input, facts } = context
+  const newest = queued.at(-1)
+  if (newest === undefined || missingApproval(context, run) === null) return false
+  const next = { ...context, facts: newest }
+  if (suspensionReason(next) !== null || missingApproval(next, run) !== null) return false
+  // The approval may only be on its way to this node.
+  return isSettled(context, run.seenMs) && input.pool.reporters(facts.hex).length === 0
+}
+
 /** A plan that requires a shadow waits for one indefinitely. */
 function isShadowOverdue({ facts, wakeup }: RolloutContext, run: Run): boolean {
   return wakeup.reached(run.startMs + facts.rollout.policy.approvals.shadowWaitMs)
 }
 
-/** Whether all turns of a stage have passed, and only offline nodes could complete its quota. */
+/** Whether all turns of a stage have passed, and only offline or late nodes could complete its quota. */
 function cannotFill(context: RolloutContext, run: Run): boolean {
   if (run.solo && context.input.pool.aggregate(context.facts.hex).n > 0) return false
   if (!haveTurnsPassed(context, run)) return false
   const missing = nodesYetToUpgrade(context, run)
-  return missing !== null && missing.every((member) => isOffline(context, run, member))
-}
-
-/** Whether a stage has had time to fill, or to be skipped because it is empty. */
-export function haveTurnsPassed(context: RolloutContext, run: Run): boolean {
-  const { plan, time } = context.facts.rollout.policy
-  const bakeMs = bandAt(context, run.stage)?.bakeMs ?? 0
-  const turnsMs = bakeMs * Math.max(0.5, plan.jitter / 1_000)
-  return context.wakeup.reached(run.startMs + turnsMs + time.reportMs)
+  if (missing === null) return false
+  const areOffline = missing.every((member) => isOffline(context, run, member))
+  return areOffline || haveTurnsPassed(context, run, lateNodesWaitMs)
 }
 
 /** Whether every node has had its turn and no further report is expected. */
@@ -120,7 +140,7 @@ export function describeAwaited(context: RolloutContext, run: Run): string | nul
       'upgrade'
     ) ??
     describe([...silent, ...finalReportsAwaited(context, progress)], 'report') ??
-    describe(withdrawn, 'recover from a host fault') ??
+    describe(withdrawn, 'become able to run it') ??
     describe(waiting, 'upgrade')
   )
 }

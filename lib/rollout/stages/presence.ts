@@ -2,8 +2,9 @@
 import { equal } from '../../base/bytes.ts'
 import { SECOND } from '../../base/units.ts'
 import type { CensusMember } from '../../evidence/census/census-set.ts'
+import { isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
 import type { Run } from '../decide/memory.ts'
-import type { RolloutContext } from './context.ts'
+import { bandAt, type RolloutContext } from './context.ts'
 import { assignedNodes, isCensusExact } from './stage-size.ts'
 
 /** A running node joins the census of a new rollout within one settle period. */
@@ -18,7 +19,8 @@ export function isOffline(context: RolloutContext, run: Run, member: CensusMembe
   return isCensusOver(context, run)
 }
 
-function isCensusOver({ facts, wakeup }: RolloutContext, { startMs }: Run): boolean {
+/** Whether every running node has had the time to join the rollout's census. */
+export function isCensusOver({ facts, wakeup }: RolloutContext, { startMs }: Run): boolean {
   return wakeup.reached(startMs + censusSettles * facts.rollout.policy.gate.settleMs)
 }
 
@@ -51,4 +53,33 @@ export function nodesYetToUpgrade(
   const treated = input.pool.reporters(facts.hex).filter(({ arm }) => arm === 'treated')
   const enrolled = new Set(treated.map(({ hex }) => hex))
   return assigned.filter(({ hex }) => !enrolled.has(hex))
+}
+
+/** The nodes of the current stage that have withdrawn. */
+export function withdrawnNodes({ input, facts }: RolloutContext, run: Run): readonly Reporter[] {
+  return input.pool
+    .reporters(facts.hex)
+    .filter((reporter) => reporter.stage === run.stage && isWithdrawn(reporter))
+}
+
+/** Whether all nodes that enrolled in the current stage withdrew. A stage of a fix needs none. */
+export function isStageAbandoned(context: RolloutContext, run: Run): boolean {
+  const treated = context.input.pool.aggregate(context.facts.hex).stages[run.stage]?.treated ?? 0
+  if (treated > 0 || bandAt(context, run.stage)?.population === 1) return false
+  return withdrawnNodes(context, run).length > 0
+}
+
+/** Whether the census shows that every online node of the current stage has enrolled. */
+export function isStageExhausted(context: RolloutContext, run: Run): boolean {
+  if (countOnlineNodes(context, run, run.stage) === null) return false
+  const missing = nodesYetToUpgrade(context, run) ?? []
+  return missing.every((member) => isOffline(context, run, member))
+}
+
+/** Whether a stage has had time to fill, or to be skipped because it is empty. */
+export function haveTurnsPassed(context: RolloutContext, run: Run, graceMs = 0): boolean {
+  const { plan, time } = context.facts.rollout.policy
+  const bakeMs = bandAt(context, run.stage)?.bakeMs ?? 0
+  const turnsMs = bakeMs * Math.max(0.5, plan.jitter / 1_000)
+  return context.wakeup.reached(run.startMs + turnsMs + time.reportMs + graceMs)
 }

@@ -6,6 +6,7 @@ import type { Rollout } from '../../evidence/rollouts.ts'
 import type { EvidenceDraft } from '../../records/evidence/types.ts'
 import type { Run } from '../decide/memory.ts'
 import { countOnlineNodes, isStageEmpty } from './presence.ts'
+import { hasSucceeded } from './small-plan-progress.ts'
 import { applySuspension } from './suspension.ts'
 import {
   bandAt,
@@ -22,7 +23,7 @@ type ShadowState = 'open' | 'failed' | 'passed' | 'unchecked'
 
 /**
  * The combined result of the shadows. By default two failures halt the rollout. If none passes in
- * time the result is `unchecked`, and a solo canary goes first.
+ * time, or no node is left to try, the result is `unchecked`, and a solo canary goes first.
  */
 function shadowState(context: RolloutContext, run: Run): ShadowState {
   const { input, facts, wakeup } = context
@@ -31,15 +32,32 @@ function shadowState(context: RolloutContext, run: Run): ShadowState {
   if (isFailed(context, results)) return 'failed'
   const finished = results.ok + results.failed
   if (results.ok > 0 && finished >= requiredShadows(context, run)) return 'passed'
+  const online = countOnlineNodes(context, run, 1) ?? 0
   const isOver =
-    wakeup.reached(run.startMs + approvals.shadowWaitMs) || isStageEmpty(context, run, 1)
+    (online > 0 && finished + results.unable >= online) ||
+    wakeup.reached(run.startMs + approvals.shadowWaitMs) ||
+    isStageEmpty(context, run, 1)
   if (!isOver) return 'open'
   return results.ok > 0 ? 'passed' : 'unchecked'
 }
 
-/** Whether enough shadows failed to halt the rollout. */
+/**
+ * Whether enough shadows failed to halt the rollout. A first stage may be too small for that, so
+ * until the release has worked anywhere, failed solo canaries count too.
+ */
 export function hasFailedShadows(context: RolloutContext): boolean {
-  return isFailed(context, context.input.pool.shadows(context.facts.hex))
+  const { input, facts } = context
+  const results = input.pool.shadows(facts.hex)
+  if (results.failed === 0 || results.ok > 0) return isFailed(context, results)
+  const treated = input.pool.reporters(facts.hex).filter(({ arm }) => arm === 'treated')
+  const failed = treated.some(hasSucceeded) ? [] : treated.filter(({ live }) => live.tries > 0)
+  return isFailed(context, { ...results, failed: results.failed + failed.length })
+}
+
+/** Whether the plan requires a passed shadow, and none is to be expected. */
+export function lacksRequiredShadow(context: RolloutContext, run: Run): boolean {
+  const isRequired = context.facts.rollout.policy.approvals.shadow === 'require'
+  return isRequired && shadowState(context, run) === 'unchecked'
 }
 
 /** Moves to the next phase, or stays while shadows are still running. */

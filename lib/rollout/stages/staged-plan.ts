@@ -6,7 +6,13 @@ import { jitterMs } from '../../evidence/draws.ts'
 import { awaitsAnalyses } from '../analysis/gate-input.ts'
 import { holdLg, evaluateGate, thresholds } from '../gate/evaluate.ts'
 import { treatedQuota } from '../plan/presets.ts'
-import { countOnlineNodes, isStageEmpty } from './presence.ts'
+import {
+  countOnlineNodes,
+  isStageAbandoned,
+  isStageEmpty,
+  isStageExhausted,
+  withdrawnNodes
+} from './presence.ts'
 import { endSoloIfPassed, soloStallReason } from './solo-canary.ts'
 import { countAssignedNodes } from './stage-size.ts'
 import { applySuspension } from './suspension.ts'
@@ -26,7 +32,7 @@ import {
 import type { Run } from '../decide/memory.ts'
 
 /** A hold becomes a stall after this many bake periods. */
-const stallBakes = 3
+export const stallBakes = 3
 /** Smaller fleets may continue without passing the safety test, provided no node failed. */
 const smallSampleNodes = 2_000
 /** Stages with at most this many treated nodes halt at the second failure. */
@@ -186,6 +192,7 @@ function leaveFilling(context: RolloutContext, run: Run): Run {
     : band.minTreated
   if (
     !run.solo &&
+    !isStageAbandoned(context, run) &&
     treated >= effectiveQuota(context, run, { minTreated, treated }) &&
     controls >= band.minControls
   ) {
@@ -194,32 +201,46 @@ function leaveFilling(context: RolloutContext, run: Run): Run {
   if (run.suspension) return run
   if (soloStallReason(context, run) !== null) return { ...run, phase: 'stalled' }
   if (treated === 0 && maySkip(context, run, band)) {
-    return bandAt(context, run.stage + 1) === undefined
-      ? run
-      : startStage(run, run.stage + 1, nowMs)
+    if (bandAt(context, run.stage + 1) !== undefined) return startStage(run, run.stage + 1, nowMs)
+    return mayFinishEmpty(context, run)
+      ? { ...run, phase: 'baking', bakeMs: nowMs, enrolledAtBake: 0 }
+      : run
   }
   if (!wakeup.reached(run.startMs + facts.rollout.policy.plan.fillWithinMs)) {
     return followMajority(context, run)
   }
   const isHalfFilled =
     !run.solo &&
+    !isStageAbandoned(context, run) &&
     treated * 2 >= minTreated &&
     controls * 2 >= band.minControls &&
     aggregate.failed === 0
-  return isHalfFilled
-    ? { ...run, phase: 'baking', bakeMs: nowMs, bakeTimes: 2, enrolledAtBake: treated }
-    : { ...run, phase: 'stalled' }
+  if (isHalfFilled)
+    return { ...run, phase: 'baking', bakeMs: nowMs, bakeTimes: 2, enrolledAtBake: treated }
+  // A stored stall would keep repaired nodes from filling the stage.
+  const awaitsRepair = aggregate.failed === 0 && withdrawnNodes(context, run).length > 0
+  return awaitsRepair ? run : { ...run, phase: 'stalled' }
+}
+
+/** Whether this is the last stage, and the release has succeeded in an earlier one. */
+function mayFinishEmpty(context: RolloutContext, run: Run): boolean {
+  const { done, failed } = context.input.pool.aggregate(context.facts.hex)
+  return bandAt(context, run.stage + 1) === undefined && done > failed
 }
 
 /**
  * Whether to skip a stage in which no node has enrolled. The draw can leave a tiny stage empty. In
- * a larger one silence is not chance, so the census must confirm it.
+ * a larger one silence is not chance, so the census must confirm it. A few withdrawals say more
+ * about those hosts than about the next stage's.
  */
 function maySkip(context: RolloutContext, run: Run, band: Band): boolean {
   const { facts, wakeup } = context
   const isTiny = facts.rollout.bands.nodes * armsAt(context, band).treatedPpm <= tinyNodes * PPM
   const isEmpty = isStageEmpty(context, run, run.stage)
   if (isTiny && isEmpty) return true
+  const { length: withdrawn } = withdrawnNodes(context, run)
+  const isGivenUp = withdrawn > 0 && withdrawn <= tinyNodes && isStageExhausted(context, run)
+  if (isGivenUp && bandAt(context, run.stage + 1)?.approve !== 1) return true
   return (isTiny || isEmpty) && wakeup.reached(run.startMs + band.bakeMs / 2)
 }
 
@@ -242,6 +263,9 @@ function leaveBaking(context: RolloutContext, run: Run): Run {
   if (band === undefined || run.bakeMs === null) return run
   if (run.suspension)
     return run.phase === 'hold' ? run : { ...run, phase: 'hold', heldSinceMs: null }
+  // An empty last stage still bakes, but any other needs a node to observe.
+  if (isStageAbandoned(context, run) && !mayFinishEmpty(context, run))
+    return { ...run, phase: 'filling', bakeMs: null, heldSinceMs: null }
   const jumped = followMajority(context, run)
   if (jumped !== run) return jumped
   const hard = evidenceToHold(context, run)

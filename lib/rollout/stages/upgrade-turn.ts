@@ -17,7 +17,8 @@ import {
   effectiveStartMs
 } from './returning-node.ts'
 import { armText } from './control-restart.ts'
-import { describeAwaited, haveTurnsPassed } from './blocked-rollout.ts'
+import { describeAwaited } from './blocked-rollout.ts'
+import { haveTurnsPassed } from './presence.ts'
 import { isSmallPlanTurn, smallReasons } from './small-plan.ts'
 import { smallPlanProgress } from './small-plan-progress.ts'
 import { evidenceToHold } from './hold-reasons.ts'

@@ -65,6 +65,33 @@ test('the verdict gives the cause of a halt or a stall', (t) => {
   t.is(describe({ outcome: 'aborted', peers: 0 }), 'v2 was aborted by its signers.')
 })
 
+const reason = (code: string, text: string) => ({ code, text, exitCode: null, signal: null })
+const isStalled = (fields: Partial<ObservedRollout>) => describe(fields).includes('has stalled')
+
+test('a rollout has stalled if the nodes that it needs cannot run the release', (t) => {
+  const faulty = makeRow('a', { state: 'failed', reason: reason('QUARANTINED', 'host fault: x') })
+  const old = makeRow('b', { state: 'waiting', reason: reason('requirements', 'too old') })
+  const done = makeRow('c', { release: 'two', state: 'running' })
+  const staged = { ...emptyView, phase: 'shadow' } as const
+  t.ok(isStalled({ nodes: [faulty, old], view: staged }))
+  t.is(first(old), 'v2 has stalled and runs on 0 of 1 node; it cannot run on b: too old.')
+  t.ok(isStalled({ nodes: [old, done] }), 'a small plan needs every node')
+  const treated = { count: 1, withdrawn: new Set([old.key]) }
+  t.absent(isStalled({ nodes: [old, done], treated }), 'except those that withdrew')
+  t.absent(isStalled({ nodes: [old, done], view: staged }))
+  t.absent(isStalled({ nodes: [faulty, makeRow('d', { state: 'downloading' })] }))
+  t.absent(isStalled({ nodes: [{ ...faulty, reason: reason('CRASH_LOOP', 'x') }] }), 'it retries')
+  const repaired = makeRow('d', { state: 'trial', rollout: { release: 'two', phase: 'filling' } })
+  t.absent(isStalled({ nodes: [faulty, repaired], view: { ...emptyView, phase: 'stalled' } }))
+})
+
+test('a release that every node installed out of turn is complete', (t) => {
+  const nodes = [makeRow('a', { release: 'two', state: 'running' })]
+  const treated = { count: 0, withdrawn: new Set<string>() }
+  t.is(describe({ nodes, treated }), 'v2 is complete and runs on 1 of 1 node.')
+  t.ok(describe({ nodes }).includes('is rolling out'), 'its reports may be on their way')
+})
+
 test('time left counts down through the stages, and is absent during a hold', (t) => {
   for (const [plan, nodes] of [
     ['small', 12],

@@ -104,3 +104,29 @@ test('an endorsement survives a restart and is voided by a conflicting one', (t)
 function toBytes(fill: number): Bytes {
   return new Uint8Array(32).fill(fill)
 }
+
+test('an endorsement that expires or never comes stalls the rollout until it is given', (t) => {
+  for (const hasExpired of [false, true]) {
+    const { fleet, release, endorse } = setup()
+    const view = () => fleet.step(fleet.nodes[0]!).view
+    if (hasExpired) fleet.deliver(endorse(release, { ttlMs: 10 * MINUTE }))
+    fleet.run(hasExpired ? 9 * MINUTE : 23 * HOUR)
+    t.not(view().phase, 'stalled')
+    fleet.run(hasExpired ? 2 * MINUTE : 2 * HOUR)
+    t.alike([view().phase, view().reasons.length], ['stalled', 1])
+    fleet.deliver(endorse(release, { seq: 2 }))
+    fleet.run(3 * HOUR)
+    t.is(view().phase, 'completed')
+  }
+})
+
+test('a release that awaits its endorsement gives way only to one that may start', (t) => {
+  const { fleet, endorse } = setup()
+  fleet.run(MINUTE)
+  const next = fleet.release(3, policy(auditor))
+  fleet.run(HOUR)
+  t.alike(fleet.nodes[0]?.decision?.view.queued, [next])
+  fleet.deliver(endorse(next))
+  fleet.run(5 * MINUTE)
+  t.is(fleet.running(next), 1)
+})

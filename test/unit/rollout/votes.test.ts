@@ -107,6 +107,35 @@ test('a veto blocks with its reason, and a later vote replaces it', (t) => {
   t.is(fleet.running(release), 5)
 })
 
+test('a lost vote gives way to the next release without waiting for the deadline', (t) => {
+  for (const [against, noVotes] of [
+    ['20%', 1],
+    [0, 3]
+  ] as const) {
+    const fixture = setup({ votes: { ...votes, against } })
+    const { fleet, release } = fixture
+    for (const node of fleet.nodes.slice(0, noVotes)) fleet.deliver(ballot(fixture, node, -1))
+    fleet.run(MINUTE)
+    t.is(fleet.nodes[0]?.decision?.view.phase, 'stalled')
+    const next = fleet.release(3, policy())
+    for (const node of fleet.nodes) fleet.deliver(ballot({ fleet, release: next }, node, 1))
+    fleet.run(5 * MINUTE)
+    t.alike([fleet.running(release), fleet.running(next)], [0, 1])
+  }
+})
+
+test('a veto during the rollout gives way to the next release', (t) => {
+  const fixture = setup()
+  const { fleet, release } = fixture
+  for (const node of fleet.nodes) fleet.deliver(ballot(fixture, node, 1))
+  fleet.run(5 * MINUTE)
+  for (const node of fleet.nodes) fleet.deliver(ballot(fixture, node, -1, { seq: 2 }))
+  t.is(fleet.running(release), 1)
+  const next = fleet.release(3, policy({}))
+  fleet.run(5 * MINUTE)
+  t.is(fleet.running(next), 1)
+})
+
 test('a resume opens a new vote', (t) => {
   const fixture = setup()
   const { fleet, release } = fixture
@@ -216,7 +245,7 @@ test('a vote is decided early only if the missing votes cannot change it', (t) =
         voteResult({ ...count, no: no + missing }, shares, DAY + 1),
         voteResult({ ...count, abstain: abstain + missing }, shares, DAY + 1)
       ]
-      return ends.every((end) => end === early)
+      return ends.every((end) => (end === 'accepted') === (early === 'accepted'))
     })
   )
   t.pass('early results are final')

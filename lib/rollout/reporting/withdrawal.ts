@@ -1,0 +1,28 @@
+/** Decides when a node tells the fleet that it will not run a release, so that nobody waits for it. */
+import { equal } from '../../base/bytes.ts'
+import { eligibilityConditions } from '../decide/eligibility.ts'
+import type { RolloutContext } from '../stages/context.ts'
+import { hasHostFault } from './fault-attribution.ts'
+
+const lastingConditions = ['platform', 'requirements', 'dead-end'] as const
+
+/** A withdrawn node takes part again as soon as this is no longer true. */
+export function mustWithdraw(context: RolloutContext): boolean {
+  if (hasHostFault(context) || hasFailedFirstShadow(context)) return true
+  // A stage waits only for its quota, and withdrawals would displace its reporters.
+  return context.facts.rollout.bands.small && isIneligible(context)
+}
+
+/** That failure was published as a shadow result, and must not count twice. */
+function hasFailedFirstShadow({ input, facts }: RolloutContext): boolean {
+  const { shadowed = null, quarantine } = input.node
+  if (shadowed?.result !== 'fail' || !equal(shadowed.release, facts.id)) return false
+  return quarantine.some(({ release, why }) => why === 'own' && equal(release, facts.id))
+}
+
+function isIneligible(context: RolloutContext): boolean {
+  const { input, facts } = context
+  if (input.self.skipped.some((id) => equal(id, facts.id))) return true
+  const results = eligibilityConditions(context)
+  return lastingConditions.some((id) => results[id]?.ok === false)
+}

@@ -1,0 +1,162 @@
+/**
+ * Finds out whether an open rollout cannot go on unless someone acts. Such a stall is derived and
+ * never stored, so it ends by itself with its cause, for example when a host is repaired.
+ */
+import { equal } from '../../base/bytes.ts'
+import { DAY } from '../../base/units.ts'
+import { isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
+import { analysisSettings } from '../analysis/settings.ts'
+import { checkEndorsement } from '../approval/endorsement.ts'
+import { checkVotes, isVotedDown } from '../approval/vote-result.ts'
+import { checkAttestations } from '../decide/authority-checks.ts'
+import type { Run } from '../decide/memory.ts'
+import { mustWithdraw } from '../reporting/withdrawal.ts'
+import { authorityCheckInput, bandAt, suspensionCause, type RolloutContext } from './context.ts'
+import { nodeNames } from './node-names.ts'
+import { haveTurnsPassed, isCensusOver, isStageExhausted, withdrawnNodes } from './presence.ts'
+import { lacksRequiredShadow } from './shadow-phase.ts'
+import {
+  finalReportsAwaited,
+  reportDueMs,
+  smallPlanProgress,
+  type SmallPlanProgress
+} from './small-plan-progress.ts'
+import { stallBakes } from './staged-plan.ts'
+
+/** How long a rollout waits for an approval that has no deadline of its own. */
+const approvalWaitMs = DAY
+
+const openPhases: ReadonlySet<Run['phase']> = new Set([
+  'waiting',
+  'shadow',
+  'filling',
+  'baking',
+  'hold'
+])
+
+/** Why the rollout has stalled, or null. A pause, a brake and a start time are not stalls. */
+export function stallReason(context: RolloutContext, run: Run): string | null {
+  const { facts, wakeup } = context
+  const { bands, policy } = facts.rollout
+  if (!openPhases.has(run.phase) || facts.aborted || facts.superseded) return null
+  if (policy.mode.level === 'notify') return null
+  const refusal = refusalReason(context)
+  if (refusal !== null) return refusal
+  if (run.phase === 'waiting' || run.suspension) {
+    const sinceMs = Math.max(run.suspension?.sinceMs ?? run.seenMs, policy.time.startAtMs)
+    const missing = missingApproval(context, run)
+    const hasDeadline = missing === null || !checkVotes(context.input, facts.hex, policy).ok
+    return !hasDeadline && wakeup.reached(sinceMs + approvalWaitMs) ? missing : null
+  }
+  const reason = bands.small ? smallPlanStall(context, run) : stagedPlanStall(context, run)
+  return reason === null || isRejoining(context, run) ? null : reason
+}
+
+/** What the rollout lacks other than time and the end of a pause or brake, or null. */
+export function missingApproval(context: RolloutContext, run: Pick<Run, 'phase'>): string | null {
+  const { input, facts, wakeup } = context
+  const { startAtMs } = facts.rollout.policy.time
+  if (startAtMs > input.nowMs && !wakeup.reached(startAtMs)) return null
+  const cause = suspensionCause(context)
+  if (cause !== null) return cause.isManual ? null : cause.text
+  const needsWiden = bandAt(context, 1)?.approve === 1 && facts.widenTo < 1
+  return run.phase === 'waiting' && needsWiden ? 'stage 1 needs a widen by the signers' : null
+}
+
+/** A precondition that has failed, as opposed to one that is not met yet. */
+function refusalReason({ input, facts, wakeup }: RolloutContext): string | null {
+  const { hex, invalid, rollout } = facts
+  const { policy } = rollout
+  if (invalid !== null) return invalid
+  if (isVotedDown(input, hex, policy)) return checkVotes(input, hex, policy).text
+  const endorsed = checkEndorsement(input, hex, policy)
+  if (!endorsed.ok && input.pool.endorsement(hex, input.nowMs).state !== 'missing')
+    return endorsed.text
+  const attested = checkAttestations(authorityCheckInput(input), facts)
+  if (!attested.ok && attested.code === 'ATTEST_CONFLICT') return attested.text
+  const { endAtMs } = policy.time
+  return endAtMs > 0 && wakeup.reached(endAtMs) ? 'the rollout is past its end time' : null
+}
+
+/** Peers learn of a repair only from the node's next report, but the node itself knows at once. */
+function isRejoining(context: RolloutContext, run: Run): boolean {
+  const { nodeKey } = context.input.self
+  const hasWithdrawn = withdrawnNodes(context, run).some(({ key }) => equal(key, nodeKey))
+  return hasWithdrawn && !mustWithdraw(context)
+}
+
+function smallPlanStall(context: RolloutContext, run: Run): string | null {
+  const { input, facts, wakeup } = context
+  const progress = smallPlanProgress(context, run)
+  const { inFlight, retrying, good, required, waiting } = progress
+  const busy = [...retrying, ...inFlight]
+  if (busy.length > 0) return overdueReason(context, busy)
+  if (required.length === 0) {
+    const awaited = finalReportsAwaited(context, progress).filter(isAgedFromEnrolment)
+    const reason =
+      good.length === 0 ? noCanaryReason(context, run, progress) : overdueReason(context, awaited)
+    if (reason !== null) return reason
+  }
+  const enrolledMs = input.pool.reporters(facts.hex).map(({ receivedMs }) => receivedMs)
+  const dueMs = Math.max(run.startMs, ...enrolledMs) + facts.rollout.policy.plan.fillWithinMs
+  if (!wakeup.reached(dueMs)) return null
+  return waiting.length === 0
+    ? 'no node has reported success'
+    : `not installed in time on ${nodeNames(input, waiting)}`
+}
+
+/** A node that withdrew may have upgraded long after its enrolment. */
+function isAgedFromEnrolment(node: Reporter): boolean {
+  return !node.reports.some((live) => isWithdrawn({ ...node, live }))
+}
+
+/** Every node has had its attempt, and none succeeded. A held node may still make one. */
+function noCanaryReason(
+  context: RolloutContext,
+  run: Run,
+  { withdrawn, silent, failed, waiting, members }: SmallPlanProgress
+): string | null {
+  const isCounted = members >= context.facts.rollout.policy.plan.members
+  if (!isCounted && !isCensusOver(context, run)) return null
+  if (waiting.some(({ hex }) => !withdrawn.some((node) => node.hex === hex))) return null
+  if (silent.length > 0) return overdueReason(context, silent)
+  if (failed.length > 0) return `it failed on ${nodeNames(context.input, failed)}`
+  return withdrawalReason(context, withdrawn)
+}
+
+function stagedPlanStall(context: RolloutContext, run: Run): string | null {
+  const { input, facts, wakeup } = context
+  if (run.phase === 'shadow')
+    return lacksRequiredShadow(context, run) ? 'no node passed the required shadow run' : null
+  if (run.phase === 'filling') {
+    const withdrawn = withdrawnNodes(context, run)
+    const hasCanary = (input.pool.aggregate(facts.hex).stages[run.stage]?.treated ?? 0) > 0
+    const isOut = (): boolean =>
+      isStageExhausted(context, run) || (!hasCanary && haveTurnsPassed(context, run))
+    // A solo canary opens the stage, whose other nodes then decide whether it fills.
+    if (withdrawn.length > 0 && !(run.solo && hasCanary) && isOut())
+      return withdrawalReason(context, withdrawn)
+    const isLate = wakeup.reached(run.startMs + facts.rollout.policy.plan.fillWithinMs)
+    return isLate ? `stage ${run.stage} did not fill in time` : null
+  }
+  if (run.heldSinceMs === null || input.pool.isOpen) return null
+  // Only a plan that requires measurements holds for this long.
+  const holdMs = stallBakes * (bandAt(context, run.stage)?.bakeMs ?? 0) + overdueMs(context)
+  return wakeup.reached(run.heldSinceMs + holdMs) ? 'required measurements are overdue' : null
+}
+
+function withdrawalReason({ input }: RolloutContext, nodes: readonly Reporter[]): string | null {
+  return nodes.length === 0 ? null : `it cannot run on ${nodeNames(input, nodes)}`
+}
+
+function overdueReason(context: RolloutContext, nodes: readonly Reporter[]): string | null {
+  const { input, wakeup } = context
+  const isOverdue = ({ receivedMs }: Reporter) => wakeup.reached(receivedMs + overdueMs(context))
+  if (nodes.length === 0 || !nodes.every(isOverdue)) return null
+  return `no result from ${nodeNames(input, nodes)}`
+}
+
+/** The time after its enrolment by which a node has a result, even after a repeated analysis. */
+function overdueMs(context: RolloutContext): number {
+  return reportDueMs(context, 2) + 2 * analysisSettings(context.facts.rollout.policy).extendedMs
+}
