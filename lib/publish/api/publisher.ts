@@ -48,6 +48,7 @@ import { resolveSettings, toNetworkOptions } from '../network/settings.ts'
 import { selectSigningKeys } from '../sign.ts'
 import { sessionOptions, type Home } from './home.ts'
 import { openSeeder } from './seeder.ts'
+import { waitForRollout } from './wait.ts'
 import { syncFleet, countChannel } from '../release/sync-fleet.ts'
 import { toShortZ32, toZ32 } from '../../trust/z32.ts'
 import { unpackInput } from '../../builder/unpack-input.ts'
@@ -76,6 +77,8 @@ export function createPublisher(options: PublisherOptions = {}): Publisher {
     sign: (request, settings) => keepAlive(signal, () => sign(home, request, settings)),
     commit: (request, signatures, settings = {}) =>
       keepAlive(signal, () => commit(home, request, signatures, settings)),
+    wait: (release, settings = {}) =>
+      keepAlive(signal, () => waitForRollout(home, release, settings)),
     seed: (settings = {}) => keepAlive(signal, () => openSeeder(home, settings))
   }
 }

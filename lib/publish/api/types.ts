@@ -106,6 +106,17 @@ export interface Publication {
   readonly copies: number
 }
 
+export interface WaitOptions {
+  /** Default: no limit. */
+  readonly timeoutMs?: number
+}
+
+export interface FinishedRollout {
+  /** `completed`, or `announced` for a release of level `notify`. */
+  readonly result: string
+  readonly summary: string
+}
+
 /** Methods reject with `OtaError`. They may be used while the home is seeding. */
 export interface Publisher {
   /** Packs a folder, archive or executable, which must not change until it is committed. */
@@ -120,6 +131,11 @@ export interface Publisher {
     signatures: readonly FileText[],
     options?: CommitOptions
   ): Promise<Publication>
+  /**
+   * Waits for the rollout of a release, named by label or id, without seeding it. Rejects unless it
+   * succeeds, with the code of `release --wait`, and `result` and `summary` among the error's facts.
+   */
+  wait(release: string, options?: WaitOptions): Promise<FinishedRollout>
   /** Serves the home's releases, and keeps the process alive, until it is closed. */
   seed(options?: SeedOptions): Promise<Seeder>
 }

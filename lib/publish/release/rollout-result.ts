@@ -1,11 +1,13 @@
 import { equal } from '../../base/bytes.ts'
 import type { Code } from '../../base/error-codes.ts'
+import { escapeText } from '../../base/format-text.ts'
 import { SECOND } from '../../base/units.ts'
 import { countedNodes, type ObservedRollout } from '../fleet/rollout-state.ts'
 import type { ChannelStatus } from '../network/rollout-observer.ts'
 import type { KnownRelease } from '../../trust/state/known-statement.ts'
 import { compareOrder } from '../../trust/state/release-order.ts'
 import { toZ32 } from '../../trust/z32.ts'
+import { releaseName } from './select.ts'
 
 /**
  * How a rollout ended. `failed` is a channel's first release, which has nothing to roll back to,
@@ -21,22 +23,73 @@ export type RolloutResult =
   | 'rejected'
   | 'stalled'
 
+const resultCodes = {
+  completed: null,
+  announced: null,
+  halted: 'HALTED',
+  aborted: 'HALTED',
+  replaced: 'HALTED',
+  failed: 'HEALTH_FAILED',
+  rejected: 'VOTE_NOT_MET'
+} as const
+
 /** Longer than one round of polls, so that a stall never rests on outdated reports. */
 const stallConfirmMs = 12 * SECOND
+
+export interface RolloutVerdict {
+  readonly result: RolloutResult
+  /** Null for a success. */
+  readonly code: Code | null
+  /** The result in a few words, with the reason for a stall. Safe for a terminal. */
+  readonly message: string
+  /** The result and its reason in a sentence. It quotes nodes, so escape it for a terminal. */
+  readonly summary: string
+}
+
+type Status = Pick<
+  ChannelStatus,
+  | 'release'
+  | 'state'
+  | 'stateAgeMs'
+  | 'summary'
+  | 'nodeRows'
+  | 'approvals'
+  | 'attested'
+  | 'attestNeed'
+>
 
 /**
  * Returns null while the release is queued or rolling out. `status` describes its channel, and
  * `outcome` is the fleet's verdict on the release itself.
  */
-export function rolloutResult(
+export function rolloutVerdict(
   release: KnownRelease,
-  status: Pick<ChannelStatus, 'release' | 'state' | 'stateAgeMs' | 'nodeRows'>,
+  status: Status | undefined,
+  outcome: ObservedRollout['outcome']
+): RolloutVerdict | null {
+  const result = status === undefined ? 'replaced' : rolloutResult(release, status, outcome)
+  if (result === null) return null
+  const brief = `release ${releaseName(release)} ${result === 'failed' ? 'failed to install' : `was ${result}`}`
+  const isShown = status !== undefined && equal(status.release.id, release.id)
+  const summary = isShown && result !== 'announced' ? status.summary : brief
+  if (result !== 'stalled') return { result, code: resultCodes[result], message: brief, summary }
+  return { result, code: stallCode(status), message: escapeText(summary), summary }
+}
+
+export function timeoutMessage(release: KnownRelease): string {
+  return `release ${releaseName(release)} is published, but its rollout has not ended`
+}
+
+function rolloutResult(
+  release: KnownRelease,
+  status: Status,
   outcome: ObservedRollout['outcome']
 ): RolloutResult | null {
   const { state } = status
   if (outcome === 'aborted') return outcome
   if (!equal(status.release.id, release.id)) {
-    return compareOrder(status.release.body, release.body) > 0 ? (outcome ?? 'replaced') : null
+    if (compareOrder(status.release.body, release.body) <= 0) return null
+    return outcome ?? (state === 'unknown' ? null : 'replaced')
   }
   if (state === 'completed' || state === 'halted' || state === 'failed' || state === 'rejected')
     return state
@@ -48,16 +101,8 @@ export function rolloutResult(
   return state === 'installing' && nodes.some((node) => node.state === 'failed') ? 'failed' : null
 }
 
-/** The error code for a result; null if it is a success. `status` describes the release. */
-export function resultCode(
-  result: RolloutResult,
-  status: Pick<ChannelStatus, 'approvals' | 'attested' | 'attestNeed'> | null
-): Code | null {
-  if (result === 'completed' || result === 'announced') return null
-  if (result === 'failed') return 'HEALTH_FAILED'
-  if (result === 'rejected') return 'VOTE_NOT_MET'
-  if (result !== 'stalled') return 'HALTED'
-  if (status === null) return 'STALLED'
+function stallCode(status: Status | undefined): Code {
+  if (status === undefined) return 'STALLED'
   const { approvals, attested, attestNeed } = status
   if (attested.some(({ conflicts }) => conflicts.length > 0)) return 'ATTEST_CONFLICT'
   if (attested.some(({ organisations }) => organisations.length < attestNeed))

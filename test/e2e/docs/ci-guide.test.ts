@@ -3,6 +3,7 @@ import { execFile } from 'node:child_process'
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { promisify } from 'node:util'
 import test from 'brittle'
+import { createPublisher } from '../../../lib/publish/api/publisher.ts'
 import { openContext } from '../../../lib/publish/open-context.ts'
 import { openKeyPair } from '../../../lib/replica/identity.ts'
 import { toZ32 } from '../../../lib/trust/z32.ts'
@@ -117,4 +118,16 @@ test('the CI guide works as documented', { timeout: 400_000 }, async (t) => {
   t.is(halted.exit, 17)
   t.ok(/failed on .*exit status 7/.test(halted.stdout), halted.stdout)
   t.is(await served(), '2')
+
+  const publisher = createPublisher({
+    home: runner.home,
+    network: { peers: [env.UPSWELL_PEERS], bootstrap: [], host: '127.0.0.1' }
+  })
+  t.is((await publisher.wait('2', { timeoutMs: 60_000 })).result, 'completed')
+  await t.exception(publisher.wait('3', { timeoutMs: 60_000 }), /was halted/)
+
+  signers.writeBuild('build', '4', { requires: { daemon: '99' } })
+  const stalled = await runner.run(...release, ...network, '--timeout', '2m')
+  t.is(stalled.exit, 17)
+  t.ok(/4 has stalled .* it cannot run on /.test(stalled.stderr), stalled.stderr)
 })

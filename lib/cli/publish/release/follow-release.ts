@@ -9,8 +9,7 @@ import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { requireRelease } from '../../../publish/drafts/release.ts'
 import { draftName, type Draft } from '../../../publish/drafts/request.ts'
 import type { PeerSession } from '../../../publish/network/peer-session.ts'
-import type { RolloutResult } from '../../../publish/release/rollout-result.ts'
-import { releaseName } from '../../../publish/release/select.ts'
+import { timeoutMessage, type RolloutVerdict } from '../../../publish/release/rollout-result.ts'
 import { OtaError } from '../../../base/errors.ts'
 import { countCoreCopies } from '../../../publish/network/release-cores.ts'
 import { isLockWanted } from '../../../publish/home-locks.ts'
@@ -49,31 +48,26 @@ export async function followRelease(
   const release = requireRelease(authority.trustState, draft.id)
   const progress = new ReleaseProgress(context, session, release, origin)
   const endMs = clock.steadyMs() + (context.timeoutMs ?? Infinity)
-  let result: RolloutResult | null = null
+  let verdict: RolloutVerdict | null = null
   while (!signal.aborted && clock.steadyMs() < endMs) {
-    result = await progress.update()
-    if (result !== null && (flags.has('wait') || !session.isSeeder)) break
+    verdict = await progress.update()
+    if (verdict !== null && (flags.has('wait') || !session.isSeeder)) break
     await sleep(clock, POLL_MS, signal)
   }
-  if (result === 'halted') {
+  if (verdict?.result === 'halted') {
     peer.gossip?.status.poll()
     await sleep(clock, REASONS_MS, signal)
-    await progress.update()
+    const later = await progress.update()
+    if (later?.result === 'halted') verdict = later
   }
   progress.end()
-  const final = { data: { ...data, result } }
-  if (result === 'completed' || !flags.has('wait')) return final
-  const name = `release ${releaseName(release)}`
-  if (result === null) {
-    return {
-      ...final,
-      code: 'TIMEOUT',
-      message: `${name} is published, but its rollout has not ended`
-    }
+  const final = {
+    data: { ...data, result: verdict?.result ?? null, summary: verdict?.summary ?? null }
   }
-  if (result === 'failed')
-    return { ...final, code: 'HEALTH_FAILED', message: `${name} failed to install` }
-  return { ...final, code: 'HALTED', message: `${name} was ${result}` }
+  if (!flags.has('wait')) return final
+  if (verdict === null) return { ...final, code: 'TIMEOUT', message: timeoutMessage(release) }
+  const { code, message } = verdict
+  return code === null ? final : { ...final, code, message }
 }
 
 /** Waits for `--seeds` copies. Counting needs the store, which it gives up when asked. */

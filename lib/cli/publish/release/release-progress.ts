@@ -7,7 +7,7 @@ import { recordFailures } from '../../../publish/guards/failed-releases.ts'
 import type { PeerSession } from '../../../publish/network/peer-session.ts'
 import { RolloutObserver, type ChannelStatus } from '../../../publish/network/rollout-observer.ts'
 import { blockingRelease } from '../../../publish/release/queue.ts'
-import { rolloutResult, type RolloutResult } from '../../../publish/release/rollout-result.ts'
+import { rolloutVerdict, type RolloutVerdict } from '../../../publish/release/rollout-result.ts'
 import { releaseName } from '../../../publish/release/select.ts'
 import type { KnownRelease } from '../../../trust/state/known-statement.ts'
 import { toZ32 } from '../../../trust/z32.ts'
@@ -51,13 +51,13 @@ export class ReleaseProgress {
     this.#observer = new RolloutObserver(session.publisher, session.authority, session.peer)
   }
 
-  async update(): Promise<RolloutResult | null> {
+  async update(): Promise<RolloutVerdict | null> {
     const { publisher, authority } = this.#session
     const release = this.#release
     const list = this.#observer.nodes.read()
     const status = this.#observer.poll(list).find(({ channel }) => channel === release.body.channel)
-    if (status === undefined) return 'replaced'
-    const result = rolloutResult(release, status, this.#observer.outcomeOf(release))
+    const verdict = rolloutVerdict(release, status, this.#observer.outcomeOf(release))
+    if (status === undefined) return verdict
     const isConnecting =
       status.nodeRows.length === 0 && this.#observer.nodes.connectedForMs < CONNECT_MS
     if (status.state === 'unknown' || isConnecting) {
@@ -69,7 +69,7 @@ export class ReleaseProgress {
       this.#printFailures(status)
     }
     await recordFailures(publisher, authority.trustState, this.#observer, [status])
-    return result
+    return verdict
   }
 
   /** Leaves the last status on the terminal. */
