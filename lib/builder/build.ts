@@ -109,6 +109,8 @@ export interface ReleaseBuild {
   readonly artifact: Artifact
   /** The destination; must be missing or empty. */
   readonly into: string
+  /** Replaces the error for another result, where nothing is signed yet. */
+  readonly mismatch?: (built: Pack) => OtaError
 }
 
 /**
@@ -124,6 +126,7 @@ export async function buildRelease(workspace: BuildWorkspace, build: ReleaseBuil
     const folder = await buildSource(workspace, opened)
     const pack = await packBuilt(disk, folder, artifact.platform)
     if (!equal(pack.treeDigest, artifact.treeDigest)) {
+      if (build.mismatch !== undefined) throw build.mismatch(pack)
       const [have, need] = [toHex(pack.treeDigest), toHex(artifact.treeDigest)]
       const text = `the build produced tree ${have}, but ${need} was signed; it will not run`
       throw new OtaError('BUILD_MISMATCH', text, {

@@ -40,6 +40,11 @@ export function compareManifests(old: Manifest | null, now: Manifest): FileChang
   return { added, removed, changed }
 }
 
+export function changedPaths(old: Manifest, now: Manifest): readonly string[] {
+  const { added, removed, changed } = compareManifests(old, now)
+  return [...added, ...removed, ...changed.map((change) => change.now)].map(({ path }) => path)
+}
+
 /** Lists the values that differ. A missing value is shown as `none`. */
 export function diffDocuments(from: object, to: object): readonly Difference[] {
   const old = flatten(from)

@@ -13,6 +13,8 @@ export interface FleetSize {
   readonly nodes: number
   /** A warning if the size is not from a recent census. */
   readonly warning: string | null
+  /** The age of a recent census. */
+  readonly ageMs?: number
 }
 
 /**
@@ -29,7 +31,7 @@ export async function estimateFleetSize(
   const remedy = 'pass --nodes, or count them: ota-publish watch --once'
   if (match !== null) {
     const nodes = Number(match[1])
-    if (ageMs <= FRESH_MS) return { nodes, warning: null }
+    if (ageMs <= FRESH_MS) return { nodes, warning: null, ageMs }
     const seen = `${pluralize(nodes, 'node')}, counted ${formatDuration(ageMs)} ago`
     return { nodes, warning: `the plan is for ${seen}; if the fleet has changed, ${remedy}` }
   }

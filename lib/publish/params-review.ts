@@ -14,7 +14,7 @@ import {
 import type { OtaJson, ParamValues, Restart } from '../records/ota-json/types.ts'
 import type { TrustState } from '../trust/state/trust-state.ts'
 import { toShortZ32 } from '../trust/z32.ts'
-import { compareManifests, type Difference } from './diff.ts'
+import { changedPaths, type Difference } from './diff.ts'
 import type { PublisherContext } from './context.ts'
 import { cachedManifest, cachedOtaJson, paramsFile } from './pack.ts'
 import { matchingArtifact, previousRelease } from './previous-release.ts'
@@ -96,7 +96,10 @@ export async function changesOnlyParams(
   const old = await treeOf(publisher, before.treeDigest)
   const now = await treeOf(publisher, after.treeDigest)
   if (old === null || now === null) return false
-  return changedFiles(old, now).includes(paramsFile) && changedCodeFile(old, now) === null
+  return (
+    changedPaths(old.manifest, now.manifest).includes(paramsFile) &&
+    changedCodeFile(old, now) === null
+  )
 }
 
 interface Tree {
@@ -112,13 +115,10 @@ async function treeOf(publisher: PublisherContext, digest: Bytes): Promise<Tree 
   return manifest === null || otaJson === null ? null : { manifest, otaJson }
 }
 
-function changedFiles(old: Tree, now: Tree): readonly string[] {
-  const { added, removed, changed } = compareManifests(old.manifest, now.manifest)
-  return [...added, ...removed, ...changed.map((change) => change.now)].map(({ path }) => path)
-}
-
 /** Returns a changed file other than parameters, or null. */
 function changedCodeFile(old: Tree, now: Tree): string | null {
-  const other = changedFiles(old, now).find((path) => path !== 'ota.json' && path !== paramsFile)
+  const other = changedPaths(old.manifest, now.manifest).find(
+    (path) => path !== 'ota.json' && path !== paramsFile
+  )
   return other ?? (sameProgram(old.otaJson, now.otaJson) ? null : 'ota.json')
 }

@@ -1,6 +1,6 @@
 /** Collects the facts a signer reviews before signing a release. */
 import type { Manifest } from '../artifact/manifest.ts'
-import { applyExclusions } from '../artifact/exclude.ts'
+import { viewInput } from '../artifact/input-view.ts'
 import type { Pack } from '../artifact/pack.ts'
 import { equal } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
@@ -52,6 +52,7 @@ export interface ArtifactReview {
   readonly otaJson: OtaJson | null
   /** Changes to `ota.json`, if both versions are available. */
   readonly changes: readonly Difference[]
+  readonly isComparedOtaJson: boolean
   /** Null where the app takes no parameters, or `otaJson` is null. */
   readonly params: ParamsReview | null
   /** State incompatibilities that prevent an upgrade from the previous release. */
@@ -73,6 +74,8 @@ export interface ReleaseReview {
   readonly attest: number | null
   /** True without drawers: the drafter could vary the body to choose the rollout order. */
   readonly isSteerable: boolean
+  /** Whether the trust lists a drawer. */
+  readonly canDraw: boolean
   /** Labels of the named drawers; `?` if the local trust does not list one. */
   readonly drawers: readonly string[]
 }
@@ -135,6 +138,7 @@ export async function reviewRelease(
     ),
     attest: trust === null ? null : attestsNeeded(release, trust),
     isSteerable: release.drawers.length === 0,
+    canDraw: trust !== null && roleMembers(trust, 'draw').length > 0,
     drawers: drawersOf(release, trust)
   }
 }
@@ -204,6 +208,7 @@ async function reviewArtifact(
     isUncompared,
     otaJson,
     changes: otaJson === null || oldJson === null ? [] : diffDocuments(oldJson, otaJson),
+    isComparedOtaJson: otaJson !== null && oldJson !== null,
     params: otaJson && reviewParams(lastParams, { otaJson, bytes }),
     stateFaults: otaJson === null || oldJson === null ? [] : findStateErrors(oldJson, otaJson),
     downloads: await readDownloadSizes(publisher, artifact, trustState)
@@ -216,7 +221,7 @@ async function packBuild(
   artifact: Artifact,
   remember: boolean
 ): Promise<Pack> {
-  const { disk } = await applyExclusions(publisher.disk, build.folder, build.exclude)
+  const { disk } = await viewInput(publisher.disk, build.folder, build.exclude)
   const pack = await matchBuild({ ...publisher, disk }, build, artifact)
   if (remember) {
     await cachePack(publisher, { artifact, folder: build.folder }, pack)

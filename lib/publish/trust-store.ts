@@ -104,8 +104,16 @@ export async function readDraft(
   if (looksLikeFile || (await publisher.disk.stat(arg)) !== null) {
     return await readRequest(publisher.disk, arg)
   }
-  if (trustState === null) throw new OtaError('USAGE', `there is no file ${arg}`)
+  if (trustState === null) {
+    throw new OtaError('USAGE', `there is no file ${arg}, and this home has joined no network`, {
+      hint: requestHint(arg)
+    })
+  }
   return draftFromStatement(findStatement(trustState, arg))
+}
+
+function requestHint(id: string): string {
+  return `ask a home that has the statement for its request: ota-publish show ${id} -o ${id}.req`
 }
 
 function findStatement(trustState: TrustState, arg: string) {
@@ -121,7 +129,7 @@ function findStatement(trustState: TrustState, arg: string) {
   } catch (error) {
     if (!isOtaError(error, 'USAGE')) throw error
     throw new OtaError('USAGE', `"${arg}" is neither a file nor the id of a known statement`, {
-      hint: 'see: ota-publish log'
+      hint: `see: ota-publish log; or ${requestHint(arg)}`
     })
   }
   throw new OtaError('USAGE', `there is no statement "${arg}"`)

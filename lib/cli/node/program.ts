@@ -34,5 +34,5 @@ export function nodeProgram(platform = process.platform): Program {
   ].map((command) => linuxOnly(command, platform))
   // These only read files.
   commands.push(...offlineCommands, ...configCommands, versionCommand('ota-node', VERSION))
-  return { name: 'ota-node', version: VERSION, overview, commands, hasHomes: true }
+  return { name: 'ota-node', version: VERSION, overview, commands }
 }

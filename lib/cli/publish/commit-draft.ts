@@ -1,8 +1,19 @@
+import { dirname, join } from 'node:path'
 import { isZero } from '../../base/bytes.ts'
+import { isOtaError, type OtaError } from '../../base/errors.ts'
 import { SECOND } from '../../base/units.ts'
 import { sleep } from '../../base/sleep.ts'
 import type { PublisherContext } from '../../publish/context.ts'
-import { draftName, type Draft } from '../../publish/drafts/request.ts'
+import { requireRelease } from '../../publish/drafts/release.ts'
+import {
+  draftFromStatement,
+  draftName,
+  encodeDraftRequest,
+  type Draft
+} from '../../publish/drafts/request.ts'
+import { requireAuthority } from '../../publish/trust-store.ts'
+import { fromZ32, toShortZ32 } from '../../trust/z32.ts'
+import { writeLine, wroteMessage } from './io.ts'
 import { tally } from '../../publish/tally.ts'
 import { formatJoin } from '../../trust/join-string.ts'
 import type { CommandContext, CommandResult } from '../shared/program.ts'
@@ -32,7 +43,13 @@ export async function commitDraft(
   const count = tally(draft, commit.entries, await loadTrusts(publisher, draft))
   const counted = tallyData(draft, count)
   context.out.result('verify', counted, null)
-  const verified = await verifyCommit(context, publisher, commit, count)
+  const verified = await verifyCommit(context, publisher, commit, count).catch(
+    async (error: unknown) => {
+      if (isOtaError(error, 'ORPHANS_RELEASE'))
+        await writeOrphanRequests(context, publisher, commit, error)
+      throw error
+    }
+  )
   const isFirst = isZero(draft.statement.network)
   if (context.dryRun) return { data: { ...counted, dryRun: true } }
   // No countdown for the first trust: it affects no nodes yet.
@@ -47,6 +64,23 @@ export async function commitDraft(
   return report(context, { ...committed, draft, counted })
 }
 
+/** Writes the requests that the error's hint names, beside the trust's own. */
+async function writeOrphanRequests(
+  context: CommandContext,
+  publisher: PublisherContext,
+  { requestName }: Commit,
+  { facts }: OtaError
+): Promise<void> {
+  const { trustState } = await requireAuthority(publisher)
+  for (const text of String(facts['ids']).split(' ')) {
+    const { id, statement } = requireRelease(trustState, fromZ32(text))
+    const path = join(dirname(requestName), `${toShortZ32(id)}.req`)
+    const bytes = encodeDraftRequest(draftFromStatement(statement))
+    await writeLine(context, publisher, { path, bytes })
+    context.out.note(`${wroteMessage(context, path)}: send it to the signers named below`)
+  }
+}
+
 interface CommitResult extends Committed {
   readonly draft: Draft
   readonly counted: ReturnType<typeof tallyData>
@@ -58,19 +92,19 @@ function report(
 ): CommandResult {
   const { network, trust } = trustState
   const checkpoint = trust === null ? null : { version: trust.body.version, id: trust.id }
-  const join = formatJoin(network, checkpoint)
+  const joinString = formatJoin(network, checkpoint)
   const { whole, patches } = copies
   const data = {
     ...counted,
     id: draft.id,
     network,
-    join,
+    join: joinString,
     feeds,
     copies: whole,
     patchCopies: patches
   }
   if (draft.body.tag === 'trust') {
-    context.out.result('commit', data, [`network ${formatJoin(network)}`, `join    ${join}`])
+    context.out.result('commit', data, [`network ${formatJoin(network)}`, `join    ${joinString}`])
     return { data }
   }
   const live = `appended to ${pluralize(feeds, 'feed')}, live`
@@ -78,7 +112,7 @@ function report(
   const noun = draft.body.tag === 'release' ? 'full copies' : 'copies'
   const text =
     whole === 0 ? `${live}; 0 ${noun} elsewhere: ${seedHint}` : `${live}; ${whole} ${noun}`
-  context.out.result('commit', data, text)
+  context.out.result('commit', data, context.out.completeHints(text))
   if (whole > 0 && patches === 0) {
     context.out.note('no peer has all its patches: run `ota-publish seed` to keep downloads small')
   }

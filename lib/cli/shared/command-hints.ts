@@ -1,37 +1,64 @@
 /** Builds the command lines shown in hints, so that they can be pasted into a shell. */
 
-/** Flags that select the home. */
-const homeFlagNames = ['--home', '--config'] as const
+import type { FlagTable } from './flag-spec.ts'
 
-/**
- * Returns the home flags in `argv` as shell text, such as ` --home /srv/demo`, or "". Use it only
- * in hints for the local operator: other machines have other paths.
- */
-export function formatHomeFlags(argv: readonly string[]): string {
-  const end = argv.indexOf('--')
-  const args = end < 0 ? argv : argv.slice(0, end)
-  return homeFlagNames
-    .map((flag) => {
-      const index = args.indexOf(flag)
-      const joined = args.find((arg) => arg.startsWith(`${flag}=`))?.slice(flag.length + 1)
-      const value = index < 0 ? joined : args[index + 1]
-      return value === undefined ? '' : ` ${flag} ${shellQuote(value)}`
-    })
-    .join('')
+/** Flags that select the home. */
+const homeFlagNames = ['home', 'config']
+/** A clause with one of these words gives a command for another person or machine. */
+const namesOthers = /\b(?:ask|have|they|there|each|every|signers?)\b/
+
+interface HintedProgram {
+  readonly name: string
+  readonly commands: readonly { readonly name: string; readonly flags?: FlagTable }[]
+  readonly aliases?: Readonly<Record<string, readonly string[]>>
+}
+
+interface Invocation {
+  readonly argv: readonly string[]
+  readonly env: Readonly<Record<string, string | undefined>>
 }
 
 /**
- * Inserts `homeFlags` after each command of `program` in `text`, replacing a `--home DIR`
- * placeholder. Commands that already name an absolute home are left unchanged.
+ * Returns a function that makes the commands in a text work where it is printed: they get the home
+ * and network flags of this invocation, and `npx` if it was used. `--home DIR` is a placeholder.
+ * Commands that name another home, or are meant for someone else, stay as they are.
  */
-export function insertHomeFlags(
-  text: string,
-  { program, names, homeFlags }: { program: string; names: readonly string[]; homeFlags: string }
-): string {
-  const longest = names.toSorted((a, b) => b.length - a.length).join('|')
-  const pattern = `\\b(${program} (?:${longest}))(?![\\w-])`
-  const command = new RegExp(`${pattern}(?! --home /)( --home DIR)?`, 'g')
-  return text.replace(command, (_, invocation: string) => `${invocation}${homeFlags}`)
+export function createHintCompleter(
+  program: HintedProgram,
+  { argv, env }: Invocation
+): (text: string) => string {
+  const { commands, aliases = {} } = program
+  const names = [...commands.map(({ name }) => name), ...Object.keys(aliases)]
+  const choices = names.toSorted((a, b) => b.length - a.length).join('|')
+  const pattern = `\\b${program.name} (${choices})(?![\\w-])(?! --home (?!DIR))(?: --home DIR)?`
+  const networkFlags = (name: string | undefined): readonly string[] => {
+    const command = commands.find((one) => one.name === (aliases[name ?? '']?.[0] ?? name))
+    const flags = Object.entries(command?.flags ?? {})
+    return flags.flatMap(([flag, { section }]) => (section === 'Network' ? [flag] : []))
+  }
+  const words = ` ${withoutFlags(argv, ['--home', '--config']).join(' ')}`
+  const current = new RegExp(` (${choices})(?= |$)`).exec(words)?.[1]
+  const prefix = env['npm_command'] === 'exec' ? 'npx ' : ''
+  return (text) =>
+    text.replaceAll(new RegExp(pattern, 'g'), (match: string, name: string, index: number) => {
+      if (namesOthers.test(text.slice(0, index).split(/[;\n]/).at(-1) ?? '')) return match
+      const shared = networkFlags(name).filter((flag) => networkFlags(current).includes(flag))
+      return `${prefix}${program.name} ${name}${repeatFlags(argv, [...homeFlagNames, ...shared])}`
+    })
+}
+
+/** Returns the given flags of `argv` as shell text, such as ` --home /srv/demo`, or "". */
+function repeatFlags(argv: readonly string[], names: readonly string[]): string {
+  const end = argv.indexOf('--')
+  const args = end < 0 ? argv : argv.slice(0, end)
+  const found = names.flatMap((name) =>
+    args.flatMap((arg, index) => {
+      const flag = `--${name}`
+      if (arg.startsWith(`${flag}=`)) return [flag, arg.slice(flag.length + 1)]
+      return arg === flag ? args.slice(index, index + 2) : []
+    })
+  )
+  return found.length === 0 ? '' : ` ${shellJoin(found)}`
 }
 
 /** Removes the given flags and their values from `args`. */

@@ -26,8 +26,8 @@ export interface OutputOptions {
   readonly verbose: boolean
   /** False with `--no-progress`. */
   readonly progress: boolean
-  /** Adds the current home flags to the commands in a hint. */
-  readonly addHomeFlags?: (text: string) => string
+  /** Adds this invocation's home and network flags to the commands in a text. */
+  readonly completeHints?: (text: string) => string
 }
 
 /** The last line of every `--json` command. */
@@ -73,14 +73,14 @@ export class Output {
   note(text: string): void {
     if (this.options.quiet || this.options.json) return
     this.clear()
-    this.#err.write(`${text}\n`)
+    this.#err.write(`${this.completeHints(text)}\n`)
   }
 
   /** Prints to stderr even with `--quiet`, and adds a `warning` line with `--json`. */
   warn(text: string): void {
     this.clear()
     if (this.options.json) this.#out.write(`${stringify({ tag: 'warning', data: { text } })}\n`)
-    this.#err.write(`${this.options.program}: warning: ${text}\n`)
+    this.#err.write(`${this.options.program}: warning: ${this.completeHints(text)}\n`)
   }
 
   /** Details for `--verbose`. */
@@ -135,18 +135,18 @@ export class Output {
     return this.options.long ? toZ32(bytes) : toShortZ32(bytes)
   }
 
-  /** Adds the current home flags to the commands in `text`. */
-  withHomeFlags(text: string): string {
-    return this.options.addHomeFlags?.(text) ?? text
+  /** Makes the commands in a result work when pasted. Notes, warnings and errors need no call. */
+  completeHints(text: string): string {
+    return this.options.completeHints?.(text) ?? text
   }
 
   /** Ends the command: the error and its hint on stderr, and the `final` line with `--json`. */
   end(result: FinalResult): void {
     this.clear()
-    const final = { ...result, hint: result.hint === null ? null : this.withHomeFlags(result.hint) }
+    const final = { ...result, hint: result.hint === null ? null : this.completeHints(result.hint) }
     const { program, json } = this.options
     if (final.code !== null && final.message !== '') {
-      this.#err.write(`${program}: error: ${final.message}\n`)
+      this.#err.write(`${program}: error: ${this.completeHints(final.message)}\n`)
       if (final.hint !== null) this.#err.write(`${program}: hint: ${final.hint}\n`)
     }
     if (json) this.#out.write(`${stringify({ tag: 'final', ...final })}\n`)

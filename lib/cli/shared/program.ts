@@ -4,7 +4,7 @@ import { errorStack, errorMessage, OtaError, isOtaError } from '../../base/error
 import { COMMON_FLAGS } from './flag-spec.ts'
 import { parseFlags, type Flags } from './flags.ts'
 import { commandPage, overviewPage, type CommandHelp } from './help.ts'
-import { insertHomeFlags, formatHomeFlags } from './command-hints.ts'
+import { createHintCompleter } from './command-hints.ts'
 import { wrapHelp } from './wrap-help.ts'
 import { Output, type FinalResult, type OutputStream, type OutputValue } from './output.ts'
 import { askSecret, askConfirmation, type InputStream } from './prompt.ts'
@@ -74,8 +74,6 @@ export interface Program {
   readonly commands: readonly Command[]
   /** Maps an alias such as `rollout status` to the arguments it expands to. */
   readonly aliases?: Readonly<Record<string, readonly string[]>>
-  /** Whether hints repeat the `--home` and `--config` of the invocation. */
-  readonly hasHomes?: boolean
 }
 
 /** The `version` command of a program. */
@@ -261,11 +259,9 @@ function createOutput(program: Program, terminal: Terminal): Output {
   const end = terminal.argv.indexOf('--')
   const words = end < 0 ? terminal.argv : terminal.argv.slice(0, end)
   const has = (...names: readonly string[]): boolean => names.some((name) => words.includes(name))
-  const homeFlags = program.hasHomes === true ? formatHomeFlags(terminal.argv) : ''
-  const names = program.commands.map(({ name }) => name)
   return new Output(terminal.stdout, terminal.stderr, {
     program: program.name,
-    addHomeFlags: (text) => insertHomeFlags(text, { program: program.name, names, homeFlags }),
+    completeHints: createHintCompleter(program, terminal),
     json: has('--json'),
     long: has('--long'),
     quiet: has('-q', '--quiet'),

@@ -132,7 +132,7 @@ function checkPeers({ peers: count, mirrors = [] }: NodeStatus, { config }: Netw
     const remedy = 'import releases from a file: ota-node import FILE'
     return finding('peers', 'warn', 'no peers connected, and none configured', remedy)
   }
-  const remedy = 'allow outbound UDP, or specify a peer: --peers HOST:PORT#KEY'
+  const remedy = 'allow outbound UDP, or give the node a peer: ota-node run --peers HOST:PORT#KEY'
   return finding('peers', 'fail', 'no peers connected', remedy)
 }
 
@@ -159,7 +159,7 @@ function checkSlot({ slot: view, cloned }: NodeStatus): Finding {
   const name = `slot ${view.slot} of its invite`
   if (view.state === 'held') return finding('slot', 'ok', `${name} is held only by this node`)
   if (view.state === 'doubled') {
-    const remedy = 'stop each of the two nodes and run: ota-node reset-identity --keep-key --slot N'
+    const remedy = 'stop both nodes and run on each: ota-node reset-identity --keep-key --slot N'
     return finding('slot', 'fail', `${name} is claimed by another node too`, remedy)
   }
   const state = view.state === 'refused' ? 'fail' : 'warn'

@@ -8,6 +8,7 @@ import type { PoolSeat } from '../membership/pool-seat.ts'
 export interface CensusRecord {
   readonly key: Bytes
   readonly census: Census
+  readonly signedMs: number
 }
 
 /** A sampled node's record and weight. */
@@ -41,6 +42,8 @@ export interface FleetSummary {
   readonly errorNodes: number
   /** The size in the preceding hours, or 0 if unknown. */
   readonly before: number
+  /** When the oldest record of the sample was signed. Omitted by older daemons. */
+  readonly asOfMs?: number
   /** Sample size. */
   readonly sampled: number
   readonly versions: readonly FleetGroup[]
@@ -73,7 +76,9 @@ export function summariseFleet(
   seatOf: (key: Bytes) => PoolSeat | null
 ): FleetSummary {
   const sample = records.map(({ key, census }) => ({ census, weight: seatOf(key)?.weight ?? 1 }))
-  return summariseSample(sample, size)
+  const summary = summariseSample(sample, size)
+  if (records.length === 0) return summary
+  return { ...summary, asOfMs: Math.min(...records.map(({ signedMs }) => signedMs)) }
 }
 
 /** Computes shares from a sample. The error is zero if the sample covers the whole fleet. */

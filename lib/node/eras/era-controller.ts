@@ -117,6 +117,7 @@ export class EraController {
         supported: running === null ? null : this.#isSupported(plan.name, running),
         sharePpm: share.ppm,
         voices: share.reporters,
+        ...(share.reporters > 0 && { asOfMs: signals.asOfMs }),
         needPpm: plan.thresholdPpm
       }
     })

@@ -30,5 +30,6 @@ export function queuedView(snapshot: NodeSnapshot): QueuedView | null {
   const release = toZ32(known.id)
   // The operator applied it out of turn.
   if ([state.pointer?.release, state.op?.release].includes(release)) return null
-  return { release, label: known.body.label, text }
+  const live = decision?.view.release ?? null
+  return { release, label: known.body.label, text, ...(live !== null && { behind: toZ32(live) }) }
 }

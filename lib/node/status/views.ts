@@ -130,6 +130,8 @@ export interface EraView {
   /** Weighted share of the fleet that supports it. `voices` counts the reporting nodes. */
   readonly sharePpm: number
   readonly voices: number
+  /** When the oldest of their reports was signed. Omitted by older daemons. */
+  readonly asOfMs?: number | undefined
   /** The share required for activation; 0 if forced. */
   readonly needPpm: number
 }
@@ -223,6 +225,8 @@ export interface QueuedView {
   readonly label: string
   /** Describes the blocking rollout and the minimum wait. */
   readonly text: string
+  /** The release of that rollout. Omitted by older daemons. */
+  readonly behind?: string
 }
 
 export interface WhyView {

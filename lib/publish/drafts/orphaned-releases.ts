@@ -59,10 +59,10 @@ export function checkNoOrphans(
   const orphaned = findOrphans(trustState, next, carryover)
   if (orphaned.length === 0) return
   const names = orphaned.map(({ release }) => nameOfRelease(release)).join(', ')
-  const instructions = orphaned.map((orphan) => signingHint(next, orphan)).join('; ')
-  const first = toShortZ32(orphaned[0]?.release.id ?? new Uint8Array(32))
+  const instructions = orphaned.map((orphan) => `have ${signingHint(next, orphan)}`).join('; ')
+  const drops = orphaned.map(({ release }) => `--drop ${toShortZ32(release.id)}`).join(' ')
   throw new OtaError('ORPHANS_RELEASE', `trust ${next.version} leaves ${names} without quorum`, {
-    hint: `have ${instructions}; add their answers to this commit, or abandon the release with --drop ${first}`,
+    hint: `${instructions}; add their answers to this commit, or abandon the release with ${drops}`,
     facts: {
       releases: orphaned.length,
       ids: orphaned.map(({ release }) => toZ32(release.id)).join(' ')
@@ -126,7 +126,7 @@ function inUse(trustState: TrustState, channel: string): readonly KnownRelease[]
   return last < 0 ? admitted : admitted.slice(0, last + 2)
 }
 
-/** Formats a hint such as `c or d run: ota-publish sign cque4cxk`. */
+/** Formats `c or d run: ota-publish sign cque4cxk.req`. Their homes may not have the release. */
 function signingHint(next: Trust, { release, count }: Orphan): string {
   const missing = roleMembers(next, 'release').filter((member) => !count.signers.includes(member))
   const names = missing.map(({ label }: Member) => label).toSorted()
@@ -134,7 +134,7 @@ function signingHint(next: Trust, { release, count }: Orphan): string {
   const all = needed >= names.length
   const signers =
     all || needed === 1 ? names.join(all ? ' and ' : ' or ') : `${needed} of ${names.join(', ')}`
-  return `${signers} run: ota-publish sign ${toShortZ32(release.id)}`
+  return `${signers} run: ota-publish sign ${toShortZ32(release.id)}.req`
 }
 
 function nameOfRelease({ id, body }: KnownRelease): string {

@@ -63,7 +63,9 @@ export function checkBrakeLimits(
     throw new OtaError(
       'CONTROL_OUT_OF_BOUNDS',
       `this key already has a brake on release ${toShortZ32(release.id)}, for ${remaining} more`,
-      { hint: 'only one brake at a time; a longer stop needs a quorum: ota-publish pause' }
+      {
+        hint: `only one brake at a time; a longer stop needs a quorum: ota-publish pause ${toShortZ32(release.id)}`
+      }
     )
   }
   const { epoch } = release.body
@@ -73,7 +75,7 @@ export function checkBrakeLimits(
     'CONTROL_OUT_OF_BOUNDS',
     `this key has braked ${used} times in epoch ${epoch}, the maximum for one key`,
     {
-      hint: 'use another brake key, or a quorum: ota-publish pause',
+      hint: `use another brake key, or a quorum: ota-publish pause ${toShortZ32(release.id)}`,
       facts: { have: used, max: PER_EPOCH }
     }
   )

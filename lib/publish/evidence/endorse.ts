@@ -21,7 +21,7 @@ export function requireEndorser({ id, body }: KnownRelease): Endorser {
   const endorser = endorserOf(body.policy.ext)
   if (typeof endorser !== 'string') return endorser
   throw new OtaError('NOTHING_TO_DO', `release ${toShortZ32(id)} requires no endorsement`, {
-    hint: 'the endorser is set in the release policy: see ota-publish show'
+    hint: `the endorser is set in the release's plan: see ota-publish review ${toShortZ32(id)}`
   })
 }
 

@@ -173,9 +173,9 @@ async function validateCommit(
     checkNoOrphans(trustState, draft.body.trust, carryover)
     warnEndedReleases(operation, trustState, draft.body.trust)
     for (const { id, body } of lapsingEras(trustState, draft.body.trust)) {
-      const remedy = 'its new signers run: ota-publish sign'
+      const name = operation.out.id(id)
       operation.out.warn(
-        `era "${escapeText(body.name)}" loses its quorum; ${remedy} ${operation.out.id(id)}`
+        `era "${escapeText(body.name)}" loses its quorum; write its request: ota-publish show ${name} -o ${name}.req; its new signers run: ota-publish sign ${name}.req`
       )
     }
   }

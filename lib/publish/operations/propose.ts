@@ -1,12 +1,12 @@
 /** Drafts a release from packs, a plan and the state of the home. */
 import type { Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
-import { formatDuration } from '../../base/quantities.ts'
+import { formatAge, formatDuration } from '../../base/quantities.ts'
 import { SECOND } from '../../base/units.ts'
 import type { PublisherContext } from '../context.ts'
 import { proposeRelease, type Proposal } from '../drafts/release.ts'
 import { draftName, type Draft } from '../drafts/request.ts'
-import { estimateFleetSize } from '../fleet-size.ts'
+import { estimateFleetSize, type FleetSize } from '../fleet-size.ts'
 import { refuseOtherApp } from '../guards/app-name.ts'
 import { refuseForeignBinary } from '../guards/foreign-binary.ts'
 import { highestSigned } from '../keys/signing-journal.ts'
@@ -68,10 +68,13 @@ export async function draftRelease(
   trustState: TrustState,
   request: DraftRequest
 ): Promise<ProposedRelease> {
-  const { nodes, warning } =
-    request.nodes === null
-      ? await estimateFleetSize(publisher, trustState)
-      : { nodes: request.nodes, warning: null }
+  const {
+    nodes,
+    warning,
+    ageMs = 0
+  }: FleetSize = request.nodes === null
+    ? await estimateFleetSize(publisher, trustState)
+    : { nodes: request.nodes, warning: null }
   const draft = proposeRelease(trustState, await toProposal(publisher, trustState, request, nodes))
   const release = releaseOf(draft)
   // A rollback returns to files that the channel has carried.
@@ -85,6 +88,8 @@ export async function draftRelease(
   if (request.plan !== 'fast') warnShortBakes(operation, policy)
   // A plan file may set its own fleet size.
   if (warning !== null && policy.plan.nodes === nodes) operation.out.warn(warning)
+  if (ageMs > 0 && policy.plan.nodes === nodes)
+    operation.out.note(`the plan uses the fleet size as of ${formatAge(ageMs)}`)
   warnEarlyEnd(operation, policy, publisher.clock.wallMs())
   warnOfExpiry(operation, publisher, trustState)
   return { draft, release, nodes }

@@ -52,7 +52,7 @@ export function draftVote(
   }
   if (rollout.policy.approvals.votesNeedPpm === 0) {
     throw new OtaError('NOTHING_TO_DO', `${releaseName} does not require a vote`, {
-      hint: 'to skip it on this node only: ota-node skip'
+      hint: `to skip it on this node only: ota-node skip ${toShortZ32(release)}`
     })
   }
   const seat = pool.seatOf(nodeKey)

@@ -30,6 +30,8 @@ export interface EraReports {
   readonly hours: readonly (readonly EraReport[])[]
   /** Estimated fleet size. A census with fewer reports is treated as a sample. */
   readonly nodes: number
+  /** When the oldest report of `now` was signed. */
+  readonly asOfMs?: number
 }
 
 export interface Readiness {
@@ -47,7 +49,8 @@ export function collectEraReports(
   const { now, hours, nodes } = pool.eraCensus(nowMs)
   const reports = (members: readonly CensusMember[]): readonly EraReport[] =>
     members.map(({ key, eraBits }) => ({ bits: eraBits, weight: pool.seatOf(key)?.weight ?? 1 }))
-  return { now: reports(now), hours: hours.map(reports), nodes }
+  const asOfMs = now.reduce((oldest, { signedMs }) => Math.min(oldest, signedMs), nowMs)
+  return { now: reports(now), hours: hours.map(reports), nodes, asOfMs }
 }
 
 /** The z-score of a one-sided 99 % confidence bound. */

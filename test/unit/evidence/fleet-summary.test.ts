@@ -1,7 +1,11 @@
 import test from 'brittle'
 import { alloc, fromHex } from '../../../lib/base/bytes.ts'
 import { censusMax } from '../../../lib/evidence/census/census-set.ts'
-import { summariseSample, type SampledNode } from '../../../lib/evidence/census/fleet-summary.ts'
+import {
+  summariseFleet,
+  summariseSample,
+  type SampledNode
+} from '../../../lib/evidence/census/fleet-summary.ts'
 import { formatFleet } from '../../../lib/cli/node/views/fleet-versions.ts'
 import { labelFleet } from '../../../lib/daemon/status/fleet-versions.ts'
 import { SeededRandom } from '../../../lib/sim/random.ts'
@@ -70,6 +74,13 @@ test('a sample reports a margin of error with 95 % confidence', (t) => {
   }
   t.ok(count >= 0.9 * rounds && count < rounds, `by count ${count} of ${rounds}`)
   t.ok(weight >= 0.9 * rounds && weight < rounds, `by weight ${weight} of ${rounds}`)
+})
+
+test('the summary is as old as its oldest record', (t) => {
+  const records = [600_000, 60_000].map((signedMs) => ({ ...node(old, {}), key: old, signedMs }))
+  const fleet = summariseFleet(records, { nodes: 2, before: 0 }, () => null)
+  const lines = formatFleet(labelFleet(fleet, emptyTrustState(alloc(32))), 780_000)
+  t.ok(lines.at(-1)?.startsWith('as of 12 min ago'))
 })
 
 test('no estimate without a census', (t) => {

@@ -13,7 +13,8 @@ import type { NodeWhy } from '../views/why.ts'
 export async function status(context: CommandContext): Promise<CommandResult> {
   const view = await callDaemon(await controlSocket(context), { method: 'GET', path: '/status' })
   const nodeStatus = view as NodeStatus
-  context.out.result('status', view as OutputValue, formatStatus(nodeStatus, Date.now()))
+  const lines = formatStatus(nodeStatus, Date.now())
+  context.out.result('status', view as OutputValue, context.out.completeHints(lines.join('\n')))
   const { worst } = nodeStatus
   if (worst === null) return { data: view as OutputValue }
   return { data: view as OutputValue, code: worst, message: describeAlarm(worst) }
@@ -27,8 +28,8 @@ export async function why(context: CommandContext): Promise<CommandResult> {
   const view = await callDaemon(await controlSocket(context), { method: 'GET', path })
   const { hint } = view as NodeWhy
   const lines = formatWhy(view as NodeWhy, context.out.options)
-  const hintLines = hint === undefined ? [] : [context.out.withHomeFlags(hint)]
-  context.out.result('why', view as OutputValue, [...lines, ...hintLines])
+  const text = [...lines, ...(hint === undefined ? [] : [hint])].join('\n')
+  context.out.result('why', view as OutputValue, context.out.completeHints(text))
   return { data: view as OutputValue }
 }
 
@@ -41,6 +42,6 @@ export async function sendCommand(
   const request = { method: 'POST', path: `/command/${encodeURIComponent(name)}`, args } as const
   const response = await callDaemon(await controlSocket(context), request)
   const { message } = response as { readonly message: string }
-  context.out.result(name, response as OutputValue, escapeText(message))
+  context.out.result(name, response as OutputValue, context.out.completeHints(escapeText(message)))
   return { data: response as OutputValue }
 }

@@ -11,7 +11,7 @@ export async function run(context: CommandContext): Promise<CommandResult> {
     ? packages
     : [...(await (await import('./doctor-checks.ts')).runChecks(context)), ...packages]
   for (const finding of findings) {
-    const next = finding.next === null ? null : context.out.withHomeFlags(finding.next)
+    const next = finding.next === null ? null : context.out.completeHints(finding.next)
     context.out.result('finding', { ...finding, next }, formatFinding({ ...finding, next }))
   }
   const countByState = (state: Finding['state']): number =>

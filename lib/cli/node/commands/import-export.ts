@@ -47,7 +47,7 @@ export async function importFile(context: CommandContext): Promise<CommandResult
   const next = isOffline
     ? 'it takes effect at the next start: ota-node run'
     : 'see what happens next: ota-node why'
-  if (isNew) out.note(out.withHomeFlags(next))
+  if (isNew) out.note(next)
   return { data }
 }
 

@@ -38,7 +38,7 @@ export async function run(context: CommandContext): Promise<CommandResult> {
     context.out.result(
       'join',
       data,
-      `joined ${short} already; start with: ${runCommandLine(context)}`
+      `joined ${short} already; start with: ${context.out.completeHints('ota-node run')}`
     )
     return { data }
   }
@@ -54,12 +54,12 @@ export async function run(context: CommandContext): Promise<CommandResult> {
   if (context.home !== null) await createHome(resolve(context.home))
   await disk.makeFolder(resolve(file, '..'))
   await disk.writeDurable(file, fromText(`${lines.join('\n')}\n`))
-  context.out.result('join', data, `joined ${short}; start with: ${runCommandLine(context)}`)
+  context.out.result(
+    'join',
+    data,
+    `joined ${short}; start with: ${context.out.completeHints('ota-node run')}`
+  )
   return { data }
-}
-
-function runCommandLine({ home }: CommandContext): string {
-  return home === null ? 'ota-node run' : `ota-node run --home ${home}`
 }
 
 async function parseRequest(context: CommandContext, disk: Disk): Promise<JoinRequest> {

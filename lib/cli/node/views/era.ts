@@ -1,11 +1,11 @@
 import type { EraView } from '../../../node/status/views.ts'
 import { pluralize, escapeText } from '../../../base/format-text.ts'
 import { formatTime } from '../../../host/system/date-time.ts'
-import { formatDuration, formatShare } from '../../../base/quantities.ts'
+import { formatAge, formatDuration, formatShare } from '../../../base/quantities.ts'
 
 /** Formats an era for `status`: its phase, and local and fleet support. */
 export function formatEra(view: EraView, nowMs: number): string {
-  const { name, phase, supported, sharePpm, voices } = view
+  const { name, phase, supported, sharePpm, voices, asOfMs } = view
   const phaseText = formatPhase(view, nowMs)
   if (phase === 'active') {
     const next = 'the next release may drop the old behaviour'
@@ -14,7 +14,8 @@ export function formatEra(view: EraView, nowMs: number): string {
   if (inactivePhases.has(phase)) return `${escapeText(name)} ${phaseText}`
   const localSupport =
     supported === null ? 'no release is running' : supported ? 'supported' : notSupported
-  const fleet = `${formatShare(sharePpm)} of ${pluralize(voices, 'node')} support it`
+  const age = asOfMs === undefined ? '' : `, as of ${formatAge(nowMs - asOfMs)}`
+  const fleet = `${formatShare(sharePpm)} of ${pluralize(voices, 'node')} support it${age}`
   return `${escapeText(name)} ${phaseText}; ${localSupport}; ${fleet}`
 }
 

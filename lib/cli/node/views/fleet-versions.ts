@@ -1,10 +1,11 @@
 import type { Share } from '../../../evidence/census/fleet-summary.ts'
 import { pluralize, escapeText, formatTable } from '../../../base/format-text.ts'
+import { formatAge } from '../../../base/quantities.ts'
 import type { FleetView, LabelledShare } from '../../../daemon/status/fleet-versions.ts'
 
 /** Formats the output of `ota-node versions`. */
-export function formatFleet(view: FleetView): readonly string[] {
-  const { nodes, errorNodes, sampled, before } = view
+export function formatFleet(view: FleetView, nowMs = Date.now()): readonly string[] {
+  const { nodes, errorNodes, sampled, before, asOfMs } = view
   if (sampled === 0) return ['no census yet: nodes report their version once an hour']
   const size = errorNodes === 0 ? pluralize(nodes, 'node') : `${nodes} ± ${errorNodes} nodes`
   const earlier = before === 0 ? '' : `, ${before} in the hours before`
@@ -17,7 +18,12 @@ export function formatFleet(view: FleetView): readonly string[] {
     ...sectionRows('waits', view.waits)
   ]
   const head = ['', '', 'nodes', 'by weight']
-  return [`${size}, ${method}${earlier}`, ...formatTable([head, ...rows])]
+  const age = asOfMs === undefined ? 'up to 2 h ago' : formatAge(nowMs - asOfMs)
+  return [
+    `${size}, ${method}${earlier}`,
+    ...formatTable([head, ...rows]),
+    `as of ${age}: nodes report hourly; publishers see the current state with: ota-publish nodes`
+  ]
 }
 
 function sectionRows(

@@ -2,6 +2,10 @@ import type { QueuedView } from '../../../node/status/views.ts'
 import { escapeText } from '../../../base/format-text.ts'
 
 /** Formats a release that is waiting for another rollout to finish. */
-export function formatQueuedRelease({ release, label, text }: QueuedView): string {
-  return `${escapeText(label)}  ${release.slice(0, 8)}  ${escapeText(text)}`
+export function formatQueuedRelease({ release, label, text, behind }: QueuedView): string {
+  const skip =
+    behind === undefined
+      ? ''
+      : `; publishers skip the queue with --supersedes ${behind.slice(0, 8)}`
+  return `${escapeText(label)}  ${release.slice(0, 8)}  ${escapeText(text)}${skip}`
 }

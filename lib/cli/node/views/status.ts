@@ -54,13 +54,7 @@ export function formatStatus(view: NodeStatus, nowMs: number): readonly string[]
   }
   if (view.machine !== undefined) rows.push(...deploymentRows(view.machine))
   if (view.self) rows.push(...selfUpdateRows(view.self))
-  if (view.rollout !== null) {
-    const { label, phase, aborted, treated, good, failed, controls, reasons } = view.rollout
-    const counts = `${treated} treated, ${good} good, ${failed} failed, ${controls} controls`
-    rows.push(['rollout', `${escapeText(label)} ${aborted ? 'aborted' : phase}: ${counts}`])
-    for (const reason of reasons) rows.push(['', escapeText(reason)])
-    rows.push(...approvalRows(view.rollout))
-  }
+  rows.push(...rolloutRows(view))
   for (const [index, text] of (view.analysis?.text.split('; ') ?? []).entries()) {
     rows.push([index === 0 ? 'analysis' : '', escapeText(text)])
   }
@@ -90,6 +84,18 @@ export function formatStatus(view: NodeStatus, nowMs: number): readonly string[]
   const codes = new Set([...view.alarms, ...(view.worst === null ? [] : [view.worst])])
   for (const code of codes) rows.push(['alarm', `${code}: ${describeAlarm(code)}`])
   return formatTable([...rows, ...failureRows(view.failures)])
+}
+
+function rolloutRows({ rollout, peers }: StatusView): (readonly [string, string])[] {
+  if (rollout === null) return []
+  const { label, phase, aborted, treated, good, failed, controls, reasons } = rollout
+  const counts = `${treated} treated, ${good} good, ${failed} failed, ${controls} controls`
+  const age = peers === 0 ? ['these counts date from the last connection to a peer'] : []
+  return [
+    ['rollout', `${escapeText(label)} ${aborted ? 'aborted' : phase}: ${counts}`],
+    ...[...reasons, ...age].map((text) => ['', escapeText(text)] as const),
+    ...approvalRows(rollout)
+  ]
 }
 
 function undoText({ release, why, atMs }: UndoView, nowMs: number): string {

@@ -18,7 +18,7 @@ import {
 import { eraPlans, type EraDate } from '../../../rollout/eras/plans.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { escapeText, formatTable } from '../../../base/format-text.ts'
-import { parseDuration, parseShare } from '../../../base/quantities.ts'
+import { formatAge, parseDuration, parseShare } from '../../../base/quantities.ts'
 import { parseDateTime } from '../../../host/system/date-time.ts'
 import { requireAuthority } from '../../../publish/trust-store.ts'
 import { createPublisherContext, writeLine, wroteMessage } from '../io.ts'
@@ -89,6 +89,8 @@ export async function eraShow(context: CommandContext): Promise<CommandResult> {
     return eraRow(plan, readiness, nowMs)
   })
   if (!out.options.json) for (const line of formatTable(rows)) out.result('era', {}, line)
+  if (reports.now.length > 0)
+    out.note(`support as of ${formatAge(nowMs - (reports.asOfMs ?? nowMs))}`)
   return { data: { eras: plans.length } }
 }
 

@@ -10,6 +10,7 @@ import { removeWorkspace, type BuildWorkspace } from '../../../builder/workspace
 import type { PublisherContext } from '../../../publish/context.ts'
 import { cachedBundle, requireJail, packSource } from '../../../publish/source-core.ts'
 import { encodeSourceFile, cacheSource } from '../../../publish/source-cache.ts'
+import { unreproducibleError } from '../../../publish/unreproducible.ts'
 import { withWorkFolder } from '../../../publish/work-folder.ts'
 import type { Artifact, Source } from '../../../records/authority/release.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
@@ -201,7 +202,8 @@ async function buildInto(
   }
   context.out.progress('building again', source.commit)
   const second = { disk: publisher.disk, jail, folder: `${work}/second`, signal }
-  await buildRelease(second, { source, bundle, artifact, into: absolute(into) })
+  const mismatch = (built: Pack): OtaError => unreproducibleError(pack, built, platform)
+  await buildRelease(second, { source, bundle, artifact, into: absolute(into), mismatch })
   return { into, treeDigest }
 }
 

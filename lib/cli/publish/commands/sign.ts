@@ -105,7 +105,7 @@ function reportSignature(
   out.warn(
     `"${info.label}" is not eligible under trust ${version}: it counts once a trust lists it`
   )
-  out.note(`pass ${path} when committing that trust: ota-publish trust commit REQ SIG... ${path}`)
+  out.note(`have its committer add ${path}: ota-publish trust commit REQ SIG... ${path}`)
 }
 
 /** `verify`: lists present and missing signatures. Exits 10 without a quorum. */

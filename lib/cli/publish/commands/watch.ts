@@ -113,7 +113,7 @@ class StatusPrinter {
     const text = [list.peers > 0, ...lines.flat()].join('\n')
     const next = rows
       .filter(isOpenHalt)
-      .map((row) => out.withHomeFlags(`next: ${abortCommand(row)}`))
+      .map((row) => out.completeHints(`next: ${abortCommand(row)}`))
     const live = [...lines.flat(), ...next, coverageLine(coverage)]
     if (!this.#context.flags.has('once') && out.status(live)) this.#live = live
     else if (text !== this.#rows) {

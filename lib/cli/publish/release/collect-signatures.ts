@@ -6,7 +6,7 @@ import { writeLine } from '../io.ts'
 import { Passphrases, openKey } from '../open-key.ts'
 import { tallyData } from '../output/tally.ts'
 import { showReview } from '../review/show-review.ts'
-import { formatHomeFlags } from '../../shared/command-hints.ts'
+import { shellJoin } from '../../shared/command-hints.ts'
 import type { CommandContext } from '../../shared/program.ts'
 import type { PublisherContext } from '../../../publish/context.ts'
 import {
@@ -126,11 +126,10 @@ async function requestSignatures(
   const { have, need } = tallyData(draft, count)
   const isShort = have < need
   const who = missing.join(isShort && need - have < missing.length ? ' or ' : ' and ')
-  const home = formatHomeFlags(context.terminal.argv)
   context.out.result('request', { ...tallyData(draft, count), request: path, missing }, [
     `wrote ${path}: send it to ${who}`,
-    `  they run:      ota-publish sign ${basename(path)}`,
-    `  you then run:  ota-publish release ${path} SIG... ${home.trim()}`.trimEnd()
+    `  they run:      ota-publish sign ${shellJoin([basename(path)])}`,
+    context.out.completeHints(`  you then run:  ota-publish release ${shellJoin([path])} SIG...`)
   ])
   const state = isShort ? `has ${have} of ${need} signatures` : `lacks the draw value of ${who}`
   return new OtaError(

@@ -1,35 +1,58 @@
 import { PPM } from '../../../base/units.ts'
 import { ballotOf, endorserOf } from '../../../records/authority/approval-extensions.ts'
 import type { Release } from '../../../records/authority/release.ts'
+import type { ReleaseReview } from '../../../publish/review.ts'
+import { detail, main, warning, type Row } from './rows.ts'
 import type { Output } from '../../shared/output.ts'
 import { pluralize, escapeText } from '../../../base/format-text.ts'
 import { formatTime } from '../../../host/system/date-time.ts'
 import { formatDuration } from '../../../base/quantities.ts'
 
-/** Describes the shadow runs, votes and endorsement a release requires. */
-export function approvalLines(out: Output, { policy, head }: Release): readonly string[] {
-  return [shadowLine(policy), ...voteLines({ policy, head }), ...endorseLines(out, policy.ext)]
+/** Describes the shadow runs, attestations, votes, endorsement and draw a release requires. */
+export function approvalRows(out: Output, review: ReleaseReview): readonly Row[] {
+  const { release, attest, drawers, canDraw } = review
+  const { policy } = release
+  const organisations = pluralize(attest ?? policy.approvals.attest, 'organisation')
+  const { daemon } = policy.targeting.requires
+  const needs = [
+    ...(daemon === ''
+      ? []
+      : [`Upswell ${escapeText(daemon)} or newer; older nodes keep their release`]),
+    ...((attest ?? policy.approvals.attest) > 0 ? [`attestations from ${organisations}`] : []),
+    ...voteLines(release),
+    ...endorseLines(out, policy.ext)
+  ]
+  const steerable = 'order can be steered by the drafter: no drawer is named'
+  const drawn = `drawn by ${drawers.map(escapeText).join(', ')}: draw ${release.drawNumber}`
+  return [
+    detail('shadow', shadowLine(policy)),
+    ...needs.map((text, i) => main(i === 0 ? 'needs' : '', text)),
+    ...(drawers.length > 0 ? [main('order', drawn)] : []),
+    ...(drawers.length > 0
+      ? []
+      : [canDraw ? warning(steerable) : detail('order', 'no drawer is named')])
+  ]
 }
 
 function shadowLine({ approvals, plan }: Release['policy']): string {
   const { shadow, minShadows, shadowFailuresToHalt, shadowWaitMs } = approvals
-  if (shadow === 'off') return 'shadow first: no, nodes use their own setting'
+  if (shadow === 'off') return 'no, nodes use their own setting'
   if (plan.small) {
     return shadow === 'require'
-      ? 'shadow first: required on each node before it upgrades'
-      : 'shadow first: on each node before it upgrades, where supported'
+      ? 'required on each node before it upgrades'
+      : 'on each node before it upgrades, where supported'
   }
   const fallback =
     shadow === 'require'
       ? 'the rollout waits for at least one result'
       : `with no result after ${formatDuration(shadowWaitMs)}, a single node upgrades unchecked`
   const subject = `the first ${minShadows} capable nodes test it before any cutover`
-  return `shadow first: ${subject}; ${pluralize(shadowFailuresToHalt, 'failure')} halt it; ${fallback}`
+  return `${subject}; ${pluralize(shadowFailuresToHalt, 'failure')} halt it; ${fallback}`
 }
 
 function voteLines({ policy, head }: Pick<Release, 'policy' | 'head'>): readonly string[] {
   const { votesNeedPpm, votesAgainstPpm, votesWithinMs } = policy.approvals
-  if (votesNeedPpm === 0) return ['operator votes: not required']
+  if (votesNeedPpm === 0) return []
   const ballot = ballotOf(policy.ext)
   const { turnoutPpm, weight } =
     typeof ballot === 'string' ? { turnoutPpm: 0, weight: policy.plan.nodes } : ballot
@@ -37,7 +60,7 @@ function voteLines({ policy, head }: Pick<Release, 'policy' | 'head'>): readonly
   const veto =
     votesAgainstPpm === 0 ? '' : `; rejected if ${percent(votesAgainstPpm)} of ${weight} vote no`
   const until = formatTime(head.issuedMs + votesWithinMs)
-  return [`operator votes: needs ${percent(votesNeedPpm)} yes${turnout}${veto}; until ${until}`]
+  return [`operator votes: ${percent(votesNeedPpm)} yes${turnout}${veto}; until ${until}`]
 }
 
 function endorseLines(out: Output, ext: Release['ext']): readonly string[] {

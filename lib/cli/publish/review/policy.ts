@@ -9,7 +9,7 @@ const units: readonly (readonly [number, string])[] = [
   [SECOND, 's']
 ]
 
-/** Converts a policy change from milliseconds and ppm to plan-file units, without rounding. */
+/** Converts a change from milliseconds and ppm to plan-file units, without rounding. */
 export function formatPolicyChange({ path, from, to }: Difference): Difference {
   const [, name = path, unit = ''] = /^(.*?)(AtMs|Ms|Ppm)$/.exec(path) ?? []
   const format =

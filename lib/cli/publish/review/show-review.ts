@@ -14,7 +14,8 @@ import { createPublisherContext, resolveTree } from '../io.ts'
 import { thisPlatform } from '../../../publish/platform.ts'
 import { controlLines, revokeLines } from './control.ts'
 import { eraLines } from './era.ts'
-import { releaseData, releaseLines } from './release.ts'
+import { releaseData } from './release-data.ts'
+import { releaseLines } from './release.ts'
 import { trustChanges, trustLines } from './trust.ts'
 import type { SuspectedSecret } from '../../../publish/secrets.ts'
 import { warnOfSecrets } from '../output/secret-warnings.ts'
@@ -92,7 +93,7 @@ async function render(
       const subject = `release ${out.id(draft.id)} of ${name}, ${pluralize(files, 'file')}`
       return {
         data: releaseData(draft, review),
-        lines: releaseLines(out, draft, review),
+        lines: releaseLines(out, draft, review, publisher.clock.wallMs()),
         secrets: review.artifacts.flatMap(({ secrets }) => secrets ?? []),
         sentence: `${subject}, for everyone on "${release.channel}"`
       }

@@ -19,9 +19,8 @@ test('two of three signers create a network and publish a release', async (t) =>
   const review = await signers.run('b', 'review', 'r1.req', '--build', 'my-build')
   t.is(review.exit, 0)
   t.ok(/^digest of my-build \w{8} and core key \w{8} match the release\n/.test(review.stdout))
-  t.ok(/^ {2}\+ main\.js {2}21 B\n {2}\+ ota\.json {2}\d+ B$/m.test(review.stdout), 'every file')
-  t.ok(review.stdout.includes('hooks none  state none  egress none'))
-  t.ok(review.stdout.endsWith('order can be steered by the drafter: no drawer is named\n'))
+  t.ok(/^ +\+ main\.js {2}21 B\n +\+ ota\.json {2}\d+ B$/m.test(review.stdout), 'every file')
+  t.ok(/^runs +node main\.js/m.test(review.stdout))
 
   await signers.sign('b', 'r1.req', 'r1.b.sig', '--build', 'my-build')
   const belowQuorum = await signers.run('a', 'commit', 'r1.req', 'r1.b.sig', '--json')
@@ -57,7 +56,7 @@ test('two of three signers create a network and publish a release', async (t) =>
   const next = await signers.propose('r2.req')
   const secondReview = await signers.run('a', 'review', 'r2.req')
   t.ok(
-    secondReview.stdout.includes('files +0 -0 ~2'),
+    secondReview.stdout.includes('2 changed, of 2 files'),
     'files are compared with the previous release'
   )
   t.not(next, release)

@@ -38,7 +38,7 @@ test("a release cannot be committed without its drawer's value", async (t) => {
   t.is(unknown.exit, 2)
   await signers.propose('a', 'r1', '--draw', 'c')
   const review = await signers.run('b', 'review', 'file:r1.req')
-  t.ok(review.stdout.includes('order drawn by c: draw 0\n'), 'the drawer is shown by label')
+  t.ok(review.stdout.includes('order     drawn by c: draw 0\n'), 'the drawer is shown by label')
   const answers = await signers.sign('r1', 'a', 'b')
   t.is(await proofLength(answers[0]!), 0)
   const incomplete = await signers.run(

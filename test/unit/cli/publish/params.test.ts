@@ -37,9 +37,11 @@ test('a parameter release is validated and compared with the previous release', 
   await signers.must('a', 'propose', 'file:r2.pack', ...kind, 'file:r2.req')
   const { stdout } = await signers.run('a', 'review', 'file:r2.req')
   const lines = stdout.split('\n')
-  t.ok(lines.includes('parameters 1 value changed'))
-  t.ok(lines.includes('  rate: 50, was 20'))
-  t.ok(lines.includes('  these changes restart nothing'))
+  t.ok(lines.includes('params    rate: 50, was 20'))
+  t.ok(lines.includes('          these changes restart nothing'))
+  await signers.must('a', 'propose', 'file:r2.pack', '--kind', 'code', '-o', 'file:code.req')
+  const asCode = await signers.run('a', 'review', 'file:code.req')
+  t.ok(asCode.stdout.includes('these changes restart the whole app'))
   const review = await signers.must('a', 'review', 'file:r2.req')
   const [{ params }] = review['artifacts'] as [{ params: object }]
   t.alike(params, {
@@ -58,5 +60,5 @@ test('a parameter release is validated and compared with the previous release', 
   writeVersion(signers, '1.2.0', null)
   await signers.propose('a', 'r4')
   const noParams = await signers.run('a', 'review', 'file:r4.req')
-  t.ok(noParams.stdout.includes('parameters not set: existing nodes keep theirs'))
+  t.ok(noParams.stdout.includes('params    not set: existing nodes keep theirs'))
 })

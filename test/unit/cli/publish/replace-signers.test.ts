@@ -49,14 +49,15 @@ test('a whole quorum is replaced without invalidating the live release (S91)', a
   t.is(errorOf(orphans), `trust 2 leaves ${short} (stable) without quorum`)
   t.is(
     hintOf(orphans),
-    `have 2 of d, e, f run: ota-publish sign ${short}; add their answers to this commit, ` +
+    `have 2 of d, e, f run: ota-publish sign ${short}.req; add their answers to this commit, ` +
       `or abandon the release with --drop ${short}`
   )
   t.is(orphans.lines.at(-1)?.data['ids'], release)
 
-  // d has not joined. A request file is enough, and any home with the release can export one.
-  await signers.must('a', 'show', short, '-o', 'file:live.req')
-  const unjoined = await signers.run('d', 'sign', 'file:live.req', '-y', '-o', 'file:r1.d.sig')
+  // d has not joined, so the commit has written the request that its hint names.
+  const byId = await signers.run('d', 'sign', short)
+  t.ok(hintOf(byId).endsWith(`ota-publish show ${short} -o ${short}.req`))
+  const unjoined = await signers.run('d', 'sign', `file:${short}.req`, '-y', '-o', 'file:r1.d.sig')
   t.is(unjoined.exit, 0, errorOf(unjoined))
   t.ok(unjoined.stderr.includes('trust unknown here'))
   const partial = await signers.run('a', ...commit.slice(0, 3), 'file:r1.d.sig', ...commit.slice(3))

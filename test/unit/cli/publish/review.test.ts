@@ -1,6 +1,6 @@
 // Tests the review shown before signing, which is derived from the signed bytes.
 import test from 'brittle'
-import { chmodSync, cpSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { chmodSync, cpSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { InProcessSigners, useFastKeyDerivation } from '../../../support/cli/in-process-cli.ts'
 import { errorOf, hintOf } from '../../../support/cli/signers.ts'
 
@@ -44,32 +44,82 @@ test('review shows what changed since the last release: files, hooks, policy', a
     const found = lines.some((item) => (typeof line === 'string' ? item === line : line.test(item)))
     t.ok(found, String(line))
   }
-  has(`compared with release ${r1.slice(0, 8)}  epoch 1 seq 1  label "1.0.0"`)
-  has('files +1 -1 ~3')
-  has('  + link.js  link to main.js  0 B')
-  has('  - old.txt  14 B')
-  has('  ~ main.js  21 B, was 21 B')
-  has('  ~ run.sh  may be run  10 B, was 10 B, was a plain file')
-  has(/^ {2}~ ota\.json {2}\d+ B, was \d+ B$/)
-  has(/^hooks migrate: node up\.js, check: node check\.js {2}state snapshot, schema 2, from 1 2/)
-  has(/egress tcp:db\.example\.test:5432$/)
-  has(/^ota\.json \d+ values changed$/)
-  has('  network.expect: tcp:db.example.test:5432, was none')
-  has('  state.class: snapshot, was none')
-  has('environment MODE=new')
-  has(/^policy against the last release: \d+ values changed$/)
-  has('  plan.stages.0.share: 5%, was 100%')
-  has('  plan.stages.0.bake: 10m, was 15m')
-  has('attestations none needed')
-  has('order can be steered by the drafter: no drawer is named')
-  has('notes "[2Jall \\u{202e}good"')
+  has(new RegExp(`^release +\\w{8} "2.0.0" of app on stable, after ${r1.slice(0, 8)} "1.0.0"$`))
+  has('notes     "[2Jall \\u{202e}good"')
+  has(/^files +1 added, 1 removed, 3 changed, of 4 files /)
+  has('          + link.js  link to main.js')
+  has('          - old.txt  14 B')
+  has('          ~ run.sh  may be run, was a plain file, 10 B')
+  has(/^ +~ ota\.json {2}\d+ B, was \d+ B$/)
+  has('runs      node main.js, serving 127.0.0.1:8080')
+  has('hooks     migrate: node up.js')
+  has('          check: node check.js')
+  has('state     snapshot, schema 2, from 1 2, with a migration program')
+  has(/^download +.*\d+ B/)
+  has(/^plan +urgent: 3000 nodes in 5 stages/)
+  has('! ota.json network.expect: tcp:db.example.test:5432, was none')
+  has('! ota.json state.class: snapshot, was none')
+  has('! ota.json env.MODE: new, was none')
+  t.absent(stdout.includes('! plan'), 'a preset for a larger fleet is no warning')
+  const long = (await signers.run('a', 'review', 'file:r2.req', '--long')).stdout
+  for (const text of ['epoch 1 seq 2', 'urgent: true, was false', 'stages: 5% for 10 min, 10%']) {
+    t.ok(long.includes(text) && !stdout.includes(text), text)
+  }
   t.absent(stdout.includes('\u202e'), 'untrusted text is escaped (S87)')
   const json = await signers.must('a', 'review', 'file:r2.req')
   t.is(json['attest'], 0)
   t.is(String(json['last']), r1)
+  const paths = (json['policy'] as readonly { path: string }[]).map(({ path }) => path)
+  for (const path of [
+    'how.urgent',
+    'plan.stages.0.kT',
+    'plan.stages.1.who',
+    'who.requires.schemas'
+  ])
+    t.ok(paths.includes(path), `the JSON keeps ${path}`)
   const blind = ['file:r2.pack', '--kind', 'code', '-o', 'file:r3.req', '--dry-run']
   const guess = await signers.run('a', 'propose', ...blind)
   t.ok(guess.stderr.includes('the fleet has not been counted, and the plan is for 1 node'))
+})
+
+test('review is short, and warns of every plan setting that differs from a preset', async (t) => {
+  const signers = new InProcessSigners(await t.tmp())
+  await signers.createNetwork(['a', 'b'], '--root', '2', '--release', '2')
+  const review = async (name: string): Promise<readonly string[]> =>
+    (await signers.run('a', 'review', `file:${name}.req`)).stdout.trimEnd().split('\n')
+  const warnings = async (name: string) => (await review(name)).filter((line) => line[0] === '!')
+  signers.writeBuild('build', '1.0.0')
+  const plan = {
+    onHalt: 'stop',
+    analysis: { errors: { ratio: 900 } },
+    gate: { rho0: 3 },
+    windows: [{ days: 'sat', start: '02:00', length: '3h' }]
+  }
+  writeFileSync(signers.file('plan.json'), JSON.stringify(plan))
+  await release(signers, 'r1', '--plan', 'file:plan.json', '--nodes', '3')
+  t.alike(await warnings('r1'), [
+    '! plan gate.rho0: 3, instead of 1.2',
+    '! plan onHalt: stop, instead of undo',
+    '! plan analysis.errors.ratio: 900, instead of 1.5',
+    '! plan windows: sat 02:00 UTC for 3 h, instead of none'
+  ])
+
+  signers.writeBuild('build', '2.0.0')
+  mkdirSync(signers.file('build/node_modules'))
+  for (let i = 0; i < 50; i++) writeFileSync(signers.file(`build/node_modules/${i}.js`), `${i}`)
+  await signers.propose('a', 'r2', '--nodes', '60', '--plan', 'fast')
+  const lines = await review('r2')
+  t.ok(lines.length <= 16, lines.join('\n'))
+  t.ok(
+    lines.some((line) => line.includes('~ main.js')),
+    'own files come before dependencies'
+  )
+  t.ok(lines.some((line) => line.includes('and 46 more (46 in node_modules/)')))
+  t.alike(await warnings('r2'), [
+    '! plan fast catches only failures that show within seconds',
+    '! the plan overrides ota.json: a trial of 20 s instead of 11 min, no shadow run, no egress check',
+    '! drops 4 plan settings of the last release: gate.rho0, onHalt, analysis.errors.ratio, windows'
+  ])
 })
 
 test('review explains why nodes cannot upgrade from the previous release (S50)', async (t) => {
@@ -82,7 +132,7 @@ test('review explains why nodes cannot upgrade from the previous release (S50)',
   signers.writeBuild('build', '2.0.0', { state: { class: 'snapshot', schema: 2 }, check })
   await signers.propose('a', 'r2')
   const { stdout } = await signers.run('a', 'review', 'file:r2.req')
-  const from = 'nodes cannot upgrade from the last release'
+  const from = '! nodes cannot upgrade from the last release'
   const lines = stdout.split('\n').filter((line) => line.startsWith(from))
   t.alike(lines, [
     `${from}: state schema 1 is not listed in state.from (none)`,
@@ -131,7 +181,7 @@ test('builds are checked per platform, and unchecked platforms are listed', asyn
   )
   t.is(one.exit, 0, errorOf(one))
   t.ok(one.stdout.includes('linux-arm64 was not built here: its files are unverified'))
-  t.ok(one.stdout.includes('  + only-mac  1 B'))
+  t.ok(one.stdout.includes(' + only-mac  1 B'))
   const both = ['--build', 'linux-arm64=file:my-linux', '--build', 'darwin-arm64=file:my-mac']
   const all = await signers.run('b', 'sign', 'file:r1.req', ...both, '-y', '-o', 'file:r1.b.sig')
   t.is(all.exit, 0, errorOf(all))
@@ -216,7 +266,7 @@ test('a trust review lists added and removed signers and all other changes', asy
   signers.writeBuild('build', '1.0.0')
   await signers.propose('a', 'r1')
   const release1 = await signers.run('a', 'review', 'file:r1.req')
-  t.ok(release1.stdout.includes('attestations from 1 organisation required before installation'))
+  t.ok(release1.stdout.includes('needs     attestations from 1 organisation'))
 })
 
 test('a control review shows its release and every limit it sets', async (t) => {

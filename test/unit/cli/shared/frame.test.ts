@@ -1,6 +1,6 @@
 // Tests the shared CLI framework with a sample program run in memory.
 import test from 'brittle'
-import { insertHomeFlags, formatHomeFlags } from '../../../../lib/cli/shared/command-hints.ts'
+import { createHintCompleter } from '../../../../lib/cli/shared/command-hints.ts'
 import { option, outputFlag, repeatable } from '../../../../lib/cli/shared/flag-spec.ts'
 import { OtaError } from '../../../../lib/base/errors.ts'
 import { runProgram, type Command, type Program } from '../../../../lib/cli/shared/program.ts'
@@ -201,8 +201,8 @@ function noop(): void {
 }
 
 function hintFor(text: string, ...argv: readonly string[]): string {
-  const names = ['run', 'config', 'config check', 'quarantine ls']
-  return insertHomeFlags(text, { program: 'ota-node', names, homeFlags: formatHomeFlags(argv) })
+  const named = ['run', 'config', 'config check', 'quarantine ls'].map((name) => ({ name }))
+  return createHintCompleter({ name: 'ota-node', commands: named }, { argv, env: {} })(text)
 }
 
 test('hints repeat the --home and --config flags of the command', (t) => {

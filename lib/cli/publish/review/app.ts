@@ -1,0 +1,70 @@
+/** What a release will run, according to its `ota.json` and parameters. */
+import { escapeText } from '../../../base/format-text.ts'
+import type { Difference } from '../../../publish/diff.ts'
+import type { ParamsReview } from '../../../publish/params-review.ts'
+import { listHooks, type ArtifactReview } from '../../../publish/review.ts'
+import type { Release } from '../../../records/authority/release.ts'
+import { isDataRelease } from '../../../records/ota-json/data-release.ts'
+import type { OtaJson } from '../../../records/ota-json/types.ts'
+import { formatPolicyChange } from './policy.ts'
+import { changeText, detail, main, warning, type Row } from './rows.ts'
+
+export function appRows(review: ArtifactReview, kind: Release['kind']): readonly Row[] {
+  const { otaJson, changes, params, stateFaults, isComparedOtaJson } = review
+  if (otaJson === null) return []
+  const { start, state, network, listen, env, requires } = otaJson
+  // After a comparison, the warnings show any change to these.
+  const setting = isComparedOtaJson ? detail : main
+  const list = (label: string, items: readonly string[], row = setting): readonly Row[] =>
+    items.length === 0 ? [] : [row(label, items.map(escapeText).join(', '))]
+  const ports = listen.map(({ host, port }) => `${escapeText(host)}:${port}`).join(', ')
+  const command = start.map(escapeText).join(' ') + (ports === '' ? '' : `, serving ${ports}`)
+  return [
+    main('runs', isDataRelease(otaJson) ? 'nothing: this is a data release' : command),
+    ...listHooks(otaJson).map((hook, i) => main(i === 0 ? 'hooks' : '', escapeText(hook))),
+    ...list(
+      'env',
+      [...env].map(([name, value]) => `${name}=${value}`)
+    ),
+    ...list('egress', network.expect),
+    ...list('requires', [requires.node, ...requires.os, ...requires.arch].filter(Boolean)),
+    ...(state.class === 'none' ? [] : [main('state', stateText(otaJson))]),
+    ...(params === null ? [] : paramsRows(params, kind === 'params' && otaJson.level === 2)),
+    ...list('retires', state.retired),
+    ...(state.lossOk ? [warning('a rollback may lose state')] : []),
+    ...changes.filter(({ path }) => path !== 'version').map(otaJsonWarning),
+    ...stateFaults.map((text) =>
+      warning(`nodes cannot upgrade from the last release: ${escapeText(text)}`)
+    )
+  ]
+}
+
+function otaJsonWarning(change: Difference): Row {
+  const { path, from, to } = change
+  if (path === 'name')
+    return warning(`"${escapeText(to)}" replaces the app "${escapeText(from)}" on every node`)
+  const named = { ...change, path: path.replace(/\.tag$/, '').replace(/\.initial$/, '.default') }
+  const text = path.startsWith('env.') ? changeText(change) : changeText(formatPolicyChange(named))
+  return warning(`ota.json ${text}`)
+}
+
+/** Only a level 2 app takes new values while it runs, and only from a `params` release. */
+function paramsRows({ named, changes, restart }: ParamsReview, isLive: boolean): readonly Row[] {
+  if (!named)
+    return [main('params', 'not set: existing nodes keep theirs, new nodes use the defaults')]
+  if (changes.length === 0) return [detail('params', 'as in the last release')]
+  const parts = typeof restart === 'string' ? restart : restart.map(escapeText).join(', ')
+  return [
+    ...changes.map((change, i) => main(i === 0 ? 'params' : '', changeText(change))),
+    main('', `these changes restart ${isLive && parts !== 'all' ? parts : 'the whole app'}`)
+  ]
+}
+
+function stateText({ state, migrate }: OtaJson): string {
+  const { schema, from, downTo } = state
+  const parts = [`${state.class}, schema ${schema}`]
+  if (from.length > 0) parts.push(`from ${from.join(' ')}`)
+  if (downTo.length > 0) parts.push(`back to ${downTo.join(' ')}`)
+  parts.push(migrate === null ? 'no migration program' : 'with a migration program')
+  return parts.join(', ')
+}

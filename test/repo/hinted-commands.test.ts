@@ -1,0 +1,55 @@
+// Every command that a message suggests exists, with its flags and its required argument.
+import test from 'brittle'
+import { nodeProgram } from '../../lib/cli/node/program.ts'
+import { publishProgram } from '../../lib/cli/publish/program.ts'
+import { createHintCompleter } from '../../lib/cli/shared/command-hints.ts'
+import { COMMON_FLAGS } from '../../lib/cli/shared/flag-spec.ts'
+import { repoRoot } from '../support/paths.ts'
+import { readCode, sourceFiles } from '../support/sources.ts'
+
+/** A command is suggested after a colon or one of these words, and ends with its clause. */
+const hint = /(?:: +|\b(?:see|run|with) )(ota-node|ota-publish) ((?:\$\{[^}]*\}|[^'"`;,)\n])+)/g
+
+test('hinted commands can be parsed', (t) => {
+  const programs = [nodeProgram(), publishProgram()]
+  const hints = sourceFiles(`${repoRoot}/lib`).flatMap((path) => [...readCode(path).matchAll(hint)])
+  t.ok(hints.length > 80, `${hints.length} hints`)
+  for (const [text, name, rest = ''] of hints) {
+    const { commands, aliases = {} } = programs.find((program) => program.name === name)!
+    const alias = Object.keys(aliases).find((key) => rest.startsWith(key))
+    const line = `${alias ? rest.replace(alias, aliases[alias]!.join(' ')) : rest} `
+    const command = commands.find((one) => new RegExp(`^${one.name}[ .]`).test(line))
+    if (command === undefined) {
+      if (!/^(?:\$\{|help|COMMAND)/.test(line)) t.fail(`no such command: ${text}`)
+      continue
+    }
+    const flags = { ...COMMON_FLAGS, ...command.flags }
+    for (const [, flag = ''] of line.matchAll(/ --([a-z-]+)/g)) {
+      if (!(flag in flags)) t.fail(`no flag --${flag}: ${text}`)
+    }
+    const hasArgument = /^(?:[A-Z.]|\$\{)/.test(line.slice(command.name.length + 1))
+    if ((command.args?.min ?? 0) > 0 && !hasArgument) t.fail(`no argument: ${text}`)
+  }
+})
+
+function complete(text: string, line: string, env = {}): string {
+  return createHintCompleter(publishProgram(), { argv: line.split(' '), env })(text)
+}
+
+test('hints carry the home, the network and npx, unless they are for someone else', (t) => {
+  const online = '--home log release site --bootstrap none --peers a --peers=b'
+  t.is(
+    complete('see: ota-publish nodes; or: ota-publish log', online),
+    'see: ota-publish nodes --home log --peers a --peers b --bootstrap none; or: ota-publish log --home log'
+  )
+  const next = 'next: ota-publish release DIR'
+  t.is(complete(next, 'init --bootstrap none'), next, 'init saves its addresses')
+  t.is(complete(next, 'init', { npm_command: 'exec' }), 'next: npx ota-publish release DIR')
+  t.is(
+    complete(
+      'ask ben to run: ota-publish sign r.req; then: ota-publish trust commit r.req',
+      online
+    ),
+    'ask ben to run: ota-publish sign r.req; then: ota-publish trust commit --home log --peers a --peers b --bootstrap none r.req'
+  )
+})
