@@ -3,6 +3,7 @@ import { mayRestart } from '../cutover/edges/control-restart.ts'
 import { isControlRestart } from '../cutover/edges/operation.ts'
 import { isHealthyTrial } from '../cutover/edges/rollback-requests.ts'
 import { isFastPlan } from '../rollout/plan/presets.ts'
+import { isPaced } from '../records/authority/pace-extension.ts'
 import type { Event } from '../cutover/events.ts'
 import type { CutoverState } from '../cutover/state.ts'
 import type { RolloutAction, Decision } from '../rollout/decide/decision.ts'
@@ -109,7 +110,7 @@ function completionEvents(
   return events
 }
 
-/** A release with plan `fast` does not wait for the trial of one whose rollout is over. */
+/** A release with plan `fast` or a paced plan does not wait for the trial of one whose rollout is over. */
 function trialEvents(
   { about, completed, halted }: Decision,
   state: CutoverState,
@@ -120,7 +121,8 @@ function trialEvents(
   const running = state.pointer.release
   const [next, current] = [about, fromZ32(running)].map((id) => findHeldRelease(trustState, id))
   if (!next || !current || compareOrder(next.body, current.body) <= 0) return []
-  if (!isFastPlan(next.body.policy) || halted.some((id) => equal(id, about))) return []
+  const { policy } = next.body
+  if (!(isFastPlan(policy) || isPaced(policy)) || halted.some((id) => equal(id, about))) return []
   const isOver =
     completed.some((id) => toZ32(id) === running) || supersededReleases(trustState).has(running)
   return isOver ? [{ tag: 'keep' }] : []

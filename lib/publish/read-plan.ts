@@ -11,7 +11,7 @@ import { requireRelease } from './drafts/release.ts'
 import { parseJsonText, type Json } from '../records/ota-json/strict-json.ts'
 import type { FindRelease } from '../rollout/plan/read-targeting.ts'
 import { readPolicyFile, type PolicyFile } from '../rollout/plan/read-policy-file.ts'
-import { compilePlan, presetFor, presets } from '../rollout/plan/presets.ts'
+import { compilePlan, presets } from '../rollout/plan/presets.ts'
 import { readToml } from '../config/toml.ts'
 import { parseDateTime } from '../host/system/date-time.ts'
 import { zoneOffset } from '../config/time-zone.ts'
@@ -31,7 +31,7 @@ export async function readPlan(
   const nodes = Math.max(1, fleet)
   const preset = presets.find((name) => name === arg)
   if (arg === null || preset !== undefined) {
-    const policy = compilePlan(preset ?? presetFor(nodes), { nodes })
+    const policy = compilePlan(preset ?? 'auto', { nodes })
     return { policy, channel: null, kind: null, supersedes: null, fixes: null, floor: null }
   }
   const bytes = await readPlanFile(publisher, arg)

@@ -13,7 +13,7 @@ import {
 import type { Release } from '../../lib/records/authority/release.ts'
 import type { Body, Statement } from '../../lib/records/authority/statement.ts'
 import { readPolicyFile } from '../../lib/rollout/plan/read-policy-file.ts'
-import { minPlanDurationMs } from '../../lib/rollout/plan/validate-policy.ts'
+import { expectedDuration } from '../../lib/rollout/plan/duration.ts'
 import { releaseSeed } from '../../lib/trust/state/release-draw.ts'
 import { conflictingReleases } from '../../lib/trust/state/release-order.ts'
 import { buildAnchor, proofAt, deriveSeed } from '../../lib/trust/draw.ts'
@@ -79,7 +79,7 @@ test('S46 without verdicts a release completes a week after its minimum duration
     const { act } = fleet.step(fleet.addNode())
     return act.tag === 'fetch' ? act.release : null
   }
-  const oldMs = issuedMs + minPlanDurationMs(policy) + 7 * DAY
+  const oldMs = issuedMs + expectedDuration(policy).withoutTrafficMs + 7 * DAY
   t.alike(takenAt(oldMs - 1), first)
   t.alike(takenAt(oldMs), second)
   fleet.control(second, { action: 'abort' })

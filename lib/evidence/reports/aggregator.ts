@@ -24,6 +24,9 @@ export interface StageCount {
   readonly treatedFailed: number
   /** Treated nodes that failed, or passed the last checkpoint of the bake. */
   readonly treatedDone: number
+  /** Treated nodes that passed on real traffic, and those that have no result yet. */
+  readonly measured: number
+  readonly pending: number
 }
 
 /** Treated nodes of one stratum: `x` failed (after the operator cap) out of `n` enrolled. */
@@ -54,6 +57,11 @@ export interface Aggregate {
    */
   readonly failed: number
   readonly done: number
+  /** Of `x`, the nodes that failed twice. */
+  readonly confirmed: number
+  /** Treated nodes that passed on real traffic, and those that report a rise in resource use. */
+  readonly measured: number
+  readonly held: number
   readonly controlsEnrolled: number
   /** Treated nodes by previous version and platform. */
   readonly strata: readonly StratumCount[]
@@ -233,6 +241,9 @@ function buildAggregate(
     n: sum('treated', (tally) => tally.enrolled),
     failed: sum('treated', (tally) => tally.failed, uncapped),
     done: sum('treated', (tally) => tally.done),
+    confirmed: sum('treated', (tally) => tally.confirmed),
+    measured: sum('treated', (tally) => tally.measured),
+    held: sum('treated', (tally) => tally.held),
     controlsEnrolled: sum('control', (tally) => tally.enrolled),
     strata: countStrata(tallies),
     stages: countStages(uncapped),
@@ -260,14 +271,14 @@ function buildBlocks(tallies: ReadonlyMap<StageSet, StageTally>): readonly Aggre
   }
   const blocks: AggregateBlock[] = []
   for (const { set, treated, control } of pairs.values()) {
-    const { stage, stratum, inBake } = set.options
+    const { stage, stratum, inBake, isPaced } = set.options
     for (let checkpoint = 0; checkpoint < 5; checkpoint++) {
       const x = treated?.failedAt[checkpoint] ?? 0
       const y = control?.failedAt[checkpoint] ?? 0
       if (x + y === 0) continue
       // During the bake every enrolled node is observed. Afterwards, a control that may have
       // upgraded counts only for the checkpoints it reported, which errs in favour of the release.
-      const count = checkpoint < inBake ? survivorCount : atRiskCount
+      const count = checkpoint < inBake && !isPaced ? survivorCount : atRiskCount
       const nT = survivorCount(treated, checkpoint)
       blocks.push({ stage, checkpoint, stratum, x, y, nT, nC: count(control, checkpoint) })
     }
@@ -309,7 +320,9 @@ function countStages(tallies: ReadonlyMap<StageSet, StageTally>): readonly Stage
       treated: 0,
       controls: 0,
       treatedFailed: 0,
-      treatedDone: 0
+      treatedDone: 0,
+      measured: 0,
+      pending: 0
     })
     if (options.arm === 'control') {
       count.controls += tally.enrolled
@@ -318,6 +331,8 @@ function countStages(tallies: ReadonlyMap<StageSet, StageTally>): readonly Stage
     count.treated += tally.enrolled
     count.treatedFailed += tally.failed
     count.treatedDone += tally.done
+    count.measured += tally.measured
+    count.pending += tally.pending
   }
   return out
 }

@@ -1,4 +1,5 @@
 import type { Bytes } from '../../base/bytes.ts'
+import { isPaced } from '../../records/authority/pace-extension.ts'
 import type { Evidence } from '../../records/evidence/types.ts'
 import { armOf, stageOf, populationOf, type Arm } from '../stage-bands.ts'
 import { drawPosition, reporterRank } from '../draws.ts'
@@ -249,7 +250,8 @@ export class RolloutEvidence {
       k: arm === 'treated' ? band.maxTreated : band.maxControls,
       more: arm === 'treated' ? band.maxTreatedOnHold : band.maxControlsOnHold,
       line: arm === 'treated' ? band.treatedCutoff : band.controlCutoff,
-      inBake: checkpointsInBake(this.rollout, band.bakeMs)
+      inBake: checkpointsInBake(this.rollout, band.bakeMs),
+      isPaced: isPaced(this.rollout.policy)
     })
     this.#sets.set(key, set)
     return set

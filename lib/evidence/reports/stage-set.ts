@@ -3,6 +3,7 @@ import type { Arm } from '../stage-bands.ts'
 import type { U64 } from '../draws.ts'
 import type { SetRef, SetView } from '../gossip-interface.ts'
 import { OVERHEAD_BYTES } from '../evidence-budget.ts'
+import { announcesRetry, markOf } from './analysis-mark.ts'
 import { advertisedReports, isWithdrawn, type Reporter } from './reporter.ts'
 
 /** The identity and size limits of a stage set. */
@@ -18,6 +19,8 @@ export interface StageSetOptions {
   readonly line: U64
   /** Number of checkpoints evaluated during the bake. */
   readonly inBake: number
+  /** A measured pass ends the bake, so controls may upgrade before its checkpoints. */
+  readonly isPaced: boolean
 }
 
 /** The counts of one set. `failedAt` and `atRisk` are indexed by checkpoint. */
@@ -29,6 +32,12 @@ export interface StageTally {
   /** Failed, or past the last in-bake checkpoint. */
   readonly done: number
   readonly failed: number
+  /** Of `failed`, those that failed twice. */
+  readonly confirmed: number
+  /** Nodes that passed on real traffic, that report a rise in resource use, or have no result. */
+  readonly measured: number
+  readonly held: number
+  readonly pending: number
   /** Deadlines of the outstanding reports, ascending, in ms. */
   readonly silentFrom: readonly number[]
   readonly operators: ReadonlyMap<string, { n: number; failed: number }>
@@ -159,6 +168,7 @@ export class StageSet {
     let enrolled = 0
     let done = 0
     let failed = 0
+    const counts = { confirmed: 0, measured: 0, held: 0, pending: 0 }
     for (const reporter of this.counted()) {
       if (exclusions.nodes.has(reporter.hex) || isWithdrawn(reporter)) continue
       enrolled++
@@ -170,17 +180,21 @@ export class StageSet {
       for (let c = 0; c < checkpoints; c++) {
         if (isAtRisk(reporter, c, exclusions.opened)) atRisk[c] = (atRisk[c] ?? 0) + 1
       }
-      if (live.result === 'fail') done++
-      else if (live.seq >= this.options.inBake) done++
-      else silentFrom.push(nextDeadline(reporter, deadlines))
+      const mark = markOf(live)
+      if (mark === 'measured' || mark === 'held') counts[mark]++
+      if (live.seq === 0 || mark === 'held' || announcesRetry(live)) counts.pending++
+      const isEarly = mark === 'measured' && this.options.isPaced
+      if (live.result === 'fail' || isEarly || live.seq >= this.options.inBake) done++
+      else if (mark !== 'held') silentFrom.push(nextDeadline(reporter, deadlines))
       if (!fails) continue
       failed++
+      if (live.tries >= 2) counts.confirmed++
       operator.failed++
       const index = Math.min(live.seq, checkpoints) - 1
       failedAt[index] = (failedAt[index] ?? 0) + 1
     }
     silentFrom.sort((a, b) => a - b)
-    return { enrolled, failedAt, atRisk, done, failed, silentFrom, operators }
+    return { enrolled, failedAt, atRisk, done, failed, ...counts, silentFrom, operators }
   }
 
   #insertionIndex(reporter: Reporter): number {

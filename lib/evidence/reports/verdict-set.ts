@@ -138,14 +138,11 @@ export function verdictKindIndex(kind: VerdictKind): number {
   return verdictKinds.indexOf(kind)
 }
 
-/** A voter's strongest verdict. Null if it has none, equivocated, or both halted and completed. */
+/** A voter's strongest verdict; a halt can follow completion. Null if it has none or equivocated. */
 function effectiveKind({ ballots }: Voter): VerdictKind | null {
   if (verdictKinds.some((kind) => ballots[kind].length > 1)) return null
-  const halted = ballots.halted.length > 0
-  const completed = ballots.completed.length > 0
-  if (halted && completed) return null
-  if (halted) return 'halted'
-  if (completed) return 'completed'
+  if (ballots.halted.length > 0) return 'halted'
+  if (ballots.completed.length > 0) return 'completed'
   return ballots['widen-to'].length > 0 ? 'widen-to' : null
 }
 

@@ -14,7 +14,7 @@ export interface ControlOptions {
   readonly reason: string
   /** Abort only; `none` otherwise. */
   readonly floor: Floor
-  /** Widen only: the stage to go to, as `watch` counts them; 0 otherwise. */
+  /** Widen only: the stage to go to, as `watch` counts them; 0 if none is given. */
   readonly stage: number
   /** Resume only: ids of the blockers to lift, each from `inForce`. */
   readonly lifts: readonly Bytes[]
@@ -69,14 +69,14 @@ export function draftControl(
   const { action } = options
   const number = resumeNumber(trustState, release.id)
   if (action === 'resume') checkLifts(release, options)
-  if (action === 'widen') checkWidenStage(release, options.stage)
+  const stage = action === 'widen' ? widenTarget(release, options.stage) : 0
   const control: Control = {
     head: statementHead(currentTrust(trustState), options.nowMs),
     action,
     release: release.id,
     resume: action === 'resume' ? Math.max(number, options.signed ?? 0) + 1 : number,
     floor: options.floor,
-    stage: action === 'widen' ? options.stage : 0,
+    stage,
     lifts: options.lifts,
     exclude: options.exclude,
     reason: options.reason,
@@ -163,15 +163,22 @@ function checkLifts({ id }: KnownRelease, { lifts, inForce: known }: ControlOpti
   throw new OtaError('USAGE', `${toShortZ32(unknownId)} is not in force on ${toShortZ32(id)}`)
 }
 
-/** A widen can target stage 2 up to the last stage of the signed plan. */
-function checkWidenStage({ id, body }: KnownRelease, stage: number): void {
+/** A widen targets stage 2 up to the last, or the only stage of a small plan. Returns the target. */
+function widenTarget({ id, body }: KnownRelease, stage: number): number {
   const { plan } = body.policy
   const last = plan.stages.length
-  if (!plan.small && stage >= 2 && stage <= last) return
+  if (plan.small ? stage <= 1 : stage >= 2 && stage <= last) return Math.max(1, stage)
   const what = `release ${toShortZ32(id)}`
   if (plan.small || last < 2) {
     const reason = plan.small ? 'rolls out node by node' : 'has one stage'
-    throw new OtaError('CONTROL_OUT_OF_BOUNDS', `${what} ${reason}: there is no stage to widen to`)
+    throw new OtaError(
+      'CONTROL_OUT_OF_BOUNDS',
+      `${what} ${reason}: there is no stage to widen to`,
+      plan.small ? { hint: 'to let a held rollout go on, leave out --to' } : {}
+    )
+  }
+  if (stage === 0) {
+    throw new OtaError('USAGE', `--to is required: ${what} has stages 2 to ${last} to widen to`)
   }
   throw new OtaError(
     'CONTROL_OUT_OF_BOUNDS',

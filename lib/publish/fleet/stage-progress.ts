@@ -2,7 +2,8 @@ import { pluralize } from '../../base/format-text.ts'
 import { formatShare } from '../../base/quantities.ts'
 import type { Rollout } from '../../evidence/rollouts.ts'
 import type { RolloutView } from '../../rollout/decide/decision.ts'
-import { smallWidth } from '../../rollout/plan/validate-policy.ts'
+import { stepDurationsMs } from '../../rollout/plan/duration.ts'
+import { smallSteps } from '../../rollout/plan/small-steps.ts'
 import type { RolloutState } from './rollout-state.ts'
 import type { RolloutSummary, Stage } from './types.ts'
 
@@ -11,6 +12,8 @@ interface ProgressInput {
   readonly view: Pick<RolloutView, 'stage' | 'good'>
   readonly state: RolloutState
   readonly nodes: number
+  /** Whether nodes measure traffic, which shortens the steps of a paced plan. */
+  readonly hasTraffic: boolean
   /** Time spent so far in the current stage's observation period. */
   readonly elapsedMs: number
 }
@@ -23,7 +26,7 @@ interface Steps {
 /** A rollout's stages, and the time that they still take if nothing holds them. */
 export function stageProgress(input: ProgressInput): Pick<RolloutSummary, 'stages' | 'leftMs'> {
   const { state, elapsedMs } = input
-  const { steps, current } = input.rollout.bands.small ? smallSteps(input) : stagedSteps(input)
+  const { steps, current } = input.rollout.bands.small ? batchSteps(input) : stagedSteps(input)
   const stages = steps.map((step, index): Stage => {
     if (state === 'completed' || index < current) return { ...step, state: 'done' }
     return { ...step, state: index === current ? 'current' : 'pending' }
@@ -33,25 +36,25 @@ export function stageProgress(input: ProgressInput): Pick<RolloutSummary, 'stage
   return { stages, leftMs: totalMs - Math.min(elapsedMs, steps[current]?.durationMs ?? 0) }
 }
 
-function stagedSteps({ rollout, view }: ProgressInput): Steps {
-  const steps = rollout.bands.list.map(({ reachPpm, bakeMs }) => ({
+function stagedSteps({ rollout, view, hasTraffic }: ProgressInput): Steps {
+  const durations = stepDurationsMs(rollout.policy, { hasTraffic })
+  const steps = rollout.bands.list.map(({ reachPpm }, i) => ({
     reach: formatShare(reachPpm),
-    durationMs: bakeMs
+    durationMs: durations[i] ?? 0
   }))
   return { steps, current: Math.max(0, view.stage - 1) }
 }
 
 /** A small plan has no signed stages, so its batches are shown instead. */
-function smallSteps({ rollout, view, nodes }: ProgressInput): Steps {
-  const { plan, gate } = rollout.policy
-  const [, firstMs = 0, finalMs = 0] = gate.checkpointsMs
+function batchSteps({ rollout: { policy }, view, nodes, hasTraffic }: ProgressInput): Steps {
+  const durations = stepDurationsMs(policy, { hasTraffic, nodes })
   const ends: number[] = []
-  for (let good = 0; good < nodes; ends.push(good)) {
-    good = Math.min(nodes, good + Math.max(1, smallWidth(good, plan.members)))
+  for (const width of smallSteps(policy, { isMeasured: hasTraffic, nodes })) {
+    ends.push((ends.at(-1) ?? 0) + width)
   }
-  const steps = ends.map((end) => ({
+  const steps = ends.map((end, i) => ({
     reach: pluralize(end, 'node'),
-    durationMs: gate.settleMs + (end === nodes ? finalMs : firstMs)
+    durationMs: durations[i] ?? 0
   }))
   return { steps, current: ends.filter((end) => end <= view.good && end < nodes).length }
 }

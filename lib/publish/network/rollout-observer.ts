@@ -280,6 +280,8 @@ function describeProgress(
   const { release, label } = observed
   const { nodes, running } = adoption(observed)
   const { rollout, first, known } = facts
+  const rates = combineRates(observed.nodes, release)
+  const hasTraffic = (rates?.new.requests ?? 0) > 0
   return {
     channel: known.body.channel,
     release,
@@ -288,11 +290,11 @@ function describeProgress(
     summary: summarizeRollout(observed, state),
     ...(first
       ? { stages: [], leftMs: null }
-      : stageProgress({ rollout, view, state, nodes, elapsedMs })),
+      : stageProgress({ rollout, view, state, nodes, elapsedMs, hasTraffic })),
     nodes,
     running,
     failures: Math.max(view.failures, failedNodes(observed).length),
-    rates: combineRates(observed.nodes, release)
+    rates
   }
 }
 

@@ -1,7 +1,7 @@
 /** Finds the rollout that a published release has to wait for. */
 import { equal } from '../../base/bytes.ts'
 import { channelReleases } from '../../rollout/decide/release-facts.ts'
-import { minPlanDurationMs } from '../../rollout/plan/validate-policy.ts'
+import { minPlanDurationMs } from '../../rollout/plan/duration.ts'
 import type { KnownRelease } from '../../trust/state/known-statement.ts'
 import { compareOrder } from '../../trust/state/release-order.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'

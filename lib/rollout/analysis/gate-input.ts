@@ -5,12 +5,24 @@ import { analysisSettings } from './settings.ts'
 import type { AnalysisState } from './types.ts'
 
 /** What a node that runs the release may report about it. */
-export function analysisOutcome(context: RolloutContext): 'ok' | 'pending' | 'fail' {
+export function analysisOutcome(
+  context: RolloutContext
+): 'measured' | 'unmeasured' | 'pending' | 'fail' {
   const state = ownState(context)
-  if (state === 'passed') return 'ok'
+  if (state === 'passed') return 'measured'
   if (state === 'failed') return 'fail'
   const hasNoData = state === null || state === 'not-measured'
-  return hasNoData && !requiresData(context) ? 'ok' : 'pending'
+  return hasNoData && !requiresData(context) ? 'unmeasured' : 'pending'
+}
+
+/** Whether the analysis of the release is under way here, in any attempt. */
+export function isAnalysing(context: RolloutContext): boolean {
+  const state = ownState(context)
+  return state !== null && !['passed', 'not-measured', 'failed', 'inconclusive'].includes(state)
+}
+
+export function hasResourceHold(context: RolloutContext): boolean {
+  return ownState(context) !== null && (context.input.node.analysis?.hold ?? null) !== null
 }
 
 /** Why the analysis keeps this node from upgrading, or null. */

@@ -1,7 +1,7 @@
 import { equal } from '../../base/bytes.ts'
 import { jitterMs, rollbackDelayMs } from '../../evidence/draws.ts'
 import { authorityCheckInput, haltRollsBack, type RolloutContext } from '../stages/context.ts'
-import { minPlanDurationMs } from '../plan/validate-policy.ts'
+import { expectedDuration } from '../plan/duration.ts'
 import type { Turn } from '../stages/upgrade-turn.ts'
 import { passesReleaseChecks } from './authority-checks.ts'
 import { describeQueueWait } from './queue-wait.ts'
@@ -157,7 +157,9 @@ function isUnopposed({ builder, wakeup }: DecisionState, facts: ReleaseFacts): b
   if (!pool.isOpen || run === null || run.stage === 0) return false
   if (pool.reporters(hex).some(({ live }) => live.tries > 0)) return false
   const { policy } = rollout
-  return wakeup.reached(run.seenMs + minPlanDurationMs(policy) + policy.gate.openHoldMs)
+  return wakeup.reached(
+    run.seenMs + expectedDuration(policy).withoutTrafficMs + policy.gate.openHoldMs
+  )
 }
 
 /** A late joiner installs a completed release after its jitter delay and does not report. */

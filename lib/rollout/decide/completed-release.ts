@@ -4,7 +4,7 @@ import type { PoolView } from '../../evidence/pool-view.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
 import type { KnownRelease } from '../../trust/state/known-statement.ts'
 import { admittedReleases } from '../../trust/state/release-order.ts'
-import { minPlanDurationMs } from '../plan/validate-policy.ts'
+import { expectedDuration } from '../plan/duration.ts'
 
 export interface CompletionInput {
   readonly trustState: TrustState
@@ -40,8 +40,9 @@ export function isPresumedCompleted(
   { pool, nowMs }: CompletionInput,
   { id, body }: KnownRelease
 ): boolean {
-  if (!pool.isOpen || nowMs < body.head.issuedMs + minPlanDurationMs(body.policy) + 7 * DAY)
-    return false
+  if (!pool.isOpen) return false
+  const endMs = body.head.issuedMs + expectedDuration(body.policy).withoutTrafficMs
+  if (nowMs < endMs + 7 * DAY) return false
   const { done, failed } = pool.aggregate(toHex(id))
   return failed === 0 || done > failed
 }

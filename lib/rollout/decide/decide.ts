@@ -2,6 +2,7 @@ import type { Bytes } from '../../base/bytes.ts'
 import { rolloutsOf } from '../../evidence/rollouts.ts'
 import { takeCensus, takeEraCensus } from '../reporting/census.ts'
 import { adoptMajorityVerdict, advanceRun } from '../stages/advance.ts'
+import { haltIfFailedLate } from '../stages/confirmed-failures.ts'
 import { discountAbsence } from '../stages/suspension.ts'
 import { isClockOff } from './authority-checks.ts'
 import { chooseAction } from './choose-action.ts'
@@ -39,6 +40,7 @@ export function decide(input: DecideInput): Decision {
   // run, or a treated node would forget to report (S91).
   builder.prune((hex) => rollouts.has(hex) || input.trustState.held.has(hex))
   builder.recordAborts(releases)
+  watchCompleted(builder, releases, wakeup)
   const live = stepChannel(builder, releases, wakeup)
   recordCompletions(builder, releases)
   const open = live !== null && rolloutStatus(builder.input, live) === 'open' ? live : null
@@ -91,6 +93,19 @@ function lastWithRun(
   releases: readonly ReleaseFacts[]
 ): ReleaseFacts | null {
   return releases.findLast(({ hex }) => builder.getRun(hex) !== null) ?? null
+}
+
+/** A completed rollout can still halt. */
+function watchCompleted(
+  builder: DecisionBuilder,
+  releases: readonly ReleaseFacts[],
+  wakeup: NextWakeup
+): void {
+  for (const facts of releases) {
+    const run = builder.getRun(facts.hex)
+    if (run === null || run.resume !== facts.rollout.resume) continue
+    builder.setRun(facts.hex, haltIfFailedLate({ input: builder.input, facts, wakeup }, run))
+  }
 }
 
 /** Advances the live rollout, or the next one if it gives way. Returns the release that is live. */

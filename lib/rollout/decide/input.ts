@@ -107,7 +107,12 @@ export interface NodeFacts {
   /** Local values of the policy's metrics, in policy order. */
   readonly metrics?: MetricMeasurements | null
   /** The latest canary analysis on this node. */
-  readonly analysis?: { readonly release: Bytes; readonly state: AnalysisState } | null
+  readonly analysis?: {
+    readonly release: Bytes
+    readonly state: AnalysisState
+    /** Describes a gross rise in the app's resource use, while it lasts. */
+    readonly hold?: string | null
+  } | null
   /** Whether the running version has been measured enough for a policy's analysis. */
   readonly hasBaseline?: (policy: Policy) => boolean
 }
@@ -189,6 +194,8 @@ export interface NetworkFacts {
   readonly peers: number
   /** A node's name, if known. Used only for display. */
   readonly nameOf?: (nodeKey: Bytes) => string | null
+  /** The rise in resource use that a node reports, if known. Used only for display. */
+  readonly holdOf?: (nodeKey: Bytes) => string | null
   /** Whether anti-entropy rounds with two different peers finished since `sinceMs` (unix ms). */
   readonly settledSince: (sinceMs: number) => boolean
   /** Share of the reports listed by peers that this node has, in ppm. */

@@ -1,4 +1,5 @@
 /** The on-disk JSON format of `RolloutMemory`. */
+import { analysisMarks } from '../../evidence/reports/analysis-mark.ts'
 import type { Metric } from '../../records/evidence/types.ts'
 import * as json from '../../records/json-format.ts'
 import type { Treatment } from './input.ts'
@@ -52,6 +53,7 @@ const enrolment = json.object<OwnEnrolment>({
   enrolMs: ['enrolMs', json.number],
   isReporter: ['speaks', json.boolean],
   seq: ['seq', json.number],
+  mark: ['mark', json.optional(json.oneOf(...analysisMarks))],
   isFinished: ['over', json.boolean],
   restarts: ['restarts', json.optional(json.oneOf(true))],
   sinceMs: ['sinceMs', json.optional(json.number)],

@@ -1,4 +1,5 @@
 /** The rollout state that a node persists between decisions. */
+import type { AnalysisMark } from '../../evidence/reports/analysis-mark.ts'
 import type { Arm } from '../../evidence/stage-bands.ts'
 import type { Cause, Metric } from '../../records/evidence/types.ts'
 
@@ -35,6 +36,8 @@ export interface OwnEnrolment {
   readonly isReporter: boolean
   /** Sequence number of the last outcome; 0 right after enrolling. */
   readonly seq: number
+  /** What the last outcome said about the canary analysis. */
+  readonly mark?: AnalysisMark | undefined
   /** No further outcomes follow, for example after a failure or after leaving the arm. */
   readonly isFinished: boolean
   /** The node is a control that restarts first. Its age then counts from `sinceMs`. */

@@ -1,7 +1,7 @@
 import { toHex } from '../../base/bytes.ts'
 import type { KnownRelease } from '../../trust/state/known-statement.ts'
 import { toShortZ32 } from '../../trust/z32.ts'
-import { minPlanDurationMs } from '../plan/validate-policy.ts'
+import { minPlanDurationMs, stepDurationsMs } from '../plan/duration.ts'
 import { formatTimeSpan } from './authority-checks.ts'
 import type { RolloutMemory, Run } from './memory.ts'
 
@@ -31,7 +31,7 @@ function stagesLeftMs(policy: KnownRelease['body']['policy'], run: Run, nowMs: n
   const { plan } = policy
   if (plan.small) return Math.max(0, run.startMs + minPlanDurationMs(policy) - nowMs)
   const sinceMs = run.bakeMs ?? nowMs
-  const bakes = plan.stages.slice(Math.max(0, run.stage - 1)).map(({ bakeMs }) => bakeMs)
+  const bakes = stepDurationsMs(policy, { hasTraffic: true }).slice(Math.max(0, run.stage - 1))
   const [first = 0, ...later] = bakes
   return later.reduce((sum, bakeMs) => sum + bakeMs, Math.max(0, sinceMs + first - nowMs))
 }

@@ -4,6 +4,7 @@ import { evaluateGate } from '../gate/evaluate.ts'
 import type { ReleaseFacts } from './release-facts.ts'
 import type { NextWakeup } from '../stages/context.ts'
 import { describeAwaited } from '../stages/blocked-rollout.ts'
+import { channelMembers } from '../stages/channel-members.ts'
 import { smallReasons } from '../stages/small-plan.ts'
 import { hasSucceeded, smallPlanProgress } from '../stages/small-plan-progress.ts'
 import { reasonsToHold, reasonsToWait } from '../stages/hold-reasons.ts'
@@ -23,7 +24,9 @@ export function buildRolloutView(
   live: ReleaseFacts | null,
   { wakeup, queued }: ViewOptions
 ): RolloutView {
-  const members = input.pool.members(input.nowMs).length
+  const members = (
+    live === null ? input.pool.members(input.nowMs) : channelMembers(input, live.rollout)
+  ).length
   const run = live === null ? undefined : input.memory.runs[live.hex]
   if (live === null || run === undefined) return { ...emptyView, members }
   const { rollout } = live

@@ -1,9 +1,10 @@
 /** Compiles the named plan presets into stages and quotas for a given fleet size. */
 import { HOUR, MINUTE, PPM, SECOND } from '../../base/units.ts'
+import { withPace } from '../../records/authority/pace-extension.ts'
 import type { Policy, Stage } from '../../records/authority/policy.ts'
 import { defaultPolicy, reportersPerRolloutMax } from './defaults.ts'
 
-export const presets = ['standard', 'short', 'small', 'urgent', 'fast'] as const
+export const presets = ['auto', 'standard', 'short', 'small', 'urgent', 'fast'] as const
 export type Preset = (typeof presets)[number]
 
 export interface PlanCensus {
@@ -26,7 +27,7 @@ const smallNodesMax = 50
 /** From this size on, a 5 % stage has enough nodes to measure. */
 const standardNodesMin = 2_000
 
-/** The default preset for a fleet of `nodes`. */
+/** The preset with fixed bake times that suits a fleet of `nodes`. */
 export function presetFor(nodes: number): Preset {
   if (nodes <= smallNodesMax) return 'small'
   return nodes < standardNodesMin ? 'short' : 'standard'
@@ -39,21 +40,35 @@ export function compilePlan(preset: Preset, census: PlanCensus): Policy {
   const nodes = Math.max(1, Math.floor(census.nodes))
   if (preset === 'small') return smallPolicy(nodes, defaultPolicy)
   if (preset === 'fast') return fastPolicy(nodes)
-  if (preset === 'urgent') {
-    const urgent = { ...defaultPolicy, mode: { ...defaultPolicy.mode, urgent: true } }
-    if (nodes <= smallNodesMax) return smallPolicy(nodes, urgent)
-    return stagedPolicy(
-      urgent,
-      nodes,
-      shortStages(nodes, { firstMs: urgentBakeMs, laterMs: urgentBakeMs }),
-      25_000
-    )
-  }
+  if (preset === 'auto') return autoPolicy(nodes)
+  if (preset === 'urgent') return urgentPolicy(nodes)
   if (preset === 'short') {
     const drafts = shortStages(nodes, { firstMs: 6 * HOUR, laterMs: HOUR })
     return stagedPolicy(defaultPolicy, nodes, drafts, 25_000)
   }
   return stagedPolicy(defaultPolicy, nodes, standardStages(nodes), 10_000)
+}
+
+/**
+ * The preset for the fleet's size, paced. Turns and downloads are spread over minutes instead of
+ * hours, because a stage cannot end before all its nodes have had their turn.
+ */
+function autoPolicy(nodes: number): Policy {
+  const base = compilePlan(presetFor(nodes), { nodes })
+  const { plan } = base
+  const spread = plan.small ? {} : { jitter: 10, prefetchMs: plan.prefetchMs / 6 }
+  return { ...base, plan: { ...plan, ...spread }, ext: withPace(base.ext) }
+}
+
+function urgentPolicy(nodes: number): Policy {
+  const { mode, gate, ext } = defaultPolicy
+  const base = { ...defaultPolicy, mode: { ...mode, urgent: true }, ext: withPace(ext) }
+  if (nodes <= smallNodesMax) {
+    const checkpointsMs = gate.checkpointsMs.with(1, urgentBakeMs)
+    return smallPolicy(nodes, { ...base, gate: { ...gate, checkpointsMs } })
+  }
+  const stages = shortStages(nodes, { firstMs: urgentBakeMs, laterMs: urgentBakeMs })
+  return stagedPolicy(base, nodes, stages, 25_000)
 }
 
 /** Whether a policy derives from `fast`. No other preset or plan file can shorten the trial. */

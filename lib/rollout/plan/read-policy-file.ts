@@ -12,7 +12,7 @@ import { readTime, type TimeParser } from './read-timing.ts'
 import { rejectReleaseLookup, readTargeting } from './read-targeting.ts'
 import { checkPolicy } from './validate-policy.ts'
 import { withRateLimit, readRate } from './rate-limit.ts'
-import { compilePlan, presetFor, presets } from './presets.ts'
+import { compilePlan, presetFor, presets, type Preset } from './presets.ts'
 import {
   oneOf,
   fixedValue,
@@ -63,7 +63,11 @@ export function readPolicyFile(
     fixes: file.get('fixes', null, readOptional),
     floor: file.get('floor', null, readOptional)
   }
-  const preset = file.get('plan', presetFor(census.nodes), oneOf([...presets, 'custom'] as const))
+  const preset = file.get(
+    'plan',
+    defaultPreset(file, census.nodes),
+    oneOf([...presets, 'custom'] as const)
+  )
   const base = preset === 'custom' ? defaultPolicy : compilePlan(preset, census)
   const gateFile = file.section('gate')
   const metrics = gateFile.get('metrics', [], readMetrics)
@@ -107,6 +111,12 @@ export function readPolicyFile(
   file.end()
   checkPolicy(complete, head.kind ?? 'code')
   return { policy: complete, ...head }
+}
+
+/** A file that sets its own timing is followed as written, unless it names plan `auto`. */
+function defaultPreset(file: Section, nodes: number): Preset {
+  const hasTiming = ['stages', 'bake', 'jitter', 'rate'].some((key) => file.take(key) !== undefined)
+  return hasTiming ? presetFor(nodes) : 'auto'
 }
 
 /** Channel names follow the same rules as names in signed records. */

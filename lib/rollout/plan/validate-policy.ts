@@ -1,4 +1,4 @@
-/** Validates policies and computes their minimum duration. */
+/** Validates policies. */
 import { OtaError } from '../../base/errors.ts'
 import { DAY, MINUTE, PPM, SECOND } from '../../base/units.ts'
 import { policyTags } from '../../records/authority/statement-body.ts'
@@ -189,24 +189,7 @@ function checkGate(gate: Policy['gate']): void {
   })
 }
 
-/** The minimum duration of a plan in ms, assuming no holds. */
-export function minPlanDurationMs(policy: Policy): number {
-  const { plan, gate } = policy
-  if (!plan.small) return plan.stages.reduce((total, stage) => total + stage.bakeMs, 0)
-  const step = (gate.checkpointsMs[1] ?? 15 * MINUTE) + gate.settleMs
-  return smallPlanSteps(plan.members) * step + (gate.checkpointsMs[2] ?? 0)
-}
-
-/** The number of steps in a small plan: three single nodes, a pair, then quarters. */
-export function smallPlanSteps(members: number): number {
-  let good = 0
-  let steps = 0
-  while (good < members) {
-    good += smallWidth(good, members)
-    steps++
-  }
-  return steps
-}
+export { minPlanDurationMs } from './duration.ts'
 
 /** Concurrent upgrades in a small plan: 1 until three succeed, 2 until five, then a quarter. */
 export function smallWidth(good: number, members: number): number {

@@ -1,6 +1,7 @@
 /** Decides which local failures say nothing, or nothing yet, about a release. */
 import { equal } from '../../base/bytes.ts'
 import { MINUTE, PPM } from '../../base/units.ts'
+import { isPaced } from '../../records/authority/pace-extension.ts'
 import type { OwnEnrolment } from '../decide/memory.ts'
 import { checkpointMs, type RolloutContext } from '../stages/context.ts'
 
@@ -14,13 +15,19 @@ export function hasHostFault({ input, facts }: RolloutContext): boolean {
 
 /**
  * Whether to report neither success nor failure for now. Where two failures halt, a treated node
- * first rules out a shared outage. Elsewhere the controls do that, so both arms report at once.
+ * first rules out a shared outage. Elsewhere the controls do that, so both arms report at once,
+ * until a paced rollout has completed and has no controls left.
  */
 export function isOutcomeDeferred(context: RolloutContext, { arm }: OwnEnrolment): boolean {
   const { isHostFault, isUndecided, isBad, loopedMs = null } = context.input.node.health ?? {}
   if (isHostFault === true) return true
   if (isUndecided !== true) return isBad !== true && loopedMs === null && mayCrashAgain(context)
-  return (arm === 'treated' && allowsRetry(context)) || (isBad !== true && loopedMs === null)
+  const { input, facts } = context
+  const isLate =
+    input.memory.runs[facts.hex]?.phase === 'completed' && isPaced(facts.rollout.policy)
+  return (
+    (arm === 'treated' && (isLate || allowsRetry(context))) || (isBad !== true && loopedMs === null)
+  )
 }
 
 /** With checkpoints of seconds, a success could be due between the exits of a crash loop. */

@@ -3,7 +3,9 @@ import { toHex } from '../../base/bytes.ts'
 import { armOf, populationOf, type Arm } from '../../evidence/stage-bands.ts'
 import { reporterRank } from '../../evidence/draws.ts'
 import { stageLag } from '../../evidence/rollouts.ts'
+import { causeOfMark } from '../../evidence/reports/analysis-mark.ts'
 import { checkpointsInBake } from '../../evidence/reports/rollout-evidence.ts'
+import { isPaced } from '../../records/authority/pace-extension.ts'
 import type { Cause, EvidenceBody, EvidenceDraft } from '../../records/evidence/types.ts'
 import { analysisOutcome } from '../analysis/gate-input.ts'
 import { metricsOf } from '../plan/gate-extensions.ts'
@@ -14,6 +16,7 @@ import type { Treatment } from '../decide/input.ts'
 import type { OwnEnrolment, Run } from '../decide/memory.ts'
 import { withdrawal } from '../../evidence/reports/reporter.ts'
 import { allowsRetry, isOutcomeDeferred } from './fault-attribution.ts'
+import { dueDelayReport, dueSuccessReport, type SuccessReport } from './success-report.ts'
 import { mustWithdraw } from './withdrawal.ts'
 
 /** Evidence to publish, and the updated run that prevents publishing it twice. */
@@ -190,7 +193,7 @@ function callUp(context: RolloutContext, run: Run, enrolled: OwnEnrolment): Outc
   if (!input.pool.lacksReport(facts.hex, place)) return null
   const evidence = [draftEnrolment(context, enrolled)]
   const result = failed === undefined ? 'ok' : 'fail'
-  const { cause, tries } = failed ?? { cause: 'none' as const, tries: 0 }
+  const { cause, tries } = failed ?? { cause: causeOfMark(enrolled.mark), tries: 0 }
   if (seq > 0) evidence.push(draftOutcome(context, enrolled, { seq, result, cause, tries }))
   return { enrolment: { ...enrolled, isReporter: true }, evidence }
 }
@@ -208,6 +211,8 @@ function treatedOutcome(
 ): OutcomeUpdate | null {
   const { treatment } = context.input.node
   const { facts } = context
+  const delay = dueDelayReport(context, enrolled)
+  if (delay !== null) return recordSuccess(context, enrolled, delay, 0)
   if (treatment === null || toHex(treatment.release) !== facts.hex) {
     if (enrolled.seq > 0 || !enrolled.isReporter || !mustWithdraw(context)) return null
     const evidence = [draftOutcome(context, enrolled, withdrawal)]
@@ -247,7 +252,9 @@ function failedUpgradeOutcome(
     .reporters(facts.hex)
     .reduce((sum, { hex, live }) => (hex === ownKey ? sum : sum + live.tries), 0)
   const memory = { failedMs: input.nowMs, failedTries: tries }
-  const isFirst = tries === 1 && others === 0 && enrolled.seq === 0 && allowsRetry(context)
+  // In a paced small plan, failures on different nodes need not halt.
+  const mayGoOn = others === 0 || (facts.rollout.bands.small && isPaced(facts.rollout.policy))
+  const isFirst = tries === 1 && mayGoOn && enrolled.seq === 0 && allowsRetry(context)
   if (isFirst) {
     // An `ok` at checkpoint 0 is not a success. It means "one attempt failed, still alive".
     const evidence = [
@@ -307,15 +314,31 @@ function checkpointOutcome(
     return recordFailure(context, enrolled, { seq: next, cause: 'crash-loop', tries: tries + 1 })
   }
   for (let c = seq; c < 5; c++) wakeup.reached(sinceMs + checkpointMs(context, c))
+  const isTreated = enrolled.arm === 'treated'
+  const success = isTreated ? dueSuccessReport(context, enrolled, seq) : null
   // Small plans reserve checkpoint 0 for announcing a retry.
-  if (seq <= enrolled.seq || (facts.rollout.bands.small && seq < 2)) return null
-  const analysis = enrolled.arm === 'treated' ? analysisOutcome(context) : 'ok'
-  if (isBad || analysis === 'fail')
-    return recordFailure(context, enrolled, { seq, cause: 'health', tries: tries + 1 })
-  if (analysis === 'pending') return null
+  const isCheckpoint = seq > enrolled.seq && !(facts.rollout.bands.small && seq < 2)
+  const hasRegressed = isTreated && analysisOutcome(context) === 'fail'
+  if (hasRegressed || (isBad && (isCheckpoint || success !== null))) {
+    const failure = { seq: Math.max(seq, enrolled.seq + 1), tries: tries + 1 }
+    return recordFailure(context, enrolled, { ...failure, cause: 'health' })
+  }
+  if (isTreated) return success && recordSuccess(context, enrolled, success, tries)
+  return isCheckpoint ? recordSuccess(context, enrolled, { seq }, tries) : null
+}
+
+function recordSuccess(
+  context: RolloutContext,
+  enrolled: OwnEnrolment,
+  { seq, mark }: SuccessReport,
+  tries: number
+): OutcomeUpdate {
   const current = { ...enrolled, ...captureMetrics(context, enrolled, seq) }
-  const evidence = [draftOutcome(context, current, { seq, result: 'ok', cause: 'none', tries })]
-  return { enrolment: { ...current, seq, isFinished: seq >= 5 }, evidence }
+  const outcome = { seq, result: 'ok', cause: causeOfMark(mark), tries } as const
+  return {
+    enrolment: { ...current, seq, mark, isFinished: seq >= 5 },
+    evidence: [draftOutcome(context, current, outcome)]
+  }
 }
 
 /** A failure is a node's final outcome in a stage. */

@@ -39,9 +39,9 @@ function dueVerdict(
   { facts }: RolloutContext
 ): { readonly word: 'widen-to' | 'halted' | 'completed'; readonly stage: number } | null {
   const last = facts.rollout.bands.list.length
-  // A node publishes at most one final verdict.
-  if (run.verdictKind === 'halted' || run.verdictKind === 'completed') return null
+  if (run.verdictKind === 'halted') return null
   if (run.phase === 'halted') return { word: 'halted', stage: run.haltStage ?? 1 }
+  if (run.verdictKind === 'completed') return null
   if (run.phase === 'completed') return { word: 'completed', stage: last }
   if (run.phase !== 'filling' || run.stage <= run.verdictStage) return null
   return { word: 'widen-to', stage: run.stage }

@@ -15,6 +15,7 @@ import {
 } from './context.ts'
 import { nodeNames } from './node-names.ts'
 import { haveTurnsPassed, isOffline, nodesYetToUpgrade } from './presence.ts'
+import { resourceHolders } from './resource-hold.ts'
 import { finalReportsAwaited, reportDueMs, smallPlanProgress } from './small-plan-progress.ts'
 import { hasMissedTurn } from './small-plan-queue.ts'
 import { missingApproval, stallReason } from './stall.ts'
@@ -56,7 +57,7 @@ export function yieldsTo(
   if (bands.small) return run.phase === 'hold' || isSmallPlanIdle(context, run)
   if (run.phase === 'filling') return cannotFill(context, run)
   const isSilent = () => input.pool.aggregate(facts.hex).silence(input.nowMs).treated > 0
-  return run.phase === 'hold' && (run.held || isSilent())
+  return run.phase === 'hold' && (run.held || isSilent() || resourceHolders(context).length > 0)
 }
 
 /** Whether this node has no peer to sync with, and a queued release is planned for it alone. */

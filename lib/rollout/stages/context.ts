@@ -21,6 +21,7 @@ import { rolloutStatus } from '../decide/release-queue.ts'
 import type { DecideInput } from '../decide/input.ts'
 import type { Run } from '../decide/memory.ts'
 import { defaultPolicy } from '../plan/defaults.ts'
+import { isPaced } from '../../records/authority/pace-extension.ts'
 import { anyPlatform } from '../../records/authority/platforms.ts'
 
 /** The earliest of the times a decision depends on, so that a node can sleep until then. */
@@ -294,13 +295,15 @@ export function haltStageOf({ input, facts }: RolloutContext): number {
 
 /**
  * A halt rolls back only while few nodes are exposed. Beyond that it takes an abort (S64, S102). In
- * a small plan one canary can exceed the default limit, so only a lowered limit applies.
+ * a small plan one canary can exceed the default limit, and a paced plan passes it within minutes,
+ * so there only a lowered limit applies.
  */
 export function haltRollsBack({ input, facts }: RolloutContext, haltStage: number): boolean {
   const { policy, bands } = facts.rollout
   if (policy.halt.onHalt !== 'undo') return false
+  const isLowered = policy.halt.undoUpToPpm < defaultPolicy.halt.undoUpToPpm
+  if (!isLowered && (bands.small || isPaced(policy))) return true
   if (bands.small) {
-    if (policy.halt.undoUpToPpm === defaultPolicy.halt.undoUpToPpm) return true
     const treated = input.pool.reporters(facts.hex).length
     return treated * PPM <= policy.halt.undoUpToPpm * Math.max(1, policy.plan.members)
   }

@@ -2,6 +2,8 @@
 import { isNextStepSafe, evaluateGate, thresholds } from '../gate/evaluate.ts'
 import { exceedsStop, stopsOf } from '../plan/gate-extensions.ts'
 import type { Run } from '../decide/memory.ts'
+import { isSafeByMeasurement, mayEndBakeEarly } from './pace.ts'
+import { resourceReasons } from './resource-hold.ts'
 import { soloStallReason } from './solo-canary.ts'
 import { armsAt, bandAt, suspensionReason, type RolloutContext } from './context.ts'
 import { isWithdrawn } from '../../evidence/reports/reporter.ts'
@@ -32,12 +34,13 @@ export function reasonsToWait(context: RolloutContext, run: Run): readonly strin
   const needsSuccess = next === undefined || (needsProof && aggregate.failed > 0)
   if (needsSuccess && aggregate.done === aggregate.failed)
     reasons.push('no node has reported success')
-  if (done < need && !isHoldExpired)
+  if (done < need && !isHoldExpired && !mayEndBakeEarly(context, run))
     reasons.push(`${done} of ${need} reports at the last checkpoint of the bake`)
   const stepPpm = nextStepPpm(context, run)
-  if (needsProof && !isNextStepSafe(aggregate, rollout, { stepPpm, nowMs: input.nowMs })) {
-    reasons.push('too few reports to be sure of the next step')
-  }
+  const isSafe = () =>
+    isSafeByMeasurement(context, run) ||
+    isNextStepSafe(aggregate, rollout, { stepPpm, nowMs: input.nowMs })
+  if (needsProof && !isSafe()) reasons.push('too few reports to be sure of the next step')
   if (next?.approve === 1 && facts.widenTo < next.stage) {
     reasons.push(`stage ${next.stage} needs a widen by the signers`)
   }
@@ -62,10 +65,14 @@ function nextStepPpm(context: RolloutContext, { stage }: Run): number {
   return band === undefined ? 0 : Math.round(armsAt(context, band).controlsPpm)
 }
 
-/** Hard reasons: time, trust, clock, pause, and the evidence. */
+/** Hard reasons: time, trust, clock, pause, the evidence and resource use. */
 export function reasonsToHold(context: RolloutContext, run: Run): readonly string[] {
   const suspension = suspensionReason(context)
-  return [...(suspension === null ? [] : [suspension]), ...evidenceToHold(context, run)]
+  return [
+    ...(suspension === null ? [] : [suspension]),
+    ...evidenceToHold(context, run),
+    ...resourceReasons(context)
+  ]
 }
 
 /** Reasons from reports: worse than the controls, above the ceiling, or above a fixed threshold. */

@@ -4,6 +4,7 @@ import { SECOND } from '../../base/units.ts'
 import type { CensusMember } from '../../evidence/census/census-set.ts'
 import { isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
 import type { Run } from '../decide/memory.ts'
+import { channelMembers } from './channel-members.ts'
 import { bandAt, type RolloutContext } from './context.ts'
 import { assignedNodes, isCensusExact } from './stage-size.ts'
 
@@ -39,7 +40,7 @@ export function countOnlineNodes(context: RolloutContext, run: Run, stage: numbe
   if (assigned === null) return null
   const countOnline = (members: readonly CensusMember[]): number =>
     members.filter((member) => !isOffline(context, run, member)).length
-  const isExact = isCensusExact(countOnline(input.pool.members(input.nowMs)), facts.rollout)
+  const isExact = isCensusExact(countOnline(channelMembers(input, facts.rollout)), facts.rollout)
   return isExact ? countOnline(assigned) : null
 }
 

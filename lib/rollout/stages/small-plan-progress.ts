@@ -1,9 +1,13 @@
 /** Sorts the members of a small plan by what they have reported. */
 import type { CensusMember } from '../../evidence/census/census-set.ts'
+import { markOf } from '../../evidence/reports/analysis-mark.ts'
 import { isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
+import { isPaced } from '../../records/authority/pace-extension.ts'
 import { requiresData } from '../analysis/gate-input.ts'
+import { analysisSettings } from '../analysis/settings.ts'
 import type { Run } from '../decide/memory.ts'
-import { smallWidth } from '../plan/validate-policy.ts'
+import { smallWidth } from '../plan/small-steps.ts'
+import { channelMembers } from './channel-members.ts'
 import { checkpointMs, type RolloutContext } from './context.ts'
 import { isOffline } from './presence.ts'
 import { isFirstInstallMember, newerReleasePrefixes, upgradeOrder } from './small-plan-order.ts'
@@ -40,7 +44,9 @@ export function smallPlanProgress(context: RolloutContext, run: Run): SmallPlanP
     if (!reporter.conflict) lists[stateOf(context, run, reporter)].push(reporter)
   }
   const { good, inFlight, retrying } = lists
-  const width = run.doubled ? 1 : smallWidth(good.length, facts.rollout.policy.plan.members)
+  // In an open network anyone can create keys, so its reports never speed a rollout up (S61).
+  const measured = input.pool.isOpen ? 0 : input.pool.aggregate(facts.hex).measured
+  const width = run.doubled ? 1 : smallWidth(facts.rollout.policy, { good: good.length, measured })
   const free = retrying.length > 0 ? 0 : Math.max(0, width - inFlight.length)
   return { ...lists, ...queueOf(context, run, reporters), tries, free }
 }
@@ -48,12 +54,16 @@ export function smallPlanProgress(context: RolloutContext, run: Run): SmallPlanP
 function stateOf(context: RolloutContext, run: Run, reporter: Reporter): ReporterState {
   if (reporter.live.result === 'fail') return 'failed'
   if (hasSucceeded(reporter)) return 'good'
+  const mark = markOf(reporter.live)
   // A retry has no deadline: a node that could not roll back never starts it.
   if (reporter.live.tries > 0) return 'retrying'
   if (isWithdrawn(reporter)) return 'withdrawn'
   // A node reports only once it has enough data, and skipping it would spread an unmeasured release.
   if (requiresData(context)) return 'inFlight'
-  const allowedMs = reportDueMs(context, 1) * (run.doubled ? 2 : 1)
+  // A regression is confirmed by two attempts, and each may be extended.
+  const extraMs =
+    mark === undefined ? 0 : 2 * analysisSettings(context.facts.rollout.policy).extendedMs
+  const allowedMs = reportDueMs(context, 1) * (run.doubled ? 2 : 1) + extraMs
   return context.wakeup.reached(reporter.receivedMs + allowedMs) ? 'silent' : 'inFlight'
 }
 
@@ -66,7 +76,7 @@ function queueOf(
   const prefix = facts.hex.slice(0, 16)
   const enrolled = new Set(reporters.map(({ hex }) => hex))
   const withdrawn = new Set(reporters.filter(isWithdrawn).map(({ hex }) => hex))
-  const order = upgradeOrder(context, input.pool.members(input.nowMs))
+  const order = upgradeOrder(context, channelMembers(input, facts.rollout))
   const newer = newerReleasePrefixes(context)
   const pending = order.filter(
     (member) =>
@@ -77,8 +87,11 @@ function queueOf(
       input.pool.seatOf(member.key) !== null &&
       !isOffline(context, run, member)
   )
-  const rank = ({ hex }: CensusMember): number =>
-    run.late.includes(hex) ? 2 + run.late.indexOf(hex) : Number(withdrawn.has(hex))
+  // A paced plan cannot afford to wait a whole turn for a node that is held or pinned.
+  const goesLast = ({ hex, heldBack }: CensusMember): boolean =>
+    withdrawn.has(hex) || (heldBack && isPaced(facts.rollout.policy))
+  const rank = (member: CensusMember): number =>
+    run.late.includes(member.hex) ? 2 + run.late.indexOf(member.hex) : Number(goesLast(member))
   const waiting = pending.toSorted((a, b) => rank(a) - rank(b))
   const required = waiting.filter(({ hex, heldBack }) => !heldBack && !withdrawn.has(hex))
   return { waiting, required, members: order.length }
@@ -106,5 +119,5 @@ export function reportDueMs(context: RolloutContext, checkpoint: number): number
 
 /** Success is an `ok` at checkpoint 1 or later. Checkpoint 0 announces a retry or a withdrawal. */
 export function hasSucceeded({ live, conflict }: Reporter): boolean {
-  return !conflict && live.result === 'ok' && live.seq >= 2
+  return !conflict && live.result === 'ok' && live.seq >= 2 && markOf(live) !== 'held'
 }

@@ -3,6 +3,9 @@ import { unreachable } from '../../base/assert.ts'
 import { toHex } from '../../base/bytes.ts'
 import { censusInterval } from '../../evidence/census/census-set.ts'
 import { jitterDraw } from '../../evidence/draws.ts'
+import { isPaced } from '../../records/authority/pace-extension.ts'
+import { hasConfirmedFailures, isBeyondChance } from './confirmed-failures.ts'
+import { resourceHolders, resourceReasons } from './resource-hold.ts'
 import { nodeNames } from './node-names.ts'
 import { updateQueue } from './small-plan-queue.ts'
 import { applySuspension } from './suspension.ts'
@@ -63,7 +66,7 @@ export function smallReasons(
     reasons.push(`${silent.length} nodes switched and did not report in time: ${names(silent)}`)
   if (retrying.length > 0) reasons.push(`a failed node is waiting to retry: ${names(retrying)}`)
   if (failed.length > 0) reasons.push(`it failed on ${names(failed)}`)
-  return reasons
+  return [...reasons, ...resourceReasons(context)]
 }
 
 /** Whether this node may upgrade: it must still be next after two anti-entropy rounds. */
@@ -93,19 +96,22 @@ function stepActive(context: RolloutContext, run: Run): Run {
   const progress = smallPlanProgress(context, run)
   if (mustHalt(context, progress)) return beginHalt(context, run)
   // A failure that gets no retry stops the next node, unless the signers widened the rollout.
-  const hasFailed = progress.failed.length > 0 && context.facts.widenTo === 0
-  if (!hasFailed && isCompleted(context, progress)) return { ...run, phase: 'completed' }
+  const hasFailed = !areFailuresTolerated(context, progress) && context.facts.widenTo === 0
+  const isHeld = resourceHolders(context).length > 0
+  if (!hasFailed && !isHeld && isCompleted(context, progress)) return { ...run, phase: 'completed' }
   if (!run.suspension && isOpenWaitOver(context, run)) return proceedIndependently(context, run)
-  if (hasFailed && !input.pool.isOpen) return { ...run, phase: 'stalled', nextMs: null }
+  const mayRecover = isPaced(context.facts.rollout.policy) && progress.inFlight.length > 0
+  if (hasFailed && !mayRecover && !input.pool.isOpen)
+    return { ...run, phase: 'stalled', nextMs: null }
   const isSilent = progress.silent.length > (run.doubled ? progress.members : 1)
-  if (run.suspension || isSilent || hasFailed || progress.tries >= 2) {
+  if (run.suspension || isSilent || hasFailed || isHeld || hasHaltEvidence(context, progress)) {
     // Suspended time does not count towards the hold.
     const since = run.suspension ? null : (run.heldSinceMs ?? nowMs)
     const onHold: Run =
       run.phase === 'hold' && run.heldSinceMs === since && run.nextMs === null
         ? run
         : { ...run, phase: 'hold', heldSinceMs: since, nextMs: null }
-    if (since === null || progress.silent.length < 2) return onHold
+    if (since === null || isHeld || progress.silent.length < 2) return onHold
     if (!wakeup.reached(since + 4 * checkpointMs(context, 1))) return onHold
     // Without failures, continue one node at a time with doubled deadlines. Otherwise stall.
     return progress.tries === 0
@@ -116,9 +122,24 @@ function stepActive(context: RolloutContext, run: Run): Run {
   return updateQueue(context, open, progress)
 }
 
-/** Two failed attempts on any nodes halt the rollout, however many nodes succeeded. */
-function mustHalt({ input }: RolloutContext, { tries }: SmallPlanProgress): boolean {
-  return tries >= 2 && !input.pool.isOpen
+/** A paced plan goes on if three nodes have succeeded for each that failed without a retry. */
+function areFailuresTolerated(
+  { facts }: RolloutContext,
+  { failed, good }: SmallPlanProgress
+): boolean {
+  return failed.length === 0 || (isPaced(facts.rollout.policy) && good.length >= 3 * failed.length)
+}
+
+/** Two failed attempts on any nodes. A paced plan allows for unrelated failures on different ones. */
+function hasHaltEvidence(context: RolloutContext, { tries }: SmallPlanProgress): boolean {
+  const { input, facts } = context
+  if (tries < 2) return false
+  if (!isPaced(facts.rollout.policy) || input.pool.isOpen) return true
+  return hasConfirmedFailures(context) || isBeyondChance(tries, input.pool.aggregate(facts.hex).n)
+}
+
+function mustHalt(context: RolloutContext, progress: SmallPlanProgress): boolean {
+  return hasHaltEvidence(context, progress) && !context.input.pool.isOpen
 }
 
 /**
@@ -179,7 +200,7 @@ function isHaltConfirmed(context: RolloutContext, run: Run, crossedMs: number): 
 function confirmHalt(context: RolloutContext, run: Run): Run {
   const { input, facts, wakeup } = context
   const crossedMs = run.crossedMs ?? input.nowMs
-  if (smallPlanProgress(context, run).tries < 2) {
+  if (!hasHaltEvidence(context, smallPlanProgress(context, run))) {
     return { ...run, phase: 'hold', crossedMs: null, heldSinceMs: input.nowMs }
   }
   const { settleMs } = facts.rollout.policy.gate

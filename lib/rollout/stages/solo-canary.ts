@@ -1,5 +1,6 @@
 /** If no shadow passed, a single node upgrades before the first stage opens (S115). */
 import type { U64 } from '../../evidence/draws.ts'
+import { markOf } from '../../evidence/reports/analysis-mark.ts'
 import { isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
 import type { Run } from '../decide/memory.ts'
 import { checkpointMs, type RolloutContext } from './context.ts'
@@ -34,7 +35,7 @@ function soloProgress({ input, facts, wakeup }: RolloutContext, run: Run): SoloP
 }
 
 /**
- * Opens the stage once a canary reports success at checkpoint 1. In an open network anyone can
+ * Opens the stage once a canary reports a measured pass, or success at checkpoint 1. In an open network anyone can
  * create keys, so silent canaries delay the others for at most `openHold` (S61).
  */
 export function endSoloIfPassed(context: RolloutContext, run: Run): Run {
@@ -47,7 +48,8 @@ export function endSoloIfPassed(context: RolloutContext, run: Run): Run {
 }
 
 function hasBaked({ live }: Reporter): boolean {
-  return live.result === 'ok' && live.seq >= 2
+  const mark = markOf(live)
+  return mark === 'measured' || (live.result === 'ok' && live.seq >= 2 && mark !== 'held')
 }
 
 /** The reason to stall after two lost canaries, or null. Only the signers can then continue. */

@@ -2,7 +2,7 @@ import { armOf } from '../../evidence/stage-bands.ts'
 import { drawPosition } from '../../evidence/draws.ts'
 import { stageLag, type Rollout } from '../../evidence/rollouts.ts'
 import { censusMax, type CensusMember } from '../../evidence/census/census-set.ts'
-import type { DecideInput } from '../decide/input.ts'
+import { channelMembers, type MembersInput } from './channel-members.ts'
 
 /**
  * Counts the nodes actually assigned to a stage's treated arm, or returns null if the census is
@@ -10,11 +10,11 @@ import type { DecideInput } from '../decide/input.ts'
  * for a third.
  */
 export function countAssignedNodes(
-  input: Pick<DecideInput, 'pool' | 'nowMs'>,
+  input: MembersInput,
   rollout: Rollout,
   stage: number
 ): number | null {
-  const isExact = isCensusExact(input.pool.members(input.nowMs).length, rollout)
+  const isExact = isCensusExact(channelMembers(input, rollout).length, rollout)
   return isExact ? (assignedNodes(input, rollout, stage)?.length ?? null) : null
 }
 
@@ -25,12 +25,14 @@ export function isCensusExact(members: number, { bands }: Rollout): boolean {
 
 /** The census members in a stage's treated arm. Null for a sampled census or a stage of a fix. */
 export function assignedNodes(
-  { pool, nowMs }: Pick<DecideInput, 'pool' | 'nowMs'>,
+  input: MembersInput,
   rollout: Rollout,
   stage: number
 ): readonly CensusMember[] | null {
-  const members = pool.members(nowMs)
-  if (members.length >= censusMax || rollout.bands.list[stage - 1]?.population === 1) return null
+  const { pool, nowMs } = input
+  const members = channelMembers(input, rollout)
+  if (pool.members(nowMs).length >= censusMax || rollout.bands.list[stage - 1]?.population === 1)
+    return null
   const byStage = cache.get(members) ?? new Map<string, readonly CensusMember[]>()
   cache.set(members, byStage)
   const key = `${rollout.hex} ${stage}`

@@ -13,6 +13,9 @@ import {
   isStageExhausted,
   withdrawnNodes
 } from './presence.ts'
+import { hasConfirmedFailures } from './confirmed-failures.ts'
+import { mayEndBakeEarly } from './pace.ts'
+import { resourceHolders } from './resource-hold.ts'
 import { endSoloIfPassed, soloStallReason } from './solo-canary.ts'
 import { countAssignedNodes } from './stage-size.ts'
 import { applySuspension } from './suspension.ts'
@@ -115,7 +118,7 @@ function stepActive(context: RolloutContext, run: Run): Run {
 function hasHaltEvidence(context: RolloutContext, run: Run): boolean {
   const { input, facts } = context
   const { haltLg } = evaluateGate(input.pool.aggregate(facts.hex), facts.rollout)
-  if (haltLg >= thresholds(facts.rollout).halt) return true
+  if (haltLg >= thresholds(facts.rollout).halt || hasConfirmedFailures(context)) return true
   return failFast(context) || hasFailedEverywhere(context, run) || hasFailedShadows(context)
 }
 
@@ -171,7 +174,8 @@ function widenByQuorum(context: RolloutContext, run: Run): Run | null {
   if (hasHaltEvidence(context, run)) return null
   const firstMs = (bandAt(context, 1)?.bakeMs ?? 0) * run.bakeTimes
   const baked = run.stage > 1 || (run.bakeMs !== null && input.nowMs >= run.bakeMs + firstMs)
-  return baked ? startStage(run, facts.widenTo, input.nowMs) : null
+  if (baked || mayEndBakeEarly(context, run)) return startStage(run, facts.widenTo, input.nowMs)
+  return null
 }
 
 function leaveFilling(context: RolloutContext, run: Run): Run {
@@ -268,10 +272,13 @@ function leaveBaking(context: RolloutContext, run: Run): Run {
     return { ...run, phase: 'filling', bakeMs: null, heldSinceMs: null }
   const jumped = followMajority(context, run)
   if (jumped !== run) return jumped
+  const isHeld = resourceHolders(context).length > 0
   const hard = evidenceToHold(context, run)
-  const isBaked = wakeup.reached(run.bakeMs + effectiveBakeMs(context, run, band) * run.bakeTimes)
+  const isBaked =
+    mayEndBakeEarly(context, run) ||
+    wakeup.reached(run.bakeMs + effectiveBakeMs(context, run, band) * run.bakeTimes)
   const soft = isBaked ? reasonsToWait(context, run) : []
-  if (hard.length === 0 && soft.length === 0) {
+  if (!isHeld && hard.length === 0 && soft.length === 0) {
     const baking: Run = run.phase === 'hold' ? { ...run, phase: 'baking', heldSinceMs: null } : run
     if (!isBaked) return baking
     if (bandAt(context, run.stage + 1) === undefined) return { ...baking, phase: 'completed' }
@@ -288,7 +295,7 @@ function leaveBaking(context: RolloutContext, run: Run): Run {
     : { ...run, ...open, phase: 'hold', heldSinceMs: since, reservesActive }
   if (input.pool.isOpen && !isOpenHoldOver(context, onHold)) return onHold
   if (!wakeup.reached(since + stallBakes * band.bakeMs)) return onHold
-  if (hard.length === 0 && awaitsAnalyses(context, run.stage)) return onHold
+  if (hard.length === 0 && (isHeld || awaitsAnalyses(context, run.stage))) return onHold
   const hasNoFailures = hard.length === 0 && input.pool.aggregate(facts.hex).failed === 0
   const next = bandAt(context, run.stage + 1)
   // A small sample cannot pass the safety test. Continue if nothing failed, otherwise stall.

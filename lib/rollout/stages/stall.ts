@@ -11,9 +11,16 @@ import { checkVotes, isVotedDown } from '../approval/vote-result.ts'
 import { checkAttestations } from '../decide/authority-checks.ts'
 import type { Run } from '../decide/memory.ts'
 import { mustWithdraw } from '../reporting/withdrawal.ts'
-import { authorityCheckInput, bandAt, suspensionCause, type RolloutContext } from './context.ts'
+import {
+  authorityCheckInput,
+  bandAt,
+  checkpointMs,
+  suspensionCause,
+  type RolloutContext
+} from './context.ts'
 import { nodeNames } from './node-names.ts'
 import { haveTurnsPassed, isCensusOver, isStageExhausted, withdrawnNodes } from './presence.ts'
+import { resourceReasons } from './resource-hold.ts'
 import { lacksRequiredShadow } from './shadow-phase.ts'
 import {
   finalReportsAwaited,
@@ -48,6 +55,9 @@ export function stallReason(context: RolloutContext, run: Run): string | null {
     const hasDeadline = missing === null || !checkVotes(context.input, facts.hex, policy).ok
     return !hasDeadline && wakeup.reached(sinceMs + approvalWaitMs) ? missing : null
   }
+  const [rise] = resourceReasons(context)
+  if (rise !== undefined && run.heldSinceMs !== null)
+    return wakeup.reached(run.heldSinceMs + 4 * checkpointMs(context, 1)) ? rise : null
   const reason = bands.small ? smallPlanStall(context, run) : stagedPlanStall(context, run)
   return reason === null || isRejoining(context, run) ? null : reason
 }

@@ -104,6 +104,7 @@ test('time left counts down through the stages, and is absent during a hold', (t
       nodes,
       state: 'baking',
       elapsedMs: 0,
+      hasTraffic: false,
       view: { stage: 1, good: 0 }
     } as const
     const start = stageProgress(input)

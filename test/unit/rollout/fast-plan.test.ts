@@ -2,7 +2,8 @@ import test from 'brittle'
 import { equal } from '../../../lib/base/bytes.ts'
 import { MINUTE, SECOND } from '../../../lib/base/units.ts'
 import { compilePlan } from '../../../lib/rollout/plan/presets.ts'
-import { checkPolicy, minPlanDurationMs } from '../../../lib/rollout/plan/validate-policy.ts'
+import { minPlanDurationMs } from '../../../lib/rollout/plan/duration.ts'
+import { checkPolicy } from '../../../lib/rollout/plan/validate-policy.ts'
 import { TestFleet } from '../../support/rollout/test-fleet.ts'
 
 test('the fast plan is valid and takes minutes at any size', (t) => {

@@ -2,12 +2,9 @@
 import test from 'brittle'
 import { isOtaError } from '../../../lib/base/errors.ts'
 import { readPolicyFile } from '../../../lib/rollout/plan/read-policy-file.ts'
-import {
-  checkPolicy,
-  minPlanDurationMs,
-  smallWidth,
-  smallPlanSteps
-} from '../../../lib/rollout/plan/validate-policy.ts'
+import { checkPolicy } from '../../../lib/rollout/plan/validate-policy.ts'
+import { minPlanDurationMs } from '../../../lib/rollout/plan/duration.ts'
+import { smallSteps } from '../../../lib/rollout/plan/small-steps.ts'
 import { compilePlan, standardShares, reach } from '../../../lib/rollout/plan/presets.ts'
 
 /** Returns the code and path of the error `fn` throws, or 'accepted'. */
@@ -23,13 +20,7 @@ function validate(fn: () => unknown): string {
 
 /** Widths of the steps of plan small. */
 function widths(members: number): string {
-  const out: number[] = []
-  for (let good = 0; good < members;) {
-    const width = Math.min(smallWidth(good, members), members - good)
-    out.push(width)
-    good += width
-  }
-  return out.join(' ')
+  return smallSteps(compilePlan('small', { nodes: members }), { isMeasured: true }).join(' ')
 }
 
 const read = (value: unknown) => validate(() => readPolicyFile(value, { nodes: 400 }))
@@ -84,7 +75,6 @@ test('widths of plan small: one until three are good, two until five, then quart
   t.is(widths(10), '1 1 1 2 3 2')
   t.is(widths(20), '1 1 1 2 5 5 5')
   t.is(widths(50), '1 1 1 2 13 13 13 6')
-  t.is(smallPlanSteps(20), 7)
 })
 
 test('a plan file overrides individual preset values', (t) => {

@@ -16,7 +16,7 @@ test('the stage size is known unless the census misses too many nodes', longTime
   fleet.run(5 * MINUTE)
   const rollout = fleet.pool.rollout(toHex(fleet.release(2, policy)))!
   const { bands, lottery } = rollout
-  const at = { pool: fleet.pool, nowMs: fleet.nowMs }
+  const at = { trustState: fleet.trustState, pool: fleet.pool, nowMs: fleet.nowMs }
   const counts = bands.list.map(({ stage }) => countAssignedNodes(at, rollout, stage))
   const expected = bands.list.map(
     ({ stage }) =>

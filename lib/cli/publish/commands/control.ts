@@ -48,7 +48,8 @@ export async function abortRelease(context: CommandContext): Promise<CommandResu
  * `widen`: advances a rollout early. It cannot bypass the first bake, a halt or the signed plan.
  */
 export async function widenRelease(context: CommandContext): Promise<CommandResult> {
-  const text = context.flags.required('to')
+  const text = context.flags.text('to')
+  if (text === null) return await control(context, 'widen', emptyRequest)
   const stage = /^\d+$/.test(text) ? Number(text) : 0
   if (stage < 1 || stage > STAGES_MAX) {
     throw new OtaError('USAGE', `--to must be a stage number, got "${escapeText(text)}"`, {
@@ -101,8 +102,7 @@ async function control(
   const path = flags.text('output') ?? `${action}-${out.id(release.id)}.req`
   await writeLine(context, publisher, { path, bytes: encodeDraftRequest(draft) })
   const lifted = lifts.length === 0 ? '' : `  lifts ${lifts.map((id) => out.id(id)).join(', ')}`
-  const number = draft.body.tag === 'control' ? draft.body.control.resume : 0
-  const { stage } = request
+  const { resume: number = 0, stage = 0 } = draft.body.tag === 'control' ? draft.body.control : {}
   const data = {
     control: draft.id,
     action,

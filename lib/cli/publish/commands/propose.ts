@@ -5,7 +5,7 @@ import { precedingRollout, type Proposal } from '../../../publish/drafts/release
 import { decodePackFile } from '../../../publish/pack.ts'
 import { encodeDraftRequest } from '../../../publish/drafts/request.ts'
 import { readSourceFile } from '../../../publish/source-cache.ts'
-import { minPlanDurationMs } from '../../../rollout/plan/validate-policy.ts'
+import { minPlanDurationMs } from '../../../rollout/plan/duration.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { requireAuthority } from '../../../publish/trust-store.ts'
 import { createPublisherContext, writeLine, wroteMessage } from '../io.ts'

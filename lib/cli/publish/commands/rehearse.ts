@@ -4,7 +4,6 @@ import { PPM } from '../../../base/units.ts'
 import type { Policy } from '../../../records/authority/policy.ts'
 import { metricsOf, withGateExtensions } from '../../../rollout/plan/gate-extensions.ts'
 import { analysisSettings } from '../../../rollout/analysis/settings.ts'
-import { presetFor } from '../../../rollout/plan/presets.ts'
 import type { SimulationOptions } from '../../../sim/options.ts'
 import type { SimulationResult } from '../../../sim/result.ts'
 import { summariseRuns } from '../../../sim/summary.ts'
@@ -60,7 +59,7 @@ export async function rehearse(context: CommandContext): Promise<CommandResult> 
   const policy = requestRate > 0 ? simulated : withLatencyMetric(simulated, faults)
   // With a selector, simulate only the selected nodes.
   const nodes = signed.targeting.selector === '' ? requestedNodes : signed.plan.nodes
-  const plan = flags.text('plan') ?? presetFor(nodes)
+  const plan = flags.text('plan') ?? 'auto'
   const { partition, offlinePpm, lie, shadows } = faults
   const cut = partition === null ? null : { ...partition }
   const lies = lie === null ? null : { ...lie }

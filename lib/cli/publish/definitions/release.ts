@@ -47,7 +47,7 @@ const draftFlags = {
   channel: option('C', 'default stable'),
   plan: option(
     'P',
-    'fast (for trials and staging), small, short, standard, urgent, or a policy file (JSON or TOML)'
+    'auto (default), fast (for trials and staging), urgent, small, short, standard, or a policy file (JSON or TOML)'
   ),
   label: option('VERSION', 'default the version in ota.json'),
   notes: option('FILE', 'release notes, at most 1 KiB'),

@@ -50,11 +50,14 @@ brakes and disputes; with --peers or --bootstrap, syncs with peers first.`,
   },
   {
     name: 'widen',
-    synopsis: ['RELEASE --to STAGE'],
-    description: `Advances a rollout to a later stage of its signed plan. Requires a quorum. Never
-skips the first bake, a halt, a brake or a pause.`,
+    synopsis: ['RELEASE [--to STAGE]'],
+    description: `Advances a rollout to a later stage of its signed plan, and accepts a rise in resource
+use that holds it. Requires a quorum. Never skips the first bake, a halt, a brake or a pause.`,
     flags: {
-      to: option('STAGE', 'stage number as shown by "watch", 2 or higher'),
+      to: option(
+        'STAGE',
+        'stage number as shown by "watch", 2 or higher; not for a rollout node by node'
+      ),
       ...controlFlags
     },
     examples: ['cque4cxk --to 3 --reason "baked over the weekend" -o widen.req'],
@@ -87,7 +90,7 @@ per release and issue three per epoch.`,
     description: `Runs a rollout on a simulated fleet that decides as real nodes do. Nothing is signed
 or sent; the same seed gives the same result.`,
     flags: {
-      plan: option('P', 'standard, short, small, urgent, fast, or a policy file; default by size'),
+      plan: option('P', 'auto (default), standard, short, small, urgent, fast, or a policy file'),
       nodes: option('N', '1 to 1000000, default 10000'),
       base: option(
         'SHARE',

@@ -1,6 +1,7 @@
 import { PPM } from '../../../base/units.ts'
 import type { Policy, Stage } from '../../../records/authority/policy.ts'
-import { minPlanDurationMs, smallWidth } from '../../../rollout/plan/validate-policy.ts'
+import { minPlanDurationMs } from '../../../rollout/plan/duration.ts'
+import { smallSteps } from '../../../rollout/plan/small-steps.ts'
 import { pluralize } from '../../../base/format-text.ts'
 import { formatDuration } from '../../../base/quantities.ts'
 
@@ -10,7 +11,7 @@ export function planLine(policy: Policy): string {
   const minDuration = formatDuration(minPlanDurationMs(policy))
   if (plan.small) {
     const nodes = pluralize(plan.members, 'node')
-    return `plan small for ${nodes}: widths ${widths(plan.members)}; at least ${minDuration}`
+    return `plan small for ${nodes}: widths ${widths(policy)}; at least ${minDuration}`
   }
   const shares = plan.stages.map(stageText).join(' ')
   return `plan for ${pluralize(plan.nodes, 'node')}: ${shares}; at least ${minDuration}`
@@ -22,13 +23,8 @@ export function planSummary({ plan }: Policy): string {
   return `plan ${plan.stages.length === 1 ? 'one stage' : `${plan.stages.length} stages`}`
 }
 
-function widths(members: number): string {
-  const steps: number[] = []
-  for (let good = 0; good < members;) {
-    const width = Math.min(smallWidth(good, members), members - good)
-    steps.push(width)
-    good += width
-  }
+function widths(policy: Policy): string {
+  const steps = smallSteps(policy, { isMeasured: true })
   return steps.length > 12 ? `${steps.slice(0, 12).join(' ')} …` : steps.join(' ')
 }
 

@@ -190,9 +190,20 @@ function fakeAggregate({ stages = {}, silent = 0 }: NodeObservations): Aggregate
   const byStage: Aggregate['stages'][number][] = []
   for (const { stage, counts } of list) {
     const [treated, controls, treatedFailed, , treatedDone] = counts
-    byStage[stage] = { stage, treated, controls, treatedFailed, treatedDone }
+    byStage[stage] = {
+      stage,
+      treated,
+      controls,
+      treatedFailed,
+      treatedDone,
+      measured: 0,
+      pending: 0
+    }
   }
   return {
+    confirmed: 0,
+    measured: 0,
+    held: 0,
     blocks: list.map(({ stage, counts: [nT, nC, x, y] }) => ({
       stage,
       checkpoint: 0,

@@ -1,0 +1,53 @@
+/** Estimates how long a plan takes if nothing holds it. */
+import { MINUTE } from '../../base/units.ts'
+import { isPaced } from '../../records/authority/pace-extension.ts'
+import type { Policy } from '../../records/authority/policy.ts'
+import { analysisSettings } from '../analysis/settings.ts'
+import { smallSteps } from './small-steps.ts'
+
+/** The time until a busy node passes a paced analysis, as shares of the analysis period. */
+const passShares = { first: 8 / 15, later: 3 / 15 }
+
+/** The duration of each stage, or of each step of a small plan with `nodes` members. */
+export function stepDurationsMs(
+  policy: Policy,
+  { hasTraffic, nodes = policy.plan.members }: { hasTraffic: boolean; nodes?: number }
+): readonly number[] {
+  const { plan, gate } = policy
+  const isMeasured = hasTraffic && canShortenWaits(policy)
+  const measuredMs = (step: number): number =>
+    gate.settleMs + analysisSettings(policy).periodMs * passShares[step === 0 ? 'first' : 'later']
+  if (!plan.small) {
+    return plan.stages.map(({ bakeMs }, i) =>
+      isMeasured ? Math.min(bakeMs, measuredMs(i) + (bakeMs * plan.jitter) / 1_000) : bakeMs
+    )
+  }
+  const [, successMs = 15 * MINUTE, closingMs = 0] = gate.checkpointsMs
+  return smallSteps(policy, { isMeasured, nodes }).map((_, i, { length }) => {
+    if (isMeasured) return measuredMs(i)
+    return gate.settleMs + (i === length - 1 && !isPaced(policy) ? closingMs : successMs)
+  })
+}
+
+function canShortenWaits(policy: Policy): boolean {
+  return isPaced(policy) && analysisSettings(policy).policy !== 'off'
+}
+
+export interface ExpectedDuration {
+  /** With several requests a second on every node. */
+  readonly withTrafficMs: number
+  readonly withoutTrafficMs: number
+}
+
+export function expectedDuration(policy: Policy): ExpectedDuration {
+  const total = (hasTraffic: boolean): number =>
+    Math.round(stepDurationsMs(policy, { hasTraffic }).reduce((sum, ms) => sum + ms, 0))
+  return { withTrafficMs: total(true), withoutTrafficMs: total(false) }
+}
+
+/** The least time that a plan takes, for a node that has not seen any of its reports. */
+export function minPlanDurationMs(policy: Policy): number {
+  const { withTrafficMs } = expectedDuration(policy)
+  const hasClosingWait = policy.plan.small && !isPaced(policy)
+  return withTrafficMs + (hasClosingWait ? (policy.gate.checkpointsMs[1] ?? 0) : 0)
+}

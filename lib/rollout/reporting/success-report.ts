@@ -1,0 +1,64 @@
+/** Chooses the next `ok` report of a node that runs the release. */
+import type { AnalysisMark } from '../../evidence/reports/analysis-mark.ts'
+import { isPaced } from '../../records/authority/pace-extension.ts'
+import { analysisOutcome, hasResourceHold, isAnalysing } from '../analysis/gate-input.ts'
+import type { OwnEnrolment } from '../decide/memory.ts'
+import { checkpointMs, type RolloutContext } from '../stages/context.ts'
+import { isResourceHoldOverridden } from '../stages/resource-hold.ts'
+
+export interface SuccessReport {
+  readonly seq: number
+  readonly mark?: AnalysisMark
+}
+
+/** In a small plan, 1 is not a success, 2 is, and 3 also ends the closing wait on every version. */
+const smallSeq = { success: 2, final: 3 }
+/** A hold needs a later number to be lifted. */
+const lastHoldSeq = 4
+
+/** The report that is due once the node's age has passed `checkpoints` checkpoints, or null. */
+export function dueSuccessReport(
+  context: RolloutContext,
+  enrolled: OwnEnrolment,
+  checkpoints: number
+): SuccessReport | null {
+  const outcome = analysisOutcome(context)
+  if (outcome !== 'measured' && outcome !== 'unmeasured') return null
+  const next = enrolled.seq + 1
+  if (isHolding(context, enrolled)) {
+    if (enrolled.mark === 'held') return null
+    if (next <= lastHoldSeq) return { seq: next, mark: 'held' }
+  }
+  const reached = reachedSeq(context, checkpoints, outcome === 'measured')
+  if (reached === 0) return null
+  const mark = outcome === 'measured' ? 'measured' : undefined
+  const seq = mark === enrolled.mark ? reached : Math.max(reached, next)
+  if (seq < next || seq > 5) return null
+  return mark === undefined ? { seq } : { seq, mark }
+}
+
+function isHolding(context: RolloutContext, { stage }: OwnEnrolment): boolean {
+  const isOver = context.input.memory.runs[context.facts.hex]?.phase === 'completed'
+  return hasResourceHold(context) && !isOver && !isResourceHoldOverridden(context, stage)
+}
+
+/** The number that the node has earned, or 0. A paced plan takes a measured pass at once. */
+function reachedSeq({ facts }: RolloutContext, checkpoints: number, isMeasured: boolean): number {
+  const { policy, bands } = facts.rollout
+  const isEarly = isMeasured && isPaced(policy)
+  if (!bands.small) return Math.max(checkpoints, isEarly ? 1 : 0)
+  if (!isEarly && checkpoints < smallSeq.success) return 0
+  return Math.max(checkpoints, isPaced(policy) ? smallSeq.final : smallSeq.success)
+}
+
+/** Tells a small plan, shortly before it would skip this node, that the analysis takes longer. */
+export function dueDelayReport(
+  context: RolloutContext,
+  { seq, enrolMs }: OwnEnrolment
+): SuccessReport | null {
+  const { policy, bands } = context.facts.rollout
+  if (!bands.small || seq > 0 || !isAnalysing(context)) return null
+  const { migrateMs, startMs, shadowMs } = policy.time
+  const dueMs = enrolMs + checkpointMs(context, 1) + migrateMs + startMs + shadowMs
+  return context.wakeup.reached(dueMs) ? { seq: 1, mark: 'analysing' } : null
+}

@@ -1,0 +1,50 @@
+/**
+ * The halt rules of paced plans, which widen before all evidence is in. They need no controls, so
+ * they also apply after the rollout has completed.
+ */
+import { isPaced } from '../../records/authority/pace-extension.ts'
+import type { Run } from '../decide/memory.ts'
+import { checkpointMs, isCovered, isSettled, type RolloutContext } from './context.ts'
+
+/**
+ * Whether enough nodes failed twice, which rules out chance and outages. One suffices in a small
+ * plan; elsewhere one in a hundred, and at least one, may be a false report.
+ */
+export function hasConfirmedFailures({ input, facts }: RolloutContext): boolean {
+  const { policy, bands } = facts.rollout
+  if (!isPaced(policy) || input.pool.isOpen) return false
+  const { confirmed, n } = input.pool.aggregate(facts.hex)
+  return confirmed > (bands.small ? 0 : Math.max(1, Math.floor(n / 100)))
+}
+
+/**
+ * Whether more of the `upgraded` nodes failed than chance explains. If one in a hundred fails for
+ * unrelated reasons, each limit is reached in under 0.2 % of rollouts.
+ */
+export function isBeyondChance(failed: number, upgraded: number): boolean {
+  if (upgraded <= 6) return failed >= 2
+  return failed >= (upgraded <= 24 ? 3 : Math.max(4, Math.ceil(upgraded / 10)))
+}
+
+/**
+ * Halts a completed rollout whose nodes have failed since. They judge for an hour and then need
+ * time to confirm a regression, so this is checked until the fourth checkpoint.
+ */
+export function haltIfFailedLate(context: RolloutContext, run: Run): Run {
+  const { input, facts, wakeup } = context
+  const { policy, bands } = facts.rollout
+  if (run.phase !== 'completed' || !isPaced(policy) || input.pool.isOpen) return run
+  const { nowMs } = input
+  const halted: Run = { ...run, phase: 'halted', haltStage: bands.list.length, learnedMs: nowMs }
+  if (input.pool.verdicts(facts.hex).tag === 'halted') return halted
+  // A node that learned of the completion from verdicts cannot date the failures.
+  const isWatched = !run.isCatchingUp && nowMs < (run.learnedMs ?? 0) + checkpointMs(context, 3)
+  const { x, n } = input.pool.aggregate(facts.hex)
+  if (!isWatched || !(hasConfirmedFailures(context) || isBeyondChance(x, n))) {
+    return run.crossedMs === null ? run : { ...run, crossedMs: null }
+  }
+  const crossedMs = run.crossedMs ?? nowMs
+  const isOver = wakeup.reached(crossedMs + policy.gate.settleMs)
+  if (isOver && isSettled(context, crossedMs) && isCovered(context, run)) return halted
+  return run.crossedMs === null ? { ...run, crossedMs } : run
+}

@@ -1,0 +1,124 @@
+/** Tests how measured traffic speeds up plans `auto` and `urgent`, with default timers. */
+import test from 'brittle'
+import { HOUR, MINUTE } from '../../../lib/base/units.ts'
+import { isPaced } from '../../../lib/records/authority/pace-extension.ts'
+import { expectedDuration } from '../../../lib/rollout/plan/duration.ts'
+import { compilePlan, presetFor } from '../../../lib/rollout/plan/presets.ts'
+import { readPolicyFile } from '../../../lib/rollout/plan/read-policy-file.ts'
+import { smallSteps } from '../../../lib/rollout/plan/small-steps.ts'
+import { MeasuringFleet, passesInThreeMinutes } from '../../support/rollout/measuring-fleet.ts'
+import { stagesOf } from '../../support/rollout/quick-plan.ts'
+import { TestFleet } from '../../support/rollout/test-fleet.ts'
+
+const paced = (file: object) => isPaced(readPolicyFile(file, { nodes: 100 }).policy)
+const noTraffic = () => ({ state: 'not-measured' }) as const
+
+test('auto signs the stages of the preset for its size, which older nodes follow', (t) => {
+  for (const nodes of [1, 50, 51, 200, 3_000]) {
+    const auto = compilePlan('auto', { nodes })
+    t.alike(auto.plan.stages, compilePlan(presetFor(nodes), { nodes }).plan.stages)
+    t.ok(auto.ext.length === 1 && auto.ext.every(({ tag }) => tag >= 128), 'not critical')
+  }
+})
+
+test('a plan file is paced unless it names another preset or sets its own timing', (t) => {
+  t.ok(paced({ consent: 'notify' }))
+  t.ok(paced({ plan: 'auto', bake: ['2h'] }))
+  t.ok(paced({ plan: 'urgent' }))
+  for (const plan of ['small', 'short', 'standard', 'fast']) t.absent(paced({ plan }), plan)
+  t.absent(paced({ bake: ['2h'] }))
+  t.absent(paced({ stages: stagesOf([5, 100], '1h') }))
+  t.absent(paced({ rate: { perMinute: 1 } }))
+})
+
+test('measured successes widen a small plan fourfold, up to half the fleet', (t) => {
+  const policy = compilePlan('auto', { nodes: 20 })
+  t.alike(smallSteps(policy, { isMeasured: true }), [1, 4, 10, 5])
+  t.alike(smallSteps(policy, { isMeasured: false }), [1, 1, 1, 2, 5, 5, 5])
+  const fleet = new MeasuringFleet({ nodes: 20 })
+  fleet.advance(3 * MINUTE)
+  t.is(fleet.upgraded.length, 1)
+  const minutes = fleet.until('completed')
+  t.ok(minutes < 20, `${minutes} minutes`)
+  t.is(fleet.running(fleet.id), 20)
+})
+
+test('without traffic, a small plan keeps its steps and only loses the closing wait', (t) => {
+  const fleet = new MeasuringFleet({ nodes: 5 })
+  fleet.analyse = noTraffic
+  const expected = expectedDuration(compilePlan('auto', { nodes: 5 })).withoutTrafficMs / MINUTE
+  t.is(expected, 4 * 16)
+  const minutes = fleet.until('completed')
+  t.ok(minutes >= expected && minutes < expected + 3, `${minutes} minutes`)
+})
+
+test('plan small ignores an early pass', (t) => {
+  const fleet = new MeasuringFleet({ nodes: 1 }, compilePlan('small', { nodes: 1 }))
+  t.ok(fleet.until('completed') >= 60)
+})
+
+test('urgent takes two steps on three nodes, also without traffic', (t) => {
+  const fleet = new MeasuringFleet({ nodes: 3 }, compilePlan('urgent', { nodes: 3 }))
+  fleet.analyse = noTraffic
+  const minutes = fleet.until('completed')
+  t.ok(minutes >= 20 && minutes < 25, `${minutes} minutes`)
+})
+
+test('a node that is still analysing is not skipped as silent', (t) => {
+  const fleet = new MeasuringFleet({ nodes: 5 })
+  fleet.analyse = () => ({ state: 'measuring' })
+  fleet.advance(HOUR)
+  t.is(fleet.upgraded.length, 1)
+  fleet.analyse = passesInThreeMinutes
+  fleet.until('completed')
+  t.is(fleet.running(fleet.id), 5)
+})
+
+test('stages widen on measured traffic, and the first waits for all its nodes', (t) => {
+  const fleet = new MeasuringFleet({ nodes: 60 })
+  fleet.analyse = (node, ageMs) =>
+    node === fleet.upgraded[0] ? { state: 'measuring' } : passesInThreeMinutes(node, ageMs)
+  fleet.advance(20 * MINUTE)
+  t.alike(new Set(fleet.nodes.map(({ decision }) => decision?.view.stage)), new Set([1]))
+  fleet.analyse = passesInThreeMinutes
+  const minutes = fleet.until('completed')
+  t.ok(minutes < 75, `${minutes} minutes`)
+  fleet.advance(2 * MINUTE)
+  t.is(fleet.running(fleet.id), 60)
+})
+
+test('without traffic, or in an open network, the first stage bakes in full', (t) => {
+  const idle = new MeasuringFleet({ nodes: 60 })
+  idle.analyse = noTraffic
+  for (const fleet of [idle, new MeasuringFleet({ nodes: 60, open: true })]) {
+    fleet.advance(15 * MINUTE)
+    fleet.run(5 * HOUR)
+    t.is(fleet.phases, 'baking')
+    t.is(fleet.nodes[0]?.decision?.view.stage, 1)
+  }
+})
+
+test('measured nodes make a step safe that their number alone would not', (t) => {
+  const file = { stages: stagesOf([5, 25, 100], '30m') }
+  const { policy } = readPolicyFile(file, { nodes: 40 })
+  const minutes = new MeasuringFleet({ nodes: 40 }, policy).until('completed')
+  t.ok(minutes >= 90 && minutes < 120, `${minutes} minutes`)
+})
+
+test('held nodes and nodes of another channel do not delay the first turn', (t) => {
+  const fleet = new TestFleet({ nodes: 12 })
+  const plan = compilePlan('auto', { nodes: 6 })
+  fleet.installed(fleet.release(1, plan))
+  const staging = fleet.release(1, plan, { channel: 'staging' })
+  for (const node of fleet.nodes.slice(6)) {
+    node.running = staging
+    node.self = { channel: 'staging' }
+  }
+  for (const node of fleet.nodes.slice(1, 6)) node.self = { hold: true }
+  fleet.run(3 * MINUTE)
+  const release = fleet.release(2, plan)
+  fleet.run(3 * MINUTE)
+  t.is(fleet.running(release), 1)
+  fleet.run(16 * MINUTE)
+  t.alike(fleet.nodes[0]?.decision?.completed.at(-1), release)
+})
