@@ -42,13 +42,16 @@ export interface RouteCounts {
 
 /**
  * By name: `GET /users/:id`, or `TCP name` and `TLS name` for the connections to a listen entry. A
- * route that is absent has no requests. Names stay on the node.
+ * route that is absent has no requests, or was too rare to keep. Names stay on the node.
  */
 export type RouteTotals = Readonly<Record<string, RouteCounts>>
 
+/** The sums over all routes. */
+export type OutcomeTotals = Omit<RouteCounts, 'late' | 'latency'>
+
 /** Collects requests for paths that never worked, such as a scanner's. It has no successes. */
 export const unmatchedRoute = 'unmatched'
-/** The most routes that one measurement has. */
+/** The most routes that are named after paths. */
 export const maxRoutes = 1_000
 
 /** Cumulative counts of what the app printed, on both streams together. */
@@ -70,7 +73,7 @@ export const unmeasuredText: Readonly<Record<UnmeasuredReason, string>> = {
   'old-launcher': 'the launcher is too old; restart the service',
   'passed-sockets': 'the app accepts its own connections',
   'no-proxy': 'the app is not behind a proxy',
-  'not-http': 'the traffic is not HTTP/1',
+  'not-http': 'the traffic is not HTTP',
   tls: 'the traffic is encrypted',
   'no-parser': 'this version of Node has no usable HTTP parser'
 }
@@ -95,6 +98,7 @@ export interface AppMeasurement {
   readonly unmeasured: UnmeasuredReason | null
   /** Absent without a proxy or with an old launcher. TLS and TCP have routes but no `http`. */
   readonly routes?: RouteTotals
+  readonly outcomes?: OutcomeTotals
   /** Absent with an old launcher. */
   readonly output?: OutputCounts
   /** Cumulative CPU time of the app's processes; null while none runs. */
@@ -117,6 +121,11 @@ export interface Measurements {
   readonly apps: readonly AppMeasurement[]
   /** The split in force. */
   readonly split: TrafficSplit | null
+}
+
+/** For status output: route names can hold parts of URLs. */
+export function withoutRoutes({ apps, split }: Measurements): Measurements {
+  return { apps: apps.map(({ routes: _routes, ...app }) => app), split }
 }
 
 export interface TrafficPort {

@@ -3,6 +3,7 @@ import type { ControlApi } from '../../control/api.ts'
 import type { Failure } from '../../deploy/diagnostics/failure-store.ts'
 import type { StatusView } from '../../node/status/views.ts'
 import type { Node } from '../../node/node.ts'
+import { withoutRoutes } from '../../records/measurement.ts'
 import { parseChoice } from '../../rollout/approval/draft-vote.ts'
 import { fromZ32, toShortZ32 } from '../../trust/z32.ts'
 import { formatTime } from '../../host/system/date-time.ts'
@@ -41,7 +42,7 @@ export function createControlHandlers(
         machine,
         self,
         failures,
-        measurements
+        measurements: measurements && withoutRoutes(measurements)
       }
     },
     why: async (release) => {

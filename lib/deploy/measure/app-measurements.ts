@@ -1,11 +1,14 @@
 import { isOtaError } from '../../base/errors.ts'
 import { inBackground } from '../../base/resource.ts'
 import type { Clock, Disk, Log } from '../../base/ports.ts'
-import type { LauncherView } from '../../host/launcher/types.ts'
+import type { RoutePage } from '../../host/launcher/measure/route-counters.ts'
+import type { LauncherView, SlotRequests } from '../../host/launcher/types.ts'
 import type {
   AppMeasurement,
   Measurements,
   MetricTotals,
+  RouteCounts,
+  RouteTotals,
   TrafficPort,
   TrafficSplit
 } from '../../records/measurement.ts'
@@ -26,7 +29,7 @@ interface MeasurementSources {
 }
 
 const namesMax = 64
-const oldLauncher = { generation: 0, http: null, unmeasured: 'old-launcher' } as const
+const oldLauncher: SlotRequests = { generation: 0, http: null, unmeasured: 'old-launcher' }
 
 /** Combines the launcher's request counts with resource usage and the app's own metrics. */
 export class AppMeasurements implements TrafficPort {
@@ -65,6 +68,12 @@ export class AppMeasurements implements TrafficPort {
     const apps = (['a', 'b'] as const).flatMap((slot) => this.#measure(slot, view) ?? [])
     for (const release of this.#metrics.keys()) {
       if (!apps.some((app) => app.release === release)) this.#metrics.delete(release)
+    }
+    for (const [index, app] of apps.entries()) {
+      if (app.outcomes === undefined) continue
+      const routes = await this.#routes(app.slot, view.requests?.[app.slot].generation)
+      if (routes === null) return { apps: [], split: null }
+      apps[index] = { ...app, routes }
     }
     return { apps, split: view.split ?? null }
   }
@@ -108,11 +117,26 @@ export class AppMeasurements implements TrafficPort {
     return await unlessRefused(this.#sources.launcher().view())
   }
 
+  /** Null if the launcher does not answer. Empty if the slot has changed since the view. */
+  async #routes(slot: 'a' | 'b', generation: number | undefined): Promise<RouteTotals | null> {
+    const routes: (readonly [string, RouteCounts])[] = []
+    for (let after: number | null = 0; after !== null;) {
+      const reply = await unlessRefused(this.#sources.launcher().request('routes', { slot, after }))
+      if (reply === null) return null
+      if (reply['generation'] !== generation) return {}
+      // The launcher's responses are trusted.
+      const page = reply as unknown as RoutePage
+      routes.push(...page.routes)
+      after = page.next
+    }
+    return Object.fromEntries(routes)
+  }
+
   #measure(slot: 'a' | 'b', view: LauncherView): AppMeasurement | null {
     const running = view.slots[slot]
     if (running === null) return null
     const { release, pid } = running
-    const { generation, http, unmeasured } = view.requests?.[slot] ?? oldLauncher
+    const { generation, ...counts } = view.requests?.[slot] ?? oldLauncher
     const series = [this.#startedMs, slot, generation, release].join(':')
     const known = this.#usage.get(slot)
     const usage = known?.series === series ? known.usage : new ResourceUsage()
@@ -123,8 +147,7 @@ export class AppMeasurements implements TrafficPort {
       release,
       series,
       isRouted: view.routed === slot,
-      http,
-      unmeasured,
+      ...counts,
       cpuMs: used?.cpuMs ?? null,
       memoryBytes: used?.memoryBytes ?? null,
       metrics: Object.fromEntries(this.#metrics.get(release) ?? [])

@@ -20,6 +20,7 @@ import {
   requireString,
   waitOf
 } from './requests.ts'
+import { RouteMemory } from './measure/route-memory.ts'
 import { OutputLog } from './output-log.ts'
 import { endStrays } from './process-group.ts'
 import { removePidFile, runningPid, writePidFile } from './pid-files.ts'
@@ -54,6 +55,7 @@ export class Launcher {
   readonly #front: Frontend
   readonly #confinement: Confinement
   readonly #guard: RequestGuard
+  readonly #routes = new RouteMemory()
   #inc: Incarnation | null = null
   #output: OutputLog | null = null
   readonly #server: ControlServer
@@ -120,6 +122,7 @@ export class Launcher {
     if (this.#stopped !== null) return
     this.#inc = new Incarnation(this.#config.home)
     this.#output = new OutputLog(join(this.#config.home, 'log'), 'app')
+    this.#routes.load(join(this.#run, 'routes'), performance.now())
     await this.#confinement.init()
     const json = JSON.stringify(this.#config)
     bestEffort(() => writeFileSync(join(this.#run, 'launch.json'), json, { mode: 0o600 }))
@@ -145,6 +148,7 @@ export class Launcher {
     const ends = slots.map(async (slot) => await slot.end({ ...slot.ending, allMs }))
     await Promise.all([this.#daemon.stop(), ...ends])
     this.#front.stop()
+    this.#routes.save()
     this.#output?.close()
     removePidFile(this.#run, 'launcher.pid')
     this.#lock?.release()
@@ -180,6 +184,7 @@ export class Launcher {
     return new AppSlot({
       name,
       pids: this.#pids,
+      routes: this.#routes,
       incarnation: { raise: () => this.#counter().raise(), last: () => this.#counter().last },
       socket: (socket) => this.#front.descriptor(socket),
       output: (bytes) => this.#output?.write(bytes),
@@ -241,6 +246,8 @@ export class Launcher {
         return this.#view()
       case 'list':
         return this.#view()
+      case 'routes':
+        return this.#slots[parseSlot(slot)].meter.routes(Number(request['after'] ?? 0))
       case 'listen':
         return { addr: await this.#listen(request) }
       case 'unlisten':

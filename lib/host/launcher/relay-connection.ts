@@ -1,7 +1,7 @@
 import { connect, type Socket } from 'node:net'
 import type { ProxyProtocol } from '../../records/ota-json/types.ts'
-import { ConnectionObserver } from './http/connection-observer.ts'
-import type { RequestMeter } from './http/request-meter.ts'
+import { ConnectionObserver } from './measure/connection-observer.ts'
+import type { RequestMeter } from './measure/request-meter.ts'
 import { proxyHeader } from './proxy-protocol.ts'
 import { sharedReads, writeNow } from './socket-io.ts'
 import { flushSoon } from './write-batch.ts'
@@ -26,6 +26,8 @@ export interface UpstreamAddress {
 }
 
 export interface LinkOptions {
+  /** Of the listen entry. */
+  readonly name: string
   /** The active process; null means wait. */
   readonly target: () => RelayTarget | null
   /** The target's address; null if it is not reachable yet. */
@@ -206,7 +208,7 @@ export class RelayConnection {
     this.#isConnecting = false
     target.counts.connections++
     target.served = true
-    const observer = new ConnectionObserver(target.meter)
+    const observer = new ConnectionObserver(target.meter, this.#options.name)
     this.#observer = observer
     this.#lastMs = performance.now()
     upstream.on('end', () => {

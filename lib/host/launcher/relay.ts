@@ -51,6 +51,7 @@ export class Relay {
         this.#upstreamFor(name, target)
       const stalled = (): void => void (this.#stalledSinceMs ??= performance.now())
       new RelayConnection(client, {
+        name,
         target: () => this.#target(client),
         address: findUpstream,
         findMs,

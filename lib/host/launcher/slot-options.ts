@@ -1,4 +1,5 @@
 import type { DrainTimeouts } from './drain-timeouts.ts'
+import type { RouteMemory } from './measure/route-memory.ts'
 import type { RelayTarget } from './relay-connection.ts'
 import type { ConfinedCommand } from './start-process.ts'
 import type { LauncherEventDraft, SpawnOrder } from './types.ts'
@@ -7,6 +8,7 @@ import type { LauncherEventDraft, SpawnOrder } from './types.ts'
 export interface SlotOptions {
   readonly name: 'a' | 'b'
   readonly pids: string
+  readonly routes: RouteMemory
   readonly output: (bytes: Uint8Array) => void
   readonly emit: (emit: LauncherEventDraft) => void
   readonly incarnation: { readonly raise: () => number; readonly last: () => number }

@@ -6,7 +6,7 @@ import { backoffMs, recordExit } from '../../cutover/restart-backoff.ts'
 import { AppChannel } from './app-channel.ts'
 import type { ServingMode, SlotRequests, SlotView, SpawnOrder, Traffic } from './types.ts'
 import type { RelayTarget } from './relay-connection.ts'
-import { RequestMeter } from './http/request-meter.ts'
+import { SlotMeter } from './measure/slot-meter.ts'
 import type { SlotOptions } from './slot-options.ts'
 import { OutputTail } from './output-log.ts'
 import { capTimeouts, type DrainTimeouts } from './drain-timeouts.ts'
@@ -35,7 +35,7 @@ const flushMs = 500
 export class AppSlot {
   /** How its release is stopped when the launcher stops. */
   ending: ShutdownOptions = { drain: null, graceMs: 5_000 }
-  readonly meter = new RequestMeter()
+  readonly meter: SlotMeter
   readonly #options: SlotOptions
   readonly #counts = { connections: 0, lost: 0 }
   #order: SpawnOrder | null = null
@@ -60,6 +60,7 @@ export class AppSlot {
 
   constructor(options: SlotOptions) {
     this.#options = options
+    this.meter = new SlotMeter(options.routes)
   }
 
   get isFree(): boolean {
@@ -91,11 +92,7 @@ export class AppSlot {
   }
 
   get requests(): SlotRequests {
-    const { serving, meter } = this
-    const unmeasured =
-      serving === 'pass' ? 'passed-sockets' : serving === 'none' ? 'no-proxy' : meter.unmeasured
-    const http = unmeasured === null ? meter.counts : null
-    return { generation: meter.generation, http, unmeasured }
+    return this.meter.view(this.serving)
   }
 
   view(): SlotView | null {
@@ -252,11 +249,12 @@ export class AppSlot {
       },
       confine
     })
+    for (const pipe of [child.stdout, child.stderr]) pipe?.on('data', this.meter.outputListener())
     this.#child = child
     this.#leader = child
     this.#tree = order.release
     const { proxyProtocol } = order
-    const counters = { counts: this.#counts, meter: this.meter }
+    const counters = { counts: this.#counts, meter: this.meter.requests }
     this.#target = { ports, proxyProtocol, links: new Set(), ...counters, served: false }
     this.#status = 'up'
     child.once('error', (error: NodeJS.ErrnoException) => {

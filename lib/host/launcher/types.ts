@@ -1,6 +1,12 @@
 /** The launcher's configuration and the types of its protocol with the daemon. */
 import type { Backoff } from '../../cutover/restart-backoff.ts'
-import type { RequestCounts, TrafficSplit, UnmeasuredReason } from '../../records/measurement.ts'
+import type {
+  OutcomeTotals,
+  OutputCounts,
+  RequestCounts,
+  TrafficSplit,
+  UnmeasuredReason
+} from '../../records/measurement.ts'
 import type { ProxyProtocol } from '../../records/ota-json/types.ts'
 import type { Limits } from '../sandbox/privileges/limits.ts'
 import type { AppUser } from '../sandbox/privileges/app-user.ts'
@@ -113,6 +119,9 @@ export interface SlotRequests {
   readonly generation: number
   readonly http: RequestCounts | null
   readonly unmeasured: UnmeasuredReason | null
+  /** Present if the command `routes` has more. Older launchers omit this and `output`. */
+  readonly outcomes?: OutcomeTotals
+  readonly output?: OutputCounts
 }
 
 export interface LauncherView {

@@ -4,7 +4,8 @@ import { connect, type AddressInfo, type Server, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { TestContext } from 'brittle'
 import { HoldProxy, type HoldBounds } from '../../../lib/host/launcher/hold/proxy.ts'
-import { RequestMeter } from '../../../lib/host/launcher/http/request-meter.ts'
+import { RouteMemory } from '../../../lib/host/launcher/measure/route-memory.ts'
+import { SlotMeter } from '../../../lib/host/launcher/measure/slot-meter.ts'
 import type { RelayTarget } from '../../../lib/host/launcher/relay-connection.ts'
 import { Relay } from '../../../lib/host/launcher/relay.ts'
 
@@ -39,6 +40,7 @@ interface Relayed {
   readonly relay: Relay
   readonly port: number
   readonly target: RelayTarget
+  readonly meter: SlotMeter
   readonly route: (to: RelayTarget | null) => void
   /** Resolves when the relay next starts to connect, before that connection is established. */
   readonly connecting: () => Promise<void>
@@ -47,11 +49,12 @@ interface Relayed {
 /** A byte proxy that routes to `app`. */
 export async function relayFor(t: TestContext, app: Server): Promise<Relayed> {
   const ports = { tcp: await listen(t, app) }
+  const meter = new SlotMeter(new RouteMemory())
   const target: RelayTarget = {
     ports,
     links: new Set(),
     counts: { connections: 0, lost: 0 },
-    meter: new RequestMeter(),
+    meter: meter.requests,
     served: false
   }
   let routed: RelayTarget | null = target
@@ -65,6 +68,7 @@ export async function relayFor(t: TestContext, app: Server): Promise<Relayed> {
   return {
     relay,
     target,
+    meter,
     port: Number(address.split(':')[1]),
     route: (to) => void (routed = to),
     connecting: async () => await new Promise((resolve) => waiters.push(resolve))

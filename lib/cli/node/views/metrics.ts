@@ -108,6 +108,23 @@ export function measuredMetrics(measurements: Measurements | undefined): readonl
       type: 'histogram',
       values: each(({ http }) => http && histogram(http))
     },
+    counter(
+      'app_outcomes_total',
+      'Requests and connections, by outcome.',
+      each(({ outcomes }) =>
+        Object.entries(outcomes ?? {}).flatMap(([outcome, total]) => sample(total, { outcome }))
+      )
+    ),
+    counter(
+      'app_output_lines_total',
+      'Lines that the app printed.',
+      each(({ output }) => (output === undefined ? null : sample(output.lines)))
+    ),
+    counter(
+      'app_output_errors_total',
+      'Errors that the app printed.',
+      each(({ output }) => (output === undefined ? null : sample(output.errors)))
+    ),
     gauge(
       'app_unmeasured',
       'Why requests are not measured.',

@@ -1,4 +1,4 @@
-import type { RequestMeter } from '../http/request-meter.ts'
+import type { RequestMeter } from '../measure/request-meter.ts'
 import { AppConnection } from './app-connection.ts'
 
 /**

@@ -1,4 +1,5 @@
 import { hasResponseBody, keepsConnection, type Head } from '../http/message-parser.ts'
+import { MeasuredRequest } from '../measure/measured-request.ts'
 import { AppConnection, type AppListener } from './app-connection.ts'
 import type { Backend, Outcome, Transfer } from './backend.ts'
 import type { ClientConnection, ClientListener } from './client-connection.ts'
@@ -31,12 +32,11 @@ export class Exchange implements Transfer, ClientListener, AppListener {
   readonly #output = new Output()
   /** Null once the app's part is over. */
   #app: AppConnection | null = null
-  /** When the latest part of the request was sent; null before the first. */
-  #sentMs: number | null = null
+  /** Null until the first part of the request is sent. */
+  #measured: MeasuredRequest | null = null
   #isSent = false
   /** Of the final response; 0 before it. */
   #status = 0
-  #contentType = ''
   #isChunked = false
   #endsWithClose = false
   #canReuse = false
@@ -50,15 +50,11 @@ export class Exchange implements Transfer, ClientListener, AppListener {
   }
 
   get isLongLived(): boolean {
-    return this.#status === 101 || /^text\/event-stream/i.test(this.#contentType)
+    return this.#measured?.isLongLived === true
   }
 
   get isCongested(): boolean {
     return this.#app !== null && isCongested(this.#app.socket)
-  }
-
-  get #waitedMs(): number {
-    return this.#sentMs === null ? 0 : performance.now() - this.#sentMs
   }
 
   start(): void {
@@ -91,7 +87,7 @@ export class Exchange implements Transfer, ClientListener, AppListener {
   }
 
   onClientGone(): void {
-    if (this.#status === 0) this.#options.backend.meter.aborted(this.#isSent, this.#waitedMs)
+    if (!this.#isComplete) this.#measured?.aborted(performance.now())
     this.#end('left')
   }
 
@@ -102,14 +98,14 @@ export class Exchange implements Transfer, ClientListener, AppListener {
   onHead(head: Head): boolean {
     const { status } = head
     const request = this.#request
-    if (this.#sentMs === null) {
+    if (this.#measured === null) {
       // A response before the request, such as 408 on a pooled connection.
       this.#end('unsent')
       return false
     }
     if (status >= 200) return this.#onResponse(head)
     if (status === 101 && request.isUpgrade && head.isUpgrade) {
-      this.#onAnswered(status)
+      this.#onAnswered(status, '')
       this.#output.addText(interimHead(head))
       this.#client.startTunnel()
       this.onAppWritable()
@@ -119,11 +115,13 @@ export class Exchange implements Transfer, ClientListener, AppListener {
   }
 
   onBody(bytes: Buffer): void {
+    this.#measured?.received(performance.now())
     this.#output.addBody(bytes, this.#isChunked)
   }
 
   onEnd(trailers: readonly string[]): void {
     if (this.#isChunked) this.#output.endChunks(trailers)
+    this.#measured?.ended(performance.now())
     this.#isComplete = true
   }
 
@@ -132,13 +130,11 @@ export class Exchange implements Transfer, ClientListener, AppListener {
   }
 
   onAppGone(): void {
-    const { meter } = this.#options.backend
     this.#isComplete ||= this.#status === 101
     if (this.#isComplete) this.#writeResponse()
-    else if (this.#sentMs === null) this.#end('unsent')
+    else if (this.#measured === null) this.#end('unsent')
     else {
-      if (this.#status === 0) meter.dropped(this.#isSent, this.#waitedMs)
-      else meter.truncated(this.#status)
+      this.#measured.dropped(performance.now())
       this.#writeResponse()
       this.#fail(502)
     }
@@ -155,7 +151,7 @@ export class Exchange implements Transfer, ClientListener, AppListener {
     const app = this.#app
     if (app === null || this.#isComplete) output.clear()
     else if (app.isConnected) {
-      if (!this.#isSent && !output.isEmpty) this.#sentMs = performance.now()
+      if (!this.#isSent && (isComplete || !output.isEmpty)) this.#onSent(isComplete)
       this.#isSent = isComplete
       output.writeTo(app.socket)
       if (this.#status === 101 && this.#client.socket.readableEnded) app.socket.end()
@@ -185,23 +181,29 @@ export class Exchange implements Transfer, ClientListener, AppListener {
       this.onAppGone()
       return false
     }
-    this.#onAnswered(head.status)
+    this.#onAnswered(head.status, fields.contentType)
     const hasBody = hasResponseBody(method, head.status)
     if (hasBody && fields.length === null) {
       this.#isChunked = isHttp11 && !request.isUpgrade
       this.#endsWithClose = !this.#isChunked
       request.keepAlive &&= this.#isChunked
     }
-    this.#contentType = fields.contentType
     this.#canReuse =
       !request.isUpgrade && keepsConnection(method, head) && !shortKeepAlive.test(fields.keepAlive)
     this.#output.addText(responseHead(head, fields, this.#isChunked, request.keepAlive))
     return hasBody
   }
 
-  #onAnswered(status: number): void {
+  #onSent(isComplete: boolean): void {
+    const { method, url } = this.#request.head
+    const nowMs = performance.now()
+    this.#measured ??= new MeasuredRequest(this.#options.backend.meter, method, url, nowMs)
+    this.#measured.sent(nowMs, isComplete)
+  }
+
+  #onAnswered(status: number, contentType: string): void {
     this.#status = status
-    this.#options.backend.meter.answered(status, this.#waitedMs)
+    this.#measured?.answered(status, contentType, performance.now())
   }
 
   #releaseApp(nowMs: number): void {
@@ -229,6 +231,7 @@ export class Exchange implements Transfer, ClientListener, AppListener {
   #end(outcome: Outcome): boolean {
     if (this.#isEnded) return false
     this.#isEnded = true
+    this.#measured?.cancel()
     this.#client.listener = null
     this.#app?.detach()
     this.#app?.close()

@@ -3,7 +3,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
 import { busyCloseMs, drainLeftMs } from '../stall-limits.ts'
 import type { RequestCounts } from '../../../records/measurement.ts'
-import { RequestMeter } from '../http/request-meter.ts'
+import { OutcomeBuffer, type OutcomeBatch } from '../measure/outcomes.ts'
+import { RequestMeter } from '../measure/request-meter.ts'
 import { pickSide, type Split } from '../split.ts'
 import { Backend, type Outcome } from './backend.ts'
 import { ClientConnection } from './client-connection.ts'
@@ -36,6 +37,8 @@ export interface HoldCounts {
   readonly turnedAway: number
 }
 
+export type TakenRequests = [key: string, counts: RequestCounts, outcomes: OutcomeBatch]
+
 /** A request that has not been sent to the app yet. */
 interface Entry {
   readonly name: string
@@ -61,7 +64,7 @@ export class HoldProxy {
   #bounds: HoldBounds
   readonly #servers = new Map<string, Server>()
   readonly #backends = new Map<string, Backend>()
-  readonly #meters = new Map<string, RequestMeter>()
+  readonly #meters = new Map<string, RequestMeter<OutcomeBuffer>>()
   #split: Split<Backend> | null = null
   #queue: QueuedEntry[] = []
   #queuedBytes = 0
@@ -84,11 +87,13 @@ export class HoldProxy {
   }
 
   /** The requests since the previous call, by process key. */
-  takeRequests(): [string, RequestCounts][] {
-    const taken: [string, RequestCounts][] = []
+  takeRequests(): TakenRequests[] {
+    const taken: TakenRequests[] = []
     for (const [key, meter] of this.#meters) {
-      if (meter.isEmpty) continue
-      taken.push([key, meter.counts])
+      meter.checkOpen(performance.now())
+      const outcomes = meter.outcomes.take()
+      if (meter.isEmpty && outcomes.length === 0) continue
+      taken.push([key, meter.counts, outcomes])
       meter.clear()
     }
     return taken
@@ -169,7 +174,7 @@ export class HoldProxy {
   #backendOf({ key, ports }: Upstream): Backend {
     const known = this.#backends.get(key)
     if (known !== undefined && isDeepStrictEqual(known.ports, ports)) return known
-    const meter = this.#meters.get(key) ?? new RequestMeter()
+    const meter = this.#meters.get(key) ?? new RequestMeter(new OutcomeBuffer())
     const backend = new Backend(ports, meter)
     this.#meters.set(key, meter)
     this.#backends.set(key, backend)

@@ -5,9 +5,8 @@ import { removePidFile, writePidFile } from '../pid-files.ts'
 import { isSystemError } from '../../system/system-errors.ts'
 import type { RawSocket } from '../raw-socket.ts'
 import type { DrainLimits } from '../stall-limits.ts'
-import type { RequestCounts } from '../../../records/measurement.ts'
 import type { Split } from '../split.ts'
-import type { HoldCounts, Upstream } from './proxy.ts'
+import type { HoldCounts, TakenRequests, Upstream } from './proxy.ts'
 
 const script = join(import.meta.dirname, 'main.js')
 const restartMs = 200
@@ -17,7 +16,7 @@ const zeroCounts: HoldCounts = { passed: 0, held: 0, lost: 0, turnedAway: 0 }
 /** Supervises the hold proxy process (slot `p`) and tells it where to route. */
 export class HoldSupervisor {
   readonly #pids: string
-  readonly #onRequests: (key: string, counts: RequestCounts) => void
+  readonly #onRequests: (...taken: TakenRequests) => void
   readonly #drains = new Map<number, (lost: number) => void>()
   readonly #sockets = new Map<string, () => RawSocket | undefined>()
   #child: ChildProcess | null = null
@@ -31,7 +30,7 @@ export class HoldSupervisor {
   #stopped = false
 
   /** `onRequests` receives the requests of a process since the previous call. */
-  constructor(pids: string, onRequests: (key: string, counts: RequestCounts) => void) {
+  constructor(pids: string, onRequests: (...taken: TakenRequests) => void) {
     this.#onRequests = onRequests
     this.#pids = pids
   }
@@ -140,8 +139,8 @@ export class HoldSupervisor {
     const counts = fields.get('counts')
     // Messages from the proxy process are trusted.
     if (counts !== undefined) this.#counts = counts as HoldCounts
-    const requests = (fields.get('requests') ?? []) as [string, RequestCounts][]
-    for (const [key, added] of requests) this.#onRequests(key, added)
+    const requests = (fields.get('requests') ?? []) as TakenRequests[]
+    for (const taken of requests) this.#onRequests(...taken)
     const id = fields.get('drained')
     if (typeof id !== 'number') return
     this.#drains.get(id)?.(Number(fields.get('lost')))

@@ -51,6 +51,7 @@ const [sourceMethod, queryMethod] = [33, 46]
 /** Parses one direction of an HTTP/1 connection. It holds native memory until it is closed. */
 export class MessageParser {
   readonly #native: NativeParser
+  readonly #bodyCallback: number
   readonly #reset: () => void
   /** Long header lists and trailers arrive in parts. */
   #fields = none
@@ -68,6 +69,7 @@ export class MessageParser {
     const native = new HTTPParser()
     const flags = options.isLenient ? HTTPParser.kLenientAll : 0
     this.#native = native
+    this.#bodyCallback = HTTPParser.kOnBody
     this.#reset = () => native.initialize(HTTPParser[type], {}, options.headBytesMax, flags)
     this.#reset()
     native[HTTPParser.kOnMessageBegin] = handler.onBegin && (() => handler.onBegin?.())
@@ -107,6 +109,14 @@ export class MessageParser {
     this.close()
     const isOverflow = typeof result === 'object' && result.code === 'HPE_HEADER_OVERFLOW'
     return isOverflow ? 'too-large' : 'invalid'
+  }
+
+  /** Calls `listener` at the next bytes of a body. For a handler without `onBody`. */
+  onceBody(listener: () => void): void {
+    this.#native[this.#bodyCallback] = (): void => {
+      this.#native[this.#bodyCallback] = undefined
+      if (!this.#isClosed) listener()
+    }
   }
 
   /** Signals the end of the stream, which completes a body that has no declared length. */
@@ -153,6 +163,15 @@ export class MessageParser {
     this.#url = ''
     return fields
   }
+}
+
+/** The first value of a header. `name` is in lower case. */
+export function headerOf({ headers }: Head, name: string): string | null {
+  for (let i = 0; i < headers.length; i += 2) {
+    const found = headers[i] ?? ''
+    if (found.length === name.length && found.toLowerCase() === name) return headers[i + 1] ?? ''
+  }
+  return null
 }
 
 /** Whether a response with this status to a request with this method can have a body. */

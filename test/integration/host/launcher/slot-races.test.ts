@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
 import type { LauncherEventDraft, SpawnOrder } from '../../../../lib/host/launcher/types.ts'
 import type { SlotOptions } from '../../../../lib/host/launcher/slot-options.ts'
+import { RouteMemory } from '../../../../lib/host/launcher/measure/route-memory.ts'
 import { AppSlot } from '../../../../lib/host/launcher/slot.ts'
 import { LauncherRig } from '../../../support/host/launcher-rig.ts'
 
@@ -29,6 +30,7 @@ async function createSlot(
 ): Promise<{ slot: AppSlot; news: LauncherEventDraft[] }> {
   const events: LauncherEventDraft[] = []
   const slot = new AppSlot({
+    routes: new RouteMemory(),
     name: 'a',
     pids: join(await t.tmp(), 'pids'),
     output: () => undefined,

@@ -1,7 +1,8 @@
 /** Passive HTTP measurement of a relayed connection. */
 import test from 'brittle'
-import { ConnectionObserver } from '../../../../lib/host/launcher/http/connection-observer.ts'
-import { RequestMeter } from '../../../../lib/host/launcher/http/request-meter.ts'
+import { ConnectionObserver } from '../../../../lib/host/launcher/measure/connection-observer.ts'
+import { OutcomeBuffer } from '../../../../lib/host/launcher/measure/outcomes.ts'
+import { RequestMeter } from '../../../../lib/host/launcher/measure/request-meter.ts'
 import { latencyBoundMs, latencyBucket } from '../../../../lib/records/measurement.ts'
 
 /** `>` starts bytes of the client and `<` bytes of the app. A number advances the time. */
@@ -28,9 +29,9 @@ const reply = (status: number, body = 'ok', lines = ''): Step =>
 function observe(
   steps: readonly Step[],
   size = Infinity,
-  meter = new RequestMeter()
+  meter: RequestMeter = new RequestMeter(new OutcomeBuffer())
 ): RequestMeter {
-  const observer = new ConnectionObserver(meter)
+  const observer = new ConnectionObserver(meter, 'web')
   let nowMs = 0
   for (const step of steps) {
     if (typeof step === 'number') nowMs += step
@@ -116,7 +117,6 @@ test('other protocols are not measured, unless the app also speaks HTTP', (t) =>
   t.is(observe([get, reply(200)], Infinity, tls).unmeasured, null)
   t.is(observe(['>GET key\r\n', '<$-1\r\n']).unmeasured, 'not-http')
   t.is(observe(['<220 mail.test\r\n']).unmeasured, 'not-http')
-  t.is(observe(['>PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n', '<\0\0\0\x04']).unmeasured, 'not-http')
 })
 
 test('damaged conversations never throw or count more failures than requests', (t) => {

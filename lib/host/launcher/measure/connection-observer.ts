@@ -1,0 +1,146 @@
+import { llhttp } from '../http/llhttp.ts'
+import { Http1Observer } from './http1-observer.ts'
+import { Http2Observer } from './http2-observer.ts'
+import type { Activity, ProtocolObserver } from './protocol-observer.ts'
+import type { RequestMeter } from './request-meter.ts'
+import { StreamObserver } from './stream-observer.ts'
+import { TlsObserver } from './tls-observer.ts'
+
+const http2Preface = Buffer.from('PRI * HTTP/2.0')
+const httpResponse = Buffer.from('HTTP/')
+const [tlsAlert, tlsHandshake] = [0x15, 0x16]
+const maxGreetingBytes = 4_096
+const nothing: Buffer = Buffer.alloc(0)
+
+/** Recognises the protocol of a relayed connection by the client's first bytes, and measures it. */
+export class ConnectionObserver {
+  readonly #meter: RequestMeter
+  readonly #listenName: string
+  #observer: ProtocolObserver | null = null
+  /** Runs beside the HTTP/1 observer until that has seen a request. */
+  #unknown: { readonly stream: StreamObserver; readonly http: Http1Observer } | null = null
+  /** What each side sent before the protocol was known. */
+  #opening = nothing
+  #greeting = nothing
+  #clientEndedMs: number | null = null
+  #hasAppSpoken = false
+  #isStopped = false
+
+  constructor(meter: RequestMeter, listenName: string) {
+    this.#meter = meter
+    this.#listenName = listenName
+  }
+
+  /** Null if the protocol does not show whether a request is in progress. */
+  get activity(): Activity | null {
+    return this.#unknown === null ? (this.#observer?.activity ?? null) : null
+  }
+
+  fromClient(bytes: Buffer, nowMs: number): void {
+    if (this.#isStopped) return
+    if (this.#observer === null) this.#recognise(bytes, nowMs)
+    else this.#observer.fromClient(bytes, nowMs)
+    const unknown = this.#unknown
+    if (unknown?.http.isRecognised === true) {
+      unknown.stream.stop()
+      this.#unknown = null
+    } else unknown?.stream.fromClient(bytes, nowMs)
+  }
+
+  fromApp(bytes: Buffer, nowMs: number): void {
+    if (this.#isStopped) return
+    const observer = this.#observer
+    if (observer === null) this.#onGreeting(bytes)
+    else if (this.#unknown === null) {
+      if (observer instanceof TlsObserver) this.#onTls(bytes)
+      observer.fromApp(bytes, nowMs)
+    } else if (startsLike(bytes, httpResponse)) this.stop()
+    else {
+      this.#meter.unreadable('not-http')
+      this.#unknown.stream.fromApp(bytes, nowMs)
+      this.stop()
+    }
+  }
+
+  /** The client sent FIN. It may still read a response, but the app may take it for an abort. */
+  clientEnded(nowMs: number): void {
+    this.#clientEndedMs ??= nowMs
+  }
+
+  clientClosed(nowMs: number): void {
+    this.#current?.clientClosed(this.#clientEndedMs ?? nowMs)
+    this.stop()
+  }
+
+  /** The app sent FIN. */
+  appEnded(nowMs: number): void {
+    this.#current?.appClosed(nowMs, true, this.#clientEndedMs)
+    this.stop()
+  }
+
+  appFailed(nowMs: number): void {
+    this.#current?.appClosed(nowMs, false, this.#clientEndedMs)
+    this.stop()
+  }
+
+  /** Frees the parsers and counts nothing more. */
+  stop(): void {
+    this.#isStopped = true
+    this.#unknown?.stream.stop()
+    this.#observer?.stop()
+  }
+
+  get #current(): ProtocolObserver | null {
+    return this.#isStopped ? null : (this.#unknown?.stream ?? this.#observer)
+  }
+
+  #recognise(latest: Buffer, nowMs: number): void {
+    const meter = this.#meter
+    const bytes = this.#opening.length === 0 ? latest : Buffer.concat([this.#opening, latest])
+    const isHttp2 = startsLike(bytes, http2Preface)
+    if (isHttp2 && bytes.length < http2Preface.length) {
+      this.#opening = Buffer.from(bytes)
+      return
+    }
+    if (isHttp2) {
+      this.#observer = new Http2Observer(meter)
+      this.#observer.fromApp(this.#greeting, nowMs)
+    } else if (bytes[0] === tlsHandshake && this.#greeting.length === 0) {
+      this.#observer = new TlsObserver(meter, this.#listenName, nowMs)
+    } else if (llhttp() === null) {
+      meter.unreadable('no-parser')
+      this.stop()
+      return
+    }
+    this.#greeting = nothing
+    this.#observer ??= new Http1Observer(meter)
+    const observer = this.#observer
+    observer.fromClient(bytes, nowMs)
+    if (!(observer instanceof Http1Observer) || observer.isRecognised) return
+    this.#unknown = { http: observer, stream: new StreamObserver(meter, this.#listenName, nowMs) }
+  }
+
+  /** An HTTP/2 server may send its settings before the client's preface; they begin with 0. */
+  #onGreeting(bytes: Buffer): void {
+    const isFirst = this.#greeting.length === 0
+    if (isFirst && bytes[0] !== 0 && !startsLike(bytes, httpResponse)) {
+      this.#meter.unreadable('not-http')
+    }
+    const length = Math.min(this.#greeting.length + bytes.length, maxGreetingBytes)
+    this.#greeting = Buffer.concat([this.#greeting, bytes], length)
+  }
+
+  /** An HTTP server answers a stray handshake in plain text. */
+  #onTls(bytes: Buffer): void {
+    if (this.#hasAppSpoken) return
+    this.#hasAppSpoken = true
+    if (bytes[0] === tlsHandshake) this.#meter.unreadable('tls')
+    else if (bytes[0] !== tlsAlert) this.stop()
+  }
+}
+
+/** Whether both begin alike, as far as the shorter one goes. */
+function startsLike(bytes: Buffer, prefix: Buffer): boolean {
+  const length = Math.min(bytes.length, prefix.length)
+  return bytes[0] === prefix[0] && bytes.compare(prefix, 0, length, 0, length) === 0
+}

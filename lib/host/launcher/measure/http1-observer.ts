@@ -1,0 +1,166 @@
+import {
+  hasResponseBody,
+  headerOf,
+  keepsConnection,
+  MessageParser,
+  type Head
+} from '../http/message-parser.ts'
+import { MeasuredRequest } from './measured-request.ts'
+import type { Activity, ProtocolObserver } from './protocol-observer.ts'
+import type { RequestMeter } from './request-meter.ts'
+
+interface PendingRequest {
+  readonly measured: MeasuredRequest
+  readonly keepAlive: boolean
+  isComplete: boolean
+}
+
+/** Lenient, because the app and its client decide what is valid. */
+const parserOptions = { headBytesMax: 65_536, isLenient: true }
+const pipelineMax = 128
+
+/** Counts HTTP/1 requests. It keeps no bodies, and ignores the rest of what it cannot follow. */
+export class Http1Observer implements ProtocolObserver {
+  /** Whether the client has sent the head of a request. */
+  isRecognised = false
+  readonly #meter: RequestMeter
+  readonly #requests: MessageParser
+  #responses: MessageParser | null = null
+  /** Requests without a complete response, oldest first. The app owes only the first an answer. */
+  readonly #pending: PendingRequest[] = []
+  /** The request whose body is arriving. */
+  #incoming: PendingRequest | null = null
+  #isInHead = false
+  #keepAlive = true
+  #nowMs = 0
+  #followsClient = true
+  #isStopped = false
+  #isFinished = false
+
+  /** Throws unless `llhttp()` is available. */
+  constructor(meter: RequestMeter) {
+    this.#meter = meter
+    const handler = { onHead: (head: Head) => this.#onRequest(head), onEnd: () => this.#onSent() }
+    this.#requests = new MessageParser('REQUEST', handler, parserOptions)
+  }
+
+  get activity(): Activity | null {
+    if (this.#isFinished) return 'idle'
+    if (!this.#followsClient) return null
+    const first = this.#pending[0]
+    if (first === undefined) return this.#isInHead ? 'request' : 'idle'
+    return first.measured.isLongLived ? 'stream' : 'request'
+  }
+
+  fromClient(bytes: Buffer, nowMs: number): void {
+    if (!this.#followsClient) return
+    this.#nowMs = nowMs
+    if (this.#incoming === null) this.#isInHead = true
+    else this.#incoming.measured.sent(nowMs, false)
+    // HTTP continues after an upgrade request if the app declines it.
+    for (let rest = bytes; ;) {
+      const consumed = this.#requests.parse(rest)
+      if (consumed === rest.length) return
+      if (typeof consumed !== 'number') break
+      rest = rest.subarray(consumed)
+    }
+    // The app may close at any point after an invalid request.
+    this.#ignoreClient()
+  }
+
+  fromApp(bytes: Buffer, nowMs: number): void {
+    if (this.#isStopped) return
+    this.#nowMs = nowMs
+    this.#responses ??= new MessageParser(
+      'RESPONSE',
+      { onHead: (head) => this.#onResponse(head), onEnd: () => this.#onResponseEnd() },
+      parserOptions
+    )
+    const first = this.#pending[0]?.measured
+    if (first?.hasBody === true) first.received(nowMs)
+    const consumed = this.#responses.parse(bytes)
+    if (consumed === bytes.length || this.#isStopped) return
+    if (consumed === 'too-large') this.stop()
+    else this.appClosed(nowMs, false, null)
+  }
+
+  /** Counts at most one reset: the app may never have seen the requests pipelined behind it. */
+  appClosed(nowMs: number, isOrderly: boolean, clientEndedMs: number | null): void {
+    this.#nowMs = nowMs
+    if (isOrderly) this.#responses?.finish()
+    if (clientEndedMs !== null || !this.#followsClient) this.clientClosed(clientEndedMs ?? nowMs)
+    else this.#pending[0]?.measured.dropped(nowMs)
+    this.stop()
+  }
+
+  clientClosed(leftMs: number): void {
+    this.#pending[0]?.measured.aborted(leftMs)
+    this.stop()
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    for (const { measured } of this.#pending.splice(0)) measured.cancel()
+    this.#ignoreClient()
+    this.#responses?.close()
+  }
+
+  #ignoreClient(): void {
+    this.#followsClient = false
+    this.#requests.close()
+  }
+
+  #onRequest({ method, url, keepAlive }: Head): boolean {
+    this.isRecognised = true
+    this.#isInHead = false
+    if (this.#pending.length >= pipelineMax) this.#ignoreClient()
+    else {
+      const measured = new MeasuredRequest(this.#meter, method, url, this.#nowMs)
+      this.#incoming = { measured, keepAlive, isComplete: false }
+      this.#pending.push(this.#incoming)
+    }
+    return true
+  }
+
+  #onSent(): void {
+    const request = this.#incoming
+    if (request === null) return
+    this.#incoming = null
+    request.isComplete = true
+    if (request === this.#pending[0]) request.measured.sent(this.#nowMs, true)
+  }
+
+  #onResponse(head: Head): boolean {
+    const { status } = head
+    if (status < 200 && status !== 101) return false
+    const request = this.#pending[0]
+    if (request === undefined) {
+      this.stop()
+      return false
+    }
+    const { measured } = request
+    const { method } = measured
+    measured.answered(status, headerOf(head, 'content-type') ?? '', this.#nowMs)
+    this.#keepAlive = request.keepAlive && keepsConnection(method, head)
+    if (status === 101 || (method === 'CONNECT' && status < 300)) this.stop()
+    if (!hasResponseBody(method, status)) return false
+    // Seeing a body costs a copy of its first part.
+    const length = headerOf(head, 'content-length')
+    if (length === null) this.#responses?.onceBody(() => measured.received(this.#nowMs))
+    else if (Number(length) > 0) measured.received(this.#nowMs)
+    return true
+  }
+
+  #onResponseEnd(): void {
+    const measured = this.#pending[0]?.measured
+    if (measured === undefined || measured.status === 0) return
+    this.#pending.shift()
+    measured.ended(this.#nowMs)
+    const next = this.#pending[0]
+    if (this.#keepAlive) next?.measured.sent(this.#nowMs, next.isComplete)
+    else {
+      this.#isFinished = true
+      this.stop()
+    }
+  }
+}

@@ -1,0 +1,119 @@
+import { latencyBucket } from '../../../records/measurement.ts'
+import { outcomeOfGrpcStatus, outcomeOfStatus, outcomes, type RequestOutcome } from './outcomes.ts'
+import { requestKey } from './path-segments.ts'
+import { PendingOutcome, stallMs } from './pending-outcome.ts'
+import type { RequestMeter } from './request-meter.ts'
+
+const eventStream = /^text\/event-stream/i
+
+/** Follows one HTTP request of any version, and counts it overall and on its route. */
+export class MeasuredRequest {
+  /** Of the final response; 0 before it. */
+  status = 0
+  /** An event stream or a tunnel: it is not expected to end by itself. */
+  isLongLived = false
+  readonly method: string
+  readonly #meter: RequestMeter
+  readonly #outcome: PendingOutcome
+  #isSent = false
+  #sentMs: number
+  #hasBody = false
+  #isGrpc = false
+
+  constructor(meter: RequestMeter, method: string, target: string, nowMs: number) {
+    this.method = method
+    this.#meter = meter
+    this.#sentMs = nowMs
+    this.#outcome = new PendingOutcome(meter, requestKey(method || 'OTHER', target), nowMs)
+  }
+
+  get hasBody(): boolean {
+    return this.#hasBody
+  }
+
+  /** More of the request reached the app. With `isComplete`, it is now the app's turn. */
+  sent(nowMs: number, isComplete: boolean): void {
+    if (this.status === 0) this.#sentMs = nowMs
+    this.#isSent = isComplete
+    this.#outcome.sinceMs = nowMs
+    this.#outcome.isWaiting = isComplete
+  }
+
+  /** The head of the final response arrived. Streams count now, because they need not end. */
+  answered(status: number, contentType: string, nowMs: number): void {
+    const { counters } = this.#meter
+    this.status = status
+    counters.requests++
+    if (isServerError(status)) counters.serverErrors++
+    this.#outcome.bucket = this.#meter.addLatency(nowMs - this.#sentMs)
+    this.#outcome.progressed(nowMs)
+    this.#hasBody = this.method === 'HEAD'
+    this.isLongLived =
+      status === 101 ||
+      (status === 200 && (this.method === 'CONNECT' || eventStream.test(contentType)))
+    if (this.isLongLived) this.#outcome.end(outcomes.success, nowMs)
+  }
+
+  /** The response is that of a gRPC call, whose status follows in the trailers. */
+  expectGrpcStatus(): void {
+    this.#isGrpc = this.status === 200
+  }
+
+  /** Part of the body arrived. */
+  received(nowMs: number): void {
+    if (this.#outcome.index < 0) return
+    this.#timeGrpcAnswer(nowMs)
+    this.#hasBody = true
+    this.#outcome.progressed(nowMs)
+  }
+
+  /** The response is complete. */
+  ended(nowMs: number, grpcStatus?: string): void {
+    this.#timeGrpcAnswer(nowMs)
+    const outcome = this.#isGrpc ? outcomeOfGrpcStatus(grpcStatus) : this.#outcomeSoFar
+    if (this.#isGrpc && outcome === outcomes.failure) this.#meter.counters.serverErrors++
+    this.#outcome.end(outcome, nowMs)
+  }
+
+  /** The app closed before the end of its response, which is correct if the client had stalled. */
+  dropped(nowMs: number): void {
+    const { counters } = this.#meter
+    if (this.status === 0 && !this.#isSent && nowMs - this.#sentMs >= stallMs) {
+      counters.aborted++
+      this.cancel()
+      return
+    }
+    if (this.status === 0) counters.requests++
+    if (!isServerError(this.status)) counters.resets++
+    this.#outcome.end(outcomes.failure, nowMs)
+  }
+
+  /** The client left before the end of the response. */
+  aborted(nowMs: number): void {
+    const waitedMs = nowMs - this.#sentMs
+    if (this.status === 0) {
+      this.#meter.counters.aborted++
+      if (this.#isSent && waitedMs >= stallMs) this.#meter.addLatency(waitedMs)
+    }
+    const isAnswered = this.#hasBody || this.status > 200
+    this.#outcome.abandon(nowMs, isAnswered ? this.#outcomeSoFar : null)
+  }
+
+  /** Counts nothing more: the proxy cut it off, or will send it again. */
+  cancel(): void {
+    this.#outcome.cancel()
+  }
+
+  get #outcomeSoFar(): RequestOutcome {
+    return outcomeOfStatus(this.status, this.#hasBody)
+  }
+
+  /** Some gRPC servers send their head before they begin to work. */
+  #timeGrpcAnswer(nowMs: number): void {
+    if (this.#isGrpc && !this.#hasBody) this.#outcome.bucket = latencyBucket(nowMs - this.#sentMs)
+  }
+}
+
+function isServerError(status: number): boolean {
+  return status >= 500 && status <= 599
+}

@@ -1,0 +1,70 @@
+/** How a request or connection ended, in a form that is cheap to send between processes. */
+
+export const outcomes = {
+  success: 0,
+  /** A success with status 200 and a body. */
+  content: 1,
+  /** Status 200 without a body. */
+  empty: 2,
+  refusal: 3,
+  /** The refusal that scanners usually get. */
+  notFound: 4,
+  failure: 5,
+  unanswered: 6,
+  /** Precedes the outcome of a request that was counted as unanswered. */
+  late: 7
+} as const
+
+export type RequestOutcome = (typeof outcomes)[keyof typeof outcomes]
+
+export interface OutcomeSink {
+  /** `key` is a `requestKey`, `TCP name` or `TLS name`. `bucket` is a `latencyBucket`. */
+  count(key: string, outcome: RequestOutcome, bucket: number, nowMs: number): void
+}
+
+/** By key, each outcome followed by its bucket. */
+export type OutcomeBatch = readonly (readonly [key: string, codes: readonly number[]])[]
+
+/** Collects outcomes in the hold proxy until they are sent to the launcher. */
+export class OutcomeBuffer implements OutcomeSink {
+  readonly #codes = new Map<string, number[]>()
+
+  count(key: string, outcome: RequestOutcome, bucket: number): void {
+    const codes = this.#codes.get(key)
+    if (codes === undefined) this.#codes.set(key, [outcome, bucket])
+    else codes.push(outcome, bucket)
+  }
+
+  take(): OutcomeBatch {
+    const batch = [...this.#codes]
+    this.#codes.clear()
+    return batch
+  }
+}
+
+export function replay(batch: OutcomeBatch, sink: OutcomeSink, nowMs: number): void {
+  for (const [key, codes] of batch) {
+    for (let i = 0; i < codes.length; i += 2) {
+      // Written by `OutcomeBuffer`.
+      sink.count(key, codes[i] as RequestOutcome, codes[i + 1] ?? 0, nowMs)
+    }
+  }
+}
+
+export function outcomeOfStatus(status: number, hasBody: boolean): RequestOutcome {
+  if (status === 200) return hasBody ? outcomes.content : outcomes.empty
+  if (status < 400 || status > 599) return outcomes.success
+  if (status >= 500) return outcomes.failure
+  return status === 404 ? outcomes.notFound : outcomes.refusal
+}
+
+/** UNKNOWN, DEADLINE_EXCEEDED, INTERNAL, UNAVAILABLE and DATA_LOSS. */
+const grpcServerFaults = new Set(['2', '4', '13', '14', '15'])
+const grpcUnimplemented = '12'
+
+/** A call that ends without a status has failed. */
+export function outcomeOfGrpcStatus(status: string | undefined): RequestOutcome {
+  if (status === '0') return outcomes.success
+  if (status === undefined || grpcServerFaults.has(status)) return outcomes.failure
+  return status === grpcUnimplemented ? outcomes.notFound : outcomes.refusal
+}

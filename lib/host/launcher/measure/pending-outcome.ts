@@ -1,0 +1,59 @@
+import { unansweredAfterMs } from '../../../records/measurement.ts'
+import { outcomes, type RequestOutcome } from './outcomes.ts'
+import type { OpenRequest, RequestMeter } from './request-meter.ts'
+
+/** One side has stalled if the other has waited this long for it. */
+export const stallMs = 1_000
+
+/** Counts one request or connection on its route: once when it hangs, and once when it ends. */
+export class PendingOutcome implements OpenRequest {
+  index = -1
+  /** Whether it is the app's turn. */
+  isWaiting = false
+  /** The time of the latest progress on either side. */
+  sinceMs: number
+  /** The `latencyBucket` of its answer. */
+  bucket = 0
+  readonly #meter: RequestMeter
+  readonly #key: string
+  #isUnanswered = false
+
+  constructor(meter: RequestMeter, key: string, nowMs: number) {
+    this.#meter = meter
+    this.#key = key
+    this.sinceMs = nowMs
+    meter.open(this)
+  }
+
+  check(nowMs: number, limitMs = unansweredAfterMs): void {
+    const isOverdue = this.isWaiting && nowMs - this.sinceMs >= limitMs
+    if (!isOverdue || this.#isUnanswered || this.index < 0) return
+    this.#isUnanswered = true
+    this.#meter.outcomes.count(this.#key, outcomes.unanswered, 0, nowMs)
+  }
+
+  progressed(nowMs: number): void {
+    this.check(nowMs)
+    this.sinceMs = nowMs
+  }
+
+  end(outcome: RequestOutcome, nowMs: number): void {
+    this.check(nowMs)
+    if (!this.#meter.close(this)) return
+    const sink = this.#meter.outcomes
+    if (this.#isUnanswered) sink.count(this.#key, outcomes.late, 0, nowMs)
+    sink.count(this.#key, outcome, this.bucket, nowMs)
+  }
+
+  /** The client left. `outcome` applies if it was receiving an answer at the time. */
+  abandon(nowMs: number, outcome: RequestOutcome | null = null): void {
+    this.check(nowMs, stallMs)
+    if (outcome !== null && nowMs - this.sinceMs < stallMs) this.end(outcome, nowMs)
+    else this.cancel()
+  }
+
+  /** Counts nothing more. */
+  cancel(): void {
+    this.#meter.close(this)
+  }
+}

@@ -1,0 +1,93 @@
+import {
+  latencyBucket,
+  latencyBuckets,
+  type RequestCounts,
+  type UnmeasuredReason
+} from '../../../records/measurement.ts'
+import type { OutcomeSink } from './outcomes.ts'
+
+/** A request or connection whose outcome is not known yet. */
+export interface OpenRequest {
+  /** Its place in the meter's list; -1 once it has ended. */
+  index: number
+  /** Counts it as unanswered if it has waited too long. */
+  check(nowMs: number): void
+}
+
+/** Counts the requests of one version over all routes, and keeps track of the open ones. */
+export class RequestMeter<Sink extends OutcomeSink = OutcomeSink> {
+  readonly outcomes: Sink
+  counters = zeroCounts()
+  readonly #open: OpenRequest[] = []
+  #unreadable: UnmeasuredReason | null = null
+
+  constructor(outcomes: Sink) {
+    this.outcomes = outcomes
+  }
+
+  get counts(): RequestCounts {
+    return { ...this.counters, latency: [...this.counters.latency] }
+  }
+
+  get isEmpty(): boolean {
+    const { requests, serverErrors, resets, aborted } = this.counters
+    return requests + serverErrors + resets + aborted === 0
+  }
+
+  /** Set if the app has answered connections, but none of them in readable HTTP. */
+  get unmeasured(): UnmeasuredReason | null {
+    return this.counters.requests > this.counters.resets ? null : this.#unreadable
+  }
+
+  clear(): void {
+    this.counters = zeroCounts()
+    this.#unreadable = null
+  }
+
+  open(request: OpenRequest): void {
+    request.index = this.#open.push(request) - 1
+  }
+
+  /** False if the request had ended before. */
+  close(request: OpenRequest): boolean {
+    const { index } = request
+    if (index < 0) return false
+    const last = this.#open.pop() ?? request
+    if (last !== request) this.#open[index] = last
+    last.index = index
+    request.index = -1
+    return true
+  }
+
+  /** To be called before the outcomes are read, so that they include requests that still hang. */
+  checkOpen(nowMs: number): void {
+    for (const request of this.#open) request.check(nowMs)
+  }
+
+  unreadable(reason: UnmeasuredReason): void {
+    this.#unreadable = reason
+  }
+
+  /** Adds counts taken in another process. */
+  add(more: RequestCounts): void {
+    const counts = this.counters
+    for (const key of ['requests', 'serverErrors', 'resets', 'aborted', 'latencySumMs'] as const) {
+      counts[key] += more[key]
+    }
+    counts.latency = counts.latency.map((count, bucket) => count + (more.latency[bucket] ?? 0))
+  }
+
+  /** Returns the bucket. */
+  addLatency(ms: number): number {
+    const { latency } = this.counters
+    const bucket = latencyBucket(ms)
+    latency[bucket] = (latency[bucket] ?? 0) + 1
+    this.counters.latencySumMs += ms
+    return bucket
+  }
+}
+
+function zeroCounts() {
+  const latency = Array.from({ length: latencyBuckets }, () => 0)
+  return { requests: 0, serverErrors: 0, resets: 0, aborted: 0, latency, latencySumMs: 0 }
+}

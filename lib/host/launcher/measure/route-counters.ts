@@ -1,0 +1,165 @@
+import {
+  unmatchedRoute,
+  type OutcomeTotals,
+  type RouteCounts
+} from '../../../records/measurement.ts'
+import { outcomes, type OutcomeSink, type RequestOutcome } from './outcomes.ts'
+import { isFingerprinted } from './path-segments.ts'
+import type { RouteMemory } from './route-memory.ts'
+import { anySegment, type Route } from './route-table.ts'
+
+/** Some of a version's routes. All of them would not fit in one control message. */
+export interface RoutePage {
+  readonly routes: readonly (readonly [name: string, counts: RouteCounts])[]
+  /** The `after` of the next page; null on the last. */
+  readonly next: number | null
+}
+
+class Counts {
+  successes = 0
+  failures = 0
+  refusals = 0
+  unanswered = 0
+  late = 0
+  readonly latency: number[] = []
+}
+
+interface Tally {
+  readonly counts: Counts
+  succeededMs: number
+}
+
+/** Collects the successes that find the table full. */
+const overflowRoute = 'other'
+const maxPageLength = 48_000
+/** A route has stopped working after this many of its usual gaps between successes. */
+const silentGaps = 5
+const minSilenceMs = 1_000
+const hasPlaceholder = /\/[:*]/
+const hasWord = /\/[^:*]/
+
+/** Counts the outcomes of one version per route. */
+export class RouteCounters implements OutcomeSink {
+  readonly #memory: RouteMemory
+  #tallies = new WeakMap<Route, Tally>()
+  /** Connections by `TCP name` or `TLS name`, and the routes that are not in the table. */
+  readonly #others = new Map<string, Counts>()
+  #totals = new Counts()
+  #firstMs: number | null = null
+
+  constructor(memory: RouteMemory) {
+    this.#memory = memory
+  }
+
+  get totals(): OutcomeTotals {
+    const { successes, failures, refusals, unanswered } = this.#totals
+    return { successes, failures, refusals, unanswered }
+  }
+
+  clear(): void {
+    this.#tallies = new WeakMap()
+    this.#others.clear()
+    this.#totals = new Counts()
+    this.#firstMs = null
+  }
+
+  count(key: string, reported: RequestOutcome, bucket: number, nowMs: number): void {
+    this.#firstMs ??= nowMs
+    let outcome = reported
+    let counts: Counts | null
+    if (key[key.indexOf(' ') + 1] !== '/') counts = this.#ofConnection(key, outcome)
+    else if (outcome > outcomes.empty) counts = this.#ofBadRequest(key, outcome, nowMs)
+    else {
+      const route = this.#learn(key, outcome, nowMs)
+      // Webhooks and preflight requests are often answered without a body.
+      const mayBeEmpty = route === null || (!route.hasBody && !key.startsWith('GET '))
+      if (outcome === outcomes.empty && mayBeEmpty) outcome = outcomes.success
+      counts = route === null ? this.#other(overflowRoute) : this.#ofAnswer(route, nowMs)
+    }
+    if (counts === null) return
+    add(counts, outcome, bucket)
+    add(this.#totals, outcome, 0)
+  }
+
+  /** The routes with requests, starting behind the one with the id `after`. */
+  page(after: number): RoutePage {
+    const routes: [string, RouteCounts][] = after === 0 ? [...this.#others] : []
+    let length = JSON.stringify(routes).length
+    for (const route of this.#memory.table.routes) {
+      const counts = route.id > after ? this.#tallies.get(route)?.counts : undefined
+      if (counts === undefined) continue
+      routes.push([route.name, counts])
+      length += JSON.stringify(routes.at(-1)).length
+      if (length > maxPageLength) return { routes, next: route.id }
+    }
+    return { routes, next: null }
+  }
+
+  #learn(key: string, outcome: RequestOutcome, nowMs: number): Route | null {
+    const route = this.#memory.table.learn(key, nowMs)
+    this.#memory.markWorked(key)
+    if (route !== null && outcome === outcomes.content) route.hasBody = true
+    return route
+  }
+
+  #ofAnswer(route: Route, nowMs: number): Counts {
+    const tally = this.#tally(route)
+    tally.succeededMs = nowMs
+    return tally.counts
+  }
+
+  /** Null if the app never answered such a connection: stray bytes on an HTTP port, for example. */
+  #ofConnection(key: string, outcome: RequestOutcome): Counts | null {
+    const { listeners } = this.#memory
+    if (outcome === outcomes.success) listeners.add(key)
+    return listeners.has(key) ? this.#other(key) : null
+  }
+
+  #ofBadRequest(key: string, outcome: RequestOutcome, nowMs: number): Counts {
+    const route = this.#memory.table.find(key)
+    if (route === null) return this.#other(unmatchedRoute)
+    const mayBeGuess =
+      (outcome === outcomes.notFound && hasPlaceholder.test(route.name)) ||
+      (outcome === outcomes.refusal && route.name.includes(anySegment))
+    const isGuess = mayBeGuess && !this.#shouldHaveWorked(key, route, nowMs)
+    return isGuess ? this.#other(unmatchedRoute) : this.#tally(route).counts
+  }
+
+  /**
+   * Anyone can ask for an identifier that does not exist. That is the version's fault only if the
+   * same path worked before, or if nothing on the route works any more.
+   */
+  #shouldHaveWorked(key: string, route: Route, nowMs: number): boolean {
+    if (this.#memory.hasWorked(key) && !isFingerprinted(key)) return true
+    if (!hasWord.test(route.name)) return false
+    const gapMs = route.uses === 0 ? 0 : (nowMs - route.sinceMs) / route.uses
+    const sinceMs = this.#tallies.get(route)?.succeededMs ?? this.#firstMs ?? nowMs
+    return nowMs - sinceMs >= Math.max(minSilenceMs, silentGaps * gapMs)
+  }
+
+  #tally(route: Route): Tally {
+    const known = this.#tallies.get(route)
+    if (known !== undefined) return known
+    const tally = { counts: new Counts(), succeededMs: this.#firstMs ?? 0 }
+    this.#tallies.set(route, tally)
+    return tally
+  }
+
+  #other(name: string): Counts {
+    const counts = this.#others.get(name) ?? new Counts()
+    this.#others.set(name, counts)
+    return counts
+  }
+}
+
+function add(counts: Counts, outcome: RequestOutcome, bucket: number): void {
+  if (outcome <= outcomes.content) {
+    const { latency } = counts
+    counts.successes++
+    while (latency.length <= bucket) latency.push(0)
+    latency[bucket] = (latency[bucket] ?? 0) + 1
+  } else if (outcome === outcomes.failure) counts.failures++
+  else if (outcome === outcomes.unanswered) counts.unanswered++
+  else if (outcome === outcomes.late) counts.late++
+  else counts.refusals++
+}

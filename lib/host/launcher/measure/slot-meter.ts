@@ -1,0 +1,56 @@
+import type { RequestCounts } from '../../../records/measurement.ts'
+import type { ServingMode, SlotRequests } from '../types.ts'
+import { ErrorOutput } from './error-output.ts'
+import { replay, type OutcomeBatch } from './outcomes.ts'
+import { RequestMeter } from './request-meter.ts'
+import { RouteCounters, type RoutePage } from './route-counters.ts'
+import type { RouteMemory } from './route-memory.ts'
+
+/** Everything that the launcher measures about the release in one slot. */
+export class SlotMeter {
+  readonly requests: RequestMeter
+  readonly #memory: RouteMemory
+  readonly #routes: RouteCounters
+  readonly #output = { lines: 0, errors: 0 }
+  #generation = 0
+
+  constructor(memory: RouteMemory) {
+    this.#memory = memory
+    this.#routes = new RouteCounters(memory)
+    this.requests = new RequestMeter(this.#routes)
+  }
+
+  view(serving: ServingMode | 'none'): SlotRequests {
+    const view = { generation: this.#generation, output: { ...this.#output } }
+    if (serving === 'pass') return { ...view, http: null, unmeasured: 'passed-sockets' }
+    if (serving === 'none') return { ...view, http: null, unmeasured: 'no-proxy' }
+    const { unmeasured, counts } = this.requests
+    this.requests.checkOpen(performance.now())
+    const http = unmeasured === null ? counts : null
+    return { ...view, http, unmeasured, outcomes: this.#routes.totals }
+  }
+
+  routes(after: number): RoutePage & { readonly generation: number } {
+    this.#memory.save(performance.now())
+    return { ...this.#routes.page(after), generation: this.#generation }
+  }
+
+  /** A listener for one output stream of a process. */
+  outputListener(): (bytes: Buffer) => void {
+    const reader = new ErrorOutput(this.#output)
+    return (bytes) => reader.write(bytes)
+  }
+
+  /** Adds what the hold proxy has counted. */
+  add(counts: RequestCounts, outcomes: OutcomeBatch): void {
+    this.requests.add(counts)
+    replay(outcomes, this.#routes, performance.now())
+  }
+
+  clear(): void {
+    this.requests.clear()
+    this.#routes.clear()
+    Object.assign(this.#output, { lines: 0, errors: 0 })
+    this.#generation++
+  }
+}
