@@ -1,4 +1,4 @@
-// The cases of docs/guides/backup.md for nodes.
+// The cases of docs/guides/recovery.md for nodes.
 import test from 'brittle'
 import { execFileSync } from 'node:child_process'
 import { statSync } from 'node:fs'

@@ -1,0 +1,99 @@
+/** Compares the declared commands and flags with their help, the manual and the handlers. */
+import { readFileSync } from 'node:fs'
+import test from 'brittle'
+import { nodeProgram } from '../../lib/cli/node/program.ts'
+import { publishProgram } from '../../lib/cli/publish/program.ts'
+import { COMMON_FLAGS } from '../../lib/cli/shared/flag-spec.ts'
+import { commandPage } from '../../lib/cli/shared/help.ts'
+import type { Program } from '../../lib/cli/shared/program.ts'
+import { manualPages } from '../support/docs/pages.ts'
+import { codeSpans, readSection, tableRows } from '../support/docs/tables.ts'
+import { readCode, sourceFiles } from '../support/sources.ts'
+
+const programs = [nodeProgram(), publishProgram()]
+const declared = new Set([
+  ...Object.keys(COMMON_FLAGS),
+  ...programs.flatMap(({ commands }) => commands.flatMap(({ flags = {} }) => Object.keys(flags)))
+])
+
+function flagsIn(text: string): readonly string[] {
+  return [...text.matchAll(/(?<![\w-])--([a-z][a-z-]*)/g)].map(([, name = '']) => name)
+}
+
+/** `daemon` is internal, and both lists mention `version` apart from the others. */
+function publicCommands({ commands }: Program): readonly string[] {
+  return commands.map(({ name }) => name).filter((name) => !['daemon', 'version'].includes(name))
+}
+
+test('commands.md lists exactly the commands, with flags that they take', (t) => {
+  for (const program of programs) {
+    const rows = tableRows(readSection('docs/reference/commands.md', program.name), 'Command')
+    const listed = rows.flatMap(([cell = '', purpose = '']) => {
+      const calls = codeSpans(cell).map((call) => call.replace(`${program.name} `, ''))
+      const [first = '', ...others] = calls.map(
+        (call) => /^[a-z-]+(?: [a-z]+)?/.exec(call)?.[0] ?? call
+      )
+      const { flags = {} } = program.commands.find(({ name }) => name === first) ?? {}
+      for (const flag of flagsIn(cell + purpose)) t.ok(flag in flags, `${first} --${flag}`)
+      // In "keys new, list" the group's name is not repeated.
+      return [first, ...others.map((name) => first.replace(/\S+$/, name))]
+    })
+    t.alike([...new Set(listed)].toSorted(), publicCommands(program).toSorted())
+  }
+})
+
+test('the overview names every command', (t) => {
+  for (const program of programs) {
+    const words = new Set(program.overview.split(/[\s,;]+/))
+    const missing = publicCommands(program).filter((name) =>
+      name.split(' ').some((word) => !words.has(word))
+    )
+    t.alike(missing, [], program.name)
+  }
+})
+
+test('a help page lists every flag of its command, and uses no other', (t) => {
+  for (const program of programs) {
+    for (const command of program.commands) {
+      const { name, flags = {}, synopsis = [], examples = [] } = command
+      const page = commandPage(program.name, command)
+      const listed = [...page.matchAll(/^ {2}(?:-\w, )?--([a-z-]+)/gm)].map(([, flag = '']) => flag)
+      const visible = Object.keys(flags).filter((flag) => flags[flag]?.isHidden !== true)
+      t.alike(listed.toSorted(), visible.toSorted(), name)
+      const used = flagsIn([...synopsis, ...examples].join(' '))
+      t.alike(
+        used.filter((flag) => !(flag in flags) && !(flag in COMMON_FLAGS)),
+        [],
+        name
+      )
+      t.alike(
+        flagsIn(page).filter((flag) => !declared.has(flag)),
+        [],
+        name
+      )
+    }
+  }
+})
+
+test('every declared flag is read', (t) => {
+  const code = sourceFiles('lib/cli').map(readCode).join('\n')
+  t.alike(
+    [...declared].filter((flag) => !new RegExp(`[([ ]'(?:--)?${flag}'[,)\\]]`).test(code)),
+    []
+  )
+})
+
+test('every flag that the manual names on its own is declared', (t) => {
+  // These pages also describe the flags of test scripts and benchmarks.
+  const pages = manualPages().filter((page) => !/CONTRIBUTING|benchmarks/.test(page))
+  const named = pages.flatMap((page) =>
+    [...readFileSync(page, 'utf8').matchAll(/`(--[a-z][^`\n(]*)[`(]/g)].flatMap(([, span = '']) =>
+      flagsIn(span)
+    )
+  )
+  t.ok(named.length >= 50, `${named.length} flags`)
+  t.alike(
+    named.filter((flag) => !declared.has(flag)),
+    []
+  )
+})
