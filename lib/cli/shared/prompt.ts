@@ -1,5 +1,5 @@
-/** Interactive prompts for confirmations and passphrases. */
-import { alloc, concat, type Bytes } from '../../base/bytes.ts'
+/** Interactive prompts for confirmations, answers and passphrases. */
+import { alloc, concat, toText, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import type { OutputStream } from './output.ts'
 
@@ -32,9 +32,17 @@ export async function askConfirmation(
       hint: 'review the output, then pass --yes'
     })
   }
-  err.write(`${question} [y/N] `)
-  const answer = String.fromCharCode(...(await readLine(input, null, signal)))
-  return /^y(es)?$/i.test(answer.trim())
+  return /^y(es)?$/i.test((await askLine(input, err, `${question} [y/N] `, signal)).trim())
+}
+
+export async function askLine(
+  input: InputStream,
+  err: OutputStream,
+  question: string,
+  signal?: AbortSignal
+): Promise<string> {
+  err.write(question)
+  return toText(await readLine(input, null, signal))
 }
 
 /** Reads a secret without echoing it. The caller must zero the result. */

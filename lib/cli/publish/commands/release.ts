@@ -1,11 +1,12 @@
 import { isAbsolute, relative, resolve, sep } from 'node:path'
-import { equal, fromText } from '../../../base/bytes.ts'
+import { equal } from '../../../base/bytes.ts'
 import { OtaError, isOtaError } from '../../../base/errors.ts'
 import { MIB } from '../../../base/units.ts'
 import { readPatchSettings } from './pack.ts'
 import { readPacks } from './propose.ts'
-import { absolute, resolveTree, writeOutputFile } from '../io.ts'
+import { absolute, resolveTree } from '../io.ts'
 import { noteExcluded } from '../output/secret-warnings.ts'
+import { offerOtaJson } from '../release/offer-ota-json.ts'
 import {
   asPending,
   beginRelease,
@@ -32,7 +33,7 @@ import {
 import { releaseOf, type ReleaseSettings } from '../../../publish/operations/propose.ts'
 import { findPending, withEntries, type PendingRelease } from '../../../publish/release/pending.ts'
 import { baseTreeFinder } from '../../../publish/release/published-trees.ts'
-import { readPackageJson, suggestOtaJson } from '../../../publish/release/suggest-ota-json.ts'
+import { AppFolder } from '../../../publish/suggest/app-folder.ts'
 import { requireAuthority } from '../../../publish/trust-store.ts'
 import { readLineFile } from '../../../publish/z32-file.ts'
 import { decodeAnswer } from '../../../records/signer-exchange.ts'
@@ -72,7 +73,7 @@ export async function release(context: CommandContext): Promise<CommandResult> {
   const label =
     settings.label ??
     (scanned.otaJson.version ||
-      (await readPackageJson(publisher.disk, scanned.file.folder)).version)
+      (await new AppFolder(publisher.disk, scanned.file.folder).packageJson()).version)
   return await publishRelease(
     context,
     publisher,
@@ -170,8 +171,8 @@ async function scanInput(
   channel: string
 ): Promise<ScannedFolder> {
   const { flags, args, out } = context
+  await offerOtaJson(context, publisher, absolute(args[0] ?? ''))
   const folder = await resolveTree(context, publisher, args[0] ?? '')
-  if (folder === absolute(args[0] ?? '')) await offerOtaJson(context, publisher, folder)
   // Requests and signatures saved inside the folder must not change the tree they are about.
   const request = flags.text('output')?.replace(/\.req$/, '') ?? `${channel}-[0-9]*`
   const own = [`${request}.req`, `${request}.*.sig`, ...args.slice(1)]
@@ -186,34 +187,4 @@ async function scanInput(
   })
   noteExcluded(out, scanned.excluded)
   return scanned
-}
-
-/** Writes a guessed `ota.json` if the user accepts it. `--yes` does not: nobody has checked it. */
-async function offerOtaJson(
-  context: CommandContext,
-  publisher: PublisherContext,
-  folder: string
-): Promise<void> {
-  const { out, terminal } = context
-  const path = `${folder}/ota.json`
-  if ((await publisher.disk.stat(path)) !== null) return
-  const { text, isComplete, isData } = await suggestOtaJson(publisher.disk, folder)
-  out.result('ota-json', { path, text }, [
-    isData
-      ? 'No program was found, so this ota.json publishes the folder as data. For an app, add "start":'
-      : 'ota.json tells nodes how to run the app. A suggestion:',
-    text.trimEnd()
-  ])
-  const canAsk =
-    isComplete &&
-    terminal.stdin.isTTY === true &&
-    !context.yes &&
-    !context.dryRun &&
-    !out.options.json
-  if (!canAsk || !(await context.confirm(`write it to ${path}?`))) {
-    throw new OtaError('BAD_TREE', `${folder} has no ota.json`, {
-      hint: `check the suggestion, save it as ${path} and run the command again; see docs/ota-json.md`
-    })
-  }
-  await writeOutputFile(context, publisher, { path, bytes: fromText(text) })
 }

@@ -1,0 +1,59 @@
+/** Offers an `ota.json` for a folder, archive or program that has none. */
+import { basename, dirname, join } from 'node:path'
+import { fromText } from '../../../base/bytes.ts'
+import { OtaError } from '../../../base/errors.ts'
+import { showHidden } from '../../../base/user-text.ts'
+import { unpackFiles } from '../../../builder/unpack-input.ts'
+import type { PublisherContext } from '../../../publish/context.ts'
+import { suggestOtaJson } from '../../../publish/release/suggest-ota-json.ts'
+import type { CommandContext } from '../../shared/program.ts'
+import { askLine } from '../../shared/prompt.ts'
+import { writeOutputFile } from '../io.ts'
+
+/**
+ * Writes the suggestion into the folder, or beside the file, if the user accepts it. `--yes` does
+ * not: nobody has checked it.
+ */
+export async function offerOtaJson(
+  context: CommandContext,
+  publisher: PublisherContext,
+  input: string
+): Promise<void> {
+  const { out, terminal } = context
+  const { disk, paths } = publisher
+  const stat = await disk.stat(input)
+  const isFile =
+    stat?.type === 'link' ? (await disk.stat(`${input}/.`)) === null : stat?.type === 'file'
+  const path = join(isFile ? dirname(input) : input, 'ota.json')
+  if ((await disk.stat(path)) !== null) return
+  const folder = await unpackFiles(disk, input, paths.laid)
+  if ((await disk.stat(`${folder}/ota.json`)) !== null) return
+  const canAsk =
+    terminal.stdin.isTTY === true && !context.yes && !context.dryRun && !out.options.json
+  const ask = (question: string): Promise<string> => {
+    out.clear()
+    return askLine(terminal.stdin, terminal.stderr, question, terminal.signal)
+  }
+  if (canAsk) out.note(`${input} has no ota.json, which tells nodes how to run the app`)
+  const { text, isComplete, isData, notes } = await suggestOtaJson(disk, folder, {
+    file: isFile
+      ? { name: basename(input), isExecutable: stat?.type === 'file' && (stat.mode & 0o100) !== 0 }
+      : null,
+    ask: canAsk ? ask : null
+  })
+  out.result('ota-json', { path, text, notes }, [
+    isData
+      ? 'No program was found, so this ota.json publishes the files as data. For an app, add "start":'
+      : 'A suggestion for ota.json:',
+    text.trimEnd(),
+    ...notes.map((note) => `- ${showHidden(note)}`)
+  ])
+  if (canAsk && isComplete && (await context.confirm(`write it to ${path}?`))) {
+    return await writeOutputFile(context, publisher, { path, bytes: fromText(text) })
+  }
+  const hint = `check the suggestion, save it as ${path} and run the command again; see docs/ota-json.md`
+  // An archive has been unpacked to other names than its own.
+  throw isFile && (await disk.stat(`${folder}/${basename(input)}`))?.type === 'file'
+    ? new OtaError('USAGE', `there is no ota.json beside "${input}"`, { hint })
+    : new OtaError('BAD_TREE', `${input} has no ota.json`, { hint })
+}
