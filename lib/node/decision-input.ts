@@ -101,6 +101,7 @@ export function buildDecisionInput(
     network: {
       peers: services.gossip.peers().length,
       nameOf: (key) => services.gossip.status?.table.nameOf(key) ?? null,
+      holdOf: (key) => services.gossip.status?.table.holdOf(key) ?? null,
       settledSince: (sinceMs) => services.gossip.settled(time.steadyMs - (time.nowMs - sinceMs)),
       coverage: (release, resume) => services.gossip.coverage(release, resume),
       clockSkewMs: services.gossip.clockSkewMs(),

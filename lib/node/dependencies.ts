@@ -82,7 +82,7 @@ export interface NodeDeps {
     | 'coverage'
     | 'clockSkewMs'
     | 'search'
-  > & { readonly status?: { readonly table: Pick<StatusTable, 'nameOf'> } }
+  > & { readonly status?: { readonly table: Pick<StatusTable, 'nameOf' | 'holdOf'> } }
 }
 
 /** The node's identity and configuration. */

@@ -27,6 +27,9 @@ export interface StatusReason {
   readonly signal: string | null
 }
 
+/** The codes with which a node that serves a release qualifies its canary analysis. */
+export const analysisCodes = { hold: 'resources', unmeasured: 'not-measured' } as const
+
 export const nodeStates = [
   'running',
   'waiting',

@@ -7,10 +7,12 @@ import type { AnalysisEvent, SimulatedAnalysis } from './simulated-analysis.ts'
 export class AgentAnalysis {
   current: NonNullable<NodeFacts['analysis']> | null = null
   readonly model: SimulatedAnalysis
+  readonly #isFirstStage: () => boolean
   #events: AnalysisEvent[] = []
 
-  constructor(model: SimulatedAnalysis) {
+  constructor(model: SimulatedAnalysis, isFirstStage: () => boolean) {
     this.model = model
+    this.#isFirstStage = isFirstStage
   }
 
   get nextMs(): number {
@@ -23,7 +25,7 @@ export class AgentAnalysis {
   }
 
   begin(release: Bytes, nowMs: number): void {
-    this.#events = [...this.model.attempt(nowMs)]
+    this.#events = [...this.model.attempt(nowMs, this.#isFirstStage())]
     this.current = { release, state: 'measuring' }
   }
 

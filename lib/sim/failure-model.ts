@@ -4,11 +4,18 @@ import { checkpointsInBake } from '../evidence/reports/rollout-evidence.ts'
 import type { MetricMeasurements } from '../rollout/decide/input.ts'
 import { marginBuckets } from '../rollout/gate/quantile-test.ts'
 import { metricsOf } from '../rollout/plan/gate-extensions.ts'
-import { analysisSettings } from '../rollout/analysis/settings.ts'
+import { analysisSettings, type AnalysisSettings } from '../rollout/analysis/settings.ts'
 import { AgentAnalysis } from './agent-analysis.ts'
 import { randomFor, randomStreams } from './random.ts'
 import { SimulatedAnalysis } from './simulated-analysis.ts'
-import { TrafficModel, type TrafficEffect } from './traffic-model.ts'
+import { TrafficModel } from './traffic-model.ts'
+import {
+  scaledWorkload,
+  steadyWorkload,
+  workloads,
+  type Workload,
+  type WorkloadName
+} from './workloads.ts'
 
 /** The share of nodes whose shadow (and real start) fails, or that cannot run a shadow. */
 export interface ShadowFaults {
@@ -25,8 +32,16 @@ export type Effect =
   | { readonly tag: 'latency'; readonly percent: number }
   /** Multiplies the share of requests that fail. */
   | { readonly tag: 'errors'; readonly times: number }
+  /** Changes some routes, or the requests of clients. */
+  | { readonly tag: 'workload'; readonly name: WorkloadName }
   /** The release is healthy, but starting either version adds `addPpm` to the failure rate. */
   | { readonly tag: 'restart'; readonly addPpm: number }
+
+export function workloadOf(effect: Effect): Workload {
+  if (effect.tag === 'workload') return workloads[effect.name]
+  if (effect.tag === 'errors') return scaledWorkload(effect.times, 1)
+  return effect.tag === 'latency' ? scaledWorkload(1, 1 + effect.percent / 100) : steadyWorkload
+}
 
 /** Machines are randomly assigned a `group` label from 1 to 8. */
 const groupCount = 8
@@ -77,7 +92,9 @@ export class FailureModel {
   readonly #isCurrentStage: (stage: number) => boolean
   readonly #shadows: ShadowFaults | null
   readonly #requestRate: number
-  readonly #trafficEffect: TrafficEffect
+  readonly #workload: Workload
+  readonly #settings: AnalysisSettings
+  readonly #isFirstStage: () => boolean
 
   constructor(
     seed: number,
@@ -89,6 +106,8 @@ export class FailureModel {
       readonly shadows?: ShadowFaults | null
       /** Whether the stage is currently baking or held. */
       readonly isCurrentStage: (stage: number) => boolean
+      /** Whether no node has reported a measured pass yet. */
+      readonly isFirstStage?: () => boolean
     }
   ) {
     this.#seed = seed
@@ -103,22 +122,20 @@ export class FailureModel {
     this.#metricCount = metricsOf(rollout.policy)?.length ?? 0
     const { effect } = options
     this.#requestRate = options.requestRate ?? 0
-    this.#trafficEffect = {
-      errors: effect.tag === 'errors' ? effect.times : 1,
-      latency: effect.tag === 'latency' ? 1 + effect.percent / 100 : 1
-    }
+    this.#workload = workloadOf(effect)
+    // Named metrics are modelled for the fleet's gate only.
+    this.#settings = { ...analysisSettings(rollout.policy), metrics: [] }
+    this.#isFirstStage = options.isFirstStage ?? (() => true)
     this.#latencyBuckets =
       effect.tag === 'latency' ? marginBuckets(Math.round(effect.percent * 10)) : 0
   }
 
   /** A node's canary analysis; null without traffic or if the plan turns it off. */
   createAnalysis(node: number): AgentAnalysis | null {
-    if (this.#requestRate === 0) return null
-    // Named metrics are modelled for the fleet's gate only.
-    const settings = { ...analysisSettings(this.#rollout.policy), metrics: [] }
-    if (settings.policy === 'off') return null
+    if (this.#requestRate === 0 || this.#settings.policy === 'off') return null
     const traffic = new TrafficModel(this.#seed, node, this.#requestRate)
-    return new AgentAnalysis(new SimulatedAnalysis(traffic, this.#trafficEffect, settings))
+    const model = new SimulatedAnalysis(traffic, this.#workload, this.#settings)
+    return new AgentAnalysis(model, this.#isFirstStage)
   }
 
   /** When the new version fails on a node. Each attempt is drawn independently. */

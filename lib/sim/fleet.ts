@@ -53,6 +53,12 @@ export class SimFleet {
     this.#upgraded[agent.index] = 1
   }
 
+  /** Whether any machine's canary analysis has events to come. */
+  get isAnalysing(): boolean {
+    for (const agent of this.#agents.values()) if (agent.isAnalysing) return true
+    return false
+  }
+
   /** Whether the machine has ever started the new version. */
   hasStarted(index: number): boolean {
     return this.#upgraded[index] === 1 || (this.#agents.get(index)?.starts ?? 0) > 0

@@ -1,17 +1,21 @@
 import { PPM } from '../base/units.ts'
+import { usesSplit } from '../rollout/analysis/analysis.ts'
 import { baselineOf, blockMs, blocksPerRelease } from '../rollout/analysis/baseline.ts'
-import { addSamples, type Sample } from '../rollout/analysis/sample.ts'
-import type { AnalysisSettings } from '../rollout/analysis/settings.ts'
 import {
-  afterRollback,
-  beginAnalysis,
-  isMeasurable,
-  isObserving,
-  observeWindow,
-  type Analysis
-} from '../rollout/analysis/state-machine.ts'
+  emptyCanary,
+  followInstallation,
+  nextWindowMs,
+  observedRelease,
+  observeTraffic,
+  type Attempt,
+  type Canary
+} from '../rollout/analysis/driver.ts'
+import { isMeasurable } from '../rollout/analysis/measuring.ts'
+import type { Sample } from '../rollout/analysis/sample.ts'
+import type { AnalysisSettings } from '../rollout/analysis/settings.ts'
 import type { AnalysisState } from '../rollout/analysis/types.ts'
-import { noTrafficEffect, type TrafficEffect, type TrafficModel } from './traffic-model.ts'
+import type { TrafficModel } from './traffic-model.ts'
+import type { Workload } from './workloads.ts'
 
 /** A change of state during an attempt. */
 export interface AnalysisEvent {
@@ -21,63 +25,92 @@ export interface AnalysisEvent {
 
 /** Ends an attempt that requires data and never gets enough. */
 const windowsMax = 10_000
+const [release, previous] = ['new', 'old']
 
 /** Runs one node's production analysis on modelled traffic. */
 export class SimulatedAnalysis {
   readonly #traffic: Pick<TrafficModel, 'sample'>
-  readonly #effect: TrafficEffect
+  readonly #workload: Workload
   readonly #settings: AnalysisSettings
-  #previous: Analysis | null = null
+  #attempt: Attempt | null = null
   #hasBaseline: boolean | undefined
+  #upgradedMs = Infinity
 
   constructor(
     traffic: Pick<TrafficModel, 'sample'>,
-    effect: TrafficEffect,
+    workload: Workload,
     settings: AnalysisSettings
   ) {
     this.#traffic = traffic
-    this.#effect = effect
+    this.#workload = workload
     this.#settings = settings
   }
 
   hasBaseline(nowMs: number): boolean {
-    return (this.#hasBaseline ??= isMeasurable(this.#baseline(nowMs), this.#settings))
+    this.#hasBaseline ??= isMeasurable(
+      baselineOf(this.#canary(nowMs).history, previous),
+      this.#settings
+    )
+    return this.#hasBaseline
   }
 
-  /** The events of an attempt that starts at `startMs`. The node rolls back at `regressed`. */
-  attempt(startMs: number): readonly AnalysisEvent[] {
+  /**
+   * The events of an attempt that starts at `startMs`, including those of its watch. The node rolls
+   * back at `regressed`.
+   */
+  attempt(startMs: number, isFirstStage: boolean): readonly AnalysisEvent[] {
     const settings = this.#settings
-    const durationMs = settings.windowMs
-    let analysis = beginAnalysis(this.#previous, this.#baseline(startMs), settings)
-    const events = [{ atMs: startMs, state: analysis.state }]
-    for (let i = 0; i < windowsMax && isObserving(analysis); i++) {
-      const fromMs = startMs + i * durationMs
-      const { state, method } = analysis
-      const share = state !== 'measuring' ? 0 : method === 'split' ? settings.splitPpm / PPM : 1
-      const window = {
-        durationMs,
-        old: this.#traffic.sample(fromMs, durationMs, noTrafficEffect, 1 - share),
-        new: this.#traffic.sample(fromMs, durationMs, this.#effect, share)
+    const upgrade = { release, previous, id: (this.#attempt?.id ?? 0) + 1, settings }
+    const installation = { running: release, upgrade, isFirstStage: () => isFirstStage }
+    let attempt = followInstallation(this.#canary(startMs), installation)
+    this.#upgradedMs = Math.min(this.#upgradedMs, startMs)
+    const events: AnalysisEvent[] = []
+    let [nowMs, switchedMs] = [startMs, startMs]
+    for (let i = 0; i < windowsMax && attempt !== null; i++) {
+      const { state } = attempt.analysis
+      if (state !== events.at(-1)?.state) events.push({ atMs: nowMs, state })
+      const durationMs = nextWindowMs(attempt.analysis, settings)
+      if (durationMs === null) break
+      if (state === 'regressed') {
+        const rolledBack = { ...installation, running: previous, upgrade: null }
+        attempt = followInstallation({ ...emptyCanary, attempt }, rolledBack)
+        switchedMs = nowMs + durationMs
+      } else {
+        const samples = this.#samples(attempt, nowMs, durationMs, nowMs - switchedMs)
+        attempt = observeTraffic(attempt, { durationMs, samples }, settings)
       }
-      analysis =
-        state === 'regressed' ? afterRollback(analysis) : observeWindow(analysis, window, settings)
-      if (analysis.state !== state)
-        events.push({ atMs: fromMs + durationMs, state: analysis.state })
+      nowMs += durationMs
     }
-    this.#previous = analysis
+    this.#attempt = attempt
     return events
   }
 
-  #baseline(nowMs: number): Sample {
-    const half = (fromMs: number) => this.#traffic.sample(fromMs, blockMs / 2, noTrafficEffect)
+  #samples(
+    attempt: Attempt,
+    fromMs: number,
+    durationMs: number,
+    ageMs: number
+  ): ReadonlyMap<string, Sample> {
+    const sinceUpgradeMs = fromMs - this.#upgradedMs
+    const serving = observedRelease(attempt)
+    const share = usesSplit(attempt.analysis) ? this.#settings.splitPpm / PPM : 1
+    const routes = this.#workload({ isNew: serving === release, ageMs, sinceUpgradeMs })
+    const samples = new Map<string, Sample>()
+    samples.set(serving, this.#traffic.sample(fromMs, durationMs, routes, share))
+    if (share === 1) return samples
+    const old = this.#workload({ isNew: false, ageMs: Infinity, sinceUpgradeMs })
+    return samples.set(previous, this.#traffic.sample(fromMs, durationMs, old, 1 - share))
+  }
+
+  /** What the node has recorded by `nowMs`. A retry keeps its baseline and needs no history. */
+  #canary(nowMs: number): Canary {
+    const attempt = this.#attempt
+    if (attempt?.analysis.state === 'retrying') return { ...emptyCanary, attempt }
+    const routes = this.#workload({ isNew: false, ageMs: Infinity, sinceUpgradeMs: -1 })
     const history = Array.from({ length: blocksPerRelease }, (_, i) => {
       const fromMs = nowMs - (blocksPerRelease - i) * blockMs
-      return {
-        release: 'old',
-        fromMs,
-        sample: addSamples(half(fromMs), half(fromMs + blockMs / 2))
-      }
+      return { release: previous, fromMs, sample: this.#traffic.sample(fromMs, blockMs, routes) }
     })
-    return baselineOf(history, 'old')
+    return { ...emptyCanary, history, attempt }
   }
 }

@@ -34,6 +34,8 @@ import {
 
 /** Long enough for a stall, which takes a week to be declared. */
 const limitMsDefault = 60 * DAY
+/** Longer than any completed rollout can still be halted. */
+const lateHaltMs = 6 * HOUR
 /** Bounds on the tick length. Evidence published in one tick is delivered in the next. */
 const tickMsMax = 30 * SECOND
 const tickMsMin = 100
@@ -71,7 +73,12 @@ export class Simulation {
     assert(rollout !== undefined, 'the release that was signed has a rollout')
     this.#rollout = rollout
     const isCurrentStage = (stage: number) => this.#topology.main.view?.stage === stage
-    this.#failureModel = new FailureModel(seed, rollout, { ...options, isCurrentStage })
+    const isFirstStage = () => this.pool.aggregate(this.#hex).measured === 0
+    this.#failureModel = new FailureModel(seed, rollout, {
+      ...options,
+      isCurrentStage,
+      isFirstStage
+    })
     this.#falsifier = new ReportFalsifier(seed, options.lie ?? null)
     const salt = random.fill(alloc(32))
     this.#fleet = new SimFleet(nodes, salt, this.network)
@@ -111,11 +118,14 @@ export class Simulation {
       hourMs = scheduler.nowMs
       yield hourMs - simEpochMs
     }
-    const ending = main.ending ?? 'unfinished'
-    const endedMs = scheduler.nowMs
-    const { exposed, failed } = this.headcount()
-    const restMs = endedMs + windDownMs(this.#rollout, ending, scheduler.tickMs)
-    while (scheduler.step(restMs));
+    let end = this.#windDown()
+    if (end.ending === 'completed') {
+      // Nodes that still watch the release, or retry it, can halt the rollout after its completion.
+      const watchedMs = end.endedMs + lateHaltMs
+      while (main.ending === 'completed' && this.#fleet.isAnalysing && scheduler.step(watchedMs));
+      if (main.ending !== 'completed') end = this.#windDown()
+    }
+    const { ending, endedMs, restMs, exposed, failed } = end
     return {
       seed: this.#options.seed,
       nodes: this.#fleet.size,
@@ -131,6 +141,19 @@ export class Simulation {
       moments: this.#snapshots,
       curve: this.#curve.points
     }
+  }
+
+  /** Records how the rollout ended, and runs the rollbacks or last upgrades that follow. */
+  #windDown() {
+    const scheduler = this.#scheduler
+    const { main } = this.#topology
+    const ending = main.ending ?? 'unfinished'
+    const endedMs = scheduler.nowMs
+    const counts = this.headcount()
+    const restMs = endedMs + windDownMs(this.#rollout, ending, scheduler.tickMs)
+    const isHaltedLate = (): boolean => ending === 'completed' && main.ending === 'halted'
+    while (!isHaltedLate() && scheduler.step(restMs));
+    return { ending, endedMs, restMs, ...counts } as const
   }
 
   headcount(): FleetCounts {

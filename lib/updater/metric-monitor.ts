@@ -1,10 +1,14 @@
-import type { Bytes } from '../base/bytes.ts'
+import { toHex, type Bytes } from '../base/bytes.ts'
+import type { PoolView } from '../evidence/pool-view.ts'
 import type { Policy } from '../records/authority/policy.ts'
 import { countEnrolments, measuredSinceMs, MetricHistory } from '../replica/metric-history.ts'
+import { isUndecided } from '../rollout/analysis/analysis.ts'
 import { baselineOf } from '../rollout/analysis/baseline.ts'
+import { emptyCanary, type Canary } from '../rollout/analysis/driver.ts'
+import { canaryFormat } from '../rollout/analysis/format.ts'
+import { isMeasurable } from '../rollout/analysis/measuring.ts'
 import { emptySample } from '../rollout/analysis/sample.ts'
 import { analysisSettings, type AnalysisSettings } from '../rollout/analysis/settings.ts'
-import { isMeasurable, isObserving } from '../rollout/analysis/state-machine.ts'
 import type { DecideInput } from '../rollout/decide/input.ts'
 import { Sketch } from '../rollout/gate/quantile-sketch.ts'
 import { metricsOf } from '../rollout/plan/gate-extensions.ts'
@@ -13,12 +17,13 @@ import { findHeldRelease } from '../trust/state/derive-state.ts'
 import { admittedReleases } from '../trust/state/release-order.ts'
 import type { TrustState } from '../trust/state/trust-state.ts'
 import { fromZ32 } from '../trust/z32.ts'
-import { advanceCanary, bundledKey, canaryFormat, type Canary } from './canary.ts'
+import { advanceCanary, bundledKey } from './canary.ts'
 import { emptySpool, spoolFile, spoolFormat } from './metric-recorder.ts'
 import { lastConfirmed, type UpdaterState } from './state.ts'
 import type { VersionStore } from './version-store.ts'
 
 const canaryFile = 'network/analysis.json'
+const fileFormat = canaryFormat({ attempt: 'attempt', id: 'startedMs' })
 
 /** Feeds the readings of all instances to the canary analysis and the rollout gate. */
 export class MetricMonitor {
@@ -35,12 +40,12 @@ export class MetricMonitor {
 
   static async open(store: VersionStore): Promise<MetricMonitor> {
     const readings = await MetricHistory.open(store.disk, store.log, store.path('network/readings'))
-    const canary = await store.readFile(canaryFile, canaryFormat)
-    return new MetricMonitor(store, readings, canary ?? { history: [], attempt: null })
+    const canary = await store.readFile(canaryFile, fileFormat)
+    return new MetricMonitor(store, readings, canary ?? emptyCanary)
   }
 
   get isObserving(): boolean {
-    return this.#canary.attempt !== null && isObserving(this.#canary.attempt.analysis)
+    return this.#canary.attempt !== null && isUndecided(this.#canary.attempt.analysis)
   }
 
   /** A release that regressed is not staged again until the old version has been measured. */
@@ -52,7 +57,7 @@ export class MetricMonitor {
   }
 
   /** Takes the spooled windows. Call with the store locked. */
-  async update(state: UpdaterState, trustState: TrustState): Promise<Canary> {
+  async update(state: UpdaterState, trustState: TrustState, pool: PoolView): Promise<Canary> {
     const store = this.#store
     const spool = (await store.readFile(spoolFile, spoolFormat)) ?? emptySpool
     const windows = spool.windows.map(({ release, atMs, readings }) => {
@@ -64,7 +69,8 @@ export class MetricMonitor {
     const canary = advanceCanary(before, {
       state,
       windows,
-      settingsOf: (id) => settingsOf(trustState, id)
+      settingsOf: (id) => settingsOf(trustState, id),
+      isFirstStage: (id) => pool.aggregate(toHex(fromZ32(id))).measured === 0
     })
     const { attempt } = canary
     if (windows.length > 0) {
@@ -81,7 +87,7 @@ export class MetricMonitor {
       }
       await this.#readings.save()
     }
-    if (canary !== before) await store.writeFile(canaryFile, canaryFormat, canary)
+    if (canary !== before) await store.writeFile(canaryFile, fileFormat, canary)
     this.#canary = canary
     if (attempt !== null && attempt.analysis.state !== before.attempt?.analysis.state) {
       const { release, analysis } = attempt
@@ -110,7 +116,7 @@ export class MetricMonitor {
     const isOverdue =
       state === 'measuring' &&
       settings.policy !== 'require' &&
-      nowMs > attempt.startedMs + settings.extendedMs
+      nowMs > attempt.id + (settings.periodMs * 4) / 3
     const skipped =
       state === 'inconclusive' ? [{ release, why: 'host', retryAtMs: null } as const] : []
     return {

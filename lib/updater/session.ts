@@ -126,7 +126,8 @@ export class Session extends Resource {
     let result = offline
     const decided = await this.#deps.store.change(async (stored) => {
       const changed = transition(stored)
-      const canary = await this.#metrics.update(changed, this.#node.components.authority.trustState)
+      const { authority, pool } = this.#node.components
+      const canary = await this.#metrics.update(changed, authority.trustState, pool)
       const analysed = applyVerdict(changed, canary, this.#deps.options.bundled !== undefined)
       let reconciled = await this.#reconcile(analysed)
       const state = this.#follow(analysed, reconciled)

@@ -4,9 +4,9 @@
  *
  *   npm run bench:gate -- [--runs 1000] [--cell good/3000] [--rows FILE] [--seed N]
  *
- * `--cell` filters rows by name; `operators` selects the collusion table and `history` the
- * historical-controls table. `--rows` saves finished rows so that a run can resume. `--cell traffic`
- * selects the table of per-node analyses under modelled traffic, whose first seed is `--seed`.
+ * `--cell` selects the rows whose name contains it, such as `traffic/bad/20/` for rollouts under
+ * modelled traffic, whose first seed is `--seed`, or `operators` for the collusion table. `--rows`
+ * saves finished work, so that a run can resume and processes with different seeds can share it.
  */
 import {
   cells,
@@ -15,10 +15,15 @@ import {
   type GateScenario,
   type Outcome
 } from './gate/scenarios.ts'
-import { days, runHistoryScenario } from './gate/historical-controls.ts'
 import { runCollusion, collusions } from './gate/collusion.ts'
 import { Rows } from './gate/saved-rows.ts'
-import { printTrafficTable } from './gate/traffic-table.ts'
+import {
+  runTrafficRow,
+  summarizeTraffic,
+  trafficHeading,
+  trafficRows,
+  type TrafficRun
+} from './gate/traffic-table.ts'
 import { verdictMs } from './gate/verdict-time.ts'
 import { readFlags } from '../support/flags.ts'
 
@@ -36,9 +41,10 @@ if (!Number.isSafeInteger(runs) || runs < 1)
 const seed = Number(values.seed)
 if (!Number.isSafeInteger(seed) || seed < 0)
   throw new Error(`--seed must be a non-negative integer, got ${values.seed}`)
-const others: readonly string[] = ['operators', 'history', 'traffic']
+const seedsPerSave = 50
 const chosen = cells.filter(({ id }) => id.includes(values.cell))
-if (chosen.length === 0 && !others.includes(values.cell))
+const chosenTraffic = trafficRows.filter(({ id }) => id.includes(values.cell))
+if (chosen.length + chosenTraffic.length === 0 && values.cell !== 'operators')
   throw new Error(`no row matches "${values.cell}"`)
 
 const headings: Readonly<Record<string, string>> = {
@@ -69,8 +75,8 @@ function formatRow(cell: GateScenario, outcomes: Readonly<Record<string, Outcome
   return `| ${nodes} | ${what} | ${texts.join(' | ')} |`
 }
 
-const rows = await Rows.open(values.rows ?? null, runs)
-print(`${runs} runs per row; default settings and the default plan for each size`)
+const rows = await Rows.open(values.rows ?? null)
+print(`${runs} runs per row; default settings`)
 let table = ''
 for (const cell of chosen) {
   const [kind = ''] = cell.id.split('/')
@@ -80,9 +86,7 @@ for (const cell of chosen) {
     print(`| ---: | --- | ${names.map(() => '---: |').join(' ')}`)
     table = kind
   }
-  const saved = rows.get(cell.id)
-  const outcomes = saved ?? runGateScenario(cell, runs)
-  if (saved === undefined) await rows.add(cell.id, runs, outcomes)
+  const outcomes = await rows.resultOf(`${cell.id}@${runs}`, () => runGateScenario(cell, runs))
   const ours = outcomes['upswell']
   if (ours !== undefined) check(cell, ours)
   print(formatRow(cell, outcomes))
@@ -101,23 +105,21 @@ if (values.cell === '' || values.cell === 'operators') {
   }
 }
 
-if (values.cell === '' || values.cell === 'history') {
-  print(
-    '\nif 24 windows from before the release joined the controls: halted % without, and with them'
-  )
-  print(`| nodes | ${days.map(({ what }) => what).join(' | ')} |`)
-  print(`| ---: | ${days.map(() => '---:').join(' | ')} |`)
-  for (const nodes of [200, 500, 1_000, 3_000]) {
-    const texts = days.map((day) => {
-      const both = runHistoryScenario(day, nodes, Math.min(runs, 300))
-      return both.map((part) => Number((100 * part).toFixed(1))).join(', ')
-    })
-    print(`| ${nodes} | ${texts.join(' | ')} |`)
+if (chosenTraffic.length > 0) print(`\n${trafficHeading}`)
+for (const row of chosenTraffic) {
+  const results: TrafficRun[] = []
+  for (let from = seed; from < seed + runs; from += seedsPerSave) {
+    const seeds = Array.from(
+      { length: Math.min(seedsPerSave, seed + runs - from) },
+      (_, i) => from + i
+    )
+    const run = (): readonly TrafficRun[] => seeds.map((each) => runTrafficRow(row, each))
+    results.push(...(await rows.resultOf(`${row.id}@${from}+${seeds.length}`, run)))
   }
+  const { line, isMet } = summarizeTraffic(row, results)
+  print(line)
+  if (!isMet) missed.push(`traffic ${line}`)
 }
-
-if (values.cell === '' || values.cell === 'traffic')
-  missed.push(...printTrafficTable(runs, seed, print))
 
 const tookMs = verdictMs()
 if (tookMs >= 1) missed.push(`one verdict took ${tookMs.toFixed(3)} ms`)

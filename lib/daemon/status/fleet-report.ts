@@ -2,7 +2,7 @@
 import { describeFailureReason } from '../../cutover/failure-descriptions.ts'
 import type { Failure } from '../../deploy/diagnostics/failure-store.ts'
 import type { StatusView, WhyView } from '../../node/status/views.ts'
-import type { StatusReason, StatusReport } from '../../records/status-report.ts'
+import { analysisCodes, type StatusReason, type StatusReport } from '../../records/status-report.ts'
 import { reportedRates } from '../../replica/reported-rates.ts'
 import { plainReason, waitingState, type ReportedState } from '../../replica/wait-reason.ts'
 import { fromZ32 } from '../../trust/z32.ts'
@@ -22,6 +22,8 @@ export function buildFleetReport(input: FleetReportInput): StatusReport {
   const { rollout, analysis = null } = status
   const target = why.release ?? rollout?.release ?? null
   const labels = input.name === null ? [] : Object.entries(status.labels)
+  const { state, reason } =
+    activeState(status) ?? faultState(input, target) ?? idleState(input, target)
   return {
     name: input.name ?? '',
     labels: labels.map(([name, value]) => ({ name, value })),
@@ -29,7 +31,8 @@ export function buildFleetReport(input: FleetReportInput): StatusReport {
     channel: status.channel,
     running: status.running && fromZ32(status.running.release),
     target: target === null ? null : fromZ32(target),
-    ...(activeState(status) ?? faultState(input, target) ?? idleState(input, target)),
+    state,
+    reason: reason ?? analysisNote(status, state),
     rollout: rollout && { release: fromZ32(rollout.release), phase: rollout.phase },
     rates: reportedRates(analysis, target)
   }
@@ -70,7 +73,10 @@ function faultState(
   }
   const entry = status.quarantine.find(({ release, why }) => release === target && why !== 'fleet')
   if (entry === undefined) return analysisState(status, target)
-  const text = describeFailureReason(entry.reason ?? entry.why)
+  const { analysis } = status
+  const isRegression = entry.reason === 'regression' && analysis?.release === entry.release
+  const finding = isRegression && analysis.finding ? `: ${analysis.finding}` : ''
+  const text = describeFailureReason(entry.reason ?? entry.why) + finding
   if (entry.reason === 'operator') return { state: 'held', reason: plainReason('operator', text) }
   const cause = entry.why === 'host' ? `host fault: ${text}` : text
   return { state: 'failed', reason: reason(entry.release, entry.code, cause) }
@@ -83,9 +89,18 @@ function analysisState(
 ): ReportedState | null {
   if (analysis?.release !== target || target !== running?.release) return null
   if (analysis.state === 'measuring') return { state: 'trial', reason: null }
-  const reason = plainReason('HEALTH_FAILED', `regression in ${analysis.signal ?? 'traffic'}`)
+  const reason = plainReason('HEALTH_FAILED', analysis.finding ?? 'regression in traffic')
   if (analysis.state === 'regressed') return { state: 'unhealthy', reason }
   return analysis.state === 'failed' ? { state: 'failed', reason } : null
+}
+
+/** Keeps a node that serves without a clean measurement from looking like one that has passed. */
+function analysisNote({ analysis, running }: StatusView, state: string): StatusReason | null {
+  if (!analysis || analysis.release !== running?.release) return null
+  if (state !== 'running' && state !== 'trial') return null
+  if (analysis.hold) return plainReason(analysisCodes.hold, analysis.hold)
+  const { unmeasured } = analysis
+  return unmeasured ? plainReason(analysisCodes.unmeasured, `not measured: ${unmeasured}`) : null
 }
 
 function idleState({ status, why }: FleetReportInput, target: string | null): ReportedState {

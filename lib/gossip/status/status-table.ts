@@ -8,7 +8,11 @@ import {
   type StatusOffer,
   type StatusRecord
 } from '../../records/frames/status.ts'
-import { decodeStatusReport, type StatusReport } from '../../records/status-report.ts'
+import {
+  analysisCodes,
+  decodeStatusReport,
+  type StatusReport
+} from '../../records/status-report.ts'
 import { hash } from '../../trust/hash.ts'
 import { verify } from '../../trust/keys.ts'
 
@@ -143,6 +147,13 @@ export class StatusTable {
   nameOf(key: Bytes): string | null {
     const entry = this.#entries.get(this.idOf(key))
     return (entry && reportOf(entry)?.name) || null
+  }
+
+  /** The rise in resource use that a node reports, or null. Escape it for display. */
+  holdOf(key: Bytes): string | null {
+    const entry = this.#entries.get(this.idOf(key))
+    const reason = entry && reportOf(entry)?.reason
+    return reason?.code === analysisCodes.hold ? reason.text : null
   }
 
   /** Drops expired records, and takes new and revoked memberships into account. */

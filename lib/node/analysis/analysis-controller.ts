@@ -1,21 +1,21 @@
+import { toHex } from '../../base/bytes.ts'
 import type { Code } from '../../base/error-codes.ts'
 import { MINUTE, PPM, SECOND } from '../../base/units.ts'
 import { canRollBackRegression } from '../../cutover/edges/analysis.ts'
 import { isBefore } from '../../cutover/edges/operation.ts'
 import type { TrafficPort } from '../../records/measurement.ts'
+import { isUndecided, usesSplit } from '../../rollout/analysis/analysis.ts'
 import { baselineOf } from '../../rollout/analysis/baseline.ts'
-import { emptySample } from '../../rollout/analysis/sample.ts'
-import { analysisSettings, type AnalysisSettings } from '../../rollout/analysis/settings.ts'
 import {
-  afterRollback,
-  beginAnalysis,
-  compareWithBaseline,
-  isMeasurable,
-  isObserving,
-  observeWindow,
-  type Analysis,
-  type AnalysisWindow
-} from '../../rollout/analysis/state-machine.ts'
+  followInstallation,
+  nextWindowMs,
+  observeTraffic,
+  withoutSplit,
+  type Attempt,
+  type Installation
+} from '../../rollout/analysis/driver.ts'
+import { isMeasurable } from '../../rollout/analysis/measuring.ts'
+import { analysisSettings, type AnalysisSettings } from '../../rollout/analysis/settings.ts'
 import type { AnalysisView } from '../../rollout/analysis/types.ts'
 import { analysisView } from '../../rollout/analysis/view.ts'
 import type { NodeFacts } from '../../rollout/decide/input.ts'
@@ -25,8 +25,8 @@ import type { CutoverExecutor } from '../cutover-executor.ts'
 import type { NodeDeps, NodePorts } from '../dependencies.ts'
 import type { EventPublisher } from '../event-publisher.ts'
 import type { FailStopQueue } from '../fail-stop-queue.ts'
-import { AnalysisStore, type AnalysisRecord } from './analysis-store.ts'
-import { TrafficSampler, type TrafficWindow } from './traffic-sampler.ts'
+import { AnalysisStore } from './analysis-store.ts'
+import { TrafficSampler } from './traffic-sampler.ts'
 
 /** How often the baseline is sampled and saved while no analysis runs. */
 const idleSampleMs = 30 * SECOND
@@ -39,7 +39,10 @@ const noTraffic: TrafficPort = {
 
 interface AnalysisControllerDeps {
   readonly ports: NodePorts
-  readonly services: Pick<NodeDeps, 'authority' | 'deployer' | 'traffic' | 'canMigrateDown'>
+  readonly services: Pick<
+    NodeDeps,
+    'authority' | 'deployer' | 'pool' | 'traffic' | 'canMigrateDown'
+  >
   readonly queue: FailStopQueue
   readonly executor: CutoverExecutor
   readonly events: EventPublisher
@@ -65,23 +68,28 @@ export class AnalysisController {
   }
 
   get view(): AnalysisView | null {
-    const { record } = this.#store
-    return record && analysisView(record.release, record.analysis, this.#sampler.unmeasured)
+    const { attempt } = this.#store.canary
+    return attempt && analysisView(attempt.release, attempt.analysis, this.#sampler.unmeasured)
   }
 
   /** An alarm while the node keeps serving a release that regressed. */
   get codes(): readonly Code[] {
-    const { record } = this.#store
+    const { attempt } = this.#store.canary
     const { pointer, op } = this.#deps.executor.state
-    if (record === null || record.release !== pointer?.release || op?.state === 'back') return []
-    return ['regressed', 'failed'].includes(record.analysis.state) ? ['HEALTH_FAILED'] : []
+    if (attempt === null || attempt.release !== pointer?.release || op?.state === 'back') return []
+    return ['regressed', 'failed'].includes(attempt.analysis.state) ? ['HEALTH_FAILED'] : []
   }
 
   get facts(): Pick<NodeFacts, 'analysis' | 'hasBaseline'> {
-    const { record, history } = this.#store
+    const { attempt, history } = this.#store.canary
     const running = this.#deps.executor.state.pointer?.release ?? ''
+    const analysis = attempt && {
+      release: fromZ32(attempt.release),
+      state: attempt.analysis.state,
+      hold: holdOf(attempt)
+    }
     return {
-      analysis: record && { release: fromZ32(record.release), state: record.analysis.state },
+      analysis,
       hasBaseline: (policy) => isMeasurable(baselineOf(history, running), analysisSettings(policy))
     }
   }
@@ -102,36 +110,30 @@ export class AnalysisController {
 
   /** Follows upgrades and rollbacks. Must run on the queue, before each rollout decision. */
   async reconcile(): Promise<void> {
-    if (!this.#isOpen) return
-    await this.#updateBaseline()
-    await this.#beginIfUpgraded()
     const { executor } = this.#deps
-    const { record } = this.#store
-    const { pointer, op } = executor.state
-    if (record === null || op?.state === 'back') return
-    const { release, previous, analysis } = record
-    if (pointer?.release === release) {
-      if (analysis.state === 'regressed' && (await this.#canRollBack())) {
-        await executor.step({ tag: 'analysis', release, action: 'roll-back' })
-      }
-    } else if (pointer?.release !== previous || analysis.state === 'measuring') {
-      // A crash, a halt or an operator ended the attempt.
-      this.#store.record = null
-      await this.#store.save()
-    } else if (analysis.state === 'regressed') {
-      // Requests that failed during the rollback must not count against the old version.
-      await this.#sampler.read()
-      await this.#update(record, afterRollback(analysis))
+    if (!this.#isOpen || executor.state.op?.state === 'back') return
+    await this.#updateBaseline()
+    await this.#followInstallation()
+    const { attempt } = this.#store.canary
+    if (attempt?.analysis.state !== 'regressed') return
+    const { release } = attempt
+    if (executor.state.pointer?.release === release && (await this.#canRollBack())) {
+      await executor.step({ tag: 'analysis', release, action: 'roll-back' })
     }
   }
 
-  /** An exclusive handover stops the old version, and its counters are lost with it. */
+  /**
+   * Resource use counts from a version's first reading, and an exclusive handover stops the old
+   * version, whose counters are lost with it.
+   */
   async #updateBaseline(): Promise<void> {
-    const { op } = this.#deps.executor.state
-    const { record } = this.#store
-    if (op?.handover !== 'exclusive' || !isBefore(op.state, 'cutover')) return
-    const isIdle = record === null || !isObserving(record.analysis)
-    if (isIdle && this.#sampler.ageMs >= SECOND) await this.#sampler.read()
+    const { op, pointer, slots, live } = this.#deps.executor.state
+    const { attempt } = this.#store.canary
+    if (attempt !== null && isUndecided(attempt.analysis)) return
+    const isServing = pointer !== null && slots[live]?.status === 'healthy'
+    const isNew = isServing && !this.#sampler.hasSeen(pointer.release)
+    const isEnding = op?.handover === 'exclusive' && isBefore(op.state, 'cutover')
+    if ((isNew || isEnding) && this.#sampler.ageMs >= SECOND) await this.#sampler.read()
   }
 
   /** A regression never justifies losing writes, even if the release sets `lossOk`. */
@@ -142,102 +144,105 @@ export class AnalysisController {
     return pointer.prev?.back === 'code' || (await services.canMigrateDown?.(pointer)) === true
   }
 
-  async #beginIfUpgraded(): Promise<void> {
-    const { state, persisted } = this.#deps.executor
-    const { treatment } = persisted
-    const previous = state.pointer?.prev?.release
-    if (treatment?.state !== 'running' || previous === undefined) return
-    const { release } = treatment
-    const handovers = persisted.attempts[release] ?? 0
-    const last = this.#store.record?.release === release ? this.#store.record : null
-    if (state.pointer?.release !== release || last?.handovers === handovers) return
-    const settings = this.#settings(release)
-    if (settings === null || settings.policy === 'off') return
+  async #followInstallation(): Promise<void> {
+    const store = this.#store
+    if (followInstallation(store.canary, this.#installation()) === store.canary.attempt) return
+    // Requests up to the switch belong to the baseline, and must not count against either version.
     await this.#sampler.read()
-    const baseline = baselineOf(this.#store.history, previous)
-    const analysis = beginAnalysis(last?.analysis ?? null, baseline, settings)
-    const record = { release, previous, handovers, analysis }
-    this.#store.record = null
-    await this.#update(record, usesSplit(analysis) ? await this.#split(record, settings) : analysis)
+    const attempt = followInstallation(store.canary, this.#installation())
+    await this.#update(
+      attempt && usesSplit(attempt.analysis) ? await this.#split(attempt) : attempt
+    )
     this.#armTimer()
   }
 
+  #installation(): Installation {
+    const { executor, services } = this.#deps
+    const { treatment, attempts } = executor.persisted
+    const release = executor.state.pointer?.release ?? null
+    const previous = executor.state.pointer?.prev?.release
+    const isTreated = treatment?.state === 'running' && treatment.release === release
+    const settings = isTreated ? this.#settings(release) : null
+    const isUpgrade = release !== null && previous !== undefined && settings !== null
+    return {
+      running: release,
+      upgrade: isUpgrade ? { release, previous, id: attempts[release] ?? 0, settings } : null,
+      isFirstStage: (id) => services.pool.aggregate(toHex(fromZ32(id))).measured === 0
+    }
+  }
+
   /** Splits the traffic, or falls back to the baseline if the versions cannot serve together. */
-  async #split(
-    { release, analysis }: AnalysisRecord,
-    settings: AnalysisSettings
-  ): Promise<Analysis> {
+  async #split(attempt: Attempt): Promise<Attempt> {
     const { executor } = this.#deps
     const { op, live, routed } = executor.state
+    const { release, analysis } = attempt
+    const settings = this.#settings(release)
     const overlaps = op?.state === 'trial' && op.warm && op.handover === 'overlap'
-    if (overlaps && routed !== live) return analysis
+    if (settings === null || (overlaps && routed !== live)) return attempt
     const split = { slot: live, share: settings.splitPpm / PPM, sticky: settings.sticky }
-    if (!overlaps || !(await this.#traffic.split(split)))
-      return compareWithBaseline(analysis, settings)
-    const forMs = settings.extendedMs - analysis.elapsedMs + 3 * settings.windowMs
+    if (!overlaps || !(await this.#traffic.split(split))) return withoutSplit(attempt, settings)
+    // The trial lasts as long as the split, so a longer measurement goes on against the baseline.
+    const leftMs = Math.max(0, (settings.periodMs * 4) / 3 - analysis.elapsedMs)
+    const forMs = leftMs + 3 * settings.windowMs
     await executor.step({ tag: 'analysis', release, action: 'keep-warm', forMs })
-    return analysis
+    return attempt
   }
 
   async #sample(): Promise<void> {
     await this.reconcile()
     const window = await this.#sampler.read()
-    const { record } = this.#store
-    if (record !== null && isObserving(record.analysis)) {
-      await this.#observe(record, window)
+    const { attempt } = this.#store.canary
+    const settings = attempt && this.#settings(attempt.release)
+    const isRollingBack = this.#deps.executor.state.op?.state === 'back'
+    if (attempt === null || settings === null || isRollingBack || this.#windowMs() === null) {
+      await this.#store.save(idleSaveMs)
+    } else {
+      const lacksSplit = usesSplit(attempt.analysis) && !window.isSplit
+      const next = lacksSplit
+        ? await this.#split(attempt)
+        : observeTraffic(attempt, window, settings)
+      // After a regression the rollback ends the split, without sending more traffic to the release.
+      if (window.isSplit && !usesSplit(next.analysis) && next.analysis.state !== 'regressed')
+        await this.#traffic.split(null)
+      await this.#update(next)
       await this.#store.save(10 * SECOND)
-    } else await this.#store.save(idleSaveMs)
+    }
     this.#armTimer()
   }
 
-  async #observe(record: AnalysisRecord, window: TrafficWindow): Promise<void> {
-    const { release, previous, analysis } = record
-    const settings = this.#settings(release)
-    if (settings === null || this.#deps.executor.state.op?.state === 'back') return
-    if (usesSplit(analysis) && !window.isSplit) {
-      await this.#update(record, await this.#split(record, settings))
-      return
-    }
-    const samples = {
-      old: window.samples.get(previous) ?? emptySample,
-      new: window.samples.get(release) ?? emptySample
-    }
-    // A stalled daemon must not use up the period in a few windows.
-    const limitMs = isDraining(analysis, samples) ? 0 : 1.5 * settings.windowMs
-    const durationMs = Math.min(window.durationMs, limitMs)
-    const next = observeWindow(analysis, { ...samples, durationMs }, settings)
-    // After a regression the rollback ends the split, without sending more traffic to the release.
-    if (window.isSplit && !usesSplit(next) && next.state !== 'regressed')
-      await this.#traffic.split(null)
-    await this.#update(record, next)
-  }
-
-  async #update(record: AnalysisRecord, analysis: Analysis): Promise<void> {
+  async #update(next: Attempt | null): Promise<void> {
     const { executor, events, onChange } = this.#deps
-    const { release } = record
-    const { state, attempt } = analysis
-    const hasChanged = this.#store.record?.analysis.state !== state
+    const before = this.#store.canary.attempt
+    const hasChanged = milestoneOf(before) !== milestoneOf(next)
+    const state = next?.analysis.state
     // The journal comes first: after a crash in between, the analysis only repeats its last step.
-    const isRolledBack = executor.state.pointer?.release !== release
-    if (hasChanged && isRolledBack && (state === 'failed' || state === 'inconclusive')) {
+    if (next !== null && hasChanged && (state === 'failed' || state === 'inconclusive')) {
+      const { release } = next
       const reason = state === 'failed' ? 'regression' : 'inconclusive'
-      await executor.step({ tag: 'analysis', release, action: 'quarantine', reason })
+      if (executor.state.pointer?.release !== release)
+        await executor.step({ tag: 'analysis', release, action: 'quarantine', reason })
     }
-    this.#store.record = { ...record, analysis }
+    this.#store.canary = { ...this.#store.canary, attempt: next }
     if (!hasChanged) return
     await this.#store.save()
-    events.publish('analysis', { release, state, attempt, text: this.view?.text ?? '' })
+    const { view } = this
+    if (view === null) return
+    const { release, attempt, text } = view
+    events.publish('analysis', { release, state: view.state, attempt, text })
     onChange()
+  }
+
+  #windowMs(): number | null {
+    const { attempt } = this.#store.canary
+    const settings = attempt && this.#settings(attempt.release)
+    return attempt && settings && nextWindowMs(attempt.analysis, settings)
   }
 
   #armTimer(): void {
     const { ports, queue } = this.#deps
-    const { record } = this.#store
     this.#cancelTimer()
     if (!this.#isOpen) return
-    const settings =
-      record !== null && isObserving(record.analysis) ? this.#settings(record.release) : null
-    this.#cancelTimer = ports.clock.after(settings?.windowMs ?? idleSampleMs, () => {
+    this.#cancelTimer = ports.clock.after(this.#windowMs() ?? idleSampleMs, () => {
       queue.push(async () => await this.#sample())
     })
   }
@@ -248,16 +253,12 @@ export class AnalysisController {
   }
 }
 
-function usesSplit({ state, method }: Analysis): boolean {
-  return state === 'measuring' && method === 'split'
+function holdOf({ analysis }: Attempt): string | null {
+  return analysis.resources?.hold ?? null
 }
 
-/**
- * Whether most requests still reach the version that was replaced, over keep-alive connections. The
- * few on new connections, such as a load balancer's health checks, must not use up the period.
- */
-function isDraining(analysis: Analysis, window: Pick<AnalysisWindow, 'old' | 'new'>): boolean {
-  const surplus = window.old.requests - window.new.requests
-  if (analysis.state === 'verifying') return surplus < 0
-  return analysis.state === 'measuring' && !usesSplit(analysis) && surplus > 0
+/** Differs whenever a change must be saved, logged and acted on. */
+function milestoneOf(attempt: Attempt | null): string {
+  if (attempt === null) return ''
+  return [attempt.release, attempt.id, attempt.analysis.state, holdOf(attempt) !== null].join()
 }

@@ -1,6 +1,7 @@
 import type { Clock } from '../../base/ports.ts'
 import { unmeasuredText, type AppMeasurement, type TrafficPort } from '../../records/measurement.ts'
-import { recordSample } from '../../rollout/analysis/baseline.ts'
+import { recordWindow, type TrafficWindow } from '../../rollout/analysis/driver.ts'
+import { usageBetween, type Usage } from '../../rollout/analysis/resources.ts'
 import {
   addSamples,
   emptySample,
@@ -9,23 +10,15 @@ import {
 } from '../../rollout/analysis/sample.ts'
 import type { AnalysisStore } from './analysis-store.ts'
 
-/** What happened since the previous reading. */
-export interface TrafficWindow {
-  readonly durationMs: number
-  /** By release. */
-  readonly samples: ReadonlyMap<string, Sample>
-  readonly isSplit: boolean
-}
-
 /** Turns cumulative counters into windows and adds them to the history. */
 export class TrafficSampler {
   readonly #clock: Clock
   readonly #traffic: TrafficPort
-  readonly #store: Pick<AnalysisStore, 'history'>
+  readonly #store: Pick<AnalysisStore, 'canary'>
   #apps: readonly AppMeasurement[] = []
   #readMs: number
 
-  constructor(clock: Clock, traffic: TrafficPort, store: Pick<AnalysisStore, 'history'>) {
+  constructor(clock: Clock, traffic: TrafficPort, store: Pick<AnalysisStore, 'canary'>) {
     this.#clock = clock
     this.#traffic = traffic
     this.#store = store
@@ -34,8 +27,9 @@ export class TrafficSampler {
 
   /** Why the serving version's requests cannot be counted, or null. */
   get unmeasured(): string | null {
-    const reason = this.#apps.find(({ isRouted }) => isRouted)?.unmeasured ?? null
-    return reason === null ? null : unmeasuredText[reason]
+    const app = this.#apps.find(({ isRouted }) => isRouted)
+    const hasConnections = Object.keys(app?.routes ?? {}).length > 0
+    return app?.unmeasured && !hasConnections ? unmeasuredText[app.unmeasured] : null
   }
 
   /** The time since the last reading. */
@@ -43,35 +37,43 @@ export class TrafficSampler {
     return this.#clock.steadyMs() - this.#readMs
   }
 
-  async read(): Promise<TrafficWindow> {
+  /** Whether the last reading included the release. */
+  hasSeen(release: string): boolean {
+    return this.#apps.some((app) => app.release === release)
+  }
+
+  async read(): Promise<TrafficWindow & { readonly isSplit: boolean }> {
     const { apps, split } = await this.#traffic.read()
-    const store = this.#store
+    const durationMs = this.ageMs
     const samples = new Map<string, Sample>()
+    const usage = new Map<string, Usage>()
     for (const app of apps) {
       const { release } = app
       const before = this.#apps.find(({ series }) => series === app.series) ?? null
-      if (before === null && !this.#adoptsCounters(app)) continue
-      const sample = sampleBetween(before, app)
+      const sample = sampleBetween(before, app, durationMs)
+      if (before === null && !this.#adoptsCounters(release, sample)) continue
       samples.set(release, addSamples(samples.get(release) ?? emptySample, sample))
-      store.history = recordSample(store.history, release, sample, this.#clock.wallMs())
+      const used = before && usageBetween(before, app, { durationMs, requests: sample.requests })
+      if (used !== null && (app.isRouted || !usage.has(release))) usage.set(release, used)
     }
-    const durationMs = this.#clock.steadyMs() - this.#readMs
+    const window = { durationMs, samples, usage, isSplit: split !== null }
+    this.#store.canary = recordWindow(this.#store.canary, window, this.#clock.wallMs())
     this.#readMs += durationMs
     this.#apps = apps
-    return { durationMs, samples, isSplit: split !== null }
+    return window
   }
 
   /**
    * The launcher's counters outlive a daemon, so a first reading may overlap with the history. It
    * replaces only a history that had barely begun.
    */
-  #adoptsCounters({ release, http }: AppMeasurement): boolean {
-    const { history } = this.#store
-    const [first, second] = history.filter((block) => block.release === release)
+  #adoptsCounters(release: string, counted: Sample): boolean {
+    const { canary } = this.#store
+    const [first, second] = canary.history.filter((block) => block.release === release)
     if (first === undefined) return true
     const { requests, metrics } = first.sample
-    if (second !== undefined || metrics.size > 0 || requests >= (http?.requests ?? 0)) return false
-    this.#store.history = history.filter((block) => block !== first)
+    if (second !== undefined || metrics.size > 0 || requests >= counted.requests) return false
+    this.#store.canary = { ...canary, history: canary.history.filter((block) => block !== first) }
     return true
   }
 }

@@ -3,6 +3,7 @@ import { pluralize } from '../../base/format-text.ts'
 import type { ApprovalsView } from '../../node/status/views.ts'
 import type { RolloutView } from '../../rollout/decide/decision.ts'
 import type { Phase } from '../../rollout/decide/memory.ts'
+import { analysisCodes } from '../../records/status-report.ts'
 import { describeRates, describeReason } from './node-rows.ts'
 import type { NodeList, NodeRow } from './types.ts'
 
@@ -152,6 +153,7 @@ export function summarizeRollout(rollout: ObservedRollout, state: RolloutState):
   const share = `${scale > 1 ? 'about ' : ''}${running} of ${pluralize(total, 'node')}`
   const remaining = running === 0 ? '' : `; it still runs on ${share}`
   const failure = describeFailures(rollout)
+  const caveats = describeCaveats(rollout)
   if (state === 'unknown') {
     return `The state of ${label} is unknown: no ${rollout.peers === 0 ? 'peer' : 'node'} answered.`
   }
@@ -161,7 +163,7 @@ export function summarizeRollout(rollout: ObservedRollout, state: RolloutState):
       failure === null ? `(${haltEvidence(view, rollout.shadows)})` : `after it ${failure}`
     return `${label} was halted ${cause}${remaining}.`
   }
-  if (state === 'completed') return `${label} is complete and runs on ${share}.`
+  if (state === 'completed') return `${label} is complete and runs on ${share}${caveats}.`
   if (state === 'failed') return `${label} ${failure ?? 'failed'}.`
   if (nodes.length === 0) return `${label} is published, but no node has reported yet.`
   if (state === 'rejected')
@@ -172,7 +174,7 @@ export function summarizeRollout(rollout: ObservedRollout, state: RolloutState):
   const cause = failure === null ? describeBlockingNodes(rollout) : `it ${failure}`
   const causes = cause === null ? [...view.reasons, view.awaited ?? ''] : [cause]
   const notes = causes.filter((text) => text !== '').map((text) => `; ${text}`)
-  return `${label} ${activities[state]} and runs on ${share}${notes.join('')}.`
+  return `${label} ${activities[state]} and runs on ${share}${notes.join('')}${caveats}.`
 }
 
 const activities = {
@@ -187,6 +189,19 @@ const activities = {
   ended: 'was replaced',
   'no rollout': 'is not being rolled out'
 } as const
+
+/** The nodes that run the release without a clean measurement. */
+function describeCaveats({ nodes, release, view }: ObservedRollout): string {
+  const describe = (code: string): string => {
+    const affected = nodes.filter((node) => node.release === release && node.reason?.code === code)
+    const [first] = affected
+    const text = first?.reason?.text ?? ''
+    if (first === undefined || view.reasons.some((reason) => reason.includes(text))) return ''
+    const more = affected.length === 1 ? '' : ` and ${pluralize(affected.length - 1, 'other node')}`
+    return `; on ${first.name}${more}, ${text}`
+  }
+  return describe(analysisCodes.hold) + describe(analysisCodes.unmeasured)
+}
 
 function describeFailures(rollout: ObservedRollout): string | null {
   const [first, ...others] = failedNodes(rollout)

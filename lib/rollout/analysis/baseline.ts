@@ -1,20 +1,22 @@
 /** A node's recent measurements of each version, from which a baseline is taken. */
 import { MINUTE } from '../../base/units.ts'
-import { addSamples, emptySample, isEmpty, quantileMs, type Sample } from './sample.ts'
+import { quantileMs } from './histogram.ts'
+import { addSamples, emptySample, isEmpty, withBusiestRoutes, type Sample } from './sample.ts'
 
-export interface HistoryBlock {
+export interface HistoryBlock<T = Sample> {
   readonly release: string
   readonly fromMs: number
-  readonly sample: Sample
+  readonly sample: T
 }
 
-/** Oldest first. Idle time adds no blocks, so a quiet service keeps a longer history. */
-export type History = readonly HistoryBlock[]
+/** Oldest first. */
+export type History<T = Sample> = readonly HistoryBlock<T>[]
 
 export const blockMs = 2 * MINUTE
 export const blocksPerRelease = 30
+const maxRoutesPerBlock = 128
 
-/** Adds a sample to its release's newest block. */
+/** Idle time adds no blocks, so a quiet service keeps a longer history. */
 export function recordSample(
   history: History,
   release: string,
@@ -22,17 +24,32 @@ export function recordSample(
   nowMs: number
 ): History {
   if (isEmpty(sample)) return history
+  return recordBlock(history, { release, fromMs: nowMs }, (earlier) =>
+    withBusiestRoutes(addSamples(earlier ?? emptySample, sample), maxRoutesPerBlock)
+  )
+}
+
+/** Adds to the release's newest block, or begins one. `merge` receives that block's sample. */
+export function recordBlock<T>(
+  history: History<T>,
+  { release, fromMs }: Omit<HistoryBlock, 'sample'>,
+  merge: (earlier: T | null) => T
+): History<T> {
   const own = history.filter((block) => block.release === release)
   const last = own.at(-1)
-  if (last !== undefined && Math.abs(nowMs - last.fromMs) < blockMs) {
-    return history.with(history.indexOf(last), { ...last, sample: addSamples(last.sample, sample) })
+  if (last !== undefined && Math.abs(fromMs - last.fromMs) < blockMs) {
+    return history.with(history.indexOf(last), { ...last, sample: merge(last.sample) })
   }
   const others = history.filter((block) => block.release !== release)
   return [
     ...others.slice(-2 * blocksPerRelease),
     ...own.slice(1 - blocksPerRelease),
-    { release, fromMs: nowMs, sample }
+    { release, fromMs, sample: merge(null) }
   ]
+}
+
+export function samplesOf<T>(history: History<T>, release: string): readonly T[] {
+  return history.filter((block) => block.release === release).map(({ sample }) => sample)
 }
 
 /**
@@ -40,10 +57,10 @@ export function recordSample(
  * stay in, because they are normal for this service.
  */
 export function baselineOf(history: History, release: string): Sample {
-  const samples = history.filter((block) => block.release === release).map(({ sample }) => sample)
+  const samples = samplesOf(history, release)
   // The added counts keep a few errors in a quiet block from looking like an incident.
   const steady = withoutIncident(samples, ({ errors, requests }) => (errors + 2) / (requests + 200))
-  return withoutIncident(steady, (sample) => quantileMs(sample, 0.5) ?? 0).reduce(
+  return withoutIncident(steady, ({ latency }) => quantileMs(latency, 0.5) ?? 0).reduce(
     addSamples,
     emptySample
   )

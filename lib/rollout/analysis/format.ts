@@ -1,9 +1,20 @@
 /** The stored form of a canary analysis and of the measurement history. */
 import * as json from '../../records/json-format.ts'
-import type { MetricTotals } from '../../records/measurement.ts'
-import type { HistoryBlock } from './baseline.ts'
+import { latencyBuckets, type MetricTotals, type RouteCounts } from '../../records/measurement.ts'
+import type { Analysis } from './analysis.ts'
+import type { History, HistoryBlock } from './baseline.ts'
+import type { Attempt, Canary } from './driver.ts'
+import type { Histogram } from './histogram.ts'
+import type { ResourceCheck, Usage } from './resources.ts'
 import type { Sample } from './sample.ts'
-import type { Analysis } from './state-machine.ts'
+
+function map<T>(value: json.Format<T>): json.Format<ReadonlyMap<string, T>> {
+  return json.converted(
+    json.record(value),
+    (stored): ReadonlyMap<string, T> => new Map(Object.entries(stored)),
+    (entries) => Object.fromEntries(entries)
+  )
+}
 
 const totals = json.object<MetricTotals>({
   count: ['count', json.count],
@@ -11,27 +22,69 @@ const totals = json.object<MetricTotals>({
   sumOfSquares: ['sumOfSquares', json.number]
 })
 
-const metrics = json.converted(
-  json.record(totals),
-  (stored): Sample['metrics'] => new Map(Object.entries(stored)),
-  (value) => Object.fromEntries(value)
+/** The number of leading zeros, then the remaining counts. */
+const shortHistogram = json.converted(
+  json.array(json.count),
+  ([zeros = 0, ...counts]): Histogram => [
+    ...Array.from({ length: Math.min(zeros, latencyBuckets) }, () => 0),
+    ...counts
+  ],
+  (counts) => {
+    const zeros = Math.max(
+      0,
+      counts.findIndex((count) => count > 0)
+    )
+    return [zeros, ...counts.slice(zeros)]
+  }
 )
+
+const route = json.object<RouteCounts>({
+  successes: ['ok', json.count],
+  failures: ['failed', json.count],
+  refusals: ['refused', json.count],
+  unanswered: ['unanswered', json.count],
+  late: ['late', json.count],
+  latency: ['latency', shortHistogram]
+})
 
 const sample = json.object<Sample>({
   requests: ['requests', json.count],
   errors: ['errors', json.count],
   latency: ['latency', json.array(json.count)],
-  metrics: ['metrics', metrics]
+  metrics: ['metrics', map(totals)],
+  routes: ['routes', json.withDefault(map(route), new Map())],
+  durationMs: ['durationMs', json.withDefault(json.number, 0)]
 })
 
-export const historyFormat = json.array(
-  json.object<HistoryBlock>({
-    release: ['release', json.string],
-    fromMs: ['fromMs', json.number],
-    sample: ['sample', sample]
-  })
-)
+const usage = json.object<Usage>({
+  durationMs: ['durationMs', json.number],
+  requests: ['requests', json.count],
+  cpuMs: ['cpuMs', json.number],
+  errorLines: ['errorLines', json.nullable(json.count)],
+  memoryBytes: ['memoryBytes', json.number]
+})
 
+const resources = json.object<ResourceCheck>({
+  baseline: ['baseline', usage],
+  peakCpu: ['peakCpu', json.number],
+  peakErrorLines: ['peakErrorLines', json.number],
+  ageMs: ['ageMs', json.number],
+  recent: ['recent', usage],
+  isRising: ['isRising', json.boolean],
+  hold: ['hold', json.nullable(json.string)]
+})
+
+function history<T>(format: json.Format<T>): json.Format<History<T>> {
+  return json.array(
+    json.object<HistoryBlock<T>>({
+      release: ['release', json.string],
+      fromMs: ['fromMs', json.number],
+      sample: ['sample', format]
+    })
+  )
+}
+
+/** Older versions discard a file with any other state. */
 const state = json.oneOf(
   'measuring',
   'regressed',
@@ -49,12 +102,35 @@ export const analysisFormat = json.object<Analysis>({
   method: ['method', json.oneOf('baseline', 'split')],
   attempt: ['attempt', json.count],
   confirmations: ['confirmations', json.count],
+  isFirstStage: ['isFirstStage', json.withDefault(json.boolean, true)],
   elapsedMs: ['elapsedMs', json.number],
+  warmedUpMs: ['warmedUpMs', json.withDefault(json.nullable(json.number), null)],
+  watchMs: ['watchMs', json.withDefault(json.number, 0)],
   windows: ['windows', json.count],
   baseline: ['baseline', sample],
   control: ['control', sample],
   canary: ['canary', sample],
   recent: ['recent', sample],
-  evidence: ['evidence', json.record(json.number)],
-  signal: ['signal', json.nullable(json.string)]
+  evidence: ['evidence', map(json.number)],
+  signal: ['signal', json.nullable(json.string)],
+  route: ['route', json.withDefault(json.nullable(json.string), null)],
+  resources: ['resources', json.withDefault(json.nullable(resources), null)]
 })
+
+/** The daemon and the updater store the attempt and its id under different names. */
+export function canaryFormat(names: { attempt: string; id: string }): json.Format<Canary> {
+  const attempt = json.object<Attempt>({
+    release: ['release', json.string],
+    previous: ['previous', json.string],
+    id: [names.id, json.number],
+    analysis: ['analysis', analysisFormat]
+  })
+  return json.object<Canary>(
+    {
+      history: ['history', history(sample)],
+      usage: ['usage', json.withDefault(history(usage), [])],
+      attempt: [names.attempt, json.nullable(attempt)]
+    },
+    { v: 1 }
+  )
+}

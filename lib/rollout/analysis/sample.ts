@@ -1,21 +1,42 @@
 import {
-  latencyBoundMs,
-  latencyBuckets,
+  maxRoutes,
   type AppMeasurement,
-  type MetricTotals
+  type MetricTotals,
+  type RouteCounts
 } from '../../records/measurement.ts'
+import { addHistograms, countFrom, histogramBetween, type Histogram } from './histogram.ts'
 
 /** What one version did during some time. */
 export interface Sample {
   readonly requests: number
   /** 5xx responses and resets. */
   readonly errors: number
-  /** Counts by `latencyBucket`. Trailing zeros may be omitted. */
-  readonly latency: readonly number[]
+  /** Of all responses. It is judged only if the baseline has no routes. */
+  readonly latency: Histogram
   readonly metrics: ReadonlyMap<string, MetricTotals>
+  /** Empty if the launcher, or the daemon that stored the sample, is older than 0.3.0. */
+  readonly routes: ReadonlyMap<string, RouteCounts>
+  /** The time during which the routes were counted. */
+  readonly durationMs: number
 }
 
-export const emptySample: Sample = { requests: 0, errors: 0, latency: [], metrics: new Map() }
+export const emptySample: Sample = {
+  requests: 0,
+  errors: 0,
+  latency: [],
+  metrics: new Map(),
+  routes: new Map(),
+  durationMs: 0
+}
+
+export const emptyRoute: RouteCounts = {
+  successes: 0,
+  failures: 0,
+  refusals: 0,
+  unanswered: 0,
+  late: 0,
+  latency: []
+}
 
 /** Bounds memory if an app keeps inventing names. */
 const metricNamesMax = 64
@@ -25,17 +46,56 @@ export function readingsOf({ metrics }: Sample, name: string): MetricTotals {
   return metrics.get(name) ?? noReadings
 }
 
-export function isEmpty({ requests, latency, metrics }: Sample): boolean {
-  return requests === 0 && metrics.size === 0 && countFrom(latency, 0) === 0
+export function requestsOf(route: RouteCounts): number {
+  return route.successes + route.failures + route.refusals + route.unanswered - route.late
+}
+
+export function isEmpty({ requests, latency, metrics, routes }: Sample): boolean {
+  return requests === 0 && metrics.size === 0 && routes.size === 0 && countFrom(latency, 0) === 0
 }
 
 export function addSamples(a: Sample, b: Sample): Sample {
-  const isLonger = a.latency.length >= b.latency.length
-  const latency = (isLonger ? a : b).latency.slice()
-  const shorter = (isLonger ? b : a).latency
-  for (let i = 0; i < shorter.length; i++) latency[i] = (latency[i] ?? 0) + (shorter[i] ?? 0)
-  const metrics = b.metrics.size === 0 ? a.metrics : addMetrics(a, b)
-  return { requests: a.requests + b.requests, errors: a.errors + b.errors, latency, metrics }
+  if (a === emptySample) return b
+  if (b === emptySample) return a
+  return {
+    requests: a.requests + b.requests,
+    errors: a.errors + b.errors,
+    latency: addHistograms(a.latency, b.latency),
+    metrics: b.metrics.size === 0 ? a.metrics : addMetrics(a, b),
+    routes: addRoutes(a.routes, b.routes),
+    durationMs: a.durationMs + b.durationMs
+  }
+}
+
+export function addRouteCounts(a: RouteCounts, b: RouteCounts): RouteCounts {
+  return {
+    successes: a.successes + b.successes,
+    failures: a.failures + b.failures,
+    refusals: a.refusals + b.refusals,
+    unanswered: a.unanswered + b.unanswered,
+    late: a.late + b.late,
+    latency: addHistograms(a.latency, b.latency)
+  }
+}
+
+function addRoutes(a: Sample['routes'], b: Sample['routes']): Sample['routes'] {
+  if (b.size === 0) return a
+  const routes = new Map<string, RouteCounts>()
+  a.forEach((counts, name) => {
+    const more = b.get(name)
+    routes.set(name, more === undefined ? counts : addRouteCounts(counts, more))
+  })
+  b.forEach((counts, name) => {
+    if (!a.has(name) && routes.size < maxRoutes) routes.set(name, counts)
+  })
+  return routes
+}
+
+/** Keeps the `count` routes with the most requests. */
+export function withBusiestRoutes(sample: Sample, count: number): Sample {
+  if (sample.routes.size <= count) return sample
+  const busiest = [...sample.routes].toSorted(([, a], [, b]) => requestsOf(b) - requestsOf(a))
+  return { ...sample, routes: new Map(busiest.slice(0, count)) }
 }
 
 function addMetrics(a: Sample, b: Sample): Sample['metrics'] {
@@ -56,43 +116,53 @@ function combine(a: MetricTotals, b: MetricTotals, sign: 1 | -1): MetricTotals {
   }
 }
 
-type Counters = Pick<AppMeasurement, 'http' | 'metrics'>
+type Counters = Pick<AppMeasurement, 'http' | 'routes' | 'metrics'>
 
 /** The difference between two cumulative readings of one series; null means its start. */
-export function sampleBetween(before: Counters | null, after: Counters): Sample {
+export function sampleBetween(
+  before: Counters | null,
+  after: Counters,
+  durationMs: number
+): Sample {
+  const earlier = new Map(Object.entries(before?.metrics ?? {}))
+  const metrics = new Map(
+    Object.entries(after.metrics)
+      .map(([name, sums]) => [name, combine(sums, earlier.get(name) ?? noReadings, -1)] as const)
+      .filter(([, { count, sumOfSquares }]) => count > 0 && Number.isFinite(sumOfSquares))
+  )
+  const latency = histogramBetween(before?.http?.latency ?? [], after.http?.latency ?? [])
+  if (after.routes !== undefined) {
+    const routes = routesBetween(before?.routes ?? {}, after.routes)
+    const all = [...routes.values()].reduce(addRouteCounts, emptyRoute)
+    const totals = { requests: Math.max(requestsOf(all), all.failures), errors: all.failures }
+    return { ...totals, latency: after.http ? latency : all.latency, metrics, routes, durationMs }
+  }
   const increase = (key: 'requests' | 'serverErrors' | 'resets'): number =>
     Math.max(0, (after.http?.[key] ?? 0) - (before?.http?.[key] ?? 0))
   const requests = increase('requests')
-  const latency = (after.http?.latency ?? []).map((count, i) =>
-    Math.max(0, count - (before?.http?.latency[i] ?? 0))
-  )
-  const earlier = new Map(Object.entries(before?.metrics ?? {}))
-  const metrics = Object.entries(after.metrics)
-    .map(([name, totals]) => [name, combine(totals, earlier.get(name) ?? noReadings, -1)] as const)
-    .filter(([, { count, sumOfSquares }]) => count > 0 && Number.isFinite(sumOfSquares))
-  return {
-    requests,
-    errors: Math.min(requests, increase('serverErrors') + increase('resets')),
-    latency: latency.slice(0, latency.findLastIndex((count) => count > 0) + 1),
-    metrics: new Map(metrics)
+  const errors = Math.min(requests, increase('serverErrors') + increase('resets'))
+  return { ...emptySample, requests, errors, latency, metrics }
+}
+
+type RouteTotals = NonNullable<Counters['routes']>
+
+function routesBetween(before: RouteTotals, after: RouteTotals): Sample['routes'] {
+  const earlier = new Map(Object.entries(before))
+  const routes = new Map<string, RouteCounts>()
+  for (const [name, totals] of Object.entries(after)) {
+    const old = earlier.get(name) ?? emptyRoute
+    const increase = (key: Exclude<keyof RouteCounts, 'latency'>): number =>
+      Math.max(0, totals[key] - old[key])
+    const outcomes = {
+      successes: increase('successes'),
+      failures: increase('failures'),
+      refusals: increase('refusals'),
+      unanswered: increase('unanswered')
+    }
+    const answered = outcomes.successes + outcomes.failures + outcomes.refusals
+    if (answered + outcomes.unanswered === 0) continue
+    const latency = histogramBetween(old.latency, totals.latency)
+    routes.set(name, { ...outcomes, late: Math.min(answered, increase('late')), latency })
   }
-}
-
-/** The number of requests in bucket `first` and above. */
-export function countFrom(latency: readonly number[], first: number): number {
-  let count = 0
-  for (let i = first; i < latency.length; i++) count += latency[i] ?? 0
-  return count
-}
-
-/** The bucket that contains a quantile. */
-export function quantileBucket(latency: readonly number[], quantile: number): number {
-  let remaining = quantile * countFrom(latency, 0)
-  const bucket = latency.findIndex((count) => (remaining -= count) <= 0)
-  return Math.min(Math.max(0, bucket), latencyBuckets - 2)
-}
-
-/** A latency quantile, rounded up to its bucket's bound; null without requests. */
-export function quantileMs({ latency }: Sample, quantile: number): number | null {
-  return countFrom(latency, 0) === 0 ? null : latencyBoundMs(quantileBucket(latency, quantile))
+  return routes
 }

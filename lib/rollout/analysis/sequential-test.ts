@@ -20,22 +20,36 @@ const onsetWindows = 90
  * Failures come in bursts, so no window may multiply the evidence by more than e^1.5. Lowering a
  * likelihood ratio keeps the test valid.
  */
-const logRatioMax = 1.5
+const defaultMaxLogRatio = 1.5
 /** Keeps the value finite, so that it can be stored as JSON. */
 const evidenceMax = 1e12
 
 /** Adds window number `index`, counted from 0. The alternative has `odds` times the limit's odds. */
 export function updateEvidence(
   evidence: number,
-  { bad, total, limit }: Observation,
+  {
+    bad,
+    total,
+    limit,
+    maxLogRatio = defaultMaxLogRatio
+  }: Observation & { maxLogRatio?: number | undefined },
   odds: number,
   index: number
 ): number {
   if (total === 0) return evidence
-  const onset =
-    ((1 - initialEvidence) * onsetWindows) / ((onsetWindows + index) * (onsetWindows + index + 1))
   const logRatio = bad * ln(odds) - total * ln(1 + limit * (odds - 1))
-  return Math.min(evidenceMax, (evidence + onset) * exp(Math.min(logRatioMax, logRatio)))
+  const weight = evidence + onsetWeight(index)
+  return Math.min(evidenceMax, weight * exp(Math.min(maxLogRatio, logRatio)))
+}
+
+/** The prior weight on a regression that begins in window `index`. */
+export function onsetWeight(index: number): number {
+  const position = onsetWindows + index
+  return ((1 - initialEvidence) * onsetWindows) / (position * (position + 1))
+}
+
+export function isBeyondLimit({ bad, total, limit }: Observation): boolean {
+  return bad > limit * total
 }
 
 /** The one-sided 99 % quantile of the normal distribution. */

@@ -25,8 +25,10 @@ export interface VersionRates {
   readonly requests: number
   /** The share of requests that ended in a 5xx or a reset, from 0 to 1. */
   readonly errorRate: number | null
+  /** Of successful requests. */
   readonly p50Ms: number | null
   readonly p95Ms: number | null
+  readonly p99Ms?: number | null
   /** The mean of each named metric. */
   readonly metrics: Readonly<Record<string, number>>
 }
@@ -38,8 +40,21 @@ export interface AnalysisView {
   readonly method: 'baseline' | 'split'
   /** Starts at 1. */
   readonly attempt: number
-  /** What regressed: `errors`, `p50 latency`, `p95 latency` or `metric NAME`; otherwise null. */
+  /**
+   * What regressed: `errors`, `4xx or empty responses`, `unanswered requests`, `p50 latency`,
+   * `p95 latency`, `p99 latency` or `metric NAME`; otherwise null.
+   */
   readonly signal: string | null
+  /** The route on which it regressed, if only one is known to be affected. */
+  readonly route?: string | null
+  /** The rise in memory, CPU time or error output that holds the rollout, or null. */
+  readonly hold?: string | null
+  /** Whether the node still looks for a late regression after `passed` or `not-measured`. */
+  readonly watching?: boolean
+  /** The regression and its figure in words, without the name of a route; otherwise null. */
+  readonly finding?: string | null
+  /** Why the state is `not-measured`; otherwise null. */
+  readonly unmeasured?: string | null
   readonly old: VersionRates
   readonly new: VersionRates
   /** The state and the rates in one line. */

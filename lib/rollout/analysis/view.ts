@@ -1,6 +1,12 @@
 /** Describes a canary analysis for `status` and `why`. */
-import { quantileMs, type Sample } from './sample.ts'
-import type { Analysis } from './state-machine.ts'
+import type { RouteCounts } from '../../records/measurement.ts'
+import type { Analysis } from './analysis.ts'
+import { quantileMs } from './histogram.ts'
+import { referenceOf } from './measuring.ts'
+import { figure } from './resources.ts'
+import { isUserRoute, sumRoutes, userOutcomes, wasBroken } from './routes.ts'
+import { emptyRoute, requestsOf, type Sample } from './sample.ts'
+import { minRequests } from './signal.ts'
 import type { AnalysisState, AnalysisView, VersionRates } from './types.ts'
 
 /** `unmeasured` explains why requests cannot be counted, if that is known. */
@@ -9,17 +15,26 @@ export function analysisView(
   analysis: Analysis,
   unmeasured: string | null = null
 ): AnalysisView {
-  const { state, method, attempt, signal } = analysis
-  const before = ratesOf(method === 'split' ? analysis.control : analysis.baseline)
+  const { state, method, attempt, signal, route } = analysis
+  const hold = analysis.resources?.hold ?? null
+  const before = ratesOf(referenceOf(analysis))
   const after = ratesOf(analysis.canary)
-  const text = [stateText(analysis, unmeasured), ...comparisons(before, after)].join('; ')
-  return { release, state, method, attempt, signal, old: before, new: after, text }
+  const figures = findingOf(analysis)
+  const regression = (where: string): string =>
+    `regression in ${signal ?? 'traffic'}${route === null ? '' : ` on ${where}`}${figures}`
+  const cause = state === 'not-measured' ? (unmeasured ?? lackOfData(analysis)) : null
+  const text = [
+    stateText(analysis, regression(route ?? ''), cause),
+    ...(hold === null ? [] : [`holds the rollout: ${hold}`]),
+    ...comparisons(before, after)
+  ].join('; ')
+  const finding = signal === null ? null : regression('one route')
+  const details = { route, finding, hold, unmeasured: cause, watching: analysis.watchMs > 0 }
+  return { release, state, method, attempt, signal, ...details, old: before, new: after, text }
 }
 
-function stateText(analysis: Analysis, unmeasured: string | null): string {
-  const { state, method, attempt, signal, confirmations, baseline } = analysis
-  const regression = `regression in ${signal ?? 'traffic'}`
-  const wasFailing = baseline.errors * 2 > baseline.requests
+function stateText(analysis: Analysis, regression: string, unmeasured: string | null): string {
+  const { state, method, attempt, confirmations } = analysis
   const texts: Record<AnalysisState, string> = {
     measuring: `measuring${method === 'split' ? ' with split traffic' : ''}${attempt > 1 ? `, attempt ${attempt}` : ''}`,
     regressed: `${regression}, not rolled back`,
@@ -27,31 +42,69 @@ function stateText(analysis: Analysis, unmeasured: string | null): string {
     outage: `${regression} on both versions, waiting for recovery`,
     retrying: `rolled back after an unconfirmed ${regression}`,
     passed: 'passed',
-    'not-measured': `not measured: ${unmeasured ?? (wasFailing ? 'the old version failed most requests' : 'too little traffic')}`,
+    'not-measured': `not measured: ${unmeasured ?? ''}`,
     failed: `failed: ${confirmations > 1 ? 'repeated' : 'lasting'} ${regression}`,
     inconclusive: `inconclusive after ${attempt} attempts: ${regression}`
   }
   return texts[state]
 }
 
+function lackOfData({ baseline }: Analysis): string {
+  if (wasBroken(baseline)) return 'the old version failed most requests'
+  const isProbed = baseline.requests >= minRequests && userOutcomes(baseline).good < minRequests
+  return isProbed ? 'too little traffic besides health checks' : 'too little traffic'
+}
+
+/** The figure behind a regression, if the overall rates do not show it. */
+function findingOf(analysis: Analysis): string {
+  const { signal, route } = analysis
+  const countsOf = ({ routes }: Sample): RouteCounts => {
+    if (route !== null) return routes.get(route) ?? emptyRoute
+    return sumRoutes([...routes].filter(([name]) => isUserRoute(name)).map(([, counts]) => counts))
+  }
+  const both = [countsOf(referenceOf(analysis)), countsOf(analysis.canary)]
+  const shares = (key: 'failures' | 'refusals' | 'unanswered'): readonly string[] =>
+    change(
+      both.map((counts) => (100 * counts[key]) / requestsOf(counts)),
+      '%'
+    )
+  const quantile = Number(/^p(\d+) latency$/.exec(signal ?? '')?.[1] ?? NaN) / 100
+  let parts: readonly string[] = []
+  if (signal === '4xx or empty responses') parts = shares('refusals')
+  else if (signal === 'unanswered requests') parts = shares('unanswered')
+  else if (signal === 'errors' && route !== null) parts = shares('failures')
+  else if (quantile > 0 && (route !== null || quantile > 0.95)) {
+    parts = change(
+      both.map(({ latency }) => quantileMs(latency, quantile)),
+      'ms'
+    )
+  }
+  return parts.map((text) => ` (${text})`).join('')
+}
+
 function ratesOf(sample: Sample): VersionRates {
-  const { requests, errors, metrics } = sample
+  const { requests, errors, metrics, routes } = sample
+  const { latency } = routes.size === 0 ? sample : sumRoutes(routes.values())
   return {
     requests,
     errorRate: requests === 0 ? null : errors / requests,
-    p50Ms: quantileMs(sample, 0.5),
-    p95Ms: quantileMs(sample, 0.95),
+    p50Ms: quantileMs(latency, 0.5),
+    p95Ms: quantileMs(latency, 0.95),
+    p99Ms: quantileMs(latency, 0.99),
     metrics: Object.fromEntries([...metrics].map(([name, { sum, count }]) => [name, sum / count]))
   }
 }
 
+const named = (name: string, values: readonly (number | null)[], unit = ''): readonly string[] =>
+  change(values, unit).map((text) => `${name} ${text}`)
+
 function comparisons(before: VersionRates, after: VersionRates): readonly string[] {
   const parts = [
-    ...change('errors', percent(before.errorRate), percent(after.errorRate), ' %'),
-    ...change('p50', before.p50Ms, after.p50Ms, ' ms'),
-    ...change('p95', before.p95Ms, after.p95Ms, ' ms'),
+    ...named('errors', [percent(before.errorRate), percent(after.errorRate)], '%'),
+    ...named('p50', [before.p50Ms, after.p50Ms], 'ms'),
+    ...named('p95', [before.p95Ms, after.p95Ms], 'ms'),
     ...Object.entries(after.metrics).flatMap(([name, mean]) =>
-      change(name, before.metrics[name] ?? null, mean, '')
+      named(name, [before.metrics[name] ?? null, mean])
     )
   ]
   const size = after.requests === 0 ? '' : ` (${after.requests} requests)`
@@ -62,13 +115,8 @@ function percent(share: number | null): number | null {
   return share === null ? null : 100 * share
 }
 
-function change(
-  name: string,
-  before: number | null,
-  after: number | null,
-  unit: string
-): readonly string[] {
-  if (typeof before !== 'number' || after === null) return []
-  const rounded = [before, after].map((value) => Number(value.toPrecision(value < 10 ? 2 : 3)))
-  return [`${name} ${rounded.join(' → ')}${unit}`]
+/** `old → new unit`, or nothing if a value is missing. */
+function change(values: readonly (number | null)[], unit: string): readonly string[] {
+  const known = values.flatMap((value) => (Number.isFinite(value) ? [figure(Number(value))] : []))
+  return known.length < values.length ? [] : [`${known.join(' → ')} ${unit}`.trimEnd()]
 }

@@ -1,32 +1,30 @@
 import { appendFile, readdir, readFile } from 'node:fs/promises'
 import { createHash } from 'node:crypto'
 import { join } from 'node:path'
-import type { Outcome } from './scenarios.ts'
 import { distPath } from '../../support/paths.ts'
 
-/** One finished row as a line of the file. */
+/** One finished piece of work as a line of the file. */
 interface Row {
   readonly id: string
-  readonly runs: number
   /** Digest of the measured code; rows with another digest are rerun. */
   readonly code: string
-  readonly outcomes: Readonly<Record<string, Outcome>>
+  readonly result: unknown
 }
 
-/** Finished rows, optionally saved to a file so that an interrupted benchmark can resume. */
+/** Finished work, optionally saved to a file so that a benchmark can resume or be split. */
 export class Rows {
   readonly #path: string | null
   readonly #code: string
-  readonly #done: Map<string, Row['outcomes']>
+  readonly #done: Map<string, unknown>
 
-  private constructor(path: string | null, code: string, done: Map<string, Row['outcomes']>) {
+  private constructor(path: string | null, code: string, done: Map<string, unknown>) {
     this.#path = path
     this.#code = code
     this.#done = done
   }
 
-  /** Loads the rows with the same run count and code digest. */
-  static async open(path: string | null, runs: number): Promise<Rows> {
+  /** Loads the rows with the same code digest. */
+  static async open(path: string | null): Promise<Rows> {
     const code = await codeDigest()
     const text = path === null ? '' : await readFile(path, 'utf8').catch(emptyIfMissing)
     const rows = text
@@ -34,18 +32,18 @@ export class Rows {
       // Ignore a truncated line.
       .filter((line) => line.endsWith('}'))
       .map((line) => JSON.parse(line) as Row)
-      .filter((row) => row.runs === runs && row.code === code)
-    return new Rows(path, code, new Map(rows.map(({ id, outcomes }) => [id, outcomes])))
+      .filter((row) => row.code === code)
+    return new Rows(path, code, new Map(rows.map(({ id, result }) => [id, result])))
   }
 
-  get(id: string): Row['outcomes'] | undefined {
-    return this.#done.get(id)
-  }
-
-  async add(id: string, runs: number, outcomes: Row['outcomes']): Promise<void> {
-    this.#done.set(id, outcomes)
-    const row: Row = { id, runs, code: this.#code, outcomes }
+  /** The saved result, or that of `run`. The id must name all of its parameters. */
+  async resultOf<T>(id: string, run: () => T): Promise<T> {
+    if (this.#done.has(id)) return this.#done.get(id) as T
+    const result = run()
+    this.#done.set(id, result)
+    const row: Row = { id, code: this.#code, result }
     if (this.#path !== null) await appendFile(this.#path, `${JSON.stringify(row)}\n`)
+    return result
   }
 }
 
@@ -54,12 +52,12 @@ function emptyIfMissing(error: unknown): string {
   throw error
 }
 
-const measured = ['lib/evidence', 'lib/rollout/gate', 'lib/rollout/plan', 'test/bench/gate']
+const measured = ['lib/evidence', 'lib/rollout', 'lib/sim', 'test/bench/gate']
 
 async function codeDigest(): Promise<string> {
   const hash = createHash('sha256')
   for (const folder of measured) {
-    const names = await readdir(distPath(folder))
+    const names = await readdir(distPath(folder), { recursive: true })
     for (const name of names.filter((file) => file.endsWith('.js')).toSorted()) {
       hash.update(await readFile(join(distPath(folder), name)))
     }

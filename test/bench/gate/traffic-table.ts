@@ -1,105 +1,89 @@
-/** Prints the traffic tables of the gate benchmark and checks their targets. */
-import type { Policy } from '../../../lib/records/authority/policy.ts'
+/** Runs good and bad releases under modelled traffic in the simulator of `rehearse`. */
+import { MINUTE } from '../../../lib/base/units.ts'
+import { compilePlan } from '../../../lib/rollout/plan/presets.ts'
 import type { Effect } from '../../../lib/sim/failure-model.ts'
-import { defaultRequestRate, noTrafficEffect } from '../../../lib/sim/traffic-model.ts'
-import type { TrafficEffect } from '../../../lib/sim/traffic-model.ts'
-import { createSimulation, planFor } from '../../support/sim/simulation.ts'
-import { fixedThreshold, runTrafficRollout, sequentialTest } from './traffic.ts'
+import { Simulation } from '../../../lib/sim/simulation.ts'
+import { defaultRequestRate } from '../../../lib/sim/traffic-model.ts'
+import { badWorkloads, goodWorkloads, isWorkloadName } from '../../../lib/sim/workloads.ts'
 
-const sizes = [5, 20, 60, 200]
-const fixedChecks = [fixedThreshold(2), fixedThreshold(5)]
-
-interface BadRelease {
-  readonly name: string
+export interface TrafficRow {
+  /** `traffic/kind/nodes/release`, such as `traffic/bad/20/404`. */
+  readonly id: string
+  readonly isBad: boolean
+  readonly nodes: number
   readonly effect: Effect
-  readonly traffic: TrafficEffect
+  /** The share of nodes that crash whatever they run, in ppm. */
+  readonly basePpm: number
 }
 
-const badReleases: readonly BadRelease[] = [
-  { name: '5x errors', effect: { tag: 'errors', times: 5 }, traffic: { errors: 5, latency: 1 } },
-  {
-    name: '3x latency',
-    effect: { tag: 'latency', percent: 200 },
-    traffic: { errors: 1, latency: 3 }
-  }
+/** How one run ended: in which stage, with how many nodes exposed, after how many minutes. */
+export type TrafficRun = readonly [ending: string, stage: number, exposed: number, minutes: number]
+
+type Release = readonly [name: string, effect: Effect]
+
+const named = (workloads: object): readonly Release[] =>
+  Object.keys(workloads).flatMap((name) =>
+    isWorkloadName(name) ? [[name, { tag: 'workload', name }] as const] : []
+  )
+
+const badReleases: readonly Release[] = [
+  ['errors=5x', { tag: 'errors', times: 5 }],
+  ['latency=3x', { tag: 'latency', percent: 200 }],
+  ['latency=2x', { tag: 'latency', percent: 100 }],
+  ...named(badWorkloads)
 ]
+const goodReleases: readonly Release[] = [['none', { tag: 'none' }], ...named(goodWorkloads)]
+const crashPpm = 10_000
 
-interface Row {
-  readonly cells: readonly (string | number)[]
-  readonly isMet: boolean
+export const trafficRows: readonly TrafficRow[] = [5, 20, 200].flatMap((nodes) => {
+  const rows = (kind: string, releases: readonly Release[], basePpm: number) =>
+    releases.map(([name, effect]) => {
+      const id = `traffic/${kind}/${nodes}/${name}`
+      return { id, isBad: kind === 'bad', nodes, effect, basePpm }
+    })
+  return [
+    ...rows('bad', badReleases, 0),
+    ...rows('good', goodReleases, 0),
+    ...rows('crashes', goodReleases, crashPpm)
+  ]
+})
+
+export function runTrafficRow({ nodes, effect, basePpm }: TrafficRow, seed: number): TrafficRun {
+  const policy = compilePlan('auto', { nodes })
+  const options = { seed, nodes, policy, effect, basePpm, requestRate: defaultRequestRate }
+  const { ending, stage, exposed, endedMs } = new Simulation(options).run()
+  return [ending, stage, exposed, Math.round(endedMs / MINUTE)]
 }
 
-/** Uses the seeds from `seed` on. Returns the targets that were missed. */
-export function printTrafficTable(
-  runs: number,
-  seed: number,
-  print: (line: string) => void
-): readonly string[] {
-  const seeds = Array.from({ length: runs }, (_, i) => seed + i)
-  const missed: string[] = []
-  const printRow = ({ cells, isMet }: Row): void => {
-    const line = `| ${cells.join(' | ')} |`
-    print(line)
-    if (!isMet) missed.push(`traffic ${line}`)
-  }
-  print('\nmodelled traffic, good releases, in %')
-  print('| nodes | blamed by any node | nodes that retried | fixed, 2 min | fixed, 5 min |')
-  print('| ---: | ---: | ---: | ---: | ---: |')
-  for (const nodes of sizes) printRow(goodRow(planFor(nodes), seeds))
-  print('\nmodelled traffic, bad releases: halted %, and medians at the halt')
-  print('| nodes | release | halted | stage | nodes | minutes | fixed, 2 min | fixed, 5 min |')
-  print('| ---: | --- | ---: | ---: | ---: | ---: | ---: | ---: |')
-  for (const nodes of sizes) {
-    for (const release of badReleases) printRow(badRow(planFor(nodes), release, seeds))
-  }
-  return missed
-}
+export const trafficHeading = [
+  'modelled traffic, plan auto; stage, nodes exposed and minutes are medians of the expected ending',
+  '| kind | nodes | release | runs | halted % | neither % | stage | exposed | minutes |',
+  '| --- | ---: | --- | ---: | ---: | ---: | ---: | ---: | ---: |'
+].join('\n')
 
-/**
- * A full simulation of a good release takes up to a second. No rule halts without a failed node, so
- * the runs in which any node blames the release are an upper bound on the halts.
- */
-function goodRow(policy: Policy, seeds: readonly number[]): Row {
-  const runs = seeds.map(
-    (seed) => runTrafficRollout(policy, noTrafficEffect, sequentialTest, seed).exposed
+/** A row of the table, and whether it meets its target. */
+export function summarizeTraffic(
+  row: TrafficRow,
+  runs: readonly TrafficRun[]
+): { readonly line: string; readonly isMet: boolean } {
+  const endedAs = (ending: string) => runs.filter((run) => run[0] === ending)
+  const [halted, completed] = [endedAs('halted'), endedAs('completed')]
+  const percent = (count: number): number => Number(((100 * count) / runs.length).toFixed(1))
+  const expected = row.isBad ? halted : completed
+  const [stage = 0, exposed = 0, minutes = 0] = ([1, 2, 3] as const).map(
+    (field) => expected.map((run) => run[field]).toSorted((a, b) => a - b)[expected.length >> 1]
   )
-  const blamed = percentOf(runs, (nodes) => nodes.some(({ hasFailed }) => hasFailed))
-  const retried = percentOf(runs.flat(), ({ wasRolledBack }) => wasRolledBack)
+  const others = percent(runs.length - halted.length - completed.length)
+  const cells = [runs.length, percent(halted.length), others, stage, exposed, minutes]
+  const isFirstStage = compilePlan('auto', row).plan.small
+    ? exposed <= Math.ceil(row.nodes / 20)
+    : stage === 1
+  // A late regression begins only after the first stage has passed.
+  const isEarly = isFirstStage || row.id.endsWith('/late-errors')
   return {
-    cells: [policy.plan.nodes, blamed, retried, ...fixedHalts(policy, noTrafficEffect, seeds)],
-    isMet: blamed <= 1
+    line: `| ${[...row.id.split('/').slice(1), ...cells].join(' | ')} |`,
+    isMet: row.isBad
+      ? halted.length >= 0.95 * runs.length && isEarly
+      : halted.length <= runs.length / 100
   }
-}
-
-/** Runs the simulator of `rehearse`, in which every node calls the production `decide`. */
-function badRow(policy: Policy, release: BadRelease, seeds: readonly number[]): Row {
-  const { nodes, small } = policy.plan
-  const options = { nodes, basePpm: 0, requestRate: defaultRequestRate, effect: release.effect }
-  const halts = seeds.flatMap((seed) => {
-    const { ending, stage, exposed, endedMs } = createSimulation({ ...options, seed }).run()
-    return ending === 'halted' ? [{ stage, exposed, minutes: Math.round(endedMs / 60_000) }] : []
-  })
-  const halted = percent(halts.length, seeds.length)
-  const [stage = 0, exposed = 0, minutes = 0] = (['stage', 'exposed', 'minutes'] as const).map(
-    (key) => halts.map((halt) => halt[key]).toSorted((a, b) => a - b)[halts.length >> 1]
-  )
-  const fixed = fixedHalts(policy, release.traffic, seeds)
-  return {
-    cells: [nodes, release.name, halted, stage, exposed, minutes, ...fixed],
-    isMet: halted >= 95 && (small ? exposed : stage) === 1
-  }
-}
-
-function fixedHalts(policy: Policy, effect: TrafficEffect, seeds: readonly number[]): number[] {
-  return fixedChecks.map((check) =>
-    percentOf(seeds, (seed) => runTrafficRollout(policy, effect, check, seed).haltStage !== null)
-  )
-}
-
-function percentOf<T>(items: readonly T[], matches: (item: T) => boolean): number {
-  return percent(items.filter(matches).length, items.length)
-}
-
-function percent(count: number, total: number): number {
-  return Number(((100 * count) / total).toFixed(1))
 }

@@ -8,6 +8,7 @@ import type { SimulationOptions } from '../../../sim/options.ts'
 import type { SimulationResult } from '../../../sim/result.ts'
 import { summariseRuns } from '../../../sim/summary.ts'
 import { defaultRequestRate } from '../../../sim/traffic-model.ts'
+import { isWorkloadName } from '../../../sim/workloads.ts'
 import { shellJoin, withoutFlags } from '../../shared/command-hints.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { pluralize, formatTable } from '../../../base/format-text.ts'
@@ -156,6 +157,7 @@ function readRequestRate({ flags, out }: CommandContext, policy: Policy): number
 /** `latency=+N%` exercises the fleet's metric test instead, if the plan has controls. */
 function needsTraffic(policy: Policy, effect: string): boolean {
   if (analysisSettings(policy).policy === 'require' || effect.startsWith('errors=')) return true
+  if (isWorkloadName(effect)) return true
   return effect.startsWith('latency=') && (policy.plan.small || effect.endsWith('x'))
 }
 

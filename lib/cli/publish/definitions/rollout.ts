@@ -103,10 +103,12 @@ or sent; the same seed gives the same result.`,
         if the effect or plan needs it, else 0`
       ),
       effect: option(
-        'none|crash=5x|errors=5x|latency=3x|latency=+20%|restart=+1%',
+        'none|crash=5x|errors=5x|latency=3x|latency=+20%|restart=+1%|NAME',
         `crash multiplies the new version's failure rate, and errors its failed requests; latency
         slows its responses; restart adds failures to any restart, on either version; default none.
-        crash=50x@3 affects only group 3 of eight`
+        crash=50x@3 affects only group 3 of eight. Bad releases by NAME: 404, route-errors, route-hang,
+        tail-latency, probed-latency, late-errors. Good ones: fix-404, fix-route, cold-errors,
+        cold-latency, mix-shift, long-polls, scanner, double-load, small-latency`
       ),
       partition: option('30%@2h+6h', 'disconnect 30% of nodes, 2h after the release, for 6h'),
       offline: option('SHARE', 'share of nodes that are offline for half of each day'),

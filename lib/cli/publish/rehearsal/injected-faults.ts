@@ -5,6 +5,7 @@ import type { Tiers } from '../../../evidence/stage-bands.ts'
 import type { Effect, ShadowFaults } from '../../../sim/failure-model.ts'
 import type { Misreporting } from '../../../sim/false-reports.ts'
 import type { Partition } from '../../../sim/options.ts'
+import { isWorkloadName, workloads } from '../../../sim/workloads.ts'
 import type { Flags } from '../../shared/flags.ts'
 import { formatShare, parseDuration, parseShare } from '../../../base/quantities.ts'
 
@@ -55,6 +56,8 @@ export function formatEffect(effect: Effect): string {
       return `errors=${effect.times}x`
     case 'latency':
       return `latency=+${effect.percent}%`
+    case 'workload':
+      return effect.name
     case 'restart':
       return `restart=+${effect.addPpm / 10_000}%`
     default:
@@ -62,9 +65,10 @@ export function formatEffect(effect: Effect): string {
   }
 }
 
-/** Parses `none`, `crash=FACTOR`, `errors=FACTOR`, `latency=FACTOR|+PERCENT` or `restart=+SHARE`. */
+/** Parses `none`, `crash=FACTOR`, `errors=FACTOR`, `latency=FACTOR|+PERCENT`, `restart=+SHARE` or a name. */
 function parseEffect(arg: string): Effect {
   if (arg === 'none') return { tag: 'none' }
+  if (isWorkloadName(arg)) return { tag: 'workload', name: arg }
   const [, factor, part] = /^crash=(\d+(?:\.\d+)?)x(?:@([1-8]))?$/.exec(arg) ?? []
   const times = Number(factor ?? NaN)
   if (times > 0 && times <= PPM) {
@@ -80,7 +84,9 @@ function parseEffect(arg: string): Effect {
   const added = /^restart=\+(.+)$/.exec(arg)?.[1]
   if (added !== undefined) return { tag: 'restart', addPpm: parseShare(added, '--effect') }
   const forms = 'none or a value like crash=5x, errors=5x, latency=3x, latency=+20% or restart=+1%'
-  throw new OtaError('USAGE', `--effect must be ${forms}, got "${arg}"`)
+  throw new OtaError('USAGE', `--effect must be ${forms}, got "${arg}"`, {
+    hint: `or name a scenario: ${Object.keys(workloads).join(', ')}`
+  })
 }
 
 function parsePartition(arg: string | null): Partition | null {

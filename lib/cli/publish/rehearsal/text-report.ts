@@ -1,6 +1,7 @@
 /** Formats rehearsal results as text. */
 import { PPM } from '../../../base/units.ts'
 import type { Effect } from '../../../sim/failure-model.ts'
+import { goodWorkloads } from '../../../sim/workloads.ts'
 import type { PhaseSnapshot, SimulationResult } from '../../../sim/result.ts'
 import type { SimulationSummary } from '../../../sim/summary.ts'
 import { pluralize } from '../../../base/format-text.ts'
@@ -98,7 +99,8 @@ export function summaryLines(
   const more = unfinished === 0 ? '' : `, ${unfinished} unfinished`
   const lines = [`${pluralize(runs, 'run')}: ${counts}${more}; median ${formatDuration(endedMs)}`]
   if (exposedPpm !== null) lines.push(`exposed at the halt, median: ${formatShare(exposedPpm)}`)
-  if (effect.tag === 'none' || effect.tag === 'restart') {
+  const isGood = effect.tag === 'workload' && Object.hasOwn(goodWorkloads, effect.name)
+  if (isGood || effect.tag === 'none' || effect.tag === 'restart') {
     const share = formatShare(Math.round((halted * PPM) / runs))
     lines.push(`false halts: ${halted} of ${runs} (${share})`)
   }

@@ -1,7 +1,7 @@
 import test from 'brittle'
 import { readPolicyFile } from '../../../../lib/rollout/plan/read-policy-file.ts'
 
-const read = (analysis: unknown) => readPolicyFile({ analysis }, { nodes: 3 }).policy
+const read = (analysis: unknown) => readPolicyFile({ plan: 'small', analysis }, { nodes: 3 }).policy
 
 test('only a plan that requires data is held by older nodes', (t) => {
   t.alike(read({ policy: 'prefer' }).ext, [])

@@ -7,6 +7,7 @@ import {
   recordSample,
   type History
 } from '../../../../lib/rollout/analysis/baseline.ts'
+import type { Analysis } from '../../../../lib/rollout/analysis/analysis.ts'
 import { analysisFormat } from '../../../../lib/rollout/analysis/format.ts'
 import { emptySample, type Sample } from '../../../../lib/rollout/analysis/sample.ts'
 import {
@@ -17,8 +18,7 @@ import { analysisSettings } from '../../../../lib/rollout/analysis/settings.ts'
 import {
   afterRollback,
   beginAnalysis,
-  observeWindow,
-  type Analysis
+  observeWindow
 } from '../../../../lib/rollout/analysis/state-machine.ts'
 import { readPolicyFile } from '../../../../lib/rollout/plan/read-policy-file.ts'
 import { SeededRandom } from '../../../../lib/sim/random.ts'
@@ -39,7 +39,7 @@ const failing = http(100, 50)
 
 /** Drives one analysis, which is stored and reloaded after each step. */
 function start(baseline = http(30_000, 300), plan: object = {}) {
-  const settings = analysisSettings(readPolicyFile(plan, { nodes: 3 }).policy)
+  const settings = analysisSettings(readPolicyFile({ plan: 'small', ...plan }, { nodes: 3 }).policy)
   let analysis = beginAnalysis(null, baseline, settings)
   const store = (next: Analysis) => {
     analysis = json.parse(analysisFormat, json.stringify(analysisFormat, next), 'the analysis')

@@ -1,0 +1,64 @@
+/** The state of one node's canary analysis of one release. */
+import type { ResourceCheck } from './resources.ts'
+import { emptySample, type Sample } from './sample.ts'
+import type { AnalysisState } from './types.ts'
+
+export interface Analysis {
+  readonly state: AnalysisState
+  readonly method: 'baseline' | 'split'
+  readonly attempt: number
+  /** Consecutive regressions that did not affect the old version. */
+  readonly confirmations: number
+  /** Whether no node had passed the release when the attempt began. */
+  readonly isFirstStage: boolean
+  /** The observed time in this state. Clock changes and daemon downtime do not count. */
+  readonly elapsedMs: number
+  /** The `elapsedMs` at which the warm-up ended; null until then. */
+  readonly warmedUpMs: number | null
+  /** How much longer a version that has its result is watched for a late regression. */
+  readonly watchMs: number
+  /** Windows with data: of this attempt or watch, and after a regression of `recent`. */
+  readonly windows: number
+  /** The old version before the upgrade. */
+  readonly baseline: Sample
+  /** The old version during a split or since the rollback. */
+  readonly control: Sample
+  /** The new version in this attempt, or during its late regression. */
+  readonly canary: Sample
+  /** The serving version in the current recovery check, or in the watch since it looked worse. */
+  readonly recent: Sample
+  /** The e-value of each signal. Those near zero are left out. */
+  readonly evidence: ReadonlyMap<string, number>
+  /** The signal that regressed, and its route. */
+  readonly signal: string | null
+  readonly route: string | null
+  /** Null if resources are not, or no longer, compared. */
+  readonly resources: ResourceCheck | null
+}
+
+/** What each version did in about `windowMs`. */
+export interface AnalysisWindow {
+  readonly durationMs: number
+  readonly old: Sample
+  readonly new: Sample
+}
+
+export function enter(analysis: Analysis, state: AnalysisState): Analysis {
+  return { ...analysis, state, elapsedMs: 0, windows: 0, watchMs: 0, recent: emptySample }
+}
+
+/** Whether the analysis needs further windows to reach a result. */
+export function isUndecided({ state }: Pick<Analysis, 'state'>): boolean {
+  return (
+    state === 'measuring' || state === 'regressed' || state === 'verifying' || state === 'outage'
+  )
+}
+
+/** Whether the analysis has let the version stay. */
+export function isAccepted({ state }: Pick<Analysis, 'state'>): boolean {
+  return state === 'passed' || state === 'not-measured'
+}
+
+export function usesSplit({ state, method }: Analysis): boolean {
+  return state === 'measuring' && method === 'split'
+}

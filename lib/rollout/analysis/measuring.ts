@@ -1,0 +1,236 @@
+/** Judges the windows of the new version: until its result, and in the watch after that. */
+import { enter, type Analysis, type AnalysisWindow } from './analysis.ts'
+import { userOutcomes, wasBroken } from './routes.ts'
+import { addSamples, emptySample, isEmpty, type Sample } from './sample.ts'
+import {
+  initialEvidence,
+  isBeyondLimit,
+  onsetWeight,
+  updateEvidence,
+  upperBound,
+  type Observation
+} from './sequential-test.ts'
+import type { AnalysisSettings } from './settings.ts'
+import { minRequests, type Signal } from './signal.ts'
+import { signalsFor } from './signals.ts'
+
+/** With fewer windows, the test could not have raised an alarm. */
+const minWindows = 8
+/** The successes that let a version pass before the end of the period. */
+const earlyPassRequests = 1_000
+/** A single failed or slow request must not prolong the measurement. */
+const minSuspiciousRequests = 3
+/** During the warm-up, only a larger share of bad requests counts: at first, and on a retry. */
+const grossShare = { first: 0.5, retry: 0.9 }
+/** A version that replaces a broken one passes if it serves this share of its requests. */
+const repairedShare = 0.95
+/**
+ * The whole fleet is watched at once while load and dependencies drift. So the watch doubles the
+ * margins, and caps the evidence per watch window such that an alarm takes six of them.
+ */
+const watchSlack = 2
+const watchMaxLogRatio = 2.4
+const noEvidence: Analysis['evidence'] = new Map()
+
+/** Restarts the measurement without a split. */
+export function compareWithBaseline(analysis: Analysis, settings: AnalysisSettings): Analysis {
+  const { baseline } = analysis
+  const cleared: Analysis = {
+    ...enter(analysis, 'measuring'),
+    method: 'baseline',
+    warmedUpMs: null,
+    canary: emptySample,
+    control: emptySample,
+    evidence: noEvidence,
+    signal: null,
+    route: null
+  }
+  const canJudge =
+    isMeasurable(baseline, settings) ||
+    (settings.policy !== 'require' && signalsFor(baseline, settings).length > 0)
+  return canJudge ? cleared : enter(cleared, 'not-measured')
+}
+
+/** Whether a baseline is large enough. A plan that requires data needs all of its named metrics. */
+export function isMeasurable(baseline: Sample, settings: AnalysisSettings): boolean {
+  const overall = signalsFor(baseline, settings).filter(({ route }) => route === null)
+  return isSufficient(overall, wasBroken(baseline), settings)
+}
+
+function isSufficient(
+  signals: readonly Signal[],
+  hasRepaired: boolean,
+  { policy, metrics }: AnalysisSettings
+): boolean {
+  const required = policy === 'require' ? metrics : []
+  const names = signals.map(({ name }) => name)
+  const hasRequired = required.every(({ name }) => names.includes(`metric ${name}`))
+  return (hasRepaired || names.length > 0) && hasRequired
+}
+
+/** The old version that the attempt is compared with. */
+export function referenceOf({ method, control, baseline }: Analysis): Sample {
+  return method === 'split' ? control : baseline
+}
+
+export function measure(
+  before: Analysis,
+  window: AnalysisWindow,
+  settings: AnalysisSettings
+): Analysis {
+  const isSplit = before.method === 'split'
+  // Keep-alive connections stay on the old version until it is drained, so the period starts then.
+  if (!isSplit && window.old.requests > 0 && isEmpty(window.new)) return before
+  const signals = signalsFor(referenceOf(before), settings)
+  const observe = (signal: Signal): Observation =>
+    signal.observe(window.new, isSplit ? window.old : undefined)
+  const current = endWarmUp(before, signals, observe, settings)
+  const gross = current.attempt > 1 ? grossShare.retry : grossShare.first
+  const counted = (signal: Signal): Observation | null => {
+    if (current.warmedUpMs !== null || signal.duringWarmUp === 'all') return observe(signal)
+    if (signal.duringWarmUp === 'nothing') return null
+    // Compared with the baseline even in a split, since the limit is a share of the requests.
+    const observed = signal.observe(window.new)
+    const isShared = isSplit && !isBeyondLimit(observe(signal))
+    return isShared ? null : { ...observed, limit: Math.max(observed.limit, gross) }
+  }
+  const hasData = !isEmpty(window.new) && !(isSplit && isEmpty(window.old))
+  const analysis = {
+    ...current,
+    evidence: addWindow(current, signals, counted),
+    elapsedMs: current.elapsedMs + window.durationMs,
+    windows: current.windows + (hasData ? 1 : 0),
+    canary: addSamples(current.canary, window.new),
+    control: isSplit ? addSamples(current.control, window.old) : current.control
+  }
+  return findRegression(analysis, signals, settings) ?? conclude(analysis, signals, settings)
+}
+
+/** Ends the warm-up if it is due. A bad start is left out, or it would look worse for a long time. */
+function endWarmUp(
+  analysis: Analysis,
+  signals: readonly Signal[],
+  observe: (signal: Signal) => Observation,
+  { minWarmUpMs, maxWarmUpMs }: AnalysisSettings
+): Analysis {
+  const { warmedUpMs, elapsedMs, attempt, canary } = analysis
+  if (warmedUpMs !== null) return analysis
+  const affected = signals.filter(({ duringWarmUp }) => duringWarmUp !== 'all')
+  if (elapsedMs < maxWarmUpMs) {
+    if (elapsedMs < (attempt > 1 ? 2 : 1) * minWarmUpMs) return analysis
+    if (affected.some((signal) => isSuspicious(signal, observe(signal)))) return analysis
+  }
+  const wasWorse = affected.some((signal) => isSuspicious(signal, signal.observe(canary)))
+  return { ...analysis, warmedUpMs: elapsedMs, canary: wasWorse ? emptySample : canary }
+}
+
+/** Dropping evidence is always valid, and spares the arithmetic for signals that are fine. */
+function addWindow(
+  { evidence, windows, state }: Analysis,
+  signals: readonly Signal[],
+  observe: (signal: Signal) => Observation | null,
+  maxLogRatio?: number
+): Analysis['evidence'] {
+  let next: Map<string, number> | null = null
+  // A watch cannot see a regression from the start, so its first window has no special weight.
+  const index = state === 'measuring' ? windows : windows + 1
+  const floor = onsetWeight(index)
+  for (const signal of signals) {
+    const earlier = evidence.size === 0 ? undefined : evidence.get(signal.key)
+    const observed = observe(signal)
+    let value = earlier ?? 0
+    if (observed !== null && (earlier !== undefined || isBeyondLimit(observed))) {
+      const start = earlier ?? (index === 0 ? initialEvidence : 0)
+      const { bad, total, limit } = observed
+      value = updateEvidence(start, { bad, total, limit, maxLogRatio }, signal.odds, index)
+    }
+    if (value > floor) next = (next ?? new Map<string, number>()).set(signal.key, value)
+  }
+  return next ?? noEvidence
+}
+
+/** An alarm needs enough evidence, and `canary` as a whole beyond the margins. */
+function findRegression(
+  analysis: Analysis,
+  signals: readonly Signal[],
+  { metrics, alpha }: AnalysisSettings
+): Analysis | null {
+  const { evidence, canary } = analysis
+  // α is divided among the signals. Under a split, some appear only when there is enough data.
+  const threshold = Math.max(signals.length, 3 + metrics.length) / alpha
+  if (evidence.size === 0 || Math.max(...evidence.values()) < threshold) return null
+  const regressed = signals.find(
+    ({ key, observe }) => (evidence.get(key) ?? 0) >= threshold && isBeyondLimit(observe(canary))
+  )
+  if (regressed === undefined) return null
+  const { name: signal, route } = regressed
+  return { ...enter(analysis, 'regressed'), signal, route, resources: null }
+}
+
+/** One of many routes often exceeds its limit by chance, so a route must do so clearly. */
+function isSuspicious({ name, route }: Signal, observed: Observation): boolean {
+  const { bad, total, limit } = observed
+  if (!isBeyondLimit(observed)) return false
+  if (name.startsWith('metric ')) return true
+  if (bad < minSuspiciousRequests) return false
+  return route === null || 1 - upperBound(1 - bad / total, total) > limit
+}
+
+function conclude(
+  analysis: Analysis,
+  signals: readonly Signal[],
+  settings: AnalysisSettings
+): Analysis {
+  const { elapsedMs, canary, windows } = analysis
+  if (elapsedMs < settings.periodMs && !mayPassEarly(analysis, settings)) return analysis
+  const looksWorse = signals.some((signal) => isSuspicious(signal, signal.observe(canary)))
+  if (looksWorse && elapsedMs < settings.extendedMs) return analysis
+  const measured = signals.filter(({ hasData }) => hasData(canary))
+  if (windows >= minWindows && isSufficient(measured, isRepair(analysis), settings)) {
+    return accept(analysis, 'passed', settings)
+  }
+  if (elapsedMs < settings.periodMs) return analysis
+  if (analysis.method === 'split') return compareWithBaseline(analysis, settings)
+  return settings.policy === 'require' ? analysis : accept(analysis, 'not-measured', settings)
+}
+
+function mayPassEarly(analysis: Analysis, settings: AnalysisSettings): boolean {
+  const { isFirstStage, confirmations, elapsedMs, warmedUpMs, resources, canary } = analysis
+  const minMs = isFirstStage || confirmations > 0 ? settings.firstPassMs : settings.laterPassMs
+  if (warmedUpMs === null || (resources?.isRising === true && resources.hold === null)) return false
+  const isDue = elapsedMs >= Math.max(minMs, warmedUpMs + minWindows * settings.windowMs)
+  return isDue && userOutcomes(canary).good >= earlyPassRequests
+}
+
+function isRepair({ baseline, canary }: Analysis): boolean {
+  const { good, bad } = userOutcomes(canary)
+  return wasBroken(baseline) && good >= minRequests && good >= repairedShare * (good + bad)
+}
+
+function accept(
+  analysis: Analysis,
+  state: 'passed' | 'not-measured',
+  { watchMs }: AnalysisSettings
+): Analysis {
+  return { ...enter(analysis, state), evidence: noEvidence, watchMs }
+}
+
+/** Looks for a late regression in a version that has its result. */
+export function watch(
+  before: Analysis,
+  { new: sample, durationMs }: AnalysisWindow,
+  settings: AnalysisSettings
+): Analysis {
+  const signals = signalsFor(before.baseline, settings, watchSlack)
+  const windows = before.windows + 1
+  const maxLogRatio = watchMaxLogRatio * Math.min(1, durationMs / settings.watchWindowMs)
+  const observe = (signal: Signal): Observation => signal.observe(sample)
+  const evidence = addWindow(before, signals, observe, maxLogRatio)
+  const isCalm = evidence.size === 0
+  const recent = isCalm ? emptySample : addSamples(before.recent, sample)
+  const watchMs = Math.max(0, before.watchMs - durationMs)
+  const analysis = { ...before, windows, evidence, recent, watchMs }
+  if (isCalm) return analysis
+  const late: Analysis = { ...analysis, method: 'baseline', canary: recent, control: emptySample }
+  return findRegression(late, signals, settings) ?? analysis
+}

@@ -1,0 +1,292 @@
+/**
+ * The signals of requests. Every request is compared with the baseline of its own route, so a change
+ * in the mix of routes neither hides nor causes an alarm. Each kind of signal exists once for all
+ * routes together and, with wider margins, once for each route that has enough requests.
+ */
+import type { RouteCounts } from '../../records/measurement.ts'
+import { countAbove, countFrom, cutoffAt, interpolatedMs } from './histogram.ts'
+import {
+  allRequests,
+  asOneRoute,
+  hasRoutes,
+  hasWorked,
+  isUserRoute,
+  type Routes
+} from './routes.ts'
+import { requestsOf, type Sample } from './sample.ts'
+import { upperBound, type Observation } from './sequential-test.ts'
+import {
+  conditional,
+  minRequests,
+  noObservation,
+  tolerated,
+  widened,
+  type Margins,
+  type Signal
+} from './signal.ts'
+
+export interface RequestMargins {
+  readonly errors: Margins
+  readonly latency: Margins
+}
+
+/** How the requests of one route are counted. */
+interface Rule {
+  readonly bad: (route: RouteCounts, durationMs: number) => number
+  readonly total: (route: RouteCounts) => number
+  readonly limit: number
+  /** Under a split: what is bad on the old version, and how many times that share is tolerated. */
+  readonly controlBad: (route: RouteCounts) => number
+  readonly ratio: number
+}
+
+interface Kind {
+  readonly name: string
+  readonly duringWarmUp: Signal['duringWarmUp']
+  /** The rules of the signal for all routes, and the rule for routes that they do not list. */
+  readonly pooled: ReadonlyMap<string, Rule | null>
+  readonly unlisted?: Rule
+  /** The rules of the signals for single routes. */
+  readonly single: ReadonlyMap<string, Rule>
+}
+
+type Entry = readonly [name: string, counts: RouteCounts]
+type Counter = (route: RouteCounts) => number
+
+/** The successes that a route needs for signals of its own. */
+const minOwnSuccesses = 10
+/** A route that keeps this share of its usual successes has gained its 4xx from other clients. */
+const steadySuccessShare = 0.75
+
+/** The tail varies more than the median, so it has wider margins and needs more requests. */
+const quantiles = [
+  { quantile: 0.5, minCount: 3, relative: 1, absolute: 1 },
+  { quantile: 0.95, minCount: 50, relative: 2, absolute: 5 },
+  { quantile: 0.99, minCount: 300, relative: 4, absolute: 10 }
+] as const
+
+export function requestSignals(baseline: Sample, margins: RequestMargins): readonly Signal[] {
+  if (baseline.requests < minRequests) return []
+  const isByRoute = hasRoutes(baseline)
+  const routesOf = isByRoute ? (sample: Sample) => sample.routes : asOneRoute
+  const all = [...routesOf(baseline)]
+  const working = all.filter(([, route]) => hasWorked(route))
+  const timed = isByRoute ? succeeded : inHistogram
+  const kinds = [
+    errorKind(all, margins.errors),
+    ...(isByRoute ? [refusalKind(working, baseline, margins.errors)] : []),
+    ...(isByRoute ? [unansweredKind(working, margins.errors)] : []),
+    ...quantiles.map((spec) => latencyKind(working, spec, margins.latency, timed))
+  ]
+  return [
+    ...kinds.flatMap((kind) => (hasPooledRules(kind) ? [pooledSignal(kind, routesOf)] : [])),
+    ...kinds.flatMap((kind) =>
+      [...kind.single]
+        .filter(([route]) => route !== allRequests)
+        .map(([route, rule]) => routeSignal(kind, route, rule))
+    )
+  ]
+}
+
+const answered: Counter = ({ successes, failures }) => successes + failures
+const failed: Counter = ({ failures }) => failures
+
+/** Requests for new and rare routes are held to the error rate of all routes. */
+function errorKind(all: readonly Entry[], margins: Margins): Kind {
+  const isKnown = ([, route]: Entry): boolean => requestsOf(route) >= minOwnSuccesses
+  const broken = all.filter((entry) => isKnown(entry) && !hasWorked(entry[1]))
+  const others = all.filter((entry) => !broken.includes(entry))
+  const { rules, fallback } = pooledRateRules(others, failed, answered, margins)
+  const own = { ...widened(margins, 2, 1), absolute: Math.max(margins.absolute, 0.02) }
+  // A route that mostly answers 4xx or nothing can still begin to fail outright.
+  const outright = broken.map(
+    ([name, route]) => [name, rateRule(route, failed, requestsOf, grossMargins(margins))] as const
+  )
+  return {
+    name: 'errors',
+    duringWarmUp: 'gross',
+    pooled: new Map([...rules, ...broken.map(([name]) => [name, null] as const)]),
+    ...(fallback && { unlisted: fallback }),
+    single: new Map([
+      ...singleRateRules(others, failed, answered, own),
+      ...outright.filter(([name, { limit }]) => limit < 1 && isUserRoute(name))
+    ])
+  }
+}
+
+const refused: Counter = ({ refusals }) => refusals
+
+function refusalKind(working: readonly Entry[], baseline: Sample, errors: Margins): Kind {
+  const margins = grossMargins(errors)
+  const unlessSteady = (rules: ReadonlyMap<string, Rule>): ReadonlyMap<string, Rule> =>
+    new Map(
+      [...rules].map(([name, rule]) => {
+        const usualPerMs = (baseline.routes.get(name)?.successes ?? 0) / baseline.durationMs
+        const bad: Rule['bad'] = ({ successes, refusals }, durationMs) =>
+          durationMs > 0 && successes >= steadySuccessShare * usualPerMs * durationMs ? 0 : refusals
+        return [name, { ...rule, bad }]
+      })
+    )
+  return {
+    name: '4xx or empty responses',
+    duringWarmUp: 'gross',
+    pooled: unlessSteady(pooledRateRules(working, refused, requestsOf, margins).rules),
+    single: unlessSteady(singleRateRules(working, refused, requestsOf, margins))
+  }
+}
+
+const waited: Counter = ({ unanswered }) => unanswered
+
+function unansweredKind(working: readonly Entry[], errors: Margins): Kind {
+  const margins = { ...widened(errors, 2, 1), absolute: Math.max(errors.absolute, 0.05) }
+  return {
+    name: 'unanswered requests',
+    duringWarmUp: 'gross',
+    pooled: pooledRateRules(working, waited, requestsOf, margins).rules,
+    single: singleRateRules(working, waited, requestsOf, margins)
+  }
+}
+
+function grossMargins(errors: Margins): Margins {
+  return { ...widened(errors, 2, 1), absolute: Math.max(errors.absolute, 0.25) }
+}
+
+/** A route is held to its own rate, or to the upper bound for all routes if that is higher. */
+function pooledRateRules(
+  entries: readonly Entry[],
+  bad: Counter,
+  total: Counter,
+  margins: Margins
+): { readonly rules: ReadonlyMap<string, Rule>; readonly fallback: Rule | null } {
+  const users = entries.filter(([name, route]) => isUserRoute(name) && total(route) > 0)
+  const sum = (count: Counter): number => users.reduce((n, [, route]) => n + count(route), 0)
+  if (sum(total) < minRequests) return { rules: new Map(), fallback: null }
+  const bound = upperBound(Math.min(1, sum(bad) / sum(total)), sum(total))
+  const ruleAt = (rate: number): Rule => {
+    const limit = tolerated(rate, margins)
+    return { bad, total, limit: Math.min(1, limit), controlBad: bad, ratio: limit / rate }
+  }
+  const rules = users
+    .map(([name, route]) => [name, ruleAt(Math.max(bound, bad(route) / total(route)))] as const)
+    .filter(([, { limit }]) => limit < 1)
+  return { rules: new Map(rules), fallback: ruleAt(bound) }
+}
+
+function singleRateRules(
+  entries: readonly Entry[],
+  bad: Counter,
+  total: Counter,
+  margins: Margins
+): ReadonlyMap<string, Rule> {
+  return new Map(
+    entries
+      .filter(([, route]) => route.successes >= minOwnSuccesses)
+      .map(([name, route]) => [name, rateRule(route, bad, total, margins)] as const)
+      .filter(([, { limit }]) => limit < 1)
+  )
+}
+
+function rateRule(old: RouteCounts, bad: Counter, total: Counter, margins: Margins): Rule {
+  const rate = Math.min(1, bad(old) / total(old))
+  const bound = upperBound(rate, total(old))
+  const limit = Math.max(margins.ratio * rate, bound + margins.absolute)
+  return { bad, total, limit, controlBad: bad, ratio: Math.max(margins.ratio, limit / bound) }
+}
+
+const succeeded: Counter = ({ successes }) => successes
+const inHistogram: Counter = ({ latency }) => countFrom(latency, 0)
+
+/** A quantile is within its margins if at most 1 − quantile of the successes take longer. */
+function latencyKind(
+  working: readonly Entry[],
+  { quantile, minCount, relative, absolute }: (typeof quantiles)[number],
+  latency: Margins,
+  timed: Counter
+): Kind {
+  const margins = widened(latency, relative, absolute)
+  const rules = working
+    // A long poll takes as long as its event does.
+    .filter(
+      ([, route]) => inHistogram(route) >= minCount && 10 * route.unanswered < requestsOf(route)
+    )
+    .map(([name, route]) => {
+      const oldMs = interpolatedMs(route.latency, upperBound(quantile, timed(route)))
+      const [usual, slow] = [cutoffAt(oldMs), cutoffAt(tolerated(oldMs, margins))]
+      const rule: Rule = {
+        bad: (counts) => countAbove(counts.latency, slow),
+        total: timed,
+        limit: 1 - quantile,
+        controlBad: (counts) => countAbove(counts.latency, usual),
+        ratio: 1
+      }
+      return { name, rule, count: timed(route) }
+    })
+  const toMap = (list: typeof rules) => new Map(list.map(({ name, rule }) => [name, rule]))
+  const users = rules.filter(({ name }) => isUserRoute(name))
+  const hasEnough = users.reduce((sum, { count }) => sum + count, 0) >= minRequests / 2
+  return {
+    name: `p${quantile * 100} latency`,
+    duringWarmUp: 'nothing',
+    pooled: toMap(hasEnough ? users : []),
+    single: toMap(rules.filter(({ count }) => count >= minOwnSuccesses))
+  }
+}
+
+function hasPooledRules({ pooled }: Kind): boolean {
+  return [...pooled.values()].some((rule) => rule !== null)
+}
+
+/** The limit is the mean of the requests' limits, which keeps the test valid. */
+function pooledSignal(kind: Kind, routesOf: (sample: Sample) => Routes): Signal {
+  const { name, duringWarmUp, pooled, unlisted } = kind
+  const observe = (sample: Sample, control?: Sample): Observation => {
+    const controls = control && routesOf(control)
+    let bad = 0
+    let total = 0
+    let allowed = 0
+    routesOf(sample).forEach((counts, route) => {
+      let rule = pooled.get(route)
+      if (rule === undefined && unlisted !== undefined && isUserRoute(route)) rule = unlisted
+      if (rule === undefined || rule === null) return
+      const observed = observeRoute(rule, counts, sample, controls && (controls.get(route) ?? null))
+      bad += observed.bad
+      total += observed.total
+      allowed += observed.limit * observed.total
+    })
+    return total === 0 ? noObservation : { bad, total, limit: allowed / total }
+  }
+  const hasData = (sample: Sample): boolean => observe(sample).total >= minRequests
+  return { name, route: null, key: name, odds: 2, duringWarmUp, hasData, observe }
+}
+
+function routeSignal({ name, duringWarmUp }: Kind, route: string, rule: Rule): Signal {
+  return {
+    name,
+    route,
+    key: `${name} on ${route}`,
+    odds: 3,
+    duringWarmUp,
+    hasData: () => false,
+    observe: (sample, control) => {
+      const counts = sample.routes.get(route)
+      if (counts === undefined) return noObservation
+      return observeRoute(rule, counts, sample, control && (control.routes.get(route) ?? null))
+    }
+  }
+}
+
+/** `control` is undefined without a split, and null if the old version had no such requests. */
+function observeRoute(
+  rule: Rule,
+  counts: RouteCounts,
+  { durationMs }: Sample,
+  control: RouteCounts | null | undefined
+): Observation {
+  if (control === null) return noObservation
+  const total = rule.total(counts)
+  if (control === undefined) {
+    return { bad: Math.min(total, rule.bad(counts, durationMs)), total, limit: rule.limit }
+  }
+  const old = { bad: rule.controlBad(control), total: rule.total(control) }
+  return conditional({ bad: rule.bad(counts, 0), total }, old, rule.ratio)
+}

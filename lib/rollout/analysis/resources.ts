@@ -1,0 +1,172 @@
+/**
+ * Looks for a gross rise in memory, CPU time or error output. Such a rise may be intended or
+ * harmless, so it only holds the rollout.
+ */
+import { formatSize, MIB, MINUTE, SECOND } from '../../base/units.ts'
+import type { AppMeasurement } from '../../records/measurement.ts'
+import { recordBlock, samplesOf, type History } from './baseline.ts'
+import type { AnalysisSettings } from './settings.ts'
+
+/** What one version used during some time. */
+export interface Usage {
+  readonly durationMs: number
+  readonly requests: number
+  readonly cpuMs: number
+  /** Lines of output that report an error; null with a launcher that does not count them. */
+  readonly errorLines: number | null
+  /** The highest reading. */
+  readonly memoryBytes: number
+}
+
+export interface ResourceCheck {
+  /** The old version: all of its history, and the highest rates per millisecond of any block. */
+  readonly baseline: Usage
+  readonly peakCpu: number
+  readonly peakErrorLines: number
+  /** How long the new version has been observed. */
+  readonly ageMs: number
+  /** The new version since the last comparison. */
+  readonly recent: Usage
+  /** Whether the last comparison found a rise. */
+  readonly isRising: boolean
+  /** The rise that holds the rollout, in words. */
+  readonly hold: string | null
+}
+
+const noUsage: Usage = { durationMs: 0, requests: 0, cpuMs: 0, errorLines: 0, memoryBytes: 0 }
+
+const memoryMargins = { ratio: 2, bytes: 64 * MIB }
+const cpuMargins = { ratio: 3, cores: 0.05 }
+const errorLineMargins = { ratio: 5, lines: 10 }
+/** Periodic jobs may repeat the old version's busiest block with this margin. */
+const peakRatio = 1.5
+/** A version says little about the memory of one that has run this many times as long. */
+const comparableAge = 3
+
+type Counters = Pick<AppMeasurement, 'cpuMs' | 'memoryBytes' | 'output'>
+
+/** The difference between two readings of one series; null unless a process ran at both. */
+export function usageBetween(
+  before: Counters,
+  after: Counters,
+  { durationMs, requests }: Pick<Usage, 'durationMs' | 'requests'>
+): Usage | null {
+  if (before.cpuMs === null || after.cpuMs === null || durationMs <= 0) return null
+  const errors = after.output && after.output.errors - (before.output?.errors ?? 0)
+  return {
+    durationMs,
+    requests,
+    cpuMs: Math.max(0, after.cpuMs - before.cpuMs),
+    errorLines: errors === undefined ? null : Math.max(0, errors),
+    memoryBytes: after.memoryBytes ?? 0
+  }
+}
+
+export function addUsage(a: Usage, b: Usage): Usage {
+  return {
+    durationMs: a.durationMs + b.durationMs,
+    requests: a.requests + b.requests,
+    cpuMs: a.cpuMs + b.cpuMs,
+    errorLines: a.errorLines === null || b.errorLines === null ? null : a.errorLines + b.errorLines,
+    memoryBytes: Math.max(a.memoryBytes, b.memoryBytes)
+  }
+}
+
+export function recordUsage(
+  history: History<Usage>,
+  release: string,
+  usage: Usage,
+  nowMs: number
+): History<Usage> {
+  return recordBlock(history, { release, fromMs: nowMs }, (sum) => addUsage(sum ?? noUsage, usage))
+}
+
+/** Null if the old version was observed too briefly. */
+export function beginResourceCheck(
+  history: History<Usage>,
+  previous: string,
+  settings: AnalysisSettings
+): ResourceCheck | null {
+  const blocks = samplesOf(history, previous)
+  const baseline = blocks.reduce(addUsage, noUsage)
+  if (baseline.durationMs < Math.min(settings.watchWindowMs, 30 * SECOND)) return null
+  const peak = (count: (usage: Usage) => number): number =>
+    Math.max(...blocks.map((block) => count(block) / Math.max(block.durationMs, MINUTE)))
+  return {
+    baseline,
+    peakCpu: peak(({ cpuMs }) => cpuMs),
+    peakErrorLines: peak(({ errorLines }) => errorLines ?? 0),
+    ageMs: 0,
+    recent: noUsage,
+    isRising: false,
+    hold: null
+  }
+}
+
+/**
+ * Memory holds at once. CPU time and error output must be high in two comparisons in a row, and one
+ * comparison without a rise ends the hold.
+ */
+export function observeUsage(
+  before: ResourceCheck,
+  usage: Usage,
+  settings: AnalysisSettings
+): ResourceCheck {
+  const ageMs = before.ageMs + usage.durationMs
+  if (before.ageMs < settings.minWarmUpMs) return { ...before, ageMs }
+  const check = { ...before, ageMs, recent: addUsage(before.recent, usage) }
+  const memory = memoryRise(check)
+  // Timers are not exact, so a window that is a little short completes a comparison too.
+  if (check.recent.durationMs < 0.9 * settings.watchWindowMs) {
+    return { ...check, hold: check.hold ?? memory }
+  }
+  const rise = errorOutputRise(check) ?? cpuRise(check)
+  const hold = memory ?? (check.isRising ? rise : null)
+  return { ...check, recent: noUsage, isRising: rise !== null, hold }
+}
+
+const rate = ({ requests, durationMs }: Usage): number => (requests * SECOND) / durationMs + 0.1
+
+/** How many times as many requests the new version serves, and at least 1. */
+function loadRatio({ baseline, recent }: ResourceCheck): number {
+  return Math.max(1, rate(recent) / rate(baseline))
+}
+
+function memoryRise(check: ResourceCheck): string | null {
+  const { baseline, recent, ageMs, hold } = check
+  const age = hold === null ? ageMs / (comparableAge * baseline.durationMs) : 1
+  const ratio = memoryMargins.ratio * Math.max(1, age, loadRatio(check) / 2)
+  const limit = Math.max(ratio * baseline.memoryBytes, baseline.memoryBytes + memoryMargins.bytes)
+  if (baseline.memoryBytes === 0 || recent.memoryBytes <= limit) return null
+  return `memory rose from ${formatSize(baseline.memoryBytes)} to ${formatSize(recent.memoryBytes)}`
+}
+
+function cpuRise(check: ResourceCheck): string | null {
+  const { baseline, recent, peakCpu } = check
+  const [old, now] = [baseline.cpuMs / baseline.durationMs, recent.cpuMs / recent.durationMs]
+  const limit = Math.max(cpuMargins.ratio * old, peakRatio * peakCpu, old + cpuMargins.cores)
+  if (now <= limit * loadRatio(check)) return null
+  if (baseline.requests === 0 || recent.requests === 0) {
+    return `CPU use rose from ${figure(100 * old)} to ${figure(100 * now)} % of a core`
+  }
+  const [from, to] = [baseline.cpuMs / baseline.requests, recent.cpuMs / recent.requests]
+  return `CPU time per request rose from ${figure(from)} to ${figure(to)} ms`
+}
+
+function errorOutputRise(check: ResourceCheck): string | null {
+  const { baseline, recent, peakErrorLines } = check
+  if (baseline.errorLines === null || recent.errorLines === null) return null
+  const [old, now] = [
+    baseline.errorLines / baseline.durationMs,
+    recent.errorLines / recent.durationMs
+  ]
+  const usual = Math.max(errorLineMargins.ratio * old, peakRatio * peakErrorLines)
+  const limit = Math.max(usual * loadRatio(check), old + errorLineMargins.lines / recent.durationMs)
+  if (now <= limit) return null
+  return `error output rose from ${figure(old * MINUTE)} to ${figure(now * MINUTE)} errors a minute`
+}
+
+/** Two or three significant digits. */
+export function figure(value: number): number {
+  return Number(value.toPrecision(value < 10 ? 2 : 3))
+}

@@ -1,0 +1,68 @@
+/** Sorts a version's routes by what they can say about the next version. */
+import { unmatchedRoute, type RouteCounts } from '../../records/measurement.ts'
+import { addRouteCounts, emptyRoute, requestsOf, type Sample } from './sample.ts'
+import { minRequests } from './signal.ts'
+
+export type Routes = Sample['routes']
+
+/** Stands for all requests of a sample that has no routes. */
+export const allRequests = 'all requests'
+
+/** The usual paths of health checks and metrics. Others are still judged apart, as routes. */
+const probePath =
+  /\/_*(health[_-]?(z|check)?|readyz?|readiness|livez?|liveness)\/?$|^\S+ \/(up|ping|metrics)$|\/grpc\.health\./i
+
+const probes = new Map<string, boolean>()
+const maxCachedNames = 4_096
+
+/** Whether a route's requests come from users, and not from monitoring or scanners. */
+export function isUserRoute(name: string): boolean {
+  let isProbe = probes.get(name)
+  if (isProbe === undefined) {
+    if (probes.size >= maxCachedNames) probes.clear()
+    isProbe = name === unmatchedRoute || probePath.test(name)
+    probes.set(name, isProbe)
+  }
+  return !isProbe
+}
+
+export function hasWorked(route: RouteCounts): boolean {
+  return 2 * route.successes > requestsOf(route)
+}
+
+/** Whether enough of a baseline was counted by route. */
+export function hasRoutes({ routes, requests }: Sample): boolean {
+  let counted = 0
+  for (const route of routes.values()) counted += requestsOf(route)
+  return counted > 0 && counted >= Math.min(requests, minRequests)
+}
+
+export function asOneRoute({ requests, errors, latency }: Sample): Routes {
+  const counts = { ...emptyRoute, successes: requests - errors, failures: errors, latency }
+  return new Map([[allRequests, counts]])
+}
+
+export function sumRoutes(routes: Iterable<RouteCounts>): RouteCounts {
+  let sum = emptyRoute
+  for (const route of routes) sum = addRouteCounts(sum, route)
+  return sum
+}
+
+/** The requests of users that succeeded and that did not. */
+export function userOutcomes(sample: Sample): { readonly good: number; readonly bad: number } {
+  if (sample.routes.size === 0) return { good: sample.requests - sample.errors, bad: sample.errors }
+  let [good, bad] = [0, 0]
+  for (const [name, route] of sample.routes) {
+    if (!isUserRoute(name)) continue
+    good += route.successes
+    bad += requestsOf(route) - route.successes
+  }
+  return { good, bad }
+}
+
+/** Whether a version had traffic and served almost none of it, so that it is no yardstick. */
+export function wasBroken(sample: Sample): boolean {
+  const { good, bad } = userOutcomes(sample)
+  const unserved = bad + (sample.routes.get(unmatchedRoute)?.refusals ?? 0)
+  return good < minRequests && unserved >= minRequests && unserved > good
+}
