@@ -1,18 +1,48 @@
 import { execFileSync } from 'node:child_process'
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
-import { runProgram } from '../../../lib/cli/shared/program.ts'
+import { runProgram, type Program } from '../../../lib/cli/shared/program.ts'
 import { nodeProgram } from '../../../lib/cli/node/program.ts'
 import { publishProgram } from '../../../lib/cli/publish/program.ts'
 import { bundledLibraries } from '../../../lib/host/sandbox/jail/node-mounts.ts'
 import * as library from '../../../lib/index.ts'
 
-/** The release that the fixtures were recorded from. */
-const RELEASED = '253e776d72b82690ea0f7eaa400c98b7ef03e189'
+/** A released commit. Its paths belong to the release: they do not follow renames in this tree. */
+export interface Release {
+  readonly name: string
+  readonly commit: string
+  /** The prefix of its recordings in `fixtures/compat`. */
+  readonly fixtures: string
+  /** The modules that export `runProgram`, `nodeProgram` and `publishProgram`. */
+  readonly cli: readonly [string, string, string]
+  /** Build scripts that must run after the compiler, and the sources that they need. */
+  readonly scripts: readonly string[]
+  readonly extraSources: readonly string[]
+}
+
+export const release253e776: Release = {
+  name: '253e776',
+  commit: '253e776d72b82690ea0f7eaa400c98b7ef03e189',
+  fixtures: '',
+  cli: ['frame/program', 'node/table', 'publish/table'],
+  scripts: ['test/tools/modes'],
+  extraSources: ['test/tools/modes.ts', 'test/tools/direct.ts']
+}
+
+export const releaseB684761: Release = {
+  name: 'b684761',
+  commit: 'b684761fd9a1d2b1e1e4a92ef6cf2030a5583314',
+  fixtures: 'b684761/',
+  cli: ['shared/program', 'node/program', 'publish/program'],
+  scripts: [],
+  extraSources: []
+}
+
+export const releases: readonly Release[] = [release253e776, releaseB684761]
 
 export const repository = process.cwd()
 
-/** The release does not mount a Node's shared libraries in its jail, so it cannot migrate with them. */
+/** 253e776 does not mount a Node's shared libraries in its jail, so it cannot migrate with them. */
 export const releaseLacksJail = (await bundledLibraries(process.execPath)).length > 0
 
 type Streams = Parameters<typeof runProgram>[1]
@@ -21,46 +51,53 @@ type Streams = Parameters<typeof runProgram>[1]
 export interface Build {
   readonly root: string
   readonly library: typeof library
-  readonly node: (streams: Streams) => Promise<number>
-  readonly publish: (streams: Streams) => Promise<number>
+  readonly programs: { readonly node: () => Program; readonly publish: () => Program }
+  readonly run: (program: Program, streams: Streams) => Promise<number>
 }
 
 export const current: Build = {
   root: repository,
   library,
-  node: (streams) => runProgram(nodeProgram(), streams),
-  publish: (streams) => runProgram(publishProgram(), streams)
+  programs: { node: nodeProgram, publish: publishProgram },
+  run: runProgram
+}
+
+/** Imports a module of a build by its path below `lib`, without the extension. */
+export async function load<T>({ root }: Pick<Build, 'root'>, path: string): Promise<T> {
+  return (await import(join(root, 'dist', 'lib', `${path}.js`))) as T
 }
 
 /** Compiles the release from git history on first use. It runs on today's dependencies. */
-export async function released(): Promise<Build> {
-  const root = join(repository, 'build', `released-${RELEASED.slice(0, 7)}`)
-  if (!existsSync(root)) compile(root)
-  // These paths and names belong to the release: they do not follow renames in this tree.
-  const load = async <T>(...path: string[]): Promise<T> =>
-    (await import(join(root, 'dist', 'lib', ...path))) as T
-  const frame = await load<{ runProgram: Run }>('cli', 'frame', 'program.js')
-  const node = await load<{ nodeProgram: () => unknown }>('cli', 'node', 'table.js')
-  const publish = await load<{ publishProgram: () => unknown }>('cli', 'publish', 'table.js')
+export async function released(release: Release): Promise<Build> {
+  const root = join(repository, 'build', `released-${release.name}`)
+  if (!existsSync(root)) compile(release, root)
+  const [frame, node, publish] = release.cli
+  const cli = <T>(path: string): Promise<T> => load({ root }, `cli/${path}`)
   return {
     root,
-    library: await load('index.js'),
-    node: (streams) => frame.runProgram(node.nodeProgram(), streams),
-    publish: (streams) => frame.runProgram(publish.publishProgram(), streams)
+    library: await load({ root }, 'index'),
+    programs: {
+      node: (await cli<{ nodeProgram: () => Program }>(node)).nodeProgram,
+      publish: (await cli<{ publishProgram: () => Program }>(publish)).publishProgram
+    },
+    run: (await cli<{ runProgram: Build['run'] }>(frame)).runProgram
   }
 }
 
-type Run = (program: unknown, streams: Streams) => Promise<number>
-
-function compile(root: string): void {
+function compile(release: Release, root: string): void {
   mkdirSync(join(repository, 'build'), { recursive: true })
   const cwd = mkdtempSync(`${root}-`)
   try {
-    execFileSync('tar', ['-x'], { cwd, input: sources() })
+    execFileSync('tar', ['-x'], { cwd, input: sources(release) })
     symlinkSync(join('..', '..', 'node_modules'), join(cwd, 'node_modules'))
     const off = ['declaration', 'declarationMap', 'sourceMap'].flatMap((f) => [`--${f}`, 'false'])
-    execFileSync(join(repository, 'node_modules', '.bin', 'tsc'), ['--noCheck', ...off], { cwd })
-    execFileSync(process.execPath, [join('dist', 'test', 'tools', 'modes.js')], { cwd })
+    const tsc = join(repository, 'node_modules', '.bin', 'tsc')
+    for (const project of ['.', 'lib/dashboard/page']) {
+      if (existsSync(join(cwd, project, 'tsconfig.json')))
+        execFileSync(tsc, ['-p', project, '--noCheck', ...off], { cwd })
+    }
+    for (const script of release.scripts)
+      execFileSync(process.execPath, [join('dist', `${script}.js`)], { cwd })
     renameSync(cwd, root)
   } catch (error) {
     // Another test file may have finished the same build first.
@@ -70,12 +107,11 @@ function compile(root: string): void {
   }
 }
 
-function sources(): Buffer {
-  const tools = ['modes.ts', 'direct.ts'].map((name) => join('test', 'tools', name))
-  const paths = ['lib', 'bin', 'package.json', 'tsconfig.json', ...tools]
+function sources({ commit, extraSources }: Release): Buffer {
+  const paths = ['lib', 'bin', 'package.json', 'tsconfig.json', ...extraSources]
   try {
-    return execFileSync('git', ['archive', RELEASED, ...paths], { maxBuffer: 2 ** 26 })
+    return execFileSync('git', ['archive', commit, ...paths], { maxBuffer: 2 ** 26 })
   } catch (cause) {
-    throw new Error(`commit ${RELEASED} is needed: run "git fetch --unshallow"`, { cause })
+    throw new Error(`commit ${commit} is needed: run "git fetch --unshallow"`, { cause })
   }
 }

@@ -1,6 +1,6 @@
 import * as fs from 'node:fs'
 import { brotliCompressSync, brotliDecompressSync } from 'node:zlib'
-import type { Build } from './builds.ts'
+import type { Build, Release } from './builds.ts'
 import { fixturePath, Observations, type Contract } from '../../support/compat/contract.ts'
 import { notesIn } from './observe.ts'
 import { realNow } from './preload.ts'
@@ -10,11 +10,23 @@ import { at, type Workspace } from './workspace.ts'
 /** Path, mode, and content as Latin-1 text; null for a folder. */
 type Entry = [string, number | 'link', string | null]
 
-const ARCHIVE = 'homes.json.br'
-const INCLUDED =
-  /^(?:node|publisher|library|network|fleet\.invite|signer\.\w+|r4|r[12]\.\w+|x64\.pack)(?:\/|$)/
+/** A recording of homes, and the workspace paths that it holds. */
+export interface Archive {
+  readonly name: string
+  readonly included: RegExp
+}
+
+export function scenarioArchive({ fixtures }: Release): Archive {
+  return {
+    name: `${fixtures}homes.json.br`,
+    included:
+      /^(?:node|publisher|library|network|fleet\.invite|signer\.\w+|r4|r[12]\.\w+|x64\.pack)(?:\/|$)/
+  }
+}
+
 /** Files tied to one machine or process. The CORESTORE marker holds an inode number. */
-const EXCLUDED = /\/(?:CORESTORE|LOG[^/]*|OPTIONS-\d+)$|^node\/(?:reserve|log\/|run\/(?!app\.json))/
+const EXCLUDED =
+  /\/(?:CORESTORE|LOG[^/]*|OPTIONS-\d+)$|^(?:node|site)\/(?:reserve|log\/|run\/(?!app\.json))/
 
 /** The fields of `status` that come from the home. */
 const STORED_STATUS = `network node member held hold pinned skipped labels running previous gen
@@ -28,22 +40,25 @@ function placeholders(w: Workspace): [string, string][] {
   ]
 }
 
-export function saveHomes(w: Workspace): void {
+export function saveHomes(w: Workspace, archive: Archive): void {
   const entries: Entry[] = []
   for (const name of w.list()) {
-    if (!INCLUDED.test(name) || EXCLUDED.test(name)) continue
+    if (!archive.included.test(name) || EXCLUDED.test(name)) continue
     const stat = fs.lstatSync(w.path(name))
     let content = stat.isFile() ? fs.readFileSync(w.path(name), 'latin1') : null
     if (stat.isSymbolicLink()) content = fs.readlinkSync(w.path(name))
     for (const [mark, value] of placeholders(w)) content = content?.replaceAll(value, mark) ?? null
     entries.push([name, stat.isSymbolicLink() ? 'link' : stat.mode & 0o777, content])
   }
-  fs.writeFileSync(fixturePath(ARCHIVE), brotliCompressSync(JSON.stringify([Date.now(), entries])))
+  fs.writeFileSync(
+    fixturePath(archive.name),
+    brotliCompressSync(JSON.stringify([Date.now(), entries]))
+  )
 }
 
 /** Unpacks the recorded homes and sets the clock to the moment they were recorded. */
-export function restoreHomes(w: Workspace): void {
-  const text = brotliDecompressSync(fs.readFileSync(fixturePath(ARCHIVE))).toString()
+export function restoreHomes(w: Workspace, archive: Archive): void {
+  const text = brotliDecompressSync(fs.readFileSync(fixturePath(archive.name))).toString()
   const [recordedMs, entries] = JSON.parse(text) as [number, Entry[]]
   for (const [name, mode, content] of entries) {
     if (content === null) fs.mkdirSync(w.path(name))

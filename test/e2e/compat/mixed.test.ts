@@ -3,11 +3,11 @@ import { join } from 'node:path'
 import test from 'brittle'
 import { runningPid } from '../../../lib/host/launcher/pid-files.ts'
 import { addressesInInvite } from '../../../lib/replica/invite-addresses.ts'
-import { current, released, releaseLacksJail } from './builds.ts'
+import { current, release253e776, released, releaseLacksJail, releases } from './builds.ts'
 import { at, LOOPBACK, Workspace } from './workspace.ts'
 
 test('an old node joins with an invite that carries addresses', async (t) => {
-  const old = await released()
+  const old = await released(release253e776)
   const w = new Workspace()
   t.teardown(() => w.close())
   await w.publish(current, `init --name a --solo --memory 64MiB ${LOOPBACK} --port 4000 +key`)
@@ -20,57 +20,63 @@ test('an old node joins with an invite that carries addresses', async (t) => {
   await t.execution(w.node(old, 'verify @a.invite'))
 })
 
-test(
-  'an old node and a new daemon under an old launcher complete a rollout',
-  { timeout: 540_000, skip: releaseLacksJail },
-  async (t) => {
-    const old = await released()
-    const w = new Workspace()
-    t.teardown(() => w.close())
-    for (const name of ['dist', 'package.json']) {
-      cpSync(join(old.root, name), w.path(`package/${name}`), { recursive: true })
-    }
-    symlinkSync(join(current.root, 'node_modules'), w.path('package/node_modules'))
-    await w.init(old)
-    await w.release(old, 1)
-    const homes = ['old', 'new']
-    for (const [slot, home] of homes.entries()) {
-      await w.node(old, `join @fleet.invite --slot ${slot} --home @${home}`)
-      w.setPolicy(home, 'off')
-      await w.node(old, `import @r1.bundle --home @${home}`)
-    }
-    await w.start(w.path('package'), 'new', ['--peers', await w.start(old.root, 'old')])
-    for (const home of homes) {
-      await w.settled(home, { 'running.label': '1.0.0' })
-      await w.app(home, '/1', home)
-    }
-
-    // Upgrade the package in place. The running launcher starts its next daemon from the new files.
-    const pidOf = (name: string): number | null => runningPid(w.path('new/run/pids'), name)
-    const [app, daemon] = [pidOf('a'), pidOf('daemon')]
-    if (app === null || daemon === null) throw new Error('the pid files are unreadable')
-    rmSync(w.path('package/dist'), { recursive: true })
-    symlinkSync(join(current.root, 'dist'), w.path('package/dist'))
-    process.kill(daemon, 'SIGKILL')
-    await w.until('the new daemon is ready', () => w.events('new', 'ready').length === 2)
-    await w.settled('new', { peers: 1 })
-    t.is(pidOf('a'), app, 'the new daemon adopts the running app')
-
-    // Each node gets one release only from the other.
-    // With `hold`, the old launcher starts the new proxy.
-    const handover = { class: 'exclusive', proxy: 'hold', warm: 0.5, observe: 0.5, linger: 0.2 }
-    for (const [n, publisher, entry] of [
-      [2, current, 'new'],
-      [3, old, 'old']
-    ] as const) {
-      await w.release(publisher, n, { handover, shadow: { policy: 'off' } })
-      await w.node(old, `import @r${n}.bundle --home @${entry}`)
-      for (const home of homes) {
-        await w.settled(home, { 'running.label': `${n}.0.0` })
-        await w.completed(home)
-        t.is(await w.app(home, '/1'), home, `the ${home} node runs ${n}.0.0 with its data`)
+for (const release of releases) {
+  test(
+    `a node of ${release.name} and a new daemon under its launcher complete a rollout`,
+    { timeout: 540_000, skip: releaseLacksJail && release === release253e776 },
+    async (t) => {
+      const old = await released(release)
+      const w = new Workspace()
+      t.teardown(() => w.close())
+      for (const name of ['dist', 'package.json']) {
+        cpSync(join(old.root, name), w.path(`package/${name}`), { recursive: true })
       }
+      symlinkSync(join(current.root, 'node_modules'), w.path('package/node_modules'))
+      await w.init(old)
+      await w.release(old, 1)
+      const homes = ['old', 'new']
+      for (const [slot, home] of homes.entries()) {
+        await w.node(old, `join @fleet.invite --slot ${slot} --home @${home}`)
+        w.setPolicy(home, 'off')
+        await w.node(old, `import @r1.bundle --home @${home}`)
+      }
+      await w.start(w.path('package'), 'new', ['--peers', await w.start(old.root, 'old')])
+      for (const home of homes) {
+        await w.settled(home, { 'running.label': '1.0.0' })
+        await w.app(home, '/1', home)
+      }
+
+      // Upgrade the package in place. The running launcher starts its next daemon from the new files.
+      const pidOf = (name: string): number | null => runningPid(w.path('new/run/pids'), name)
+      const [app, daemon] = [pidOf('a'), pidOf('daemon')]
+      if (app === null || daemon === null) throw new Error('the pid files are unreadable')
+      rmSync(w.path('package/dist'), { recursive: true })
+      symlinkSync(join(current.root, 'dist'), w.path('package/dist'))
+      process.kill(daemon, 'SIGKILL')
+      await w.until('the new daemon is ready', () => w.events('new', 'ready').length === 2)
+      await w.settled('new', { peers: 1 })
+      t.is(pidOf('a'), app, 'the new daemon adopts the running app')
+
+      // Each node gets one release only from the other.
+      // With `hold`, the old launcher starts the new proxy.
+      const handover = { class: 'exclusive', proxy: 'hold', warm: 0.5, observe: 0.5, linger: 0.2 }
+      for (const [n, publisher, entry] of [
+        [2, current, 'new'],
+        [3, old, 'old']
+      ] as const) {
+        await w.release(publisher, n, { handover, shadow: { policy: 'off' } })
+        await w.node(old, `import @r${n}.bundle --home @${entry}`)
+        for (const home of homes) {
+          await w.settled(home, { 'running.label': `${n}.0.0` })
+          await w.completed(home)
+          t.is(await w.app(home, '/1'), home, `the ${home} node runs ${n}.0.0 with its data`)
+        }
+      }
+      t.is(
+        at(await w.node(old, 'status --home @new'), '0.data.running.label'),
+        '3.0.0',
+        'old client'
+      )
     }
-    t.is(at(await w.node(old, 'status --home @new'), '0.data.running.label'), '3.0.0', 'old client')
-  }
-)
+  )
+}

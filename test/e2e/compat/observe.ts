@@ -4,14 +4,14 @@ import { at, jsonLines, type Workspace } from './workspace.ts'
 /** Database internals, the app's own files, and files that exist only while a node runs. */
 const IGNORED = /\/db\/|\/(?:versions|state)\/[^/]+\/|\/run\/(?!app\.json|launch\.json)/
 
-/** Records file names, the fields of JSON files, journal lines, notes and log events. */
-export function observeFiles(w: Workspace): void {
+/** Records the names of the `included` files, their JSON fields, and the journal and log of `node`. */
+export function observeStoredFiles(w: Workspace, included: RegExp): void {
   for (const name of w.list()) {
-    const isStored = /^(?:node|library|publisher)\/|\.pack$/.test(name) && !IGNORED.test(name)
+    const isStored = included.test(name) && !IGNORED.test(name)
     if (!isStored || !lstatSync(w.path(name)).isFile()) continue
     const pattern = name.replace(/[a-z0-9]{16,}|\d+/g, '*')
     w.seen.addNames('files', [pattern])
-    if (name === 'node/journal' || /\/(?:packs|laid)\//.test(name)) continue
+    if (name.endsWith('/journal') || /\/(?:packs|laid)\//.test(name)) continue
     const content = w.read(name)
     if (!/^(?:\w+ )?\{"/.test(content)) continue
     for (const line of jsonLines(`${content}\n`)) w.seen.add(`file ${pattern}`, line)

@@ -1,14 +1,19 @@
 import { writeFileSync } from 'node:fs'
-import { released } from './builds.ts'
+import { released, releases, type Build } from './builds.ts'
 import { fixturePath, type Contract } from '../../support/compat/contract.ts'
-import { readHomes, restoreHomes, saveHomes } from './homes.ts'
+import { readHomes, restoreHomes, saveHomes, scenarioArchive, type Archive } from './homes.ts'
 import { runScenario } from './scenario.ts'
-import { emittedNames, exportsOf } from './surface.ts'
+import { featureArchive, readFeatures, runFeatures } from './features.ts'
+import { commandsOf, emittedNames, exportsOf } from './surface.ts'
 import { Workspace } from './workspace.ts'
 
-// Records fixtures/compat from the released build: `node dist/test/e2e/compat/record.js`.
+// Records fixtures/compat from a released build: `node dist/test/e2e/compat/record.js NAME PART...`.
 
-const build = await released()
+const [releaseName, ...parts] = process.argv.slice(2)
+const release = releases.find(({ name }) => name === releaseName)
+if (release === undefined)
+  throw new Error(`name one of: ${releases.map(({ name }) => name).join()}`)
+const build = await released(release)
 
 /** Output that a correct build may or may not produce, depending on timing or on the machine. */
 const UNSTABLE: readonly RegExp[] = [
@@ -20,7 +25,10 @@ const UNSTABLE: readonly RegExp[] = [
   /^(?:link status|note rollout|log rollout|file library|ota-publish watch).*(?:phase|state|verdict)=/,
   /(?:^| |\.)(?:rollout\.phase|first|phoneHome)=|=announced$|onShort=postpone/,
   /run\.env\.(?!OTA_|PORT)|machine\.(?:limits\.\w+\.\w+|\w+)[:=]/,
-  /runs\.\*\.\w+Ms:|runs\.\*\.(?:front\.|late\[)/
+  /runs\.\*\.\w+Ms:|runs\.\*\.(?:front\.|late\[)/,
+  /nodes\[\]\.(?:name=|state=|channel=site)/,
+  /^file updates\/(?:status\.json|network\/memory\.json): .*=/,
+  /way=|route=|what=warm-over/
 ]
 
 function isStable(text: string): boolean {
@@ -62,14 +70,37 @@ async function record(name: string, observe: (w: Workspace) => Promise<Contract>
   save(name, Object.fromEntries(common))
 }
 
-save('exports.json', await exportsOf(build))
-save('emitted.json', emittedNames(build, '\\b(?:log|tell|result|gauge)'))
-await record('scenario.json', async (w) => {
-  await runScenario(w, build)
-  saveHomes(w)
-  return w.seen.contract()
-})
-await record('homes.json', async (w) => {
-  restoreHomes(w)
-  return await readHomes(w, build)
-})
+const { fixtures } = release
+const recordings: Readonly<Record<string, () => void | Promise<void>>> = {
+  exports: async () => save(`${fixtures}exports.json`, await exportsOf(build)),
+  commands: () => save(`${fixtures}commands.json`, commandsOf(build)),
+  emitted: () =>
+    save(`${fixtures}emitted.json`, emittedNames(build, '\\b(?:log|tell|result|gauge)')),
+  scenario: () =>
+    recordRun({ run: runScenario, read: readHomes }, 'scenario', scenarioArchive(release)),
+  features: () => recordRun({ run: runFeatures, read: readFeatures }, 'features', featureArchive)
+}
+
+interface Steps {
+  readonly run: (w: Workspace, build: Build) => Promise<void>
+  readonly read: (w: Workspace, build: Build) => Promise<Contract>
+}
+
+/** Records what a run prints, the homes that it leaves, and the values read from them. */
+async function recordRun({ run, read }: Steps, name: string, archive: Archive): Promise<void> {
+  await record(`${fixtures}${name}.json`, async (w) => {
+    await run(w, build)
+    saveHomes(w, archive)
+    return w.seen.contract()
+  })
+  await record(archive.name.replace(/\.br$/, ''), async (w) => {
+    restoreHomes(w, archive)
+    return await read(w, build)
+  })
+}
+
+for (const part of parts) {
+  const recording = recordings[part]
+  if (recording === undefined) throw new Error(`unknown part "${part}"`)
+  await recording()
+}

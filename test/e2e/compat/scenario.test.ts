@@ -1,34 +1,32 @@
-import test from 'brittle'
-import { current, released, releaseLacksJail } from './builds.ts'
+import test, { type TestContext } from 'brittle'
+import {
+  type Build,
+  release253e776,
+  current,
+  released,
+  releaseLacksJail,
+  releases
+} from './builds.ts'
 import { assertContract } from '../../support/compat/contract.ts'
 import { readHomes } from './homes.ts'
 import { runScenario } from './scenario.ts'
 import { at, Workspace } from './workspace.ts'
 
 test(
-  'output and files keep their format, and the release opens them',
+  'output and files keep their format, and both releases open them',
   { timeout: 540_000, skip: releaseLacksJail },
   async (t) => {
     const w = new Workspace()
     t.teardown(() => w.close())
     await runScenario(w, current)
-    assertContract(t, 'scenario.json', w.seen.contract())
+    for (const { fixtures } of releases)
+      assertContract(t, `${fixtures}scenario.json`, w.seen.contract())
 
-    const old = await released()
-    const stored = await readHomes(w, old)
-    t.ok(
-      ['[]=first', '[]=second'].every((entry) => stored['app state']?.includes(entry)),
-      'app state'
-    )
-    t.ok(
-      stored['labels']?.some((entry) => entry.endsWith('rack=seven')),
-      'labels'
-    )
-    const status = at(await w.node(current, 'status', [17]), '0.data')
-    const running = String(at(status, 'running.release'))
-    t.ok(stored['note words']?.includes(`pinned=${running}`), 'pin')
-    t.ok(stored['library']?.includes(`runs=${running}`), 'release that the library runs')
-    t.is(at(status, 'quarantine.0.why'), 'own', 'quarantine')
+    for (const release of releases.toReversed()) {
+      await w.stop('node')
+      await assertOpens(t, w, await released(release))
+    }
+    const old = await released(release253e776)
     await w.release(old, 5)
     await w.node(old, 'import @r5.bundle')
     await w.node(old, 'rollback')
@@ -36,3 +34,20 @@ test(
     t.is(await w.app('node', '/2'), 'second', 'the old daemon rolls back with the data')
   }
 )
+
+async function assertOpens(t: TestContext, w: Workspace, old: Build): Promise<void> {
+  const stored = await readHomes(w, old)
+  t.ok(
+    ['[]=first', '[]=second'].every((entry) => stored['app state']?.includes(entry)),
+    'app state'
+  )
+  t.ok(
+    stored['labels']?.some((entry) => entry.endsWith('rack=seven')),
+    'labels'
+  )
+  const status = at(await w.node(current, 'status', [17]), '0.data')
+  const running = String(at(status, 'running.release'))
+  t.ok(stored['note words']?.includes(`pinned=${running}`), 'pin')
+  t.ok(stored['library']?.includes(`runs=${running}`), 'release that the library runs')
+  t.is(at(status, 'quarantine.0.why'), 'own', 'quarantine')
+}

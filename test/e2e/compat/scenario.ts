@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs'
 import type { Subscription } from '../../../lib/index.ts'
 import type { Build } from './builds.ts'
-import { observeFiles, observeTraffic } from './observe.ts'
+import { observeStoredFiles, observeTraffic } from './observe.ts'
 import { methodsOf } from './surface.ts'
 import { at, LOOPBACK, type Workspace } from './workspace.ts'
 
@@ -35,7 +35,7 @@ export async function runScenario(w: Workspace, build: Build): Promise<void> {
   await queryNode(w, build)
   await w.stop('node')
   await queryPublisher(w, build)
-  observeFiles(w)
+  observeStoredFiles(w, /^(?:node|library|publisher)\/|\.pack$/)
   observeTraffic(w)
 }
 

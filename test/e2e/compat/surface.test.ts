@@ -1,20 +1,26 @@
 import test from 'brittle'
-import { current } from './builds.ts'
+import { current, releases } from './builds.ts'
 import {
   assertContract,
   missing,
   Observations,
   type Contract
 } from '../../support/compat/contract.ts'
-import { emittedNames, exportsOf } from './surface.ts'
+import { commandsOf, emittedNames, exportsOf } from './surface.ts'
 
-test('released exports, methods and exit codes still exist', async (t) => {
-  assertContract(t, 'exports.json', await exportsOf(current))
-})
+for (const { name, fixtures } of releases) {
+  test(`exports, methods and exit codes of ${name} still exist`, async (t) => {
+    assertContract(t, `${fixtures}exports.json`, await exportsOf(current))
+  })
 
-test('released log events, JSON tags and metrics keep their names and fields', (t) => {
-  assertContract(t, 'emitted.json', emittedNames(current))
-})
+  test(`commands and flags of ${name} still exist`, (t) => {
+    assertContract(t, `${fixtures}commands.json`, commandsOf(current))
+  })
+
+  test(`log events, JSON tags and metrics of ${name} keep their names and fields`, (t) => {
+    assertContract(t, `${fixtures}emitted.json`, emittedNames(current))
+  })
+}
 
 function contractOf(value: object, subject = 'event'): Contract {
   const seen = new Observations()

@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Build } from './builds.ts'
 import { Observations, type Contract } from '../../support/compat/contract.ts'
@@ -10,10 +10,11 @@ export function methodsOf(value: unknown): string[] {
   return [...own, ...methodsOf(Object.getPrototypeOf(value))]
 }
 
-/** Exported values, their methods, and exported type names of both entry points. */
+/** Exported values, their methods, and exported type names of every entry point. */
 export async function exportsOf({ root, library }: Build): Promise<Contract> {
   const seen = new Observations()
-  for (const entry of ['index', 'app/index']) {
+  for (const entry of ['index', 'app/index', 'updater/index', 'publish/api/index']) {
+    if (!existsSync(join(root, 'lib', `${entry}.ts`))) continue
     const module = (await import(join(root, 'dist', 'lib', `${entry}.js`))) as object
     for (const [name, value] of Object.entries(module) as [string, unknown][]) {
       const members = methodsOf(typeof value === 'function' ? value.prototype : value)
@@ -27,6 +28,27 @@ export async function exportsOf({ root, library }: Build): Promise<Contract> {
     }
   }
   seen.add('exit codes', library.EXIT, 'values')
+  return seen.contract()
+}
+
+/** Each command's flags with their types and short forms, its argument counts, and the aliases. */
+export function commandsOf({ programs }: Build): Contract {
+  const seen = new Observations()
+  for (const program of [programs.node(), programs.publish()]) {
+    seen.addNames(
+      program.name,
+      Object.keys(program.aliases ?? {}).map((alias) => `alias ${alias}`)
+    )
+    for (const { name, flags = {}, args = { min: 0, max: 0 } } of program.commands) {
+      const forms = Object.entries(flags).flatMap(([flag, { type, short }]) => [
+        `--${flag} ${type === 'switch' ? 'alone' : 'with value'}`,
+        ...(type === 'list' ? [`--${flag} repeated`] : []),
+        ...(short === undefined ? [] : [`-${short} for --${flag}`])
+      ])
+      const counts = [0, 1, 2, 3].filter((count) => count >= args.min && count <= args.max)
+      seen.addNames(`${program.name} ${name}`, [...forms, ...counts.map((n) => `${n} arguments`)])
+    }
+  }
   return seen.contract()
 }
 

@@ -12,6 +12,8 @@ import { Observations } from '../../support/compat/contract.ts'
 import { preloadUrl } from './preload.ts'
 import { removeTree } from '../../support/remove-tree.ts'
 
+const preloads = [preloadUrl, new URL('./fast-forward.js', import.meta.url).href]
+
 export const LOOPBACK = '--bootstrap none --host 127.0.0.1'
 
 /** The value at a dotted path. Tests name JSON fields in strings, which a rename does not touch. */
@@ -23,6 +25,14 @@ export function at(value: unknown, path: string): unknown {
 export function jsonLines(content: string): unknown[] {
   const lines = content.matchAll(/^(?:\w+ )?(\{".*\})(?:\s\w+)?\n/gm)
   return [...lines].map(([, json = '']) => JSON.parse(json) as unknown)
+}
+
+interface RunOptions {
+  readonly flags: string
+  readonly exits: readonly number[]
+  readonly signal?: AbortSignal
+  /** Receives all output so far. */
+  readonly onOutput?: (output: string) => void
 }
 
 /** A temporary folder of homes, and the commands and processes that work on them. */
@@ -70,25 +80,47 @@ export class Workspace {
     return await this.#run(build, 'node', command, { flags, exits })
   }
 
+  /** Runs an `ota-publish` command that serves until it is interrupted, while `use` runs. */
+  async whileServing(
+    build: Build,
+    command: string,
+    use: (output: () => string) => Promise<void>
+  ): Promise<void> {
+    const stop = new AbortController()
+    let output = ''
+    const serving = this.#run(build, 'publish', command, {
+      flags: ' --home @publisher',
+      exits: [130],
+      signal: stop.signal,
+      onOutput: (all) => (output = all)
+    })
+    await Promise.all([serving, use(() => output).finally(() => stop.abort('SIGINT'))])
+  }
+
   async #run(
     build: Build,
     program: 'node' | 'publish',
     command: string,
-    { flags, exits }: { flags: string; exits: number[] }
+    { flags, exits, signal, onOutput }: RunOptions
   ): Promise<unknown[]> {
     const argv = `${command}${flags} --json`.split(' ').flatMap((arg) => {
-      if (arg !== '+key') return [arg.replace('@', `${this.root}/`)]
+      if (arg !== '+key') return [arg.replace(/^@/, `${this.root}/`)]
       return ['--passphrase-fd', String(fs.openSync(this.path('passphrase'), 'r'))]
     })
     let output = ''
     let errors = ''
-    const exit = await build[program]({
+    const exit = await build.run(build.programs[program](), {
       argv,
       env: this.#env(),
       stdin: Readable.from([]),
-      stdout: { write: (part: string) => (output += part) },
+      stdout: {
+        write(part: string) {
+          output += part
+          onOutput?.(output)
+        }
+      },
       stderr: { write: (part: string) => (errors += part) },
-      signal: new AbortController().signal
+      signal: signal ?? new AbortController().signal
     })
     if (!exits.includes(exit)) throw new Error(`${command}: exit ${exit}\n${errors}${output}`)
     const lines = jsonLines(output)
@@ -108,7 +140,7 @@ export class Workspace {
     const log = fs.openSync(this.path(`${home}.log`), 'w')
     const script = join(root, 'dist', 'bin', 'ota-node.js')
     const args = [script, 'run', '--home', this.path(home), ...LOOPBACK.split(' '), ...flags]
-    const env = { ...this.#env(), NODE_OPTIONS: `--import=${preloadUrl}` }
+    const env = { ...this.#env(), NODE_OPTIONS: preloads.map((url) => `--import=${url}`).join(' ') }
     this.#launchers.set(home, spawn(process.execPath, args, { env, stdio: ['ignore', log, log] }))
     fs.closeSync(log)
     await this.until(`${home} is ready`, () => this.events(home, 'ready').length > 0)
@@ -160,8 +192,12 @@ export class Workspace {
     fs.appendFileSync(this.path(`${home}/ota-node.toml`), policy)
   }
 
-  async until(what: string, condition: () => boolean | Promise<boolean>): Promise<void> {
-    const deadline = performance.now() + 90_000
+  async until(
+    what: string,
+    condition: () => boolean | Promise<boolean>,
+    { limitMs = 90_000, everyMs = 200 } = {}
+  ): Promise<void> {
+    const deadline = performance.now() + limitMs
     while (!(await condition())) {
       const hasExited = [...this.#launchers.values()].some((child) => child.exitCode !== null)
       if (hasExited || performance.now() > deadline) {
@@ -170,15 +206,18 @@ export class Workspace {
         )
         throw new Error(`gave up waiting until ${what}\n${logs.join('\n')}`)
       }
-      await sleep(200)
+      await sleep(everyMs)
     }
   }
 
   /** Creates a network with one signer and the invite `fleet.invite`. */
-  async init(build: Build): Promise<void> {
+  async init(build: Build, slots = 2): Promise<void> {
     await this.publish(build, 'keys new --label signer --memory 64MiB -o @signer.card +key')
     await this.publish(build, 'init --name compat --solo --key signer +key')
-    await this.publish(build, 'invite --slots 2 --vote --label site=test -o @fleet.invite +key')
+    await this.publish(
+      build,
+      `invite --slots ${slots} --vote --label site=test -o @fleet.invite +key`
+    )
   }
 
   /** Signs and commits the request `name.req`. */
@@ -212,6 +251,7 @@ export class Workspace {
     process.off('exit', this.#terminate)
     delete process.env['COMPAT_TRAFFIC']
     delete process.env['COMPAT_CLOCK_OFFSET']
+    delete process.env['COMPAT_SKIPPED']
     // Installed releases are read-only.
     for (const entry of fs.readdirSync(this.root, { recursive: true, withFileTypes: true })) {
       if (entry.isDirectory()) fs.chmodSync(join(entry.parentPath, entry.name), 0o700)
