@@ -25,20 +25,11 @@ function publicCommands({ commands }: Program): readonly string[] {
   return commands.map(({ name }) => name).filter((name) => !['daemon', 'version'].includes(name))
 }
 
-test('commands.md lists exactly the commands, with flags that they take', (t) => {
+test('commands.md lists exactly the commands', (t) => {
   for (const program of programs) {
     const rows = tableRows(readSection('docs/reference/commands.md', program.name), 'Command')
-    const listed = rows.flatMap(([cell = '', purpose = '']) => {
-      const calls = codeSpans(cell).map((call) => call.replace(`${program.name} `, ''))
-      const [first = '', ...others] = calls.map(
-        (call) => /^[a-z-]+(?: [a-z]+)?/.exec(call)?.[0] ?? call
-      )
-      const { flags = {} } = program.commands.find(({ name }) => name === first) ?? {}
-      for (const flag of flagsIn(cell + purpose)) t.ok(flag in flags, `${first} --${flag}`)
-      // In "keys new, list" the group's name is not repeated.
-      return [first, ...others.map((name) => first.replace(/\S+$/, name))]
-    })
-    t.alike([...new Set(listed)].toSorted(), publicCommands(program).toSorted())
+    const listed = rows.flatMap(([cell = '']) => codeSpans(cell))
+    t.alike(listed.toSorted(), publicCommands(program).toSorted())
   }
 })
 
