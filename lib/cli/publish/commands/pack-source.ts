@@ -21,6 +21,9 @@ import { readNetworkOptions } from '../network-options.ts'
 import { recipeData, recipeLines, sourceData } from '../review/source.ts'
 import { thisPlatform } from '../../../publish/platform.ts'
 import { applyExclusions } from '../../../artifact/exclude.ts'
+import type { Manifest } from '../../../artifact/manifest.ts'
+import { needsUpswell } from '../../../base/package-version.ts'
+import { findNormalisedPath } from '../../../builder/older-builders.ts'
 import { findSecrets } from '../../../publish/secrets.ts'
 import { noteExcluded, warnOfSecrets } from '../output/secret-warnings.ts'
 
@@ -45,6 +48,7 @@ export async function packFromSource(context: CommandContext): Promise<CommandRe
     })
     const { tree, manifest } = opened.checkout
     const secrets = await findSecrets(publisher.disk, tree, manifest)
+    await warnOfOlderBuilders(context, publisher, tree, manifest)
     if (!context.dryRun) await cacheSource(publisher, source, { bundle, tree })
     const built =
       into === null
@@ -189,7 +193,7 @@ async function buildInto(
   const bundle = `${work}/bundle`
   const first = { disk: publisher.disk, jail, folder: `${work}/first`, signal }
   context.out.progress('building', source.commit)
-  const pack = await packOnce(publisher, first, { bundle, source, platform })
+  const pack = await packOnce(context, publisher, first, { bundle, source, platform })
   const { treeDigest, entries, bytes, core } = pack
   const artifact: Artifact = {
     component: '',
@@ -208,16 +212,32 @@ async function buildInto(
 }
 
 async function packOnce(
-  { disk }: PublisherContext,
+  context: CommandContext,
+  publisher: PublisherContext,
   workspace: BuildWorkspace,
   input: { readonly bundle: string; readonly source: Source; readonly platform: string }
 ): Promise<Pack> {
   try {
     const opened = await openSource(workspace, input.bundle, input.source)
-    return await packBuilt(disk, await buildSource(workspace, opened), input.platform)
+    const folder = await buildSource(workspace, opened)
+    const pack = await packBuilt(publisher.disk, folder, input.platform)
+    await warnOfOlderBuilders(context, publisher, folder, pack.manifest)
+    return pack
   } finally {
     await removeWorkspace(workspace)
   }
+}
+
+async function warnOfOlderBuilders(
+  { out }: CommandContext,
+  { disk }: PublisherContext,
+  folder: string,
+  manifest: Manifest
+): Promise<void> {
+  const path = await findNormalisedPath(disk, folder, manifest)
+  if (path === null) return
+  const needs = needsUpswell(`because of ${escapeText(path)}, building this source`, '0.4.0')
+  out.warn(`${needs}: an older node that gets another tree keeps its current release`)
 }
 
 function readBundleSource({ flags, args }: CommandContext): GitBundleSource {

@@ -147,8 +147,8 @@ fast if the current release used a fast one. To undo a state migration, use "abo
   {
     name: 'pack',
     synopsis: ['TREE', '(--git REPO | --source DIR)'],
-    description: `Prepares TREE for release. TREE is a folder, an archive (.tar, .tgz, ...), or an
-executable with an ota.json next to it. Validates it, prints its tree digest and core key, creates
+    description: `Prepares TREE for release. TREE is a folder, a zip or tar archive, or one
+program with an ota.json next to it. Validates it, prints its tree digest and core key, creates
 patches from earlier releases and a solid stream, and reports download sizes. Leave the folder
 unchanged until the release is committed, and commit from this home. Warns about possible secrets,
 and about files that inflate downloads: ARCHIVE_INSIDE, INCOMPRESSIBLE, NOT_DELTA_ABLE.

@@ -13,7 +13,7 @@ import { InProcessSigners, useFastKeyDerivation } from '../../../support/cli/in-
 useFastKeyDerivation()
 
 const slow = { timeout: 180_000 }
-const data = { ota: 1, name: 'demo' }
+const data = { ota: 1, name: 'app' }
 const release = (folder: string) => ['release', `file:${folder}`, '--alone', '--no-patches', '-y']
 
 async function solo(t: TestContext): Promise<InProcessSigners> {
