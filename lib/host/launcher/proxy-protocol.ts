@@ -20,8 +20,8 @@ export function proxyHeader(
 ): Buffer | null {
   if (source.address === undefined || source.port === undefined) return null
   if (destination.address === undefined || destination.port === undefined) return null
-  const from = normalize(source.address)
-  const to = normalize(destination.address)
+  const from = plainAddress(source.address)
+  const to = plainAddress(destination.address)
   if (version === 'v1') {
     const family = isIPv4(from) ? 'TCP4' : 'TCP6'
     return Buffer.from(`PROXY ${family} ${from} ${to} ${source.port} ${destination.port}\r\n`)
@@ -35,7 +35,7 @@ export function proxyHeader(
 }
 
 /** Removes a zone, and the prefix that a dual-stack socket puts before an IPv4 address. */
-function normalize(address: string): string {
+export function plainAddress(address: string): string {
   return address.replace(/%.*$/, '').replace(/^::ffff:(?=\d+\.)/, '')
 }
 

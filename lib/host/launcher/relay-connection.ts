@@ -1,9 +1,10 @@
-import { connect, type Socket } from 'node:net'
+import type { Socket } from 'node:net'
 import type { ProxyProtocol } from '../../records/ota-json/types.ts'
 import { ConnectionObserver } from './measure/connection-observer.ts'
+import type { Activity } from './measure/protocol-observer.ts'
 import type { RequestMeter } from './measure/request-meter.ts'
 import { proxyHeader } from './proxy-protocol.ts'
-import { sharedReads, writeNow } from './socket-io.ts'
+import { AppSocket, writeNow } from './socket-io.ts'
 import { flushSoon } from './write-batch.ts'
 
 /** A process that receives relayed connections. */
@@ -67,6 +68,7 @@ export class RelayConnection {
   #requests = 0
   #isConnecting = false
   #isClosing = false
+  #isLost = false
   #isForwarding = false
   #finished = false
 
@@ -92,13 +94,21 @@ export class RelayConnection {
 
   /**
    * True after `quietMs` without traffic or an open request. An unused connection gets longer,
-   * unless another process can take it.
+   * unless another process can take it. Event streams, and TLS connections whose silence may be a
+   * pause in a response, count as idle only if `isUrgent`.
    */
-  isIdle(quietMs: number): boolean {
+  isIdle(quietMs: number, isUrgent: boolean): boolean {
     const idleMs = performance.now() - this.#lastMs
     if (this.#isUnused) return this.#canMove || idleMs >= Math.max(firstMs, quietMs)
+    const activity = this.#activity
+    if (activity === 'request' || (activity !== 'idle' && !isUrgent)) return false
     // A response that waits for a slow client is still in progress.
-    return !this.#requestOpen && !this.#client.writableNeedDrain && idleMs >= quietMs
+    return !this.#client.writableNeedDrain && idleMs >= quietMs
+  }
+
+  /** In an unknown protocol, a request lasts until the app sends anything. */
+  get #activity(): Activity {
+    return this.#observer?.activity ?? (this.#requestOpen ? 'request' : 'idle')
   }
 
   /** No byte has passed in either direction. */
@@ -126,8 +136,10 @@ export class RelayConnection {
       return
     }
     const isRecent = performance.now() - this.#lastMs < flowingMs && this.#bytesDown > 0
-    const flowing = isRecent || this.#client.writableNeedDrain
-    if (this.#target !== null && (this.#requestOpen || flowing)) this.#target.counts.lost++
+    const mayFlow = isRecent && this.#observer?.activity !== 'idle'
+    const activity = this.#activity
+    const isOpen = activity === 'request' || activity === 'stream'
+    if (isOpen || mayFlow || this.#client.writableNeedDrain) this.#countLost()
     this.#observer?.stop()
     this.#requestOpen = false
     this.#client.end()
@@ -170,8 +182,8 @@ export class RelayConnection {
       return
     }
     const { host, port, proxyProtocol } = address
-    const onread = sharedReads((bytes) => this.#forwardApp(upstream, bytes))
-    const upstream: Socket = connect({ host, port, allowHalfOpen: true, noDelay: true, onread })
+    const upstream: Socket = new AppSocket((bytes) => this.#forwardApp(upstream, bytes), true)
+    upstream.connect({ host, port })
     this.#upstream = upstream
     this.#isConnecting = true
     this.#lastMs = performance.now()
@@ -213,7 +225,7 @@ export class RelayConnection {
     this.#lastMs = performance.now()
     upstream.on('end', () => {
       this.flush()
-      observer.appEnded(performance.now())
+      this.#onAppClosed(observer.appEnded(performance.now()))
       // A close before any byte can still be retried.
       if (this.#bytesUp + this.#bytesDown > 0) this.#client.end()
       else upstream.destroy()
@@ -236,12 +248,14 @@ export class RelayConnection {
     this.#client.on('data', (bytes) => {
       if (this.#finished) return
       const upstream = this.#upstream
-      const isNewRequest = !this.#requestOpen
+      const activity = this.#activity
+      const isNewRequest = activity === 'idle' || activity === 'answered'
       if (isNewRequest) this.#requests++
       this.#bytesUp += bytes.byteLength
       this.#lastMs = performance.now()
       this.#requestOpen = true
       if (isNewRequest && this.#isClosing) {
+        this.#countLost()
         this.cut()
         return
       }
@@ -255,10 +269,21 @@ export class RelayConnection {
     })
   }
 
+  /** `isLost` is null if the protocol does not show it. */
+  #onAppClosed(isLost: boolean | null): void {
+    if (isLost ?? this.#requestOpen) this.#countLost()
+    if (isLost === false) this.#requestOpen = false
+  }
+
+  #countLost(): void {
+    if (this.#target !== null && !this.#isLost) this.#target.counts.lost++
+    this.#isLost = true
+  }
+
   #failed(upstream: Socket): void {
     if (this.#finished || this.#upstream !== upstream) return
     this.flush()
-    this.#observer?.appFailed(performance.now())
+    this.#onAppClosed(this.#observer?.appFailed(performance.now()) ?? null)
     this.#target?.links.delete(this)
     const target = this.#isConnecting ? null : this.#target
     this.#target = null
@@ -269,7 +294,6 @@ export class RelayConnection {
       this.#retry()
       return
     }
-    if (this.#requestOpen && target !== null) target.counts.lost++
     if (this.#requestOpen) this.#client.resetAndDestroy()
     else this.#client.end()
     this.#finish()

@@ -57,7 +57,7 @@ export class Relay {
         findMs,
         refused,
         stalled
-      }).isIdle(0)
+      }).isIdle(0, false)
     })
     await new Promise<void>((resolve, reject) => {
       server.once('error', reject)
@@ -101,10 +101,11 @@ export class Relay {
       const overdueMs = (stalledMs ?? 0) - busyCloseMs
       // Near the deadline, prefer a short gap between requests to a cut inside one.
       const quietMs = leftMs > lingerMs ? lingerMs : lingerMs / 10
+      const isUrgent = overdueMs >= 0 || leftMs <= lingerMs
       for (const link of target.links) {
         const isBusy = link.requests - (requestsBefore.get(link) ?? 0) >= busyRequests
-        const isInGap = isBusy && overdueMs >= 0 && link.isIdle(busyGapMs)
-        if (leftMs <= 0 || isInGap || link.isIdle(quietMs)) link.cut()
+        const isInGap = isBusy && overdueMs >= 0 && link.isIdle(busyGapMs, true)
+        if (leftMs <= 0 || isInGap || link.isIdle(quietMs, isUrgent)) link.cut()
         else if (isBusy && overdueMs >= gapSearchMs) link.cutAtNextRequest()
       }
       await sleep(overdueMs >= 0 ? 10 : Math.max(5, Math.min(100, lingerMs / 4)))

@@ -1,7 +1,17 @@
-import { maxHeaderSize } from 'node:http'
-import { connect, type Socket } from 'node:net'
-import { MessageParser, type Head, type MessageHandler } from '../http/message-parser.ts'
-import { sharedReads } from '../socket-io.ts'
+import type { Socket } from 'node:net'
+import {
+  maxHeadBytes,
+  MessageParser,
+  type Head,
+  type MessageHandler
+} from '../http/message-parser.ts'
+import { AppSocket } from '../socket-io.ts'
+
+/**
+ * `stale`: a reused connection closed before any answer, so the app may have closed it as idle.
+ * `too-large`: the head exceeds the proxy's limit.
+ */
+export type GoneCause = 'stale' | 'too-large' | 'app'
 
 /** The exchange that uses a connection to the app. */
 export interface AppListener {
@@ -13,24 +23,26 @@ export interface AppListener {
   /** Everything from one read has been delivered. */
   onAppRead(): void
   /** The connection ended, or its bytes are not valid HTTP. */
-  onAppGone(): void
+  onAppGone(cause: GoneCause): void
 }
 
-const parserOptions = { headBytesMax: maxHeaderSize, isLenient: false }
+const parserOptions = { headBytesMax: maxHeadBytes, isLenient: false }
 
 /** A connection to the app that carries one request at a time. */
 export class AppConnection implements MessageHandler {
   readonly socket: Socket
   isConnected = false
   idleSinceMs = 0
+  /** Whether it has been in the pool, and nothing has arrived since. */
+  #mayBeStale = false
   readonly #parser: MessageParser
   #listener: AppListener | null = null
   #state: 'idle' | 'waiting' | 'body' | 'tunnel' | 'closed' = 'idle'
 
   constructor(port: number) {
     this.#parser = new MessageParser('RESPONSE', this, parserOptions)
-    const onread = sharedReads((bytes) => this.#onData(bytes))
-    this.socket = connect({ host: '127.0.0.1', port, noDelay: true, onread })
+    this.socket = new AppSocket((bytes) => this.#onData(bytes), false)
+    this.socket.connect({ host: '127.0.0.1', port })
     this.socket.on('connect', () => {
       this.isConnected = true
       this.#listener?.onAppWritable()
@@ -50,6 +62,7 @@ export class AppConnection implements MessageHandler {
 
   attach(listener: AppListener): void {
     this.#listener = listener
+    this.#mayBeStale = this.isConnected
     this.#state = 'waiting'
   }
 
@@ -85,15 +98,16 @@ export class AppConnection implements MessageHandler {
   }
 
   #onData(bytes: Buffer): void {
+    this.#mayBeStale = false
     const consumed = this.#state === 'tunnel' ? 0 : this.#parser.parse(bytes)
     if (this.#state === 'tunnel' && typeof consumed === 'number') {
       this.onBody(Buffer.from(bytes.subarray(consumed)))
-    } else if (consumed !== bytes.length) this.#onGone()
+    } else if (consumed !== bytes.length) this.#onGone(consumed === 'too-large' ? consumed : 'app')
     this.#listener?.onAppRead()
   }
 
-  #onGone(): void {
+  #onGone(cause: GoneCause = this.#mayBeStale ? 'stale' : 'app'): void {
     this.close()
-    this.#listener?.onAppGone()
+    this.#listener?.onAppGone(cause)
   }
 }

@@ -3,9 +3,9 @@ import { AppConnection } from './app-connection.ts'
 
 /**
  * How a transfer ended. `unsent`: the app was unreachable and got no byte, so the request can be
- * retried. `left`: the client disconnected or its request was invalid.
+ * retried. `stale`: the app closed a pooled connection, and the request can be repeated. `left`: the client disconnected or its request was invalid.
  */
-export type Outcome = 'passed' | 'lost' | 'unsent' | 'left'
+export type Outcome = 'passed' | 'lost' | 'unsent' | 'stale' | 'left'
 
 /** A request or an upgraded connection between a client and one process. */
 export interface Transfer {
@@ -17,6 +17,8 @@ export interface Transfer {
 
 /** Short, so that the app never closes an idle connection as it is reused. */
 const idleMaxMs = 1_000
+/** How long to remember that an app closes them even sooner. */
+const closesIdleMs = 600_000
 const sweepMs = 250
 const idleConnectionsMax = 1_024
 
@@ -28,6 +30,7 @@ export class Backend {
   /** By port, the most recently used last. */
   readonly #idle = new Map<number, AppConnection[]>()
   #sweeper: NodeJS.Timeout | null = null
+  #closesIdleUntilMs = 0
   lost = 0
 
   constructor(ports: Readonly<Record<string, number>>, meter: RequestMeter) {
@@ -41,13 +44,24 @@ export class Backend {
     return [...this.transfers].some((transfer) => !transfer.isLongLived)
   }
 
-  /** An idle connection, or else a new one. */
-  acquire(port: number): AppConnection {
+  /**
+   * An idle connection, or else a new one. If the app closes idle connections early, a request that
+   * cannot be repeated always gets a new one.
+   */
+  acquire(port: number, isRepeatable: boolean): AppConnection {
+    if (!isRepeatable && performance.now() < this.#closesIdleUntilMs) return new AppConnection(port)
     const idle = this.#idle.get(port)
     for (let found = idle?.pop(); found !== undefined; found = idle?.pop()) {
       if (found.isReusable) return found
+      this.onClosedIdle()
+      if (!isRepeatable) break
     }
     return new AppConnection(port)
+  }
+
+  /** The app has closed a pooled connection. */
+  onClosedIdle(): void {
+    this.#closesIdleUntilMs = performance.now() + closesIdleMs
   }
 
   release(port: number, connection: AppConnection, nowMs: number): void {

@@ -1,7 +1,15 @@
-import { maxHeaderSize, STATUS_CODES } from 'node:http'
+import { STATUS_CODES } from 'node:http'
 import type { Socket } from 'node:net'
-import { MessageParser, type Head, type MessageHandler } from '../http/message-parser.ts'
-import { clientIdleMs, Fields, rejectionOf } from './headers.ts'
+import {
+  maxHeadBytes,
+  MessageParser,
+  type Head,
+  type MessageHandler,
+  type ParseError
+} from '../http/message-parser.ts'
+import { plainAddress } from '../proxy-protocol.ts'
+import { withSharedReads } from '../socket-io.ts'
+import { clientIdleMs, Fields, rejectionOf, type Peer } from './headers.ts'
 import { bufferedBytesMax, Request } from './request.ts'
 
 /** The exchange that serves a connection's current request. */
@@ -16,17 +24,25 @@ export interface ClientListener {
   onClientGone(): void
 }
 
-const parserOptions = { headBytesMax: maxHeaderSize, isLenient: false }
+const parserOptions = { headBytesMax: maxHeadBytes, isLenient: false }
+const requestLine = /^([A-Z][A-Z_-]{0,31}) \S+ HTTP\/1\.[01]\r\n/
 /** Closing with unread input resets the connection, and the client could lose the response. */
 const lingerMs = 2_000
 
 /** Parses a client's requests and hands them out one at a time, in order. */
-export class ClientConnection implements MessageHandler {
+export class ClientConnection implements MessageHandler, Peer {
   readonly socket: Socket
+  readonly address: string
+  /** When the client sent FIN. It may have left, or still be reading. */
+  endedMs: number | null = null
   listener: ClientListener | null = null
   isClosed = false
   readonly #onRequest: (request: Request) => void
-  readonly #parser: MessageParser
+  #parser: MessageParser
+  #isBetweenRequests = true
+  #heads = 0
+  /** Of the request that is being parsed, if the parser was given another in its place. */
+  #method: string | null = null
   /** The request that is being served, and those pipelined behind it. */
   #current: Request | null = null
   readonly #pipelined: Request[] = []
@@ -41,26 +57,42 @@ export class ClientConnection implements MessageHandler {
   #idleSinceMs = performance.now()
   #timer: NodeJS.Timeout
 
-  constructor(socket: Socket, onRequest: (request: Request) => void) {
+  /** `accepted` must be paused. */
+  constructor(accepted: Socket, onRequest: (request: Request) => void) {
+    const socket = withSharedReads(accepted, (bytes) => this.#onData(bytes))
     this.socket = socket
+    this.address = plainAddress(socket.remoteAddress ?? 'unknown')
     this.#onRequest = onRequest
     this.#parser = new MessageParser('REQUEST', this, parserOptions)
     this.#timer = setTimeout(() => this.#checkIdle(), clientIdleMs).unref()
-    socket.on('data', (bytes: Buffer) => this.#onData(bytes))
     socket.on('drain', () => this.listener?.onClientDrain())
     socket.on('error', () => socket.destroy())
     socket.on('close', () => this.#stop())
     socket.on('end', () => {
-      if (this.#input === 'tunnel' || this.#input === 'upgrading') this.listener?.onClientData()
+      this.endedMs = performance.now()
+      if (this.#current?.isComplete === true) this.listener?.onClientData()
       else this.#close()
     })
+    socket.resume()
   }
 
-  onHead(head: Head): boolean {
+  /** Whether the client has sent FIN, and nothing between the current request and that. */
+  get hasEnded(): boolean {
+    return this.endedMs !== null && this.#pipelined.length === 0
+  }
+
+  onBegin(): void {
+    this.#isBetweenRequests = false
+  }
+
+  onHead(parsed: Head): boolean {
+    const head = this.#method === null ? parsed : { ...parsed, method: this.#method }
+    this.#method = null
+    this.#heads++
     const fields = new Fields(head)
     const rejection = rejectionOf(head, fields)
     if (rejection === null) {
-      this.#incoming = new Request(head, fields, this.socket)
+      this.#incoming = new Request(head, fields, this)
       this.#pipelined.push(this.#incoming)
     } else this.#onInvalid(rejection)
     return true
@@ -72,6 +104,7 @@ export class ClientConnection implements MessageHandler {
 
   onEnd(trailers: readonly string[]): void {
     const request = this.#incoming
+    this.#isBetweenRequests = true
     if (request === null) return
     this.#incoming = null
     request.isComplete = true
@@ -91,7 +124,8 @@ export class ClientConnection implements MessageHandler {
   /** The current response is complete: serves the next request or closes. */
   finish(nowMs: number): void {
     const request = this.#current
-    if (request?.keepAlive !== true) {
+    const isLast = this.endedMs !== null && this.#pipelined[0]?.isComplete !== true
+    if (request?.keepAlive !== true || isLast) {
       this.#close()
       return
     }
@@ -133,7 +167,7 @@ export class ClientConnection implements MessageHandler {
   #onData(bytes: Buffer): void {
     let offset = 0
     while (this.#input === 'http' && offset < bytes.length) {
-      const consumed = this.#parser.parse(offset === 0 ? bytes : bytes.subarray(offset))
+      const consumed = this.#parse(offset === 0 ? bytes : bytes.subarray(offset))
       if (typeof consumed === 'number') offset += consumed
       else this.#onInvalid(consumed === 'too-large' ? 431 : 400)
     }
@@ -144,6 +178,21 @@ export class ClientConnection implements MessageHandler {
     if (this.#current === null) this.#serveNext()
     else this.listener?.onClientData()
     this.updateReading()
+  }
+
+  /** llhttp rejects methods that it does not know, so such a request is parsed again as a POST. */
+  #parse(bytes: Buffer): number | ParseError {
+    const isAtStart = this.#isBetweenRequests
+    const heads = this.#heads
+    const consumed = this.#parser.parse(bytes)
+    const mayBeMethod = consumed === 'invalid' && isAtStart && this.#heads === heads
+    const method = mayBeMethod ? requestLine.exec(bytes.toString('latin1'))?.[1] : undefined
+    if (method === undefined) return consumed
+    this.#method = method
+    this.#parser = new MessageParser('REQUEST', this, parserOptions)
+    this.#parser.parse(Buffer.from('POST'))
+    const rest = this.#parser.parse(bytes.subarray(method.length))
+    return typeof rest === 'number' ? rest + method.length : rest
   }
 
   #onInvalid(status: number): void {
@@ -165,9 +214,6 @@ export class ClientConnection implements MessageHandler {
       return
     }
     this.#current = request
-    if (request.fields.expect !== null && request.head.isHttp11) {
-      this.socket.write('HTTP/1.1 100 Continue\r\n\r\n')
-    }
     this.#onRequest(request)
   }
 

@@ -1,6 +1,6 @@
 import { hasResponseBody, keepsConnection, type Head } from '../http/message-parser.ts'
 import { MeasuredRequest } from '../measure/measured-request.ts'
-import { AppConnection, type AppListener } from './app-connection.ts'
+import { AppConnection, type AppListener, type GoneCause } from './app-connection.ts'
 import type { Backend, Outcome, Transfer } from './backend.ts'
 import type { ClientConnection, ClientListener } from './client-connection.ts'
 import { Fields, interimHead, responseHead } from './headers.ts'
@@ -35,6 +35,9 @@ export class Exchange implements Transfer, ClientListener, AppListener {
   /** Null until the first part of the request is sent. */
   #measured: MeasuredRequest | null = null
   #isSent = false
+  #isContinued = false
+  /** The client's FIN has been passed on. */
+  #isHalfClosed = false
   /** Of the final response; 0 before it. */
   #status = 0
   #isChunked = false
@@ -60,7 +63,9 @@ export class Exchange implements Transfer, ClientListener, AppListener {
   start(): void {
     const { backend, port } = this.#options
     // Many servers stop parsing HTTP on a connection after an upgrade request, even a declined one.
-    this.#app = this.#request.isUpgrade ? new AppConnection(port) : backend.acquire(port)
+    const { isUpgrade, isRepeated, isRepeatable } = this.#request
+    this.#app =
+      isUpgrade || isRepeated ? new AppConnection(port) : backend.acquire(port, isRepeatable)
     this.#app.attach(this)
     this.#client.listener = this
     this.onAppWritable()
@@ -87,7 +92,7 @@ export class Exchange implements Transfer, ClientListener, AppListener {
   }
 
   onClientGone(): void {
-    if (!this.#isComplete) this.#measured?.aborted(performance.now())
+    if (!this.#isComplete) this.#measured?.aborted(this.#client.endedMs ?? performance.now())
     this.#end('left')
   }
 
@@ -109,8 +114,9 @@ export class Exchange implements Transfer, ClientListener, AppListener {
       this.#output.addText(interimHead(head))
       this.#client.startTunnel()
       this.onAppWritable()
-    } else if (status < 100 || status === 101) this.onAppGone()
+    } else if (status < 100 || status === 101) this.onAppGone('app')
     else if (request.head.isHttp11) this.#output.addText(interimHead(head))
+    this.#isContinued ||= status === 100
     return false
   }
 
@@ -129,12 +135,20 @@ export class Exchange implements Transfer, ClientListener, AppListener {
     this.#write(this.#output)
   }
 
-  onAppGone(): void {
+  onAppGone(cause: GoneCause): void {
+    if (cause === 'stale' && !this.#isHalfClosed) this.#options.backend.onClosedIdle()
     this.#isComplete ||= this.#status === 101
     if (this.#isComplete) this.#writeResponse()
     else if (this.#measured === null) this.#end('unsent')
-    else {
-      this.#measured.dropped(performance.now())
+    else if (cause === 'stale' && this.#request.isRepeatable && !this.#isHalfClosed) {
+      this.#request.repeat()
+      this.#end('stale')
+    } else if (this.#isHalfClosed) {
+      this.#writeResponse()
+      this.onClientGone()
+      this.#client.abort(this.#endsWithClose ? 'reset' : 'close')
+    } else {
+      if (cause === 'app') this.#measured.dropped(performance.now())
       this.#writeResponse()
       this.#fail(502)
     }
@@ -154,7 +168,10 @@ export class Exchange implements Transfer, ClientListener, AppListener {
       if (!this.#isSent && (isComplete || !output.isEmpty)) this.#onSent(isComplete)
       this.#isSent = isComplete
       output.writeTo(app.socket)
-      if (this.#status === 101 && this.#client.socket.readableEnded) app.socket.end()
+      // Only the app can tell a client that half-closes from one that has left.
+      if (!this.#client.hasEnded || (this.#request.isUpgrade && this.#status !== 101)) return
+      this.#isHalfClosed = true
+      app.socket.end()
     }
   }
 
@@ -178,10 +195,13 @@ export class Exchange implements Transfer, ClientListener, AppListener {
     const { method, isHttp11 } = request.head
     const fields = new Fields(head)
     if (fields.isAmbiguous) {
-      this.onAppGone()
+      this.onAppGone('app')
       return false
     }
     this.#onAnswered(head.status, fields.contentType)
+    // A client that waits for 100 Continue may or may not send its body now.
+    if (request.fields.expect !== null && !this.#isContinued)
+      request.keepAlive &&= request.isComplete
     const hasBody = hasResponseBody(method, head.status)
     if (hasBody && fields.length === null) {
       this.#isChunked = isHttp11 && !request.isUpgrade
@@ -211,7 +231,8 @@ export class Exchange implements Transfer, ClientListener, AppListener {
     const app = this.#app
     this.#app = null
     app?.detach()
-    const isClean = this.#canReuse && this.#isSent && app?.socket.writableLength === 0
+    const isClean =
+      this.#canReuse && this.#isSent && !this.#isHalfClosed && app?.socket.writableLength === 0
     if (isClean && app.isReusable) backend.release(port, app, nowMs)
     else app?.close()
     this.#client.updateReading()

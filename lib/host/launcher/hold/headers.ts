@@ -1,6 +1,7 @@
 /** Rewrites message heads. Headers keep their order and spelling. */
 import { isIPv6, type Socket } from 'node:net'
 import type { Head } from '../http/message-parser.ts'
+import { plainAddress } from '../proxy-protocol.ts'
 
 export const clientIdleMs = 75_000
 
@@ -8,6 +9,16 @@ const keepAliveLines = `Connection: keep-alive\r\nKeep-Alive: timeout=${clientId
 /** Some servers require a length with every other method. */
 const bodilessMethods = new Set(['GET', 'HEAD', 'DELETE', 'OPTIONS', 'TRACE'])
 const endsInChunked = /(?:^|,)[ \t]*chunked$/i
+
+const plainConnection = /^(?:keep-alive|close)$/i
+/** Not removed when `Connection` names them, because framing and routing depend on them. */
+const essentialHeaders = new Set(['host', 'content-length'])
+
+/** A client's connection, and its address as the app is told it. */
+export interface Peer {
+  readonly socket: Socket
+  readonly address: string
+}
 
 /** The headers of a message, sorted by how the proxy treats them. */
 export class Fields {
@@ -26,11 +37,14 @@ export class Fields {
   contentType = ''
   keepAlive = ''
   hasHost = false
+  /** The values of `Connection` that may name other headers, each followed by a comma. */
+  #options = ''
 
   constructor({ headers, status }: Head) {
     for (let index = 0; index < headers.length; index += 2) {
       this.#add(headers[index] ?? '', headers[index + 1] ?? '', status === 0)
     }
+    if (this.#options !== '') this.#moveNamedLines()
   }
 
   get isChunked(): boolean {
@@ -40,6 +54,18 @@ export class Fields {
   /** Whether two recipients could disagree about where the body ends. */
   get isAmbiguous(): boolean {
     return this.encoding !== null && this.length !== null
+  }
+
+  /** A header that `Connection` names applies to one connection only (RFC 9110, 7.6.1). */
+  #moveNamedLines(): void {
+    const named = new Set(this.#options.toLowerCase().split(/[\s,]+/))
+    const lines = this.lines.split(/(?<=\n)/)
+    this.lines = ''
+    for (const line of lines) {
+      const name = line.slice(0, line.indexOf(':')).toLowerCase()
+      if (named.has(name) && !essentialHeaders.has(name)) this.hopLines += line
+      else this.lines += line
+    }
   }
 
   #add(name: string, value: string, isRequest: boolean): void {
@@ -59,6 +85,9 @@ export class Fields {
         this.hopLines += line
         return
       case 'connection':
+        if (!plainConnection.test(value)) this.#options += `${value},`
+        this.hopLines += line
+        return
       case 'proxy-connection':
       case 'upgrade':
       case 'te':
@@ -93,20 +122,16 @@ export function rejectionOf({ method, url, isHttp11 }: Head, fields: Fields): nu
 }
 
 /** The head that the app receives, always as HTTP/1.1. */
-export function requestHead(
-  head: Head,
-  fields: Fields,
-  client: Socket,
-  isUpgrade: boolean
-): string {
+export function requestHead(head: Head, fields: Fields, client: Peer, isUpgrade: boolean): string {
   let text = `${head.method} ${head.url} HTTP/1.1\r\n${fields.lines}${fields.chunkLines}`
   if (!fields.hasHost) {
-    const host = client.localAddress ?? 'localhost'
-    text += `Host: ${isIPv6(host) ? `[${host}]` : host}:${client.localPort}\r\n`
+    const host = plainAddress(client.socket.localAddress ?? 'localhost')
+    text += `Host: ${isIPv6(host) ? `[${host}]` : host}:${client.socket.localPort}\r\n`
   }
+  if (fields.expect !== null && head.isHttp11) text += 'Expect: 100-continue\r\n'
   const hasBody = fields.length !== null || fields.encoding !== null
   if (!hasBody && !bodilessMethods.has(head.method)) text += 'Content-Length: 0\r\n'
-  text += `X-Forwarded-For: ${fields.forwardedFor}${client.remoteAddress ?? 'unknown'}\r\n`
+  text += `X-Forwarded-For: ${fields.forwardedFor}${client.address}\r\n`
   return text + (isUpgrade ? `${fields.hopLines}\r\n` : 'Connection: keep-alive\r\n\r\n')
 }
 

@@ -58,7 +58,7 @@ const drainCreditMs = 30_000
 
 /**
  * An HTTP/1.1 proxy that queues requests while no process serves. A request that was even partly
- * forwarded is never sent again.
+ * forwarded is sent again only if it is idempotent and met a closing connection (RFC 9112, 9.3.1).
  */
 export class HoldProxy {
   #bounds: HoldBounds
@@ -101,7 +101,7 @@ export class HoldProxy {
 
   /** Creates the server for `name`; the caller makes it listen. */
   serve(name: string): Server {
-    const server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => {
+    const server = createServer({ pauseOnConnect: true, noDelay: true }, (socket) => {
       const client: ClientConnection = new ClientConnection(socket, (request) => {
         // Another listener has the address now: make the client reconnect.
         if (!this.#servers.has(name)) request.keepAlive = false
@@ -204,7 +204,8 @@ export class HoldProxy {
     else if (outcome === 'lost') {
       this.#counts.lost++
       backend.lost++
-    } else if (outcome === 'unsent') {
+    } else if (outcome === 'stale') this.#send(entry)
+    else if (outcome === 'unsent') {
       const waiting = this.#enqueue(entry)
       if (waiting !== null) setTimeout(() => this.#retry(waiting), retryMs)
     }

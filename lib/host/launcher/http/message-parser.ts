@@ -44,6 +44,9 @@ type NativeHead = [
   keepAlive: boolean
 ]
 
+/** Above the limits of common servers, so that the app decides what is too large. */
+export const maxHeadBytes = 262_144
+
 const none: readonly string[] = []
 /** llhttp numbers the RTSP methods between these two, and Node's list leaves them out. */
 const [sourceMethod, queryMethod] = [33, 46]

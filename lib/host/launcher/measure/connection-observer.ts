@@ -33,7 +33,8 @@ export class ConnectionObserver {
 
   /** Null if the protocol does not show whether a request is in progress. */
   get activity(): Activity | null {
-    return this.#unknown === null ? (this.#observer?.activity ?? null) : null
+    if (this.#isStopped && this.#observer instanceof TlsObserver) return 'idle'
+    return this.#current?.activity ?? null
   }
 
   fromClient(bytes: Buffer, nowMs: number): void {
@@ -72,15 +73,13 @@ export class ConnectionObserver {
     this.stop()
   }
 
-  /** The app sent FIN. */
-  appEnded(nowMs: number): void {
-    this.#current?.appClosed(nowMs, true, this.#clientEndedMs)
-    this.stop()
+  /** The app sent FIN. Returns whether that lost a request; null if the protocol does not show it. */
+  appEnded(nowMs: number): boolean | null {
+    return this.#appClosed(nowMs, true)
   }
 
-  appFailed(nowMs: number): void {
-    this.#current?.appClosed(nowMs, false, this.#clientEndedMs)
-    this.stop()
+  appFailed(nowMs: number): boolean | null {
+    return this.#appClosed(nowMs, false)
   }
 
   /** Frees the parsers and counts nothing more. */
@@ -92,6 +91,14 @@ export class ConnectionObserver {
 
   get #current(): ProtocolObserver | null {
     return this.#isStopped ? null : (this.#unknown?.stream ?? this.#observer)
+  }
+
+  #appClosed(nowMs: number, isOrderly: boolean): boolean | null {
+    // A TLS client still sends its closing alert after the app has closed.
+    if (this.#isStopped && this.#observer instanceof TlsObserver) return false
+    const isLost = this.#current?.appClosed(nowMs, isOrderly, this.#clientEndedMs) ?? null
+    this.stop()
+    return isLost
   }
 
   #recognise(latest: Buffer, nowMs: number): void {

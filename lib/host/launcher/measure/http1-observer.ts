@@ -2,6 +2,7 @@ import {
   hasResponseBody,
   headerOf,
   keepsConnection,
+  maxHeadBytes,
   MessageParser,
   type Head
 } from '../http/message-parser.ts'
@@ -16,7 +17,7 @@ interface PendingRequest {
 }
 
 /** Lenient, because the app and its client decide what is valid. */
-const parserOptions = { headBytesMax: 65_536, isLenient: true }
+const parserOptions = { headBytesMax: maxHeadBytes, isLenient: true }
 const pipelineMax = 128
 
 /** Counts HTTP/1 requests. It keeps no bodies, and ignores the rest of what it cannot follow. */
@@ -55,7 +56,8 @@ export class Http1Observer implements ProtocolObserver {
   fromClient(bytes: Buffer, nowMs: number): void {
     if (!this.#followsClient) return
     this.#nowMs = nowMs
-    if (this.#incoming === null) this.#isInHead = true
+    // Some clients send an extra line break after a request.
+    if (this.#incoming === null) this.#isInHead ||= (bytes[0] ?? 0) > 0x20
     else this.#incoming.measured.sent(nowMs, false)
     // HTTP continues after an upgrade request if the app declines it.
     for (let rest = bytes; ;) {
@@ -85,12 +87,16 @@ export class Http1Observer implements ProtocolObserver {
   }
 
   /** Counts at most one reset: the app may never have seen the requests pipelined behind it. */
-  appClosed(nowMs: number, isOrderly: boolean, clientEndedMs: number | null): void {
+  appClosed(nowMs: number, isOrderly: boolean, clientEndedMs: number | null): boolean | null {
     this.#nowMs = nowMs
     if (isOrderly) this.#responses?.finish()
-    if (clientEndedMs !== null || !this.#followsClient) this.clientClosed(clientEndedMs ?? nowMs)
-    else this.#pending[0]?.measured.dropped(nowMs)
+    const isKnown = this.activity !== null
+    const request = this.#pending[0]?.measured
+    const isDropped = request !== undefined && clientEndedMs === null && this.#followsClient
+    if (isDropped) request.dropped(nowMs)
+    else request?.aborted(clientEndedMs ?? nowMs)
     this.stop()
+    return isKnown ? isDropped : null
   }
 
   clientClosed(leftMs: number): void {

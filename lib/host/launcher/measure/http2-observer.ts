@@ -10,7 +10,6 @@ const prefaceBytes = 24
 const maxStreams = 1_024
 /** The app has not processed the request, so the client repeats it. */
 const refusedStream = 7
-const knownMethod = /^(?:GET|HEAD|POST|PUT|PATCH|DELETE|OPTIONS|CONNECT|QUERY)$/
 const grpcContent = /^application\/grpc(?:$|[+;])/
 
 /** Counts the requests and gRPC calls of a cleartext HTTP/2 connection. */
@@ -67,10 +66,13 @@ export class Http2Observer implements ProtocolObserver {
     this.#app.read(bytes)
   }
 
-  appClosed(nowMs: number, _isOrderly: boolean, clientEndedMs: number | null): void {
+  appClosed(nowMs: number, _isOrderly: boolean, clientEndedMs: number | null): boolean | null {
+    if (this.#isStopped) return null
     if (clientEndedMs !== null) this.clientClosed(clientEndedMs)
+    const isDropped = this.#streams.size > 0
     for (const request of this.#streams.values()) request.dropped(nowMs)
     this.stop()
+    return isDropped
   }
 
   clientClosed(leftMs: number): void {
@@ -88,7 +90,7 @@ export class Http2Observer implements ProtocolObserver {
 
   #onRequest(id: number, fields: Fields, isLast: boolean): void {
     if (id > this.#lastStream && this.#streams.size < maxStreams) {
-      const method = knownMethod.exec(fields.get(':method') ?? '')?.[0] ?? ''
+      const method = fields.get(':method') ?? ''
       const path = fields.get(':path') ?? '/'
       this.#streams.set(id, new MeasuredRequest(this.#meter, method, path, this.#nowMs))
     }

@@ -24,7 +24,7 @@ export class MeasuredRequest {
     this.method = method
     this.#meter = meter
     this.#sentMs = nowMs
-    this.#outcome = new PendingOutcome(meter, requestKey(method || 'OTHER', target), nowMs)
+    this.#outcome = new PendingOutcome(meter, requestKey(method, target), nowMs)
   }
 
   get hasBody(): boolean {

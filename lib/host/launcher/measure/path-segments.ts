@@ -1,4 +1,5 @@
 /** Recognises the parts of a path that are identifiers by their form. */
+import { METHODS } from 'node:http'
 
 /** Stands for an identifier. */
 export const idSegment = ':id'
@@ -6,6 +7,7 @@ export const idSegment = ':id'
 const maxPathLength = 256
 const maxSegmentLength = 80
 
+const knownMethods = new Set([...METHODS, 'QUERY'])
 const staticFile =
   /\.(m?js|css|map|wasm|png|jpe?g|gif|svg|webp|avif|ico|woff2?|ttf|otf|mp[34]|webm|pdf|zip|t?gz)$/i
 const format = /\.(json|xml|html?|csv|txt|rss|atom|data)$/
@@ -23,7 +25,8 @@ export function requestKey(method: string, target: string): string {
   const path = target.startsWith('/') ? target : target.replace(/^[^/?]*(?:\/\/[^/?]*)?\/?/, '/')
   const query = path.indexOf('?')
   const end = Math.min(query < 0 ? path.length : query, maxPathLength)
-  return `${method} ${end === path.length ? path : path.slice(0, end)}`
+  const name = knownMethods.has(method) ? method : 'OTHER'
+  return `${name} ${end === path.length ? path : path.slice(0, end)}`
 }
 
 /**

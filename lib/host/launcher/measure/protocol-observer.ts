@@ -4,13 +4,19 @@ export interface ProtocolObserver {
   readonly activity: Activity | null
   fromClient(bytes: Buffer, nowMs: number): void
   fromApp(bytes: Buffer, nowMs: number): void
-  /** `isOrderly`: the app sent FIN, which can end a body. */
-  appClosed(nowMs: number, isOrderly: boolean, clientEndedMs: number | null): void
+  /**
+   * `isOrderly`: the app sent FIN, which can end a body. Returns whether a waiting client lost a
+   * request; null if the protocol does not show it.
+   */
+  appClosed(nowMs: number, isOrderly: boolean, clientEndedMs: number | null): boolean | null
   /** `leftMs` is when the client stopped waiting. */
   clientClosed(leftMs: number): void
   /** Frees its memory and counts nothing more. */
   stop(): void
 }
 
-/** `request`: one that will end by itself. `stream`: only responses that need not end. */
-export type Activity = 'idle' | 'request' | 'stream'
+/**
+ * `request`: one that will end by itself. `stream`: only responses that need not end. `answered`:
+ * the app sent last, and may or may not have finished.
+ */
+export type Activity = 'idle' | 'request' | 'stream' | 'answered'

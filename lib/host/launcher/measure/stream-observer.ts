@@ -26,9 +26,10 @@ export class StreamObserver implements ProtocolObserver {
     outcome.end(outcomes.success, nowMs)
   }
 
-  appClosed(nowMs: number, _isOrderly: boolean, clientEndedMs: number | null): void {
+  appClosed(nowMs: number, _isOrderly: boolean, clientEndedMs: number | null): null {
     if (clientEndedMs === null) this.#outcome.end(outcomes.failure, nowMs)
     else this.clientClosed(clientEndedMs)
+    return null
   }
 
   clientClosed(leftMs: number): void {

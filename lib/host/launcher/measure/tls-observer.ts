@@ -35,9 +35,8 @@ export class TlsObserver implements ProtocolObserver {
     this.#nowMs = nowMs
   }
 
-  /** A client that sent data last is waiting. Silence after an answer can mean anything. */
-  get activity(): Activity | null {
-    return this.#isRequestOpen ? 'request' : null
+  get activity(): Activity {
+    return this.#isRequestOpen ? 'request' : 'answered'
   }
 
   fromClient(bytes: Buffer, nowMs: number): void {
@@ -50,10 +49,11 @@ export class TlsObserver implements ProtocolObserver {
     this.#appRecords.read(bytes)
   }
 
-  appClosed(nowMs: number, _isOrderly: boolean, clientEndedMs: number | null): void {
+  appClosed(nowMs: number, _isOrderly: boolean, clientEndedMs: number | null): boolean {
     if (clientEndedMs === null && this.#outcome.isWaiting)
       this.#outcome.end(outcomes.failure, nowMs)
     this.clientClosed(clientEndedMs ?? nowMs)
+    return clientEndedMs === null && this.#isRequestOpen
   }
 
   clientClosed(leftMs: number): void {
@@ -89,9 +89,10 @@ export class TlsObserver implements ProtocolObserver {
   #onAppRecord(type: number, length: number): void {
     if (this.#phase === 'data') {
       if (type === dataRecord && length !== encryptedAlertBytes) this.#onAppData(length)
-    } else if (type === alertRecord) this.#outcome.end(outcomes.refusal, this.#nowMs)
-    else {
+    } else {
+      if (type === alertRecord) this.#outcome.end(outcomes.refusal, this.#nowMs)
       this.#outcome.isWaiting = false
+      this.#isRequestOpen = false
       if (this.#phase !== 'finished') this.#phase = type === dataRecord ? 'finished' : 'handshake'
     }
   }

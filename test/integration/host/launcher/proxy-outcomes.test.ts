@@ -152,5 +152,6 @@ for (const maxVersion of ['TLSv1.2', 'TLSv1.3'] as const) {
     await until(() => target.links.size === 0)
     t.alike(summary(meter), { 'TLS tcp': '3 2 0 0 0' })
     t.is(meter.view('relay').unmeasured, 'tls')
+    t.is(target.counts.lost, 2)
   })
 }

@@ -100,7 +100,7 @@ test('hold: invalid and ambiguous requests never reach the app', async (t) => {
     [400, 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n'],
     [405, 'CONNECT a.test:1 HTTP/1.1\r\nHost: x\r\n\r\n'],
     [417, get('/', 'Expect: more\r\n')],
-    [431, get('/', `A: ${'a'.repeat(20_000)}\r\n`)]
+    [431, get('/', `A: ${'a'.repeat(270_000)}\r\n`)]
   ] as const
   for (const [status, bytes] of invalid) {
     const answer = await new RawClient(t, port, get('/valid') + bytes + last).all()
@@ -120,14 +120,10 @@ test('hold: bytes after a response never reach the next request', async (t) => {
 test('hold: the body after an early response is discarded, not parsed as a request', async (t) => {
   const { port } = await holdFor(t, answering(ok))
   const body = get('/hidden')
-  const client = new RawClient(
-    t,
-    port,
-    get('/', `Expect: 100-continue\r\nContent-Length: ${body.length}\r\n`)
-  )
+  const client = new RawClient(t, port, get('/', `Content-Length: ${body.length}\r\n`))
   await client.receives('ok')
   client.socket.write(body + last)
-  t.is((await client.all()).match(/(?<=HTTP\/1.1 )\d+/g)?.join(), '100,200,200')
+  t.is((await client.all()).match(/(?<=HTTP\/1.1 )\d+/g)?.join(), '200,200')
 })
 
 test('hold: a close-delimited response keeps the client connected', async (t) => {

@@ -81,7 +81,7 @@ const cases: readonly (readonly [string, string, ...Step[]])[] = [
   ['stalled upload', '0 0 0 1', post, 30_000, 'appEnded'],
   ['drain', '0 0 0 0', get, 'stop', 'appFailed'],
   ['invalid request', '0 0 0 0', '>\x00\x01', reply(400), 'appEnded'],
-  ['endless head', '0 0 0 0', get, `<HTTP/1.1 200 OK\r\nA: ${'a'.repeat(70_000)}`, 'appEnded'],
+  ['endless head', '0 0 0 0', get, `<HTTP/1.1 200 OK\r\nA: ${'a'.repeat(270_000)}`, 'appEnded'],
   [
     'endless pipeline',
     '128 0 0 0',
