@@ -87,8 +87,8 @@ test('a crash after the first success waits for the nodes under way, then goes o
   const [first] = fleet.upgraded
   fleet.advance(HOUR, () => fleet.upgraded.length === 5)
   fleet.fail(first, 1)
-  fleet.advance(MINUTE)
-  t.is(fleet.phases, 'hold')
+  fleet.until('hold')
+  t.is(fleet.upgraded.length, 5)
   fleet.until('completed')
   t.is(fleet.upgraded.length, 20)
 })
