@@ -3,6 +3,7 @@ import { withFastTimers } from '../deploy/app/fast-timers.ts'
 import { formatDuration } from '../base/quantities.ts'
 import type { Policy, Stage, Waypoint, Window } from '../records/authority/policy.ts'
 import { analysisTermsOf } from '../records/authority/analysis-extension.ts'
+import { isPaced } from '../records/authority/pace-extension.ts'
 import { isDataRelease } from '../records/ota-json/data-release.ts'
 import type { OtaJson } from '../records/ota-json/types.ts'
 import {
@@ -61,8 +62,12 @@ export function diffPlans(from: Policy, to: Policy): readonly Difference[] {
   return diffDocuments(planSettings(from), planSettings(to))
 }
 
-/** Says what nodes do under this plan instead of what `ota.json` asks for, or returns null. */
-export function planOverrides(policy: Policy, otaJson: OtaJson): string | null {
+/** Says what nodes do under this plan instead of what `ota.json` asks for. */
+export function planOverrides(policy: Policy, otaJsons: readonly OtaJson[]): readonly string[] {
+  return [...new Set(otaJsons.flatMap((otaJson) => overridesOf(policy, otaJson) ?? []))]
+}
+
+function overridesOf(policy: Policy, otaJson: OtaJson): string | null {
   if (isDataRelease(otaJson)) return null
   const used = withFastTimers(otaJson, policy)
   const [asked, trial] = [trialOf(otaJson), trialOf(used)]
@@ -100,6 +105,7 @@ function planSettings(policy: Policy): object {
     ...mode,
     bypass: { manual: (bypass & 1) !== 0, critical: (bypass & 2) !== 0 },
     ...plan,
+    'widens early with traffic': isPaced(policy),
     stages: small && members === nodes ? 'node by node' : stages.map(stageText).join(', '),
     members: small && members !== nodes ? members : [],
     jitter: `${jitter / 10}% of the bake`,

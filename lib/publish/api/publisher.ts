@@ -167,6 +167,7 @@ async function propose(
     }
     const { trustState } = peers.authority
     const proposed = await draftRelease(operation, publisher, trustState, request)
+    for (const text of proposed.overrides) operation.out.note(text)
     const earlier = likelyBlocking(trustState, { body: proposed.release }, publisher.clock.wallMs())
     if (earlier !== null) {
       const skip = `to skip the queue, set supersedes: '${toShortZ32(earlier.id)}'`

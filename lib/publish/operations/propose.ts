@@ -13,6 +13,7 @@ import { highestSigned } from '../keys/signing-journal.ts'
 import type { Operation } from '../operation.ts'
 import { cachedOtaJson, packedFolder, readOtaJson, type PackFile } from '../pack.ts'
 import { checkParamsOnly } from '../params-review.ts'
+import { planOverrides } from '../plan-review.ts'
 import { readPlan } from '../read-plan.ts'
 import { inferKind } from '../release/infer-kind.ts'
 import { resolveRelease } from '../trust-store.ts'
@@ -20,7 +21,7 @@ import type { Floor } from '../../records/authority/common-fields.ts'
 import type { Policy } from '../../records/authority/policy.ts'
 import type { Release } from '../../records/authority/release.ts'
 import { withFixes } from '../../rollout/plan/presets.ts'
-import { minPlanDurationMs } from '../../rollout/plan/validate-policy.ts'
+import { minPlanDurationMs } from '../../rollout/plan/duration.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
 import { warnOfExpiry } from '../trust-expiry.ts'
 import { isDataRelease } from '../../records/ota-json/data-release.ts'
@@ -59,6 +60,8 @@ export interface ProposedRelease {
   readonly release: Release
   /** The fleet size that the plan was compiled for. */
   readonly nodes: number
+  /** What the plan overrides in `ota.json`, in sentences. */
+  readonly overrides: readonly string[]
 }
 
 /** Works offline and stores nothing. Throws `USAGE`, `BAD_TREE` or `POLICY_INVALID`. */
@@ -92,7 +95,8 @@ export async function draftRelease(
     operation.out.note(`the plan uses the fleet size as of ${formatAge(ageMs)}`)
   warnEarlyEnd(operation, policy, publisher.clock.wallMs())
   warnOfExpiry(operation, publisher, trustState)
-  return { draft, release, nodes }
+  const otaJsons = request.packs.map(({ otaJson }) => otaJson)
+  return { draft, release, nodes, overrides: planOverrides(policy, otaJsons) }
 }
 
 /** Throws `USAGE` for a draft of another type. */

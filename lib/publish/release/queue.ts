@@ -1,7 +1,7 @@
 /** Finds the rollout that a published release has to wait for. */
 import { equal } from '../../base/bytes.ts'
 import { channelReleases } from '../../rollout/decide/release-facts.ts'
-import { minPlanDurationMs } from '../../rollout/plan/duration.ts'
+import { expectedDuration } from '../../rollout/plan/duration.ts'
 import type { KnownRelease } from '../../trust/state/known-statement.ts'
 import { compareOrder } from '../../trust/state/release-order.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
@@ -35,7 +35,7 @@ export function likelyBlocking(
     return null
   const { head, policy } = previous.body
   const startMs = Math.max(head.issuedMs, policy.time.startAtMs)
-  return nowMs < startMs + 2 * minPlanDurationMs(policy) ? previous : null
+  return nowMs < startMs + 2 * expectedDuration(policy).withoutTrafficMs ? previous : null
 }
 
 /** A rollout that has produced no evidence yet shows only in the status of its nodes. */

@@ -10,7 +10,7 @@ import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { requireAuthority } from '../../../publish/trust-store.ts'
 import { createPublisherContext, writeLine, wroteMessage } from '../io.ts'
 import { headLine } from '../review/head-line.ts'
-import { planLine, planSummary } from '../output/plan.ts'
+import { planSentence, planSummary } from '../output/plan.ts'
 import {
   draftRelease,
   withOtaJson,
@@ -30,7 +30,7 @@ export async function propose(context: CommandContext): Promise<CommandResult> {
   const authority = await requireAuthority(publisher)
   await syncIfConfigured(context, publisher, authority)
   const { trustState } = authority
-  const { draft, release, nodes } = await draftRelease(context, publisher, trustState, {
+  const { draft, release, nodes, overrides } = await draftRelease(context, publisher, trustState, {
     ...(await readReleaseSettings(context, publisher)),
     ...(await readPacks(publisher, context.args))
   })
@@ -52,7 +52,8 @@ export async function propose(context: CommandContext): Promise<CommandResult> {
   const before = preceding === null ? '' : `the rollout of ${out.id(preceding.id)} has ended`
   out.result('propose', data, [
     headLine(out, draft.id, release),
-    planLine(release.policy),
+    `plan for ${planSentence(release.policy)}`,
+    ...overrides,
     preceding === null
       ? 'starts when it is committed'
       : `starts when ${before}, if it is still under way; --supersedes ${out.id(preceding.id)} ends it`

@@ -1,20 +1,15 @@
-import { PPM } from '../../../base/units.ts'
-import type { Policy, Stage } from '../../../records/authority/policy.ts'
-import { minPlanDurationMs } from '../../../rollout/plan/duration.ts'
-import { smallSteps } from '../../../rollout/plan/small-steps.ts'
 import { pluralize } from '../../../base/format-text.ts'
 import { formatDuration } from '../../../base/quantities.ts'
+import { MINUTE } from '../../../base/units.ts'
+import type { Policy } from '../../../records/authority/policy.ts'
+import { expectedDuration } from '../../../rollout/plan/duration.ts'
 
-/** Describes a rollout plan and its minimum duration. */
-export function planLine(policy: Policy): string {
-  const { plan } = policy
-  const minDuration = formatDuration(minPlanDurationMs(policy))
-  if (plan.small) {
-    const nodes = pluralize(plan.members, 'node')
-    return `plan small for ${nodes}: widths ${widths(policy)}; at least ${minDuration}`
-  }
-  const shares = plan.stages.map(stageText).join(' ')
-  return `plan for ${pluralize(plan.nodes, 'node')}: ${shares}; at least ${minDuration}`
+/** Says how a plan proceeds and how long it is expected to take. */
+export function planSentence(policy: Policy): string {
+  const { withTrafficMs, withoutTrafficMs } = expectedDuration(policy)
+  const [busy, idle] = [roughly(withTrafficMs), roughly(withoutTrafficMs)]
+  const duration = busy === idle ? busy : `${busy} with traffic, ${idle} without`
+  return `${stepsText(policy)}; about ${duration}${waitsText(policy)}`
 }
 
 /** Returns a short description such as `plan small` or `plan 3 stages`. */
@@ -23,12 +18,28 @@ export function planSummary({ plan }: Policy): string {
   return `plan ${plan.stages.length === 1 ? 'one stage' : `${plan.stages.length} stages`}`
 }
 
-function widths(policy: Policy): string {
-  const steps = smallSteps(policy, { isMeasured: true })
-  return steps.length > 12 ? `${steps.slice(0, 12).join(' ')} …` : steps.join(' ')
+function stepsText({ plan }: Policy): string {
+  if (plan.small) return plan.members === 1 ? '1 node' : `${plan.members} nodes, one first`
+  const [first, second] = plan.stages
+  const start = first && second ? `, ${first.sharePpm / 10_000} % first` : ''
+  return `${pluralize(plan.nodes, 'node')} in ${pluralize(plan.stages.length, 'stage')}${start}`
 }
 
-function stageText({ sharePpm, approve }: Stage): string {
-  const percent = Math.round((sharePpm / PPM) * 10_000) / 100
-  return approve === 0 ? `${percent} %` : `${percent} % (needs approval)`
+/** The waits whose length the plan does not determine. */
+function waitsText({ mode, plan, approvals, time }: Policy): string {
+  const needsPeople =
+    mode.level !== 'auto' ||
+    mode.consent === 'ask' ||
+    approvals.votesNeedPpm > 0 ||
+    plan.stages.some(({ approve }) => approve !== 0)
+  const waits = [
+    ...(time.startAtMs > 0 ? ['its start'] : []),
+    ...(needsPeople ? ['approvals'] : []),
+    ...(time.windows.length > 0 ? ['windows'] : [])
+  ]
+  return waits.length === 0 ? '' : `, plus the wait for ${waits.join(' and ')}`
+}
+
+function roughly(ms: number): string {
+  return formatDuration(ms < 2 * MINUTE ? ms : Math.round(ms / MINUTE) * MINUTE)
 }

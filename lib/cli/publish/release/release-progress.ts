@@ -1,3 +1,4 @@
+import { equal } from '../../../base/bytes.ts'
 import { escapeText } from '../../../base/format-text.ts'
 import { formatDuration } from '../../../base/quantities.ts'
 import { SECOND } from '../../../base/units.ts'
@@ -19,6 +20,8 @@ import { skipQueueHint, type ReleaseOrigin } from './skip-queue.ts'
 
 /** Time for nodes to redial a seeder that has paused. */
 const CONNECT_MS = 15 * SECOND
+/** Time for the first status report, before nodes are listed from the census alone. */
+const STATUS_MS = 3 * SECOND
 const FAILURES_SHOWN = 10
 
 /**
@@ -58,14 +61,18 @@ export class ReleaseProgress {
     const status = this.#observer.poll(list).find(({ channel }) => channel === release.body.channel)
     const verdict = rolloutVerdict(release, status, this.#observer.outcomeOf(release))
     if (status === undefined) return verdict
+    const { connectedForMs } = this.#observer.nodes
     const isConnecting =
-      status.nodeRows.length === 0 && this.#observer.nodes.connectedForMs < CONNECT_MS
-    if (status.state === 'unknown' || isConnecting) {
+      status.nodeRows.length === 0
+        ? connectedForMs < CONNECT_MS
+        : connectedForMs < STATUS_MS && status.nodeRows.every(({ kind }) => kind === null)
+    if (status.state === 'unknown' || (isConnecting && (verdict === null || status.nodeRows.length === 0))) {
       this.#live = []
       this.#context.out.progress('waiting for nodes', '')
     } else {
-      this.#printQueue(status)
-      this.#printStatus(status, list)
+      const blocking = blockingRelease(authority.trustState, release, status)
+      this.#printQueue(blocking)
+      this.#printStatus(status, list, verdict === null ? blocking : null)
       this.#printFailures(status)
     }
     await recordFailures(publisher, authority.trustState, this.#observer, [status])
@@ -77,8 +84,7 @@ export class ReleaseProgress {
     if (this.#live.length > 0) this.#context.out.result('rollout', {}, this.#live)
   }
 
-  #printQueue(status: ChannelStatus): void {
-    const blocking = blockingRelease(this.#session.authority.trustState, this.#release, status)
+  #printQueue(blocking: KnownRelease | null): void {
     if (blocking === null || releaseName(blocking) === releaseName(this.#blocking ?? this.#release))
       return
     this.#blocking = blocking
@@ -89,11 +95,15 @@ export class ReleaseProgress {
     out.note(`  ${skipQueueHint(this.#origin, blocking)}`)
   }
 
-  #printStatus(status: ChannelStatus, list: NodeList): void {
+  #printStatus(status: ChannelStatus, list: NodeList, blocking: KnownRelease | null): void {
     const { out } = this.#context
+    // Until the earlier rollout has reports, the status mistakes this release for the live one.
+    const isEarly = blocking !== null && !equal(blocking.id, status.release.id)
     // The first line holds counters that change with every report.
-    const lines = rolloutLines(this.#context, status).slice(1)
-    const { leftMs } = status.progress
+    const lines = isEarly
+      ? [`  ${releaseName(blocking)} is rolling out; no node has reported on it yet.`]
+      : rolloutLines(this.#context, status).slice(1)
+    const leftMs = isEarly ? null : status.progress.leftMs
     const left = leftMs === null || leftMs < SECOND ? '' : `about ${formatDuration(leftMs)} left; `
     const live = [...lines, `  ${left}${coverageLine(list)}`]
     if (out.status(live)) {

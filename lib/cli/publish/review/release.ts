@@ -14,10 +14,10 @@ import { isFastPlan } from '../../../rollout/plan/presets.ts'
 import type { KnownRelease } from '../../../trust/state/known-statement.ts'
 import type { Output } from '../../shared/output.ts'
 import { downloadData, downloadLines } from '../output/pack.ts'
+import { planSentence } from '../output/plan.ts'
 import { appRows } from './app.ts'
 import { approvalRows } from './approvals.ts'
 import { fileRows } from './files.ts'
-import { planSentence } from './plan-sentence.ts'
 import { formatPolicyChange } from './policy.ts'
 import { changeText, detail, formatRows, main, warning, type Row } from './rows.ts'
 import { sourceLines } from './source.ts'
@@ -117,13 +117,12 @@ function downloadRows(out: Output, { last }: ReleaseReview, own: ArtifactReview)
   if (downloads === null) return [main('download', `at most ${formatSize(artifact.tree.bytes)}`)]
   const before = matchingArtifact(last, artifact)
   const { firstInstall, updates } = downloadData(artifact, downloads)
-  const update = updates.find(({ treeDigest }) => before && equal(treeDigest, before.treeDigest))
+  const update =
+    updates.find(({ treeDigest }) => before && equal(treeDigest, before.treeDigest)) ?? updates[0]
   const first = `${formatSize(firstInstall.bytes)} for a new node`
+  const from = update?.label ? `"${escapeText(update.label)}"` : 'an earlier release'
   return [
-    main(
-      'download',
-      update ? `${formatSize(update.bytes)} from the last release, ${first}` : first
-    ),
+    main('download', update ? `${formatSize(update.bytes)} from ${from}, ${first}` : first),
     ...downloadLines(out, artifact, downloads).map((line) => detail('', line))
   ]
 }
@@ -139,7 +138,7 @@ function planRows({ release, last, artifacts }: ReleaseReview): readonly Row[] {
     ...(isFastPlan(policy)
       ? [warning('plan fast catches only failures that show within seconds')]
       : []),
-    ...otaJsons.flatMap((otaJson) => planOverrides(policy, otaJson) ?? []).map(warning),
+    ...planOverrides(policy, otaJsons).map(warning),
     ...custom
       .filter(({ path }) => !approvalSetting.test(path))
       .map((change) => warning(`plan ${changeText(formatPolicyChange(change), 'instead of')}`)),
