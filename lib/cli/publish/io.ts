@@ -4,8 +4,6 @@ import { copy, equal, toText, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import type { Disk } from '../../base/ports.ts'
 import { readDescriptor } from '../../host/system/read-descriptor.ts'
-import { unpackFiles, unpackInput } from '../../builder/unpack-input.ts'
-import { addSignatures } from '../../builder/signatures.ts'
 import type { PublisherContext } from '../../publish/context.ts'
 import { toLine } from '../../publish/z32-file.ts'
 import { boxCostMax, boxMemoryMin } from '../../trust/secretbox.ts'
@@ -43,9 +41,12 @@ export async function resolveTree(
   path: string
 ): Promise<string> {
   const { disk, paths } = publisher
+  // Imported on demand: most commands read no tree.
+  const { unpackFiles, unpackInput } = await import('../../builder/unpack-input.ts')
   const tree = await unpackInput(disk, absolute(path), paths.laid)
   const signatures = flags.text('signatures')
   if (signatures === null) return tree
+  const { addSignatures } = await import('../../builder/signatures.ts')
   const stages = { tree, signatures: await unpackFiles(disk, absolute(signatures), paths.laid) }
   const { folder, added } = await addSignatures(disk, stages, paths.laid)
   out.note(`added signature files: ${added.map(escapeText).join(', ')}`)

@@ -4,8 +4,8 @@ import type { FlagTable } from './flag-spec.ts'
 
 /** Flags that select the home. */
 const homeFlagNames = ['home', 'config']
-/** A clause with one of these words gives a command for another person or machine. */
-const namesOthers = /\b(?:ask|have|they|there|each|every|signers?)\b/
+/** A clause with one of these words is about another person, machine or process. */
+const namesOthers = /\b(?:ask|have|they|there|each|every|signers?|this is)\b/
 
 interface HintedProgram {
   readonly name: string

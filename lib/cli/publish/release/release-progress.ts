@@ -66,7 +66,10 @@ export class ReleaseProgress {
       status.nodeRows.length === 0
         ? connectedForMs < CONNECT_MS
         : connectedForMs < STATUS_MS && status.nodeRows.every(({ kind }) => kind === null)
-    if (status.state === 'unknown' || (isConnecting && (verdict === null || status.nodeRows.length === 0))) {
+    if (
+      status.state === 'unknown' ||
+      (isConnecting && (verdict === null || status.nodeRows.length === 0))
+    ) {
       this.#live = []
       this.#context.out.progress('waiting for nodes', '')
     } else {

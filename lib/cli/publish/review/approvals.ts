@@ -19,6 +19,7 @@ export function approvalRows(out: Output, review: ReleaseReview): readonly Row[]
       ? []
       : [`Upswell ${escapeText(daemon)} or newer; older nodes keep their release`]),
     ...((attest ?? policy.approvals.attest) > 0 ? [`attestations from ${organisations}`] : []),
+    ...(attest === null ? ['attestations: required number unknown without the trust'] : []),
     ...voteLines(release),
     ...endorseLines(out, policy.ext)
   ]

@@ -30,7 +30,7 @@ test('data is released for any platform, with a warning if it stops a program', 
   await signers.must('a', ...release('build'), '--platform', 'any')
   const first = await signers.run('a', ...release('site'), '--nodes', '5000')
   t.ok(first.stderr.includes('nodes will stop the program'), first.stderr)
-  t.ok(first.stdout.includes('data release: nodes start no program'))
+  t.ok(first.stdout.includes('nothing: this is a data release'))
   const { trustState } = await requireAuthority(openContext(signers.person('a').home, {}))
   const [newest] = admittedReleases(trustState, 'stable')
   t.alike(

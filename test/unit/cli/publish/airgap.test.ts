@@ -27,7 +27,7 @@ test('an air-gapped signer reviews, rebuilds and signs using only the request', 
   const review = await signers.run('far', 'review', 'file:usb/r1.req', '--build', 'file:usb/build')
   t.is(review.exit, 0, errorOf(review))
   t.ok(/^digest of .*usb\/build \w{8} and core key \w{8} match the release$/m.test(review.stdout))
-  t.ok(review.stdout.includes('no earlier release available for comparison'))
+  t.ok(review.stdout.includes('no earlier release is known here'))
   t.ok(review.stdout.includes('attestations: required number unknown without the trust'))
   t.ok(review.stdout.endsWith('trust unknown here: cannot determine the eligible signers\n'))
 
@@ -49,7 +49,10 @@ test('an air-gapped signer reviews, rebuilds and signs using only the request', 
   const verified = await signers.run('far', 'verify', 'file:usb/r1.req', 'file:usb/r1.sig')
   t.is(verified.exit, 12)
   t.ok(verified.stdout.includes('1 valid signature, trust unknown'))
-  t.is(hintOf(verified), 'join its network first: ota-publish join JOIN')
+  t.is(
+    hintOf(verified),
+    `join its network first: ota-publish join --home ${signers.file('home-far')} JOIN`
+  )
   t.alike(
     readdirSync(signers.file('home-far')).toSorted(),
     ['keys', 'packs'],

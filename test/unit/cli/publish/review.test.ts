@@ -97,7 +97,8 @@ test('review is short, and warns of every plan setting that differs from a prese
   }
   writeFileSync(signers.file('plan.json'), JSON.stringify(plan))
   await release(signers, 'r1', '--plan', 'file:plan.json', '--nodes', '3')
-  const sentence = /^plan +auto, modified: 3 nodes, one first; about \d+ min with traffic, \d+ min without, plus the wait for windows$/
+  const sentence =
+    /^plan +auto, modified: 3 nodes, one first; about \d+ min with traffic, \d+ min without, plus the wait for windows$/
   t.ok((await review('r1')).some((line) => sentence.test(line)))
   t.alike(await warnings('r1'), [
     '! plan gate.rho0: 3, instead of 1.2',
