@@ -8,7 +8,7 @@ import type { Health } from '../rollout/decide/input.ts'
 
 /**
  * The app's health. In a handover or trial, whose result applies instead, it is null unless the app
- * has restarted. A daemon cannot see its own exits, so it passes its start as `daemonStartMs`.
+ * is starting or has restarted. A daemon cannot see its own exits, so it passes its start as `daemonStartMs`.
  */
 export function appHealth(
   state: CutoverState,
@@ -24,10 +24,12 @@ export function appHealth(
 
 function supervisedHealth(state: CutoverState, nowMs: number): Health | null {
   const { op, pointer, slots, live, lateFailure } = state
-  if (op?.state === 'back' || op?.state === 'stuck') {
+  const slot = slots[live]
+  // After an exclusive handover, the trial begins before the first passed probe.
+  const isStarting = op?.state === 'trial' && slot?.status !== 'healthy'
+  if (isStarting || op?.state === 'back' || op?.state === 'stuck') {
     return { loopedMs: null, isBad: false, isUndecided: true }
   }
-  const slot = slots[live]
   const isSwitching = op !== null && !isBefore(op.state, 'cutover')
   if (isSwitching || slot === null || slot.release !== pointer?.release) return null
   const isBad = slot.status === 'bad'

@@ -174,9 +174,8 @@ test('without shadow runs, a solo canary precedes the first stage', (t) => {
     2,
     fiveStagePlan(200, { shadow: { policy: 'prefer', wait: '10m' } })
   )
-  fleet.run(9 * MINUTE)
-  t.is(fleet.running(release), 0, 'waiting for shadow results')
-  fleet.run(3 * MINUTE)
+  fleet.run(9 * MINUTE, () => fleet.running(release) > 0)
+  fleet.run(MINUTE)
   const alone = fleet.running(release)
   t.ok(alone >= 1 && alone <= 3, `${alone} alone`)
   fleet.run(6 * HOUR)

@@ -76,7 +76,7 @@ for (const [plan, nodes] of shapes) {
     const fleet = new Fleet({ nodes }, plan, { fillWithin: '1h' })
     fleet.breakHosts()
     // The first stage of three nodes is empty, and bakes nevertheless.
-    const { phase, reasons } = fleet.after(plan === 'staged' && nodes === 3 ? 10 * MINUTE : MINUTE)
+    const { phase, reasons } = fleet.after(plan === 'staged' && nodes === 3 ? HOUR : MINUTE)
     t.alike([phase, reasons[0]?.startsWith('it cannot run on ')], ['stalled', true])
     t.is(fleet.after(2 * HOUR).phase, 'stalled')
     fleet.repairHosts()
@@ -179,6 +179,16 @@ test('a failed shadow run in a first stage of one node ends in a verdict', (t) =
     for (const node of others) node.off = true
     t.is(fleet.after(10 * MINUTE).phase, verdict)
     t.ok(fleet.nodes.filter(({ attempts }) => attempts.length > 0).length <= 2)
+  }
+})
+
+test('a solo canary waits for the shadows only while a node can still run one', (t) => {
+  const options: TestFleetOptions = { nodes: 20, shadows: () => 'unable' }
+  for (const hasSlowNode of [false, true]) {
+    const fleet = new Fleet(options, 'staged', { shadow: { policy: 'prefer', wait: '20m' } })
+    if (hasSlowNode) fleet.inStage(1)[0]!.self = { level: 'notify' }
+    t.is(fleet.after(MINUTE).phase, hasSlowNode ? 'shadow' : 'filling')
+    t.not(fleet.after(20 * MINUTE).phase, 'shadow')
   }
 })
 

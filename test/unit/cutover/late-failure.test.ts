@@ -116,6 +116,7 @@ test('an exit during the trial, or the start of a self-updating daemon, is a res
   t.is(appHealth(sim.state, sim.nowMs, 7)?.restartedMs, 7)
   const exitMs = sim.nowMs
   sim.exit(sim.state.live)
+  t.ok(appHealth(sim.state, sim.nowMs)?.isUndecided, 'no success is reported until it is healthy')
   sim.advance(10 * SECOND)
   t.alike([sim.state.op?.state, appHealth(sim.state, sim.nowMs)?.restartedMs], ['trial', exitMs])
 })

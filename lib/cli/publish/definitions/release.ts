@@ -74,8 +74,8 @@ const draftFlags = {
 
 const publishFlags = {
   wait: toggle(
-    `exit with the rollout's result: 0 completed, 17 halted, aborted or replaced, 20 the first
-    release failed, 75 no result within --timeout`
+    `exit with the rollout's result: 0 completed, 17 halted, stalled, aborted or replaced, 18 not
+    endorsed or attested, 19 rejected by vote, 20 the first release failed, 75 no result within --timeout`
   ),
   seeds: option('N', 'exit once N peers have a full copy'),
   alone: toggle('stay offline and exit; run "seed" later'),
