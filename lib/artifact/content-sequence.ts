@@ -83,40 +83,52 @@ function contentAt(sequence: ContentSequence, position: number): number {
   return low
 }
 
-/**
- * Splits a tree into the chunks of encoder 1. Chunks share one buffer, so each is valid only until
- * the next is requested. Throws `HASH_MISMATCH` if a file no longer matches the manifest. Callers
- * that verify the end result can disable that check with `isChecked`.
- */
-export async function* chunkTree(
-  disk: Disk,
-  folder: string,
-  sequence: ContentSequence,
-  { isChecked = true } = {}
-): AsyncGenerator<RawChunk> {
-  const tree = { disk, folder, isChecked, window: alloc(windowBytes) }
+/** Splits a sequence into parts that are chunked separately: a large file, or a group of small ones. */
+export function* segmentsOf(sequence: ContentSequence): Generator<readonly FileContent[]> {
   let group: FileContent[] = []
   let groupSize = 0
   for (const content of sequence.contents) {
     const isSmall = content.size < groupedBelow
-    if (groupSize > 0 && !isSmall) {
-      yield await readGroup(tree, group)
+    if (isSmall) {
+      group.push(content)
+      groupSize += content.size
+    }
+    if (groupSize > 0 && (!isSmall || closesGroup(groupSize, content.size, content.hash))) {
+      yield group
       group = []
       groupSize = 0
     }
-    if (!isSmall) {
-      yield* chunkFile(tree, content)
-      continue
-    }
-    group.push(content)
-    groupSize += content.size
-    if (closesGroup(groupSize, content.size, content.hash)) {
-      yield await readGroup(tree, group)
-      group = []
-      groupSize = 0
-    }
+    if (!isSmall) yield [content]
   }
-  if (groupSize > 0) yield await readGroup(tree, group)
+  if (groupSize > 0) yield group
+}
+
+/**
+ * Returns a function that splits a segment into the chunks of encoder 1. Chunks share one buffer,
+ * so each is valid only until the next is requested. If `isChecked`, it throws `HASH_MISMATCH` for
+ * a file that no longer matches the manifest.
+ */
+export function segmentChunker(
+  disk: Disk,
+  folder: string,
+  isChecked = true
+): (segment: readonly FileContent[]) => AsyncGenerator<RawChunk> {
+  const tree = { disk, folder, isChecked, window: alloc(windowBytes) }
+  return async function* (segment) {
+    const [first] = segment
+    if (first !== undefined && first.size >= groupedBelow) yield* chunkFile(tree, first)
+    else yield await readGroup(tree, segment)
+  }
+}
+
+/** Chunks a whole tree without checking its files. Callers verify what they make of the chunks. */
+export async function* chunkTree(
+  disk: Disk,
+  folder: string,
+  sequence: ContentSequence
+): AsyncGenerator<RawChunk> {
+  const chunkSegment = segmentChunker(disk, folder, false)
+  for (const segment of segmentsOf(sequence)) yield* chunkSegment(segment)
 }
 
 interface ChunkingContext {

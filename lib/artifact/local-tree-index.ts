@@ -72,9 +72,7 @@ export class LocalTreeIndex {
 
   async #indexTree(tree: LocalTree, chunks: Map<string, ChunkLocation>): Promise<void> {
     const { folder, sequence } = tree
-    // No need to verify here: files assembled from these chunks are hashed later.
-    const pieces = chunkTree(this.#disk, folder, sequence, { isChecked: false })
-    for await (const { start, raw } of pieces) {
+    for await (const { start, raw } of chunkTree(this.#disk, folder, sequence)) {
       chunks.set(chunkKey(raw.byteLength, hash([raw])), { tree, start })
     }
   }
@@ -92,7 +90,7 @@ export class LocalTreeIndex {
   }
 }
 
-function chunkKey(size: number, contentHash: Bytes): string {
+export function chunkKey(size: number, contentHash: Bytes): string {
   return `${size}:${toHex(contentHash.subarray(0, 8))}`
 }
 

@@ -2,16 +2,21 @@
  * Concurrency hides disk sync latency, which dominates for trees with many files. Three tasks leave
  * one libuv thread free for other work.
  */
-const maxConcurrency = 3
+const defaultConcurrency = 3
 
 /** Runs a few tasks concurrently. `start` applies back-pressure, which bounds memory use. */
 export class TaskPool {
   readonly #running = new Set<Promise<void>>()
+  readonly #concurrency: number
   #failure: { readonly error: unknown } | null = null
+
+  constructor(concurrency = defaultConcurrency) {
+    this.#concurrency = concurrency
+  }
 
   /** Starts a task once a slot is free. Throws if an earlier task failed. */
   async start(task: () => Promise<void>): Promise<void> {
-    while (this.#running.size >= maxConcurrency) await Promise.race(this.#running)
+    while (this.#running.size >= this.#concurrency) await Promise.race(this.#running)
     this.#throwIfFailed()
     const running = this.#run(task).then(() => {
       this.#running.delete(running)

@@ -7,18 +7,11 @@ import type { Artifact } from '../records/authority/release.ts'
 import { Hasher } from '../trust/hash.ts'
 import { TaskPool } from './task-pool.ts'
 import { encodeManifest, treeDigest, type Manifest } from './manifest.ts'
-import { applyWindow, matchesDigestPrefix } from './patch/apply-window.ts'
+import { matchesDigestPrefix } from './patch/apply-window.ts'
 import { completeManifest, decodeDelta, type NewTree } from './patch/tree-delta-reader.ts'
-import type { StreamDescriptor } from './patch/stream-descriptor.ts'
 import type { FileEntry } from './patch/tree-delta.ts'
 import { ConcatenatedFiles } from './patch/concatenated-files.ts'
-import {
-  maxBufferedLiteralBytes,
-  bufferedLiterals,
-  uncompressedLiterals,
-  StreamedLiterals,
-  type Literals
-} from './patch/literals.ts'
+import { readStream, readTargets, type PatchSource } from './patch/read-patch.ts'
 import {
   decodePatchHeader,
   payloadSize,
@@ -26,7 +19,6 @@ import {
   type PatchHeader
 } from './patch/format.ts'
 import { badPatch } from './patch/byte-sink.ts'
-import { unpackStream } from './patch/stream-compression.ts'
 import { scanTree } from './scan.ts'
 import {
   makeFolders,
@@ -37,12 +29,6 @@ import {
   sealStagingFolder
 } from './staging-folder.ts'
 import { verifyTree } from './verify.ts'
-
-/** Random access to a patch. `size` comes from the patch core index. */
-export interface PatchSource {
-  readonly size: number
-  read(offset: number, size: number): Promise<Bytes>
-}
 
 export interface UnpackPatchOptions {
   readonly artifact: Artifact
@@ -120,29 +106,6 @@ function entrySize(item: NewTree['entries'][number], sizes: readonly number[]): 
   return item.entry.tag === 'file' ? item.entry.size : 0
 }
 
-async function readStream(
-  patch: PatchSource,
-  offset: number,
-  desc: StreamDescriptor
-): Promise<Bytes> {
-  return await unpackStream(await patch.read(offset, desc.packedSize), desc)
-}
-
-/** Long literals are streamed: in a solid stream they make up the entire tree. */
-async function openLiterals(
-  patch: PatchSource,
-  offset: number,
-  desc: StreamDescriptor
-): Promise<Literals & { readonly close?: () => void }> {
-  if (desc.rawSize <= maxBufferedLiteralBytes)
-    return bufferedLiterals(await readStream(patch, offset, desc))
-  const read = async (at: number, size: number): Promise<Bytes> =>
-    await patch.read(offset + at, size)
-  return desc.codec === 0
-    ? uncompressedLiterals(read, desc.rawSize)
-    : new StreamedLiterals(read, desc)
-}
-
 interface DecodedPatch {
   readonly base: Manifest
   readonly header: PatchHeader
@@ -204,8 +167,10 @@ class PatchUnpacker {
   }
 
   async #writeFiles(header: PatchHeader): Promise<Manifest> {
-    let offset = header.size + header.delta.packedSize
-    for (const window of header.windows) offset = await this.#applyWindow(window, offset)
+    for await (const piece of readTargets(this.#options.patch, header, this.#source)) {
+      this.#options.signal?.throwIfAborted()
+      await this.#write(piece)
+    }
     await this.#createEmptyFiles()
     const manifest = completeManifest(this.#decoded.tree, this.#hashes)
     const digest = treeDigest(encodeManifest(manifest, this.#platform))
@@ -221,35 +186,6 @@ class PatchUnpacker {
 
   get #platform(): string {
     return this.#options.artifact.platform
-  }
-
-  async #applyWindow(window: PatchHeader['windows'][number], from: number): Promise<number> {
-    const { patch, signal } = this.#options
-    let offset = from
-    const next = async (desc: StreamDescriptor): Promise<Bytes> => {
-      const at = offset
-      offset += desc.packedSize
-      return await readStream(patch, at, desc)
-    }
-    const streams = {
-      targetSize: window.targetSize,
-      sourceSize: window.source.end - window.source.start,
-      control: await next(window.control),
-      zeros: await next(window.zeros),
-      differences: await next(window.differences)
-    }
-    const read = async (at: number, size: number): Promise<Bytes> =>
-      await this.#source.read(window.source.start + at, size)
-    const extra = await openLiterals(patch, offset, window.extra)
-    try {
-      for await (const piece of applyWindow({ ...streams, extra }, read)) {
-        signal?.throwIfAborted()
-        await this.#write(piece)
-      }
-    } finally {
-      extra.close?.()
-    }
-    return offset + window.extra.packedSize
   }
 
   /** Distributes patched bytes to the target files in order. */

@@ -16,6 +16,7 @@ import type { FeedAlarm } from './signer-feeds/feed-reader.ts'
 import { redirectHypercoreLogs } from './hypercore-log-redirect.ts'
 import type { FetchCoreOptions } from './download/active-downloads.ts'
 import type { FetchTreeOptions, RebuildResult, StaticCores } from './static-cores.ts'
+import type { BlockUser } from './stored-blocks.ts'
 import { isStoreCorrupt } from './store-corruption.ts'
 
 const diskCheckIntervalMs = 30 * SECOND
@@ -312,6 +313,11 @@ export class ReleaseStore extends Resource {
   /** Yields the stored blocks of a core in order. Throws `INCOMPLETE` if one is missing. */
   blocks(core: CoreRef): AsyncIterable<Bytes> {
     return this.#requireSession().trees.blocks(core)
+  }
+
+  /** Like `blocks`, with random access during `use`. */
+  async withBlocks<T>(core: CoreRef, use: BlockUser<T>): Promise<T> {
+    return await this.#requireSession().trees.withBlocks(core, use)
   }
 
   /** Deletes a tree or patch core. The space may not be reclaimed until the next release. */

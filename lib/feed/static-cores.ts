@@ -7,7 +7,7 @@ import type { Pack } from '../artifact/pack.ts'
 import type { TreeWorker } from '../artifact/tree-worker.ts'
 import { KeyedMutex } from '../base/queue.ts'
 import type { Artifact, CoreRef } from '../records/authority/release.ts'
-import { storedBlocks } from './stored-blocks.ts'
+import { storedBlocks, withStoredBlocks, type BlockUser } from './stored-blocks.ts'
 import { buildCore, cleanUpInterruptedBuild, type CoreBuilderDeps } from './static-core-builder.ts'
 import type { CoreManager } from './core-manager.ts'
 import { withStoreErrors } from './store-errors.ts'
@@ -183,6 +183,10 @@ export class StaticCores {
   /** Yields the stored blocks of a core. Throws `INCOMPLETE` if one is missing. */
   blocks(ref: CoreRef): AsyncIterable<Bytes> {
     return storedBlocks(this.#cores, ref)
+  }
+
+  async withBlocks<T>(ref: CoreRef, use: BlockUser<T>): Promise<T> {
+    return await withStoredBlocks(this.#cores, ref, use)
   }
 
   /** Number of distinct peers with a complete copy. The first call starts watching. */

@@ -1,3 +1,4 @@
+import type Hypercore from 'hypercore'
 import { toHex, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import type { CoreRef } from '../records/authority/release.ts'
@@ -10,15 +11,36 @@ export async function* storedBlocks(cores: CoreManager, ref: CoreRef): AsyncGene
   const core = await cores.open(ref.key)
   try {
     for (let index = 0; index < ref.blocks; index += 1) {
-      const block = await withStoreErrors('read a block', async () => {
-        return index < core.length ? await core.get(index, { wait: false }) : null
-      })
-      if (block === null) throw missingBlockError(ref, index)
-      yield block
+      yield await readStored(core, ref, index)
     }
   } finally {
     await core.close()
   }
+}
+
+export type BlockUser<T> = (readBlock: (index: number) => Promise<Bytes>) => Promise<T>
+
+/** Like `storedBlocks`, with random access during `use`. */
+export async function withStoredBlocks<T>(
+  cores: CoreManager,
+  ref: CoreRef,
+  use: BlockUser<T>
+): Promise<T> {
+  if (!(await cores.isStored(ref.key))) throw missingBlockError(ref, 0)
+  const core = await cores.open(ref.key)
+  try {
+    return await use((index) => readStored(core, ref, index))
+  } finally {
+    await core.close()
+  }
+}
+
+async function readStored(core: Hypercore, ref: CoreRef, index: number): Promise<Bytes> {
+  const block = await withStoreErrors('read a block', async () => {
+    return index < core.length ? await core.get(index, { wait: false }) : null
+  })
+  if (block === null) throw missingBlockError(ref, index)
+  return block
 }
 
 function missingBlockError({ key, blocks }: CoreRef, index: number): OtaError {

@@ -6,17 +6,20 @@ import { OtaError } from '../base/errors.ts'
 import { showHidden } from '../base/user-text.ts'
 import { toZ32 } from '../trust/z32.ts'
 import type { PublisherContext } from './context.ts'
+import type { Operation } from './operation.ts'
 import { packFolder, paramsFile, type Packed } from './pack.ts'
 
 /** `packFolder` without the paths that `.otaignore` and `patterns` match. */
 export async function packIncluded(
   publisher: PublisherContext,
-  folder: string,
-  platform: string,
-  patterns: readonly string[]
+  { folder, platform }: { readonly folder: string; readonly platform: string },
+  patterns: readonly string[],
+  operation: Operation
 ): Promise<Packed & { readonly excluded: readonly string[] }> {
   const { disk, excluded } = await viewInput(publisher.disk, folder, patterns)
-  const packed = await packFolder({ ...publisher, disk }, folder, platform).catch(listRefusals)
+  const packed = await packFolder({ ...publisher, disk }, folder, platform, operation).catch(
+    listRefusals
+  )
   const needed = packed.otaJson.params.size === 0 ? ['ota.json'] : ['ota.json', paramsFile]
   const name = needed.find((file) => excluded.includes(file))
   if (name === undefined) return { ...packed, excluded }

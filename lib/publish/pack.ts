@@ -1,9 +1,8 @@
 /** Packs a folder into an artifact and caches its metadata for review and commit. */
 import { equal, fromText, toText, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
-import { compressOnThisThread } from '../artifact/compression.ts'
 import { decodeManifest, encodeManifest, treeDigest, type Manifest } from '../artifact/manifest.ts'
-import { packTree, type Pack } from '../artifact/pack.ts'
+import type { Pack } from '../artifact/pack.ts'
 import { plainOtaJson } from '../artifact/plain-ota-json.ts'
 import { requiredVersion } from '../artifact/required-version.ts'
 import { decodeOtaJson } from '../records/ota-json/decode.ts'
@@ -13,6 +12,7 @@ import type { Artifact, CoreRef } from '../records/authority/release.ts'
 import { hash } from '../trust/hash.ts'
 import { fromZ32, toZ32, toShortZ32 } from '../trust/z32.ts'
 import type { PublisherContext } from './context.ts'
+import { packWithCache, type PackOperation } from './pack-work.ts'
 import { executableHint, mismatchNote } from './portability.ts'
 import * as json from '../records/json-format.ts'
 import { decodeLossy } from '../base/user-text.ts'
@@ -40,16 +40,17 @@ const PLATFORM = /^[a-z0-9]+-[a-z0-9]+$/
 
 /**
  * Throws `BAD_TREE` for a disallowed entry or a missing or invalid `ota.json`. Uploads nothing:
- * `commit` builds the tree core from the folder, which must not change until then.
+ * `commit` builds the tree core from the cache, or else from the folder.
  */
 export async function packFolder(
   publisher: PublisherContext,
   folder: string,
-  platform: string
+  platform: string,
+  operation: PackOperation
 ): Promise<Packed> {
   checkPlatform(platform)
   await refuseOversized(publisher, `${folder}/ota.json`)
-  const pack = await packTree(publisher.disk, folder, platform, compressOnThisThread)
+  const pack = await packWithCache(publisher, { folder, platform }, operation)
   const otaJson = await readOtaJson(publisher, folder)
   const tree = { disk: publisher.disk, folder, entries: pack.manifest.entries }
   await checkProgram('start', otaJson.start[0] ?? '', tree)
@@ -178,9 +179,10 @@ export async function packedFolder(
 export async function matchBuild(
   publisher: PublisherContext,
   { folder, name }: { readonly folder: string; readonly name: string },
-  artifact: Artifact
+  artifact: Artifact,
+  operation: PackOperation
 ): Promise<Pack> {
-  const pack = await packTree(publisher.disk, folder, artifact.platform, compressOnThisThread)
+  const pack = await packWithCache(publisher, { folder, platform: artifact.platform }, operation)
   if (!equal(pack.treeDigest, artifact.treeDigest)) {
     const have = toShortZ32(pack.treeDigest)
     const need = toShortZ32(artifact.treeDigest)

@@ -222,7 +222,7 @@ async function packBuild(
   remember: boolean
 ): Promise<Pack> {
   const { disk } = await viewInput(publisher.disk, build.folder, build.exclude)
-  const pack = await matchBuild({ ...publisher, disk }, build, artifact)
+  const pack = await matchBuild({ ...publisher, disk }, build, artifact, { dryRun: !remember })
   if (remember) {
     await cachePack(publisher, { artifact, folder: build.folder }, pack)
     await saveExcludePatterns(publisher, artifact.treeDigest, build.exclude)

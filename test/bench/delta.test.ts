@@ -142,7 +142,12 @@ test('the nearest match is maximal, and ops cover the target at any distance cos
         if (isFarther || !isEqual(source, near, target.subarray(k, k + size))) return false
       }
       return [0, 0.5, 2].every((perBit) => {
-        const ops = alignTarget(matches, 2, perBit)
+        const ops = alignTarget(matches, () => ({
+          threshold: 2,
+          perBit,
+          minStride: 1,
+          maxStride: 7
+        }))
         const made = ops.reduce((sum, { copy, extra }) => sum + copy + extra, 0)
         return made === target.length && ops.every(({ copy, extra }) => copy + extra > 0)
       })

@@ -15,19 +15,16 @@ import { readFlags } from '../support/flags.ts'
 /**
  * Measures publishing and installing a tree of 10,000 files and 300 MB.
  *
- *   npm run bench:large [-- --seed X] [--files N] [--patch-memory MIB] [--quality Q]
- *                         [--keep FOLDER]
+ *   npm run bench:large [-- --seed X] [--files N] [--patch-memory MIB] [--keep FOLDER]
  *
  * Each step runs in its own process to isolate peak memory. Node steps must stay under 250 MB and
- * patch creation under `--patch-memory`; speed is only reported. Patches use brotli quality 5,
- * since the publisher's 11 takes 15 minutes and does not affect the node.
+ * patch creation under `--patch-memory`; speed is only reported.
  */
 const { values } = readFlags({
   options: {
     seed: { type: 'string', default: '1' },
     files: { type: 'string', default: '10060' },
     'patch-memory': { type: 'string', default: '512' },
-    quality: { type: 'string', default: '5' },
     keep: { type: 'string' }
   }
 })
@@ -85,8 +82,7 @@ async function bench(root: string): Promise<void> {
   await step('idle process', { do: 'rest' }, null)
   const first = (await step('publisher: pack the first', { do: 'pack', folder: a }, null)).artifact
   const output = join(root, 'patches')
-  const quality = Number(values.quality)
-  const patching = { do: 'patch', from: a, to: b, memoryBytes, quality, output } as const
+  const patching = { do: 'patch', from: a, to: b, memoryBytes, output } as const
   const second = (await step('publisher: patches', patching, memoryBytes)).artifact
   assert(first !== undefined && second !== undefined, 'packing returns an artifact')
   const releases = [

@@ -1,5 +1,29 @@
 /** Computes the copy and literal operations of a patch, in the style of bsdiff. */
-import type { MatchFinder } from './match-finder.ts'
+import type { Bytes } from '../../base/bytes.ts'
+
+/** Finds where the target's bytes occur in the source. */
+export interface Matches {
+  readonly source: Bytes
+  readonly target: Bytes
+  /** Size of the best match at `k`. The current alignment continues at source offset `wanted`. */
+  size(k: number, wanted: number): number
+  /** Source offset of the match that `size` has just found. */
+  at(k: number): number
+  /** Like `at`, but an equally long match closer to `wanted` if there is one. */
+  nearest(k: number, wanted: number): number
+}
+
+/**
+ * A new alignment must beat the current one by more than `threshold` bytes, plus `perBit` per bit
+ * of seek distance, since long seeks cost more to encode.
+ */
+export interface AlignmentParams {
+  readonly threshold: number
+  readonly perBit: number
+  /** Bytes between searches, at first and after many misses. Both are odd. */
+  readonly minStride: number
+  readonly maxStride: number
+}
 
 /** One patch step: copy with differences, append literals, then seek in the source. */
 export interface PatchOp {
@@ -13,35 +37,29 @@ const stuckAfter = 100
 const stuckStep = 8
 /** No search is made where the current alignment matches at least this many bytes exactly. */
 const minExactRun = 8
-/** After this many failed searches the stride grows by two bytes, up to `maxStride`. */
+/** After this many failed searches the stride grows by two bytes. */
 const missesPerStride = 128
-const maxStride = 7
-/** From this threshold only every third offset is searched. Long matches are still found. */
-const sparseThreshold = 12
-const strideSparse = 3
 
 /**
  * Aligns the target to the source with approximate extension (Percival: Naive differences of
- * executable code, 2003). A new alignment must beat the current one by more than `threshold` bytes,
- * plus `perBit` per bit of seek distance, since long seeks cost more to encode. The operations
- * cover the whole target, and each produces at least one byte.
+ * executable code, 2003). The operations cover the whole target, and each produces at least one
+ * byte. `paramsAt` gives the parameters for a target offset.
  */
 export function alignTarget(
-  matches: MatchFinder,
-  threshold: number,
-  perBit = 0
+  matches: Matches,
+  paramsAt: (k: number) => AlignmentParams
 ): readonly PatchOp[] {
   const { source, target } = matches
   const [n, end] = [source.byteLength, target.byteLength]
   const alignment = new Alignment(matches)
-  const minStride = threshold < sparseThreshold ? 1 : strideSparse
   let scan = 0
   let size = 0
   let matchAt = 0
   while (scan < end) {
     // The target range for which the current alignment has source bytes.
     const { offset } = alignment
-    const [min, max] = [offset < 0 ? -offset : 0, n - offset]
+    const min = offset < 0 ? -offset : 0
+    const max = n - offset
     let score = 0
     let stalledSteps = 0
     let tries = 0
@@ -53,8 +71,11 @@ export function alignTarget(
         score = run
         break
       }
-      const [lastSize, lastAt, lastScore] = [size, matchAt, score]
-      size = matches.size(scan)
+      const { threshold, perBit, minStride, maxStride } = paramsAt(scan)
+      const lastSize = size
+      const lastAt = matchAt
+      const lastScore = score
+      size = matches.size(scan, scan + offset)
       matchAt = matches.at(scan)
       const stop = scan + size < max ? scan + size : max
       if (k < min) k = min < stop ? min : stop
@@ -106,12 +127,12 @@ function isSmall(change: number): boolean {
 /** The current alignment and the operations emitted so far. */
 class Alignment {
   readonly ops: PatchOp[] = []
-  readonly #matches: MatchFinder
+  readonly #matches: Matches
   #lastScan = 0
   #lastSourcePos = 0
   #offset = 0
 
-  constructor(matches: MatchFinder) {
+  constructor(matches: Matches) {
     this.#matches = matches
   }
 
@@ -186,7 +207,9 @@ class Alignment {
     for (let i = 0, value = 0; i < max;) {
       value += source[sourcePos + i] === target[from + i] ? 1 : -1
       i += 1
-      if (value > best) [best, length] = [value, i]
+      if (value <= best) continue
+      best = value
+      length = i
     }
     return length
   }
@@ -199,7 +222,9 @@ class Alignment {
     let length = 0
     for (let i = 1, value = 0; i <= max; i += 1) {
       value += source[matchAt - i] === target[scan - i] ? 1 : -1
-      if (value > best) [best, length] = [value, i]
+      if (value <= best) continue
+      best = value
+      length = i
     }
     return length
   }
@@ -223,7 +248,9 @@ class Alignment {
       if (target[from + i] === source[oldPos + i]) value += 1
       if (target[scan - backward + i] === source[newPos + i]) value -= 1
       i += 1
-      if (value > best) [best, length] = [value, i]
+      if (value <= best) continue
+      best = value
+      length = i
     }
     return length
   }

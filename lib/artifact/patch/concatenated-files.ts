@@ -1,8 +1,31 @@
 import { assert } from '../../base/assert.ts'
-import { toHex, type Bytes } from '../../base/bytes.ts'
+import { concat, fromText, toHex, type Bytes } from '../../base/bytes.ts'
 import type { Disk } from '../../base/ports.ts'
-import { readExactly } from '../content-sequence.ts'
+import { hash } from '../../trust/hash.ts'
+import { readInto } from '../content-sequence.ts'
 import type { FileEntry } from './tree-delta.ts'
+import type { ByteRange } from './windows.ts'
+
+export interface FilePart {
+  readonly path: string
+  readonly offset: number
+  readonly size: number
+}
+
+/** Reads parts of the files in `folder` into one buffer. */
+export async function readParts(
+  disk: Disk,
+  folder: string,
+  parts: readonly FilePart[]
+): Promise<Bytes> {
+  const out = new Uint8Array(parts.reduce((sum, { size }) => sum + size, 0))
+  let at = 0
+  for (const { path, offset, size } of parts) {
+    await readInto(disk, `${folder}/${path}`, offset, out.subarray(at, at + size))
+    at += size
+  }
+  return out
+}
 
 /** Presents a list of files as one contiguous byte range. */
 export class ConcatenatedFiles {
@@ -11,7 +34,7 @@ export class ConcatenatedFiles {
   readonly #disk: Disk
   readonly #folder: string
   readonly #entries: readonly FileEntry[]
-  readonly #indexByHash: ReadonlyMap<string, number>
+  #indexByHash: ReadonlyMap<string, number> | null = null
 
   constructor(disk: Disk, folder: string, entries: readonly FileEntry[]) {
     this.#disk = disk
@@ -24,28 +47,43 @@ export class ConcatenatedFiles {
       return start
     })
     this.size = size
-    this.#indexByHash = new Map(entries.map(({ hash }, index) => [toHex(hash), index]))
   }
 
   /** The range that holds an entry's content, or null if it is not included. */
   rangeOf(entry: FileEntry): { start: number; end: number } | null {
+    this.#indexByHash ??= new Map(this.#entries.map((file, index) => [toHex(file.hash), index]))
     const start = this.starts[this.#indexByHash.get(toHex(entry.hash)) ?? -1]
     return start === undefined ? null : { start, end: start + entry.size }
   }
 
   async read(start: number, size: number): Promise<Bytes> {
-    const out = new Uint8Array(size)
-    for (let index = this.#indexAt(start), copied = 0; copied < size; index += 1) {
+    return await readParts(this.#disk, this.#folder, this.slice({ start, end: start + size }).parts)
+  }
+
+  /** Describes a range for `readParts`. */
+  slice(range: ByteRange): { readonly folder: string; readonly parts: readonly FilePart[] } {
+    const parts = this.#partsOf(range).map(({ entry: { path }, ...part }) => ({ path, ...part }))
+    return { folder: this.#folder, parts }
+  }
+
+  /** A hash that differs if the bytes of the range do, computed without reading them. */
+  identify(range: ByteRange): Bytes {
+    const parts = this.#partsOf(range)
+    const place = fromText(`${parts[0]?.offset ?? 0} ${range.end - range.start}\0`)
+    return hash([place, concat(parts.map(({ entry }) => entry.hash))])
+  }
+
+  #partsOf({ start, end }: ByteRange): { entry: FileEntry; offset: number; size: number }[] {
+    const parts = []
+    for (let index = this.#indexAt(start), at = start; at < end; index += 1) {
       const entry = this.#entries[index]
-      const offset = this.starts[index]
-      assert(entry !== undefined && offset !== undefined, 'a range lies inside its contents')
-      const from = start + copied - offset
-      const length = Math.min(entry.size - from, size - copied)
-      const path = `${this.#folder}/${entry.path}`
-      if (length > 0) out.set(await readExactly(this.#disk, path, from, length), copied)
-      copied += length
+      const entryStart = this.starts[index]
+      assert(entry !== undefined && entryStart !== undefined, 'a range lies inside its contents')
+      const size = Math.min(entryStart + entry.size, end) - at
+      if (size > 0) parts.push({ entry, offset: at - entryStart, size })
+      at += size
     }
-    return out
+    return parts
   }
 
   /** Binary search for the file that contains `offset`. */

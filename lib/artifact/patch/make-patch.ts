@@ -1,45 +1,64 @@
 /** Generates a binary patch between two trees. */
-import type { Bytes } from '../../base/bytes.ts'
+import { concat, fromText, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
+import { noop } from '../../base/noop.ts'
 import type { Disk } from '../../base/ports.ts'
 import { MIB } from '../../base/units.ts'
+import { ByteReader } from '../byte-codec.ts'
 import { encodeManifest, treeDigest, type Manifest } from '../manifest.ts'
-import { encodeDelta, type TreeDelta } from './tree-delta.ts'
+import { cacheKey, noCache, type WorkCache } from '../work-cache.ts'
+import { ByteSink } from './byte-sink.ts'
+import { ConcatenatedFiles } from './concatenated-files.ts'
+import { encodeWindow, type WindowEncoder, type WindowStreams } from './encode-window.ts'
 import {
   deltaBytesMax,
   encodePatch,
   maxPatchHeaderBytes,
   windowBytesMax,
-  windowsMax,
-  type PatchContents,
-  type EncodedWindow
+  windowsMax
 } from './format.ts'
-import { findBestStreams } from './tune-alignment.ts'
-import { packStream, requiredWindowBits } from './stream-compression.ts'
-import { encodeStreams, type PatchStreams } from './streams.ts'
-import { ConcatenatedFiles } from './concatenated-files.ts'
+import { isLargePair, splitAround, splitByFolders } from './stable-windows.ts'
+import { packStream, requiredWindowBits, type Effort } from './stream-compression.ts'
+import { readStreamDescriptor, writeStreamDescriptor } from './stream-descriptor.ts'
+import { isTextAt, textBlockBytes } from './text-detection.ts'
+import { encodeDelta, type TreeDelta } from './tree-delta.ts'
+import { verifyPatch } from './verify-patch.ts'
 import { splitIntoWindows, type FilePair, type PatchWindow } from './windows.ts'
 
-/** A tree on disk and its manifest. */
+/** A tree and its manifest. The folder of a base needs only the files that the new tree lacks. */
 export interface TreeOnDisk {
   readonly folder: string
   readonly manifest: Manifest
+  /** Saves computing it from the manifest. */
+  readonly treeDigest?: Bytes
 }
+
+export type Compression = 'fast' | 'best'
 
 /** Memory needed per byte of window while generating a patch. */
 const bytesPerWindowByte = 20
-const windowBytes = 64 * MIB
-/** The same for a solid stream, which needs no suffix array (measured: 15). */
+/** The same for a solid stream, which needs no index (measured: 15). */
 const bytesPerSolidByte = 16
 const minWindowBytes = MIB
+const maxWindowBytes = {
+  best: { patch: 64 * MIB, solid: windowBytesMax },
+  // A changed file compresses its whole window of the solid stream again.
+  fast: { patch: windowBytesMax, solid: 32 * MIB }
+}
+/** Up to this many new bytes, high compression takes about a second. */
+const smallTargetBytes = 2 * MIB
 
 export interface MakePatchOptions {
   /** Memory limit in bytes (`--patch-memory`). A lower limit means smaller windows. */
   readonly memoryBytes?: number
-  /** Brotli quality, 0 to 11 (default). Lower is faster but larger; decoding is unaffected. */
-  readonly quality?: number
-  /** Called before each window with the completed and total counts. */
-  readonly onWindow?: (done: number, of: number) => void
+  /** `best` by default. Applying a patch takes the same time with either. */
+  readonly compression?: Compression
+  readonly cache?: WorkCache
+  /** Is given all windows at once. By default they are encoded in turn, on this thread. */
+  readonly encode?: WindowEncoder
+  readonly signal?: AbortSignal
+  /** Counts the new bytes of the windows that are not cached. */
+  readonly onProgress?: (bytes: number, totalBytes: number) => void
 }
 
 export interface Patch {
@@ -49,8 +68,8 @@ export interface Patch {
 }
 
 /**
- * Generates a patch, or a solid stream if `from` is null. Returns null if the result would exceed
- * the format's limits. Callers should verify the patch by applying it.
+ * Generates a patch, or a solid stream if `from` is null, and verifies it by applying it. Returns
+ * null if it exceeds the format's limits or does not reproduce the tree.
  */
 export async function makePatch(
   disk: Disk,
@@ -58,35 +77,66 @@ export async function makePatch(
   to: TreeOnDisk,
   options: MakePatchOptions = {}
 ): Promise<Patch | null> {
-  const delta = encodeDelta(from?.manifest ?? { entries: [] }, to.manifest)
+  const base = from ?? { folder: '', manifest: { entries: [] }, treeDigest: new Uint8Array(8) }
+  const delta = encodeDelta(base.manifest, to.manifest)
   if (delta.bytes.byteLength > deltaBytesMax) return null
-  const { memoryBytes } = options
-  const maxSize =
-    from === null
-      ? windowSizeFor(memoryBytes, bytesPerSolidByte, windowBytesMax)
-      : windowSizeFor(memoryBytes, bytesPerWindowByte, windowBytes)
-  const source = new ConcatenatedFiles(disk, from?.folder ?? '', delta.sources)
+  const source = new ConcatenatedFiles(disk, base.folder, delta.sources)
   const target = new ConcatenatedFiles(disk, to.folder, delta.targets)
-  const windows = splitIntoWindows(pairFiles(delta, source, target), source.size, maxSize)
+  const windows = await planWindows(delta, { source, target }, from === null, options)
   if (windows.length > windowsMax) return null
-  const encoded: EncodedWindow[] = []
-  for (const [index, window] of windows.entries()) {
-    options.onWindow?.(index, windows.length)
-    encoded.push(await makeWindow(window, { source, target }, options.quality))
-  }
-  const patch: PatchContents = {
-    from: from === null ? new Uint8Array(8) : treeDigest(encodeManifest(from.manifest)),
-    to: treeDigest(encodeManifest(to.manifest)),
-    delta: await packStream(delta.bytes),
+  const isSmall = target.size <= smallTargetBytes
+  const effort = options.compression !== 'fast' ? 'best' : isSmall ? 'high' : 'fast'
+  const encoded = await encodeWindows(disk, { source, target, windows, effort }, options)
+  const packedDelta = await packStream(delta.bytes, effort)
+  const bytes = encodePatch({
+    from: digestOf(base),
+    to: digestOf(to),
+    delta: packedDelta,
     sourceSize: source.size,
     targetSize: target.size,
     windows: encoded
-  }
-  const streams = [patch.delta, ...encoded.flatMap((window) => window.streams)]
-  const packed = streams.reduce((sum, { bytes }) => sum + bytes.byteLength, 0)
-  const bytes = encodePatch(patch)
+  })
+  const streams = [packedDelta, ...encoded.flatMap((window) => window.streams)]
+  const packed = streams.reduce((sum, stream) => sum + stream.bytes.byteLength, 0)
   if (bytes.byteLength - packed > maxPatchHeaderBytes) return null
+  const check = { from: base, to: to.manifest, signal: options.signal }
+  if (!(await verifyPatch(disk, bytes, check))) return null
+  // Only now are the windows known to match the file hashes in their keys.
+  for (const window of encoded) {
+    if (!window.isCached) await options.cache?.put(window.key, encodeCached(window.streams))
+  }
   return { bytes, lgwin: requiredWindowBits(streams) }
+}
+
+export function digestOf(tree: TreeOnDisk): Bytes {
+  return tree.treeDigest ?? treeDigest(encodeManifest(tree.manifest))
+}
+
+interface Contents {
+  readonly source: ConcatenatedFiles
+  readonly target: ConcatenatedFiles
+}
+
+async function planWindows(
+  delta: TreeDelta,
+  contents: Contents,
+  isSolid: boolean,
+  { memoryBytes, compression = 'best' }: MakePatchOptions
+): Promise<readonly PatchWindow[]> {
+  const max = isSolid
+    ? windowSizeFor(memoryBytes, bytesPerSolidByte, maxWindowBytes[compression].solid)
+    : windowSizeFor(memoryBytes, bytesPerWindowByte, maxWindowBytes[compression].patch)
+  if (compression === 'fast' && isSolid) return splitByFolders(delta.targets, max)
+  const pairs = pairFiles(delta, contents)
+  const { size } = contents.source
+  if (compression === 'best') return splitIntoWindows(pairs, { start: 0, end: size }, max)
+  // Text is quick to diff again, and its files often share edits.
+  const binaries = new Set<FilePair>()
+  for (const pair of pairs.filter(isLargePair)) {
+    if (!isTextAt(await contents.target.read(pair.target.start, textBlockBytes), 0))
+      binaries.add(pair)
+  }
+  return splitAround(pairs, binaries, size, max)
 }
 
 /**
@@ -101,37 +151,7 @@ function windowSizeFor(memoryBytes: number | undefined, perByte: number, maxSize
   throw new OtaError('USAGE', `patches need ${bytesPerWindowByte} MiB of memory or more`)
 }
 
-async function makeWindow(
-  window: PatchWindow,
-  { source, target }: { readonly source: ConcatenatedFiles; readonly target: ConcatenatedFiles },
-  quality?: number
-): Promise<EncodedWindow> {
-  const from = await source.read(window.source.start, window.source.end - window.source.start)
-  const to = await target.read(window.target.start, window.target.end - window.target.start)
-  const best = from.byteLength === 0 ? literalStreams(to) : await findBestStreams(from, to)
-  const streams = {
-    control: await packStream(best.control, quality),
-    zeros: await packStream(best.zeros, quality),
-    differences: await packStream(best.differences, quality),
-    extra: await packStream(best.extra, quality)
-  }
-  return {
-    source: window.source,
-    targetSize: to.byteLength,
-    streams: [streams.control, streams.zeros, streams.differences, streams.extra]
-  }
-}
-
-/** Encodes a target that has no source as a single literal operation. */
-function literalStreams(target: Bytes): PatchStreams {
-  return encodeStreams(target, target, [{ copy: 0, extra: target.byteLength, seek: 0 }])
-}
-
-function pairFiles(
-  delta: TreeDelta,
-  source: ConcatenatedFiles,
-  target: ConcatenatedFiles
-): readonly FilePair[] {
+function pairFiles(delta: TreeDelta, { source, target }: Contents): readonly FilePair[] {
   return delta.targets.map((entry, index) => {
     const partner = delta.partners[index] ?? null
     const start = target.starts[index] ?? 0
@@ -140,4 +160,68 @@ function pairFiles(
       partner: partner === null ? null : source.rangeOf(partner)
     }
   })
+}
+
+interface KeyedWindow {
+  readonly source: PatchWindow['source']
+  readonly targetSize: number
+  readonly streams: WindowStreams
+  readonly key: Bytes
+  readonly isCached: boolean
+}
+
+async function encodeWindows(
+  disk: Disk,
+  plan: Contents & { readonly windows: readonly PatchWindow[]; readonly effort: Effort },
+  { cache = noCache, encode = inTurn(disk), onProgress = noop }: MakePatchOptions
+): Promise<readonly KeyedWindow[]> {
+  const { source, target, windows, effort } = plan
+  const progress = { bytes: 0, total: 0 }
+  return await Promise.all(
+    windows.map(async (window) => {
+      const targetSize = window.target.end - window.target.start
+      const inputs = [source.identify(window.source), target.identify(window.target)]
+      const key = cacheKey('window', [...inputs, fromText(effort)])
+      const known = { source: window.source, targetSize, key }
+      const cached = await cache.get(key)
+      if (cached !== null) return { ...known, streams: decodeCached(cached), isCached: true }
+      progress.total += targetSize
+      let counted = 0
+      const report = (share: number): void => {
+        const more = Math.max(0, Math.round(share * targetSize) - counted)
+        counted += more
+        progress.bytes += more
+        onProgress(progress.bytes, progress.total)
+      }
+      report(0)
+      const job = { source: source.slice(window.source), target: target.slice(window.target) }
+      const streams = await encode({ ...job, effort }, report)
+      report(1)
+      return { ...known, streams, isCached: false }
+    })
+  )
+}
+
+/** Encodes one window at a time, which bounds memory. A failure also fails those that wait. */
+export function inTurn(disk: Disk): WindowEncoder {
+  let last: Promise<unknown> = Promise.resolve()
+  return async (job, onProgress) => {
+    const next = last.then(() => encodeWindow(disk, job, onProgress))
+    last = next
+    return await next
+  }
+}
+
+function encodeCached(streams: WindowStreams): Bytes {
+  const header = new ByteSink()
+  for (const { desc } of streams) writeStreamDescriptor(header, desc)
+  return concat([header.toBytes(), ...streams.map(({ bytes }) => bytes)])
+}
+
+function decodeCached(value: Bytes): WindowStreams {
+  const reader = new ByteReader(value, 'a cache entry')
+  const describe = () => readStreamDescriptor(reader, 4 * windowBytesMax)
+  const [control, zeros, differences, extra] = [describe(), describe(), describe(), describe()]
+  const read = (desc: typeof control) => ({ desc, bytes: reader.bytes(desc.packedSize) })
+  return [read(control), read(zeros), read(differences), read(extra)]
 }

@@ -3,24 +3,19 @@
  * from the empty tree) for first installs.
  */
 import type { Bytes } from '../../base/bytes.ts'
-import { isOtaError, OtaError } from '../../base/errors.ts'
 import type { Disk } from '../../base/ports.ts'
 import { MIB } from '../../base/units.ts'
-import type { Artifact, CoreRef } from '../../records/authority/release.ts'
-import { ContentReader } from '../content-reader.ts'
+import type { CoreRef } from '../../records/authority/release.ts'
 import { CoreHasher } from '../core-hasher.ts'
-import { decodeHead } from '../tree-head.ts'
-import { LocalTreeIndex } from '../local-tree-index.ts'
-import { encodeManifest, treeDigest } from '../manifest.ts'
 import type { Pack } from '../pack.ts'
-import { unpackPatch } from '../unpack-patch.ts'
+import { chunkDownloadBytes, type BaseTree } from './chunk-download.ts'
 import {
   routeBlockCount,
   encodePatchIndex,
   routeBlockBytes,
   type PatchIndexItem
 } from './core-index.ts'
-import { makePatch, type MakePatchOptions, type Patch, type TreeOnDisk } from './make-patch.ts'
+import { digestOf, inTurn, makePatch, type MakePatchOptions, type Patch } from './make-patch.ts'
 
 /** Maximum number of earlier releases per patch core. Most of the gain is from the last three. */
 export const maxPatchBases = 8
@@ -45,30 +40,15 @@ export interface PatchPack {
   blocks(): AsyncIterable<Bytes>
 }
 
-export interface PatchPackOptions {
+export interface PatchPackOptions extends MakePatchOptions {
   /** The new tree and its `packTree` result. */
-  readonly to: { readonly folder: string; readonly pack: Pack; readonly platform: string }
+  readonly to: { readonly folder: string; readonly pack: Pack }
   /** Earlier trees, newest first. */
-  readonly bases: readonly TreeOnDisk[]
-  /** Temporary folder for verifying patches. Created and removed as needed. */
-  readonly scratch: string
-  readonly memoryBytes?: number
-  /** See `makePatch`. */
-  readonly quality?: number
+  readonly bases: readonly BaseTree[]
   /** Larger trees get no solid stream. Defaults to 512 MiB. */
   readonly solidMax?: number
-  readonly onStep?: (step: PackStep) => void
-  /** Called after each base, even if no patch core results. */
+  /** Called for each base in order, even if no patch core results. */
   readonly onCost?: (cost: BaseCost) => void
-}
-
-/** Progress on the patch from base `index`, or on the solid stream. */
-export interface PackStep {
-  readonly what: 'patch' | 'solid'
-  readonly index: number
-  /** Windows completed, out of `of`. */
-  readonly done: number
-  readonly of: number
 }
 
 /** A patch is included if it is below this percentage of the chunk download. */
@@ -79,7 +59,7 @@ const maxPatchPercent = 80
  */
 const maxSolidPerMille = { small: 900, large: 997 } as const
 const largeTreeMinBytes = 8 * MIB
-/** Bounds compression time: brotli quality 11 processes about 1 MB per second. */
+/** Bounds memory, since a patch core is assembled in it, and the time of the best compression. */
 const solidBytesMax = 512 * MIB
 
 /**
@@ -91,15 +71,16 @@ export async function packPatches(
   disk: Disk,
   options: PatchPackOptions
 ): Promise<PatchPack | null> {
-  const { pack, folder } = options.to
-  const to: TreeOnDisk = { folder, manifest: pack.manifest }
+  const { pack } = options.to
+  const bases = options.bases.slice(0, maxPatchBases)
+  const hasSolid = pack.bytes <= (options.solidMax ?? solidBytesMax)
+  const patches = await makeAll(disk, hasSolid ? [...bases, null] : bases, options)
   const routes: { item: PendingItem; bytes: Bytes | null }[] = []
   const costs: BaseCost[] = []
-  for (const [index, base] of options.bases.slice(0, maxPatchBases).entries()) {
-    const digest = treeDigest(encodeManifest(base.manifest))
-    const chunkBytes = await chunkDownloadBytes(disk, options, base)
-    const generated = await makePatch(disk, base, to, patchOptions(options, 'patch', index))
-    const patch = await verifyPatch(disk, options, base, generated)
+  for (const [index, base] of bases.entries()) {
+    const digest = digestOf(base)
+    const chunkBytes = await chunkDownloadBytes(disk, pack, base)
+    const patch = patches[index] ?? null
     const madeBytes = patch?.bytes.byteLength ?? null
     const isWorthwhile =
       patch !== null && 100 * patch.bytes.byteLength < maxPatchPercent * chunkBytes
@@ -115,7 +96,7 @@ export async function packPatches(
       routes.push({ item: { kind: 'patch', from: digest, chunkBytes, patch }, bytes: patch.bytes })
     else routes.push({ item: { kind: 'base', from: digest, chunkBytes }, bytes: null })
   }
-  const solid = await makeSolidStream(disk, options, to)
+  const solid = worthwhileSolid(patches[bases.length] ?? null, pack)
   if (solid !== null) routes.push({ item: { kind: 'solid', patch: solid }, bytes: solid.bytes })
   if (!routes.some(({ bytes }) => bytes !== null)) return null
   const blocks = layOutBlocks(routes)
@@ -134,86 +115,31 @@ type PendingItem =
   | { kind: 'solid'; patch: Patch }
   | { kind: 'base'; from: Bytes; chunkBytes: number }
 
-function patchOptions(
-  { memoryBytes, quality, onStep }: PatchPackOptions,
-  what: PackStep['what'],
-  index: number
-): MakePatchOptions {
-  const onWindow = (done: number, of: number): void => onStep?.({ what, index, done, of })
-  return {
-    onWindow,
-    ...(memoryBytes !== undefined && { memoryBytes }),
-    ...(quality !== undefined && { quality })
-  }
-}
-
-/** Returns the patch only if it reproduces the tree, so a generator bug cannot break a release. */
-async function verifyPatch(
+/** Makes all patches at once, so that `encode` can use every core. A null base is the solid stream. */
+async function makeAll(
   disk: Disk,
-  { to, scratch }: PatchPackOptions,
-  from: TreeOnDisk | null,
-  patch: Patch | null
-): Promise<Patch | null> {
-  if (patch === null) return null
-  const { bytes } = patch
-  const digest = from === null ? null : treeDigest(encodeManifest(from.manifest))
-  try {
-    await unpackPatch(disk, {
-      artifact: toArtifact(to.pack, to.platform),
-      patch: {
-        size: bytes.byteLength,
-        read: async (offset, size) => await Promise.resolve(bytes.subarray(offset, offset + size))
-      },
-      from: from === null || digest === null ? null : { folder: from.folder, treeDigest: digest },
-      into: scratch
+  bases: readonly (BaseTree | null)[],
+  { to: { folder, pack }, encode = inTurn(disk), ...options }: PatchPackOptions
+): Promise<readonly (Patch | null)[]> {
+  const to = { folder, manifest: pack.manifest, treeDigest: pack.treeDigest }
+  const sum = { bytes: 0, total: 0 }
+  return await Promise.all(
+    bases.map(async (base) => {
+      let own = { bytes: 0, total: 0 }
+      const onProgress = (bytes: number, total: number): void => {
+        sum.bytes += bytes - own.bytes
+        sum.total += total - own.total
+        own = { bytes, total }
+        options.onProgress?.(sum.bytes, sum.total)
+      }
+      return await makePatch(disk, base, to, { ...options, encode, onProgress })
     })
-    return patch
-  } catch (error) {
-    // The patch did not round-trip. Nodes with this base will download chunks.
-    if (isOtaError(error, 'PATCH_FAILED') || isOtaError(error, 'HASH_MISMATCH')) return null
-    throw error
-  } finally {
-    await disk.remove(scratch)
-  }
+  )
 }
 
-async function makeSolidStream(
-  disk: Disk,
-  options: PatchPackOptions,
-  to: TreeOnDisk
-): Promise<Patch | null> {
-  const { pack } = options.to
-  if (pack.bytes > (options.solidMax ?? solidBytesMax)) return null
-  const solid = await makePatch(disk, null, to, patchOptions(options, 'solid', 0))
-  const share = maxSolidPerMille[pack.core.bytes < largeTreeMinBytes ? 'small' : 'large']
-  if (solid === null || 1_000 * solid.bytes.byteLength > share * pack.core.bytes) return null
-  return await verifyPatch(disk, options, null, solid)
-}
-
-async function rejectRead(): Promise<Bytes> {
-  throw new OtaError('INTERNAL', 'cost estimation must not read blocks')
-}
-
-/** Tree core bytes that a node with `base` must fetch, including the head. */
-export async function chunkDownloadBytes(
-  disk: Disk,
-  { to }: Pick<PatchPackOptions, 'to'>,
-  base: TreeOnDisk
-): Promise<number> {
-  const { pack, platform } = to
-  const artifact = toArtifact(pack, platform)
-  const head = await decodeHead(pack.head, artifact)
-  const local = await LocalTreeIndex.open(disk, [base.folder])
-  const missing = head.sequence.contents.filter(({ hash }) => local.findFile(hash) === null)
-  if (missing.length > 0) await local.indexChunks()
-  const reader = new ContentReader({ artifact, head, local, readBlock: rejectRead })
-  const blocks = reader.blocksFor(missing)
-  return blocks.reduce((sum, index) => sum + (pack.blockSizes[index] ?? 0), pack.head.byteLength)
-}
-
-function toArtifact(pack: Pack, platform: string): Artifact {
-  const { treeDigest: digest, entries, bytes, core } = pack
-  return { component: '', platform, treeDigest: digest, entries, bytes, tree: core, patch: null }
+function worthwhileSolid(solid: Patch | null, { core }: Pack): Patch | null {
+  const share = maxSolidPerMille[core.bytes < largeTreeMinBytes ? 'small' : 'large']
+  return solid !== null && 1_000 * solid.bytes.byteLength <= share * core.bytes ? solid : null
 }
 
 /** Splits the index and routes into blocks. Each route starts a new block. */

@@ -1,58 +1,100 @@
 /** Brotli compression for the streams of a patch. */
-import { brotliCompress, brotliDecompress, constants, type BrotliOptions } from 'node:zlib'
-import type { Bytes } from '../../base/bytes.ts'
+import { brotliDecompress, constants, createBrotliCompress, type BrotliOptions } from 'node:zlib'
+import { concat, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
-import { MIB } from '../../base/units.ts'
+import { noop } from '../../base/noop.ts'
+import { KIB, MIB } from '../../base/units.ts'
 import type { StreamDescriptor, PackedStream, StreamCodec } from './stream-descriptor.ts'
 import { badPatch } from './byte-sink.ts'
+import { distantRepeatShare } from './distant-repeats.ts'
+import { isMostlyText } from './text-detection.ts'
 
-/** The large window (codec 2) is tried above this size. */
-const largeWindowMinBytes = 16 * MIB
+/** `high` is for patches so small that slow settings cost little time. */
+export type Effort = 'fast' | 'high' | 'best'
+
 /** From this size a fast pass first tests whether the stream is compressible. */
 const probeMinBytes = MIB
 /** Zlib needs at least 64 bytes, and allocates another buffer if it fills one exactly. */
 const spareBytes = 64
-/** Decoder window per codec, as declared in the patch core index. */
-const declaredBits = { 1: 24, 2: 27 } as const
 /**
- * Window actually used. Half of the maximum saves each node 64 MiB and costs 0.1% in size on the
- * 192 MB of next 16.4.6. A quarter would cost 1.6%.
+ * Windows in bits. Beyond `normal`, a stream has codec 2. `largest` is half of the format's maximum,
+ * which saves each node 64 MiB and costs 0.1% in size on the 192 MB of next 16.4.6.
  */
-const usedBits = { 1: 24, 2: 26 } as const
+const usedBits = { small: 20, normal: 24, large: 25, largest: 26 } as const
+/** Shorter streams are quick at any window, and the large one takes 64 MiB to set up. */
+const longStreamBytes = 8 * MIB
+/** Below this share of distant repeats, a binary is smallest with the small window. */
+const minDistantShare = 0.05
+
+type OnProgress = (rawBytes: number) => void
 
 /** Compressed size at the given quality, used to compare alignments. */
 export async function compressedSize(raw: Bytes, quality: number): Promise<number> {
   if (raw.byteLength === 0) return 0
-  return (await brotli(raw, quality, 1)).byteLength
+  return (await brotli(raw, { quality, bits: usedBits.normal })).byteLength
 }
 
-/** Returns the smallest encoding: brotli, large-window brotli if it saves 2% more, or raw. */
-export async function packStream(raw: Bytes, maxQuality = 11): Promise<PackedStream> {
+/** Compresses a stream once, or leaves it raw if that is smaller. */
+export async function packStream(
+  raw: Bytes,
+  effort: Effort = 'best',
+  onProgress: OnProgress = noop
+): Promise<PackedStream> {
   const rawSize = raw.byteLength
   if (rawSize === 0) return toPackedStream(raw, 0, rawSize)
-  const quality = Math.min(maxQuality, await qualityFor(raw))
-  const normal = await brotli(raw, quality, 1)
-  if (rawSize > largeWindowMinBytes) {
-    const large = await brotli(raw, quality, 2)
-    if (large.byteLength < rawSize && 100 * large.byteLength <= 98 * normal.byteLength) {
-      return toPackedStream(large, 2, rawSize)
-    }
+  const settings = effort === 'best' ? await bestSettings(raw) : quickSettings(raw, effort)
+  const packed = await brotli(raw, settings, onProgress)
+  if (packed.byteLength >= rawSize) return toPackedStream(raw, 0, rawSize)
+  return toPackedStream(packed, settings.bits > usedBits.normal ? 2 : 1, rawSize)
+}
+
+interface Settings {
+  readonly quality: number
+  readonly bits: number
+}
+
+function quickSettings(raw: Bytes, effort: 'fast' | 'high'): Settings {
+  const size = raw.byteLength
+  const bits = usedBits.normal
+  if (size <= (effort === 'high' ? 256 : 32) * KIB) return { quality: 11, bits }
+  if (effort === 'high' && size <= 2 * MIB) return { quality: 10, bits }
+  if (size <= MIB) return { quality: 9, bits }
+  if (size <= longStreamBytes) return { quality: 6, bits }
+  // At low qualities, brotli searches for distant repeats only with a large window.
+  if (isMostlyText(raw)) return { quality: 6, bits: usedBits.large }
+  const hasRepeats = distantRepeatShare(raw, 2 ** usedBits.small) >= minDistantShare
+  return { quality: 5, bits: hasRepeats ? usedBits.large : usedBits.small }
+}
+
+/**
+ * Probes at a low quality. Nearly incompressible data gains nothing from quality 11, which is ten
+ * times slower than 9. The largest window excludes small nodes, so it must save 2%.
+ */
+async function bestSettings(raw: Bytes): Promise<Settings> {
+  const size = raw.byteLength
+  const bits = size <= 2 ** usedBits.normal ? usedBits.normal : usedBits.large
+  if (size < probeMinBytes) return { quality: 11, bits }
+  const probeSize = async (window: number): Promise<number> =>
+    (await brotli(raw, { quality: 5, bits: window })).byteLength
+  const probe = await probeSize(bits)
+  const largest = size <= 2 ** bits ? probe : await probeSize(usedBits.largest)
+  return {
+    quality: 100 * probe > 97 * size ? 9 : 11,
+    bits: 100 * largest <= 98 * probe ? usedBits.largest : bits
   }
-  return normal.byteLength < rawSize
-    ? toPackedStream(normal, 1, rawSize)
-    : toPackedStream(raw, 0, rawSize)
 }
 
-/** Nearly incompressible data gains nothing from quality 11, which is ten times slower. */
-async function qualityFor(raw: Bytes): Promise<number> {
-  if (raw.byteLength < probeMinBytes) return 11
-  const probe = await brotli(raw, 5, 1)
-  return 100 * probe.byteLength > 97 * raw.byteLength ? 9 : 11
-}
-
-/** Largest decoder window these streams require, in bits: 24 or 27. */
+/**
+ * The window to declare in the patch core index, in bits: 24 or 27. 25 bits count as 24, since every
+ * node allows as much for the source cache of a patch.
+ */
 export function requiredWindowBits(streams: readonly PackedStream[]): number {
-  return streams.some(({ desc }) => desc.codec === 2) ? declaredBits[2] : declaredBits[1]
+  return streams.some((stream) => largeWindowBits(stream) > usedBits.large) ? 27 : 24
+}
+
+/** A large-window stream has its window in the low six bits of its second byte. */
+function largeWindowBits({ desc, bytes }: PackedStream): number {
+  return desc.codec === 2 ? (bytes[1] ?? 0) & 0x3f : 0
 }
 
 /** Returns exactly the declared size or throws `PATCH_FAILED`. Output is capped up front (S34). */
@@ -71,28 +113,37 @@ async function inflate(bytes: Bytes, rawSize: number): Promise<Bytes> {
   // Use one output buffer, since concatenating pieces would double the memory.
   const chunkSize = rawSize + spareBytes
   try {
-    return await runZlib(brotliDecompress, bytes, { params, maxOutputLength: rawSize, chunkSize })
+    return await decompress(bytes, { params, maxOutputLength: rawSize, chunkSize })
   } catch (cause) {
     throw new OtaError('PATCH_FAILED', 'cannot decompress a stream of the patch', { cause })
   }
 }
 
-async function brotli(raw: Bytes, quality: number, codec: 1 | 2): Promise<Bytes> {
+async function brotli(
+  raw: Bytes,
+  { quality, bits }: Settings,
+  onProgress: OnProgress = noop
+): Promise<Bytes> {
   const params = {
     [constants.BROTLI_PARAM_MODE]: constants.BROTLI_MODE_GENERIC,
     [constants.BROTLI_PARAM_QUALITY]: quality,
-    [constants.BROTLI_PARAM_LGWIN]: usedBits[codec],
-    [constants.BROTLI_PARAM_LARGE_WINDOW]: codec === 2 ? 1 : 0,
-    [constants.BROTLI_PARAM_SIZE_HINT]: raw.byteLength
+    [constants.BROTLI_PARAM_LGWIN]: bits,
+    [constants.BROTLI_PARAM_LARGE_WINDOW]: bits > usedBits.normal ? 1 : 0,
+    // A hint below 1 MiB selects a smaller hash table, which is faster and suits machine code.
+    [constants.BROTLI_PARAM_SIZE_HINT]: bits === usedBits.small ? 64 * KIB : raw.byteLength
   }
-  return await runZlib(brotliCompress, raw, { params })
+  const encoder = createBrotliCompress({ params, chunkSize: 256 * KIB }).end(raw)
+  const parts: Bytes[] = []
+  for await (const part of encoder as AsyncIterable<Bytes>) {
+    parts.push(part)
+    onProgress(encoder.bytesWritten)
+  }
+  return concat(parts)
 }
 
-type ZlibFunction = typeof brotliCompress
-
-async function runZlib(coder: ZlibFunction, bytes: Bytes, options: BrotliOptions): Promise<Bytes> {
+async function decompress(bytes: Bytes, options: BrotliOptions): Promise<Bytes> {
   return await new Promise<Bytes>((resolve, reject) => {
-    coder(bytes, options, (error, out) => {
+    brotliDecompress(bytes, options, (error, out) => {
       if (error === null) resolve(out)
       else reject(error)
     })

@@ -37,7 +37,7 @@ class DeltaWriter {
   readonly #introduced = new Map<string, number>()
   readonly #used = new Set<string>()
   #run: { op: number; count: number } | null = null
-  #lastPath: Bytes = new Uint8Array(0)
+  #lastPath = ''
 
   constructor(from: Manifest, to: Manifest) {
     this.#from = from.entries
@@ -72,7 +72,7 @@ class DeltaWriter {
     if (isSameEntry(old, next)) {
       if (next.tag === 'file') this.#used.add(toHex(next.hash))
       this.#repeat(KEEP)
-      this.#lastPath = fromText(next.path)
+      this.#lastPath = next.path
       return
     }
     const isEdit =
@@ -86,19 +86,19 @@ class DeltaWriter {
     this.#out.varint(EDIT)
     this.#out.zigzag(next.size - old.size)
     this.#introduce(next, old)
-    this.#lastPath = fromText(next.path)
+    this.#lastPath = next.path
   }
 
   #put(entry: TreeEntry | null): void {
     if (entry === null) return
     this.#flush()
     const path = fromText(entry.path)
-    const shared = commonPrefixLength(this.#lastPath, path)
+    const shared = commonPrefixLength(fromText(this.#lastPath), path)
     this.#out.varint(PUT)
     this.#out.u8(typeCode(entry))
     this.#out.varint(shared)
     this.#writeSized(path.subarray(shared))
-    this.#lastPath = path
+    this.#lastPath = entry.path
     if (entry.tag === 'link') this.#writeSized(fromText(entry.target))
     if (entry.tag === 'file') this.#writeReference(entry)
   }
@@ -167,6 +167,10 @@ export function deltaSources(
   })
 }
 
+export function contentHashes({ entries }: Manifest): ReadonlySet<string> {
+  return new Set(entries.flatMap((entry) => (entry.tag === 'file' ? toHex(entry.hash) : [])))
+}
+
 function indexByHash(entries: readonly TreeEntry[]): ReadonlyMap<string, number> {
   const first = new Map<string, number>()
   for (const [index, entry] of entries.entries()) {
@@ -181,10 +185,11 @@ function indexByHash(entries: readonly TreeEntry[]): ReadonlyMap<string, number>
 function comparePaths(old: TreeEntry | null, next: TreeEntry | null): number {
   if (old === null) return 1
   if (next === null) return -1
-  return compare(fromText(old.path), fromText(next.path))
+  return old.path === next.path ? 0 : compare(fromText(old.path), fromText(next.path))
 }
 
-function isSameEntry(a: TreeEntry, b: TreeEntry): boolean {
+/** Compares two entries of the same path. */
+export function isSameEntry(a: TreeEntry, b: TreeEntry): boolean {
   if (a.tag === 'file' && b.tag === 'file') return a.exec === b.exec && equal(a.hash, b.hash)
   if (a.tag === 'link' && b.tag === 'link') return a.target === b.target
   return a.tag === 'folder' && b.tag === 'folder'

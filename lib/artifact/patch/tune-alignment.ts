@@ -2,22 +2,14 @@
 import type { Bytes } from '../../base/bytes.ts'
 import { KIB, MIB } from '../../base/units.ts'
 import { MatchFinder } from './match-finder.ts'
-import { alignTarget } from './align.ts'
+import { alignTarget, type AlignmentParams } from './align.ts'
 import { sampleNewBytes } from './sample.ts'
 import { compressedSize } from './stream-compression.ts'
 import { encodeStreams, streamNames, type PatchStreams } from './streams.ts'
 import { suffixArray } from './suffix-array.ts'
 
-/**
- * A new alignment must match `threshold` more bytes than the current one, plus `perBit` for each
- * bit of the seek distance.
- */
-interface AlignmentParams {
-  readonly threshold: number
-  readonly perBit: number
-}
-
-type Candidates = readonly [AlignmentParams, ...AlignmentParams[]]
+type Choice = Pick<AlignmentParams, 'threshold' | 'perBit'>
+type Candidates = readonly [Choice, ...Choice[]]
 
 /** Best for every large binary measured. A sample overweights seeks and would not select it. */
 const forLargePrograms: Candidates = [{ threshold: 2, perBit: 1 }]
@@ -40,6 +32,8 @@ const forText: Candidates = [
 ]
 const defaultCandidates = { programs: forPrograms, texts: forText }
 const largeCandidates = { programs: forLargePrograms, texts: forLargeText }
+/** From this threshold only every third offset is searched. Long matches are still found. */
+const sparseThreshold = 12
 /** Brotli qualities for comparing candidates. Small streams use the final quality. */
 const exactQuality = 11
 const fastQuality = 7
@@ -67,7 +61,7 @@ export async function findBestStreams(
 }
 
 interface Trial {
-  readonly choice: AlignmentParams
+  readonly choice: Choice
   readonly streams: PatchStreams
   /** Estimated compressed size. */
   readonly size: number
@@ -89,7 +83,7 @@ async function bestTrial(
   return best
 }
 
-async function runTrial(matches: MatchFinder, choice: AlignmentParams): Promise<Trial> {
+async function runTrial(matches: MatchFinder, choice: Choice): Promise<Trial> {
   const streams = buildStreams(matches, choice)
   const raw = streamNames.reduce((sum, name) => sum + streams[name].byteLength, 0)
   let size = 0
@@ -99,7 +93,9 @@ async function runTrial(matches: MatchFinder, choice: AlignmentParams): Promise<
   return { choice, streams, size }
 }
 
-function buildStreams(matches: MatchFinder, { threshold, perBit }: AlignmentParams): PatchStreams {
+function buildStreams(matches: MatchFinder, choice: Choice): PatchStreams {
   const { source, target } = matches
-  return encodeStreams(source, target, alignTarget(matches, threshold, perBit))
+  const params = { ...choice, minStride: choice.threshold < sparseThreshold ? 1 : 3, maxStride: 7 }
+  const ops = alignTarget(matches, () => params)
+  return encodeStreams(source, target, ops)
 }

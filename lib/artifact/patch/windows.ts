@@ -20,47 +20,43 @@ export interface FilePair {
 
 /**
  * Splits the target into windows whose source and target are each at most `max` bytes. `pieces`
- * must be in order and cover the target. `sourceSize` is the total size of all source files.
+ * must be consecutive. `source` is the range of the old files that windows may use.
  */
 export function splitIntoWindows(
   pieces: readonly FilePair[],
-  sourceSize: number,
+  source: ByteRange,
   max: number
 ): readonly PatchWindow[] {
-  const end = pieces[pieces.length - 1]?.target.end ?? 0
-  if (end === 0) return []
-  if (end <= max && sourceSize <= max) {
-    return [{ target: { start: 0, end }, source: { start: 0, end: sourceSize } }]
+  const [start, end] = [pieces[0]?.target.start ?? 0, pieces.at(-1)?.target.end ?? 0]
+  if (end === start) return []
+  if (end - start <= max && source.end - source.start <= max) {
+    return [{ target: { start, end }, source }]
   }
   const windows: PatchWindow[] = []
-  let group: FilePair[] = []
-  const closeWindow = (): void => {
-    const [first, last] = [group[0], group[group.length - 1]]
-    if (first === undefined || last === undefined) return
-    const target = { start: first.target.start, end: last.target.end }
-    const previousEnd = windows[windows.length - 1]?.source.end ?? 0
-    windows.push({
-      target,
-      source: expandToWindow(sourceHull(group), previousEnd, { sourceSize, max })
-    })
-    group = []
+  const closeWindow = ({ target, partner }: FilePair): void => {
+    const previousEnd = windows.at(-1)?.source.end ?? source.start
+    const centre = partner ?? { start: previousEnd, end: previousEnd }
+    windows.push({ target, source: expandToWindow(centre, source, max) })
   }
+  let group: FilePair | null = null
   for (const piece of pieces.flatMap((pair) => sliceLargeFile(pair, max))) {
     if (piece.target.end === piece.target.start) continue
-    if (group.length > 0 && !fits([...group, piece], max)) closeWindow()
-    group.push(piece)
+    const joined: FilePair = group === null ? piece : join(group, piece)
+    const fits = [joined.target, joined.partner].every((at) => !at || at.end - at.start <= max)
+    if (group !== null && !fits) closeWindow(group)
+    group = fits ? joined : piece
   }
-  closeWindow()
+  if (group !== null) closeWindow(group)
   return windows
 }
 
-function fits(group: readonly FilePair[], max: number): boolean {
-  const [first, last] = [group[0], group[group.length - 1]]
-  if (first === undefined || last === undefined) return true
-  const hull = sourceHull(group)
-  return (
-    last.target.end - first.target.start <= max && (hull === null || hull.end - hull.start <= max)
-  )
+function join(a: FilePair, b: FilePair): FilePair {
+  const partner = a.partner && b.partner ? hull(a.partner, b.partner) : (a.partner ?? b.partner)
+  return { target: hull(a.target, b.target), partner }
+}
+
+function hull(a: ByteRange, b: ByteRange): ByteRange {
+  return { start: Math.min(a.start, b.start), end: Math.max(a.end, b.end) }
 }
 
 /** Splits a large file into half-window slices, each paired with a padded part of its source. */
@@ -98,30 +94,11 @@ function proportionalRange(
   return { start: partner.start + start, end: partner.start + Math.min(end, start + max) }
 }
 
-function sourceHull(group: readonly FilePair[]): ByteRange | null {
-  let hull: ByteRange | null = null
-  for (const { partner } of group) {
-    if (partner === null) continue
-    hull =
-      hull === null
-        ? partner
-        : { start: Math.min(hull.start, partner.start), end: Math.max(hull.end, partner.end) }
-  }
-  return hull
-}
-
-/** Expands `hull` evenly to a full window. Without a hull, centres the window on `previousEnd`. */
-function expandToWindow(
-  hull: ByteRange | null,
-  previousEnd: number,
-  { sourceSize, max }: { readonly sourceSize: number; readonly max: number }
-): ByteRange {
-  const centre = hull ?? {
-    start: Math.min(previousEnd, sourceSize),
-    end: Math.min(previousEnd, sourceSize)
-  }
-  const size = Math.min(max, sourceSize)
+/** Expands `centre` evenly to a full window within `source`. */
+function expandToWindow(centre: ByteRange, source: ByteRange, max: number): ByteRange {
+  const size = Math.min(max, source.end - source.start)
   const spare = size - (centre.end - centre.start)
-  const start = Math.max(0, Math.min(sourceSize - size, centre.start - Math.floor(spare / 2)))
-  return { start, end: Math.max(centre.end, start + size) }
+  const wanted = centre.start - Math.floor(spare / 2)
+  const start = Math.max(source.start, Math.min(source.end - size, wanted))
+  return { start, end: start + size }
 }

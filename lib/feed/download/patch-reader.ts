@@ -2,7 +2,7 @@
 import type { Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import { routeBlockBytes, type PatchIndexItem } from '../../artifact/patch/core-index.ts'
-import type { PatchSource } from '../../artifact/unpack-patch.ts'
+import type { PatchSource } from '../../artifact/patch/read-patch.ts'
 import type { CoreDownload } from './core-download.ts'
 
 /** Location of a route in its patch core. */

@@ -15,7 +15,7 @@ export function windowBits(memoryBytes = availableMemory()): 24 | 27 {
   return memoryBytes >= largeFrom ? largeBits : defaultBits
 }
 
-function availableMemory(): number {
+export function availableMemory(): number {
   const limit = process.constrainedMemory()
   // Without a limit the value is 0 or larger than physical memory.
   return limit > 0 ? Math.min(limit, totalmem()) : totalmem()

@@ -1,16 +1,26 @@
 import { fork, type ChildProcess } from 'node:child_process'
-import { setPriority } from 'node:os'
+import { setMaxListeners } from 'node:events'
+import { availableParallelism, setPriority } from 'node:os'
 import { join } from 'node:path'
+import pLimit from 'p-limit'
 import { EXIT, type Code } from '../../base/error-codes.ts'
 import { OtaError } from '../../base/errors.ts'
-import { KIB, MIB } from '../../base/units.ts'
-import { totalFileBytes } from '../../artifact/manifest.ts'
-import type { PackStep } from '../../artifact/patch/pack-patches.ts'
-import type { PatchJobResult, PatchProcessMessage, PatchJob } from './patch-messages.ts'
-import { runPatchJob } from './patch-job.ts'
+import { GIB, KIB, MIB } from '../../base/units.ts'
+import type { Disk } from '../../base/ports.ts'
+import type { WindowEncoder, WindowJob, WindowStreams } from '../../artifact/patch/encode-window.ts'
+import { inTurn } from '../../artifact/patch/make-patch.ts'
+import {
+  packPatches,
+  type PatchPack,
+  type PatchPackOptions
+} from '../../artifact/patch/pack-patches.ts'
+import { availableMemory } from './decoder-window.ts'
+import type { PatchProcessMessage } from './patch-messages.ts'
 
-/** Trees up to this combined size take less than a second. */
+/** A window up to this size, with its source, takes less than a second. */
 const SMALL_BYTES = MIB
+/** Twice the peak of a process with the largest window, so that half of the memory stays free. */
+const BYTES_PER_PROCESS = { fast: GIB, best: 4 * GIB }
 /** Baseline memory of the patch process (measured: 73 to 86 MiB). */
 const BASE_BYTES = 88 * MIB
 /** Memory per tree entry (measured with 10,000 entries: 164 MiB of a 166 MiB budget). */
@@ -21,9 +31,10 @@ const MIN_WINDOW_BYTES = 28 * MIB
 const MALLOC_ENV = { MALLOC_ARENA_MAX: '1', MALLOC_MMAP_THRESHOLD_: '131072' }
 const NICENESS = 10
 
-export interface MakePatchesOptions {
+export interface MakePatchesOptions extends Omit<PatchPackOptions, 'memoryBytes' | 'encode'> {
+  /** Limits patching to one process of this size; null allows one per core, of any size. */
+  readonly memoryBytes: number | null
   readonly signal: AbortSignal
-  readonly onStep: (step: PackStep) => void
 }
 
 /** Throws `USAGE` if the limit is too low for any patch. */
@@ -34,34 +45,58 @@ export function checkPatchMemory(memoryBytes: number): void {
 }
 
 /**
- * Makes patches in a child process, or in this one for small trees. Aborting `signal` kills the
- * child and throws the abort reason. Throws like `packPatches`, `USAGE` if the memory limit is too
- * low, and `INTERNAL` if the child exits without a result.
+ * Runs `packPatches` with a child process for each large window. Aborting `signal` kills them and
+ * throws the abort reason. Throws `USAGE` if the memory limit is too low, and `INTERNAL` if a child
+ * exits without a result.
  */
 export async function makePatches(
-  job: PatchJob,
+  disk: Disk,
   options: MakePatchesOptions
-): Promise<PatchJobResult> {
+): Promise<PatchPack | null> {
   options.signal.throwIfAborted()
-  const bytes = job.bases.reduce((sum, { manifest }) => sum + totalFileBytes(manifest), 0)
-  const bounded = { ...job, memoryBytes: windowBudget(job) }
-  return bytes + job.to.pack.bytes <= SMALL_BYTES
-    ? await runPatchJob(bounded, options.onStep)
-    : await inChild(bounded, options)
+  const { memoryBytes, ...rest } = options
+  const budget = memoryBytes === null ? {} : { memoryBytes: windowBudget(options, memoryBytes) }
+  const fitting = Math.floor(availableMemory() / BYTES_PER_PROCESS[options.compression ?? 'best'])
+  const cores = memoryBytes === null ? availableParallelism() : 1
+  const limit = pLimit(Math.max(1, Math.min(cores, fitting)))
+  const ended = new AbortController()
+  const signal = AbortSignal.any([options.signal, ended.signal])
+  setMaxListeners(0, signal)
+  const inThisProcess = inTurn(disk)
+  const children: Promise<WindowStreams>[] = []
+  const encode: WindowEncoder = async (job, onProgress) => {
+    const parts = [...job.source.parts, ...job.target.parts]
+    const bytes = parts.reduce((sum, { size }) => sum + size, 0)
+    if (bytes <= SMALL_BYTES) return await inThisProcess(job, onProgress)
+    const child = limit(async () => await inChild(job, signal, onProgress))
+    children.push(child)
+    return await child
+  }
+  try {
+    return await packPatches(disk, { ...rest, ...budget, signal, encode })
+  } finally {
+    // After one failure, the other windows are of no use.
+    ended.abort()
+    await Promise.allSettled(children)
+  }
 }
 
-async function inChild(job: PatchJob, options: MakePatchesOptions): Promise<PatchJobResult> {
-  const { signal, onStep } = options
+async function inChild(
+  job: WindowJob,
+  signal: AbortSignal,
+  onProgress: (share: number) => void
+): Promise<WindowStreams> {
+  signal.throwIfAborted()
   const child = fork(join(import.meta.dirname, 'patch-process.js'), [], {
     serialization: 'advanced',
-    execArgv: ['--expose-gc'],
+    execArgv: [],
     env: { ...process.env, ...MALLOC_ENV },
     stdio: ['ignore', 'ignore', 'inherit', 'ipc']
   })
   lowerPriority(child)
-  return await new Promise<PatchJobResult>((resolve, reject) => {
+  return await new Promise<WindowStreams>((resolve, reject) => {
     let settle: (() => void) | null = null
-    // Settle only after the child has exited and stopped writing.
+    // Settle only after the child has exited and its memory is free.
     const end = (action: () => void): void => {
       settle ??= action
       child.kill('SIGKILL')
@@ -70,8 +105,8 @@ async function inChild(job: PatchJob, options: MakePatchesOptions): Promise<Patc
     signal.addEventListener('abort', onAbort, { once: true })
     child.on('message', (message: PatchProcessMessage) => {
       if (message.tag === 'ready') child.send(job)
-      else if (message.tag === 'step') onStep(message.step)
-      else if (message.tag === 'made') end(() => resolve(message.made))
+      else if (message.tag === 'progress') onProgress(message.share)
+      else if (message.tag === 'made') end(() => resolve(message.streams))
       else end(() => reject(failure(message)))
     })
     child.once('error', (cause) => reject(processError('could not be started', cause)))
@@ -84,8 +119,7 @@ async function inChild(job: PatchJob, options: MakePatchesOptions): Promise<Patc
 }
 
 /** The memory left for windows. Throws `USAGE` if not even the smallest fits. */
-function windowBudget({ memoryBytes, bases, to }: PatchJob): number | null {
-  if (memoryBytes === null) return null
+function windowBudget({ bases, to }: MakePatchesOptions, memoryBytes: number): number {
   const trees = [to.pack, ...bases]
   const entries = trees.reduce((sum, { manifest }) => sum + manifest.entries.length, 0)
   const overhead = BASE_BYTES + ENTRY_BYTES * entries

@@ -1,18 +1,19 @@
+/**
+ * Entry point of a process that encodes one window of a patch. Diffing and brotli use a core and
+ * much memory, with the best compression for minutes; killing the process frees both at once.
+ */
+import { encodeWindow, type WindowJob } from '../../artifact/patch/encode-window.ts'
+import { withPlainOtaJson } from '../../artifact/plain-ota-json.ts'
 import { errorStack, isOtaError } from '../../base/errors.ts'
-import type { PackStep } from '../../artifact/patch/pack-patches.ts'
-import type { PatchProcessMessage, PatchJob } from './patch-messages.ts'
-import { runPatchJob } from './patch-job.ts'
+import { blockingDisk } from '../system/blocking-disk.ts'
+import type { PatchProcessMessage } from './patch-messages.ts'
 
 /** Minimum interval between progress messages. */
-const STEP_MS = 200
+const PROGRESS_MS = 200
 
-/**
- * Entry point of the patch process. Suffix arrays and brotli use a core and much memory for
- * minutes; killing the process frees both at once.
- */
-process.once('message', (job: PatchJob) => {
-  runPatchJob(job, progressReporter())
-    .then((result) => send({ tag: 'made', made: result }))
+process.once('message', (job: WindowJob) => {
+  encodeWindow(withPlainOtaJson(blockingDisk(), job.target.folder), job, progressReporter())
+    .then((streams) => send({ tag: 'made', streams }))
     .catch((error: unknown) => send(failure(error)))
 })
 // Exit with the parent.
@@ -21,15 +22,12 @@ process.once('disconnect', () => process.exit())
 process.on('SIGINT', () => undefined)
 send({ tag: 'ready' })
 
-function progressReporter(): (step: PackStep) => void {
+function progressReporter(): (share: number) => void {
   let sentMs = 0
-  return (step) => {
-    // Free the previous window's arrays.
-    globalThis.gc?.()
-    const nowMs = performance.now()
-    if (nowMs - sentMs < STEP_MS && step.done > 0) return
-    sentMs = nowMs
-    send({ tag: 'step', step })
+  return (share) => {
+    if (performance.now() - sentMs < PROGRESS_MS) return
+    sentMs = performance.now()
+    send({ tag: 'progress', share })
   }
 }
 

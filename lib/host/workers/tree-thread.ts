@@ -7,7 +7,9 @@ import { compressOnThisThread } from '../../artifact/compression.ts'
 import { packTree, type Pack } from '../../artifact/pack.ts'
 import { unpackPatch } from '../../artifact/unpack-patch.ts'
 import { unpackTree } from '../../artifact/unpack.ts'
-import { blockingDisk } from '../system/blocking-disk.ts'
+import { memoryCache } from '../../artifact/work-cache.ts'
+import { MIB } from '../../base/units.ts'
+import { batchDisk } from '../system/batch-disk.ts'
 import type {
   WorkerRequest,
   WorkerError,
@@ -15,6 +17,9 @@ import type {
   ToTreeWorker,
   FromTreeWorker
 } from './tree-messages.ts'
+
+/** Blocks beyond this are compressed twice: for the core key, and when they are stored. */
+const retainedBlockBytes = 32 * MIB
 
 /** Entry point of the low-priority thread that packs, unpacks or patches one tree. */
 const port = parentPort
@@ -57,7 +62,7 @@ function onMessage(message: ToTreeWorker): void {
 }
 
 async function runJob(job: TreeJob): Promise<void> {
-  const disk = blockingDisk()
+  const disk = batchDisk()
   const { signal } = aborted
   if (job.do === 'tree') {
     await unpackTree(disk, {
@@ -73,16 +78,23 @@ async function runJob(job: TreeJob): Promise<void> {
       await request({ tag: 'patch', offset, size })
     await unpackPatch(disk, { ...job, signal, patch: { size: job.size, read } })
   } else {
-    sendPack(await packTree(disk, job.folder, job.platform, compressOnThisThread))
+    const cache = memoryCache(retainedBlockBytes)
+    sendPack(
+      await packTree(disk, job.folder, job.platform, { encode: compressOnThisThread, cache })
+    )
     return
+  }
+  try {
+    await disk.flush()
+  } catch (error) {
+    await disk.remove(job.into)
+    throw error
   }
   send({ tag: 'done' })
 }
 
-function sendPack(pack: Pack): void {
-  const { manifest, treeDigest, entries, bytes, core, head, blockSizes } = pack
-  blocks = pack.blocks()[Symbol.asyncIterator]()
-  const found = { manifest, treeDigest, entries, bytes, core, head, blockSizes }
+function sendPack({ blocks: generate, ...found }: Pack): void {
+  blocks = generate()[Symbol.asyncIterator]()
   send({ tag: 'packed', pack: found })
 }
 

@@ -19,7 +19,7 @@ import type {
 
 /** A tree up to these sizes takes less time than starting a thread. */
 const smallBytes = 4 * MIB
-const smallEntries = 5_000
+const smallEntries = 500
 
 /** JavaScript heap limits. File contents are in bounded buffers outside the heap. */
 function heapFor(entries: number): ResourceLimits {

@@ -1,8 +1,8 @@
 /** Compares a builder's output with a release and drafts the attestation. */
 import { alloc, equal, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
-import { compressOnThisThread } from '../../artifact/compression.ts'
-import { packTree } from '../../artifact/pack.ts'
+import { encodeManifest, treeDigest as digestOf } from '../../artifact/manifest.ts'
+import { scanTree } from '../../artifact/scan.ts'
 import type { Artifact } from '../../records/authority/release.ts'
 import type { EvidenceDraft } from '../../records/evidence/types.ts'
 import type { KnownRelease } from '../../trust/state/known-statement.ts'
@@ -48,7 +48,7 @@ export async function compareBuild(
     })
   }
   const { disk } = await viewInput(publisher.disk, build.folder, build.exclude)
-  const { treeDigest } = await packTree(disk, build.folder, artifact.platform, compressOnThisThread)
+  const treeDigest = digestOf(encodeManifest(await scanTree(disk, build.folder), artifact.platform))
   const isEqual = equal(treeDigest, artifact.treeDigest)
   return { index, artifact, treeDigest, isEqual }
 }

@@ -1,9 +1,10 @@
 /** Builds, counts and prunes the hypercores that carry releases. */
 import { equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { isOtaError, OtaError } from '../../base/errors.ts'
-import { packTree } from '../../artifact/pack.ts'
+import { PackCache } from '../../artifact/pack-cache.ts'
 import type { PublisherContext } from '../context.ts'
 import { removeCachedPack, packedFolder } from '../pack.ts'
+import { packWithCache, withWorkCache } from '../pack-work.ts'
 import { dropPatchFile, cachedPatches } from '../patches/cache.ts'
 import { sourceCore } from '../source-core.ts'
 import { removeCachedSource } from '../source-cache.ts'
@@ -18,28 +19,48 @@ import { saveExcludePatterns, loadExcludePatterns } from '../exclusions.ts'
 /** Releases per channel whose cores are retained. */
 const KEPT_RELEASES = 10
 
-/** Builds a tree core from its packed folder, unless it is already stored. */
+/** Builds a tree core from the cache or else its packed folder, unless it is already stored. */
 export async function buildTree(
   publisher: PublisherContext,
   peer: PublisherPeer,
   artifact: Artifact
 ): Promise<void> {
   if (await peer.store.hasWhole(artifact.tree)) return
+  if (await buildFromCache(publisher, peer, artifact.tree)) return
   const folder = await packedFolder(publisher, artifact.treeDigest)
   if (folder === null) {
     throw new OtaError('INCOMPLETE', `the tree for ${artifact.platform} is not on this machine`, {
       hint: 'pack the same folder here first: ota-publish pack DIR'
     })
   }
+  const { platform } = artifact
   const exclude = await loadExcludePatterns(publisher, artifact.treeDigest)
   const { disk } = await viewInput(publisher.disk, folder, exclude)
-  const pack = await packTree(disk, folder, artifact.platform)
+  const pack = await packWithCache({ ...publisher, disk }, { folder, platform }, { dryRun: false })
   if (!equal(pack.treeDigest, artifact.treeDigest)) {
     throw new OtaError('HASH_MISMATCH', `${folder} has changed since it was packed`, {
       hint: 'restore its files, or propose it again'
     })
   }
   await peer.store.buildTreeCore(pack)
+}
+
+/** Returns false if the cache lacks a block. The store accepts only blocks that match the key. */
+async function buildFromCache(
+  publisher: PublisherContext,
+  peer: PublisherPeer,
+  core: CoreRef
+): Promise<boolean> {
+  try {
+    return await withWorkCache(publisher, { dryRun: true }, async (cache) => {
+      const blocks = await new PackCache(cache).getCore(core)
+      if (blocks !== null) await peer.store.buildTreeCore({ core, blocks })
+      return blocks !== null
+    })
+  } catch (error) {
+    if (isOtaError(error, 'INCOMPLETE') || isOtaError(error, 'HASH_MISMATCH')) return false
+    throw error
+  }
 }
 
 /** Like `buildTree`, but returns false if the packed folder has changed or is gone. */

@@ -4,7 +4,6 @@ import { requiredVersion } from '../../artifact/required-version.ts'
 import { isOtaError, OtaError } from '../../base/errors.ts'
 import { builds020, needsUpswell } from '../../base/package-version.ts'
 import { escapeText } from '../../base/format-text.ts'
-import { MIB } from '../../base/units.ts'
 import type { PublisherContext } from '../context.ts'
 import { packIncluded, saveExcludePatterns } from '../exclusions.ts'
 import { missingProgram } from '../missing-program.ts'
@@ -54,13 +53,9 @@ export interface PackResult {
   readonly missing: readonly MissingTree[]
 }
 
-/** Up to this size, the best compression takes seconds. */
-const SMALL_TREE_BYTES = 2 * MIB
-const FAST_QUALITY = 9
-
-/** Validates and hashes a folder. Stores nothing. */
+/** Validates, hashes and compresses a folder. Stores nothing but cache entries. */
 export async function scanFolder(
-  { out, signal }: Operation,
+  operation: Operation,
   publisher: PublisherContext,
   input: {
     readonly folder: string
@@ -68,10 +63,11 @@ export async function scanFolder(
     readonly exclude: readonly string[]
   }
 ): Promise<ScannedFolder> {
+  const { out, signal } = operation
   const { folder, platform, exclude } = input
   out.progress('packing', folder)
   const target = platform ?? (await defaultPlatform(publisher, folder))
-  const packed = await packIncluded(publisher, folder, target, exclude)
+  const packed = await packIncluded(publisher, { folder, platform: target }, exclude, operation)
   signal.throwIfAborted()
   const { start, validate } = packed.otaJson
   const program = { start: validate?.run ?? start, manifest: packed.pack.manifest }
@@ -174,15 +170,13 @@ async function buildPatchCore(
   { file, pack: target }: Packed,
   settings: PatchSettings & { readonly missing: MissingTree[] }
 ): Promise<PatchCoreResult> {
-  const { out, signal } = operation
   const { platform, treeDigest } = file.artifact
-  const { from: baseArgs, memoryBytes, missing, findTrees } = settings
+  const { from: baseArgs, memoryBytes, compression, missing, findTrees } = settings
   if (!settings.enabled) {
     if (baseArgs.length === 0) return { core: null, updates: [], solidBytes: null, lint: [] }
     throw new OtaError('USAGE', '--patch-from and --no-patches are mutually exclusive')
   }
   const bases = await selectPatchBases(publisher, baseArgs, { platform, treeDigest })
-  const isFast = settings.compression === 'fast' && target.bytes > SMALL_TREE_BYTES
   const request = {
     folder: file.folder,
     platform,
@@ -190,22 +184,14 @@ async function buildPatchCore(
     bases,
     memoryBytes,
     findTrees,
-    ...(isFast && { quality: FAST_QUALITY }),
-    keep: !operation.dryRun,
+    compression,
     onMissing: (trees: readonly MissingTree[]) => {
       const [first] = trees
       if (baseArgs.length > 0 && first !== undefined) throw missingTreeError(operation, first)
       missing.push(...trees)
     }
   }
-  return await makePatchCore(publisher, request, {
-    signal,
-    onStep: ({ what, done, of }, base) => {
-      const from = base === null ? '' : out.id(base.release.id)
-      const phase = what === 'solid' ? 'making the solid stream' : `making the patch from ${from}`
-      out.progress(phase, of > 1 ? `part ${done + 1} of ${of}` : '')
-    }
-  })
+  return await makePatchCore(operation, publisher, request)
 }
 
 /** Uses `--patch-from`, or else the last three releases of each channel, if there is a network. */

@@ -2,11 +2,13 @@ import { equal } from '../../base/bytes.ts'
 import { isOtaError } from '../../base/errors.ts'
 import type { Disk } from '../../base/ports.ts'
 import { encodeManifest, treeDigest } from '../../artifact/manifest.ts'
+import type { BaseTree } from '../../artifact/patch/chunk-download.ts'
+import { extractBase, type ExtractBaseOptions } from '../../artifact/patch/extract-base.ts'
 import type { TreeOnDisk } from '../../artifact/patch/make-patch.ts'
 import { scanTree } from '../../artifact/scan.ts'
 import { noop } from '../../base/noop.ts'
 import type { ReleaseStore } from '../../feed/release-store.ts'
-import type { Artifact } from '../../records/authority/release.ts'
+import { batchDisk } from '../../host/system/batch-disk.ts'
 import type { PublisherContext } from '../context.ts'
 import { packedFolder } from '../pack.ts'
 import type { PatchBase } from './bases.ts'
@@ -21,32 +23,40 @@ export interface MissingTree {
 
 export interface FoundTrees {
   /** In the order of the bases. */
-  readonly trees: readonly { readonly base: PatchBase; readonly tree: TreeOnDisk }[]
+  readonly trees: readonly { readonly base: PatchBase; readonly tree: BaseTree }[]
   readonly missing: readonly MissingTree[]
 }
 
+interface FindOptions {
+  /** The tree being packed. */
+  readonly to: TreeOnDisk
+  readonly scratch: string
+  readonly signal: AbortSignal
+  readonly store?: ReleaseStore
+}
+
 /**
- * Locates and hashes each base tree. Uses the original folder if unchanged, and otherwise extracts
- * the tree from the store into `scratch`.
+ * Locates each base tree: in its original folder if that is unchanged, or in the store, from which
+ * it extracts the replaced files into `scratch`. An open store is cheaper than hashing a folder.
  */
 export async function findBaseTrees(
   publisher: PublisherContext,
   bases: readonly PatchBase[],
-  options: { readonly scratch: string; readonly signal: AbortSignal; readonly store?: ReleaseStore }
+  { to, scratch, signal, store: openStore }: FindOptions
 ): Promise<FoundTrees> {
-  const found: { base: PatchBase; tree: TreeOnDisk }[] = []
+  const found: { base: PatchBase; tree: BaseTree }[] = []
   const missing: MissingTree[] = []
-  const store = new LazyTreeStore(publisher, options.store ?? null)
+  const store = new LazyTreeStore(publisher, openStore ?? null)
   try {
     for (const [index, base] of bases.entries()) {
-      options.signal.throwIfAborted()
-      const own = await treeIn(
-        publisher.disk,
-        await packedFolder(publisher, base.artifact.treeDigest),
-        base
-      )
-      const into = `${options.scratch}/base-${index}`
-      const tree = own ?? (await store.take(base.artifact, into, options.signal))
+      signal.throwIfAborted()
+      const { artifact } = base
+      const folder = await packedFolder(publisher, artifact.treeDigest)
+      const isWorthHashing =
+        folder !== to.folder && (await openStore?.hasWhole(artifact.tree)) !== true
+      const own = isWorthHashing ? await treeIn(publisher.disk, folder, base) : null
+      const into = `${scratch}/base-${index}`
+      const tree = own ?? (await store.take({ artifact, next: to.manifest, into, signal }))
       if (typeof tree === 'string') missing.push({ base, why: tree })
       else found.push({ base, tree })
     }
@@ -62,7 +72,7 @@ async function treeIn(disk: Disk, folder: string | null, { artifact }: PatchBase
   try {
     const manifest = await scanTree(disk, folder)
     const digest = treeDigest(encodeManifest(manifest, artifact.platform))
-    return equal(digest, artifact.treeDigest) ? { folder, manifest } : null
+    return equal(digest, artifact.treeDigest) ? { folder, manifest, treeDigest: digest } : null
   } catch (error) {
     if (isOtaError(error, 'BAD_TREE') || isOtaError(error, 'NO_PERMISSION')) return null
     throw error
@@ -83,10 +93,9 @@ class LazyTreeStore {
   }
 
   async take(
-    artifact: Artifact,
-    into: string,
-    signal: AbortSignal
-  ): Promise<TreeOnDisk | MissingTree['why']> {
+    options: Omit<ExtractBaseOptions, 'readBlock'>
+  ): Promise<BaseTree | MissingTree['why']> {
+    const { artifact, signal } = options
     const { disk, paths } = this.#publisher
     if (this.#isLocked) return 'locked'
     if ((await disk.stat(`${paths.store}/cores`)) === null) return 'gone'
@@ -94,13 +103,15 @@ class LazyTreeStore {
     if (store === null) return 'locked'
     if (!(await store.hasWhole(artifact.tree))) return 'gone'
     try {
-      await store.fetchTree({ ...artifact, patch: null }, { into, signal })
+      // The files are temporary, so they are never flushed.
+      return await store.withBlocks(artifact.tree, (readBlock) =>
+        extractBase(batchDisk(), { ...options, readBlock })
+      )
     } catch (error) {
       // Windows cannot store every tree.
       if (isOtaError(error, 'UNSUPPORTED')) return 'gone'
       throw error
     }
-    return { folder: into, manifest: await scanTree(disk, into) }
   }
 
   async close(): Promise<void> {

@@ -1,8 +1,13 @@
 import type { Pack } from '../../artifact/pack.ts'
-import type { PackStep } from '../../artifact/patch/pack-patches.ts'
+import { writeBlockFile } from '../../artifact/block-file.ts'
+import type { Compression } from '../../artifact/patch/make-patch.ts'
+import type { BaseCost } from '../../artifact/patch/pack-patches.ts'
+import { withPlainOtaJson } from '../../artifact/plain-ota-json.ts'
 import { makePatches } from '../../host/workers/make-patches.ts'
 import type { CoreRef } from '../../records/authority/release.ts'
 import type { PublisherContext } from '../context.ts'
+import type { Operation } from '../operation.ts'
+import { byteProgress, withWorkCache } from '../pack-work.ts'
 import type { Lint } from '../size-lint.ts'
 import { removeAbandonedWorkFolders, withWorkFolder } from '../work-folder.ts'
 import { isPatchIneffective, findUnpatchableFiles } from './similarity.ts'
@@ -23,60 +28,48 @@ export interface PatchCoreRequest {
   readonly platform: string
   readonly pack: Pack
   readonly bases: readonly PatchBase[]
-  /** `--patch-memory`; null allows up to 2 GB. */
+  /** `--patch-memory`; null allows up to 2 GB per core. */
   readonly memoryBytes: number | null
-  /** Brotli quality; 11 by default. */
-  readonly quality?: number
+  readonly compression: Compression
   readonly findTrees?: typeof findBaseTrees | undefined
-  /** False measures sizes without caching the result. */
-  readonly keep: boolean
   /** Called with unavailable base trees before patching starts; may throw. */
   readonly onMissing: (missing: readonly MissingTree[]) => void
 }
 
-export interface MakeOptions {
-  readonly signal: AbortSignal
-  /** `base` null: the solid stream. */
-  readonly onStep: (step: PackStep, base: PatchBase | null) => void
-}
-
-/**
- * Builds and verifies patches and a solid stream, cached as one core until `commit`. Runs in a
- * child process so that `signal` can stop it immediately.
- */
+/** Builds and verifies patches and a solid stream, cached as one core until `commit`. */
 export async function makePatchCore(
+  operation: Operation,
   publisher: PublisherContext,
-  request: PatchCoreRequest,
-  options: MakeOptions
+  request: PatchCoreRequest
 ): Promise<PatchCoreResult> {
-  const { disk, paths } = publisher
-  const { folder, platform, pack, bases, memoryBytes, quality } = request
+  const { folder, platform, pack, bases, memoryBytes, compression } = request
   const { findTrees = findBaseTrees } = request
-  const { signal } = options
+  const { signal } = operation
+  const disk = withPlainOtaJson(publisher.disk, folder)
+  const to = { folder, manifest: pack.manifest }
   await removeAbandonedWorkFolders(publisher)
-  await disk.makeFolder(paths.packs, 0o700)
+  await disk.makeFolder(publisher.paths.packs, 0o700)
   return await withWorkFolder(publisher, async (work) => {
-    const output = `${work}/patches`
-    const { trees, missing } = await findTrees(publisher, bases, { scratch: work, signal })
+    const { trees, missing } = await findTrees(publisher, bases, { scratch: work, to, signal })
     request.onMissing(missing)
-    const job = {
-      to: { folder, platform, pack: withoutBlocks(pack) },
-      bases: trees.map(({ tree }) => tree),
-      scratch: `${work}/proof`,
-      output,
-      memoryBytes,
-      ...(quality !== undefined && { quality })
-    }
-    const { core, costs, solidBytes } = await makePatches(job, {
-      signal,
-      onStep: (step) => {
-        const base = step.what === 'patch' ? trees[step.index]?.base : undefined
-        options.onStep(step, base ?? null)
-      }
+    const costs: BaseCost[] = []
+    const phase = trees.length === 0 ? 'making the solid stream' : 'making patches'
+    const patches = await withWorkCache(publisher, operation, async (cache) => {
+      return await makePatches(disk, {
+        to: { folder, pack },
+        bases: trees.map(({ tree }) => tree),
+        memoryBytes,
+        compression,
+        cache,
+        signal,
+        onProgress: byteProgress(publisher, operation, phase),
+        onCost: (cost) => costs.push(cost)
+      })
     })
-    if (core !== null && request.keep) {
-      await disk.rename(output, patchFile(publisher, core.key))
-      await cachePatches(publisher, core, platform)
+    if (patches !== null && !operation.dryRun) {
+      await writeBlockFile(disk, `${work}/patches`, patches.blocks())
+      await disk.rename(`${work}/patches`, patchFile(publisher, patches.core.key))
+      await cachePatches(publisher, patches.core, platform)
     }
     const updates = trees.flatMap(({ base: { release } }, index) => {
       const cost = costs[index]
@@ -85,13 +78,7 @@ export async function makePatchCore(
     const [newest] = costs
     const [tree] = trees
     const useless = newest !== undefined && tree !== undefined && isPatchIneffective(newest)
-    const to = { folder, manifest: pack.manifest }
     const lint = useless ? await findUnpatchableFiles(disk, tree.tree, to) : []
-    return { core, updates, solidBytes, lint }
+    return { core: patches?.core ?? null, updates, solidBytes: patches?.solidBytes ?? null, lint }
   })
-}
-
-function withoutBlocks(pack: Pack): Omit<Pack, 'blocks'> {
-  const { manifest, treeDigest, entries, bytes, core, head, blockSizes } = pack
-  return { manifest, treeDigest, entries, bytes, core, head, blockSizes }
 }

@@ -1,10 +1,11 @@
 /** Finds the files that make a patch ineffective, using n-gram similarity. */
-import { toHex, type Bytes } from '../../base/bytes.ts'
+import type { Bytes } from '../../base/bytes.ts'
 import type { Disk } from '../../base/ports.ts'
 import { KIB, MIB } from '../../base/units.ts'
 import type { TreeEntry } from '../../artifact/manifest.ts'
 import type { BaseCost } from '../../artifact/patch/pack-patches.ts'
 import type { TreeOnDisk } from '../../artifact/patch/make-patch.ts'
+import { contentHashes, deltaSources } from '../../artifact/patch/tree-delta.ts'
 import type { Lint } from '../size-lint.ts'
 
 /** A patch at least this percentage of the chunk download is ineffective. */
@@ -68,11 +69,9 @@ function kindOf(path: string): string {
   return `${path.slice(0, path.length - name.length)}*${dot < 0 ? '' : name.slice(dot)}`
 }
 
-/** Files whose content `from` does not have. */
+/** The first file of each content that `from` does not have. */
 function newFiles(from: TreeOnDisk, to: TreeOnDisk): readonly FileEntry[] {
-  const old = new Set(filesOf(from).map(({ hash }) => toHex(hash)))
-  const files = new Map(filesOf(to).map((file) => [toHex(file.hash), file]))
-  return [...files].filter(([hash]) => !old.has(hash)).map(([, file]) => file)
+  return deltaSources(to.manifest.entries, contentHashes(from.manifest))
 }
 
 function filesOf({ manifest }: TreeOnDisk): readonly FileEntry[] {

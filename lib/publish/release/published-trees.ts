@@ -74,7 +74,7 @@ export async function publishedContent(
     const packs: ReleaseContent['packs'][number][] = []
     for (const [index, artifact] of artifacts.entries()) {
       const folder = `${work}/${index}`
-      const packed = await packFolder(publisher, folder, artifact.platform)
+      const packed = await packFolder(publisher, folder, artifact.platform, operation)
       const enabled = withoutPatches.has(artifact) && equal(packed.pack.core.key, artifact.tree.key)
       const findTrees = baseTreeFinder(operation, session)
       const { patches } = await finishPack(

@@ -1,10 +1,7 @@
 import { join } from 'node:path'
 import { packTree, type Pack } from '../../../lib/artifact/pack.ts'
-import {
-  packPatches,
-  type PatchPack,
-  chunkDownloadBytes
-} from '../../../lib/artifact/patch/pack-patches.ts'
+import { chunkDownloadBytes } from '../../../lib/artifact/patch/chunk-download.ts'
+import { packPatches, type PatchPack } from '../../../lib/artifact/patch/pack-patches.ts'
 import type { Facts } from '../../../lib/base/errors.ts'
 import type { Clock } from '../../../lib/base/ports.ts'
 import { ReleaseStore } from '../../../lib/feed/release-store.ts'
@@ -53,11 +50,10 @@ export async function measureFetching(job: {
   const disk = realDisk()
   const old = await packTree(disk, job.old, platform)
   const pack = await packTree(disk, job.now, platform)
-  const to = { folder: job.now, pack, platform }
+  const to = { folder: job.now, pack }
   const from = { folder: job.old, manifest: old.manifest }
-  const scratch = join(job.scratch, 'proof')
   const solidMax = job.hasSolid ? {} : { solidMax: 0 }
-  const patches = await packPatches(disk, { to, bases: [from], scratch, ...solidMax })
+  const patches = await packPatches(disk, { to, bases: [from], ...solidMax })
   const artifact = artifactOf(pack, patches)
   const publisher = await openStore(join(job.scratch, 'publisher'))
   try {
@@ -71,7 +67,7 @@ export async function measureFetching(job: {
       treeBytes: pack.core.bytes,
       headBytes: pack.head.byteLength,
       patchBytes: cost?.patchBytes ?? null,
-      chunkBytes: cost?.chunkBytes ?? (await chunkDownloadBytes(disk, { to }, from)),
+      chunkBytes: cost?.chunkBytes ?? (await chunkDownloadBytes(disk, pack, from)),
       solidBytes: patches?.solidBytes ?? null,
       update: await fetch({ artifact, bases: [base] }),
       chunks: await fetch({ artifact: { ...artifact, patch: null }, bases: [base] }),

@@ -60,7 +60,7 @@ async function scanning(folder: string, sequence: ContentSequence): Promise<numb
 }
 
 async function scan(folder: string, sequence: ContentSequence): Promise<void> {
-  for await (const { raw } of chunkTree(blockingDisk(), folder, sequence, { isChecked: false })) {
+  for await (const { raw } of chunkTree(blockingDisk(), folder, sequence)) {
     hash([raw])
   }
 }

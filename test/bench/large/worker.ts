@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { createServer, connect, type Socket } from 'node:net'
 import Hypercore from 'hypercore'
-import { readBlockFile } from '../../../lib/artifact/block-file.ts'
+import { readBlockFile, writeBlockFile } from '../../../lib/artifact/block-file.ts'
 import { packTree, type Pack } from '../../../lib/artifact/pack.ts'
 import { verifyTree } from '../../../lib/artifact/verify.ts'
 import { assert } from '../../../lib/base/assert.ts'
@@ -23,7 +23,6 @@ export type Job =
       readonly from: string
       readonly to: string
       readonly memoryBytes: number | null
-      readonly quality: number
       readonly output: string
     }
   | {
@@ -99,25 +98,22 @@ async function patch(job: Extract<Job, { do: 'patch' }>): Promise<Partial<JobRes
     await packTree(disk, job.to, platform),
     await packTree(disk, job.from, platform)
   ]
-  const order = {
-    to: { folder: job.to, platform, pack: withoutBlocks(to) },
-    bases: [{ folder: job.from, manifest: from.manifest }],
-    scratch: `${job.output}.proof`,
-    output: job.output,
-    memoryBytes: job.memoryBytes,
-    quality: job.quality
-  }
   let peak = 0
   const before = endedCpuS()
   const poll = setInterval(() => {
     peak = Math.max(peak, ...children().map(peakBytes))
   }, 200)
   const startedMs = performance.now()
-  const made = await makePatches(order, {
-    signal: new AbortController().signal,
-    onStep: () => undefined
+  const made = await makePatches(disk, {
+    to: { folder: job.to, pack: to },
+    bases: [{ folder: job.from, manifest: from.manifest }],
+    memoryBytes: job.memoryBytes,
+    compression: 'fast',
+    signal: new AbortController().signal
   })
   clearInterval(poll)
+  assert(made !== null, 'the patch saves something')
+  await writeBlockFile(disk, job.output, made.blocks())
   const [cost] = made.costs
   return {
     seconds: (performance.now() - startedMs) / 1_000,
@@ -130,11 +126,6 @@ async function patch(job: Extract<Job, { do: 'patch' }>): Promise<Partial<JobRes
       solidBytes: made.solidBytes
     }
   }
-}
-
-function withoutBlocks(pack: Pack): Omit<Pack, 'blocks'> {
-  const { manifest, treeDigest, entries, bytes, core, head, blockSizes } = pack
-  return { manifest, treeDigest, entries, bytes, core, head, blockSizes }
 }
 
 function children(): readonly number[] {

@@ -26,7 +26,7 @@ export async function encodeCorpus(encode = compress): Promise<Encoded> {
       await mkdir(dirname(join(folder, path)), { recursive: true })
       await writeFile(join(folder, path), bytes)
     }
-    const pack = await packTree(realDisk(), folder, 'linux-x64', encode)
+    const pack = await packTree(realDisk(), folder, 'linux-x64', { encode })
     const hasher = new Hasher()
     for await (const block of pack.blocks()) hasher.update(block)
     return {

@@ -42,9 +42,8 @@ export async function release(
   const folder = await writeTree(`${root}/release-${releaseCount}`, files)
   const pack = await packTree(disk, folder, 'linux-x64')
   const patches = await packPatches(disk, {
-    to: { folder, pack, platform: 'linux-x64' },
-    bases: bases.map((built) => ({ folder: built.folder, manifest: built.pack.manifest })),
-    scratch: `${root}/proofs-${releaseCount}`
+    to: { folder, pack },
+    bases: bases.map((built) => ({ folder: built.folder, manifest: built.pack.manifest }))
   })
   return { folder, pack, patches, artifact: { ...artifactOf(pack), patch: patches?.core ?? null } }
 }

@@ -39,9 +39,8 @@ test('a patch core serves recent releases and first installs', async (t) => {
   const old = [await packSpec(t, release(2)), await packSpec(t, release(1))]
   const now = await packSpec(t, release(3))
   const patches = await packPatches(disk, {
-    to: { folder: now.folder, pack: now.pack, platform: 'linux-x64' },
-    bases: old,
-    scratch: join(await t.tmp(), 'scratch')
+    to: { folder: now.folder, pack: now.pack },
+    bases: old
   })
   if (patches === null) return t.fail('expected a patch core')
   const blocks: Bytes[] = []
@@ -69,9 +68,8 @@ test('no patch core is made when patches save nothing', async (t) => {
   const old = await packSpec(t, { blob: noise(200_000, 5) })
   const now = await packSpec(t, { blob: noise(200_000, 6) })
   const options = {
-    to: { folder: now.folder, pack: now.pack, platform: 'linux-x64' },
-    bases: [old],
-    scratch: join(await t.tmp(), 'scratch')
+    to: { folder: now.folder, pack: now.pack },
+    bases: [old]
   }
   t.is(await packPatches(disk, options), null)
 })

@@ -27,6 +27,8 @@ import { disk, noise, prose, writeTree, type TreeSpec } from '../../support/arti
 
 const small = fc.uint8Array({ maxLength: 60, max: 3 })
 
+const params = (threshold: number) => () => ({ threshold, perBit: 0, minStride: 1, maxStride: 7 })
+
 test('suffix arrays are sorted for steps 1 and 2', (t) => {
   fc.assert(
     fc.property(small, fc.constantFrom(1, 2), (text, step) => {
@@ -87,7 +89,7 @@ test('ops rebuild the target from the source at any threshold', async (t) => {
         [2, 2]
       ] as const) {
         const matches = new MatchFinder(source, target, suffixArray(source, step))
-        const ops = alignTarget(matches, threshold)
+        const ops = alignTarget(matches, params(threshold))
         if (ops.some(({ copy, extra }) => copy + extra < 1)) return false
         const streams = encodeStreams(source, target, ops)
         if (toHex(await applyStreams(source, target.byteLength, streams)) !== toHex(target))
@@ -105,7 +107,7 @@ test('aligning long runs of zeros is not quadratic', (t) => {
   const target = source.slice()
   for (const at of [3, 9_000, 17_001, 25_500, 39_999]) target[at] = 7
   const matches = new MatchFinder(source, target, suffixArray(source))
-  t.ok(alignTarget(matches, 8).length < 200, 'parsing terminates with few ops')
+  t.ok(alignTarget(matches, params(8)).length < 200, 'parsing terminates with few ops')
 })
 
 test('the format example encodes to the expected bytes', async (t) => {
@@ -120,7 +122,7 @@ test('the format example encodes to the expected bytes', async (t) => {
     'e1d598f5e28f7342e62394c3362b9b197c040eb468d312ce11a7c35c8b29a854'
   )
   const [source, target] = [fromText(run.exec), fromText(then.exec)]
-  const ops = alignTarget(new MatchFinder(source, target, suffixArray(source)), 8)
+  const ops = alignTarget(new MatchFinder(source, target, suffixArray(source)), params(8))
   const { control, zeros, differences, extra } = encodeStreams(source, target, ops)
   t.is(toHex(control), '2a0700')
   t.is(toHex(zeros), '17050e00')
@@ -145,7 +147,7 @@ test('windows cover the target in order and stay within their bound', (t) => {
         source += partner ?? 0
         return piece
       })
-      const windows = splitIntoWindows(pieces, source, max)
+      const windows = splitIntoWindows(pieces, { start: 0, end: source }, max)
       let at = 0
       for (const window of windows) {
         if (window.target.start !== at || window.target.end <= at) return false

@@ -27,7 +27,7 @@ export async function pack(context: CommandContext): Promise<CommandResult> {
       hint: 'ota-publish pack ./build -o app.pack'
     })
   }
-  const settings = readPatchSettings(context, 'best')
+  const settings = readPatchSettings(context)
   const publisher = createPublisherContext(context)
   const folder = await resolveTree(context, publisher, args[0] ?? '')
   const output = flags.text('output')
@@ -70,15 +70,12 @@ function patchMemory({ flags }: CommandContext): number | null {
   return bytes
 }
 
-export function readPatchSettings(
-  context: CommandContext,
-  compression: PatchSettings['compression']
-): PatchSettings {
+export function readPatchSettings(context: CommandContext): PatchSettings {
   const { flags } = context
   return {
     enabled: !flags.has('no-patches'),
     from: flags.list('patch-from').flatMap((list) => list.split(',')),
     memoryBytes: patchMemory(context),
-    compression: flags.choice('compression', ['fast', 'best']) ?? compression
+    compression: flags.choice('compression', ['fast', 'best']) ?? 'fast'
   }
 }

@@ -44,7 +44,7 @@ export async function release(context: CommandContext): Promise<CommandResult> {
   const { flags, args } = context
   const [input = '', ...answers] = args
   const { publisher, settings } = await beginRelease(context)
-  const patches = readPatchSettings(context, 'fast')
+  const patches = readPatchSettings(context)
   const request = await tryReadRequest(publisher, input)
   if (request !== null) {
     const stored = (await findPending(publisher, request.id)) ?? asPending(request)

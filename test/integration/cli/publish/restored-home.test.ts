@@ -107,7 +107,7 @@ test('restored and empty homes sync before choosing a number', options, async (t
 test('seed downloads lost trees although their folder has changed', options, async (t) => {
   const { signers, peer, authority, online } = await restore(t)
   const cli = signers.person('a')
-  rmSync(`${cli.home}/store`, { recursive: true })
+  for (const name of ['store', 'cache']) rmSync(`${cli.home}/${name}`, { recursive: true })
   const stop = await cli.start('seeding', 'seed', ...online)
   const trees = authority.trustState.releases.map(({ body }) => body.artifacts[0]!.tree)
   await until('both trees', () => trees.every((tree) => peer.store.holders(tree) === 1))

@@ -1,0 +1,78 @@
+/** The cache entries of packing: blocks, the chunks of files, and the chunks of a whole core. */
+import { concat, type Bytes } from '../base/bytes.ts'
+import { OtaError } from '../base/errors.ts'
+import type { CoreRef } from '../records/authority/release.ts'
+import { ByteReader } from './byte-codec.ts'
+import type { Compressed } from './compression.ts'
+import { ByteSink } from './patch/byte-sink.ts'
+import { headBlocks } from './tree-head.ts'
+import { cacheKey, type WorkCache } from './work-cache.ts'
+
+export interface ChunkId {
+  /** BLAKE2b-256 of the raw chunk. */
+  readonly id: Bytes
+  readonly rawSize: number
+}
+
+export class PackCache {
+  readonly #cache: WorkCache
+
+  constructor(cache: WorkCache) {
+    this.#cache = cache
+  }
+
+  async getBlock(id: Bytes): Promise<Compressed | null> {
+    const value = await this.#cache.get(cacheKey('block', [id]))
+    return value === null ? null : { codec: value[0] === 0 ? 0 : 1, bytes: value.subarray(1) }
+  }
+
+  async putBlock(id: Bytes, { codec, bytes }: Compressed): Promise<void> {
+    await this.#cache.put(cacheKey('block', [id]), concat([Uint8Array.of(codec), bytes]))
+  }
+
+  /** The chunks of the files with these concatenated hashes. */
+  async getSegment(hashes: Bytes): Promise<readonly ChunkId[] | null> {
+    const value = await this.#cache.get(cacheKey('segment', [hashes]))
+    return value === null ? null : readChunkIds(new ByteReader(value, 'a cache entry'))
+  }
+
+  async putSegment(hashes: Bytes, chunks: readonly ChunkId[]): Promise<void> {
+    await this.#cache.put(cacheKey('segment', [hashes]), writeChunkIds(new ByteSink(), chunks))
+  }
+
+  async putCore({ key }: CoreRef, head: Bytes, chunks: readonly ChunkId[]): Promise<void> {
+    const out = new ByteSink()
+    out.varint(head.byteLength)
+    out.bytes(head)
+    await this.#cache.put(cacheKey('core', [key]), writeChunkIds(out, chunks))
+  }
+
+  /** The blocks of a packed tree, without its files. They throw `INCOMPLETE` if one is missing. */
+  async getCore({ key }: CoreRef): Promise<(() => AsyncIterable<Bytes>) | null> {
+    const value = await this.#cache.get(cacheKey('core', [key]))
+    return value === null ? null : () => this.#blocks(new ByteReader(value, 'a cache entry'))
+  }
+
+  async *#blocks(reader: ByteReader): AsyncGenerator<Bytes> {
+    yield* headBlocks(reader.bytes(reader.varint()))
+    for (const { id } of readChunkIds(reader)) {
+      const block = await this.getBlock(id)
+      if (block === null) throw new OtaError('INCOMPLETE', 'a block is not in the cache')
+      yield block.bytes
+    }
+  }
+}
+
+function writeChunkIds(out: ByteSink, chunks: readonly ChunkId[]): Bytes {
+  for (const { id, rawSize } of chunks) {
+    out.bytes(id)
+    out.varint(rawSize)
+  }
+  return out.toBytes()
+}
+
+function readChunkIds(reader: ByteReader): readonly ChunkId[] {
+  const chunks: ChunkId[] = []
+  while (reader.remaining > 0) chunks.push({ id: reader.bytes(32), rawSize: reader.varint() })
+  return chunks
+}

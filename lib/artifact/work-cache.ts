@@ -1,0 +1,32 @@
+/** Remembers the results of compression, so that unchanged data is not compressed again. */
+import { fromText, toHex, type Bytes } from '../base/bytes.ts'
+import { hash } from '../trust/hash.ts'
+
+/**
+ * A key covers every input of its value, so an entry cannot become stale. Entries may disappear at
+ * any time, but `get` never returns other bytes than were put.
+ */
+export interface WorkCache {
+  get(key: Bytes): Promise<Bytes | null>
+  put(key: Bytes, value: Bytes): Promise<void>
+}
+
+export function cacheKey(kind: string, inputs: readonly Bytes[]): Bytes {
+  return hash([fromText(`${kind}\0`), ...inputs])
+}
+
+/** Keeps the first `maxBytes` that are put. */
+export function memoryCache(maxBytes: number): WorkCache {
+  const values = new Map<string, Bytes>()
+  let bytes = 0
+  return {
+    get: (key) => Promise.resolve(values.get(toHex(key)) ?? null),
+    put(key, value) {
+      bytes += value.byteLength
+      if (bytes <= maxBytes) values.set(toHex(key), value)
+      return Promise.resolve()
+    }
+  }
+}
+
+export const noCache: WorkCache = memoryCache(-1)

@@ -1,0 +1,89 @@
+import { execFile } from 'node:child_process'
+import * as fs from 'node:fs'
+import { open } from 'node:fs/promises'
+import { dirname } from 'node:path'
+import pLimit from 'p-limit'
+import type { Bytes } from '../../base/bytes.ts'
+import type { Disk } from '../../base/ports.ts'
+import { blockingDisk } from './blocking-disk.ts'
+import { onDisk } from './system-errors.ts'
+
+const { O_APPEND, O_CREAT, O_EXCL, O_NOFOLLOW, O_RDONLY, O_WRONLY } = fs.constants
+/** For fewer files, it is not worth also flushing what other programs have written. */
+const minPathsForSyncfs = 256
+/** Concurrent syncs share commits of the file system's journal. */
+const syncsAtOnce = 4
+
+/** A `Disk` whose new files and folders are durable only after `flush`. */
+export interface BatchDisk extends Disk {
+  /** Syncs what was written, all of which must be on one file system. */
+  flush(): Promise<void>
+}
+
+/**
+ * A `blockingDisk` for writing many files. Syncing each file by itself, through the thread pool,
+ * costs several times more than writing it. On Windows, every write is synced at once.
+ */
+export function batchDisk(syncFileSystem = syncfs): BatchDisk {
+  const disk = blockingDisk()
+  if (disk.isWindows === true) return { ...disk, flush: () => Promise.resolve() }
+  const unsynced = new Set<string>()
+  return {
+    ...disk,
+    async create(path, bytes, mode) {
+      unsynced.add(path)
+      await run('create', path, () => write(path, O_EXCL, bytes, mode))
+    },
+    async append(path, bytes) {
+      unsynced.add(path).add(dirname(path))
+      await run('append to', path, () => write(path, O_APPEND, bytes, null))
+    },
+    makeFolder: (path, mode = 0o700) =>
+      run('make folder', path, () => fs.mkdirSync(path, { recursive: true, mode })),
+    chmod: (path, mode) => run('change the mode of', path, () => fs.chmodSync(path, mode)),
+    syncFolder: (path) => run('sync', path, () => unsynced.add(path)),
+    async flush() {
+      const paths = [...unsynced]
+      unsynced.clear()
+      const [first] = paths
+      if (first === undefined) return
+      if (paths.length >= minPathsForSyncfs && (await syncFileSystem(first))) return
+      await pLimit(syncsAtOnce).map(paths, (path) => onDisk('sync', path, () => syncPath(path)))
+    }
+  }
+}
+
+async function run(action: string, path: string, task: () => unknown): Promise<void> {
+  await onDisk(action, path, async () => await Promise.resolve(task()))
+}
+
+function write(path: string, flag: number, bytes: Bytes, mode: number | null): void {
+  const file = fs.openSync(path, O_WRONLY | O_CREAT | O_NOFOLLOW | flag, 0o600)
+  try {
+    fs.writeFileSync(file, bytes)
+    if (mode !== null) fs.fchmodSync(file, mode)
+  } finally {
+    fs.closeSync(file)
+  }
+}
+
+/**
+ * Syncs the file system that holds `path`, for which Node has no call. Returns false if that is
+ * unavailable or fails; syncing each file then reports any error.
+ */
+async function syncfs(path: string): Promise<boolean> {
+  // Elsewhere, `sync` ignores its arguments and may return early.
+  if (process.platform !== 'linux') return false
+  return await new Promise((resolve) => {
+    execFile('/bin/sync', ['-f', '--', path], (error) => resolve(error === null))
+  })
+}
+
+async function syncPath(path: string): Promise<void> {
+  const file = await open(path, O_RDONLY)
+  try {
+    await file.sync()
+  } finally {
+    await file.close()
+  }
+}

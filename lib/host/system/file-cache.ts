@@ -1,0 +1,112 @@
+import * as fs from 'node:fs'
+import type { WorkCache } from '../../artifact/work-cache.ts'
+import { equal, fromText, plain, toHex, type Bytes } from '../../base/bytes.ts'
+import { VERSION } from '../../base/package-version.ts'
+import { DAY, MIB } from '../../base/units.ts'
+import { hash } from '../../trust/hash.ts'
+import { errnoOf } from './system-errors.ts'
+
+const checksumBytes = 32
+const minBudgetBytes = 256 * MIB
+/** Leaves room for the builds of several platforms, and for the patches between them. */
+const budgetPerUsedByte = 4
+const maxAgeMs = 30 * DAY
+/** Other versions may produce other bytes from the same input. */
+const currentProducer = `upswell ${VERSION}, brotli ${process.versions['brotli']}`
+
+export interface FileCacheOptions {
+  readonly isReadOnly?: boolean
+  /** Receives the first failure of the file system. The cache is optional, so none is thrown. */
+  readonly onError: (error: unknown) => void
+  readonly producer?: string
+}
+
+/**
+ * One file per entry, with a checksum of its name and content. Files are neither synced nor locked:
+ * after a crash or a concurrent write, an entry is at worst missing.
+ */
+export class FileCache implements WorkCache {
+  readonly #folder: string
+  readonly #options: FileCacheOptions
+  /** Sizes of the entries that were read or written, by name. */
+  readonly #used = new Map<string, number>()
+  #hasWritten = false
+  #hasFailed = false
+
+  constructor(folder: string, options: FileCacheOptions) {
+    this.#folder = folder
+    this.#options = options
+  }
+
+  get(key: Bytes): Promise<Bytes | null> {
+    const name = this.#nameOf(key)
+    const path = `${this.#folder}/${name}`
+    const stored = this.#attempt(() => plain(fs.readFileSync(path)))
+    if (stored === null) return Promise.resolve(null)
+    const value = stored.subarray(checksumBytes)
+    if (!equal(stored.subarray(0, checksumBytes), checksum(name, value))) {
+      return Promise.resolve(null)
+    }
+    this.#used.set(name, stored.byteLength)
+    if (this.#isWritable) this.#attempt(() => fs.utimesSync(path, new Date(), new Date()))
+    return Promise.resolve(value)
+  }
+
+  put(key: Bytes, value: Bytes): Promise<void> {
+    if (!this.#isWritable) return Promise.resolve()
+    const name = this.#nameOf(key)
+    this.#attempt(() => {
+      if (!this.#hasWritten) fs.mkdirSync(this.#folder, { recursive: true, mode: 0o700 })
+      this.#hasWritten = true
+      const file = fs.openSync(`${this.#folder}/${name}`, 'w', 0o600)
+      try {
+        for (const part of [checksum(name, value), value]) fs.writeFileSync(file, part)
+      } finally {
+        fs.closeSync(file)
+      }
+      this.#used.set(name, checksumBytes + value.byteLength)
+    })
+    return Promise.resolve()
+  }
+
+  /** If anything was added, removes old entries, and the least recently used beyond the budget. */
+  prune(minBytes = minBudgetBytes): void {
+    if (!this.#hasWritten) return
+    const usedBytes = [...this.#used.values()].reduce((sum, size) => sum + size, 0)
+    const others = (this.#attempt(() => fs.readdirSync(this.#folder)) ?? [])
+      .filter((name) => !this.#used.has(name))
+      .flatMap((name) => {
+        const path = `${this.#folder}/${name}`
+        const stat = this.#attempt(() => fs.lstatSync(path))
+        return stat === null ? [] : [{ path, size: stat.size, usedMs: stat.mtimeMs }]
+      })
+    let left = Math.max(minBytes, budgetPerUsedByte * usedBytes) - usedBytes
+    for (const { path, size, usedMs } of others.toSorted((a, b) => b.usedMs - a.usedMs)) {
+      left -= size
+      if (left < 0 || usedMs < Date.now() - maxAgeMs) this.#attempt(() => fs.unlinkSync(path))
+    }
+  }
+
+  get #isWritable(): boolean {
+    return this.#options.isReadOnly !== true && !this.#hasFailed
+  }
+
+  #nameOf(key: Bytes): string {
+    return toHex(hash([fromText(this.#options.producer ?? currentProducer), key]))
+  }
+
+  #attempt<T>(action: () => T): T | null {
+    try {
+      return action()
+    } catch (error) {
+      if (errnoOf(error) === 'ENOENT') return null
+      if (!this.#hasFailed) this.#options.onError(error)
+      this.#hasFailed = true
+      return null
+    }
+  }
+}
+
+function checksum(name: string, value: Bytes): Bytes {
+  return hash([fromText(name), value])
+}
