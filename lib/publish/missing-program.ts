@@ -14,5 +14,8 @@ export function missingProgram({ start }: Pick<OtaJson, 'start'>, tree: Manifest
   const named = program.includes('/') ? program : scripts.test(script) ? script : ''
   const path = named.replace(/^(\.|\{tree\})\//, '')
   if (path === '' || /^\/|\.\.|[{$]/.test(path)) return null
-  return tree.entries.some((entry) => entry.path === path) ? null : path
+  const isFound = tree.entries.some(
+    (entry) => entry.path === path || (entry.tag === 'link' && path.startsWith(`${entry.path}/`))
+  )
+  return isFound ? null : path
 }

@@ -6,7 +6,8 @@ import { missingProgram } from '../../../lib/publish/missing-program.ts'
 const file = (path: string): TreeEntry => {
   return { tag: 'file', path, exec: true, size: 1, hash: new Uint8Array(32) }
 }
-const tree = { entries: [file('bin/run'), file('main.js')] }
+const link: TreeEntry = { tag: 'link', path: 'tool', target: 'bin' }
+const tree = { entries: [file('bin/run'), file('main.js'), link] }
 
 const missing = (...start: string[]) => missingProgram({ start }, tree)
 
@@ -15,6 +16,7 @@ test('only a program or script missing from the tree is reported', (t) => {
     ['node', 'main.js', 'other.js'],
     ['node', '--no-warnings', './main.js'],
     ['bin/run', 'data.js'],
+    ['node', 'tool/cli.js'],
     ['{tree}/bin/run'],
     ['/usr/bin/env', 'x'],
     ['node', '{state}/own.js'],

@@ -1,0 +1,111 @@
+// Inputs that are normalised while packing, refused, or kept from older nodes.
+import { execFileSync } from 'node:child_process'
+import { chmodSync, cpSync, existsSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import test, { type TestContext } from 'brittle'
+import { findNormalisedPath } from '../../../../lib/builder/older-builders.ts'
+import { packBuilt } from '../../../../lib/builder/build.ts'
+import { openContext } from '../../../../lib/publish/open-context.ts'
+import { requireAuthority } from '../../../../lib/publish/trust-store.ts'
+import { admittedReleases } from '../../../../lib/trust/state/release-order.ts'
+import { disk, noise, writeTree } from '../../../support/artifact/trees.ts'
+import {
+  InProcessCli,
+  InProcessSigners,
+  useFastKeyDerivation
+} from '../../../support/cli/in-process-cli.ts'
+
+useFastKeyDerivation()
+
+const slow = { timeout: 180_000 }
+const release = ['release', 'file:build', '--alone', '-y']
+const pack = ['pack', 'file:build', '-o', 'file:r.pack']
+
+async function solo(t: TestContext): Promise<InProcessSigners> {
+  const signers = new InProcessSigners(await t.tmp())
+  const loopback = ['--bootstrap', 'none', '--host', '127.0.0.1']
+  await signers.must('a', 'init', '--name', 'demo', '--solo', ...loopback)
+  signers.writeBuild('build', '1.0.0')
+  return signers
+}
+
+async function requiredDaemon(signers: InProcessSigners, channel = 'stable') {
+  const { trustState } = await requireAuthority(openContext(signers.person('a').home, {}))
+  return admittedReleases(trustState, channel)[0]?.body.policy.targeting.requires.daemon
+}
+
+test('comments and links are normalised at every step', slow, async (t) => {
+  const signers = await solo(t)
+  writeFileSync(signers.file('build/data'), noise(60_000))
+  await signers.must('a', ...release)
+  signers.writeBuild('build', '1.0.1')
+  const path = signers.file('build/ota.json')
+  const edited = `// note\n{ "$schema": "a", ${readFileSync(path, 'utf8').slice(1, -1)}, }`
+  writeFileSync(path, edited)
+  writeFileSync(signers.file('build/data'), 'x', { flag: 'a' })
+  symlinkSync('./main.js', signers.file('build/link'))
+  const { stdout, stderr } = await signers.run('a', ...pack)
+  t.ok(/\(patch/.test(stdout) && !stderr.includes('needs Upswell'), stdout + stderr)
+  await signers.must('a', 'propose', 'file:r.pack', '-o', 'file:r.req')
+  cpSync(signers.file('build'), signers.file('mine'), { recursive: true, verbatimSymlinks: true })
+  await signers.must('a', 'sign', 'file:r.req', '--build', 'file:mine', '-o', 'file:r.sig')
+  await signers.must('a', 'commit', 'file:r.req', 'file:r.sig', '--alone')
+  t.is(await requiredDaemon(signers), '')
+  t.is(readFileSync(path, 'utf8'), edited, 'the folder is not changed')
+  const { manifest } = await packBuilt(disk, signers.file('mine'), '')
+  t.is(await findNormalisedPath(disk, signers.file('mine'), manifest), 'link')
+})
+
+test('a tree that older nodes reject requires 0.4.0, and says so', slow, async (t) => {
+  const signers = await solo(t)
+  signers.writeBuild('build', '1.0.0', { requires: { daemon: '0.2' } })
+  symlinkSync('.', signers.file('build/top'))
+  t.ok((await signers.run('a', ...pack)).stderr.includes('needs Upswell 0.4.0'))
+  await signers.must('a', 'propose', 'file:r.pack', '-o', 'file:r.req')
+  t.ok((await signers.run('a', 'review', 'file:r.req')).stdout.includes('Upswell 0.4.0 or newer'))
+  await signers.must('a', ...release)
+  t.is(await requiredDaemon(signers), '0.4.0')
+  await signers.must('a', 'promote', 'stable', '--to', 'lts', '--alone')
+  t.is(await requiredDaemon(signers, 'lts'), '0.4.0')
+})
+
+test('all refused paths are reported at once', slow, async (t) => {
+  const signers = await solo(t)
+  await writeTree(signers.file('build'), {
+    'a:b/1': '',
+    'a:b/2': '',
+    'lib/aux.js': '',
+    'Main.js': '',
+    out: { link: '/' },
+    broken: { link: 'missing' },
+    setid: ''
+  })
+  const refused = async (): Promise<string[]> => {
+    const { exit, stderr } = await signers.run('a', ...pack)
+    t.is(exit, 15)
+    return [...stderr.matchAll(/^ {2}"([^"]+)"/gm)].map(([, path = '']) => path).toSorted()
+  }
+  const paths = ['a:b', 'broken', 'lib/aux.js', 'main.js', 'out']
+  t.alike(await refused(), paths)
+  chmodSync(signers.file('build/setid'), 0o4755)
+  execFileSync('mkfifo', [signers.file('build/pipe')])
+  t.alike(await refused(), [...paths, 'pipe', 'setid'])
+})
+
+test('release suggests an ota.json beside a single program', slow, async (t) => {
+  const signers = await solo(t)
+  await writeTree(signers.file('out'), {
+    'relay-1.2-linux': '#!/bin/sh\nserve $PORT',
+    'a.bin': 'a'
+  })
+  const suggestion = async (name: string) => {
+    const { exit, stdout } = await signers.run('a', 'release', `file:out/${name}`, '--alone', '-y')
+    t.is(exit, 2)
+    return stdout
+  }
+  const text = await suggestion('relay-1.2-linux')
+  t.ok(text.includes('"name": "relay"') && text.includes('["./relay-1.2-linux"]'), text)
+  t.absent((await suggestion('a.bin')).includes('"start": ['), 'other files are data')
+  const terminal = new InProcessCli(signers.person('a').home, 'y')
+  await terminal.run('release', signers.file('out/a.bin'), '--alone')
+  t.ok(existsSync(signers.file('out/ota.json')))
+})
