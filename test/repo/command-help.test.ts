@@ -75,8 +75,8 @@ test('every declared flag is read', (t) => {
 })
 
 test('every flag that the manual names on its own is declared', (t) => {
-  // These pages also describe the flags of test scripts and benchmarks.
-  const pages = manualPages().filter((page) => !/CONTRIBUTING|benchmarks/.test(page))
+  // These pages also describe the flags of test scripts, benchmarks and released apps.
+  const pages = manualPages().filter((page) => !/CONTRIBUTING|benchmarks|release-inputs/.test(page))
   const named = pages.flatMap((page) =>
     [...readFileSync(page, 'utf8').matchAll(/`(--[a-z][^`\n(]*)[`(]/g)].flatMap(([, span = '']) =>
       flagsIn(span)
