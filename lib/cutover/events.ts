@@ -116,7 +116,12 @@ type AnalysisAction =
   /** Roll back without blaming the release. */
   | { readonly action: 'roll-back' }
   /** Record the result for a release that has been rolled back. */
-  | { readonly action: 'quarantine'; readonly reason: 'regression' | 'inconclusive' }
+  | {
+      readonly action: 'quarantine'
+      readonly reason: 'regression' | 'inconclusive'
+      /** Whether the fleet has completed the release, which the rollbacks have erased here. */
+      readonly isCompleted?: boolean
+    }
 
 /** Events from an app process. */
 export type SlotEvent = Extract<Event, { slot: SlotName }>

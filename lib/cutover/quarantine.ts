@@ -19,7 +19,7 @@ export function isQuarantined(state: CutoverState, release: ReleaseName): boolea
 export function quarantineLine(
   state: CutoverState,
   release: ReleaseName,
-  cause: { readonly why: QuarantineReason; readonly code: Reason },
+  { isCompleted = false, ...cause }: { why: QuarantineReason; code: Reason; isCompleted?: boolean },
   nowMs: number
 ): QuarantineLine | null {
   const existing = find(state, release, cause.why)
@@ -27,8 +27,9 @@ export function quarantineLine(
   if (existing?.active === true) return null
   const tries = (existing?.tries ?? 0) + 1
   // A completion that preceded the failure grants its one retry only after a delay.
-  const isCompleted = state.lastGood === release && cause.why === 'own' && cause.code !== 'operator'
-  const isRetried = cause.why === 'host' || (isCompleted && tries < ownTriesMax)
+  const isLate =
+    (isCompleted || state.lastGood === release) && cause.why === 'own' && cause.code !== 'operator'
+  const isRetried = cause.why === 'host' || (isLate && tries < ownTriesMax)
   const scheduledMs = isRetried ? hostRetriesMs[tries - 1] : undefined
   // Space and permissions are checked before downloading, so a daily retry is cheap.
   const isCheap = cause.code === 'disk' || cause.code === 'denied'

@@ -154,10 +154,10 @@ export class StepBuilder {
     this.report(op, result, reason)
   }
 
-  quarantine(release: ReleaseName, reason: Reason): boolean {
+  quarantine(release: ReleaseName, reason: Reason, isCompleted = false): boolean {
     const why = quarantineKind(reason)
     if (why === null) return false
-    const line = quarantineLine(this.state, release, { why, code: reason }, this.nowMs)
+    const line = quarantineLine(this.state, release, { why, code: reason, isCompleted }, this.nowMs)
     if (line === null) return false
     this.line(line)
     return true

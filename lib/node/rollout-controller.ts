@@ -82,7 +82,12 @@ export class RolloutController {
       nodeKey: deps.options.pair.key,
       persist: (memory, nowMs) => this.#persist(memory, nowMs)
     })
-    this.analysis = new AnalysisController({ ...deps, onChange: () => this.scheduleReconcile() })
+    this.analysis = new AnalysisController({
+      ...deps,
+      isCompleted: (release) =>
+        this.#decision?.completed.some((id) => toZ32(id) === release) ?? false,
+      onChange: () => this.scheduleReconcile()
+    })
     this.#diskSpace = new DiskSpaceMonitor({
       executor,
       describeShortfall: services.describeDiskShortfall ?? noShortfall

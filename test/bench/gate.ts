@@ -22,8 +22,9 @@ import {
   summarizeTraffic,
   trafficHeading,
   trafficRows,
-  type TrafficRun
+  runsOf
 } from './gate/traffic-table.ts'
+import type { TrafficRun } from './gate/traffic.ts'
 import { verdictMs } from './gate/verdict-time.ts'
 import { readFlags } from '../support/flags.ts'
 
@@ -108,11 +109,9 @@ if (values.cell === '' || values.cell === 'operators') {
 if (chosenTraffic.length > 0) print(`\n${trafficHeading}`)
 for (const row of chosenTraffic) {
   const results: TrafficRun[] = []
-  for (let from = seed; from < seed + runs; from += seedsPerSave) {
-    const seeds = Array.from(
-      { length: Math.min(seedsPerSave, seed + runs - from) },
-      (_, i) => from + i
-    )
+  const end = seed + runsOf(row, runs)
+  for (let from = seed; from < end; from += seedsPerSave) {
+    const seeds = Array.from({ length: Math.min(seedsPerSave, end - from) }, (_, i) => from + i)
     const run = (): readonly TrafficRun[] => seeds.map((each) => runTrafficRow(row, each))
     results.push(...(await rows.resultOf(`${row.id}@${from}+${seeds.length}`, run)))
   }

@@ -114,7 +114,7 @@ export class AnalysedNode {
   }
 }
 
-function scale(counts: RouteCounts, times: number): RouteCounts {
+export function scale(counts: RouteCounts, times: number): RouteCounts {
   return {
     successes: times * counts.successes,
     failures: times * counts.failures,

@@ -16,7 +16,7 @@ export function onAnalysis(step: StepBuilder, event: Extract<Event, { tag: 'anal
   if (event.action === 'quarantine') {
     if (isInstalled) return false
     if (op?.release === release && isBefore(op.state, 'cutover')) step.drop(24, 'superseded')
-    if (!step.quarantine(release, event.reason)) return true
+    if (!step.quarantine(release, event.reason, event.isCompleted)) return true
     step.report(
       { ...opDefaults, op: lastOp, release, state: 'back', from: null },
       'failed',

@@ -46,6 +46,7 @@ interface AnalysisControllerDeps {
   readonly queue: FailStopQueue
   readonly executor: CutoverExecutor
   readonly events: EventPublisher
+  readonly isCompleted: (release: string) => boolean
   /** Requests a new rollout decision. */
   readonly onChange: () => void
 }
@@ -219,8 +220,9 @@ export class AnalysisController {
     if (next !== null && hasChanged && (state === 'failed' || state === 'inconclusive')) {
       const { release } = next
       const reason = state === 'failed' ? 'regression' : 'inconclusive'
+      const isCompleted = this.#deps.isCompleted(release)
       if (executor.state.pointer?.release !== release)
-        await executor.step({ tag: 'analysis', release, action: 'quarantine', reason })
+        await executor.step({ tag: 'analysis', release, action: 'quarantine', reason, isCompleted })
     }
     this.#store.canary = { ...this.#store.canary, attempt: next }
     if (!hasChanged) return

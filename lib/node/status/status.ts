@@ -147,6 +147,7 @@ function rolloutView(input: AuthorityCheckInput, { view }: Decision): RolloutSta
     widthPpm: view.widthPpm,
     treated: view.treated,
     good: view.good,
+    unmeasured: view.unmeasured ?? 0,
     failed: view.failures,
     controls: view.controls,
     e: view.e,

@@ -212,6 +212,8 @@ export interface RolloutStatus extends Partial<ApprovalsView> {
   readonly widthPpm: number
   readonly treated: number
   readonly good: number
+  /** Of `good`, the nodes that only stayed up, without measuring traffic. */
+  readonly unmeasured?: number
   readonly failed: number
   readonly controls: number
   /** The e-value for the release being worse than tolerated; 100 halts the rollout. */

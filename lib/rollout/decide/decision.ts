@@ -90,6 +90,8 @@ export interface RolloutView {
   readonly failures: number
   readonly controlsFailed: number
   readonly good: number
+  /** Of `good`, the nodes that only stayed up, without measuring traffic. */
+  readonly unmeasured?: number
   /** Nodes with a census at most three hours old. */
   readonly members: number
   /** E-value for "worse than tolerated": 1 is no evidence, 100 halts by default. */

@@ -34,6 +34,9 @@ export function buildRolloutView(
   const small = rollout.bands.small
   const stall = stallReason({ input, facts: live, wakeup }, run)
   const reasons = blockingReasons(input, live, { run, wakeup })
+  const good = small
+    ? input.pool.reporters(live.hex).filter(hasSucceeded).length
+    : aggregate.done - aggregate.failed
   return {
     ...emptyView,
     release: live.id,
@@ -49,9 +52,8 @@ export function buildRolloutView(
     controls: aggregate.controlsEnrolled,
     failures: aggregate.failed,
     controlsFailed: aggregate.blocks.reduce((sum, { y }) => sum + y, 0),
-    good: small
-      ? input.pool.reporters(live.hex).filter(hasSucceeded).length
-      : aggregate.done - aggregate.failed,
+    good,
+    unmeasured: Math.max(0, good - aggregate.measured - aggregate.held),
     members,
     e: toE(evaluateGate(aggregate, rollout).crashLg),
     reading: input.pool.verdicts(live.hex),

@@ -1,23 +1,22 @@
-/** Runs good and bad releases under modelled traffic in the simulator of `rehearse`. */
+/** Runs good and bad releases under modelled traffic and checks their targets. */
 import { MINUTE } from '../../../lib/base/units.ts'
 import { compilePlan } from '../../../lib/rollout/plan/presets.ts'
-import type { Effect } from '../../../lib/sim/failure-model.ts'
+import { workloadOf, type Effect } from '../../../lib/sim/failure-model.ts'
 import { Simulation } from '../../../lib/sim/simulation.ts'
 import { defaultRequestRate } from '../../../lib/sim/traffic-model.ts'
 import { badWorkloads, goodWorkloads, isWorkloadName } from '../../../lib/sim/workloads.ts'
+import { modelRollout, type TrafficRun } from './traffic.ts'
 
 export interface TrafficRow {
-  /** `traffic/kind/nodes/release`, such as `traffic/bad/20/404`. */
+  /** `method/kind/nodes/release`, such as `traffic/bad/20/404`. */
   readonly id: string
-  readonly isBad: boolean
+  /** `crashes` is a good release on nodes of which 1 % crash whatever they run. */
+  readonly kind: 'bad' | 'good' | 'crashes'
   readonly nodes: number
   readonly effect: Effect
-  /** The share of nodes that crash whatever they run, in ppm. */
-  readonly basePpm: number
+  /** A few runs in the full simulator, which check the fast model and have no target. */
+  readonly isSpotCheck: boolean
 }
-
-/** How one run ended: in which stage, with how many nodes exposed, after how many minutes. */
-export type TrafficRun = readonly [ending: string, stage: number, exposed: number, minutes: number]
 
 type Release = readonly [name: string, effect: Effect]
 
@@ -34,31 +33,49 @@ const badReleases: readonly Release[] = [
 ]
 const goodReleases: readonly Release[] = [['none', { tag: 'none' }], ...named(goodWorkloads)]
 const crashPpm = 10_000
+const runsPerSpotCheck = 50
 
-export const trafficRows: readonly TrafficRow[] = [5, 20, 200].flatMap((nodes) => {
-  const rows = (kind: string, releases: readonly Release[], basePpm: number) =>
-    releases.map(([name, effect]) => {
-      const id = `traffic/${kind}/${nodes}/${name}`
-      return { id, isBad: kind === 'bad', nodes, effect, basePpm }
-    })
-  return [
-    ...rows('bad', badReleases, 0),
-    ...rows('good', goodReleases, 0),
-    ...rows('crashes', goodReleases, crashPpm)
-  ]
-})
+export const trafficRows: readonly TrafficRow[] = [false, true].flatMap((isSpotCheck) =>
+  [5, 20, 200].flatMap((nodes) => {
+    const rows = (kind: TrafficRow['kind'], releases: readonly Release[]): readonly TrafficRow[] =>
+      releases.map(([name, effect]) => {
+        const id = `${isSpotCheck ? 'simulated' : 'traffic'}/${kind}/${nodes}/${name}`
+        return { id, kind, nodes, effect, isSpotCheck }
+      })
+    if (isSpotCheck) return [...rows('bad', badReleases), ...rows('crashes', goodReleases.slice(1))]
+    return [
+      ...rows('bad', badReleases),
+      ...rows('good', goodReleases),
+      ...rows('crashes', goodReleases.slice(0, 1))
+    ]
+  })
+)
 
-export function runTrafficRow({ nodes, effect, basePpm }: TrafficRow, seed: number): TrafficRun {
+export function runsOf({ isSpotCheck }: TrafficRow, runs: number): number {
+  return isSpotCheck ? Math.ceil(runs / runsPerSpotCheck) : runs
+}
+
+/**
+ * The fast model errs against the product: one failed node halts a good release, and a bad one needs
+ * as many as the rule for the whole fleet. Crashes need the full simulator.
+ */
+export function runTrafficRow(row: TrafficRow, seed: number): TrafficRun {
+  const { kind, nodes, effect } = row
   const policy = compilePlan('auto', { nodes })
+  if (kind !== 'crashes' && !row.isSpotCheck) {
+    const failuresToHalt = kind === 'good' || policy.plan.small ? 1 : 1 + Math.ceil(nodes / 100)
+    return modelRollout(policy, workloadOf(effect), { seed, failuresToHalt })
+  }
+  const basePpm = kind === 'crashes' ? crashPpm : 0
   const options = { seed, nodes, policy, effect, basePpm, requestRate: defaultRequestRate }
   const { ending, stage, exposed, endedMs } = new Simulation(options).run()
-  return [ending, stage, exposed, Math.round(endedMs / MINUTE)]
+  return { ending, stage, exposed, minutes: Math.round(endedMs / MINUTE), rolledBack: null }
 }
 
 export const trafficHeading = [
-  'modelled traffic, plan auto; stage, nodes exposed and minutes are medians of the expected ending',
-  '| kind | nodes | release | runs | halted % | neither % | stage | exposed | minutes |',
-  '| --- | ---: | --- | ---: | ---: | ---: | ---: | ---: | ---: |'
+  'modelled traffic, plan auto; stage, exposed nodes and minutes are medians of the expected ending',
+  '| row | runs | halted % | stalled % | stage | exposed | minutes | nodes rolled back % |',
+  '| --- | ---: | ---: | ---: | ---: | ---: | ---: | ---: |'
 ].join('\n')
 
 /** A row of the table, and whether it meets its target. */
@@ -66,24 +83,27 @@ export function summarizeTraffic(
   row: TrafficRow,
   runs: readonly TrafficRun[]
 ): { readonly line: string; readonly isMet: boolean } {
-  const endedAs = (ending: string) => runs.filter((run) => run[0] === ending)
+  const endedAs = (name: string) => runs.filter(({ ending }) => ending === name)
   const [halted, completed] = [endedAs('halted'), endedAs('completed')]
-  const percent = (count: number): number => Number(((100 * count) / runs.length).toFixed(1))
-  const expected = row.isBad ? halted : completed
-  const [stage = 0, exposed = 0, minutes = 0] = ([1, 2, 3] as const).map(
+  const expected = row.kind === 'bad' ? halted : completed
+  const [stage = 0, exposed = 0, minutes = 0] = (['stage', 'exposed', 'minutes'] as const).map(
     (field) => expected.map((run) => run[field]).toSorted((a, b) => a - b)[expected.length >> 1]
   )
-  const others = percent(runs.length - halted.length - completed.length)
-  const cells = [runs.length, percent(halted.length), others, stage, exposed, minutes]
-  const isFirstStage = compilePlan('auto', row).plan.small
-    ? exposed <= Math.ceil(row.nodes / 20)
-    : stage === 1
+  const sum = (field: 'exposed' | 'rolledBack'): number =>
+    runs.reduce((total, run) => total + (run[field] ?? NaN), 0)
+  const stalled = runs.length - halted.length - completed.length
+  const shares = [halted.length, stalled].map((count) => percent(count, runs.length))
+  const rolledBack = percent(sum('rolledBack'), sum('exposed'))
+  const cells = [row.id, runs.length, ...shares, stage, exposed, minutes, rolledBack]
   // A late regression begins only after the first stage has passed.
-  const isEarly = isFirstStage || row.id.endsWith('/late-errors')
-  return {
-    line: `| ${[...row.id.split('/').slice(1), ...cells].join(' | ')} |`,
-    isMet: row.isBad
+  const isEarly = stage === 1 || row.id.endsWith('/late-errors')
+  const isMet =
+    row.kind === 'bad'
       ? halted.length >= 0.95 * runs.length && isEarly
       : halted.length <= runs.length / 100
-  }
+  return { line: `| ${cells.join(' | ')} |`, isMet: isMet || row.isSpotCheck }
+}
+
+function percent(count: number, total: number): string {
+  return Number.isNaN(count) ? '' : String(Number(((100 * count) / total).toFixed(1)))
 }

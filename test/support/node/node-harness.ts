@@ -6,6 +6,7 @@ import { Pool } from '../../../lib/evidence/pool.ts'
 import type { PeerView } from '../../../lib/gossip/options.ts'
 import { OwnEvidenceLog } from '../../../lib/authority/own-evidence-log.ts'
 import type { EraPorts } from '../../../lib/node/eras/ports.ts'
+import type { TrafficPort } from '../../../lib/records/measurement.ts'
 import { Node } from '../../../lib/node/node.ts'
 import type { NodeOptions, NodeDeps } from '../../../lib/node/dependencies.ts'
 import type { Statement } from '../../../lib/records/authority/statement.ts'
@@ -98,6 +99,7 @@ export interface NodeHarnessOptions {
   readonly wants?: Partial<NodeOptions>
   /** Source of supported eras and app counters. */
   readonly eras?: EraPorts
+  readonly traffic?: TrafficPort
   /** Start time in Unix milliseconds. */
   readonly startMs?: number
 }
@@ -127,6 +129,7 @@ export class NodeHarness {
       readonly ownEvidence: OwnEvidenceLog
       readonly options: NodeOptions
       readonly eras: EraPorts | undefined
+      readonly traffic: TrafficPort | undefined
       readonly startMs: number
     }
   ) {
@@ -155,7 +158,8 @@ export class NodeHarness {
         gossip: this.gossip,
         verify: async (name) =>
           await Promise.resolve(deployer.changed.has(name) ? 'tree-rule' : null),
-        ...(deps.eras === undefined ? {} : { eras: deps.eras })
+        ...(deps.eras === undefined ? {} : { eras: deps.eras }),
+        ...(deps.traffic === undefined ? {} : { traffic: deps.traffic })
       },
       deps.options,
       (error) => this.failures.push(error)
@@ -172,6 +176,7 @@ export class NodeHarness {
       level = 'auto',
       wants = {},
       eras,
+      traffic,
       startMs = testNowMs
     }: NodeHarnessOptions = {}
   ): Promise<NodeHarness> {
@@ -203,7 +208,7 @@ export class NodeHarness {
     const harness = new NodeHarness(
       network,
       { disk, deployer },
-      { authority, ownEvidence, options, eras, startMs }
+      { authority, ownEvidence, options, eras, traffic, startMs }
     )
     await harness.node.ready()
     return harness

@@ -8,6 +8,7 @@ import type {
 import { pluralize, escapeText, formatTable } from '../../../base/format-text.ts'
 import { formatTime } from '../../../host/system/date-time.ts'
 import { formatDuration } from '../../../base/quantities.ts'
+import { successText } from '../../shared/success-text.ts'
 import { failureRows } from './failures.ts'
 import { formatDownloadProgress } from './download-progress.ts'
 import { formatQueuedRelease } from './queued-release.ts'
@@ -88,8 +89,8 @@ export function formatStatus(view: NodeStatus, nowMs: number): readonly string[]
 
 function rolloutRows({ rollout, peers }: StatusView): (readonly [string, string])[] {
   if (rollout === null) return []
-  const { label, phase, aborted, treated, good, failed, controls, reasons } = rollout
-  const counts = `${treated} treated, ${good} good, ${failed} failed, ${controls} controls`
+  const { label, phase, aborted, treated, failed, controls, reasons } = rollout
+  const counts = `${treated} treated, ${successText(rollout)}, ${failed} failed, ${controls} controls`
   const age = peers === 0 ? ['these counts date from the last connection to a peer'] : []
   return [
     ['rollout', `${escapeText(label)} ${aborted ? 'aborted' : phase}: ${counts}`],

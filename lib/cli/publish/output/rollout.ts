@@ -9,6 +9,7 @@ import { formatTime } from '../../../host/system/date-time.ts'
 import { formatDuration, formatShare } from '../../../base/quantities.ts'
 import type { ChannelStatus, BeaconStatus } from '../../../publish/network/rollout-observer.ts'
 import { haltEvidence } from '../../../publish/fleet/rollout-state.ts'
+import { successText } from '../../shared/success-text.ts'
 import { planSummary } from './plan.ts'
 
 /** A rollout for `--json`. */
@@ -33,6 +34,7 @@ export function rolloutData(row: ChannelStatus) {
     controls,
     failures,
     good,
+    unmeasured: view.unmeasured ?? 0,
     evidence: e,
     verdict: view.reading.tag,
     reasons: [...reasons],
@@ -109,7 +111,7 @@ export function rolloutLines(context: CommandContext, row: ChannelStatus): reado
     const width = formatShare(view.widthPpm)
     parts.push(
       view.small
-        ? `${view.good} good of ${view.treated}`
+        ? `${successText(view)} of ${view.treated}`
         : `stage ${view.stage} of ${view.stages} (${width})`
     )
     if (!view.small) parts.push(`${view.treated} treated ${view.controls} control`)

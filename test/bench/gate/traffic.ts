@@ -1,0 +1,91 @@
+/**
+ * A fast model of a rollout under modelled traffic. Every node runs the production analysis, and
+ * takes its turn as the plan says, but without the decisions, gossip and crashes of `rehearse`.
+ */
+import { DAY, MINUTE, PPM, SECOND } from '../../../lib/base/units.ts'
+import { computeBands } from '../../../lib/evidence/stage-bands.ts'
+import type { Policy } from '../../../lib/records/authority/policy.ts'
+import { analysisSettings } from '../../../lib/rollout/analysis/settings.ts'
+import { smallSteps } from '../../../lib/rollout/plan/small-steps.ts'
+import { SeededRandom } from '../../../lib/sim/random.ts'
+import { SimulatedAnalysis, type AnalysisEvent } from '../../../lib/sim/simulated-analysis.ts'
+import { defaultRequestRate, TrafficModel } from '../../../lib/sim/traffic-model.ts'
+import type { Workload } from '../../../lib/sim/workloads.ts'
+
+export interface TrafficRun {
+  readonly ending: string
+  /** The step or stage in which it ended. */
+  readonly stage: number
+  readonly exposed: number
+  readonly minutes: number
+  /** The nodes that rolled back at least once; null if that is not known. */
+  readonly rolledBack: number | null
+}
+
+const retryDelayMs = 30 * SECOND
+const stepOverheadMs = 90 * SECOND
+/** Leaves room for a baseline. */
+const releaseMs = DAY + DAY / 4
+
+/** The rollout halts when `failuresToHalt` nodes have failed the release. */
+export function modelRollout(
+  policy: Policy,
+  workload: Workload,
+  { seed, failuresToHalt }: { readonly seed: number; readonly failuresToHalt: number }
+): TrafficRun {
+  const random = new SeededRandom(seed)
+  const settings = analysisSettings(policy)
+  const nodes: (readonly AnalysisEvent[])[] = []
+  const haltMs = (): number =>
+    nodes
+      .flatMap((events) => events.find(({ state }) => state === 'failed')?.atMs ?? [])
+      .toSorted((a, b) => a - b)[failuresToHalt - 1] ?? Infinity
+  let [nowMs, stage] = [releaseMs, 0]
+  for (const size of stepSizes(policy, random)) {
+    if (haltMs() <= nowMs) break
+    stage++
+    const isFirstStage = !nodes.some((events) => events.some(({ state }) => state === 'passed'))
+    const step = Array.from({ length: size }, (_, i) => {
+      const traffic = new TrafficModel(seed, nodes.length + i, defaultRequestRate)
+      const node = new SimulatedAnalysis(traffic, workload, settings)
+      return allAttempts(node, nowMs + stepOverheadMs * random.next(), isFirstStage)
+    })
+    nodes.push(...step)
+    nowMs = Math.max(nowMs, ...step.map(firstResultMs))
+  }
+  const isHalted = haltMs() < Infinity
+  return {
+    ending: isHalted ? 'halted' : 'completed',
+    stage,
+    exposed: nodes.length,
+    minutes: Math.round(((isHalted ? haltMs() : nowMs) - releaseMs) / MINUTE),
+    rolledBack: nodes.filter((events) => events.some(({ state }) => state === 'regressed')).length
+  }
+}
+
+function stepSizes(policy: Policy, random: SeededRandom): readonly number[] {
+  if (policy.plan.small) return smallSteps(policy, { isMeasured: true })
+  const { nodes, list } = computeBands(policy)
+  const positions = Array.from({ length: nodes }, () => random.next() * PPM)
+  const reached = list.map(({ stage, reachPpm }) =>
+    stage === list.length ? nodes : positions.filter((position) => position < reachPpm).length
+  )
+  return reached.map((count, i) => count - (reached[i - 1] ?? 0))
+}
+
+function allAttempts(
+  node: SimulatedAnalysis,
+  startMs: number,
+  isFirstStage: boolean
+): readonly AnalysisEvent[] {
+  const events = [...node.attempt(startMs, isFirstStage)]
+  for (let last = events.at(-1); last?.state === 'retrying'; last = events.at(-1)) {
+    events.push(...node.attempt(last.atMs + retryDelayMs, isFirstStage))
+  }
+  return events
+}
+
+function firstResultMs(events: readonly AnalysisEvent[]): number {
+  const results = ['passed', 'not-measured', 'failed', 'inconclusive']
+  return events.find(({ state }) => results.includes(state))?.atMs ?? 0
+}
