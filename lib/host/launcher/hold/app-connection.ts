@@ -1,10 +1,6 @@
 import type { Socket } from 'node:net'
-import {
-  maxHeadBytes,
-  MessageParser,
-  type Head,
-  type MessageHandler
-} from '../http/message-parser.ts'
+import type { Head } from '../http/head.ts'
+import { maxHeadBytes, MessageParser, type MessageHandler } from '../http/message-parser.ts'
 import { AppSocket } from '../socket-io.ts'
 
 /**

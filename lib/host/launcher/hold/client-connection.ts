@@ -1,9 +1,9 @@
 import { STATUS_CODES } from 'node:http'
 import type { Socket } from 'node:net'
+import type { Head } from '../http/head.ts'
 import {
   maxHeadBytes,
   MessageParser,
-  type Head,
   type MessageHandler,
   type ParseError
 } from '../http/message-parser.ts'
@@ -39,7 +39,6 @@ export class ClientConnection implements MessageHandler, Peer {
   isClosed = false
   readonly #onRequest: (request: Request) => void
   #parser: MessageParser
-  #isBetweenRequests = true
   #heads = 0
   /** Of the request that is being parsed, if the parser was given another in its place. */
   #method: string | null = null
@@ -81,10 +80,6 @@ export class ClientConnection implements MessageHandler, Peer {
     return this.endedMs !== null && this.#pipelined.length === 0
   }
 
-  onBegin(): void {
-    this.#isBetweenRequests = false
-  }
-
   onHead(parsed: Head): boolean {
     const head = this.#method === null ? parsed : { ...parsed, method: this.#method }
     this.#method = null
@@ -104,7 +99,6 @@ export class ClientConnection implements MessageHandler, Peer {
 
   onEnd(trailers: readonly string[]): void {
     const request = this.#incoming
-    this.#isBetweenRequests = true
     if (request === null) return
     this.#incoming = null
     request.isComplete = true
@@ -182,7 +176,7 @@ export class ClientConnection implements MessageHandler, Peer {
 
   /** llhttp rejects methods that it does not know, so such a request is parsed again as a POST. */
   #parse(bytes: Buffer): number | ParseError {
-    const isAtStart = this.#isBetweenRequests
+    const { isAtStart } = this.#parser
     const heads = this.#heads
     const consumed = this.#parser.parse(bytes)
     const mayBeMethod = consumed === 'invalid' && isAtStart && this.#heads === heads

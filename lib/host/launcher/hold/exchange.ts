@@ -1,4 +1,4 @@
-import { hasResponseBody, keepsConnection, type Head } from '../http/message-parser.ts'
+import { hasResponseBody, keepsConnection, type Head } from '../http/head.ts'
 import { MeasuredRequest } from '../measure/measured-request.ts'
 import { AppConnection, type AppListener, type GoneCause } from './app-connection.ts'
 import type { Backend, Outcome, Transfer } from './backend.ts'

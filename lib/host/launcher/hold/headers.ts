@@ -1,6 +1,6 @@
 /** Rewrites message heads. Headers keep their order and spelling. */
 import { isIPv6, type Socket } from 'node:net'
-import type { Head } from '../http/message-parser.ts'
+import type { Head } from '../http/head.ts'
 import { plainAddress } from '../proxy-protocol.ts'
 
 export const clientIdleMs = 75_000

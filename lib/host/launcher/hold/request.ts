@@ -1,4 +1,4 @@
-import type { Head } from '../http/message-parser.ts'
+import type { Head } from '../http/head.ts'
 import { requestHead, type Fields, type Peer } from './headers.ts'
 import { Output } from './output.ts'
 

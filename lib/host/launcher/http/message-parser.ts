@@ -1,19 +1,6 @@
+import type { Head } from './head.ts'
 import { llhttp, type NativeParser } from './llhttp.ts'
-
-/** The start line and headers of a request or response. Text is decoded as Latin-1. */
-export interface Head {
-  readonly isHttp11: boolean
-  /** Names alternate with values. */
-  readonly headers: readonly string[]
-  /** Empty in a response, and for a method of another protocol. */
-  readonly method: string
-  readonly url: string
-  readonly status: number
-  readonly reason: string
-  /** Another protocol may follow this message. */
-  readonly isUpgrade: boolean
-  readonly keepAlive: boolean
-}
+import { parseSimple, type SimpleMessage } from './simple-message.ts'
 
 export interface MessageHandler {
   onBegin?(): void
@@ -54,11 +41,15 @@ const [sourceMethod, queryMethod] = [33, 46]
 /** Parses one direction of an HTTP/1 connection. It holds native memory until it is closed. */
 export class MessageParser {
   readonly #native: NativeParser
+  readonly #type: 'REQUEST' | 'RESPONSE'
+  readonly #handler: MessageHandler
   readonly #bodyCallback: number
   readonly #reset: () => void
   /** Long header lists and trailers arrive in parts. */
   #fields = none
   #url = ''
+  #isAtStart = true
+  #keepAlive = true
   #isUpgrade = false
   #isAtUpgrade = false
   #isRunning = false
@@ -72,10 +63,15 @@ export class MessageParser {
     const native = new HTTPParser()
     const flags = options.isLenient ? HTTPParser.kLenientAll : 0
     this.#native = native
+    this.#type = type
+    this.#handler = handler
     this.#bodyCallback = HTTPParser.kOnBody
     this.#reset = () => native.initialize(HTTPParser[type], {}, options.headBytesMax, flags)
     this.#reset()
-    native[HTTPParser.kOnMessageBegin] = handler.onBegin && (() => handler.onBegin?.())
+    native[HTTPParser.kOnMessageBegin] = (): void => {
+      this.#isAtStart = false
+      handler.onBegin?.()
+    }
     native[HTTPParser.kOnHeaders] = (fields: string[], url: string): void => {
       this.#fields = this.#fields.concat(fields)
       this.#url += url
@@ -89,16 +85,24 @@ export class MessageParser {
       })
     native[HTTPParser.kOnMessageComplete] = (): void => {
       this.#isAtUpgrade = this.#isUpgrade
+      this.#isAtStart = this.#keepAlive && !this.#isUpgrade
       if (!this.#isClosed) handler.onEnd(this.#takeFields())
     }
+  }
+
+  /** Whether the next byte begins a message on a connection that stays open. */
+  get isAtStart(): boolean {
+    return this.#isAtStart
   }
 
   /**
    * Calls the handler and returns the number of bytes consumed: all of them, unless an upgrade
    * message ended earlier. An error closes the parser.
    */
-  parse(bytes: Uint8Array): number | ParseError {
+  parse(bytes: Buffer): number | ParseError {
     if (this.#isClosed) return 'invalid'
+    const simple = this.#isAtStart ? parseSimple(this.#type, bytes) : null
+    if (simple !== null) return this.#deliver(simple, bytes)
     this.#isRunning = true
     const result = this.#native.execute(bytes)
     this.#afterRun()
@@ -137,6 +141,19 @@ export class MessageParser {
     if (!this.#isRunning) this.#native.close()
   }
 
+  #deliver({ head, headBytes }: SimpleMessage, bytes: Buffer): number | ParseError {
+    const handler = this.#handler
+    handler.onBegin?.()
+    const hasBody = this.#isClosed || handler.onHead(head)
+    if (hasBody && headBytes < bytes.length && !this.#isClosed) {
+      handler.onBody?.(Buffer.from(bytes.subarray(headBytes)))
+    }
+    if (!this.#isClosed) handler.onEnd(none)
+    if (hasBody || headBytes === bytes.length) return bytes.length
+    const rest = this.parse(bytes.subarray(headBytes))
+    return typeof rest === 'number' ? headBytes + rest : rest
+  }
+
   #afterRun(): void {
     this.#isRunning = false
     if (this.#isClosed) this.#native.close()
@@ -147,6 +164,7 @@ export class MessageParser {
     const method = fields[3] ?? Infinity
     const status = fields[5] ?? 0
     this.#isUpgrade = fields[7] || status === 101
+    this.#keepAlive = fields[8]
     return {
       isHttp11: fields[0] === 1 && fields[1] === 1,
       headers: fields[2] ?? this.#takeFields(),
@@ -166,26 +184,4 @@ export class MessageParser {
     this.#url = ''
     return fields
   }
-}
-
-/** The first value of a header. `name` is in lower case. */
-export function headerOf({ headers }: Head, name: string): string | null {
-  for (let i = 0; i < headers.length; i += 2) {
-    const found = headers[i] ?? ''
-    if (found.length === name.length && found.toLowerCase() === name) return headers[i + 1] ?? ''
-  }
-  return null
-}
-
-/** Whether a response with this status to a request with this method can have a body. */
-export function hasResponseBody(method: string, status: number): boolean {
-  return status >= 200 && status !== 204 && status !== 304 && method !== 'HEAD'
-}
-
-/** Whether another response can follow. llhttp cannot know that a reply to HEAD needs no length. */
-export function keepsConnection(method: string, { keepAlive, isHttp11, headers }: Head): boolean {
-  if (keepAlive || method !== 'HEAD' || !isHttp11) return keepAlive
-  return !headers.some(
-    (name, i) => i % 2 === 0 && /^connection$/i.test(name) && /close/i.test(headers[i + 1] ?? '')
-  )
 }

@@ -1,11 +1,5 @@
-import {
-  hasResponseBody,
-  headerOf,
-  keepsConnection,
-  maxHeadBytes,
-  MessageParser,
-  type Head
-} from '../http/message-parser.ts'
+import { hasResponseBody, headerOf, keepsConnection, type Head } from '../http/head.ts'
+import { maxHeadBytes, MessageParser } from '../http/message-parser.ts'
 import { MeasuredRequest } from './measured-request.ts'
 import type { Activity, ProtocolObserver } from './protocol-observer.ts'
 import type { RequestMeter } from './request-meter.ts'

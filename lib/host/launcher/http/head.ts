@@ -1,0 +1,36 @@
+/** The start line and headers of a request or response. Text is decoded as Latin-1. */
+export interface Head {
+  readonly isHttp11: boolean
+  /** Names alternate with values. */
+  readonly headers: readonly string[]
+  /** Empty in a response, and for a method of another protocol. */
+  readonly method: string
+  readonly url: string
+  readonly status: number
+  readonly reason: string
+  /** Another protocol may follow this message. */
+  readonly isUpgrade: boolean
+  readonly keepAlive: boolean
+}
+
+/** The first value of a header. `name` is in lower case. */
+export function headerOf({ headers }: Head, name: string): string | null {
+  for (let i = 0; i < headers.length; i += 2) {
+    const found = headers[i] ?? ''
+    if (found.length === name.length && found.toLowerCase() === name) return headers[i + 1] ?? ''
+  }
+  return null
+}
+
+/** Whether a response with this status to a request with this method can have a body. */
+export function hasResponseBody(method: string, status: number): boolean {
+  return status >= 200 && status !== 204 && status !== 304 && method !== 'HEAD'
+}
+
+/** Whether another response can follow. llhttp cannot know that a reply to HEAD needs no length. */
+export function keepsConnection(method: string, { keepAlive, isHttp11, headers }: Head): boolean {
+  if (keepAlive || method !== 'HEAD' || !isHttp11) return keepAlive
+  return !headers.some(
+    (name, i) => i % 2 === 0 && /^connection$/i.test(name) && /close/i.test(headers[i + 1] ?? '')
+  )
+}
