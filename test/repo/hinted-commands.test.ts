@@ -50,6 +50,14 @@ test('hints carry the home, the network and npx, unless they are for someone els
       'ask ben to run: ota-publish sign r.req; then: ota-publish trust commit r.req',
       online
     ),
-    'ask ben to run: ota-publish sign r.req; then: ota-publish trust commit --home log --peers a --peers b --bootstrap none r.req'
+    'ask ben to run: ota-publish sign r.req; then: ota-publish trust commit r.req --home log --peers a --peers b --bootstrap none'
   )
+  for (const [text, expected] of [
+    ['ota-publish abort abcdefgh --reason "x"', 'ota-publish abort abcdefgh --home h --reason "x"'],
+    ['ota-publish widen k3k3k3k3.', 'ota-publish widen k3k3k3k3 --home h.'],
+    ['ota-publish release a/r.req SIG...', 'ota-publish release a/r.req SIG... --home h'],
+    ['keep ota-publish seed running.', 'keep ota-publish seed --home h running.']
+  ] as const) {
+    t.is(complete(text, 'log --home h'), expected)
+  }
 })

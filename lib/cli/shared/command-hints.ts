@@ -7,6 +7,11 @@ const homeFlagNames = ['home', 'config']
 /** A clause with one of these words is about another person, machine or process. */
 const namesOthers = /\b(?:ask|have|they|there|each|every|signers?|this is)\b/
 
+/** An id, a path or a placeholder, but no ordinary word or closing punctuation. */
+const argument = String.raw` (?=[a-z\d]{8}\b|[\w-]*(?:[A-Z\d]|\.?\/|\.\w))[\w./][\w./:-]*(?:\w|\.{3})`
+/** Flags go after these, but before a leading placeholder, which the reader has to replace. */
+const argumentsPattern = `(?:(?! [A-Z])(?:${argument})+)?`
+
 interface HintedProgram {
   readonly name: string
   readonly commands: readonly { readonly name: string; readonly flags?: FlagTable }[]
@@ -30,7 +35,7 @@ export function createHintCompleter(
   const { commands, aliases = {} } = program
   const names = [...commands.map(({ name }) => name), ...Object.keys(aliases)]
   const choices = names.toSorted((a, b) => b.length - a.length).join('|')
-  const pattern = `\\b${program.name} (${choices})(?![\\w-])(?! --home (?!DIR))(?: --home DIR)?`
+  const pattern = `\\b${program.name} (${choices})(?![\\w-])(?! --home (?!DIR))(?: --home DIR)?(${argumentsPattern})`
   const networkFlags = (name: string | undefined): readonly string[] => {
     const command = commands.find((one) => one.name === (aliases[name ?? '']?.[0] ?? name))
     const flags = Object.entries(command?.flags ?? {})
@@ -40,11 +45,14 @@ export function createHintCompleter(
   const current = new RegExp(` (${choices})(?= |$)`).exec(words)?.[1]
   const prefix = env['npm_command'] === 'exec' ? 'npx ' : ''
   return (text) =>
-    text.replaceAll(new RegExp(pattern, 'g'), (match: string, name: string, index: number) => {
-      if (namesOthers.test(text.slice(0, index).split(/[;\n]/).at(-1) ?? '')) return match
-      const shared = networkFlags(name).filter((flag) => networkFlags(current).includes(flag))
-      return `${prefix}${program.name} ${name}${repeatFlags(argv, [...homeFlagNames, ...shared])}`
-    })
+    text.replaceAll(
+      new RegExp(pattern, 'g'),
+      (match: string, name: string, args: string, index: number) => {
+        if (namesOthers.test(text.slice(0, index).split(/[;\n]/).at(-1) ?? '')) return match
+        const shared = networkFlags(name).filter((flag) => networkFlags(current).includes(flag))
+        return `${prefix}${program.name} ${name}${args}${repeatFlags(argv, [...homeFlagNames, ...shared])}`
+      }
+    )
 }
 
 /** Returns the given flags of `argv` as shell text, such as ` --home /srv/demo`, or "". */

@@ -100,7 +100,7 @@ export function rolloutLines(context: CommandContext, row: ChannelStatus): reado
   const { state } = row
   const title = `${channel}  ${out.id(release.id)}  "${escapeText(release.body.label)}"`
   const details = [
-    `  ${escapeText(row.summary)}`,
+    `  ${out.completeHints(escapeText(row.summary))}`,
     ...approvalLines(row),
     ...blockerLines(context, row)
   ]
