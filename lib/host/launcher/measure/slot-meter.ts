@@ -41,8 +41,8 @@ export class SlotMeter {
     return (bytes) => reader.write(bytes)
   }
 
-  /** Adds what the hold proxy has counted. */
-  add(counts: RequestCounts, outcomes: OutcomeBatch): void {
+  /** Adds what the hold proxy has counted. After a downgrade in place, it sends no outcomes. */
+  add(counts: RequestCounts, outcomes: OutcomeBatch = []): void {
     this.requests.add(counts)
     replay(outcomes, this.#routes, performance.now())
   }
