@@ -3,6 +3,7 @@ import { draftKey, type OwnEvidenceLog } from '../authority/own-evidence-log.ts'
 import type { Bytes } from '../base/bytes.ts'
 import { noop } from '../base/noop.ts'
 import { SerialQueue } from '../base/queue.ts'
+import { SECOND } from '../base/units.ts'
 import type { Pool } from '../evidence/pool.ts'
 import type { GossipNetwork } from '../gossip/gossip-network.ts'
 import type { EvidenceDraft } from '../records/evidence/types.ts'
@@ -12,11 +13,14 @@ import type { Decision } from '../rollout/decide/decision.ts'
 import type { DecideInput } from '../rollout/decide/input.ts'
 import type { RolloutMemory } from '../rollout/decide/memory.ts'
 
+/** The highest rate of anti-entropy rounds that peers answer. */
+const syncIntervalMs = 10 * SECOND
+
 interface ParticipantDeps {
   readonly authority: Pick<Authority, 'trustState'>
   readonly pool: Pool
   readonly ownEvidence: OwnEvidenceLog
-  readonly gossip: Pick<GossipNetwork, 'publish'>
+  readonly gossip: Pick<GossipNetwork, 'publish' | 'startSyncRound'>
   readonly nodeKey: Bytes
   /** Called synchronously by every step. Must reject unless `memory` is on disk. */
   readonly persist: (memory: RolloutMemory, nowMs: number) => Promise<void>
@@ -37,6 +41,7 @@ export class Participant {
   readonly #queue = new SerialQueue()
   /** Drafts stay here after a failed write, until a later step succeeds. */
   readonly #unsigned = new Map<string, EvidenceDraft>()
+  #syncedMs = -Infinity
 
   constructor(deps: ParticipantDeps) {
     this.#deps = deps
@@ -49,7 +54,7 @@ export class Participant {
   }
 
   step(input: DecideInput): Step {
-    const decision = decide(input)
+    const decision = this.#decide(input)
     const persisted = this.#deps.persist(decision.memory, input.nowMs)
     // The write may fail before the queued task awaits it.
     persisted.catch(noop)
@@ -80,6 +85,26 @@ export class Participant {
 
   async close(): Promise<void> {
     await this.#queue.idle()
+  }
+
+  /**
+   * Starts a sync if the decision waits for one. Periodic rounds pick their peer at random, and can
+   * take minutes to reach two different ones.
+   */
+  #decide(input: DecideInput): Decision {
+    const { network, nowMs } = input
+    const answers: boolean[] = []
+    const settledSince = (sinceMs: number): boolean => {
+      const isSettled = network.settledSince(sinceMs)
+      answers.push(isSettled)
+      return isSettled
+    }
+    const decision = decide({ ...input, network: { ...network, settledSince } })
+    if (answers.includes(false) && Math.abs(nowMs - this.#syncedMs) >= syncIntervalMs) {
+      this.#syncedMs = nowMs
+      this.#deps.gossip.startSyncRound()
+    }
+    return decision
   }
 
   async #publish(drafts: readonly EvidenceDraft[], nowMs: number): Promise<void> {

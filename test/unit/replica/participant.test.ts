@@ -1,6 +1,7 @@
 import test from 'brittle'
 import { OwnEvidenceLog } from '../../../lib/authority/own-evidence-log.ts'
 import { OtaError } from '../../../lib/base/errors.ts'
+import { noop } from '../../../lib/base/noop.ts'
 import { HOUR, SECOND } from '../../../lib/base/units.ts'
 import { Pool } from '../../../lib/evidence/pool.ts'
 import { Participant } from '../../../lib/replica/participant.ts'
@@ -10,6 +11,7 @@ import { toZ32 } from '../../../lib/trust/z32.ts'
 import { NodeHarness } from '../../support/node/node-harness.ts'
 import { codeOf } from '../../support/subscribe/subscription-helpers.ts'
 import { trustStateWith } from '../../support/role-evidence.ts'
+import { TestFleet } from '../../support/rollout/test-fleet.ts'
 import { MemoryDisk } from '../../support/memory-disk.ts'
 import {
   foundNetwork,
@@ -38,7 +40,7 @@ async function openVoter(disk: MemoryDisk): Promise<(choice: VoteChoice) => Prom
     authority: { trustState },
     pool,
     ownEvidence: await OwnEvidenceLog.open(disk, 'said', signer),
-    gossip: { publish: (bytes) => pool.offer(bytes, nowMs) },
+    gossip: { publish: (bytes) => pool.offer(bytes, nowMs), startSyncRound: noop },
     nodeKey: signer.pair.key,
     persist: () => Promise.resolve()
   })
@@ -70,6 +72,30 @@ test('evidence signed after a partial write survives a restart', async (t) => {
   t.is(await codeOf(vote('no')), 'NO_SPACE')
   await vote('no')
   t.alike(await storedNumbers(disk), [1, 2])
+})
+
+test('a decision that waits for a sync starts one, at most every ten seconds', async (t) => {
+  const fleet = new TestFleet({ nodes: 3, latencyMs: 25 * SECOND })
+  const small = readPolicyFile({ plan: 'small' }, { nodes: 3 }).policy
+  fleet.installed(fleet.release(1, small))
+  fleet.release(2, small)
+  const node = fleet.nodes[0]!
+  const startMs = fleet.nowMs
+  const syncs: number[] = []
+  const participant = new Participant({
+    authority: fleet,
+    pool: fleet.pool,
+    ownEvidence: await OwnEvidenceLog.open(new MemoryDisk(), 'said', signer),
+    gossip: {
+      publish: (bytes) => fleet.pool.offer(bytes, fleet.nowMs),
+      startSyncRound: () => void syncs.push(fleet.nowMs - startMs)
+    },
+    nodeKey: node.key,
+    persist: (memory) => Promise.resolve(void (node.memory = memory))
+  })
+  for (; fleet.nowMs < startMs + 50 * SECOND; fleet.nowMs += 5 * SECOND)
+    await participant.step(fleet.inputOf(node)).published
+  t.alike(syncs, [0, 10 * SECOND, 20 * SECOND])
 })
 
 test('a refused vote does not stop the daemon', async (t) => {
