@@ -206,7 +206,7 @@ export class AnalysisController {
       if (window.isSplit && !usesSplit(next.analysis) && next.analysis.state !== 'regressed')
         await this.#traffic.split(null)
       await this.#update(next)
-      await this.#store.save(10 * SECOND)
+      await this.#store.save(isUndecided(next.analysis) ? 10 * SECOND : idleSaveMs)
     }
     this.#armTimer()
   }

@@ -10,7 +10,7 @@ export const allRequests = 'all requests'
 
 /** The usual paths of health checks and metrics. Others are still judged apart, as routes. */
 const probePath =
-  /\/_*(health[_-]?(z|check)?|readyz?|readiness|livez?|liveness)\/?$|^\S+ \/(up|ping|metrics)$|\/grpc\.health\./i
+  /\/_*(health[_-]?(z|check)?|readyz?|readiness|livez?|liveness)\/?$|^\S+ \/(up|ping|status|metrics)$|\/grpc\.health\./i
 
 const probes = new Map<string, boolean>()
 const maxCachedNames = 4_096

@@ -25,7 +25,7 @@ export function analysisView(
   const cause = state === 'not-measured' ? (unmeasured ?? lackOfData(analysis)) : null
   const text = [
     stateText(analysis, regression(route ?? ''), cause),
-    ...(hold === null ? [] : [`holds the rollout: ${hold}`]),
+    ...(hold === null ? [] : [hold]),
     ...comparisons(before, after)
   ].join('; ')
   const finding = signal === null ? null : regression('one route')

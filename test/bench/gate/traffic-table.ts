@@ -44,7 +44,11 @@ export const trafficRows: readonly TrafficRow[] = [false, true].flatMap((isSpotC
       })
     if (isSpotCheck) return [...rows('bad', badReleases), ...rows('crashes', goodReleases.slice(1))]
     return [
-      ...rows('bad', badReleases),
+      // A late regression begins after the first stage, and tests the rules of the fleet.
+      ...rows(
+        'bad',
+        badReleases.filter(([name]) => name !== 'late-errors')
+      ),
       ...rows('good', goodReleases),
       ...rows('crashes', goodReleases.slice(0, 1))
     ]
@@ -95,11 +99,9 @@ export function summarizeTraffic(
   const shares = [halted.length, stalled].map((count) => percent(count, runs.length))
   const rolledBack = percent(sum('rolledBack'), sum('exposed'))
   const cells = [row.id, runs.length, ...shares, stage, exposed, minutes, rolledBack]
-  // A late regression begins only after the first stage has passed.
-  const isEarly = stage === 1 || row.id.endsWith('/late-errors')
   const isMet =
     row.kind === 'bad'
-      ? halted.length >= 0.95 * runs.length && isEarly
+      ? halted.length >= 0.95 * runs.length && stage === 1
       : halted.length <= runs.length / 100
   return { line: `| ${cells.join(' | ')} |`, isMet: isMet || row.isSpotCheck }
 }

@@ -34,7 +34,7 @@ test('a rise that is not yet confirmed delays an early pass', (t) => {
 
 test('a hold lasts as long as the rise', (t) => {
   const node = upgraded(worker()).serve(worker({ errorLines: 10 }))
-  t.ok(node.view.text.startsWith('not measured: too little traffic; holds the rollout: error'))
+  t.ok(node.view.text.startsWith('not measured: too little traffic; error output'))
   t.ok(node.serve(worker({ errorLines: 10 }), 3 * HOUR).view.hold)
   t.is(node.serve(worker(), 3 * MINUTE).view.hold, null)
   t.is(node.serve(worker(), 3 * MINUTE).analysis.resources, null)
