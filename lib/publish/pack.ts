@@ -1,10 +1,11 @@
 /** Packs a folder into an artifact and caches its metadata for review and commit. */
 import { equal, fromText, toText, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
+import { builds020 } from '../base/package-version.ts'
 import { decodeManifest, encodeManifest, treeDigest, type Manifest } from '../artifact/manifest.ts'
 import type { Pack } from '../artifact/pack.ts'
 import { plainOtaJson } from '../artifact/plain-ota-json.ts'
-import { requiredVersion } from '../artifact/required-version.ts'
+import { requiredVersion, type RequiredVersion } from '../artifact/required-version.ts'
 import { decodeOtaJson } from '../records/ota-json/decode.ts'
 import { decodeParams, keepParams } from '../records/ota-json/params.ts'
 import type { OtaJson } from '../records/ota-json/types.ts'
@@ -12,6 +13,7 @@ import type { Artifact, CoreRef } from '../records/authority/release.ts'
 import { hash } from '../trust/hash.ts'
 import { fromZ32, toZ32, toShortZ32 } from '../trust/z32.ts'
 import type { PublisherContext } from './context.ts'
+import { secondBuildFeature } from './older-nodes.ts'
 import { packWithCache, type PackOperation } from './pack-work.ts'
 import { executableHint, mismatchNote } from './portability.ts'
 import * as json from '../records/json-format.ts'
@@ -31,6 +33,8 @@ export interface Packed {
   readonly file: PackFile
   readonly otaJson: OtaJson
   readonly pack: Pack
+  /** Why `file.daemon` is set. */
+  readonly required: RequiredVersion | null
 }
 
 /** The file of parameter values, next to `ota.json`. */
@@ -61,9 +65,11 @@ export async function packFolder(
   if (params === null) keepParams(null, otaJson.params)
   else decodeParams(params, otaJson.params)
   const artifact = artifactOf(pack, platform)
-  const required = requiredVersion(pack)
+  const feature = await secondBuildFeature(publisher.disk, { folder, platform, otaJson })
+  const required =
+    requiredVersion(pack) ?? (feature === null ? null : { version: builds020.second, feature })
   const file = { artifact, folder, ...(required !== null && { daemon: required.version }) }
-  return { file, otaJson, pack }
+  return { file, otaJson, pack, required }
 }
 
 /** Checks that the program named by `field` exists in the tree and is executable. */

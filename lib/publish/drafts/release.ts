@@ -1,7 +1,6 @@
 /** Validates a release proposal and turns it into a draft. */
 import { equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
-import { isAtLeast } from '../../base/parse.ts'
 import type { Floor } from '../../records/authority/common-fields.ts'
 import type { Policy } from '../../records/authority/policy.ts'
 import type { Release, Source } from '../../records/authority/release.ts'
@@ -14,6 +13,7 @@ import { toShortZ32 } from '../../trust/z32.ts'
 import { selectArtifact } from '../../rollout/decide/select-artifact.ts'
 import { checkPolicy } from '../../rollout/plan/validate-policy.ts'
 import { currentTrust, statementHead } from './control.ts'
+import { withOldestVersion } from '../older-nodes.ts'
 import type { PackFile } from '../pack.ts'
 import { createDraft, type Draft } from './request.ts'
 import { normalizeLine, normalizeNote } from '../../base/user-text.ts'
@@ -52,12 +52,12 @@ export function proposeRelease(trustState: TrustState, proposal: Proposal): Draf
   checkOnePackPerPlatform(packs, proposal.source !== null)
   checkComponents(packs)
   refusePreRelease(channel, label)
-  const policy = withRequiredVersion(
+  const policy = withOldestVersion(
     withRequirements(
       proposal.policy,
       packs.map(({ otaJson }) => otaJson)
     ),
-    packs
+    packs.flatMap(({ file }) => file.daemon ?? [])
   )
   checkPolicy(policy, proposal.kind)
   const drawers = drawerKeys(trustState, proposal.drawers)
@@ -162,15 +162,6 @@ export function withRequirements(policy: Policy, all: readonly OtaJson[]): Polic
   const targeting = { ...policy.targeting, requires: { ...requires, daemon, schemas } }
   const approvals = all.every(isDataRelease) ? withoutShadows(policy.approvals) : policy.approvals
   return { ...policy, targeting, approvals, time: extendTimeouts(policy.time, all) }
-}
-
-/** Nodes that would reject one of the trees must not download it. */
-function withRequiredVersion(policy: Policy, packs: Proposal['packs']): Policy {
-  const { requires } = policy.targeting
-  const daemon = packs
-    .flatMap(({ file }) => file.daemon ?? [])
-    .reduce((newest, next) => (isAtLeast(newest, next) ? newest : next), requires.daemon)
-  return { ...policy, targeting: { ...policy.targeting, requires: { ...requires, daemon } } }
 }
 
 /** A rollout must not wait for the shadows of a release that has nothing to run. */

@@ -1,14 +1,13 @@
 /** Packs a folder in two steps, so that callers can inspect it before the slow one. */
 import { withPlainOtaJson } from '../../artifact/plain-ota-json.ts'
-import { requiredVersion } from '../../artifact/required-version.ts'
 import { isOtaError, OtaError } from '../../base/errors.ts'
-import { builds020, needsUpswell } from '../../base/package-version.ts'
+import { needsUpswell } from '../../base/package-version.ts'
 import { escapeText } from '../../base/format-text.ts'
 import type { PublisherContext } from '../context.ts'
 import { packIncluded, saveExcludePatterns } from '../exclusions.ts'
 import { missingProgram } from '../missing-program.ts'
 import type { Operation } from '../operation.ts'
-import { cachePack, paramsFile, readOtaJson, type PackFile, type Packed } from '../pack.ts'
+import { cachePack, readOtaJson, type PackFile, type Packed } from '../pack.ts'
 import type { MissingTree } from '../patches/base-trees.ts'
 import {
   defaultPatchBases,
@@ -28,7 +27,7 @@ import { openAuthority, requireAuthority, resolveRelease } from '../trust-store.
 import { clientAddressWarning } from '../../records/ota-json/client-address.ts'
 import { isDataRelease } from '../../records/ota-json/data-release.ts'
 import { anyPlatform } from '../../records/authority/platforms.ts'
-import { detectEncoding, showHidden, stripBom } from '../../base/user-text.ts'
+import { showHidden } from '../../base/user-text.ts'
 
 export interface ScannedFolder extends Packed {
   /** The patterns given besides `.otaignore`, and the paths left out. */
@@ -81,11 +80,7 @@ export async function scanFolder(
   for (const warning of handover.proxy === 'bytes' ? listen.map(clientAddressWarning) : []) {
     if (warning !== null) out.warn(warning)
   }
-  for (const name of await filesWithUnusualEncoding(publisher, packed)) {
-    const needs = needsUpswell(`the encoding of ${name}`, builds020.second)
-    out.warn(`${needs}: for older nodes, save it as UTF-8 without a BOM`)
-  }
-  const required = requiredVersion(packed.pack)
+  const { required } = packed
   if (required !== null) {
     const needs = needsUpswell(showHidden(required.feature), required.version)
     out.warn(`${needs}: older nodes will keep their current release`)
@@ -111,20 +106,6 @@ async function defaultPlatform(publisher: PublisherContext, folder: string): Pro
     if (isOtaError(error)) return thisPlatform()
     throw error
   }
-}
-
-/** The files read by nodes that are UTF-16 or have a byte order mark. */
-async function filesWithUnusualEncoding(
-  { disk }: PublisherContext,
-  { file, otaJson }: Packed
-): Promise<readonly string[]> {
-  const found: string[] = []
-  for (const name of otaJson.params.size === 0 ? ['ota.json'] : ['ota.json', paramsFile]) {
-    const bytes = await withPlainOtaJson(disk, file.folder).read(`${file.folder}/${name}`)
-    if (bytes === null) continue
-    if (detectEncoding(bytes) !== 'utf-8' || stripBom(bytes) !== bytes) found.push(name)
-  }
-  return found
 }
 
 /** Throws `BAD_TREE` for likely secrets outside the `allowed` files and folders. */

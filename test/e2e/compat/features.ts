@@ -50,7 +50,7 @@ export function writeWebApp(w: Workspace, n: number, overrides: object = {}): vo
 }
 
 /** Writes version `n` of a data release to `<name>-files`. */
-function writeData(w: Workspace, name: string, n: number): void {
+export function writeData(w: Workspace, name: string, n: number): void {
   fs.mkdirSync(w.path(`${name}-files`), { recursive: true })
   fs.writeFileSync(w.path(`${name}-files/index.html`), `${name}-${n}`)
   const validate = { run: ['grep', '-q', name, 'index.html'] }

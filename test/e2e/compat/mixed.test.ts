@@ -1,9 +1,11 @@
 import { cpSync, rmSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'brittle'
+import { EXIT } from '../../../lib/base/error-codes.ts'
 import { runningPid } from '../../../lib/host/launcher/pid-files.ts'
 import { addressesInInvite } from '../../../lib/replica/invite-addresses.ts'
 import { current, release253e776, released, releaseLacksJail, releases } from './builds.ts'
+import { writeData } from './features.ts'
 import { at, LOOPBACK, Workspace } from './workspace.ts'
 
 test('an old node joins with an invite that carries addresses', async (t) => {
@@ -18,6 +20,27 @@ test('an old node joins with an invite that carries addresses', async (t) => {
   t.is(at(joined.at(-1), 'data.slot'), 1)
   await w.node(old, 'import @r1.bundle')
   await t.execution(w.node(old, 'verify @a.invite'))
+})
+
+test('253e776 holds a release that it would fail, and b684761 installs it', async (t) => {
+  const w = new Workspace()
+  t.teardown(() => w.close())
+  await w.init(current)
+  writeData(w, 'site', 1)
+  const platform = `${process.platform}-${process.arch}`
+  const lines = await w.publish(current, `release @site-files --platform ${platform} --alone +key`)
+  t.ok(JSON.stringify(lines).includes('needs Upswell 0.2.0+b684761'), 'the publisher is told')
+  await w.publish(current, 'export -o @site.bundle')
+  for (const [slot, release] of releases.entries()) {
+    const [old, home] = [await released(release), release.name]
+    await w.node(old, `join @fleet.invite --slot ${slot} --home @${home}`)
+    await w.node(old, `import @site.bundle --home @${home}`, [0, EXIT.UNSUPPORTED])
+    await w.start(old.root, home)
+  }
+  await w.settled('b684761', { 'running.label': 'site-1' })
+  t.is(w.read('b684761/data/index.html'), 'site-1')
+  t.ok(JSON.stringify(await w.control('253e776', '/status')).includes('UNSUPPORTED'), 'it says why')
+  t.alike(w.events('253e776', 'edge'), [], 'and starts no upgrade')
 })
 
 for (const release of releases) {

@@ -1,0 +1,48 @@
+/** Keeps a release from nodes that would fail it. */
+import { withPlainOtaJson } from '../artifact/plain-ota-json.ts'
+import { builds020 } from '../base/package-version.ts'
+import { isAtLeast } from '../base/parse.ts'
+import type { Disk } from '../base/ports.ts'
+import { detectEncoding, stripBom } from '../base/user-text.ts'
+import { withCriticalAnalysisTerms } from '../records/authority/analysis-extension.ts'
+import { anyPlatform } from '../records/authority/platforms.ts'
+import type { Policy } from '../records/authority/policy.ts'
+import { isDataRelease } from '../records/ota-json/data-release.ts'
+import type { OtaJson } from '../records/ota-json/types.ts'
+
+interface Tree {
+  readonly folder: string
+  readonly platform: string
+  readonly otaJson: OtaJson
+}
+
+/** What the first build of 0.2.0 would reject in a tree after downloading it, or null. */
+export async function secondBuildFeature(disk: Disk, tree: Tree): Promise<string | null> {
+  const { folder, platform, otaJson } = tree
+  if (otaJson.listen.some(({ proxyProtocol }) => proxyProtocol !== undefined))
+    return 'proxyProtocol'
+  // It finds no build in a release for every platform, and so downloads nothing.
+  if (isDataRelease(otaJson) && platform !== anyPlatform) return `a data release for ${platform}`
+  for (const name of otaJson.params.size === 0 ? ['ota.json'] : ['ota.json', 'params.json']) {
+    const bytes = await withPlainOtaJson(disk, folder).read(`${folder}/${name}`)
+    if (bytes !== null && (detectEncoding(bytes) !== 'utf-8' || stripBom(bytes) !== bytes))
+      return `the encoding of ${name}`
+  }
+  return null
+}
+
+/**
+ * Makes nodes older than any of `versions` hold the release. `requires.daemon` cannot separate the
+ * builds of 0.2.0, but only the second one knows the critical form of the analysis extension.
+ */
+export function withOldestVersion(policy: Policy, versions: readonly string[]): Policy {
+  const { requires } = policy.targeting
+  const daemon = versions
+    .filter((version) => version !== builds020.second)
+    .reduce((newest, next) => (isAtLeast(newest, next) ? newest : next), requires.daemon)
+  return {
+    ...policy,
+    targeting: { ...policy.targeting, requires: { ...requires, daemon } },
+    ext: versions.includes(builds020.second) ? withCriticalAnalysisTerms(policy.ext) : policy.ext
+  }
+}
