@@ -30,8 +30,9 @@ export interface ConnectionInfo {
   readonly handshakeHash: Bytes
 }
 
-/** Sets whose short ids are cached per peer. Few, since recomputing takes about a millisecond. */
-const maxCachedSets = 2
+/** Short ids are cached per peer: for this many sets of any size, and for more if they are small. */
+const minCachedSets = 2
+const maxCachedIds = 512
 
 /** The state of one connected peer. */
 export class Peer {
@@ -142,12 +143,23 @@ export class Peer {
     const name = setKey(view.ref)
     const cached = this.#shortIdCache.get(name)
     if (cached?.of === view.members && cached.sids.size === view.members.length) return cached.sids
-    const sids = new Map(view.members.map(({ id }) => [this.sid(id), id]))
+    // A set usually grows by one member at a time, so the others need no new hash.
+    const known = new Map<Bytes, string>()
+    for (const [sid, id] of cached?.sids ?? []) known.set(id, sid)
+    const sids = new Map(view.members.map(({ id }) => [known.get(id) ?? this.sid(id), id]))
     this.#shortIdCache.delete(name)
     this.#shortIdCache.set(name, { of: view.members, sids })
-    const [oldest] = this.#shortIdCache.keys()
-    if (this.#shortIdCache.size > maxCachedSets && oldest !== undefined)
-      this.#shortIdCache.delete(oldest)
+    this.#trimShortIdCache()
     return sids
+  }
+
+  #trimShortIdCache(): void {
+    const cache = this.#shortIdCache
+    let total = [...cache.values()].reduce((sum, { sids }) => sum + sids.size + 1, 0)
+    for (const [name, { sids }] of cache) {
+      if (cache.size <= minCachedSets || total <= maxCachedIds) return
+      cache.delete(name)
+      total -= sids.size + 1
+    }
   }
 }

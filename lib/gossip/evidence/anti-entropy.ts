@@ -32,6 +32,11 @@ import {
 
 const roundIntervalMs = 30 * SECOND
 const roundJitterMs = 20 * SECOND
+/** Under a short plan, the interval grows by this factor with every round until there is activity. */
+const backoffFactor = 1.5
+const maxSlowdown = 100
+/** The multiple of the shortest interval that new evidence asks for. Pushes deliver most of it. */
+const activeSlowdown = 4
 /** SUM frames sent on connect; more sets come with later rounds. */
 const firstFrames = 8
 /** Time allowed for pushes to arrive after the last frame of a round. */
@@ -73,6 +78,9 @@ export class AntiEntropy {
   readonly #states = new Map<Peer, State>()
   readonly #timers: TimerGroup
   readonly #rounds: SyncRound[] = []
+  /** The multiple of the plan's shortest interval at which rounds run. */
+  #slowdown = 1
+  #nextRoundMs = 0
 
   constructor(context: GossipContext, broadcast: Broadcast, scalesRounds = true) {
     this.#context = context
@@ -84,6 +92,8 @@ export class AntiEntropy {
 
   close(): void {
     this.#timers.close()
+    // Later activity then schedules nothing.
+    this.#nextRoundMs = 0
     this.#states.clear()
   }
 
@@ -92,7 +102,18 @@ export class AntiEntropy {
     return this.#rounds
   }
 
+  /** A decision waits for rounds, so they run at the shortest interval again. */
+  hurry(): void {
+    this.#limitSlowdown(1)
+  }
+
+  /** Evidence is changing, so a lost push must be repaired soon. */
+  noteActivity(): void {
+    this.#limitSlowdown(activeSlowdown)
+  }
+
   joined(peer: Peer): void {
+    this.noteActivity()
     const scaledBucket = (burst: number, perTenSeconds: number): TokenBucket =>
       new TokenBucket(this.#context.clock, {
         burst,
@@ -188,6 +209,7 @@ export class AntiEntropy {
     )
     if (differing.length === 0) return
     state.differs = true
+    this.noteActivity()
     this.#sendIds(peer, set, differing)
   }
 
@@ -244,10 +266,26 @@ export class AntiEntropy {
     return view ?? emptySet(set)
   }
 
+  #limitSlowdown(max: number): void {
+    this.#slowdown = Math.min(this.#slowdown, max)
+    const latestMs =
+      this.#context.clock.steadyMs() + this.#delayMs(roundIntervalMs + roundJitterMs / 2)
+    if (this.#nextRoundMs <= latestMs) return
+    this.#timers.cancel('sum')
+    this.#schedule()
+  }
+
+  #delayMs(everyMs: number): number {
+    if (!this.#scalesRounds) return everyMs
+    return Math.min(everyMs, this.#slowdown * this.#context.scaled(everyMs))
+  }
+
   #schedule(): void {
-    const everyMs =
-      roundIntervalMs - roundJitterMs / 2 + this.#context.random.next() * roundJitterMs
-    this.#timers.once('sum', this.#scalesRounds ? this.#context.scaled(everyMs) : everyMs, () => {
+    const { clock, random } = this.#context
+    const delayMs = this.#delayMs(roundIntervalMs + (random.next() - 0.5) * roundJitterMs)
+    this.#nextRoundMs = clock.steadyMs() + delayMs
+    this.#timers.once('sum', delayMs, () => {
+      this.#slowdown = Math.min(maxSlowdown, this.#slowdown * backoffFactor)
       const counted = [...this.#states.keys()].filter((peer) => peer.counted)
       // Half of the rounds go to peers that count towards settling, preferring members.
       const [peer] =

@@ -15,9 +15,27 @@ export function emptySet(set: SetRef): SetView {
 
 /** A compact summary that is equal on both sides if their sets are equal. */
 export function summarizeSet(peer: ShortIdSource, view: SetView): Sum {
-  const fingerprint = alloc(8)
-  for (const sid of peer.sids(view).keys()) xorInto(fingerprint, fromHex(sid))
+  const fingerprint = setFingerprint(peer, view)
   return { set: view.ref, count: view.count, kthRank: view.kthRank, fingerprint }
+}
+
+/** Most sets are unchanged between rounds, and the pool then reuses their member lists. */
+const fingerprints = new WeakMap<SetView['members'], WeakMap<ShortIdSource, Fingerprint>>()
+
+interface Fingerprint {
+  readonly count: number
+  readonly bytes: Bytes
+}
+
+function setFingerprint(peer: ShortIdSource, view: SetView): Bytes {
+  const byPeer = fingerprints.get(view.members) ?? new WeakMap<ShortIdSource, Fingerprint>()
+  fingerprints.set(view.members, byPeer)
+  const cached = byPeer.get(peer)
+  if (cached?.count === view.members.length) return cached.bytes
+  const bytes = alloc(8)
+  for (const sid of peer.sids(view).keys()) xorInto(bytes, fromHex(sid))
+  byPeer.set(peer, { count: view.members.length, bytes })
+  return bytes
 }
 
 /** One fingerprint per bucket, to narrow down where two sets differ. */

@@ -103,14 +103,14 @@ export class VersionExchange {
     return top ?? null
   }
 
-  verdict(peer: Peer): PeerVerdict {
+  verdict(peer: Peer, newest = this.#options.newest): PeerVerdict {
     const { running } = peer
     if (running === null) return 'none'
     const { authority } = this.#context
     const { trustVersion, digest } = authority.heads()
     return classifyPeer(running, {
       height: authority.height(running.channel),
-      completed: this.#options.newest(running.channel),
+      completed: newest(running.channel),
       agrees: trustVersion > 0 && peer.heads !== null && equal(peer.heads.digest, digest)
     })
   }
@@ -119,15 +119,20 @@ export class VersionExchange {
   classifyPeers(): boolean {
     let hasChanged = false
     const lowest = this.#context.authority.protoLow()
+    const byChannel = new Map<string, NewestRelease | null>()
+    const newestIn = (channel: string): NewestRelease | null => {
+      if (!byChannel.has(channel)) byChannel.set(channel, this.#options.newest(channel))
+      return byChannel.get(channel) ?? null
+    }
     for (const [peer, state] of this.#states) {
-      const verdict = this.verdict(peer)
+      const verdict = this.verdict(peer, newestIn)
       hasChanged ||= verdict !== state.verdict
       state.verdict = verdict
       peer.verdict = verdict
       peer.isOutdated = (peer.hello?.high ?? lowest) < lowest
       if (verdict !== 'behind' || peer.running === null || peer.version < minProtocolVersion)
         continue
-      const newest = this.#options.newest(peer.running.channel)
+      const newest = newestIn(peer.running.channel)
       if (newest === null || state.notifiedRelease === toHex(newest.release)) continue
       state.notifiedRelease = toHex(newest.release)
       peer.send(FRAME.behind, encodeBehind(newest.release))
