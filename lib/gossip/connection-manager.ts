@@ -48,6 +48,8 @@ export interface ConnectionOptions {
 export interface ConnectionEvents {
   ready(peer: Peer): void
   left(peer: Peer): void
+  /** The peer is being refused, and can still be told where else to go. */
+  refusing(peer: Peer): void
   /** A frame from a ready peer. Throwing an `OtaError` counts as a rejection. */
   frame(peer: Peer, number: FrameNumber, bytes: Bytes): void
   /** The peer proved its membership. */
@@ -206,6 +208,7 @@ export class ConnectionManager {
     peer.channel.sendHello(encodeHello(this.#options.hello()))
     const others = sampleItems(this.#context.random, this.peers, exchangeMax)
     peer.send(FRAME.exchange, encodeExchange(others.map(({ key }) => key)))
+    this.#events.refusing(peer)
     peer.bye(BYE.full, 60, this.#options)
     this.#timers.after(5 * flushDelayMs, () => stream.destroy())
   }
@@ -263,7 +266,9 @@ export class ConnectionManager {
     try {
       if (number === FRAME.bye && peer.phase !== 'closed') return this.#onBye(peer, bytes)
       if (number === FRAME.proof) return this.#onProof(stream, peer, bytes)
-      if (peer.ready) this.#events.frame(peer, number, bytes)
+      // A full peer names others and hangs up, before any certificates are exchanged.
+      const isReferral = number === FRAME.addresses && peer.outbound && peer.phase === 'proving'
+      if (peer.ready || isReferral) this.#events.frame(peer, number, bytes)
     } catch (error) {
       if (!isOtaError(error)) throw error
       this.penalize(peer, error.message)

@@ -1,4 +1,5 @@
 import type { Bytes } from '../base/bytes.ts'
+import { decodeAddresses } from '../records/frames/addresses.ts'
 import { decodeAuthIds, decodeAuthWant, decodeHeads } from '../records/frames/authority.ts'
 import { decodeHave, decodePush, decodeWant } from '../records/frames/evidence.ts'
 import { FRAME, type FrameNumber } from '../records/frames/frame-numbers.ts'
@@ -13,6 +14,7 @@ import {
 } from '../records/frames/status.ts'
 import type { StatusGossip } from './status/status-gossip.ts'
 import type { DataConnections } from './data/data-connections.ts'
+import type { AddressExchange } from './discovery/address-exchange.ts'
 import type { PeerExchange } from './discovery/peer-exchange.ts'
 import type { Peer } from './peer.ts'
 import type { StatementSync } from './statements/statement-sync.ts'
@@ -28,6 +30,7 @@ export interface FrameHandlers {
   readonly broadcast: Broadcast
   readonly antiEntropy: AntiEntropy
   readonly exchange: PeerExchange
+  readonly addresses: AddressExchange
   readonly versions: VersionExchange
   readonly data: DataConnections
   readonly status: StatusGossip
@@ -58,6 +61,8 @@ export function dispatchFrame(handlers: FrameHandlers, peer: Peer, { number, byt
       return antiEntropy.handleIds(peer, decodeIds(bytes))
     case FRAME.exchange:
       return exchange.handleKeys(peer, decodeExchange(bytes))
+    case FRAME.addresses:
+      return handlers.addresses.handleAddresses(peer, decodeAddresses(bytes))
     case FRAME.auth:
       return statements.handleStatement(peer, bytes)
     case FRAME.heads:

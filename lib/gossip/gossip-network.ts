@@ -11,22 +11,22 @@ import { keyPairFromSeed, type KeyPair } from '../trust/keys.ts'
 import { parsePeer } from './discovery/peer-address.ts'
 import { DataConnections } from './data/data-connections.ts'
 import { ReplicationStreams, type StreamListener } from './data/replication-streams.ts'
-import { BeaconDigestTracker } from './search/beacon-digests.ts'
+import { AddressExchange, savedPort } from './discovery/address-exchange.ts'
 import { dispatchFrame, type FrameHandlers } from './frame-dispatch.ts'
 import { PeerExchange } from './discovery/peer-exchange.ts'
 import { TimerGroup } from './timer-group.ts'
 import { ConnectionManager } from './connection-manager.ts'
 import { LookupRetry } from './discovery/lookup-retry.ts'
-import { PeerCache } from './discovery/peer-cache.ts'
+import { noPeerStore, PeerCache } from './discovery/peer-cache.ts'
 import type { Peer } from './peer.ts'
-import { scaleInterval, type GossipContext } from './context.ts'
+import type { GossipContext } from './context.ts'
 import { StatementSync } from './statements/statement-sync.ts'
 import { StatusGossip } from './status/status-gossip.ts'
 import { beaconSet, knowsNewerBeacon } from './search/newest-beacon.ts'
 import { createSearchSteps } from './search/steps.ts'
 import { StatementSearch } from './search/statement-search.ts'
-import type { PeerView, GossipOptions, GossipDeps } from './options.ts'
-import { createAuthoritySource } from './authority-source.ts'
+import { learnsAddresses, type PeerView, type GossipOptions, type GossipDeps } from './options.ts'
+import { createGossipContext } from './create-context.ts'
 import { VersionExchange } from './versions/version-exchange.ts'
 import { buildHello } from './versions/hello.ts'
 import { Broadcast } from './evidence/broadcast.ts'
@@ -34,7 +34,7 @@ import { evidenceCoverage, hasSettled, medianSkewMs } from './sync-metrics.ts'
 import { SharedSwarm } from './discovery/shared-swarm.ts'
 import { SwarmMaintenance } from './discovery/swarm-maintenance.ts'
 import { OwnedSwarm, type SwarmAdapter } from './discovery/swarm.ts'
-import { createTrafficCounters, type TrafficCounters } from './traffic-counters.ts'
+import type { TrafficCounters } from './traffic-counters.ts'
 import { toPeerView } from './peer-view.ts'
 import { AntiEntropy } from './evidence/anti-entropy.ts'
 
@@ -74,20 +74,36 @@ export class GossipNetwork extends Resource {
     deps: GossipDeps & { options: GossipOptions }
   ) {
     super()
-    const { authority, pool, options } = deps
+    const { options } = deps
     this.#options = options
-    this.#context = this.#createContext({ clock, random, log }, { authority, pool })
+    this.#context = createGossipContext({ clock, random, log }, deps, {
+      searching: () => this.#search.isRunning,
+      changed: () => this.#emit('peers'),
+      accepted: (revealsStatements) => {
+        // The caller decides whether to wait or search (S39, S40).
+        if (revealsStatements) this.#handlers.statements.requestAllIds()
+        this.#handlers.antiEntropy.noteActivity()
+        this.#emit('evidence')
+      }
+    })
     const peers = options.peers.map(parsePeer)
     const freshPair = (): KeyPair => keyPairFromSeed(random.fill(alloc(32)))
     const accept = (stream: Connection): void => this.#connections.accept(stream)
+    const isFoundByAddress = learnsAddresses(options)
+    const store = options.passive ?? noPeerStore
+    const preferredPort = isFoundByAddress ? savedPort(store) : null
+    const own = { ...options, freshPair, peers, isFoundByAddress, preferredPort }
     this.#swarm =
       options.swarm === undefined
-        ? new OwnedSwarm(clock, { ...options, freshPair, peers }, accept)
+        ? new OwnedSwarm(clock, own, accept)
         : new SharedSwarm(options.network, options.swarm, accept)
     this.#connections = this.#createConnectionManager()
     this.#handlers = this.#createHandlers()
-    const cacheStore = options.passive ?? { saved: [], keep: () => undefined }
-    this.#peerCache = new PeerCache(this.#context, cacheStore, this.#swarm)
+    this.#peerCache = new PeerCache(
+      this.#context,
+      isFoundByAddress ? noPeerStore : store,
+      this.#swarm
+    )
     this.#search = this.#createSearch()
     this.#maintenance = new SwarmMaintenance(this.#context, this.#swarm, {
       network: options.network,
@@ -118,6 +134,7 @@ export class GossipNetwork extends Resource {
     await this.#handlers.data.listen()
     await this.#swarm.open(this.#errorLogger('listen'))
     this.#peerCache.dial(cachedPeerDials)
+    this.#handlers.addresses.start()
     this.#maintenance.start()
     this.#publishMembership()
     this.#lookups.start()
@@ -186,6 +203,7 @@ export class GossipNetwork extends Resource {
   /** Closes all connections and stays offline until `resume`, for example to save power. */
   async suspend(): Promise<void> {
     this.#handlers.data.close()
+    this.#handlers.addresses.close()
     await this.#swarm.suspend()
   }
 
@@ -199,6 +217,7 @@ export class GossipNetwork extends Resource {
       throw error
     }
     this.#peerCache.dial(cachedPeerDials)
+    this.#handlers.addresses.start()
     this.#maintenance.reconnect()
   }
 
@@ -215,7 +234,10 @@ export class GossipNetwork extends Resource {
   settled(sinceSteadyMs: number, { anyPeer = false } = {}): boolean {
     const nowMs = this.#context.clock.steadyMs()
     const query = { sinceSteadyMs, nowMs, isOpen: anyPeer || this.#context.authority.isOpen() }
-    return hasSettled(this.#connections.peers, this.#handlers.antiEntropy.rounds, query)
+    const { antiEntropy } = this.#handlers
+    const isSettled = hasSettled(this.#connections.peers, antiEntropy.rounds, query)
+    if (!isSettled) antiEntropy.hurry()
+    return isSettled
   }
 
   /**
@@ -244,31 +266,6 @@ export class GossipNetwork extends Resource {
 
   #countedPeers(): readonly Peer[] {
     return this.#connections.peers.filter(({ counted }) => counted)
-  }
-
-  #createContext(
-    runtime: { clock: Clock; random: Random; log: Log },
-    deps: GossipDeps
-  ): GossipContext {
-    const { network, settleMs } = this.#options
-    const authority = createAuthoritySource(deps.authority)
-    const beaconDigests = new BeaconDigestTracker(network, authority)
-    return {
-      ...runtime,
-      authority,
-      pool: deps.pool,
-      network,
-      traffic: createTrafficCounters(),
-      scaled: (ms) => scaleInterval(ms, settleMs?.()),
-      catchingUp: () => authority.heads().trustVersion === 0,
-      searching: () => this.#search.isRunning,
-      changed: () => this.#emit('peers'),
-      accepted: (item, ref) => {
-        // Request the statements now. The caller decides whether to wait or search (S39, S40).
-        if (beaconDigests.isNew(item, ref)) this.#handlers.statements.requestAllIds()
-        this.#emit('evidence')
-      }
-    }
   }
 
   #createSearch(): StatementSearch {
@@ -302,6 +299,7 @@ export class GossipNetwork extends Resource {
       {
         ready: (peer) => this.#onPeerReady(peer),
         left: (peer) => this.#onPeerLeft(peer),
+        refusing: (peer) => this.#handlers.addresses.refusing(peer),
         frame: (peer, number, bytes) => {
           dispatchFrame(this.#handlers, peer, { number, bytes })
           this.#startAntiEntropyIfInSync(peer)
@@ -334,20 +332,19 @@ export class GossipNetwork extends Resource {
       exchange: new PeerExchange(this.#context, this.#swarm, {
         peers: () => this.#connections.peers,
         dials: this.#options.bootstrap !== 'none'
+      }),
+      addresses: new AddressExchange(this.#context, this.#swarm, {
+        peers: () => this.#connections.peers,
+        learns: learnsAddresses(this.#options),
+        store: this.#options.passive ?? noPeerStore
       })
     }
   }
 
   #onPeerReady(peer: Peer): void {
-    const { statements, broadcast, antiEntropy, exchange, versions, data, status } = this.#handlers
-    data.joined(peer)
-    versions.joined(peer)
-    broadcast.joined(peer)
-    antiEntropy.joined(peer)
-    statements.joined(peer)
-    exchange.joined(peer)
-    status.joined(peer)
-    this.#peerCache.joined(peer)
+    const { data, versions, broadcast, antiEntropy, statements, ...rest } = this.#handlers
+    const inOrder = [data, versions, broadcast, antiEntropy, statements, ...Object.values(rest)]
+    for (const handler of [...inOrder, this.#peerCache]) handler.joined(peer)
     if (knowsNewerBeacon(this.#context, peer.hello)) antiEntropy.syncSet(peer, beaconSet)
     this.#startAntiEntropyIfInSync(peer)
     // Statements sync first, but start anti-entropy after a delay even if the digests differ.
@@ -370,6 +367,7 @@ export class GossipNetwork extends Resource {
   #onAuthorityChange(): void {
     this.#publishMembership()
     this.#handlers.broadcast.retryIgnored()
+    this.#handlers.antiEntropy.hurry()
     this.#timers.once('resync', this.#context.scaled(2 * SECOND), () =>
       this.#handlers.antiEntropy.startSome(2)
     )

@@ -50,6 +50,8 @@ export interface GossipOptions {
   /** Overrides the supported protocol versions, for tests. */
   readonly versions?: { readonly low: number; readonly high: number }
   readonly inboundMax?: number
+  /** Whether to learn the addresses of further peers when there is no DHT. */
+  readonly exchangesAddresses?: boolean
   /** Storage for the peer cache. Without it, peers are forgotten on restart. */
   readonly passive?: PeerCacheStore
   /**
@@ -58,6 +60,12 @@ export interface GossipOptions {
   readonly dataPort?: number | 'any' | 'off'
   /** A hyperswarm shared with the app and left open. `port`, `host` and `peers` do not apply. */
   readonly swarm?: object
+}
+
+/** Whether the node finds peers through the addresses that other peers pass on. */
+export function learnsAddresses(options: GossipOptions): boolean {
+  const { exchangesAddresses = false, bootstrap, rendezvous, swarm } = options
+  return exchangesAddresses && bootstrap === 'none' && !rendezvous && swarm === undefined
 }
 
 /** A snapshot of a peer for use outside this module. */

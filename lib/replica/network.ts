@@ -31,6 +31,7 @@ export function createNetwork(
     pool,
     options: {
       ...options,
+      exchangesAddresses: true,
       network: authority.trustState.network,
       membership: member?.membership ?? null,
       nodePair: member?.pair ?? null,

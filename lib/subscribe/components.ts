@@ -22,6 +22,7 @@ import type { GossipOptions } from '../gossip/options.ts'
 import { describeRunningRelease } from '../gossip/versions/running-release.ts'
 import type { GossipNetwork } from '../gossip/gossip-network.ts'
 import { openIdentity, type Identity } from '../replica/identity.ts'
+import { openPeerCache } from '../replica/peer-cache.ts'
 import { createNetwork } from '../replica/network.ts'
 import type { SubscribeOptions } from './subscribe-types.ts'
 import { addressesInInvite, inviteDefaults } from '../replica/invite-addresses.ts'
@@ -80,7 +81,7 @@ export async function openComponents(
   const store = own(createSubscriptionStore(io, options))
   await store.ready()
   const replica = { authority, pool, identity, running: () => memory.value.running }
-  const gossip = own(createSubscriptionNetwork(io, withInviteAddresses(options), replica))
+  const gossip = own(await createSubscriptionNetwork(io, withInviteAddresses(options), replica))
   const { pair } = identity
   const ownEvidence = await OwnEvidenceLog.open(disk, `${folder}/said`, {
     network: authority.trustState.network,
@@ -138,12 +139,13 @@ interface ReplicaState {
 }
 
 /** Uses the app's hyperswarm, or creates one. The result is not yet open. */
-function createSubscriptionNetwork(
+async function createSubscriptionNetwork(
   io: SubscriptionIo,
-  { channel = 'stable', bootstrap, peers, host, port, swarm }: SubscribeOptions,
+  { folder, channel = 'stable', bootstrap, peers, host, port, swarm }: SubscribeOptions,
   { authority, pool, identity, running }: ReplicaState
-): GossipNetwork {
+): Promise<GossipNetwork> {
   const state = { authority, pool, identity, channel }
+  const hasNoDht = bootstrap?.length === 0 && swarm === undefined
   return createNetwork(io, state, {
     keyPair: null,
     port: port ?? null,
@@ -151,6 +153,7 @@ function createSubscriptionNetwork(
     peers: peers ?? [],
     bootstrap: parseBootstrap(bootstrap),
     rendezvous: false,
+    ...(hasNoDht && { passive: await openPeerCache(io.disk, io.log, `${folder}/peers`) }),
     running: () => describeRunningRelease(authority.trustState, running()),
     ...(swarm === undefined ? {} : { swarm })
   })

@@ -1,18 +1,54 @@
 /* oxlint-disable no-underscore-dangle -- names defined by dht-rpc */
 import HyperDHT, { type ConnectOptions, type DhtAddress, type DhtRequest } from 'hyperdht'
-import { toHex, type Bytes } from '../../base/bytes.ts'
+import { copy, equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { hash } from '../../trust/hash.ts'
 import type { StaticPeer } from './peer-address.ts'
+
+/** Asks for a node's swarm key. Far above the command numbers that hyperdht uses. */
+const keyCommand = 4_096
 
 /** A DHT node that dials peers at known addresses directly. */
 export class DirectDialDht extends HyperDHT {
   readonly #addresses = new Map<string, DhtAddress>()
+  #served: { readonly topic: Bytes; readonly key: Bytes } | null = null
 
   /** Records a peer's address. Host names are resolved on every call, since they may change. */
   async addAddress({ key, host, port }: StaticPeer): Promise<void> {
     const isAddress = /^\d+\.\d+\.\d+\.\d+$/.test(host)
     const resolved = isAddress ? { host } : await this.udx.lookup(host, { family: 4 })
     this.#addresses.set(toHex(key), { host: resolved.host, port })
+  }
+
+  removeAddress(key: Bytes): void {
+    this.#addresses.delete(toHex(key))
+  }
+
+  /** Tells whoever knows `topic` the swarm key, as a DHT would. */
+  serveKey(topic: Bytes, key: Bytes): void {
+    this.#served = { topic, key }
+  }
+
+  /**
+   * The current swarm key at a peer's address, or null if nothing answers. A node that does not
+   * know the request may still have the key it was last seen with.
+   */
+  async requestKey(topic: Bytes, peer: StaticPeer): Promise<Bytes | null> {
+    // It rejects only on a timeout or once this node is suspended or closed.
+    const [reply] = await Promise.allSettled([
+      this.request({ command: keyCommand, target: topic }, peer)
+    ])
+    if (reply.status === 'rejected') return null
+    const { error, value } = reply.value
+    return error === 0 && value?.byteLength === peer.key.byteLength ? copy(value) : peer.key
+  }
+
+  protected override onrequest(request: DhtRequest): boolean {
+    if (request.command !== keyCommand) return super.onrequest(request)
+    const served = this.#served
+    if (served === null || request.target === null || !equal(request.target, served.topic))
+      return false
+    request.reply(served.key, { token: false, closerNodes: false })
+    return true
   }
 
   /**

@@ -1,6 +1,6 @@
 /** Parses and formats peer addresses. */
 import { fromHex, type Bytes } from '../../base/bytes.ts'
-import { OtaError } from '../../base/errors.ts'
+import { isOtaError, OtaError } from '../../base/errors.ts'
 import { fromZ32, toZ32 } from '../../trust/z32.ts'
 
 export interface HostPort {
@@ -26,6 +26,16 @@ export function parsePeer(text: string): StaticPeer {
   const keyText = text.slice(separator + 1)
   const key = /^[0-9a-f]{64}$/.test(keyText) ? fromHex(keyText) : fromZ32(keyText)
   return { ...parseHostPort(text.slice(0, separator)), key }
+}
+
+/** Like `parsePeer`, but returns null for invalid text. */
+export function tryParsePeer(text: string): StaticPeer | null {
+  try {
+    return parsePeer(text)
+  } catch (error) {
+    if (isOtaError(error)) return null
+    throw error
+  }
 }
 
 /** Parses `HOST:PORT`, where the host is a name or an IPv4 address. Throws `USAGE`. */

@@ -1,7 +1,7 @@
 import { toHex, type Bytes } from '../../base/bytes.ts'
 import { MINUTE, SECOND } from '../../base/units.ts'
 import { HELLO_ROLE } from '../../records/frames/hello.ts'
-import { formatPeer, parsePeer, type StaticPeer } from './peer-address.ts'
+import { formatPeer, tryParsePeer, type StaticPeer } from './peer-address.ts'
 import { TimerGroup } from '../timer-group.ts'
 import type { Peer } from '../peer.ts'
 import { sampleItems } from '../collections.ts'
@@ -21,10 +21,12 @@ export interface PeerCacheDialler {
 
 /** Persistence for the cache. Losing it is harmless. */
 export interface PeerCacheStore {
-  /** The saved `HOST:PORT#KEY` addresses. Invalid entries are ignored. */
+  /** The saved lines. Those that are not `HOST:PORT#KEY` are skipped. */
   readonly saved: readonly string[]
   readonly keep: (peers: readonly string[]) => void
 }
+
+export const noPeerStore: PeerCacheStore = { saved: [], keep: () => undefined }
 
 /**
  * Remembers long-lived peers with stable keys across restarts, so that a node can reconnect even if
@@ -103,14 +105,5 @@ export class PeerCache {
 
   #save(): void {
     this.#store.keep([...this.#peers.values()].map(formatPeer))
-  }
-}
-
-function tryParsePeer(text: string): StaticPeer | null {
-  try {
-    return parsePeer(text)
-  } catch {
-    // The file is only a cache, so skip invalid lines.
-    return null
   }
 }

@@ -78,6 +78,15 @@ export class SharedSwarm implements SwarmAdapter {
     this.#swarm.joinPeer(key)
   }
 
+  /** An app's swarm dials by key alone. */
+  async requestKey(): Promise<null> {
+    return await Promise.resolve(null)
+  }
+
+  port(): number {
+    return 0
+  }
+
   forget(key: Bytes): void {
     this.#swarm.leavePeer(key)
   }

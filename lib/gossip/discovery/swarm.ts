@@ -1,5 +1,5 @@
 import Hyperswarm, { type Connection } from 'hyperswarm'
-import { fromText, type Bytes } from '../../base/bytes.ts'
+import { equal, fromText, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import { peersOutMax } from '../../base/limits.ts'
 import { noop } from '../../base/noop.ts'
@@ -44,6 +44,10 @@ export interface SwarmOptions {
   readonly rendezvous: boolean
   readonly relay?: boolean
   readonly relayThrough?: readonly string[]
+  /** Whether peers find this node by its address, in place of a DHT. */
+  readonly isFoundByAddress: boolean
+  /** Without `port`, the one to try first. */
+  readonly preferredPort: number | null
 }
 
 /** A DHT node and its swarm, for one key pair. */
@@ -77,7 +81,12 @@ export interface SwarmAdapter {
   dial(key: Bytes): void
   /** Dials a peer at its last known address, without a DHT lookup. */
   dialAddress(peer: StaticPeer): void
+  /** Asks an address for its current swarm key. Null if nothing answers. */
+  requestKey(peer: StaticPeer): Promise<Bytes | null>
+  /** Stops redialling a key, unless it belongs to a static peer. */
   forget(key: Bytes): void
+  /** The bound UDP port, or 0 if it is unknown. */
+  port(): number
   address(): string | null
   /** `HOST:PORT#KEY` of the relay that this node runs, if any. */
   relayAddress?(): string | null
@@ -195,14 +204,30 @@ export class OwnedSwarm implements SwarmAdapter {
   }
 
   dialAddress(peer: StaticPeer): void {
+    // What a peer claims must not replace a configured address.
+    if (this.#isStatic(peer.key)) return
     const { dht, swarm } = this.#instance
     // Cached hosts are IP addresses, so there is no DNS lookup that could fail.
     const dial = (): void => void (this.#isClosed || swarm.destroyed || swarm.joinPeer(peer.key))
     dht.addAddress(peer).then(dial, noop)
   }
 
+  async requestKey(peer: StaticPeer): Promise<Bytes | null> {
+    return await this.#instance.dht.requestKey(discoveryTopic(this.#options.network), peer)
+  }
+
   forget(key: Bytes): void {
+    if (this.#isStatic(key)) return
     this.#instance.swarm.leavePeer(key)
+    this.#instance.dht.removeAddress(key)
+  }
+
+  #isStatic(key: Bytes): boolean {
+    return [...this.#options.peers, ...this.#relays].some((peer) => equal(peer.key, key))
+  }
+
+  port(): number {
+    return this.#instance.dht.localAddress()?.port ?? 0
   }
 
   /** The best known `HOST:PORT#KEY` for this node. Null before `open`. */
@@ -229,16 +254,19 @@ export class OwnedSwarm implements SwarmAdapter {
 
   #createInstance(keyPair: KeyPair): SwarmInstance {
     const { host, port, bootstrap, rendezvous, relay = false } = this.#options
+    const { network, isFoundByAddress, preferredPort } = this.#options
     const relayKeys = this.#relays.map(({ key }) => key)
     const Dht = rendezvous ? RendezvousDht : DirectDialDht
     const dht = new Dht({
       ...(bootstrap === 'public' ? {} : { bootstrap: bootstrap === 'none' ? [] : bootstrap }),
       ...(host === null ? {} : { host }),
+      ...(preferredPort === null ? {} : { port: preferredPort }),
       ...(port === null ? {} : { port, anyPort: false }),
       ...(rendezvous ? { ephemeral: false } : {}),
-      // Directly reachable, so skip NAT detection.
-      ...(rendezvous || relay || isLoopback(host) ? { firewalled: false } : {})
+      // Skips NAT detection and dials from the listening port, so that peers see where to dial.
+      ...(rendezvous || relay || isFoundByAddress || isLoopback(host) ? { firewalled: false } : {})
     })
+    if (isFoundByAddress) dht.serveKey(discoveryTopic(network), keyPair.key)
     const swarm = new Hyperswarm({
       dht,
       keyPair: { publicKey: keyPair.key, secretKey: keyPair.secret },

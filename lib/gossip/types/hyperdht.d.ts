@@ -19,6 +19,8 @@ declare module 'hyperdht' {
     /** The address that the sender dialled. */
     readonly to: DhtAddress
     readonly target: Uint8Array | null
+    readonly command: number
+    reply(value: Uint8Array, options: { readonly token: false; readonly closerNodes: false }): void
   }
   export default class HyperDHT {
     constructor(options?: DhtOptions)
@@ -49,6 +51,13 @@ declare module 'hyperdht' {
     protected _natAdd(host: string, port: number): void
     protected _updateNetworkState(onlyFirewall?: boolean): Promise<boolean>
     protected _onrequest(request: DhtRequest, isExternal: boolean): void
+    /** Handles a request that is not dht-rpc's own. Returns false for an unknown command. */
+    protected onrequest(request: DhtRequest): boolean
+    /** Sends one request, with retries. Rejects if nothing answers. */
+    request(
+      request: { readonly command: number; readonly target: Uint8Array },
+      to: DhtAddress
+    ): Promise<{ readonly error: number; readonly value: Uint8Array | null }>
     fullyBootstrapped(): Promise<void>
     createRawStream(options: object): object
     /** `firewall` returns true to refuse a connection. */

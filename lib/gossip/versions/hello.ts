@@ -2,7 +2,7 @@ import { SECOND } from '../../base/units.ts'
 import { HELLO_FEATURE, HELLO_ROLE, type Hello } from '../../records/frames/hello.ts'
 import { wireVersions } from '../../records/frames/version-exchange.ts'
 import { compareOrder } from '../../trust/state/release-order.ts'
-import type { GossipOptions } from '../options.ts'
+import { learnsAddresses, type GossipOptions } from '../options.ts'
 import type { GossipContext } from '../context.ts'
 import { newestBeacon } from '../search/newest-beacon.ts'
 
@@ -21,7 +21,10 @@ export function buildHello(
     (keyPair === null ? 0 : HELLO_ROLE.keepsKey)
   return {
     ...(versions ?? wireVersions),
-    features: HELLO_FEATURE.status | (supportsDataConnections(options) ? HELLO_FEATURE.data : 0),
+    features:
+      HELLO_FEATURE.status |
+      (supportsDataConnections(options) ? HELLO_FEATURE.data : 0) |
+      (learnsAddresses(options) ? HELLO_FEATURE.addresses : 0),
     roles,
     shardBits,
     clockS: clampSeconds(context.clock.wallMs()),

@@ -19,7 +19,8 @@ export const FRAME = {
   status: 16,
   statusHave: 17,
   statusWant: 18,
-  statusPoll: 19
+  statusPoll: 19,
+  addresses: 20
 } as const
 
 export type FrameNumber = (typeof FRAME)[keyof typeof FRAME]

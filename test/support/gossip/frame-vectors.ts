@@ -1,4 +1,5 @@
 /** Test vectors for every gossip frame type. */
+import { decodeAddresses, encodeAddresses } from '../../../lib/records/frames/addresses.ts'
 import {
   statusFrame,
   statusHaveFrame,
@@ -203,5 +204,14 @@ export const samples: readonly Sample[] = [
     bytes: statusPollFrame.encode(fill(8, 5)),
     roundTrip: (bytes) => statusPollFrame.encode(statusPollFrame.decode(bytes)),
     golden: hex(8, 5)
+  },
+  {
+    name: 'ADDRS',
+    bytes: encodeAddresses({
+      cannotDial: true,
+      peers: [{ host: '192.0.2.7', port: 49_737, key: fill(32, 1) }]
+    }),
+    roundTrip: (bytes) => encodeAddresses(decodeAddresses(bytes)),
+    golden: `0101c000020749c2${hex(32, 1)}`
   }
 ]

@@ -3,7 +3,7 @@ import test from 'brittle'
 import { alloc, fromText, toText } from '../../../lib/base/bytes.ts'
 import { OtaError } from '../../../lib/base/errors.ts'
 import type { Log } from '../../../lib/base/ports.ts'
-import { openPeerCache } from '../../../lib/daemon/peer-cache.ts'
+import { openPeerCache } from '../../../lib/replica/peer-cache.ts'
 import { MemoryDisk } from '../../support/memory-disk.ts'
 
 const path = 'daemon/peers'

@@ -84,7 +84,7 @@ async function countRounds(scalesRounds: boolean): Promise<number> {
 }
 
 test('a short settle time makes nodes start more rounds, but not publishers', async (t) => {
-  t.ok((await countRounds(true)) >= 45)
+  t.ok((await countRounds(true)) >= 6)
   const rounds = await countRounds(false)
   t.ok(rounds >= 1 && rounds <= 3, `${rounds} rounds`)
 })

@@ -19,7 +19,10 @@ const appFlags = {
 
 const networkFlags = section('Network', {
   peers: repeatable('HOST:PORT#KEY,...', 'peers to always connect to'),
-  bootstrap: option('HOST:PORT,...', 'use these instead of the public DHT; none: use only --peers'),
+  bootstrap: option(
+    'HOST:PORT,...',
+    'use these instead of the public DHT; none: start from --peers'
+  ),
   rendezvous: toggle('let other nodes bootstrap from this one when there is no DHT'),
   relay: toggle('relay connections for peers behind symmetric NAT'),
   'relay-through': repeatable('ADDRESS', 'use this relay, as shown by its "status"'),

@@ -8,7 +8,7 @@ export const swarmFlags = {
   peers: repeatable('HOST:PORT#KEY,...', 'peers to always connect to'),
   bootstrap: option(
     'HOST:PORT,...',
-    'DHT nodes to use instead of the public DHT; "none" uses only --peers'
+    'DHT nodes to use instead of the public DHT; "none" starts from --peers'
   ),
   host: option('ADDRESS', 'the address on which this home listens for peers'),
   port: option('N', 'the port on which it listens; with a fixed port the peer key is stable')
