@@ -6,6 +6,8 @@ import { bestEffort } from '../system/system-errors.ts'
 type WithHandle = Socket & { _handle?: { fd?: number } | null }
 
 const readBytes = 65_536
+/** Asking the handle is a native call. An entry is valid while its socket is writable. */
+const descriptors = new WeakMap<Socket, number>()
 let readBuffer: Buffer | undefined
 
 /** The options of a socket. All share one buffer, so `bytes` is valid only in the call. */
@@ -57,6 +59,12 @@ export function withSharedReads(accepted: WithHandle, onData: (bytes: Buffer) =>
   return new Socket(Object.assign(sharedReads(onData, true), { handle }))
 }
 
+function rememberDescriptor(socket: Socket): number {
+  const fd = descriptorOf(socket)
+  if (fd >= 0) descriptors.set(socket, fd)
+  return fd
+}
+
 function descriptorOf(socket: WithHandle): number {
   return socket['_handle']?.fd ?? -1
 }
@@ -74,7 +82,7 @@ export function writeNow(socket: Socket, data: Buffer | string): boolean {
 
 function tryWrite(socket: Socket, data: Buffer | string): number {
   if (!socket.writable || socket.connecting || socket.writableLength > 0) return 0
-  const fd = descriptorOf(socket)
+  const fd = descriptors.get(socket) ?? rememberDescriptor(socket)
   if (fd < 0) return 0
   try {
     return typeof data === 'string' ? writeSync(fd, data, null, 'latin1') : writeSync(fd, data)

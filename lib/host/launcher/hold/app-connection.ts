@@ -1,6 +1,11 @@
 import type { Socket } from 'node:net'
 import type { Head } from '../http/head.ts'
-import { maxHeadBytes, MessageParser, type MessageHandler } from '../http/message-parser.ts'
+import {
+  maxHeadBytes,
+  MessageParser,
+  type BodyPart,
+  type MessageHandler
+} from '../http/message-parser.ts'
 import { AppSocket } from '../socket-io.ts'
 
 /**
@@ -14,7 +19,7 @@ export interface AppListener {
   /** The connection is established or has drained. */
   onAppWritable(): void
   onHead(head: Head): boolean
-  onBody(bytes: Buffer): void
+  onBody(bytes: BodyPart): void
   onEnd(trailers: readonly string[]): void
   /** Everything from one read has been delivered. */
   onAppRead(): void
@@ -83,7 +88,7 @@ export class AppConnection implements MessageHandler {
     return this.#listener?.onHead(head) ?? false
   }
 
-  onBody(bytes: Buffer): void {
+  onBody(bytes: BodyPart): void {
     this.#listener?.onBody(bytes)
   }
 

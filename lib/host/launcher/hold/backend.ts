@@ -1,3 +1,4 @@
+import { ActiveList, type Listed } from '../active-list.ts'
 import type { RequestMeter } from '../measure/request-meter.ts'
 import { AppConnection } from './app-connection.ts'
 
@@ -8,7 +9,7 @@ import { AppConnection } from './app-connection.ts'
 export type Outcome = 'passed' | 'lost' | 'unsent' | 'stale' | 'left'
 
 /** A request or an upgraded connection between a client and one process. */
-export interface Transfer {
+export interface Transfer extends Listed {
   /** An event stream or upgraded connection: it is not expected to end by itself. */
   readonly isLongLived: boolean
   /** Ends it now, with the outcome `lost`. */
@@ -26,7 +27,7 @@ const idleConnectionsMax = 1_024
 export class Backend {
   readonly ports: Readonly<Record<string, number>>
   readonly meter: RequestMeter
-  readonly transfers = new Set<Transfer>()
+  readonly transfers = new ActiveList<Transfer>()
   /** By port, the most recently used last. */
   readonly #idle = new Map<number, AppConnection[]>()
   #sweeper: NodeJS.Timeout | null = null
@@ -41,7 +42,7 @@ export class Backend {
 
   /** Whether a transfer is in progress that will end by itself. */
   get isBusy(): boolean {
-    return [...this.transfers].some((transfer) => !transfer.isLongLived)
+    return this.transfers.items.some((transfer) => !transfer.isLongLived)
   }
 
   /**
@@ -77,7 +78,7 @@ export class Backend {
 
   /** Cuts all transfers and closes the idle connections. */
   disconnect(): void {
-    for (const transfer of this.transfers) transfer.cut()
+    for (const transfer of this.transfers.items) transfer.cut()
     this.#closeIdle(0)
   }
 

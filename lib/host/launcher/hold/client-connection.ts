@@ -4,6 +4,7 @@ import type { Head } from '../http/head.ts'
 import {
   maxHeadBytes,
   MessageParser,
+  type BodyPart,
   type MessageHandler,
   type ParseError
 } from '../http/message-parser.ts'
@@ -93,7 +94,7 @@ export class ClientConnection implements MessageHandler, Peer {
     return true
   }
 
-  onBody(bytes: Buffer): void {
+  onBody(bytes: BodyPart): void {
     this.#incoming?.output.addBody(bytes, this.#incoming.isChunked)
   }
 

@@ -1,4 +1,5 @@
 import { hasResponseBody, keepsConnection, type Head } from '../http/head.ts'
+import type { BodyPart } from '../http/message-parser.ts'
 import { MeasuredRequest } from '../measure/measured-request.ts'
 import { AppConnection, type AppListener, type GoneCause } from './app-connection.ts'
 import type { Backend, Outcome, Transfer } from './backend.ts'
@@ -25,6 +26,7 @@ const shortKeepAlive = /^timeout=[01]\b/
  * answers 101. Any other response ends the connection, so no later request bypasses the proxy.
  */
 export class Exchange implements Transfer, ClientListener, AppListener {
+  index = -1
   hasResponded = false
   readonly #request: Request
   readonly #client: ClientConnection
@@ -120,7 +122,7 @@ export class Exchange implements Transfer, ClientListener, AppListener {
     return false
   }
 
-  onBody(bytes: Buffer): void {
+  onBody(bytes: BodyPart): void {
     this.#measured?.received(performance.now())
     this.#output.addBody(bytes, this.#isChunked)
   }

@@ -1,4 +1,5 @@
 import type { Socket } from 'node:net'
+import type { BodyPart } from '../http/message-parser.ts'
 import { writeNow } from '../socket-io.ts'
 import { encodeFields } from './headers.ts'
 
@@ -21,11 +22,12 @@ export class Output {
     this.#text += text
   }
 
-  addBody(bytes: Buffer, isChunked: boolean): void {
+  addBody(bytes: BodyPart, isChunked: boolean): void {
     if (bytes.length === 0) return
     this.bodyBytes += bytes.length
     if (isChunked) this.#text += `${bytes.length.toString(16)}\r\n`
-    if (bytes.length <= inlineBytesMax) this.#text += bytes.toString('latin1')
+    if (typeof bytes === 'string') this.#text += bytes
+    else if (bytes.length <= inlineBytesMax) this.#text += bytes.toString('latin1')
     else {
       this.#parts ??= []
       this.#parts.push(this.#text, bytes)

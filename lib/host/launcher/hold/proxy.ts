@@ -163,7 +163,7 @@ export class HoldProxy {
       if (stalledMs !== null) this.#lastStallMs = nowMs
       if (drainLeftMs({ drainMaxMs, stallMaxMs }, nowMs - startMs, stalledMs) <= 0) break
       if ((stalledMs ?? 0) >= busyCloseMs) {
-        for (const transfer of backend.transfers) if (transfer.isLongLived) transfer.cut()
+        for (const transfer of backend.transfers.items) if (transfer.isLongLived) transfer.cut()
       }
       await sleep(5)
     }

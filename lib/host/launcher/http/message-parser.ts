@@ -2,12 +2,15 @@ import type { Head } from './head.ts'
 import { llhttp, type NativeParser } from './llhttp.ts'
 import { parseSimple, type SimpleMessage } from './simple-message.ts'
 
+/** Bytes, or a small part as Latin-1 text. */
+export type BodyPart = Buffer | string
+
 export interface MessageHandler {
   onBegin?(): void
   /** Returns false if the message has no body whatever its headers say, as in a reply to HEAD. */
   onHead(head: Head): boolean
   /** Receives the body without chunk framing. If absent, bodies are skipped without a copy. */
-  onBody?(bytes: Buffer): void
+  onBody?(bytes: BodyPart): void
   onEnd(trailers: readonly string[]): void
 }
 
@@ -141,13 +144,12 @@ export class MessageParser {
     if (!this.#isRunning) this.#native.close()
   }
 
-  #deliver({ head, headBytes }: SimpleMessage, bytes: Buffer): number | ParseError {
+  #deliver({ head, body }: SimpleMessage, bytes: Buffer): number | ParseError {
     const handler = this.#handler
+    const headBytes = bytes.length - body.length
     handler.onBegin?.()
     const hasBody = this.#isClosed || handler.onHead(head)
-    if (hasBody && headBytes < bytes.length && !this.#isClosed) {
-      handler.onBody?.(Buffer.from(bytes.subarray(headBytes)))
-    }
+    if (hasBody && body !== '' && !this.#isClosed) handler.onBody?.(body)
     if (!this.#isClosed) handler.onEnd(none)
     if (hasBody || headBytes === bytes.length) return bytes.length
     const rest = this.parse(bytes.subarray(headBytes))

@@ -6,8 +6,8 @@ import type { Head } from './head.ts'
 
 export interface SimpleMessage {
   readonly head: Head
-  /** The body is the rest of the bytes. */
-  readonly headBytes: number
+  /** As Latin-1. */
+  readonly body: string
 }
 
 const maxBytes = 4_096
@@ -59,5 +59,5 @@ export function parseSimple(type: keyof typeof forms, bytes: Buffer): SimpleMess
     isUpgrade: false,
     keepAlive: true
   }
-  return { head, headBytes }
+  return { head, body: text.slice(headBytes) }
 }

@@ -7,6 +7,7 @@ export const stallMs = 1_000
 
 /** Counts one request or connection on its route: once when it hangs, and once when it ends. */
 export class PendingOutcome implements OpenRequest {
+  /** -1 once it has ended. */
   index = -1
   /** Whether it is the app's turn. */
   isWaiting = false
@@ -22,7 +23,7 @@ export class PendingOutcome implements OpenRequest {
     this.#meter = meter
     this.#key = key
     this.sinceMs = nowMs
-    meter.open(this)
+    meter.open.add(this)
   }
 
   check(nowMs: number, limitMs = unansweredAfterMs): void {
@@ -39,7 +40,7 @@ export class PendingOutcome implements OpenRequest {
 
   end(outcome: RequestOutcome, nowMs: number): void {
     this.check(nowMs)
-    if (!this.#meter.close(this)) return
+    if (!this.#meter.open.delete(this)) return
     const sink = this.#meter.outcomes
     if (this.#isUnanswered) sink.count(this.#key, outcomes.late, 0, nowMs)
     sink.count(this.#key, outcome, this.bucket, nowMs)
@@ -54,6 +55,6 @@ export class PendingOutcome implements OpenRequest {
 
   /** Counts nothing more. */
   cancel(): void {
-    this.#meter.close(this)
+    this.#meter.open.delete(this)
   }
 }

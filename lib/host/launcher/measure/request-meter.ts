@@ -4,12 +4,11 @@ import {
   type RequestCounts,
   type UnmeasuredReason
 } from '../../../records/measurement.ts'
+import { ActiveList, type Listed } from '../active-list.ts'
 import type { OutcomeSink } from './outcomes.ts'
 
 /** A request or connection whose outcome is not known yet. */
-export interface OpenRequest {
-  /** Its place in the meter's list; -1 once it has ended. */
-  index: number
+export interface OpenRequest extends Listed {
   /** Counts it as unanswered if it has waited too long. */
   check(nowMs: number): void
 }
@@ -18,7 +17,7 @@ export interface OpenRequest {
 export class RequestMeter<Sink extends OutcomeSink = OutcomeSink> {
   readonly outcomes: Sink
   counters = zeroCounts()
-  readonly #open: OpenRequest[] = []
+  readonly open = new ActiveList<OpenRequest>()
   #unreadable: UnmeasuredReason | null = null
 
   constructor(outcomes: Sink) {
@@ -44,24 +43,9 @@ export class RequestMeter<Sink extends OutcomeSink = OutcomeSink> {
     this.#unreadable = null
   }
 
-  open(request: OpenRequest): void {
-    request.index = this.#open.push(request) - 1
-  }
-
-  /** False if the request had ended before. */
-  close(request: OpenRequest): boolean {
-    const { index } = request
-    if (index < 0) return false
-    const last = this.#open.pop() ?? request
-    if (last !== request) this.#open[index] = last
-    last.index = index
-    request.index = -1
-    return true
-  }
-
   /** To be called before the outcomes are read, so that they include requests that still hang. */
   checkOpen(nowMs: number): void {
-    for (const request of this.#open) request.check(nowMs)
+    for (const request of this.open.items) request.check(nowMs)
   }
 
   unreadable(reason: UnmeasuredReason): void {

@@ -54,6 +54,8 @@ export class RouteTable {
   readonly #candidates = new Map<number, number>()
   #branches = 0
   #lastId = 0
+  /** The hold proxy reports the requests for one path together. */
+  #latest = { key: '', method: '', segments: segmentsOf('') }
   #fadedMs: number | null = null
   #usesSinceFade = 0
   #prunedMs = -Infinity
@@ -75,13 +77,16 @@ export class RouteTable {
     this.#maintain(nowMs)
     let branch: Branch | null = this.#root
     let isCrowded = this.routes.size >= maxFreeRoutes
-    for (const segment of segmentsOf(key)) {
+    if (key !== this.#latest.key)
+      this.#latest = { key, method: methodOf(key), segments: segmentsOf(key) }
+    const { method, segments } = this.#latest
+    for (const segment of segments) {
       isCrowded ||= branch.children.has(anySegment)
       branch = branch.children.get(segment) ?? this.#branchFor(branch, segment, isCrowded)
       if (branch === null) return null
       branch.uses++
     }
-    const route = this.#routeOf(branch, methodOf(key), nowMs)
+    const route = this.#routeOf(branch, method, nowMs)
     if (route !== null) route.uses++
     return route
   }

@@ -22,7 +22,8 @@ function events(type: 'REQUEST' | 'RESPONSE', parts: readonly Buffer[]): string 
   let body = ''
   const handler = {
     onHead: (head: object) => seen.push(head) > 0,
-    onBody: (bytes: Buffer) => void (body += bytes.toString('latin1')),
+    onBody: (part: Buffer | string) =>
+      void (body += typeof part === 'string' ? part : part.toString('latin1')),
     onEnd: () => void seen.push(body)
   }
   const parser = new MessageParser(type, handler, { headBytesMax: 8_192, isLenient: false })
