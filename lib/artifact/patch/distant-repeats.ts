@@ -1,26 +1,45 @@
 import type { Bytes } from '../../base/bytes.ts'
+import { MIB } from '../../base/units.ts'
 
 /** About one position in 4,096 is an anchor. The content decides, so a copy has the same ones. */
 const anchorShift = 20
+const minGap = 256
 const fingerprintBytes = 32
 
-/** Estimates the share of `bytes` that repeats earlier data, but none within `distance`. */
-export function distantRepeatShare(bytes: Bytes, distance: number): number {
-  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-  const end = bytes.byteLength - fingerprintBytes
-  const lastSeen = new Map<number, number>()
-  let [anchors, repeats] = [0, 0]
-  for (let at = nextAnchor(view, 0, end); at < end; at = nextAnchor(view, at + 256, end)) {
-    let fingerprint = 0
-    for (let i = 0; i < fingerprintBytes; i += 4) {
-      fingerprint = Math.imul(fingerprint ^ view.getInt32(at + i, true), 0x9e3779b1)
-      fingerprint ^= fingerprint >>> 15
-    }
-    anchors += 1
-    if (at - (lastSeen.get(fingerprint) ?? at) > distance) repeats += 1
-    lastSeen.set(fingerprint, at)
+/** Estimates how much of some data repeats an earlier part, but none within the last MiB. */
+export class DistantRepeats {
+  /** Offsets by fingerprint. */
+  readonly #lastSeen = new Map<number, number>()
+  #offset = 0
+  #anchors = 0
+  #repeats = 0
+
+  get share(): number {
+    return this.#anchors === 0 ? 0 : this.#repeats / this.#anchors
   }
-  return anchors === 0 ? 0 : repeats / anchors
+
+  add(bytes: Bytes): this {
+    const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+    const end = bytes.byteLength - fingerprintBytes
+    for (let at = nextAnchor(view, 0, end); at < end; at = nextAnchor(view, at + minGap, end)) {
+      const fingerprint = fingerprintAt(view, at)
+      const offset = this.#offset + at
+      this.#anchors += 1
+      if (offset - (this.#lastSeen.get(fingerprint) ?? offset) > MIB) this.#repeats += 1
+      this.#lastSeen.set(fingerprint, offset)
+    }
+    this.#offset += bytes.byteLength
+    return this
+  }
+}
+
+function fingerprintAt(view: DataView, at: number): number {
+  let hash = 0
+  for (let i = 0; i < fingerprintBytes; i += 4) {
+    hash = Math.imul(hash ^ view.getInt32(at + i, true), 0x9e3779b1)
+    hash ^= hash >>> 15
+  }
+  return hash
 }
 
 function nextAnchor(view: DataView, from: number, end: number): number {

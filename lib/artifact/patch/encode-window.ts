@@ -13,6 +13,8 @@ export interface WindowJob {
   readonly source: { readonly folder: string; readonly parts: readonly FilePart[] }
   readonly target: { readonly folder: string; readonly parts: readonly FilePart[] }
   readonly effort: Effort
+  /** Equal for jobs with the same result. */
+  readonly key: Bytes
 }
 
 export type WindowStreams = EncodedWindow['streams']

@@ -195,7 +195,7 @@ async function encodeWindows(
       }
       report(0)
       const job = { source: source.slice(window.source), target: target.slice(window.target) }
-      const streams = await encode({ ...job, effort }, report)
+      const streams = await encode({ ...job, effort, key }, report)
       report(1)
       return { ...known, streams, isCached: false }
     })

@@ -2,12 +2,13 @@
  * Builds the patch core of a release: patches from earlier releases, plus a solid stream (a patch
  * from the empty tree) for first installs.
  */
-import type { Bytes } from '../../base/bytes.ts'
+import { toHex, type Bytes } from '../../base/bytes.ts'
 import type { Disk } from '../../base/ports.ts'
 import { MIB } from '../../base/units.ts'
 import type { CoreRef } from '../../records/authority/release.ts'
 import { CoreHasher } from '../core-hasher.ts'
 import type { Pack } from '../pack.ts'
+import { noCache } from '../work-cache.ts'
 import { chunkDownloadBytes, type BaseTree } from './chunk-download.ts'
 import {
   routeBlockCount,
@@ -15,7 +16,9 @@ import {
   routeBlockBytes,
   type PatchIndexItem
 } from './core-index.ts'
+import type { WindowEncoder, WindowStreams } from './encode-window.ts'
 import { digestOf, inTurn, makePatch, type MakePatchOptions, type Patch } from './make-patch.ts'
+import { isSolidPromising } from './solid-estimate.ts'
 
 /** Maximum number of earlier releases per patch core. Most of the gain is from the last three. */
 export const maxPatchBases = 8
@@ -73,7 +76,10 @@ export async function packPatches(
 ): Promise<PatchPack | null> {
   const { pack } = options.to
   const bases = options.bases.slice(0, maxPatchBases)
-  const hasSolid = pack.bytes <= (options.solidMax ?? solidBytesMax)
+  const { compression, cache = noCache, solidMax = solidBytesMax } = options
+  const hasSolid =
+    pack.bytes <= solidMax &&
+    (compression !== 'fast' || (await isSolidPromising(disk, options.to, cache)))
   const patches = await makeAll(disk, hasSolid ? [...bases, null] : bases, options)
   const routes: { item: PendingItem; bytes: Bytes | null }[] = []
   const costs: BaseCost[] = []
@@ -122,6 +128,13 @@ async function makeAll(
   { to: { folder, pack }, encode = inTurn(disk), ...options }: PatchPackOptions
 ): Promise<readonly (Patch | null)[]> {
   const to = { folder, manifest: pack.manifest, treeDigest: pack.treeDigest }
+  // Several bases often contain the same large file.
+  const started = new Map<string, Promise<WindowStreams>>()
+  const encodeOnce: WindowEncoder = async (job, onProgress) => {
+    const streams = started.get(toHex(job.key)) ?? encode(job, onProgress)
+    started.set(toHex(job.key), streams)
+    return await streams
+  }
   const sum = { bytes: 0, total: 0 }
   return await Promise.all(
     bases.map(async (base) => {
@@ -132,7 +145,7 @@ async function makeAll(
         own = { bytes, total }
         options.onProgress?.(sum.bytes, sum.total)
       }
-      return await makePatch(disk, base, to, { ...options, encode, onProgress })
+      return await makePatch(disk, base, to, { ...options, encode: encodeOnce, onProgress })
     })
   )
 }

@@ -6,7 +6,7 @@ import { noop } from '../../base/noop.ts'
 import { KIB, MIB } from '../../base/units.ts'
 import type { StreamDescriptor, PackedStream, StreamCodec } from './stream-descriptor.ts'
 import { badPatch } from './byte-sink.ts'
-import { distantRepeatShare } from './distant-repeats.ts'
+import { DistantRepeats } from './distant-repeats.ts'
 import { isMostlyText } from './text-detection.ts'
 
 /** `high` is for patches so small that slow settings cost little time. */
@@ -32,6 +32,11 @@ type OnProgress = (rawBytes: number) => void
 export async function compressedSize(raw: Bytes, quality: number): Promise<number> {
   if (raw.byteLength === 0) return 0
   return (await brotli(raw, { quality, bits: usedBits.normal })).byteLength
+}
+
+/** Compressed size with the settings that `fast` has for a long binary without distant repeats. */
+export async function quickBinarySize(raw: Bytes): Promise<number> {
+  return (await brotli(raw, { quality: 5, bits: usedBits.small })).byteLength
 }
 
 /** Compresses a stream once, or leaves it raw if that is smaller. */
@@ -62,7 +67,7 @@ function quickSettings(raw: Bytes, effort: 'fast' | 'high'): Settings {
   if (size <= longStreamBytes) return { quality: 6, bits }
   // At low qualities, brotli searches for distant repeats only with a large window.
   if (isMostlyText(raw)) return { quality: 6, bits: usedBits.large }
-  const hasRepeats = distantRepeatShare(raw, 2 ** usedBits.small) >= minDistantShare
+  const hasRepeats = new DistantRepeats().add(raw).share >= minDistantShare
   return { quality: 5, bits: hasRepeats ? usedBits.large : usedBits.small }
 }
 

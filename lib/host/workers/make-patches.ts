@@ -59,6 +59,7 @@ export async function makePatches(
   const fitting = Math.floor(availableMemory() / BYTES_PER_PROCESS[options.compression ?? 'best'])
   const cores = memoryBytes === null ? availableParallelism() : 1
   const limit = pLimit(Math.max(1, Math.min(cores, fitting)))
+  const env = { ...process.env, ...(memoryBytes !== null && MALLOC_ENV) }
   const ended = new AbortController()
   const signal = AbortSignal.any([options.signal, ended.signal])
   setMaxListeners(0, signal)
@@ -68,7 +69,7 @@ export async function makePatches(
     const parts = [...job.source.parts, ...job.target.parts]
     const bytes = parts.reduce((sum, { size }) => sum + size, 0)
     if (bytes <= SMALL_BYTES) return await inThisProcess(job, onProgress)
-    const child = limit(async () => await inChild(job, signal, onProgress))
+    const child = limit(async () => await inChild(job, { signal, env }, onProgress))
     children.push(child)
     return await child
   }
@@ -83,14 +84,14 @@ export async function makePatches(
 
 async function inChild(
   job: WindowJob,
-  signal: AbortSignal,
+  { signal, env }: { readonly signal: AbortSignal; readonly env: NodeJS.ProcessEnv },
   onProgress: (share: number) => void
 ): Promise<WindowStreams> {
   signal.throwIfAborted()
   const child = fork(join(import.meta.dirname, 'patch-process.js'), [], {
     serialization: 'advanced',
     execArgv: [],
-    env: { ...process.env, ...MALLOC_ENV },
+    env,
     stdio: ['ignore', 'ignore', 'inherit', 'ipc']
   })
   lowerPriority(child)

@@ -14,9 +14,12 @@ export type Trees =
 
 /** Downloads and unpacks both releases unless they are cached. */
 export async function downloadPair(pair: Pair): Promise<Trees> {
-  const unpack = pair.from === 'npm' ? fromNpm : fromDebian
+  const unpack = { npm: fromNpm, debian: fromDebian, conda: fromConda }[pair.from]
   if (pair.from === 'debian' && !(isInstalled('apt-get') && isInstalled('dpkg-deb'))) {
     return { tag: 'skip', why: 'Debian packages need apt-get and dpkg-deb' }
+  }
+  if (pair.from === 'conda' && !isInstalled('micromamba')) {
+    return { tag: 'skip', why: 'conda-forge packages need micromamba' }
   }
   try {
     const old = await downloadTree(pair, pair.old, unpack)
@@ -72,6 +75,19 @@ async function fromDebian(
   await run('apt-get', ['download', `${name}=${version}`], { cwd: downloads })
   await run('dpkg-deb', ['-x', join(downloads, await onlyFile(downloads, '.deb')), into])
   // Package symlinks may point outside the tree, which manifests forbid.
+  await run('find', [into, '-type', 'l', '-delete'])
+}
+
+async function fromConda(
+  { name, version }: { name: string; version: string },
+  into: string,
+  scratch: string
+): Promise<void> {
+  const prefix = join(scratch, 'prefix')
+  const from = ['--override-channels', '--channel', 'conda-forge', '--no-deps']
+  await run('micromamba', ['create', '--yes', '--prefix', prefix, ...from, `${name}==${version}`])
+  await rm(join(prefix, 'conda-meta'), { recursive: true })
+  await run('cp', ['-R', `${prefix}/.`, into])
   await run('find', [into, '-type', 'l', '-delete'])
 }
 

@@ -3,7 +3,7 @@ import { OtaError } from '../../../lib/base/errors.ts'
 /** Two consecutive releases of a third-party package. */
 export interface Pair {
   readonly id: string
-  readonly from: 'npm' | 'debian'
+  readonly from: 'npm' | 'debian' | 'conda'
   readonly name: string
   readonly old: string
   readonly now: string
@@ -98,7 +98,7 @@ export const knownPairs: readonly Pair[] = [
 const quick = ['P5', 'P6', 'P8', 'P10']
 
 /**
- * Resolves pair ids and `name@old..new` specs (npm, or Debian with a `deb:` prefix). Throws `USAGE`
+ * Resolves pair ids and `name@old..new` specs (npm, or with the prefix `deb:` or `conda:`). Throws `USAGE`
  * for anything else.
  */
 export function pairsFor(args: readonly string[], all: boolean): readonly Pair[] {
@@ -108,10 +108,10 @@ export function pairsFor(args: readonly string[], all: boolean): readonly Pair[]
 }
 
 function parsePair(arg: string): Pair {
-  const isDebian = arg.startsWith('deb:')
-  const spec = parseSpec(isDebian ? arg.slice(4) : arg)
+  const from = arg.startsWith('deb:') ? 'debian' : arg.startsWith('conda:') ? 'conda' : 'npm'
+  const spec = parseSpec(from === 'npm' ? arg : arg.slice(arg.indexOf(':') + 1))
   const short = spec.name.slice(spec.name.lastIndexOf('/') + 1)
-  return { id: short.slice(0, 20), from: isDebian ? 'debian' : 'npm', ...spec, kind: 'not listed' }
+  return { id: short.slice(0, 20), from, ...spec, kind: 'not listed' }
 }
 
 function parseSpec(spec: string): Pick<Pair, 'name' | 'old' | 'now'> {

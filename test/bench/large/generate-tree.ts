@@ -22,7 +22,7 @@ interface Corpus {
 }
 
 /**
- * Writes version 1 or 2 of a seeded tree averaging 30 KB per file: text, binaries whose addresses
+ * Writes version 1 or 2 of a seeded tree averaging `scale` × 30 KB per file: text, binaries whose addresses
  * shift on insertion, and some incompressible data. Version 2 changes, removes, adds and renames
  * files.
  */
@@ -31,8 +31,9 @@ export async function writeLargeTree(
   {
     seed,
     files,
-    version
-  }: { readonly seed: string; readonly files: number; readonly version: 1 | 2 }
+    version,
+    scale = 1
+  }: { readonly seed: string; readonly files: number; readonly version: 1 | 2; readonly scale?: number }
 ): Promise<void> {
   const corpus = createCorpus(new FuzzRandom(seed, -1))
   await write(join(folder, 'ota.json'), fromText(`{"version":"${version}.0.0"}`), 0o644)
@@ -46,7 +47,7 @@ export async function writeLargeTree(
     const lot = kind === 'source' ? changes.below(1_000) : 1_000
     if (lot < 5 ? version === 2 : lot < 10 && version === 1) continue
     const at = version === 2 && lot >= 10 && lot < 15 ? `moved/${path}` : path
-    const bytes = content(kind, random, corpus, version === 2 && isChanged ? changes : null)
+    const bytes = content({ kind, scale }, random, corpus, version === 2 && isChanged ? changes : null)
     await write(join(folder, at), bytes, kind === 'program' ? 0o755 : 0o644)
   }
 }
@@ -58,13 +59,13 @@ function kindAt(index: number, files: number): FileKind {
 }
 
 function content(
-  kind: FileKind,
+  { kind, scale }: { readonly kind: FileKind; readonly scale: number },
   random: FuzzRandom,
   corpus: Corpus,
   change: FuzzRandom | null
 ): Bytes {
   const [from, to] = kinds[kind].sizes
-  const size = from + random.below(to - from)
+  const size = Math.ceil(scale * (from + random.below(to - from)))
   if (kinds[kind].text) return text(size, random, corpus, change)
   return program(size, random, corpus, change)
 }

@@ -1,0 +1,150 @@
+/** A publisher's home and build folder, driven through the real commands. */
+import { spawn, type ChildProcess } from 'node:child_process'
+import { once } from 'node:events'
+import { appendFileSync, mkdirSync, readFileSync, readdirSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import * as v from 'valibot'
+import { errorCode } from '../../../lib/base/errors.ts'
+import { reservePort } from '../../support/ports.ts'
+import { run } from '../delta/run-command.ts'
+
+const offline = '--bootstrap none --host 127.0.0.1'
+const signing = '--yes --passphrase-fd 3 3<passphrase'
+const server = "require('http').createServer((_, r) => r.end()).listen(process.env.PORT, '127.0.0.1')\n"
+const timeoutMs = 600_000
+
+const packResult = v.object({
+  data: v.object({
+    firstInstall: v.object({ bytes: v.number() }),
+    updates: v.array(v.object({ bytes: v.number() }))
+  })
+})
+
+export interface Sizes {
+  readonly firstBytes: number
+  /** The update from the newest earlier release. */
+  readonly updateBytes: number | null
+}
+
+export class Workspace {
+  readonly #folder: string
+  /** The folder of `ota-publish.js` and `ota-node.js`. */
+  readonly #bin: string
+  readonly #running: ChildProcess[] = []
+  #port = 0
+
+  constructor(folder: string, bin: string) {
+    this.#folder = folder
+    this.#bin = bin
+  }
+
+  async init(): Promise<void> {
+    this.#port = await reservePort()
+    const listen = [{ name: 'http', default: `127.0.0.1:${await reservePort()}` }]
+    const app = { ota: 1, name: 'site', start: ['node', 'server.cjs'], state: { class: 'none' } }
+    const checks = { health: { probe: { http: 'http:/' } }, handover: { warm: 2, observe: 2 } }
+    mkdirSync(this.#path('site'), { recursive: true })
+    writeFileSync(this.#path('site/ota.json'), JSON.stringify({ ...app, ...checks, listen }))
+    writeFileSync(this.#path('site/server.cjs'), server)
+    writeFileSync(this.#path('passphrase'), 'a benchmark passphrase\n')
+    const init = `init --name bench --solo --slots 8 --memory 64MiB ${offline} --port ${this.#port}`
+    await this.cpuOf(this.#publish(`${init} ${signing}`))
+  }
+
+  /** Replaces the program beside the small server. */
+  async setProgram(tree: string): Promise<void> {
+    await run('sh', ['-c', 'rm -rf "$1" && cp -R "$0" "$1"', tree, this.#path('site/program')])
+  }
+
+  changeLine(): void {
+    appendFileSync(this.#path('site/server.cjs'), '// one more line\n')
+  }
+
+  /** CPU seconds of a shell command and all its descendants. */
+  async cpuOf(command: string): Promise<number> {
+    const before = cpuTicks(process.pid).reaped
+    await run('sh', ['-c', command], { cwd: this.#folder })
+    return (cpuTicks(process.pid).reaped - before) / 100
+  }
+
+  async release(): Promise<number> {
+    return await this.cpuOf(this.#publish(`release site --plan fast --nodes 1 --alone ${signing}`))
+  }
+
+  /** Packs the released folder again, which reports its download sizes. */
+  async sizes(): Promise<Sizes> {
+    const pack = this.#publish('pack site --compression fast --json --dry-run')
+    const lines = (await run('sh', ['-c', pack], { cwd: this.#folder })).trim().split('\n')
+    const { data } = v.parse(packResult, JSON.parse(lines.at(-1) ?? ''))
+    return { firstBytes: data.firstInstall.bytes, updateBytes: data.updates[0]?.bytes ?? null }
+  }
+
+  /** Starts a seeder and a node, and returns the node's launcher. */
+  startNode(): ChildProcess {
+    this.#start(this.#publish(`seed ${offline} --port ${this.#port}`))
+    const node = `"${process.execPath}" "${this.#bin}/ota-node.js"`
+    return this.#start(`${node} run --home node --invite bench.invite ${offline}`)
+  }
+
+  /** CPU seconds of a node's processes once it runs another release than `before`, and is idle. */
+  async installed(node: ChildProcess, before: string): Promise<{ cpuS: number; current: string }> {
+    const endMs = performance.now() + timeoutMs
+    for (let last = 0; performance.now() < endMs && node.exitCode === null; await sleep(3_000)) {
+      const current = readIfPresent(this.#path('node/current'))
+      const ticks = familyTicks(node.pid ?? 0)
+      const isDone = current !== before && current.includes('committed') && ticks - last < 15
+      if (isDone) return { cpuS: ticks / 100, current }
+      last = ticks
+    }
+    throw new Error(`the node did not install the release: see ${this.#path('log')}`)
+  }
+
+  async close(): Promise<void> {
+    for (const child of this.#running.filter(({ exitCode }) => exitCode === null)) {
+      child.kill()
+      await once(child, 'exit')
+    }
+  }
+
+  #start(command: string): ChildProcess {
+    const child = spawn('sh', ['-c', `exec ${command} >>log 2>&1`], { cwd: this.#folder })
+    this.#running.push(child)
+    return child
+  }
+
+  #publish(args: string): string {
+    return `"${process.execPath}" "${this.#bin}/ota-publish.js" ${args} --home publisher`
+  }
+
+  #path(name: string): string {
+    return join(this.#folder, name)
+  }
+}
+
+/** In hundredths of a second: the process itself, and the descendants that it has waited for. */
+function cpuTicks(pid: number): { readonly own: number; readonly reaped: number } {
+  const fields = readIfPresent(`/proc/${pid}/stat`).split(') ').at(-1)?.split(' ') ?? []
+  const sum = (from: number): number => Number(fields[from] ?? 0) + Number(fields[from + 1] ?? 0)
+  return { own: sum(11), reaped: sum(13) }
+}
+
+function familyTicks(root: number): number {
+  const parents = readdirSync('/proc')
+    .filter((name) => /^\d+$/.test(name))
+    .map((pid) => [Number(pid), Number(/\) . (\d+)/.exec(readIfPresent(`/proc/${pid}/stat`))?.[1])])
+  const family = new Set([root])
+  for (const member of family) {
+    for (const [pid = 0, parent] of parents) if (parent === member) family.add(pid)
+  }
+  return [...family].map(cpuTicks).reduce((sum, { own, reaped }) => sum + own + reaped, 0)
+}
+
+function readIfPresent(path: string): string {
+  try {
+    return readFileSync(path, 'utf8')
+  } catch (error) {
+    if (errorCode(error) === 'ENOENT' || errorCode(error) === 'ESRCH') return ''
+    throw error
+  }
+}

@@ -1,0 +1,35 @@
+import { readFileSync, rmSync, statSync, symlinkSync } from 'node:fs'
+import test from 'brittle'
+import { fromText } from '../../../../lib/base/bytes.ts'
+import { batchDisk } from '../../../../lib/host/system/batch-disk.ts'
+import { codeOf } from '../../../support/artifact/trees.ts'
+
+const text = fromText('text')
+
+test('files get their content and mode, and nothing is written through a link', async (t) => {
+  const top = await t.tmp()
+  const disk = batchDisk()
+  await disk.makeFolder(`${top}/a/b`)
+  await disk.create(`${top}/a/b/file`, text, 0o666)
+  await disk.append(`${top}/a/b/file`, text)
+  await disk.flush()
+  t.is(statSync(`${top}/a/b/file`).mode & 0o777, 0o666)
+  symlinkSync('a/b/file', `${top}/link`)
+  t.ok(await codeOf(disk.create(`${top}/a/b/file`, text, 0o600)))
+  t.ok(await codeOf(disk.create(`${top}/link`, text, 0o600)))
+  t.ok(await codeOf(disk.append(`${top}/link`, text)))
+  t.is(readFileSync(`${top}/a/b/file`, 'utf8'), 'texttext')
+})
+
+test('many files are flushed at once, or else one by one', async (t) => {
+  for (const isAvailable of [true, false]) {
+    const top = await t.tmp()
+    let calls = 0
+    const disk = batchDisk(async () => (calls += 1) > 0 && isAvailable)
+    for (let i = 0; i < 300; i += 1) await disk.create(`${top}/${i}`, text, 0o444)
+    // Only a flush that opens each file notices this.
+    rmSync(`${top}/0`)
+    t.is((await codeOf(disk.flush())) === null, isAvailable)
+    t.is(calls, 1)
+  }
+})
