@@ -5,6 +5,7 @@ import type { Disk } from '../base/ports.ts'
 import type { ControlApi } from '../control/api.ts'
 import { ControlServer } from '../control/server.ts'
 import type { LocalApp } from '../deploy/app/runspec.ts'
+import { blockingDisk } from '../host/system/blocking-disk.ts'
 import { socketPath } from '../host/launcher/socket-path.ts'
 import { Deployer } from '../deploy/deployer.ts'
 import { canMigrateDown } from '../deploy/state/down-migration-check.ts'
@@ -130,6 +131,7 @@ function createDeployer(
   const { clock, disk, log, home } = context
   const { local, onFatal } = options
   return new Deployer(clock, disk, log, {
+    treeDisk: blockingDisk(),
     ...options.deployer,
     home,
     source,

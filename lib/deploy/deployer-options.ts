@@ -1,3 +1,4 @@
+import type { Disk } from '../base/ports.ts'
 import type { AppUser } from '../host/sandbox/privileges/app-user.ts'
 import type { MetricListener } from './app/process-executor.ts'
 import type { HostFacts, LocalApp } from './app/runspec.ts'
@@ -8,6 +9,8 @@ import type { RehearsalOptions } from './shadow/options.ts'
 export interface DeployerOptions {
   /** Absolute path. */
   readonly home: string
+  /** Hashes trees instead of the home's disk, if it is quicker with many files. */
+  readonly treeDisk?: Disk
   /** Read at each `prepare`, so that config changes apply. */
   readonly local: () => LocalApp
   readonly facts: HostFacts

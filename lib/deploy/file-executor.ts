@@ -60,6 +60,8 @@ export interface FileExecutorOptions {
   /** Receives failure messages; the journal keeps only the reason code. */
   readonly log?: Log
   readonly failures?: FailureRecorder
+  /** Hashes trees instead of the home's disk, if it is quicker with many files. */
+  readonly treeDisk?: Disk
   /** Additional tree validation; rejects with `BAD_TREE`. */
   readonly check?: (tree: string) => Promise<void>
 }
@@ -74,7 +76,7 @@ export class FileExecutor {
   constructor(disk: Disk, home: Home, options: FileExecutorOptions) {
     this.#disk = disk
     this.#home = home
-    this.#caches = new RuntimeCaches(disk, options.log)
+    this.#caches = new RuntimeCaches(options.treeDisk ?? disk, options.log)
     this.#options = options
   }
 
@@ -170,7 +172,7 @@ export class FileExecutor {
         const isWork = (await this.#disk.stat(work)) !== null
         const tree = isWork ? work : this.#home.tree(release)
         if (!isWork) await this.#removeCaches(release)
-        await verifyTree(this.#disk, tree, this.#expected(release))
+        await verifyTree(this.#options.treeDisk ?? this.#disk, tree, this.#expected(release))
         return { tag: 'verified', op }
       }
       case 'place':

@@ -23,15 +23,15 @@ import { Workspace, type Sizes } from './release/workspace.ts'
  * No setting was chosen with these programs; that was done with esbuild, lightningcss, rollup, libssl,
  * Node, vite, npm, date-fns and typescript. `before` is what b684761 makes of the newer version.
  */
-const programs: Readonly<Record<string, { readonly spec: string; readonly before: Sizes }>> = {
-  rclone: { spec: 'conda:rclone@1.73.1..1.73.3', before: { firstBytes: 1, updateBytes: 1 } },
+const programs: Readonly<Record<string, { readonly spec: string; readonly before: Sizes | null }>> = {
+  rclone: { spec: 'conda:rclone@1.73.1..1.73.3', before: null },
   mariadb: {
     spec: 'deb:mariadb-server-core@1:10.11.18-0+deb12u1..1:10.11.19-0+deb12u1',
-    before: { firstBytes: 1, updateBytes: 1 }
+    before: null
   },
   wordpress: {
     spec: 'deb:wordpress@6.1.9+dfsg1-0+deb12u1..6.1.17+dfsg1-0+deb12u1',
-    before: { firstBytes: 1, updateBytes: 1 }
+    before: { firstBytes: 8_353_644, updateBytes: 23_700 }
   }
 }
 const targets = { first: 4, line: 1.5, rebuilt: 0.5, update: 1.05, firstDownload: 1.2 }

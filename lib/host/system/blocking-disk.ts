@@ -21,7 +21,7 @@ const shortBytes = MIB
 const yieldMs = 10
 
 /**
- * A `Disk` for a dedicated thread or process. Stats and small reads are synchronous, about six
+ * A `Disk` for reading many files. Stats and small reads are synchronous, about six
  * times faster than through the thread pool. Writes behave as in `realDisk`.
  */
 export function blockingDisk(): Disk {
