@@ -23,17 +23,18 @@ import { Workspace, type Sizes } from './release/workspace.ts'
  * No setting was chosen with these programs; that was done with esbuild, lightningcss, rollup, libssl,
  * Node, vite, npm, date-fns and typescript. `before` is what b684761 makes of the newer version.
  */
-const programs: Readonly<Record<string, { readonly spec: string; readonly before: Sizes | null }>> = {
-  rclone: { spec: 'conda:rclone@1.73.1..1.73.3', before: null },
-  mariadb: {
-    spec: 'deb:mariadb-server-core@1:10.11.18-0+deb12u1..1:10.11.19-0+deb12u1',
-    before: null
-  },
-  wordpress: {
-    spec: 'deb:wordpress@6.1.9+dfsg1-0+deb12u1..6.1.17+dfsg1-0+deb12u1',
-    before: { firstBytes: 8_353_644, updateBytes: 23_700 }
+const programs: Readonly<Record<string, { readonly spec: string; readonly before: Sizes | null }>> =
+  {
+    rclone: { spec: 'conda:rclone@1.73.1..1.73.3', before: null },
+    mariadb: {
+      spec: 'deb:mariadb-server-core@1:10.11.18-0+deb12u1..1:10.11.19-0+deb12u1',
+      before: null
+    },
+    wordpress: {
+      spec: 'deb:wordpress@6.1.9+dfsg1-0+deb12u1..6.1.17+dfsg1-0+deb12u1',
+      before: { firstBytes: 8_353_644, updateBytes: 23_700 }
+    }
   }
-}
 const targets = { first: 4, line: 1.5, rebuilt: 0.5, update: 1.05, firstDownload: 1.2 }
 const tarZstd = 'tar -cf - site | zstd -q -9 --long=27 >/dev/null'
 
@@ -47,9 +48,12 @@ const { values, positionals } = readFlags({
 
 type Row = readonly string[]
 
+function show(value: number): string {
+  return value.toLocaleString('en', { maximumFractionDigits: 1 })
+}
+
 /** Compares CPU seconds or bytes. */
 function row(what: string, ours: number, peer: number, target: number): Row {
-  const show = (value: number): string => value.toLocaleString('en', { maximumFractionDigits: 1 })
   const verdict = ours <= target * peer ? 'met' : 'missed'
   return [what, show(ours), show(peer), (ours / peer).toFixed(2), `${target} ${verdict}`]
 }
@@ -78,7 +82,12 @@ async function measureProgram(work: Workspace, name: string): Promise<readonly R
   return [
     ...rows,
     row('patch bytes / b684761', updateBytes ?? Number.NaN, update, targets.update),
-    row('first download / b684761', firstBytes, before?.firstBytes ?? Number.NaN, targets.firstDownload)
+    row(
+      'first download / b684761',
+      firstBytes,
+      before?.firstBytes ?? Number.NaN,
+      targets.firstDownload
+    )
   ].map((cells) => (cells[2] === 'NaN' ? cells.slice(0, 2) : cells))
 }
 

@@ -33,7 +33,12 @@ export async function writeLargeTree(
     files,
     version,
     scale = 1
-  }: { readonly seed: string; readonly files: number; readonly version: 1 | 2; readonly scale?: number }
+  }: {
+    readonly seed: string
+    readonly files: number
+    readonly version: 1 | 2
+    readonly scale?: number
+  }
 ): Promise<void> {
   const corpus = createCorpus(new FuzzRandom(seed, -1))
   await write(join(folder, 'ota.json'), fromText(`{"version":"${version}.0.0"}`), 0o644)
@@ -47,7 +52,12 @@ export async function writeLargeTree(
     const lot = kind === 'source' ? changes.below(1_000) : 1_000
     if (lot < 5 ? version === 2 : lot < 10 && version === 1) continue
     const at = version === 2 && lot >= 10 && lot < 15 ? `moved/${path}` : path
-    const bytes = content({ kind, scale }, random, corpus, version === 2 && isChanged ? changes : null)
+    const bytes = content(
+      { kind, scale },
+      random,
+      corpus,
+      version === 2 && isChanged ? changes : null
+    )
     await write(join(folder, at), bytes, kind === 'program' ? 0o755 : 0o644)
   }
 }

@@ -11,7 +11,8 @@ import { run } from '../delta/run-command.ts'
 
 const offline = '--bootstrap none --host 127.0.0.1'
 const signing = '--yes --passphrase-fd 3 3<passphrase'
-const server = "require('http').createServer((_, r) => r.end()).listen(process.env.PORT, '127.0.0.1')\n"
+const server =
+  "require('http').createServer((_, r) => r.end()).listen(process.env.PORT, '127.0.0.1')\n"
 const timeoutMs = 600_000
 
 const packResult = v.object({

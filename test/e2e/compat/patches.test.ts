@@ -13,7 +13,11 @@ test('a large window and a window per binary', { timeout: 300_000 }, async (t) =
   const top = await t.tmp()
   const half = noise(4.5 * MIB)
   const treeOf = async (name: string, program: Uint8Array) => {
-    const folder = await writeTree(`${top}/${name}`, { a: prose(99, name.length), program, z: name })
+    const folder = await writeTree(`${top}/${name}`, {
+      a: prose(99, name.length),
+      program,
+      z: name
+    })
     return { folder, ...(await packTree(disk, folder)) }
   }
   const old = await treeOf('old', concat([half, half]))
@@ -24,7 +28,8 @@ test('a large window and a window per binary', { timeout: 300_000 }, async (t) =
     const { bytes, lgwin } = patch
     const { windows } = decodePatchHeader(bytes)
     t.is(lgwin, 24, 'small nodes may use it')
-    if (from === null) t.ok(windows[0]?.extra.codec === 2 && bytes.length < 5 * MIB, 'distant repeat')
+    if (from === null)
+      t.ok(windows[0]?.extra.codec === 2 && bytes.length < 5 * MIB, 'distant repeat')
     else t.ok(windows.length === 3 && bytes.length < 2_000, `${bytes.length} bytes`)
     const read = async (at: number, size: number) => bytes.subarray(at, at + size)
     for (const release of releases) {

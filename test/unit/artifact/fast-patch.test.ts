@@ -76,17 +76,25 @@ test('stable windows cover the target in order and stay within their bound', (t)
     isSeparate: fc.boolean()
   })
   fc.assert(
-    fc.property(fc.array(file, { maxLength: 20 }), fc.integer({ min: 40, max: 900 }), (files, max) => {
-      let [target, source] = [0, 0]
-      const pairs = files.map(({ size, oldSize }) => ({
-        target: { start: target, end: (target += size) },
-        partner: oldSize === null ? null : { start: source, end: (source += oldSize) }
-      }))
-      const separate = new Set(pairs.filter((_, i) => files[i]?.isSeparate === true))
-      const windows = splitAround(pairs, separate, source, max)
-      const isInside = windows.every((window) => window.source.end <= source)
-      return isInside && covers(windows, target, max) && covers(splitByFolders(files, max), target, max)
-    }),
+    fc.property(
+      fc.array(file, { maxLength: 20 }),
+      fc.integer({ min: 40, max: 900 }),
+      (files, max) => {
+        let [target, source] = [0, 0]
+        const pairs = files.map(({ size, oldSize }) => ({
+          target: { start: target, end: (target += size) },
+          partner: oldSize === null ? null : { start: source, end: (source += oldSize) }
+        }))
+        const separate = new Set(pairs.filter((_, i) => files[i]?.isSeparate === true))
+        const windows = splitAround(pairs, separate, source, max)
+        const isInside = windows.every((window) => window.source.end <= source)
+        return (
+          isInside &&
+          covers(windows, target, max) &&
+          covers(splitByFolders(files, max), target, max)
+        )
+      }
+    ),
     { numRuns: 500 }
   )
   t.pass('500 trees')
@@ -129,7 +137,10 @@ test('a solid stream is skipped only where it would save little', async (t) => {
 test('files that changed since the scan give no patch and no cache entry', async (t) => {
   for (const side of [0, 1] as const) {
     const contents = [prose(5_000), concat([prose(5_000), noise(9)])] as const
-    const trees = [await treeOf(t, { a: contents[0] }), await treeOf(t, { a: contents[1] })] as const
+    const trees = [
+      await treeOf(t, { a: contents[0] }),
+      await treeOf(t, { a: contents[1] })
+    ] as const
     const options = { compression: 'fast', cache: memoryCache(MIB) } as const
     await writeFile(`${trees[side].folder}/a`, prose(contents[side].length, 3))
     t.is(await makePatch(disk, ...trees, options), null)
@@ -147,7 +158,10 @@ test('the replaced files of a base give its patch, and the size that a node fetc
   const { manifest } = now.pack
   const { signal } = new AbortController()
   const base = await extractBase(disk, { ...old, next: manifest, into: `${top}/base`, signal })
-  t.alike([await disk.list(base.folder), await disk.list(`${base.folder}/d`)], [['big', 'd'], ['gone']])
+  t.alike(
+    [await disk.list(base.folder), await disk.list(`${base.folder}/d`)],
+    [['big', 'd'], ['gone']]
+  )
   t.ok(await makePatch(disk, base, { folder: `${top}/now`, manifest }, { compression: 'fast' }))
   let fetched = now.pack.head.length
   const onNeed = (blocks: readonly number[]): void => {

@@ -15,7 +15,7 @@ const packFlags = {
   ),
   compression: option(
     'fast|best',
-    'best makes downloads smaller but can take minutes; default fast for release, best for pack'
+    'best makes downloads smaller but can take minutes; default fast'
   ),
   'patch-from': repeatable(
     'RELEASE',
@@ -24,7 +24,7 @@ const packFlags = {
   ),
   'patch-memory': option(
     'SIZE',
-    'memory limit for patching, such as 512M; default as needed, up to 2G'
+    'memory limit for patching, such as 512M; default up to 2G per core'
   ),
   'no-patches': toggle(
     'skip patches and the solid stream; packing is faster, and nodes download the missing chunks'
@@ -149,8 +149,8 @@ fast if the current release used a fast one. To undo a state migration, use "abo
     synopsis: ['TREE', '(--git REPO | --source DIR)'],
     description: `Prepares TREE for release. TREE is a folder, a zip or tar archive, or one
 program with an ota.json next to it. Validates it, prints its tree digest and core key, creates
-patches from earlier releases and a solid stream, and reports download sizes. Leave the folder
-unchanged until the release is committed, and commit from this home. Warns about possible secrets,
+patches from earlier releases and a solid stream, and reports download sizes. Commit from this
+home, whose cache holds the packed files. Warns about possible secrets,
 and about files that inflate downloads: ARCHIVE_INSIDE, INCOMPRESSIBLE, NOT_DELTA_ABLE.
 
 The second form bundles and validates source code for "propose". The source must have ota-build.json
