@@ -5,9 +5,6 @@ import type { Policy } from '../../records/authority/policy.ts'
 import { analysisSettings } from '../analysis/settings.ts'
 import { smallSteps } from './small-steps.ts'
 
-/** The time until a busy node passes a paced analysis, as shares of the analysis period. */
-const passShares = { first: 8 / 15, later: 3 / 15 }
-
 /** The duration of each stage, or of each step of a small plan with `nodes` members. */
 export function stepDurationsMs(
   policy: Policy,
@@ -15,8 +12,9 @@ export function stepDurationsMs(
 ): readonly number[] {
   const { plan, gate } = policy
   const isMeasured = hasTraffic && canShortenWaits(policy)
+  const { firstPassMs, laterPassMs } = analysisSettings(policy)
   const measuredMs = (step: number): number =>
-    gate.settleMs + analysisSettings(policy).periodMs * passShares[step === 0 ? 'first' : 'later']
+    gate.settleMs + (step === 0 ? firstPassMs : laterPassMs)
   if (!plan.small) {
     return plan.stages.map(({ bakeMs }, i) =>
       isMeasured ? Math.min(bakeMs, measuredMs(i) + (bakeMs * plan.jitter) / 1_000) : bakeMs

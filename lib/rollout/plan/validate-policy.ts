@@ -189,14 +189,6 @@ function checkGate(gate: Policy['gate']): void {
   })
 }
 
-export { minPlanDurationMs } from './duration.ts'
-
-/** Concurrent upgrades in a small plan: 1 until three succeed, 2 until five, then a quarter. */
-export function smallWidth(good: number, members: number): number {
-  if (good < 3) return 1
-  return good < 5 ? 2 : Math.ceil(members / 4)
-}
-
 function failUnsupported(path: string, value: string): never {
   return fail(path, `${value} is not supported by this version`)
 }

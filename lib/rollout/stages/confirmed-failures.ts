@@ -3,6 +3,7 @@
  * they also apply after the rollout has completed.
  */
 import { isPaced } from '../../records/authority/pace-extension.ts'
+import { analysisSettings } from '../analysis/settings.ts'
 import type { Run } from '../decide/memory.ts'
 import { checkpointMs, isCovered, isSettled, type RolloutContext } from './context.ts'
 
@@ -28,7 +29,7 @@ export function isBeyondChance(failed: number, upgraded: number): boolean {
 
 /**
  * Halts a completed rollout whose nodes have failed since. They judge for an hour and then need
- * time to confirm a regression, so this is checked until the fourth checkpoint.
+ * time to confirm a regression, so this is checked for four hours.
  */
 export function haltIfFailedLate(context: RolloutContext, run: Run): Run {
   const { input, facts, wakeup } = context
@@ -37,8 +38,9 @@ export function haltIfFailedLate(context: RolloutContext, run: Run): Run {
   const { nowMs } = input
   const halted: Run = { ...run, phase: 'halted', haltStage: bands.list.length, learnedMs: nowMs }
   if (input.pool.verdicts(facts.hex).tag === 'halted') return halted
+  const watchedMs = Math.max(checkpointMs(context, 3), 4 * analysisSettings(policy).watchMs)
   // A node that learned of the completion from verdicts cannot date the failures.
-  const isWatched = !run.isCatchingUp && nowMs < (run.learnedMs ?? 0) + checkpointMs(context, 3)
+  const isWatched = !run.isCatchingUp && nowMs < (run.learnedMs ?? 0) + watchedMs
   const { x, n } = input.pool.aggregate(facts.hex)
   if (!isWatched || !(hasConfirmedFailures(context) || isBeyondChance(x, n))) {
     return run.crossedMs === null ? run : { ...run, crossedMs: null }

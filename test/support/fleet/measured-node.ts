@@ -17,6 +17,8 @@ import {
 
 interface Behaviour {
   readonly errorShare?: number
+  /** The errors begin this long after each start. */
+  readonly healthyMs?: number
   readonly delayMs?: number
   /** Replaces sections of `ota.json`. */
   readonly ota?: object
@@ -28,16 +30,23 @@ const latency = { margin: '250ms' }
 /** Installs 1.0.0 and sends it requests until it has a baseline. */
 export async function startMeasuredNode(
   t: TestContext,
-  { databasePort = 0, warm = 1, drainMax = 3, keepAlive = false, firstOta = {} } = {}
+  {
+    databasePort = 0,
+    warm = 1,
+    drainMax = 3,
+    keepAlive = false,
+    firstOta = {},
+    preset = 'small'
+  } = {}
 ) {
   const testbed = await createTestFleet(t, 1)
   const { ceremony, fleet } = testbed
   const [member] = fleet.members
   assert(member !== undefined, 'the fleet has one node')
-  const write = async (label: string, { errorShare = 0, delayMs = 0, ota }: Behaviour) => {
-    const start = ['node', 'server.cjs', '${PORT}', label, errorShare, delayMs, databasePort].map(
-      String
-    )
+  const write = async (label: string, behaviour: Behaviour) => {
+    const { errorShare = 0, delayMs = 0, healthyMs = 0, ota } = behaviour
+    const args = [label, errorShare, delayMs, databasePort, healthyMs].map(String)
+    const start = ['node', 'server.cjs', '${PORT}', ...args]
     const handover = { class: 'overlap', proxy: 'bytes', warm, observe: 1, drainMax }
     const shipped = await writeAppRelease(testbed, label, { start, handover, ...ota })
     await cp(join(repoRoot, 'fixtures', 'apps', 'measured'), shipped.folder, { recursive: true })
@@ -69,7 +78,11 @@ export async function startMeasuredNode(
       analysis: object = {},
       kind: 'code' | 'stateful' = 'code'
     ): Promise<string> => {
-      const options = { plan: { ...plan, analysis: { latency, ...analysis } }, seeds: 0, kind }
+      const options = {
+        plan: { ...plan, plan: preset, analysis: { latency, ...analysis } },
+        seeds: 0,
+        kind
+      }
       const release = await ceremony.release(await write('2.0.0', behaviour), options)
       seed(testbed)
       return release

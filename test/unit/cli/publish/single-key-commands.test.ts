@@ -137,7 +137,6 @@ test('a key without the role, a wrong passphrase and a draft are refused', async
   t.is(widened.exit, 3)
   t.is(last(widened)?.code, 'CONTROL_OUT_OF_BOUNDS')
   t.ok(errorOf(widened).startsWith(`release ${short} rolls out node by node`))
-  t.is(errorOf(await signers.run('a', 'widen', short)), '--to is missing')
   t.is(
     errorOf(await signers.run('a', 'widen', short, '--to', 'all')),
     '--to must be a stage number, got "all"'

@@ -319,14 +319,17 @@ test('a widen stays within the signed plan (S66)', async (t) => {
     const { body } = drafted(staged, to)
     t.ok(body.tag === 'control' && body.control.stage === to && body.control.resume === 0)
   }
-  for (const to of [0, 1, 4, 64]) {
+  for (const to of [1, 4, 64]) {
     t.is(await codeOf(() => drafted(staged, to)), 'CONTROL_OUT_OF_BOUNDS', `stage ${to}`)
   }
   t.is(
     await codeOf(() => drafted(small, 2)),
     'CONTROL_OUT_OF_BOUNDS',
-    'a small plan cannot be widened'
+    'a small plan has no second stage'
   )
+  t.is(await codeOf(() => drafted(staged, 0)), 'USAGE', 'stages need a target')
+  const { body } = drafted(small, 0)
+  t.ok(body.tag === 'control' && body.control.stage === 1, 'a small plan needs none')
 })
 
 const settle = () => new Promise<void>((resolve) => setImmediate(resolve))

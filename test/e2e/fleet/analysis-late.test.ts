@@ -1,0 +1,20 @@
+import test from 'brittle'
+import { startMeasuredNode } from '../../support/fleet/measured-node.ts'
+import { isSettled, phaseOf } from '../../support/fleet/test-fleet.ts'
+
+test(
+  'a regression that begins after completion halts the release and rolls it back',
+  { timeout: 600_000 },
+  async (t) => {
+    const { member, answers, ...node } = await startMeasuredNode(t, { preset: 'auto' })
+    const release = await node.release({ errorShare: 1, healthyMs: 27_000 })
+    await node.waitFor('completion', () => phaseOf(member, release) === 'completed')
+    t.is(await node.states(), 'measuring passed')
+    await node.waitFor('the first rollback', () => isSettled({ label: '1.0.0' })(member))
+    await node.waitFor('the halt', () => phaseOf(member, release) === 'halted')
+    const states = await node.states()
+    t.ok(/^measuring passed regressed verifying retrying .* verifying failed$/.test(states), states)
+    t.ok(isSettled({ label: '1.0.0' })(member))
+    t.absent(answers.includes('lost'))
+  }
+)
