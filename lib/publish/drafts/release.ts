@@ -145,7 +145,7 @@ function drawerKeys(trustState: TrustState, labels: readonly string[]): readonly
 }
 
 /** Copies requirements from `ota.json`, because nodes check them before downloading the tree. */
-export function withRequirements(policy: Policy, all: readonly OtaJson[]): Policy {
+function withRequirements(policy: Policy, all: readonly OtaJson[]): Policy {
   const { requires } = policy.targeting
   const daemon = all[0]?.requires.daemon ?? ''
   const schemas = [...(all[0]?.state.from ?? [])]
