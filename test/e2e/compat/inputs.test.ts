@@ -1,0 +1,35 @@
+// What is normalised while packing passes the checks of b684761; the rest requires a newer node.
+import { symlinkSync } from 'node:fs'
+import { join } from 'node:path'
+import test from 'brittle'
+import { viewInput } from '../../../lib/artifact/input-view.ts'
+import { encodeManifest, type decodeManifest } from '../../../lib/artifact/manifest.ts'
+import { packTree } from '../../../lib/artifact/pack.ts'
+import { requiredVersion } from '../../../lib/artifact/required-version.ts'
+import type { decodeOtaJson } from '../../../lib/records/ota-json/decode.ts'
+import { disk, writeTree } from '../../support/artifact/trees.ts'
+import { load, released, releaseB684761 } from './builds.ts'
+
+test('b684761 accepts a tree unless it requires 0.4.0', { timeout: 300_000 }, async (t) => {
+  const build = await released(releaseB684761)
+  const old = {
+    ...(await load<{ decodeManifest: typeof decodeManifest }>(build, 'artifact/manifest')),
+    ...(await load<{ decodeOtaJson: typeof decodeOtaJson }>(build, 'records/ota-json/decode'))
+  }
+  const folder = await writeTree(await t.tmp(), {
+    'ota.json': '// The site\n{ "$schema": "ota.schema.json", "ota": 1, "name": "a", }',
+    'packages/a/main.js': '',
+    'modules/a': { link: './../packages/a/' },
+    'bin/a': { link: '../modules/a/main.js' }
+  })
+  const view = (await viewInput(disk, folder)).disk
+  t.is(old.decodeOtaJson((await view.read(`${folder}/ota.json`))!).name, 'a')
+  const plain = await packTree(view, folder)
+  t.is(old.decodeManifest(encodeManifest(plain.manifest)).entries.length, 4)
+  t.is(requiredVersion(plain), null)
+
+  symlinkSync('..', join(folder, 'modules/root'))
+  const rooted = await packTree(view, folder)
+  await t.exception(() => old.decodeManifest(encodeManifest(rooted.manifest)), /modules\/root/)
+  t.is(requiredVersion(rooted)?.version, '0.4.0')
+})
