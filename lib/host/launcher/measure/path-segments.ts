@@ -2,7 +2,7 @@
 import { METHODS } from 'node:http'
 
 /** Stands for an identifier. */
-export const idSegment = ':id'
+const idSegment = ':id'
 /** Longer paths are cut, which bounds the work and memory per request. */
 const maxPathLength = 256
 const maxSegmentLength = 80
