@@ -4,7 +4,7 @@ import type { Run } from '../decide/memory.ts'
 import { bandAt, type RolloutContext } from './context.ts'
 
 /** In an open network anyone can create keys, so its reports never speed a rollout up (S61). */
-export function isStageMeasured({ input, facts }: RolloutContext, { stage }: Run): boolean {
+function isStageMeasured({ input, facts }: RolloutContext, { stage }: Run): boolean {
   const aggregate = input.pool.aggregate(facts.hex)
   const counts = aggregate.stages[stage]
   if (input.pool.isOpen || counts === undefined || counts.measured === 0) return false

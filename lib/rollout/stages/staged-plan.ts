@@ -156,7 +156,7 @@ function failFast(context: RolloutContext): boolean {
   return isTiny(1) && failedAttempts(context, isTiny) >= 2
 }
 
-export function isFailFastStage({ list, nodes }: Bands, stage: number): boolean {
+function isFailFastStage({ list, nodes }: Bands, stage: number): boolean {
   const band = list[stage - 1]
   return (
     band !== undefined &&
