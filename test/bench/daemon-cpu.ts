@@ -11,9 +11,10 @@ import { readFlags } from '../support/flags.ts'
 import { removeTree } from '../support/remove-tree.ts'
 
 /**
- * Measures the CPU time of real daemons before, during and after a rollout under plan `fast`.
+ * Measures the CPU time of real daemons at rest after a release with plan `fast`, and with
+ * `--rollout` during and after a second one.
  *
- *   npm run bench:daemon [-- --nodes 60] [--seconds 30] [--bin DIR]
+ *   npm run bench:daemon [-- --nodes 60] [--seconds 30] [--rollout] [--bin DIR]
  *
  * The nodes find each other through a DHT on loopback. The release is data, so no app runs.
  * `--bin` measures the commands of another build.
@@ -22,6 +23,7 @@ const { values: flags } = readFlags({
   options: {
     nodes: { type: 'string', default: '60' },
     seconds: { type: 'string', default: '30' },
+    rollout: { type: 'boolean', default: false },
     bin: { type: 'string', default: 'dist/bin' }
   }
 })
@@ -108,6 +110,16 @@ async function measure(phase: string, run: () => Promise<unknown>): Promise<void
   )
 }
 
+async function measureRollout(seeder: ChildProcess): Promise<void> {
+  await stop(seeder)
+  await release('2')
+  await measure('rollout', async () => {
+    start('ota-publish', 'publisher', ['seed'])
+    await until('the rollout', homes, (home) => serves(home, '2') && hasCompleted(home))
+  })
+  await measure('afterwards', () => sleep(Number(flags.seconds) * 1_000))
+}
+
 try {
   fs.writeFileSync(join(cwd, 'passphrase'), 'benchmark passphrase\n')
   fs.mkdirSync(join(cwd, 'site'))
@@ -123,13 +135,7 @@ try {
   await until('the first install', homes, (home) => serves(home, '1'))
   await sleep(settleMs)
   await measure('at rest', () => sleep(Number(flags.seconds) * 1_000))
-  await stop(seeder)
-  await release('2')
-  await measure('rollout', async () => {
-    start('ota-publish', 'publisher', ['seed'])
-    await until('the rollout', homes, (home) => serves(home, '2') && hasCompleted(home))
-  })
-  await measure('afterwards', () => sleep(Number(flags.seconds) * 1_000))
+  if (flags.rollout) await measureRollout(seeder)
 } finally {
   await Promise.all(children.map(stop))
   await testnet.destroy()
