@@ -242,6 +242,7 @@ test('SIGINT stops pack and removes its temporary files', async (t) => {
   const args = [
     'pack',
     signers.file('build'),
+    '--compression=best',
     '-o',
     signers.file('r.pack'),
     '--home',
