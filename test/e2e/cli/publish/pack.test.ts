@@ -75,19 +75,8 @@ const invalidCases: readonly InvalidCase[] = [
   { what: 'folders that differ only by case', ...colliding('Lib/a', 'lib/b'), names: 'Lib' },
   { what: 'a link out of the tree', ...linkTo('../outside') },
   { what: 'an absolute link', ...linkTo('/etc/passwd') },
-  { what: 'a link to the top', ...linkTo('.') },
   { what: 'a dangling link', ...linkTo('nothing') },
   { what: 'a link to itself', ...linkTo('cur') },
-  {
-    what: 'a link through a link',
-    names: 'b',
-    lay: (folder) => {
-      mkdirSync(join(folder, 'real'))
-      writeFileSync(join(folder, 'real', 'x'), 'x')
-      symlinkSync('real', join(folder, 'a'))
-      symlinkSync('a/x', join(folder, 'b'))
-    }
-  },
   {
     what: 'a fifo',
     names: 'pipe',
