@@ -62,7 +62,7 @@ export function usageBetween(
   }
 }
 
-export function addUsage(a: Usage, b: Usage): Usage {
+function addUsage(a: Usage, b: Usage): Usage {
   return {
     durationMs: a.durationMs + b.durationMs,
     requests: a.requests + b.requests,

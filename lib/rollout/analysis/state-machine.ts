@@ -70,7 +70,7 @@ export function afterRollback(analysis: Analysis): Analysis {
 }
 
 /** The signal that raised the alarm. */
-export function regressedSignal(analysis: Analysis, settings: AnalysisSettings): Signal | null {
+function regressedSignal(analysis: Analysis, settings: AnalysisSettings): Signal | null {
   const matches = ({ name, route }: Signal): boolean =>
     name === analysis.signal && route === analysis.route
   return signalsFor(referenceOf(analysis), settings).find(matches) ?? null

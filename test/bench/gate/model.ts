@@ -112,7 +112,7 @@ function drawBatch({ rates, random }: StageContext, nT: number, nC: number): Rep
 }
 
 /** Samples a binomial from geometric gaps, using one random number per failure. */
-export function failures(n: number, rate: number, random: SeededRandom): number {
+function failures(n: number, rate: number, random: SeededRandom): number {
   if (rate <= 0) return 0
   if (rate >= 1) return n
   const well = Math.log1p(-rate)
