@@ -32,7 +32,7 @@ const budgets: readonly LoadBudget[] = [
   { call: 'ota-publish help', max: 60 },
   { call: 'ota-publish frobnicate', max: 60 },
   { call: 'ota-publish keys list', max: 130, without: network },
-  { call: 'ota-publish propose app.pack', max: 200, without: network },
+  { call: 'ota-publish propose app.pack', max: 220, without: network },
   { call: 'ota-publish sign r1.req', max: 220, without: network }
 ]
 

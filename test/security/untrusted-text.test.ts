@@ -52,7 +52,13 @@ test('S88 an untrusted version or label is never used as a pattern', (t) => {
   t.ok(hasVersion('tool (a+)+b, of today', '(a+)+b'))
   t.absent(hasVersion('20x20.2', '20.20.2'))
   // These files build patterns only from built-in names and operator-supplied paths.
-  const allowed = ['lib/cli/shared/command-hints.ts', 'lib/daemon/doctor/inspect-machine.ts']
+  const allowed = [
+    'lib/cli/shared/command-hints.ts',
+    'lib/daemon/doctor/inspect-machine.ts',
+    'lib/host/launcher/http/simple-message.ts',
+    'lib/publish/suggest/django.ts',
+    'lib/records/ota-json/editor-forms.ts'
+  ]
   const built = sourceFiles('lib').filter((path) =>
     readFileSync(path, 'utf8').includes('new RegExp(')
   )

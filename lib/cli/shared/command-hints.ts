@@ -8,7 +8,7 @@ const homeFlagNames = ['home', 'config']
 const namesOthers = /\b(?:ask|have|they|there|each|every|signers?|this is)\b/
 
 /** An id, a path or a placeholder, but no ordinary word or closing punctuation. */
-const argument = String.raw` (?=[a-z\d]{8}\b|[\w-]*(?:[A-Z\d]|\.?\/|\.\w))[\w./][\w./:-]*(?:\w|\.{3})`
+const argument = String.raw` (?=[a-z]{8}\b(?! [a-z])|[\w-]*(?:[A-Z\d]|\.?\/|\.\w))[\w./][\w./:-]*(?:\w|\.{3})`
 /** Flags go after these, but before a leading placeholder, which the reader has to replace. */
 const argumentsPattern = `(?:(?! [A-Z])(?:${argument})+)?`
 

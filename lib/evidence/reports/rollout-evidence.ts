@@ -195,7 +195,9 @@ export class RolloutEvidence {
   reading(): MajorityVerdict {
     const { version } = this.verdicts
     if (this.#verdictCache?.version !== version) {
-      const reading = this.verdicts.read(this.rollout.bands.nodes, this.#isSeated)
+      const { bands, policy } = this.rollout
+      const plan = { nodes: bands.nodes, isPaced: isPaced(policy) }
+      const reading = this.verdicts.read(plan, this.#isSeated)
       this.#verdictCache = { version, reading }
     }
     return this.#verdictCache.reading

@@ -92,11 +92,13 @@ export class VerdictSet {
    * least 16 voters are required. A smaller fleet needs a majority of all its nodes instead.
    */
   read(
-    nodes: number,
+    { nodes, isPaced }: { readonly nodes: number; readonly isPaced: boolean },
     isSeated: (voter: { readonly hex: string; readonly key: Bytes }) => boolean
   ): MajorityVerdict {
     const voters = [...this.#voters.values()]
       .filter((voter) => effectiveKind(voter) !== null && isSeated(voter))
+      // Only a paced rollout can halt after it has completed.
+      .filter(({ ballots }) => isPaced || ballots.halted.length * ballots.completed.length === 0)
       .toSorted((a, b) => (a.rank < b.rank ? -1 : a.rank > b.rank ? 1 : a.hex < b.hex ? -1 : 1))
       .slice(0, verdictsMax)
     const electorate = nodes < votersMin ? nodes : voters.length
@@ -138,7 +140,7 @@ export function verdictKindIndex(kind: VerdictKind): number {
   return verdictKinds.indexOf(kind)
 }
 
-/** A voter's strongest verdict; a halt can follow completion. Null if it has none or equivocated. */
+/** A voter's strongest verdict. Null if it has none or equivocated. */
 function effectiveKind({ ballots }: Voter): VerdictKind | null {
   if (verdictKinds.some((kind) => ballots[kind].length > 1)) return null
   if (ballots.halted.length > 0) return 'halted'

@@ -91,14 +91,12 @@ function exposureAtHalt(
       return at
     }
     const [x, y] = [capped('treated'), capped('controls')]
-    const blocks = bands
-      .slice(0, block + 1)
-      .map(({ maxTreated, maxControls }, i) => ({
-        x: x[i] ?? 0,
-        y: y[i] ?? 0,
-        nT: maxTreated,
-        nC: maxControls
-      }))
+    const blocks = bands.slice(0, block + 1).map(({ maxTreated, maxControls }, i) => ({
+      x: x[i] ?? 0,
+      y: y[i] ?? 0,
+      nT: maxTreated,
+      nC: maxControls
+    }))
     const [failed, n] = [blocks.reduce((all, item) => all + item.x, 0), sumOf(counts)]
     const lies = liarBudget(failed, n, gate.liarBudgetPpm)
     const lg = minEvidence(

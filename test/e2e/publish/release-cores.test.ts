@@ -119,7 +119,7 @@ test('--patch-from selects the patch base and rejects unusable ones', async (t) 
   )
 })
 
-test('review shows download sizes and notes that patches are not rebuilt', async (t) => {
+test('review shows download sizes, and only a bound without the pack', async (t) => {
   const signers = new InProcessSigners(await t.tmp())
   await signers.createNetwork(['a'])
   const [linux] = platforms
@@ -130,20 +130,21 @@ test('review shows download sizes and notes that patches are not rebuilt', async
   await pack(signers, linux)
   const kind = ['--channel', 'stable', '--kind', 'code', '-o', 'file:r2.req']
   await signers.must('a', 'propose', `file:${linux}.pack`, ...kind)
-  const review = ['review', 'file:r2.req', '--build', `file:${linux}`]
+  const review = ['review', 'file:r2.req', '--long', '--build', `file:${linux}`]
   const drafter = await signers.run('a', ...review)
   t.is(drafter.exit, 0, errorOf(drafter))
-  const patchNote =
-    /^patches [\d.]+ k?B, not rebuilt here: nodes verify the result by its tree digest$/m
-  t.ok(patchNote.test(drafter.stdout), drafter.stdout)
-  const update = /^ {2}update from (\w{8}) "1\.0\.1" \d+ B \(patch\), \d+\.\d+ % of a full/m
+  t.ok(
+    /^download +\d+ B from "1\.0\.1", [\d.]+ kB for a new node$/m.test(drafter.stdout),
+    drafter.stdout
+  )
+  const update = /^ +update from (\w{8}) "1\.0\.1" \d+ B \(patch\), \d+\.\d+ % of a full/m
   t.is(update.exec(drafter.stdout)?.[1], first.slice(0, 8))
-  t.ok(/^ {2}first install \d+\.\d kB \((chunks|solid stream)\)$/m.test(drafter.stdout))
+  t.ok(/^ +first install \d+\.\d kB \((chunks|solid stream)\)$/m.test(drafter.stdout))
 
   // Another machine has the build and the request, but not the pack.
   const remote = await signers.run('far', ...review)
   t.is(remote.exit, 0, errorOf(remote))
-  t.ok(patchNote.test(remote.stdout))
+  t.ok(/^download +at most [\d.]+ kB$/m.test(remote.stdout), remote.stdout)
   t.absent(/update from|first install/.test(remote.stdout))
   const result = await signers.run('a', ...review, '--json')
   const data = result.lines.find(({ tag }) => tag === 'review')?.data['artifacts']

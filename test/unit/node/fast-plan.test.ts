@@ -46,16 +46,17 @@ test('plan fast keeps the checks that the signers or the operator ask for', (t) 
   t.alike(checksOf(fast, {}, { phoneHome: 'require' }).slice(1), ['off', 'require'])
 })
 
-test('a fast release ends the trial of a completed one', (t) => {
+test('a fast or paced release ends the trial of a completed one', (t) => {
   const network = foundNetwork()
-  const statements = [{}, {}, {}, fast].map((plan, i) =>
+  const statements = [{}, {}, { plan: 'small' }, fast, {}].map((plan, i) =>
     signRelease(network.id, makeRelease(network.id, { seq: i + 1, policy: policyOf(plan) }))
   )
   const trustState = [network.first, ...statements].reduce((state, statement) => {
     const verdict = admit(state, statement, testNowMs)
     return 'trustState' in verdict && verdict.trustState ? verdict.trustState : state
   }, emptyTrustState(network.id))
-  const [first, running, slow, quick] = statements.map(idOfStatement) as [
+  const [first, running, slow, quick, paced] = statements.map(idOfStatement) as [
+    Bytes,
     Bytes,
     Bytes,
     Bytes,
@@ -72,6 +73,12 @@ test('a fast release ends the trial of a completed one', (t) => {
   }
   t.alike(decide(quick, []), [], 'the rollout is still under way')
   t.absent(decide(slow, [running]).includes('keep'), 'another plan waits')
+  const next = { act: { tag: 'wait' }, about: paced, halted: [], completed: [running] }
+  const events = cutoverEvents(next as unknown as Decision, host.state, trustState)
+  t.ok(
+    events.some(({ tag }) => tag === 'keep'),
+    'plan auto does not'
+  )
   t.ok(decide(quick, [running]).includes('keep'))
   t.is(replay(host).op, null)
   t.alike([...decide(quick, []), ...decide(quick, [])], ['want', 'go'])

@@ -55,7 +55,7 @@ test('an air-gapped signer reviews, rebuilds and signs using only the request', 
   )
   t.alike(
     readdirSync(signers.file('home-far')).toSorted(),
-    ['keys', 'packs'],
+    ['cache', 'keys', 'packs'],
     'no store, no network'
   )
 
