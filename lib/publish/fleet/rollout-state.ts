@@ -208,7 +208,9 @@ function describeFailures(rollout: ObservedRollout): string | null {
   if (first === undefined) return null
   const more = others.length === 0 ? '' : ` and ${pluralize(others.length, 'other node')}`
   const cause = first.reason === null ? '' : `: ${describeReason(first.reason)}`
-  const rates = first.rates === null ? '' : `; ${describeRates(first.rates)}`
+  // A version without a single success has no figures that explain its failure.
+  const isUnserved = first.rates?.new.p95Ms === null && first.rates.new.errors === 0
+  const rates = first.rates === null || isUnserved ? '' : `; ${describeRates(first.rates)}`
   return `failed on ${first.name}${more}${cause}${rates}`
 }
 

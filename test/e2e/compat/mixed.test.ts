@@ -1,7 +1,6 @@
 import { cpSync, rmSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'brittle'
-import { EXIT } from '../../../lib/base/error-codes.ts'
 import { runningPid } from '../../../lib/host/launcher/pid-files.ts'
 import { addressesInInvite } from '../../../lib/replica/invite-addresses.ts'
 import { current, release253e776, released, releaseLacksJail, releases } from './builds.ts'
@@ -22,7 +21,7 @@ test('an old node joins with an invite that carries addresses', async (t) => {
   await t.execution(w.node(old, 'verify @a.invite'))
 })
 
-test('253e776 holds a release that it would fail, and b684761 installs it', async (t) => {
+test('253e776 ignores a release that it would fail, and b684761 installs it', async (t) => {
   const w = new Workspace()
   t.teardown(() => w.close())
   await w.init(current)
@@ -34,12 +33,13 @@ test('253e776 holds a release that it would fail, and b684761 installs it', asyn
   for (const [slot, release] of releases.entries()) {
     const [old, home] = [await released(release), release.name]
     await w.node(old, `join @fleet.invite --slot ${slot} --home @${home}`)
-    await w.node(old, `import @site.bundle --home @${home}`, [0, EXIT.UNSUPPORTED])
+    const imported = await w.node(old, `import @site.bundle --home @${home}`)
+    t.is(JSON.stringify(imported).includes('"releases":[]'), home === '253e776', `${home} imports`)
     await w.start(old.root, home)
   }
   await w.settled('b684761', { 'running.label': 'site-1' })
   t.is(w.read('b684761/data/index.html'), 'site-1')
-  t.ok(JSON.stringify(await w.control('253e776', '/status')).includes('UNSUPPORTED'), 'it says why')
+  t.ok(JSON.stringify(await w.control('253e776', '/why')).includes('there is no release'))
   t.alike(w.events('253e776', 'edge'), [], 'and starts no upgrade')
 })
 

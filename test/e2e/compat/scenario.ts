@@ -148,7 +148,7 @@ async function queryPublisher(w: Workspace, build: Build): Promise<void> {
     'keys export --label signer -o @signer.key',
     'trust show',
     'export --mirror @mirror',
-    'rehearse --nodes 20 --seed 1',
+    'rehearse --nodes 20 --seed 1 --plan small',
     'version'
   ]) {
     await w.publish(build, command)

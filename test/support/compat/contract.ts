@@ -9,6 +9,8 @@ export type Contract = Readonly<Record<string, readonly string[]>>
 const PROSE = /(?:^|\.)(?:message|hint|text|sentence|waits|lines|error)(?:\[\])?$/
 /** Fields whose value depends on the machine, on timing or on the random rollout order. */
 const VARIABLE = /(?:^|\.)(?:platform|arm|by|saidWord)$/
+/** Entries of a map that lists a signal only while there is evidence against it. */
+const OPTIONAL = /\banalysis\.evidence\./
 const ID = /^[a-z0-9]{52}$|^[0-9a-f]{64}$/
 const KEYWORD = /^(?:[a-z][a-z.-]{0,30}|[A-Z][A-Z_]+)$/
 
@@ -64,7 +66,9 @@ export function missing(expected: Contract, actual: Contract): string[] {
   return Object.entries(expected).flatMap(([subject, entries]) => {
     const found = actual[subject]
     if (found === undefined) return [subject]
-    return entries.filter((entry) => !found.includes(entry)).map((entry) => `${subject}: ${entry}`)
+    return entries
+      .filter((entry) => !found.includes(entry) && !OPTIONAL.test(entry))
+      .map((entry) => `${subject}: ${entry}`)
   })
 }
 
