@@ -315,7 +315,7 @@ function checkpointOutcome(
   }
   for (let c = seq; c < 5; c++) wakeup.reached(sinceMs + checkpointMs(context, c))
   const isTreated = enrolled.arm === 'treated'
-  const success = isTreated ? dueSuccessReport(context, enrolled, seq) : null
+  const success = isTreated ? dueSuccessReport(context, enrolled, seq, sinceMs) : null
   // Small plans reserve checkpoint 0 for announcing a retry.
   const isCheckpoint = seq > enrolled.seq && !(facts.rollout.bands.small && seq < 2)
   const hasRegressed = isTreated && analysisOutcome(context) === 'fail'

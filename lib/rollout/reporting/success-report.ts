@@ -2,6 +2,7 @@
 import type { AnalysisMark } from '../../evidence/reports/analysis-mark.ts'
 import { isPaced } from '../../records/authority/pace-extension.ts'
 import { analysisOutcome, hasResourceHold, isAnalysing } from '../analysis/gate-input.ts'
+import { analysisSettings } from '../analysis/settings.ts'
 import type { OwnEnrolment } from '../decide/memory.ts'
 import { checkpointMs, type RolloutContext } from '../stages/context.ts'
 import { isResourceHoldOverridden } from '../stages/resource-hold.ts'
@@ -16,11 +17,12 @@ const smallSeq = { success: 2, final: 3 }
 /** A hold needs a later number to be lifted. */
 const lastHoldSeq = 4
 
-/** The report that is due once the node's age has passed `checkpoints` checkpoints, or null. */
+/** The report that is due for a version started at `sinceMs`, `checkpoints` checkpoints ago. */
 export function dueSuccessReport(
   context: RolloutContext,
   enrolled: OwnEnrolment,
-  checkpoints: number
+  checkpoints: number,
+  sinceMs: number
 ): SuccessReport | null {
   const outcome = analysisOutcome(context)
   if (outcome !== 'measured' && outcome !== 'unmeasured') return null
@@ -29,7 +31,10 @@ export function dueSuccessReport(
     if (enrolled.mark === 'held') return null
     if (next <= lastHoldSeq) return { seq: next, mark: 'held' }
   }
-  const reached = reachedSeq(context, checkpoints, outcome === 'measured')
+  // No failure can follow the last report, so that waits until none could halt the rollout.
+  const watchedMs = 4 * analysisSettings(context.facts.rollout.policy).watchMs
+  const isTooEarly = checkpoints === 5 && !context.wakeup.reached(sinceMs + watchedMs)
+  const reached = reachedSeq(context, isTooEarly ? 4 : checkpoints, outcome === 'measured')
   if (reached === 0) return null
   const mark = outcome === 'measured' ? 'measured' : undefined
   const seq = mark === enrolled.mark ? reached : Math.max(reached, next)

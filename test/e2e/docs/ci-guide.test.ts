@@ -91,7 +91,7 @@ test('the CI guide works as documented', { timeout: 400_000 }, async (t) => {
     .replace('--bootstrap none', loopback.join(' '))
     .replaceAll('ota-publish', `node '${distPath('bin/ota-publish.js')}'`)
   const { stdout } = await execute('bash', ['-c', local], { cwd: root, env })
-  t.ok(/update from \w+ "1".*patch/.test(stdout), stdout)
+  t.ok(/^download +\d+ B from "1"/m.test(stdout), stdout)
   t.is(await served(), '2')
   t.ok(
     readFileSync(`${root}/node.log`, 'utf8').includes('"route":"patch"'),

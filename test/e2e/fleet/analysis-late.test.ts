@@ -6,7 +6,10 @@ test(
   'a regression that begins after completion halts the release and rolls it back',
   { timeout: 600_000 },
   async (t) => {
-    const { member, answers, ...node } = await startMeasuredNode(t, { preset: 'auto' })
+    // A completed rollout can halt until the fourth checkpoint.
+    const gate = { checkpoints: ['1s', '2s', '4s', '20m', '30m'], settle: '1s' }
+    const planFields = { plan: 'auto', gate }
+    const { member, answers, ...node } = await startMeasuredNode(t, { planFields })
     const release = await node.release({ errorShare: 1, healthyMs: 27_000 })
     await node.waitFor('completion', () => phaseOf(member, release) === 'completed')
     t.is(await node.states(), 'measuring passed')

@@ -36,7 +36,7 @@ export async function startMeasuredNode(
     drainMax = 3,
     keepAlive = false,
     firstOta = {},
-    preset = 'small'
+    planFields = {}
   } = {}
 ) {
   const testbed = await createTestFleet(t, 1)
@@ -79,7 +79,7 @@ export async function startMeasuredNode(
       kind: 'code' | 'stateful' = 'code'
     ): Promise<string> => {
       const options = {
-        plan: { ...plan, plan: preset, analysis: { latency, ...analysis } },
+        plan: { ...plan, ...planFields, analysis: { latency, ...analysis } },
         seeds: 0,
         kind
       }

@@ -3,6 +3,7 @@ import test from 'brittle'
 import { toHex } from '../../../lib/base/bytes.ts'
 import { HOUR, MINUTE } from '../../../lib/base/units.ts'
 import { compilePlan } from '../../../lib/rollout/plan/presets.ts'
+import { readPolicyFile } from '../../../lib/rollout/plan/read-policy-file.ts'
 import { MeasuringFleet } from '../../support/rollout/measuring-fleet.ts'
 
 test('a regression confirmed after completion rolls a small fleet back', (t) => {
@@ -20,6 +21,16 @@ test('a regression confirmed after completion rolls a small fleet back', (t) => 
   const fix = fleet.release(3, compilePlan('auto', { nodes: 6 }))
   fleet.advance(30 * MINUTE)
   t.is(fleet.running(fix), 6, 'the next release is not blocked')
+})
+
+test('a node keeps its last report for a late regression, even with short checkpoints', (t) => {
+  const gate = { checkpoints: ['1m', '5m', '6m', '7m', '8m'] }
+  const fleet = new MeasuringFleet({ nodes: 1 }, readPolicyFile({ gate }, { nodes: 1 }).policy)
+  fleet.until('completed')
+  fleet.advance(20 * MINUTE)
+  fleet.fail(fleet.nodes[0], 2)
+  fleet.advance(5 * MINUTE)
+  t.is(fleet.phases, 'halted')
 })
 
 test('in stages it takes two confirmed regressions, and then all nodes roll back', (t) => {
