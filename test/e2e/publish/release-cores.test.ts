@@ -137,8 +137,8 @@ test('review shows download sizes, and only a bound without the pack', async (t)
     /^download +\d+ B from "1\.0\.1", [\d.]+ kB for a new node$/m.test(drafter.stdout),
     drafter.stdout
   )
-  const update = /^ +update from (\w{8}) "1\.0\.1" \d+ B \(patch\), \d+\.\d+ % of a full/m
-  t.is(update.exec(drafter.stdout)?.[1], first.slice(0, 8))
+  const update = /^ +update from (\w+) "1\.0\.1" \d+ B \(patch\), \d+\.\d+ % of a full/m
+  t.is(update.exec(drafter.stdout)?.[1], first)
   t.ok(/^ +first install \d+\.\d kB \((chunks|solid stream)\)$/m.test(drafter.stdout))
 
   // Another machine has the build and the request, but not the pack.

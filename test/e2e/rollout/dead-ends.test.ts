@@ -155,9 +155,10 @@ test('an empty first stage costs minutes, and a halt still follows', longTimeout
     const fleet = new Fleet({ nodes: 60, behaves: () => 'crash' })
     const release = fleet.publish({ prefetch: '1m', shadow: { policy } })
     retire(fleet.inStage(release, 1))
-    t.ok(fleet.within(15 * MINUTE, () => fleet.view.stage === 2))
+    const second = fleet.inStage(release, 2)
+    t.ok(fleet.starts(release, 15 * MINUTE))
     t.ok(fleet.within(2 * HOUR, () => fleet.view.phase === 'halted'))
-    t.is(fleet.view.stage, 2)
+    t.ok(fleet.tried(release).every((node) => second.includes(node)))
   }
 })
 

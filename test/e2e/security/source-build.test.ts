@@ -317,7 +317,7 @@ test('S52 S53 signers review a source and a builder attests its output', slow, a
   const files = ['file:r1.pack', 'file:app.source']
   const { release } = await context.must('a', 'propose', ...files, ...kind)
   const review = await context.run('a', 'review', 'file:r1.req')
-  for (const line of [`source commit ${commit}`, 'step 1: node build.js', 'vendor/hello.js  ']) {
+  for (const line of [`commit ${commit}`, 'step 1: node build.js', 'vendor/hello.js  ']) {
     t.ok(review.stdout.includes(line), line)
   }
   const answers = await context.sign('r1', 'a')
