@@ -5,6 +5,7 @@ import { DAY, HOUR, MINUTE, SECOND } from '../base/units.ts'
 import type { Window } from '../records/authority/policy.ts'
 import { parseMirrorLocation } from '../records/mirror-location.ts'
 import { isReservedEnv } from '../records/ota-json/commands.ts'
+import { headerProblem } from '../records/ota-json/probe-headers.ts'
 import type { Probe } from '../records/ota-json/types.ts'
 import { dayNames, parseWeekdays, parseTimeOfDay } from '../rollout/plan/read-windows.ts'
 import { parseJoin } from '../trust/join-string.ts'
@@ -140,11 +141,13 @@ const probe = v.union(
     v.pipe(
       v.strictObject({
         http: v.pipe(v.string(), v.regex(/^[a-z0-9][a-z0-9.-]{0,31}:\//)),
-        expect: v.optional(v.pipe(v.number(), v.integer(), v.minValue(100), v.maxValue(599)), 200)
+        expect: v.optional(v.pipe(v.number(), v.integer(), v.minValue(100), v.maxValue(599)), 200),
+        headers: v.optional(v.record(v.string(), v.string()))
       }),
-      v.transform(({ http, expect }): Probe => {
+      v.transform(({ http, expect, headers }): Probe => {
         const colon = http.indexOf(':')
-        return { tag: 'http', listen: http.slice(0, colon), path: http.slice(colon + 1), expect }
+        const [listen, path] = [http.slice(0, colon), http.slice(colon + 1)]
+        return { tag: 'http', listen, path, expect, ...(headers !== undefined && { headers }) }
       })
     ),
     v.pipe(
@@ -159,5 +162,16 @@ const probe = v.union(
   'a probe must be { http = "NAME:/path" }, { tcp = "NAME" } or { command = ["PROGRAM"] }'
 )
 
+const checkedProbe = v.pipe(
+  probe,
+  v.rawCheck(({ dataset, addIssue }) => {
+    if (!dataset.typed || dataset.value.tag !== 'http') return
+    for (const [header, value] of Object.entries(dataset.value.headers ?? {})) {
+      const problem = headerProblem(header, value)
+      if (problem !== null) addIssue({ message: `the header ${JSON.stringify(header)} ${problem}` })
+    }
+  })
+)
+
 /** Health probes that run in addition to the release's own. */
-export const probes = v.pipe(v.array(probe), v.maxLength(16))
+export const probes = v.pipe(v.array(checkedProbe), v.maxLength(16))

@@ -16,6 +16,35 @@ interface Tree {
   readonly otaJson: OtaJson
 }
 
+/** A field of `ota.json` that older nodes reject as an unknown key. */
+interface NewerField {
+  /** The first version that knows the field. */
+  readonly version: string
+  /** The field's path. */
+  readonly feature: string
+  readonly isUsed: (ota: OtaJson) => boolean
+}
+
+/** Newest version first. */
+const newerFields: readonly NewerField[] = [
+  {
+    version: '0.5.0',
+    feature: 'health.probe.headers',
+    isUsed: ({ health: { probe } }) => probe.tag === 'http' && probe.headers !== undefined
+  },
+  {
+    version: '0.5.0',
+    feature: 'x-upswell-metrics.headers',
+    isUsed: ({ metrics }) => metrics?.headers !== undefined
+  }
+]
+
+/** The newest field that the file uses; null if nodes of every version know all its fields. */
+export function newestField(ota: OtaJson): Omit<NewerField, 'isUsed'> | null {
+  const found = newerFields.find(({ isUsed }) => isUsed(ota))
+  return found === undefined ? null : { version: found.version, feature: found.feature }
+}
+
 /** What the first build of 0.2.0 would reject in a tree after downloading it, or null. */
 export async function secondBuildFeature(disk: Disk, tree: Tree): Promise<string | null> {
   const { folder, platform, otaJson } = tree

@@ -13,7 +13,7 @@ import type { Artifact, CoreRef } from '../records/authority/release.ts'
 import { hash } from '../trust/hash.ts'
 import { fromZ32, toZ32, toShortZ32 } from '../trust/z32.ts'
 import type { PublisherContext } from './context.ts'
-import { secondBuildFeature } from './older-nodes.ts'
+import { newestField, secondBuildFeature } from './older-nodes.ts'
 import { packWithCache, type PackOperation } from './pack-work.ts'
 import { executableHint, mismatchNote } from './portability.ts'
 import * as json from '../records/json-format.ts'
@@ -67,7 +67,9 @@ export async function packFolder(
   const artifact = artifactOf(pack, platform)
   const feature = await secondBuildFeature(publisher.disk, { folder, platform, otaJson })
   const required =
-    requiredVersion(pack) ?? (feature === null ? null : { version: builds020.second, feature })
+    newestField(otaJson) ??
+    requiredVersion(pack) ??
+    (feature === null ? null : { version: builds020.second, feature })
   const file = { artifact, folder, ...(required !== null && { daemon: required.version }) }
   return { file, otaJson, pack, required }
 }

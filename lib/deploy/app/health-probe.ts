@@ -2,6 +2,7 @@
 import { connect, type Socket } from 'node:net'
 import { unreachable } from '../../base/assert.ts'
 import type { Clock } from '../../base/ports.ts'
+import { mergeHeaders } from '../../records/ota-json/probe-headers.ts'
 import type { Probe, ProxyProtocol } from '../../records/ota-json/types.ts'
 import { runBounded, type CommandResult } from '../../host/system/run-bounded.ts'
 import { proxyHeader } from '../../host/launcher/proxy-protocol.ts'
@@ -17,6 +18,8 @@ export interface ProbeTarget {
   /** Runs command probes as the app user. Omitted in a jail, which is already unprivileged. */
   readonly programs?: Pick<AppCommandRunner, 'run'>
 }
+
+type HttpProbe = Extract<Probe, { tag: 'http' }>
 
 const answerBytesMax = 4_096
 const excerptMax = 200
@@ -84,7 +87,7 @@ async function socketFailure(
       clearTimeout(timer)
       clearTimeout(bodyTimer)
       socket.destroy()
-      resolve(http === null || response === '' ? ifSilent : responseFailure(response, http.expect))
+      resolve(http === null || response === '' ? ifSilent : responseFailure(response, http))
     }
     const timer = setTimeout(() => end(`no answer within ${timeoutMs} ms`), timeoutMs)
     socket.on('error', (error: NodeJS.ErrnoException) => {
@@ -94,7 +97,7 @@ async function socketFailure(
     socket.on('connect', () => {
       if (probe.proxyProtocol !== undefined) sendProxyHeader(socket, probe.proxyProtocol)
       if (http === null) end(null)
-      else socket.write(`GET ${http.path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n`)
+      else socket.write(requestOf(http))
     })
     socket.setEncoding('utf8').on('data', (text: string) => {
       response += text
@@ -104,6 +107,12 @@ async function socketFailure(
   })
 }
 
+function requestOf({ path, headers }: HttpProbe): string {
+  const fields = mergeHeaders({ Host: 'localhost' }, headers, { Connection: 'close' })
+  const lines = Object.entries(fields).map(([name, value]) => `${name}: ${value}\r\n`)
+  return `GET ${path} HTTP/1.1\r\n${lines.join('')}\r\n`
+}
+
 function sendProxyHeader(socket: Socket, version: ProxyProtocol): void {
   const source = { address: socket.localAddress, port: socket.localPort }
   const destination = { address: socket.remoteAddress, port: socket.remotePort }
@@ -111,12 +120,24 @@ function sendProxyHeader(socket: Socket, version: ProxyProtocol): void {
   if (header !== null) socket.write(header)
 }
 
-function responseFailure(response: string, expected: number): string | null {
+function responseFailure(response: string, probe: HttpProbe): string | null {
+  const expected = probe.expect
   const status = parseStatus(response)
   if (status === expected) return null
   if (status === null) return `not an HTTP response: ${response.trim().slice(0, excerptMax)}`
   const [head = '', body = ''] = response.split('\r\n\r\n')
   const isChunked = /^transfer-encoding: *chunked/im.test(head)
   const text = (isChunked ? (body.split('\r\n')[1] ?? '') : body).trim().slice(0, excerptMax)
-  return `HTTP ${status}, expected ${expected}${text === '' ? '' : `: ${text}`}`
+  const hint = headerHint(status, head, probe)
+  return `HTTP ${status}, expected ${expected}${hint}${text === '' ? '' : `: ${text}`}`
+}
+
+/** Frameworks in production mode refuse unknown hosts and redirect plain HTTP. */
+function headerHint(status: number, head: string, { headers = {} }: HttpProbe): string {
+  const names = new Set(Object.keys(headers).map((name) => name.toLowerCase()))
+  if ([400, 403, 421].includes(status) && !names.has('host'))
+    return ' (if the app refuses the host "localhost", set Host in health.probe.headers)'
+  if (/^location: *https:/im.test(head) && !names.has('x-forwarded-proto'))
+    return ' (a redirect to HTTPS: set X-Forwarded-Proto to "https" in health.probe.headers)'
+  return ''
 }

@@ -85,6 +85,7 @@ const probe = json.variant<Probe, 'tag'>('tag', {
     listen: ['listen', json.string],
     proxyProtocol: ['proxyProtocol', proxyProtocol],
     path: ['path', json.string],
+    headers: ['headers', json.optional(json.record(json.string))],
     expect: ['expect', json.number]
   }),
   tcp: json.object<Extract<Probe, { tag: 'tcp' }>>({

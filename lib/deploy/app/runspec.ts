@@ -6,6 +6,7 @@ import { isAtLeast } from '../../base/parse.ts'
 import type { Disk } from '../../base/ports.ts'
 import { isReservedEnv } from '../../records/ota-json/commands.ts'
 import { decodeOtaJson } from '../../records/ota-json/decode.ts'
+import { withInheritedHeaders } from '../../records/ota-json/probe-headers.ts'
 import type { Argv, OtaJson, Probe } from '../../records/ota-json/types.ts'
 import type { CheckRequirement } from '../../cutover/state.ts'
 import { stopSignals } from '../../host/launcher/types.ts'
@@ -126,7 +127,9 @@ export function mergeRunSpec(candidate: Candidate, settings: LocalApp): RunSpec 
     signal: stopSignals.find((name) => name === ota.stop.signal) ?? 'SIGTERM',
     stopTimeoutMs: ota.stop.timeoutMs,
     ...listenSettings(ota, local),
-    probes: [health.probe, ...local.probes].map((probe) => withProxyProtocol(probe, ota)),
+    probes: [health.probe, ...local.probes]
+      .map((probe) => (probe.tag === 'http' ? withInheritedHeaders(probe, health.probe) : probe))
+      .map((probe) => withProxyProtocol(probe, ota)),
     intervalMs: Math.min(health.intervalMs, local.healthIntervalMs ?? Infinity),
     badForMs: health.badForMs,
     watchdogMs: health.watchdogMs,

@@ -17,6 +17,7 @@ import type { MetricListener } from '../app/process-executor.ts'
 import { readOtaJson, readRunSpec } from '../app/runspec.ts'
 import type { Home } from '../home/home.ts'
 import type { MetricScraper } from './metric-scraper.ts'
+import { withInheritedHeaders } from '../../records/ota-json/probe-headers.ts'
 import { ResourceUsage } from './resource-usage.ts'
 
 type Launcher = Pick<LauncherClient, 'view' | 'request'>
@@ -102,8 +103,9 @@ export class AppMeasurements implements TrafficPort {
     const { home } = this.#sources
     const { release = '', pid = null } = (await this.#view())?.slots[slot] ?? {}
     if (pid === null) return
-    const { metrics: endpoint } = await readOtaJson(this.#disk, home.tree(release))
-    if (endpoint === undefined) return
+    const { metrics, health } = await readOtaJson(this.#disk, home.tree(release))
+    if (metrics === undefined) return
+    const endpoint = withInheritedHeaders(metrics, health.probe)
     const { listen } = await readRunSpec(this.#disk, home.runSpec(release))
     const { MetricScraper } = await import('./metric-scraper.ts')
     if (this.#isClosed || this.#scrapers.get(slot)?.pid === pid) return

@@ -3,17 +3,25 @@ import { connect, type Socket } from 'node:net'
 import { MIB } from '../../base/units.ts'
 import { splitAddress } from '../../host/launcher/listening-sockets.ts'
 import { proxyHeader } from '../../host/launcher/proxy-protocol.ts'
-import type { ProxyProtocol } from '../../records/ota-json/types.ts'
+import { mergeHeaders } from '../../records/ota-json/probe-headers.ts'
+import type { ProxyProtocol, RequestHeaders } from '../../records/ota-json/types.ts'
 
 const timeoutMs = 5_000
 const pageBytesMax = 4 * MIB
+const defaultHeaders = { host: 'localhost', accept: 'text/plain;version=0.0.4' }
+
+interface RequestOptions {
+  readonly headers?: RequestHeaders | undefined
+  readonly proxyProtocol?: ProxyProtocol | undefined
+}
 
 /** Downloads the app's metrics page from `host:port`. Redirects are not followed. */
 export async function fetchMetrics(
   address: string,
   path: string,
-  proxyProtocol?: ProxyProtocol
+  options: RequestOptions = {}
 ): Promise<string> {
+  const { proxyProtocol } = options
   const socket = connect(splitAddress(address))
   const expire = () => socket.destroy(new Error(`no complete answer within ${timeoutMs} ms`))
   const timer = setTimeout(expire, timeoutMs)
@@ -21,7 +29,7 @@ export async function fetchMetrics(
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
       socket.on('error', reject).once('connect', () => {
         if (proxyProtocol !== undefined) socket.write(headerOf(socket, proxyProtocol) ?? '')
-        const headers = { host: 'localhost', accept: 'text/plain;version=0.0.4' }
+        const headers = mergeHeaders(defaultHeaders, options.headers)
         get({ path, headers, createConnection: () => socket }, resolve).on('error', reject)
       })
     })

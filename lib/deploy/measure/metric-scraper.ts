@@ -66,7 +66,8 @@ export class MetricScraper {
     const shared = view.listens[entry.name] ?? entry.address
     const address = port === undefined ? toLoopback(shared) : `127.0.0.1:${port}`
     const { release } = running
-    const problem = await fetchMetrics(address, endpoint.path, entry.proxyProtocol).then(
+    const options = { headers: endpoint.headers, proxyProtocol: entry.proxyProtocol }
+    const problem = await fetchMetrics(address, endpoint.path, options).then(
       (page) => this.#record(release, page),
       (error: Error) => error.message
     )

@@ -46,9 +46,9 @@ export class Field {
       new Field(map.get(key), this.path === '' ? key : `${this.path}.${key}`, this.file)
   }
 
-  /** Reads an object with up to `max` user-defined keys. */
-  entries(max: number): readonly (readonly [string, Field])[] {
-    const entries = [...this.#map()].filter(([key]) => !key.startsWith('x-'))
+  /** Reads an object with up to `max` user-defined keys, by default without those starting with `x-`. */
+  entries(max: number, { keepsCustom = false } = {}): readonly (readonly [string, Field])[] {
+    const entries = [...this.#map()].filter(([key]) => keepsCustom || !key.startsWith('x-'))
     if (entries.length > max) this.fail(`at most ${max} entries, have ${entries.length}`)
     return entries.map(([key, value]) => [key, new Field(value, `${this.path}.${key}`, this.file)])
   }

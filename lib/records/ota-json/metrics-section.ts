@@ -2,13 +2,14 @@
 import { showHidden } from '../../base/user-text.ts'
 import { parseSeries } from '../prometheus-text.ts'
 import type { Field } from './field.ts'
+import { readHeaders } from './probe-headers.ts'
 import type { Listen, MetricsEndpoint, ScrapedMetric, Selector } from './types.ts'
 
 /** Older nodes reject unknown keys unless they start with `x-`. */
 export const metricsKey = 'x-upswell-metrics'
 
 export function readMetrics(field: Field, entries: readonly Listen[]): MetricsEndpoint {
-  const get = field.object('http', 'interval', 'read')
+  const get = field.object('http', 'headers', 'interval', 'read')
   const [, listen = '', path = ''] = /^([^:]*):(\/(?!\/)[!-~]*)$/.exec(get('http').text(512)) ?? []
   if (path === '') get('http').fail('expected LISTEN:/path, in ASCII without spaces')
   if (!entries.some(({ name }) => name === listen)) get('http').fail(`no listen entry "${listen}"`)
@@ -17,7 +18,8 @@ export function readMetrics(field: Field, entries: readonly Listen[]): MetricsEn
     .map(([name, value]) => readMetric(name, value))
   if (read.length === 0) get('read').fail('expected at least one metric')
   const intervalMs = get('interval').or(5_000, (value) => value.seconds(0.1, 3_600))
-  return { listen, path, intervalMs, read }
+  const headers = get('headers').or({}, (value) => ({ headers: readHeaders(value) }))
+  return { listen, path, ...headers, intervalMs, read }
 }
 
 function readMetric(name: string, field: Field): ScrapedMetric {

@@ -2,6 +2,7 @@
 import { unreachable } from '../../base/assert.ts'
 import { portVariable, readStart } from './commands.ts'
 import { namePattern, orEmpty, type Field } from './field.ts'
+import { readHeaders } from './probe-headers.ts'
 import type { Handover, Listen, OtaJson, Probe } from './types.ts'
 
 const DAY_S = 86_400
@@ -62,7 +63,7 @@ function defaultProbe(listen: readonly Listen[]): Probe {
 }
 
 function readProbe(field: Field, { listen, ports }: Ports): Probe {
-  const get = field.object('http', 'tcp', 'command', 'alive', 'expect')
+  const get = field.object('http', 'tcp', 'command', 'alive', 'expect', 'headers')
   const found = (['http', 'tcp', 'command', 'alive'] as const).filter((key) =>
     get(key).or(false, () => true)
   )
@@ -70,8 +71,8 @@ function readProbe(field: Field, { listen, ports }: Ports): Probe {
   if (tag === undefined || found.length > 1) {
     return field.fail('expected exactly one of http, tcp, command, alive')
   }
-  if (tag !== 'http')
-    get('expect').or(null, (value) => value.fail('is only valid for an http probe'))
+  for (const key of tag === 'http' ? [] : (['expect', 'headers'] as const))
+    get(key).or(null, (value) => value.fail('is only valid for an http probe'))
   const checkListenName = (name: string): string =>
     listen.some((value) => value.name === name) ? name : get(tag).fail(`no listen entry "${name}"`)
   switch (tag) {
@@ -79,7 +80,8 @@ function readProbe(field: Field, { listen, ports }: Ports): Probe {
       const [, name = '', path = ''] = /^([^:]*):(.*)$/.exec(get(tag).text(512)) ?? []
       if (!path.startsWith('/')) get(tag).fail('expected LISTEN:/path')
       const expect = get('expect').or(200, (value) => value.integer(100, 599))
-      return { tag, listen: checkListenName(name), path, expect }
+      const headers = get('headers').or({}, (value) => ({ headers: readHeaders(value) }))
+      return { tag, listen: checkListenName(name), path, expect, ...headers }
     }
     case 'tcp':
       return { tag, listen: checkListenName(get(tag).text(32)) }

@@ -6,6 +6,9 @@ export type Argv = readonly string[]
 /** Version of the PROXY protocol: text or binary. */
 export type ProxyProtocol = 'v1' | 'v2'
 
+/** HTTP header values by name. */
+export type RequestHeaders = Readonly<Record<string, string>>
+
 /** A health probe. It targets the app's own address, never the public one. */
 export type Probe =
   | {
@@ -15,6 +18,7 @@ export type Probe =
       /** Begins with "/". */
       readonly path: string
       readonly expect: number
+      readonly headers?: RequestHeaders
       /** Copied from the `listen` entry when the run spec is made. */
       readonly proxyProtocol?: ProxyProtocol
     }
@@ -55,6 +59,7 @@ export type ScrapedMetric = { readonly name: string; readonly scale: number } & 
 export interface MetricsEndpoint {
   readonly listen: string
   readonly path: string
+  readonly headers?: RequestHeaders
   readonly intervalMs: number
   readonly read: readonly ScrapedMetric[]
 }

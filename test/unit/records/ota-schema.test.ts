@@ -31,7 +31,7 @@ const samples: readonly object[] = [
   {
     ...minimal,
     listen: [{ ...listen[0], proto: 'tcp', spares: 1, proxyProtocol: 'v1' }],
-    health: { probe: { http: 'http:/', expect: 200 } },
+    health: { probe: { http: 'http:/', expect: 200, headers: { Host: 'a.test' } } },
     handover: {
       class: 'overlap',
       proxy: 'bytes',
@@ -45,6 +45,7 @@ const samples: readonly object[] = [
     responsibility: { fixed: 1 },
     'x-upswell-metrics': {
       http: 'http:/m',
+      headers: { 'x-token': 'a' },
       interval: 1,
       read: {
         a: { counter: 'a{b="c"}', per: 'b' },

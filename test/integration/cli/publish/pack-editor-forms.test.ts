@@ -55,6 +55,18 @@ test('comments and links are normalised at every step', slow, async (t) => {
   t.is(await findNormalisedPath(disk, signers.file('mine'), manifest), 'link')
 })
 
+test('a field that older nodes reject requires its version, and says so', slow, async (t) => {
+  const signers = await solo(t)
+  signers.writeBuild('build', '1.0.0', {
+    listen: [{ name: 'http', default: '127.0.0.1:8080' }],
+    health: { probe: { http: 'http:/', headers: { Host: 'shop.test' } } }
+  })
+  symlinkSync('.', signers.file('build/top'))
+  const { stderr } = await signers.run('a', ...release)
+  t.ok(stderr.includes('health.probe.headers needs Upswell 0.5.0'), stderr)
+  t.is(await requiredDaemon(signers), '0.5.0')
+})
+
 test('a tree that older nodes reject requires 0.4.0, and says so', slow, async (t) => {
   const signers = await solo(t)
   signers.writeBuild('build', '1.0.0', { requires: { daemon: '0.2' } })
