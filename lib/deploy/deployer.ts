@@ -182,7 +182,7 @@ export class Deployer extends Resource {
     // Data has no process, and must be validated before the old version stops.
     if (op !== null && (await readDataSpec(this.#disk, this.home, op.release))) return false
     const pid = await this.#launcher().pidOf(live)
-    return pid !== null && (await lacksMemory(await residentBytes(pid)))
+    return pid !== null && lacksMemory(residentBytes(pid))
   }
 
   /**

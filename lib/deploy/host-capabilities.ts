@@ -7,6 +7,7 @@ import { canMonitorEgress } from '../host/sandbox/egress/probe.ts'
 import { canOverlay, canReflink } from './snapshot/filesystem-support.ts'
 import { findJail, type Jail } from '../host/sandbox/jail/jail.ts'
 import { findProgram, systemPath } from '../host/sandbox/jail/system-mounts.ts'
+import { readCgroup, readProc } from '../host/system/proc.ts'
 
 /** The index of a name is its bit number in reports. */
 const capabilityNames = [
@@ -68,7 +69,7 @@ export async function probeCapabilities({
     pidns: await can('unshare', ...user, '--pid', '--fork', 'true'),
     bwrap: await can('bwrap', '--unshare-all', '--ro-bind', '/', '/', 'true'),
     landlock: await fileMatches('/sys/kernel/security/lsm', /(?:^|,)landlock(?:,|$)/),
-    seccomp: await fileMatches('/proc/sys/kernel/seccomp/actions_avail', /\bkill_process\b/),
+    seccomp: /\bkill_process\b/.test(readProc('sys/kernel/seccomp/actions_avail')),
     cgroup2: await hasCgroup2(),
     reflink: await canReflink(folder, folder),
     'overlay-userns': await canOverlay(folder, path),
@@ -98,9 +99,8 @@ async function fileMatches(path: string, pattern: RegExp): Promise<boolean> {
 
 /** Whether this process may create child groups under cgroup v2. */
 async function hasCgroup2(): Promise<boolean> {
-  const own = await fs.readFile('/proc/self/cgroup', 'utf8').catch(() => '')
-  const group = /^0::(\/.*)$/m.exec(own)?.[1]
-  if (group === undefined) return false
+  const group = readCgroup('self')
+  if (group === null) return false
   const folder = `/sys/fs/cgroup${group}`
   if (!(await fileMatches(`${folder}/cgroup.controllers`, /\bmemory\b/))) return false
   return await fs.access(folder, fs.constants.W_OK).then(

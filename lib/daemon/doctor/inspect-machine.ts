@@ -11,6 +11,7 @@ import { runningPid } from '../../host/launcher/pid-files.ts'
 import { readRunSpec } from '../../deploy/app/runspec.ts'
 import { detectConfinement, execErrno } from '../../host/sandbox/privileges/drop.ts'
 import type { ConfinementSupport } from '../../host/sandbox/privileges/limits.ts'
+import { readCgroup, readLimit } from '../../host/system/proc.ts'
 import { readDataView, type DataView } from '../../deploy/data/data-link.ts'
 import { readDataSpec } from '../../deploy/data/data-spec.ts'
 
@@ -66,8 +67,8 @@ export async function inspectMachine(disk: Disk, home: string): Promise<MachineF
     confinement: await detectConfinement({ readOnly: true }),
     systemd: await inspectSystemd(home),
     launcherPid,
-    hasCgroup: await managesCgroup(launcherPid),
-    openFiles: await readOpenFileLimit(launcherPid),
+    hasCgroup: managesCgroup(launcherPid),
+    openFiles: readOpenFileLimit(launcherPid),
     previous: await inspectPrevious(disk, home, pointer?.prev?.release ?? null),
     running: pointer?.release ?? null
   }
@@ -165,18 +166,13 @@ function escapeRegExp(text: string): string {
 }
 
 /** A launcher that manages a cgroup for its app runs in the leaf group `upswell`. */
-export async function managesCgroup(pid: number | null): Promise<boolean> {
-  if (pid === null) return false
-  return /^0::\/.*\/upswell$/m.test(
-    await fs.readFile(`/proc/${pid}/cgroup`, 'utf8').catch(() => '')
-  )
+export function managesCgroup(pid: number | null): boolean {
+  return pid !== null && /.\/upswell$/.test(readCgroup(pid) ?? '')
 }
 
-async function readOpenFileLimit(pid: number | null): Promise<number | null> {
-  const path = `/proc/${pid ?? 'self'}/limits`
-  const text = await fs.readFile(path, 'utf8').catch(() => '')
-  const value = Number(/^Max open files\s+(\S+)/m.exec(text)?.[1])
-  return Number.isSafeInteger(value) ? value : null
+function readOpenFileLimit(pid: number | null): number | null {
+  const soft = readLimit(pid ?? 'self', 'open files')?.soft ?? Infinity
+  return soft === Infinity ? null : soft
 }
 
 async function inspectPrevious(

@@ -57,7 +57,7 @@ export async function readDeploymentView(
   const subject = next ?? running
   const spec = running === null ? null : await readSpecIfPresent(disk, home, running)
   const capabilities = await (cachedCapabilities ??= detectConfinement({ readOnly: true }))
-  const group = (await managesCgroup(launcherPid)) ? home.path : null
+  const group = managesCgroup(launcherPid) ? home.path : null
   const data = await readDataView(disk, home.path)
   return {
     ...(data && { data }),

@@ -1,8 +1,7 @@
-import { readFileSync } from 'node:fs'
 import type { Clock } from '../../base/ports.ts'
-import { KIB } from '../../base/units.ts'
-import { isInSlotCgroup } from '../../host/sandbox/privileges/cgroup.ts'
+import { isSlotCgroup } from '../../host/sandbox/privileges/cgroup.ts'
 import { codeRangeBytes } from '../../host/system/code-range.ts'
+import { readCgroup, readLimit, readStatus } from '../../host/system/proc.ts'
 
 /**
  * An exit above this share of the limit counts as out of memory. A process that is denied memory
@@ -11,11 +10,7 @@ import { codeRangeBytes } from '../../host/system/code-range.ts'
 const fullShare = 0.8
 const maxPollMs = 1_000
 
-/** Reads a file in `/proc/PID`. */
-type ProcReader = (pid: number, name: string) => string
-
-export const readProcFile: ProcReader = (pid, name) =>
-  readFileSync(`/proc/${pid}/${name}`, 'latin1')
+type CgroupReader = (pid: number) => string | null
 
 /**
  * Polls memory use, because `prlimit` does not report when its limit is hit. That limit also allows
@@ -26,7 +21,7 @@ export class MemoryMonitor {
   readonly #pid: number
   readonly #limit: number
   readonly #everyMs: number
-  readonly #read: ProcReader
+  readonly #cgroupOf: CgroupReader
   #share = 0
   #cancel: () => void = () => undefined
 
@@ -34,9 +29,9 @@ export class MemoryMonitor {
   constructor(
     clock: Clock,
     options: { pid: number; limit: number; intervalMs: number },
-    read: ProcReader = readProcFile
+    cgroupOf: CgroupReader = readCgroup
   ) {
-    this.#read = read
+    this.#cgroupOf = cgroupOf
     this.#clock = clock
     this.#pid = options.pid
     this.#limit = options.limit
@@ -55,7 +50,7 @@ export class MemoryMonitor {
 
   #poll(): void {
     try {
-      this.#share = usedShare(this.#pid, this.#limit, this.#read) ?? this.#share
+      this.#share = usedShare(this.#pid, this.#limit, this.#cgroupOf) ?? this.#share
       if (this.#share > 1) return void process.kill(this.#pid, 'SIGKILL')
     } catch {
       // The process has just exited; the launcher reports that.
@@ -65,28 +60,15 @@ export class MemoryMonitor {
 }
 
 /** The share of `limit` in use, as RLIMIT_DATA counts it. Null for a process that is exiting. */
-function usedShare(pid: number, limit: number, read: ProcReader): number | null {
-  const dataBytes = (): number | null => {
-    const kib = /^VmData:\s+(\d+) kB$/m.exec(read(pid, 'status'))?.[1]
-    return kib === undefined ? null : Number(kib) * KIB
-  }
+function usedShare(pid: number, limit: number, cgroupOf: CgroupReader): number | null {
+  const dataBytes = (): number | null => readStatus(pid)?.dataBytes ?? null
   const bytes = dataBytes()
   if (bytes === null) return null
   if (bytes < fullShare * limit) return bytes / limit
-  if (!isLimitedByPrlimit(pid, read)) return 0
+  // A cgroup counts resident memory and reports its own kills, even if an rlimit is inherited.
+  if (readLimit(pid, 'data size')?.soft === Infinity || isSlotCgroup(cgroupOf(pid))) return 0
   const reserved = codeRangeBytes(pid)
   // The map of an exiting process is empty, and so is its size when read again.
   const current = dataBytes()
   return current === null ? null : (Math.min(bytes, current) - reserved) / limit
-}
-
-/** A cgroup counts resident memory and reports its own kills, even if an rlimit is inherited. */
-function isLimitedByPrlimit(pid: number, read: ProcReader): boolean {
-  if (/^Max data size\s+unlimited/m.test(read(pid, 'limits'))) return false
-  try {
-    return !isInSlotCgroup(read(pid, 'cgroup'))
-  } catch {
-    // A kernel without cgroups has no such file.
-    return true
-  }
 }

@@ -5,6 +5,7 @@ import { dirname } from 'node:path'
 import { formatSize } from '../../base/units.ts'
 import type { AppUser } from '../../host/sandbox/privileges/app-user.ts'
 import { outputAs } from '../../host/sandbox/privileges/home-access.ts'
+import { readProc } from '../../host/system/proc.ts'
 import { errnoOf } from '../../host/system/system-errors.ts'
 import { isWithin, type HostFault, type RequirementOf } from './requirement.ts'
 
@@ -96,8 +97,7 @@ export async function checkExecMount(
   requirement: RequirementOf<'exec-mount'>
 ): Promise<HostFault | null> {
   const path = await fs.realpath(requirement.path).catch(() => requirement.path)
-  const table = await fs.readFile('/proc/self/mounts', 'utf8').catch(() => '')
-  const mount = table
+  const mount = readProc('self/mounts')
     .split('\n')
     .map((line) => line.split(' '))
     .map(([, at = '', , options = '']) => ({ at: at.replaceAll('\\040', ' '), options }))

@@ -1,10 +1,9 @@
 /** Checks whether an app can listen on an address. Without `/proc`, no port fault is found. */
-import * as fs from 'node:fs/promises'
 import { isIPv4 } from 'node:net'
 import { endianness, networkInterfaces } from 'node:os'
 import { join } from 'node:path'
 import { runningPid } from '../../host/launcher/pid-files.ts'
-import { errnoOf } from '../../host/system/system-errors.ts'
+import { listPids, readDescriptorTargets, readProc, readStat } from '../../host/system/proc.ts'
 import type { HostFault, RequirementOf } from './requirement.ts'
 
 const listenState = '0A'
@@ -13,12 +12,9 @@ const listenState = '0A'
  * A port that the launcher or another version of the app holds is no fault of the host: the release
  * ignores the port it was given, or cannot overlap. `run` is the home's `run` folder.
  */
-export async function checkPort(
-  requirement: RequirementOf<'port'>,
-  run: string
-): Promise<HostFault | null> {
-  const sockets = await listenersOn(requirement)
-  const own = sockets.length === 0 ? null : await ownDescriptors(run)
+export function checkPort(requirement: RequirementOf<'port'>, run: string): HostFault | null {
+  const sockets = listenersOn(requirement)
+  const own = sockets.length === 0 ? null : ownDescriptors(run)
   if (own === null || sockets.every((socket) => own.has(socket))) return null
   return {
     reason: 'port',
@@ -28,12 +24,12 @@ export async function checkPort(
   }
 }
 
-export async function checkLowPort(
+export function checkLowPort(
   requirement: RequirementOf<'low-port'>,
   uid: number
-): Promise<HostFault | null> {
+): HostFault | null {
   const { port } = requirement
-  const first = Number(await readOrEmpty('/proc/sys/net/ipv4/ip_unprivileged_port_start'))
+  const first = Number(readProc('sys/net/ipv4/ip_unprivileged_port_start'))
   if (uid === 0 || port === 0 || port >= first) return null
   return {
     reason: 'denied',
@@ -53,8 +49,8 @@ export function checkAddress(requirement: RequirementOf<'address'>): HostFault |
 }
 
 /** The conflicting sockets, named as in `/proc/PID/fd`. */
-async function listenersOn({ host, port }: RequirementOf<'port'>): Promise<readonly string[]> {
-  const tables = await Promise.all(['tcp', 'tcp6'].map((name) => readOrEmpty(`/proc/net/${name}`)))
+function listenersOn({ host, port }: RequirementOf<'port'>): readonly string[] {
+  const tables = [readProc('net/tcp'), readProc('net/tcp6')]
   const wanted = isIPv4(host) && host !== '0.0.0.0' ? kernelAddress(host) : ''
   return tables
     .flatMap((table) => table.split('\n'))
@@ -73,26 +69,16 @@ function kernelAddress(host: string): string {
 }
 
 /** The open files of the launcher, its proxy and the app; null if they cannot be listed. */
-async function ownDescriptors(run: string): Promise<ReadonlySet<string> | null> {
+function ownDescriptors(run: string): ReadonlySet<string> | null {
   const launcher = runningPid(run, 'launcher.pid')
   const groups = ['a', 'b', 'p'].map((name) => runningPid(join(run, 'pids'), name))
   const targets = new Set<string>()
-  for (const pid of (await fs.readdir('/proc')).filter((name) => /^\d+$/.test(name))) {
-    const stat = await readOrEmpty(`/proc/${pid}/stat`)
-    const group = Number(stat.slice(stat.lastIndexOf(')') + 2).split(' ')[2])
-    if (![launcher, ...groups].includes(Number(pid)) && !groups.includes(group)) continue
-    const folder = `/proc/${pid}/fd`
-    const names = await fs.readdir(folder).catch((error: unknown) => errnoOf(error))
-    if (names === 'EACCES') return null
-    for (const name of Array.isArray(names) ? names : []) {
-      const target = await fs.readlink(join(folder, name)).catch(errnoOf)
-      if (target === 'EACCES') return null
-      targets.add(target ?? '')
-    }
+  for (const pid of listPids()) {
+    const group = readStat(pid)?.group ?? 0
+    if (![launcher, ...groups].includes(pid) && !groups.includes(group)) continue
+    const open = readDescriptorTargets(pid)
+    if (open === null) return null
+    for (const target of open) targets.add(target)
   }
   return targets
-}
-
-async function readOrEmpty(path: string): Promise<string> {
-  return await fs.readFile(path, 'latin1').catch(() => '')
 }

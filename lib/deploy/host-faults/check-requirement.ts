@@ -32,9 +32,9 @@ export async function checkRequirement(
     case 'space':
       return await checkSpace(requirement)
     case 'port':
-      return await checkPort(requirement, run)
+      return checkPort(requirement, run)
     case 'low-port':
-      return await checkLowPort(requirement, user?.uid ?? process.getuid?.() ?? 0)
+      return checkLowPort(requirement, user?.uid ?? process.getuid?.() ?? 0)
     case 'address':
       return checkAddress(requirement)
     default:

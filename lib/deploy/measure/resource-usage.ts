@@ -1,14 +1,11 @@
-import { readdirSync, readFileSync } from 'node:fs'
-import { KIB } from '../../base/units.ts'
+import { listPids, readStat, readStatus } from '../../host/system/proc.ts'
 
-/** `USER_HZ` is 100 on all supported architectures. */
-const tickMs = 10
 const scanIntervalMaxMs = 60_000
 
 /** Reads the CPU time and memory of an app's process group from `/proc`, across its restarts. */
 export class ResourceUsage {
   #leader = 0
-  #members: readonly string[] = []
+  #members: readonly number[] = []
   #firstSeenMs = 0
   #nextScanMs = 0
   #groupCpuMs = 0
@@ -24,7 +21,7 @@ export class ResourceUsage {
     }
     if (nowMs >= this.#nextScanMs) {
       // A scan reads every process of the host. Most workers start early, so scans become rarer.
-      this.#members = allPids()
+      this.#members = listPids()
       this.#nextScanMs = nowMs + Math.min(nowMs - this.#firstSeenMs, scanIntervalMaxMs)
     }
     const found = this.#members.flatMap((pid) => usageOf(pid, leader) ?? [])
@@ -39,25 +36,8 @@ export class ResourceUsage {
   }
 }
 
-function allPids(): readonly string[] {
-  try {
-    return readdirSync('/proc').filter((name) => /^\d+$/.test(name))
-  } catch {
-    return []
-  }
-}
-
-function usageOf(pid: string, group: number) {
-  try {
-    const stat = readFileSync(`/proc/${pid}/stat`, 'utf8')
-    const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
-    if (Number(fields[2]) !== group) return null
-    // User and system time, of the process and of the children that it has waited for.
-    const ticks = fields.slice(11, 15).reduce((sum, field) => sum + Number(field), 0)
-    const kib = /^VmRSS:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]
-    return { pid, cpuMs: ticks * tickMs, memoryBytes: Number(kib ?? 0) * KIB }
-  } catch {
-    // The process has exited.
-    return null
-  }
+function usageOf(pid: number, group: number) {
+  const stat = readStat(pid)
+  if (stat?.group !== group) return null
+  return { pid, cpuMs: stat.cpuMs, memoryBytes: readStatus(pid)?.residentBytes ?? 0 }
 }

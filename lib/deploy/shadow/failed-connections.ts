@@ -1,14 +1,10 @@
-import { readFileSync } from 'node:fs'
+import { readProc } from '../../host/system/proc.ts'
 
 /** Failed TCP connection attempts in this network namespace; 0 if the kernel does not say. */
 export function failedConnections(): number {
-  try {
-    const [names = [], values = []] = readFileSync('/proc/net/snmp', 'latin1')
-      .split('\n')
-      .filter((line) => line.startsWith('Tcp:'))
-      .map((line) => line.split(' '))
-    return Number(values[names.indexOf('AttemptFails')] ?? 0)
-  } catch {
-    return 0
-  }
+  const [names = [], values = []] = readProc('net/snmp')
+    .split('\n')
+    .filter((line) => line.startsWith('Tcp:'))
+    .map((line) => line.split(' '))
+  return Number(values[names.indexOf('AttemptFails')] ?? 0)
 }

@@ -13,6 +13,7 @@ import type { SystemMounts } from '../../host/sandbox/jail/system-mounts.ts'
 import { resolverAddress } from '../../host/sandbox/egress/resolver.ts'
 import { listeningSockets, socketsMax } from '../../host/sandbox/egress/unix-sockets.ts'
 import type { Decoy, EgressMonitorOptions } from '../../host/sandbox/egress/monitor.ts'
+import { readProc } from '../../host/system/proc.ts'
 import type { Probe } from '../../records/ota-json/types.ts'
 import type { ShadowJob } from './messages.ts'
 import type { RunSpec } from '../app/runspec-format.ts'
@@ -68,7 +69,7 @@ export async function stageShadow(staging: Staging, system: SystemMounts): Promi
   const { scratch, state, decoy, config, params, watch } = staging
   await fs.mkdir(scratch, { recursive: true, mode: 0o700 })
   const node = await nodeMounts()
-  const decoys = watch === null ? [] : await decoysFor(staging, system)
+  const decoys = watch === null ? [] : decoysFor(staging, system)
   const sockets = join(scratch, 'sockets')
   await fs.mkdir(sockets, { recursive: true, mode: 0o700 })
   const folders = [
@@ -174,8 +175,7 @@ function linksFor(decoys: readonly Decoy[]): readonly Mount[] {
 }
 
 /** Decoys for the host's listening sockets, except at paths that the jail already uses. */
-async function decoysFor({ decoy }: Staging, system: SystemMounts): Promise<readonly Decoy[]> {
-  const table = await fs.readFile('/proc/net/unix', 'latin1').catch(() => '')
+function decoysFor({ decoy }: Staging, system: SystemMounts): readonly Decoy[] {
   const taken = [...system.readOnly, ...system.links].map(({ at }) => at)
   const mounted = [
     ...taken,
@@ -191,7 +191,7 @@ async function decoysFor({ decoy }: Staging, system: SystemMounts): Promise<read
     !mounted.some(
       (mount) => path === mount || path.startsWith(`${mount}/`) || mount.startsWith(`${path}/`)
     )
-  return listeningSockets(table)
+  return listeningSockets(readProc('net/unix'))
     .filter(({ kind, name }) => kind === 'abstract' || isFree(name))
     .slice(0, socketsMax)
     .map((socket, index) => ({ ...socket, at: `${packageMountPoint}/sockets/${index}` }))

@@ -1,10 +1,12 @@
-import { readdirSync, readFileSync } from 'node:fs'
+import {
+  listDescriptors,
+  listPids,
+  readStat,
+  readStatus,
+  readWrittenBytes
+} from '../../host/system/proc.ts'
 import { noMeters, type Meters } from './messages.ts'
 import type { Limits } from '../app/runspec-format.ts'
-
-/** Clock ticks in a second: `USER_HZ`, the same on every Linux that Node runs on. */
-const ticks = 100
-const pageBytes = 4_096
 
 interface Reading {
   readonly rssBytes: number
@@ -32,9 +34,8 @@ export class ResourceMeter {
 
   sample(): void {
     const now: Reading[] = []
-    for (const name of readdirSync('/proc')) {
-      const pid = Number(name)
-      if (!Number.isInteger(pid) || this.#except.has(pid)) continue
+    for (const pid of listPids()) {
+      if (this.#except.has(pid)) continue
       const found = readProcess(pid)
       if (found === null) continue
       now.push(found.reading)
@@ -79,34 +80,13 @@ function total(readings: readonly Reading[]): Reading {
 
 /** Null if the process is gone. The key stays unique when a PID is reused. */
 function readProcess(pid: number): { readonly key: string; readonly reading: Reading } | null {
-  const stat = readText(`/proc/${pid}/stat`)
+  const stat = readStat(pid)
   if (stat === null) return null
-  const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
-  const field = (index: number): number => Number(fields[index] ?? 0)
-  const written = /^write_bytes: (\d+)$/m.exec(readText(`/proc/${pid}/io`) ?? '')?.[1]
   const reading = {
-    rssBytes: field(21) * pageBytes,
-    // Includes the time of reaped children.
-    cpuMs: Math.round(((field(11) + field(12) + field(13) + field(14)) * 1_000) / ticks),
-    fds: countEntries(`/proc/${pid}/fd`),
-    writtenBytes: Number(written ?? 0)
+    rssBytes: readStatus(pid)?.residentBytes ?? 0,
+    cpuMs: stat.cpuMs,
+    fds: listDescriptors(pid).length,
+    writtenBytes: readWrittenBytes(pid)
   }
-  return { key: `${pid} ${field(19)}`, reading }
-}
-
-function readText(path: string): string | null {
-  try {
-    return readFileSync(path, 'latin1')
-  } catch {
-    // The process has exited.
-    return null
-  }
-}
-
-function countEntries(path: string): number {
-  try {
-    return readdirSync(path).length
-  } catch {
-    return 0
-  }
+  return { key: `${pid} ${stat.startTime}`, reading }
 }

@@ -51,7 +51,7 @@ export class ShadowRunner {
     const before = from === null ? null : await readShadowReport(disk, home.path, from.release)
     const startMs = clock.steadyMs()
     let prepared = snapshot
-    let end = (await lacksMemory(before?.meters.rssBytes ?? 0))
+    let end = lacksMemory(before?.meters.rssBytes ?? 0)
       ? skippedShadow('free memory is below 1.5 times what the previous version used')
       : await this.#run(spec, prepared, 'candidate')
     if (end.answer === 'fail' && end.written.length === 0 && prepared?.state.tag === 'live') {

@@ -24,7 +24,7 @@ export class Confinement {
   /** Detects the available tools. Must be called first. */
   async init(): Promise<void> {
     this.#support = await detectConfinement()
-    this.#machineKills = await machineOomKills()
+    this.#machineKills = machineOomKills()
   }
 
   /** Returns a function that confines a command, or an errno if the program is missing. */
@@ -51,7 +51,7 @@ export class Confinement {
     const group = this.#groups.get(slot)
     if (group !== undefined && (await oomKills(group)) > 0) return 'own'
     const before = this.#machineKills
-    this.#machineKills = await machineOomKills()
+    this.#machineKills = machineOomKills()
     return signal === 'SIGKILL' && this.#machineKills > before ? 'machine' : null
   }
 

@@ -3,6 +3,7 @@ import { execFileSync } from 'node:child_process'
 import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { errorCode } from '../../base/errors.ts'
+import { readProc, readStat } from '../system/proc.ts'
 import { bestEffort } from '../system/system-errors.ts'
 import { stopSignals } from './types.ts'
 
@@ -64,11 +65,8 @@ export function startedAt(folder: string, name: string): number {
 /** An opaque start time; null if the process is not running. */
 export function startTime(pid: number): string | null {
   if (process.platform === 'linux') {
-    const stat = readOrNull(`/proc/${pid}/stat`)
-    // The second field is the program's name in brackets and may hold anything, spaces too.
-    const fields = stat?.slice(stat.lastIndexOf(')') + 2).split(' ')
-    const [state] = fields ?? []
-    return state === undefined || state === 'Z' ? null : (fields?.[19] ?? null)
+    const stat = readStat(pid)
+    return stat?.isRunning === true ? stat.startTime : null
   }
   try {
     return execFileSync('ps', ['-o', 'lstart=', '-p', String(pid)], { encoding: 'utf8' }).trim()
@@ -104,7 +102,7 @@ function isCopyOf(original: string, folder: string): boolean {
 }
 
 function bootId(): string | null {
-  return readOrNull('/proc/sys/kernel/random/boot_id')?.trim() ?? null
+  return readProc('sys/kernel/random/boot_id').trim() || null
 }
 
 function parseFields(text: string): Partial<Record<keyof PidFile | keyof StopOptions, unknown>> {

@@ -1,5 +1,4 @@
-import { readdirSync, readFileSync } from 'node:fs'
-import { errnoOf } from '../system/system-errors.ts'
+import { listPids, readStat } from '../system/proc.ts'
 import { removePidFile, listPidFiles, type StopOptions } from './pid-files.ts'
 import { signalGroup } from '../system/signal-group.ts'
 
@@ -33,7 +32,7 @@ export async function stopGroup(group: number, { signal, graceMs }: StopOptions)
 
 async function waitUntilEmpty(group: number, timeoutMs: number): Promise<void> {
   const deadline = performance.now() + timeoutMs
-  let member: string | undefined = String(group)
+  let member: number | undefined = group
   while (performance.now() < deadline && signalGroup(group, 0)) {
     // Zombies accept signals too, and a container without an init never reaps them.
     if (process.platform === 'linux' && !isRunningIn(group, member)) {
@@ -47,24 +46,13 @@ async function waitUntilEmpty(group: number, timeoutMs: number): Promise<void> {
   }
 }
 
-function findMember(group: number): string | undefined {
-  try {
-    return readdirSync('/proc').find((name) => /^\d+$/.test(name) && isRunningIn(group, name))
-  } catch (error) {
-    if (errnoOf(error) === null) throw error
-    // Out of descriptors, for example: keep waiting.
-    return String(group)
-  }
+function findMember(group: number): number | undefined {
+  const pids = listPids()
+  // If none can be listed, for example for lack of descriptors, keep waiting.
+  return pids.length === 0 ? group : pids.find((pid) => isRunningIn(group, pid))
 }
 
-function isRunningIn(group: number, pid: string): boolean {
-  try {
-    const stat = readFileSync(`/proc/${pid}/stat`, 'utf8')
-    const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
-    const [state, pgrp, threads] = [fields[0], Number(fields[2]), Number(fields[17])]
-    return pgrp === group && (state !== 'Z' || threads > 1)
-  } catch (error) {
-    if (errnoOf(error) === null) throw error
-    return false
-  }
+function isRunningIn(group: number, pid: number): boolean {
+  const stat = readStat(pid)
+  return stat?.group === group && stat.isRunning
 }

@@ -1,5 +1,5 @@
-import { readFileSync } from 'node:fs'
 import { MIB } from '../../base/units.ts'
+import { readProc, type Pid } from './proc.ts'
 
 /** Less than this is code in use, not a reservation. */
 const minRangeBytes = 64 * MIB
@@ -8,13 +8,8 @@ const minRangeBytes = 64 * MIB
  * The address space that a process has reserved for compiled JavaScript; 0 if unknown. Node 24 maps
  * 512 MiB as writable at start, so RLIMIT_DATA counts it although it uses no memory.
  */
-export function codeRangeBytes(pid: number | 'self'): number {
-  try {
-    return parseCodeRange(readFileSync(`/proc/${pid}/maps`, 'latin1'))
-  } catch {
-    // The process has exited, or the system has no `/proc`.
-    return 0
-  }
+export function codeRangeBytes(pid: Pid): number {
+  return parseCodeRange(readProc(`${pid}/maps`))
 }
 
 /** Sums the anonymous, writable and executable mappings in `/proc/PID/maps`. */

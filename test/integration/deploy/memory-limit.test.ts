@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { promisify } from 'node:util'
 import test from 'brittle'
 import { MIB } from '../../../lib/base/units.ts'
-import { MemoryMonitor, readProcFile } from '../../../lib/deploy/app/memory-monitor.ts'
+import { MemoryMonitor } from '../../../lib/deploy/app/memory-monitor.ts'
 import { realClock } from '../../../lib/host/system/clock.ts'
 import { parseCodeRange } from '../../../lib/host/system/code-range.ts'
 import { otherNodes } from '../../support/paths.ts'
@@ -52,12 +52,10 @@ async function monitorApp(
   const child = spawn('prlimit', [`--data=${rlimit}`, node, '-e', script])
   const exited = once(child, 'exit')
   await once(child.stdout, 'data')
-  const read = (pid: number, name: string) =>
-    name === 'cgroup' ? `0::${cgroup}\n` : readProcFile(pid, name)
   const monitor = new MemoryMonitor(
     realClock(),
     { pid: child.pid!, limit, intervalMs: 1_000 },
-    read
+    () => cgroup
   )
   monitor.stop()
   child.stdin.on('error', () => undefined).end()

@@ -1,5 +1,6 @@
-import { closeSync, readFileSync } from 'node:fs'
+import { closeSync } from 'node:fs'
 import { createServer, type Server } from 'node:net'
+import { readProc } from '../../system/proc.ts'
 import { countUnroutedPackets } from './route-counters.ts'
 import { sanitizeHostName, seenMax, formatDestination, type Destination } from './destination.ts'
 import { parseDnsQuestion } from './dns.ts'
@@ -184,11 +185,7 @@ export class EgressMonitor {
 }
 
 function countNow(): number | null {
-  return orNull(() => countUnroutedPackets(readText('/proc/net/snmp'), readText('/proc/net/snmp6')))
-}
-
-function readText(path: string): string {
-  return orNull(() => readFileSync(path, 'latin1')) ?? ''
+  return countUnroutedPackets(readProc('net/snmp'), readProc('net/snmp6'))
 }
 
 function orNull<T>(action: () => T): T | null {

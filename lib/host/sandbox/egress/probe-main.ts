@@ -1,6 +1,6 @@
 import { createSocket } from 'node:dgram'
-import { readFileSync } from 'node:fs'
 import { Socket } from 'node:net'
+import { readProc } from '../../system/proc.ts'
 import { packageMountPoint } from '../jail/package-mounts.ts'
 import { isIsolated } from './isolation.ts'
 import { EgressMonitor } from './monitor.ts'
@@ -11,7 +11,7 @@ const port = 9
 
 // Anywhere else, the probe would send a real packet and capture the host's traffic.
 const isInJail = import.meta.filename.startsWith(`${packageMountPoint}/`)
-if (!isInJail || !isIsolated(readFileSync('/proc/net/dev', 'latin1'))) {
+if (!isInJail || !isIsolated(readProc('net/dev'))) {
   process.stderr.write('the egress probe runs only in the isolated network namespace of a jail\n')
   process.exit(2)
 }

@@ -108,7 +108,7 @@ export async function runJailed(jail: Jail, job: JailJob): Promise<JailExit> {
     const isRoot = process.getuid?.() === 0
     const buildArgv = jail.kind === 'bwrap' ? bwrapArgv : unshareArgv
     const { system, hasOwnProcessLimit = false } = jail
-    const counted = isRoot && !hasOwnProcessLimit ? await allowForExistingThreads(job) : job
+    const counted = isRoot && !hasOwnProcessLimit ? allowForExistingThreads(job) : job
     const argv = buildArgv({ job: counted, scratch, system, isRoot, hasOwnProcessLimit })
     try {
       if (isRoot) for (const { path } of job.writable) await chownForJail(path, jail.path)
@@ -127,8 +127,8 @@ export async function runJailed(jail: Jail, job: JailJob): Promise<JailExit> {
 }
 
 /** Raises the process limit by the threads that the jail user already runs. */
-async function allowForExistingThreads(job: JailJob): Promise<JailJob> {
-  const processes = job.limits.processes + (await countThreads(jailUser))
+function allowForExistingThreads(job: JailJob): JailJob {
+  const processes = job.limits.processes + countThreads(jailUser)
   return { ...job, limits: { ...job.limits, processes } }
 }
 

@@ -1,5 +1,6 @@
 import { spawn, type ChildProcess } from 'node:child_process'
-import { closeSync, openSync, readdirSync, readFileSync } from 'node:fs'
+import { closeSync, openSync } from 'node:fs'
+import { listDescriptors, readDescriptorFlags } from '../../system/proc.ts'
 
 /** `O_CLOEXEC`, as `/proc/PID/fdinfo` shows it. */
 const closeOnExec = 0o2_000_000
@@ -29,20 +30,7 @@ export function spawnIsolated(
 
 /** Node protects its own descriptors, but not those of addons or high ones from its parent. */
 function inheritableDescriptors(): readonly number[] {
-  try {
-    return readdirSync('/proc/self/fdinfo').map(Number).filter(isInheritable)
-  } catch {
-    // Without `/proc` no jail starts, and its setup reports that.
-    return []
-  }
-}
-
-function isInheritable(fd: number): boolean {
-  try {
-    const flags = /^flags:\s+(\d+)$/m.exec(readFileSync(`/proc/self/fdinfo/${fd}`, 'latin1'))?.[1]
-    return (Number.parseInt(flags ?? '0', 8) & closeOnExec) === 0
-  } catch {
-    // It was closed after the listing.
-    return false
-  }
+  return listDescriptors('self').filter(
+    (fd) => ((readDescriptorFlags(fd) ?? closeOnExec) & closeOnExec) === 0
+  )
 }

@@ -1,6 +1,7 @@
 /** Per-slot cgroups (v2) for resource limits, OOM detection and clean-up. */
 import { mkdir, readFile, rmdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { readCgroup, readProc, type Pid } from '../../system/proc.ts'
 import { errnoOf } from '../../system/system-errors.ts'
 import type { Limits } from './limits.ts'
 
@@ -13,13 +14,10 @@ const leaf = 'upswell'
  * Prepares the cgroup that systemd delegated to this unit and moves this process into a leaf of it.
  * Null under cgroup v1, in a container or without delegation.
  */
-export async function findDelegatedCgroup(
-  root = mount,
-  pid: number | 'self' = 'self'
-): Promise<string | null> {
-  const own = /^0::(\/.*)$/m.exec(await read(`/proc/${pid}/cgroup`))?.[1]
+export async function findDelegatedCgroup(root = mount, pid: Pid = 'self'): Promise<string | null> {
+  const own = readCgroup(pid)
   // The root group holds the whole host and must not be modified.
-  if (own === undefined || own === '/') return null
+  if (own === null || own === '/') return null
   return await prepareCgroup(join(root, own))
 }
 
@@ -53,15 +51,14 @@ export async function createSlotCgroup(
   return isDone ? folder : null
 }
 
-/** Whether the text of `/proc/PID/cgroup` places a process in a slot's group or below it. */
-export function isInSlotCgroup(membership: string): boolean {
-  return /^0::.*\/slot-[ab](\/|$)/m.test(membership)
+/** Whether a cgroup is a slot's or lies below one. */
+export function isSlotCgroup(path: string | null): boolean {
+  return /\/slot-[ab](\/|$)/.test(path ?? '')
 }
 
 /** The host's OOM kill count; 0 if unknown. */
-export async function machineOomKills(): Promise<number> {
-  const text = await read('/proc/vmstat')
-  return Number(/^oom_kill (\d+)$/m.exec(text)?.[1] ?? 0)
+export function machineOomKills(): number {
+  return Number(/^oom_kill (\d+)$/m.exec(readProc('vmstat'))?.[1] ?? 0)
 }
 
 /** The group's OOM kill count. */

@@ -1,8 +1,9 @@
 /** Wraps a command so that it runs as the app user, unprivileged and within its limits. */
 import { constants } from 'node:fs'
-import { access, readFile } from 'node:fs/promises'
+import { access } from 'node:fs/promises'
 import { isAbsolute, join } from 'node:path'
 import { codeRangeBytes } from '../../system/code-range.ts'
+import { readLimit } from '../../system/proc.ts'
 import { findProgram, systemPath } from '../jail/system-mounts.ts'
 import { findDelegatedCgroup } from './cgroup.ts'
 import {
@@ -88,22 +89,15 @@ function withoutGroup(limits: LimitsView): LimitsView {
  * stays in its own.
  */
 export async function detectConfinement({ readOnly = false } = {}): Promise<ConfinementSupport> {
-  const [setpriv, prlimit, cgroup, nofileHard] = await Promise.all([
+  const [setpriv, prlimit, cgroup] = await Promise.all([
     findProgram('setpriv', systemPath),
     findProgram('prlimit', systemPath),
-    readOnly ? Promise.resolve(null) : findDelegatedCgroup(),
-    hardOpenFiles()
+    readOnly ? Promise.resolve(null) : findDelegatedCgroup()
   ])
+  const openFiles = readLimit('self', 'open files')?.hard ?? Infinity
+  const nofileHard = openFiles === Infinity ? null : openFiles
   const isRoot = process.getuid?.() === 0
   return { setpriv, prlimit, cgroup, nofileHard, isRoot, codeRangeBytes: codeRangeBytes('self') }
-}
-
-/** Null if unlimited or unknown. */
-async function hardOpenFiles(): Promise<number | null> {
-  const text = await readFile('/proc/self/limits', 'utf8').catch(() => '')
-  const found = /^Max open files\s+\S+\s+(\S+)/m.exec(text)?.[1]
-  const value = Number(found)
-  return Number.isSafeInteger(value) ? value : null
 }
 
 /**

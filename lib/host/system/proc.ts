@@ -1,0 +1,162 @@
+/**
+ * Reads `/proc`. A process can exit at any moment and other systems have no `/proc`, so what cannot
+ * be read is empty or null. Sizes come from fields in kB, because the page size varies.
+ */
+import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
+import { KIB } from '../../base/units.ts'
+import { errnoOf } from './system-errors.ts'
+
+export type Pid = number | 'self'
+
+export interface ProcessStat {
+  readonly group: number
+  /** False for a zombie, unless only its first thread has exited. */
+  readonly isRunning: boolean
+  /** User and system time, of the process and of the children that it has waited for. */
+  readonly cpuMs: number
+  /** In clock ticks since boot. With the PID, it identifies a process. */
+  readonly startTime: string
+}
+
+export interface ProcessStatus {
+  /** The real user ID. */
+  readonly uid: number
+  readonly threads: number
+  readonly residentBytes: number
+  /** What RLIMIT_DATA counts. Null for a process that is exiting. */
+  readonly dataBytes: number | null
+  readonly umask: number | null
+}
+
+/** `Infinity` means unlimited. */
+export interface ResourceLimit {
+  readonly soft: number
+  readonly hard: number
+}
+
+/** `USER_HZ` is 100 on every architecture that Node supports. */
+const tickMs = 10
+
+/** The text of a file, given its path below `/proc`. */
+export function readProc(path: string): string {
+  return unlessUnreadable(() => readFileSync(`/proc/${path}`, 'utf8')) ?? ''
+}
+
+export function listPids(): readonly number[] {
+  return listNumbers('/proc')
+}
+
+export function listDescriptors(pid: Pid): readonly number[] {
+  return listNumbers(`/proc/${pid}/fd`)
+}
+
+/** What the descriptors of a process refer to, such as `socket:[4711]`; null if access is denied. */
+export function readDescriptorTargets(pid: Pid): readonly string[] | null {
+  const folder = `/proc/${pid}/fd`
+  try {
+    return readdirSync(folder).flatMap((name) => readTarget(`${folder}/${name}`))
+  } catch (error) {
+    if (errnoOf(error) === null) throw error
+    return errnoOf(error) === 'EACCES' ? null : []
+  }
+}
+
+function readTarget(link: string): readonly string[] {
+  try {
+    return [readlinkSync(link)]
+  } catch (error) {
+    // The descriptor was closed after the listing.
+    if (errnoOf(error) === 'ENOENT') return []
+    throw error
+  }
+}
+
+export function readStat(pid: Pid): ProcessStat | null {
+  return parseStat(readProc(`${pid}/stat`))
+}
+
+export function parseStat(text: string): ProcessStat | null {
+  // The program's name is in brackets and may contain anything. `fields[0]` is field 3 of proc(5).
+  const fields = text.slice(text.lastIndexOf(')') + 2).split(' ')
+  const startTime = fields[19]
+  if (startTime === undefined) return null
+  return {
+    group: Number(fields[2]),
+    isRunning: fields[0] !== 'Z' || Number(fields[17]) > 1,
+    cpuMs: fields.slice(11, 15).reduce((sum, ticks) => sum + Number(ticks), 0) * tickMs,
+    startTime
+  }
+}
+
+export function readStatus(pid: Pid): ProcessStatus | null {
+  return parseStatus(readProc(`${pid}/status`))
+}
+
+export function parseStatus(text: string): ProcessStatus | null {
+  const uid = field(text, 'Uid')
+  if (uid === null) return null
+  const umask = field(text, 'Umask')
+  return {
+    uid: Number(uid),
+    threads: Number(field(text, 'Threads')),
+    residentBytes: sizeField(text, 'VmRSS') ?? 0,
+    dataBytes: sizeField(text, 'VmData'),
+    umask: umask === null ? null : Number.parseInt(umask, 8)
+  }
+}
+
+export function readLimit(
+  pid: Pid,
+  name: 'open files' | 'data size' | 'file locks'
+): ResourceLimit | null {
+  const [, soft, hard] =
+    new RegExp(`^Max ${name} +(\\w+) +(\\w+)`, 'm').exec(readProc(`${pid}/limits`)) ?? []
+  if (soft === undefined || hard === undefined) return null
+  return { soft: limitValue(soft), hard: limitValue(hard) }
+}
+
+function limitValue(text: string): number {
+  return text === 'unlimited' ? Infinity : Number(text)
+}
+
+/** The path of a process's group under cgroup v2. */
+export function readCgroup(pid: Pid): string | null {
+  return /^0::(\/.*)$/m.exec(readProc(`${pid}/cgroup`))?.[1] ?? null
+}
+
+export function readWrittenBytes(pid: Pid): number {
+  return Number(field(readProc(`${pid}/io`), 'write_bytes'))
+}
+
+/** The `O_*` flags of one of this process's descriptors. */
+export function readDescriptorFlags(fd: number): number | null {
+  const flags = field(readProc(`self/fdinfo/${fd}`), 'flags')
+  return flags === null ? null : Number.parseInt(flags, 8)
+}
+
+export function readAvailableMemory(): number | null {
+  return sizeField(readProc('meminfo'), 'MemAvailable')
+}
+
+/** The first number after `name:`. */
+function field(text: string, name: string): string | null {
+  return new RegExp(`^${name}:\\s+(\\d+)`, 'm').exec(text)?.[1] ?? null
+}
+
+function sizeField(text: string, name: string): number | null {
+  const kib = field(text, name)
+  return kib === null ? null : Number(kib) * KIB
+}
+
+function listNumbers(folder: string): readonly number[] {
+  return (unlessUnreadable(() => readdirSync(folder)) ?? []).map(Number).filter(Number.isInteger)
+}
+
+function unlessUnreadable<T>(read: () => T): T | null {
+  try {
+    return read()
+  } catch (error) {
+    if (errnoOf(error) === null) throw error
+    return null
+  }
+}
