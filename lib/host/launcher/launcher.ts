@@ -1,14 +1,15 @@
-import { mkdirSync, writeFileSync } from 'node:fs'
+import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { OtaError } from '../../base/errors.ts'
+import { noop } from '../../base/noop.ts'
 import type { Log } from '../../base/ports.ts'
 import { RequestGuard } from './request-guard.ts'
 import { isSendable } from './app-channel.ts'
-import type { LaunchConfig, LauncherView, SpawnOrder } from './types.ts'
+import type { LaunchConfig, LauncherView, OutputListener, SpawnOrder } from './types.ts'
 import { DaemonSupervisor } from './daemon-supervisor.ts'
 import { Frontend } from './frontend.ts'
 import { Incarnation } from './incarnation.ts'
-import { takeLauncherLock, type LauncherLock } from './lock.ts'
+import { lockHome, type LauncherLock } from './lock.ts'
 import {
   backlogOf,
   parseShutdownOptions,
@@ -23,7 +24,7 @@ import {
 import { RouteMemory } from './measure/route-memory.ts'
 import { OutputLog } from './output-log.ts'
 import { endStrays } from './process-group.ts'
-import { removePidFile, runningPid, writePidFile } from './pid-files.ts'
+import { removePidFile } from './pid-files.ts'
 import { errnoOf, bestEffort } from '../system/system-errors.ts'
 import { Confinement } from './confinement.ts'
 import { ControlServer } from './control-server.ts'
@@ -49,6 +50,7 @@ const defaultShutdown: ShutdownOptions = {
 export class Launcher {
   readonly #config: LaunchConfig
   readonly #log: Log
+  readonly #onOutput: OutputListener
   readonly #run: string
   readonly #pids: string
   readonly #slots: Readonly<Record<'a' | 'b', AppSlot>>
@@ -70,9 +72,10 @@ export class Launcher {
   /** Resolves with the exit code of the launcher. */
   readonly ended: Promise<number>
 
-  constructor(config: LaunchConfig, log: Log) {
+  constructor(config: LaunchConfig, log: Log, onOutput: OutputListener = noop) {
     this.#config = config
     this.#log = log
+    this.#onOutput = onOutput
     this.#run = join(config.home, 'run')
     this.#pids = join(this.#run, 'pids')
     this.ended = new Promise((resolve) => {
@@ -105,18 +108,7 @@ export class Launcher {
 
   /** Locks the home, stops leftover processes and starts the daemon. Throws `LOCKED`. */
   async start(): Promise<void> {
-    mkdirSync(this.#run, { recursive: true, mode: 0o700 })
-    this.#lock = takeLauncherLock(this.#run)
-    const running = runningPid(this.#run, 'launcher.pid')
-    if (this.#lock === null || (running !== null && running !== process.pid)) {
-      this.#lock?.release()
-      const by = running === null ? 'another launcher' : `process ${running}`
-      throw new OtaError('LOCKED', `"${this.#config.home}" is run by ${by}`, {
-        hint: 'stop it first, or give this app a home of its own',
-        facts: { pid: running }
-      })
-    }
-    writePidFile(this.#run, 'launcher.pid', process.pid)
+    this.#lock = lockHome(this.#config.home)
     const strays = await endStrays(this.#pids, strayGraceMs)
     if (strays.length > 0) this.#log('strays-ended', { count: strays.length })
     if (this.#stopped !== null) return
@@ -136,6 +128,11 @@ export class Launcher {
   async stop(code = 0): Promise<void> {
     this.#stopped ??= this.#stop(code)
     await this.#stopped
+  }
+
+  /** Replaces the daemon, for example after a package upgrade. The app keeps running. */
+  restartDaemon(): void {
+    if (this.#stopped === null) this.#daemon.exchange()
   }
 
   async #stop(code: number): Promise<void> {
@@ -187,7 +184,10 @@ export class Launcher {
       routes: this.#routes,
       incarnation: { raise: () => this.#counter().raise(), last: () => this.#counter().last },
       socket: (socket) => this.#front.descriptor(socket),
-      output: (bytes) => this.#output?.write(bytes),
+      output: (bytes) => {
+        this.#output?.write(bytes)
+        this.#onOutput(name, bytes)
+      },
       confine: async (order) => await this.#confinement.confine(name, order),
       drain: async (target, how) => await this.#front.drain(name, target, how),
       sweep: async () => await this.#confinement.sweep(name),

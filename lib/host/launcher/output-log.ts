@@ -1,5 +1,5 @@
-import { closeSync, fstatSync, mkdirSync, openSync, renameSync, writeSync } from 'node:fs'
-import { join } from 'node:path'
+import { closeSync, fstatSync, mkdirSync, openSync, renameSync, statSync, writeSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import { errorCode } from '../../base/errors.ts'
 import { bestEffort } from '../system/system-errors.ts'
 
@@ -33,13 +33,12 @@ export interface OutputBounds {
 
 /**
  * Writes app output to the rotating `log/NAME.log`. A disk error loses output but never stops the
- * app.
+ * app. Other programs may rename, truncate or delete the file, or write to it.
  */
 export class OutputLog {
   readonly #path: string
   readonly #bounds: OutputBounds
-  #file: number | null = null
-  #bytes = 0
+  #file: { readonly fd: number; readonly inode: bigint } | null = null
 
   constructor(folder: string, name: string, bounds: OutputBounds = { fileBytesMax, filesKept }) {
     this.#path = join(folder, `${name}.log`)
@@ -49,13 +48,11 @@ export class OutputLog {
 
   write(bytes: Uint8Array): void {
     try {
-      if (this.#file === null) this.#open()
-      if (this.#bytes > 0 && this.#bytes + bytes.byteLength > this.#bounds.fileBytesMax) {
-        this.#rotate()
-      }
+      const size = this.#checkSize()
+      if (size > 0 && size + bytes.byteLength > this.#bounds.fileBytesMax) this.#rotate()
       // Keep the end of a chunk that exceeds a whole file.
       const kept = bytes.subarray(Math.max(0, bytes.byteLength - this.#bounds.fileBytesMax))
-      if (this.#file !== null) this.#bytes += writeSync(this.#file, kept)
+      writeSync(this.#open(), kept)
     } catch (error) {
       if (errorCode(error) === null) throw error
       this.close()
@@ -63,13 +60,24 @@ export class OutputLog {
   }
 
   close(): void {
-    if (this.#file !== null) closeSync(this.#file)
+    if (this.#file !== null) closeSync(this.#file.fd)
     this.#file = null
   }
 
-  #open(): void {
-    this.#file = openSync(this.#path, 'a', 0o600)
-    this.#bytes = fstatSync(this.#file).size
+  /** The size of the file now at the path. Closes the open one if it is no longer there. */
+  #checkSize(): number {
+    const found = statSync(this.#path, { bigint: true, throwIfNoEntry: false })
+    if (found?.ino !== this.#file?.inode) this.close()
+    return Number(found?.size ?? 0)
+  }
+
+  #open(): number {
+    if (this.#file === null) {
+      mkdirSync(dirname(this.#path), { recursive: true, mode: 0o700 })
+      const fd = openSync(this.#path, 'a', 0o600)
+      this.#file = { fd, inode: fstatSync(fd, { bigint: true }).ino }
+    }
+    return this.#file.fd
   }
 
   #rotate(): void {
@@ -82,6 +90,5 @@ export class OutputLog {
         if (errorCode(error) !== 'ENOENT') throw error
       }
     }
-    this.#open()
   }
 }

@@ -33,6 +33,9 @@ export interface LaunchConfig {
   readonly own?: PackagedDaemon | null
 }
 
+/** Receives what the app writes to stdout and stderr, in chunks that need not be whole lines. */
+export type OutputListener = (slot: 'a' | 'b', bytes: Uint8Array) => void
+
 /** The daemon that was installed with this launcher. */
 export interface PackagedDaemon {
   /** Its `bin/ota-node.js`, as it appears in `daemon`. */

@@ -1,6 +1,6 @@
 /** Tests `ota-node logs`. */
 import { EventEmitter, once } from 'node:events'
-import { writeFileSync } from 'node:fs'
+import { readFileSync, renameSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
 import { fromText } from '../../../../lib/base/bytes.ts'
@@ -47,6 +47,27 @@ test('logs prints the last lines of all rotated files', async (t) => {
   t.ok((await logs(home, '--json').ended).text.startsWith('{"tag":"log","data":{"line":"one"}}'))
   t.is((await logs(home, '-n', 'many').ended).exit, 2)
   t.is((await logs(join(home, 'missing')).ended).exit, 4)
+})
+
+test('the log continues at its path after it is renamed, truncated or deleted', async (t) => {
+  const changes: Record<string, (path: string) => void> = {
+    renamed: (path) => renameSync(path, `${path}-old`),
+    'renamed and recreated': (path) => {
+      renameSync(path, `${path}-old`)
+      writeFileSync(path, '')
+    },
+    truncated: (path) => truncateSync(path),
+    deleted: (path) => rmSync(path),
+    'deleted with its folder': (path) => rmSync(join(path, '..'), { recursive: true })
+  }
+  for (const [name, change] of Object.entries(changes)) {
+    const { home, write } = await rotatingLog(t)
+    const path = join(home, 'log', 'app.log')
+    write('1\n')
+    change(path)
+    write('2\n', '3\n', '4\n')
+    t.is(readFileSync(path, 'utf8'), '2\n3\n4\n', name)
+  }
 })
 
 test('logs -f follows rotation and truncation', async (t) => {
