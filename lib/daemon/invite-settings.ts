@@ -1,11 +1,15 @@
+import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { readInvite } from '../publish/read-invite.ts'
 import { addressesOf, type InviteAddresses } from '../records/authority/invite-addresses.ts'
 import type { LoadedConfig } from '../config/read-config.ts'
 import type { NodeConfig } from '../config/schema.ts'
-import { fromText, toText } from '../base/bytes.ts'
+import { readMembership } from './identity/key-backup.ts'
+import { equal, fromText, toText } from '../base/bytes.ts'
 import { inviteDefaults } from '../replica/invite-addresses.ts'
 import { isOtaError } from '../base/errors.ts'
+import type { Disk } from '../base/ports.ts'
+import type { InviteFile } from '../records/signer-exchange.ts'
 import { realDisk } from '../host/system/disk.ts'
 import * as json from '../records/json-format.ts'
 
@@ -34,27 +38,64 @@ export async function withInviteSettings(
   return { ...config, swarm }
 }
 
+/**
+ * An enrolled node no longer needs its invite, so the configured path may now hold anything, such
+ * as the invite of another app. That file is ignored unless this command line names it.
+ */
+export async function withoutReplacedInvite(
+  home: string,
+  loaded: LoadedConfig
+): Promise<LoadedConfig> {
+  const { config, origins } = loaded
+  if (config.invite === null || config.network === null) return loaded
+  if (origins.get('invite') === 'flag') return loaded
+  const disk = realDisk()
+  const own = await readMembership(disk, home)
+  if (own === null) return loaded
+  const path = resolve(home, config.invite)
+  // A file that is put back later can still replace a contested slot.
+  if (!existsSync(path)) return loaded
+  const file = await readInvite(disk, path).catch(ignoreOtaError)
+  if (file !== null && equal(file.invite.network, own.certificate.network)) return loaded
+  return { config: { ...config, invite: null }, origins }
+}
+
 async function loadAddresses(
   home: string,
   invite: string | null,
   save: boolean
 ): Promise<InviteAddresses | null> {
   const disk = realDisk()
-  const path = join(home, 'daemon', 'invite-addresses.json')
-  const bytes = await disk.read(path).catch(ignoreOtaError)
-  const stored = bytes === null ? '' : toText(bytes)
   // `resolveNetwork` reports an unusable invite.
   const file =
     invite === null ? null : await readInvite(disk, resolve(home, invite)).catch(ignoreOtaError)
+  if (file !== null && save) await saveInviteAddresses(disk, home, file)
   const addresses = file === null ? null : addressesOf(file.invite)
-  if (addresses === null) return json.parseOr(format, stored, () => null)
+  return addresses ?? json.parseOr(format, await storedText(disk, home), () => null)
+}
+
+/** Copies the addresses that an invite carries into the home. */
+export async function saveInviteAddresses(
+  disk: Disk,
+  home: string,
+  { invite }: InviteFile
+): Promise<void> {
+  const addresses = addressesOf(invite)
+  if (addresses === null) return
   const text = json.stringify(format, addresses)
-  if (save && text !== stored) {
-    await disk.makeFolder(home, 0o711)
-    await disk.makeFolder(join(home, 'daemon'), 0o700)
-    await disk.writeDurable(path, fromText(text))
-  }
-  return addresses
+  if (text === (await storedText(disk, home))) return
+  await disk.makeFolder(home, 0o711)
+  await disk.makeFolder(join(home, 'daemon'), 0o700)
+  await disk.writeDurable(addressesPath(home), fromText(text))
+}
+
+async function storedText(disk: Disk, home: string): Promise<string> {
+  const bytes = await disk.read(addressesPath(home)).catch(ignoreOtaError)
+  return bytes === null ? '' : toText(bytes)
+}
+
+function addressesPath(home: string): string {
+  return join(home, 'daemon', 'invite-addresses.json')
 }
 
 function ignoreOtaError(error: unknown): null {

@@ -4,8 +4,9 @@ export const overview = `Usage: ota-node COMMAND [FLAG]...
 Runs an app, keeps it up to date, and rolls back failed upgrades.
 
 Set up
-  join JOIN|INVITE         configure this home for a network
-  run                      run the app and keep it up to date
+  setup INVITE             make this machine a node, as a systemd service
+  run                      run a node in the foreground
+  join JOIN|INVITE         only configure a home
   seed                     serve releases to peers without the app
   install, uninstall       manage this home's systemd unit
   reset-identity           give a copied home its own key and slot
@@ -40,9 +41,9 @@ Other
   import, export           transfer releases to offline nodes as files
   version
 
-Each app has its own home: --home DIR, or $XDG_STATE_HOME/upswell/node. For a command's flags and
-examples, run: ota-node help COMMAND
+Each app has its own home. Commands use that of the installed service, unless you pass --home DIR
+or $XDG_STATE_HOME/upswell/node exists. For a command's flags and examples, run: ota-node help COMMAND
 
 Example:
-  $ ota-node run --invite demo.invite --listen http=tcp:127.0.0.1:8080
+  $ ota-node setup demo.invite --env-file demo.env
 `

@@ -1,6 +1,9 @@
 /** Resolves the home, configuration file and control socket from flags and environment. */
+import { existsSync, lstatSync, readlinkSync, realpathSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { join, resolve } from 'node:path'
+import { OtaError } from '../../base/errors.ts'
+import { bestEffort } from '../../host/system/system-errors.ts'
 import type { CommandContext } from '../shared/program.ts'
 
 /**
@@ -8,26 +11,37 @@ import type { CommandContext } from '../shared/program.ts'
  * variable counts as unset.
  */
 export function resolveHome(context: CommandContext): string {
-  if (context.home !== null) return resolve(context.home)
+  if (context.home !== null) return followLink(resolve(context.home))
   const { env } = context.terminal
   const state = env['XDG_STATE_HOME'] || join(env['HOME'] ?? homedir(), '.local', 'state')
-  return join(state, 'upswell', 'node')
+  return followLink(join(state, 'upswell', 'node'))
+}
+
+/** The operator may link a home to another disk. Links inside a home are never followed. */
+function followLink(home: string): string {
+  let isLink = false
+  bestEffort(() => (isLink = lstatSync(home).isSymbolicLink()))
+  if (!isLink) return home
+  if (existsSync(home)) return realpathSync(home)
+  const text = `the home ${home} is a link to ${readlinkSync(home)}, which cannot be reached`
+  throw new OtaError('CONFIG_INVALID', text, { hint: 'mount its disk, or create that folder' })
 }
 
 /**
  * Returns `--config`, else `ota-node.toml` in `--home`, else
- * `$XDG_CONFIG_HOME/upswell/ota-node.toml`.
+ * `$XDG_CONFIG_HOME/upswell/ota-node.toml`, unless only the default home has such a file.
  */
 export function resolveConfigFile(context: CommandContext): {
   readonly file: string
   readonly named: boolean
 } {
   if (context.config !== null) return { file: resolve(context.config), named: true }
-  if (context.home !== null)
-    return { file: join(resolveHome(context), 'ota-node.toml'), named: false }
+  const inHome = join(resolveHome(context), 'ota-node.toml')
+  if (context.home !== null) return { file: inHome, named: false }
   const { env } = context.terminal
   const folder = env['XDG_CONFIG_HOME'] || join(env['HOME'] ?? homedir(), '.config')
-  return { file: join(folder, 'upswell', 'ota-node.toml'), named: false }
+  const file = join(folder, 'upswell', 'ota-node.toml')
+  return { file: !existsSync(file) && existsSync(inHome) ? inHome : file, named: false }
 }
 
 /** Returns a path to the daemon's socket that fits the length limit for socket paths. */

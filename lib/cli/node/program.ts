@@ -7,7 +7,9 @@ import { doctorCommand } from './definitions/doctor.ts'
 import { serviceCommands } from './commands/install.ts'
 import { joinCommand } from './definitions/join.ts'
 import { offlineCommands } from './definitions/verify-trust.ts'
-import { longRunningCommands } from './definitions/run.ts'
+import { longRunningCommands, setupCommand } from './definitions/run.ts'
+import { option } from '../shared/flag-spec.ts'
+import { withService, type ServiceSource } from './select-service.ts'
 import { overview } from './overview.ts'
 import { controlCommands } from './definitions/control.ts'
 import { resetIdentityCommand } from './definitions/reset-identity.ts'
@@ -21,8 +23,14 @@ function linuxOnly(command: Command, platform: NodeJS.Platform): Command {
   return { ...command, run }
 }
 
+const systemServices: ServiceSource = async () =>
+  await (await import('../../daemon/systemd/installed-services.ts')).installedServices()
+
 /** The `ota-node` command table, used for dispatch, help and suggestions. */
-export function nodeProgram(platform = process.platform): Program {
+export function nodeProgram(
+  platform = process.platform,
+  services: ServiceSource = systemServices
+): Program {
   const commands = [
     joinCommand,
     resetIdentityCommand,
@@ -33,6 +41,16 @@ export function nodeProgram(platform = process.platform): Program {
     doctorCommand
   ].map((command) => linuxOnly(command, platform))
   // These only read files.
-  commands.push(...offlineCommands, ...configCommands, versionCommand('ota-node', VERSION))
-  return { name: 'ota-node', version: VERSION, overview, commands }
+  commands.push(...offlineCommands, ...configCommands)
+  return {
+    name: 'ota-node',
+    version: VERSION,
+    overview,
+    flags: { service: option('NAME', 'the installed service, if this machine has several') },
+    commands: [
+      linuxOnly(setupCommand, platform),
+      ...commands.map((command) => withService(command, services)),
+      versionCommand('ota-node', VERSION)
+    ]
+  }
 }

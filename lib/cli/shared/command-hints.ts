@@ -3,7 +3,7 @@
 import type { FlagTable } from './flag-spec.ts'
 
 /** Flags that select the home. */
-const homeFlagNames = ['home', 'config']
+const homeFlagNames = ['home', 'config', 'service']
 /** A clause with one of these words is about another person, machine or process. */
 const namesOthers = /\b(?:ask|have|they|there|each|every|signers?|this is)\b/
 
@@ -41,7 +41,7 @@ export function createHintCompleter(
     const flags = Object.entries(command?.flags ?? {})
     return flags.flatMap(([flag, { section }]) => (section === 'Network' ? [flag] : []))
   }
-  const words = ` ${withoutFlags(argv, ['--home', '--config']).join(' ')}`
+  const words = ` ${withoutFlags(argv, ['--home', '--config', '--service']).join(' ')}`
   const current = new RegExp(` (${choices})(?= |$)`).exec(words)?.[1]
   const prefix = env['npm_command'] === 'exec' ? 'npx ' : ''
   return (text) =>

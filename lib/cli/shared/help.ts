@@ -38,8 +38,9 @@ export function commandPage(program: string, command: CommandHelp): string {
 }
 
 /** Returns a program's overview, followed by the flags that every command takes. */
-export function overviewPage(overview: string): string {
-  const blocks = [overview.trimEnd(), ...flagSections(COMMON_FLAGS, 'Flags of every command')]
+export function overviewPage(overview: string, flags: FlagTable = {}): string {
+  const common = { ...flags, ...COMMON_FLAGS }
+  const blocks = [overview.trimEnd(), ...flagSections(common, 'Flags of every command')]
   return `${blocks.join('\n\n')}\n`
 }
 

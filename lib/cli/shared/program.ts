@@ -1,7 +1,7 @@
 /** Command dispatch for both programs: finds the command, runs it and reports the result. */
 import { EXIT, type Code } from '../../base/error-codes.ts'
 import { errorStack, errorMessage, OtaError, isOtaError } from '../../base/errors.ts'
-import { COMMON_FLAGS } from './flag-spec.ts'
+import { COMMON_FLAGS, type FlagTable } from './flag-spec.ts'
 import { parseFlags, type Flags } from './flags.ts'
 import { commandPage, overviewPage, type CommandHelp } from './help.ts'
 import { createHintCompleter } from './command-hints.ts'
@@ -72,6 +72,8 @@ export interface Program {
   /** The list of commands on the top-level help page. */
   readonly overview: string
   readonly commands: readonly Command[]
+  /** Flags that every command of this program takes, besides the common ones. */
+  readonly flags?: FlagTable
   /** Maps an alias such as `rollout status` to the arguments it expands to. */
   readonly aliases?: Readonly<Record<string, readonly string[]>>
 }
@@ -132,8 +134,8 @@ type Invocation =
   | { readonly tag: 'run'; readonly command: Command; readonly words: readonly string[] }
 
 function parseInvocation(program: Program, argv: readonly string[]): Invocation {
-  const { before, words } = leadingFlags(argv)
-  const { flags } = parseFlags(before, {}, `see: ${program.name} help`)
+  const { before, words } = leadingFlags(argv, { ...COMMON_FLAGS, ...program.flags })
+  const { flags } = parseFlags(before, program.flags ?? {}, `see: ${program.name} help`)
   const [first] = words
   if (flags.has('version')) return { tag: 'version' }
   if (first === 'help') return { tag: 'help', text: helpText(program, words.slice(1)) }
@@ -150,14 +152,17 @@ function wantsHelp(words: readonly string[]): boolean {
 }
 
 /** Splits off the common flags that precede the command name. */
-function leadingFlags(argv: readonly string[]): { before: string[]; words: string[] } {
+function leadingFlags(
+  argv: readonly string[],
+  table: FlagTable
+): { before: string[]; words: string[] } {
   const before: string[] = []
   let index = 0
   for (; index < argv.length; index++) {
     const word = argv[index] ?? ''
     if (!word.startsWith('-') || word === '-' || word === '--') break
     before.push(word)
-    const spec = COMMON_FLAGS[word.slice(2)]
+    const spec = table[word.slice(2)]
     if (spec?.type === 'text' && index + 1 < argv.length) before.push(argv[++index] ?? '')
   }
   return { before, words: argv.slice(index) }
@@ -200,7 +205,7 @@ function unknownCommand(program: Program, words: readonly string[]): OtaError {
 function helpText(program: Program, words: readonly string[]): string {
   const end = words.findIndex((word) => word.startsWith('-'))
   const topic = end < 0 ? words : words.slice(0, end)
-  if (topic.length === 0) return overviewPage(program.overview)
+  if (topic.length === 0) return overviewPage(program.overview, program.flags)
   const group = program.commands.filter((c) => c.name.startsWith(`${topic[0]} `))
   const isGroup = topic.length === 1 && group.length > 0
   const commands = isGroup ? group : [findCommand(program, topic).command]
@@ -208,13 +213,13 @@ function helpText(program: Program, words: readonly string[]): string {
 }
 
 function createContext(
-  { name }: Program,
+  { name, flags: common }: Program,
   { command, words }: Extract<Invocation, { tag: 'run' }>,
   terminal: Terminal,
   out: Output
 ): CommandContext {
   const hint = `see: ${name} help ${command.name}`
-  const { flags, args, rest } = parseFlags(words, command.flags ?? {}, hint)
+  const { flags, args, rest } = parseFlags(words, { ...common, ...command.flags }, hint)
   const { min, max, what } = command.args ?? { min: 0, max: 0, what: 'nothing' }
   if (args.length < min) throw new OtaError('USAGE', `${command.name} needs ${what}`, { hint })
   if (args.length > max) {

@@ -13,7 +13,7 @@ import type { BundleService } from '../bundles/bundle-service.ts'
 import { checkForUpdates } from './check-for-updates.ts'
 import { fleetView } from '../status/fleet-versions.ts'
 import { inviteSlotStatus, type SlotView } from '../status/invite-slot.ts'
-import { normalizeLine } from '../../base/user-text.ts'
+import { parseLabels } from '../../node/operator/labels.ts'
 
 /** Creates the control socket handlers, which pass operator commands to the `Node`. */
 export function createControlHandlers(
@@ -166,7 +166,7 @@ const handlers: Readonly<Record<string, (node: Node, args: Args) => Promise<obje
     return { release, message: `${shortId(release)} is out of quarantine: ${detail}` }
   },
   label: async (node, args) => {
-    const labels = await node.label(parseLabels(args))
+    const labels = await node.label(parseLabels(args['labels'] ?? ''))
     return { labels, message: formatLabels(labels) }
   },
   apply
@@ -209,18 +209,6 @@ async function apply(node: Node, args: Args): Promise<object> {
 }
 
 const maxReasonLength = 200
-
-function parseLabels(args: Args): Readonly<Record<string, string>> {
-  const pairs = (args['labels'] ?? '').split(',').filter((pair) => pair !== '')
-  return Object.fromEntries(
-    pairs.map((pair) => {
-      const separator = pair.indexOf('=')
-      if (separator > 0)
-        return [pair.slice(0, separator), normalizeLine(pair.slice(separator + 1))] as const
-      throw new OtaError('USAGE', `invalid label "${pair}": expected name=value`)
-    })
-  )
-}
 
 function formatLabels(labels: Readonly<Record<string, string>>): string {
   const pairs = Object.entries(labels).map(([name, value]) => `${name}=${value}`)

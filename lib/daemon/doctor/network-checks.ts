@@ -150,7 +150,7 @@ function checkFiles({ alarms }: NodeStatus): readonly Finding[] {
   return [finding('files', 'fail', 'an installed release is damaged', remedy)]
 }
 
-function checkSlot({ slot: view, cloned }: NodeStatus): Finding {
+export function checkSlot({ slot: view, cloned }: NodeStatus): Finding {
   if (cloned === true) {
     const remedy = 'stop the copy and run there: ota-node reset-identity'
     return finding('slot', 'fail', 'another machine uses the key of this node', remedy)

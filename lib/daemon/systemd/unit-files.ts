@@ -1,6 +1,6 @@
 /**
  * Generates a home's systemd units. `install` compares installed units with this text, so any
- * change to it, even to a comment line, must be handled in `isOutdatedUnit`.
+ * change to it, even to a comment line, must be listed in `versionLines`.
  */
 import { isIPv4, isIPv6 } from 'node:net'
 import { OtaError } from '../../base/errors.ts'
@@ -15,6 +15,8 @@ export interface UnitOptions {
   readonly program: readonly string[]
   /** Sockets that systemd keeps open while the launcher restarts. */
   readonly sockets: readonly { readonly name: string; readonly address: string }[]
+  /** `journal` logs readable events and the app's output; `json` logs only JSON events. */
+  readonly log: 'journal' | 'json'
 }
 
 /** A unit's file name and content. */
@@ -27,30 +29,64 @@ export interface UnitFile {
 const fatalExitCodes = '2 40'
 /** The launcher enforces `stop.timeout` itself; this exceeds the longest one plus the drain. */
 const stopSeconds = 3_700
-/** Exit codes after SIGINT and SIGTERM. */
-const successLine = 'SuccessExitStatus=130 143'
+const journalLine = 'Environment=OTA_NODE_LOG=journal'
 
 const namePattern = /^[A-Za-z0-9][A-Za-z0-9.-]{0,63}$/
 
-/** Returns the service and socket units. Throws `USAGE` for values systemd would misread. */
-export function unitFiles(unit: UnitOptions): readonly UnitFile[] {
+/** Derives a valid service name from a file name. It is empty if no character is usable. */
+export function serviceName(text: string): string {
+  return text
+    .replaceAll(/[^A-Za-z0-9.-]+/g, '-')
+    .replace(/^[.-]+/, '')
+    .slice(0, 64)
+}
+
+/** Throws `USAGE` for values that systemd would misread. */
+export function serviceUnit(unit: UnitOptions): UnitFile {
   checkUnit(unit)
+  return { file: serviceFile(unit.name), text: serviceText(unit) }
+}
+
+/** Returns the service and socket units. Throws like `serviceUnit`. */
+export function unitFiles(unit: UnitOptions): readonly UnitFile[] {
   const sockets = unit.sockets.map((socket): UnitFile => ({
     file: socketFile(unit.name, socket.name),
     text: socketText(unit, socket)
   }))
-  return [{ file: serviceFile(unit.name), text: serviceText(unit) }, ...sockets]
+  return [serviceUnit(unit), ...sockets]
 }
 
-/** Whether `found` is `text` as an earlier version generated it, and so safe to replace. */
+/**
+ * Whether `found` is `text` as any version or installation of Upswell generated it, and so safe to
+ * replace.
+ */
 export function isOutdatedUnit(found: string, text: string): boolean {
-  const earlier = text
-    .replace(`${successLine}\n`, '')
-    .replace(`TimeoutStopSec=${stopSeconds}`, 'TimeoutStopSec=60')
-  return found === earlier
+  return stableLines(found) === stableLines(text)
 }
 
-function serviceFile(name: string): string {
+/** The generated lines that some version lacks or writes differently. */
+const versionLines = [
+  /^Type=(?:exec|notify)$/,
+  /^TimeoutStopSec=(?:60|3700)$/,
+  /^(?:NotifyAccess=all|TimeoutStartSec=infinity|SuccessExitStatus=130 143)$/,
+  /^(?:ConditionPathExists=.*ota-node(?:\.js)?|RequiresMountsFor=.*)$/,
+  /^(?:SyslogIdentifier=ota-node@\S+|ExecReload=.*USR2.*|Environment=OTA_NODE_LOG=journal)$/
+]
+
+function stableLines(unit: string): string {
+  return unit
+    .replace(/^ExecStart=(?:"[^"]*"|\S+) (?:"[^"]*|\S*)\/ota-node\.js"? /m, 'ExecStart=')
+    .split('\n')
+    .filter((line) => !versionLines.some((pattern) => pattern.test(line)))
+    .join('\n')
+}
+
+/** The log format of an installed service unit. */
+export function logFormatOf(unit: string): UnitOptions['log'] {
+  return unit.split('\n').includes(journalLine) ? 'journal' : 'json'
+}
+
+export function serviceFile(name: string): string {
   return `ota-node@${name}.service`
 }
 
@@ -66,9 +102,10 @@ function socketFile(name: string, listen: string): string {
   return `ota-node@${name}_${listen}.socket`
 }
 
-function serviceText({ name, home, config, program, sockets }: UnitOptions): string {
+function serviceText({ name, home, config, program, sockets, log }: UnitOptions): string {
   const args = [...program, 'run', '--home', home]
   const start = config === null ? args : [...args, '--config', config]
+  const mounted = config === null ? [home] : [home, config]
   const socketUnits = sockets.map((socket) => socketFile(name, socket.name))
   return joinLines([
     '# Written by `ota-node install`. Changes belong into a drop-in:',
@@ -77,16 +114,21 @@ function serviceText({ name, home, config, program, sockets }: UnitOptions): str
     `Description=Upswell node ${name}`,
     'Wants=network-online.target',
     'After=network-online.target',
+    `RequiresMountsFor=${mounted.map((path) => quote(path.replaceAll('%', '%%'))).join(' ')}`,
+    // Removing the package leaves the unit.
+    `ConditionPathExists=${program.at(-1)?.replaceAll('%', '%%')}`,
     'StartLimitIntervalSec=0',
     '',
     '[Service]',
-    'Type=exec',
+    'Type=notify',
+    'NotifyAccess=all',
+    'TimeoutStartSec=infinity',
     `ExecStart=${start.map(quoteArg).join(' ')}`,
     ...(socketUnits.length === 0 ? [] : [`Sockets=${socketUnits.join(' ')}`]),
     'Restart=always',
     'RestartSec=1',
     `RestartPreventExitStatus=${fatalExitCodes}`,
-    successLine,
+    'SuccessExitStatus=130 143',
     '# SIGTERM to the launcher alone, which lets the app finish first.',
     'KillMode=mixed',
     `TimeoutStopSec=${stopSeconds}`,
@@ -96,6 +138,10 @@ function serviceText({ name, home, config, program, sockets }: UnitOptions): str
     'Delegate=yes',
     'LimitNOFILE=65536',
     'UMask=0077',
+    // A minimal Debian has no /bin/kill.
+    "ExecReload=/bin/sh -c 'kill -USR2 $MAINPID'",
+    `SyslogIdentifier=ota-node@${name}`,
+    ...(log === 'journal' ? [journalLine] : []),
     '',
     '[Install]',
     'WantedBy=multi-user.target'
@@ -127,7 +173,10 @@ function joinLines(lines: readonly string[]): string {
 
 /** Quotes an `ExecStart` argument, escaping `%` specifiers and `$` variables. */
 function quoteArg(arg: string): string {
-  const safe = arg.replaceAll('%', '%%').replaceAll('$', '$$$$')
+  return quote(arg.replaceAll('%', '%%').replaceAll('$', '$$$$'))
+}
+
+function quote(safe: string): string {
   if (/^[\w@%+=:,./$-]+$/.test(safe)) return safe
   return `"${safe.replaceAll('\\', '\\\\').replaceAll('"', '\\"')}"`
 }
@@ -140,7 +189,7 @@ function isListenStream(address: string): boolean {
 function checkUnit({ name, home, config, program, sockets }: UnitOptions): void {
   if (!namePattern.test(name)) {
     throw new OtaError('USAGE', `"${name}" is not a valid service name`, {
-      hint: 'pass --name NAME with only letters, digits, dots and dashes'
+      hint: 'use at most 64 letters, digits, dots and dashes'
     })
   }
   for (const text of [home, config ?? '/', ...program]) {

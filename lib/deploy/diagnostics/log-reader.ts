@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { StringDecoder } from 'node:string_decoder'
 import { errnoOf, onDisk } from '../../host/system/system-errors.ts'
 
-const newestFirst = ['app.log', 'app.log.1', 'app.log.2', 'app.log.3']
+const newestFirst = ['', '.1', '.2', '.3']
 
 interface LogFile {
   readonly handle: FileHandle
@@ -11,14 +11,16 @@ interface LogFile {
   offset: number
 }
 
-/** Reads the app's log across rotation, truncation and removal. */
+/** Reads the app's log, or the node's events, across rotation, truncation and removal. */
 export class AppLogReader {
   readonly #folder: string
+  readonly #name: string
   readonly #decoder = new StringDecoder()
   /** Stays open between reads, so that no other file can reuse its inode number. */
   #current: LogFile | null = null
 
-  constructor(home: string) {
+  constructor(home: string, name: 'app' | 'events' = 'app') {
+    this.#name = `${name}.log`
     this.#folder = join(home, 'log')
   }
 
@@ -44,15 +46,15 @@ export class AppLogReader {
   /** Files newer than the current one, oldest first. A concurrent rotation shows one twice. */
   async #openNewer(): Promise<readonly LogFile[]> {
     const files: LogFile[] = []
-    for (const name of newestFirst) {
-      const handle = await open(join(this.#folder, name)).catch((error: unknown) => {
+    for (const suffix of newestFirst) {
+      const handle = await open(join(this.#folder, this.#name + suffix)).catch((error: unknown) => {
         if (errnoOf(error) === 'ENOENT') return null
         throw error
       })
       if (handle === null) continue
       const { ino: inode, mtimeNs } = await handle.stat({ bigint: true })
       const current = await this.#current?.handle.stat({ bigint: true })
-      const isArchived = name !== 'app.log' && current !== undefined && mtimeNs <= current.mtimeNs
+      const isArchived = suffix !== '' && current !== undefined && mtimeNs <= current.mtimeNs
       const isRead = inode === current?.ino || (isArchived && current.nlink === 0n)
       if (isRead || files.some((file) => file.inode === inode)) await handle.close()
       else files.unshift({ handle, inode, offset: 0 })

@@ -1,4 +1,4 @@
-import { OtaError, type Facts } from '../../base/errors.ts'
+import type { Facts } from '../../base/errors.ts'
 import type { CutoverExecutor } from '../cutover-executor.ts'
 import type { NodeDeps } from '../dependencies.ts'
 import type { FailStopQueue } from '../fail-stop-queue.ts'
@@ -10,6 +10,7 @@ import {
   type IneligibleRelease,
   type OperatorOverrides
 } from './overrides.ts'
+import { updateLabels } from './labels.ts'
 import { overridesNote } from '../journal-notes.ts'
 
 export interface OperatorSettingsDeps {
@@ -21,10 +22,6 @@ export interface OperatorSettingsDeps {
   readonly explainIneligible: (release: string) => Promise<string>
   readonly onChange: () => void
 }
-
-const labelsMax = 32
-const labelPattern = /^[a-z0-9][a-z0-9._-]{0,31}$/
-const valuePattern = /^[A-Za-z0-9._-]{0,64}$/
 
 /**
  * Stores the operator's holds, pins, skips, approvals and labels in the journal. These can block a
@@ -126,17 +123,7 @@ export class OperatorSettings {
   async label(
     updates: Readonly<Record<string, string>>
   ): Promise<Readonly<Record<string, string>>> {
-    for (const [name, value] of Object.entries(updates)) {
-      if (labelPattern.test(name) && valuePattern.test(value)) continue
-      throw new OtaError('USAGE', `invalid label "${name}=${value}"`, {
-        hint: 'use name=value with letters, digits, dots and dashes; name= removes a label'
-      })
-    }
-    const all = Object.entries({ ...this.#overrides.labels, ...updates })
-    const labels = Object.fromEntries(all.filter(([, value]) => value !== ''))
-    if (Object.keys(labels).length > labelsMax) {
-      throw new OtaError('USAGE', `a node has at most ${labelsMax} labels`)
-    }
+    const labels = updateLabels(this.#overrides.labels, updates)
     await this.#change((overrides) => ({ ...overrides, labels }))
     return labels
   }

@@ -10,6 +10,7 @@ import { numericAddress } from '../../../lib/daemon/systemd/socket-address.ts'
 import {
   isOutdatedUnit,
   isUnitOf,
+  serviceUnit,
   unitFiles,
   type UnitOptions
 } from '../../../lib/daemon/systemd/unit-files.ts'
@@ -20,7 +21,8 @@ const demo: UnitOptions = {
   home: '/var/lib/upswell/demo',
   config: '/etc/upswell/demo.toml',
   program: ['/usr/bin/ota-node'],
-  sockets: []
+  sockets: [],
+  log: 'journal'
 }
 
 const expected = `# Written by \`ota-node install\`. Changes belong into a drop-in:
@@ -29,10 +31,14 @@ const expected = `# Written by \`ota-node install\`. Changes belong into a drop-
 Description=Upswell node demo
 Wants=network-online.target
 After=network-online.target
+RequiresMountsFor=/var/lib/upswell/demo /etc/upswell/demo.toml
+ConditionPathExists=/usr/bin/ota-node
 StartLimitIntervalSec=0
 
 [Service]
-Type=exec
+Type=notify
+NotifyAccess=all
+TimeoutStartSec=infinity
 ExecStart=/usr/bin/ota-node run --home /var/lib/upswell/demo --config /etc/upswell/demo.toml
 Restart=always
 RestartSec=1
@@ -47,6 +53,9 @@ OOMPolicy=continue
 Delegate=yes
 LimitNOFILE=65536
 UMask=0077
+ExecReload=/bin/sh -c 'kill -USR2 $MAINPID'
+SyslogIdentifier=ota-node@demo
+Environment=OTA_NODE_LOG=journal
 
 [Install]
 WantedBy=multi-user.target
@@ -116,9 +125,18 @@ test('a host name that does not resolve is reported', async (t) => {
   await t.exception(address, /cannot resolve "db"/)
 })
 
+function textOf(root: string): string {
+  return serviceUnit({ ...demo, program: [`${root}/node`, `${root}/dist/bin/ota-node.js`] }).text
+}
+
 test('a unit of an earlier version is replaceable unless it was edited', (t) => {
-  const earlier = expected.replace(/^Success.*\n/m, '').replace('3700', '60')
+  const previous = expected
+    .replaceAll(/^(?:RequiresMounts|Condition|Notify|TimeoutStart|ExecReload|Syslog|Env).*\n/gm, '')
+    .replace('Type=notify', 'Type=exec')
+  const earlier = previous.replace(/^Success.*\n/m, '').replace('3700', '60')
+  t.ok(isOutdatedUnit(previous, expected))
   t.ok(isOutdatedUnit(earlier, expected))
+  t.ok(isOutdatedUnit(textOf('/opt/my tools'), textOf('/usr/lib/upswell')), 'another installation')
   t.absent(isOutdatedUnit(earlier.replace('65536', '1024'), expected))
 })
 

@@ -1,7 +1,5 @@
 import { basename, join, resolve } from 'node:path'
-import { fileURLToPath } from 'node:url'
-import { fromText, toText } from '../../../base/bytes.ts'
-import { isOtaError, OtaError } from '../../../base/errors.ts'
+import { OtaError } from '../../../base/errors.ts'
 import type { Disk } from '../../../base/ports.ts'
 import type { UnitFile, UnitOptions } from '../../../daemon/systemd/unit-files.ts'
 import { option, toggle } from '../../shared/flag-spec.ts'
@@ -9,16 +7,15 @@ import type { Command, CommandContext, CommandResult } from '../../shared/progra
 import type { NodeConfig } from '../../../config/schema.ts'
 import { resolveConfigFile, resolveHome } from '../paths.ts'
 
-const unitFolder = '/etc/systemd/system'
 const nameFlag = option('NAME', "the name of the service; default the home's folder name")
-const rootFlag = option('DIR', `use DIR${unitFolder}`)
+const rootFlag = option('DIR', 'use DIR/etc/systemd/system')
 
 /** `ota-node install` and `uninstall`, which manage a home's systemd units. */
 export const serviceCommands: readonly Command[] = [
   {
     name: 'install',
     description: `Writes the systemd unit ota-node@NAME.service for this home, and prints the command
-that starts it.`,
+that starts it. For a new node, use setup.`,
     flags: {
       name: nameFlag,
       socket:
@@ -47,39 +44,42 @@ interface Target {
   readonly isLiveSystem: boolean
 }
 
-function resolveTarget({ flags, ...context }: CommandContext): Target {
-  const root = flags.text('root')
-  const name = flags.text('name') ?? serviceName(resolveHome({ flags, ...context }))
+async function resolveTarget(context: CommandContext): Promise<Target> {
+  const { serviceName } = await import('../../../daemon/systemd/unit-files.ts')
+  const { installedServices, unitFolder } =
+    await import('../../../daemon/systemd/installed-services.ts')
+  const root = context.flags.text('root')
   const folder = root === null ? unitFolder : join(resolve(root), unitFolder)
+  const home = resolveHome(context)
+  const installed = (await installedServices(folder)).find((service) => service.home === home)
+  const name = context.flags.text('name') ?? installed?.name ?? serviceName(basename(home))
   return { name, folder, isLiveSystem: root === null }
-}
-
-/** Derives a valid service name from the home's folder name. */
-function serviceName(home: string): string {
-  const name = basename(home).replaceAll(/[^A-Za-z0-9.-]+/g, '-')
-  return name.replace(/^[.-]+/, '').slice(0, 64)
 }
 
 async function install(context: CommandContext): Promise<CommandResult> {
   const { realDisk } = await import('../../../host/system/disk.ts')
-  const { unitFiles } = await import('../../../daemon/systemd/unit-files.ts')
+  const { logFormatOf, serviceFile, unitFiles } =
+    await import('../../../daemon/systemd/unit-files.ts')
+  const { ownProgram, readUnit, writeUnit } = await import('../../../daemon/systemd/write-units.ts')
   const config = await requireValidConfig(context)
-  const { name, folder, isLiveSystem } = resolveTarget(context)
-  const script = fileURLToPath(new URL('../../../../bin/ota-node.js', import.meta.url))
+  const { name, folder, isLiveSystem } = await resolveTarget(context)
+  const disk = realDisk()
+  const existing = await readUnit(disk, folder, serviceFile(name))
   const files = unitFiles({
     name,
     home: resolveHome(context),
     // With --home alone, the service would not find a configuration outside the home.
     config:
       context.config === null && context.home !== null ? null : resolveConfigFile(context).file,
-    program: [process.execPath, script],
+    program: ownProgram,
+    // A program may be reading the JSON events of an existing service.
+    log: existing === null ? 'journal' : logFormatOf(existing),
     sockets: context.flags.has('socket') ? await resolveSockets(config) : []
   })
   if (context.dryRun) {
     for (const file of files) printUnit(context, folder, file)
     return { message: `would write ${files.map((unit) => unit.file).join(', ')}` }
   }
-  const disk = realDisk()
   const changed = await unitsToWrite(disk, folder, { files, force: context.flags.has('force') })
   for (const file of changed) await writeUnit(disk, folder, file)
   const units = files.map(({ file }) => file)
@@ -94,7 +94,7 @@ async function install(context: CommandContext): Promise<CommandResult> {
 async function uninstall(context: CommandContext): Promise<CommandResult> {
   const { isUnitOf } = await import('../../../daemon/systemd/unit-files.ts')
   const { realDisk } = await import('../../../host/system/disk.ts')
-  const { name, folder, isLiveSystem } = resolveTarget(context)
+  const { name, folder, isLiveSystem } = await resolveTarget(context)
   const disk = realDisk()
   const files = (await disk.list(folder)).filter((file) => isUnitOf(file, name))
   if (files.length === 0) {
@@ -126,7 +126,7 @@ async function requireValidConfig(context: CommandContext): Promise<NodeConfig> 
   }
   if (loaded.config.network !== null || loaded.config.invite !== null) return loaded.config
   throw new OtaError('CONFIG_INVALID', `no network is configured in ${file}`, {
-    hint: 'run first: ota-node join JOIN'
+    hint: 'run instead: ota-node setup INVITE'
   })
 }
 
@@ -151,11 +151,12 @@ async function unitsToWrite(
   { files, force }: { readonly files: readonly UnitFile[]; readonly force: boolean }
 ): Promise<readonly UnitFile[]> {
   const { isOutdatedUnit } = await import('../../../daemon/systemd/unit-files.ts')
+  const { readUnit } = await import('../../../daemon/systemd/write-units.ts')
   const changed: UnitFile[] = []
   for (const file of files) {
-    const existing = await disk.read(join(folder, file.file))
-    if (existing !== null && toText(existing) === file.text) continue
-    if (existing !== null && !force && !isOutdatedUnit(toText(existing), file.text)) {
+    const existing = await readUnit(disk, folder, file.file)
+    if (existing === file.text) continue
+    if (existing !== null && !force && !isOutdatedUnit(existing, file.text)) {
       throw new OtaError('USAGE', `${join(folder, file.file)} exists with different content`, {
         hint: 'put changes in a drop-in (systemctl edit); --force overwrites the unit'
       })
@@ -163,21 +164,6 @@ async function unitsToWrite(
     changed.push(file)
   }
   return changed
-}
-
-async function writeUnit(disk: Disk, folder: string, { file, text }: UnitFile): Promise<void> {
-  const path = join(folder, file)
-  try {
-    await disk.makeFolder(folder, 0o755)
-    await disk.writeDurable(path, fromText(text))
-    await disk.chmod(path, 0o644)
-  } catch (cause) {
-    if (!isOtaError(cause, 'NO_PERMISSION')) throw cause
-    throw new OtaError('NO_PERMISSION', `${path} cannot be written`, {
-      hint: 'run as root, or print the unit with --dry-run and install it manually',
-      cause
-    })
-  }
 }
 
 function printUnit({ out }: CommandContext, folder: string, { file, text }: UnitFile): void {

@@ -27,13 +27,14 @@ export async function logs(context: CommandContext): Promise<CommandResult> {
     printed++
     out.result('log', { line }, terminal.stdout.isTTY === true ? printable(line) : line)
   }
-  const reader = new AppLogReader(home)
+  const reader = new AppLogReader(home, flags.has('events') ? 'events' : 'app')
   try {
     const lines = (await reader.read()).split('\n')
     const pending = flags.has('follow') || lines.at(-1) === '' ? (lines.pop() ?? '') : ''
     for (const line of lines.slice(Math.max(0, lines.length - count))) print(line)
     if (flags.has('follow')) await follow(context, reader, pending, print)
-    else if (lines.length === 0) out.note(`no app output in ${join(home, 'log')}`)
+    else if (lines.length === 0)
+      out.note(`no ${flags.has('events') ? 'events' : 'app output'} in ${join(home, 'log')}`)
   } finally {
     await reader.close()
   }

@@ -1,5 +1,6 @@
 /** The long-running commands: `run`, `daemon` and `seed`. */
-import { resolve } from 'node:path'
+import { existsSync } from 'node:fs'
+import { join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { EXIT } from '../../../base/error-codes.ts'
 import { OtaError } from '../../../base/errors.ts'
@@ -10,7 +11,9 @@ import { hasSelfUpdate } from '../../../config/self-update.ts'
 import { readConfig, type LoadedConfig } from '../../../config/read-config.ts'
 import { VERSION } from '../../../base/package-version.ts'
 import { resolveConfigFile, resolveHome } from '../paths.ts'
-import { dropInWarnings, type ConfigLayer } from '../../../config/layers.ts'
+import { createLog, logsToJournal } from '../node-log.ts'
+import { flagsToLayer } from '../definitions/run.ts'
+import { dropInWarnings } from '../../../config/layers.ts'
 import type { NodeConfig } from '../../../config/schema.ts'
 import type { LaunchConfig } from '../../../host/launcher/types.ts'
 
@@ -18,45 +21,18 @@ import type { LaunchConfig } from '../../../host/launcher/types.ts'
 async function loadConfig(context: CommandContext): Promise<LoadedConfig> {
   const { file, named } = resolveConfigFile(context)
   const { env } = context.terminal
-  return await readConfig({ file, named, env, flags: flagsToLayer(context) })
+  return await readConfig({ file, named, env, flags: flagsToLayer(context.flags) })
 }
 
 /** Also applies the addresses in the node's invite. */
 async function loadOnlineConfig(context: CommandContext): Promise<LoadedConfig> {
   const loaded = await loadConfig(context)
-  const { withInviteSettings } = await import('../../../daemon/invite-settings.ts')
-  const config = await withInviteSettings(resolveHome(context), loaded, { save: true })
+  const { withInviteSettings, withoutReplacedInvite } =
+    await import('../../../daemon/invite-settings.ts')
+  const home = resolveHome(context)
+  const own = await withoutReplacedInvite(home, loaded)
+  const config = await withInviteSettings(home, own, { save: true })
   return { ...loaded, config }
-}
-
-function flagsToLayer({ flags }: CommandContext): ConfigLayer {
-  const bootstrap = flags.text('bootstrap')
-  const isKeyword = bootstrap === 'public' || bootstrap === 'none'
-  const peers = flags.list('peers').flatMap((list) => list.split(','))
-  const listen = flags.list('listen')
-  const mirrors = flags.list('mirror')
-  const invite = flags.text('invite')
-  return {
-    network: flags.text('network') ?? undefined,
-    invite: invite === null ? undefined : resolve(invite),
-    slot: flags.count('slot', 0, 65_535) ?? undefined,
-    level: flags.choice('level', ['auto', 'stage', 'notify']) ?? undefined,
-    name: flags.text('name') ?? undefined,
-    channel: flags.text('channel') ?? undefined,
-    app: { listen: listen.length === 0 ? undefined : listen },
-    mirrors: { urls: mirrors.length === 0 ? undefined : mirrors },
-    swarm: {
-      host: flags.text('host') ?? undefined,
-      port: flags.count('port', 0, 65_535) ?? undefined,
-      peers: peers.length === 0 ? undefined : peers,
-      bootstrap: bootstrap === null || isKeyword ? (bootstrap ?? undefined) : bootstrap.split(','),
-      relay: flags.has('relay') ? true : undefined,
-      relayThrough: flags.has('relay-through')
-        ? flags.list('relay-through').flatMap((list) => list.split(','))
-        : undefined,
-      rendezvous: flags.has('rendezvous') ? true : undefined
-    }
-  }
 }
 
 /** `ota-node run`: this process becomes the launcher. */
@@ -65,7 +41,7 @@ export async function run(context: CommandContext): Promise<CommandResult> {
   const { config } = await loadConfig(context)
   if (config.network === null && config.invite === null) {
     throw new OtaError('CONFIG_INVALID', 'no network is configured', {
-      hint: 'pass --network JOIN or --invite FILE, or run: ota-node join JOIN'
+      hint: 'pass --network JOIN or --invite FILE, or run: ota-node setup INVITE'
     })
   }
   if (context.dryRun) return { message: `would run the home ${home}` }
@@ -77,10 +53,25 @@ export async function run(context: CommandContext): Promise<CommandResult> {
   const program = [process.execPath, ...daemonFlags, ...args]
   const { user, addresses } = await resolveLaunchPolicy(config, home)
   const selfUpdate = hasSelfUpdate(config) ? { script, version: VERSION } : null
-  const exit = await runLauncher({ home, daemon: program, user, addresses, own: selfUpdate }, log)
+  await reportReadiness(home, log)
+  const journal = logsToJournal(context)
+    ? new (await import('../journal-output.ts')).JournalOutput(process.stderr)
+    : null
+  const launch = { home, daemon: program, user, addresses, own: selfUpdate }
+  const exit = await runLauncher(launch, log, (slot, bytes) => journal?.write(slot, bytes))
+  journal?.flush()
   if (exit === 0) return {}
   // The daemon has already printed the error to the shared stderr.
   return { code: exit === EXIT.ERA_UNSUPPORTED ? 'ERA_UNSUPPORTED' : 'CONFIG_INVALID' }
+}
+
+/** Does not wait. The variable is removed, so that no app can report in the launcher's name. */
+async function reportReadiness(home: string, log: Log): Promise<void> {
+  const socket = process.env['NOTIFY_SOCKET']
+  if (socket === undefined) return
+  delete process.env['NOTIFY_SOCKET']
+  const { notifyWhenReady } = await import('../../../daemon/systemd/readiness.ts')
+  void notifyWhenReady(home, socket, log)
 }
 
 type LaunchPolicy = Required<Pick<LaunchConfig, 'user' | 'addresses'>>
@@ -105,7 +96,7 @@ async function resolveLaunchPolicy({ app }: NodeConfig, home: string): Promise<L
 }
 
 /** These are passed as absolute paths, because the daemon's working directory is the home. */
-const pathFlags = ['--home', '--config', '--invite']
+const pathFlags = ['--home', '--service', '--config', '--invite']
 
 /** Converts the arguments of `run` to those of `daemon`. */
 function daemonArgs(context: CommandContext, home: string): readonly string[] {
@@ -115,7 +106,10 @@ function daemonArgs(context: CommandContext, home: string): readonly string[] {
   const runIndex = args.indexOf('run')
   const others = withoutFlags([...args.slice(0, runIndex), ...args.slice(runIndex + 1)], pathFlags)
   const invite = context.flags.text('invite')
-  const config = context.config === null ? [] : ['--config', resolve(context.config)]
+  const { file, named } = resolveConfigFile(context)
+  // With --home alone, the daemon would not find the default configuration outside the home.
+  const isOutside = existsSync(file) && !existsSync(join(home, 'ota-node.toml'))
+  const config = named || isOutside ? ['--config', file] : []
   const inviteArgs = invite === null ? [] : ['--invite', resolve(invite)]
   const command = end < 0 ? [] : argv.slice(end)
   return [...others, '--home', home, ...config, ...inviteArgs, ...command]
@@ -123,19 +117,30 @@ function daemonArgs(context: CommandContext, home: string): readonly string[] {
 
 /** `ota-node daemon`. */
 export async function daemon(context: CommandContext): Promise<CommandResult> {
-  const { config, origins } = await loadOnlineConfig(context)
   // Before loading, which otherwise spends CPU time on optimising the module loader.
   const { compileLess } = await import('../../../host/system/v8-flags.ts')
   compileLess()
+  const log = await createLog(context)
+  await saveInviteFlags(context, log)
+  const { config, origins } = await loadOnlineConfig(context)
   const { runDaemon } = await import('../../../daemon/run-daemon.ts')
   const { signal, rest } = context
   await runDaemon(resolveHome(context), config, {
-    log: await createLog(context),
+    log,
     signal,
     rest,
     origins
   })
   return {}
+}
+
+/** The daemon saves them, because it holds the home and can decode the invite. */
+async function saveInviteFlags(context: CommandContext, log: Log): Promise<void> {
+  const invite = context.flags.text('invite')
+  if (invite === null || context.config !== null) return
+  const { saveFlags } = await import('../saved-flags.ts')
+  const flags = flagsToLayer(context.flags)
+  await saveFlags(resolveHome(context), { flags, invite, command: context.rest }, log)
 }
 
 /** `ota-node seed`. */
@@ -152,19 +157,6 @@ export async function seed(context: CommandContext): Promise<CommandResult> {
       out.result('address', { address }, `seeding at ${address ?? 'no address yet'}`)
   })
   return {}
-}
-
-/** Logs to stderr: readable lines on a terminal, JSON lines otherwise. */
-async function createLog({ terminal, out }: CommandContext): Promise<Log> {
-  const { realClock } = await import('../../../host/system/clock.ts')
-  const clock = realClock()
-  if (terminal.stderr.isTTY === true && !out.options.json && !out.options.verbose) {
-    const { terminalLog } = await import('../views/terminal-log.ts')
-    return terminalLog(terminal.stderr, () => clock.wallMs())
-  }
-  return (event: string, facts: object = {}): void => {
-    terminal.stderr.write(`${JSON.stringify({ ts: clock.wallMs(), event, ...facts })}\n`)
-  }
 }
 
 async function logIgnoredDropIns(context: CommandContext, log: Log): Promise<void> {

@@ -25,7 +25,8 @@ hook, see ota-node why.`,
         ...toggle('keep printing new output, across upgrades and log rotation'),
         short: 'f'
       },
-      lines: { ...option('COUNT', 'start with the last COUNT lines; default 100'), short: 'n' }
+      lines: { ...option('COUNT', 'start with the last COUNT lines; default 100'), short: 'n' },
+      events: toggle("print a service's events as JSON lines instead")
     },
     examples: ['-n 20'],
     run: async (context) => (await import('../commands/logs.ts')).logs(context)

@@ -1,3 +1,6 @@
+import { resolve } from 'node:path'
+import type { ConfigLayer } from '../../../config/layers.ts'
+import type { Flags } from '../../shared/flags.ts'
 import { hidden, option, repeatable, section, toggle } from '../../shared/flag-spec.ts'
 import type { Command } from '../../shared/program.ts'
 
@@ -40,7 +43,7 @@ export const longRunningCommands: readonly Command[] = [
     synopsis: ['[--network JOIN | --invite FILE] [-- COMMAND [ARG]...]'],
     description: `Runs a network's app and keeps it up to date. The launcher owns the public ports and
 starts a daemon that manages upgrades. COMMAND overrides the release's start command. Flags override
-the home's configuration.`,
+the home's configuration. With --invite they are also saved, so that run alone starts the node again.`,
     flags: runFlags,
     examples: ['--invite demo.invite --listen http=tcp:127.0.0.1:8080'],
     rest: true,
@@ -64,3 +67,63 @@ the home's configuration.`,
     run: async (context) => (await import('../commands/run.ts')).seed(context)
   }
 ]
+
+/** Help and flags of `setup`. */
+export const setupCommand: Command = {
+  name: 'setup',
+  synopsis: ['INVITE|JOIN', '--service NAME'],
+  description: `Makes this machine a node: creates the app's user, a home in /var/lib/upswell, its
+configuration and a systemd service, starts the service, and waits until the app serves or says why
+it does not. It needs root and asks no questions. The invite is not copied.
+
+Run it again to change settings. Omitted flags keep their values, and the service restarts only if
+something changed. Each network and channel gets a service of its own.`,
+  flags: {
+    service: option('NAME', "default the invite's file name, and the channel unless it is stable"),
+    'env-file': option(
+      'FILE',
+      "copy these NAME=value lines into the home, as the app's environment"
+    ),
+    label: repeatable('NAME=VALUE', 'a label by which rollout plans can select this node'),
+    ...hidden({ network: memberFlags.network, invite: memberFlags.invite }),
+    slot: memberFlags.slot,
+    ...appFlags,
+    'no-wait': toggle('return once the node runs, without waiting for the app'),
+    timeout: option('D', 'how long to wait for the app; default 5m without progress'),
+    ...networkFlags
+  },
+  examples: ['demo.invite --env-file demo.env', 'demo.invite --channel worker --label site=berlin'],
+  args: { min: 0, max: 1, what: 'an invite file or a join string' },
+  run: async (context) => (await import('../commands/setup.ts')).run(context)
+}
+
+/** The settings that the flags of `run` give. Those of absent flags are undefined. */
+export function flagsToLayer(flags: Flags): ConfigLayer {
+  const bootstrap = flags.text('bootstrap')
+  const isKeyword = bootstrap === 'public' || bootstrap === 'none'
+  const peers = flags.list('peers').flatMap((list) => list.split(','))
+  const listen = flags.list('listen')
+  const mirrors = flags.list('mirror')
+  const invite = flags.text('invite')
+  return {
+    network: flags.text('network') ?? undefined,
+    invite: invite === null ? undefined : resolve(invite),
+    slot: flags.count('slot', 0, 65_535) ?? undefined,
+    level: flags.choice('level', ['auto', 'stage', 'notify']) ?? undefined,
+    name: flags.text('name') ?? undefined,
+    channel: flags.text('channel') ?? undefined,
+    app: { listen: listen.length === 0 ? undefined : listen },
+    mirrors: { urls: mirrors.length === 0 ? undefined : mirrors },
+    swarm: {
+      host: flags.text('host') ?? undefined,
+      port: flags.count('port', 0, 65_535) ?? undefined,
+      peers: peers.length === 0 ? undefined : peers,
+      bootstrap: bootstrap === null || isKeyword ? (bootstrap ?? undefined) : bootstrap.split(','),
+      relay: flags.has('relay') ? true : undefined,
+      relayThrough: flags.has('relay-through')
+        ? flags.list('relay-through').flatMap((list) => list.split(','))
+        : undefined,
+      rendezvous: flags.has('rendezvous') ? true : undefined
+    }
+  }
+}

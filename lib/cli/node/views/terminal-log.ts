@@ -5,7 +5,7 @@ import type { OutputStream } from '../../shared/output.ts'
 import { escapeText } from '../../../base/format-text.ts'
 import { describeEdge } from './history.ts'
 
-/** Formatters for the events shown on a terminal. Other events appear only in the JSON log. */
+/** Formatters for the readable events. Other events appear only in the JSON log. */
 const formatters: Readonly<Record<string, (facts: Facts) => string>> = {
   ready: ({ address }) => (address === '' ? 'ready' : `ready, reachable at ${address}`),
   listening: ({ name, address }) => `app listener "${name}" is served at ${address}`,
@@ -42,16 +42,58 @@ const formatters: Readonly<Record<string, (facts: Facts) => string>> = {
   'membership-renewed': ({ text }) => `${text}`,
   'owner-not-changed': ({ message }) => `${message}`,
   'runtime-cache-removed': ({ path }) => `removed an unsigned runtime cache: ${path}`,
-  'era-unsupported': ({ text }) => `${text}`
+  'era-unsupported': ({ text }) => `${text}`,
+  era: ({ era, phase }) => `era ${era} is ${phase}`,
+  'fetch-failed': ({ message }) => `the download failed and will be retried: ${message}`,
+  'host-fault': ({ release, text, remedy }) =>
+    `${shortId(release)} cannot run on this machine: ${text}; remedy: ${remedy}`,
+  'host-fault-repaired': ({ release, text }) => `${shortId(release)} is retried; repaired: ${text}`,
+  'params-refused': ({ reason }) => `the app refused the new parameters: ${reason}`,
+  'no-jail': ({ why }) => `the migration needs a jail: ${why}`,
+  'mirror-dropped': ({ mirror, text }) => `the mirror ${mirror} is suspended: ${text}`,
+  'own-daemon-next': ({ release }) => `switching to daemon ${shortId(release)}`,
+  'own-daemon-left': ({ release, why }) => `daemon ${shortId(release)} was rolled back: ${why}`,
+  'config-not-saved': ({ text }) => `warning: ${text}`,
+  'notify-failed': ({ text }) => `warning: ${text}`
+}
+
+/** Events that `journalctl -p warning` shows. */
+const problems =
+  /^(?:alarm|app-exited|took-back|host-fault|no-\w+|\S*(?:failed|refused|missed|damaged|unsupported)|(?:\S+-)?not-\S+)$/
+/** Failures of single connections, which the node handles by itself. */
+const routine = /^(?:gossip-|way-failed|block-refused|metrics-not-read)/
+
+/**
+ * Creates a log for the systemd journal, which adds the time and reads a `<priority>` prefix. It
+ * also shows any other event that has a message.
+ */
+export function journalLog(out: OutputStream): Log {
+  return (event, facts = {}) => {
+    const line = describeEvent(event, facts) ?? describeOther(event, facts)
+    if (line === null) return
+    const priority = problems.test(event) || line.startsWith('warning: ') ? '<4>' : ''
+    out.write(`${priority}upswell: ${facts['of'] === 'self' ? 'self-update: ' : ''}${line}\n`)
+  }
+}
+
+function describeEvent(event: string, facts: Facts): string | null {
+  const format = Object.hasOwn(formatters, event) ? formatters[event] : undefined
+  return format === undefined ? null : escapeText(format(facts))
+}
+
+function describeOther(event: string, facts: Facts): string | null {
+  const text = facts['text'] ?? facts['message']
+  if (typeof text !== 'string' || routine.test(event)) return null
+  return escapeText(`${event.replaceAll('-', ' ')}: ${text}`)
 }
 
 /** Creates a log that prints each notable event as a readable line with the time of day. */
 export function terminalLog(out: OutputStream, wallMs: () => number): Log {
   return (event, facts = {}) => {
-    const format = Object.hasOwn(formatters, event) ? formatters[event] : undefined
-    if (format === undefined) return
+    const line = describeEvent(event, facts)
+    if (line === null) return
     const time = new Date(wallMs()).toTimeString().slice(0, 8)
-    out.write(`${time}  ${escapeText(format(facts))}\n`)
+    out.write(`${time}  ${line}\n`)
   }
 }
 

@@ -1,0 +1,189 @@
+/** `ota-node setup`: makes this machine a node, as a systemd service. */
+import { existsSync } from 'node:fs'
+import { join, resolve } from 'node:path'
+import { OtaError } from '../../../base/errors.ts'
+import { formatTable } from '../../../base/format-text.ts'
+import type { Disk } from '../../../base/ports.ts'
+import { validateConfig } from '../../../config/read-config.ts'
+import { callDaemon } from '../../../control/client.ts'
+import { checkSlot } from '../../../daemon/doctor/network-checks.ts'
+import type { NodeStatus } from '../../../daemon/status/node-status.ts'
+import {
+  installedServices,
+  unitFolder,
+  type InstalledService
+} from '../../../daemon/systemd/installed-services.ts'
+import {
+  isActive,
+  requireServiceManager,
+  systemctl
+} from '../../../daemon/systemd/service-manager.ts'
+import { isOutdatedUnit, serviceUnit, type UnitFile } from '../../../daemon/systemd/unit-files.ts'
+import { ownProgram, readUnit, writeUnit } from '../../../daemon/systemd/write-units.ts'
+import { runningPid } from '../../../host/launcher/pid-files.ts'
+import { realDisk } from '../../../host/system/disk.ts'
+import { parseLabels, updateLabels } from '../../../node/operator/labels.ts'
+import { readHomeNetwork } from '../../../offline/read-trust-state.ts'
+import { parseJoin } from '../../../trust/join-string.ts'
+import { toZ32 } from '../../../trust/z32.ts'
+import type { CommandContext, CommandResult } from '../../shared/program.ts'
+import { readJoinRequest, type JoinRequest } from '../join-request.ts'
+import { controlSocket, resolveHome } from '../paths.ts'
+import { chooseService, userName, type ExistingService } from '../setup/choose-service.ts'
+import {
+  isLastingFile,
+  isOutOfDate,
+  planHome,
+  prepareHome,
+  type HomePlan
+} from '../setup/prepare-home.ts'
+import { waitForApp, waitForDaemon, type StartedUnit } from '../setup/wait-for-app.ts'
+
+export async function run(given: CommandContext): Promise<CommandResult> {
+  const { flags, out } = given
+  const disk = realDisk()
+  const labels = flags.list('label').join(',')
+  updateLabels({}, parseLabels(labels))
+  if (!given.dryRun) await requireServiceManager()
+  const { request, service, isNew } = await resolveTarget(given, disk)
+  const { name, home } = service
+  const config = given.config === null ? service.config : resolve(given.config)
+  const context = { ...given, home, config }
+  const options = { name, home: resolveHome(context), config, program: ownProgram }
+  const unit = serviceUnit({ ...options, sockets: [], log: 'journal' })
+  const plan = await planHome(context, disk, { request, user: isNew ? userName(name) : null })
+  const data = { service: name, unit: unit.file, home: plan.home, config: plan.file }
+  if (context.dryRun) {
+    const lines = [`# ${plan.file}`, plan.text, `# ${join(unitFolder, unit.file)}`, unit.text]
+    out.result('setup', data, lines.join('\n').trimEnd())
+    return { data, message: `would set up ${unit.file}` }
+  }
+  if (isNew) requireStopped(plan.home)
+  await prepareHome(disk, plan)
+  const started = await startService(context, disk, { unit, plan })
+  const first = await waitForDaemon(context, started)
+  const setLabels = { method: 'POST', path: '/command/label', args: { labels } } as const
+  if (labels !== '') await callDaemon(await controlSocket(context), setLabels)
+  const { status, message } = flags.has('no-wait')
+    ? { status: first, message: 'the node is running' }
+    : await waitForApp(context, started)
+  const result = { ...data, running: status.running?.release ?? null }
+  out.result('setup', result, [`${name}: ${message}`, ...(await summary(name, plan))])
+  warnAboutIdentity(context, status)
+  return { data: result }
+}
+
+interface Target {
+  /** Null if the service exists and no invite is at hand. */
+  readonly request: JoinRequest | null
+  readonly service: InstalledService
+  readonly isNew: boolean
+}
+
+async function resolveTarget(context: CommandContext, disk: Disk): Promise<Target> {
+  const { flags, args } = context
+  const argument = args[0] ?? flags.text('network') ?? flags.text('invite')
+  const existing = await Promise.all((await installedServices()).map((one) => describe(disk, one)))
+  // The same command still works after the invite was deleted.
+  const deleted = existing.filter(
+    ({ invite }) => argument !== null && invite === resolve(argument) && !existsSync(invite)
+  )
+  const channel = flags.text('channel')
+  const inviteFlag = argument === flags.text('invite') ? null : flags.text('invite')
+  const slot = flags.count('slot', 0, 65_535)
+  const read = async (text: string) => await readJoinRequest(disk, text, { inviteFlag, slot })
+  const request = argument === null || deleted.length > 0 ? null : await read(argument)
+  const path = request?.invite?.path ?? deleted[0]?.invite ?? null
+  const service = chooseService(
+    {
+      service: flags.text('service'),
+      home: context.home === null ? null : resolveHome(context),
+      invite: path !== null && isLastingFile(path) ? path : null,
+      network: request === null ? (deleted[0]?.network ?? null) : toZ32(request.requested.network),
+      channel
+    },
+    existing
+  )
+  const isNew = !existing.some(({ name }) => name === service.name)
+  if (request !== null || !isNew || existsSync(service.home)) return { request, service, isNew }
+  if (argument !== null) throw new OtaError('USAGE', `there is no file ${resolve(argument)}`)
+  const names = existing.map(({ name }) => name).join(', ')
+  throw new OtaError('USAGE', 'setup needs an invite file or a join string', {
+    hint: names === '' ? 'see: ota-node help setup' : `or pass --service with one of: ${names}`
+  })
+}
+
+async function describe(
+  disk: Disk,
+  service: InstalledService
+): Promise<ExistingService & { readonly invite: string | null }> {
+  const file = service.config ?? join(service.home, 'ota-node.toml')
+  const flags = { app: { envFile: null } }
+  const config = (await validateConfig({ file, named: false, env: {}, flags })).loaded?.config
+  const id = config?.network
+    ? parseJoin(config.network).network
+    : await readHomeNetwork(disk, service.home)
+  const [channel, invite] = [config?.channel ?? 'stable', config?.invite ?? null]
+  return { ...service, network: id === null ? null : toZ32(id), channel, invite }
+}
+
+function requireStopped(home: string): void {
+  const pid = runningPid(join(home, 'run'), 'launcher.pid')
+  if (pid === null) return
+  throw new OtaError('LOCKED', `"${home}" is run by process ${pid}, outside a service`, {
+    hint: 'stop it first with: ota-node quit'
+  })
+}
+
+/** Installs and enables the unit, and restarts it unless it runs with the current settings. */
+async function startService(
+  { out, signal }: CommandContext,
+  disk: Disk,
+  { unit, plan }: { readonly unit: UnitFile; readonly plan: HomePlan }
+): Promise<StartedUnit> {
+  const started = { unit: unit.file.replace(/\.service$/, ''), sinceMs: Date.now() }
+  const path = join(unitFolder, unit.file)
+  const existing = await readUnit(disk, unitFolder, unit.file)
+  if (existing === '') {
+    throw new OtaError('CONFIG_INVALID', `${unit.file} is masked`, {
+      hint: `run: systemctl unmask ${started.unit}`
+    })
+  }
+  if (existing !== unit.text) {
+    if (existing === null || isOutdatedUnit(existing, unit.text)) {
+      await writeUnit(disk, unitFolder, unit)
+    } else out.warn(`${path} differs from the generated unit and was kept`)
+  }
+  await systemctl(['daemon-reload'])
+  await systemctl(['enable', unit.file])
+  if (!(await isActive(unit.file)) || (await isOutOfDate(plan, [path]))) {
+    out.progress(`starting ${started.unit}`, '')
+    await restart(unit.file, signal)
+  }
+  return started
+}
+
+/** A failed start is reported from the journal, which has its cause. */
+async function restart(unit: string, signal: AbortSignal): Promise<void> {
+  try {
+    await systemctl(['restart', unit], signal)
+  } catch (error) {
+    if (signal.aborted || (await isActive(unit))) throw error
+  }
+}
+
+async function summary(name: string, { home, invite }: HomePlan): Promise<readonly string[]> {
+  const flag = (await installedServices()).length > 1 ? ` --service ${name}` : ''
+  const hasFile = invite !== null && isLastingFile(invite.path)
+  return formatTable([
+    ['  home', home],
+    ['  status', `ota-node status${flag}`],
+    ['  log', `journalctl -u ota-node@${name}`],
+    ...(hasFile ? [['  invite', `${invite.path} is a secret; the node restarts without it`]] : [])
+  ])
+}
+
+function warnAboutIdentity({ out }: CommandContext, status: NodeStatus): void {
+  const { state, text, next } = checkSlot(status)
+  if (state === 'fail') out.warn(`${text}; ${next}`)
+}

@@ -1,0 +1,140 @@
+/** The part of `setup` that changes the home: configuration, environment file and enrolment. */
+import { statSync } from 'node:fs'
+import { dirname, join, resolve } from 'node:path'
+import { equal, fromText, type Bytes } from '../../../base/bytes.ts'
+import { OtaError } from '../../../base/errors.ts'
+import { userFileBytesMax } from '../../../base/limits.ts'
+import type { Disk } from '../../../base/ports.ts'
+import { editToml } from '../../../config/edit-toml.ts'
+import { parseEnvFile } from '../../../config/env-file.ts'
+import { isTable, readConfigFiles, type ConfigLayer } from '../../../config/layers.ts'
+import { formatConfigError, readConfig } from '../../../config/read-config.ts'
+import { readMembership } from '../../../daemon/identity/key-backup.ts'
+import { openHomeIdentity, repairIdentity } from '../../../daemon/identity/open-identity.ts'
+import { saveInviteAddresses } from '../../../daemon/invite-settings.ts'
+import { ensureUser } from '../../../daemon/systemd/service-manager.ts'
+import { createHome } from '../../../host/sandbox/privileges/home-access.ts'
+import { realRandom } from '../../../host/system/random.ts'
+import { noop } from '../../../base/noop.ts'
+import { checkInvite } from '../../../trust/invites.ts'
+import { formatJoin } from '../../../trust/join-string.ts'
+import type { CommandContext } from '../../shared/program.ts'
+import { flagsToLayer } from '../definitions/run.ts'
+import { checkHomeAccepts, type JoinRequest } from '../join-request.ts'
+import { resolveConfigFile, resolveHome } from '../paths.ts'
+
+const envFileName = 'app.env'
+
+/** Checked changes to a home. */
+export interface HomePlan {
+  readonly home: string
+  readonly file: string
+  /** The new text of the configuration file. */
+  readonly text: string
+  readonly env: Bytes | null
+  /** A user to create. */
+  readonly user: string | null
+  readonly invite: JoinRequest['invite']
+  readonly slot: number | null
+}
+
+/** Checks the request against the home and changes nothing. `user` applies unless one is set. */
+export async function planHome(
+  context: CommandContext,
+  disk: Disk,
+  { request, user }: { readonly request: JoinRequest | null; readonly user: string | null }
+): Promise<HomePlan> {
+  const { flags, out } = context
+  const [home, { file }] = [resolveHome(context), resolveConfigFile(context)]
+  const keepsInvite = request !== null && (await checkHomeAccepts({ disk, out }, home, request))
+  const invite = keepsInvite ? null : (request?.invite ?? null)
+  const env = await readEnv(disk, flags.text('env-file'))
+  const layer = flagsToLayer(flags)
+  const app = isTable(layer['app']) ? layer['app'] : {}
+  const settings: ConfigLayer = {
+    ...layer,
+    network: request
+      ? formatJoin(request.requested.network, request.requested.checkpoint)
+      : undefined,
+    invite: invite !== null && isLastingFile(invite.path) ? invite.path : undefined
+  }
+  // The file that is being replaced need not be valid.
+  const checked = { ...settings, app: { ...app, envFile: env === null ? undefined : null } }
+  const { config } = await readConfig({ file, named: false, env: {}, flags: checked })
+  if (config.network === null && config.invite === null) {
+    throw new OtaError('USAGE', `no network is configured in ${file}`, {
+      hint: 'pass an invite file: ota-node setup INVITE'
+    })
+  }
+  if (invite !== null && (await readMembership(disk, home)) === null) {
+    checkInvite(invite.file, { slot: config.slot, nowMs: Date.now() })
+  }
+  const newUser = config.app.user === null ? user : null
+  const envFile = env === null ? undefined : join(dirname(file) === home ? '' : home, envFileName)
+  const changes = { ...settings, app: { ...app, envFile, user: newUser ?? undefined } }
+  const { sources } = await readConfigFiles(file, false)
+  const text = editToml(sources.find(({ origin }) => origin === file)?.text ?? '', changes, file)
+  // A home restored on a new machine names a user that does not exist yet.
+  const isOwnUser = config.app.user?.startsWith('upswell-') === true
+  return {
+    home,
+    file,
+    text,
+    env,
+    user: isOwnUser ? config.app.user : newUser,
+    invite,
+    slot: config.slot
+  }
+}
+
+/** Writes only what differs. The invite's secret is used here and not stored. */
+export async function prepareHome(disk: Disk, plan: HomePlan): Promise<void> {
+  const { home, file, invite, slot } = plan
+  if (plan.user !== null) await ensureUser(plan.user)
+  await createHome(home)
+  await disk.makeFolder(dirname(file))
+  if (plan.env !== null) await writeIfChanged(disk, join(home, envFileName), plan.env)
+  await writeIfChanged(disk, file, fromText(plan.text))
+  if (invite === null) return
+  const { config } = await readConfig({ file, named: false, env: {}, flags: {} })
+  await repairIdentity(disk, noop, home, config)
+  const ports = { disk, random: realRandom(), nowMs: Date.now() }
+  await disk.makeFolder(join(home, 'daemon'), 0o700)
+  await openHomeIdentity(ports, home, { invite: invite.file, slot })
+  await saveInviteAddresses(disk, home, invite.file)
+}
+
+/** Whether the launcher started before the last change to its settings or to one of `files`. */
+export async function isOutOfDate(plan: HomePlan, files: readonly string[]): Promise<boolean> {
+  const { file, home } = plan
+  const { config, origins } = await readConfig({ file, named: false, env: {}, flags: {} })
+  const { envFile } = config.app
+  const env = envFile === null ? [] : [resolve(dirname(file), envFile)]
+  const startedMs = modifiedMs(join(home, 'run', 'launch.json'))
+  const all = [file, `${file}.d`, ...origins.values(), ...env, ...files]
+  return all.some((path) => modifiedMs(path) > startedMs)
+}
+
+function modifiedMs(path: string): number {
+  return statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0
+}
+
+/** False for a pipe or standard input, which cannot be read again. */
+export function isLastingFile(path: string): boolean {
+  const isFile = statSync(path, { throwIfNoEntry: false })?.isFile() ?? true
+  return isFile && !/^\/(?:dev\/(?:fd\/|stdin$)|proc\/)/.test(path)
+}
+
+async function readEnv(disk: Disk, path: string | null): Promise<Bytes | null> {
+  if (path === null) return null
+  const bytes = await disk.read(resolve(path), userFileBytesMax)
+  if (bytes === null) throw new OtaError('USAGE', `there is no file ${resolve(path)}`)
+  const [error] = parseEnvFile(bytes).errors
+  if (error === undefined) return bytes
+  throw new OtaError('CONFIG_INVALID', formatConfigError({ key: '', origin: path, ...error }))
+}
+
+async function writeIfChanged(disk: Disk, path: string, bytes: Bytes): Promise<void> {
+  const existing = await disk.read(path)
+  if (existing === null || !equal(existing, bytes)) await disk.writeDurable(path, bytes)
+}

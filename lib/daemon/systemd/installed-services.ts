@@ -1,0 +1,52 @@
+/** Finds the services that `setup` and `install` wrote, by reading their units. */
+import { readdir, readFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { errnoOf } from '../../host/system/system-errors.ts'
+
+export const unitFolder = '/etc/systemd/system'
+
+export interface InstalledService {
+  /** The instance name in `ota-node@NAME.service`. */
+  readonly name: string
+  readonly home: string
+  /** Null if the configuration is in the home. */
+  readonly config: string | null
+}
+
+/** Sorted by name. Units that are masked, unreadable or name no home are left out. */
+export async function installedServices(folder = unitFolder): Promise<readonly InstalledService[]> {
+  const services: InstalledService[] = []
+  for (const file of (await readdir(folder).catch(orEmpty([]))).toSorted()) {
+    const name = /^ota-node@(.+)\.service$/.exec(file)?.[1]
+    if (name === undefined) continue
+    const dropIns = await readdir(join(folder, `${file}.d`)).catch(orEmpty([]))
+    const overrides = dropIns.filter((one) => one.endsWith('.conf')).toSorted()
+    const paths = [file, ...overrides.map((one) => join(`${file}.d`, one))]
+    const texts = paths.map((path) => readFile(join(folder, path), 'utf8').catch(orEmpty('')))
+    const args = startArguments((await Promise.all(texts)).join('\n'))
+    const home = flagValue(args, '--home')
+    if (home !== null) services.push({ name, home, config: flagValue(args, '--config') })
+  }
+  return services
+}
+
+/** The words of the last `ExecStart`, without quotes and escapes. */
+function startArguments(unit: string): readonly string[] {
+  const lines = [...unit.replaceAll('\\\n', ' ').matchAll(/^ExecStart=(.*)$/gm)]
+  const words = (lines.at(-1)?.[1] ?? '').matchAll(/"((?:[^"\\]|\\.)*)"|'([^']*)'|\S+/g)
+  return [...words].map(([word, double, single]) =>
+    (double?.replaceAll(/\\(.)/g, '$1') ?? single ?? word).replaceAll(/([%$])\1/g, '$1')
+  )
+}
+
+function flagValue(args: readonly string[], flag: string): string | null {
+  const joined = args.find((arg) => arg.startsWith(`${flag}=`))?.slice(flag.length + 1)
+  return (args.includes(flag) ? args[args.indexOf(flag) + 1] : joined) ?? null
+}
+
+function orEmpty<T>(empty: T): (error: unknown) => T {
+  return (error) => {
+    if (errnoOf(error) === null) throw error
+    return empty
+  }
+}

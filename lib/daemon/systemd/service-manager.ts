@@ -1,0 +1,77 @@
+/** The system's programs that `setup` runs: systemctl, journalctl and useradd. */
+import { existsSync } from 'node:fs'
+import { isOtaError, OtaError } from '../../base/errors.ts'
+import { MINUTE } from '../../base/units.ts'
+import { findProgram, systemPath } from '../../host/sandbox/jail/system-mounts.ts'
+import { findUser } from '../../host/sandbox/privileges/app-user.ts'
+import { runBounded } from '../../host/system/run-bounded.ts'
+
+/** A restart waits for the app's `stop.timeout`, which is at most an hour. */
+const commandMs = 65 * MINUTE
+
+const packages: Readonly<Record<string, string>> = {
+  systemctl: 'systemd',
+  'systemd-notify': 'systemd',
+  useradd: 'passwd (Debian, Ubuntu) or shadow-utils (RHEL)'
+}
+
+/** Throws unless this process can install and start a service. */
+export async function requireServiceManager(): Promise<void> {
+  if (!existsSync('/run/systemd/system')) {
+    throw new OtaError('CONFIG_INVALID', 'setup needs systemd, which is not running here', {
+      hint: 'in a container or under another supervisor, use: ota-node run --invite FILE'
+    })
+  }
+  if (process.getuid?.() !== 0) {
+    throw new OtaError('NO_PERMISSION', 'only root can create a user and a service', {
+      hint: 'run the command again with sudo'
+    })
+  }
+  for (const [program, provider] of Object.entries(packages)) {
+    if ((await findProgram(program, systemPath)) !== null) continue
+    throw new OtaError('CONFIG_INVALID', `the program ${program} is missing`, {
+      hint: `install the package ${provider}`
+    })
+  }
+}
+
+/** Creates a system user without a login, and its group, unless the user exists. */
+export async function ensureUser(name: string): Promise<void> {
+  try {
+    await findUser(name)
+  } catch (error) {
+    if (!isOtaError(error, 'CONFIG_INVALID')) throw error
+    const shell = (await findProgram('nologin', systemPath)) ?? '/bin/false'
+    const login = ['--no-create-home', '--home-dir', '/nonexistent', '--shell', shell]
+    await runTool(['useradd', '--system', '--user-group', ...login, name])
+  }
+}
+
+export async function systemctl(args: readonly string[], signal?: AbortSignal): Promise<string> {
+  return await runTool(['systemctl', '--no-ask-password', ...args], signal)
+}
+
+/** Whether the unit is running or starting. */
+export async function isActive(unit: string): Promise<boolean> {
+  const state = await systemctl(['show', '--property=SubState', '--value', unit])
+  return ['running', 'start', 'reload'].includes(state)
+}
+
+/** The last lines that the unit has logged since `sinceMs`. */
+export async function journalTail(unit: string, sinceMs: number): Promise<readonly string[]> {
+  const since = `--since=@${Math.floor(sinceMs / 1000)}`
+  const argv = ['journalctl', '--quiet', '--output=cat', '--lines=15', since, `--unit=${unit}`]
+  const { end, output } = await runBounded(argv, bounds)
+  return end.exit === 0 ? output.split('\n').filter((line) => line !== '') : []
+}
+
+const bounds = { cwd: '/', env: { PATH: systemPath }, timeMs: commandMs }
+
+async function runTool(argv: readonly string[], signal?: AbortSignal): Promise<string> {
+  const { end, output } = await runBounded(argv, { ...bounds, ...(signal && { signal }) })
+  if (end.exit === 0) return output.trim()
+  const reason = output.trim().replaceAll(/\s*\n\s*/g, '; ') || `exit code ${end.exit}`
+  throw new OtaError('CONFIG_INVALID', `"${argv.join(' ')}" failed: ${reason}`, {
+    hint: 'remove the cause, then run the same setup command again'
+  })
+}
