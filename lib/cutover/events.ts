@@ -50,16 +50,14 @@ export type Event =
     }
   | { readonly tag: 'withhold'; readonly release: ReleaseName }
   | { readonly tag: 'healthy'; readonly slot: SlotName }
-  /** `fault`, here and below, is the host fault that explains the failure. */
-  | { readonly tag: 'unhealthy'; readonly slot: SlotName; readonly fault?: Reason }
-  | { readonly tag: 'start-timeout'; readonly slot: SlotName; readonly fault?: Reason }
+  | ({ readonly tag: 'unhealthy'; readonly slot: SlotName } & FailureCause)
+  | ({ readonly tag: 'start-timeout'; readonly slot: SlotName } & FailureCause)
   | { readonly tag: 'start-failed'; readonly slot: SlotName; readonly reason: Reason }
-  | {
+  | ({
       readonly tag: 'exited'
       readonly slot: SlotName
       readonly restarting: boolean
-      readonly fault?: Reason
-    }
+    } & FailureCause)
   | { readonly tag: 'ended'; readonly slot: SlotName }
   /** The process missed two watchdog heartbeats. */
   | { readonly tag: 'watchdog'; readonly slot: SlotName }
@@ -107,7 +105,17 @@ export type Event =
   /** The plan allows one retry of a first failure, or (`isRepaired`) the host has been repaired. */
   | { readonly tag: 'retry'; readonly release: ReleaseName; readonly isRepaired?: boolean }
   | ({ readonly tag: 'analysis'; readonly release: ReleaseName } & AnalysisAction)
+  /** The app's settings differ from those with which it last failed. */
+  | { readonly tag: 'reconfigured' }
   | { readonly tag: 'tick' }
+
+/** What a diagnosis has found out about a failed process. */
+interface FailureCause {
+  /** The host fault that explains the failure. */
+  readonly fault?: Reason
+  /** Its last output says that it cannot reach another service. */
+  readonly lacksService?: true
+}
 
 /** A request of the canary analysis. */
 type AnalysisAction =

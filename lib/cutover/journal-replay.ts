@@ -31,6 +31,8 @@ export const emptyState: CutoverState = {
   slots: { a: null, b: null },
   gap: null,
   lateFailure: null,
+  recoveredMs: null,
+  isDaemon: false,
   restartAt: null,
   fault: null
 }
@@ -56,7 +58,8 @@ export function applyLine(state: CutoverState, line: JournalDraft): CutoverState
       }
       if (line.state !== 'trial') return after
       const handover = line.handover ?? state.handover
-      return { ...after, handover, level, prevLevel: fromLevel, restarts: line.restarts }
+      const { restarts } = line
+      return { ...after, handover, level, prevLevel: fromLevel, restarts, recoveredMs: null }
     }
     case 'exec': {
       const { op } = state

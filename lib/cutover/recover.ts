@@ -4,9 +4,10 @@ import { stopForDownMigration, beginRollback } from './edges/rollback.ts'
 import { journalPointers } from './choose-pointer.ts'
 import { applyLine, compactLines, emptyState } from './journal-replay.ts'
 import { bothUseControlStream, ensureServing } from './edges/handover.ts'
+import { isCompleted } from './edges/late-failure.ts'
 import { isControlRestart, isBefore, rehearsalsMax } from './edges/operation.ts'
 import { resendParams, beginParamsTrial } from './edges/params-update.ts'
-import { finishCommit, staysWarm, startOnTrial } from './edges/trial.ts'
+import { commit, finishCommit, staysWarm, startOnTrial } from './edges/trial.ts'
 import type { Op, Slot, SlotName, CutoverState } from './state.ts'
 import { isUp, otherSlot, StepBuilder, type Step } from './step-builder.ts'
 
@@ -25,6 +26,8 @@ export interface RecoveryInput {
   readonly alive: boolean
   /** Releases that an active era forbids. Default: none. */
   readonly parked?: readonly string[]
+  /** The app is the daemon itself. */
+  readonly isDaemon?: boolean
 }
 
 /**
@@ -33,15 +36,16 @@ export interface RecoveryInput {
  * installed app starts without a signature check.
  */
 export function recover(input: RecoveryInput, nowMs: number): Step {
-  const { parked = [], fault, pointer } = input
+  const { parked = [], isDaemon = false, fault, pointer } = input
   const step = new StepBuilder(input.lines.reduce(applyLine, emptyState), nowMs)
   if (fault === null) resetStaleJournal(step, input)
   const live = restartSlot(step.state.op, pointer) ?? liveSlot(input, pointer)
-  step.set({ fault, parked, ...processes(input), pointer, live })
+  step.set({ fault, parked, isDaemon, ...processes(input), pointer, live })
   if (fault !== null) step.set({ op: null, undo: null })
   const { op } = step.state
   if (op !== null) recoverOp(step, op, input.alive)
   keepRunning(step)
+  step.set({ recoveredMs: nowMs })
   return step.result(false)
 }
 
@@ -118,7 +122,8 @@ function recoverOp(step: StepBuilder, op: Op, alive: boolean): void {
       else backToWaiting(step, op, alive)
       break
     case 'trial':
-      resumeTrial(step, op)
+      if (isTrialMoot(step, op, alive)) commit(step, 17)
+      else resumeTrial(step, op)
       break
     case 'committed':
       recoverCommit(step, op)
@@ -192,6 +197,11 @@ function enterTrial(step: StepBuilder, op: Op): void {
   resumeTrial(step, trial)
 }
 
+/** After a reboot, a trial could only blame a completed release for a dependency that is late. */
+function isTrialMoot({ state }: StepBuilder, op: Op, alive: boolean): boolean {
+  return !alive && isCompleted(state) && !isControlRestart(op)
+}
+
 function resumeTrial(step: StepBuilder, op: Op): void {
   if (!op.restarts) {
     resendParams(step, op)
@@ -262,6 +272,10 @@ function keepRunning(step: StepBuilder): void {
   stopStrayProcesses(step)
   if (pointer === null || op?.state === 'trial' || op?.state === 'back') return
   const slot = slots[live]
+  // An interrupted test of the previous version ends first, since the two may not overlap.
+  const other = slots[otherSlot(live)]
+  const isInTest = slot === null && other !== null && other.release === pointer.prev?.release
+  if (isInTest && isCompleted(step.state) && step.state.slots[otherSlot(live)] !== null) return
   ensureServing(step)
   if (slot !== null && slot.status !== 'down') {
     if (fault === null) step.command({ tag: 'keep', slot: live, restart: true })

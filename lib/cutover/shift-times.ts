@@ -11,7 +11,7 @@ export function shiftCutoverTimes(
   const { op, gap, undo, gcAt, quarantine, slots, fault } = before
   const shiftSlot = (slot: Slot | null) => slot && { ...slot, exits: slot.exits.map(shift) }
   const state = {
-    ...mapTimes(before, shift, ['restartAt', 'gcAt']),
+    ...mapTimes(before, shift, ['restartAt', 'gcAt', 'recoveredMs']),
     op: mapTimes(op, shift, ['deadline']),
     gap: mapTimes(gap, shift, ['endMs']),
     undo: mapTimes(undo, shift, ['atMs']),

@@ -15,6 +15,8 @@ export interface Slot {
    * `released`: inactive but able to resume.
    */
   readonly status: 'starting' | 'healthy' | 'bad' | 'down' | 'ending' | 'taking' | 'released'
+  /** It is being stopped in order to start again, which the launcher allows only after `ended`. */
+  readonly restarts?: true
   /** Times of unexpected exits within the last minute, newest last. */
   readonly exits: readonly number[]
 }
@@ -102,6 +104,8 @@ export interface Op extends Omit<HandoverPlan, 'gen' | 'handover'> {
   readonly loss: boolean
   /** The old process has stopped writing. Not journaled: a crash restarts the handover. */
   readonly quiet: boolean
+  /** A stuck first install runs with new settings, and may repeat its trial. Not journaled. */
+  readonly isReconfigured?: true
   /** The pointer being written. */
   readonly next: Pointer | null
 }
@@ -139,9 +143,25 @@ export interface LateFailure {
   /**
    * `observing`: it may still recover; `testing`: the previous version is starting; `confirming`:
    * that version is healthy; `shared`: it failed too; `kept`: a rollback is impossible.
+   *
+   * Only for a completed release: `stopping`: it makes room for the test; `retrying`: it starts
+   * once more after the test; `confirmed`: that start failed; `waiting`: it is not to blame.
    */
-  readonly phase: 'observing' | 'testing' | 'confirming' | 'shared' | 'kept'
+  readonly phase:
+    | 'observing'
+    | 'stopping'
+    | 'testing'
+    | 'confirming'
+    | 'retrying'
+    | 'confirmed'
+    | 'shared'
+    | 'kept'
+    | 'waiting'
   readonly phaseMs: number
+  /** Why a completed release is not rolled back; null if nothing speaks against that so far. */
+  readonly excuse: 'restart' | 'dependency' | 'host' | 'shared' | 'untestable' | null
+  /** The time between its last two exits; 0 without a crash loop. */
+  readonly cycleMs: number
   /** How often the previous version has failed too. */
   readonly sharedFailures: number
   /** Since when a crash-looping app has been healthy; null while it is not. */
@@ -185,6 +205,10 @@ export interface CutoverState {
   readonly gap: ServiceGap | null
   /** Not journaled: a new daemon detects a lasting failure again. */
   readonly lateFailure: LateFailure | null
+  /** When this daemon started; null once it has installed a release. Not journaled. */
+  readonly recoveredMs: number | null
+  /** The app is the daemon itself, which the launcher does not restart for ever. Not journaled. */
+  readonly isDaemon: boolean
   /** When to restart a process that exited. */
   readonly restartAt: number | null
   /** Set if the journal is unusable: the installed release runs, but no upgrade starts. */

@@ -205,7 +205,7 @@ export class Deployer extends Resource {
   protected async start(): Promise<void> {
     await this.home.prepare()
     this.own(await takeLock(join(this.home.path, 'lock')))
-    await this.own(this.failures).load()
+    await this.own(this.failures).load([this.#options.local(), this.#options.user ?? null])
     await this.own(this.repair).open()
     const nowMs = (): number => this.#clock.wallMs()
     const journal = await JournalFile.open(this.#disk, this.home.path, nowMs)
@@ -254,18 +254,23 @@ export class Deployer extends Resource {
         slots: await this.own(this.#dataSlots).adopt(installed, { slots, routed: view.routed }),
         routed: view.routed,
         alive: view.daemonStarts > 1,
+        isDaemon: Object.values(view.slots).some((slot) => slot?.pid === process.pid),
         parked
       },
       this.recoveredMs
     )
     this.own(this.#hostFaults).watch()
-    await this.home.sweep(this.#recovered.state.op?.op ?? null)
+    const { op } = this.#recovered.state
+    // A first install that was interrupted has a run spec with the earlier settings.
+    if (op?.from === null && op.gen !== null) await this.#files.reapplyConfig(op.release)
+    await this.home.sweep(op?.op ?? null)
     // A rehearsal does not survive its daemon.
     await this.#disk.remove(join(this.home.path, 'snapshots'))
     await this.own(this.#dataKeeper).maintain()
     const early = this.#earlyEvents ?? []
     this.#earlyEvents = null
     for (const event of early) this.#onLauncherEvent(event)
+    if (found === null || op?.from === null) this.#hostFaults.checkSettings()
   }
 
   /** What the deployer's components share. */

@@ -1,9 +1,10 @@
 /** Derives what the fleet and the operator are told about the installed release's health. */
 import type { Code } from '../base/error-codes.ts'
+import { isCompleted } from '../cutover/edges/late-failure.ts'
 import { isBefore } from '../cutover/edges/operation.ts'
 import { sharedOutageMs } from '../cutover/edges/rollback.ts'
 import { quarantineKind } from '../cutover/failure-reasons.ts'
-import type { CutoverState } from '../cutover/state.ts'
+import type { CutoverState, LateFailure } from '../cutover/state.ts'
 import type { Health } from '../rollout/decide/input.ts'
 
 /**
@@ -39,8 +40,17 @@ function supervisedHealth(state: CutoverState, nowMs: number): Health | null {
     loopedMs: isCrashLoop ? (slot.exits.at(-1) ?? null) : null,
     isBad,
     isUndecided: phase !== 'kept' && nowMs < sinceMs + sharedOutageMs,
-    isHostFault: quarantineKind(reason) === 'host'
+    // A completed release is blamed only by its rollback, however long an outage lasts.
+    isHostFault: quarantineKind(reason) === 'host' || (isCompleted(state) && phase !== 'kept')
   }
+}
+
+const excuses: Readonly<Record<NonNullable<LateFailure['excuse']>, string>> = {
+  restart: 'it worked before the node restarted, so something that it needs may be late',
+  dependency: 'it cannot reach a service that it needs',
+  host: 'the fault is on this machine',
+  shared: 'the previous version fails too',
+  untestable: 'the previous version cannot be tested on the migrated state'
 }
 
 /** The alarm for a late failure that a rollback cannot end, or null. */
@@ -49,10 +59,15 @@ export function lateFailureAlarm({
   pointer
 }: CutoverState): { readonly code: Code; readonly text: string } | null {
   if (lateFailure === null) return null
-  const { phase, sharedFailures, isCrashLoop } = lateFailure
+  const { phase, sharedFailures, isCrashLoop, excuse } = lateFailure
   const code = isCrashLoop ? 'CRASH_LOOP' : 'HEALTH_FAILED'
   const alarm = (why: string) =>
     ({ code, text: `the app is failing and was not rolled back: ${why}` }) as const
+  if (excuse !== null) {
+    const mayRollBack = Boolean(pointer?.prev) && excuse !== 'shared' && excuse !== 'host'
+    const remedy = mayRollBack ? '; if the release is at fault, run: ota-node rollback' : ''
+    return alarm(`${excuses[excuse]}${remedy}`)
+  }
   if (phase !== 'kept') return sharedFailures > 0 ? alarm('the previous version fails too') : null
   if (!pointer?.prev) return alarm('no previous version is kept')
   return pointer.prev.back === 'none'

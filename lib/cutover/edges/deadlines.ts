@@ -8,7 +8,8 @@ import { clampDeadlines } from './clamp-deadlines.ts'
 import { undoNow } from './rollback-requests.ts'
 import type { Op, CutoverState } from '../state.ts'
 import { nextSeq, type StepBuilder } from '../step-builder.ts'
-import { lateFailureDeadlineMs, onLateFailureDeadline, stopTest } from './late-failure.ts'
+import { lateFailureDeadlineMs, onLateFailureDeadline } from './late-failure.ts'
+import { stopTest } from './previous-version-test.ts'
 import { onOutageDeadline } from './rollback.ts'
 
 /** Wall time at which `tick` is next needed, or null. Returns `nowMs` if the clock was set back. */

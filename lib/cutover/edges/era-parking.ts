@@ -3,7 +3,7 @@ import { cancelRestart } from './control-restart.ts'
 import { ensureServing } from './handover.ts'
 import { commit, endWarmPeriod } from './trial.ts'
 import { isUp, type StepBuilder } from '../step-builder.ts'
-import { stopTest } from './late-failure.ts'
+import { stopTest } from './previous-version-test.ts'
 
 /**
  * Sets the releases that an active era forbids. If the installed release is among them, its app is

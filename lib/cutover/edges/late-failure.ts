@@ -1,6 +1,7 @@
 /**
- * Handles a release that fails after its trial. If the two versions can overlap, the previous one
- * is tested first, so that an outage which affects both causes no rollback.
+ * Handles a release that fails after its trial. The previous version is tested first where that is
+ * possible, so that an outage which affects both causes no rollback. A completed release is rolled
+ * back only if it fails again right after that test has passed; otherwise it is just restarted.
  */
 import { MINUTE, SECOND } from '../../base/units.ts'
 import type { SlotEvent } from '../events.ts'
@@ -10,46 +11,75 @@ import type { CutoverState, LateFailure } from '../state.ts'
 import { otherSlot, type StepBuilder } from '../step-builder.ts'
 import { failureReason } from './failure-reason.ts'
 import { isBefore } from './operation.ts'
+import {
+  beginTest,
+  canOverlap,
+  enterPhase,
+  excuseRelease,
+  restartLiveSlot,
+  retryRelease,
+  stopTest,
+  updateLateFailure
+} from './previous-version-test.ts'
 import { rollBackCommitted } from './rollback-requests.ts'
-import { findRollbackTarget } from './rollback.ts'
+import { findRollbackTarget, type RollbackTarget } from './rollback.ts'
 
 /** Bad health must last this long, beyond the release's own `badFor`. */
 const badHealthMs = 30 * SECOND
 /** A crash loop is over once the app has been healthy for this long. */
 const recoveryMs = MINUTE
+/** A failure that begins this soon after the daemon's start is put down to the restart. */
+const bootMs = 10 * MINUTE
 const retestBackoff = { leastMs: 2 * MINUTE, mostMs: 30 * MINUTE }
 
 /** Records a failure or recovery of the installed release's process. */
 export function trackLateFailure(step: StepBuilder, event: SlotEvent): void {
   const { lateFailure: known, slots, live } = step.state
+  const isRetry = known?.phase === 'retrying'
   if (event.tag === 'healthy') {
-    if (known?.isCrashLoop === true) update(step, { healthyMs: step.nowMs })
+    if (known?.isCrashLoop === true || isRetry) updateLateFailure(step, { healthyMs: step.nowMs })
     else if (known !== null) clear(step)
     return
   }
   if (!isSupervising(step.state)) return
   const hasExited = event.tag === 'exited' || event.tag === 'start-failed'
   if (!hasExited && event.tag !== 'unhealthy' && event.tag !== 'start-timeout') return
-  const loops = known?.isCrashLoop === true || (hasExited && isCrashLoop(slots[live]?.exits ?? []))
-  if (hasExited && !loops) return
+  const exits = slots[live]?.exits ?? []
+  const loops = known?.isCrashLoop === true || (hasExited && isCrashLoop(exits))
+  if (hasExited && !loops && !isRetry) return
   const cause = failureReason(event) ?? 'exit'
   const reason = quarantineKind(cause) === 'host' ? cause : loops ? 'crash-loop' : 'health'
   const { nowMs } = step
-  const base =
-    known ?? ({ sinceMs: nowMs, phase: 'observing', phaseMs: nowMs, sharedFailures: 0 } as const)
-  step.set({ lateFailure: { ...base, reason, isCrashLoop: loops, healthyMs: null } })
+  const cycleMs = loops ? nowMs - (exits.at(-2) ?? nowMs) : 0
+  const begun = { sinceMs: nowMs, phase: 'observing', phaseMs: nowMs, sharedFailures: 0 } as const
+  const base = known ?? { ...begun, excuse: null }
+  const failure = { ...base, reason, cycleMs, isCrashLoop: loops, healthyMs: null }
+  step.set({ lateFailure: failure })
+  if (!isCompleted(step.state)) return
+  const excuse = findExcuse(step.state, failure, event)
+  if (excuse !== null) excuseRelease(step, excuse)
+  else if (isRetry) enterPhase(step, 'confirmed')
 }
 
-/** Handles an event of the previous version while it is being tested. */
-export function onPreviousVersionEvent(step: StepBuilder, event: SlotEvent): void {
-  const { lateFailure, live } = step.state
-  if (lateFailure === null || !isTesting(lateFailure)) return
-  if (event.tag === 'healthy') enter(step, 'confirming')
-  else if (failureReason(event) !== null) {
-    step.end(otherSlot(live), false)
-    update(step, { sharedFailures: lateFailure.sharedFailures + 1 })
-    enter(step, 'shared')
-  }
+function findExcuse(
+  { recoveredMs }: CutoverState,
+  { reason, sinceMs }: LateFailure,
+  event: SlotEvent
+): LateFailure['excuse'] {
+  if (quarantineKind(reason) === 'host') return 'host'
+  if ('lacksService' in event) return 'dependency'
+  return recoveredMs !== null && sinceMs < recoveredMs + bootMs ? 'restart' : null
+}
+
+/** Begins the test that the release has just been stopped for. False if there is none. */
+export function testInsteadOfRestart(step: StepBuilder): boolean {
+  const { lateFailure, op } = step.state
+  if (lateFailure?.phase !== 'stopping') return false
+  const target = findRollbackTarget(step, lateFailure.reason)
+  const mayTest = target !== null && isSupervising(step.state) && op?.turn !== 'go'
+  if (mayTest) beginTest(step, target.pair)
+  else enterPhase(step, 'observing')
+  return mayTest
 }
 
 export function lateFailureDeadlineMs(state: CutoverState): number | null {
@@ -57,9 +87,10 @@ export function lateFailureDeadlineMs(state: CutoverState): number | null {
   if (lateFailure === null || !isSupervising(state)) return null
   const { phase, phaseMs, healthyMs, sharedFailures } = lateFailure
   if (healthyMs !== null) return healthyMs + recoveryMs
-  if (phase === 'confirming') return phaseMs + confirmationMs(lateFailure)
-  if (phase === 'testing') return null
+  if (phase === 'confirming') return phaseMs + confirmationMs(state, lateFailure)
+  if (phase === 'confirmed') return phaseMs
   if (phase === 'kept') return phaseMs + MINUTE
+  if (phase !== 'observing' && phase !== 'shared') return null
   // Wait for the slot that the previous version needs, and for a fix that may be about to take it.
   const isFixNear = state.op?.turn === 'go'
   if (state.slots[otherSlot(state.live)] !== null || isFixNear) return null
@@ -67,45 +98,50 @@ export function lateFailureDeadlineMs(state: CutoverState): number | null {
   return phaseMs + (lateFailure.isCrashLoop ? 0 : badHealthMs)
 }
 
-/**
- * How long the release must keep failing beside a healthy previous version. If an outage has just
- * ended, it needs time for its next probe, or for a restart whose delay grows with the outage.
- */
-function confirmationMs({ isCrashLoop: loops, sinceMs, phaseMs }: LateFailure): number {
+/** How long the previous version must stay healthy while the release does not recover. */
+function confirmationMs(state: CutoverState, failure: LateFailure): number {
+  const { isCrashLoop: loops, sinceMs, phaseMs, cycleMs } = failure
+  // An app can pass its probes and then exit, so it must outlive one run of the release.
+  if (isCompleted(state)) return 2 * SECOND + Math.max(0, Math.min(cycleMs, MINUTE))
+  // If an outage has just ended, the release needs time for its next probe, or for a restart whose
+  // delay grows with the outage.
   return loops ? Math.min(MINUTE, 5 * SECOND + 2 * (phaseMs - sinceMs)) : 10 * SECOND
 }
 
 export function onLateFailureDeadline(step: StepBuilder): void {
-  const { lateFailure, live, handover, level, prevLevel } = step.state
+  const { lateFailure } = step.state
   if (lateFailure === null) return
   const { reason, phase, healthyMs } = lateFailure
   const target = findRollbackTarget(step, reason)
-  // Above level 0 the versions share their sockets, so a probe could reach either.
-  const canOverlap = handover === 'overlap' && level === 0 && prevLevel === 0
   if (healthyMs !== null) clear(step)
   else if (target === null) {
     stopTest(step)
-    enter(step, 'kept')
-  } else if (phase === 'kept') enter(step, 'observing')
-  else if (phase !== 'confirming' && canOverlap && target.how === 'code') {
-    const { restartAt } = step.state
-    step.start(otherSlot(live), target.pair)
-    step.set({ restartAt })
-    enter(step, 'testing')
-  } else {
-    enter(step, phase)
-    if (lateFailure.isCrashLoop) stopRestarts(step)
-    rollBackCommitted(step, reason)
+    enterPhase(step, 'kept')
+  } else if (phase === 'kept') enterPhase(step, 'observing')
+  else if (phase === 'observing' || phase === 'shared') testOrRollBack(step, lateFailure, target)
+  else if (phase === 'confirming' && isCompleted(step.state)) retryRelease(step)
+  else rollBack(step, lateFailure)
+}
+
+function testOrRollBack(step: StepBuilder, failure: LateFailure, target: RollbackTarget): void {
+  if (canOverlap(step.state) && target.how === 'code') beginTest(step, target.pair)
+  else if (!isCompleted(step.state)) rollBack(step, failure)
+  else if (target.how !== 'code') excuseRelease(step, 'untestable')
+  else {
+    enterPhase(step, 'stopping')
+    restartLiveSlot(step)
   }
 }
 
-/** The launcher may have a restart scheduled even for a slot that is down. */
-function stopRestarts(step: StepBuilder): void {
-  const { slots, live } = step.state
-  const slot = slots[live]
-  if (slot === null) return
-  step.slot(live, { ...slot, status: 'ending' })
-  step.command({ tag: 'end', slot: live, drain: false })
+function rollBack(step: StepBuilder, { phase, reason, isCrashLoop: loops }: LateFailure): void {
+  enterPhase(step, phase)
+  if (loops) restartLiveSlot(step)
+  rollBackCommitted(step, reason)
+}
+
+/** Whether the installed release is an app whose rollout is complete. */
+export function isCompleted({ pointer, lastGood, isDaemon }: CutoverState): boolean {
+  return !isDaemon && pointer !== null && pointer.release === lastGood
 }
 
 /** Whether a committed release should be serving, with no handover or rollback in progress. */
@@ -114,28 +150,7 @@ function isSupervising({ pointer, op, pending, parked, fault }: CutoverState): b
   return fault === null && pending === null && (op === null || isBefore(op.state, 'cutover'))
 }
 
-function isTesting({ phase }: LateFailure): boolean {
-  return phase === 'testing' || phase === 'confirming'
-}
-
-/** Stops the previous version if it is being tested. */
-export function stopTest(step: StepBuilder): void {
-  const { lateFailure, live } = step.state
-  if (lateFailure === null || !isTesting(lateFailure)) return
-  step.end(otherSlot(live), false)
-  enter(step, 'observing')
-}
-
 function clear(step: StepBuilder): void {
   stopTest(step)
   step.set({ lateFailure: null })
-}
-
-function enter(step: StepBuilder, phase: LateFailure['phase']): void {
-  update(step, { phase, phaseMs: step.nowMs })
-}
-
-function update(step: StepBuilder, changes: Partial<LateFailure>): void {
-  const { lateFailure } = step.state
-  if (lateFailure !== null) step.set({ lateFailure: { ...lateFailure, ...changes } })
 }

@@ -8,13 +8,14 @@ import { onNewSlotInHandover, newSlot, onOldSlotInHandover, ensureServing } from
 import { onParamsRollbackEvent } from './params-update.ts'
 import { onNewSlotInTrial, onOldSlotInTrial, resumeAfterRepair } from './trial.ts'
 import type { StepBuilder } from '../step-builder.ts'
-import { onPreviousVersionEvent, trackLateFailure } from './late-failure.ts'
+import { testInsteadOfRestart, trackLateFailure } from './late-failure.ts'
+import { onPreviousVersionEvent } from './previous-version-test.ts'
 
 /** Updates a slot from a process event and dispatches the event by the state of the current op. */
 export function onSlotEvent(step: StepBuilder, name: SlotName, event: SlotEvent): boolean {
   const before = step.state.slots[name]
   if (before === null) return false
-  const hasExited = event.tag === 'ended' || event.tag === 'exited'
+  const hasExited = event.tag === 'ended' || (event.tag === 'exited' && before.restarts !== true)
   // For a process being stopped, only its exit matters.
   if (before.status === 'ending' && !hasExited) return true
   step.slot(name, updatedSlot(before, event, step.nowMs))
@@ -29,12 +30,12 @@ export function onSlotEvent(step: StepBuilder, name: SlotName, event: SlotEvent)
   else if (name !== live) {
     onPreviousVersionEvent(step, event)
     if (step.state.slots[name]?.status === 'down') step.slot(name, null)
-    // The live process can now reacquire its lock.
-    if (step.state.slots[name] === null && isLiveReleased(step)) ensureServing(step)
+    // The live process can now start, or reacquire its lock.
+    if (step.state.slots[name] === null && isLiveWaiting(step)) ensureServing(step)
   } else if (op?.state === 'stuck' && isServing(event)) {
     step.route(name)
     if (before.release === op.from?.release) finishRollback(step, name)
-    else if (isRepairable(op.reason)) resumeAfterRepair(step, op)
+    else if (isRepairable(op.reason) || op.isReconfigured === true) resumeAfterRepair(step, op)
   } else superviseLiveSlot(step, name, event)
   return true
 }
@@ -48,7 +49,8 @@ function superviseLiveSlot(step: StepBuilder, name: SlotName, event: SlotEvent):
     if (event.tag === 'exited' || event.tag === 'ended') step.slot(name, null)
     return
   }
-  if (event.tag === 'ended') step.start(name, pointer, { restart: true })
+  if (event.tag === 'ended' && !testInsteadOfRestart(step))
+    step.start(name, pointer, { restart: true })
   // The process failed to resume after an aborted handover: stop it for a cold start.
   if (event.tag === 'takeover-timeout') step.end(name, false)
   if (event.tag === 'released') ensureServing(step)
@@ -63,8 +65,9 @@ function isServing({ tag }: SlotEvent): boolean {
   return tag === 'healthy' || tag === 'primary'
 }
 
-function isLiveReleased({ state }: StepBuilder): boolean {
-  return state.slots[state.live]?.status === 'released'
+function isLiveWaiting({ state }: StepBuilder): boolean {
+  const slot = state.slots[state.live]
+  return slot === null || slot.status === 'released'
 }
 
 function updatedSlot(slot: Slot, event: SlotEvent, nowMs: number): Slot | null {

@@ -1,9 +1,10 @@
 import { dirname, join } from 'node:path'
 import * as v from 'valibot'
-import { fromText, toText } from '../../base/bytes.ts'
+import { fromText, toHex, toText } from '../../base/bytes.ts'
 import { isOtaError } from '../../base/errors.ts'
 import { inBackground } from '../../base/resource.ts'
 import type { Clock, Disk } from '../../base/ports.ts'
+import { hash } from '../../trust/hash.ts'
 import { hostFaultSchema } from '../host-faults/requirement.ts'
 
 const failuresMax = 32
@@ -27,7 +28,12 @@ const failureSchema = v.object({
 const fileSchema = v.pipe(
   v.string(),
   v.parseJson(),
-  v.object({ v: v.literal(1), failures: v.array(failureSchema) })
+  v.object({
+    v: v.literal(1),
+    failures: v.array(failureSchema),
+    /** A hash of the app's settings when the file was written. */
+    settings: v.optional(v.string())
+  })
 )
 
 export type Failure = v.InferOutput<typeof failureSchema>
@@ -39,9 +45,12 @@ export type FailureRecorder = Pick<FailureStore, 'record' | 'recordLater' | 'cle
  * secrets, so only the control socket reads this; it never reaches the journal or a peer.
  */
 export class FailureStore {
+  /** Whether the failures that were loaded happened with other settings. */
+  haveSettingsChanged = false
   readonly #clock: Clock
   readonly #disk: Disk
   readonly #path: string
+  #settings: string | undefined
   #failures: readonly Failure[] = []
   #saving: Promise<void> = Promise.resolve()
   #recording: Promise<void> = Promise.resolve()
@@ -57,11 +66,15 @@ export class FailureStore {
     return this.#failures
   }
 
-  /** A missing or damaged file counts as empty. */
-  async load(): Promise<void> {
+  /** A missing or damaged file counts as empty. `settings` are those now in force for the app. */
+  async load(settings?: object): Promise<void> {
+    this.#settings = settings && toHex(hash([fromText(JSON.stringify(settings))]))
     const bytes = await this.#disk.read(this.#path).catch(ignoreDiskError)
     const parsed = v.safeParse(fileSchema, bytes === null ? '' : toText(bytes))
-    if (parsed.success) this.#failures = parsed.output.failures
+    if (!parsed.success) return
+    this.#failures = parsed.output.failures
+    this.haveSettingsChanged =
+      this.#failures.length > 0 && parsed.output.settings !== this.#settings
   }
 
   record(input: FailureInput): void {
@@ -97,7 +110,7 @@ export class FailureStore {
   #save(failures: readonly Failure[]): void {
     this.#failures = failures
     const write = async (): Promise<void> => {
-      const bytes = fromText(`${JSON.stringify({ v: 1, failures })}\n`)
+      const bytes = fromText(`${JSON.stringify({ v: 1, failures, settings: this.#settings })}\n`)
       await this.#disk.makeFolder(dirname(this.#path), 0o700).catch(ignoreDiskError)
       await this.#disk.writeDurable(this.#path, bytes).catch(ignoreDiskError)
     }

@@ -13,6 +13,7 @@ import { isSystemError } from '../../host/system/system-errors.ts'
 import type { Pair } from '../../records/current-pointer.ts'
 import type { Failure, FailureInput, FailureStore } from '../diagnostics/failure-store.ts'
 import { Diagnosis, type DiagnosisDeps } from './diagnosis.ts'
+import { reportsMissingService } from './error-hints.ts'
 import type { HostFault } from './requirement.ts'
 
 const pollMs = 5 * SECOND
@@ -58,6 +59,11 @@ export class HostFaultMonitor {
     if (this.#isClosed || this.#cancelPoll !== null) return
     if (!failures.all.some(({ fault }) => fault !== undefined)) return
     this.#cancelPoll = clock.after(pollMs, () => void this.#poll().catch(inBackground))
+  }
+
+  /** Requests a retry if the settings have changed since the last failure. */
+  checkSettings(): void {
+    if (this.#deps.failures.haveSettingsChanged) this.forward({ tag: 'reconfigured' })
   }
 
   close(): void {
@@ -107,9 +113,11 @@ export class HostFaultMonitor {
     const diagnose: Diagnose = async (failure) => await this.#diagnosis.ofProcess(pair, failure)
     const isValidation = event.tag === 'start-failed' && event.reason === 'validation'
     const fault = await this.#explain(pair.release, [isValidation ? 'install' : 'app'], diagnose)
-    if (fault === null) return null
-    if (event.tag === 'start-failed') return { ...event, reason: hostReason(event.reason, fault) }
-    return { ...event, fault: fault.reason }
+    if (event.tag === 'start-failed')
+      return fault && { ...event, reason: hostReason(event.reason, fault) }
+    if (fault !== null) return { ...event, fault: fault.reason }
+    const output = this.#latestFailure(pair.release, ['app'])?.output ?? ''
+    return reportsMissingService(output) ? { ...event, lacksService: true } : null
   }
 
   async #checkPrepared({ op, plan }: Extract<Event, { tag: 'prepared' }>): Promise<Event | null> {
@@ -149,14 +157,17 @@ export class HostFaultMonitor {
     sources: readonly Failure['source'][],
     diagnose: Diagnose
   ): Promise<HostFault | null> {
-    const { failures } = this.#deps
-    await this.#bounded(failures.settled())
-    const failure = failures.all.findLast(
-      (entry) => entry.release === release && sources.includes(entry.source)
-    )
+    await this.#bounded(this.#deps.failures.settled())
+    const failure = this.#latestFailure(release, sources)
     const fault = failure === undefined ? null : await this.#bounded(diagnose(failure))
     if (failure !== undefined && fault !== null) this.#record(failure, fault)
     return fault
+  }
+
+  #latestFailure(release: string, sources: readonly Failure['source'][]): Failure | undefined {
+    return this.#deps.failures.all.findLast(
+      (entry) => entry.release === release && sources.includes(entry.source)
+    )
   }
 
   #record(failure: FailureInput, fault: HostFault): void {

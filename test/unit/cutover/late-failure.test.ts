@@ -33,17 +33,13 @@ function quarantines(sim: SimulatedHost): readonly string[] {
     .map(({ why, code }) => `${why} ${code}`)
 }
 
-test('a crash loop or lasting bad health rolls back, also after completion', (t) => {
+test('a crash loop or lasting bad health rolls back', (t) => {
   for (const handover of ['overlap', 'exclusive'] as const) {
     for (const [reason, fail] of Object.entries(failures)) {
-      for (const isCompleted of [false, true]) {
-        const sim = committed({ plan: { handover } })
-        if (isCompleted) sim.dispatch({ tag: 'completed', release: releaseB })
-        fail(sim)
-        sim.advance(MINUTE)
-        const name = `${handover}, ${reason}, completed: ${isCompleted}`
-        t.alike([sim.serving, ...quarantines(sim)], [releaseA, `own ${reason}`], name)
-      }
+      const sim = committed({ plan: { handover } })
+      fail(sim)
+      sim.advance(MINUTE)
+      t.alike([sim.serving, ...quarantines(sim)], [releaseA, `own ${reason}`], handover)
     }
   }
 })

@@ -1,5 +1,8 @@
 import test from 'brittle'
-import { findErrorHint } from '../../../lib/deploy/host-faults/error-hints.ts'
+import {
+  findErrorHint,
+  reportsMissingService
+} from '../../../lib/deploy/host-faults/error-hints.ts'
 
 const nodeTail = "\n    at open (node:fs:1:1) {\n  code: 'ENOENT'\n}\n\nNode.js v22.0.0\n"
 
@@ -54,4 +57,22 @@ test('an error that the app survived is no hint', (t) => {
   t.is(findErrorHint(`${warning}TypeError: x is not a function${nodeTail}`, 2), null)
   t.is(findErrorHint(`${warning}listening\n`, 0), null)
   t.is(findErrorHint(`${warning}exiting\n`, 2)?.kind, 'missing')
+})
+
+test('a service that cannot be reached is recognised in the output', (t) => {
+  const outages = [
+    'Error: connect ECONNREFUSED 127.0.0.1:5432',
+    'django.db.utils.OperationalError: connection to server at "db" (192.0.2.1), port 5432 failed',
+    'FATAL:  the database system is starting up',
+    "ERROR 2002 (HY000): Can't connect to local MySQL server through socket",
+    'dial tcp: lookup db.test: no such host',
+    'socket.gaierror: [Errno -3] Temporary failure in name resolution'
+  ]
+  for (const output of outages) t.ok(reportsMissingService(`${output}\n    at main\n`), output)
+  const bugs = [
+    "TypeError: Cannot read properties of undefined (reading 'connect')",
+    'connected',
+    ''
+  ]
+  for (const output of bugs) t.absent(reportsMissingService(output), output)
 })

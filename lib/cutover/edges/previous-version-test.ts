@@ -1,0 +1,89 @@
+/**
+ * Starts the previous version without traffic, to learn whether a late failure is the release's own
+ * or an outage that affects both versions.
+ */
+import type { Pair } from '../../records/current-pointer.ts'
+import type { SlotEvent } from '../events.ts'
+import type { CutoverState, LateFailure } from '../state.ts'
+import { otherSlot, type StepBuilder } from '../step-builder.ts'
+import { failureReason } from './failure-reason.ts'
+
+/** Whether both versions can run at once. Above level 0 they share sockets, and so their probes. */
+export function canOverlap({ handover, level, prevLevel }: CutoverState): boolean {
+  return handover === 'overlap' && level === 0 && prevLevel === 0
+}
+
+export function beginTest(step: StepBuilder, previous: Pair): void {
+  const { live, restartAt } = step.state
+  step.start(otherSlot(live), previous)
+  step.set({ restartAt })
+  enterPhase(step, 'testing')
+}
+
+/** Handles an event of the previous version while it is being tested. */
+export function onPreviousVersionEvent(step: StepBuilder, event: SlotEvent): void {
+  const { lateFailure } = step.state
+  if (lateFailure === null || !isTesting(step.state)) return
+  if (event.tag === 'healthy') {
+    if (lateFailure.phase === 'testing') enterPhase(step, 'confirming')
+  } else if (failureReason(event) !== null) {
+    endPreviousVersion(step)
+    updateLateFailure(step, { sharedFailures: lateFailure.sharedFailures + 1 })
+    // A test that stops the app is not repeated.
+    if (canOverlap(step.state)) enterPhase(step, 'shared')
+    else excuseRelease(step, 'shared')
+  }
+}
+
+/** Starts the release once more, since an outage may have ended just before the test. */
+export function retryRelease(step: StepBuilder): void {
+  if (canOverlap(step.state)) restartLiveSlot(step)
+  else endPreviousVersion(step)
+  enterPhase(step, 'retrying')
+}
+
+/** Stops the previous version if it is being tested. */
+export function stopTest(step: StepBuilder): void {
+  if (!isTesting(step.state) && step.state.lateFailure?.phase !== 'stopping') return
+  endPreviousVersion(step)
+  enterPhase(step, 'observing')
+}
+
+/** Keeps restarting the release for as long as this failure lasts. */
+export function excuseRelease(step: StepBuilder, excuse: LateFailure['excuse']): void {
+  stopTest(step)
+  updateLateFailure(step, { excuse })
+  enterPhase(step, 'waiting')
+}
+
+/** Stops the installed release, which starts again once it has ended. */
+export function restartLiveSlot(step: StepBuilder): void {
+  const { slots, live } = step.state
+  const slot = slots[live]
+  if (slot === null) return
+  // The launcher may have a restart scheduled even for a slot that is down.
+  step.slot(live, { ...slot, status: 'ending', restarts: true })
+  step.set({ restartAt: null })
+  step.command({ tag: 'end', slot: live, drain: false })
+}
+
+export function enterPhase(step: StepBuilder, phase: LateFailure['phase']): void {
+  updateLateFailure(step, { phase, phaseMs: step.nowMs })
+}
+
+export function updateLateFailure(step: StepBuilder, changes: Partial<LateFailure>): void {
+  const { lateFailure } = step.state
+  if (lateFailure !== null) step.set({ lateFailure: { ...lateFailure, ...changes } })
+}
+
+function isTesting(state: CutoverState): boolean {
+  const phase = state.lateFailure?.phase
+  const isBesideRetry = (phase === 'retrying' || phase === 'confirmed') && canOverlap(state)
+  return phase === 'testing' || phase === 'confirming' || isBesideRetry
+}
+
+function endPreviousVersion(step: StepBuilder): void {
+  const { slots, live, pointer } = step.state
+  const other = otherSlot(live)
+  if (slots[other]?.release === pointer?.prev?.release) step.end(other, false)
+}
