@@ -1,16 +1,16 @@
-import { alloc, equal } from '../base/bytes.ts'
+import { alloc, equal, toHex, type Bytes } from '../base/bytes.ts'
 import { isOtaError } from '../base/errors.ts'
 import { decodeMembership } from '../records/authority/membership.ts'
 import type { Heads } from '../records/frames/authority.ts'
 import type { TrustState } from '../trust/state/trust-state.ts'
-import { verifyMembership } from '../trust/membership.ts'
+import { findRevoke, verifyMembership } from '../trust/membership.ts'
 import { authorityDigest } from '../trust/queries/state-digest.ts'
 import type { AuthoritySource } from './context.ts'
 
 /** The members of the authority that gossip uses. */
 export interface GossipAuthority extends Omit<
   AuthoritySource,
-  'heads' | 'access' | 'isOpen' | 'protoLow' | 'member'
+  'heads' | 'access' | 'isOpen' | 'protoLow' | 'member' | 'membershipRules' | 'grounds'
 > {
   readonly trustState: TrustState
 }
@@ -43,6 +43,23 @@ export function createAuthoritySource(authority: GossipAuthority): AuthoritySour
         if (!isOtaError(error)) throw error
         return null
       }
+    },
+    membershipRules() {
+      const { trust, revokes } = authority.trustState
+      // Under one trust, revokes are only ever added.
+      return trust === null ? '' : `${toHex(trust.id)} ${revokes.length}`
+    },
+    grounds(membership, peerTrust) {
+      const { trustState } = authority
+      const { trust } = trustState
+      const ids: (Bytes | undefined)[] = [
+        trust !== null && trust.body.version > peerTrust ? trust.id : undefined,
+        membership === null
+          ? undefined
+          : findRevoke(trustState, decodeMembership(membership).certificate)?.id
+      ]
+      const offered = authority.list(peerTrust)
+      return ids.flatMap((id) => offered.filter((offer) => id !== undefined && equal(offer.id, id)))
     },
     intake: (bytes, from) => authority.intake(bytes, from),
     list: (peerTrust) => authority.list(peerTrust),

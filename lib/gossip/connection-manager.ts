@@ -16,6 +16,8 @@ import { sampleItems } from './collections.ts'
 import type { GossipContext } from './context.ts'
 import {
   bothCertified,
+  recheckMembership,
+  sendGrounds,
   verifyMembershipProof,
   sendMembershipProof,
   type Credential
@@ -29,6 +31,7 @@ const refusingMax = 16
 const helloTimeoutMs = 10 * SECOND
 const proofTimeoutMs = 5 * SECOND
 const flushDelayMs = 200
+const expelDelayMs = SECOND
 /** Time for a burst of channels to be paired. */
 const backlogGraceMs = 500
 /** Limit on unpaired channels per peer, which protomux would otherwise queue without bound. */
@@ -64,15 +67,21 @@ export class ConnectionManager {
   readonly #options: ConnectionOptions
   readonly #events: ConnectionEvents
   readonly #peers = new Map<string, { readonly peer: Peer; readonly stream: Connection }>()
+  /** Streams that were given to replication. They can outlive their gossip channel. */
+  readonly #replicating = new Map<Connection, Peer>()
   readonly #bans: BanList
   readonly #timers: TimerGroup
   #refusing = 0
   #closed = false
+  #membershipRules: string
+  /** Peers that were sent the current trust as it ended their access. */
+  expelledWithTrust = 0
 
   constructor(context: GossipContext, options: ConnectionOptions, events: ConnectionEvents) {
     this.#context = context
     this.#options = options
     this.#events = events
+    this.#membershipRules = context.authority.membershipRules()
     this.#bans = new BanList(context.clock)
     this.#timers = new TimerGroup(context.clock)
   }
@@ -130,11 +139,12 @@ export class ConnectionManager {
     stream.on('close', () => {
       this.#onChannelEnd(peer)
       peer.phase = 'closed'
+      this.#replicating.delete(stream)
       if (this.#peers.get(name)?.peer === peer) this.#peers.delete(name)
     })
     stream.on('data', () => this.#checkBacklog(peer))
     channel.sendHello(encodeHello(this.#options.hello()))
-    if (!guest && this.#context.authority.access() === 'any') this.#events.stream(stream, peer)
+    if (!guest && this.#context.authority.access() === 'any') this.#replicate(stream, peer)
     this.#timers.after(helloTimeoutMs, () => {
       if (peer.phase === 'greeting') this.#abort(peer, 'no hello')
     })
@@ -168,12 +178,49 @@ export class ConnectionManager {
     for (const peer of peers) this.#disconnect(peer, BYE.leaving, 0)
   }
 
+  /** Checks all memberships again, and in a members-only network cuts off those without one. */
+  reviewMemberships(): void {
+    const { authority } = this.#context
+    const [previous, rules] = [this.#membershipRules, authority.membershipRules()]
+    if (rules === previous) return
+    this.#membershipRules = rules
+    this.expelledWithTrust = 0
+    for (const peer of new Set([...this.peers, ...this.#replicating.values()])) {
+      recheckMembership(this.#context, peer)
+    }
+    if (authority.access() === 'any') return
+    for (const [stream, peer] of this.#replicating) {
+      if (peer.member !== null) continue
+      // A peer that was let in before the first trust arrived may never have had access.
+      const isInformed = previous !== '' && peer.ready && sendGrounds(this.#context, peer)
+      if (isInformed) this.expelledWithTrust += 1
+      this.#expel(stream, peer)
+    }
+  }
+
   /** Records a rejection. The third in ten minutes bans the peer for an hour (S114). */
   penalize(peer: Peer, reason: string): void {
     this.#context.log('gossip-reject', { peer: peer.label, why: reason })
     if (!this.#bans.reject(peer.key)) return
     if (peer.member !== null) this.#bans.ban(peer.member)
     this.#disconnect(peer, BYE.banned, HOUR / SECOND)
+  }
+
+  #replicate(stream: Connection, peer: Peer): void {
+    this.#replicating.set(stream, peer)
+    this.#events.stream(stream, peer)
+  }
+
+  /** Ends even an app's connection, since replication cannot be detached from a stream. */
+  #expel(stream: Connection, peer: Peer): void {
+    this.#context.log('gossip-cut', { peer: peer.label, why: 'not a member' })
+    this.#replicating.delete(stream)
+    peer.bye(BYE.members, HOUR / SECOND, this.#options)
+    // What is already written is delivered, and nothing after it.
+    stream.end()
+    this.#onChannelEnd(peer)
+    peer.phase = 'closed'
+    this.#timers.after(expelDelayMs, () => stream.destroy())
   }
 
   /** Closes the connection unless it belongs to an app. */
@@ -253,7 +300,7 @@ export class ConnectionManager {
   #markReady(stream: Connection, peer: Peer): void {
     const proven = peer.phase === 'proving'
     peer.phase = 'ready'
-    if (proven || this.#options.guest) this.#events.stream(stream, peer)
+    if (proven || this.#options.guest) this.#replicate(stream, peer)
     this.#events.ready(peer)
   }
 
@@ -283,6 +330,7 @@ export class ConnectionManager {
     if (result.tag === 'stranger') return
     if (this.#bans.has(result.key)) return this.#disconnect(peer, BYE.banned, HOUR / SECOND)
     peer.member = result.key
+    peer.membership = result.membership
     // Reveal our certificate only after the peer has presented one (S113).
     if (!peer.proofSent && bothCertified(peer, credential)) sendMembershipProof(peer, credential)
     if (peer.phase === 'proving' && peer.proofSent) this.#markReady(stream, peer)

@@ -22,6 +22,10 @@ export interface AuthoritySource {
   protoLow(): number
   /** Returns the reporting key of an encoded membership, or null if the trust rejects it. */
   member(wire: Bytes, nowMs: number): Bytes | null
+  /** Changes whenever a membership may have ended. Empty until there is a trust. */
+  membershipRules(): string
+  /** What a peer needs to learn that its access has ended: the current trust and its revoke. */
+  grounds(membership: Bytes | null, peerTrust: number): readonly AuthId[]
   intake(bytes: Bytes, from: string): Promise<AdmissionVerdict>
   /** The statements to offer a peer at trust version `peerTrust` (0 if unknown). */
   list(peerTrust: number): readonly AuthId[]

@@ -163,6 +163,11 @@ export class GossipNetwork extends Resource {
     return this.#connections.peers.filter(({ phase }) => phase !== 'closed').map(toPeerView)
   }
 
+  /** Peers that were sent the current trust as it ended their access. */
+  get expelledWithTrust(): number {
+    return this.#connections.expelledWithTrust
+  }
+
   get status(): StatusGossip {
     return this.#handlers.status
   }
@@ -246,8 +251,9 @@ export class GossipNetwork extends Resource {
    */
   coverage(release: Bytes, resume: number): number {
     const sets = this.#context.pool.sets()
+    const peers = this.#connections.peers.filter(({ counted }) => counted)
     return evidenceCoverage(sets, { release, resume }, (set) =>
-      this.#countedPeers().map((peer) => this.#handlers.broadcast.wantList.unanswered(peer, set))
+      peers.map((peer) => this.#handlers.broadcast.wantList.unanswered(peer, set))
     )
   }
 
@@ -262,10 +268,6 @@ export class GossipNetwork extends Resource {
   /** Median of (their clock − ours) over at least 5 outbound peers, else null. */
   clockSkewMs(): number | null {
     return medianSkewMs(this.#connections.peers)
-  }
-
-  #countedPeers(): readonly Peer[] {
-    return this.#connections.peers.filter(({ counted }) => counted)
   }
 
   #createSearch(): StatementSearch {
@@ -363,8 +365,9 @@ export class GossipNetwork extends Resource {
     if (statements.isInSync(peer)) antiEntropy.startInitial(peer)
   }
 
-  /** A new trust state can activate more evidence sets. */
+  /** A new trust state can end memberships and activate more evidence sets. */
   #onAuthorityChange(): void {
+    this.#connections.reviewMemberships()
     this.#publishMembership()
     this.#handlers.broadcast.retryIgnored()
     this.#handlers.antiEntropy.hurry()

@@ -2,6 +2,7 @@
 import { concat, equal, fromText, type Bytes } from '../base/bytes.ts'
 import { isOtaError } from '../base/errors.ts'
 import { decodeMembership } from '../records/authority/membership.ts'
+import { encodeAuthIds } from '../records/frames/authority.ts'
 import { HELLO_ROLE } from '../records/frames/hello.ts'
 import { FRAME } from '../records/frames/frame-numbers.ts'
 import { decodeProof, encodeProof, type Proof } from '../records/frames/connection.ts'
@@ -58,6 +59,30 @@ export function verifyMembershipProof(
     if (memberKey === null || !equal(memberKey, key)) return { tag: 'stranger' }
   }
   return { tag: 'member', key, membership: proof.membership }
+}
+
+/** Forgets a peer's membership if the current trust or a revoke has ended it. */
+export function recheckMembership({ authority }: GossipContext, peer: Peer): void {
+  // The local clock is left out: a wrong one must not end a connection that was accepted.
+  if (peer.membership !== null && authority.member(peer.membership, Infinity) === null) {
+    peer.member = null
+  }
+}
+
+/**
+ * Sends a peer the statements that end its access. Otherwise a trust that ends every membership
+ * would stay on the first machine that has it. They follow the offer without a wait, because the
+ * peer requests them as it reads it. Returns whether the peer lacked the current trust.
+ */
+export function sendGrounds({ authority }: GossipContext, peer: Peer): boolean {
+  const peerTrust = peer.heads?.trustVersion ?? 0
+  const offers = authority.grounds(peer.membership, peerTrust)
+  if (offers.length > 0) peer.send(FRAME.authIds, encodeAuthIds(offers))
+  for (const { id } of offers) {
+    const statement = authority.read(id)
+    if (statement !== null) peer.send(FRAME.auth, statement)
+  }
+  return peerTrust < authority.heads().trustVersion
 }
 
 function signingInput(linkKey: Bytes, side: 0 | 1): Bytes {

@@ -63,6 +63,8 @@ export class Peer {
   #clockOffsetMs: number | null = null
   /** The peer's verified reporting key, or null. */
   member: Bytes | null = null
+  /** The invite and certificate of `member`. */
+  membership: Bytes | null = null
   /** Whether our certificate has been sent to the peer. */
   proofSent = false
   readonly #disconnect: () => void

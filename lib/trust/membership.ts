@@ -4,6 +4,7 @@ import type { Code } from '../base/error-codes.ts'
 import { MINUTE } from '../base/units.ts'
 import type { Certificate, Invite, Membership } from '../records/authority/membership.ts'
 import { isCritical } from '../records/codec/collections.ts'
+import type { KnownRevoke } from './state/known-statement.ts'
 import type { TrustState } from './state/trust-state.ts'
 import { hash } from './hash.ts'
 import { isKey, verify } from './keys.ts'
@@ -61,7 +62,7 @@ export function checkMembershipTerms(
   trustState: TrustState,
   { invite, certificate }: Membership
 ): MembershipRefusal | null {
-  const { network, trust, revokes } = trustState
+  const { network, trust } = trustState
   if (!equal(invite.network, network) || !equal(certificate.network, network)) {
     return refused('WRONG_NETWORK', 'the membership belongs to another network')
   }
@@ -75,11 +76,19 @@ export function checkMembershipTerms(
   if (!equal(certificate.invite, invite.invite) || slot >= invite.slots || !isInTime) {
     return refused('NOT_ELIGIBLE', 'the certificate is not covered by its invite')
   }
-  const isRevoked = revokes.some(
+  if (findRevoke(trustState, certificate) === undefined) return null
+  return refused('NOT_ELIGIBLE', `slot ${slot} of the invite is revoked`)
+}
+
+/** A revoke in force that covers the slot. */
+export function findRevoke(
+  { revokes }: Pick<TrustState, 'revokes'>,
+  { invite, slot }: Pick<Certificate, 'invite' | 'slot'>
+): KnownRevoke | undefined {
+  return revokes.find(
     ({ body }) =>
-      equal(body.invite, invite.invite) && (body.slots.length === 0 || body.slots.includes(slot))
+      equal(body.invite, invite) && (body.slots.length === 0 || body.slots.includes(slot))
   )
-  return isRevoked ? refused('NOT_ELIGIBLE', `slot ${slot} of the invite is revoked`) : null
 }
 
 /** Identifies a slot. If two node keys claim the same slot, neither counts (S103). */

@@ -1,7 +1,9 @@
 import { equal, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
+import type { Trust } from '../../records/authority/trust.ts'
+import { countSigners, hasQuorum } from '../../trust/state/quorum.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
-import { toShortZ32 } from '../../trust/z32.ts'
+import { toShortZ32, toZ32 } from '../../trust/z32.ts'
 import { createDraft, type Draft } from './request.ts'
 import { currentTrust, statementHead } from './control.ts'
 
@@ -17,9 +19,14 @@ export interface RevokeTarget {
 
 /**
  * Drafts a revocation for one enrol key to sign. Throws `USAGE` in an open network or for too many
- * slots, and `NOTHING_TO_DO` if already revoked.
+ * slots, and `NOTHING_TO_DO` if already revoked. With `signer`, only that key's revokes count.
  */
-export function draftRevoke(trustState: TrustState, target: RevokeTarget, nowMs: number): Draft {
+export function draftRevoke(
+  trustState: TrustState,
+  target: RevokeTarget,
+  nowMs: number,
+  signer: Bytes | null = null
+): Draft {
   const trust = currentTrust(trustState)
   if (trust.body.membership === 'open') {
     throw new OtaError('USAGE', `${trust.body.name} is open: there are no invites to revoke`)
@@ -29,7 +36,10 @@ export function draftRevoke(trustState: TrustState, target: RevokeTarget, nowMs:
       hint: 'revoke the whole invite, or revoke the slots in batches'
     })
   }
-  if (isRevoked(trustState, target)) {
+  const earlier = trustState.revokes.filter(
+    ({ signers }) => signer === null || signers.some((key) => equal(key, signer))
+  )
+  if (isRevoked(earlier, target)) {
     const subject = target.slots.length === 0 ? 'it' : `slot ${target.slots.join(', ')} of it`
     throw new OtaError(
       'NOTHING_TO_DO',
@@ -45,7 +55,17 @@ export function draftRevoke(trustState: TrustState, target: RevokeTarget, nowMs:
   return createDraft(trustState.network, { tag: 'revoke', revoke })
 }
 
-function isRevoked({ revokes }: TrustState, { invite, slots }: RevokeTarget): boolean {
+/** The arguments of `revoke` for the revocations that end because `next` removes their key. */
+export function lapsingRevokes({ revokes }: TrustState, next: Trust): readonly string[] {
+  const lasting = revokes.filter((revoke) => hasQuorum(countSigners(next, 'enrol', revoke)))
+  const lapsing = revokes.filter(({ body }) => !isRevoked(lasting, body))
+  const args = lapsing.flatMap(({ body: { invite, slots } }) =>
+    slots.length === 0 ? [toZ32(invite)] : slots.map((slot) => `${toZ32(invite)}:${slot}`)
+  )
+  return [...new Set(args)]
+}
+
+function isRevoked(revokes: TrustState['revokes'], { invite, slots }: RevokeTarget): boolean {
   const matching = revokes.filter(({ body }) => equal(body.invite, invite))
   if (matching.some(({ body }) => body.slots.length === 0)) return true
   const revoked = new Set(matching.flatMap(({ body }) => [...body.slots]))

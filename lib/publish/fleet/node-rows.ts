@@ -61,7 +61,7 @@ function statusRow(input: NodeRowInput, releases: Releases, status: KnownStatus)
   ]
   return {
     key: toZ32(key),
-    name: report.name || toShortZ32(key),
+    name: shownName(report.name) || toShortZ32(key),
     labels: { ...ownLabels, ...seat?.labels },
     kind: report.kind,
     member: seat !== null,
@@ -76,6 +76,11 @@ function statusRow(input: NodeRowInput, releases: Releases, status: KnownStatus)
     rollout: rollout && { release: toZ32(rollout.release), phase: rollout.phase },
     detail: details.filter((text) => text !== '').join('; ')
   }
+}
+
+/** Hides a name that contains a full key, which commands would take for that key. */
+export function shownName(name: string): string {
+  return /[a-z0-9]{52}/.test(name) ? '' : name
 }
 
 function censusRow(input: NodeRowInput, releases: Releases, member: CensusMember): NodeRow {

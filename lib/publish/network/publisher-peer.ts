@@ -126,6 +126,7 @@ export class PublisherPeer extends Resource {
     await gossip.ready()
     this.#gossip = gossip
     this.#connected.push({ close: async () => await this.saveCensus() })
+    this.#connected.push({ close: async () => await this.#rememberNodes(gossip) })
   }
 
   /** Closes the connections, then the store, even if a step fails. */
@@ -272,6 +273,13 @@ export class PublisherPeer extends Resource {
   /** Estimates the fleet size from the census. */
   census(): number {
     return Math.round(this.pool.census(this.#publisher.clock.wallMs()).nodes)
+  }
+
+  async #rememberNodes({ status }: GossipNetwork): Promise<void> {
+    const memberships = this.pool.sets().find(({ ref }) => ref.type === 0)?.members ?? []
+    if (status.table.size === 0 && memberships.length === 0) return
+    const { rememberNodes } = await import('../fleet/known-nodes.ts')
+    await rememberNodes(this.#publisher, { statuses: status.table.list(), memberships })
   }
 
   /** Saves a non-zero census for `propose`. */

@@ -98,7 +98,10 @@ export async function waitForCopies(
 }
 
 function countCopies(peer: PublisherPeer, { body }: Draft): Copies {
-  if (body.tag !== 'release') return { whole: peer.countSyncedPeers(), patches: null, of: '' }
+  if (body.tag !== 'release') {
+    const expelled = body.tag === 'trust' ? (peer.gossip?.expelledWithTrust ?? 0) : 0
+    return { whole: peer.countSyncedPeers() + expelled, patches: null, of: '' }
+  }
   const { artifacts } = body.release
   const { trees, patches, rarest } = countCoreCopies(peer, artifacts)
   const of = artifacts.length > 1 && rarest !== null ? ` of ${rarest}` : ''

@@ -14,6 +14,7 @@ import {
   type TrustCarryover
 } from '../drafts/orphaned-releases.ts'
 import { draftName, type Draft } from '../drafts/request.ts'
+import { warnOfEnrolChanges } from './enrol-warnings.ts'
 import type { PublisherNetworkOptions, PublisherPeer } from '../network/publisher-peer.ts'
 import { pruneOldCores } from '../network/release-cores.ts'
 import { buildCores, waitForCopies, type Copies } from '../network/seeding.ts'
@@ -172,6 +173,7 @@ async function validateCommit(
   if (draft.body.tag === 'trust') {
     checkNoOrphans(trustState, draft.body.trust, carryover)
     warnEndedReleases(operation, trustState, draft.body.trust)
+    warnOfEnrolChanges(operation, trustState, draft.body.trust)
     for (const { id, body } of lapsingEras(trustState, draft.body.trust)) {
       const name = operation.out.id(id)
       operation.out.warn(

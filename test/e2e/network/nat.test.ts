@@ -10,6 +10,12 @@ const bootstrap = [{ host: '192.0.2.2', port }]
 const linked = (a: PeerReport, b: PeerReport): boolean =>
   a.peers.includes(b.key) && b.peers.includes(a.key)
 
+async function behindSymmetricNat(internet: Host, outside: string, inside: string): Promise<Host> {
+  const router = await internet.attach(outside)
+  router.enableSymmetricNat()
+  return await router.attach(inside)
+}
+
 test(
   'nodes find each other through one rendezvous node behind a forwarded port',
   options,
@@ -30,12 +36,8 @@ test(
 test('nodes behind symmetric NATs connect through a relay, and only then', options, async (t) => {
   const internet = await Host.create(t)
   const server = await internet.attach('192.0.2')
-  const site = async (outside: string, inside: string): Promise<Host> => {
-    const router = await internet.attach(outside)
-    router.enableSymmetricNat()
-    return await router.attach(inside)
-  }
-  const [east, west] = [await site('198.51.100', '10.0.1'), await site('203.0.113', '10.0.2')]
+  const east = await behindSymmetricNat(internet, '198.51.100', '10.0.1')
+  const west = await behindSymmetricNat(internet, '203.0.113', '10.0.2')
   const relay = await server.startPeer({ rendezvous: true, relay: true, port })
   const a = await east.startPeer({ bootstrap, hasTrust: true })
   const direct = await west.startPeer({ bootstrap })
@@ -48,4 +50,24 @@ test('nodes behind symmetric NATs connect through a relay, and only then', optio
   t.is(relayed.trustVersion, 2)
   t.ok(linked(a, relayed))
   t.absent(linked(a, direct), 'the NATs prevent a direct connection')
+})
+
+test('revoking a member ends its relayed connection', options, async (t) => {
+  const internet = await Host.create(t)
+  const server = await internet.attach('192.0.2')
+  const east = await behindSymmetricNat(internet, '198.51.100', '10.0.1')
+  const west = await behindSymmetricNat(internet, '203.0.113', '10.0.2')
+  const relay = await server.startPeer({
+    rendezvous: true,
+    relay: true,
+    port,
+    hasTrust: true,
+    slot: 0
+  })
+  const member = await east.startPeer({ bootstrap, hasTrust: true, slot: 1, revokes: 2 })
+  await until('the member to reach the server', () => linked(member, relay))
+  const revoked = await west.startPeer({ bootstrap, relayThrough: [relay.relay], slot: 2 })
+  await until('the relayed connection', () => linked(member, revoked))
+  await until('the cut', () => ![...member.peers, ...relay.peers].includes(revoked.key))
+  t.ok(linked(member, relay))
 })

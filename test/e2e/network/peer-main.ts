@@ -1,6 +1,15 @@
 /** A gossip node driven over IPC, for tests that place it in a network namespace. */
-import { toHex } from '../../../lib/base/bytes.ts'
-import { makeNetwork, makeNode, type NodeOptions } from '../../support/net/test-network.ts'
+import { setTimeout } from 'node:timers/promises'
+import { equal, toHex } from '../../../lib/base/bytes.ts'
+import {
+  makeNetwork,
+  makeNode,
+  membershipOf,
+  pairOf,
+  revokeOf,
+  until,
+  type NodeOptions
+} from '../../support/net/test-network.ts'
 
 export interface PeerReport {
   readonly key: string
@@ -10,14 +19,20 @@ export interface PeerReport {
   readonly trustVersion: number
 }
 
-const { hasTrust, ...options } = JSON.parse(process.argv[2] ?? '') as NodeOptions & {
+const { hasTrust, slot, revokes, ...options } = JSON.parse(process.argv[2] ?? '') as NodeOptions & {
   hasTrust?: boolean
+  /** Makes it a member of a members-only network. */
+  slot?: number
+  /** A slot to revoke a second after its node has connected. */
+  revokes?: number
 }
-const network = makeNetwork()
+const network = makeNetwork(slot === undefined ? 'any' : 'members')
+const nodePair = pairOf(`n${slot ?? 0}`)
 const { gossip, authority } = await makeNode({ teardown: () => undefined }, network, {
   host: null,
   knows: hasTrust === true ? [network.first, network.second] : [],
   settleMs: () => 5_000,
+  ...(slot !== undefined && { nodePair, membership: membershipOf(network, slot, nodePair) }),
   ...options
 })
 process.on('disconnect', () => process.exit())
@@ -30,3 +45,11 @@ setInterval(() => {
   }
   process.send?.(report)
 }, 100)
+if (revokes !== undefined) {
+  const { key } = pairOf(`n${revokes}`)
+  const isConnected = () =>
+    gossip.peers().some(({ member }) => member !== null && equal(member, key))
+  await until('the node to revoke', isConnected, 150_000)
+  await setTimeout(1_000)
+  await authority.intake(revokeOf(network, [revokes]), 'test')
+}

@@ -18,7 +18,8 @@ import { encodeBody, type KnownBody } from '../../../lib/records/authority/state
 import {
   encodeCertificate,
   encodeInvite,
-  encodeMembership
+  encodeMembership,
+  type InviteFields
 } from '../../../lib/records/authority/membership.ts'
 import { ROLE, type Role } from '../../../lib/records/authority/roles.ts'
 import {
@@ -43,6 +44,8 @@ export interface TestNetwork {
   readonly id: Bytes
   readonly signer: KeyPair
   readonly enrol: KeyPair
+  /** The body of the first trust. */
+  readonly trust: Trust
   /** Encoded statements: trust versions 1 and 2, and an era. */
   readonly first: Bytes
   readonly second: Bytes
@@ -82,7 +85,7 @@ export function makeNetwork(access: Trust['access'] = 'any'): TestNetwork {
   const second = seal(id, { tag: 'trust', trust: { ...trust, version: 2 } }, [signer])
   const head = { trustVersion: 1, trustId: id, issuedMs: nowMs }
   const era = seal(id, { tag: 'era', era: { ...announced, head } }, [signer])
-  return { id, signer, enrol, first, second, era }
+  return { id, signer, enrol, trust, first, second, era }
 }
 
 const announced = {
@@ -100,16 +103,21 @@ const announced = {
   ext: []
 } as const
 
-function seal(network: Bytes, body: KnownBody, pairs: readonly KeyPair[]): Bytes {
+export function seal(network: Bytes, body: KnownBody, pairs: readonly KeyPair[]): Bytes {
   const { type, bytes } = encodeBody(body)
   const canonical = encodeCanonical(network, type, bytes)
   const entries = pairs.map((pair) => signStatement(canonical, pair))
   return encodeStatement({ network, type, body: bytes, entries })
 }
 
-/** Slot `slot` of the network's one invite, for `node`. */
-export function membershipOf({ id, enrol }: TestNetwork, slot: number, node: KeyPair): Bytes {
-  const invite = pairOf('invite')
+/** Slot `slot` of the invite that `name` selects, for `node`. */
+export function membershipOf(
+  { id, enrol }: TestNetwork,
+  slot: number,
+  node: KeyPair,
+  { name = 'invite', ...fields }: Partial<InviteFields> & { readonly name?: string } = {}
+): Bytes {
+  const invite = pairOf(name)
   const inviteBytes = encodeInvite({
     network: id,
     invite: invite.key,
@@ -120,7 +128,8 @@ export function membershipOf({ id, enrol }: TestNetwork, slot: number, node: Key
     rights: 0,
     labels: [],
     enrol: enrol.key,
-    ext: []
+    ext: [],
+    ...fields
   })
   const certificate = encodeCertificate({
     network: id,
@@ -133,6 +142,17 @@ export function membershipOf({ id, enrol }: TestNetwork, slot: number, node: Key
     { canonical: inviteBytes, signature: sign(inviteBytes, enrol) },
     { canonical: certificate, signature: sign(certificate, invite) }
   ).wire
+}
+
+/** Revokes slots of an invite, or with none all of it. */
+export function revokeOf(
+  { id, enrol }: TestNetwork,
+  slots: readonly number[],
+  name = 'invite'
+): Bytes {
+  const head = { trustVersion: 1, trustId: id, issuedMs: nowMs }
+  const revoke = { head, invite: pairOf(name).key, slots, ext: [] }
+  return seal(id, { tag: 'revoke', revoke }, [enrol])
 }
 
 const testSet: SetRef = { type: 32, subject: alloc(8).fill(2), a: 0, b: 1, c: 0 }

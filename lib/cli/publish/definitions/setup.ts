@@ -177,10 +177,10 @@ the addresses saved by "init", unless others are given.`,
   },
   {
     name: 'revoke',
-    synopsis: ['INVITE[:SLOT]...'],
-    description: `Revokes invites or single slots immediately, with one enrol key. Their nodes count
-as absent. Certificates stay valid until they are revoked. INVITE is an invite file, or the key or
-key prefix of a locally issued invite.`,
+    synopsis: ['(NODE | INVITE[:SLOT])...'],
+    description: `Revokes nodes, invites or single slots immediately, with one enrol key. NODE is a name
+or key that "nodes" shows or has shown. INVITE is an invite file, or the key or key prefix of a
+locally issued invite. Certificates stay valid until they are revoked.`,
     flags: {
       seeds: option('N', 'wait until N peers have it; default 1'),
       alone: toggle('do not wait for peers'),
@@ -188,8 +188,8 @@ key prefix of a locally issued invite.`,
       ...keyFlags,
       ...networkFlags
     },
-    examples: ['demo.invite:3 --alone'],
-    args: { min: 1, max: 64, what: 'an invite' },
+    examples: ['web-7', 'demo.invite:3 --alone'],
+    args: { min: 1, max: 64, what: 'a node or an invite' },
     run: async (context) => (await import('../commands/revoke.ts')).revoke(context)
   }
 ]

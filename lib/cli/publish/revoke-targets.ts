@@ -1,0 +1,152 @@
+/** Resolves the arguments of `revoke`: nodes, invites and slots. */
+import type { Authority } from '../../authority/authority.ts'
+import { equal, type Bytes } from '../../base/bytes.ts'
+import { isOtaError, OtaError } from '../../base/errors.ts'
+import { escapeText } from '../../base/format-text.ts'
+import type { PublisherContext } from '../../publish/context.ts'
+import { listIssuedInvites, readInvite } from '../../publish/drafts/invite.ts'
+import type { RevokeTarget } from '../../publish/drafts/revoke.ts'
+import { findNode, isFullKey, nodeLabel, slotsToRevoke } from '../../publish/fleet/find-node.ts'
+import { readKnownNodes, type KnownNode } from '../../publish/fleet/known-nodes.ts'
+import { withObserver } from '../../publish/fleet/with-observer.ts'
+import { readSeederRecord } from '../../publish/network/seeder-record.ts'
+import { findByIdPrefix } from '../../trust/find-by-id-prefix.ts'
+import type { TrustState } from '../../trust/state/trust-state.ts'
+import { fromZ32, toZ32 } from '../../trust/z32.ts'
+import type { CommandContext } from '../shared/program.ts'
+import { readNetworkOptions } from './network-options.ts'
+
+interface Target {
+  /** The invite's key, z32. */
+  readonly invite: string
+  /** Null for the whole invite. */
+  readonly slot: number | null
+}
+
+/** An argument that names no invite known here, and the error if it names no node either. */
+interface Unresolved {
+  readonly text: string
+  readonly error: OtaError | null
+}
+
+export async function resolveRevokeTargets(
+  context: CommandContext,
+  publisher: PublisherContext,
+  authority: Authority
+): Promise<{ readonly targets: readonly RevokeTarget[]; readonly nodes: readonly KnownNode[] }> {
+  const targets: Target[] = []
+  const unresolved: Unresolved[] = []
+  let known = await readKnownNodes(publisher)
+  for (const text of context.args) {
+    const result = await resolveInviteArgument(publisher, authority.trustState, text)
+    if ('text' in result) unresolved.push(result)
+    else targets.push(requireUnambiguous(result, text, findNode(known, text, authority.trustState)))
+  }
+  if (unresolved.length > 0) known = await lookUpNodes(context, publisher, authority)
+  const { trustState } = authority
+  const nodes = new Set<KnownNode>()
+  for (const { text, error } of unresolved) {
+    const isInvite = known.some(({ slots }) => slots.some(({ invite }) => invite === text))
+    const node = isInvite ? null : findNode(known, text, trustState)
+    if (node !== null) nodes.add(node)
+    else if (error !== null) throw error
+    else {
+      if (!isInvite) context.out.warn(`no known node has the key ${text}: taking it for an invite`)
+      targets.push({ invite: toZ32(fromZ32(text)), slot: null })
+    }
+  }
+  const others = known.filter((node) => !nodes.has(node))
+  for (const node of nodes) targets.push(...slotsToRevoke(node, others, trustState))
+  return { targets: groupByInvite(targets), nodes: [...nodes] }
+}
+
+/** Asks the peers, which updates the known nodes. `--alone` does so only beside a running seeder. */
+async function lookUpNodes(
+  context: CommandContext,
+  publisher: PublisherContext,
+  authority: Authority
+): Promise<readonly KnownNode[]> {
+  if (!context.flags.has('alone') || (await readSeederRecord(publisher)) !== null) {
+    const network = await readNetworkOptions(context, publisher)
+    // `--timeout` is for the copies of the revocation.
+    const operation = { ...context, timeoutMs: null }
+    await withObserver(operation, { publisher, authority, network }, ({ sync }) => sync('rollouts'))
+    context.signal.throwIfAborted()
+  }
+  return await readKnownNodes(publisher)
+}
+
+/** A node must not get an invite revoked by taking its name. */
+function requireUnambiguous(target: Target, text: string, node: KnownNode | null): Target {
+  if (node === null || isFullKey(text)) return target
+  const invite = target.slot === null ? target.invite : `${target.invite}:${target.slot}`
+  throw new OtaError(
+    'USAGE',
+    `"${escapeText(text)}" is ambiguous: it names an invite and node ${nodeLabel(node)}`,
+    { hint: `give ${invite} for the invite, or ${node.key} for the node` }
+  )
+}
+
+/** Resolves `INVITE` or `INVITE:SLOT`. An existing file name is never split. */
+async function resolveInviteArgument(
+  publisher: PublisherContext,
+  trustState: TrustState,
+  text: string
+): Promise<Target | Unresolved> {
+  const isFile = async (path: string): Promise<boolean> =>
+    ((await publisher.disk.stat(path))?.type ?? 'folder') !== 'folder'
+  const match = (await isFile(text)) ? null : /^(.+):(\d{1,5})$/.exec(text)
+  const [name, slot] = match === null ? [text, null] : [match[1] ?? '', Number(match[2])]
+  const issued = (await listIssuedInvites(publisher)).filter(({ network }) =>
+    equal(network, trustState.network)
+  )
+  if (await isFile(name)) {
+    const invite = await readInvite(publisher.disk, name)
+    if (equal(invite.network, trustState.network)) return toTarget(invite, slot)
+    throw new OtaError('WRONG_NETWORK', `${name} is an invite for another network`)
+  }
+  const matching = issued.filter(({ invite }) => toZ32(invite).startsWith(name))
+  if (isFullKey(name) && matching.length === 0) {
+    return slot === null
+      ? { text, error: null }
+      : toTarget({ invite: fromZ32(name), slots: 65_536 }, slot)
+  }
+  let key: Bytes
+  try {
+    if (/[./\\]/.test(name)) throw new OtaError('USAGE', `there is no file ${name}`)
+    const keys = issued.map(({ invite }) => invite)
+    key = findByIdPrefix(name, keys, 'locally issued invite')
+  } catch (cause) {
+    if (!isOtaError(cause)) throw cause
+    return { text, error: unknownTarget(text, cause) }
+  }
+  return toTarget(matching[0] ?? { invite: key, slots: 65_536 }, slot)
+}
+
+/** Keeps the error about the invite unless the argument looks like a name. */
+function unknownTarget(text: string, cause: OtaError): OtaError {
+  const isInviteLike = /[/\\]|\.invite\b|^[ybndrfg8ejkmcpqxot1uwisza345h769]{6,}(:\d+)?$/.test(text)
+  const message = isInviteLike ? cause.message : `no node or invite "${escapeText(text)}" is known`
+  const hint = 'give an invite, or a name or key that "ota-publish nodes" shows'
+  return new OtaError('USAGE', message, { hint, cause })
+}
+
+function toTarget(
+  { invite, slots }: { readonly invite: Bytes; readonly slots: number },
+  slot: number | null
+): Target {
+  if (slot !== null && slot > 65_535) throw new OtaError('USAGE', `invalid slot ${slot}`)
+  if (slot === null || slot < slots) return { invite: toZ32(invite), slot }
+  throw new OtaError('USAGE', `slot ${slot} is outside the invite, which has ${slots}`, {
+    hint: `slots are 0 to ${slots - 1}`
+  })
+}
+
+/** A whole invite overrides its slots. */
+function groupByInvite(targets: readonly Target[]): readonly RevokeTarget[] {
+  return [...new Set(targets.map(({ invite }) => invite))].map((invite) => {
+    const given = targets.filter((target) => target.invite === invite).map(({ slot }) => slot)
+    const slots = given.includes(null) ? [] : given.filter((slot) => slot !== null)
+    return { invite: fromZ32(invite), slots: [...new Set(slots)].toSorted((a, b) => a - b) }
+  })
+}
