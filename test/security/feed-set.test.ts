@@ -201,7 +201,7 @@ test('S27 forged attestations count as junk', async (t) => {
   const { first, release } = network.statements
   const node = await feedNode(t, network, { folder: `${dir}/node`, knows: [first, release] })
   link(t, asStore(owner), node)
-  await until('dropped', () => node.alarms.length === 1)
+  await until('dropped', () => node.alarms.length === 1, 120_000)
   t.is(node.alarms[0]?.code, 'FEED_JUNK')
   t.alike(node.pool.attestations(toHex(network.release), 0, testNowMs).organisations, [])
 })

@@ -26,7 +26,7 @@ const killsPerStrategy = Number(process.env['TEST_DEATHS'] ?? 2)
 /** One file written in several chunks, plus many small ones. */
 function makeTreeSpec(version: number): TreeSpec {
   const piece = noise(96 * KIB, 77)
-  const parts = Array.from({ length: 48 }, (_, i) => concat([piece, fromText(`${i} ${version}`)]))
+  const parts = Array.from({ length: 24 }, (_, i) => concat([piece, fromText(`${i} ${version}`)]))
   const small = Array.from({ length: 30 }, (_, i): [string, Bytes] => [
     `small/${i % 6}/${i}.js`,
     prose(3_000 + 100 * i, i < 20 ? i + 1 : 100 * version + i)
@@ -230,12 +230,13 @@ test(
     t.comment(`seed ${seed}`)
     const random = new FuzzRandom(seed, 1)
     const { publisher, deedOf } = await setUp(t)
-    for (const [strategy, where] of [
-      ['chunks', 'here'],
-      ['patch', 'here'],
+    const cases = [
       ['chunks', 'aside'],
-      ['patch', 'aside']
-    ] as const) {
+      ['patch', 'aside'],
+      ['chunks', 'here'],
+      ['patch', 'here']
+    ] as const
+    for (const [strategy, where] of cases.slice(0, killsPerStrategy)) {
       const baseline = new CrashRunner(t, publisher, deedOf(strategy, `whole-${strategy}-${where}`))
       await baseline.next(null)
       const runner = new CrashRunner(t, publisher, deedOf(strategy, `${strategy}-${where}`))

@@ -17,9 +17,9 @@ import {
   type TestFleet
 } from '../../support/fleet/test-fleet.ts'
 
-const programBytes = 2_000_000
+const programBytes = 400_000
 
-/** Writes the app plus a 2 MB file in which each version changes different bytes. */
+/** Writes the app plus a large file in which each version changes different bytes. */
 async function writeLargeApp(testbed: TestFleet, version: number): Promise<Shipped> {
   const shipped = await writeAppRelease(testbed, `${version}.0.0`)
   const text = prose(programBytes, 17)
@@ -28,10 +28,10 @@ async function writeLargeApp(testbed: TestFleet, version: number): Promise<Shipp
   return shipped
 }
 
-async function downloadRoutes(member: Member): Promise<readonly unknown[]> {
-  return (await loggedEvents(member, 'fetched')).flatMap(({ route }) =>
-    route === undefined ? [] : [route]
-  )
+/** The downloads in a node's log, oldest first. */
+async function downloads(member: Member) {
+  const logged = (await loggedEvents(member, 'fetched')).filter(({ route }) => route !== undefined)
+  return logged.map(({ route, bytes }) => ({ route, bytes: Number(bytes) }))
 }
 
 /** Results of the node's core rebuilds, oldest first. */
@@ -56,7 +56,11 @@ test(
       running.every((node) => isSettled(second)(node) && phaseOf(node, release) === 'completed')
     await until(fleet, 'the rollout without its publisher', isDone, 120_000)
     for (const member of running) {
-      t.is((await downloadRoutes(member)).at(-1), 'patch', `node ${member.index} used the patch`)
+      const [install, ...later] = await downloads(member)
+      const update = later.at(-1)
+      t.alike([install?.route, update?.route], ['chunks', 'patch'], `node ${member.index}`)
+      t.ok(install!.bytes > programBytes / 4, `the first install took ${install?.bytes} bytes`)
+      t.ok(update!.bytes < install!.bytes / 10, `the update took ${update?.bytes} bytes`)
     }
     await until(fleet, 'rebuilt cores', async () => {
       const all = await Promise.all(running.map(rebuildResults))
@@ -73,8 +77,8 @@ test(
     await until(fleet, 'the install on a new node', () => isSettled(second)(fresh), 120_000)
     // Only one node remains as a source. The new node may install both releases if it learns of the
     // first one's completion first.
-    const [firstRoute] = await downloadRoutes(fresh)
-    t.is(firstRoute, 'chunks', 'it downloaded chunks from a core rebuilt after patching')
+    const [install] = await downloads(fresh)
+    t.is(install?.route, 'chunks', 'it downloaded chunks from a core rebuilt after patching')
     t.ok(isSettled(second)(last!))
   }
 )

@@ -14,7 +14,7 @@ function plan(nodes: number, overrides: object = {}): Policy {
 }
 
 function createFleet(nodes = 100): { readonly fleet: TestFleet; readonly first: Bytes } {
-  const fleet = new TestFleet({ nodes, latencyMs: 10_000 })
+  const fleet = new TestFleet({ nodes, latencyMs: 30_000 })
   const first = fleet.release(1, plan(nodes))
   fleet.installed(first)
   fleet.run(MINUTE)

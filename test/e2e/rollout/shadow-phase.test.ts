@@ -35,7 +35,7 @@ interface Fixture {
 
 /** Creates a fleet on the first release and publishes the second. */
 function setup(shadow: object, options: Partial<TestFleetOptions> = {}): Fixture {
-  const fleet = new TestFleet({ latencyMs: 1_000, nodes, ...options })
+  const fleet = new TestFleet({ latencyMs: 4_000, nodes, ...options })
   fleet.installed(fleet.release(1, policyWith({ policy: 'off' })))
   fleet.run(MINUTE)
   return { fleet, release: fleet.release(2, policyWith(shadow)) }

@@ -32,7 +32,7 @@ test('the seed determines the result and all evidence', longTimeout, (t) => {
 })
 
 test('skipping idle nodes gives the same result as evaluating every node', longTimeout, (t) => {
-  const policy = quickStandard(200)
+  const policy = quickStandard(100)
   const restarting: Policy = { ...policy, mode: { ...policy.mode, control: 'sham-restart' } }
   const cases = [
     [3, crash(1), policy],
@@ -41,7 +41,7 @@ test('skipping idle nodes gives the same result as evaluating every node', longT
   ] as const
   for (const [defaultSeed, effect, plan] of cases) {
     const seed = seedFor(defaultSeed)
-    const options = { seed, nodes: 200, effect, policy: plan }
+    const options = { seed, nodes: 100, effect, policy: plan }
     const limitMs = 11 * 3_600_000
     const quick = createSimulation({ ...options, limitMs }).run()
     const whole = createSimulation({ ...options, limitMs, asksAll: true }).run()

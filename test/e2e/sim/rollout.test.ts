@@ -9,16 +9,6 @@ import {
   createSimulation
 } from '../../support/sim/simulation.ts'
 
-test('S68 a fivefold failure rate reaches at most 10 % of 10,000 nodes', longTimeout, (t) => {
-  const seed = seedFor(1)
-  const result = createSimulation({ seed, nodes: 10_000, effect: crash(5) }).run()
-  t.is(result.ending, 'halted', replay(seed))
-  t.ok(result.exposed * 10 <= result.nodes, `${result.exposed} exposed; ${replay(seed)}`)
-  t.is(result.upgraded, 0, `all rolled back; ${replay(seed)}`)
-  const halt = result.moments.at(-1)
-  t.ok(halt !== undefined && halt.e >= 100, `evidence ${halt?.e}; ${replay(seed)}`)
-})
-
 test(
   'S68 a crash on every node is halted in the first stage, whatever the size',
   longTimeout,
@@ -78,4 +68,11 @@ test('S63 a partitioned fleet halts a crashing release in the first stage', long
   t.is(result.ending, 'halted', replay(seed))
   t.is(result.stage, 1, replay(seed))
   t.ok(result.exposed <= 20, `${result.exposed} of 200 started it; ${replay(seed)}`)
+})
+
+test('a stage that is nearly empty by chance does not stall', longTimeout, (t) => {
+  // the second stage expects ten of these 200 nodes and has two
+  const result = createSimulation({ seed: 94, nodes: 200, basePpm: 0 }).run()
+  t.is(result.ending, 'completed')
+  t.ok(result.endedMs < 24 * 3_600_000, `${result.endedMs / 3_600_000} h, not a week`)
 })

@@ -43,7 +43,8 @@ export async function release(
   const pack = await packTree(disk, folder, 'linux-x64')
   const patches = await packPatches(disk, {
     to: { folder, pack },
-    bases: bases.map((built) => ({ folder: built.folder, manifest: built.pack.manifest }))
+    bases: bases.map((built) => ({ folder: built.folder, manifest: built.pack.manifest })),
+    compression: 'fast'
   })
   return { folder, pack, patches, artifact: { ...artifactOf(pack), patch: patches?.core ?? null } }
 }

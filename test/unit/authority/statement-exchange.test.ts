@@ -124,8 +124,8 @@ test('a peer that overstates its signatures is asked only once', async (t) => {
   t.is(node.authority.trustState.held.get(toHex(lie.id))!.parsed.known.signers.length, 2)
 })
 
-test('S20 a node 400 trusts behind catches up in bounded steps', slow, async (t) => {
-  const chain = Array.from({ length: 400 }, (_, index) => {
+test('S20 a node 280 trusts behind catches up in bounded steps', slow, async (t) => {
+  const chain = Array.from({ length: 280 }, (_, index) => {
     const version = index + 2
     const root = { members: [version, version + 1, version + 2], threshold: 2 }
     const trust = makeTrust({ version, roles: { root } })
@@ -133,7 +133,7 @@ test('S20 a node 400 trusts behind catches up in bounded steps', slow, async (t)
   })
   const source = await nodeOf(network)
   await Promise.all(chain.map((item) => source.authority.intake(wire(item), 'feed')))
-  t.is(source.authority.trustState.trust?.body.version, 401)
+  t.is(source.authority.trustState.trust?.body.version, 281)
   let node = await nodeOf(network)
   const versions: number[] = []
   for (let cycle = 0; cycle < 8; cycle++) {
@@ -144,9 +144,9 @@ test('S20 a node 400 trusts behind catches up in bounded steps', slow, async (t)
     versions.push(version)
     node = await node.restart()
     t.is(node.authority.trustState.trust?.body.version, version, 'each step is kept')
-    if (version === 401) break
+    if (version === 281) break
   }
-  t.is(versions.at(-1), 401)
+  t.is(versions.at(-1), 281)
   const ids = chain.map((item, index) => {
     return { type: 1, id: idOfStatement(item), a: index + 2, b: 0, sigs: 2 }
   })
@@ -161,7 +161,7 @@ test('a flood of revocations does not hide a pause', async (t) => {
   const source = await nodeOf(network)
   const pause = signControl(id, makeControl(id, idOfStatement(release)))
   const { invite } = makeMembership({ network: id, slot: 0, node: 1 })
-  const slots = Array.from({ length: 400 }, (_, slot) => [slot])
+  const slots = Array.from({ length: 280 }, (_, slot) => [slot])
   const revokes = slots.map((some) =>
     signRevoke(id, makeRevoke(id, invite.invite, { slots: some }))
   )

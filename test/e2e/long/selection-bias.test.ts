@@ -1,16 +1,16 @@
 // Tests the gate against cherry-picked, withheld and reordered evidence.
 import test from 'brittle'
 import { assert, property, shuffledSubarray, subarray } from 'fast-check'
-import { toHex } from '../../../../lib/base/bytes.ts'
-import { Pool } from '../../../../lib/evidence/pool.ts'
-import type { Aggregate } from '../../../../lib/evidence/reports/aggregator.ts'
-import type { Evidence } from '../../../../lib/records/evidence/types.ts'
-import { compilePlan } from '../../../../lib/rollout/plan/presets.ts'
-import { evaluateGate, thresholds } from '../../../../lib/rollout/gate/evaluate.ts'
-import { SeededRandom } from '../../../../lib/sim/random.ts'
-import { simEpochMs } from '../../../../lib/sim/network.ts'
-import { Upswell } from '../../../bench/gate/analyses.ts'
-import { longTimeout, seedFor, createSimulation } from '../../../support/sim/simulation.ts'
+import { toHex } from '../../../lib/base/bytes.ts'
+import { Pool } from '../../../lib/evidence/pool.ts'
+import type { Aggregate } from '../../../lib/evidence/reports/aggregator.ts'
+import type { Evidence } from '../../../lib/records/evidence/types.ts'
+import { compilePlan } from '../../../lib/rollout/plan/presets.ts'
+import { evaluateGate, thresholds } from '../../../lib/rollout/gate/evaluate.ts'
+import { SeededRandom } from '../../../lib/sim/random.ts'
+import { simEpochMs } from '../../../lib/sim/network.ts'
+import { Upswell } from '../../bench/gate/analyses.ts'
+import { longTimeout, seedFor, createSimulation } from '../../support/sim/simulation.ts'
 
 /** Collects the reports of 1,000 nodes on a good release with background failures. */
 function goodRelease(seed: number, basePpm = 50_000) {

@@ -1,6 +1,7 @@
-// Simulates a good release rolling out to a whole fleet.
+// Simulates a good and a bad release in fleets of thousands.
 import test from 'brittle'
 import {
+  crash,
   longTimeout,
   quickStandard,
   replay,
@@ -35,9 +36,12 @@ test('a good release completes on every node that did not fail', longTimeout, (t
   )
 })
 
-test('a stage that is nearly empty by chance does not stall', longTimeout, (t) => {
-  // the second stage expects ten of these 200 nodes and has two
-  const result = createSimulation({ seed: 94, nodes: 200, basePpm: 0 }).run()
-  t.is(result.ending, 'completed')
-  t.ok(result.endedMs < 24 * 3_600_000, `${result.endedMs / 3_600_000} h, not a week`)
+test('S68 a fivefold failure rate reaches at most 10 % of 10,000 nodes', longTimeout, (t) => {
+  const seed = seedFor(1)
+  const result = createSimulation({ seed, nodes: 10_000, effect: crash(5) }).run()
+  t.is(result.ending, 'halted', replay(seed))
+  t.ok(result.exposed * 10 <= result.nodes, `${result.exposed} exposed; ${replay(seed)}`)
+  t.is(result.upgraded, 0, `all rolled back; ${replay(seed)}`)
+  const halt = result.moments.at(-1)
+  t.ok(halt !== undefined && halt.e >= 100, `evidence ${halt?.e}; ${replay(seed)}`)
 })
