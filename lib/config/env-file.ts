@@ -9,10 +9,18 @@ import { readBounded } from '../host/system/read-bounded.ts'
 import { isOtaError } from '../base/errors.ts'
 import { userFileBytesMax } from '../base/limits.ts'
 
+/** These never quote a value or a malformed line, either of which may be a secret. */
+type LineErrors = readonly { readonly line: number | null; readonly text: string }[]
+
 export interface EnvFile {
   readonly env: Readonly<Record<string, string>>
-  /** These never quote a value or a malformed line, either of which may be a secret. */
-  readonly errors: readonly { readonly line: number | null; readonly text: string }[]
+  readonly errors: LineErrors
+}
+
+export interface CheckedEnvFile extends EnvFile {
+  /** Values that dotenv and systemd read differently. `env` has them as version 0.4 read them. */
+  readonly ambiguities: LineErrors
+  readonly isMissing?: boolean
 }
 
 /** The launcher accepts 256 variables, including the release's 64 and its own. */
@@ -22,13 +30,14 @@ const assignment = /^\s*(?:export\s+)?([A-Za-z_]\w*)\s*=/
 const quoted = /^\s*(?:'([^']*)'|"((?:[^"\\]|\\[^])*)")[^\S\n]*(?:#[^\n]*)?(?=\n|$)/
 const escapes: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t' }
 
-export async function readEnvFile(path: string): Promise<EnvFile> {
+export async function readEnvFile(path: string): Promise<CheckedEnvFile> {
   try {
-    return parseEnvFile(await readBounded(path, userFileBytesMax))
+    return checkEnvFile(await readBounded(path, userFileBytesMax))
   } catch (error) {
     if (isOtaError(error)) return failure(null, error.message)
     if (!(error instanceof Error && 'code' in error)) throw error
-    return failure(null, `the file cannot be read (${String(error.code)})`)
+    const isMissing = error.code === 'ENOENT'
+    return { ...failure(null, `the file cannot be read (${String(error.code)})`), isMissing }
   }
 }
 
@@ -43,48 +52,93 @@ export async function envFileWarnings(
   return (mode & 0o004) === 0 ? [] : [`app.envFile ${path} is world-readable; set its mode to 600`]
 }
 
+/** Parses a file that is not in use yet, so that an ambiguous value is an error too. */
+export function parseEnvFile(bytes: Bytes): EnvFile {
+  const { env, errors, ambiguities } = checkEnvFile(bytes)
+  return ambiguities.length === 0
+    ? { env, errors }
+    : { env: {}, errors: [...ambiguities, ...errors] }
+}
+
 /**
  * Parses `NAME=value` lines. `util.parseEnv` and `dotenv` are not used because they skip malformed
  * lines and cut a password at `#`, both silently.
  */
-export function parseEnvFile(bytes: Bytes): EnvFile {
+export function checkEnvFile(bytes: Bytes): CheckedEnvFile {
   const text = decodeUserText(bytes)
   if (typeof text !== 'string') return failure(text.line, `${text.reason}; ${text.hint}`)
   const lines = text.split('\n')
   const env = new Map<string, string>()
+  const ambiguities: LineErrors[number][] = []
   for (let index = 0; index < lines.length; index++) {
     const line = lines[index] ?? ''
     if (/^\s*(?:[#;]|$)/.test(line)) continue
+    const fail = (why: string): CheckedEnvFile => ({ ...failure(index + 1, why), ambiguities })
     const [start = '', name] = assignment.exec(line) ?? []
-    if (name === undefined) return failure(index + 1, 'expected NAME=value')
-    if (isReservedEnv(name)) return failure(index + 1, `the variable ${name} is reserved`)
+    if (name === undefined) return fail('expected NAME=value')
+    if (isReservedEnv(name)) return fail(`the variable ${name} is reserved`)
     const parsed = parseValue(line.slice(start.length), lines.slice(index + 1))
-    if (typeof parsed === 'string') return failure(index + 1, `the value of ${name} ${parsed}`)
+    if (typeof parsed === 'string') return fail(`the value of ${name} ${parsed}`)
     if (parsed.value.includes('\0') || parsed.value.length > valueLengthMax) {
-      return failure(index + 1, `the value of ${name} has a zero byte or exceeds 64 KiB`)
+      return fail(`the value of ${name} has a zero byte or exceeds 64 KiB`)
+    }
+    if (parsed.ambiguity !== null) {
+      ambiguities.push({ line: index + 1, text: `the value of ${name} ${parsed.ambiguity}` })
     }
     env.set(name, parsed.value)
-    if (env.size > variablesMax) return failure(index + 1, `more than ${variablesMax} variables`)
+    if (env.size > variablesMax) return fail(`more than ${variablesMax} variables`)
     index += parsed.extraLines
   }
-  return { env: Object.fromEntries(env), errors: [] }
+  return { env: Object.fromEntries(env), errors: [], ambiguities }
+}
+
+interface Value {
+  readonly value: string
+  readonly extraLines: number
+  /** How dotenv and systemd differ on it, with the remedy. */
+  readonly ambiguity: string | null
 }
 
 /** A string result describes a syntax error. */
-function parseValue(
-  text: string,
-  following: readonly string[]
-): { readonly value: string; readonly extraLines: number } | string {
+function parseValue(text: string, following: readonly string[]): Value | string {
   if (/^\s*[“”„‘’«]/.test(text)) return 'starts with a typographic quote; use " or \''
-  if (!/^\s*["']/.test(text)) return { value: text.replace(/\s#.*/, '').trim(), extraLines: 0 }
+  if (!/^\s*["']/.test(text)) {
+    const value = text.replace(/\s#.*/, '').trim()
+    return { value, extraLines: 0, ambiguity: unquotedAmbiguity(text) }
+  }
   const found = quoted.exec([text, ...following].join('\n'))
   if (found === null) return 'has no closing quote, or text after it'
   const [all, single, double = ''] = found
   const value =
     single ?? double.replaceAll(/\\([nrt"\\$])/g, (_, key: string) => escapes[key] ?? key)
-  return { value, extraLines: all.split('\n').length - 1 }
+  return { value, extraLines: all.split('\n').length - 1, ambiguity: escapeAmbiguity(double) }
 }
 
-function failure(line: number | null, text: string): EnvFile {
-  return { env: {}, errors: [{ line, text }] }
+const continued =
+  'continues after a backslash, which only systemd understands; write it on one line'
+
+function unquotedAmbiguity(text: string): string | null {
+  if (/^\s*`/.test(text))
+    return 'starts with a backtick, which only dotenv reads as a quote; use single quotes'
+  if (/\s#/.test(text)) {
+    return 'is followed by #, which only dotenv reads as a comment; put the value in single quotes'
+  }
+  if (text.includes('#')) return 'contains #, where dotenv ends it; put it in single quotes'
+  if (text.endsWith('\\')) return continued
+  return text.includes('\\')
+    ? 'contains a backslash, which systemd removes; put it in single quotes'
+    : null
+}
+
+/** For the text between double quotes. Both programs keep a backslash before other characters. */
+function escapeAmbiguity(text: string): string | null {
+  const key = /\\([\nnrt"\\$`])/.exec(text)?.[1]
+  if (key === undefined) return null
+  if (key === '\n') return continued
+  const remedy = key === 'n' ? 'write a real line break' : 'write the plain characters'
+  return `contains \\${key}, which dotenv and systemd do not always read alike; ${remedy} between single quotes`
+}
+
+function failure(line: number | null, text: string): CheckedEnvFile {
+  return { env: {}, errors: [{ line, text }], ambiguities: [] }
 }

@@ -4,7 +4,7 @@ import * as v from 'valibot'
 import { OtaError } from '../base/errors.ts'
 import { showHidden } from '../base/user-text.ts'
 import { suggest } from '../base/suggest.ts'
-import { readEnvFile } from './env-file.ts'
+import { readEnvFile, type EnvFile } from './env-file.ts'
 import {
   isTable,
   mergeLayer,
@@ -21,6 +21,7 @@ import { knownKeys, schema, type NodeConfig } from './schema.ts'
 export interface LoadedConfig {
   readonly config: NodeConfig
   readonly origins: ReadonlyMap<string, string>
+  readonly warnings?: readonly ConfigError[]
 }
 
 export interface ConfigInputs {
@@ -29,12 +30,16 @@ export interface ConfigInputs {
   readonly named: boolean
   readonly env: Readonly<Record<string, string | undefined>>
   readonly flags: ConfigLayer
+  /** Refuse ambiguous values in the env file. Otherwise they are only warnings. */
+  readonly strict?: boolean
 }
 
 export interface ConfigValidation {
   /** Null if there are errors. */
   readonly loaded: LoadedConfig | null
   readonly errors: readonly ConfigError[]
+  /** The only error is that the env file does not exist. */
+  readonly lacksEnvFile?: boolean
 }
 
 /**
@@ -43,7 +48,11 @@ export interface ConfigValidation {
  * first error's key and origin, or if the `--config` file is missing.
  */
 export async function readConfig(inputs: ConfigInputs): Promise<LoadedConfig> {
-  const { loaded, errors } = await validateConfig(inputs)
+  return requireValid(await validateConfig(inputs))
+}
+
+/** Throws `CONFIG_INVALID` for the first error. */
+export function requireValid({ loaded, errors }: ConfigValidation): LoadedConfig {
   if (loaded !== null) return loaded
   const more = errors.length === 1 ? '' : ` (and ${errors.length - 1} more)`
   const [first] = errors
@@ -76,24 +85,26 @@ export async function validateConfig(inputs: ConfigInputs): Promise<ConfigValida
     for (const issue of result.issues) errors.push(toConfigError(issue, { origins, sources: all }))
   }
   if (errors.length > 0 || !result.success) return { loaded: null, errors }
-  return await withEnvFile({ config: result.output, origins }, dirname(inputs.file))
+  return await withEnvFile({ config: result.output, origins }, inputs)
 }
 
-/** Merges `app.envFile`, resolved against `folder`, over `app.env`. */
-async function withEnvFile(loaded: LoadedConfig, folder: string): Promise<ConfigValidation> {
+/** Merges `app.envFile`, resolved against the folder of the main file, over `app.env`. */
+async function withEnvFile(loaded: LoadedConfig, inputs: ConfigInputs): Promise<ConfigValidation> {
   const { app } = loaded.config
   if (app.envFile === null) return { loaded, errors: [] }
-  const origin = resolve(folder, app.envFile)
-  const { env, errors: envErrors } = await readEnvFile(origin)
-  const errors = envErrors.map(({ line, text }) => ({ key: 'app.envFile', origin, line, text }))
-  if (errors.length > 0) return { loaded: null, errors }
+  const origin = resolve(dirname(inputs.file), app.envFile)
+  const { env, errors: malformed, ambiguities, isMissing = false } = await readEnvFile(origin)
+  const located = (found: EnvFile['errors']): readonly ConfigError[] =>
+    found.map(({ line, text }) => ({ key: 'app.envFile', origin, line, text }))
+  const errors = located(inputs.strict === true ? [...ambiguities, ...malformed] : malformed)
+  if (errors.length > 0) return { loaded: null, errors, lacksEnvFile: isMissing }
   const config = { ...loaded.config, app: { ...app, env: { ...app.env, ...env } } }
   const inline = originOf('app.env', loaded.origins)
   const origins = new Map(loaded.origins).set(
     'app.env',
     inline === null ? origin : `${inline}, ${origin}`
   )
-  return { loaded: { config, origins }, errors }
+  return { loaded: { config, origins, warnings: located(ambiguities) }, errors }
 }
 
 /** Formats as `swarm.port (/etc/x.toml:12): message`. */

@@ -11,7 +11,7 @@ import {
   beginUpgrade
 } from './edges/staging.ts'
 import { continueRollback } from './edges/rollback.ts'
-import { retryFirstInstall } from './edges/first-install.ts'
+import { retryWithNewSettings } from './edges/new-settings.ts'
 import { abortHandover } from './edges/handover.ts'
 import * as rehearsal from './edges/rehearsal.ts'
 import { onSlotEvent } from './edges/slot-events.ts'
@@ -47,7 +47,7 @@ export function step(state: CutoverState, event: Event, nowMs: number): Step {
   const builder = new StepBuilder(state, nowMs)
   // Era restrictions apply even when the journal is unusable.
   if (event.tag === 'park') return builder.result(!park(builder, event.releases))
-  if (event.tag === 'reconfigured') return builder.result(!retryFirstInstall(builder))
+  if (event.tag === 'reconfigured') return builder.result(!retryWithNewSettings(builder))
   if (event.tag === 'analysis') return builder.result(!onAnalysis(builder, event))
   return builder.result(!(event.tag === 'forget' ? forget(builder) : dispatch(builder, event)))
 }

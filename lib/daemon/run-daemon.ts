@@ -1,6 +1,7 @@
 import { backUpStatements } from '../authority/statement-backup.ts'
 import type { Log } from '../base/ports.ts'
 import { launchedUser } from './launched-user.ts'
+import type { LoadedConfig } from '../config/read-config.ts'
 import type { NodeConfig } from '../config/schema.ts'
 import { localApp } from '../config/app-settings.ts'
 import { ResourceGroup, openDaemonContext } from './context.ts'
@@ -8,6 +9,7 @@ import { SelfUpdater } from './self-update/self-updater.ts'
 import { statementBackupPath } from './open-authority.ts'
 import { openNode } from './open-node.ts'
 import { monitorMembership } from './identity/membership-monitor.ts'
+import { monitorSettings } from './settings-monitor.ts'
 
 /**
  * Runs the daemon of one home. The app starts before the network is opened. Resolves when `signal`
@@ -22,6 +24,8 @@ export async function runDaemon(
     readonly rest: readonly string[] | null
     /** The keys that the operator set. */
     readonly origins: ReadonlyMap<string, string>
+    /** Reads the configuration again; null while it is invalid. */
+    readonly readConfig: () => Promise<LoadedConfig | null>
   }
 ): Promise<void> {
   const { log, signal, rest } = options
@@ -47,6 +51,21 @@ export async function runDaemon(
       return peers > 0 && !alarms.includes('CLOCK_SKEW')
     }
     own(monitorMembership(context, isClockConfirmed, () => restart.abort()))
+    own(
+      monitorSettings({
+        clock: context.clock,
+        inForce: local,
+        read: async () => {
+          const loaded = await options.readConfig()
+          return loaded && localApp(loaded.config, rest, loaded.origins)
+        },
+        isAppFailing: () => node.awaitsNewSettings(),
+        onChange: () => {
+          log('settings-changed', { text: 'the app is tried again with its new settings' })
+          restart.abort()
+        }
+      })
+    )
     own(selfUpdate)
     await selfUpdate.open()
   })

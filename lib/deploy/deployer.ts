@@ -270,7 +270,7 @@ export class Deployer extends Resource {
     const early = this.#earlyEvents ?? []
     this.#earlyEvents = null
     for (const event of early) this.#onLauncherEvent(event)
-    if (found === null || op?.from === null) this.#hostFaults.checkSettings()
+    this.#hostFaults.checkSettings()
   }
 
   /** What the deployer's components share. */

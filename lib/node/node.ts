@@ -2,6 +2,7 @@ import type { Bytes } from '../base/bytes.ts'
 import type { Code } from '../base/error-codes.ts'
 import { OtaError, type Facts } from '../base/errors.ts'
 import { Resource } from '../base/resource.ts'
+import { awaitsNewSettings } from '../cutover/edges/new-settings.ts'
 import { EvidenceStore } from '../replica/evidence-store.ts'
 import { Replication, trackAuthority } from '../replica/replication.ts'
 import type { VoteChoice } from '../rollout/approval/draft-vote.ts'
@@ -204,6 +205,11 @@ export class Node extends Resource {
   /** The id of the installed release, or null. */
   runs(): string | null {
     return this.#executor.state.pointer?.release ?? null
+  }
+
+  /** Whether the app cannot run, and would be tried again with other settings. */
+  awaitsNewSettings(): boolean {
+    return awaitsNewSettings(this.#executor.state)
   }
 
   /** Subscribes to events. Returns a function that unsubscribes. */

@@ -1,9 +1,10 @@
 /** Tests parsing of `app.envFile` and masking of its values. */
-import { execFileSync, spawnSync } from 'node:child_process'
-import { chmodSync, writeFileSync } from 'node:fs'
+import { execFileSync, spawn, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
+import { chmodSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'brittle'
-import { parseEnvFile } from '../../../lib/config/env-file.ts'
+import { checkEnvFile, parseEnvFile } from '../../../lib/config/env-file.ts'
 import { readConfig } from '../../../lib/config/read-config.ts'
 import { binPath } from '../../support/paths.ts'
 
@@ -22,8 +23,60 @@ test('an environment file is read however an editor saved it', (t) => {
   const env = { A: 'p#ss=$x', B: 'a\\n #b', C: 'one\ntwo\n"', D: '', E: 'é' }
   const windows = `\ufeff${text.replaceAll('\n', '\r\n')}`
   for (const bytes of [Buffer.from(text), Buffer.from(windows), Buffer.from(windows, 'utf16le')]) {
-    t.alike(parseEnvFile(bytes), { env, errors: [] })
+    const read = checkEnvFile(bytes)
+    t.alike([read.env, read.errors], [env, []])
   }
+})
+
+test('values on which dotenv and systemd agree are accepted', (t) => {
+  const values: readonly (readonly [string, string])[] = [
+    ['  two words  ', 'two words'],
+    ['a=b;c$d`f`', 'a=b;c$d`f`'],
+    ['{"a": "b"}', '{"a": "b"}'],
+    ['"p#ss \\d \'x\'"', "p#ss \\d 'x'"],
+    ['\'p#ss \\n "x" `y`\'', 'p#ss \\n "x" `y`'],
+    ['"one\n# two"', 'one\n# two'],
+    ["'x' # note", 'x']
+  ]
+  for (const [text, value] of values) {
+    t.alike(parseEnvFile(Buffer.from(`A=${text}\n`)), { env: { A: value }, errors: [] })
+  }
+})
+
+test('values on which they differ are refused with line and remedy', (t) => {
+  const unquoted = ['`hidden`', '`hidden\nx`', 'hidden#x', 'hidden # x', '#hidden', 'hidden\\ x']
+  const continued = ['hidden \\\nx', 'hidden\\\nB=x', '"hidden \\\nx"']
+  const escaped = 'nrt"\\$`'.split('').map((key) => `"hidden\\${key}x"`)
+  for (const text of [...unquoted, ...continued, ...escaped]) {
+    const { errors } = parseEnvFile(Buffer.from(`OK=1\nA=${text}\n`))
+    t.is(errors[0]?.line, 2, JSON.stringify(text))
+    t.ok(/single quotes|on one line/.test(errors[0]?.text ?? ''))
+    t.absent(JSON.stringify(errors).includes('hidden'))
+  }
+})
+
+test('a home with a release tolerates an ambiguous file, and waits for a late one', async (t) => {
+  const home = await t.tmp()
+  const run = (...args: string[]) => spawnSync(process.execPath, [bin, ...args, '--home', home])
+  writeFileSync(join(home, 'ota-node.toml'), 'invite = "none"\n[app]\nenvFile = "app.env"\n')
+  writeFileSync(join(home, 'app.env'), 'A=p#ss # note\n')
+  t.ok(String(run('run', '--dry-run').stderr).includes('app.env:1'), 'a new home refuses it')
+  writeFileSync(join(home, 'current'), '')
+  t.is(run('run', '--dry-run').status, 0)
+  t.is(run('config', 'check').status, 2)
+
+  rmSync(join(home, 'app.env'))
+  const child = spawn(process.execPath, [bin, 'daemon', '--home', home])
+  t.teardown(() => void child.kill('SIGKILL'))
+  let log = ''
+  child.stderr.on('data', (bytes: Buffer) => (log += String(bytes)))
+  const logs = async (text: string): Promise<void> => {
+    while (!log.includes(text)) await once(child.stderr, 'data')
+  }
+  await logs('waiting for')
+  writeFileSync(join(home, 'app.env'), 'A=p#ss\n')
+  await once(child, 'close')
+  t.ok(log.includes('none'), 'it went on, and failed only for lack of an invite')
 })
 
 test('a malformed line is reported by number, without its value', (t) => {

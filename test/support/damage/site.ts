@@ -63,7 +63,14 @@ export class SiteNode {
     const abort = new AbortController()
     const { signal } = abort
     const supervise = async (): Promise<void> => {
-      while (!signal.aborted) await runDaemon(home, config, { log, signal, rest: null, origins })
+      while (!signal.aborted)
+        await runDaemon(home, config, {
+          log,
+          signal,
+          rest: null,
+          origins,
+          readConfig: async () => null
+        })
     }
     const daemon = supervise().catch((error: unknown) => void (this.#failure = error as Error))
     this.#stop = async () => {

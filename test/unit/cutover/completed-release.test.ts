@@ -178,6 +178,18 @@ test('a fix can be installed while it waits', (t) => {
   }
 })
 
+test('new settings restart an app in a crash loop, but not one that works', (t) => {
+  const sim = completed({ handover: 'exclusive' })
+  sim.dispatch({ tag: 'reconfigured' })
+  t.alike(sim.done, [])
+  breakStarts(sim, 'exit', releaseB)
+  sim.restart(false)
+  sim.advance(HOUR)
+  breakStarts(sim, 'exit')
+  sim.dispatch({ tag: 'reconfigured' })
+  t.is(sim.serving, releaseB)
+})
+
 test('a failed first install is tried again when its settings change', (t) => {
   const quarantined = new SimulatedHost({ start: { [releaseA]: 'exit' } })
   upgrade(quarantined, releaseA)

@@ -56,7 +56,8 @@ export async function check(context: CommandContext): Promise<CommandResult> {
     file,
     named,
     env: context.terminal.env,
-    flags: {}
+    flags: {},
+    strict: true
   })
   const envFile = loaded?.config.app.envFile ?? null
   for (const warning of await envFileWarnings(file, envFile)) context.out.warn(warning)

@@ -1,6 +1,7 @@
 /** The long-running commands: `run`, `daemon` and `seed`. */
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { EXIT } from '../../../base/error-codes.ts'
 import { OtaError } from '../../../base/errors.ts'
@@ -8,7 +9,13 @@ import type { Log } from '../../../base/ports.ts'
 import { withoutFlags } from '../../shared/command-hints.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { hasSelfUpdate } from '../../../config/self-update.ts'
-import { readConfig, type LoadedConfig } from '../../../config/read-config.ts'
+import {
+  formatConfigError,
+  requireValid,
+  validateConfig,
+  type ConfigInputs,
+  type LoadedConfig
+} from '../../../config/read-config.ts'
 import { VERSION } from '../../../base/package-version.ts'
 import { resolveConfigFile, resolveHome } from '../paths.ts'
 import { createLog, logsToJournal } from '../node-log.ts'
@@ -17,11 +24,29 @@ import { dropInWarnings } from '../../../config/layers.ts'
 import type { NodeConfig } from '../../../config/schema.ts'
 import type { LaunchConfig } from '../../../host/launcher/types.ts'
 
+const envFilePollMs = 500
+
 /** Flags override the environment, which overrides files. */
-async function loadConfig(context: CommandContext): Promise<LoadedConfig> {
-  const { file, named } = resolveConfigFile(context)
+function configInputs(context: CommandContext): ConfigInputs {
   const { env } = context.terminal
-  return await readConfig({ file, named, env, flags: flagsToLayer(context.flags) })
+  // An env file that is already in use must not keep the app down.
+  const strict = !existsSync(join(resolveHome(context), 'current'))
+  return { ...resolveConfigFile(context), env, flags: flagsToLayer(context.flags), strict }
+}
+
+/** A home with an installed release waits for a missing env file, which may be on a late mount. */
+async function loadConfig(context: CommandContext): Promise<LoadedConfig> {
+  const inputs = configInputs(context)
+  let result = await validateConfig(inputs)
+  if (inputs.strict !== true && !context.dryRun && result.lacksEnvFile === true) {
+    const log = await createLog(context)
+    log('env-file-not-found', { text: `waiting for ${result.errors[0]?.origin}` })
+    while (result.lacksEnvFile === true && !context.signal.aborted) {
+      await sleep(envFilePollMs)
+      result = await validateConfig(inputs)
+    }
+  }
+  return requireValid(result)
 }
 
 /** Also applies the addresses in the node's invite. */
@@ -122,14 +147,16 @@ export async function daemon(context: CommandContext): Promise<CommandResult> {
   compileLess()
   const log = await createLog(context)
   await saveInviteFlags(context, log)
-  const { config, origins } = await loadOnlineConfig(context)
+  const { config, origins, warnings = [] } = await loadOnlineConfig(context)
+  for (const warning of warnings) log('env-file-ambiguous', { text: formatConfigError(warning) })
   const { runDaemon } = await import('../../../daemon/run-daemon.ts')
   const { signal, rest } = context
   await runDaemon(resolveHome(context), config, {
     log,
     signal,
     rest,
-    origins
+    origins,
+    readConfig: async () => (await validateConfig(configInputs(context))).loaded
   })
   return {}
 }

@@ -12,6 +12,9 @@ const formatters: Readonly<Record<string, (facts: Facts) => string>> = {
   'client-address-hidden': ({ text }) => `warning: ${text}`,
   'trust-expiry': ({ text }) => `warning: ${text}`,
   relay: ({ address }) => `relaying at ${address}`,
+  'env-file-ambiguous': ({ text }) => `warning: ${text}`,
+  'env-file-not-found': ({ text }) => `warning: ${text}`,
+  'settings-changed': ({ text }) => `${text}`,
   'drop-in-ignored': ({ text }) => `warning: ${text}`,
   edge: ({ edge, state, release }) => `${shortId(release)} ${describeEdge(Number(edge)) ?? state}`,
   built: ({ release, commit }) =>
