@@ -1,7 +1,7 @@
 import { OtaError } from '../../base/errors.ts'
 import { SerialQueue } from '../../base/queue.ts'
 import { unmeasuredText, type TrafficSplit } from '../../records/measurement.ts'
-import type { Upstream } from './hold/proxy.ts'
+import type { Upstream } from './hold/backend.ts'
 import { llhttp } from './http/llhttp.ts'
 import { Routes, type ActiveSlot } from './routes.ts'
 import type { ServingMode } from './types.ts'
@@ -213,7 +213,7 @@ export class Frontend {
 
 /** Leaves out the ports that expect a PROXY protocol header. */
 function upstreamOf({ key, target }: ActiveSlot): Upstream {
-  const { ports, proxyProtocol = {} } = target
+  const { ports, proxyProtocol = {}, trustedProxies } = target
   const plain = Object.entries(ports).filter(([name]) => !Object.hasOwn(proxyProtocol, name))
-  return { key, ports: Object.fromEntries(plain) }
+  return { key, ports: Object.fromEntries(plain), trustedProxies }
 }

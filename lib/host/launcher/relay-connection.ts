@@ -4,14 +4,16 @@ import { ConnectionObserver } from './measure/connection-observer.ts'
 import type { Activity } from './measure/protocol-observer.ts'
 import type { RequestMeter } from './measure/request-meter.ts'
 import { proxyHeader } from './proxy-protocol.ts'
-import { AppSocket, writeNow } from './socket-io.ts'
-import { flushSoon } from './write-batch.ts'
+import { AppSocket, withSharedReads, type Chunk, type ProxySocket } from './socket-io.ts'
+import { batchTimeMs, flushSoon } from './write-batch.ts'
 
 /** A process that receives relayed connections. */
 export interface RelayTarget {
   readonly ports: Readonly<Record<string, number>>
   /** The ports that expect a PROXY protocol header, by name. */
   readonly proxyProtocol?: Readonly<Record<string, ProxyProtocol>> | undefined
+  /** For the hold proxy: the peers that may set forwarding headers. */
+  readonly trustedProxies?: readonly string[] | undefined
   /** Includes connections that are still being established, so that a drain waits for them. */
   readonly links: Set<RelayConnection>
   readonly counts: { connections: number; lost: number }
@@ -30,7 +32,7 @@ export interface LinkOptions {
   /** Of the listen entry. */
   readonly name: string
   /** The active process; null means wait. */
-  readonly target: () => RelayTarget | null
+  readonly target: (client: Socket) => RelayTarget | null
   /** The target's address; null if it is not reachable yet. */
   readonly address: (target: RelayTarget) => UpstreamAddress | null
   /** Timeout for connecting to a target. */
@@ -41,8 +43,6 @@ export interface LinkOptions {
 }
 
 const retryMs = 20
-/** Larger reads are written at once, which saves a copy. */
-const batchedBytesMax = 4_096
 /** For this long, a connection without a request counts as new rather than idle. */
 const firstMs = 5_000
 /** Bytes within this time mean that an answer is still flowing. */
@@ -53,14 +53,15 @@ const flowingMs = 20
  * against the active process, so a hand-over or rollback only delays it.
  */
 export class RelayConnection {
-  readonly #client: Socket
+  readonly #client: ProxySocket
   readonly #options: LinkOptions
   readonly #deadline: number
-  #upstream: Socket | null = null
+  #upstream: ProxySocket | null = null
   #target: RelayTarget | null = null
   #observer: ConnectionObserver | null = null
   /** The latest read, if it waits for the next batch of writes. */
-  #pending: { from: Socket; to: Socket; bytes: Buffer } | null = null
+  #pending = ''
+  #pendingTo: ProxySocket | null = null
   #bytesUp = 0
   #bytesDown = 0
   #lastMs = 0
@@ -69,22 +70,33 @@ export class RelayConnection {
   #isConnecting = false
   #isClosing = false
   #isLost = false
-  #isForwarding = false
   #finished = false
 
-  constructor(client: Socket, options: LinkOptions) {
+  /** `accepted` must be paused. */
+  constructor(accepted: Socket, options: LinkOptions) {
+    const client = withSharedReads(accepted, (chunk) => this.#forwardClient(chunk))
     this.#client = client
     this.#options = options
     this.#deadline = performance.now() + options.findMs
     client.setNoDelay(true)
     client.on('error', () => this.#finish())
     client.on('close', () => this.#finish())
+    client.on('end', () => {
+      this.flush()
+      this.#observer?.clientEnded(performance.now())
+      this.#upstream?.end()
+    })
     this.#attempt()
   }
 
   /** How often the client began to send: at the start, or after bytes from the app. */
   get requests(): number {
     return this.#requests
+  }
+
+  /** An event stream or a tunnel, such as a WebSocket. */
+  get isStream(): boolean {
+    return this.#activity === 'stream'
   }
 
   /** Lets the current response through, then closes instead of forwarding another request. */
@@ -94,7 +106,7 @@ export class RelayConnection {
 
   /**
    * True after `quietMs` without traffic or an open request. An unused connection gets longer,
-   * unless another process can take it. Event streams, and TLS connections whose silence may be a
+   * unless another process can take it. Streams, and connections whose silence may be a
    * pause in a response, count as idle only if `isUrgent`.
    */
   isIdle(quietMs: number, isUrgent: boolean): boolean {
@@ -108,7 +120,9 @@ export class RelayConnection {
 
   /** In an unknown protocol, a request lasts until the app sends anything. */
   get #activity(): Activity {
-    return this.#observer?.activity ?? (this.#requestOpen ? 'request' : 'idle')
+    const observer = this.#observer
+    const afterAnswer = observer?.mayPause === true ? 'answered' : 'idle'
+    return observer?.activity ?? (this.#requestOpen ? 'request' : afterAnswer)
   }
 
   /** No byte has passed in either direction. */
@@ -119,7 +133,7 @@ export class RelayConnection {
   /** Another process is active and reachable. */
   get #canMove(): boolean {
     const { target, address } = this.#options
-    const now = target()
+    const now = target(this.#client)
     const isLate = performance.now() >= this.#deadline
     return now !== null && now !== this.#target && address(now) !== null && !isLate
   }
@@ -148,33 +162,39 @@ export class RelayConnection {
 
   /** Writes the pending bytes. It must precede any other write and any close. */
   flush(): void {
-    const pending = this.#pending
-    this.#pending = null
-    if (pending !== null) this.#write(pending.from, pending.to, pending.bytes)
+    const to = this.#pendingTo
+    this.#pendingTo = null
+    if (to !== null) this.#write(to, this.#pending)
   }
 
-  #forward(from: Socket, to: Socket, bytes: Buffer): void {
+  /** A large read is written at once, which saves a copy. */
+  #forward(to: ProxySocket, chunk: Chunk): void {
     this.flush()
-    if (bytes.length >= batchedBytesMax) this.#write(from, to, bytes)
-    else {
-      // Reads from the app share one buffer.
-      this.#pending = { from, to, bytes: from === this.#client ? bytes : Buffer.from(bytes) }
+    if (typeof chunk === 'string') {
+      this.#pending = chunk
+      this.#pendingTo = to
       flushSoon(this)
-    }
+    } else this.#write(to, chunk)
+    this.#lastMs = batchTimeMs()
   }
 
-  #write(from: Socket, to: Socket, bytes: Buffer): void {
-    if (writeNow(to, bytes) || from.isPaused()) return
+  #write(to: ProxySocket, chunk: Chunk): void {
+    if (to.writeNow(chunk)) return
+    const isResponse = to === this.#client
+    const from = isResponse ? this.#upstream : this.#client
+    if (from === null || from.isPaused()) return
     from.pause()
+    if (isResponse) this.#observer?.setBlocked(true, performance.now())
     to.once('drain', () => {
       this.#lastMs = performance.now()
+      if (isResponse) this.#observer?.setBlocked(false, this.#lastMs)
       from.resume()
     })
   }
 
   #attempt(): void {
     if (this.#finished) return
-    const target = this.#options.target()
+    const target = this.#options.target(this.#client)
     const address = target === null ? null : this.#options.address(target)
     if (target === null || address === null) {
       if (target === null) this.#options.stalled()
@@ -182,7 +202,7 @@ export class RelayConnection {
       return
     }
     const { host, port, proxyProtocol } = address
-    const upstream: Socket = new AppSocket((bytes) => this.#forwardApp(upstream, bytes), true)
+    const upstream = new AppSocket((chunk) => this.#forwardApp(chunk), true)
     upstream.connect({ host, port })
     this.#upstream = upstream
     this.#isConnecting = true
@@ -230,49 +250,37 @@ export class RelayConnection {
       if (this.#bytesUp + this.#bytesDown > 0) this.#client.end()
       else upstream.destroy()
     })
-    if (!this.#isForwarding) this.#forwardClient()
     this.#client.resume()
   }
 
-  #forwardApp(upstream: Socket, bytes: Buffer): void {
-    this.#bytesDown += bytes.byteLength
-    this.#lastMs = performance.now()
+  #forwardApp(chunk: Chunk): void {
+    this.#bytesDown += chunk.length
     this.#requestOpen = false
-    this.#forward(upstream, this.#client, bytes)
-    this.#observer?.fromApp(bytes, this.#lastMs)
+    this.#forward(this.#client, chunk)
+    this.#observer?.fromApp(chunk, this.#lastMs)
   }
 
-  /** Attached once; forwards to whichever upstream is current. */
-  #forwardClient(): void {
-    this.#isForwarding = true
-    this.#client.on('data', (bytes) => {
-      if (this.#finished) return
-      const upstream = this.#upstream
-      const activity = this.#activity
-      const isNewRequest = activity === 'idle' || activity === 'answered'
-      if (isNewRequest) this.#requests++
-      this.#bytesUp += bytes.byteLength
-      this.#lastMs = performance.now()
-      this.#requestOpen = true
-      if (isNewRequest && this.#isClosing) {
-        this.#countLost()
-        this.cut()
-        return
-      }
-      if (upstream !== null) this.#forward(this.#client, upstream, bytes)
-      this.#observer?.fromClient(bytes, this.#lastMs)
-    })
-    this.#client.on('end', () => {
-      this.flush()
-      this.#observer?.clientEnded(performance.now())
-      this.#upstream?.end()
-    })
+  #forwardClient(chunk: Chunk): void {
+    const upstream = this.#upstream
+    if (this.#finished || upstream === null) return
+    const activity = this.#activity
+    const isNewRequest = activity === 'idle' || activity === 'answered'
+    if (isNewRequest) this.#requests++
+    this.#bytesUp += chunk.length
+    this.#requestOpen = true
+    if (isNewRequest && this.#isClosing) {
+      this.#countLost()
+      this.cut()
+      return
+    }
+    this.#forward(upstream, chunk)
+    this.#observer?.fromClient(chunk, this.#lastMs)
   }
 
   /** `isLost` is null if the protocol does not show it. */
   #onAppClosed(isLost: boolean | null): void {
-    if (isLost ?? this.#requestOpen) this.#countLost()
-    if (isLost === false) this.#requestOpen = false
+    this.#requestOpen = isLost ?? this.#requestOpen
+    if (this.#requestOpen) this.#countLost()
   }
 
   #countLost(): void {

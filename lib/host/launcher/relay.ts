@@ -52,7 +52,7 @@ export class Relay {
       const stalled = (): void => void (this.#stalledSinceMs ??= performance.now())
       new RelayConnection(client, {
         name,
-        target: () => this.#target(client),
+        target: this.#target,
         address: findUpstream,
         findMs,
         refused,
@@ -104,7 +104,7 @@ export class Relay {
       const isUrgent = overdueMs >= 0 || leftMs <= lingerMs
       for (const link of target.links) {
         const isBusy = link.requests - (requestsBefore.get(link) ?? 0) >= busyRequests
-        const isInGap = isBusy && overdueMs >= 0 && link.isIdle(busyGapMs, true)
+        const isInGap = (isBusy || link.isStream) && overdueMs >= 0 && link.isIdle(busyGapMs, true)
         if (leftMs <= 0 || isInGap || link.isIdle(quietMs, isUrgent)) link.cut()
         else if (isBusy && overdueMs >= gapSearchMs) link.cutAtNextRequest()
       }

@@ -1,34 +1,73 @@
 /** Socket reads and writes that avoid the allocations of Node's streams where they can. */
 import { readSync, writeSync } from 'node:fs'
-import { Socket, type OnReadOpts, type SocketConstructorOpts } from 'node:net'
+import { Socket, type SocketConstructorOpts } from 'node:net'
 import { bestEffort } from '../system/system-errors.ts'
 
+/** Bytes, or a few of them as Latin-1 text, which is cheaper to make, match and keep. */
+export type Chunk = Buffer | string
+
 type WithHandle = Socket & { _handle?: { fd?: number } | null }
+/** Node's types omit the method behind `toString('latin1')`. */
+type ReadBuffer = Buffer & { latin1Slice(start: number, end: number): string }
 
 const readBytes = 65_536
-/** Asking the handle is a native call. An entry is valid while its socket is writable. */
-const descriptors = new WeakMap<Socket, number>()
-let readBuffer: Buffer | undefined
+const textBytesMax = 4_096
+let readBuffer: ReadBuffer | undefined
 
-/** The options of a socket. All share one buffer, so `bytes` is valid only in the call. */
-function sharedReads(
-  onData: (bytes: Buffer) => void,
-  allowHalfOpen: boolean
-): SocketConstructorOpts & { onread: OnReadOpts } {
-  const buffer = (readBuffer ??= Buffer.allocUnsafe(readBytes))
-  const callback = (length: number): boolean => {
-    onData(buffer.subarray(0, length))
-    return true
-  }
-  return { allowHalfOpen, onread: { buffer, callback } }
+export function bytesOf(chunk: Chunk): Buffer {
+  return typeof chunk === 'string' ? Buffer.from(chunk, 'latin1') : chunk
 }
 
-/** A connection to the app. The bytes passed to `onData` are valid only in the call. */
-export class AppSocket extends Socket {
-  readonly #onData: (bytes: Buffer) => void
+/** What follows `offset`, in a form that outlasts the next read. */
+export function keptFrom(chunk: Chunk, offset: number): Chunk {
+  return typeof chunk === 'string' ? chunk.slice(offset) : Buffer.from(chunk.subarray(offset))
+}
 
-  constructor(onData: (bytes: Buffer) => void, allowHalfOpen: boolean) {
-    super(sharedReads(onData, allowHalfOpen))
+/** All of these share one read buffer, so a `Buffer` passed to `onData` is valid only in the call. */
+export class ProxySocket extends Socket {
+  /** Asking the handle is a native call. Valid while the socket is writable. */
+  #fd = -1
+
+  constructor(onData: (chunk: Chunk) => void, options: SocketConstructorOpts) {
+    const buffer = (readBuffer ??= Buffer.allocUnsafe(readBytes) as ReadBuffer)
+    const callback = (length: number): boolean => {
+      onData(length <= textBytesMax ? buffer.latin1Slice(0, length) : buffer.subarray(0, length))
+      return true
+    }
+    // Node's types list `onread` only for `connect`.
+    const withReads = { ...options, onread: { buffer, callback } }
+    super(withReads)
+  }
+
+  /**
+   * Like `write`, but passes the chunk straight to the kernel if nothing is queued. The remainder is
+   * copied, so the caller can reuse its buffer.
+   */
+  writeNow(chunk: Chunk): boolean {
+    const written = this.#tryWrite(chunk)
+    return written === chunk.length || this.write(keptFrom(chunk, written), 'latin1')
+  }
+
+  #tryWrite(chunk: Chunk): number {
+    if (!this.writable || this.connecting || this.writableLength > 0) return 0
+    if (this.#fd < 0) this.#fd = descriptorOf(this)
+    const fd = this.#fd
+    if (fd < 0) return 0
+    try {
+      return typeof chunk === 'string' ? writeSync(fd, chunk, null, 'latin1') : writeSync(fd, chunk)
+    } catch {
+      // The socket is full or broken. The stream then waits or reports the error.
+      return 0
+    }
+  }
+}
+
+/** A connection to the app. */
+export class AppSocket extends ProxySocket {
+  readonly #onData: (chunk: Chunk) => void
+
+  constructor(onData: (chunk: Chunk) => void, allowHalfOpen: boolean) {
+    super(onData, { allowHalfOpen })
     this.#onData = onData
     this.setNoDelay(true)
   }
@@ -49,45 +88,16 @@ export class AppSocket extends Socket {
 }
 
 /**
- * Takes over a socket that was accepted paused, so that it reads into the shared buffer. Node has
- * that option only for sockets that it did not accept itself.
+ * Takes over a socket that was accepted paused, and leaves it paused. Node reads into a shared
+ * buffer only for sockets that it did not accept itself.
  */
-export function withSharedReads(accepted: WithHandle, onData: (bytes: Buffer) => void): Socket {
-  const handle = accepted['_handle']
+export function withSharedReads(accepted: WithHandle, onData: (chunk: Chunk) => void): ProxySocket {
+  const options = { allowHalfOpen: true, pauseOnCreate: true, handle: accepted['_handle'] }
   accepted['_handle'] = null
   accepted.destroy()
-  return new Socket(Object.assign(sharedReads(onData, true), { handle }))
-}
-
-function rememberDescriptor(socket: Socket): number {
-  const fd = descriptorOf(socket)
-  if (fd >= 0) descriptors.set(socket, fd)
-  return fd
+  return new ProxySocket(onData, options)
 }
 
 function descriptorOf(socket: WithHandle): number {
   return socket['_handle']?.fd ?? -1
-}
-
-/**
- * Like `socket.write`, but passes bytes or Latin-1 text straight to the kernel if nothing is queued.
- * The remainder is copied, so the caller can reuse its buffer.
- */
-export function writeNow(socket: Socket, data: Buffer | string): boolean {
-  const written = tryWrite(socket, data)
-  if (written === data.length) return true
-  if (typeof data === 'string') return socket.write(data.slice(written), 'latin1')
-  return socket.write(Buffer.from(data.subarray(written)))
-}
-
-function tryWrite(socket: Socket, data: Buffer | string): number {
-  if (!socket.writable || socket.connecting || socket.writableLength > 0) return 0
-  const fd = descriptors.get(socket) ?? rememberDescriptor(socket)
-  if (fd < 0) return 0
-  try {
-    return typeof data === 'string' ? writeSync(fd, data, null, 'latin1') : writeSync(fd, data)
-  } catch {
-    // The socket is full or broken. The stream then waits or reports the error.
-    return 0
-  }
 }

@@ -29,10 +29,11 @@ export async function listen(t: TestContext, server: Server): Promise<number> {
 export async function holdFor(
   t: TestContext,
   app: Server,
-  bounds?: HoldBounds
+  bounds?: HoldBounds,
+  trustedProxies?: readonly string[]
 ): Promise<{ proxy: HoldProxy; port: number }> {
   const proxy = new HoldProxy(bounds)
-  proxy.flow({ key: 'a', ports: { http: await listen(t, app) } })
+  proxy.flow({ key: 'a', ports: { http: await listen(t, app) }, trustedProxies })
   return { proxy, port: await listen(t, proxy.serve('http')) }
 }
 

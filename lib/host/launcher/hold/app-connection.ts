@@ -1,12 +1,6 @@
-import type { Socket } from 'node:net'
 import type { Head } from '../http/head.ts'
-import {
-  maxHeadBytes,
-  MessageParser,
-  type BodyPart,
-  type MessageHandler
-} from '../http/message-parser.ts'
-import { AppSocket } from '../socket-io.ts'
+import { maxHeadBytes, MessageParser, type MessageHandler } from '../http/message-parser.ts'
+import { AppSocket, keptFrom, type Chunk } from '../socket-io.ts'
 
 /**
  * `stale`: a reused connection closed before any answer, so the app may have closed it as idle.
@@ -19,7 +13,7 @@ export interface AppListener {
   /** The connection is established or has drained. */
   onAppWritable(): void
   onHead(head: Head): boolean
-  onBody(bytes: BodyPart): void
+  onBody(bytes: Chunk): void
   onEnd(trailers: readonly string[]): void
   /** Everything from one read has been delivered. */
   onAppRead(): void
@@ -31,8 +25,10 @@ const parserOptions = { headBytesMax: maxHeadBytes, isLenient: false }
 
 /** A connection to the app that carries one request at a time. */
 export class AppConnection implements MessageHandler {
-  readonly socket: Socket
+  readonly socket: AppSocket
   isConnected = false
+  /** Whether it carried a request before the current one. */
+  isReused = false
   idleSinceMs = 0
   /** Whether it has been in the pool, and nothing has arrived since. */
   #mayBeStale = false
@@ -63,7 +59,8 @@ export class AppConnection implements MessageHandler {
 
   attach(listener: AppListener): void {
     this.#listener = listener
-    this.#mayBeStale = this.isConnected
+    this.isReused = this.isConnected
+    this.#mayBeStale = this.isReused
     this.#state = 'waiting'
   }
 
@@ -77,6 +74,13 @@ export class AppConnection implements MessageHandler {
     this.socket.destroy()
   }
 
+  /** Closes once the kernel has everything that was written. */
+  closeAfterWrites(): void {
+    this.#state = 'closed'
+    this.#parser.close()
+    this.socket.destroySoon()
+  }
+
   onBegin(): void {
     // A response that nobody asked for must not reach the next client.
     if (this.#state !== 'waiting') this.close()
@@ -88,7 +92,7 @@ export class AppConnection implements MessageHandler {
     return this.#listener?.onHead(head) ?? false
   }
 
-  onBody(bytes: BodyPart): void {
+  onBody(bytes: Chunk): void {
     this.#listener?.onBody(bytes)
   }
 
@@ -98,11 +102,11 @@ export class AppConnection implements MessageHandler {
     this.#listener?.onEnd(trailers)
   }
 
-  #onData(bytes: Buffer): void {
+  #onData(bytes: Chunk): void {
     this.#mayBeStale = false
     const consumed = this.#state === 'tunnel' ? 0 : this.#parser.parse(bytes)
     if (this.#state === 'tunnel' && typeof consumed === 'number') {
-      this.onBody(Buffer.from(bytes.subarray(consumed)))
+      this.onBody(keptFrom(bytes, consumed))
     } else if (consumed !== bytes.length) this.#onGone(consumed === 'too-large' ? consumed : 'app')
     this.#listener?.onAppRead()
   }

@@ -1,12 +1,22 @@
 import { ActiveList, type Listed } from '../active-list.ts'
 import type { RequestMeter } from '../measure/request-meter.ts'
+import { batchTimeMs } from '../write-batch.ts'
 import { AppConnection } from './app-connection.ts'
+import { TrustedProxies } from './forwarding.ts'
 
 /**
  * How a transfer ended. `unsent`: the app was unreachable and got no byte, so the request can be
- * retried. `stale`: the app closed a pooled connection, and the request can be repeated. `left`: the client disconnected or its request was invalid.
+ * retried. `stale`: the app closed a pooled connection, and the request can be repeated. `left`:
+ * the client disconnected or its request was invalid.
  */
 export type Outcome = 'passed' | 'lost' | 'unsent' | 'stale' | 'left'
+
+/** The process that serves: its own port for each listen name. */
+export interface Upstream {
+  readonly key: string
+  readonly ports: Readonly<Record<string, number>>
+  readonly trustedProxies?: readonly string[] | undefined
+}
 
 /** A request or an upgraded connection between a client and one process. */
 export interface Transfer extends Listed {
@@ -20,24 +30,28 @@ export interface Transfer extends Listed {
 const idleMaxMs = 1_000
 /** How long to remember that an app closes them even sooner. */
 const closesIdleMs = 600_000
+const newConnectionsPerSecond = 250
 const sweepMs = 250
 const idleConnectionsMax = 1_024
 
 /** One app process, with its own connection pool: routing elsewhere does not affect it. */
 export class Backend {
-  readonly ports: Readonly<Record<string, number>>
+  readonly upstream: Upstream
+  readonly trustedProxies: TrustedProxies
   readonly meter: RequestMeter
   readonly transfers = new ActiveList<Transfer>()
   /** By port, the most recently used last. */
   readonly #idle = new Map<number, AppConnection[]>()
   #sweeper: NodeJS.Timeout | null = null
   #closesIdleUntilMs = 0
+  #budget = { sinceMs: 0, used: 0 }
   lost = 0
 
-  constructor(ports: Readonly<Record<string, number>>, meter: RequestMeter) {
-    this.ports = ports
+  constructor(upstream: Upstream, meter: RequestMeter) {
+    this.upstream = upstream
+    this.trustedProxies = new TrustedProxies(upstream.trustedProxies)
     this.meter = meter
-    for (const port of Object.values(ports)) this.#idle.set(port, [])
+    for (const port of Object.values(upstream.ports)) this.#idle.set(port, [])
   }
 
   /** Whether a transfer is in progress that will end by itself. */
@@ -45,19 +59,31 @@ export class Backend {
     return this.transfers.items.some((transfer) => !transfer.isLongLived)
   }
 
-  /**
-   * An idle connection, or else a new one. If the app closes idle connections early, a request that
-   * cannot be repeated always gets a new one.
-   */
+  /** An idle connection, or else a new one. */
   acquire(port: number, isRepeatable: boolean): AppConnection {
-    if (!isRepeatable && performance.now() < this.#closesIdleUntilMs) return new AppConnection(port)
-    const idle = this.#idle.get(port)
-    for (let found = idle?.pop(); found !== undefined; found = idle?.pop()) {
-      if (found.isReusable) return found
-      this.onClosedIdle()
-      if (!isRepeatable) break
+    const idle = this.#idle.get(port) ?? []
+    const isOverBudget = !isRepeatable && this.#isOverBudget()
+    for (let found = idle.pop(); found !== undefined; found = idle.pop()) {
+      if (!found.isReusable) this.onClosedIdle()
+      else if (isRepeatable || (isOverBudget && this.#closesIdleUntilMs < batchTimeMs()))
+        return found
+      else {
+        // The new connection will take its place in the pool.
+        found.close()
+        break
+      }
     }
     return new AppConnection(port)
+  }
+
+  /**
+   * The app may close an idle connection just as a request is sent, which loses one that cannot be
+   * repeated. Such requests get new connections, until there are too many to afford that.
+   */
+  #isOverBudget(): boolean {
+    const nowMs = batchTimeMs()
+    if (nowMs - this.#budget.sinceMs >= 1_000) this.#budget = { sinceMs: nowMs, used: 0 }
+    return ++this.#budget.used > newConnectionsPerSecond
   }
 
   /** The app has closed a pooled connection. */

@@ -4,13 +4,13 @@ import type { Head } from '../http/head.ts'
 import {
   maxHeadBytes,
   MessageParser,
-  type BodyPart,
   type MessageHandler,
   type ParseError
 } from '../http/message-parser.ts'
 import { plainAddress } from '../proxy-protocol.ts'
-import { withSharedReads } from '../socket-io.ts'
-import { clientIdleMs, Fields, rejectionOf, type Peer } from './headers.ts'
+import { bytesOf, keptFrom, withSharedReads, type Chunk, type ProxySocket } from '../socket-io.ts'
+import type { TrustedProxies } from './forwarding.ts'
+import { clientIdleMs, Fields, rejectionOf, requestTrailers, type Peer } from './headers.ts'
 import { bufferedBytesMax, Request } from './request.ts'
 
 /** The exchange that serves a connection's current request. */
@@ -29,10 +29,12 @@ const parserOptions = { headBytesMax: maxHeadBytes, isLenient: false }
 const requestLine = /^([A-Z][A-Z_-]{0,31}) \S+ HTTP\/1\.[01]\r\n/
 /** Closing with unread input resets the connection, and the client could lose the response. */
 const lingerMs = 2_000
+/** Some clients read the response only after their whole upload. */
+const lingerMaxMs = 30_000
 
 /** Parses a client's requests and hands them out one at a time, in order. */
 export class ClientConnection implements MessageHandler, Peer {
-  readonly socket: Socket
+  readonly socket: ProxySocket
   readonly address: string
   /** When the client sent FIN. It may have left, or still be reading. */
   endedMs: number | null = null
@@ -52,10 +54,12 @@ export class ClientConnection implements MessageHandler, Peer {
   #rejection: number | null = null
   /** `upgrading`: keep further bytes until the app agrees; `done`: discard them. */
   #input: 'http' | 'upgrading' | 'tunnel' | 'done' = 'http'
-  readonly #early: Buffer[] = []
+  readonly #early: Chunk[] = []
   #isPaused = false
   #idleSinceMs = performance.now()
   #timer: NodeJS.Timeout
+  #lingerUntilMs = 0
+  #trust: { readonly proxies: TrustedProxies; readonly isTrusted: boolean } | null = null
 
   /** `accepted` must be paused. */
   constructor(accepted: Socket, onRequest: (request: Request) => void) {
@@ -81,6 +85,12 @@ export class ClientConnection implements MessageHandler, Peer {
     return this.endedMs !== null && this.#pipelined.length === 0
   }
 
+  isAmong(proxies: TrustedProxies): boolean {
+    if (this.#trust?.proxies !== proxies)
+      this.#trust = { proxies, isTrusted: proxies.includes(this.address) }
+    return this.#trust.isTrusted
+  }
+
   onHead(parsed: Head): boolean {
     const head = this.#method === null ? parsed : { ...parsed, method: this.#method }
     this.#method = null
@@ -94,7 +104,7 @@ export class ClientConnection implements MessageHandler, Peer {
     return true
   }
 
-  onBody(bytes: BodyPart): void {
+  onBody(bytes: Chunk): void {
     this.#incoming?.output.addBody(bytes, this.#incoming.isChunked)
   }
 
@@ -103,7 +113,7 @@ export class ClientConnection implements MessageHandler, Peer {
     if (request === null) return
     this.#incoming = null
     request.isComplete = true
-    if (request.isChunked) request.output.endChunks(trailers)
+    if (request.isChunked) request.output.endChunks(requestTrailers(trailers))
     if (request.keepAlive) return
     this.#input = request.isUpgrade ? 'upgrading' : 'done'
     this.#parser.close()
@@ -159,16 +169,17 @@ export class ClientConnection implements MessageHandler, Peer {
     else this.socket.resume()
   }
 
-  #onData(bytes: Buffer): void {
+  #onData(bytes: Chunk): void {
+    if (this.isClosed && performance.now() < this.#lingerUntilMs) this.#timer.refresh()
     let offset = 0
     while (this.#input === 'http' && offset < bytes.length) {
-      const consumed = this.#parse(offset === 0 ? bytes : bytes.subarray(offset))
+      const consumed = this.#parse(offset === 0 ? bytes : bytesOf(bytes).subarray(offset))
       if (typeof consumed === 'number') offset += consumed
       else this.#onInvalid(consumed === 'too-large' ? 431 : 400)
     }
-    if (this.#input === 'tunnel') this.#current?.output.addBody(Buffer.from(bytes), false)
+    if (this.#input === 'tunnel') this.#current?.output.addBody(keptFrom(bytes, 0), false)
     else if (this.#input === 'upgrading' && offset < bytes.length) {
-      this.#early.push(Buffer.from(bytes.subarray(offset)))
+      this.#early.push(keptFrom(bytes, offset))
     }
     if (this.#current === null) this.#serveNext()
     else this.listener?.onClientData()
@@ -176,12 +187,14 @@ export class ClientConnection implements MessageHandler, Peer {
   }
 
   /** llhttp rejects methods that it does not know, so such a request is parsed again as a POST. */
-  #parse(bytes: Buffer): number | ParseError {
+  #parse(chunk: Chunk): number | ParseError {
     const { isAtStart } = this.#parser
     const heads = this.#heads
-    const consumed = this.#parser.parse(bytes)
+    const consumed = this.#parser.parse(chunk)
     const mayBeMethod = consumed === 'invalid' && isAtStart && this.#heads === heads
-    const method = mayBeMethod ? requestLine.exec(bytes.toString('latin1'))?.[1] : undefined
+    if (!mayBeMethod) return consumed
+    const bytes = bytesOf(chunk)
+    const method = requestLine.exec(bytes.toString('latin1'))?.[1]
     if (method === undefined) return consumed
     this.#method = method
     this.#parser = new MessageParser('REQUEST', this, parserOptions)
@@ -225,6 +238,7 @@ export class ClientConnection implements MessageHandler, Peer {
     this.#stop()
     this.socket.end()
     this.updateReading()
+    this.#lingerUntilMs = performance.now() + lingerMaxMs
     this.#timer = setTimeout(() => this.socket.destroy(), lingerMs).unref()
   }
 

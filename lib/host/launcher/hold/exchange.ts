@@ -1,17 +1,19 @@
 import { hasResponseBody, keepsConnection, type Head } from '../http/head.ts'
-import type { BodyPart } from '../http/message-parser.ts'
 import { MeasuredRequest } from '../measure/measured-request.ts'
+import type { Chunk } from '../socket-io.ts'
+import { batchTimeMs, flushSoon } from '../write-batch.ts'
 import { AppConnection, type AppListener, type GoneCause } from './app-connection.ts'
 import type { Backend, Outcome, Transfer } from './backend.ts'
 import type { ClientConnection, ClientListener } from './client-connection.ts'
-import { Fields, interimHead, responseHead } from './headers.ts'
+import { Fields, interimHead, requestHead, responseHead } from './headers.ts'
 import { isCongested, Output } from './output.ts'
 import { bufferedBytesMax, type Request } from './request.ts'
-import { flushSoon } from '../write-batch.ts'
 
 interface ExchangeOptions {
   readonly backend: Backend
   readonly port: number
+  /** When the request arrived. */
+  readonly sinceMs: number
   /** Called exactly once. */
   readonly onEnd: (outcome: Outcome) => void
 }
@@ -19,7 +21,9 @@ interface ExchangeOptions {
 /** The headers that `drain` of `upswell/app` sends; the incarnation number is unknown here. */
 const upgraded = 'retry-after: 0\r\nota-upgraded: 0\r\n'
 /** The app would close the connection before the pool does. */
-const shortKeepAlive = /^timeout=[01]\b/
+const shortKeepAlive = /timeout=[01]\b/
+/** A client that sends FIN this soon after its request has half-closed, and not given up. */
+const halfCloseMs = 50
 
 /**
  * Forwards one request and its response. After an upgrade request, raw bytes pass only if the app
@@ -45,6 +49,8 @@ export class Exchange implements Transfer, ClientListener, AppListener {
   #isChunked = false
   #endsWithClose = false
   #canReuse = false
+  /** The app has accepted an upload early, and may still read it. */
+  #wantsBody = false
   #isComplete = false
   #isEnded = false
 
@@ -60,6 +66,11 @@ export class Exchange implements Transfer, ClientListener, AppListener {
 
   get isCongested(): boolean {
     return this.#app !== null && isCongested(this.#app.socket)
+  }
+
+  /** The response is complete, and the app needs no more of the request. */
+  get #isDone(): boolean {
+    return this.#isComplete && (this.#isSent || !this.#wantsBody)
   }
 
   start(): void {
@@ -81,8 +92,8 @@ export class Exchange implements Transfer, ClientListener, AppListener {
   flush(): void {
     if (this.#isEnded) return
     this.#writeRequest()
-    this.#client.updateReading()
-    if (this.#app !== null) this.#writeResponse()
+    if (this.#app !== null && (this.#isComplete || !this.#output.isEmpty)) this.#writeResponse()
+    if (!this.#isEnded) this.#client.updateReading()
   }
 
   onClientData(): void {
@@ -90,6 +101,7 @@ export class Exchange implements Transfer, ClientListener, AppListener {
   }
 
   onClientDrain(): void {
+    this.#measured?.setBlocked(false, performance.now())
     this.#app?.socket.resume()
   }
 
@@ -110,6 +122,8 @@ export class Exchange implements Transfer, ClientListener, AppListener {
       this.#end('unsent')
       return false
     }
+    // Some servers announce in this way that they are closing an idle connection.
+    if (status === 408 && this.#app?.isReused === true && this.#repeat()) return false
     if (status >= 200) return this.#onResponse(head)
     if (status === 101 && request.isUpgrade && head.isUpgrade) {
       this.#onAnswered(status, '')
@@ -122,14 +136,14 @@ export class Exchange implements Transfer, ClientListener, AppListener {
     return false
   }
 
-  onBody(bytes: BodyPart): void {
-    this.#measured?.received(performance.now())
+  onBody(bytes: Chunk): void {
+    this.#measured?.received(batchTimeMs())
     this.#output.addBody(bytes, this.#isChunked)
   }
 
   onEnd(trailers: readonly string[]): void {
     if (this.#isChunked) this.#output.endChunks(trailers)
-    this.#measured?.ended(performance.now())
+    this.#measured?.ended(batchTimeMs())
     this.#isComplete = true
   }
 
@@ -140,17 +154,27 @@ export class Exchange implements Transfer, ClientListener, AppListener {
   onAppGone(cause: GoneCause): void {
     if (cause === 'stale' && !this.#isHalfClosed) this.#options.backend.onClosedIdle()
     this.#isComplete ||= this.#status === 101
+    this.#wantsBody = false
     if (this.#isComplete) this.#writeResponse()
     else if (this.#measured === null) this.#end('unsent')
-    else if (cause === 'stale' && this.#request.isRepeatable && !this.#isHalfClosed) {
-      this.#request.repeat()
-      this.#end('stale')
-    } else if (this.#isHalfClosed) {
+    else if (cause !== 'stale' || !this.#repeat()) this.#onUnfinished(cause)
+  }
+
+  /** Ends this attempt if the request may be sent again (RFC 9112, 9.3.1) and is still wanted. */
+  #repeat(): boolean {
+    const waitedMs = (this.#client.endedMs ?? 0) - this.#options.sinceMs
+    if (!this.#request.isRepeatable || (this.#isHalfClosed && waitedMs > halfCloseMs)) return false
+    this.#request.isRepeated = true
+    return this.#end('stale')
+  }
+
+  #onUnfinished(cause: GoneCause): void {
+    if (this.#isHalfClosed) {
       this.#writeResponse()
       this.onClientGone()
       this.#client.abort(this.#endsWithClose ? 'reset' : 'close')
     } else {
-      if (cause === 'app') this.#measured.dropped(performance.now())
+      if (cause === 'app') this.#measured?.dropped(performance.now())
       this.#writeResponse()
       this.#fail(502)
     }
@@ -165,8 +189,12 @@ export class Exchange implements Transfer, ClientListener, AppListener {
   #writeRequest(): void {
     const { output, isComplete } = this.#request
     const app = this.#app
-    if (app === null || this.#isComplete) output.clear()
+    if (app === null || this.#isDone) output.clear()
     else if (app.isConnected) {
+      if (this.#measured === null) {
+        const isTrusted = this.#client.isAmong(this.#options.backend.trustedProxies)
+        output.prepend(requestHead(this.#request, this.#client, isTrusted))
+      }
       if (!this.#isSent && (isComplete || !output.isEmpty)) this.#onSent(isComplete)
       this.#isSent = isComplete
       output.writeTo(app.socket)
@@ -181,15 +209,20 @@ export class Exchange implements Transfer, ClientListener, AppListener {
     const { socket } = this.#client
     this.#output.writeTo(socket)
     this.hasResponded = this.#status !== 0
-    if (!this.#isComplete) {
-      if (isCongested(socket)) this.#app?.socket.pause()
+    const nowMs = batchTimeMs()
+    if (!this.#isDone) {
+      if (this.#isComplete || !isCongested(socket)) return
+      this.#measured?.setBlocked(true, nowMs)
+      this.#app?.socket.pause()
       return
     }
-    const nowMs = performance.now()
     this.#releaseApp(nowMs)
     // A drain, and the client's next request, wait until the kernel has the whole response.
     if (socket.writableLength === 0) this.#pass(nowMs)
-    else socket.write('', (error) => error ?? this.#pass(performance.now()))
+    else {
+      this.#client.updateReading()
+      socket.write('', (error) => error ?? this.#pass(performance.now()))
+    }
   }
 
   #onResponse(head: Head): boolean {
@@ -202,30 +235,35 @@ export class Exchange implements Transfer, ClientListener, AppListener {
     }
     this.#onAnswered(head.status, fields.contentType)
     // A client that waits for 100 Continue may or may not send its body now.
-    if (request.fields.expect !== null && !this.#isContinued)
-      request.keepAlive &&= request.isComplete
+    const mayWait = request.fields.expect !== null && !this.#isContinued
+    if (mayWait) request.keepAlive &&= request.isComplete
+    this.#wantsBody = head.status < 300 && !mayWait
     const hasBody = hasResponseBody(method, head.status)
     if (hasBody && fields.length === null) {
       this.#isChunked = isHttp11 && !request.isUpgrade
       this.#endsWithClose = !this.#isChunked
       request.keepAlive &&= this.#isChunked
     }
+    // After an early answer, the app might take the rest of the body for another request.
     this.#canReuse =
-      !request.isUpgrade && keepsConnection(method, head) && !shortKeepAlive.test(fields.keepAlive)
+      this.#isSent &&
+      !request.isUpgrade &&
+      keepsConnection(method, head) &&
+      !shortKeepAlive.test(fields.hopLines)
     this.#output.addText(responseHead(head, fields, this.#isChunked, request.keepAlive))
     return hasBody
   }
 
   #onSent(isComplete: boolean): void {
     const { method, url } = this.#request.head
-    const nowMs = performance.now()
+    const nowMs = batchTimeMs()
     this.#measured ??= new MeasuredRequest(this.#options.backend.meter, method, url, nowMs)
     this.#measured.sent(nowMs, isComplete)
   }
 
   #onAnswered(status: number, contentType: string): void {
     this.#status = status
-    this.#measured?.answered(status, contentType, performance.now())
+    this.#measured?.answered(status, contentType, batchTimeMs())
   }
 
   #releaseApp(nowMs: number): void {
@@ -233,11 +271,10 @@ export class Exchange implements Transfer, ClientListener, AppListener {
     const app = this.#app
     this.#app = null
     app?.detach()
-    const isClean =
-      this.#canReuse && this.#isSent && !this.#isHalfClosed && app?.socket.writableLength === 0
+    const isClean = this.#canReuse && !this.#isHalfClosed && app?.socket.writableLength === 0
     if (isClean && app.isReusable) backend.release(port, app, nowMs)
+    else if (this.#wantsBody && app?.socket.writableLength !== 0) app?.closeAfterWrites()
     else app?.close()
-    this.#client.updateReading()
   }
 
   #pass(nowMs: number): void {

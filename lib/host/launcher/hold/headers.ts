@@ -1,15 +1,22 @@
 /** Rewrites message heads. Headers keep their order and spelling. */
 import { isIPv6, type Socket } from 'node:net'
 import type { Head } from '../http/head.ts'
+import { SimpleMessage } from '../http/simple-message.ts'
 import { plainAddress } from '../proxy-protocol.ts'
+import { forwardingNames, isForwardingHeader } from './forwarding.ts'
 
 export const clientIdleMs = 75_000
 
 const keepAliveLines = `Connection: keep-alive\r\nKeep-Alive: timeout=${clientIdleMs / 1_000}\r\n`
 /** Some servers require a length with every other method. */
-const bodilessMethods = new Set(['GET', 'HEAD', 'DELETE', 'OPTIONS', 'TRACE'])
+const bodilessMethods = ['GET', 'HEAD', 'DELETE', 'OPTIONS', 'TRACE']
 const endsInChunked = /(?:^|,)[ \t]*chunked$/i
 
+/** The lines of a request that begins with `Host` and has nothing else for the proxy to act on. */
+const plainRequest = new RegExp(
+  String.raw`^host:.*\r\n(?:(?!(?:te|trailer|expect|${forwardingNames}):).*\r\n)*$`,
+  'i'
+)
 const plainConnection = /^(?:keep-alive|close)$/i
 /** Not removed when `Connection` names them, because framing and routing depend on them. */
 const essentialHeaders = new Set(['host', 'content-length'])
@@ -34,17 +41,21 @@ export class Fields {
   expect: string | null = null
   /** The addresses in `X-Forwarded-For`, each followed by a comma. */
   forwardedFor = ''
+  /** The other lines in which proxies describe the original request. */
+  forwardingLines = ''
   contentType = ''
-  keepAlive = ''
   hasHost = false
   /** The values of `Connection` that may name other headers, each followed by a comma. */
   #options = ''
 
-  constructor({ headers, status }: Head) {
-    for (let index = 0; index < headers.length; index += 2) {
-      this.#add(headers[index] ?? '', headers[index + 1] ?? '', status === 0)
-    }
-    if (this.#options !== '') this.#moveNamedLines()
+  constructor(head: Head) {
+    const isRequest = head.status === 0
+    if (head instanceof SimpleMessage && (!isRequest || plainRequest.test(head.lines))) {
+      this.lines = head.lines
+      this.hopLines = head.hopLines
+      this.length = head.length
+      this.hasHost = isRequest
+    } else this.#addAll(head.headers, isRequest)
   }
 
   get isChunked(): boolean {
@@ -54,6 +65,13 @@ export class Fields {
   /** Whether two recipients could disagree about where the body ends. */
   get isAmbiguous(): boolean {
     return this.encoding !== null && this.length !== null
+  }
+
+  #addAll(headers: readonly string[], isRequest: boolean): void {
+    for (let index = 0; index < headers.length; index += 2) {
+      this.#add(headers[index] ?? '', headers[index + 1] ?? '', isRequest)
+    }
+    if (this.#options !== '') this.#moveNamedLines()
   }
 
   /** A header that `Connection` names applies to one connection only (RFC 9110, 7.6.1). */
@@ -80,14 +98,11 @@ export class Fields {
       case 'content-type':
         this.contentType = value
         break
-      case 'keep-alive':
-        this.keepAlive = value
-        this.hopLines += line
-        return
       case 'connection':
         if (!plainConnection.test(value)) this.#options += `${value},`
         this.hopLines += line
         return
+      case 'keep-alive':
       case 'proxy-connection':
       case 'upgrade':
       case 'te':
@@ -108,30 +123,43 @@ export class Fields {
         this.forwardedFor += `${value}, `
         return
       default:
+        if (!isRequest || !isForwardingHeader(name)) break
+        // A trusted proxy that replaces the usual spelling may have passed a client's other one.
+        if (!/[_.]/.test(name)) this.forwardingLines += line
+        return
     }
     this.lines += line
   }
 }
 
 /** The status with which to reject a request that llhttp accepts; null if it can be forwarded. */
-export function rejectionOf({ method, url, isHttp11 }: Head, fields: Fields): number | null {
+export function rejectionOf(head: Head, fields: Fields): number | null {
+  const { method, url, isHttp11 } = head
   if (method === 'CONNECT') return 405
-  if (method === '' || /[^!-\u00ff]/.test(url) || (isHttp11 && !fields.hasHost)) return 400
-  if (fields.isAmbiguous || (fields.chunkLines !== '' && !fields.isChunked)) return 400
+  const hasBadTarget = !(head instanceof SimpleMessage) && /[^!-\u00ff]/.test(url)
+  if (method === '' || hasBadTarget || (isHttp11 && !fields.hasHost)) return 400
+  if (fields.isAmbiguous || (fields.encoding !== null && !fields.isChunked)) return 400
   return isHttp11 && fields.expect !== null && !/\b100-continue\b/i.test(fields.expect) ? 417 : null
 }
 
 /** The head that the app receives, always as HTTP/1.1. */
-export function requestHead(head: Head, fields: Fields, client: Peer, isUpgrade: boolean): string {
-  let text = `${head.method} ${head.url} HTTP/1.1\r\n${fields.lines}${fields.chunkLines}`
+export function requestHead(
+  { head, fields, isUpgrade }: { head: Head; fields: Fields; isUpgrade: boolean },
+  client: Peer,
+  isTrusted: boolean
+): string {
+  let text = `${head.method} ${head.url} HTTP/1.1\r\n${fields.lines}`
+  if (fields.encoding !== null) text += fields.chunkLines
   if (!fields.hasHost) {
     const host = plainAddress(client.socket.localAddress ?? 'localhost')
     text += `Host: ${isIPv6(host) ? `[${host}]` : host}:${client.socket.localPort}\r\n`
   }
   if (fields.expect !== null && head.isHttp11) text += 'Expect: 100-continue\r\n'
   const hasBody = fields.length !== null || fields.encoding !== null
-  if (!hasBody && !bodilessMethods.has(head.method)) text += 'Content-Length: 0\r\n'
-  text += `X-Forwarded-For: ${fields.forwardedFor}${client.address}\r\n`
+  if (!hasBody && !bodilessMethods.includes(head.method)) text += 'Content-Length: 0\r\n'
+  text += isTrusted
+    ? `${fields.forwardingLines}X-Forwarded-For: ${fields.forwardedFor}${client.address}\r\n`
+    : `X-Forwarded-For: ${client.address}\r\nX-Forwarded-Proto: http\r\n`
   return text + (isUpgrade ? `${fields.hopLines}\r\n` : 'Connection: keep-alive\r\n\r\n')
 }
 
@@ -151,6 +179,11 @@ export function responseHead(
 /** A 1xx response with all its headers. */
 export function interimHead({ status, reason, headers }: Head): string {
   return `HTTP/1.1 ${status} ${reason}\r\n${encodeFields(headers)}\r\n`
+}
+
+/** Some servers merge trailers into the headers. */
+export function requestTrailers(list: readonly string[]): readonly string[] {
+  return list.filter((_, index) => !isForwardingHeader(list[index - (index % 2)] ?? ''))
 }
 
 export function encodeFields(list: readonly string[]): string {

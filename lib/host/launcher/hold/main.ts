@@ -1,6 +1,7 @@
 import { isRaw } from '../raw-socket.ts'
 import type { Split } from '../split.ts'
-import { HoldProxy, type Upstream } from './proxy.ts'
+import type { Upstream } from './backend.ts'
+import { HoldProxy } from './proxy.ts'
 
 /**
  * Entry point of the proxy process for `proxy: hold`. It receives listening sockets from the
@@ -13,7 +14,7 @@ let lastReported = ''
 process.on('message', (message: unknown, socket: unknown) => {
   if (typeof message !== 'object' || message === null) return
   const fields: Record<string, unknown> = Object.fromEntries(Object.entries(message))
-  const { name, key, ports } = fields
+  const { name, key, ports, trustedProxies } = fields
   switch (fields['do']) {
     case 'open':
       // Node's types omit raw handles.
@@ -29,7 +30,11 @@ process.on('message', (message: unknown, socket: unknown) => {
       proxy.maxWaitMs = Number(fields['ms'])
       break
     case 'flow':
-      proxy.flow({ key: String(key), ports: portsOf(ports) })
+      proxy.flow({
+        key: String(key),
+        ports: portsOf(ports),
+        trustedProxies: textsOf(trustedProxies)
+      })
       break
     case 'split':
       // Messages from the launcher are trusted.
@@ -70,4 +75,8 @@ function portsOf(value: unknown): Readonly<Record<string, number>> {
   const ports: Record<string, number> = {}
   for (const [name, port] of Object.entries(value ?? {})) ports[name] = Number(port)
   return ports
+}
+
+function textsOf(value: unknown): readonly string[] | undefined {
+  return Array.isArray(value) ? value.map(String) : undefined
 }

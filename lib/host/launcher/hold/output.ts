@@ -1,6 +1,5 @@
 import type { Socket } from 'node:net'
-import type { BodyPart } from '../http/message-parser.ts'
-import { writeNow } from '../socket-io.ts'
+import type { Chunk, ProxySocket } from '../socket-io.ts'
 import { encodeFields } from './headers.ts'
 
 /** Up to this size, copying a body into the text is cheaper than a vectored write. */
@@ -9,7 +8,7 @@ const inlineBytesMax = 2_048
 /** Collects the parts of a message, so that what arrived in one read leaves in one write. */
 export class Output {
   /** What precedes `#text`. */
-  #parts: (string | Buffer)[] | null = null
+  #parts: Chunk[] | null = null
   #text = ''
   /** Body bytes that wait to be written. */
   bodyBytes = 0
@@ -22,7 +21,12 @@ export class Output {
     this.#text += text
   }
 
-  addBody(bytes: BodyPart, isChunked: boolean): void {
+  prepend(text: string): void {
+    if (this.#parts === null) this.#text = text + this.#text
+    else this.#parts.unshift(text)
+  }
+
+  addBody(bytes: Chunk, isChunked: boolean): void {
     if (bytes.length === 0) return
     this.bodyBytes += bytes.length
     if (isChunked) this.#text += `${bytes.length.toString(16)}\r\n`
@@ -40,13 +44,13 @@ export class Output {
     this.#text += `0\r\n${encodeFields(trailers)}\r\n`
   }
 
-  writeTo(socket: Socket): void {
+  writeTo(socket: ProxySocket): void {
     if (this.#parts !== null) {
       socket.cork()
       for (const part of this.#parts) if (part.length > 0) socket.write(part, 'latin1')
       if (this.#text !== '') socket.write(this.#text, 'latin1')
       socket.uncork()
-    } else if (this.#text !== '') writeNow(socket, this.#text)
+    } else if (this.#text !== '') socket.writeNow(this.#text)
     this.clear()
   }
 

@@ -6,7 +6,8 @@ import type { RequestCounts } from '../../../records/measurement.ts'
 import { OutcomeBuffer, type OutcomeBatch } from '../measure/outcomes.ts'
 import { RequestMeter } from '../measure/request-meter.ts'
 import { pickSide, type Split } from '../split.ts'
-import { Backend, type Outcome } from './backend.ts'
+import { batchTimeMs } from '../write-batch.ts'
+import { Backend, type Outcome, type Upstream } from './backend.ts'
 import { ClientConnection } from './client-connection.ts'
 import { Exchange } from './exchange.ts'
 import type { Request } from './request.ts'
@@ -19,12 +20,6 @@ export interface HoldBounds {
 }
 
 export const defaultHoldBounds: HoldBounds = { requests: 1_024, bytes: 16 * 1_048_576, ms: 10_000 }
-
-/** The process that serves: its own port for each listen name. */
-export interface Upstream {
-  readonly key: string
-  readonly ports: Readonly<Record<string, number>>
-}
 
 export interface HoldCounts {
   /** Requests answered by the app. */
@@ -105,7 +100,7 @@ export class HoldProxy {
       const client: ClientConnection = new ClientConnection(socket, (request) => {
         // Another listener has the address now: make the client reconnect.
         if (!this.#servers.has(name)) request.keepAlive = false
-        this.#send({ name, request, client, sinceMs: performance.now() })
+        this.#send({ name, request, client, sinceMs: batchTimeMs() })
       })
     })
     this.close(name)
@@ -171,11 +166,12 @@ export class HoldProxy {
     return backend.lost - lostBefore
   }
 
-  #backendOf({ key, ports }: Upstream): Backend {
+  #backendOf({ key, ports, trustedProxies }: Upstream): Backend {
+    const upstream = { key, ports, trustedProxies }
     const known = this.#backends.get(key)
-    if (known !== undefined && isDeepStrictEqual(known.ports, ports)) return known
+    if (known !== undefined && isDeepStrictEqual(known.upstream, upstream)) return known
     const meter = this.#meters.get(key) ?? new RequestMeter(new OutcomeBuffer())
-    const backend = new Backend(ports, meter)
+    const backend = new Backend(upstream, meter)
     this.#meters.set(key, meter)
     this.#backends.set(key, backend)
     return backend
@@ -185,7 +181,7 @@ export class HoldProxy {
     if (entry.client.isClosed) return
     const split = this.#active === null ? null : this.#split
     const backend = split === null ? this.#active : pickSide(split, entry.request.origin)
-    const port = backend?.ports[entry.name]
+    const port = backend?.upstream.ports[entry.name]
     if (backend === null) this.#enqueue(entry)
     else if (port === undefined) this.#reject(entry)
     else {
@@ -193,7 +189,12 @@ export class HoldProxy {
         backend.transfers.delete(transfer)
         this.#ended(entry, backend, outcome)
       }
-      const transfer = new Exchange(entry.request, entry.client, { backend, port, onEnd })
+      const transfer = new Exchange(entry.request, entry.client, {
+        backend,
+        port,
+        sinceMs: entry.sinceMs,
+        onEnd
+      })
       backend.transfers.add(transfer)
       transfer.start()
     }

@@ -1,5 +1,5 @@
 import type { Head } from '../http/head.ts'
-import { requestHead, type Fields, type Peer } from './headers.ts'
+import type { Fields, Peer } from './headers.ts'
 import { Output } from './output.ts'
 
 /** Reading stops when this much of a request's body waits in memory. */
@@ -7,19 +7,20 @@ export const bufferedBytesMax = 16_384
 /** The size of one read. */
 const queuedBodyBytesMax = 65_536
 
-const idempotentMethods = new Set(['GET', 'HEAD', 'OPTIONS', 'TRACE', 'PUT', 'DELETE'])
+const idempotentMethods = ['GET', 'HEAD', 'OPTIONS', 'TRACE', 'PUT', 'DELETE']
 
-/** A client's request, rewritten for the app. */
+/** A client's request. */
 export class Request {
   readonly head: Head
   readonly fields: Fields
-  /** The bytes that have not been sent to the app yet. */
+  /** The part of the body that has not been sent to the app yet. */
   readonly output = new Output()
   readonly isChunked: boolean
   /** `Upgrade` is ignored with a chunked body, which the app could mistake for tunnelled bytes. */
   readonly isUpgrade: boolean
   readonly #client: Peer
-  readonly #headText: string
+  /** Idempotent (RFC 9110, 9.2.2) and without a body, because bodies are not kept. */
+  readonly isRepeatable: boolean
   keepAlive: boolean
   isComplete = false
   /** Set for a second attempt, which gets a new connection. */
@@ -32,20 +33,8 @@ export class Request {
     this.isChunked = fields.isChunked
     this.isUpgrade = head.isUpgrade && !this.isChunked
     this.keepAlive = head.keepAlive && !this.isUpgrade
-    this.#headText = requestHead(head, fields, client, this.isUpgrade)
-    this.output.addText(this.#headText)
-  }
-
-  /** Bodies are not kept, so a request with one cannot be repeated. */
-  get isRepeatable(): boolean {
-    const hasBody = this.isChunked || Number(this.fields.length) > 0
-    return !hasBody && idempotentMethods.has(this.head.method)
-  }
-
-  /** Prepares a second attempt. */
-  repeat(): void {
-    this.isRepeated = true
-    this.output.addText(this.#headText)
+    const hasBody = this.isChunked || (fields.length !== null && Number(fields.length) > 0)
+    this.isRepeatable = !hasBody && idempotentMethods.includes(head.method)
   }
 
   /** The address of the original client, also behind a load balancer. Not authenticated. */
@@ -57,6 +46,8 @@ export class Request {
   /** Approximate memory use while it is queued, in bytes. */
   get queuedSize(): number {
     const body = this.isChunked ? Infinity : Number(this.fields.length)
-    return this.#headText.length + Math.min(body, queuedBodyBytesMax)
+    const { lines, hopLines, forwardingLines, forwardedFor } = this.fields
+    const head = this.head.url + lines + hopLines + forwardingLines + forwardedFor
+    return head.length + Math.min(body, queuedBodyBytesMax)
   }
 }

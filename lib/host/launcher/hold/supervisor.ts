@@ -6,7 +6,8 @@ import { isSystemError } from '../../system/system-errors.ts'
 import type { RawSocket } from '../raw-socket.ts'
 import type { DrainLimits } from '../stall-limits.ts'
 import type { Split } from '../split.ts'
-import type { HoldCounts, TakenRequests, Upstream } from './proxy.ts'
+import type { Upstream } from './backend.ts'
+import type { HoldCounts, TakenRequests } from './proxy.ts'
 
 const script = join(import.meta.dirname, 'main.js')
 const restartMs = 200

@@ -28,8 +28,9 @@ export function hasResponseBody(method: string, status: number): boolean {
 }
 
 /** Whether another response can follow. llhttp cannot know that a reply to HEAD needs no length. */
-export function keepsConnection(method: string, { keepAlive, isHttp11, headers }: Head): boolean {
-  if (keepAlive || method !== 'HEAD' || !isHttp11) return keepAlive
+export function keepsConnection(method: string, head: Head): boolean {
+  if (head.keepAlive || method !== 'HEAD' || !head.isHttp11) return head.keepAlive
+  const { headers } = head
   return !headers.some(
     (name, i) => i % 2 === 0 && /^connection$/i.test(name) && /close/i.test(headers[i + 1] ?? '')
   )

@@ -1,16 +1,14 @@
+import { bytesOf, type Chunk } from '../socket-io.ts'
 import type { Head } from './head.ts'
 import { llhttp, type NativeParser } from './llhttp.ts'
 import { parseSimple, type SimpleMessage } from './simple-message.ts'
-
-/** Bytes, or a small part as Latin-1 text. */
-export type BodyPart = Buffer | string
 
 export interface MessageHandler {
   onBegin?(): void
   /** Returns false if the message has no body whatever its headers say, as in a reply to HEAD. */
   onHead(head: Head): boolean
   /** Receives the body without chunk framing. If absent, bodies are skipped without a copy. */
-  onBody?(bytes: BodyPart): void
+  onBody?(bytes: Chunk): void
   onEnd(trailers: readonly string[]): void
 }
 
@@ -102,10 +100,12 @@ export class MessageParser {
    * Calls the handler and returns the number of bytes consumed: all of them, unless an upgrade
    * message ended earlier. An error closes the parser.
    */
-  parse(bytes: Buffer): number | ParseError {
+  parse(chunk: Chunk): number | ParseError {
     if (this.#isClosed) return 'invalid'
-    const simple = this.#isAtStart ? parseSimple(this.#type, bytes) : null
-    if (simple !== null) return this.#deliver(simple, bytes)
+    const simple =
+      this.#isAtStart && typeof chunk === 'string' ? parseSimple(this.#type, chunk) : null
+    if (simple !== null) return this.#deliver(simple, chunk.length)
+    const bytes = bytesOf(chunk)
     this.#isRunning = true
     const result = this.#native.execute(bytes)
     this.#afterRun()
@@ -144,16 +144,16 @@ export class MessageParser {
     if (!this.#isRunning) this.#native.close()
   }
 
-  #deliver({ head, body }: SimpleMessage, bytes: Buffer): number | ParseError {
+  #deliver(message: SimpleMessage, length: number): number | ParseError {
     const handler = this.#handler
-    const headBytes = bytes.length - body.length
+    const { body } = message
     handler.onBegin?.()
-    const hasBody = this.#isClosed || handler.onHead(head)
+    const hasBody = this.#isClosed || handler.onHead(message)
     if (hasBody && body !== '' && !this.#isClosed) handler.onBody?.(body)
     if (!this.#isClosed) handler.onEnd(none)
-    if (hasBody || headBytes === bytes.length) return bytes.length
-    const rest = this.parse(bytes.subarray(headBytes))
-    return typeof rest === 'number' ? headBytes + rest : rest
+    if (hasBody || body === '') return length
+    const rest = this.parse(body)
+    return typeof rest === 'number' ? length - body.length + rest : rest
   }
 
   #afterRun(): void {

@@ -4,60 +4,90 @@
  */
 import type { Head } from './head.ts'
 
-export interface SimpleMessage {
-  readonly head: Head
+/** The pattern of a word in any case. The `i` flag would also apply to the start line. */
+function anyCase(pattern: string): string {
+  return pattern.replaceAll(/[a-z]/g, (letter) => `[${letter}${letter.toUpperCase()}]`)
+}
+
+const value = String.raw`[!-~][ -~]*(?<! )\r\n`
+const hopOrFraming = '(?:proxy-)?connection|keep-alive|content-length|transfer-encoding|upgrade'
+const plainLines = String.raw`(?:(?!(?:${anyCase(hopOrFraming)}):)[\w-]+: ${value})*`
+const hopLine = String.raw`${anyCase('connection: keep-alive')}\r\n|${anyCase('keep-alive')}: ${value}`
+const lengthLine = String.raw`${anyCase('content-length')}: (\d{1,4})\r\n`
+const section = `(${plainLines}(?:${lengthLine}${plainLines})?)`
+/** Captures 3 to 7: a section and its length, the hop-by-hop lines, another section and length. */
+const fields = String.raw`\r\n${section}(?:((?:${hopLine})+)${section})?\r\n`
+const forms = {
+  REQUEST: new RegExp(String.raw`^(GET|POST|PUT|PATCH|DELETE) (/[!-~]*) HTTP/1\.1${fields}`),
+  RESPONSE: new RegExp(String.raw`^HTTP/1\.1 (?!204|304)([2-5]\d\d) ([!-~][ -~]*)${fields}`)
+}
+
+/** A whole message. Its headers are split only on demand. */
+export class SimpleMessage implements Head {
+  readonly isHttp11 = true
+  readonly isUpgrade = false
+  readonly keepAlive = true
+  readonly method: string
+  readonly url: string
+  readonly status: number
+  readonly reason: string
+  /** The value of `Content-Length`. */
+  readonly length: string | null
   /** As Latin-1. */
   readonly body: string
-}
+  readonly #match: RegExpExecArray
 
-const maxBytes = 4_096
-const fieldLines = String.raw`(?:[\w-]+: [!-~][ -~]*(?<! )\r\n)*\r\n`
-const forms = {
-  REQUEST: new RegExp(
-    String.raw`^(?:GET|POST|PUT|PATCH|DELETE) /[!-~]* HTTP/1\.1\r\n${fieldLines}`
-  ),
-  RESPONSE: new RegExp(String.raw`^HTTP/1\.1 (?!204|304)[2-5]\d\d [!-~][ -~]*\r\n${fieldLines}`)
-}
-/** The headers that affect framing. */
-const framingNames = /^(?:(?:proxy-)?connection|content-length|transfer-encoding|upgrade)$/i
-const keepAlive = /^keep-alive$/i
-const decimal = /^\d{1,4}$/
+  constructor(isRequest: boolean, match: RegExpExecArray, body: string) {
+    const first = match[1] ?? ''
+    const second = match[2] ?? ''
+    this.method = isRequest ? first : ''
+    this.url = isRequest ? second : ''
+    this.status = isRequest ? 0 : decimal(first)
+    this.reason = isRequest ? '' : second
+    this.length = match[4] ?? match[7] ?? null
+    this.body = body
+    this.#match = match
+  }
 
-/** Null unless the bytes are exactly one small HTTP/1.1 message that keeps the connection open. */
-export function parseSimple(type: keyof typeof forms, bytes: Buffer): SimpleMessage | null {
-  if (bytes.length > maxBytes) return null
-  const text = bytes.toString('latin1')
-  if (!forms[type].test(text)) return null
-  const lineEnd = text.indexOf('\r')
-  const headers: string[] = []
-  let length: number | null = null
-  let at = lineEnd + 2
-  while (text[at] !== '\r') {
-    const colon = text.indexOf(':', at)
-    const end = text.indexOf('\r', colon)
-    const name = text.slice(at, colon)
-    const value = text.slice(colon + 2, end)
-    if (framingNames.test(name)) {
-      const isLength = name.length === 'content-length'.length
-      if (isLength && length === null && decimal.test(value)) length = Number(value)
-      else if (name.length !== 'connection'.length || !keepAlive.test(value)) return null
+  /** The lines of `Connection` and `Keep-Alive`. */
+  get hopLines(): string {
+    return this.#match[5] ?? ''
+  }
+
+  /** All other header lines. */
+  get lines(): string {
+    return (this.#match[3] ?? '') + (this.#match[6] ?? '')
+  }
+
+  get headers(): readonly string[] {
+    const text = this.#match[0]
+    const headers: string[] = []
+    for (let at = text.indexOf('\n') + 1; text[at] !== '\r';) {
+      const colon = text.indexOf(':', at)
+      const end = text.indexOf('\r', colon)
+      headers.push(text.slice(at, colon), text.slice(colon + 2, end))
+      at = end + 2
     }
-    headers.push(name, value)
-    at = end + 2
+    return headers
   }
+}
+
+/** Null unless the text is exactly one HTTP/1.1 message that keeps the connection open. */
+export function parseSimple(type: keyof typeof forms, text: string): SimpleMessage | null {
   const isRequest = type === 'REQUEST'
-  const headBytes = at + 2
-  if (bytes.length - headBytes !== (length ?? (isRequest ? 0 : null))) return null
-  const space = text.indexOf(' ')
-  const head = {
-    isHttp11: true,
-    headers,
-    method: isRequest ? text.slice(0, space) : '',
-    url: isRequest ? text.slice(space + 1, lineEnd - ' HTTP/1.1'.length) : '',
-    status: isRequest ? 0 : Number(text.slice(space + 1, space + 4)),
-    reason: isRequest ? '' : text.slice(space + 5, lineEnd),
-    isUpgrade: false,
-    keepAlive: true
-  }
-  return { head, body: text.slice(headBytes) }
+  const match = (isRequest ? forms.REQUEST : forms.RESPONSE).exec(text)
+  if (match === null || (match[4] !== undefined && match[7] !== undefined)) return null
+  const length = match[4] ?? match[7]
+  if (length === undefined && !isRequest) return null
+  const headBytes = match[0].length
+  if (text.length - headBytes !== decimal(length ?? '')) return null
+  return new SimpleMessage(isRequest, match, text.slice(headBytes))
+}
+
+/** `Number` calls into the runtime for each new string. */
+function decimal(digits: string): number {
+  let number = 0
+  for (let index = 0; index < digits.length; index++)
+    number = 10 * number + digits.charCodeAt(index) - 0x30
+  return number
 }

@@ -1,4 +1,5 @@
 import { llhttp } from '../http/llhttp.ts'
+import { bytesOf, type Chunk } from '../socket-io.ts'
 import { Http1Observer } from './http1-observer.ts'
 import { Http2Observer } from './http2-observer.ts'
 import type { Activity, ProtocolObserver } from './protocol-observer.ts'
@@ -18,13 +19,18 @@ export class ConnectionObserver {
   readonly #listenName: string
   #observer: ProtocolObserver | null = null
   /** Runs beside the HTTP/1 observer until that has seen a request. */
-  #unknown: { readonly stream: StreamObserver; readonly http: Http1Observer } | null = null
+  #unknown: StreamObserver | null = null
+  /** The observer, once it has seen an HTTP/1 request. */
+  #http: Http1Observer | null = null
   /** What each side sent before the protocol was known. */
   #opening = nothing
   #greeting = nothing
   #clientEndedMs: number | null = null
   #hasAppSpoken = false
+  #isHttp = false
   #isStopped = false
+  /** The app has ended the connection, and what that lost has been reported. */
+  #isSettled = false
 
   constructor(meter: RequestMeter, listenName: string) {
     this.#meter = meter
@@ -33,32 +39,53 @@ export class ConnectionObserver {
 
   /** Null if the protocol does not show whether a request is in progress. */
   get activity(): Activity | null {
-    if (this.#isStopped && this.#observer instanceof TlsObserver) return 'idle'
-    return this.#current?.activity ?? null
+    return this.#isSettled ? 'idle' : (this.#current?.activity ?? null)
   }
 
-  fromClient(bytes: Buffer, nowMs: number): void {
-    if (this.#isStopped) return
+  /** Whether a response may pause for long, even if `activity` cannot follow it. */
+  get mayPause(): boolean {
+    return this.#isHttp
+  }
+
+  fromClient(chunk: Chunk, nowMs: number): void {
+    if (this.#http !== null) this.#http.fromClient(chunk, nowMs)
+    else if (!this.#isStopped) this.#fromClient(bytesOf(chunk), nowMs)
+  }
+
+  fromApp(chunk: Chunk, nowMs: number): void {
+    if (this.#http !== null) this.#http.fromApp(chunk, nowMs)
+    else if (!this.#isStopped) this.#fromApp(bytesOf(chunk), nowMs)
+  }
+
+  /** The proxy has stopped or resumed reading from the app, because the client is slow. */
+  setBlocked(isBlocked: boolean, nowMs: number): void {
+    this.#http?.setBlocked(isBlocked, nowMs)
+  }
+
+  #fromClient(bytes: Buffer, nowMs: number): void {
     if (this.#observer === null) this.#recognise(bytes, nowMs)
     else this.#observer.fromClient(bytes, nowMs)
-    const unknown = this.#unknown
-    if (unknown?.http.isRecognised === true) {
-      unknown.stream.stop()
+    const observer = this.#observer
+    if (observer instanceof Http1Observer && observer.isRecognised) {
+      this.#unknown?.stop()
       this.#unknown = null
-    } else unknown?.stream.fromClient(bytes, nowMs)
+      this.#http = observer
+      this.#isHttp = true
+    } else this.#unknown?.fromClient(bytes, nowMs)
   }
 
-  fromApp(bytes: Buffer, nowMs: number): void {
-    if (this.#isStopped) return
+  #fromApp(bytes: Buffer, nowMs: number): void {
     const observer = this.#observer
     if (observer === null) this.#onGreeting(bytes)
     else if (this.#unknown === null) {
       if (observer instanceof TlsObserver) this.#onTls(bytes)
       observer.fromApp(bytes, nowMs)
-    } else if (startsLike(bytes, httpResponse)) this.stop()
-    else {
+    } else if (startsLike(bytes, httpResponse)) {
+      this.#isHttp = true
+      this.stop()
+    } else {
       this.#meter.unreadable('not-http')
-      this.#unknown.stream.fromApp(bytes, nowMs)
+      this.#unknown.fromApp(bytes, nowMs)
       this.stop()
     }
   }
@@ -85,18 +112,20 @@ export class ConnectionObserver {
   /** Frees the parsers and counts nothing more. */
   stop(): void {
     this.#isStopped = true
-    this.#unknown?.stream.stop()
+    this.#unknown?.stop()
     this.#observer?.stop()
   }
 
   get #current(): ProtocolObserver | null {
-    return this.#isStopped ? null : (this.#unknown?.stream ?? this.#observer)
+    return this.#isStopped ? null : (this.#unknown ?? this.#observer)
   }
 
   #appClosed(nowMs: number, isOrderly: boolean): boolean | null {
-    // A TLS client still sends its closing alert after the app has closed.
-    if (this.#isStopped && this.#observer instanceof TlsObserver) return false
+    // A client may still send a TLS closing alert, or the rest of an upload that was refused.
+    if (this.#isSettled) return false
     const isLost = this.#current?.appClosed(nowMs, isOrderly, this.#clientEndedMs) ?? null
+    this.#isSettled = isLost !== null
+    this.#isHttp = false
     this.stop()
     return isLost
   }
@@ -124,7 +153,7 @@ export class ConnectionObserver {
     const observer = this.#observer
     observer.fromClient(bytes, nowMs)
     if (!(observer instanceof Http1Observer) || observer.isRecognised) return
-    this.#unknown = { http: observer, stream: new StreamObserver(meter, this.#listenName, nowMs) }
+    this.#unknown = new StreamObserver(meter, this.#listenName, nowMs)
   }
 
   /** An HTTP/2 server may send its settings before the client's preface; they begin with 0. */
@@ -142,7 +171,10 @@ export class ConnectionObserver {
     if (this.#hasAppSpoken) return
     this.#hasAppSpoken = true
     if (bytes[0] === tlsHandshake) this.#meter.unreadable('tls')
-    else if (bytes[0] !== tlsAlert) this.stop()
+    else if (bytes[0] !== tlsAlert) {
+      this.#isSettled = true
+      this.stop()
+    }
   }
 }
 

@@ -1,5 +1,7 @@
 import { hasResponseBody, headerOf, keepsConnection, type Head } from '../http/head.ts'
 import { maxHeadBytes, MessageParser } from '../http/message-parser.ts'
+import { SimpleMessage } from '../http/simple-message.ts'
+import { bytesOf, type Chunk } from '../socket-io.ts'
 import { MeasuredRequest } from './measured-request.ts'
 import type { Activity, ProtocolObserver } from './protocol-observer.ts'
 import type { RequestMeter } from './request-meter.ts'
@@ -31,6 +33,7 @@ export class Http1Observer implements ProtocolObserver {
   #followsClient = true
   #isStopped = false
   #isFinished = false
+  #isTunnel = false
 
   /** Throws unless `llhttp()` is available. */
   constructor(meter: RequestMeter) {
@@ -41,30 +44,31 @@ export class Http1Observer implements ProtocolObserver {
 
   get activity(): Activity | null {
     if (this.#isFinished) return 'idle'
+    if (this.#isTunnel) return 'stream'
     if (!this.#followsClient) return null
     const first = this.#pending[0]
     if (first === undefined) return this.#isInHead ? 'request' : 'idle'
     return first.measured.isLongLived ? 'stream' : 'request'
   }
 
-  fromClient(bytes: Buffer, nowMs: number): void {
+  fromClient(chunk: Chunk, nowMs: number): void {
     if (!this.#followsClient) return
     this.#nowMs = nowMs
     // Some clients send an extra line break after a request.
-    if (this.#incoming === null) this.#isInHead ||= (bytes[0] ?? 0) > 0x20
+    if (this.#incoming === null) this.#isInHead ||= firstByte(chunk) > 0x20
     else this.#incoming.measured.sent(nowMs, false)
     // HTTP continues after an upgrade request if the app declines it.
-    for (let rest = bytes; ;) {
+    for (let rest = chunk; ;) {
       const consumed = this.#requests.parse(rest)
       if (consumed === rest.length) return
       if (typeof consumed !== 'number') break
-      rest = rest.subarray(consumed)
+      rest = bytesOf(rest).subarray(consumed)
     }
     // The app may close at any point after an invalid request.
     this.#ignoreClient()
   }
 
-  fromApp(bytes: Buffer, nowMs: number): void {
+  fromApp(chunk: Chunk, nowMs: number): void {
     if (this.#isStopped) return
     this.#nowMs = nowMs
     this.#responses ??= new MessageParser(
@@ -74,10 +78,14 @@ export class Http1Observer implements ProtocolObserver {
     )
     const first = this.#pending[0]?.measured
     if (first?.hasBody === true) first.received(nowMs)
-    const consumed = this.#responses.parse(bytes)
-    if (consumed === bytes.length || this.#isStopped) return
+    const consumed = this.#responses.parse(chunk)
+    if (consumed === chunk.length || this.#isStopped) return
     if (consumed === 'too-large') this.stop()
     else this.appClosed(nowMs, false, null)
+  }
+
+  setBlocked(isBlocked: boolean, nowMs: number): void {
+    this.#pending[0]?.measured.setBlocked(isBlocked, nowMs)
   }
 
   /** Counts at most one reset: the app may never have seen the requests pipelined behind it. */
@@ -140,14 +148,17 @@ export class Http1Observer implements ProtocolObserver {
     }
     const { measured } = request
     const { method } = measured
-    measured.answered(status, headerOf(head, 'content-type') ?? '', this.#nowMs)
+    // A whole response is no stream, whatever its type.
+    const isWhole = head instanceof SimpleMessage
+    measured.answered(status, isWhole ? '' : (headerOf(head, 'content-type') ?? ''), this.#nowMs)
     this.#keepAlive = request.keepAlive && keepsConnection(method, head)
-    if (status === 101 || (method === 'CONNECT' && status < 300)) this.stop()
+    this.#isTunnel = status === 101 || (method === 'CONNECT' && status < 300)
+    if (this.#isTunnel) this.stop()
     if (!hasResponseBody(method, status)) return false
     // Seeing a body costs a copy of its first part.
-    const length = headerOf(head, 'content-length')
+    const length = isWhole ? head.length : headerOf(head, 'content-length')
     if (length === null) this.#responses?.onceBody(() => measured.received(this.#nowMs))
-    else if (Number(length) > 0) measured.received(this.#nowMs)
+    else if (isWhole ? head.body !== '' : Number(length) > 0) measured.received(this.#nowMs)
     return true
   }
 
@@ -163,4 +174,8 @@ export class Http1Observer implements ProtocolObserver {
       this.stop()
     }
   }
+}
+
+function firstByte(chunk: Chunk): number {
+  return typeof chunk === 'string' ? chunk.charCodeAt(0) : (chunk[0] ?? 0)
 }

@@ -19,6 +19,8 @@ export class MeasuredRequest {
   #sentMs: number
   #hasBody = false
   #isGrpc = false
+  #blockedMs: number | null = null
+  #hasClientStalled = false
 
   constructor(meter: RequestMeter, method: string, target: string, nowMs: number) {
     this.method = method
@@ -36,7 +38,7 @@ export class MeasuredRequest {
     if (this.status === 0) this.#sentMs = nowMs
     this.#isSent = isComplete
     this.#outcome.sinceMs = nowMs
-    this.#outcome.isWaiting = isComplete
+    this.#outcome.isWaiting = isComplete && this.#blockedMs === null
   }
 
   /** The head of the final response arrived. Streams count now, because they need not end. */
@@ -50,7 +52,8 @@ export class MeasuredRequest {
     this.#hasBody = this.method === 'HEAD'
     this.isLongLived =
       status === 101 ||
-      (status === 200 && (this.method === 'CONNECT' || eventStream.test(contentType)))
+      (status === 200 &&
+        (this.method === 'CONNECT' || (contentType !== '' && eventStream.test(contentType))))
     if (this.isLongLived) this.#outcome.end(outcomes.success, nowMs)
   }
 
@@ -67,6 +70,15 @@ export class MeasuredRequest {
     this.#outcome.progressed(nowMs)
   }
 
+  /** While the proxy waits for a slow client, the app's silence is not its fault. */
+  setBlocked(isBlocked: boolean, nowMs: number): void {
+    if (isBlocked === (this.#blockedMs !== null)) return
+    this.#hasClientStalled ||= nowMs - (this.#blockedMs ?? nowMs) >= stallMs
+    this.#blockedMs = isBlocked ? nowMs : null
+    this.#outcome.progressed(nowMs)
+    this.#outcome.isWaiting = this.#isSent && !isBlocked
+  }
+
   /** The response is complete. */
   ended(nowMs: number, grpcStatus?: string): void {
     this.#timeGrpcAnswer(nowMs)
@@ -78,8 +90,10 @@ export class MeasuredRequest {
   /** The app closed before the end of its response, which is correct if the client had stalled. */
   dropped(nowMs: number): void {
     const { counters } = this.#meter
-    if (this.status === 0 && !this.#isSent && nowMs - this.#sentMs >= stallMs) {
-      counters.aborted++
+    this.setBlocked(false, nowMs)
+    const isUploadStalled = this.status === 0 && !this.#isSent && nowMs - this.#sentMs >= stallMs
+    if (isUploadStalled || this.#hasClientStalled) {
+      if (this.status === 0) counters.aborted++
       this.cancel()
       return
     }

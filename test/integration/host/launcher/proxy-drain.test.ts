@@ -61,7 +61,7 @@ test('bytes: an unanswered request is cut at the stall limit', async (t) => {
   t.is(await relay.drain(target, { lingerMs: 50, drainMaxMs: hour, stallMaxMs: 100 }), 1)
   t.is(await blocked.all(), '')
   route(target)
-  await until(() => target.links.size === 1)
+  await until(() => [...target.links].some((link) => link.requests === 1))
   t.absent(waiting.socket.closed)
 })
 

@@ -116,7 +116,7 @@ test('invalid messages get an error and do not stop the proxy', async (t) => {
     const app = net.createServer((socket) => socket.once('data', () => socket.write(answer)))
     const { port } = await holdFor(t, app)
     t.ok(await new RawClient(t, port, get).receives(' 502 '))
-    t.ok(await new RawClient(t, port, 'GET / HTTP/1.0\r\nTrailer: x\r\n\r\n').receives(' 400 '))
+    t.ok(await new RawClient(t, port, 'GET / HTTP/1.0\r\nA b\r\n\r\n').receives(' 400 '))
   }
 })
 

@@ -2,6 +2,7 @@
 import { once } from 'node:events'
 import { createServer, type ServerResponse } from 'node:http'
 import * as net from 'node:net'
+import { text as readText } from 'node:stream/consumers'
 import test from 'brittle'
 import { holdFor, RawClient, relayFor, until } from '../../../support/host/proxies.ts'
 
@@ -49,13 +50,47 @@ test('hold: a closing pooled connection loses no request and is not counted', as
     })
   })
   const { port, proxy } = await holdFor(t, app)
-  const methods = ['GET', 'GET', 'POST', 'DELETE', 'POST']
+  const methods = ['GET', 'POST', 'PUT', 'PATCH', 'GET', 'DELETE', 'HEAD']
   for (const method of methods) {
-    t.ok(await new RawClient(t, port, request(`${method} /`)).receives(' 200 '), method)
+    const body = method.startsWith('P') ? 'a' : ''
+    const head = request(`${method} /`, `Content-Length: ${body.length}\r\n`)
+    const client = new RawClient(t, port, head + body)
+    if (method === 'DELETE') client.socket.end()
+    t.ok(await client.receives(' 200 '), method)
   }
   t.alike(seen, methods)
   const { requests, resets } = proxy.takeRequests()[0]![1]
-  t.alike([requests, resets], [5, 0])
+  t.alike([requests, resets], [7, 0])
+})
+
+test('hold: a 408 that closes a pooled connection does not reach the client', async (t) => {
+  const app = net.createServer((socket) => {
+    socket.once('data', () => {
+      socket.write(reply(200, 'ok'))
+      socket.once('data', () => socket.end(reply(408, '')))
+    })
+  })
+  const { port } = await holdFor(t, app)
+  for (const round of [1, 2])
+    t.ok(await new RawClient(t, port, request('GET /')).receives(' 200 '), `request ${round}`)
+})
+
+test('hold: POSTs share connections only in great numbers, and are not repeated then', async (t) => {
+  const sockets = new Set<net.Socket>()
+  let drops = 0
+  const app = createServer(({ url, socket }, response) => {
+    sockets.add(socket)
+    if (url === '/') response.end('ok')
+    else if (++drops > 0) socket.destroy()
+  })
+  const { port } = await holdFor(t, app)
+  // The budget is per second.
+  performance.now = () => 1
+  t.teardown(() => void Reflect.deleteProperty(performance, 'now'))
+  const posts = 'POST / HTTP/1.1\r\nHost: x\r\n\r\n'.repeat(270)
+  const answers = await new RawClient(t, port, posts + request('POST /drop')).all()
+  t.alike([answers.match(/ 200 /g)?.length, sockets.size, drops], [270, 250, 1])
+  t.ok(answers.includes(' 502 '))
 })
 
 test('hold: a POST is never repeated, and an app that drops each one is counted', async (t) => {
@@ -69,7 +104,7 @@ test('hold: a POST is never repeated, and an app that drops each one is counted'
     await new RawClient(t, port, request('GET /')).all()
     t.ok(await new RawClient(t, port, request('POST /')).receives(' 502 '))
   }
-  t.alike([posts, proxy.takeRequests()[0]![1].resets], [3, 2])
+  t.alike([posts, proxy.takeRequests()[0]![1].resets], [3, 3])
 })
 
 test('hold: the app decides whether an upload continues', async (t) => {
@@ -98,6 +133,45 @@ test('hold: an answer arrives although the app closes during the upload', async 
   for (let round = 0; round < 5; round++)
     t.ok(await new RawClient(t, port, upload).receives(' 413 '))
   t.is(proxy.takeRequests()[0]![1].resets, 0)
+})
+
+test('hold: an upload that the app accepts early still arrives whole', async (t) => {
+  const uploads: Promise<string>[] = []
+  const app = createServer((incoming, response) => {
+    uploads.push(readText(incoming))
+    response.writeHead(202).end('accepted')
+  })
+  const { port } = await holdFor(t, app)
+  const body = 'x'.repeat(3e6)
+  const forms = [
+    [`Content-Length: ${body.length}`, body],
+    ['Transfer-Encoding: chunked', `${body.length.toString(16)}\r\n${body}\r\n0\r\n\r\n`]
+  ] as const
+  for (const [line, rest] of forms) {
+    const client = new RawClient(t, port, request('POST /', `${line}\r\n`))
+    await client.receives('accepted')
+    client.socket.write(rest)
+    t.is((await uploads.at(-1))?.length, body.length, line)
+    await client.all()
+  }
+})
+
+test('hold: a client may finish a slow upload before it reads the refusal', async (t) => {
+  const { port } = await holdFor(
+    t,
+    createServer((_, response) => response.writeHead(413).end())
+  )
+  const socket = net.connect({ port, host: '127.0.0.1', allowHalfOpen: true })
+  t.teardown(() => void socket.destroy())
+  const errors: unknown[] = []
+  socket
+    .on('error', (error) => errors.push(error))
+    .write(request('PUT /', 'Content-Length: 999\r\n'))
+  // Longer than the proxy waits for a silent client.
+  const untilMs = Date.now() + 2_500
+  await until(() => !socket.write('x') || Date.now() > untilMs)
+  t.alike(errors, [])
+  t.ok(String(socket.read()).includes(' 413 '))
 })
 
 test('bytes: a drain waits for a response that pauses, and counts one that it cuts', async (t) => {

@@ -1,5 +1,7 @@
 /** The shortcut for small messages must agree with llhttp. */
 import test from 'brittle'
+import type { Head } from '../../../../lib/host/launcher/http/head.ts'
+import { Fields } from '../../../../lib/host/launcher/hold/headers.ts'
 import { MessageParser } from '../../../../lib/host/launcher/http/message-parser.ts'
 import { parseSimple } from '../../../../lib/host/launcher/http/simple-message.ts'
 
@@ -7,9 +9,19 @@ const samples = [
   ['REQUEST', 'GET /a?b=c HTTP/1.1\r\nHost: a.test\r\nConnection: Keep-Alive\r\n\r\n'],
   ['REQUEST', 'POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 4\r\nA: b c\r\n\r\nbody'],
   ['RESPONSE', 'HTTP/1.1 200 All OK\r\nDate: 10:30\r\ncontent-length: 2\r\n\r\nok'],
-  ['RESPONSE', 'HTTP/1.1 404 No\r\nContent-Length: 0\r\nConnection: keep-alive\r\n\r\n']
+  ['RESPONSE', 'HTTP/1.1 404 No\r\nContent-Length: 0\r\nConnection: keep-alive\r\n\r\n'],
+  ['RESPONSE', 'HTTP/1.1 200 OK\r\nA: b\r\nKeep-Alive: timeout=5\r\nContent-Length: 1\r\n\r\na']
 ] as const
-const lines = ['Content-Length: 2', 'Transfer-Encoding: chunked', 'Connection: close', 'Upgrade: x']
+const lines = [
+  'X-Forwarded-Proto: https',
+  'X_Real_IP: a',
+  'Expect: a',
+  'Connection: keep-alive',
+  'Content-Length: 2',
+  'Transfer-Encoding: chunked',
+  'Connection: close',
+  'Upgrade: x'
+]
 const noise = [
   ...'\r\n\t\0 :#%,"\\0134é'.split(''),
   '',
@@ -17,11 +29,17 @@ const noise = [
   ...lines.map((line) => `${line}\r\n`)
 ]
 
-function events(type: 'REQUEST' | 'RESPONSE', parts: readonly Buffer[]): string {
+function events(type: 'REQUEST' | 'RESPONSE', parts: readonly (Buffer | string)[]): string {
   const seen: unknown[] = []
   let body = ''
   const handler = {
-    onHead: (head: object) => seen.push(head) > 0,
+    onHead: (head: Head) => {
+      const { method, url, status, reason, headers, isHttp11, isUpgrade, keepAlive } = head
+      const fields = new Fields(head)
+      const request = type === 'REQUEST' ? fields : fields.length
+      seen.push(method, url, status, reason, headers, isHttp11, isUpgrade, keepAlive, request)
+      return true
+    },
     onBody: (part: Buffer | string) =>
       void (body += typeof part === 'string' ? part : part.toString('latin1')),
     onEnd: () => void seen.push(body)
@@ -40,11 +58,11 @@ test('whatever the shortcut accepts, llhttp reads in the same way', (t) => {
       const variants = noise.flatMap((added) =>
         [0, 1].map((removed) => text.slice(0, at) + added + text.slice(at + removed))
       )
-      for (const bytes of variants.map((variant) => Buffer.from(variant, 'latin1'))) {
-        if (parseSimple(type, bytes) === null) continue
+      for (const variant of variants) {
+        if (parseSimple(type, variant) === null) continue
         accepted++
-        const split = [bytes.subarray(0, 1), bytes.subarray(1)]
-        if (events(type, [bytes]) !== events(type, split)) differences.push(String(bytes))
+        const bytes = Buffer.from(variant, 'latin1')
+        if (events(type, [variant]) !== events(type, [bytes])) differences.push(variant)
       }
     }
   }
@@ -55,6 +73,5 @@ test('whatever the shortcut accepts, llhttp reads in the same way', (t) => {
 test('a body that looks like a message is not taken for one', (t) => {
   const inner = samples[0][1]
   const outer = `PUT / HTTP/1.1\r\nContent-Length: ${inner.length}\r\n\r\n`
-  const parts = [outer, inner].map((text) => Buffer.from(text))
-  t.is(events('REQUEST', parts), events('REQUEST', [Buffer.concat(parts)]))
+  t.is(events('REQUEST', [outer, inner]), events('REQUEST', [Buffer.from(outer + inner)]))
 })
