@@ -18,6 +18,7 @@ export function localApp(
   return {
     command: rest ?? app.command,
     env: app.env,
+    ...(app.umask !== null && { umask: Number.parseInt(app.umask, 8) }),
     listen: Object.fromEntries(listen),
     handover: app.handover,
     startTimeoutMs: app.startTimeout,

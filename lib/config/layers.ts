@@ -139,6 +139,7 @@ const ENV_KEYS: readonly (readonly [section: string | null, key: string, parse: 
   [null, 'level', asText],
   [null, 'channel', asText],
   ['app', 'user', asText],
+  ['app', 'umask', asText],
   ['app', 'envFile', asText],
   ['app', 'listen', asList],
   ['app', 'addresses', asList],

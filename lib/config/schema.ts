@@ -48,10 +48,14 @@ const nodeName = v.pipe(
   v.maxBytes(64, 'a name has at most 64 bytes')
 )
 
+const umaskMessage = 'a umask must be three octal digits in quotes, such as "027"'
+const umask = v.pipe(v.string(umaskMessage), v.regex(/^0?[0-7]{3}$/, umaskMessage))
+
 const app = v.strictObject({
   command: orNull(argv),
   // The app's user, as NAME or UID:GID. Requires a launcher that runs as root.
   user: orNull(trimmedString),
+  umask: orNull(umask),
   env: v.optional(environment, {}),
   // NAME=value lines, merged into `env` when the configuration is read.
   envFile: orNull(trimmedString),

@@ -29,6 +29,8 @@ export interface RunSpec {
   /** Whether the operator's command replaces the release's. */
   readonly overridden: boolean
   readonly startTimeoutMs: number
+  /** Set if the operator chose one. */
+  readonly umask?: number
   readonly signal: SpawnOrder['signal']
   readonly stopTimeoutMs: number
   /** `host:port` by name, in the order of `ota.json`. */
@@ -135,6 +137,7 @@ const stored = json.object<Stored>({
   env: ['env', json.record(json.string)],
   overridden: ['overridden', json.boolean],
   startTimeoutMs: ['startTimeoutMs', json.number],
+  umask: ['umask', json.optional(json.number)],
   signal: ['signal', json.oneOf(...stopSignals)],
   stopTimeoutMs: ['stopTimeoutMs', json.number],
   listen: ['listen', json.array(listen)],

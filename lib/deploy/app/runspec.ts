@@ -28,6 +28,7 @@ export interface LocalApp {
   /** Replaces the entire `start` command. */
   readonly command: readonly string[] | null
   readonly env: Readonly<Record<string, string>>
+  readonly umask?: number
   /** `host:port` by listen name. */
   readonly listen: Readonly<Record<string, string>>
   readonly handover: 'auto' | 'overlap' | 'exclusive' | 'proxy'
@@ -124,6 +125,7 @@ export function mergeRunSpec(candidate: Candidate, settings: LocalApp): RunSpec 
     ...(ota.validate && { validate: ota.validate.run }),
     env: { ...Object.fromEntries(ota.env), ...local.env },
     overridden: local.command !== null,
+    ...(local.umask !== undefined && { umask: local.umask }),
     signal: stopSignals.find((name) => name === ota.stop.signal) ?? 'SIGTERM',
     stopTimeoutMs: ota.stop.timeoutMs,
     ...listenSettings(ota, local),

@@ -5,6 +5,7 @@ import { resolve as resolvePath } from 'node:path'
 import { probeEnvironment } from '../app/environment.ts'
 import { commandFailure, probeFailure, type ProbeTarget } from '../app/health-probe.ts'
 import { runBounded, type ProcessExit } from '../../host/system/run-bounded.ts'
+import { openOutputPipes, type OutputPipes } from '../../host/system/output-pipes.ts'
 import { realClock } from '../../host/system/clock.ts'
 import { AppChannel } from '../../host/launcher/app-channel.ts'
 import { portExpander, freePort } from '../../host/launcher/ports.ts'
@@ -90,7 +91,7 @@ export class AppObserver {
     }
     const sockets = this.#bind()
     await this.#choosePorts()
-    const { child, channel } = this.#start(sockets)
+    const { child, channel } = this.#start(sockets, await openOutputPipes())
     const startedMs = this.#clock.steadyMs()
     const stop = this.#measure()
     try {
@@ -133,7 +134,10 @@ export class AppObserver {
     this.#ports = ports
   }
 
-  #start(sockets: ReadonlyMap<string, RawSocket>): {
+  #start(
+    sockets: ReadonlyMap<string, RawSocket>,
+    pipes: OutputPipes
+  ): {
     readonly child: ChildProcess
     readonly channel: AppChannel | null
   } {
@@ -146,6 +150,7 @@ export class AppObserver {
       ports: this.#ports,
       incarnation: shadowIncarnation,
       socket: (name) => sockets.get(name)?.fd,
+      pipes,
       output: (bytes) => void process.stderr.write(bytes),
       confine: (command) => ({ argv: this.#confine(command) })
     })

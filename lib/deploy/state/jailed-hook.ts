@@ -77,6 +77,7 @@ export async function runHook(clock: Clock, jail: Jail, job: HookJob): Promise<H
             })
           ),
           limits: limitsOf(job),
+          opensOutput: true,
           signal
         }),
       job.signal

@@ -28,7 +28,8 @@ const orderNames: Names<SpawnOrder> = {
   hold: 'hold',
   proxyProtocol: 'proxyProtocol',
   pass: 'pass',
-  limits: 'limits'
+  limits: 'limits',
+  umask: 'umask'
 }
 const passNames: Names<PassOptions> = {
   level: 'level',

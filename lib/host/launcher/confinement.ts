@@ -5,8 +5,15 @@ import {
   oomKills,
   createSlotCgroup
 } from '../sandbox/privileges/cgroup.ts'
-import { dropPrivileges, detectConfinement, execErrno } from '../sandbox/privileges/drop.ts'
+import { hasAccount } from '../sandbox/privileges/app-user.ts'
+import {
+  defaultUmask,
+  dropPrivileges,
+  detectConfinement,
+  execErrno
+} from '../sandbox/privileges/drop.ts'
 import { noLimits, type ConfinementSupport } from '../sandbox/privileges/limits.ts'
+import { newProcessTag } from '../system/process-tag.ts'
 import type { LaunchConfig, SpawnOrder } from './types.ts'
 import type { ConfinedCommand } from './start-process.ts'
 
@@ -43,7 +50,11 @@ export class Confinement {
       support.cgroup === null ? null : await createSlotCgroup(support.cgroup, slot, limits)
     if (group === null) this.#groups.delete(slot)
     else this.#groups.set(slot, group)
-    return (argv) => dropPrivileges(argv, { user: this.#user ?? null, limits, group }, support)
+    const user = this.#user ?? null
+    const { umask = defaultUmask } = order
+    const tag = newProcessTag()
+    const options = { user, limits, group, umask, tag, initGroups: await hasAccount(user) }
+    return (argv) => ({ ...dropPrivileges(argv, options, support), tag })
   }
 
   /** Whether an OOM kill hit the slot, from its own limit or from the host. */

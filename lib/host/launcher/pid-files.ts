@@ -4,6 +4,7 @@ import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync }
 import { dirname, join, resolve } from 'node:path'
 import { errorCode } from '../../base/errors.ts'
 import { readProc, readStat } from '../system/proc.ts'
+import { isProcessTag } from '../system/process-tag.ts'
 import { bestEffort } from '../system/system-errors.ts'
 import { stopSignals } from './types.ts'
 
@@ -11,6 +12,8 @@ export interface StopOptions {
   readonly signal: NodeJS.Signals
   /** From the signal to SIGKILL. */
   readonly graceMs: number
+  /** Identifies descendants outside the process group. */
+  readonly tag?: number | undefined
 }
 
 interface PidFile {
@@ -50,9 +53,17 @@ export function listPidFiles(
   folder: string
 ): readonly { name: string; pid: number | null; stop: StopOptions | null }[] {
   return listFolder(folder).map((name) => {
-    const { signal: recorded, graceMs } = parseFields(readOrNull(join(folder, name)) ?? '')
+    const {
+      signal: recorded,
+      graceMs,
+      tag: noted
+    } = parseFields(readOrNull(join(folder, name)) ?? '')
     const signal = stopSignals.find((known) => known === recorded)
-    const stop = signal !== undefined && typeof graceMs === 'number' ? { signal, graceMs } : null
+    // The tag of a copied home identifies processes of the original.
+    const tag =
+      isProcessTag(noted) && readPidFile(join(folder, name)) !== null ? { tag: noted } : {}
+    const stop =
+      signal !== undefined && typeof graceMs === 'number' ? { signal, graceMs, ...tag } : null
     return { name, pid: runningPid(folder, name), stop }
   })
 }

@@ -1,3 +1,5 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { findTagged, isRunningWithTag, signalEach } from '../system/process-tag.ts'
 import { listPids, readStat } from '../system/proc.ts'
 import { removePidFile, listPidFiles, type StopOptions } from './pid-files.ts'
 import { signalGroup } from '../system/signal-group.ts'
@@ -12,6 +14,7 @@ export async function endStrays(folder: string, graceMs: number): Promise<readon
   await Promise.all(
     pidFiles.map(async ({ name, pid, stop }) => {
       if (pid !== null) await stopGroup(pid, stop ?? { signal: 'SIGTERM', graceMs })
+      else await stopDescendants(stop?.tag, stop?.graceMs ?? 0)
       removePidFile(folder, name)
     })
   )
@@ -20,14 +23,36 @@ export async function endStrays(folder: string, graceMs: number): Promise<readon
 
 /**
  * Signals a process group and waits for all its members, since a wrapper script exits before the
- * server it started. Kills those that remain after the grace period.
+ * server it started. Then stops the processes that left the group. Kills those that remain after
+ * the grace period.
  */
-export async function stopGroup(group: number, { signal, graceMs }: StopOptions): Promise<void> {
-  if (!signalGroup(group, signal)) return
-  // A stopped process cannot handle the signal.
-  signalGroup(group, 'SIGCONT')
-  await waitUntilEmpty(group, graceMs)
-  if (signalGroup(group, 'SIGKILL')) await waitUntilEmpty(group, killWaitMs)
+export async function stopGroup(
+  group: number,
+  { signal, graceMs, tag }: StopOptions
+): Promise<void> {
+  const deadline = performance.now() + graceMs
+  if (signalGroup(group, signal)) {
+    // A stopped process cannot handle the signal.
+    signalGroup(group, 'SIGCONT')
+    await waitUntilEmpty(group, graceMs)
+    if (signalGroup(group, 'SIGKILL')) await waitUntilEmpty(group, killWaitMs)
+  }
+  await stopDescendants(tag, deadline - performance.now())
+}
+
+/** Stops every process that has an app's tag: with SIGTERM if there is time, then with SIGKILL. */
+export async function stopDescendants(tag: number | undefined, graceMs: number): Promise<void> {
+  if (tag === undefined) return
+  const termDeadline = performance.now() + Math.max(0, graceMs)
+  let pids = findTagged(tag)
+  if (graceMs > 0) signalEach(pids, 'SIGTERM')
+  while (pids.length > 0 && performance.now() < termDeadline + killWaitMs) {
+    const isLate = performance.now() >= termDeadline
+    if (isLate) signalEach(pids, 'SIGKILL')
+    await sleep(pollMs)
+    // They may have forked, but a scan reads every process of the host.
+    if (isLate || !pids.some((pid) => isRunningWithTag(pid, tag))) pids = findTagged(tag)
+  }
 }
 
 async function waitUntilEmpty(group: number, timeoutMs: number): Promise<void> {
@@ -40,9 +65,7 @@ async function waitUntilEmpty(group: number, timeoutMs: number): Promise<void> {
       member = findMember(group) ?? findMember(group)
       if (member === undefined) return
     }
-    await new Promise((resolve) => {
-      setTimeout(resolve, pollMs)
-    })
+    await sleep(pollMs)
   }
 }
 

@@ -78,7 +78,8 @@ export function parseSpawnOrder(run: unknown): SpawnOrder {
     pass: parsePassOptions(fields['pass']),
     hold: fields['hold'] === true,
     proxyProtocol: parseProxyProtocol(fields['proxyProtocol']),
-    limits: parseLimits(fields['limits'])
+    limits: parseLimits(fields['limits']),
+    ...(typeof fields['umask'] === 'number' && { umask: fields['umask'] & 0o777 })
   }
 }
 

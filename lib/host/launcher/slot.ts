@@ -12,8 +12,10 @@ import { OutputTail } from './output-log.ts'
 import { capTimeouts, type DrainTimeouts } from './drain-timeouts.ts'
 import { removePidFile, writePidFile } from './pid-files.ts'
 import { freePort, someTaken } from './ports.ts'
-import { stopGroup } from './process-group.ts'
+import { stopDescendants, stopGroup } from './process-group.ts'
 import { detachProcess, closeOutput, defaultPassOptions, startProcess } from './start-process.ts'
+import type { Started } from './start-process.ts'
+import { openOutputPipes } from '../system/output-pipes.ts'
 import { signalGroup } from '../system/signal-group.ts'
 
 export interface ShutdownOptions {
@@ -43,7 +45,7 @@ export class AppSlot {
   #tail = new OutputTail()
   #child: ChildProcess | null = null
   /** Leads the process group; unlike `#child`, kept while the rest of the group shuts down. */
-  #leader: ChildProcess | null = null
+  #leader: Started | null = null
   #channel: AppChannel | null = null
   #target: RelayTarget | null = null
   #status: SlotView['status'] = 'down'
@@ -169,17 +171,18 @@ export class AppSlot {
   async end({ drain, graceMs, allMs = Infinity }: ShutdownOptions): Promise<void> {
     if (this.#timer !== null) clearTimeout(this.#timer)
     this.#restart = false
-    const child = this.#leader
+    const leader = this.#leader
     const order = this.#order
     const target = this.#target
     this.#status = 'ending'
     const drainMs = Math.max(0, allMs - closeMs)
     const lost =
       drain !== null && target !== null ? await this.#drain(target, capTimeouts(drain, drainMs)) : 0
-    if (this.#leader === child && child?.pid !== undefined) {
-      await stopGroup(child.pid, { signal: order?.signal ?? 'SIGTERM', graceMs })
+    if (this.#leader === leader && leader?.child.pid !== undefined) {
+      const { child, tag } = leader
+      await stopGroup(leader.child.pid, { signal: order?.signal ?? 'SIGTERM', graceMs, tag })
       if (this.#child === child) await this.#waitForExit()
-      setTimeout(() => closeOutput(child), flushMs).unref()
+      setTimeout(() => closeOutput(leader), flushMs).unref()
     }
     // A concurrent call may have finished first, and the slot may hold a new process.
     if (this.#order !== order) return
@@ -191,13 +194,13 @@ export class AppSlot {
 
   /** Leaves the process running when the launcher exits. */
   detach(): void {
-    const child = this.#child
-    if (child === null) return
+    const leader = this.#leader
+    if (this.#child === null || leader === null) return
     this.#child = null
     this.#leader = null
     this.#order = null
     this.#channel?.close()
-    detachProcess(child)
+    detachProcess(leader)
   }
 
   /** Drains the proxies, and asks an app with a control stream to drain itself. */
@@ -230,28 +233,30 @@ export class AppSlot {
     const ports: Record<string, number> = {}
     for (const port of order.ports) ports[port] = await freePort()
     const confine = await this.#options.confine(order)
+    const pipes = await openOutputPipes()
     // Stopped or replaced in the meantime.
-    if (this.#order !== order || this.#status === 'ending' || this.#child !== null) return
-    if (typeof confine === 'string') {
-      this.#failed(null, confine)
-      return
-    }
+    const isObsolete = this.#order !== order || this.#status === 'ending' || this.#child !== null
+    if (isObsolete || typeof confine === 'string') pipes.close()
+    if (isObsolete) return
+    if (typeof confine === 'string') return this.#failed(null, confine)
     if (this.#live) this.#inc = incarnation.raise()
     this.#tail = new OutputTail()
-    const { child, stream } = startProcess({
+    const started = startProcess({
       order,
       ports,
       incarnation: this.#inc ?? incarnation.last(),
       socket,
+      pipes,
       output: (bytes) => {
         this.#tail.write(bytes)
         output(bytes)
       },
       confine
     })
-    for (const pipe of [child.stdout, child.stderr]) pipe?.on('data', this.meter.outputListener())
+    const { child, stream, tag } = started
+    for (const pipe of started.output) pipe.on('data', this.meter.outputListener())
     this.#child = child
-    this.#leader = child
+    this.#leader = started
     this.#tree = order.release
     const { proxyProtocol } = order
     const counters = { counts: this.#counts, meter: this.meter.requests }
@@ -260,10 +265,10 @@ export class AppSlot {
     child.once('error', (error: NodeJS.ErrnoException) => {
       if (child.pid === undefined) this.#failed(child, error.code ?? 'unknown')
     })
-    child.once('exit', (code, signal) => void this.#exited(child, code, signal))
+    child.once('exit', (code, signal) => void this.#exited(started, code, signal))
     if (child.pid === undefined) return
     this.#channel = stream === null ? null : this.#listenTo(stream, order)
-    writePidFile(pids, name, child.pid, { signal: order.signal, graceMs: this.ending.graceMs })
+    writePidFile(pids, name, child.pid, { signal: order.signal, graceMs: this.ending.graceMs, tag })
     emit({ slot: name, what: 'started', pid: child.pid, ports })
     if (this.#live) this.#channel?.send(`OTA=takeover:${this.#inc}`)
   }
@@ -299,13 +304,14 @@ export class AppSlot {
     if (this.#restart) this.#scheduleRestart()
   }
 
-  async #exited(child: ChildProcess, code: number | null, signal: string | null): Promise<void> {
+  async #exited(started: Started, code: number | null, signal: string | null): Promise<void> {
+    const { child, tag } = started
     if (this.#child !== child) return
     this.#child = null
     removePidFile(this.#options.pids, this.#options.name)
     for (const resolve of this.#exitWaiters.splice(0)) resolve()
     if (this.#status === 'ending') return
-    setTimeout(() => closeOutput(child), flushMs).unref()
+    setTimeout(() => closeOutput(started), flushMs).unref()
     this.#leader = null
     this.#status = 'down'
     this.#channel?.close()
@@ -314,7 +320,7 @@ export class AppSlot {
     const order = this.#order
     // Roll back before any asynchronous work.
     const isRolledBack = this.#options.onExit()
-    const oom = await this.#trackCleanup(this.#cleanUpAfterExit(signal))
+    const oom = await this.#trackCleanup(this.#cleanUpAfterExit(signal, tag))
     const isPortLost = !isRolledBack && (await this.#isPortTaken())
     // Stopped or replaced in the meantime.
     if (this.#order !== order || this.#status !== 'down') return
@@ -337,9 +343,10 @@ export class AppSlot {
   }
 
   /** Kills leftover processes and reports any OOM kill. */
-  async #cleanUpAfterExit(signal: string | null): Promise<'own' | 'machine' | null> {
+  async #cleanUpAfterExit(signal: string | null, tag?: number): Promise<'own' | 'machine' | null> {
     const oom = await this.#options.oom(signal)
     await this.#options.sweep()
+    await stopDescendants(tag, 0)
     return oom
   }
 

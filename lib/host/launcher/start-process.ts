@@ -1,7 +1,9 @@
 /** Spawns an app process with its sockets, control stream and environment. */
 import { spawn, type ChildProcess } from 'node:child_process'
 import { Socket } from 'node:net'
+import type { Readable } from 'node:stream'
 import { noop } from '../../base/noop.ts'
+import { spawnWithOutput, type OutputPipes } from '../system/output-pipes.ts'
 import type { PassOptions, SpawnOrder } from './types.ts'
 import { portExpander, portVariables } from './ports.ts'
 
@@ -14,6 +16,8 @@ export interface ConfinedCommand {
   readonly argv: readonly string[]
   readonly uid?: number
   readonly gid?: number
+  /** Identifies all of its descendants; see `newProcessTag`. */
+  readonly tag?: number
 }
 
 export interface StartOptions {
@@ -23,12 +27,16 @@ export interface StartOptions {
   readonly incarnation: number
   /** Descriptor of a listening socket; undefined: not held. */
   readonly socket: (name: string) => number | undefined
+  readonly pipes: OutputPipes
   readonly output: (bytes: Uint8Array) => void
   readonly confine: (argv: readonly string[]) => ConfinedCommand
 }
 
 export interface Started {
   readonly child: ChildProcess
+  /** Its stdout and stderr. */
+  readonly output: readonly Readable[]
+  readonly tag: number | undefined
   /** Our end of its control stream; null below level 2. */
   readonly stream: Socket | null
 }
@@ -45,51 +53,51 @@ export const defaultPassOptions: PassOptions = {
  * control stream and the spare copies of its sockets, in that order.
  */
 export function startProcess(options: StartOptions): Started {
-  const { order, ports, socket, output, confine } = options
+  const { order, ports, socket, confine } = options
   const pass = order.pass ?? defaultPassOptions
+  const hasStream = pass.level === 2
   const fill = portExpander(order.ports, ports)
   const command = order.argv.map(fill)
-  const sockets = descriptors(pass, socket)
-  const inner = sockets.length > 0 ? ['/bin/sh', '-c', exportPid, 'sh', ...command] : command
-  const { argv, ...ids } = confine(inner)
+  const count = pass.level === 0 ? 0 : pass.sockets.length
+  const inner = count > 0 ? ['/bin/sh', '-c', exportPid, 'sh', ...command] : command
+  const { argv, uid, gid, tag } = confine(inner)
   const [program = '', ...args] = argv
-  const hasStream = pass.level === 2
-  const spares = spareRounds(pass, socket)
-  const child = spawn(program, args, {
-    ...ids,
-    cwd: order.cwd,
-    env: { ...expandEnv(order.env, fill), ...variables(options, sockets.length) },
-    detached: true,
-    stdio: [
-      'ignore',
-      'pipe',
-      'pipe',
-      ...sockets,
-      ...(hasStream ? ['pipe' as const] : []),
-      ...spares
-    ]
-  })
+  const { child, streams: output } = spawnWithOutput(options.pipes, (pipes) =>
+    spawn(program, args, {
+      uid,
+      gid,
+      cwd: order.cwd,
+      env: { ...expandEnv(order.env, fill), ...variables(options, count) },
+      detached: true,
+      stdio: [
+        'ignore',
+        ...pipes,
+        ...descriptors(pass, socket),
+        ...(hasStream ? ['pipe' as const] : []),
+        ...spareRounds(pass, socket)
+      ]
+    })
+  )
   // Output errors of an exiting app are ignored.
-  for (const stream of [child.stdout, child.stderr]) stream?.on('data', output).on('error', noop)
-  const stream = child.stdio[firstSocket + sockets.length]
-  return { child, stream: hasStream && stream instanceof Socket ? stream : null }
+  for (const stream of output) stream.on('data', options.output).on('error', noop)
+  const stream = child.stdio[firstSocket + count]
+  return { child, output, tag, stream: hasStream && stream instanceof Socket ? stream : null }
 }
 
 /** Lets a process outlive the launcher. `cat` discards its output to prevent SIGPIPE. */
-export function detachProcess(child: ChildProcess): void {
-  for (const stream of [child.stdout, child.stderr]) {
-    if (stream === null || stream.destroyed) continue
+export function detachProcess(started: Started): void {
+  for (const stream of started.output) {
+    if (stream.destroyed) continue
     const reader = spawn('cat', [], { detached: true, stdio: [stream, 'ignore', 'ignore'] })
     reader.on('error', noop).unref()
   }
-  closeOutput(child)
-  child.unref()
+  closeOutput(started)
+  started.child.unref()
 }
 
 /** Closes pipes that a process outside the group may still hold. */
-export function closeOutput(child: ChildProcess): void {
-  child.stdout?.destroy()
-  child.stderr?.destroy()
+export function closeOutput({ output }: Started): void {
+  for (const stream of output) stream.destroy()
 }
 
 function descriptors(

@@ -81,6 +81,8 @@ export interface SpawnOrder {
   readonly pass?: PassOptions
   /** Unlimited by default. */
   readonly limits?: Limits
+  /** 022 by default. Older launchers ignore it and pass on their own. */
+  readonly umask?: number | undefined
 }
 
 /** A slot as the launcher shows it in `hello` and `list`. */

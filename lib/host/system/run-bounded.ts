@@ -1,5 +1,6 @@
 import { execFile, spawn, type ChildProcess } from 'node:child_process'
 import { join } from 'node:path'
+import { allClosed, openOutputPipes, spawnWithOutput } from './output-pipes.ts'
 import { signalGroup } from './signal-group.ts'
 import { windowsPrograms } from './user-folders.ts'
 
@@ -18,6 +19,10 @@ export interface RunBounds {
   readonly gid?: number
   /** Kills the program. */
   readonly signal?: AbortSignal
+  /** The program is killed after this much output; 1 MiB by default. */
+  readonly outputBytesMax?: number
+  /** Receives the PID, which is also that of the process group. */
+  readonly onSpawn?: (pid: number) => void
 }
 
 /** How a child process ended. */
@@ -40,22 +45,26 @@ export interface CommandResult {
 
 /**
  * Runs a program, unjailed, in its own process group. The group is killed on exit, on timeout or
- * after 1 MiB of output. A missing program exits with 127, as in a shell.
+ * after too much output. A missing program exits with 127, as in a shell.
  */
 export async function runBounded(
   [program = '', ...args]: readonly string[],
-  { timeMs, env, signal: abort, ...options }: RunBounds
+  { timeMs, env, signal: abort, outputBytesMax = OUTPUT_BYTES, onSpawn, ...options }: RunBounds
 ): Promise<CommandResult> {
-  return await new Promise((resolve) => {
-    const stdio = ['ignore', 'pipe', 'pipe'] as const
-    const child = spawn(program, args, {
+  const pipes = await openOutputPipes()
+  const { child, streams } = spawnWithOutput(pipes, (stdio) =>
+    spawn(program, args, {
       ...options,
       env: { ...env },
       // On Windows, this would open a console.
       detached: process.platform !== 'win32',
       windowsHide: true,
-      stdio: [...stdio]
+      stdio: ['ignore', ...stdio]
     })
+  )
+  if (child.pid !== undefined) onSpawn?.(child.pid)
+  const closed = allClosed(streams)
+  return await new Promise((resolve) => {
     let [printed, output, timedOut, overflowed] = [0, '', false, false]
     const kill = (): void => killGroup(child)
     abort?.addEventListener('abort', kill)
@@ -64,11 +73,11 @@ export async function runBounded(
       timedOut = true
       kill()
     }, timeMs)
-    for (const stream of [child.stdout, child.stderr]) {
-      stream?.setEncoding('utf8').on('data', (text: string) => {
+    for (const stream of streams) {
+      stream.setEncoding('utf8').on('data', (text: string) => {
         printed += text.length
         output = (output + text).slice(-TAIL_CHARS)
-        if (printed <= OUTPUT_BYTES || overflowed) return
+        if (printed <= outputBytesMax || overflowed) return
         overflowed = true
         kill()
       })
@@ -82,10 +91,10 @@ export async function runBounded(
       output = error.message
       settle(127, null)
     })
-    child.once('close', settle)
     child.once('exit', (exit, signal) => {
       // Kill the rest of the group, and do not wait for processes that left it.
       kill()
+      void closed.then(() => settle(exit, signal))
       setTimeout(() => settle(exit, signal), flushMs).unref()
     })
   })

@@ -20,6 +20,31 @@ const app = { name: 'app', uid: 4711, gid: 4712 }
 /** Prints the user, groups and no-new-privileges flag. */
 const printIdentity = ['/bin/sh', '-c', 'id -u; id -G; grep NoNewPrivs /proc/self/status']
 
+test('a command can open its output streams, and has umask 022', async (t) => {
+  const own = process.umask(0o077)
+  t.teardown(() => void process.umask(own))
+  const runner = new AppCommandRunner(isRoot ? app : null)
+  const script = ['/bin/sh', '-ec', 'umask >/dev/stdout; echo error >/dev/stderr']
+  const { output } = await runner.run(script, bounds)
+  t.alike(output.trim().split('\n').toSorted(), ['0022', 'error'])
+  t.ok((await runner.run(script, { ...bounds, umask: 0o027 })).output.includes('0027'))
+})
+
+test("a command has the user's supplementary groups", { skip: !isRoot }, async (t) => {
+  const folder = await t.tmp()
+  await writeFile(join(folder, 'passwd'), 'app:x:4711:4712::/:/bin/false\n')
+  await writeFile(join(folder, 'group'), 'serial:x:4713:other,app\n')
+  const module = import.meta.resolve('../../../lib/host/sandbox/privileges/app-command-runner.js')
+  const code = `
+    import { AppCommandRunner } from '${module}'
+    const runner = new AppCommandRunner(${JSON.stringify(app)})
+    process.stdout.write((await runner.run(['id', '-G'], ${JSON.stringify(bounds)})).output)`
+  const script = 'for f in passwd group; do mount --bind $f /etc/$f; done; exec "$@"'
+  const node = [process.execPath, '--input-type=module', '-e', code]
+  const inNamespace = ['unshare', '--mount', 'sh', '-ec', script, 'sh', ...node]
+  t.is((await runBounded(inNamespace, { ...bounds, cwd: folder })).output, '4712 4713\n')
+})
+
 test('a release command runs as the app user', { skip: !isRoot }, async (t) => {
   const { end, output } = await new AppCommandRunner(app).run(printIdentity, bounds)
   t.is(end.exit, 0)

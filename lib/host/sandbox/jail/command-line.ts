@@ -142,6 +142,7 @@ export function bwrapArgv(setup: JailSetup): readonly string[] {
     ['--proc', '/proc', ...openFolder('/dev')],
     devices.flatMap((path) => ['--dev-bind', path, path]),
     ['--symlink', '/proc/self/fd', '/dev/fd'],
+    ['stdin', 'stdout', 'stderr'].flatMap((name, fd) => ['--symlink', `fd/${fd}`, `/dev/${name}`]),
     ['--size', String(job.limits.tmpBytes), '--perms', '1777', '--tmpfs', '/tmp'],
     job.writable.flatMap(({ path, at }) => ['--bind', path, at]),
     ['--remount-ro', '/', '--chdir', isRoot ? '/' : job.cwd, '--'],

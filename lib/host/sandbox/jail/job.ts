@@ -38,6 +38,8 @@ export interface JailLimits {
 
 /** One program in a jail. */
 export interface JailJob {
+  /** The program may open `/dev/stdout`. A build may not, because it would fail on older builders. */
+  readonly opensOutput?: boolean
   /**
    * The command, run without a shell. The program is on the fixed PATH or an absolute jail path.
    */

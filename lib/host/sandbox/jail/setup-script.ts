@@ -67,6 +67,9 @@ for name in null zero full random urandom; do
   mount --bind "/dev/$name" "$root/dev/$name"
 done
 ln -s /proc/self/fd "$root/dev/fd"
+ln -s fd/0 "$root/dev/stdin"
+ln -s fd/1 "$root/dev/stdout"
+ln -s fd/2 "$root/dev/stderr"
 cd "$root"
 pivot_root . .old
 umount -l /.old

@@ -7,18 +7,26 @@ const closeOnExec = 0o2_000_000
 
 /**
  * Starts a jail's first process with no input and `pipes` pipes from descriptor 1 on. It gets none
- * of this process's environment, terminal or open files.
+ * of this process's environment, terminal or open files. `output` replaces the first two pipes.
  */
 export function spawnIsolated(
   [name = '', ...args]: readonly string[],
-  { path, pipes }: { readonly path: string; readonly pipes: number }
+  {
+    path,
+    pipes,
+    output = []
+  }: {
+    readonly path: string
+    readonly pipes: number
+    readonly output?: readonly (number | 'pipe')[]
+  }
 ): ChildProcess {
   const inherited = new Set(inheritableDescriptors())
   const devNull = openSync('/dev/null', 'r')
   try {
     // `spawn` cannot close a descriptor in the child, but it can replace one.
     const stdio = Array.from({ length: Math.max(pipes, ...inherited) + 1 }, (_, fd) => {
-      if (fd >= 1 && fd <= pipes) return 'pipe' as const
+      if (fd >= 1 && fd <= pipes) return output[fd - 1] ?? ('pipe' as const)
       return inherited.has(fd) ? devNull : ('ignore' as const)
     })
     // A new session cuts off access to the controlling terminal.

@@ -3,6 +3,12 @@ import * as fs from 'node:fs/promises'
 import { constants } from 'node:os'
 import { promisify } from 'node:util'
 import { concat, type Bytes } from '../../../base/bytes.ts'
+import {
+  allClosed,
+  openOutputPipes,
+  socketPipes,
+  spawnWithOutput
+} from '../../system/output-pipes.ts'
 import { onDisk } from '../../system/system-errors.ts'
 import { jailUser, type JailExit, type JailJob } from './job.ts'
 import { spawnIsolated } from './spawn-isolated.ts'
@@ -19,14 +25,19 @@ interface Part {
  * Runs a program with a clean environment and limits on time and output, until its streams close.
  * `started` tells whether it wrote to descriptor 3.
  */
-export function spawnBounded(
+export async function spawnBounded(
   argv: readonly string[],
   path: string,
-  { limits, signal }: Pick<JailJob, 'limits' | 'signal'>
+  { limits, signal, opensOutput }: Pick<JailJob, 'limits' | 'signal' | 'opensOutput'>
 ): Promise<{ readonly end: JailExit; readonly started: boolean }> {
-  return new Promise((resolve, reject) => {
-    const child = spawnIsolated(argv, { path, pipes: 3 })
-    const [, stdout, stderr, ready] = child.stdio
+  const pipes = opensOutput === true ? await openOutputPipes() : socketPipes
+  return await new Promise((resolve, reject) => {
+    const { child, streams } = spawnWithOutput(pipes, (output) =>
+      spawnIsolated(argv, { path, pipes: 3, output })
+    )
+    const [stdout, stderr] = streams
+    const ready = child.stdio[3]
+    const closed = allClosed(streams)
     const parts: Part[] = []
     let [printed, started, timedOut, overflowed] = [0, false, false, false]
     const kill = (): void => void child.kill('SIGKILL')
@@ -53,13 +64,14 @@ export function spawnBounded(
     signal?.addEventListener('abort', kill, { once: true })
     if (signal?.aborted === true) kill()
     child.once('error', (cause) => settle(() => reject(cause)))
-    child.once('close', (code, by) => {
+    const finish = (code: number | null, by: string | null): void => {
       const output = concat(parts.map(({ bytes }) => bytes))
       const own = concat(parts.flatMap(({ isStdout, bytes }) => (isStdout ? [bytes] : [])))
       const how = timedOut || overflowed ? { exit: null, signal: 'SIGKILL' } : exitStatus(code, by)
       const end = { ...how, timedOut, overflowed, output, stdout: own }
       settle(() => resolve({ end, started }))
-    })
+    }
+    child.once('close', (code, by) => void closed.then(() => finish(code, by)))
   })
 }
 

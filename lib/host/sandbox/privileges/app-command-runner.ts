@@ -1,7 +1,7 @@
 import { runBounded, type RunBounds, type CommandResult } from '../../system/run-bounded.ts'
-import { dropPrivileges, detectConfinement } from './drop.ts'
+import { defaultUmask, dropPrivileges, detectConfinement } from './drop.ts'
 import { noLimits, type ConfinementSupport } from './limits.ts'
-import type { AppUser } from './app-user.ts'
+import { hasAccount, type AppUser } from './app-user.ts'
 
 /** Runs a release's auxiliary commands with the app's privileges, never the daemon's. */
 export class AppCommandRunner {
@@ -14,10 +14,14 @@ export class AppCommandRunner {
 
   async run(
     argv: readonly string[],
-    bounds: Omit<RunBounds, 'uid' | 'gid'>
+    {
+      umask = defaultUmask,
+      ...bounds
+    }: Omit<RunBounds, 'uid' | 'gid'> & { readonly umask?: number | undefined }
   ): Promise<CommandResult> {
     this.#support ??= detectConfinement({ readOnly: true })
-    const want = { user: this.#user, limits: noLimits }
+    const initGroups = await hasAccount(this.#user)
+    const want = { user: this.#user, limits: noLimits, initGroups, umask }
     const { argv: command, uid, gid } = dropPrivileges(argv, want, await this.#support)
     return await runBounded(command, {
       ...bounds,

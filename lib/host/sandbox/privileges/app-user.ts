@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { OtaError } from '../../../base/errors.ts'
 
@@ -39,6 +40,12 @@ export async function findUser(text: string, passwd = '/etc/passwd'): Promise<Ap
     })
   }
   return found
+}
+
+/** Whether the user has an entry in `/etc/passwd`, and so can have supplementary groups. */
+export async function hasAccount(user: AppUser | null, passwd = '/etc/passwd'): Promise<boolean> {
+  if (user === null || !existsSync(passwd)) return false
+  return byName(user.name, await readFile(passwd, 'utf8'))?.uid === user.uid
 }
 
 function byIds(text: string, ids: RegExpExecArray): AppUser | null {

@@ -3,7 +3,7 @@ import { constants } from 'node:fs'
 import { access } from 'node:fs/promises'
 import { isAbsolute, join } from 'node:path'
 import { codeRangeBytes } from '../../system/code-range.ts'
-import { readLimit } from '../../system/proc.ts'
+import { readLimit, readStatus } from '../../system/proc.ts'
 import { findProgram, systemPath } from '../jail/system-mounts.ts'
 import { findDelegatedCgroup } from './cgroup.ts'
 import {
@@ -26,11 +26,14 @@ export interface UnprivilegedCommand {
   readonly noNewPrivileges: boolean
 }
 
+/** That of a systemd service, whatever the node's own is. */
+export const defaultUmask = 0o022
+
 /** Joins the cgroup named by `$0` while still privileged. */
 const enter = 'echo $$ > "$0/cgroup.procs" && exec "$@"'
 
 /**
- * Uses `setpriv` to switch user, clear groups and capabilities and forbid new privileges. Without
+ * Uses `setpriv` to switch user and groups, clear capabilities and forbid new privileges. Without
  * it, the caller's `spawn` switches user. `group` is the slot's existing cgroup.
  */
 export function dropPrivileges(
@@ -39,13 +42,21 @@ export function dropPrivileges(
     readonly user: AppUser | null
     readonly limits: Limits
     readonly group?: string | null
+    /** Apply the user's supplementary groups, which needs an entry in `/etc/passwd`. */
+    readonly initGroups?: boolean
+    readonly umask?: number
+    /** See `newProcessTag`. */
+    readonly tag?: number
   },
   support: ConfinementSupport
 ): UnprivilegedCommand {
   const { user, group = null } = options
   const inGroup = group !== null && support.cgroup !== null ? group : null
   const limits = enforcedLimits(options.limits, { ...support, cgroup: inGroup }, user)
-  const command = [...prlimitArgv(limits, support), ...argv]
+  const prlimit = prlimitArgv(limits, support)
+  const isTagged = options.tag !== undefined && prlimit.length > 0 && support.canTag === true
+  const tagged = isTagged ? [`--locks=${options.tag}:`] : []
+  const command = [...prlimit, ...tagged, ...umaskArgv(options.umask, support), ...argv]
   const { setpriv } = support
   // Only root can switch users; `doctor` reports when that is not possible.
   const other = support.isRoot ? user : null
@@ -53,14 +64,20 @@ export function dropPrivileges(
     const ids = other === null ? {} : { uid: other.uid, gid: other.gid }
     return { argv: command, ...ids, limits: withoutGroup(limits), noNewPrivileges: false }
   }
+  const groups = options.initGroups === true ? '--init-groups' : '--clear-groups'
   const userArgs =
     other === null
       ? []
-      : [`--reuid=${other.uid}`, `--regid=${other.gid}`, '--clear-groups', '--inh-caps=-all']
+      : [`--reuid=${other.uid}`, `--regid=${other.gid}`, groups, '--inh-caps=-all']
   const dropped = [setpriv, ...userArgs, '--no-new-privs', '--', ...command]
   const entered = inGroup === null ? [] : ['/bin/sh', '-c', enter, inGroup]
   const mounted = other?.mount === undefined ? [] : mountArgv(other.mount)
   return { argv: [...entered, ...mounted, ...dropped], limits, noNewPrivileges: true }
+}
+
+function umaskArgv(umask: number | undefined, support: ConfinementSupport): readonly string[] {
+  if (umask === undefined || umask === support.umask) return []
+  return ['/bin/sh', '-c', 'umask "$0" && exec "$@"', umask.toString(8).padStart(3, '0')]
 }
 
 /** The mounts are made as root, so they get none of the app's environment. */
@@ -97,7 +114,12 @@ export async function detectConfinement({ readOnly = false } = {}): Promise<Conf
   const openFiles = readLimit('self', 'open files')?.hard ?? Infinity
   const nofileHard = openFiles === Infinity ? null : openFiles
   const isRoot = process.getuid?.() === 0
-  return { setpriv, prlimit, cgroup, nofileHard, isRoot, codeRangeBytes: codeRangeBytes('self') }
+  const inherited = {
+    codeRangeBytes: codeRangeBytes('self'),
+    umask: readStatus('self')?.umask ?? null,
+    canTag: readLimit('self', 'file locks')?.hard === Infinity
+  }
+  return { setpriv, prlimit, cgroup, nofileHard, isRoot, ...inherited }
 }
 
 /**

@@ -22,6 +22,10 @@ export interface ConfinementSupport {
   readonly nofileHard: number | null
   /** Address space that this Node reserves and RLIMIT_DATA counts. Apps get the same Node. */
   readonly codeRangeBytes: number
+  /** The umask that a child would inherit; null if unknown. */
+  readonly umask?: number | null
+  /** Whether the hard limit on file locks leaves room for a process tag. */
+  readonly canTag?: boolean
 }
 
 export type LimitMechanism = 'cgroup' | 'prlimit' | 'nothing'

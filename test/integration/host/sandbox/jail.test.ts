@@ -115,6 +115,14 @@ test(
   }
 )
 
+test('a hook in a jail can open /dev/stdout and /dev/stderr', { skip }, async (t) => {
+  for (const jail of jails) {
+    const argv = ['sh', '-ec', 'cat /dev/stdin; echo out >/dev/stdout; echo err >/dev/stderr']
+    const end = await inJail(jail, { argv, opensOutput: true })
+    t.alike([end.exit, toText(end.stdout), end.output.length], [0, 'out\n', 8], jail.kind)
+  }
+})
+
 test('a jail gets none of the files that this process inherited', { skip }, async (t) => {
   const secret = join(await t.tmp(), 'passphrase')
   writeFileSync(secret, 'secret')
