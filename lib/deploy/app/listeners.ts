@@ -3,6 +3,7 @@ import { clientAddressWarning } from '../../records/ota-json/client-address.ts'
 import type { ServingMode } from '../../host/launcher/types.ts'
 import { LauncherRefusal, type LauncherClient } from './launcher-client.ts'
 import { toLoopback } from './app-process.ts'
+import { privatePortWarnings } from './private-ports.ts'
 import type { RunSpec } from './runspec-format.ts'
 
 /** Manages the addresses that the launcher listens on for the app. */
@@ -11,6 +12,7 @@ export class Listeners {
   readonly #log: Log
   /** Bound addresses by listen name, with port 0 resolved. */
   readonly #addresses = new Map<string, string>()
+  readonly #warnings = new Map<string, readonly string[]>()
 
   constructor(client: Pick<LauncherClient, 'request'>, log: Log) {
     this.#client = client
@@ -51,6 +53,19 @@ export class Listeners {
     const message =
       'the launcher is too old for proxyProtocol: update the package and restart ota-node'
     throw new LauncherRefusal(message, 'ENOTSUP')
+  }
+
+  /** To be called once a process listens on its private `ports`. */
+  checkPrivatePorts(release: string, ports: Readonly<Record<string, number>>): void {
+    const warnings = privatePortWarnings(ports)
+    for (const text of warnings) this.#log('private-port-exposed', { text })
+    if (warnings.length > 0) this.#warnings.set(release, warnings)
+    else this.#warnings.delete(release)
+  }
+
+  /** About the private ports of the latest process of a release. */
+  warningsOf(release: string): readonly string[] {
+    return this.#warnings.get(release) ?? []
   }
 
   /** The probe address of each listen entry, given the process's private `ports`. */

@@ -95,8 +95,8 @@ export class ProcessExecutor {
   readonly #activator: Activator
   readonly #paramsUpdater: ParamsUpdater
   readonly #programs: AppCommandRunner
-  readonly #listeners: Listeners
   readonly #running: Record<SlotName, AppProcess | null> = { a: null, b: null }
+  readonly listeners: Listeners
   /** Talks with apps of level 2. */
   readonly control: AppControl
 
@@ -108,7 +108,7 @@ export class ProcessExecutor {
     this.#failures = new AppFailures(disk, deps)
     this.control = new AppControl(clock, deps.client)
     this.#programs = new AppCommandRunner(deps.user ?? null)
-    this.#listeners = new Listeners(deps.client, log)
+    this.listeners = new Listeners(deps.client, log)
     this.#activator = new Activator(clock, log, this.control, deps.emit)
     this.#paramsUpdater = new ParamsUpdater(clock, disk, log, {
       ...deps,
@@ -120,7 +120,7 @@ export class ProcessExecutor {
 
   /** Adopts the processes that the launcher already runs. */
   async adopt(view: LauncherView): Promise<void> {
-    this.#listeners.adopt(view.listens)
+    this.listeners.adopt(view.listens)
     for (const name of ['a', 'b'] as const) {
       const slot = view.slots[name]
       if (slot === null || slot.status === 'down') continue
@@ -305,7 +305,7 @@ export class ProcessExecutor {
       else this.#deps.failures?.clear(release)
       const spec = await readRunSpec(this.#disk, this.#deps.home.runSpec(release))
       this.#running[slot] = createAppProcess(spec, gen, { waits: mode === 'wait' })
-      await this.#listeners.open(spec)
+      await this.listeners.open(spec)
       const { lingerMs, drainMaxMs } = spec
       const graceMs = shutdownGraceOf(spec)
       this.#deps.client.notify('manners', { drain: { lingerMs, drainMaxMs }, graceMs })
@@ -317,8 +317,7 @@ export class ProcessExecutor {
       if (slots[slot]?.status === 'up') this.#track(slot, slots[slot], spec)
     } catch (error) {
       const reason = journalReasonOf(error)
-      if (reason !== null) fail(reason)
-      if (reason !== null) return
+      if (reason !== null) return fail(reason)
       if (!(error instanceof LauncherRefusal)) throw error
       // The launcher is gone and the daemon is about to exit; the release is not at fault.
       if (error.errno === 'EPIPE') return
@@ -334,7 +333,7 @@ export class ProcessExecutor {
     const sockets = passes ? listen.map(({ name, spares }) => ({ name, spares })) : []
     const pass = { level, mode, sockets, watchdogMs }
     const order = spawnOrder(spec, gen, this.#deps.home.places(release, gen))
-    return { ...order, hold, pass, limits }
+    return { ...order, hold, pass, limits, trustedProxies: spec.trustedProxies }
   }
 
   #end(slot: SlotName, drain: boolean): void {
@@ -357,7 +356,7 @@ export class ProcessExecutor {
     const target = {
       cwd,
       env,
-      addresses: this.#listeners.addressesOf(spec, ports),
+      addresses: this.listeners.addressesOf(spec, ports),
       startedMs: this.#clock.steadyMs(),
       programs: this.#programs
     }
@@ -368,6 +367,7 @@ export class ProcessExecutor {
       { ...target, gate },
       (tag) => {
         this.#failures.onProbe(slot, tag, running)
+        if (tag === 'healthy') this.listeners.checkPrivatePorts(spec.release, ports)
         this.#deps.emit({ tag, slot })
         running.wasHealthy ||= tag === 'healthy'
         if (tag === 'healthy') running.onHealthy?.()

@@ -44,6 +44,8 @@ export interface RunSpec {
   readonly proxy: boolean
   /** With `proxy`: requests are queued while no process serves. */
   readonly hold: boolean
+  /** With `hold`: the peers that may set forwarding headers. */
+  readonly trustedProxies?: readonly string[]
   /** The launcher binds the sockets and passes them to the app. */
   readonly passes: boolean
   readonly probes: readonly Probe[]
@@ -143,6 +145,7 @@ const stored = json.object<Stored>({
   listen: ['listen', json.array(listen)],
   proxy: ['proxy', json.boolean],
   hold: ['hold', json.withDefault(json.boolean, false)],
+  trustedProxies: ['trustedProxies', json.optional(strings)],
   passes: ['passes', json.withDefault(json.boolean, false)],
   probes: ['probes', json.array(probe)],
   intervalMs: ['intervalMs', json.number],

@@ -1,12 +1,16 @@
 /** Checks whether an app can listen on an address. Without `/proc`, no port fault is found. */
 import { isIPv4 } from 'node:net'
-import { endianness, networkInterfaces } from 'node:os'
+import { networkInterfaces } from 'node:os'
 import { join } from 'node:path'
 import { runningPid } from '../../host/launcher/pid-files.ts'
-import { listPids, readDescriptorTargets, readProc, readStat } from '../../host/system/proc.ts'
+import {
+  listPids,
+  readDescriptorTargets,
+  readListeners,
+  readProc,
+  readStat
+} from '../../host/system/proc.ts'
 import type { HostFault, RequirementOf } from './requirement.ts'
-
-const listenState = '0A'
 
 /**
  * A port that the launcher or another version of the app holds is no fault of the host: the release
@@ -50,22 +54,12 @@ export function checkAddress(requirement: RequirementOf<'address'>): HostFault |
 
 /** The conflicting sockets, named as in `/proc/PID/fd`. */
 function listenersOn({ host, port }: RequirementOf<'port'>): readonly string[] {
-  const tables = [readProc('net/tcp'), readProc('net/tcp6')]
-  const wanted = isIPv4(host) && host !== '0.0.0.0' ? kernelAddress(host) : ''
-  return tables
-    .flatMap((table) => table.split('\n'))
-    .flatMap((line) => {
-      const fields = line.trim().split(/\s+/)
-      const [address = '', hexPort = ''] = fields[1]?.split(':') ?? []
-      const overlaps = address.endsWith(wanted) || /^0+$/.test(address)
-      const isMatch = fields[3] === listenState && Number.parseInt(hexPort, 16) === port
-      return isMatch && overlaps ? [`socket:[${fields[9]}]`] : []
-    })
-}
-
-function kernelAddress(host: string): string {
-  const bytes = Buffer.from(host.split('.').map(Number))
-  return (endianness() === 'LE' ? bytes.swap32() : bytes).toString('hex').toUpperCase()
+  const bytes = isIPv4(host) && host !== '0.0.0.0' ? host.split('.').map(Number) : []
+  const wanted = Buffer.from(bytes).toString('hex')
+  return readListeners()
+    .filter((listener) => listener.port === port)
+    .filter(({ address }) => address.endsWith(wanted) || /^0+$/.test(address))
+    .map(({ socket }) => socket)
 }
 
 /** The open files of the launcher, its proxy and the app; null if they cannot be listed. */

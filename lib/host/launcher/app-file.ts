@@ -27,6 +27,7 @@ const orderNames: Names<SpawnOrder> = {
   signal: 'signal',
   hold: 'hold',
   proxyProtocol: 'proxyProtocol',
+  trustedProxies: 'trustedProxies',
   pass: 'pass',
   limits: 'limits',
   umask: 'umask'

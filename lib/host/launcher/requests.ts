@@ -78,6 +78,7 @@ export function parseSpawnOrder(run: unknown): SpawnOrder {
     pass: parsePassOptions(fields['pass']),
     hold: fields['hold'] === true,
     proxyProtocol: parseProxyProtocol(fields['proxyProtocol']),
+    ...('trustedProxies' in fields && { trustedProxies: parseStrings(fields['trustedProxies']) }),
     limits: parseLimits(fields['limits']),
     ...(typeof fields['umask'] === 'number' && { umask: fields['umask'] & 0o777 })
   }

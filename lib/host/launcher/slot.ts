@@ -258,9 +258,9 @@ export class AppSlot {
     this.#child = child
     this.#leader = started
     this.#tree = order.release
-    const { proxyProtocol } = order
+    const proxy = { proxyProtocol: order.proxyProtocol, trustedProxies: order.trustedProxies }
     const counters = { counts: this.#counts, meter: this.meter.requests }
-    this.#target = { ports, proxyProtocol, links: new Set(), ...counters, served: false }
+    this.#target = { ports, ...proxy, links: new Set(), ...counters, served: false }
     this.#status = 'up'
     child.once('error', (error: NodeJS.ErrnoException) => {
       if (child.pid === undefined) this.#failed(child, error.code ?? 'unknown')

@@ -77,6 +77,8 @@ export interface SpawnOrder {
   readonly hold?: boolean
   /** The ports that expect a PROXY protocol header, by name. */
   readonly proxyProtocol?: Readonly<Record<string, ProxyProtocol>>
+  /** With `hold`: the peers that may set forwarding headers. Private addresses by default. */
+  readonly trustedProxies?: readonly string[] | undefined
   /** Defaults to level 0, live. */
   readonly pass?: PassOptions
   /** Unlimited by default. */

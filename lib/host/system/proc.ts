@@ -3,6 +3,7 @@
  * be read is empty or null. Sizes come from fields in kB, because the page size varies.
  */
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
+import { endianness } from 'node:os'
 import { KIB } from '../../base/units.ts'
 import { errnoOf } from './system-errors.ts'
 
@@ -32,6 +33,14 @@ export interface ProcessStatus {
 export interface ResourceLimit {
   readonly soft: number
   readonly hard: number
+}
+
+export interface TcpListener {
+  /** The 4 or 16 bytes of the local address, in lower-case hexadecimal. */
+  readonly address: string
+  readonly port: number
+  /** As `readDescriptorTargets` names it. */
+  readonly socket: string
 }
 
 /** `USER_HZ` is 100 on every architecture that Node supports. */
@@ -136,6 +145,17 @@ export function readDescriptorFlags(fd: number): number | null {
 
 export function readAvailableMemory(): number | null {
   return sizeField(readProc('meminfo'), 'MemAvailable')
+}
+
+/** The listening TCP sockets of this network namespace. Slow on a machine with many connections. */
+export function readListeners(): readonly TcpListener[] {
+  const tables = readProc('net/tcp') + readProc('net/tcp6')
+  const lines = tables.matchAll(/^ *\d+: (\w+):(\w+) \S+ 0A(?: +\S+){5} +(\d+)/gm)
+  return [...lines].map(([, words = '', port = '', inode]) => {
+    const bytes = Buffer.from(words, 'hex')
+    const address = (endianness() === 'LE' ? bytes.swap32() : bytes).toString('hex')
+    return { address, port: Number.parseInt(port, 16), socket: `socket:[${inode}]` }
+  })
 }
 
 /** The first number after `name:`. */
