@@ -1,4 +1,4 @@
-import { toHex, type Bytes } from '../base/bytes.ts'
+import { copy, fromHex, toHex, type Bytes } from '../base/bytes.ts'
 import type { SetView } from './gossip-interface.ts'
 
 /** Indexes a view's encoded records by hex id, for gossip requests. Cached per view. */
@@ -10,4 +10,15 @@ export function indexSetView(view: SetView): ReadonlyMap<string, Bytes> {
   return index
 }
 
+/**
+ * The id of a stored record, as the same array in every view. Gossip recognises the ids that it has
+ * hashed by identity, and would otherwise hash a whole set for each peer whenever one record changes.
+ */
+export function viewId(record: object, idHex: string): Bytes {
+  const id = ids.get(record) ?? copy(fromHex(idHex))
+  ids.set(record, id)
+  return id
+}
+
+const ids = new WeakMap<object, Bytes>()
 const indexes = new WeakMap<SetView, ReadonlyMap<string, Bytes>>()

@@ -14,7 +14,7 @@ import { removeTree } from '../support/remove-tree.ts'
  * Measures the CPU time of real daemons at rest after a release with plan `fast`, and with
  * `--rollout` during and after a second one.
  *
- *   npm run bench:daemon [-- --nodes 60] [--seconds 30] [--rollout] [--bin DIR]
+ *   npm run bench:daemon [-- --nodes 60] [--seconds 60] [--rollout] [--bin DIR]
  *
  * The nodes find each other through a DHT on loopback. The release is data, so no app runs.
  * `--bin` measures the commands of another build.
@@ -22,7 +22,7 @@ import { removeTree } from '../support/remove-tree.ts'
 const { values: flags } = readFlags({
   options: {
     nodes: { type: 'string', default: '60' },
-    seconds: { type: 'string', default: '30' },
+    seconds: { type: 'string', default: '60' },
     rollout: { type: 'boolean', default: false },
     bin: { type: 'string', default: 'dist/bin' }
   }
@@ -34,8 +34,11 @@ const children: ChildProcess[] = []
 const ticksPerSecond = 100
 /** Daemons that start at once. More would miss their start-up deadlines on two cores. */
 const startBatch = 4
-/** Time for the first install's reports to spread. */
-const settleMs = 15_000
+/**
+ * Until this long after a download, its connections are open and V8 is shrinking the heap, which
+ * costs more than everything else.
+ */
+const settleMs = 120_000
 const testnet = await createTestnet(3)
 const bootstrap = testnet.bootstrap.map(({ host, port }) => `${host}:${port}`).join()
 const network = ['--bootstrap', bootstrap, '--host', '127.0.0.1']
@@ -117,7 +120,8 @@ async function measureRollout(seeder: ChildProcess): Promise<void> {
     start('ota-publish', 'publisher', ['seed'])
     await until('the rollout', homes, (home) => serves(home, '2') && hasCompleted(home))
   })
-  await measure('afterwards', () => sleep(Number(flags.seconds) * 1_000))
+  await measure('next two minutes', () => sleep(settleMs))
+  await measure('at rest again', () => sleep(Number(flags.seconds) * 1_000))
 }
 
 try {
@@ -133,7 +137,7 @@ try {
     await until('the daemons', earlier, (name) => fs.existsSync(join(cwd, name, 'run', 'ctl.sock')))
   }
   await until('the first install', homes, (home) => serves(home, '1'))
-  await sleep(settleMs)
+  await measure('first two minutes', () => sleep(settleMs))
   await measure('at rest', () => sleep(Number(flags.seconds) * 1_000))
   if (flags.rollout) await measureRollout(seeder)
 } finally {

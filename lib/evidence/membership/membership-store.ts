@@ -9,6 +9,7 @@ import { toPoolSeat, type PoolSeat } from './pool-seat.ts'
 import type { Tiers } from '../stage-bands.ts'
 import type { SeatedNode } from '../weight-delays.ts'
 import type { OfferResult, SetRef, SetView } from '../gossip-interface.ts'
+import { viewId } from '../set-view-index.ts'
 import { maxRankBytes } from '../reports/stage-set.ts'
 
 /** The gossip set that holds the memberships of the common slots. */
@@ -149,7 +150,7 @@ export class MembershipStore {
     if (this.#view !== null) return this.#view
     const members = [...this.#wires]
       .filter(([, { slotId }]) => this.#common.has(slotId))
-      .map(([hex, stored]) => ({ id: fromHex(hex), wire: stored.wire }))
+      .map(([hex, stored]) => ({ id: viewId(stored, hex), wire: stored.wire }))
     this.#view = { ref: membershipRef, count: members.length, kthRank: maxRankBytes(), members }
     return this.#view
   }

@@ -90,11 +90,12 @@ export class RankedRecords<T> {
   }
 
   view(ref: SetRef): SetView {
+    if (this.#view !== null) return this.#view
     const worst = this.#order[this.#max - 1]
     const members = this.#order.flatMap(({ records }) =>
       records.map(({ id, wire }) => ({ id, wire }))
     )
-    this.#view ??= {
+    this.#view = {
       ref,
       count: members.length,
       kthRank: worst === undefined ? maxRankBytes() : rankBytes(worst.rank),

@@ -9,6 +9,7 @@ import { keyPairFromSeed, type KeyPair } from '../../trust/keys.ts'
 import { parsePeer, formatPeer, type HostPort, type StaticPeer } from './peer-address.ts'
 import { discoveryTopic, type TopicSubscription } from './topic-shards.ts'
 import { JoinedTopics } from './joined-topics.ts'
+import { fallbackKeepAliveMs, KeepAlive } from './keep-alive.ts'
 import { DirectDialDht, RendezvousDht } from './dht-node.ts'
 import { hash } from '../../trust/hash.ts'
 
@@ -99,6 +100,7 @@ export class OwnedSwarm implements SwarmAdapter {
   readonly #options: SwarmOptions
   readonly #onConnection: (stream: Connection) => void
   readonly #relays: readonly StaticPeer[]
+  readonly #keepAlive: KeepAlive
   #instance: SwarmInstance
   #subscriptions: readonly TopicSubscription[]
   #isClosed = false
@@ -111,6 +113,7 @@ export class OwnedSwarm implements SwarmAdapter {
     this.#relays = (options.relayThrough ?? []).map(parsePeer)
     this.#subscriptions = [{ topic: discoveryTopic(options.network), announces: true }]
     this.#instance = this.#createInstance(options.keyPair ?? options.freshPair())
+    this.#keepAlive = new KeepAlive(clock, () => this.#instance.swarm.connections)
   }
 
   get key(): Bytes {
@@ -124,6 +127,7 @@ export class OwnedSwarm implements SwarmAdapter {
   /** Binds and begins to listen and to dial; throws `CONFIG_INVALID` if the port is taken. */
   async open(onError: (error: unknown) => void): Promise<void> {
     await this.#open(this.#instance, onError)
+    if (!this.#isClosed) this.#keepAlive.start()
   }
 
   /** Repeats the topic lookup. */
@@ -142,6 +146,7 @@ export class OwnedSwarm implements SwarmAdapter {
   }
 
   async suspend(): Promise<void> {
+    this.#keepAlive.close()
     await this.#instance.swarm.suspend()
   }
 
@@ -149,6 +154,7 @@ export class OwnedSwarm implements SwarmAdapter {
     await this.#instance.swarm.resume().catch((cause: unknown) => {
       throw this.#bindError(cause)
     })
+    if (!this.#isClosed) this.#keepAlive.start()
   }
 
   redialStaticPeers(onError: (error: unknown) => void): void {
@@ -248,6 +254,7 @@ export class OwnedSwarm implements SwarmAdapter {
 
   async close(): Promise<void> {
     this.#isClosed = true
+    this.#keepAlive.close()
     await this.#renewal?.catch(noop)
     await this.#destroy(this.#instance)
   }
@@ -258,6 +265,7 @@ export class OwnedSwarm implements SwarmAdapter {
     const relayKeys = this.#relays.map(({ key }) => key)
     const Dht = rendezvous ? RendezvousDht : DirectDialDht
     const dht = new Dht({
+      connectionKeepAlive: fallbackKeepAliveMs,
       ...(bootstrap === 'public' ? {} : { bootstrap: bootstrap === 'none' ? [] : bootstrap }),
       ...(host === null ? {} : { host }),
       ...(preferredPort === null ? {} : { port: preferredPort }),

@@ -38,8 +38,8 @@ const membershipPrefix = 0x75
 interface State {
   /** Ids announced to the peer, by short id, with the number of times each was served. */
   readonly advertised: Map<string, { readonly id: Bytes; sendCount: number }>
-  /** Ids waiting to be announced, by set. */
-  readonly haves: Map<string, Set<string>>
+  /** Ids waiting to be announced, by set and short id. */
+  readonly haves: Map<string, Map<string, Bytes>>
   readonly out: Bytes[]
   /** Memberships already sent along with their nodes' evidence. */
   readonly sentMemberships: Set<Bytes>
@@ -130,8 +130,12 @@ export class Broadcast {
   }
 
   handleHave(peer: Peer, { set, sids }: Have): void {
-    if (this.#states.get(peer)?.listed.take(sids.length) !== true) return
-    this.wantList.addAnnounced(peer, set, sids.map(toHex))
+    const state = this.#states.get(peer)
+    if (state?.listed.take(sids.length) !== true) return
+    const announced = sids.map(toHex)
+    const waiting = state.haves.get(setKey(set))
+    for (const sid of announced) waiting?.delete(sid)
+    this.wantList.addAnnounced(peer, set, announced)
   }
 
   /** Serves only ids that were announced to this peer. */
@@ -221,7 +225,6 @@ export class Broadcast {
     if (code !== undefined) this.#context.log('gossip-evidence', { code, id: id && toHex(id) })
     switch (answer) {
       case 'accepted':
-        if (id !== null) this.wantList.markReceived(id)
         this.#forward(peer, item, offered)
         // A new membership can validate evidence that was ignored earlier.
         if (ref?.type === 0) this.retryIgnored()
@@ -242,17 +245,21 @@ export class Broadcast {
   }
 
   #forward(source: Peer | null, item: Bytes, { id, ref, spread }: OfferResult): void {
+    // Peers that have announced the item keep their chance to be drawn, but are sent nothing.
+    const holders = id === null ? [] : this.wantList.markReceived(id)
     if (spread === 'none') return
     const [pushes, haves] = spread === 'eager' ? [eagerPush, eagerHave] : [0, lazyHave]
     const others = this.#peers().filter((peer) => peer !== source)
     const pushed = samplePeers(this.#context.random, others, pushes)
-    for (const peer of pushed) this.send(peer, item)
+    for (const peer of pushed) if (!holders.includes(peer)) this.send(peer, item)
     if (id === null || ref === null) return
     const name = setKey(ref)
     const remaining = others.filter((peer) => !pushed.includes(peer))
     for (const peer of samplePeers(this.#context.random, remaining, haves)) {
       const state = this.#states.get(peer)
-      state?.haves.set(name, (state.haves.get(name) ?? new Set()).add(toHex(id)))
+      if (state === undefined || holders.includes(peer)) continue
+      const waiting = state.haves.get(name) ?? new Map<string, Bytes>()
+      state.haves.set(name, waiting.set(peer.sid(id), id))
     }
     this.#timers.once('have', this.#context.scaled(flushMs), () => this.#flushHaves())
   }
@@ -265,17 +272,16 @@ export class Broadcast {
 
   #flushHaves(): void {
     for (const [peer, { haves }] of this.#states) {
-      for (const [name, names] of haves) {
-        const ids = [...names].map(fromHex)
+      for (const [name, waiting] of haves) {
+        const ids = [...waiting]
         while (ids.length > 0) this.#sendHave(peer, name, ids.splice(0, haveMax))
       }
       haves.clear()
     }
   }
 
-  #sendHave(peer: Peer, name: string, ids: readonly Bytes[]): void {
-    const sids = ids.map((id) => {
-      const sid = peer.sid(id)
+  #sendHave(peer: Peer, name: string, ids: readonly (readonly [string, Bytes])[]): void {
+    const sids = ids.map(([sid, id]) => {
       this.advertise(peer, sid, id)
       return fromHex(sid)
     })

@@ -86,11 +86,13 @@ export class WantList {
     if (state.wants.size > 0) this.#timers.once('ask', askEveryMs, () => this.#requestNext())
   }
 
-  /** Removes `id` from the wants of all peers. */
-  markReceived(id: Bytes): void {
+  /** Removes `id` from the wants of all peers. Returns those that had announced it. */
+  markReceived(id: Bytes): readonly Peer[] {
+    const holders: Peer[] = []
     for (const [peer, { wants }] of this.#states) {
-      if (wants.size > 0) wants.delete(peer.sid(id))
+      if (wants.size > 0 && wants.delete(peer.sid(id))) holders.push(peer)
     }
+    return holders
   }
 
   /** Records that the pool ignored this item, so it is not requested again every round. */

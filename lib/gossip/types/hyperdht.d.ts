@@ -11,6 +11,7 @@ declare module 'hyperdht' {
     readonly anyPort?: boolean
     readonly ephemeral?: boolean
     readonly firewalled?: boolean
+    readonly connectionKeepAlive?: number
   }
   export interface ConnectOptions {
     readonly relayAddresses?: readonly DhtAddress[] | null

@@ -14,6 +14,8 @@ import { classifyPeer, type PeerVerdict } from './peer-verdict.ts'
 const minProtocolVersion = 2
 /** Interval for checking whether the local release changed. */
 const pollIntervalMs = 10 * SECOND
+/** A short plan shortens the interval, but not below this share of the time since the last change. */
+const quietShare = 0.1
 
 /** A release that the fleet has completed. */
 export interface NewestRelease {
@@ -49,16 +51,24 @@ export class VersionExchange {
   readonly #timers: TimerGroup
   /** Starts empty, because the node behind `running` is constructed after this object. */
   #announced = releaseKey(null)
+  #changedMs: number
+  #nextPollMs = 0
+  readonly #unsubscribe: () => void
 
   constructor(context: GossipContext, options: VersionExchangeOptions) {
     this.#context = context
     this.#options = options
     this.#timers = new TimerGroup(context.clock)
+    this.#changedMs = context.clock.steadyMs()
+    this.#unsubscribe = context.authority.onChange(() => this.#noteChange())
     this.#schedulePoll()
   }
 
   close(): void {
+    this.#unsubscribe()
     this.#timers.close()
+    // A later change then schedules nothing.
+    this.#nextPollMs = 0
     this.#states.clear()
     this.#claims.clear()
   }
@@ -69,6 +79,7 @@ export class VersionExchange {
       perSecond: () => SECOND / MINUTE
     })
     this.#states.set(peer, { rateLimit: limit, notifiedRelease: '', verdict: 'none' })
+    this.#noteChange()
     this.classifyPeers()
   }
 
@@ -80,6 +91,7 @@ export class VersionExchange {
   handleRuns(peer: Peer, running: Running | null): void {
     if (this.#states.get(peer)?.rateLimit.take() !== true) return
     peer.running = running
+    this.#noteChange()
     this.classifyPeers()
   }
 
@@ -140,8 +152,19 @@ export class VersionExchange {
     return hasChanged
   }
 
+  #noteChange(): void {
+    this.#changedMs = this.#context.clock.steadyMs()
+    if (this.#nextPollMs <= this.#changedMs + this.#context.scaled(pollIntervalMs)) return
+    this.#timers.cancel('poll')
+    this.#schedulePoll()
+  }
+
   #schedulePoll(): void {
-    this.#timers.once('poll', this.#context.scaled(pollIntervalMs), () => {
+    const nowMs = this.#context.clock.steadyMs()
+    const backoffMs = Math.min(pollIntervalMs, Math.floor(quietShare * (nowMs - this.#changedMs)))
+    const delayMs = Math.max(this.#context.scaled(pollIntervalMs), backoffMs)
+    this.#nextPollMs = nowMs + delayMs
+    this.#timers.once('poll', delayMs, () => {
       this.#announceRunning()
       if (this.classifyPeers()) this.#context.changed()
       this.#schedulePoll()
@@ -152,6 +175,7 @@ export class VersionExchange {
     const running = this.#options.running()
     if (releaseKey(running) === this.#announced) return
     this.#announced = releaseKey(running)
+    this.#changedMs = this.#context.clock.steadyMs()
     // The claims were about the previous release. Peers re-evaluate on RUNS.
     this.#claims.clear()
     const heads = encodeHeads(this.#context.authority.heads())

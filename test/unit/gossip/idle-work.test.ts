@@ -1,0 +1,83 @@
+/** What a node does at rest must not grow with its peers, or with a short plan. */
+import test from 'brittle'
+import { alloc, fromHex, toHex, type Bytes } from '../../../lib/base/bytes.ts'
+import { noop } from '../../../lib/base/noop.ts'
+import { MINUTE, SECOND } from '../../../lib/base/units.ts'
+import { scaleInterval, type GossipContext } from '../../../lib/gossip/context.ts'
+import { KeepAlive } from '../../../lib/gossip/discovery/keep-alive.ts'
+import { Broadcast } from '../../../lib/gossip/evidence/broadcast.ts'
+import type { Peer } from '../../../lib/gossip/peer.ts'
+import { VersionExchange } from '../../../lib/gossip/versions/version-exchange.ts'
+import { FRAME } from '../../../lib/records/frames/frame-numbers.ts'
+import { SeededRandom } from '../../../lib/sim/random.ts'
+import { DrivenClock } from '../../support/net/clocks.ts'
+
+const scaled = (ms: number): number => scaleInterval(ms, SECOND)
+
+test('keep-alives slow down with more connections, to one in 20 seconds', async (t) => {
+  const expected = [[1, 12], [6, 12], [7, 6], [18, 4], [48, 3]] as const
+  for (const [count, perMinute] of expected) {
+    const clock = new DrivenClock()
+    let sent = 0
+    const connections = Array.from({ length: count }, () => ({ sendKeepAlive: () => (sent += 1) }))
+    const keepAlive = new KeepAlive(clock, () => connections)
+    keepAlive.start()
+    await clock.drive(MINUTE)
+    keepAlive.close()
+    await clock.drive(MINUTE)
+    t.is(sent, count * perMinute, `${count} connections`)
+  }
+})
+
+test('under a short plan, the running release is polled often only after a change', async (t) => {
+  const clock = new DrivenClock()
+  let [polls, onChange] = [0, noop]
+  const authority = {
+    protoLow: () => 0,
+    onChange(listener: () => void) {
+      onChange = listener
+      return noop
+    }
+  }
+  const running = (): null => {
+    polls += 1
+    return null
+  }
+  // Cast: without peers, polling uses only these members.
+  const context = { clock, scaled, authority } as unknown as GossipContext
+  const exchange = new VersionExchange(context, { running, newest: () => null })
+  const pollsIn = async (ms: number): Promise<number> => {
+    polls = 0
+    await clock.drive(ms)
+    return polls
+  }
+  await pollsIn(2 * MINUTE)
+  t.is(await pollsIn(MINUTE), 6, 'the default interval at rest')
+  onChange()
+  t.is(await pollsIn(2 * SECOND), 4, 'a new statement')
+  exchange.close()
+  t.is(await pollsIn(MINUTE), 0)
+})
+
+test('an item is not announced to peers that have announced it', async (t) => {
+  const clock = new DrivenClock()
+  const [id, set] = [alloc(8).fill(1), { type: 32, subject: alloc(8), a: 0, b: 0, c: 0 }]
+  const pool = { sets: () => [], offer: () => ({ answer: 'accepted', id, ref: set, spread: 'lazy' }) }
+  // Casts: announcements use only these members.
+  const context = { clock, scaled, pool, random: new SeededRandom(1), accepted: noop }
+  const broadcast = new Broadcast(context as unknown as GossipContext, noop)
+  const told: string[] = []
+  const join = (name: string): Peer => {
+    const send = (frame: number): unknown => frame === FRAME.have && told.push(name)
+    const peer = { member: null, sid: (of: Bytes) => toHex(of), send } as unknown as Peer
+    broadcast.joined(peer)
+    return peer
+  }
+  const [before, after] = [join('before'), join('after'), join('silent')]
+  broadcast.handleHave(before, { set, sids: [id] })
+  broadcast.ingest(fromHex('00'))
+  broadcast.handleHave(after, { set, sids: [id] })
+  await clock.drive(SECOND)
+  broadcast.close()
+  t.alike(told, ['silent'])
+})
