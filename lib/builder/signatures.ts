@@ -7,6 +7,7 @@ import { toHex } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import type { Disk } from '../base/ports.ts'
 import { onDisk } from '../host/system/system-errors.ts'
+import { markStagedInput } from './staged-inputs.ts'
 
 /** A built tree and its detached signatures, which were made elsewhere. */
 export interface TreeWithSignatures {
@@ -35,8 +36,16 @@ export async function addSignatures(
   }
   const names = [built, added].map((manifest) => toHex(treeDigest(encodeManifest(manifest))))
   const folder = join(into, names.map((name) => name.slice(0, 32)).join('+'))
-  const result = { folder, added: added.entries.map(({ path }) => path) }
-  if ((await disk.stat(folder)) !== null) return result
+  if ((await disk.stat(folder)) === null) await merge(disk, { tree, signatures }, folder)
+  await markStagedInput(disk, folder)
+  return { folder, added: added.entries.map(({ path }) => path) }
+}
+
+async function merge(
+  disk: Disk,
+  { tree, signatures }: TreeWithSignatures,
+  folder: string
+): Promise<void> {
   const partial = `${folder}.new`
   await disk.remove(partial)
   await onDisk('copy', tree, async () => {
@@ -45,5 +54,4 @@ export async function addSignatures(
     await fs.cp(signatures, partial, options)
   })
   await disk.rename(partial, folder)
-  return result
 }

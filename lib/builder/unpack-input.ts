@@ -14,6 +14,7 @@ import { hash } from '../trust/hash.ts'
 import { detectArchive, tarName, type ArchiveFormat } from './archive/detect.ts'
 import { removeMacosTraces } from './archive/macos.ts'
 import { unpackTar } from './archive/tar.ts'
+import { markStagedInput } from './staged-inputs.ts'
 
 /** Files that accompany a single file, or an archive without `ota.json`. */
 const sidecarNames = ['ota.json', 'params.json']
@@ -99,7 +100,17 @@ async function stage(
     parts.push(name, toHex(await hashFile(disk, path, (await disk.stat(path))?.size ?? 0)))
   }
   const folder = join(into, toHex(hash([fromText(parts.join('/'))])).slice(0, 40))
-  if ((await disk.stat(folder)) !== null) return folder
+  if ((await disk.stat(folder)) === null) await create(disk, input, sidecars, folder)
+  await markStagedInput(disk, folder)
+  return folder
+}
+
+async function create(
+  disk: Disk,
+  input: NamedFile,
+  sidecars: Sidecars,
+  folder: string
+): Promise<void> {
   const partial = `${folder}.${process.pid}.new`
   try {
     await disk.remove(partial)
@@ -115,7 +126,6 @@ async function stage(
   } finally {
     await disk.remove(partial)
   }
-  return folder
 }
 
 /** Unpacks or copies the input into `folder`, and returns the top of the tree. */

@@ -2,9 +2,12 @@
 import { execFileSync } from 'node:child_process'
 import { cpSync, readdirSync, readFileSync, renameSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import test, { type TestContext } from 'brittle'
 import { scanTree } from '../../../lib/artifact/scan.ts'
 import { errorMessage } from '../../../lib/base/errors.ts'
+import { DAY } from '../../../lib/base/units.ts'
+import { markStagedInput } from '../../../lib/builder/staged-inputs.ts'
 import { unpackInput } from '../../../lib/builder/unpack-input.ts'
 import { disk, prose, writeTree, type TreeSpec } from '../../support/artifact/trees.ts'
 
@@ -191,4 +194,25 @@ test('a program is staged under its current name', async (t) => {
   cpSync(join(top, 'site/b'), join(top, 'c-1.0'))
   symlinkSync('../c-1.0', join(top, 'site/c'))
   t.alike(await namesOf('site/c'), ['c', 'ota.json'], 'a link gives its own name')
+})
+
+test('only the ten unpacked inputs last used, and those of today, are kept', async (t) => {
+  const top = await t.tmp()
+  const staged = join(top, 'staged')
+  writeFileSync(join(top, 'ota.json'), otaJson('./app'))
+  const unpack = async (version: number): Promise<string> => {
+    writeFileSync(join(top, 'app'), `version ${version}`)
+    // Longer than the resolution of file times.
+    await sleep(12)
+    return await unpackInput(disk, join(top, 'app'), staged)
+  }
+  const folders: string[] = []
+  await writeTree(join(staged, 'interrupted.1.new'), { file: '' })
+  for (let version = 0; version < 13; version += 1) folders.push(await unpack(version))
+  t.is(readdirSync(staged).length, 14, 'another command may be using any of them')
+  const reused = await unpack(0)
+  await markStagedInput(disk, folders[12] ?? '', Date.now() + 2 * DAY)
+  const left = readdirSync(staged).map((name) => join(staged, name))
+  t.alike(left.toSorted(), [reused, ...folders.slice(4)].toSorted())
+  t.is(readFileSync(join(await unpack(1), 'app'), 'utf8'), 'version 1', 'unpacked again')
 })
