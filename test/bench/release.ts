@@ -1,11 +1,12 @@
 /**
  * Measures the CPU time of `release` against zstd, and its download sizes against b684761.
  *
- *   npm run bench:release [-- PROGRAM...] [--files N] [--bin DIR]
+ *   npm run bench:release [-- PROGRAM...] [--rows LIST] [--files N] [--bin DIR]
  *
  * A PROGRAM is one of the names below, `files` for a generated tree and its install on a node, or
  * two versions such as `deb:redis-tools@OLD..NEW` or `conda:etcd@OLD..NEW`. `--bin` measures the
- * commands of another build. Needs Linux and zstd.
+ * commands of another build. `--rows` selects from `first`, `line`, `sizes`, `install` and `version`,
+ * whose peer takes minutes. Needs Linux and zstd.
  */
 import { mkdtemp } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -20,8 +21,8 @@ import { writeLargeTree } from './large/generate-tree.ts'
 import { Workspace, type Sizes } from './release/workspace.ts'
 
 /**
- * No setting was chosen with these programs; that was done with esbuild, lightningcss, rollup, libssl,
- * Node, vite, npm, date-fns and typescript. `before` is what b684761 makes of the newer version.
+ * Settings were chosen with WordPress, esbuild, lightningcss, rollup, libssl, Node, vite, npm, date-fns
+ * and typescript, and with no other program here. `before` is what b684761 makes of the newer version.
  */
 const programs: Readonly<Record<string, { readonly spec: string; readonly before: Sizes | null }>> =
   {
@@ -30,21 +31,27 @@ const programs: Readonly<Record<string, { readonly spec: string; readonly before
       spec: 'deb:mariadb-server-core@1:10.11.18-0+deb12u1..1:10.11.19-0+deb12u1',
       before: null
     },
+    awscli: { spec: 'conda:awscli@2.17.5..2.17.39', before: null },
     wordpress: {
       spec: 'deb:wordpress@6.1.9+dfsg1-0+deb12u1..6.1.17+dfsg1-0+deb12u1',
       before: { firstBytes: 8_353_644, updateBytes: 23_700 }
     }
   }
 const targets = { first: 4, line: 1.5, rebuilt: 0.5, update: 1.05, firstDownload: 1.2 }
+const allRows = ['first', 'line', 'version', 'sizes', 'install']
 const tarZstd = 'tar -cf - site | zstd -q -9 --long=27 >/dev/null'
 
 const { values, positionals } = readFlags({
   allowPositionals: true,
   options: {
+    rows: { type: 'string', default: allRows.join() },
     files: { type: 'string', default: '50000' },
     bin: { type: 'string', default: fileURLToPath(new URL('../../bin', import.meta.url)) }
   }
 })
+const wanted = new Set(values.rows.split(','))
+const unknown = [...wanted].find((name) => !allRows.includes(name))
+if (unknown !== undefined) throw new Error(`--rows: "${unknown}" is none of ${allRows.join(', ')}`)
 
 type Row = readonly string[]
 
@@ -53,60 +60,78 @@ function show(value: number): string {
 }
 
 /** Compares CPU seconds or bytes. */
-function row(what: string, ours: number, peer: number, target: number): Row {
+function row(what: string, ours: number, peer: number | null, target: number): Row {
+  if (peer === null) return [what, show(ours)]
   const verdict = ours <= target * peer ? 'met' : 'missed'
   return [what, show(ours), show(peer), (ours / peer).toFixed(2), `${target} ${verdict}`]
 }
 
+/** Reports a step as it starts and ends, since some take minutes. */
+async function step(what: string, run: () => Promise<number>): Promise<number> {
+  const startMs = performance.now()
+  process.stderr.write(`${what}: `)
+  const cpuS = await run()
+  process.stderr.write(`${show(cpuS)} CPU s in ${show((performance.now() - startMs) / 1_000)} s\n`)
+  return cpuS
+}
+
+/** Always makes the first release, on which the other rows build. */
 async function firstAndLine(work: Workspace): Promise<readonly Row[]> {
-  const zstd = await work.cpuOf(tarZstd)
-  const first = row('first / tar | zstd -9', await work.release(), zstd, targets.first)
+  const zstd = await step('tar | zstd -9', () => work.cpuOf(tarZstd))
+  const first = await step('first release', () => work.release())
+  const rows = [row('first / tar | zstd -9', first, zstd, targets.first)]
+  if (!wanted.has('line')) return rows
   work.changeLine()
-  return [first, row('one line / tar | zstd -9', await work.release(), zstd, targets.line)]
+  const line = await step('release of one line', () => work.release())
+  return [...rows, row('one line / tar | zstd -9', line, zstd, targets.line)]
 }
 
 async function measureProgram(work: Workspace, name: string): Promise<readonly Row[]> {
   const { spec, before } = programs[name] ?? { spec: name, before: null }
   const [pair] = pairsFor([spec], false)
+  process.stderr.write(`fetching ${spec}\n`)
   const trees = pair === undefined ? null : await downloadPair(pair)
   if (trees?.tag !== 'here') throw new Error(`cannot download ${spec}: ${trees?.why}`)
   await work.setProgram(trees.old)
-  const rows = [...(await firstAndLine(work))]
+  const rows = await firstAndLine(work)
+  if (!wanted.has('version') && !wanted.has('sizes')) return rows
   await work.cpuOf('tar --sort=name -cf old.tar site')
   await work.setProgram(trees.now)
+  const ours = await step('release of the new version', () => work.release())
   await work.cpuOf('tar --sort=name -cf new.tar site')
-  const zstd = await work.cpuOf('zstd -qq -19 --patch-from old.tar new.tar -o new.zst')
-  rows.push(row('new version / zstd -19 --patch-from', await work.release(), zstd, targets.rebuilt))
+  const patchFrom = 'zstd -qq -19 --patch-from old.tar new.tar -o new.zst'
+  const zstd = wanted.has('version')
+    ? await step('zstd -19 --patch-from', () => work.cpuOf(patchFrom))
+    : null
   const { firstBytes, updateBytes } = await work.sizes()
-  const update = before?.updateBytes ?? Number.NaN
   return [
     ...rows,
-    row('patch bytes / b684761', updateBytes ?? Number.NaN, update, targets.update),
-    row(
-      'first download / b684761',
-      firstBytes,
-      before?.firstBytes ?? Number.NaN,
-      targets.firstDownload
-    )
-  ].map((cells) => (cells[2] === 'NaN' ? cells.slice(0, 2) : cells))
+    row('new version / zstd -19 --patch-from', ours, zstd, targets.rebuilt),
+    row('patch bytes / b684761', updateBytes ?? Number.NaN, before?.updateBytes ?? null, targets.update),
+    row('first download / b684761', firstBytes, before?.firstBytes ?? null, targets.firstDownload)
+  ]
 }
 
 /** About 2 kB a file. The node's time includes its start, and rebuilding the core to seed it. */
 async function measureFiles(work: Workspace, folder: string): Promise<readonly Row[]> {
   // Leaves room for the server, so that every version of Upswell accepts 50,000.
   const files = Number(values.files) - 10
+  process.stderr.write(`writing ${values.files} files\n`)
   await writeLargeTree(`${folder}/site/program`, { seed: '1', files, version: 1, scale: 1 / 15 })
   const rows = await firstAndLine(work)
+  if (!wanted.has('install')) return rows
   const node = work.startNode()
-  const first = await work.installed(node, '')
+  let state = { cpuS: 0, current: '' }
+  const install = async (): Promise<number> => {
+    const before = state.cpuS
+    state = await work.installed(node, state.current)
+    return state.cpuS - before
+  }
+  const first = await step('first install', install)
   work.changeLine()
-  await work.release()
-  const next = await work.installed(node, first.current)
-  return [
-    ...rows,
-    ['node: first install', first.cpuS.toFixed(1)],
-    ['node: update of one line', (next.cpuS - first.cpuS).toFixed(1)]
-  ]
+  await step('release of one line', () => work.release())
+  const update = await step('update of one line', install)
+  return [...rows, ['node: first install', show(first)], ['node: update of one line', show(update)]]
 }
 
 for (const name of positionals.length > 0 ? positionals : [...Object.keys(programs), 'files']) {

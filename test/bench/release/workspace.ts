@@ -44,7 +44,9 @@ export class Workspace {
     this.#port = await reservePort()
     const listen = [{ name: 'http', default: `127.0.0.1:${await reservePort()}` }]
     const app = { ota: 1, name: 'site', start: ['node', 'server.cjs'], state: { class: 'none' } }
-    const checks = { health: { probe: { http: 'http:/' } }, handover: { warm: 2, observe: 2 } }
+    // The server reads PORT, which only an app behind a proxy has.
+    const handover = { proxy: 'bytes', warm: 2, observe: 2 }
+    const checks = { health: { probe: { http: 'http:/' } }, handover }
     mkdirSync(this.#path('site'), { recursive: true })
     writeFileSync(this.#path('site/ota.json'), JSON.stringify({ ...app, ...checks, listen }))
     writeFileSync(this.#path('site/server.cjs'), server)
@@ -92,6 +94,7 @@ export class Workspace {
   async installed(node: ChildProcess, before: string): Promise<{ cpuS: number; current: string }> {
     const endMs = performance.now() + timeoutMs
     for (let last = 0; performance.now() < endMs && node.exitCode === null; await sleep(3_000)) {
+      if (readIfPresent(this.#path('log')).includes('"result":"failed"')) break
       const current = readIfPresent(this.#path('node/current'))
       const ticks = familyTicks(node.pid ?? 0)
       const isDone = current !== before && current.includes('committed') && ticks - last < 15
