@@ -1,5 +1,5 @@
 /** The manifest: the canonical file list of a release tree, whose digest identifies the tree. */
-import { compare, copy, equal, fromText, type Bytes } from '../base/bytes.ts'
+import { compare, compareText, copy, equal, fromText, type Bytes } from '../base/bytes.ts'
 import { OtaError, type Facts } from '../base/errors.ts'
 import { fileBytesMax, manifestBytesMax, pathBytesMax, treeEntriesMax } from '../base/limits.ts'
 import { MIB } from '../base/units.ts'
@@ -14,7 +14,8 @@ import {
   ancestorFolders,
   pathFromBytes
 } from './path-rules.ts'
-import { ByteReader, ByteWriter } from './byte-codec.ts'
+import { ByteReader } from './byte-codec.ts'
+import { ByteSink } from './patch/byte-sink.ts'
 
 export type TreeEntry =
   | {
@@ -80,32 +81,34 @@ function isSameEntry(a: TreeEntry, b: TreeEntry | undefined): boolean {
  * links. `platform` (`platform-arch`) enables the Windows name restrictions.
  */
 export function encodeManifest(manifest: Manifest, platform = ''): Bytes {
-  const entries = manifest.entries
-    .map((entry) => ({ entry, path: fromText(entry.path) }))
-    .toSorted((a, b) => compare(a.path, b.path))
-  checkTree(
-    entries.map(({ entry }) => entry),
-    platform
-  )
-  const out = new ByteWriter().bytes(magic).u8(version).u8(hashAlg).varint(entries.length)
-  for (const { entry, path } of entries) {
-    if (entry.tag === 'file') {
-      out
-        .u8(entry.exec ? 1 : 0)
-        .sized(path)
-        .varint(entry.size)
-        .bytes(entry.hash)
-    } else if (entry.tag === 'link') {
-      out.u8(2).sized(path).sized(fromText(entry.target))
-    } else {
-      out.u8(3).sized(path)
-    }
+  const entries = manifest.entries.toSorted((a, b) => compareText(a.path, b.path))
+  checkTree(entries, platform)
+  const out = new ByteSink()
+  const writeText = (text: string): void => {
+    const encoded = fromText(text)
+    out.varint(encoded.byteLength)
+    out.bytes(encoded)
   }
-  const bytes = out.join()
+  out.bytes(Uint8Array.of(...magic, version, hashAlg))
+  out.varint(entries.length)
+  for (const entry of entries) {
+    out.u8(typeCode(entry))
+    writeText(entry.path)
+    if (entry.tag === 'link') writeText(entry.target)
+    if (entry.tag !== 'file') continue
+    out.varint(entry.size)
+    out.bytes(entry.hash)
+  }
+  const bytes = copy(out.toBytes())
   if (bytes.byteLength > manifestBytesMax) {
     throw treeTooLarge(`a file list of more than ${manifestBytesMax / MIB} MiB`)
   }
   return bytes
+}
+
+export function typeCode(entry: TreeEntry): number {
+  if (entry.tag === 'file') return entry.exec ? 1 : 0
+  return entry.tag === 'link' ? 2 : 3
 }
 
 /**

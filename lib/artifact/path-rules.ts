@@ -16,6 +16,9 @@ const shortenHint = 'shorten or exclude long paths'
 export const forbiddenOnWindows = /[<>"|?*]/u
 /** Fast path: printable ASCII has one byte per character and needs no normalisation. */
 const printableAscii = /^[\u0020-\u007e]*$/u
+const ordinaryPart = `(?!(?:${[...windowsDeviceNames].join('|')})(?:[./]|$))[\\w.@+-]*[\\w@+-]`
+/** Most paths match this, and then break no rule except perhaps a length limit. */
+const ordinaryPath = new RegExp(`^${ordinaryPart}(?:/${ordinaryPart}){0,${pathDepthMax - 1}}$`, 'i')
 
 /** A `BAD_TREE` error for a path, JSON-quoted to keep control characters out of terminals. */
 export function badPath(path: string, reason: string, hint: string | null = null): OtaError {
@@ -37,6 +40,8 @@ export function fileTooLarge(path: string): OtaError {
 /** Decodes a path. Throws `BAD_TREE` if it is not valid UTF-8. */
 export function pathFromBytes(bytes: Bytes): string {
   const path = toText(bytes)
+  // Invalid bytes decode to this character.
+  if (!path.includes('\ufffd')) return path
   const reencoded = fromText(path)
   if (reencoded.byteLength !== bytes.byteLength || reencoded.some((byte, i) => byte !== bytes[i])) {
     throw badPath(path, 'is not UTF-8')
@@ -50,6 +55,7 @@ export function pathFromBytes(bytes: Bytes): string {
  * `win32-*` is stricter.
  */
 export function checkPath(path: string, platform: string): void {
+  if (path.length <= pathPartBytesMax && ordinaryPath.test(path)) return
   const isAscii = printableAscii.test(path)
   if (utf8Length(path, isAscii) > pathBytesMax) {
     throw badPath(path, `is a path of more than ${pathBytesMax} bytes`, shortenHint)

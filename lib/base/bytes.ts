@@ -35,6 +35,14 @@ export function compare(a: Bytes, b: Bytes): number {
   return first === 0 ? b4a.compare(a, b) : first
 }
 
+/** Compares by UTF-8 bytes. That is JavaScript's own order, up to the first surrogate. */
+export function compareText(a: string, b: string): number {
+  if (surrogate.test(a) || surrogate.test(b)) return compare(fromText(a), fromText(b))
+  return a < b ? -1 : Number(a !== b)
+}
+
+const surrogate = /[\ud800-\udfff]/
+
 export function fromText(text: string): Bytes {
   return plain(b4a.from(text, 'utf8'))
 }

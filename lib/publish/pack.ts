@@ -110,6 +110,7 @@ export async function cachePack(
   const base = `${paths.packs}/${toZ32(artifact.treeDigest)}`
   await disk.makeFolder(paths.packs, 0o700)
   await disk.writeDurable(`${base}.manifest`, encodeManifest(manifest, artifact.platform))
+  rememberManifest(publisher, artifact.treeDigest, manifest)
   await disk.writeDurable(`${base}.folder`, fromText(folder))
   const otaJson = await disk.read(`${folder}/ota.json`)
   // Keep a copy: the folder will contain the next version by the time the two are compared.
@@ -135,7 +136,21 @@ export async function cachedManifest(
 ): Promise<Manifest | null> {
   const bytes = await publisher.disk.read(`${publisher.paths.packs}/${toZ32(digest)}.manifest`)
   if (bytes === null || !equal(treeDigest(bytes), digest)) return null
-  return decodeManifest(bytes)
+  const known = decoded.get(publisher.paths)?.find((item) => equal(item.digest, digest))
+  return rememberManifest(publisher, digest, known?.manifest ?? decodeManifest(bytes))
+}
+
+/** The last two manifests of a home: a release looks at its own and the previous one many times. */
+const decoded = new WeakMap<object, readonly { digest: Bytes; manifest: Manifest }[]>()
+
+function rememberManifest(
+  { paths }: PublisherContext,
+  digest: Bytes,
+  manifest: Manifest
+): Manifest {
+  const other = decoded.get(paths)?.find((item) => !equal(item.digest, digest))
+  decoded.set(paths, [{ digest, manifest }, ...(other === undefined ? [] : [other])])
+  return manifest
 }
 
 /** Returns the cached `ota.json`, verified against the manifest. */
@@ -166,7 +181,7 @@ async function cachedFile(
   return bytes !== null && entry?.tag === 'file' && equal(hash([bytes]), entry.hash) ? bytes : null
 }
 
-/** The folder a tree was packed from on this machine; null if it never was. */
+/** The folder a tree was packed from on this machine; null if it never was, or was pruned. */
 export async function packedFolder(
   publisher: PublisherContext,
   digest: Bytes
@@ -177,7 +192,8 @@ export async function packedFolder(
   // Unpacked archives are inside the home, and move with it.
   const inHome = /^.*[/\\]laid[/\\](.+)$/.exec(folder)?.[1]
   if (inHome === undefined || (await publisher.disk.stat(folder)) !== null) return folder
-  return `${publisher.paths.laid}/${inHome}`
+  const moved = `${publisher.paths.laid}/${inHome}`
+  return (await publisher.disk.stat(moved)) === null ? null : moved
 }
 
 /**

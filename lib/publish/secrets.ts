@@ -1,5 +1,5 @@
 import type { Manifest, TreeEntry } from '../artifact/manifest.ts'
-import { equal, toText } from '../base/bytes.ts'
+import { alloc, equal, toChars, type Bytes } from '../base/bytes.ts'
 import { isOtaError } from '../base/errors.ts'
 import type { Disk } from '../base/ports.ts'
 import { KIB } from '../base/units.ts'
@@ -31,12 +31,32 @@ const contentRules: Rules = [
 ]
 const contentBytesMax = 256 * KIB
 
+/** `release` asks twice: when it packs and in the review. */
+const results = new WeakMap<
+  Manifest,
+  { folder: string | null; found: readonly SuspectedSecret[] }
+>()
+
 /** Checks names, and the content of small files where `folder` still holds the packed bytes. */
 export async function findSecrets(
   disk: Disk,
   folder: string | null,
-  { entries }: Manifest
+  manifest: Manifest
 ): Promise<readonly SuspectedSecret[]> {
+  const known = results.get(manifest)
+  if (known?.folder === folder) return known.found
+  const found = await search({ disk, folder, buffer: alloc(contentBytesMax) }, manifest)
+  results.set(manifest, { folder, found })
+  return found
+}
+
+interface Files {
+  readonly disk: Disk
+  readonly folder: string | null
+  readonly buffer: Bytes
+}
+
+async function search(files: Files, { entries }: Manifest): Promise<readonly SuspectedSecret[]> {
   const found = new Map<string, SuspectedSecret['kind']>()
   for (const entry of entries) {
     const { path } = entry
@@ -44,7 +64,7 @@ export async function findSecrets(
     if (root !== undefined) found.set(root, 'repository')
     else if (entry.tag === 'file') {
       const byName = template.test(path) ? null : match(nameRules, path)
-      const kind = byName ?? match(contentRules, await contentOf(disk, folder, entry))
+      const kind = byName ?? (await matchContent(files, entry))
       if (kind !== null) found.set(path, kind)
     }
   }
@@ -62,20 +82,20 @@ function isDependency(path: string): boolean {
   return /(?:^|\/)(?:node_modules|site-packages)\//.test(path)
 }
 
-async function contentOf(
-  disk: Disk,
-  folder: string | null,
+async function matchContent(
+  { disk, folder, buffer }: Files,
   entry: Extract<TreeEntry, { tag: 'file' }>
-): Promise<string> {
-  if (folder === null || entry.size > contentBytesMax) return ''
-  if (isDependency(entry.path) && !/\.(?:pem|npmrc)$/.test(entry.path)) return ''
+): Promise<SuspectedSecret['kind'] | null> {
+  if (folder === null || entry.size > contentBytesMax) return null
+  if (isDependency(entry.path) && !/\.(?:pem|npmrc)$/.test(entry.path)) return null
   const path = `${folder}/${entry.path}`
   try {
-    const bytes = (await disk.stat(path))?.type === 'file' ? await disk.read(path) : null
-    return bytes !== null && equal(hash([bytes]), entry.hash) ? toText(bytes) : ''
+    const bytes = await disk.readAt(path, 0, entry.size, buffer.subarray(0, entry.size))
+    const kind = match(contentRules, toChars(bytes))
+    return kind !== null && equal(hash([bytes]), entry.hash) ? kind : null
   } catch (error) {
     // A review does not need the folder, which may have become unreadable since it was packed.
-    if (isOtaError(error)) return ''
+    if (isOtaError(error)) return null
     throw error
   }
 }

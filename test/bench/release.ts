@@ -107,7 +107,12 @@ async function measureProgram(work: Workspace, name: string): Promise<readonly R
   return [
     ...rows,
     row('new version / zstd -19 --patch-from', ours, zstd, targets.rebuilt),
-    row('patch bytes / b684761', updateBytes ?? Number.NaN, before?.updateBytes ?? null, targets.update),
+    row(
+      'patch bytes / b684761',
+      updateBytes ?? Number.NaN,
+      before?.updateBytes ?? null,
+      targets.update
+    ),
     row('first download / b684761', firstBytes, before?.firstBytes ?? null, targets.firstDownload)
   ]
 }

@@ -18,6 +18,11 @@ export class DistantRepeats {
     return this.#anchors === 0 ? 0 : this.#repeats / this.#anchors
   }
 
+  /** The share that repeats any earlier part, near or distant. */
+  get totalShare(): number {
+    return this.#anchors === 0 ? 0 : 1 - this.#lastSeen.size / this.#anchors
+  }
+
   add(bytes: Bytes): this {
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
     const end = bytes.byteLength - fingerprintBytes

@@ -99,7 +99,8 @@ export async function makePatch(
   const streams = [packedDelta, ...encoded.flatMap((window) => window.streams)]
   const packed = streams.reduce((sum, stream) => sum + stream.bytes.byteLength, 0)
   if (bytes.byteLength - packed > maxPatchHeaderBytes) return null
-  const check = { from: base, to: to.manifest, signal: options.signal }
+  const verified = { targets: delta.targets, windows: encoded.map(({ isCached }) => isCached) }
+  const check = { from: base, to: to.manifest, verified, signal: options.signal }
   if (!(await verifyPatch(disk, bytes, check))) return null
   // Only now are the windows known to match the file hashes in their keys.
   for (const window of encoded) {

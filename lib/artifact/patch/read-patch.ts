@@ -12,6 +12,7 @@ import {
 } from './literals.ts'
 import { unpackStream } from './stream-compression.ts'
 import type { StreamDescriptor } from './stream-descriptor.ts'
+import { streamNames } from './streams.ts'
 
 /** Random access to a patch. `size` comes from the patch core index. */
 export interface PatchSource {
@@ -27,18 +28,26 @@ export async function readStream(
   return await unpackStream(await patch.read(offset, desc.packedSize), desc)
 }
 
-/** Yields the new contents in order, in pieces that are valid until the next is requested. */
+/**
+ * Yields the new contents in order, in pieces that are valid until the next is requested. It leaves
+ * out the windows whose indices are in `skipped`.
+ */
 export async function* readTargets(
   patch: PatchSource,
   header: PatchHeader,
-  source: ConcatenatedFiles
+  source: ConcatenatedFiles,
+  skipped: ReadonlySet<number> = new Set()
 ): AsyncGenerator<Bytes> {
   let offset = header.size + header.delta.packedSize
   const next = async (desc: StreamDescriptor): Promise<Bytes> => {
     offset += desc.packedSize
     return await readStream(patch, offset - desc.packedSize, desc)
   }
-  for (const window of header.windows) {
+  for (const [index, window] of header.windows.entries()) {
+    if (skipped.has(index)) {
+      for (const name of streamNames) offset += window[name].packedSize
+      continue
+    }
     const streams = {
       targetSize: window.targetSize,
       sourceSize: window.source.end - window.source.start,

@@ -67,7 +67,7 @@ export function splitByFolders(
   const ranges: ByteRange[] = []
   const add = (start: number, end: number): void => {
     const last = ranges.at(-1)
-    if (last !== undefined && end - last.start <= max / 2) ranges.pop()
+    if (last !== undefined && end - last.start <= max / 8) ranges.pop()
     else if (end === start) return
     ranges.push({ start: ranges.at(-1)?.end ?? 0, end })
   }

@@ -20,11 +20,13 @@ const spareBytes = 64
  * Windows in bits. Beyond `normal`, a stream has codec 2. `largest` is half of the format's maximum,
  * which saves each node 64 MiB and costs 0.1% in size on the 192 MB of next 16.4.6.
  */
-const usedBits = { small: 20, normal: 24, large: 25, largest: 26 } as const
+const usedBits = { small: 20, text: 22, normal: 24, large: 25, largest: 26 } as const
 /** Shorter streams are quick at any window, and the large one takes 64 MiB to set up. */
 const longStreamBytes = 8 * MIB
 /** Below this share of distant repeats, a binary is smallest with the small window. */
 const minDistantShare = 0.05
+/** Other text grows by 4% with the quick settings, which halve the time. This would grow by 16%. */
+const minRepetitiveShare = 0.5
 
 type OnProgress = (rawBytes: number) => void
 
@@ -66,9 +68,12 @@ function quickSettings(raw: Bytes, effort: 'fast' | 'high'): Settings {
   if (size <= MIB) return { quality: 9, bits }
   if (size <= longStreamBytes) return { quality: 6, bits }
   // At low qualities, brotli searches for distant repeats only with a large window.
-  if (isMostlyText(raw)) return { quality: 6, bits: usedBits.large }
-  const hasRepeats = new DistantRepeats().add(raw).share >= minDistantShare
-  return { quality: 5, bits: hasRepeats ? usedBits.large : usedBits.small }
+  const { share, totalShare } = new DistantRepeats().add(raw)
+  const hasRepeats = share >= minDistantShare
+  if (!isMostlyText(raw)) return { quality: 5, bits: hasRepeats ? usedBits.large : usedBits.small }
+  return hasRepeats || totalShare >= minRepetitiveShare
+    ? { quality: 6, bits: usedBits.large }
+    : { quality: 5, bits: usedBits.text }
 }
 
 /**
@@ -134,8 +139,8 @@ async function brotli(
     [constants.BROTLI_PARAM_QUALITY]: quality,
     [constants.BROTLI_PARAM_LGWIN]: bits,
     [constants.BROTLI_PARAM_LARGE_WINDOW]: bits > usedBits.normal ? 1 : 0,
-    // A hint below 1 MiB selects a smaller hash table, which is faster and suits machine code.
-    [constants.BROTLI_PARAM_SIZE_HINT]: bits === usedBits.small ? 64 * KIB : raw.byteLength
+    // A hint below 1 MiB selects a smaller hash table, which stays in the processor's cache.
+    [constants.BROTLI_PARAM_SIZE_HINT]: bits < usedBits.normal ? 64 * KIB : raw.byteLength
   }
   const encoder = createBrotliCompress({ params, chunkSize: 256 * KIB }).end(raw)
   const parts: Bytes[] = []

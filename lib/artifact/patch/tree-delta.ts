@@ -1,6 +1,6 @@
 /** Encodes the changes to the file list between two trees. */
-import { compare, equal, fromText, toHex, type Bytes } from '../../base/bytes.ts'
-import type { Manifest, TreeEntry } from '../manifest.ts'
+import { compareText, equal, fromText, toHex, type Bytes } from '../../base/bytes.ts'
+import { typeCode, type Manifest, type TreeEntry } from '../manifest.ts'
 import { ByteSink } from './byte-sink.ts'
 
 export const KEEP = 0
@@ -185,7 +185,7 @@ function indexByHash(entries: readonly TreeEntry[]): ReadonlyMap<string, number>
 function comparePaths(old: TreeEntry | null, next: TreeEntry | null): number {
   if (old === null) return 1
   if (next === null) return -1
-  return old.path === next.path ? 0 : compare(fromText(old.path), fromText(next.path))
+  return old.path === next.path ? 0 : compareText(old.path, next.path)
 }
 
 /** Compares two entries of the same path. */
@@ -193,11 +193,6 @@ export function isSameEntry(a: TreeEntry, b: TreeEntry): boolean {
   if (a.tag === 'file' && b.tag === 'file') return a.exec === b.exec && equal(a.hash, b.hash)
   if (a.tag === 'link' && b.tag === 'link') return a.target === b.target
   return a.tag === 'folder' && b.tag === 'folder'
-}
-
-function typeCode(entry: TreeEntry): number {
-  if (entry.tag === 'file') return entry.exec ? 1 : 0
-  return entry.tag === 'link' ? 2 : 3
 }
 
 function commonPrefixLength(a: Bytes, b: Bytes): number {

@@ -1,4 +1,4 @@
-import { statfs } from 'node:fs/promises'
+import { readdir, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
 import { OtaError } from '../../base/errors.ts'
 import { diskMarginBytes } from '../../base/limits.ts'
@@ -217,9 +217,10 @@ export class Home {
   }
 
   async #seal(folder: string, isTop = true): Promise<void> {
-    for (const name of await this.#disk.list(folder)) {
-      const path = join(folder, name)
-      if ((await this.#disk.stat(path))?.type === 'folder') await this.#seal(path, false)
+    // Listing with types saves a system call for each file.
+    const entries = await onDisk('list', folder, () => readdir(folder, { withFileTypes: true }))
+    for (const entry of entries) {
+      if (entry.isDirectory()) await this.#seal(join(folder, entry.name), false)
     }
     await this.#disk.syncFolder(folder)
     if (!isTop) await this.#disk.chmod(folder, 0o555)

@@ -98,7 +98,10 @@ export function recordReport(reporter: Reporter, report: StageReport): boolean {
 /** The reports to advertise: the latest, or all of them if they prove a conflict. */
 export function advertisedReports(reporter: Reporter): SetView['members'] {
   const reports = reporter.conflict ? reporter.reports : [reporter.live]
-  return reports.map((report) => ({ id: viewId(report, report.idHex), wire: fromChars(report.chars) }))
+  return reports.map((report) => ({
+    id: viewId(report, report.idHex),
+    wire: fromChars(report.chars)
+  }))
 }
 
 /** Detects a reused sequence number, a changed data mask, or a report after a failure. */

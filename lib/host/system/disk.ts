@@ -1,7 +1,7 @@
 import { constants, type Stats } from 'node:fs'
 import * as fs from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { alloc, compare, fromText, plain, type Bytes } from '../../base/bytes.ts'
+import { alloc, compareText, plain, type Bytes } from '../../base/bytes.ts'
 import type { Disk, Stat } from '../../base/ports.ts'
 import { KeyedMutex } from '../../base/queue.ts'
 import { FileCloner } from './file-cloner.ts'
@@ -112,7 +112,7 @@ async function listNames(path: string): Promise<readonly string[]> {
 }
 
 export function sortBytewise(names: readonly string[]): readonly string[] {
-  return names.toSorted((a, b) => compare(fromText(a), fromText(b)))
+  return names.toSorted(compareText)
 }
 
 export function toStat(found: Stats): Stat {

@@ -7,7 +7,12 @@ import { EXIT, type Code } from '../../base/error-codes.ts'
 import { OtaError } from '../../base/errors.ts'
 import { GIB, KIB, MIB } from '../../base/units.ts'
 import type { Disk } from '../../base/ports.ts'
-import type { WindowEncoder, WindowJob, WindowStreams } from '../../artifact/patch/encode-window.ts'
+import {
+  encodeWindow,
+  type WindowEncoder,
+  type WindowJob,
+  type WindowStreams
+} from '../../artifact/patch/encode-window.ts'
 import { inTurn } from '../../artifact/patch/make-patch.ts'
 import {
   packPatches,
@@ -45,7 +50,7 @@ export function checkPatchMemory(memoryBytes: number): void {
 }
 
 /**
- * Runs `packPatches` with a child process for each large window. Aborting `signal` kills them and
+ * Runs `packPatches` with a child process for each slow window. Aborting `signal` kills them and
  * throws the abort reason. Throws `USAGE` if the memory limit is too low, and `INTERNAL` if a child
  * exits without a result.
  */
@@ -69,7 +74,16 @@ export async function makePatches(
     const parts = [...job.source.parts, ...job.target.parts]
     const bytes = parts.reduce((sum, { size }) => sum + size, 0)
     if (bytes <= SMALL_BYTES) return await inThisProcess(job, onProgress)
-    const child = limit(async () => await inChild(job, { signal, env }, onProgress))
+    // With nothing to diff, the work is on the thread pool, and quick enough to await.
+    const isQuick = job.effort === 'fast' && job.source.parts.length === 0 && memoryBytes === null
+    const child = limit(async () => {
+      if (!isQuick) return await inChild(job, { signal, env }, onProgress)
+      signal.throwIfAborted()
+      return await encodeWindow(disk, job, (share) => {
+        signal.throwIfAborted()
+        onProgress(share)
+      })
+    })
     children.push(child)
     return await child
   }

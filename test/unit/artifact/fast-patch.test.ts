@@ -117,6 +117,25 @@ test('a changed file compresses only its window of the solid stream again', asyn
   t.ok(patch !== null && cold !== null && equal(patch.bytes, cold.bytes), 'the same bytes')
 })
 
+test('a new window is verified, also beside cached ones and within a split file', async (t) => {
+  const spec = { a: noise(900 * KIB), b: '', c: noise(900 * KIB, 2), d: noise(1_500 * KIB, 3) }
+  const options = {
+    compression: 'fast',
+    memoryBytes: 20 * MIB,
+    cache: memoryCache(64 * MIB)
+  } as const
+  await makePatch(disk, null, await treeOf(t, spec), options)
+  for (const [seed, path] of (['a', 'c', 'd'] as const).entries()) {
+    const content = noise(spec[path].length, 20 + seed)
+    const next = await treeOf(t, { ...spec, [path]: content })
+    const file = `${next.folder}/${path}`
+    await writeFile(file, noise(spec[path].length, 10))
+    t.ok((await makePatch(disk, null, next, options)) === null, `${path} changed after the scan`)
+    await writeFile(file, content)
+    t.ok((await makePatch(disk, null, next, options)) !== null)
+  }
+})
+
 test('a solid stream is skipped only where it would save little', async (t) => {
   const program = noise(2 * MIB)
   const similar = program.map((byte, at) => (at % 500 === 0 ? byte + 1 : byte))

@@ -8,8 +8,9 @@ import {
   type Manifest,
   type TreeEntry
 } from '../../../lib/artifact/manifest.ts'
-import { foldPathCase } from '../../../lib/artifact/path-rules.ts'
-import { equal, fromHex, fromText, toHex } from '../../../lib/base/bytes.ts'
+import { checkPath, foldPathCase } from '../../../lib/artifact/path-rules.ts'
+import { compare, compareText, equal, fromHex, fromText, toHex } from '../../../lib/base/bytes.ts'
+import { isOtaError } from '../../../lib/base/errors.ts'
 import { hash } from '../../../lib/trust/hash.ts'
 import { codeOf } from '../../support/artifact/trees.ts'
 
@@ -174,4 +175,30 @@ test('malformed manifests fail only with BAD_TREE', async (t) => {
     { numRuns: 400 }
   )
   t.pass()
+})
+
+function isValid(text: string): boolean {
+  try {
+    checkPath(text, '')
+    return true
+  } catch (error) {
+    if (!isOtaError(error, 'BAD_TREE')) throw error
+    return false
+  }
+}
+
+test('the shortcuts for ordinary paths agree with the full rules', (t) => {
+  const piece = fc.constantFrom(...'a B 1 . .. / / - con NUL com1 lpt'.split(' '), ' ', '\n')
+  const path = fc.array(piece, { maxLength: 8 }).map((pieces) => pieces.join(''))
+  // No shortcut applies below a folder with this name.
+  fc.assert(
+    fc.property(path, (text) => isValid(text) === isValid(`\u00e9/${text}`)),
+    { numRuns: 2_000 }
+  )
+  t.ok(isValid(`${'a/'.repeat(63)}a`) && !isValid(`${'a/'.repeat(64)}a`), 'the depth limit')
+  const texts = ['', 'a', 'a-b', 'a/b', '\u00e9', '\uffee', '\u{1f600}', 'a\uffee', 'a\u{1f600}']
+  t.alike(
+    texts.toSorted(compareText),
+    texts.toSorted((a, b) => compare(fromText(a), fromText(b)))
+  )
 })

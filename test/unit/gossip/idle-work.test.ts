@@ -15,7 +15,13 @@ import { DrivenClock } from '../../support/net/clocks.ts'
 const scaled = (ms: number): number => scaleInterval(ms, SECOND)
 
 test('keep-alives slow down with more connections, to one in 20 seconds', async (t) => {
-  const expected = [[1, 12], [6, 12], [7, 6], [18, 4], [48, 3]] as const
+  const expected = [
+    [1, 12],
+    [6, 12],
+    [7, 6],
+    [18, 4],
+    [48, 3]
+  ] as const
   for (const [count, perMinute] of expected) {
     const clock = new DrivenClock()
     let sent = 0
@@ -62,7 +68,10 @@ test('under a short plan, the running release is polled often only after a chang
 test('an item is not announced to peers that have announced it', async (t) => {
   const clock = new DrivenClock()
   const [id, set] = [alloc(8).fill(1), { type: 32, subject: alloc(8), a: 0, b: 0, c: 0 }]
-  const pool = { sets: () => [], offer: () => ({ answer: 'accepted', id, ref: set, spread: 'lazy' }) }
+  const pool = {
+    sets: () => [],
+    offer: () => ({ answer: 'accepted', id, ref: set, spread: 'lazy' })
+  }
   // Casts: announcements use only these members.
   const context = { clock, scaled, pool, random: new SeededRandom(1), accepted: noop }
   const broadcast = new Broadcast(context as unknown as GossipContext, noop)
