@@ -5,6 +5,8 @@ import { encodeStatement, STATEMENT } from '../records/authority/statement.ts'
 import type { AuthId } from '../records/frames/authority.ts'
 import type { TrustState, HeldStatement } from '../trust/state/trust-state.ts'
 import type { ParsedStatement } from '../trust/state/known-statement.ts'
+import { keyPartType } from '../records/authority/key-record.ts'
+import { keyPartOf } from '../trust/private/held-records.ts'
 
 /** The record of tried ids is cleared at this size, at the cost of some repeated requests. */
 const maxTried = 4_096
@@ -111,9 +113,9 @@ function sortByUrgency(ids: readonly AuthId[], version: number): readonly AuthId
   return [...newest, ...between, ...recent, ...others, ...old.slice(recentTrusts)]
 }
 
-/** Controls sort first, so that a pause or abort arrives before its release. */
+/** Controls and key records sort first, so that they arrive before their release. */
 function typePriority({ type }: AuthId): number {
-  return type === STATEMENT.control ? 0 : 1
+  return type === STATEMENT.control || type === keyPartType ? 0 : 1
 }
 
 function toAuthId({ parsed }: HeldStatement): AuthId {
@@ -144,7 +146,8 @@ function rank(
 }
 
 function issuedMs({ parsed }: HeldStatement): number {
-  return 'head' in parsed.known.body ? parsed.known.body.head.issuedMs : 0
+  const body = keyPartOf(parsed) ?? parsed.known.body
+  return 'head' in body ? body.head.issuedMs : 0
 }
 
 function byId(a: HeldStatement, b: HeldStatement): number {

@@ -27,6 +27,7 @@ import { keyPairFromSeed } from '../trust/keys.ts'
 import { saveKeyBackup } from './identity/key-backup.ts'
 import { openHomeIdentity, repairIdentity } from './identity/open-identity.ts'
 import { openHomeAuthority } from './open-authority.ts'
+import { Keyring } from '../trust/private/keyring.ts'
 
 /** The configuration, identity and trust state that a daemon or seeder starts from. */
 export interface DaemonContext {
@@ -65,7 +66,11 @@ export async function openDaemonContext(
   await disk.makeFolder(join(home, 'daemon'), 0o700)
   const enrolment = { invite, slot: config.slot }
   const identity = anonymous
-    ? { pair: keyPairFromSeed(random.fill(alloc(32))), membership: null }
+    ? {
+        pair: keyPairFromSeed(random.fill(alloc(32))),
+        membership: null,
+        keyring: new Keyring(null)
+      }
     : await openHomeIdentity({ disk, random, nowMs }, home, enrolment)
   const authority = await openHomeAuthority({ clock, disk, log }, home, networkJoin)
   clock.follow(authority)
@@ -92,7 +97,7 @@ export async function openDaemonContext(
 
 /** Creates the core store. It is only a cache, and is deleted if it fails to open. */
 export function createNodeStore(context: DaemonContext): ReleaseStore {
-  const { clock, random, disk, log, home, config, identity, mirrors } = context
+  const { clock, random, disk, log, home, config, identity, mirrors, authority } = context
   const { upload, seeds } = config.limits
   return new ReleaseStore(clock, random, log, {
     disk,
@@ -104,6 +109,7 @@ export function createNodeStore(context: DaemonContext): ReleaseStore {
     lgwinMax: windowBits(),
     seed: config.swarm.seed,
     ticket: identity.pair.key,
+    cipherOf: async (core) => identity.keyring.cipherOf(authority.trustState, core),
     ...(upload === null ? {} : { uploadBytesPerSecond: upload }),
     ...(seeds === null ? {} : { seedBytesMax: seeds })
   })

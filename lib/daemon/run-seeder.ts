@@ -18,6 +18,7 @@ import {
   createNodeNetwork,
   type DaemonContext
 } from './context.ts'
+import { privateReleaseOf } from '../trust/private/release-keys.ts'
 
 /** Number of releases per channel that a seeder stores in full. */
 const releasesPerChannel = 3
@@ -110,13 +111,15 @@ class ReleaseDownloader {
     void this.#downloads.run(() => this.#fetch(artifact, name))
   }
 
-  /** Unpacks the tree into a temporary folder so that the full core can be rebuilt from it. */
+  /** Unpacks a public tree into a temporary folder, to rebuild the full core from it. */
   async #fetch(artifact: Artifact, name: string): Promise<void> {
     const { disk, log, home, clock } = this.#context
     const into = join(home, 'tmp', name)
+    // A private release is carried as it is, so that no plaintext reaches a seeder's disk.
+    const isPublic = privateReleaseOf(this.#context.authority.trustState, artifact.tree) === null
     try {
       const { signal } = this.#stop
-      if (!(await this.#store.hasWhole(artifact.tree))) {
+      if (isPublic && !(await this.#store.hasWhole(artifact.tree))) {
         await disk.remove(into)
         await disk.makeFolder(join(home, 'tmp'), 0o700)
         await this.#store.fetchTree(artifact, { into, signal })

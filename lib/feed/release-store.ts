@@ -18,6 +18,7 @@ import type { FetchCoreOptions } from './download/active-downloads.ts'
 import type { FetchTreeOptions, RebuildResult, StaticCores } from './static-cores.ts'
 import type { BlockUser } from './stored-blocks.ts'
 import { isStoreCorrupt } from './store-corruption.ts'
+import { cryptBlocks, type CoreCipher } from '../trust/private/core-cipher.ts'
 
 const diskCheckIntervalMs = 30 * SECOND
 /** Below this much free space a write may have failed, after which the storage rejects all. */
@@ -273,8 +274,8 @@ export class ReleaseStore extends Resource {
   /**
    * Downloads a tree into `into`, trying the cheapest route first: a patch, a chain of patches,
    * chunks or the solid stream. Received blocks are kept after an error. Throws `NO_PEERS`,
-   * `TIMEOUT`, `HELD` if the download budget is exhausted, the errors of `unpackTree`, or the abort
-   * reason.
+   * `TIMEOUT`, `HELD` if the download budget is exhausted, `NO_KEY`, the errors of `unpackTree`, or
+   * the abort reason.
    */
   async fetchTree(artifact: Artifact, options: FetchTreeOptions): Promise<void> {
     await this.#withTrees(async (trees) => await trees.fetch(artifact, options))
@@ -313,6 +314,16 @@ export class ReleaseStore extends Resource {
   /** Yields the stored blocks of a core in order. Throws `INCOMPLETE` if one is missing. */
   blocks(core: CoreRef): AsyncIterable<Bytes> {
     return this.#requireSession().trees.blocks(core)
+  }
+
+  /** Null for a public core. Throws `NO_KEY` if it is private and cannot be read here. */
+  async cipherOf(core: CoreRef): Promise<CoreCipher | null> {
+    return (await this.#options.cipherOf?.(core)) ?? null
+  }
+
+  /** Like `blocks`, but decrypts a private core. */
+  async *plainBlocks(core: CoreRef): AsyncGenerator<Bytes> {
+    yield* cryptBlocks(await this.cipherOf(core), this.blocks(core))
   }
 
   /** Like `blocks`, with random access during `use`. */

@@ -19,6 +19,7 @@ import { ProgressTracker } from './download/progress.ts'
 import { shouldSeedFully, type SeedingPolicy } from './seeding-policy.ts'
 import { checkStoreSpace, DiskSpaceGuard } from './download/disk-space-guard.ts'
 import { TreeDownloader, type RouteFailures, type LocalTree } from './download/tree-downloader.ts'
+import { cryptBlocks, type CipherLookup } from '../trust/private/core-cipher.ts'
 
 export interface FetchTreeOptions extends FetchCoreOptions {
   /** Destination folder. Must not exist yet, and is removed on error. */
@@ -50,6 +51,7 @@ export interface StaticCoresDeps {
   readonly disk: Disk
   readonly work: TreeWorker
   readonly lgwinMax: number
+  readonly cipherOf: CipherLookup
 }
 
 /** Builds, downloads, rebuilds and deletes the tree and patch cores of a store. */
@@ -172,11 +174,15 @@ export class StaticCores {
       const message = `cannot rebuild the core: "${folder}" is not the signed tree`
       throw new OtaError('HASH_MISMATCH', message, { facts: { folder } })
     }
-    if (!equal(pack.core.key, artifact.tree.key)) {
+    const cipher = await this.#deps.cipherOf(artifact.tree)
+    if (!equal(pack.core.key, (cipher?.plain ?? artifact.tree).key)) {
       this.#deps.log('REBUILD_DIFFERS', { core: toHex(artifact.tree.key), folder })
       return 'differs'
     }
-    await this.#storeComplete(pack)
+    await this.#storeComplete({
+      core: artifact.tree,
+      blocks: () => cryptBlocks(cipher, pack.blocks())
+    })
     return 'rebuilt'
   }
 
@@ -230,7 +236,9 @@ export class StaticCores {
   }
 
   async #downloadTree(artifact: Artifact, options: FetchTreeOptions): Promise<void> {
-    const { clock, disk, log, work, lgwinMax } = this.#deps
+    const { clock, disk, log, work, lgwinMax, cipherOf } = this.#deps
+    // Without the key, fail before anything is downloaded.
+    await cipherOf(artifact.tree)
     const progress = new ProgressTracker(clock, options.onProgress)
     const sessions = new Map<
       string,
@@ -238,12 +246,15 @@ export class StaticCores {
     >()
     const open = async (ref: CoreRef): Promise<CoreDownload> => {
       const name = toHex(ref.key)
+      const cipher = await cipherOf(ref)
       const entry = sessions.get(name) ?? {
         ref,
         fetch: this.#downloads.open(ref, progress, options)
       }
       sessions.set(name, entry)
-      return await entry.fetch
+      const download = await entry.fetch
+      download.cipher = cipher
+      return download
     }
     const space = new DiskSpaceGuard(
       { clock, disk },

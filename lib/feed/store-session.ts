@@ -13,6 +13,7 @@ import type { MirrorSet } from './mirror/mirror-set.ts'
 import type { SeedingPolicy } from './seeding-policy.ts'
 import { StaticCores } from './static-cores.ts'
 import { UploadThrottle } from './upload-throttle.ts'
+import type { CipherLookup } from '../trust/private/core-cipher.ts'
 
 export interface StoreOptions {
   readonly disk: Disk
@@ -44,6 +45,8 @@ export interface StoreOptions {
   readonly work?: TreeWorker
   /** Largest decoder window allowed, in bits. Defaults to 24. */
   readonly lgwinMax?: 24 | 27
+  /** Supplies the keys of private cores. By default every core is public. */
+  readonly cipherOf?: CipherLookup
   /** A corestore shared with the embedding app. It is left open. */
   readonly corestore?: object
 }
@@ -87,8 +90,9 @@ export class StoreSession {
       withinMs: Math.min(stallMs, 30 * SECOND),
       hasPeers: () => streams().length > 0
     })
-    const { work = inlineTreeWorker(disk), lgwinMax = 24 } = options
-    this.trees = new StaticCores({ clock, random, log, disk, mirrors, work, lgwinMax }, cores, {
+    const { work = inlineTreeWorker(disk), lgwinMax = 24, cipherOf = async () => null } = options
+    const treeDeps = { clock, random, log, disk, mirrors, work, lgwinMax, cipherOf }
+    this.trees = new StaticCores(treeDeps, cores, {
       folder,
       seeding: { seed, ticket, bytesMax: seedBytesMax },
       journal: `${folder}/feeds/building`,

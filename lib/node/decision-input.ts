@@ -74,6 +74,7 @@ export function buildDecisionInput(
       operatorPolicy: buildOperatorPolicy(options, overrides, current.unfit),
       labels: overrides.labels,
       daemon: options.daemon,
+      keyring: options.keyring,
       attest: options.attest ?? 0,
       eras: current.eras,
       absentFor: absentFor(memory, time.nowMs),

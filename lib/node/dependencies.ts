@@ -17,6 +17,7 @@ import type { KeyPair } from '../trust/keys.ts'
 import type { EraPorts } from './eras/ports.ts'
 import type { MetricHistory } from '../replica/metric-history.ts'
 import type { Code } from '../base/error-codes.ts'
+import type { Keyring } from '../trust/private/keyring.ts'
 
 /** Basic I/O, provided by the CLI or the simulator. */
 export interface NodePorts {
@@ -38,7 +39,7 @@ export interface NodeDeps {
     | 'fetchTree'
     | 'fetchCore'
     | 'hasWhole'
-    | 'blocks'
+    | 'plainBlocks'
     | 'rebuild'
     | 'drop'
     | 'openFeeds'
@@ -111,6 +112,7 @@ export interface NodeOptions {
   readonly jitterMs?: number
   /** The daemon's version, checked against release requirements. */
   readonly daemon: string
+  readonly keyring?: Keyring
   /** In a self-update home, whose app is this daemon: the steady time of its start. */
   readonly selfStartedMs?: number | null
   readonly pids: { readonly daemon: number; readonly launcher: number }

@@ -33,7 +33,7 @@ export interface ReleaseFetcherDeps {
   readonly clock: Clock
   readonly disk: Disk
   readonly log: Log
-  readonly store: Pick<ReleaseStore, 'fetchTree' | 'fetchCore' | 'blocks' | 'rebuild' | 'drop'>
+  readonly store: Pick<ReleaseStore, 'fetchTree' | 'fetchCore' | 'plainBlocks' | 'rebuild' | 'drop'>
   /** Null to always download prebuilt trees. */
   readonly builder: Pick<SourceBuilder, 'check' | 'build'> | null
   readonly deployer: Pick<Deployer, 'home'>
@@ -263,7 +263,7 @@ export class ReleaseFetcher {
     try {
       await builder.check()
       await store.fetchCore(source.core, { signal, onProgress: this.#progressReporter(release) })
-      const blocks = store.blocks(source.core)
+      const blocks = store.plainBlocks(source.core)
       const { artifact } = target
       await builder.build({ source, artifact, blocks, folder, into, signal })
       log('built', { release, commit: source.commit })

@@ -12,7 +12,7 @@ export interface BundleStorage {
   readonly home: string
   readonly authority: Pick<Authority, 'trustState' | 'intake' | 'list' | 'read'>
   readonly pool: Pick<Pool, 'kept' | 'verdicts'>
-  readonly store: Pick<ReleaseStore, 'hasWhole' | 'blocks' | 'buildTreeCore' | 'drop'>
+  readonly store: Pick<ReleaseStore, 'hasWhole' | 'blocks' | 'buildTreeCore' | 'drop' | 'cipherOf'>
   readonly nowMs: () => number
   /** Accepts an evidence record as if a peer had sent it. */
   readonly offerEvidence: (bytes: Bytes) => OfferResult

@@ -18,6 +18,7 @@ import { pluralize, escapeText } from '../base/format-text.ts'
 import { selectRecords } from './select-records.ts'
 import type { BundleStorage } from './bundle-storage.ts'
 import { artifactsFor } from '../records/authority/platforms.ts'
+import { cryptBlocks } from '../trust/private/core-cipher.ts'
 
 /** Summary of an export. Ids are z-base-32. */
 export interface ExportSummary {
@@ -163,8 +164,10 @@ async function loadTreeCore(
   const folder = versionFolder(release)
   if (folder === null || !(await isFolder(disk, folder))) return null
   const pack = await packTree(disk, folder, platform)
-  const isSame = equal(pack.treeDigest, treeDigest) && equal(pack.core.key, tree.key)
-  return isSame ? { core: tree, blocks: () => pack.blocks() } : null
+  const cipher = await store.cipherOf(tree)
+  const isSame =
+    equal(pack.treeDigest, treeDigest) && equal(pack.core.key, (cipher?.plain ?? tree).key)
+  return isSame ? { core: tree, blocks: () => cryptBlocks(cipher, pack.blocks()) } : null
 }
 
 async function isFolder(disk: Disk, path: string): Promise<boolean> {

@@ -1,5 +1,7 @@
 /** The dependencies and directory layout shared by all publisher operations. */
 import type { Clock, Random, Disk } from '../base/ports.ts'
+import type { Trust } from '../records/authority/trust.ts'
+import type { BoxPair } from '../trust/private/box.ts'
 
 /** All paths are absolute. */
 export interface PublisherPaths {
@@ -24,6 +26,8 @@ export interface PublisherContext {
   readonly random: Random
   readonly clock: Clock
   readonly paths: PublisherPaths
+  /** Opens a signer's key for reading private releases. Absent if the caller cannot ask for one. */
+  readonly openReader?: (trust: Trust) => Promise<BoxPair>
 }
 
 /** Layout with everything in one folder (`--home`). */

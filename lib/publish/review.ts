@@ -36,6 +36,8 @@ import { expandPolicy } from './expand-policy.ts'
 import { readDownloadSizes, type Downloads } from './patches/download-sizes.ts'
 import { findSecrets, type SuspectedSecret } from './secrets.ts'
 import { artifactsFor } from '../records/authority/platforms.ts'
+import { isPrivate } from '../records/authority/privacy.ts'
+import { packWithCache } from './pack-work.ts'
 
 /** Locally available information about one artifact. */
 export interface ArtifactReview {
@@ -125,7 +127,10 @@ export async function reviewRelease(
   for (const artifact of release.artifacts) {
     const build = builds.get(artifact) ?? null
     const { remember } = options
-    artifacts.push(await reviewArtifact(publisher, artifact, { last, build, remember, trustState }))
+    const isEncrypted = isPrivate(release)
+    artifacts.push(
+      await reviewArtifact(publisher, artifact, { last, build, remember, trustState, isEncrypted })
+    )
   }
   return {
     release,
@@ -179,15 +184,17 @@ interface ArtifactReviewOptions {
   readonly last: KnownRelease | null
   readonly build: OwnBuild | null
   readonly remember: boolean
+  readonly isEncrypted: boolean
   readonly trustState: TrustState | null
 }
 
 async function reviewArtifact(
   publisher: PublisherContext,
   artifact: Artifact,
-  { last, build, remember, trustState }: ArtifactReviewOptions
+  { last, build, remember, trustState, isEncrypted }: ArtifactReviewOptions
 ): Promise<ArtifactReview> {
-  const pack = build === null ? null : await packBuild(publisher, build, artifact, remember)
+  const pack =
+    build === null ? null : await packBuild(publisher, build, artifact, { remember, isEncrypted })
   const manifest = pack?.manifest ?? (await cachedManifest(publisher, artifact.treeDigest))
   const otaJson = await otaJsonIn(publisher, artifact, build)
   const before = matchingArtifact(last, artifact)
@@ -219,10 +226,21 @@ async function packBuild(
   publisher: PublisherContext,
   build: OwnBuild,
   artifact: Artifact,
-  remember: boolean
+  { remember, isEncrypted }: Pick<ArtifactReviewOptions, 'remember' | 'isEncrypted'>
 ): Promise<Pack> {
   const { disk } = await viewInput(publisher.disk, build.folder, build.exclude)
-  const pack = await matchBuild({ ...publisher, disk }, build, artifact, { dryRun: !remember })
+  const [viewer, operation] = [{ ...publisher, disk }, { dryRun: !remember }]
+  // An offline signer cannot open an encrypted core, so only the digest is compared.
+  const tree = isEncrypted
+    ? (
+        await packWithCache(
+          viewer,
+          { folder: build.folder, platform: artifact.platform },
+          operation
+        )
+      ).core
+    : artifact.tree
+  const pack = await matchBuild(viewer, build, { ...artifact, tree }, operation)
   if (remember) {
     await cachePack(publisher, { artifact, folder: build.folder }, pack)
     await saveExcludePatterns(publisher, artifact.treeDigest, build.exclude)

@@ -13,6 +13,7 @@ import type { KeyInfo } from './keys/key-codec.ts'
 import { listKeys, type SigningKey } from './keys/key-store.ts'
 import { draftName, type Draft } from './drafts/request.ts'
 import { eligibleSigners } from './tally.ts'
+import { isPrivate, privacySince } from '../records/authority/privacy.ts'
 
 /**
  * Returns the eligible local keys, optionally limited to `label`. An unlisted key may sign a
@@ -62,6 +63,12 @@ export async function signDraft(
   draft: Draft,
   { key, trust }: { readonly key: SigningKey; readonly trust: Trust | null }
 ): Promise<Entry> {
+  const { body } = draft
+  if (body.tag === 'release' && trust !== null && isPrivate(trust) && !isPrivate(body.release)) {
+    throw new OtaError('STALE_KEYS', 'the network is private, but the release is not encrypted', {
+      hint: `its author must propose it again with Upswell ${privacySince} or newer`
+    })
+  }
   const proof = proofFor(draft, key, trust)
   const places = signingSlots(draft.network, draft.body)
   await journalSignature(publisher, key.label, { id: draft.id, slots: places })

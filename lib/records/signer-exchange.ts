@@ -61,6 +61,8 @@ export interface Card {
   readonly key: Bytes
   readonly feed: Bytes
   readonly draw: { readonly root: Bytes; readonly first: number } | null
+  /** The X25519 key with which an external signer reads private releases. */
+  readonly reader?: Bytes
   /** Made by `key` over `cardCanonical`. */
   readonly signature: Bytes
 }
@@ -73,12 +75,26 @@ const cardFields = {
   feed: key,
   draw: opt(struct<NonNullable<Card['draw']>>({ root: id, first: u32 }))
 }
-const unsignedCard: Codec<CardFields> = tagged(CARD_TAG, struct<CardFields>(cardFields))
-const card: Codec<Card> = tagged(CARD_TAG, struct<Card>({ ...cardFields, signature: fixed(64) }))
+const commonFields = tagged(CARD_TAG, struct<Omit<CardFields, 'reader'>>(cardFields))
+const signature = fixed(64)
+
+/** A reader key is present if more than the signature remains. */
+const card: Codec<Card> = {
+  write(writer, value) {
+    writer.raw(cardCanonical(value))
+    signature.write(writer, value.signature)
+  },
+  read: (input) => ({
+    ...commonFields.read(input),
+    ...(input.remaining === 96 && { reader: key.read(input) }),
+    signature: input.field('signature', () => signature.read(input))
+  })
+}
 
 /** The signed bytes of a card: everything except the signature. */
 export function cardCanonical(fields: CardFields): Bytes {
-  return encodeWhole(unsignedCard, fields, 'card')
+  const common = encodeWhole(commonFields, fields, 'card')
+  return fields.reader ? concat([common, encodeWhole(key, fields.reader, 'card')]) : common
 }
 
 /** A card with the signature that `sign` makes over its canonical bytes. */

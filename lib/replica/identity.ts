@@ -9,6 +9,8 @@ import { claimSlot } from '../trust/invites.ts'
 import { keyPairFromSeed, type KeyPair } from '../trust/keys.ts'
 import { tryDecodeZ32, toZ32 } from '../trust/z32.ts'
 import { wipe } from '../trust/secretbox.ts'
+import { Keyring } from '../trust/private/keyring.ts'
+import { openSlotKeys } from './slot-keys.ts'
 
 const seedBytes = 32
 
@@ -17,6 +19,8 @@ export interface Identity {
   readonly pair: KeyPair
   /** Invite and certificate in wire form; null without a slot. */
   readonly membership: Bytes | null
+  /** Opens private releases. */
+  readonly keyring: Keyring
 }
 
 interface Format {
@@ -45,7 +49,7 @@ const formats: Readonly<Record<'text' | 'raw', Format>> = {
 interface IdentityOptions {
   /** Default: `text`. */
   readonly format?: keyof typeof formats
-  /** Decoded, or the text of an invite file. Ignored once a slot has been claimed. */
+  /** Decoded, or the text of an invite file. A slot is claimed only once. */
   readonly invite?: InviteFile | string | null | undefined
   /** Default: a random slot of the invite. */
   readonly slot?: number | null | undefined
@@ -68,12 +72,26 @@ export async function openIdentity(
   const pair = await openKeyPair(disk, random, `${folder}/${format.keyFile}`, format)
   const path = `${folder}/membership`
   const stored = await readMembership(disk, path, format)
-  if (stored !== null || invite === null) return { pair, membership: stored }
-  const file =
-    typeof invite === 'string' ? decodeInviteFile(decodeLine(invite, 'the invite')) : invite
-  const membership = claimSlot(file, random, { pair, slot, nowMs })
-  await format.write(disk, path, membership)
-  return { pair, membership }
+  const file = stored === null ? toInviteFile(invite) : tryInviteFile(invite)
+  const membership = stored ?? (file && claimSlot(file, random, { pair, slot, nowMs }))
+  if (membership === null) return { pair, membership, keyring: new Keyring(null) }
+  const slotKeys = await openSlotKeys(disk, folder, membership, file)
+  if (stored === null) await format.write(disk, path, membership)
+  return { pair, membership, keyring: new Keyring(slotKeys) }
+}
+
+function toInviteFile(invite: InviteFile | string | null): InviteFile | null {
+  return typeof invite === 'string' ? decodeInviteFile(decodeLine(invite, 'the invite')) : invite
+}
+
+/** A member starts even if its invite has been damaged since. */
+function tryInviteFile(invite: InviteFile | string | null): InviteFile | null {
+  try {
+    return toInviteFile(invite)
+  } catch (error) {
+    if (isOtaError(error)) return null
+    throw error
+  }
 }
 
 /** Loads the key pair whose seed is at `path`, creating it on first use. */

@@ -26,6 +26,7 @@ import { openPeerCache } from '../replica/peer-cache.ts'
 import { createNetwork } from '../replica/network.ts'
 import type { SubscribeOptions } from './subscribe-types.ts'
 import { addressesInInvite, inviteDefaults } from '../replica/invite-addresses.ts'
+import type { CipherLookup } from '../trust/private/core-cipher.ts'
 
 /** Injected I/O. */
 export interface SubscriptionIo {
@@ -78,7 +79,7 @@ export async function openComponents(
   })
   own(trackAuthority(pool, authority))
   const evidence = own(await openEvidence(io, folder, pool, memory))
-  const store = own(createSubscriptionStore(io, options))
+  const store = own(createSubscriptionStore(io, options, { authority, identity }))
   await store.ready()
   const replica = { authority, pool, identity, running: () => memory.value.running }
   const gossip = own(await createSubscriptionNetwork(io, withInviteAddresses(options), replica))
@@ -123,10 +124,13 @@ async function openEvidence(
 /** Uses the app's corestore, or creates one in `folder`. */
 function createSubscriptionStore(
   { clock, random, disk, log }: SubscriptionIo,
-  { folder, store }: SubscribeOptions
+  { folder, store }: SubscribeOptions,
+  { authority, identity }: Pick<Components, 'authority' | 'identity'>
 ): ReleaseStore {
+  const cipherOf: CipherLookup = async (core) =>
+    identity.keyring.cipherOf(authority.trustState, core)
   const shared = store === undefined ? {} : { corestore: store }
-  const options = { disk, folder: `${folder}/store`, cache: true, ...shared }
+  const options = { disk, folder: `${folder}/store`, cache: true, cipherOf, ...shared }
   return new ReleaseStore(clock, random, log, options)
 }
 

@@ -42,6 +42,7 @@ export function buildSubscriptionInput(
       platform: state.platform,
       channel: state.channel,
       daemon: VERSION,
+      keyring: identity.keyring,
       tier: 0,
       level: 'auto',
       hold: false,

@@ -52,6 +52,36 @@ declare module 'sodium-native' {
       nonce: Uint8Array,
       key: Uint8Array
     ): number
+    crypto_sign_ed25519_pk_to_curve25519(out: Uint8Array, key: Uint8Array): void
+    crypto_sign_ed25519_sk_to_curve25519(out: Uint8Array, secret: Uint8Array): void
+    crypto_box_seed_keypair(key: Uint8Array, secret: Uint8Array, seed: Uint8Array): void
+    crypto_box_easy(
+      out: Uint8Array,
+      message: Uint8Array,
+      nonce: Uint8Array,
+      key: Uint8Array,
+      secret: Uint8Array
+    ): void
+    crypto_box_open_easy(
+      out: Uint8Array,
+      box: Uint8Array,
+      nonce: Uint8Array,
+      key: Uint8Array,
+      secret: Uint8Array
+    ): boolean
+    crypto_box_seal(out: Uint8Array, message: Uint8Array, key: Uint8Array): void
+    crypto_box_seal_open(
+      out: Uint8Array,
+      box: Uint8Array,
+      key: Uint8Array,
+      secret: Uint8Array
+    ): boolean
+    crypto_stream_xchacha20_xor(
+      out: Uint8Array,
+      message: Uint8Array,
+      nonce: Uint8Array,
+      key: Uint8Array
+    ): void
     sodium_memzero(bytes: Uint8Array): void
     sodium_malloc(size: number): Uint8Array
   }

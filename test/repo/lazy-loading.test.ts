@@ -32,8 +32,8 @@ const budgets: readonly LoadBudget[] = [
   { call: 'ota-publish help', max: 60 },
   { call: 'ota-publish frobnicate', max: 60 },
   { call: 'ota-publish keys list', max: 130, without: network },
-  { call: 'ota-publish propose app.pack', max: 220, without: network },
-  { call: 'ota-publish sign r1.req', max: 220, without: network }
+  { call: 'ota-publish propose app.pack', max: 235, without: network },
+  { call: 'ota-publish sign r1.req', max: 235, without: network }
 ]
 
 /** The library modules a command loads, according to V8 coverage. */

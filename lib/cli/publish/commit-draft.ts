@@ -27,6 +27,10 @@ import {
   type Committed
 } from '../../publish/operations/commit.ts'
 import { loadTrusts } from '../../publish/operations/sign.ts'
+import { isPrivate } from '../../records/authority/privacy.ts'
+import { currentGroup } from '../../trust/private/current-group.ts'
+import { heldRecords } from '../../trust/private/held-records.ts'
+import type { TrustState } from '../../trust/state/trust-state.ts'
 
 const COUNTDOWN_MS = 10 * SECOND
 
@@ -86,6 +90,14 @@ interface CommitResult extends Committed {
   readonly counted: ReturnType<typeof tallyData>
 }
 
+function rekeyNote(trustState: TrustState): string {
+  if (heldRecords(trustState).length === 0)
+    return 'next, an enroller passes every invite file in use to: ota-publish rekey INVITE...'
+  return currentGroup(trustState).tag === 'stale'
+    ? 'before the next release, an enroller runs: ota-publish rekey'
+    : 'added signers can read releases once an enroller runs: ota-publish rekey'
+}
+
 function report(
   context: CommandContext,
   { draft, feeds, copies, trustState, counted }: CommitResult
@@ -105,6 +117,8 @@ function report(
   }
   if (draft.body.tag === 'trust') {
     context.out.result('commit', data, [`network ${formatJoin(network)}`, `join    ${joinString}`])
+    if (isPrivate(draft.body.trust) && draft.body.trust.version > 1)
+      context.out.note(rekeyNote(trustState))
     return { data }
   }
   const live = `appended to ${pluralize(feeds, 'feed')}, live`

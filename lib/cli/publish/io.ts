@@ -29,6 +29,15 @@ export function createPublisherContext(context: CommandContext): PublisherContex
   return { ...publisher, disk: withStdin }
 }
 
+/** Lets a command that has the signing flags decrypt private releases, if it needs to. */
+export function withReader(context: CommandContext, publisher: PublisherContext): PublisherContext {
+  return {
+    ...publisher,
+    openReader: async (trust) =>
+      (await import('./open-reader.ts')).openReaderKey(context, publisher, trust)
+  }
+}
+
 /** Returns a normalised absolute path. */
 export function absolute(path: string): string {
   return resolve(path)

@@ -27,6 +27,13 @@ const WINDOWS_AGENT = String.raw`\\.\pipe\openssh-ssh-agent`
 const PASSPHRASES_BYTES_MAX = 16_384
 const LINE_ENDINGS = [0x0a, 0x0d]
 
+/** A key that was opened to decrypt, kept so that signing need not ask for its passphrase again. */
+interface EarlyKey {
+  key: SigningKey | null
+  readonly passphrases: Passphrases
+}
+const earlyKeys = new WeakMap<CommandContext['flags'], EarlyKey>()
+
 /**
  * Supplies passphrases from the terminal, or from the lines of `--passphrase-fd` in the order keys
  * are opened. A single line applies to every key. Call `wipe` in a `finally`.
@@ -45,6 +52,9 @@ export class Passphrases {
     const { flags, secret } = this.#context
     const fd = flags.count('passphrase-fd', 0, 1_023)
     if (fd === null) return await secret(`passphrase for ${label}: `, 'passphrase-fd')
+    // The descriptor can be read only once.
+    const early = earlyKeys.get(flags)?.passphrases ?? this
+    if (early !== this) return await early.of(label)
     this.#lines ??= splitLines(await readDescriptor(fd, PASSPHRASES_BYTES_MAX), fd)
     const line = this.#lines.length === 1 ? this.#lines[0] : this.#lines[this.#used++]
     if (line !== undefined && line.byteLength > 0) return copy(line)
@@ -54,7 +64,8 @@ export class Passphrases {
   }
 
   wipe(): void {
-    for (const line of this.#lines ?? []) line.fill(0)
+    const early = earlyKeys.get(this.#context.flags)?.passphrases ?? this
+    for (const line of early.#lines ?? []) line.fill(0)
   }
 }
 
@@ -65,6 +76,12 @@ export async function openKey(
   info: KeyInfo,
   options: { readonly passphrases: Passphrases; readonly draws: boolean }
 ): Promise<SigningKey> {
+  const early = earlyKeys.get(context.flags)
+  if (early?.key?.label === info.label && early.key.drawSecret !== null) {
+    const { key } = early
+    early.key = null
+    return key
+  }
   const sign = externalSignerFor(context, info.key)
   if (sign === null && info.isExternal) {
     throw new OtaError('USAGE', `key "${info.label}" is external: its file has no seed`, {
@@ -81,6 +98,18 @@ export async function openKey(
   } finally {
     passphrase.fill(0)
   }
+}
+
+/** Opens a key once per command, before it signs. The next `openKey` takes it over. */
+export async function openKeyEarly(
+  context: CommandContext,
+  publisher: PublisherContext,
+  info: KeyInfo
+): Promise<SigningKey> {
+  const passphrases = new Passphrases(context)
+  const key = await openKey(context, publisher, info, { passphrases, draws: false })
+  earlyKeys.set(context.flags, { key, passphrases })
+  return key
 }
 
 /** Returns the `--sign-with` signer, or null. */

@@ -4,10 +4,11 @@ export const overview = `Usage: ota-publish COMMAND [FLAG]...
 Ships new versions of a program, signed by k of n people, to every machine that runs it.
 
 Setup
-  keys new                 create a signing key; also keys list, export, import
+  keys new                 create a signing key; also keys list, card, export, import
   init                     create a network; --solo for a single signer
   join                     join a network, or print its join string
   invite, revoke           grant or revoke node membership
+  rekey                    update who can read private releases
   trust show               show roles and signers; also trust propose, rotate, revoke
 
 Release

@@ -13,7 +13,7 @@ import type { SelfUpdateView } from '../self-update/status.ts'
 /** The dependencies of the control socket handlers, apart from the `Node`. */
 export interface ControlDeps {
   readonly clock: Clock
-  readonly identity: Identity
+  readonly identity: Pick<Identity, 'pair' | 'membership'>
   readonly authority: Pick<Authority, 'trustState' | 'height'>
   readonly pool: Pool
   readonly store: Pick<ReleaseStore, 'feeds'>

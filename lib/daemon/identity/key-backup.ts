@@ -8,8 +8,9 @@ import { decodeMembership, type Membership } from '../../records/authority/membe
 import { crc32 } from '../../records/crc.ts'
 import { keyPairFromSeed, verify } from '../../trust/keys.ts'
 import { tryDecodeZ32 } from '../../trust/z32.ts'
+import { parseSlotKeys } from '../../replica/slot-keys.ts'
 
-const names = ['node', 'membership', 'swarm'] as const
+const names = ['node', 'membership', 'swarm', 'slot-keys'] as const
 type Name = (typeof names)[number]
 /** The text of each file; null if it is missing. */
 type KeyFiles = Readonly<Record<Name, string | null>>
@@ -50,6 +51,7 @@ export async function restoreKeys(
     log('file-repaired', { path, text: 'restored from its second copy' })
   }
   if (publicKey(files.swarm) === null) await restore('swarm')
+  if (parseSlotKeys(files['slot-keys'] ?? '') === null) await restore('slot-keys')
   if (validMembership(files) !== null) return
   if (publicKey(files.node) === null || files.membership !== null) await restore('node')
   const saved = backup === null ? null : validMembership(backup)
@@ -72,7 +74,8 @@ async function readFiles(disk: Disk, home: string): Promise<KeyFiles> {
   return {
     node: await read('node'),
     membership: await read('membership'),
-    swarm: await read('swarm')
+    swarm: await read('swarm'),
+    'slot-keys': await read('slot-keys')
   }
 }
 
@@ -80,8 +83,13 @@ async function readBackup(disk: Disk, home: string): Promise<KeyFiles | null> {
   const bytes = (await disk.read(keyPath(home, 'backup'))) ?? alloc(0)
   const [sum, text = ''] = toText(bytes).trim().split(' ')
   if (sum !== crc32(fromText(text))) return null
-  const [node, membership, swarm] = text.split(',')
-  return { node: node || null, membership: membership || null, swarm: swarm || null }
+  const [node, membership, swarm, slotKeys] = text.split(',')
+  return {
+    node: node || null,
+    membership: membership || null,
+    swarm: swarm || null,
+    'slot-keys': slotKeys || null
+  }
 }
 
 function publicKey(text: string | null): Bytes | null {

@@ -15,6 +15,7 @@ import { checkInvite, claimSlot } from '../../trust/invites.ts'
 import { toZ32 } from '../../trust/z32.ts'
 import { keyPath, readMembership, saveKeyBackup } from './key-backup.ts'
 import { configuredInvite } from './open-identity.ts'
+import { openSlotKeys } from '../../replica/slot-keys.ts'
 
 interface Ports {
   readonly clock: Clock
@@ -144,6 +145,7 @@ async function enrol(
       slot: claim.slot,
       nowMs: clock.wallMs()
     })
+    await openSlotKeys(disk, join(home, 'daemon', 'keys'), membership, claim.invite)
     await disk.writeDurable(keyPath(home, 'membership'), fromText(`${toZ32(membership)}\n`))
   }
   await saveKeyBackup(disk, home)

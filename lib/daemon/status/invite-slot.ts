@@ -20,7 +20,7 @@ export interface SlotView {
  * of an image, are both excluded (S103), and neither can detect that locally.
  */
 export function inviteSlotStatus(
-  { pair, membership }: Identity,
+  { pair, membership }: Pick<Identity, 'pair' | 'membership'>,
   { trustState, pool }: { readonly trustState: TrustState; readonly pool: Pick<Pool, PoolMethods> },
   nowMs: number
 ): SlotView | null {

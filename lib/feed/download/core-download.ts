@@ -9,6 +9,7 @@ import type { MirrorFallbackFactory, MirrorFallback } from '../mirror/mirror-fal
 import { BlockScheduler } from '../peers/block-scheduler.ts'
 import { BlockCache } from '../peers/block-cache.ts'
 import { PeerSelector, type PeerSelectorDeps } from '../peers/peer-selector.ts'
+import { cryptBlock, type CoreCipher } from '../../trust/private/core-cipher.ts'
 
 const pollIntervalMs = 250
 /** Stall timeout when another route is available. */
@@ -47,6 +48,8 @@ interface Wait {
 
 /** A sparse download of one core: only the requested blocks are fetched. */
 export class CoreDownload {
+  /** Set for a private core. `block` then decrypts; the store keeps the ciphertext. */
+  cipher: CoreCipher | null = null
   readonly #deps: Omit<PeerSelectorDeps, 'onBroken'>
   readonly #core: Hypercore
   readonly #options: CoreDownloadOptions
@@ -122,11 +125,11 @@ export class CoreDownload {
   async block(index: number, withinMs = Infinity): Promise<Bytes> {
     try {
       const inMemory = this.#cache.read(index) ?? (await this.waitForBlock(index, withinMs))
-      if (inMemory !== null) return inMemory
+      if (inMemory !== null) return cryptBlock(this.cipher, index, inMemory)
       const block = await this.#core.get(index, { wait: false })
       assert(block !== null, 'a stored block can be read')
       this.#cache.setLastRead(index, block)
-      return block
+      return cryptBlock(this.cipher, index, block)
     } catch (error) {
       this.#options.signal?.throwIfAborted()
       throw translateStoreError(error, `fetch block ${index}`)

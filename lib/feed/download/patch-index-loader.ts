@@ -11,7 +11,14 @@ import type { CoreDownload } from './core-download.ts'
 const timeoutMs = 10 * SECOND
 
 /** An invalid or unavailable index does not fail the download. */
-const ignoredCodes = ['PATCH_FAILED', 'BAD_TREE', 'LENGTH_EXCEEDED', 'NO_PEERS', 'TIMEOUT'] as const
+const ignoredCodes = [
+  'PATCH_FAILED',
+  'BAD_TREE',
+  'LENGTH_EXCEEDED',
+  'NO_PEERS',
+  'TIMEOUT',
+  'NO_KEY'
+] as const
 
 interface LoaderDeps {
   readonly log: Log

@@ -20,6 +20,7 @@ import { escapeText } from '../../base/format-text.ts'
 import { verifySingleSigner, findKeyLabel } from './single-signer-records.ts'
 import { idInName, type InputRecord } from './read-records.ts'
 import type { VerificationRow } from './result-row.ts'
+import { keyPartType } from '../../records/authority/key-record.ts'
 
 /** The results in trust order, and the trust state that the records produce together. */
 export interface VerificationReport {
@@ -237,6 +238,7 @@ function describeStatement({ body, statement }: ParsedStatement): string {
     case 'unknown':
     case undefined:
     default:
+      if (statement?.type === keyPartType) return 'key record'
       return statement === null ? 'statement' : `statement of type ${statement.type}`
   }
 }

@@ -15,7 +15,7 @@ import type {
   RequestSignature,
   SignOptions
 } from './types.ts'
-import { copy, equal, fromText, toText, type Bytes } from '../../base/bytes.ts'
+import { equal, fromText, toText, type Bytes } from '../../base/bytes.ts'
 import { HOUR } from '../../base/units.ts'
 import type { Operation } from '../operation.ts'
 import { OtaError } from '../../base/errors.ts'
@@ -38,7 +38,7 @@ import { finishPack, refuseSecrets, scanFolder } from '../operations/pack.ts'
 import { fromLine, toLine } from '../z32-file.ts'
 import { loadTrusts, signWithKey } from '../operations/sign.ts'
 import { openContext } from '../open-context.ts'
-import { openExternalKey, unlockKey } from '../keys/key-store.ts'
+import { openKey, openReader } from './open-key.ts'
 import { parseCount } from '../../base/quantities.ts'
 import { publishCommit, verifySigned } from '../operations/commit.ts'
 import { readJoin } from '../trust-store.ts'
@@ -64,7 +64,12 @@ export function createPublisher(options: PublisherOptions = {}): Publisher {
     detail: noop,
     id: (bytes) => toShortZ32(bytes)
   }
-  const publisher = openContext(options.home ?? null, process.env)
+  const context = openContext(options.home ?? null, process.env)
+  const { decryptWith } = options
+  const publisher: PublisherContext =
+    decryptWith === undefined
+      ? context
+      : { ...context, openReader: (trust) => openReader(context, trust, decryptWith) }
   const home: Home = {
     operation: { signal, out, timeoutMs: null, dryRun: false },
     publisher,
@@ -192,7 +197,7 @@ async function sign(
   request: FileText,
   options: SignOptions = {}
 ): Promise<RequestSignature> {
-  const { key: label = null, passphrase, signWith } = options
+  const { key: label = null } = options
   const loaded = await loadTrusts(
     publisher,
     draftFromStatement(decodeRequest(decodeFile(request, 'request')))
@@ -206,25 +211,10 @@ async function sign(
       hint: 'select one with the key option'
     })
   }
-  const secret =
-    passphrase === undefined
-      ? null
-      : typeof passphrase === 'string'
-        ? fromText(passphrase)
-        : copy(passphrase)
-  try {
-    const entry = await signWithKey(loaded, info, async () => {
-      if (signWith !== undefined)
-        return await openExternalKey(publisher, info.label, { sign: signWith, passphrase: secret })
-      if (secret !== null) return await unlockKey(publisher, info.label, secret)
-      throw new OtaError('USAGE', 'sign needs the passphrase or signWith option')
-    })
-    return {
-      text: toText(toLine(encodeAnswer({ statement: loaded.draft.id, entry }))),
-      key: info.label
-    }
-  } finally {
-    secret?.fill(0)
+  const entry = await signWithKey(loaded, info, () => openKey(publisher, info.label, options))
+  return {
+    text: toText(toLine(encodeAnswer({ statement: loaded.draft.id, entry }))),
+    key: info.label
   }
 }
 

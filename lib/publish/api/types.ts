@@ -8,6 +8,8 @@ export interface PublisherOptions {
   readonly home?: string
   /** Overrides the home's network settings. False stays offline. */
   readonly network?: NetworkOptions | false
+  /** Opens a key to patch from private releases that another home published. */
+  readonly decryptWith?: SignOptions
   readonly onEvent?: (event: PublishEvent) => void
   /** Cancels running operations and stops seeding. */
   readonly signal?: AbortSignal

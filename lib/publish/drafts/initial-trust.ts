@@ -7,6 +7,7 @@ import type { Trust } from '../../records/authority/trust.ts'
 import { wireVersions } from '../../records/frames/version-exchange.ts'
 import type { Card } from '../../records/signer-exchange.ts'
 import { createDraft, type Draft } from './request.ts'
+import { withPrivacy } from './privacy.ts'
 
 /** A party that builds from source and attests the result. */
 export interface Builder {
@@ -30,6 +31,7 @@ export interface InitialTrustOptions {
   readonly attest: number | null
   readonly membership: 'open' | 'enrolled'
   readonly access: 'any' | 'members'
+  readonly isPrivate?: boolean
   readonly expiresMs: number
   readonly allowSplit: boolean
   readonly nowMs: number
@@ -67,7 +69,11 @@ export function draftInitialTrust(options: InitialTrustOptions): Draft {
     ext: []
   }
   checkThresholds(trust, options.allowSplit)
-  return createDraft(null, { tag: 'trust', trust })
+  const readers = [...cards, ...options.enrollers, ...options.builders.map(({ card }) => card)]
+  return createDraft(null, {
+    tag: 'trust',
+    trust: withPrivacy(trust, options.isPrivate === true, readers)
+  })
 }
 
 /** Builds the optional roles that have members. */

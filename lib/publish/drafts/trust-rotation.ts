@@ -9,6 +9,8 @@ import type { TrustState } from '../../trust/state/trust-state.ts'
 import { currentTrust } from './control.ts'
 import { builderOf, checkThresholds, drawerOf, memberOf } from './initial-trust.ts'
 import { createDraft, type Draft } from './request.ts'
+import { listedReaderKey } from '../../records/authority/privacy.ts'
+import { withPrivacy } from './privacy.ts'
 
 export interface NewRoleMember {
   readonly role: RoleName
@@ -30,6 +32,10 @@ export interface Rotation {
   readonly raiseEpoch: boolean
   /** Minimum gossip protocol version; null keeps the current one. */
   readonly protocol?: number | null
+  /** Makes the network private. It cannot be made public again. */
+  readonly isPrivate?: boolean
+  /** New cards of listed signers, for their reader keys. */
+  readonly cards?: readonly Card[]
   readonly expiresMs: number
   readonly allowSplit: boolean
   readonly nowMs: number
@@ -58,7 +64,15 @@ export function proposeTrust(trustState: TrustState, rotation: Rotation): Draft 
     ...protocolRange(before, rotation.protocol ?? null)
   }
   checkThresholds(trust, rotation.allowSplit, (role) => `--need ${role}=`)
-  return createDraft(trustState.network, { tag: 'trust', trust })
+  const cards = [...(rotation.cards ?? []), ...rotation.add.map(({ card }) => card)]
+  const next = withPrivacy(trust, rotation.isPrivate === true, cards)
+  for (const { label, key } of rotation.cards ?? []) {
+    if (listedReaderKey(next, key) !== null) continue
+    throw new OtaError('USAGE', `the card of "${label}" adds no reader key`, {
+      hint: '--card takes what "keys card" writes for an external signer of a private network'
+    })
+  }
+  return createDraft(trustState.network, { tag: 'trust', trust: next })
 }
 
 /** Rejects a minimum this program does not support, which would lock the publisher out. */

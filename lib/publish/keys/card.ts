@@ -10,10 +10,11 @@ import { checkFileKind } from '../drafts/request.ts'
 
 export async function createCard(
   info: Omit<KeyInfo, 'isExternal'>,
-  sign: (message: Bytes) => Promise<Bytes>
+  sign: (message: Bytes) => Promise<Bytes>,
+  reader?: Bytes
 ): Promise<Bytes> {
   const { label, key, feed, drawRoot } = info
-  const fields = { label, key, feed, draw: { root: drawRoot, first: 0 } }
+  const fields = { label, key, feed, draw: { root: drawRoot, first: 0 }, ...(reader && { reader }) }
   const signature = await sign(cardCanonical(fields))
   return encodeCard(fields, () => signature)
 }

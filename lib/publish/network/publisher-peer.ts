@@ -24,6 +24,7 @@ import { writeCensus } from '../fleet-size.ts'
 import { isUnsynced, markSynced, recoverRestoredHome } from '../restored-home.ts'
 import { keyPairFromSeed, type KeyPair } from '../../trust/keys.ts'
 import { assert } from '../../base/assert.ts'
+import { publisherCiphers } from '../private/core-keys.ts'
 
 const STOP_SEED = 'this is usually "ota-publish seed": stop it, and restart it afterwards'
 
@@ -144,7 +145,8 @@ export class PublisherPeer extends Resource {
   async #startStore(): Promise<void> {
     const { clock, random, disk, paths } = this.#publisher
     const options = { disk, folder: paths.store, uploadBytesPerSecond: this.#uploadBytesPerSecond }
-    this.#store = new ReleaseStore(clock, random, this.#log, options)
+    const cipherOf = publisherCiphers(this.#publisher, this.#authority)
+    this.#store = new ReleaseStore(clock, random, this.#log, { ...options, cipherOf })
     this.#connected.push(this.#store)
     await this.store.ready().catch((cause: unknown) => {
       if (isOtaError(cause, 'INTERNAL')) {

@@ -1,10 +1,8 @@
 /** Builds, counts and prunes the hypercores that carry releases. */
-import { equal, toHex, type Bytes } from '../../base/bytes.ts'
-import { isOtaError, OtaError } from '../../base/errors.ts'
-import { PackCache } from '../../artifact/pack-cache.ts'
+import { toHex, type Bytes } from '../../base/bytes.ts'
+import { isOtaError } from '../../base/errors.ts'
 import type { PublisherContext } from '../context.ts'
 import { removeCachedPack, packedFolder } from '../pack.ts'
-import { packWithCache, withWorkCache } from '../pack-work.ts'
 import { dropPatchFile, cachedPatches } from '../patches/cache.ts'
 import { sourceCore } from '../source-core.ts'
 import { removeCachedSource } from '../source-cache.ts'
@@ -13,8 +11,10 @@ import type { TrustState } from '../../trust/state/trust-state.ts'
 import type { KnownRelease } from '../../trust/state/known-statement.ts'
 import { admittedReleases, compareOrder } from '../../trust/state/release-order.ts'
 import type { PublisherPeer } from './publisher-peer.ts'
-import { viewInput } from '../../artifact/input-view.ts'
-import { saveExcludePatterns, loadExcludePatterns } from '../exclusions.ts'
+import { saveExcludePatterns } from '../exclusions.ts'
+import { cryptBlocks } from '../../trust/private/core-cipher.ts'
+import { withPackedBlocks } from '../packed-blocks.ts'
+import { cachedCipher, removeCipher } from '../private/cipher-cache.ts'
 
 /** Releases per channel whose cores are retained. */
 const KEPT_RELEASES = 10
@@ -26,41 +26,11 @@ export async function buildTree(
   artifact: Artifact
 ): Promise<void> {
   if (await peer.store.hasWhole(artifact.tree)) return
-  if (await buildFromCache(publisher, peer, artifact.tree)) return
-  const folder = await packedFolder(publisher, artifact.treeDigest)
-  if (folder === null) {
-    throw new OtaError('INCOMPLETE', `the tree for ${artifact.platform} is not on this machine`, {
-      hint: 'pack the same folder here first: ota-publish pack DIR'
-    })
-  }
-  const { platform } = artifact
-  const exclude = await loadExcludePatterns(publisher, artifact.treeDigest)
-  const { disk } = await viewInput(publisher.disk, folder, exclude)
-  const pack = await packWithCache({ ...publisher, disk }, { folder, platform }, { dryRun: false })
-  if (!equal(pack.treeDigest, artifact.treeDigest)) {
-    throw new OtaError('HASH_MISMATCH', `${folder} has changed since it was packed`, {
-      hint: 'restore its files, or propose it again'
-    })
-  }
-  await peer.store.buildTreeCore(pack)
-}
-
-/** Returns false if the cache lacks a block. The store accepts only blocks that match the key. */
-async function buildFromCache(
-  publisher: PublisherContext,
-  peer: PublisherPeer,
-  core: CoreRef
-): Promise<boolean> {
-  try {
-    return await withWorkCache(publisher, { dryRun: true }, async (cache) => {
-      const blocks = await new PackCache(cache).getCore(core)
-      if (blocks !== null) await peer.store.buildTreeCore({ core, blocks })
-      return blocks !== null
-    })
-  } catch (error) {
-    if (isOtaError(error, 'INCOMPLETE') || isOtaError(error, 'HASH_MISMATCH')) return false
-    throw error
-  }
+  const cipher = await cachedCipher(publisher, artifact.tree)
+  const packed = { ...artifact, tree: cipher?.plain ?? artifact.tree }
+  await withPackedBlocks(publisher, packed, (blocks) =>
+    peer.store.buildTreeCore({ core: artifact.tree, blocks: () => cryptBlocks(cipher, blocks()) })
+  )
 }
 
 /** Like `buildTree`, but returns false if the packed folder has changed or is gone. */
@@ -87,10 +57,13 @@ export async function buildPatches(
 ): Promise<boolean> {
   if (patch === null) return true
   if (!(await peer.store.hasWhole(patch))) {
-    const stored = await cachedPatches(publisher, patch)
+    const cipher = await cachedCipher(publisher, patch)
+    const stored = await cachedPatches(publisher, cipher?.plain ?? patch)
     if (stored === null) return false
-    await peer.store.buildPatchCore(stored)
+    const blocks = (): AsyncIterable<Bytes> => cryptBlocks(cipher, stored.blocks())
+    await peer.store.buildPatchCore({ core: patch, blocks })
   }
+  // The plaintext of a private core has another key and stays, for proposing the pack again.
   await dropPatchFile(publisher, patch)
   return true
 }
@@ -104,8 +77,16 @@ export async function buildSourceCore(
   if (source === null || (await peer.store.hasWhole(source.core))) return true
   const stored = await sourceCore(publisher, source)
   if (stored === null) return false
-  await peer.store.buildTreeCore(stored)
-  return true
+  const cipher = await cachedCipher(publisher, source.core)
+  const blocks = (): AsyncIterable<Bytes> => cryptBlocks(cipher, stored.blocks())
+  try {
+    await peer.store.buildTreeCore({ core: source.core, blocks })
+    return true
+  } catch (error) {
+    // The same bundle, encrypted by another home.
+    if (isOtaError(error, 'HASH_MISMATCH')) return false
+    throw error
+  }
 }
 
 /** Whether a tree core is stored or its packed folder is known. */
@@ -168,6 +149,7 @@ export async function pruneOldCores(
     for (const core of coresOf(artifact)) {
       if (keep.has(toHex(core.key)) || !(await peer.store.hasWhole(core))) continue
       await peer.store.drop(core)
+      await removeCipher(publisher, core)
       dropped += 1
     }
     if (!keep.has(toHex(artifact.treeDigest))) {
@@ -181,7 +163,8 @@ export async function pruneOldCores(
       await peer.store.drop(source.core)
       dropped += 1
     }
-    await removeCachedSource(publisher, source)
+    await removeCipher(publisher, source.core)
+    if (!keep.has(toHex(source.bundleHash))) await removeCachedSource(publisher, source)
   }
   return dropped
 }
@@ -211,7 +194,7 @@ function coresOf({ tree, patch }: Artifact): readonly CoreRef[] {
 
 function contentIds(artifact: Artifact | Source | null): readonly string[] {
   if (artifact === null) return []
-  if ('core' in artifact) return [toHex(artifact.core.key)]
+  if ('core' in artifact) return [artifact.core.key, artifact.bundleHash].map(toHex)
   const keys: readonly Bytes[] = coresOf(artifact).map(({ key }) => key)
   return [...keys, artifact.treeDigest].map(toHex)
 }

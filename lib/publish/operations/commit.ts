@@ -35,6 +35,7 @@ import { admit, type AdmissionVerdict } from '../../trust/intake/admit.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
 import { prepareCommit } from '../network/sync.ts'
 import { refuseTakenNumber } from '../drafts/taken-number.ts'
+import { refuseStaleKey } from '../private/usable-record.ts'
 
 /** How long to wait for a longer copy of a local feed from peers before appending to it. */
 const SETTLE_MS = 2 * SECOND
@@ -126,6 +127,7 @@ export async function commitWithPeer(
   await buildCores(operation, publisher, { peer, trustState: authority.trustState }, draft)
   if (commit.isSynced === true) refuseTakenNumber(authority.trustState, draft)
   else await prepareCommit(operation, publisher, { peer, authority }, draft)
+  refuseStaleKey(authority.trustState, draft)
   requireAdmitted(draft, await authority.intake(bytes, 'commit'))
   // Releases must follow the trust that authorises their new signers.
   const updated = await addReleaseSignatures(operation, authority, commit)
@@ -182,6 +184,7 @@ async function validateCommit(
     }
   }
   refuseTakenNumber(trustState, draft)
+  refuseStaleKey(trustState, draft)
   const statement = { ...draft.statement, entries }
   requireAdmitted(draft, admit(trustState, statement, publisher.clock.wallMs()))
 }

@@ -191,6 +191,7 @@ async function selectPatchBases(
 }
 
 const STORE_BUSY = 'another command is using the store with the earlier trees; retry when it ends'
+const NO_KEY = 'it is private, and no key that can decrypt it was given'
 
 function missingTreeError({ out }: Operation, { base, why: reason }: MissingTree): OtaError {
   const name = out.id(base.release.id)
@@ -198,6 +199,7 @@ function missingTreeError({ out }: Operation, { base, why: reason }: MissingTree
     const text = `the tree of ${name} is in a store locked by another command`
     return new OtaError('LOCKED', text, { hint: STORE_BUSY })
   }
+  if (reason === 'encrypted') return new OtaError('NO_KEY', `${name}: ${NO_KEY}`)
   return new OtaError('INCOMPLETE', `the tree of release ${name} is not on this machine`, {
     hint: 'leave it out of --patch-from, or pack where it was released'
   })
@@ -206,5 +208,8 @@ function missingTreeError({ out }: Operation, { base, why: reason }: MissingTree
 function reportMissing({ out }: Operation, { base, why: reason }: MissingTree): void {
   const text = `no patch from ${out.id(base.release.id)}: its tree is not on this machine`
   if (reason === 'gone') out.note(text)
-  else out.warn(`no patch from ${out.id(base.release.id)}: ${STORE_BUSY}`)
+  else
+    out.warn(
+      `no patch from ${out.id(base.release.id)}: ${reason === 'locked' ? STORE_BUSY : NO_KEY}`
+    )
 }

@@ -5,7 +5,7 @@ import { formatAge, formatDuration } from '../../base/quantities.ts'
 import { SECOND } from '../../base/units.ts'
 import type { PublisherContext } from '../context.ts'
 import { proposeRelease, type Proposal } from '../drafts/release.ts'
-import { draftName, type Draft } from '../drafts/request.ts'
+import { createDraft, draftName, type Draft } from '../drafts/request.ts'
 import { estimateFleetSize, type FleetSize } from '../fleet-size.ts'
 import { refuseOtherApp } from '../guards/app-name.ts'
 import { refuseForeignBinary } from '../guards/foreign-binary.ts'
@@ -26,6 +26,7 @@ import type { TrustState } from '../../trust/state/trust-state.ts'
 import { warnOfExpiry } from '../trust-expiry.ts'
 import { isDataRelease } from '../../records/ota-json/data-release.ts'
 import { matchingArtifact, previousRelease } from '../previous-release.ts'
+import { isPrivateNetwork } from '../private/usable-record.ts'
 
 /** Releases are named by label or id prefix. Null leaves a value to the plan or the default. */
 export interface ReleaseSettings {
@@ -64,7 +65,7 @@ export interface ProposedRelease {
   readonly overrides: readonly string[]
 }
 
-/** Works offline and stores nothing. Throws `USAGE`, `BAD_TREE` or `POLICY_INVALID`. */
+/** Works offline. Throws `USAGE`, `BAD_TREE`, `POLICY_INVALID` or `STALE_KEYS`. */
 export async function draftRelease(
   operation: Operation,
   publisher: PublisherContext,
@@ -78,8 +79,8 @@ export async function draftRelease(
   }: FleetSize = request.nodes === null
     ? await estimateFleetSize(publisher, trustState)
     : { nodes: request.nodes, warning: null }
-  const draft = proposeRelease(trustState, await toProposal(publisher, trustState, request, nodes))
-  const release = releaseOf(draft)
+  const plain = proposeRelease(trustState, await toProposal(publisher, trustState, request, nodes))
+  const release = releaseOf(plain)
   // A rollback returns to files that the channel has carried.
   if (request.force !== true && request.rollsBack === undefined) {
     await refuseOtherApp(operation, publisher, trustState, { ...request, channel: release.channel })
@@ -96,7 +97,21 @@ export async function draftRelease(
   warnEarlyEnd(operation, policy, publisher.clock.wallMs())
   warnOfExpiry(operation, publisher, trustState)
   const otaJsons = request.packs.map(({ otaJson }) => otaJson)
-  return { draft, release, nodes, overrides: planOverrides(policy, otaJsons) }
+  const draft = isPrivateNetwork(trustState)
+    ? await draftPrivate(operation, publisher, trustState, release)
+    : plain
+  return { draft, release: releaseOf(draft), nodes, overrides: planOverrides(policy, otaJsons) }
+}
+
+async function draftPrivate(
+  operation: Operation,
+  publisher: PublisherContext,
+  trustState: TrustState,
+  plain: Release
+): Promise<Draft> {
+  const { encryptRelease } = await import('../private/encrypt-release.ts')
+  const release = await encryptRelease(operation, publisher, trustState, plain)
+  return createDraft(trustState.network, { tag: 'release', release })
 }
 
 /** Throws `USAGE` for a draft of another type. */

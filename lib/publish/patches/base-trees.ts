@@ -14,11 +14,14 @@ import { packedFolder } from '../pack.ts'
 import type { PatchBase } from './bases.ts'
 import { recoverRestoredHome } from '../restored-home.ts'
 import { requestHomeLock, type HomeLock } from '../home-locks.ts'
+import type { Release } from '../../records/authority/release.ts'
+import { cryptBlock } from '../../trust/private/core-cipher.ts'
+import { openCipher } from '../private/core-keys.ts'
 
 export interface MissingTree {
   readonly base: PatchBase
   /** `locked`: another command did not give up the store. */
-  readonly why: 'gone' | 'locked'
+  readonly why: 'gone' | 'locked' | 'encrypted'
 }
 
 export interface FoundTrees {
@@ -56,7 +59,8 @@ export async function findBaseTrees(
         folder !== to.folder && (await openStore?.hasWhole(artifact.tree)) !== true
       const own = isWorthHashing ? await treeIn(publisher.disk, folder, base) : null
       const into = `${scratch}/base-${index}`
-      const tree = own ?? (await store.take({ artifact, next: to.manifest, into, signal }))
+      const tree =
+        own ?? (await store.take(base.release.body, { artifact, next: to.manifest, into, signal }))
       if (typeof tree === 'string') missing.push({ base, why: tree })
       else found.push({ base, tree })
     }
@@ -93,6 +97,7 @@ class LazyTreeStore {
   }
 
   async take(
+    release: Release,
     options: Omit<ExtractBaseOptions, 'readBlock'>
   ): Promise<BaseTree | MissingTree['why']> {
     const { artifact, signal } = options
@@ -103,11 +108,14 @@ class LazyTreeStore {
     if (store === null) return 'locked'
     if (!(await store.hasWhole(artifact.tree))) return 'gone'
     try {
-      // The files are temporary, so they are never flushed.
-      return await store.withBlocks(artifact.tree, (readBlock) =>
-        extractBase(batchDisk(), { ...options, readBlock })
-      )
+      const cipher = await openCipher(this.#publisher, release, artifact.tree)
+      return await store.withBlocks(artifact.tree, (readStored) => {
+        const readBlock: typeof readStored = async (i) => cryptBlock(cipher, i, await readStored(i))
+        // The files are temporary, so they are never flushed.
+        return extractBase(batchDisk(), { ...options, readBlock })
+      })
     } catch (error) {
+      if (isOtaError(error, 'NO_KEY')) return 'encrypted'
       // Windows cannot store every tree.
       if (isOtaError(error, 'UNSUPPORTED')) return 'gone'
       throw error

@@ -4,6 +4,7 @@ import type { TrustState } from '../../trust/state/trust-state.ts'
 import type { KnownRelease } from '../../trust/state/known-statement.ts'
 import type { PublisherContext } from '../context.ts'
 import { cachedPatchIndex } from './cache.ts'
+import { cachedCipher } from '../private/cipher-cache.ts'
 
 /** Download size of an update from an earlier tree. */
 export interface Download {
@@ -28,7 +29,9 @@ export async function readDownloadSizes(
   { patch }: Artifact,
   trustState: TrustState | null
 ): Promise<Downloads | null> {
-  const items = patch === null ? [] : await cachedPatchIndex(publisher, patch)
+  if (patch === null) return null
+  const plain = (await cachedCipher(publisher, patch))?.plain ?? patch
+  const items = await cachedPatchIndex(publisher, plain)
   if (items.length === 0) return null
   let solidBytes: number | null = null
   const updates: Download[] = []

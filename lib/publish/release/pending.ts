@@ -15,6 +15,7 @@ import { decodeRequest } from '../../records/signer-exchange.ts'
 import { hash } from '../../trust/hash.ts'
 import { admittedReleases, compareOrder } from '../../trust/state/release-order.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
+import { hasCurrentKey } from '../private/usable-record.ts'
 
 export interface PendingRelease {
   /** Includes the signatures collected so far. */
@@ -68,7 +69,7 @@ export async function findPending(
   return (await listPending(publisher)).find(({ draft }) => equal(draft.id, id)) ?? null
 }
 
-/** Returns the draft with this fingerprint, unless a release or trust has overtaken it. */
+/** Returns the draft with this fingerprint, unless a release, trust or new key has overtaken it. */
 export async function findReusable(
   publisher: PublisherContext,
   trustState: TrustState,
@@ -80,6 +81,7 @@ export async function findReusable(
   const [newest] = admittedReleases(trustState, release.channel)
   if (newest !== undefined && compareOrder(newest.body, release) >= 0) return null
   if (!equal(release.head.trustId, currentTrust(trustState).id)) return null
+  if (!hasCurrentKey(trustState, release)) return null
   const isRecent = publisher.clock.wallMs() - release.head.issuedMs < REUSE_MS
   return isRecent || pending.request !== null ? pending : null
 }

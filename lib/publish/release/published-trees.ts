@@ -13,9 +13,12 @@ import { cachePack, cachedOtaJson, packFolder, readOtaJson } from '../pack.ts'
 import { findBaseTrees } from '../patches/base-trees.ts'
 import { releaseName } from './select.ts'
 import { withWorkFolder } from '../work-folder.ts'
-import type { Artifact, CoreRef } from '../../records/authority/release.ts'
+import type { Artifact, CoreRef, Source } from '../../records/authority/release.ts'
 import type { OtaJson } from '../../records/ota-json/types.ts'
 import type { KnownRelease } from '../../trust/state/known-statement.ts'
+import type { PublisherContext } from '../context.ts'
+import { isPrivateNetwork } from '../private/usable-record.ts'
+import { cacheSource } from '../source-cache.ts'
 
 /** Longer than the interval at which nodes redial a static peer. */
 const CONNECT_MS = 15 * SECOND
@@ -38,7 +41,8 @@ export function baseTreeFinder(operation: Operation, session: PeerSession): type
 
 /**
  * Returns the content of a published release, ready for a new draft. Patches that are no longer
- * available are made again. Throws `INCOMPLETE` if neither this home nor a peer has the files.
+ * available are made again, as are those of a private network, where every release has its own key.
+ * Throws `INCOMPLETE` if neither this home nor a peer has the files.
  * `check` can read each pack's folder, which is removed afterwards.
  */
 export async function publishedContent(
@@ -49,10 +53,11 @@ export async function publishedContent(
 ): Promise<ReleaseContent> {
   const { publisher } = session
   const { artifacts, source } = release.body
+  const isRepacked = isPrivateNetwork(session.authority.trustState)
   const cores = [...artifacts.map(({ tree }) => tree), ...(source === null ? [] : [source.core])]
   return await withWorkFolder(publisher, async (work) => {
     const withoutPatches = new Set<Artifact>()
-    await withCores(operation, session, cores, async (store) => {
+    const plainSource = await withCores(operation, session, cores, async (store) => {
       if ((await missingCores(store, cores)).length > 0) {
         throw new OtaError(
           'INCOMPLETE',
@@ -67,15 +72,19 @@ export async function publishedContent(
           { ...artifact, patch: null },
           { into: `${work}/${index}`, signal: operation.signal }
         )
-        if (artifact.patch !== null && !(await store.hasWhole(artifact.patch)))
+        if (artifact.patch !== null && (isRepacked || !(await store.hasWhole(artifact.patch))))
           withoutPatches.add(artifact)
       }
+      return isRepacked && source !== null
+        ? await keepSource(publisher, store, source, work)
+        : source
     })
     const packs: ReleaseContent['packs'][number][] = []
     for (const [index, artifact] of artifacts.entries()) {
       const folder = `${work}/${index}`
       const packed = await packFolder(publisher, folder, artifact.platform, operation)
-      const enabled = withoutPatches.has(artifact) && equal(packed.pack.core.key, artifact.tree.key)
+      const tree = isRepacked ? packed.pack.core : artifact.tree
+      const enabled = withoutPatches.has(artifact) && equal(packed.pack.core.key, tree.key)
       const findTrees = baseTreeFinder(operation, session)
       const { patches } = await finishPack(
         operation,
@@ -85,13 +94,37 @@ export async function publishedContent(
       )
       const patch = withoutPatches.has(artifact) ? patches.core : artifact.patch
       packs.push({
-        file: { ...packed.file, artifact: { ...artifact, patch } },
+        file: { ...packed.file, artifact: { ...artifact, tree, patch } },
         otaJson: packed.otaJson
       })
     }
     for (const pack of packs) await check?.(pack)
-    return { packs, source }
+    return { packs, source: plainSource }
   })
+}
+
+/** Caches the plaintext of a published source, so that it can be encrypted again. */
+async function keepSource(
+  publisher: PublisherContext,
+  store: ReleaseStore,
+  source: Source,
+  work: string
+): Promise<Source> {
+  const { writeSource } = await import('../../builder/source-builder.ts')
+  const bundle = `${work}/bundle`
+  await writeSource(publisher.disk, bundle, { source, blocks: store.plainBlocks(source.core) })
+  await cacheSource(publisher, source, { bundle, tree: work })
+  return { ...source, core: (await store.cipherOf(source.core))?.plain ?? source.core }
+}
+
+async function isReadable(store: ReleaseStore, core: CoreRef): Promise<boolean> {
+  try {
+    await store.cipherOf(core)
+    return true
+  } catch (error) {
+    if (isOtaError(error, 'NO_KEY')) return false
+    throw error
+  }
 }
 
 /** Returns the `ota.json` of a published tree, or null if its files are unavailable. */
@@ -104,7 +137,8 @@ export async function publishedOtaJson(
   const cached = await cachedOtaJson(publisher, artifact.treeDigest)
   if (cached !== null) return cached
   return await withCores(operation, session, [artifact.tree], async (store) => {
-    if (!(await store.hasWhole(artifact.tree))) return null
+    if (!(await store.hasWhole(artifact.tree)) || !(await isReadable(store, artifact.tree)))
+      return null
     return await withWorkFolder(publisher, async (work) => {
       const folder = `${work}/tree`
       await store.fetchTree(

@@ -25,6 +25,7 @@ export function eligibilityConditions(context: RolloutContext): Results {
   const schema = input.node.schema ?? null
   const unfit =
     unmetRequirement(context) ??
+    self.keyring?.problemWith(input.trustState, facts.known.body) ??
     (canMigrateSchema(policy, schema) ? null : schemaMismatchText(policy, schema))
   return {
     platform: offer.code === null ? hasTree : { ...hasTree, code: offer.code },

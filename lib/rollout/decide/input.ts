@@ -8,6 +8,7 @@ import type { Labels } from '../plan/selector.ts'
 import type { RolloutMemory } from './memory.ts'
 import type { Policy, Window } from '../../records/authority/policy.ts'
 import type { ZoneOffset } from './maintenance-windows.ts'
+import type { Keyring } from '../../trust/private/keyring.ts'
 
 /** Operator settings other than level, hold and pin. */
 export interface OperatorPolicy {
@@ -62,6 +63,8 @@ export interface SelfFacts {
   readonly labels?: Labels
   /** Daemon version. If absent, releases with `requires.daemon` are held. */
   readonly daemon?: string
+  /** If absent, private releases are assumed to be readable. */
+  readonly keyring?: Keyring | undefined
   /** The operator's minimum number of attesting organisations. Defaults to 0. */
   readonly attest?: number
   readonly operatorPolicy?: OperatorPolicy

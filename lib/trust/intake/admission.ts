@@ -21,6 +21,7 @@ import {
 } from './signatures.ts'
 import { excessPending } from './pending-limits.ts'
 import { readStatement } from './read-statement.ts'
+import { keyPartOf, supersededParts } from '../private/held-records.ts'
 
 /** The result of submitting one statement. */
 export type AdmissionResult =
@@ -141,6 +142,7 @@ export class Admission {
     const affectsPending =
       ledger.waiting.has(hex) || parsed.tag === 'release' || trust !== ledger.trust
     if (affectsPending && ledger.waiting.size > 0) ledger.drop(excessPending(ledger))
+    if (keyPartOf(parsed) !== null) ledger.drop(supersededParts(ledger))
     evictStatements(ledger, this.#inUse, false)
     const isHeld = ledger.held.has(hex)
     const isAdmitted = held.status.tag === 'admitted'

@@ -12,6 +12,7 @@ import type { Ledger } from '../state/ledger.ts'
 import { byNumber } from '../state/release-order.ts'
 import { byChannel } from '../state/derive-state.ts'
 import { isLiveControl, isNewestEra } from '../queries/state-digest.ts'
+import { keyPartOf } from '../private/held-records.ts'
 
 /** How far a batch may exceed the statement limit before eviction runs. */
 const batchSlack = 256
@@ -20,9 +21,9 @@ const batchSlack = 256
  * Evicts the oldest obsolete statements once there are more than 256, or more than 8 MiB.
  *
  * Never evicted: trusts, unlifted refusals, floors and their releases, resumes, the newest eras,
- * revokes in force, each channel's newest releases, and releases in use. Eviction therefore never
- * changes the digest, and a flood cannot displace a refusal. Those statements may exceed the limit,
- * up to a quota per trust (`exceedsQuota`).
+ * revokes and key records in force, each channel's newest releases, and releases in use. Eviction
+ * therefore never changes the digest, and a flood cannot displace a refusal. Those statements may
+ * exceed the limit, up to a quota per trust (`exceedsQuota`).
  */
 export function evictStatements(
   ledger: Ledger,
@@ -149,7 +150,7 @@ function evictionRank({ parsed, status }: HeldStatement, trustState: TrustState)
       return status.tag === 'refused' ? 0 : 2
     case 'other':
     default:
-      return 2
+      return status.tag === 'admitted' && keyPartOf(parsed) !== null ? null : 2
   }
 }
 

@@ -20,6 +20,7 @@ import type { ParsedStatement, KnownTrust } from '../state/known-statement.ts'
 import { trustKeys, roleMembers } from '../state/quorum.ts'
 import { namedTrust } from '../state/derive-state.ts'
 import { unlinkedAncestors } from '../state/unlinked-ancestors.ts'
+import { keyPartType } from '../../records/authority/key-record.ts'
 
 /** The set of keys whose signatures may count on a statement. */
 export interface KeySet {
@@ -37,6 +38,8 @@ export function eligibleKeys(trustState: TrustState, parsed: ParsedStatement): K
     case 'trust':
       return keySet(trustKeys(parsed.known.body), ...chainTrusts(trustState).map(roleKeys('root')))
     case 'other':
+      if (parsed.known.body.type === keyPartType)
+        return keySet(trust ? roleKeys('enrol')(trust) : [])
       return parsed.known.body.type === STATEMENT.trust
         ? keySet(...chainTrusts(trustState).map(roleKeys('root')))
         : keySet(trust ? roleKeys('release')(trust) : [])

@@ -4,6 +4,7 @@ import { hash } from '../hash.ts'
 import type { KnownEra, KnownRelease } from '../state/known-statement.ts'
 import { conflictingReleases } from '../state/release-order.ts'
 import { isLifted, resumeNumber } from './release-permission.ts'
+import { heldRecords } from '../private/held-records.ts'
 
 const domainTag = fromText('upswell/authority/1')
 
@@ -11,7 +12,7 @@ const domainTag = fromText('upswell/authority/1')
  * A 32-byte summary of the trust state, computed as BLAKE2b-256 over:
  * - the domain tag, the network id and the trust id (zeros if there is no trust)
  * - the channel count (u8) and, per channel by name: length (u8), name, newest release id
- * - the count (u32le) and the ascending ids of live controls, revokes and eras
+ * - the count (u32le) and the ascending ids of live controls, revokes, eras and key records
  *
  * It does not depend on evidence, the clock or pending statements.
  */
@@ -28,11 +29,13 @@ export function authorityDigest(trustState: TrustState): Bytes {
   return hash([concat(parts)])
 }
 
-/** Ids of live controls, revokes and eras, ascending. */
+/** Ids of live controls, revokes, eras and key records, ascending. */
 export function liveIds(trustState: TrustState): readonly Bytes[] {
   const controls = trustState.controls.filter((control) => isLiveControl(trustState, control))
   const eras = trustState.eras.filter((era) => isNewestEra(trustState, era))
-  return [...controls, ...eras, ...trustState.revokes].map(({ id }) => id).toSorted(compare)
+  const keyParts = heldRecords(trustState).flatMap(({ isInForce, ids }) => (isInForce ? ids : []))
+  const others = [...controls, ...eras, ...trustState.revokes].map(({ id }) => id)
+  return [...others, ...keyParts].toSorted(compare)
 }
 
 /** The newest admitted release of each channel, sorted by channel name. */

@@ -24,6 +24,7 @@ import {
   type EvaluationContext,
   type StatementStatus
 } from './statement-status.ts'
+import { keyPartType } from '../../records/authority/key-record.ts'
 
 /** Evaluates one statement under the current chain. Independent of the clock. */
 export function evaluateStatement(
@@ -78,8 +79,9 @@ export function countUnderCurrent(parsed: ParsedStatement, current: KnownTrust):
 
 /** For an unsupported statement, only the signatures can be checked. */
 function countUnsupported(known: KnownOther, current: KnownTrust): QuorumCount {
-  const role = known.body.type === STATEMENT.trust ? 'root' : 'release'
-  return countSigners(current.body, role, known)
+  const { type } = known.body
+  if (type === keyPartType) return countSigners(current.body, 'enrol', known)
+  return countSigners(current.body, type === STATEMENT.trust ? 'root' : 'release', known)
 }
 
 function evaluateUnsupported(known: KnownOther, current: KnownTrust): StatementStatus {

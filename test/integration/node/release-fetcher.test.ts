@@ -68,7 +68,7 @@ async function openFetcher(t: TestContext, setup: SetupOptions = {}) {
         if (setup.sourceError !== undefined) throw setup.sourceError
         cores.push(ref.key)
       },
-      blocks: async function* () {
+      plainBlocks: async function* () {
         yield* await Promise.resolve([fromText('bundle')])
       },
       rebuild: () => Promise.resolve('rebuilt'),

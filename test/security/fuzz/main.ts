@@ -1,10 +1,11 @@
 import { artifactTargets, fuzz, targets, type Report } from './run.ts'
 import { readFlags } from '../../support/flags.ts'
+import { keyTargets } from './key-records.ts'
 
 /**
  * Runs the trust or artifact fuzzer:
  *
- *   npm run test:trust -- --seed X [--runs N] [--at RUN]
+ *   npm run test:trust -- --seed X [--runs N] [--at RUN] [--of keys]
  *   npm run test:artifact -- --seed X [--runs N] [--at RUN]
  *
  * Fails on a crash, wrongly accepted input, a write outside the target folder, memory growth, a
@@ -23,7 +24,12 @@ const from = values.at === undefined ? 0 : Number(values.at)
 const runs = values.at === undefined ? Number(values.runs ?? 100_000) : 1
 
 /** Fewer codes mean that the mutations no longer get past the first check. */
-const [selected, codesMin] = values.of === 'artifact' ? [artifactTargets, 5] : [targets, 25]
+const [selected, codesMin] =
+  values.of === 'artifact'
+    ? [artifactTargets, 5]
+    : values.of === 'keys'
+      ? [keyTargets, 3]
+      : [targets, 25]
 /** Shorter runs are exempt from `codesMin`. */
 const runsForAll = 50_000
 /** Allowed growth in MiB after the first tenth of the runs. */

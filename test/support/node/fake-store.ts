@@ -28,7 +28,7 @@ export class FakeStore implements Store {
 
   async fetchCore(): Promise<void> {}
 
-  blocks(): AsyncIterable<Bytes> {
+  plainBlocks(): AsyncGenerator<Bytes> {
     throw new Error('no source is fetched here')
   }
 

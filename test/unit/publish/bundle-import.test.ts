@@ -71,6 +71,7 @@ async function setUp(
     pool: { kept: () => [], verdicts: () => ({ tag: 'none', voters: 0 }) },
     store: {
       hasWhole: async ({ key }) => await Promise.resolve(stored.has(toHex(key))),
+      cipherOf: () => Promise.resolve(null),
       blocks: () => {
         throw new Error('nothing is read')
       },

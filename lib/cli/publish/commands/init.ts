@@ -19,7 +19,7 @@ import {
 import { encodeDraftRequest, type Draft } from '../../../publish/drafts/request.ts'
 import { signDraft } from '../../../publish/sign.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
-import { refuseOtherNetwork } from '../../../publish/trust-store.ts'
+import { refuseOtherNetwork, requireAuthority } from '../../../publish/trust-store.ts'
 import { createPublisherContext, keyMemory, newPassphrase, writeLine, wroteMessage } from '../io.ts'
 import { Passphrases, openKey } from '../open-key.ts'
 import {
@@ -31,6 +31,7 @@ import {
 } from '../../../publish/network/settings.ts'
 import { readAddressFlags } from '../network-options.ts'
 import { issueInvite } from './invite.ts'
+import { externalReaderKey } from '../../../publish/keys/reader-key.ts'
 
 const MEMBERS_MAX = 64
 /** Flags that cannot be combined with `--solo`. */
@@ -43,6 +44,8 @@ const EXPIRES_MS = 365 * DAY
  */
 export async function init(context: CommandContext): Promise<CommandResult> {
   advertisedAddress(readAddressFlags(context))
+  if (context.flags.has('private') && context.flags.has('open'))
+    throw new OtaError('USAGE', '--open and --private are mutually exclusive')
   return context.flags.has('solo') ? await initSolo(context) : await initMultiSigner(context)
 }
 
@@ -90,11 +93,14 @@ async function initSolo(context: CommandContext): Promise<CommandResult> {
   const key = await soloKey(context, publisher)
   try {
     const { label, drawRoot, feed } = key
+    const reader =
+      flags.has('private') && !context.dryRun ? await externalReaderKey(key) : undefined
     const card: Card = {
       label,
       key: key.key,
       feed,
       draw: { root: drawRoot, first: 0 },
+      ...(reader && { reader }),
       signature: new Uint8Array(64)
     }
     const enrollers = flags.has('open') ? [] : [card]
@@ -113,6 +119,10 @@ async function initSolo(context: CommandContext): Promise<CommandResult> {
       carryover: { dropped: [], answers: [] }
     })
     if (invite !== null) await writeFirstInvite(context, publisher, key, invite)
+    else if (flags.has('private')) {
+      const { writeKeyRecord } = await import('../../../publish/private/key-record.ts')
+      await writeKeyRecord(publisher, await requireAuthority(publisher), key, {})
+    }
     return result
   } finally {
     wipeKey(key)
@@ -154,8 +164,9 @@ async function writeFirstInvite(
 ): Promise<void> {
   const addresses = await addressesForInvite(publisher, await resolveSettings(publisher, {}, null))
   const options = { slots, labels: [], notAfterMs: 0, nowMs: publisher.clock.wallMs(), addresses }
-  await issueInvite(context, publisher, path, { key, options })
-  context.out.note(`next: ota-publish release DIR, and on each node: ota-node run --invite ${path}`)
+  const authority = await requireAuthority(publisher)
+  await issueInvite(context, publisher, path, { key, options, authority })
+  context.out.note(`next: ota-publish release DIR, and on each node: ota-node setup ${path}`)
 }
 
 async function soloKey(context: CommandContext, publisher: PublisherContext): Promise<SigningKey> {
@@ -171,6 +182,8 @@ async function soloKey(context: CommandContext, publisher: PublisherContext): Pr
   if (existing === undefined) return await newSoloKey(context, publisher, label)
   const passphrases = new Passphrases(context)
   try {
+    if (context.flags.has('private') && context.flags.has('sign-with') && !existing.isExternal)
+      throw new OtaError('USAGE', `key "${label}" decrypts with its passphrase: omit --sign-with`)
     return await openKey(context, publisher, existing, { passphrases, draws: false })
   } finally {
     passphrases.wipe()
@@ -234,6 +247,7 @@ function draftTrust(context: CommandContext, publisher: PublisherContext, signer
     attest: flags.count('attest', 0, MEMBERS_MAX),
     membership: isOpen ? 'open' : 'enrolled',
     access: flags.choice('access', ['any', 'members']) ?? 'any',
+    isPrivate: flags.has('private'),
     expiresMs: flags.duration('expires') ?? EXPIRES_MS,
     allowSplit: flags.has('allow-split'),
     nowMs: publisher.clock.wallMs()

@@ -14,14 +14,23 @@ import { pluralize } from '../../../base/format-text.ts'
 import { selectRoleKey, openRoleKey } from '../signing-helpers.ts'
 import { requireAuthority } from '../../../publish/trust-store.ts'
 import { createPublisherContext, wroteMessage } from '../io.ts'
-import { addressesForInvite, resolveSettings } from '../../../publish/network/settings.ts'
+import {
+  addressesForInvite,
+  resolveSettings,
+  toNetworkOptions
+} from '../../../publish/network/settings.ts'
 import { readAddressFlags } from '../network-options.ts'
+import type { Authority } from '../../../authority/authority.ts'
+import { readSeederRecord } from '../../../publish/network/seeder-record.ts'
+import { isPrivateNetwork } from '../../../publish/private/usable-record.ts'
+import { decodeInviteFile } from '../../../records/signer-exchange.ts'
 
 /** `invite`: writes an invite signed by one enrol key. The file is a secret. */
 export async function invite(context: CommandContext): Promise<CommandResult> {
   const { flags } = context
   const publisher = createPublisherContext(context)
-  const { trustState } = await requireAuthority(publisher)
+  const authority = await requireAuthority(publisher)
+  const { trustState } = authority
   const slots = flags.count('slots', 1, 65_535) ?? 1
   const weight = flags.count('weight', 1, 65_535) ?? 1
   const labels = flags.list('label').map(parseLabel)
@@ -39,7 +48,20 @@ export async function invite(context: CommandContext): Promise<CommandResult> {
   const keyInfo = await selectRoleKey(context, publisher, currentTrust(trustState).body, 'enrol')
   const key = await openRoleKey(context, publisher, keyInfo)
   try {
-    await issueInvite(context, publisher, path, { key, options })
+    const issue = (): Promise<void> =>
+      issueInvite(context, publisher, path, { key, options, authority })
+    // Before the first release, the key record can travel with it.
+    if (isPrivateNetwork(trustState) && trustState.releases.length > 0 && !flags.has('alone')) {
+      const { shareKeyRecord } = await import('./rekey.ts')
+      const own = await resolveSettings(
+        publisher,
+        readAddressFlags(context),
+        null,
+        await readSeederRecord(publisher)
+      )
+      const network = await toNetworkOptions(publisher, own, null)
+      await shareKeyRecord(context, publisher, { authority, network }, issue)
+    } else await issue()
   } finally {
     wipeKey(key)
   }
@@ -51,17 +73,28 @@ export async function issueInvite(
   context: CommandContext,
   publisher: PublisherContext,
   path: string,
-  request: { readonly key: SigningKey; readonly options: InviteOptions }
+  request: {
+    readonly key: SigningKey
+    readonly options: InviteOptions
+    readonly authority: Authority
+  }
 ): Promise<void> {
   const { out } = context
-  const { trustState } = await requireAuthority(publisher)
-  await writeInvite(publisher, path, await makeInvite(publisher, trustState, request))
+  const { authority } = request
+  const file = await makeInvite(publisher, authority.trustState, request)
+  // The record comes first: without it the invite's nodes could not read any release.
+  if (isPrivateNetwork(authority.trustState) && (await publisher.disk.stat(path)) === null) {
+    const { writeKeyRecord } = await import('../../../publish/private/key-record.ts')
+    await writeKeyRecord(publisher, authority, request.key, { added: [decodeInviteFile(file)] })
+  }
+  await writeInvite(publisher, path, file)
   const addresses = addressesOf(await readInvite(publisher.disk, path))
   const { slots, mayVote = false, weight = 1, addresses: wanted = null } = request.options
   const rights = mayVote ? ', each with a vote' : ''
   const weightText = weight === 1 ? '' : `, each of weight ${weight}`
   const summary = `${pluralize(slots, 'slot')}${weightText}${rights}`
-  const text = `${wroteMessage(context, path)}  ${summary}; anyone with this file can join`
+  const power = isPrivateNetwork(authority.trustState) ? 'join and read releases' : 'join'
+  const text = `${wroteMessage(context, path)}  ${summary}; anyone with this file can ${power}`
   out.result('invite', { slots, invite: path, peers: addresses?.peers }, text)
   const omitted = listAddresses(wanted).filter((one) => !listAddresses(addresses).includes(one))
   if (omitted.length > 0) {

@@ -7,6 +7,7 @@ import {
   exportKey,
   importKey,
   listKeys,
+  wipeKey,
   type NewKey
 } from '../../../publish/keys/key-store.ts'
 import { toLine } from '../../../publish/z32-file.ts'
@@ -15,6 +16,9 @@ import { formatTable } from '../../../base/format-text.ts'
 import { createPublisherContext, keyMemory, newPassphrase, writeLine, wroteMessage } from '../io.ts'
 import { externalSignerFor, readPublicKey } from '../open-key.ts'
 import { userFileBytesMax } from '../../../base/limits.ts'
+import { createCard } from '../../../publish/keys/card.ts'
+import { externalReaderKey } from '../../../publish/keys/reader-key.ts'
+import { openRoleKey } from '../signing-helpers.ts'
 
 /**
  * `keys new`: creates an encrypted signing key, its feed and its public card. With `--sign-with`
@@ -77,6 +81,29 @@ export async function keysList(context: CommandContext): Promise<CommandResult> 
   }
   if (keys.length === 0) out.note('no keys yet: ota-publish keys new --label NAME')
   return { data: { keys: keys.map(keyData) } }
+}
+
+/** `keys card`: writes a key's card again. That of an external key gains its reader key. */
+export async function keysCard(context: CommandContext): Promise<CommandResult> {
+  const publisher = createPublisherContext(context)
+  const label = context.flags.required('label')
+  const path = context.flags.text('output') ?? `${label}.card`
+  const info = (await listKeys(publisher)).find((key) => key.label === label)
+  if (info === undefined) {
+    throw new OtaError('USAGE', `there is no key "${label}"`, {
+      hint: 'see: ota-publish keys list'
+    })
+  }
+  if (context.dryRun) return { data: { label, card: path } }
+  const key = await openRoleKey(context, publisher, info)
+  try {
+    const reader = await externalReaderKey(key)
+    await writeLine(context, publisher, { path, bytes: await createCard(key, key.sign, reader) })
+  } finally {
+    wipeKey(key)
+  }
+  context.out.result('key', { ...keyData(info), card: path }, wroteMessage(context, path))
+  return { data: { label, card: path } }
 }
 
 /** `keys export`: writes the key file, still encrypted. */

@@ -14,6 +14,7 @@ import { draftFromStatement, encodeDraftRequest } from '../../../publish/drafts/
 import { requireAuthority } from '../../../publish/trust-store.ts'
 import { createPublisherContext, writeLine, wroteMessage } from '../io.ts'
 import { evidenceViews, type EvidenceView } from '../output/evidence.ts'
+import { keyPartOf } from '../../../trust/private/held-records.ts'
 
 /** Loads the evidence, which no other offline command needs. */
 async function storedEvidence(
@@ -144,7 +145,9 @@ function showStatement(
 
 function issuedAt(parsed: ParsedStatement): number {
   if (parsed.tag === 'trust') return parsed.known.body.issuedMs
-  return parsed.tag === 'other' ? 0 : parsed.known.body.head.issuedMs
+  return parsed.tag === 'other'
+    ? (keyPartOf(parsed)?.head.issuedMs ?? 0)
+    : parsed.known.body.head.issuedMs
 }
 
 function summarise(parsed: ParsedStatement): string {
@@ -161,8 +164,11 @@ function summarise(parsed: ParsedStatement): string {
       return `${parsed.known.body.action} ${escapeText(parsed.known.body.name)}`
     case 'revoke':
       return 'revokes an invite or some of its slots'
-    case 'other':
-      return `unknown type ${parsed.known.body.type}`
+    case 'other': {
+      const part = keyPartOf(parsed)
+      if (part === null) return `unknown type ${parsed.known.body.type}`
+      return `key record ${part.generation}, part ${part.index + 1} of ${part.count}`
+    }
     default:
       return unreachable(parsed)
   }

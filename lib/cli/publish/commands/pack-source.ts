@@ -15,7 +15,13 @@ import { withWorkFolder } from '../../../publish/work-folder.ts'
 import type { Artifact, Source } from '../../../records/authority/release.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { escapeText } from '../../../base/format-text.ts'
-import { absolute, createPublisherContext, writeOutputFile, wroteMessage } from '../io.ts'
+import {
+  absolute,
+  createPublisherContext,
+  writeOutputFile,
+  wroteMessage,
+  withReader
+} from '../io.ts'
 import { withPeer } from '../../../publish/network/with-peer.ts'
 import { readNetworkOptions } from '../network-options.ts'
 import { recipeData, recipeLines, sourceData } from '../review/source.ts'
@@ -166,14 +172,18 @@ async function fetchBundle(
   }
 ): Promise<void> {
   const network = context.flags.has('alone') ? null : await readNetworkOptions(context, publisher)
-  await withPeer(context, { publisher, authority, network }, async (peer) => {
-    context.out.progress('fetching the source', formatSize(source.core.bytes))
-    const timeout = AbortSignal.timeout(context.timeoutMs ?? 10 * MINUTE)
-    const signal = AbortSignal.any([context.signal, timeout])
-    await peer.store.fetchCore(source.core, { signal })
-    const blocks = peer.store.blocks(source.core)
-    await writeSource(publisher.disk, bundle, { source, blocks })
-  })
+  await withPeer(
+    context,
+    { publisher: withReader(context, publisher), authority, network },
+    async (peer) => {
+      context.out.progress('fetching the source', formatSize(source.core.bytes))
+      const timeout = AbortSignal.timeout(context.timeoutMs ?? 10 * MINUTE)
+      const signal = AbortSignal.any([context.signal, timeout])
+      await peer.store.fetchCore(source.core, { signal })
+      const blocks = peer.store.plainBlocks(source.core)
+      await writeSource(publisher.disk, bundle, { source, blocks })
+    }
+  )
 }
 
 /** Builds twice and keeps the tree only if both builds match. */

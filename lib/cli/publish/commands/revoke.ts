@@ -11,6 +11,9 @@ import { requireAuthority } from '../../../publish/trust-store.ts'
 import { createPublisherContext } from '../io.ts'
 import { commitDraft } from '../commit-draft.ts'
 import { resolveRevokeTargets } from '../revoke-targets.ts'
+import { isOtaError } from '../../../base/errors.ts'
+import { writeKeyRecord } from '../../../publish/private/key-record.ts'
+import { isPrivateNetwork } from '../../../publish/private/usable-record.ts'
 
 /** `revoke`: revokes nodes, invites or single slots immediately, with one enrol key. */
 export async function revoke(context: CommandContext): Promise<CommandResult> {
@@ -38,6 +41,15 @@ export async function revoke(context: CommandContext): Promise<CommandResult> {
   try {
     for (const draft of drafts) {
       signed.push({ draft, entry: await signDraft(publisher, draft, { key, trust }) })
+    }
+    if (isPrivateNetwork(trustState)) {
+      // The revocation stands even so, and no release can be encrypted for the old key.
+      await writeKeyRecord(publisher, authority, key, { revoked: targets }).catch(
+        (error: unknown) => {
+          if (!isOtaError(error)) throw error
+          out.warn(`${error.message}; releases are refused until "ota-publish rekey" succeeds`)
+        }
+      )
     }
   } finally {
     wipeKey(key)

@@ -26,6 +26,7 @@ import { Passphrases, openKey } from '../open-key.ts'
 import { tallyData } from '../output/tally.ts'
 import { loadTrusts, signWithKey, type LoadedDraft } from '../../../publish/operations/sign.ts'
 import { warnOfExpiry } from '../../../publish/trust-expiry.ts'
+import { isPrivate, listedReaderKey } from '../../../records/authority/privacy.ts'
 
 /** `review`: prints a request, decoded from the bytes that will be signed. */
 export async function review(context: CommandContext): Promise<CommandResult> {
@@ -48,6 +49,7 @@ export async function sign(context: CommandContext): Promise<CommandResult> {
       hint: `select one with --key: ${keys.map(({ label }) => label).join(', ')}`
     })
   }
+  warnOfUnlistedReaders(context, draft, keys)
   await confirmSigning(context, `sign ${reviewed.sentence}?`)
   const files = keys.map(
     ({ label }) => output ?? `${requestBaseName(context.args[0] ?? '')}.${label}.sig`
@@ -56,6 +58,18 @@ export async function sign(context: CommandContext): Promise<CommandResult> {
   const entries = await signAll(context, loaded, { keys, files })
   if (flags.has('append')) await appendToLocalFeeds(context, publisher, draft, entries)
   return { data: { [draft.body.tag]: draft.id, files } }
+}
+
+function warnOfUnlistedReaders(
+  { out }: CommandContext,
+  { body }: Draft,
+  keys: readonly KeyInfo[]
+): void {
+  if (body.tag !== 'trust' || !isPrivate(body.trust)) return
+  for (const { label, key, isExternal } of keys) {
+    if (!isExternal || listedReaderKey(body.trust, key) !== null) continue
+    out.warn(`"${label}" will be unable to decrypt: draft the trust with its card from "keys card"`)
+  }
 }
 
 /** Signs with each key in turn, writing each answer before opening the next key. */

@@ -24,6 +24,7 @@ import { requireAuthority } from '../../../publish/trust-store.ts'
 import { createPublisherContext, writeLine, wroteMessage } from '../io.ts'
 import { roleName, trustChanges, trustLines } from '../review/trust.ts'
 import { warnOfExpiry } from '../../../publish/trust-expiry.ts'
+import { isPrivate } from '../../../records/authority/privacy.ts'
 
 const EXPIRES_MS = 365 * DAY
 const FEEDS_MAX = 4
@@ -41,7 +42,18 @@ export async function trustShow(context: CommandContext): Promise<CommandResult>
     members: members.map(({ label, key }) => ({ label, key }))
   }))
   const { version, epoch, membership, expiresMs, feeds, name } = body
-  const data = { trust: id, name, version, epoch, membership, expiresMs, roles, feeds, join }
+  const data = {
+    trust: id,
+    name,
+    version,
+    epoch,
+    membership,
+    expiresMs,
+    roles,
+    feeds,
+    join,
+    private: isPrivate(body)
+  }
   const lines = [...trustLines(context.out, body), ...explainTrust(body), `join ${join}`]
   context.out.result('trust', data, lines)
   return { data }
@@ -59,7 +71,9 @@ export async function trustPropose(context: CommandContext): Promise<CommandResu
     return { role, label: value }
   })
   const feeds = readFeeds(context)
-  return await writeTrustDraft(context, { publisher, trustState }, { add, drop, feeds })
+  const cards = await Promise.all(flags.list('card').map((path) => readCard(publisher, path)))
+  const edits = { add, drop, feeds, cards, isPrivate: flags.has('private') }
+  return await writeTrustDraft(context, { publisher, trustState }, edits)
 }
 
 /** `trust rotate`: replaces a signer in every role. */
@@ -90,7 +104,7 @@ export async function trustRevoke(context: CommandContext): Promise<CommandResul
   )
 }
 
-type TrustEdits = Pick<Rotation, 'add' | 'drop' | 'feeds'>
+type TrustEdits = Pick<Rotation, 'add' | 'drop' | 'feeds' | 'cards' | 'isPrivate'>
 
 async function writeTrustDraft(
   context: CommandContext,

@@ -52,6 +52,19 @@ signing key is external and the key file holds only the draw secret.`,
     run: async (context) => (await import('../commands/keys.ts')).keysList(context)
   },
   {
+    name: 'keys card',
+    synopsis: ['--label L'],
+    description: `Writes a key's public card again. For an external key it adds the reader key that
+a private network needs.`,
+    flags: {
+      label: option('L', 'the key'),
+      output: outputFlag('CARD', 'default L.card'),
+      ...signerFlags
+    },
+    examples: ['--label signer-a --sign-with ssh-agent'],
+    run: async (context) => (await import('../commands/keys.ts')).keysCard(context)
+  },
+  {
     name: 'keys export',
     synopsis: ['--label L'],
     description: `Writes the encrypted key file for transfer to another machine. The feed and signing
@@ -83,6 +96,7 @@ Addresses are saved in the home, as defaults for later commands and for invites.
       release: option('K', 'signatures required for a release; default a majority'),
       brake: option('K', 'the threshold of role brake; default 1'),
       enroller: repeatable('CARD', 'a key that may invite nodes'),
+      private: toggle('encrypt releases for signers, builders and enrolled nodes'),
       open: toggle('let anyone join without an invite'),
       beacon: repeatable(
         'CARD',
@@ -126,6 +140,8 @@ it. The roles are root, release, brake, beacon, draw, build and enrol.`,
     flags: {
       add: repeatable('ROLE=CARD', 'add a key to a role; a builder as build=ORG=CARD'),
       drop: repeatable('ROLE=LABEL', 'remove a key from a role'),
+      private: toggle('encrypt later releases; this cannot be undone'),
+      card: repeatable('CARD', 'list the reader key of an external signer, from "keys card"'),
       ...nextTrustFlags
     },
     examples: ['--drop release=signer-c --add release=signer-d.card'],
@@ -167,6 +183,7 @@ the addresses saved by "init", unless others are given.`,
       ),
       until: option('D', 'the invite cannot be redeemed after D'),
       vote: toggle('each of its slots may vote on releases that ask for votes'),
+      alone: toggle('in a private network, do not send the new key record to peers now'),
       'no-addresses': toggle('leave out the addresses'),
       output: outputFlag('FILE', 'default NAME.invite'),
       ...addressFlags,
@@ -174,6 +191,21 @@ the addresses saved by "init", unless others are given.`,
     },
     examples: ['--slots 20 --label operator=demo -o demo.invite'],
     run: async (context) => (await import('../commands/invite.ts')).invite(context)
+  },
+  {
+    name: 'rekey',
+    synopsis: ['[INVITE...]'],
+    description: `Updates who can read a private network's releases, with one enrol key. Run it after
+a trust change; "invite" and "revoke" do it themselves. Invite files that predate the switch to
+private releases must be given once.`,
+    flags: {
+      alone: toggle('stay offline; "seed" or "release" publishes it later'),
+      ...keyFlags,
+      ...networkFlags
+    },
+    examples: ['demo.invite'],
+    args: { min: 0, max: 2_048, what: 'invite files' },
+    run: async (context) => (await import('../commands/rekey.ts')).rekey(context)
   },
   {
     name: 'revoke',

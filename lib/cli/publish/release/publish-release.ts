@@ -3,7 +3,7 @@ import { equal, type Bytes } from '../../../base/bytes.ts'
 import { OtaError } from '../../../base/errors.ts'
 import type { Disk } from '../../../base/ports.ts'
 import { readReleaseSettings } from '../commands/propose.ts'
-import { createPublisherContext } from '../io.ts'
+import { createPublisherContext, withReader } from '../io.ts'
 import { readNetworkOptions } from '../network-options.ts'
 import { collectSignatures } from './collect-signatures.ts'
 import { followRelease } from './follow-release.ts'
@@ -43,6 +43,7 @@ import { findHeldRelease } from '../../../trust/state/derive-state.ts'
 import type { KnownRelease } from '../../../trust/state/known-statement.ts'
 import { admittedReleases } from '../../../trust/state/release-order.ts'
 import type { TrustState } from '../../../trust/state/trust-state.ts'
+import { isPrivateNetwork, requireUsableRecord } from '../../../publish/private/usable-record.ts'
 
 /** What a command wants to publish. */
 export interface Candidate {
@@ -54,7 +55,7 @@ export interface Candidate {
 
 /** Reads the plan file only once: it may be a pipe, or change while the command runs. */
 function createReleaseContext(context: CommandContext): PublisherContext {
-  const publisher = createPublisherContext(context)
+  const publisher = withReader(context, createPublisherContext(context))
   const { disk } = publisher
   let plan: Promise<Bytes | null> | null = null
   const read: Disk['read'] = (path, bytesMax) =>
@@ -147,6 +148,7 @@ export async function draftCandidate(
     if (artifacts.some((artifact) => [platform, 'any'].includes(artifact.platform))) continue
     out.warn(`unlike the previous release, this one has no build for ${platform}`)
   }
+  if (isPrivateNetwork(authority.trustState)) requireUsableRecord(authority.trustState)
   const nodes = settings.nodes ?? (await countChannel(context, session, settings.channel))
   const content = await prepare()
   await fetchReplaced(context, session, settings.channel, content)

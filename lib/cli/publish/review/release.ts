@@ -22,6 +22,7 @@ import { formatPolicyChange } from './policy.ts'
 import { changeText, detail, formatRows, main, warning, type Row } from './rows.ts'
 import { sourceLines } from './source.ts'
 import { extLines } from './trust.ts'
+import { isPrivate, privacyTag } from '../../../records/authority/privacy.ts'
 
 /** Corrected drafts skip a few numbers. A far larger one would outrank later releases. */
 const MAX_USUAL_SEQ_GAP = 100
@@ -38,8 +39,9 @@ export function releaseLines(
 ): readonly string[] {
   const { release, artifacts } = review
   const matches = artifacts.flatMap(({ artifact, ownBuild }) => {
-    const ids = `${out.id(artifact.treeDigest)} and core key ${out.id(artifact.tree.key)}`
-    return ownBuild === null ? [] : [`digest of ${escapeText(ownBuild)} ${ids} match the release`]
+    const core = isPrivate(release) ? 'matches' : `and core key ${out.id(artifact.tree.key)} match`
+    const ids = `${out.id(artifact.treeDigest)} ${core}`
+    return ownBuild === null ? [] : [`digest of ${escapeText(ownBuild)} ${ids} the release`]
   })
   const source = release.source === null ? [] : sourceLines(out, release.source, review.recipe)
   const rows = [
@@ -48,10 +50,12 @@ export function releaseLines(
       main(i === 0 ? 'source' : '', line.replace(/^(?:source | {2})/, ''))
     ),
     ...artifacts.flatMap((artifact) => artifactRows(out, review, artifact)),
+    ...(isPrivate(release) ? [main('private', 'encrypted for signers and enrolled nodes')] : []),
     ...planRows(review),
     ...approvalRows(out, review),
     ...orderWarnings(out, review),
-    ...extLines([...release.ext, ...unknownInPolicy(release.policy.ext)]).map(warning)
+    ...extLines(release.ext, privacyTag).map(warning),
+    ...extLines(unknownInPolicy(release.policy.ext)).map(warning)
   ]
   return [...matches, ...formatRows(rows, out.options.long)]
 }

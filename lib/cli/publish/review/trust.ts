@@ -6,6 +6,12 @@ import type { Ext } from '../../../records/codec/collections.ts'
 import type { Output } from '../../shared/output.ts'
 import { escapeText, formatTable } from '../../../base/format-text.ts'
 import { formatTime } from '../../../host/system/date-time.ts'
+import {
+  externalReadersOf,
+  isPrivate,
+  privacySince,
+  privacyTag
+} from '../../../records/authority/privacy.ts'
 
 /** Returns the name for a role's wire number, or `role 9` if it is unknown. */
 export function roleName(role: number): string {
@@ -28,7 +34,11 @@ export function trustLines(out: Output, trust: Trust): string[] {
     ...formatTable(rows),
     `${joinRule}${accessRule}; gossip protocol ${protoLow} to ${protoHigh}`,
     `issued ${formatTime(trust.issuedMs)}, expires ${formatTime(trust.expiresMs)}`,
-    ...extLines(trust.ext)
+    ...(isPrivate(trust)
+      ? ['releases are encrypted for signers, builders and enrolled nodes']
+      : []),
+    ...readerLines(out, trust),
+    ...extLines(trust.ext, privacyTag)
   ]
 }
 
@@ -50,6 +60,14 @@ export function trustChanges(out: Output, before: Trust, next: Trust): string[] 
   addChange('name', escapeText(next.name), escapeText(before.name))
   addChange('membership', next.membership, before.membership)
   addChange('access', next.access, before.access)
+  addChange('releases', visibility(next), visibility(before))
+  if (isPrivate(next) && !isPrivate(before)) {
+    lines.push(`    nodes before Upswell ${privacySince} keep their app until they are updated`)
+  }
+  const readers = readerLines(out, before)
+  lines.push(
+    ...readerLines(out, next).flatMap((line) => (readers.includes(line) ? [] : `  + ${line}`))
+  )
   addChange('gossip protocol', range(next), range(before))
   if (next.protoLow > before.protoLow) {
     lines.push(`    nodes on protocol ${next.protoLow - 1} or older get no updates until upgraded`)
@@ -62,10 +80,24 @@ export function trustChanges(out: Output, before: Trust, next: Trust): string[] 
 }
 
 /** Lists unknown extensions. Tags below 128 are critical and make current nodes hold. */
-export function extLines(ext: readonly Ext[]): string[] {
-  return ext.map(({ tag, bytes }) => {
-    const meaning = tag < 128 ? 'critical, current nodes will hold' : 'current nodes ignore it'
-    return `unknown field ${tag}, ${bytes.byteLength} bytes: ${meaning}`
+export function extLines(ext: readonly Ext[], known?: number): string[] {
+  return ext
+    .filter(({ tag }) => tag !== known)
+    .map(({ tag, bytes }) => {
+      const meaning = tag < 128 ? 'critical, current nodes will hold' : 'current nodes ignore it'
+      return `unknown field ${tag}, ${bytes.byteLength} bytes: ${meaning}`
+    })
+}
+
+function visibility(trust: Trust): string {
+  return isPrivate(trust) ? 'private' : 'public'
+}
+
+function readerLines(out: Output, trust: Trust): string[] {
+  const members = trust.roles.flatMap((role) => role.members)
+  return externalReadersOf(trust).map(({ signer, reader }) => {
+    const label = members.find(({ key }) => equal(key, signer))?.label ?? out.id(signer)
+    return `${escapeText(label)} decrypts with key ${out.id(reader)}`
   })
 }
 

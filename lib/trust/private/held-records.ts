@@ -1,0 +1,102 @@
+/** Assembles key records from the statements that a node holds, and decides which to keep. */
+import { compare, concat, equal, toHex, type Bytes } from '../../base/bytes.ts'
+import { isOtaError } from '../../base/errors.ts'
+import {
+  decodeKeyPart,
+  decodeKeyRecord,
+  keyPartType,
+  type KeyPart,
+  type KeyRecord
+} from '../../records/authority/key-record.ts'
+import { hash } from '../hash.ts'
+import type { ParsedStatement } from '../state/known-statement.ts'
+import { hasKey } from '../state/quorum.ts'
+import type { TrustState } from '../state/trust-state.ts'
+
+/** A second record keeps the invites that a home with the same key has not seen yet. */
+const recordsPerAuthor = 2
+
+export interface HeldRecord extends Pick<KeyPart, 'head' | 'author' | 'generation' | 'digest'> {
+  /** The statements of its parts. */
+  readonly ids: readonly Bytes[]
+  /** Whether its author has the role `enrol` in the current trust. */
+  readonly isInForce: boolean
+  /** Null if a part is missing or the record is invalid. */
+  readonly read: () => KeyRecord | null
+}
+
+interface HeldPart extends KeyPart {
+  readonly id: Bytes
+}
+
+type Held = Pick<TrustState, 'held' | 'trust'>
+
+const decodedParts = new WeakMap<Bytes, KeyPart | null>()
+
+/** Null for any other statement, including a part that is malformed or not signed by its author. */
+export function keyPartOf({ tag, known }: ParsedStatement): KeyPart | null {
+  if (tag !== 'other' || known.body.type !== keyPartType) return null
+  const { body } = known.statement
+  if (!decodedParts.has(body)) decodedParts.set(body, tryDecode(decodeKeyPart, body))
+  const part = decodedParts.get(body) ?? null
+  return part !== null && known.signers.some((key) => equal(key, part.author)) ? part : null
+}
+
+/** The two newest records of each author, newest first. Independent of the order of arrival. */
+export function heldRecords({ held, trust }: Held): readonly HeldRecord[] {
+  const byRecord = new Map<string, HeldPart[]>()
+  for (const part of heldParts(held).toSorted(newestFirst)) {
+    const name = `${toHex(part.author)} ${part.generation} ${toHex(part.digest)}`
+    const parts = byRecord.get(name) ?? []
+    if (parts.at(-1)?.index !== part.index) byRecord.set(name, [...parts, part])
+  }
+  const records: HeldRecord[] = []
+  for (const parts of byRecord.values()) {
+    const [first] = parts
+    if (first === undefined) continue
+    const { head, author, generation, digest } = first
+    if (records.filter((other) => equal(other.author, author)).length >= recordsPerAuthor) continue
+    const isInForce = trust !== null && hasKey(trust.body, 'enrol', author)
+    const ids = parts.map(({ id }) => id)
+    records.push({ head, author, generation, digest, ids, isInForce, read: () => assemble(parts) })
+  }
+  return records
+}
+
+/** Hex ids of the parts that belong to none of `heldRecords`. */
+export function supersededParts(state: Held): readonly string[] {
+  const kept = new Set(heldRecords(state).flatMap(({ ids }) => ids.map(toHex)))
+  return heldParts(state.held)
+    .map(({ id }) => toHex(id))
+    .filter((hex) => !kept.has(hex))
+}
+
+function heldParts(held: TrustState['held']): readonly HeldPart[] {
+  const parts: HeldPart[] = []
+  for (const { parsed, settled } of held.values()) {
+    const part = settled ? keyPartOf(parsed) : null
+    if (part !== null) parts.push({ ...part, id: parsed.known.id })
+  }
+  return parts
+}
+
+function newestFirst(a: HeldPart, b: HeldPart): number {
+  const byRecord = b.generation - a.generation || compare(a.digest, b.digest)
+  return byRecord || a.index - b.index || compare(a.id, b.id)
+}
+
+function assemble(parts: readonly KeyPart[]): KeyRecord | null {
+  const bytes = concat(parts.map((part) => part.bytes))
+  const digest = hash([bytes])
+  const isWhole = parts.every((part) => part.count === parts.length && equal(part.digest, digest))
+  return isWhole ? tryDecode(decodeKeyRecord, bytes) : null
+}
+
+function tryDecode<T>(decode: (bytes: Bytes) => T, bytes: Bytes): T | null {
+  try {
+    return decode(bytes)
+  } catch (error) {
+    if (isOtaError(error)) return null
+    throw error
+  }
+}

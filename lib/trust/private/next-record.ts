@@ -1,0 +1,164 @@
+/** Drafts the next key record from the held ones. */
+import { alloc, equal, toHex, type Bytes } from '../../base/bytes.ts'
+import { isOtaError, OtaError } from '../../base/errors.ts'
+import type { Random } from '../../base/ports.ts'
+import {
+  earlierGroupsMax,
+  encodeKeyPart,
+  encodeKeyRecord,
+  keyPartBytes,
+  keyPartsMax,
+  keyPartType,
+  type KeyPart,
+  type KeyRecord
+} from '../../records/authority/key-record.ts'
+import { envelopeOf } from '../../records/authority/privacy.ts'
+import { encodeCanonical, type Statement } from '../../records/authority/statement.ts'
+import type { InviteFile } from '../../records/signer-exchange.ts'
+import { hash } from '../hash.ts'
+import { wipe } from '../secretbox.ts'
+import type { KnownRelease } from '../state/known-statement.ts'
+import type { TrustState } from '../state/trust-state.ts'
+import { toShortZ32 } from '../z32.ts'
+import { boxPairFromSeed, type BoxPair } from './box.ts'
+import { currentGroup, revokedSlots, type Revocation } from './current-group.ts'
+import { heldRecords } from './held-records.ts'
+import { treeSeedOf } from './key-tree.ts'
+import { readerKeys, readerRoles } from './readers.ts'
+import { openGroupSecrets, openInvites, sealRecord, type InviteSecret } from './record-boxes.ts'
+
+/** Groups kept without a known release, which may be on its way. */
+const recentGroups = 16
+
+export interface RecordChange {
+  /** The enrol key that will sign, and its reader key. */
+  readonly author: Bytes
+  readonly reader: BoxPair
+  readonly added: readonly InviteFile[]
+  readonly revoked: readonly Revocation[]
+  readonly nowMs: number
+}
+
+export interface NextRecord {
+  readonly record: KeyRecord
+  /** Unsigned. */
+  readonly parts: readonly Statement[]
+  /** Whether it replaces the group key. */
+  readonly isRotated: boolean
+}
+
+/** Throws `NO_KEY` if the author cannot read an invite's seed, and `OVER_LIMIT`. */
+export function nextRecord(
+  trustState: TrustState,
+  change: RecordChange,
+  random: Random
+): NextRecord {
+  const { network, trust } = trustState
+  if (trust === null) throw new OtaError('TRUST_GAP', 'no trust has been received yet')
+  const { author, reader, nowMs } = change
+  const held = heldRecords(trustState)
+  const inForce = held.filter(({ isInForce }) => isInForce)
+  const current = currentGroup(trustState, change.revoked)
+  // Only its author's newest record is sure to list everyone who has a group's secret.
+  const isKept = current.tag === 'usable' && equal(current.author, author)
+  const [kept] = isKept ? openGroupSecrets(current.record, reader) : []
+  const secret = kept ?? random.fill(alloc(32))
+  const known = held
+    .flatMap(({ read }) => read() ?? [])
+    .flatMap((record) => openGroupSecrets(record, reader))
+    .filter((other) => !equal(other, secret))
+  const content = {
+    secret,
+    earlier: selectEarlier(trustState, known),
+    signers: readerKeys(trust.body, readerRoles),
+    enrollers: readerKeys(trust.body, ['enrol']),
+    invites: liveInvites(
+      trustState,
+      inForce.flatMap(({ read }) => read() ?? []),
+      change
+    )
+  }
+  const senderSeed = random.fill(alloc(32))
+  const record = sealRecord(content, senderSeed)
+  const treeSeeds = content.invites.map(({ treeSeed }) => treeSeed)
+  for (const bytes of [senderSeed, secret, ...known, ...treeSeeds]) wipe(bytes)
+  const head = { trustVersion: trust.body.version, trustId: trust.id, issuedMs: nowMs }
+  const generation = (inForce[0]?.generation ?? 0) + 1
+  const parts = toParts(network, { head, author, generation }, record)
+  return { record, parts, isRotated: kept === undefined }
+}
+
+/** Merges the invites of all records. A slot that one of them excludes stays excluded. */
+function liveInvites(
+  trustState: TrustState,
+  records: readonly KeyRecord[],
+  { reader, added, revoked: planned }: RecordChange
+): readonly InviteSecret[] {
+  const opened: readonly InviteSecret[] = [
+    ...added.map(({ invite: { invite, enrol, slots }, seed }) => {
+      return { invite, enrol, slots, revoked: [], treeSeed: treeSeedOf(seed) }
+    }),
+    ...records.flatMap((record) => openInvites(record, reader))
+  ]
+  const entries = records.flatMap(({ invites }) => invites)
+  const excluded = entries.filter(({ revoked }) => revoked.length > 0)
+  const revocations = [
+    ...planned,
+    ...excluded.map(({ invite, revoked }) => ({ invite, slots: revoked }))
+  ]
+  const live = new Map<string, InviteSecret>()
+  for (const entry of [...opened, ...entries]) {
+    const name = toHex(entry.invite)
+    const revoked = live.has(name) ? null : revokedSlots(trustState, entry, revocations)
+    if (revoked === null) continue
+    if (!('treeSeed' in entry)) {
+      throw new OtaError('NO_KEY', `this key is newer than invite ${toShortZ32(entry.invite)}`, {
+        hint: 'an earlier enroller runs "ota-publish rekey", or you do with the invite file'
+      })
+    }
+    live.set(name, { ...entry, revoked })
+  }
+  return [...live.values()]
+}
+
+/** Keeps the newest groups, and those that held releases use. `secrets` are newest first. */
+function selectEarlier({ releases }: TrustState, secrets: readonly Bytes[]): readonly Bytes[] {
+  const used = new Set(releases.flatMap(groupOf))
+  const byGroup = new Map(secrets.map((secret) => [toHex(boxPairFromSeed(secret).key), secret]))
+  return [...byGroup]
+    .filter(([group], index) => index < recentGroups || used.has(group))
+    .slice(0, earlierGroupsMax)
+    .map(([, secret]) => secret)
+}
+
+/** A malformed envelope must not prevent a revocation. */
+function groupOf({ body }: KnownRelease): readonly string[] {
+  try {
+    const envelope = envelopeOf(body)
+    return envelope === null ? [] : [toHex(envelope.group)]
+  } catch (error) {
+    if (isOtaError(error)) return []
+    throw error
+  }
+}
+
+function toParts(
+  network: Bytes,
+  fields: Pick<KeyPart, 'head' | 'author' | 'generation'>,
+  record: KeyRecord
+): readonly Statement[] {
+  const whole = encodeKeyRecord(record)
+  const digest = hash([whole])
+  const count = Math.ceil(whole.byteLength / keyPartBytes)
+  if (count > keyPartsMax) {
+    throw new OtaError('OVER_LIMIT', `the key record would have ${whole.byteLength} bytes`, {
+      hint: 'revoke invites that are unused or have many revoked slots, and replace them'
+    })
+  }
+  return Array.from({ length: count }, (_, index) => {
+    const bytes = whole.subarray(index * keyPartBytes, (index + 1) * keyPartBytes)
+    const body = encodeKeyPart({ ...fields, digest, index, count, bytes })
+    const canonical = encodeCanonical(network, keyPartType, body)
+    return { network, type: keyPartType, body, canonical, entries: [] }
+  })
+}
