@@ -116,6 +116,12 @@ test(
     t.ok(isUntouched(upgraded), 'the app and the launcher are the same processes')
     t.not(upgraded.pids.daemon, first.pids.daemon)
 
+    // As `systemctl reload` does.
+    process.kill(Number(first.pids.launcher), 'SIGUSR2')
+    await machine.until(({ pids }) => pids.daemon !== upgraded.pids.daemon)
+    const reloaded = await fixture.until(({ running }) => running?.release === goodRelease)
+    t.ok(isUntouched(reloaded), 'a reload replaces only the daemon')
+
     const empty = await fixture.release('9.1.0', null)
     const refused = await fixture.until(({ quarantine }) => quarantine.length === 1)
     t.alike(refused.self?.quarantine[0], {
@@ -125,7 +131,7 @@ test(
       reason: 'tree-rule',
       retryMs: null
     })
-    t.is(refused.pids.daemon, upgraded.pids.daemon, 'the daemon was not restarted')
+    t.is(refused.pids.daemon, reloaded.pids.daemon, 'the daemon was not restarted')
 
     const bad = await fixture.release('9.2.0', crashing)
     const isBad = ({ release }: { readonly release: string }): boolean => release === bad

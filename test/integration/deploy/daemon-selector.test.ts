@@ -97,6 +97,15 @@ test('a newly installed package overrides earlier self-updates', async (t) => {
   t.is(readPointer(home), null, 'the pointer is reset')
 })
 
+test('a package upgraded under a running launcher provides the next daemon', async (t) => {
+  const { home, own: selector, script } = await open(t, {})
+  const updated = join(writeVersion(home, releaseA), 'd.js')
+  t.alike(await selector.program(argv(script)), argv(updated))
+  writeFileSync(script, '// the next version\n')
+  t.alike(await selector.program(argv(script)), argv(script))
+  t.is(readPointer(home), null, 'self-update starts over')
+})
+
 test('a tree contains a daemon if its start command names a script in the tree', async (t) => {
   const home = await t.tmp()
   t.ok(findDaemonScript(writeVersion(home, releaseA))?.endsWith('d.js'))

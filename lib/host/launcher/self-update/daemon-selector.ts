@@ -63,17 +63,26 @@ export class DaemonSelector {
 
   /** Selects the first daemon and opens the control socket. */
   async open(): Promise<void> {
-    const { home, own, log } = this.#deps
-    const run = join(home, 'run')
+    const run = join(this.#deps.home, 'run')
     mkdirSync(run, { recursive: true, mode: 0o700 })
-    this.#packaged = await packagedName(own.script, own.version)
-    if (resetToPackaged(home, this.#packaged)) log('own-daemon-begun', { packaged: this.#packaged })
+    await this.#followPackage()
+    await this.#server.listen(socketPath(run, 'launcher.sock'))
+  }
+
+  /** Starts over if the package has changed, so that its daemon takes precedence. */
+  async #followPackage(): Promise<void> {
+    const { home, own, log } = this.#deps
+    const packaged = await packagedName(own.script, own.version)
+    if (packaged === this.#packaged) return
+    if (resetToPackaged(home, packaged)) log('own-daemon-begun', { packaged })
+    this.#packaged = packaged
+    this.#next = null
+    this.#slots.b = null
     const pointer = readPointer(home)
     // A daemon on trial is started by its predecessor, which counts the starts.
     const isOnTrial = pointer?.phase === 'trial'
     const first = isOnTrial ? pointer.prev?.release : pointer?.release
     this.#select('a', first ?? this.#packaged, pointer?.gen ?? '0-1')
-    await this.#server.listen(socketPath(run, 'launcher.sock'))
   }
 
   close(): void {
@@ -82,6 +91,8 @@ export class DaemonSelector {
 
   /** The command line of the next daemon, derived from the packaged one. */
   async program(packaged: readonly string[]): Promise<readonly string[]> {
+    // `open` has just done this for the first daemon.
+    if (this.#deps.starts() > 0) await this.#followPackage()
     const next = this.#next
     this.#next = null
     if (next !== null) this.#select(next.slot, next.release, next.gen)
