@@ -5,6 +5,7 @@ import { dirname } from 'node:path'
 import { toText } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import { isWithin, type Recipe } from '../records/build-recipe.ts'
+import { appNode } from '../host/sandbox/jail/app-node.ts'
 import type { Mount } from '../host/sandbox/jail/job.ts'
 import { systemPath } from '../host/sandbox/jail/system-mounts.ts'
 import { runInWorkspace, type BuildCommand, type BuildWorkspace } from './workspace.ts'
@@ -18,11 +19,8 @@ export interface BuildToolPaths {
   readonly places: readonly Mount[]
 }
 
-/** Also mounts this process's Node prefix, unless that would expose the user's home. */
-export async function findTools(
-  program = process.execPath,
-  home = homedir()
-): Promise<BuildToolPaths> {
+/** Also mounts the prefix of the apps' Node, unless that would expose the user's home. */
+export async function findTools(program = appNode(), home = homedir()): Promise<BuildToolPaths> {
   const bin = dirname(await realpath(program))
   const prefix = dirname(bin)
   if (systemPath.split(':').includes(bin)) return { path: systemPath, places: [] }

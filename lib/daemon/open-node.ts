@@ -6,6 +6,7 @@ import type { ControlApi } from '../control/api.ts'
 import { ControlServer } from '../control/server.ts'
 import type { LocalApp } from '../deploy/app/runspec.ts'
 import { blockingDisk } from '../host/system/blocking-disk.ts'
+import { appNodeVersion } from '../host/sandbox/jail/app-node.ts'
 import { socketPath } from '../host/launcher/socket-path.ts'
 import { Deployer } from '../deploy/deployer.ts'
 import { canMigrateDown } from '../deploy/state/down-migration-check.ts'
@@ -60,7 +61,9 @@ export async function openNode(context: DaemonContext, options: OpenNodeOptions)
   const readings = await MetricHistory.open(disk, log, join(home, 'daemon', 'readings'))
   const store = createNodeStore(context)
   const repairSource = new RepairSource(context, store, (name) => releaseFacts(context, name))
-  const deployer = createDeployer(context, options, readings, repairSource.fetch)
+  // A daemon release runs on the daemon's Node.
+  const facts = options.isSelfUpdate ? hostFacts : { ...hostFacts, node: appNodeVersion() }
+  const deployer = createDeployer(context, { ...options, facts }, readings, repairSource.fetch)
   own(deployer)
   await deployer.ready()
   const ownEvidence = await OwnEvidenceLog.open(disk, join(home, 'daemon', 'said'), {
@@ -73,7 +76,7 @@ export async function openNode(context: DaemonContext, options: OpenNodeOptions)
     { clock, disk, log },
     {
       explainIneligible: async (name) =>
-        await explainIncompatibility(name, { disk, home: deployer.home, local, facts: hostFacts }),
+        await explainIncompatibility(name, { disk, home: deployer.home, local, facts }),
       authority,
       pool,
       ownEvidence,
@@ -124,7 +127,7 @@ export async function openNode(context: DaemonContext, options: OpenNodeOptions)
 
 function createDeployer(
   context: DaemonContext,
-  options: OpenNodeOptions,
+  options: OpenNodeOptions & { readonly facts: typeof hostFacts },
   readings: MetricHistory,
   source: TreeSource
 ): Deployer {
@@ -136,7 +139,7 @@ function createDeployer(
     home,
     source,
     local: () => local,
-    facts: hostFacts,
+    facts: options.facts,
     release: (name) => releaseFacts(context, name),
     crashAfter: process.env['OTA_CRASH_AFTER_EDGE'],
     onMetric: (reading) => readings.add(reading, clock.wallMs()),

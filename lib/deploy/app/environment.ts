@@ -2,6 +2,7 @@
 import { dirname } from 'node:path'
 import { portExpander, portVariables } from '../../host/launcher/ports.ts'
 import type { SpawnOrder } from '../../host/launcher/types.ts'
+import { appPath } from '../../host/sandbox/jail/app-node.ts'
 import type { RunSpec } from './runspec-format.ts'
 
 /** The paths that placeholders in a start command can refer to. */
@@ -40,10 +41,8 @@ export function environment(
   { release, params }: Pick<RunSpec, 'release' | 'params'>
 ): Readonly<Record<string, string>> {
   const { LANG, TZ } = process.env
-  const path = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
   return {
-    // The daemon's Node comes first, so `node` is found however it was installed.
-    PATH: `${paths.nodeFolder ?? dirname(process.execPath)}:${path}`,
+    PATH: appPath(paths.nodeFolder ?? dirname(process.execPath)),
     HOME: paths.state,
     TMPDIR: paths.tmp,
     // Root could write bytecode into the read-only release folder.

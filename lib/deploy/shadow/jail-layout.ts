@@ -84,7 +84,7 @@ export async function stageShadow(staging: Staging, system: SystemMounts): Promi
     ...(state.tag === 'live' ? [{ path: state.path, at: jailPaths.state }] : [])
   ]
   const job = {
-    argv: ['node', pathInJail(new URL('./jail-main.js', import.meta.url))],
+    argv: [node.own, pathInJail(new URL('./jail-main.js', import.meta.url))],
     cwd: '/tmp',
     readOnly: [
       ...node.places,

@@ -20,7 +20,7 @@ export async function canMonitorEgress(
   try {
     const node = await nodeMounts()
     const job = {
-      argv: ['node', pathInJail(new URL('./probe-main.js', import.meta.url)), mode],
+      argv: [node.own, pathInJail(new URL('./probe-main.js', import.meta.url)), mode],
       cwd: '/tmp',
       readOnly: [...node.places, ...(await packageMounts(scratch))],
       writable: [],

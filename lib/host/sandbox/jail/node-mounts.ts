@@ -3,28 +3,41 @@ import { existsSync } from 'node:fs'
 import * as fs from 'node:fs/promises'
 import { dirname, join, normalize, relative } from 'node:path'
 import { promisify } from 'node:util'
+import { appNode } from './app-node.ts'
 import type { Mount } from './job.ts'
 import { systemPath, systemMounts } from './system-mounts.ts'
 
 const jailPrefix = '/node'
-const jailBin = `${jailPrefix}/bin`
+/** Where the daemon's Node is mounted if apps use another. */
+const ownPrefix = '/.upswell-node'
 
-/** The search path and the mounts that make this process's Node available in a jail. */
-export async function nodeMounts(): Promise<{
+interface JailedNode {
+  /** The search path, on which `node` is the one that apps get. */
   readonly path: string
+  /** The program for Upswell's own scripts. */
+  readonly own: string
   readonly places: readonly Mount[]
-}> {
+}
+
+/** The search path and the mounts that make Node available in a jail. */
+export async function nodeMounts(): Promise<JailedNode> {
+  const program = appNode()
+  const places = await mountNode(program, jailPrefix)
+  const path = places.length === 0 ? systemPath : `${jailPrefix}/bin:${systemPath}`
+  const own = program === process.execPath ? [] : await mountNode(process.execPath, ownPrefix)
+  return { path, own: own[0]?.at ?? 'node', places: [...places, ...own] }
+}
+
+/** Mounts a Node binary at `prefix/bin/node`, unless the system path already leads to it. */
+async function mountNode(path: string, prefix: string): Promise<readonly Mount[]> {
   // If a package manager has removed the binary, the jail uses the system's Node.
-  if (!existsSync(process.execPath)) return { path: systemPath, places: [] }
-  const program = await fs.realpath(process.execPath)
-  if (systemPath.split(':').includes(dirname(program))) return { path: systemPath, places: [] }
+  if (!existsSync(path)) return []
+  const program = await fs.realpath(path)
+  if (systemPath.split(':').includes(dirname(program))) return []
   const { readOnly, links } = await systemMounts()
   const mounted = [...readOnly, ...links].map(({ at }) => at)
-  const libraries = libraryMounts(program, await traceLibraries(program), mounted)
-  return {
-    path: `${jailBin}:${systemPath}`,
-    places: [{ path: program, at: `${jailBin}/node` }, ...libraries]
-  }
+  const libraries = libraryMounts(program, await traceLibraries(program), mounted, prefix)
+  return [{ path: program, at: `${prefix}/bin/node` }, ...libraries]
 }
 
 /**
@@ -35,13 +48,16 @@ export async function nodeMounts(): Promise<{
 export function libraryMounts(
   program: string,
   trace: string,
-  mounted: readonly string[]
+  mounted: readonly string[],
+  prefix = jailPrefix
 ): readonly Mount[] {
   const origin = `${dirname(program)}/`
   return [...trace.matchAll(/^\s*(?:\S+ => )?(\/.*) \(0x[\da-f]+\)$/gm)]
     .map(([, found = '']) => ({
       path: normalize(found),
-      at: found.startsWith(origin) ? join(jailBin, found.slice(origin.length)) : normalize(found)
+      at: found.startsWith(origin)
+        ? join(prefix, 'bin', found.slice(origin.length))
+        : normalize(found)
     }))
     .filter(({ at }) => !mounted.some((folder) => at.startsWith(`${folder}/`)))
 }
