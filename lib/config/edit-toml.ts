@@ -52,15 +52,21 @@ function* possibleEdits(text: string, { section, key }: Setting, line: string): 
   const numbers = indexKeyLines(text)
   const own = numbers.get(section === null ? key : `${section}.${key}`)
   const header = section === null ? undefined : numbers.get(section)
+  const table = lines.findIndex((one) => /^\s*\[/.test(one))
+  const top = table < 0 ? lines : lines.slice(0, table)
+  const topEnd = top.findLastIndex((one) => /^\s*[^\s#]/.test(one)) + 1
   if (own !== undefined) {
     // The old value may span several lines.
-    for (let last = own; last <= lines.length; last++) yield splice(own - 1, last - own + 1, line)
-  } else if (section === null) {
-    const table = lines.findIndex((one) => /^\s*\[/.test(one))
-    const top = table < 0 ? lines : lines.slice(0, table)
-    yield splice(top.findLastIndex((one) => /^\s*[^\s#]/.test(one)) + 1, 0, line)
-  } else if (header === undefined) yield splice(lines.length, 0, '', `[${section}]`, line)
-  else yield splice(header, 0, line)
+    for (let last = own; last <= lines.length; last++) {
+      yield splice(own - 1, last - own + 1, line)
+      yield splice(own - 1, last - own + 1, `${section}.${line}`)
+    }
+  } else if (section === null) yield splice(topEnd, 0, line)
+  else if (header !== undefined) yield splice(header, 0, line)
+  else {
+    yield splice(lines.length, 0, '', `[${section}]`, line)
+    yield splice(topEnd, 0, `${section}.${line}`)
+  }
 }
 
 function valuesOf(text: string): ConfigLayer {

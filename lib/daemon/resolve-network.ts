@@ -32,7 +32,7 @@ export async function resolveNetwork(
     configured ?? (invite === null ? await joinFromHome(disk, home, config) : joinOfInvite(invite))
   if (join === null) {
     throw new OtaError('CONFIG_INVALID', 'no network is configured', {
-      hint: 'pass --network JOIN or --invite FILE, or run: ota-node join JOIN'
+      hint: 'pass --network JOIN or --invite FILE, or run: ota-node setup INVITE'
     })
   }
   if (invite === null || equal(invite.invite.network, join.network)) return { join, invite }

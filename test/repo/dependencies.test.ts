@@ -3,7 +3,8 @@ import { spawnSync } from 'node:child_process'
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'brittle'
-import { addons, checkPackages, platformFloor } from '../../lib/daemon/doctor/package-checks.ts'
+import { addons, checkPackages } from '../../lib/daemon/doctor/package-checks.ts'
+import { platformFloor } from '../../lib/host/system/host-errors.ts'
 import { libraryMounts } from '../../lib/host/sandbox/jail/node-mounts.ts'
 
 interface Manifest {

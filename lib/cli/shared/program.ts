@@ -1,4 +1,5 @@
 /** Command dispatch for both programs: finds the command, runs it and reports the result. */
+import { setImmediate } from 'node:timers/promises'
 import { EXIT, type Code } from '../../base/error-codes.ts'
 import { errorStack, errorMessage, OtaError, isOtaError } from '../../base/errors.ts'
 import { COMMON_FLAGS, type FlagTable } from './flag-spec.ts'
@@ -123,7 +124,7 @@ export async function runProgram(program: Program, terminal: Terminal): Promise<
     return terminal.signal.aborted ? reportSignal(out, terminal.signal) : finish(out, outcome ?? {})
   } catch (error) {
     if (terminal.signal.aborted) return reportSignal(out, terminal.signal)
-    return reportError(out, error)
+    return reportError(out, await withRemedy(error))
   }
 }
 
@@ -294,6 +295,23 @@ function reportSignal(out: Output, signal: AbortSignal): number {
   const final: FinalResult = { ok: false, code: null, exit, message: name, hint: null, data: {} }
   out.end(final)
   return exit
+}
+
+/** Explains an error that the machine caused. One that has a message of its own keeps it. */
+async function withRemedy(error: unknown): Promise<unknown> {
+  if (isOtaError(error) && (error.hint !== null || error.cause === undefined)) return error
+  // Node reports a CommonJS package that fails to load a second time, as an unhandled rejection.
+  const ignoreRepeat = (reason: unknown): void => {
+    if (reason !== error) throw reason
+  }
+  process.on('unhandledRejection', ignoreRepeat)
+  const { explainHostError } = await import('../../host/system/host-errors.ts')
+  await setImmediate()
+  process.off('unhandledRejection', ignoreRepeat)
+  const explained = explainHostError(error)
+  if (explained === null || !isOtaError(error)) return explained ?? error
+  const { code, message, facts, cause } = error
+  return new OtaError(code, message, { hint: explained.hint ?? '', facts, cause })
 }
 
 function reportError(out: Output, error: unknown): number {

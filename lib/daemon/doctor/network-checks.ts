@@ -42,7 +42,7 @@ export function diagnoseNetwork(facts: NetworkFacts): readonly Finding[] {
 function checkDaemon({ status }: NetworkFacts): Finding {
   if (status === null) {
     const text = 'the daemon is unreachable: checks that need it were skipped'
-    return finding('daemon', 'warn', text, 'start it with: ota-node run')
+    return finding('daemon', 'warn', text, 'start its service, or run: ota-node run')
   }
   const { self = null } = status
   if (self !== null && self.fault !== null) {
@@ -83,9 +83,7 @@ function checkTrust({ trustState, nowMs, config }: NetworkFacts): Finding {
   const newest = trustState?.trust ?? null
   if (newest === null) {
     const hasNoInvite = config.invite === null
-    const inviteHint = hasNoInvite
-      ? '; a members-only network needs: ota-node join INVITE-FILE'
-      : ''
+    const inviteHint = hasNoInvite ? '; a members-only network needs: ota-node setup INVITE' : ''
     const remedy = `wait for a peer to send it${inviteHint}`
     return finding('trust', 'warn', 'no trust received yet', remedy)
   }
@@ -132,7 +130,7 @@ function checkPeers({ peers: count, mirrors = [] }: NodeStatus, { config }: Netw
     const remedy = 'import releases from a file: ota-node import FILE'
     return finding('peers', 'warn', 'no peers connected, and none configured', remedy)
   }
-  const remedy = 'allow outbound UDP, or give the node a peer: ota-node run --peers HOST:PORT#KEY'
+  const remedy = 'allow outbound UDP, or pass --peers HOST:PORT#KEY to setup or run'
   return finding('peers', 'fail', 'no peers connected', remedy)
 }
 

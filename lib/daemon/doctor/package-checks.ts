@@ -3,6 +3,7 @@ import { execFile } from 'node:child_process'
 import { existsSync, readFileSync, realpathSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
+import { diagnoseAddon } from '../../host/system/host-errors.ts'
 import { finding, type Finding } from './machine-checks.ts'
 
 /** Every native addon that Upswell loads. It can run without the optional ones. */
@@ -15,9 +16,6 @@ export const addons: Readonly<Record<string, 'required' | 'optional'>> = {
   'simdle-native': 'optional',
   koffi: 'optional'
 }
-
-/** The newest symbol versions that the prebuilt addons link against. */
-export const platformFloor = { GLIBC: '2.34', GLIBCXX: '3.4.30' } as const
 
 interface Manifest {
   readonly version?: string
@@ -47,9 +45,6 @@ export async function checkPackages(root = packageRoot): Promise<readonly Findin
 }
 
 async function checkAddons(installed: readonly InstalledPackage[]): Promise<readonly Finding[]> {
-  const next =
-    `the addons need Linux on x64 or arm64 with glibc ${platformFloor.GLIBC}, libstdc++ with ` +
-    `GLIBCXX_${platformFloor.GLIBCXX} and libatomic; if this machine has them, ${reinstall}`
   const problems: Finding[] = []
   for (const [name, need] of Object.entries(addons)) {
     const state = need === 'required' ? 'fail' : 'warn'
@@ -61,8 +56,9 @@ async function checkAddons(installed: readonly InstalledPackage[]): Promise<read
       const failure = await tryLoad(folder)
       if (failure === null) continue
       const text = `${name} ${version} does not load on Node ${process.version}: ${failure.reason}`
+      const { hint } = diagnoseAddon(failure.reason)
       // A crash cannot be caught, so it is fatal in an optional addon too.
-      problems.push(finding('addons', failure.crashed ? 'fail' : state, text, next))
+      problems.push(finding('addons', failure.crashed ? 'fail' : state, text, hint))
     }
   }
   if (problems.length > 0) return problems

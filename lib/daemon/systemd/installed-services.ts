@@ -16,7 +16,7 @@ export interface InstalledService {
 /** Sorted by name. Units that are masked, unreadable or name no home are left out. */
 export async function installedServices(folder = unitFolder): Promise<readonly InstalledService[]> {
   const services: InstalledService[] = []
-  for (const file of (await readdir(folder).catch(orEmpty([]))).toSorted()) {
+  for (const file of await readdir(folder).catch(orEmpty([]))) {
     const name = /^ota-node@(.+)\.service$/.exec(file)?.[1]
     if (name === undefined) continue
     const dropIns = await readdir(join(folder, `${file}.d`)).catch(orEmpty([]))
@@ -27,7 +27,7 @@ export async function installedServices(folder = unitFolder): Promise<readonly I
     const home = flagValue(args, '--home')
     if (home !== null) services.push({ name, home, config: flagValue(args, '--config') })
   }
-  return services
+  return services.toSorted((a, b) => (a.name < b.name ? -1 : 1))
 }
 
 /** The words of the last `ExecStart`, without quotes and escapes. */

@@ -18,7 +18,7 @@ export function NodeTable({ list, extraAgeMs }: Props): ComponentChild {
   const [filter, setFilter] = useState({ query: '', state: '', page: 0 })
   const { nodes, sample, total } = list
   if (nodes.length === 0) {
-    const command = el('code', '', 'ota-node run --invite FILE')
+    const command = el('code', '', 'ota-node setup INVITE')
     return card('Nodes', null, placeholder('No node has reported', 'Start one with ', command))
   }
   const sorted = nodes.toSorted((a, b) => urgency(a) - urgency(b))

@@ -37,8 +37,12 @@ const descriptions: Readonly<Record<string, string>> = {
 }
 
 /** What a failed system call means, with its errno name: `the disk is full (ENOSPC)`. */
-function describeErrno(errno: string): string {
+export function describeErrno(errno: string): string {
   return Object.hasOwn(descriptions, errno) ? `${descriptions[errno]} (${errno})` : errno
+}
+
+export function errnoCode(errno: string): Code {
+  return codes[errno] ?? 'INTERNAL'
 }
 
 /** The errno name of a failed system call; null for other errors, including `OtaError`. */
@@ -61,7 +65,7 @@ export async function onDisk<T>(action: string, path: string, run: () => Promise
       kind === undefined
         ? `cannot ${action} "${path}": ${describeErrno(errno)}`
         : `"${path}" ${kind}`
-    throw new OtaError(codes[errno] ?? 'INTERNAL', text, { cause, facts: { path, errno } })
+    throw new OtaError(errnoCode(errno), text, { cause, facts: { path, errno } })
   }
 }
 

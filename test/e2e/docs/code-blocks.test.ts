@@ -32,7 +32,7 @@ function checkCommandLine(program: Program, line: string): string | null {
   const command = program.commands.find((candidate) => candidate.name === name)
   if (command === undefined) return null
   const { flags = {} } = command
-  const known = new Set([...Object.keys(flags), ...Object.keys(COMMON_FLAGS)])
+  const known = new Set(Object.keys({ ...flags, ...program.flags, ...COMMON_FLAGS }))
   const unknownFlag = [...line.matchAll(/ --([a-z][a-z-]*)/g)].find(
     ([, flag = '']) => !known.has(flag)
   )

@@ -1,6 +1,7 @@
 /** Runs `ota-node` commands in the test process. */
 import { runProgram } from '../../../lib/cli/shared/program.ts'
 import { nodeProgram } from '../../../lib/cli/node/program.ts'
+import type { ServiceSource } from '../../../lib/cli/node/select-service.ts'
 
 export interface Line {
   readonly tag: string
@@ -23,17 +24,18 @@ export interface NodeCliResult {
 
 const noop = (): void => undefined
 
-/** Runs a command with `env` as its entire environment. */
+/** Runs a command with `env` as its entire environment, on a machine with these services. */
 export async function runNodeCli(
   argv: readonly string[],
   env: Readonly<Record<string, string>> = {
     XDG_STATE_HOME: '/nowhere',
     XDG_CONFIG_HOME: '/nowhere'
-  }
+  },
+  services: ServiceSource = async () => await Promise.resolve([])
 ): Promise<NodeCliResult> {
   const stdout: string[] = []
   const stderr: string[] = []
-  const exit = await runProgram(nodeProgram(), {
+  const exit = await runProgram(nodeProgram(process.platform, services), {
     argv,
     env,
     stdin: { on: noop, off: noop, resume: noop, pause: noop },

@@ -39,7 +39,7 @@ export async function runChecks(context: CommandContext): Promise<readonly Findi
   const configOk = finding('config', 'ok', 'the configuration is valid')
   if ((await disk.stat(home)) === null) {
     const text = `there is no home at ${home}`
-    return [configOk, finding('home', 'fail', text, 'run: ota-node join JOIN, then: ota-node run')]
+    return [configOk, finding('home', 'fail', text, 'run: ota-node setup INVITE')]
   }
   const { user } = config.app
   const { shadow, phoneHome } = config.policy

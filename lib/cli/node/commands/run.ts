@@ -4,7 +4,7 @@ import { join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { EXIT } from '../../../base/error-codes.ts'
-import { OtaError } from '../../../base/errors.ts'
+import { isOtaError, OtaError } from '../../../base/errors.ts'
 import type { Log } from '../../../base/ports.ts'
 import { withoutFlags } from '../../shared/command-hints.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
@@ -63,6 +63,9 @@ async function loadOnlineConfig(context: CommandContext): Promise<LoadedConfig> 
 /** `ota-node run`: this process becomes the launcher. */
 export async function run(context: CommandContext): Promise<CommandResult> {
   const home = resolveHome(context)
+  const log = await createLog(context)
+  // First, because waiting for an env file must not block the boot.
+  await reportReadiness(home, log)
   const { config } = await loadConfig(context)
   if (config.network === null && config.invite === null) {
     throw new OtaError('CONFIG_INVALID', 'no network is configured', {
@@ -73,12 +76,10 @@ export async function run(context: CommandContext): Promise<CommandResult> {
   const { daemonFlags, runLauncher } = await import('../../../host/launcher/run.ts')
   const script = fileURLToPath(new URL('../../../../bin/ota-node.js', import.meta.url))
   const args = [script, 'daemon', ...daemonArgs(context, home)]
-  const log = await createLog(context)
   await logIgnoredDropIns(context, log)
   const program = [process.execPath, ...daemonFlags, ...args]
   const { user, addresses } = await resolveLaunchPolicy(config, home)
   const selfUpdate = hasSelfUpdate(config) ? { script, version: VERSION } : null
-  await reportReadiness(home, log)
   const journal = logsToJournal(context)
     ? new (await import('../journal-output.ts')).JournalOutput(process.stderr)
     : null
@@ -151,14 +152,33 @@ export async function daemon(context: CommandContext): Promise<CommandResult> {
   for (const warning of warnings) log('env-file-ambiguous', { text: formatConfigError(warning) })
   const { runDaemon } = await import('../../../daemon/run-daemon.ts')
   const { signal, rest } = context
-  await runDaemon(resolveHome(context), config, {
-    log,
+  const home = resolveHome(context)
+  let hasStarted = false
+  await runDaemon(home, config, {
+    log: (event, facts) => {
+      hasStarted ||= event === 'ready'
+      log(event, facts)
+    },
     signal,
     rest,
     origins,
     readConfig: async () => (await validateConfig(configInputs(context))).loaded
+  }).catch((error: unknown) => {
+    throw hasStarted ? error : toFinalError(error, home)
   })
   return {}
+}
+
+/**
+ * Only the operator can remove these causes of a failed start. After `CONFIG_INVALID`, a launcher
+ * without an app ends instead of trying forever, and one with an app keeps it running.
+ */
+function toFinalError(cause: unknown, home: string): unknown {
+  if (!isOtaError(cause) || !['NO_PERMISSION', 'WRONG_NETWORK'].includes(cause.code)) return cause
+  const { message, hint, facts } = cause
+  // The disk of an installed app may become writable later in the boot.
+  if (facts['errno'] === 'EROFS' && existsSync(join(home, 'current'))) return cause
+  return new OtaError('CONFIG_INVALID', message, { ...(hint !== null && { hint }), facts, cause })
 }
 
 /** The daemon saves them, because it holds the home and can decode the invite. */

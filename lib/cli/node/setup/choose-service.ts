@@ -49,12 +49,15 @@ export function chooseService(
 }
 
 function findExisting(
-  { service, home, invite, network, channel }: ServiceRequest,
+  { service, home, network, channel }: ServiceRequest,
   existing: readonly ExistingService[]
 ): ExistingService | undefined {
   if (home !== null) return existing.find((one) => one.home === home)
   if (service !== null) return undefined
-  if (network === null) return invite === null && existing.length === 1 ? existing[0] : undefined
+  if (network === null) {
+    const candidates = existing.filter((one) => one.channel === (channel ?? one.channel))
+    return candidates.length === 1 ? candidates[0] : undefined
+  }
   return existing.find((one) => one.network === network && one.channel === (channel ?? 'stable'))
 }
 

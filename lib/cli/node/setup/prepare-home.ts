@@ -66,7 +66,13 @@ export async function planHome(
       hint: 'pass an invite file: ota-node setup INVITE'
     })
   }
-  if (invite !== null && (await readMembership(disk, home)) === null) {
+  const own = (await readMembership(disk, home))?.certificate
+  if (request === null && flags.has('slot') && own !== undefined && own.slot !== config.slot) {
+    throw new OtaError('USAGE', `this node has slot ${own.slot}`, {
+      hint: 'to change it, stop the service and run: ota-node reset-identity --invite FILE --slot N'
+    })
+  }
+  if (invite !== null && own === undefined) {
     checkInvite(invite.file, { slot: config.slot, nowMs: Date.now() })
   }
   const newUser = config.app.user === null ? user : null

@@ -1,9 +1,11 @@
-// Tests `ota-node join` with a join string or an invite file.
-import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
+// Tests how `join`, `run --invite` and `setup` configure a home.
+import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
 import { concat } from '../../../../lib/base/bytes.ts'
 import { readConfig } from '../../../../lib/config/read-config.ts'
+import { saveFlags } from '../../../../lib/cli/node/saved-flags.ts'
+import { withoutReplacedInvite } from '../../../../lib/daemon/invite-settings.ts'
 import { toLine } from '../../../../lib/publish/z32-file.ts'
 import {
   decodeInvite,
@@ -204,4 +206,88 @@ test('a dry run validates its input and writes nothing', async (t) => {
   ])
   t.is(slot.exit, 2)
   t.alike(await readdir(join(home, '..')), [])
+})
+
+/** A home that has claimed slot 1 of the invite. */
+async function enrolledHome(t: TestContext, invite: string): Promise<string> {
+  const home = await t.tmp()
+  const claim = ['reset-identity', '--invite', invite, '--slot', '1', '--home', home]
+  t.is((await runNodeCli(claim)).exit, 0)
+  return home
+}
+
+test('a cloned home is told how to get another slot', async (t) => {
+  const invite = await writeInvite(t)
+  const home = await enrolledHome(t, invite)
+  const flags = [invite, '--slot', '2', '--home', home, '--json']
+  t.is((await runNodeCli(['setup', ...flags, '--dry-run'])).exit, 2)
+  const { final } = await runNodeCli(['join', ...flags])
+  t.ok(final?.message?.includes('membership for slot 1'))
+  const remedy = /run: ota-node (.*);/.exec(final?.hint ?? '')?.[1] ?? ''
+  t.is((await runNodeCli(remedy.split(' '))).exit, 0, remedy)
+  t.is((await runNodeCli(['join', ...flags])).exit, 0)
+})
+
+test('run --invite saves its flags, and replaces them until the file is edited', async (t) => {
+  const [home, invite] = [await t.tmp(), await writeInvite(t)]
+  const file = join(home, 'ota-node.toml')
+  const save = async (flags: object, command: readonly string[] | null = null) => {
+    await saveFlags(home, { flags: { invite, ...flags }, invite, command }, (event) =>
+      t.fail(event)
+    )
+    return await configOf(home)
+  }
+  const first = await save({ channel: 'beta', swarm: { port: 4 } }, ['./app'])
+  t.alike([first.network, first.channel, first.swarm.port], [joinOf(network), 'beta', 4])
+  t.alike(first.app.command, ['./app'])
+  const secret = (await readFile(invite, 'utf8')).trim()
+  t.absent((await readFile(file, 'utf8')).includes(secret.slice(-100, -60)))
+  await rm(invite)
+  const second = await save({})
+  t.alike([second.network, second.channel, second.app.command], [joinOf(network), 'stable', null])
+  await writeFile(file, 'name = "mine"\n', { flag: 'a' })
+  const third = await save({ channel: 'beta' })
+  t.alike([third.name, third.channel], ['mine', 'stable'])
+})
+
+test("another network's invite is neither saved nor used by an enrolled node", async (t) => {
+  const home = await enrolledHome(t, await writeInvite(t))
+  const invite = await writeInvite(t, { network: other.id })
+  await saveFlags(home, { flags: { invite }, invite, command: null }, (event) => t.fail(event))
+  t.absent((await readdir(home)).includes('ota-node.toml'))
+  const file = join(home, 'ota-node.toml')
+  await writeFile(file, `network = "${joinOf(network)}"\ninvite = "${invite}"\n`)
+  const used = async (flags: Readonly<Record<string, string>>) => {
+    const loaded = await readConfig({ file, named: true, env: {}, flags })
+    return (await withoutReplacedInvite(home, loaded)).config.invite
+  }
+  t.is(await used({}), null)
+  t.is(await used({ invite }), invite, 'a flag is reported by the daemon')
+})
+
+test('setup checks its input before it changes anything', async (t) => {
+  const [folder, invite] = [await t.tmp(), await writeInvite(t)]
+  const setup = async (...flags: readonly string[]) =>
+    await runNodeCli(['setup', ...flags, '--home', join(folder, 'shop'), '--dry-run'])
+  const env = join(folder, 'shop.env')
+  await writeFile(env, 'PASSWORD=secret\n')
+  const { stdout } = await setup(invite, '--env-file', env, '--channel', 'web', '--name', 'web-1')
+  const settings = ['envFile = "app.env"', 'channel = "web"', 'name = "web-1"', 'upswell-shop']
+  for (const line of [...settings, 'ota-node@shop.service', 'Type=notify']) {
+    t.ok(stdout.includes(line), line)
+  }
+  await writeFile(env, 'not an assignment\n')
+  for (const flags of [
+    ['--env-file', env],
+    ['--env-file', `${env}.missing`],
+    ['--label', 'no value'],
+    ['--channel', 'Not Valid'],
+    ['--service', '../x'],
+    ['--slot', '20']
+  ]) {
+    t.is((await setup(invite, ...flags)).exit, 2, flags.join(' '))
+  }
+  t.is((await setup(`${invite}.missing`)).exit, 2)
+  t.is((await setup(await writeInvite(t, { notAfterMs: 2_000 }))).exit, 16)
+  t.alike(await readdir(folder), ['shop.env'])
 })
