@@ -9,6 +9,7 @@ import { checkTree, tooManyEntries, type Manifest, type TreeEntry } from './mani
 import { badPath, fileTooLarge, tooDeep } from './path-rules.ts'
 import { Refusals } from './refusals.ts'
 import { readInto } from './content-sequence.ts'
+import { persistTarget } from './symlink-rules.ts'
 import type { WindowsScan } from './windows-scan.ts'
 
 /** Read buffer size, so that large files are never fully in memory. */
@@ -21,7 +22,7 @@ const utf8Hint = 'convert such names: convmv -f latin1 -t utf8'
 /**
  * Returns the manifest of a folder. Throws `BAD_TREE` for a device, FIFO, socket, set-id file or
  * non-UTF-8 name, or if a tree limit is exceeded (S33). The error then also covers the path and
- * link rules, which are otherwise left to `encodeManifest`.
+ * link rules, which are otherwise left to `encodeManifest`. Links to persistent paths are left out.
  */
 export async function scanTree(disk: Disk, folder: string): Promise<Manifest> {
   const root = await disk.stat(folder)
@@ -68,13 +69,13 @@ interface Walk {
 async function scanFolder(walk: Walk, path: string): Promise<void> {
   const prefix = path === '' ? '' : `${path}/`
   const names = await walk.disk.list(`${walk.folder}/${path}`)
-  if (names.length === 0 && path !== '') {
-    countEntry(walk)
-    walk.entries.push({ tag: 'folder', path })
-  }
+  const countBefore = walk.count
   for (const name of names) {
     if (walk.windows?.isHidden(prefix + name) !== true) await scanEntry(walk, prefix + name)
   }
+  if (walk.count > countBefore || path === '') return
+  countEntry(walk)
+  walk.entries.push({ tag: 'folder', path })
 }
 
 function countEntry(walk: Walk): void {
@@ -86,6 +87,8 @@ async function scanEntry(walk: Walk, path: string): Promise<void> {
   const { disk, entries, refusals } = walk
   const fullPath = `${walk.folder}/${path}`
   const stat = await disk.stat(fullPath)
+  const target = stat?.type === 'link' ? await disk.readLink(fullPath) : ''
+  if (target !== '' && target === persistTarget(path)) return
   if (stat?.type !== 'folder') countEntry(walk)
   // A name that is not UTF-8 no longer refers to the file once decoded.
   if (stat === null) return refusals.add(badPath(path, 'has a name that is not UTF-8', utf8Hint))
@@ -104,7 +107,7 @@ async function scanEntry(walk: Walk, path: string): Promise<void> {
       })
       return
     case 'link':
-      entries.push({ tag: 'link', path, target: await disk.readLink(fullPath) })
+      entries.push({ tag: 'link', path, target })
       return
     case 'folder':
       if (path.split('/').length < pathDepthMax) await scanFolder(walk, path)

@@ -27,6 +27,14 @@ export function rootTarget(path: string): string {
   )
 }
 
+/** The folder of a node's home that holds the `persist` paths of its releases. */
+export const persistFolder = 'persist'
+
+/** The target of the link that a node puts at a persistent path. No signed link leaves its tree. */
+export function persistTarget(path: string): string {
+  return `${'../'.repeat(path.split('/').length + 1)}${persistFolder}/${path}`
+}
+
 /** The path that a relative link names, if no other link lies on the way. */
 export function linkTarget({ path, target }: Link): string {
   const parts = path.split('/').slice(0, -1)

@@ -18,14 +18,14 @@ export type ExpectedTree = Pick<Artifact, 'platform' | 'treeDigest' | 'entries' 
 /**
  * Rehashes a folder and compares its tree digest. Runs after unpacking and before execution. Throws
  * `BAD_TREE` for missing, extra or invalid entries and `HASH_MISMATCH` for different content. If
- * `manifest` is given, the error names the path.
+ * `manifest` is given, the error names the path. Returns the folder's manifest.
  */
 export async function verifyTree(
   disk: Disk,
   folder: string,
   expected: ExpectedTree,
   manifest: Manifest | null = null
-): Promise<void> {
+): Promise<Manifest> {
   const onDisk = await scanTree(disk, folder)
   if (manifest !== null) compareTrees(manifest, onDisk)
   if (onDisk.entries.length !== expected.entries || totalFileBytes(onDisk) !== expected.bytes) {
@@ -37,6 +37,7 @@ export async function verifyTree(
   if (!equal(treeDigest(encodeManifest(onDisk, expected.platform)), expected.treeDigest)) {
     throw new OtaError('HASH_MISMATCH', `"${folder}" does not have the signed tree digest`)
   }
+  return onDisk
 }
 
 function compareTrees(expected: Manifest, actual: Manifest): void {

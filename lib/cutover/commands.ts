@@ -65,6 +65,13 @@ export type Command =
     }
   /** Re-evaluate the guards → `confirmed`, `withhold`, `halted` */
   | { readonly tag: 'confirm'; readonly op: number; readonly release: ReleaseName }
+  /** Run the release's `release` command → `release-command-done`, `failed` */
+  | {
+      readonly tag: 'release-command'
+      readonly op: number
+      readonly release: ReleaseName
+      readonly gen: string
+    }
   /** Start a process in a free slot → `healthy`, `start-timeout`, `start-failed`, `exited` */
   | {
       readonly tag: 'start'

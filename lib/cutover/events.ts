@@ -47,7 +47,10 @@ export type Event =
       readonly mayPause?: boolean
       /** There is no memory for two versions at once. */
       readonly alone?: boolean
+      /** The release has a `release` command that has not succeeded in this op. */
+      readonly needsReleaseCommand?: boolean
     }
+  | { readonly tag: 'release-command-done'; readonly op: number }
   | { readonly tag: 'withhold'; readonly release: ReleaseName }
   | { readonly tag: 'healthy'; readonly slot: SlotName }
   | ({ readonly tag: 'unhealthy'; readonly slot: SlotName } & FailureCause)

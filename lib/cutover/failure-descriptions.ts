@@ -9,6 +9,7 @@ const descriptions: Readonly<Record<Reason, string>> = {
   watchdog: 'it missed its watchdog deadline',
   health: 'its probes failed',
   migrate: 'its state migration failed',
+  'release-command': 'its release command failed',
   check: 'its state check failed',
   'kind-lost': 'a part of the state would have been lost',
   'phone-home': 'it tried to reach an undeclared destination',

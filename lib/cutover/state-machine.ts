@@ -62,6 +62,7 @@ function forget(builder: StepBuilder): boolean {
 type DispatchedEvent = Exclude<Event, { tag: 'park' | 'forget' | 'analysis' | 'reconfigured' }>
 
 function dispatch(builder: StepBuilder, event: DispatchedEvent): boolean {
+  if ('slot' in event) return onSlotEvent(builder, event.slot, event)
   switch (event.tag) {
     case 'want':
       return beginUpgrade(builder, event.release, event.kind)
@@ -79,22 +80,6 @@ function dispatch(builder: StepBuilder, event: DispatchedEvent): boolean {
       return onCommandFailed(builder, event.op, event.reason)
     case 'withhold':
       return rehearsal.withhold(builder, event.release) || stopCutover(builder, event.release)
-    case 'healthy':
-    case 'unhealthy':
-    case 'start-timeout':
-    case 'start-failed':
-    case 'exited':
-    case 'over-limit':
-    case 'starved':
-    case 'ended':
-    case 'watchdog':
-    case 'loaded':
-    case 'released':
-    case 'release-timeout':
-    case 'primary':
-    case 'takeover-timeout':
-    case 'refused':
-      return onSlotEvent(builder, event.slot, event)
     case 'flipped':
       return onFlipped(builder, event.seq)
     case 'flip-failed':
@@ -112,6 +97,8 @@ function dispatch(builder: StepBuilder, event: DispatchedEvent): boolean {
     case 'shadowed':
     case 'confirmed':
       return dispatchRehearsal(builder, event)
+    case 'release-command-done':
+      return rehearsal.onReleaseCommandDone(builder, event.op)
     case 'sealed':
       return onSealed(builder, event.op, event.gen)
     case 'halted':

@@ -156,11 +156,13 @@ function createDeploymentReader(
   const failures = () => deployer.failures.all
   const configFault = () => deployer.configFault
   const deps = { disk, home: deployer.home, user, launcherPid: process.ppid, configFault }
-  return async (names: DeploymentReleases) => await readDeploymentView({ ...deps, failures }, names)
+  return async (names: DeploymentReleases) =>
+    await readDeploymentView({ ...deps, failures, folders: deployer.folders }, names)
 }
 
-function hostAlarms({ repair }: Deployer, { status }: GossipNetwork): readonly Code[] {
+function hostAlarms({ repair, folders }: Deployer, { status }: GossipNetwork): readonly Code[] {
   const codes: Code[] = repair.trees?.isPending === true ? ['BAD_TREE'] : []
+  if (folders.written.paths.length > 0) codes.push('NOT_PERSISTED')
   return status.hasClone ? [...codes, 'SLOT_CLASH'] : codes
 }
 
@@ -175,13 +177,20 @@ function deployerDeps(
   deployer: Deployer
 ): Pick<
   NodeDeps,
-  'deployer' | 'responsibility' | 'isMemoryLow' | 'describeDiskShortfall' | 'verify' | 'traffic'
+  | 'deployer'
+  | 'responsibility'
+  | 'isMemoryLow'
+  | 'needsReleaseCommand'
+  | 'describeDiskShortfall'
+  | 'verify'
+  | 'traffic'
 > {
   return {
     deployer,
     traffic: deployer.traffic,
     responsibility: () => deployer.responsibility,
     isMemoryLow: async () => await deployer.isMemoryLow(),
+    needsReleaseCommand: async (op, release) => await deployer.folders.command.isDue(op, release),
     describeDiskShortfall: async (release) => await deployer.describeDiskShortfall(release),
     verify: async (release) => await deployer.verify(release)
   }

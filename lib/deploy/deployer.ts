@@ -30,6 +30,8 @@ import { ProcessExecutor } from './app/process-executor.ts'
 import { recoveredSlot } from './app/app-process.ts'
 import type { DeployerOptions } from './deployer-options.ts'
 import { HomeRepair } from './repair/home-repair.ts'
+import { ReleaseFolders } from './release-folders.ts'
+import { isLoaded } from './app/control.ts'
 import { createJobs } from './create-jobs.ts'
 import { DataKeeper } from './data/data-keeper.ts'
 import { DataSlots } from './data/data-slots.ts'
@@ -48,6 +50,7 @@ export class Deployer extends Resource {
   recoveredMs = 0
   readonly traffic: AppMeasurements
   readonly repair: HomeRepair
+  readonly folders: ReleaseFolders
   readonly #clock: Clock
   readonly #disk: Disk
   readonly #log: Log
@@ -86,6 +89,7 @@ export class Deployer extends Resource {
     this.traffic = new AppMeasurements(clock, disk, log, { ...options, ...sources })
     const parts = this.#parts()
     this.repair = new HomeRepair(parts)
+    this.folders = new ReleaseFolders(parts)
     const verify = async (release: string) => await this.#files.verifyInstalled(release)
     this.#dataSlots = new DataSlots({ ...parts, verify })
     this.#dataKeeper = new DataKeeper({ ...parts, ...sources, trees: this.repair.trees })
@@ -216,11 +220,10 @@ export class Deployer extends Resource {
       this.#options.onLost
     )
     this.#client = this.own(client)
-    if (
-      !Object.values(view.slots).some((slot) => slot?.status === 'up' || slot?.status === 'ending')
-    ) {
-      await applyOwnership(this.home.path, this.#options.user ?? null, this.#log)
-    }
+    const isRunning = Object.values(view.slots).some(
+      (slot) => slot?.status === 'up' || slot?.status === 'ending'
+    )
+    if (!isRunning) await applyOwnership(this.home.path, this.#options.user ?? null, this.#log)
     // An older launcher lacks `renew`.
     this.#renews = view.renews === true
     const processes = new ProcessExecutor(this.#clock, this.#disk, this.#log, {
@@ -267,6 +270,7 @@ export class Deployer extends Resource {
     // A rehearsal does not survive its daemon.
     await this.#disk.remove(join(this.home.path, 'snapshots'))
     await this.own(this.#dataKeeper).maintain()
+    this.own(this.folders).open()
     const early = this.#earlyEvents ?? []
     this.#earlyEvents = null
     for (const event of early) this.#onLauncherEvent(event)
@@ -317,10 +321,10 @@ export class Deployer extends Resource {
           if (event !== null) this.#emit(event)
         }
       case 'gc':
-        return async () => {
-          const keep = await this.#dataKeeper.versionsToKeep(command.keep)
-          await this.#files.perform({ tag: 'gc', keep })
-        }
+        return async () =>
+          await this.folders.keepOnly(await this.#dataKeeper.versionsToKeep(command.keep))
+      case 'release-command':
+        return async () => await Promise.resolve(this.folders.runCommand(command))
       case 'start':
       case 'keep':
       case 'route':
@@ -332,6 +336,7 @@ export class Deployer extends Resource {
       case 'resume':
       case 'tell':
         return async () => {
+          if (command.tag === 'start' && !(await this.folders.prepareStart(command))) return
           if (!(await this.#dataSlots.perform(command))) await this.#processes?.perform(command)
         }
       case 'snapshot':
@@ -383,10 +388,4 @@ export class Deployer extends Resource {
     if (this.#journal === null) throw new Error('the deployer is not open')
     return this.#journal
   }
-}
-
-/** Whether a waiting process reports that it is ready to take over. */
-function isLoaded(event: LauncherEvent): boolean {
-  if (event.what !== 'said' || event.said.tag !== 'state') return false
-  return event.said.state === 'idle' || event.said.state === 'synced'
 }

@@ -5,7 +5,6 @@ import type { Bytes } from '../base/bytes.ts'
 import type { Code } from '../base/error-codes.ts'
 import { isOtaError, OtaError } from '../base/errors.ts'
 import type { Disk, Log } from '../base/ports.ts'
-import { verifyTree } from '../artifact/verify.ts'
 import type { Command } from '../cutover/commands.ts'
 import type { Event } from '../cutover/events.ts'
 import type { Reason } from '../cutover/failure-reasons.ts'
@@ -13,7 +12,9 @@ import type { StateBefore } from '../records/ota-json/state-compatibility.ts'
 import { encodePointer, type Pair, type Pointer } from '../records/current-pointer.ts'
 import type { Policy } from '../records/authority/policy.ts'
 import { withFastTimers } from './app/fast-timers.ts'
-import { RuntimeCaches } from './home/runtime-caches.ts'
+import { InstalledTrees } from './trees/installed-trees.ts'
+import { PersistentPaths } from './trees/persistent-paths.ts'
+import type { Owner } from './state/walk.ts'
 import type { FailureRecorder } from './diagnostics/failure-store.ts'
 import { errnoOf } from '../host/system/system-errors.ts'
 import type { Home } from './home/home.ts'
@@ -60,6 +61,8 @@ export interface FileExecutorOptions {
   /** Receives failure messages; the journal keeps only the reason code. */
   readonly log?: Log
   readonly failures?: FailureRecorder
+  /** Owns the persistent paths; defaults to the daemon's user. */
+  readonly user?: Owner | null
   /** Hashes trees instead of the home's disk, if it is quicker with many files. */
   readonly treeDisk?: Disk
   /** Additional tree validation; rejects with `BAD_TREE`. */
@@ -68,15 +71,17 @@ export interface FileExecutorOptions {
 
 /** Executes the file system commands of a cutover and returns their result events. */
 export class FileExecutor {
+  readonly trees: InstalledTrees
+  readonly persistent: PersistentPaths
   readonly #disk: Disk
   readonly #home: Home
-  readonly #caches: RuntimeCaches
   readonly #options: FileExecutorOptions
 
   constructor(disk: Disk, home: Home, options: FileExecutorOptions) {
     this.#disk = disk
     this.#home = home
-    this.#caches = new RuntimeCaches(options.treeDisk ?? disk, options.log)
+    this.trees = new InstalledTrees({ ...options, disk: options.treeDisk ?? disk, home })
+    this.persistent = new PersistentPaths({ ...options, disk, home, trees: this.trees })
     this.#options = options
   }
 
@@ -140,10 +145,9 @@ export class FileExecutor {
 
   /** Hashes an installed tree again. Returns the failure reason, or null. */
   async verifyInstalled(release: string, startedMs = 0): Promise<Reason | null> {
-    const expected = this.#options.release(release)
-    if (expected === null) return null
+    if (this.#options.release(release) === null) return null
     try {
-      await this.#caches.verify(this.#home.tree(release), expected, startedMs)
+      await this.trees.verify(release, startedMs)
       return null
     } catch (error) {
       const reason = journalReasonOf(error)
@@ -152,10 +156,16 @@ export class FileExecutor {
     }
   }
 
-  /** A tree with other changes is left as it is, for verification to report. */
+  /** Call it before a release's code runs outside the jail. */
+  async prepareToRun(release: string, options: { readonly isUpgrade: boolean }): Promise<void> {
+    await this.persistent.adopt(release, options)
+    await this.trees.manifests.markRun(release)
+  }
+
+  /** An unreadable tree is left for verification to report. */
   async #removeCaches(release: string): Promise<void> {
     try {
-      await this.#caches.remove(this.#home.tree(release), this.#expected(release))
+      await this.trees.removeCaches(release)
     } catch (error) {
       if (!isOtaError(error)) throw error
     }
@@ -169,10 +179,9 @@ export class FileExecutor {
       case 'verify': {
         const { op, release } = command
         const work = this.#home.work(op)
-        const isWork = (await this.#disk.stat(work)) !== null
-        const tree = isWork ? work : this.#home.tree(release)
-        if (!isWork) await this.#removeCaches(release)
-        await verifyTree(this.#options.treeDisk ?? this.#disk, tree, this.#expected(release))
+        const expected = this.#expected(release)
+        if ((await this.#disk.stat(work)) !== null) await this.trees.admit(release, work, expected)
+        else await this.trees.verify(release)
         return { tag: 'verified', op }
       }
       case 'place':
@@ -183,7 +192,7 @@ export class FileExecutor {
       case 'flip':
         return await this.#flip(command.pointer)
       case 'gc':
-        await this.#home.gc(command.keep)
+        await this.#home.gc(await this.trees.keepOnly(command.keep))
         return null
       case 'discard':
         await this.#home.discard(command.op)
@@ -225,6 +234,7 @@ export class FileExecutor {
     }
     await writeParams(this.#disk, this.#home, { release, ota, from: from?.release ?? null })
     await writeRunSpec(this.#disk, this.#home.runSpec(release), spec)
+    await this.persistent.link(release)
     if (from !== null) {
       const restarts = await this.#needsRestart(spec, from.release)
       return { tag: 'prepared', op, plan: { ...plan, restarts } }

@@ -28,7 +28,7 @@ export interface CutoverExecutorDeps {
   readonly ports: NodePorts
   readonly services: Pick<
     NodeDeps,
-    'authority' | 'deployer' | 'store' | 'builder' | 'homes' | 'isMemoryLow'
+    'authority' | 'deployer' | 'store' | 'builder' | 'homes' | 'isMemoryLow' | 'needsReleaseCommand'
   >
   readonly options: Pick<NodeOptions, 'platform'>
   readonly queue: FailStopQueue
@@ -198,8 +198,10 @@ export class CutoverExecutor {
     if (result.tag === 'confirmed') {
       const mayPause = this.#deps.mayPause(fromZ32(release))
       this.#deps.queue.push(async () => {
-        const alone = (await this.#deps.services.isMemoryLow?.()) === true
-        await this.step({ tag: 'confirmed', op, mayPause, alone })
+        const { services } = this.#deps
+        const alone = (await services.isMemoryLow?.()) === true
+        const needsReleaseCommand = (await services.needsReleaseCommand?.(op, release)) === true
+        await this.step({ tag: 'confirmed', op, mayPause, alone, needsReleaseCommand })
       })
     } else if (result.tag === 'withhold') this.push({ tag: 'withhold', release })
     else this.push({ tag: 'halted', release, why: result.why })

@@ -55,6 +55,8 @@ export interface NodeDeps {
   readonly responsibility?: () => number
   /** Whether memory is too low to run two versions at once. Default: false. */
   readonly isMemoryLow?: () => Promise<boolean>
+  /** Whether an op's release command has yet to succeed. Default: false. */
+  readonly needsReleaseCommand?: (op: number, release: string) => Promise<boolean>
   /** Describes the disk space shortfall for a release; empty if there is none. */
   readonly describeDiskShortfall?: (release: string) => Promise<string>
   /** Alarms that the host and the network currently raise. */

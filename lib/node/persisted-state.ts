@@ -207,7 +207,7 @@ const HEALTH_FAILURES: readonly Reason[] = [
   'over-limit',
   'pause'
 ]
-const MIGRATIONS: readonly Reason[] = ['migrate', 'check', 'kind-lost']
+const MIGRATIONS: readonly Reason[] = ['migrate', 'check', 'kind-lost', 'release-command']
 
 /** Maps a cutover failure reason to the cause published in evidence. */
 function evidenceCause(reason: Reason): Cause {

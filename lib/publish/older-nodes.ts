@@ -36,7 +36,9 @@ const newerFields: readonly NewerField[] = [
     version: '0.5.0',
     feature: 'x-upswell-metrics.headers',
     isUsed: ({ metrics }) => metrics?.headers !== undefined
-  }
+  },
+  { version: '0.5.0', feature: 'persist', isUsed: ({ persist }) => persist !== undefined },
+  { version: '0.5.0', feature: 'release', isUsed: ({ release }) => release !== undefined }
 ]
 
 /** The newest field that the file uses; null if nodes of every version know all its fields. */

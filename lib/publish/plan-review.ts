@@ -3,7 +3,7 @@ import { withFastTimers } from '../deploy/app/fast-timers.ts'
 import { formatDuration } from '../base/quantities.ts'
 import type { Policy, Stage, Waypoint, Window } from '../records/authority/policy.ts'
 import { analysisTermsOf } from '../records/authority/analysis-extension.ts'
-import { isPaced } from '../records/authority/pace-extension.ts'
+import { isPaced, runsReleaseCommand } from '../records/authority/pace-extension.ts'
 import { isDataRelease } from '../records/ota-json/data-release.ts'
 import type { OtaJson } from '../records/ota-json/types.ts'
 import {
@@ -79,6 +79,9 @@ function overridesOf(policy: Policy, otaJson: OtaJson): string | null {
       `the old version stays warm for ${formatDuration(used.handover.warmMs)}`,
     used.shadow.policy !== otaJson.shadow.policy && 'no shadow run',
     isForced && 'a shadow run is required',
+    otaJson.release !== undefined &&
+      !runsReleaseCommand(policy) &&
+      'the release command runs only in first installs',
     used.network.policy !== otaJson.network.policy && 'no egress check'
   ].filter((text) => text !== false)
   return overrides.length === 0 ? null : `the plan overrides ota.json: ${overrides.join(', ')}`

@@ -179,6 +179,8 @@ test('ota.json fields in ota.schema.json and in the validator', (t) => {
       start: ['a'],
       listen: [{ name: 'http', default: '127.0.0.1:80' }],
       state: { class: 'snapshot', schema: 2, from: [1] },
+      persist: {},
+      release: run,
       migrate: run,
       check: run
     }

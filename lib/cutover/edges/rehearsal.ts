@@ -31,14 +31,15 @@ export function beginTurn(step: StepBuilder, release: ReleaseName, kind: 'go' | 
 /** The guards passed: starts the rehearsal, or the handover if none remains to be done. */
 export function onConfirmed(
   step: StepBuilder,
-  { op: opNumber, mayPause = false, alone = false }: Extract<Event, { tag: 'confirmed' }>
+  event: Extract<Event, { tag: 'confirmed' }>
 ): boolean {
+  const { op: opNumber, mayPause = false } = event
   const found = matchingOp(step, opNumber, ['waiting', 'checked'])
   if (found === null || found.turn === 'no' || step.state.held) return false
   const op = mayPause ? { ...found, maxPauseMs: null } : found
   if (op.state === 'checked') {
     if (op.turn !== 'go') return false
-    if (!exceedsMaxPause(op)) return beginHandover(step, op, alone)
+    if (!exceedsMaxPause(op)) return proceedToHandover(step, op, event)
     block(step, op, 'pause')
     return true
   }
@@ -46,8 +47,30 @@ export function onConfirmed(
     step.command({ tag: 'snapshot', op: op.op, release: op.release, from: op.from })
     return true
   }
-  if (op.turn === 'go') return beginHandover(step, op, alone)
+  if (op.turn === 'go') return proceedToHandover(step, op, event)
   finishRehearsal(step, { shadow: 'off', phoneHome: 'off' })
+  return true
+}
+
+/** The release command comes first, unless no new code starts. */
+function proceedToHandover(
+  step: StepBuilder,
+  op: Op,
+  { alone = false, needsReleaseCommand = false }: Extract<Event, { tag: 'confirmed' }>
+): boolean {
+  const { release, gen, restarts } = op
+  if (!needsReleaseCommand || !restarts || gen === null || isControlRestart(op)) {
+    return beginHandover(step, op, alone)
+  }
+  step.command({ tag: 'release-command', op: op.op, release, gen })
+  return true
+}
+
+/** The command may have taken minutes, so the guards are checked again. */
+export function onReleaseCommandDone(step: StepBuilder, opNumber: number): boolean {
+  const op = matchingOp(step, opNumber, ['waiting', 'checked'])
+  if (op?.turn !== 'go') return false
+  step.command({ tag: 'confirm', op: op.op, release: op.release })
   return true
 }
 
@@ -139,7 +162,7 @@ export function onCheckFailed(step: StepBuilder, op: Op, reason: Reason): boolea
   const verdicts = inShadow
     ? ({ shadow: phoned ? 'pass' : failed, phoneHome: phoned ? 'fail' : 'unavailable' } as const)
     : null
-  step.set({ op: { ...op, verdicts } })
+  if (op.state !== 'checked') step.set({ op: { ...op, verdicts } })
   step.drop(28, reason)
   return true
 }

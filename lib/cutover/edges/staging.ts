@@ -10,7 +10,7 @@ import { opDefaults, isControlRestart, isBefore } from './operation.ts'
 import { onDownMigrated, onDownMigrationFailed } from './rollback.ts'
 import { abortHandover, proposePointer } from './handover.ts'
 import { onCheckFailed, isPreparingHandover } from './rehearsal.ts'
-import type { StepBuilder } from '../step-builder.ts'
+import { versionsInUse, type StepBuilder } from '../step-builder.ts'
 
 const KINDS: readonly string[] = ['params', 'code', 'stateful']
 const fetchBackoff = { leastMs: MINUTE, mostMs: 6 * HOUR }
@@ -24,6 +24,8 @@ export function beginUpgrade(step: StepBuilder, release: ReleaseName, kind: stri
   if (op !== null) step.edge(35, null)
   const from = pointer === null ? null : { release: pointer.release, gen: pointer.gen }
   step.edge(1, { ...opDefaults, op: lastOp + 1, release, from, fromLevel: step.state.level })
+  // Failed and superseded releases must not take the space that this one needs.
+  if (lastOp > 0) step.command({ tag: 'gc', keep: versionsInUse(step.state) })
   step.command({ tag: 'preflight', op: lastOp + 1, release })
   return true
 }

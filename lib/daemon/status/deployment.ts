@@ -3,6 +3,8 @@ import type { Disk } from '../../base/ports.ts'
 import { readRunSpec } from '../../deploy/app/runspec.ts'
 import type { Failure } from '../../deploy/diagnostics/failure-store.ts'
 import { managesCgroup } from '../doctor/inspect-machine.ts'
+import type { CommandPhase } from '../../deploy/release-command.ts'
+import type { ReleaseFolders } from '../../deploy/release-folders.ts'
 import type { Home } from '../../deploy/home/home.ts'
 import { detectConfinement } from '../../host/sandbox/privileges/drop.ts'
 import { enforcedLimits, type LimitsView } from '../../host/sandbox/privileges/limits.ts'
@@ -30,6 +32,10 @@ export interface DeploymentView {
   readonly params: ActiveParams | null
   /** Where other programs read a data release. Absent if none is in use. */
   readonly data?: DataView
+  /** Some of what the app wrote outside its persistent paths, relative to the home. Absent if none. */
+  readonly written?: readonly string[]
+  /** Present while the next release's command runs or waits for its turn. */
+  readonly releaseCommand?: CommandPhase
 }
 
 export interface DeploymentViewDeps {
@@ -39,6 +45,7 @@ export interface DeploymentViewDeps {
   readonly launcherPid: number
   readonly failures: () => readonly Failure[]
   readonly configFault: () => string | null
+  readonly folders?: ReleaseFolders
 }
 
 export interface DeploymentReleases {
@@ -50,7 +57,7 @@ export interface DeploymentReleases {
 let cachedCapabilities: ReturnType<typeof detectConfinement> | null = null
 
 export async function readDeploymentView(
-  { disk, home, user, launcherPid, configFault, failures }: DeploymentViewDeps,
+  { disk, home, user, launcherPid, configFault, failures, folders }: DeploymentViewDeps,
   releases: DeploymentReleases
 ): Promise<DeploymentView> {
   const { running, next } = releases
@@ -59,8 +66,12 @@ export async function readDeploymentView(
   const capabilities = await (cachedCapabilities ??= detectConfinement({ readOnly: true }))
   const group = managesCgroup(launcherPid) ? home.path : null
   const data = await readDataView(disk, home.path)
+  const paths = folders?.written.paths ?? []
+  const phase = folders?.command.phase ?? null
   return {
     ...(data && { data }),
+    ...(phase !== null && { releaseCommand: phase }),
+    ...(paths.length > 0 && { written: paths }),
     user: user?.name ?? null,
     overridden: spec?.overridden ?? false,
     configFault: configFault(),

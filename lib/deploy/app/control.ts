@@ -2,6 +2,7 @@ import { isOtaError } from '../../base/errors.ts'
 import type { Clock } from '../../base/ports.ts'
 import type { SlotName } from '../../cutover/state.ts'
 import type { AppMessage } from '../../host/launcher/app-messages.ts'
+import type { LauncherEvent } from '../../host/launcher/types.ts'
 import { LauncherRefusal, type LauncherClient } from './launcher-client.ts'
 
 /** The result of a request; `unsent` if the app no longer reads its stream. */
@@ -138,4 +139,10 @@ function failureReason(reply: AppReply): string | null {
   if (reply === 'silence') return 'no answer'
   if (reply === 'unsent') return 'the app does not read its control stream'
   return 'reason' in reply ? reply.reason : 'no answer'
+}
+
+/** Whether a waiting process reports that it is ready to take over. */
+export function isLoaded(event: LauncherEvent): boolean {
+  if (event.what !== 'said' || event.said.tag !== 'state') return false
+  return event.said.state === 'idle' || event.said.state === 'synced'
 }

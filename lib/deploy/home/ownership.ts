@@ -1,7 +1,9 @@
 import { constants, type Stats } from 'node:fs'
 import * as fs from 'node:fs/promises'
 import { join } from 'node:path'
+import { persistFolder } from '../../artifact/symlink-rules.ts'
 import type { Log } from '../../base/ports.ts'
+import { nullIfMissing } from '../../host/system/disk.ts'
 import { errnoOf } from '../../host/system/system-errors.ts'
 import { isGen } from '../state/generation-meta.ts'
 import { walkState, type StateEntry, type Owner } from '../state/walk.ts'
@@ -30,6 +32,8 @@ export async function applyOwnership(home: string, user: Owner | null, log: Log)
     if (!entry.isDirectory() || !isGen(entry.name)) continue
     await changeTree(join(home, 'state', entry.name), own, log)
   }
+  const persist = await nullIfMissing(fs.realpath(join(home, persistFolder)))
+  if (persist !== null) await changeTree(persist, own, log)
   await changeTree(tmp, own, log)
 }
 

@@ -1,17 +1,20 @@
 import { join } from 'node:path'
-import { verifyTree, type ExpectedTree } from '../../artifact/verify.ts'
+import type { ExpectedTree } from '../../artifact/verify.ts'
 import { isOtaError } from '../../base/errors.ts'
 import type { Disk, Log } from '../../base/ports.ts'
 import type { FileExecutor } from '../file-executor.ts'
 import type { Home } from '../home/home.ts'
+import type { Hashing } from '../trees/compare.ts'
+import { isComplete, type Inspection } from '../trees/installed-trees.ts'
 import { hasRunSpec, restoreParams } from './restore-settings.ts'
+import { restoreModes, restoreTree } from './restore-tree.ts'
 import { setAside } from './set-aside.ts'
 
 export interface InstalledFilesDeps {
   readonly disk: Disk
   readonly log: Log
   readonly home: Home
-  readonly files: Pick<FileExecutor, 'verifyInstalled' | 'reapplyConfig'>
+  readonly files: Pick<FileExecutor, 'verifyInstalled' | 'reapplyConfig' | 'trees'>
   /** Null while the release's statement is missing; the tree then passes unchecked. */
   readonly release: (name: string) => ExpectedTree | null
 }
@@ -24,21 +27,42 @@ export class InstalledFiles {
     this.#deps = deps
   }
 
-  /** Whether the tree is exactly the signed one, once added files have been moved aside. */
+  /** Whether the tree may run. Files added before its first run are not the app's, and move aside. */
   async isStartable(release: string): Promise<boolean> {
     const { disk, log, home, files } = this.#deps
     if ((await files.verifyInstalled(release)) === null) return true
-    const added = await this.#addedFiles(release)
-    if (added === null) return false
+    const found = await this.#inspect(release, 'all')
+    if (found === null || !isComplete(found) || found.hasRun) return false
+    const added = [...found.added, ...found.transient].map((path) => join(home.tree(release), path))
     return await succeeds(async () => {
       for (const path of added) await setAside(disk, home.path, path)
       log('tree-repaired', { release, count: added.length, path: added[0] ?? null })
     })
   }
 
-  /** Whether every signed file is unchanged. Writes nothing. */
+  /** Whether every signed file is in place. Changes nothing in the tree. */
   async isComplete(release: string): Promise<boolean> {
-    return (await this.#addedFiles(release)) !== null
+    if (this.#deps.release(release) === null) return true
+    const found = await this.#inspect(release, 'all')
+    return found !== null && isComplete(found)
+  }
+
+  /** Makes the signed entries read-only again, after a copy that changed their modes. */
+  async restoreModes(release: string): Promise<void> {
+    const { disk, home } = this.#deps
+    const found = await this.#inspect(release, 'recent')
+    const tree = home.tree(release)
+    if (found !== null) await restoreModes(disk, tree, appPaths(tree, found))
+  }
+
+  /** Repairs a tree from the verified `copy`. Returns the paths that differed. */
+  async restore(release: string, copy: string): Promise<readonly string[]> {
+    const { disk, home, files } = this.#deps
+    const found = await files.trees.prepareRepair(release, copy)
+    const tree = home.tree(release)
+    const keepAdded = found?.hasRun ?? true
+    const keep = found === null ? new Set<string>() : appPaths(tree, found)
+    return await restoreTree(disk, copy, tree, { home: home.path, keepAdded, keep })
   }
 
   /** Rebuilds a damaged start specification or parameter file, if the tree allows it. */
@@ -50,24 +74,21 @@ export class InstalledFiles {
     })
   }
 
-  /** The writable entries, if the tree verifies without them: signed ones are read-only. */
-  async #addedFiles(release: string): Promise<readonly string[] | null> {
-    const { disk, home } = this.#deps
-    const expected = this.#deps.release(release)
-    const added: string[] = []
-    if (expected === null) return added
-    const list = async (folder: string): Promise<string[]> => {
-      const names: string[] = []
-      for (const name of await disk.list(folder)) {
-        const found = await disk.stat(join(folder, name))
-        if (found?.type === 'link' || ((found?.mode ?? 0) & 0o200) === 0) names.push(name)
-        else added.push(join(folder, name))
-      }
-      return names
+  async #inspect(release: string, hashing: Hashing): Promise<Inspection | null> {
+    try {
+      return await this.#deps.files.trees.inspect(release, hashing)
+    } catch (error) {
+      if (!isOtaError(error)) throw error
+      return null
     }
-    const verify = () => verifyTree({ ...disk, list }, home.tree(release), expected)
-    return (await succeeds(verify)) ? added : null
   }
+}
+
+/** The paths in a tree that hold the app's data, or lead to it. */
+function appPaths(tree: string, found: Inspection): ReadonlySet<string> {
+  const { links, added, databases, damaged, hasRun } = found
+  const written = hasRun ? [...added.filter((path) => !damaged.includes(path)), ...databases] : []
+  return new Set([...links, ...written].map((path) => join(tree, path)))
 }
 
 async function succeeds(action: () => Promise<void>): Promise<boolean> {

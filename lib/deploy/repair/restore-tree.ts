@@ -8,6 +8,8 @@ interface RestoreOptions {
   readonly home: string
   /** Leaves files that are not part of the release, which a running app may be using. */
   readonly keepAdded: boolean
+  /** Paths to leave as they are. */
+  readonly keep?: ReadonlySet<string>
 }
 
 /**
@@ -20,6 +22,7 @@ export async function restoreTree(
   path: string,
   options: RestoreOptions
 ): Promise<readonly string[]> {
+  if (options.keep?.has(path) === true) return []
   const [wanted, found] = [await disk.stat(source), await disk.stat(path)]
   if (wanted === null && options.keepAdded) return []
   if (wanted?.type !== 'folder') {
@@ -57,10 +60,14 @@ async function hasSameContent(
 }
 
 /** Makes a tree read-only and readable by all again, after a copy that changed its modes. */
-export async function restoreModes(disk: Disk, path: string): Promise<void> {
+export async function restoreModes(
+  disk: Disk,
+  path: string,
+  keep?: ReadonlySet<string>
+): Promise<void> {
   const found = await disk.stat(path)
-  if (found === null || found.type === 'link') return
+  if (found === null || found.type === 'link' || keep?.has(path) === true) return
   const names = found.type === 'folder' ? await disk.list(path) : []
-  for (const name of names) await restoreModes(disk, join(path, name))
+  for (const name of names) await restoreModes(disk, join(path, name), keep)
   await disk.chmod(path, (found.mode & 0o100) === 0 ? 0o444 : 0o555)
 }

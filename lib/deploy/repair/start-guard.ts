@@ -41,6 +41,7 @@ export class StartGuard {
     if (command.tag === 'end') this.#postponed.delete(command.slot)
     const usesStagedTree =
       command.tag === 'snapshot' ||
+      command.tag === 'release-command' ||
       (command.tag === 'verify' && !(await this.#deps.hasDownload(command.op)))
     await (usesStagedTree ? this.#useStagedTree(task) : task())
   }

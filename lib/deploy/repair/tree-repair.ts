@@ -8,7 +8,6 @@ import { MINUTE } from '../../base/units.ts'
 import { backoffMs } from '../../cutover/restart-backoff.ts'
 import type { InstalledFiles } from './installed-files.ts'
 import type { Home } from '../home/home.ts'
-import { restoreModes, restoreTree } from './restore-tree.ts'
 
 /** Puts a verified copy of a release's tree at `into`. */
 export type TreeSource = (release: string, into: string, signal: AbortSignal) => Promise<void>
@@ -18,7 +17,7 @@ interface TreeRepairDeps {
   readonly disk: Disk
   readonly log: Log
   readonly home: Home
-  readonly files: Pick<InstalledFiles, 'isStartable' | 'isComplete' | 'restoreSettings'>
+  readonly files: InstalledFiles
   readonly source: TreeSource
   /** Whether the release is still installed, kept for a rollback or being installed. */
   readonly isNeeded: (release: string) => boolean
@@ -28,8 +27,6 @@ interface TreeRepairDeps {
 export class TreeRepair {
   readonly #deps: TreeRepairDeps
   readonly #repairs = new Map<string, Promise<boolean>>()
-  /** Releases that wait to be started, and so must match their signed tree exactly. */
-  readonly #starting = new Set<string>()
   readonly #checkedMs = new Map<string, number>()
   #attempt = new AbortController()
   #paused: Promise<unknown> = Promise.resolve()
@@ -56,12 +53,12 @@ export class TreeRepair {
   async check(release: string): Promise<boolean> {
     const { disk, files, home } = this.#deps
     if (this.#repairs.has(release) || !(await files.isStartable(release))) {
-      this.#starting.add(release)
       this.#begin(release)
       return false
     }
     const tree = home.tree(release)
-    if ((await disk.stat(tree))?.mode !== 0o555) await restoreModes(disk, tree).catch(inBackground)
+    if ((await disk.stat(tree))?.mode !== 0o555)
+      await files.restoreModes(release).catch(inBackground)
     return true
   }
 
@@ -103,7 +100,6 @@ export class TreeRepair {
     this.#deps.log('tree-damaged', { release })
     const repair = this.#repair(release).finally(() => {
       this.#repairs.delete(release)
-      this.#starting.delete(release)
     })
     this.#repairs.set(release, repair)
   }
@@ -132,8 +128,7 @@ export class TreeRepair {
     const copy = join(work, 'tree')
     try {
       await source(release, copy, signal)
-      const options = { home: home.path, keepAdded: !this.#starting.has(release) }
-      const changed = await restoreTree(disk, copy, home.tree(release), options)
+      const changed = await files.restore(release, copy)
       await files.restoreSettings(release)
       log('tree-repaired', { release, count: changed.length, path: changed[0] ?? null })
     } finally {

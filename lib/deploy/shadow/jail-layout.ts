@@ -1,6 +1,7 @@
 /** Builds the mounts, environment and observer job for a shadow's jail. */
 import * as fs from 'node:fs/promises'
 import { dirname, join } from 'node:path'
+import { persistFolder } from '../../artifact/symlink-rules.ts'
 import { environment, pathExpander } from '../app/environment.ts'
 import type { Overlay, Mount, SessionJob } from '../../host/sandbox/jail/job.ts'
 import { nodeMounts } from '../../host/sandbox/jail/node-mounts.ts'
@@ -26,6 +27,8 @@ const jailPaths = {
   tmp: '/tmp',
   params: '/app/params.json'
 }
+/** Where the release's links to its persistent paths lead. */
+const persistMountPoint = join(jailPaths.tree, '..', '..', persistFolder)
 const tmpBytes = 1 << 28
 
 /** Signal delivery can be slow on a busy host. */
@@ -51,6 +54,8 @@ export interface Staging {
   /** The parameters file; null if the release has none. */
   readonly params: string | null
   readonly state: StateMount
+  /** The folder that stands in for `persist/`, if the release has persistent paths. */
+  readonly persist?: string | null
   /** The decoy folder, and the live state path to mount it at. */
   readonly decoy: { readonly path: string; readonly at: string } | null
   /** A temporary folder for this shadow. */
@@ -66,7 +71,7 @@ export interface Staged {
 
 /** Creates the needed files in `scratch` and describes the jail. */
 export async function stageShadow(staging: Staging, system: SystemMounts): Promise<Staged> {
-  const { scratch, state, decoy, config, params, watch } = staging
+  const { scratch, state, decoy, config, params, watch, persist = null } = staging
   await fs.mkdir(scratch, { recursive: true, mode: 0o700 })
   const node = await nodeMounts()
   const decoys = watch === null ? [] : decoysFor(staging, system)
@@ -75,6 +80,7 @@ export async function stageShadow(staging: Staging, system: SystemMounts): Promi
   const folders = [
     { path: sockets, at: `${packageMountPoint}/sockets` },
     ...(state.tag === 'folder' ? [{ path: state.path, at: jailPaths.state }] : []),
+    ...(persist === null ? [] : [{ path: persist, at: persistMountPoint }]),
     ...(decoy === null ? [] : [decoy])
   ]
   const mounted = [

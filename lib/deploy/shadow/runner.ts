@@ -1,5 +1,6 @@
 import * as fs from 'node:fs/promises'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
 import { isOtaError } from '../../base/errors.ts'
 import type { Clock, Disk, Log } from '../../base/ports.ts'
 import type { Command } from '../../cutover/commands.ts'
@@ -7,6 +8,7 @@ import { lacksMemory } from '../app/memory-check.ts'
 import { readOtaJson, readRunSpec } from '../app/runspec.ts'
 import { onDisk } from '../../host/system/system-errors.ts'
 import { chownForJail } from '../../host/sandbox/jail/spawn.ts'
+import type { OtaJson } from '../../records/ota-json/types.ts'
 import { createDecoyState } from './decoy-state.ts'
 import { findHiddenDependency } from './hidden-dependency.ts'
 import { evaluateShadow, type ShadowVerdict } from './verdict.ts'
@@ -47,7 +49,7 @@ export class ShadowRunner {
     const { clock, disk, home } = this.#deps
     const { release, from, shadow, phoneHome } = this.#command
     const spec = await readRunSpec(disk, home.runSpec(release))
-    const { network } = await readOtaJson(disk, home.tree(release))
+    const ota = await readOtaJson(disk, home.tree(release))
     const before = from === null ? null : await readShadowReport(disk, home.path, from.release)
     const startMs = clock.steadyMs()
     let prepared = snapshot
@@ -67,9 +69,10 @@ export class ShadowRunner {
       shadow,
       phoneHome,
       expect: spec.expect,
-      struck: network.expect.filter((destination) => !spec.expect.includes(destination)),
+      struck: ota.network.expect.filter((destination) => !spec.expect.includes(destination)),
       before: before?.seen?.destinations ?? [],
       readOnly: prepared?.state.tag === 'live',
+      lacking: await this.#lacking(ota),
       hidden: await findHiddenDependency(app, end)
     }
     const verdict = evaluateShadow(end, rules)
@@ -77,6 +80,30 @@ export class ShadowRunner {
     const windowMs = Math.min(spec.shadow.windowMs, Math.ceil(2 * (clock.steadyMs() - startMs)))
     const baseline = await this.#baseline(from.release, windowMs, !rules.readOnly)
     return { end, verdict: evaluateShadow(end, { ...rules, baseline }), prepared }
+  }
+
+  async #lacking({ release, persist }: OtaJson): Promise<string | null> {
+    const { disk, home } = this.#deps
+    const { from } = this.#command
+    if (release !== undefined) return 'the release command does not run in the jail'
+    if (persist === undefined) return null
+    const before = from === null ? null : await readOtaJson(disk, home.tree(from.release))
+    return isDeepStrictEqual(persist, before?.persist)
+      ? null
+      : 'persistent paths are empty in the jail'
+  }
+
+  /** Empty stand-ins for the release's persistent paths; null if it has none. */
+  async #persist(tree: string, folder: string): Promise<string | null> {
+    const { disk } = this.#deps
+    const { persist } = await readOtaJson(disk, tree)
+    if (persist === undefined) return null
+    const root = join(folder, 'persist')
+    await disk.remove(root)
+    for (const path of ['.', ...persist.folders, ...persist.files.map(dirname)]) {
+      await disk.makeFolder(join(root, path))
+    }
+    return root
   }
 
   /** Observes the running version on its own state; the window must cover the candidate's run. */
@@ -134,6 +161,7 @@ export class ShadowRunner {
       config: await this.#config(places.config, folder, found.jail.path),
       params: spec.params ? places.params : null,
       state: prepared.state,
+      persist: await this.#persist(places.tree, folder),
       decoy,
       scratch: join(folder, 'stage'),
       watch: phoneHome === 'off' ? null : await watches(found.jail)

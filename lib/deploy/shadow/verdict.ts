@@ -30,6 +30,8 @@ export interface ShadowRules {
   readonly readOnly?: boolean
   /** A file or program of the host that the app missed, because the jail hides it. */
   readonly hidden?: string | null
+  /** What the release has on the host and the jail leaves out, unlike for the running version. */
+  readonly lacking?: string | null
   /** The running version in the same jail, if it was tried. */
   readonly baseline?: JailRunResult
 }
@@ -64,7 +66,7 @@ export function evaluateShadow(end: JailRunResult, rules: ShadowRules): ShadowVe
 
 /** Why the jail, not the release, may have caused a failure; null if the release is to blame. */
 function whyInconclusive(end: JailRunResult, rules: ShadowRules): string | null {
-  const { baseline, readOnly, hidden = null } = rules
+  const { baseline, readOnly, hidden = null, lacking = null } = rules
   if (end.written.length > 0) {
     const isUsual = baseline !== undefined && baseline.written.length > 0
     return isUsual ? 'the running version writes to the live state path too' : null
@@ -78,6 +80,7 @@ function whyInconclusive(end: JailRunResult, rules: ShadowRules): string | null 
   if (end.reason === 'over-limit') return null
   if (hidden !== null) return `the app needs ${hidden}, which the jail does not provide`
   if (triedToConnect(end)) return 'the app tried to reach a service outside the jail'
+  if (lacking !== null) return lacking
   return readOnly === true ? 'the state was read-only and could not be copied' : null
 }
 

@@ -53,7 +53,8 @@ async function walk(
   }
 }
 
-async function descriptorPath(fd: number, real: string): Promise<string> {
+/** A path to an open folder that no link can redirect; `real` on a system without `/proc`. */
+export async function descriptorPath(fd: number, real: string): Promise<string> {
   const name = `/proc/self/fd/${fd}`
   return await fs.access(name).then(
     () => name,

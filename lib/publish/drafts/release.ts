@@ -2,6 +2,7 @@
 import { equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import type { Floor } from '../../records/authority/common-fields.ts'
+import { withReleaseCommand } from '../../records/authority/pace-extension.ts'
 import type { Policy } from '../../records/authority/policy.ts'
 import type { Release, Source } from '../../records/authority/release.ts'
 import type { OtaJson } from '../../records/ota-json/types.ts'
@@ -29,6 +30,8 @@ export interface Proposal {
   readonly label: string | null
   readonly notes: string
   readonly policy: Policy
+  /** The release that this one rolls back, by returning to earlier packs. */
+  readonly rollsBack?: string
   readonly supersedes: Bytes | null
   readonly fixes: Bytes | null
   readonly floor: Floor
@@ -54,7 +57,7 @@ export function proposeRelease(trustState: TrustState, proposal: Proposal): Draf
   refusePreRelease(channel, label)
   const policy = withOldestVersion(
     withRequirements(
-      proposal.policy,
+      planOf(proposal),
       packs.map(({ otaJson }) => otaJson)
     ),
     packs.flatMap(({ file }) => file.daemon ?? [])
@@ -144,6 +147,13 @@ function drawerKeys(trustState: TrustState, labels: readonly string[]): readonly
   })
 }
 
+/** A rollback runs no release command: migration tools may refuse a database that is ahead. */
+function planOf({ policy, packs, rollsBack }: Proposal): Policy {
+  const hasCommand =
+    rollsBack === undefined && packs.some(({ otaJson }) => otaJson.release !== undefined)
+  return hasCommand ? { ...policy, ext: withReleaseCommand(policy.ext) } : policy
+}
+
 /** Copies requirements from `ota.json`, because nodes check them before downloading the tree. */
 function withRequirements(policy: Policy, all: readonly OtaJson[]): Policy {
   const { requires } = policy.targeting
@@ -182,7 +192,10 @@ function extendTimeouts(time: Policy['time'], all: readonly OtaJson[]): Policy['
     Math.max(min, ...all.map(select))
   return {
     ...time,
-    migrateMs: longest(time.migrateMs, ({ migrate }) => migrate?.timeoutMs ?? 0),
+    migrateMs: longest(
+      time.migrateMs,
+      ({ migrate, release }) => (migrate?.timeoutMs ?? 0) + (release?.timeoutMs ?? 0)
+    ),
     startMs: longest(time.startMs, ({ startTimeoutMs }) => startTimeoutMs),
     shadowMs: longest(time.shadowMs, ({ shadow }) =>
       shadow.policy === 'off' ? 0 : shadow.windowMs

@@ -60,17 +60,19 @@ function appName(declared: string | null, fileName: string | null, path: string)
   return name || 'app'
 }
 
-function programFields({ start, env, port, data }: Guess): object {
+function programFields({ start, release, env, port, data, persist }: Guess): object {
   const number = 'number' in port ? (port.number ?? defaultPort) : null
   // Two versions must not write to one folder at the same time.
   const kind = data === 'state' || data === 'folder' ? 'exclusive' : 'overlap'
   return {
     start,
+    ...(release && { release: { run: release } }),
     ...(Object.keys(env).length > 0 && { env }),
     ...(number !== null && { listen: [{ name: 'http', default: `0.0.0.0:${number}` }] }),
     ...(port.tag === 'proxied' && {
       handover: { class: kind, proxy: port.isHttp ? 'hold' : 'bytes' }
     }),
+    ...(persist && { persist }),
     state: { class: stateClasses[data] }
   }
 }
@@ -79,7 +81,7 @@ function notesOf({ port, data, notes }: Guess): readonly string[] {
   const portNote =
     'Which port does it listen on? Add "listen", or nodes only check that it stays up.'
   const dataNote =
-    'Does it have a data folder? The release folder is read-only: pass it {state}, and set state.class to "append-only".'
+    'Does it have a data folder? The release folder is read-only: list it under "persist".'
   return [
     ...notes,
     ...(port.tag === 'unknown' ? [portNote] : []),

@@ -58,9 +58,12 @@ export async function detectApp(
 
 /** Hosting platforms put `node_modules/.bin` on the PATH, and nodes do not. */
 async function withLocalProgram(folder: AppFolder, guess: Guess): Promise<Guess> {
-  const [program = '', ...args] = guess.start
-  const local = `./node_modules/.bin/${program}`
-  return (await folder.has(local)) ? { ...guess, start: [local, ...args] } : guess
+  const resolve = async ([program = '', ...args]: readonly string[]): Promise<string[]> => {
+    const local = `./node_modules/.bin/${program}`
+    return [(await folder.has(local)) ? local : program, ...args]
+  }
+  const release = guess.release && { release: await resolve(guess.release) }
+  return { ...guess, start: await resolve(guess.start), ...release }
 }
 
 /** Reads the port from the script's source. `command` is what `npm start` runs. */

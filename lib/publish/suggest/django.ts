@@ -1,8 +1,10 @@
 /** Guesses how to run a Django project. */
 import { filterAsync, type AppFolder } from './app-folder.ts'
-import { guessOf, shellCommand, type Guess } from './guess.ts'
+import { guessOf, type Guess } from './guess.ts'
 
 const address = '127.0.0.1:${PORT}'
+const migrate = ['python3', 'manage.py', 'migrate', '--noinput']
+const mediaFolder = /^MEDIA_ROOT.*BASE_DIR\s*[/,]\s*['"](\w[\w-]*(?:\/\w[\w-]*)*)\/?['"]\)?\s*$/m
 const dependencyFiles = ['requirements.txt', 'pyproject.toml', 'Pipfile']
 /** Arguments of each server for the project's package, in order of preference. */
 const servers: Readonly<Record<string, (name: string) => readonly string[]>> = {
@@ -38,14 +40,27 @@ export async function guessDjango(
         ? ['python3', '-m', program, ...args]
         : base.start,
     env: { ...(vendor !== null && { PYTHONPATH: `{tree}/${vendor}` }), ...base.env },
-    notes: [...base.notes, ...(await projectNotes(folder, settings, vendor))]
+    notes: [...base.notes, ...projectNotes(settings, vendor)]
   }
+  return withData(guess, settings)
+}
+
+/** The stock settings keep uploads and an SQLite database beside `manage.py`. */
+function withData(guess: Guess, settings: string): Guess {
+  const media = mediaFolder.exec(settings)?.[1]
+  const folders = media === undefined ? {} : { folders: [media] }
+  const notes =
+    media === undefined ? guess.notes : [...guess.notes, `Each node keeps its own ${media} folder.`]
+  const known = { ...guess, notes, ...(media !== undefined && { persist: folders }) }
+  const release = guess.release ?? migrate
   if (/backends\.(?:postgres|mysql|oracle)|dj_database_url|DATABASE_URL|env\.db\(/.test(settings)) {
-    const note = 'Nodes do not migrate the database: run "manage.py migrate" before each release.'
-    return { ...guess, data: 'remote', notes: [...guess.notes, note] }
+    return { ...known, release, data: 'remote' }
   }
   const file = /BASE_DIR\s*[/,]\s*['"]([\w.-]+\.(?:sqlite3?|db))['"]/.exec(settings)?.[1]
-  return file === undefined || module === null ? guess : withSqliteInState(guess, module, file)
+  if (file === undefined) return known
+  const persist = { ...folders, files: [file] }
+  const note = `Each node keeps its own ${file}.`
+  return { ...known, release, persist, data: 'folder', notes: [...notes, note] }
 }
 
 /** The settings module and its siblings, if the settings are a package. Without comments. */
@@ -75,38 +90,13 @@ async function guessServer(folder: AppFolder, name: string, vendor: string | nul
   })
 }
 
-async function projectNotes(
-  folder: AppFolder,
-  settings: string,
-  vendor: string | null
-): Promise<readonly string[]> {
+function projectNotes(settings: string, vendor: string | null): readonly string[] {
   const notes = {
     'Nodes install no packages. Install them on each node, or run "pip install --target vendor -r requirements.txt" and ask for this suggestion again.':
       vendor === null,
     'Add the names of your site to ALLOWED_HOSTS.': /^ALLOWED_HOSTS = \[\]/m.test(settings),
-    'List db.sqlite3 in .otaignore, or every node receives your local database.':
-      await folder.has('db.sqlite3'),
-    'The release folder is read-only: set MEDIA_ROOT to a path below OTA_STATE_DIR.':
-      /^MEDIA_ROOT.*BASE_DIR/m.test(settings)
+    'The release folder is read-only: list the folder of MEDIA_ROOT under "persist".':
+      /^MEDIA_ROOT.*BASE_DIR/m.test(settings) && !mediaFolder.test(settings)
   }
   return Object.entries(notes).flatMap(([note, applies]) => (applies ? [note] : []))
-}
-
-/** The stock settings keep the database in the release folder, which is read-only and replaced. */
-function withSqliteInState(guess: Guess, module: string, file: string): Guess {
-  const isShell = guess.start[0] === 'sh' && guess.start[1] === '-c'
-  const steps = [
-    'echo "$NODE_SETTINGS" >"$TMPDIR/node_settings.py"',
-    'python3 manage.py migrate --noinput',
-    isShell ? guess.start[2] : `exec ${shellCommand(guess.start)}`
-  ]
-  const env = {
-    ...guess.env,
-    PYTHONPATH: [guess.env['PYTHONPATH'] ?? [], '{tmp}'].flat().join(':'),
-    DJANGO_SETTINGS_MODULE: 'node_settings',
-    NODE_SETTINGS: `from ${guess.env['DJANGO_SETTINGS_MODULE'] ?? module} import *; DATABASES['default']['NAME'] = '{state}/${file}'`
-  }
-  const note = `Each node keeps its own ${file} in its state folder, and migrates it at every start.`
-  const start = ['sh', '-c', steps.join(' && ')]
-  return { ...guess, start, env, data: 'state', notes: [...guess.notes, note] }
 }

@@ -1,7 +1,12 @@
+import type { Persist } from '../../records/ota-json/types.ts'
+
 /** What is known about an app that has no `ota.json` yet. */
 export interface Guess {
   readonly start: readonly string[]
   readonly env: Readonly<Record<string, string>>
+  /** The command to run before each handover. */
+  readonly release?: readonly string[]
+  readonly persist?: Partial<Persist>
   readonly port: Port
   readonly data: Data
   /** The app is one file, which can be started from any folder. */

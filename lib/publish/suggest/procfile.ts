@@ -1,4 +1,4 @@
-/** Turns a Procfile into a start command. */
+/** Turns a Procfile into a start command and a release command. */
 import { isReservedEnv } from '../../records/ota-json/commands.ts'
 import { guessOf, type Guess, type Port } from './guess.ts'
 
@@ -20,15 +20,27 @@ export function guessFromProcfile(text: string): Guess | null {
   if (name === undefined) return null
   const line = processes.get(name) ?? ''
   const { command, port } = findPort(line, name === 'web')
-  const others = [...processes.keys()].filter((key) => key !== name)
+  const others = [...processes.keys()].filter((key) => key !== name && key !== 'release')
   const notes = [
     `Nodes run only the Procfile's "${name}" process, not ${others.map((key) => `"${key}"`).join(' or ')}.`
   ].filter(() => others.length > 0)
-  // Stock servers have no `python`.
-  const { start, env } = splitCommand(
-    command.replaceAll(/(?<=^|&& |; |exec )python(?= )/g, 'python3')
-  )
-  return guessOf(start, { env, port, notes })
+  const { start, env } = splitCommand(withPython3(command), 'START_COMMAND')
+  const release = releaseCommand(processes.get('release'))
+  return guessOf(start, { port, notes, ...release, env: { ...env, ...release.env } })
+}
+
+/** Stock servers have no `python`. */
+function withPython3(command: string): string {
+  return command.replaceAll(/(?<=^|&& |; |exec )python(?= )/g, 'python3')
+}
+
+/** The command shares the app's environment, so its own variables stay on its command line. */
+function releaseCommand(line: string | undefined): Partial<Pick<Guess, 'release' | 'env'>> {
+  if (line === undefined) return {}
+  const command = withPython3(line).replaceAll('${PORT}', '$PORT')
+  const { start, env } = splitCommand(command, 'RELEASE_COMMAND')
+  if ('RELEASE_COMMAND' in env) return { release: start, env }
+  return { release: Object.keys(env).length > 0 ? ['sh', '-c', command] : start }
 }
 
 /** By convention, the `web` process listens on `PORT`. */
@@ -45,11 +57,11 @@ function findPort(line: string, isWeb: boolean): { command: string; port: Port }
 }
 
 /** Uses a shell only for a command that needs one. */
-function splitCommand(command: string): Pick<Guess, 'start' | 'env'> {
+function splitCommand(command: string, variable: string): Pick<Guess, 'start' | 'env'> {
   const rest = command.replaceAll('${PORT}', '')
   // Nodes would take `${NAME}` and `{name}` in an argument for placeholders.
   if (/\$\{|\{[A-Za-z_]+\}/.test(rest) || command.length > 1_024) {
-    return { start: ['sh', '-c', 'eval "$START_COMMAND"'], env: { START_COMMAND: command } }
+    return { start: ['sh', '-c', `eval "$${variable}"`], env: { [variable]: command } }
   }
   const words = (command.match(word) ?? []).map((text) =>
     text.replaceAll(/"([^"]*)"|'([^']*)'/g, '$1$2')

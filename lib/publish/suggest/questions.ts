@@ -1,4 +1,5 @@
 /** Asks the user for what the files do not tell: the port and the data folder. */
+import { posix } from 'node:path'
 import { OtaError } from '../../base/errors.ts'
 import { isReservedEnv } from '../../records/ota-json/commands.ts'
 import { defaultPort, shellCommand, type Guess } from './guess.ts'
@@ -56,8 +57,8 @@ function withData(guess: Guess, answer: string): Guess | null {
   }
   if (!/^[\w./-]+$/.test(answer) || answer.includes('..')) return null
   if (!guess.isSingleFile) {
-    const note = `The release folder is read-only: make the app use DATA_DIR instead of ${answer}.`
-    return { ...stored, env: { ...guess.env, DATA_DIR: '{state}' }, notes: [...guess.notes, note] }
+    const path = posix.normalize(`${answer}/`).slice(0, -1)
+    return path === '.' ? null : { ...guess, data: 'folder', persist: { folders: [path] } }
   }
   // The path is relative to the working directory, so the app starts in the state folder.
   const argv = guess.start.map((word, i) =>

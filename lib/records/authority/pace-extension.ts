@@ -1,4 +1,4 @@
-/** The policy extension that lets measured traffic shorten a plan's waits. */
+/** The policy extensions that set a rollout's pace. They are empty and not critical. */
 import type { Ext } from '../codec/collections.ts'
 import type { Policy } from './policy.ts'
 import { policyTags } from './statement-body.ts'
@@ -8,10 +8,21 @@ export function isPaced({ ext }: Pick<Policy, 'ext'>): boolean {
   return ext.some(({ tag }) => tag === policyTags.pace)
 }
 
-/** The extension is empty and not critical: older nodes ignore it and wait for the signed bakes. */
+/** Older nodes ignore it and wait for the signed bakes. */
 export function withPace(ext: readonly Ext[]): readonly Ext[] {
-  if (isPaced({ ext })) return ext
-  return [...ext, { tag: policyTags.pace, bytes: new Uint8Array(0) }].toSorted(
-    (a, b) => a.tag - b.tag
-  )
+  return withTag(ext, policyTags.pace)
+}
+
+/** Whether upgrades run the release command, so that one node must go first. */
+export function runsReleaseCommand({ ext }: Pick<Policy, 'ext'>): boolean {
+  return ext.some(({ tag }) => tag === policyTags.releaseCommand)
+}
+
+export function withReleaseCommand(ext: readonly Ext[]): readonly Ext[] {
+  return withTag(ext, policyTags.releaseCommand)
+}
+
+function withTag(ext: readonly Ext[], tag: number): readonly Ext[] {
+  const others = ext.filter((item) => item.tag !== tag)
+  return [...others, { tag, bytes: new Uint8Array(0) }].toSorted((a, b) => a.tag - b.tag)
 }

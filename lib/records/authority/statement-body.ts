@@ -71,7 +71,8 @@ export const policyTags = {
   ballot: 16,
   endorser: 17,
   analysis: 132,
-  pace: 133
+  pace: 133,
+  releaseCommand: 134
 } as const
 
 /** The policy extensions that this version does not support. */

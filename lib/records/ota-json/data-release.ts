@@ -13,6 +13,8 @@ const programKeys = [
   'listen',
   'health',
   'handover',
+  'persist',
+  'release',
   'migrate',
   'check',
   'shadow',

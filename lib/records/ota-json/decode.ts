@@ -8,7 +8,7 @@ import { metricsKey, readMetrics } from './metrics-section.ts'
 import { readParams } from './params.ts'
 import { checkCrossFieldRules } from './cross-field-rules.ts'
 import { readHandover, readHealth, readListen } from './service-sections.ts'
-import { readCheck, readMigrate, readState } from './state-sections.ts'
+import { readCheck, readMigrate, readPersist, readRelease, readState } from './state-sections.ts'
 import type { OtaJson, Responsibility } from './types.ts'
 import { checkDataFields, readValidate, withDataDefaults } from './data-release.ts'
 import { destinationPattern } from './destination.ts'
@@ -31,6 +31,8 @@ const keys = [
   'health',
   'handover',
   'state',
+  'persist',
+  'release',
   'migrate',
   'check',
   'shadow',
@@ -71,6 +73,8 @@ export function decodeOtaJson(bytes: Bytes): OtaJson {
     ...get(metricsKey).or({}, (field) => ({ metrics: readMetrics(field, listen) })),
     handover,
     state: dataState ?? readState(get('state')),
+    ...get('persist').or({}, (field) => ({ persist: readPersist(field) })),
+    ...get('release').or({}, (field) => ({ release: readRelease(field) })),
     migrate: get('migrate').or(null, readMigrate),
     check: get('check').or(null, readCheck),
     shadow: readShadow(get('shadow'), ports),

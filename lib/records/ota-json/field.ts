@@ -31,6 +31,10 @@ export class Field {
     return typeof this.#value === 'string'
   }
 
+  get isObject(): boolean {
+    return this.#value instanceof Map
+  }
+
   /** Reads an object that has only these keys, plus custom ones starting with `x-`. */
   object<K extends string>(...keys: readonly K[]): (key: K) => Field {
     const map = this.#map()

@@ -1,7 +1,7 @@
-/** Reads the `state`, `migrate` and `check` sections of `ota.json`. Errors are `BAD_TREE`. */
-import { readHook } from './commands.ts'
+/** Reads the sections of `ota.json` about the app's data. Errors are `BAD_TREE`. */
+import { readHook, readStart } from './commands.ts'
 import type { Field } from './field.ts'
-import type { Hook, Kind, OtaJson, StateRules } from './types.ts'
+import type { Hook, Kind, OtaJson, Persist, StateRules } from './types.ts'
 
 const DAY_S = 86_400
 
@@ -61,4 +61,51 @@ export function readCheck(field: Field): Hook {
   const get = field.object('run', 'timeout')
   const timeoutMs = get('timeout').or(60_000, (value) => value.seconds(1, DAY_S))
   return { run: readHook(get('run')), timeoutMs }
+}
+
+export function readRelease(field: Field): Hook {
+  if (!field.isObject) {
+    field.fail('expected an object', 'for example: { "run": ["python3", "manage.py", "migrate"] }')
+  }
+  const get = field.object('run', 'timeout')
+  const timeoutMs = get('timeout').or(600_000, (value) => value.seconds(1, DAY_S))
+  return { run: readStart(get('run'), []), timeoutMs }
+}
+
+export function readPersist(field: Field): Persist {
+  if (!field.isObject) {
+    field.fail('expected an object', 'for example: { "folders": ["uploads"], "files": ["app.db"] }')
+  }
+  const get = field.object('folders', 'files')
+  const folders = get('folders').or([], (value) => value.set(64, readPersistentPath))
+  const files = get('files').or([], (value) => value.set(64, readPersistentPath))
+  const all = [...folders, ...files.flatMap(withSqliteFiles)]
+  for (const [index, path] of all.entries()) {
+    const outer = all.find((other, i) => i !== index && `${path}/`.startsWith(`${other}/`))
+    if (outer === undefined) continue
+    field.fail(`"${path}" is already covered`, "list it once; a file includes SQLite's journals")
+  }
+  return { folders, files }
+}
+
+function readPersistentPath(field: Field): string {
+  const text = field.text(512)
+  const path = text.replace(/^\.\//, '').replace(/\/$/, '')
+  if (path.split('/').some((part) => ['', '.', '..'].includes(part) || part !== part.trim())) {
+    const hint = 'use a relative path such as "uploads"; upgrades do not touch paths elsewhere'
+    field.fail(`"${text}" is not a path inside the release folder`, hint)
+  }
+  if (/[*?[\]\\{}]/.test(path)) {
+    field.fail(
+      `"${text}" is not a plain path`,
+      'use "/" between names, and no pattern or placeholder'
+    )
+  }
+  if (/^(?:ota|params)\.json(?:\/|$)/.test(path)) field.fail(`"${text}" belongs to the release`)
+  return path
+}
+
+/** A file, followed by those that SQLite would keep beside it. They are valid only together. */
+export function withSqliteFiles(path: string): readonly string[] {
+  return ['', '-wal', '-shm', '-journal'].map((suffix) => `${path}${suffix}`)
 }

@@ -101,6 +101,12 @@ export interface StateRules {
   readonly kinds: ReadonlyMap<string, Kind>
 }
 
+/** Paths in the release folder whose content outlives the release. */
+export interface Persist {
+  readonly folders: readonly string[]
+  readonly files: readonly string[]
+}
+
 export type Responsibility =
   | { readonly tag: 'fixed'; readonly value: number }
   | { readonly tag: 'app' }
@@ -167,6 +173,9 @@ export interface OtaJson {
   readonly metrics?: MetricsEndpoint
   readonly handover: Handover
   readonly state: StateRules
+  readonly persist?: Persist
+  /** Runs like the app, before each handover. */
+  readonly release?: Hook
   readonly migrate: (Hook & { readonly down: Argv | null }) | null
   readonly check: Hook | null
   readonly shadow: {

@@ -1,7 +1,8 @@
 /** Decides which local failures say nothing, or nothing yet, about a release. */
 import { equal } from '../../base/bytes.ts'
 import { MINUTE, PPM } from '../../base/units.ts'
-import { isPaced } from '../../records/authority/pace-extension.ts'
+import { isPaced, runsReleaseCommand } from '../../records/authority/pace-extension.ts'
+import type { Treatment } from '../decide/input.ts'
 import type { OwnEnrolment } from '../decide/memory.ts'
 import { checkpointMs, type RolloutContext } from '../stages/context.ts'
 
@@ -44,4 +45,15 @@ export function allowsRetry({ facts }: RolloutContext): boolean {
   const first = bands.list[0]
   if (first === undefined || policy.gate.failFast === 'off') return false
   return Math.min(first.maxTreated * PPM, bands.nodes * first.widthPpm) <= 4 * PPM
+}
+
+/** A release command that fails on the first node is not retried: it counts as confirmed at once. */
+export function reportedTries({ input, facts }: RolloutContext, treatment: Treatment): number {
+  const isFirst =
+    treatment.cause === 'migration' &&
+    runsReleaseCommand(facts.rollout.policy) &&
+    !input.pool
+      .reporters(facts.hex)
+      .some(({ arm, live }) => arm === 'treated' && live.result === 'ok' && live.seq >= 2)
+  return Math.max(isFirst ? 2 : 1, treatment.tries)
 }

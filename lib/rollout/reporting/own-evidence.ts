@@ -15,7 +15,7 @@ import { runsNewerRelease } from '../decide/release-queue.ts'
 import type { Treatment } from '../decide/input.ts'
 import type { OwnEnrolment, Run } from '../decide/memory.ts'
 import { withdrawal } from '../../evidence/reports/reporter.ts'
-import { allowsRetry, isOutcomeDeferred } from './fault-attribution.ts'
+import { allowsRetry, isOutcomeDeferred, reportedTries } from './fault-attribution.ts'
 import { dueDelayReport, dueSuccessReport, type SuccessReport } from './success-report.ts'
 import { mustWithdraw } from './withdrawal.ts'
 
@@ -245,7 +245,7 @@ function failedUpgradeOutcome(
   }: { readonly enrolment: OwnEnrolment; readonly treatment: Treatment }
 ): OutcomeUpdate | null {
   const { input, facts } = context
-  const tries = Math.max(1, treatment.tries)
+  const tries = reportedTries(context, treatment)
   if (run.failedTries >= tries) return null
   const ownKey = toHex(input.self.nodeKey)
   const others = input.pool

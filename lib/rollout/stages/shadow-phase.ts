@@ -151,8 +151,9 @@ export function shadowText({ input, facts }: RolloutContext, run: Run): string {
   const { ok, failed, unable, causes } = input.pool.shadows(facts.hex)
   const causeList = causes.length === 0 ? '' : ` (${causes.join(', ')})`
   const results = `${ok} passed, ${failed} failed${causeList}, ${unable} could not run`
-  if (facts.rollout.policy.approvals.shadow === 'off') return 'no shadows required'
   if (run.phase === 'shadow') return `first shadows: ${results}`
+  if (run.solo && run.unchecked !== true) return 'one node runs the release command first'
+  if (facts.rollout.policy.approvals.shadow === 'off') return 'no shadows required'
   if (run.unchecked !== true) return ok > 0 ? `shadows: ${results}` : 'shadow phase finished'
   return `unchecked, no shadow passed: ${results}${run.solo ? '; one node upgrades first' : ''}`
 }

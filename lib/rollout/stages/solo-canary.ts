@@ -1,12 +1,21 @@
-/** If no shadow passed, a single node upgrades before the first stage opens (S115). */
+/**
+ * If no shadow passed (S115), or the release has a release command, a single node upgrades before
+ * the first stage opens.
+ */
+import { equal } from '../../base/bytes.ts'
+import { SECOND } from '../../base/units.ts'
 import type { U64 } from '../../evidence/draws.ts'
 import { markOf } from '../../evidence/reports/analysis-mark.ts'
 import { isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
+import { runsReleaseCommand } from '../../records/authority/pace-extension.ts'
 import type { Run } from '../decide/memory.ts'
 import { checkpointMs, type RolloutContext } from './context.ts'
+import { assignedNodes } from './stage-size.ts'
 
 /** The maximum number of solo canaries, tried one after another. */
 const canariesMax = 2
+/** Leaves room for clock differences under plans that settle in a second. */
+const leastSlotMs = 4 * SECOND
 
 interface SoloProgress {
   /** Canaries that failed or did not report in time. */
@@ -69,8 +78,34 @@ export function isSoloTurn(context: RolloutContext, run: Run, u: U64): boolean {
   if (run.enrolments.some(({ arm }) => arm === 'treated')) return true
   const { lost, isUnderWay, nextMs } = soloProgress(context, run)
   if (lost >= canariesMax || isUnderWay || !wakeup.reached(nextMs)) return false
+  const exclusive = runsReleaseCommand(facts.rollout.policy) ? isOwnTimeSlot(context, run) : null
+  if (exclusive !== null) return exclusive
   const { settleMs } = facts.rollout.policy.gate
   const ticks = Math.floor((input.nowMs - nextMs) / settleMs)
   wakeup.reached(nextMs + (ticks + 1) * settleMs)
   return u < ((1n << 64n) << BigInt(Math.min(64, ticks))) / BigInt(facts.rollout.bands.nodes)
+}
+
+/**
+ * Several nodes can fall below the bound at once, and two release commands must not overlap. So the
+ * stage's nodes take time slots in rotation. A node starts only in the first quarter of its slot,
+ * and the others learn of it in the rest. Null if the census does not list the stage.
+ */
+function isOwnTimeSlot({ input, facts, wakeup }: RolloutContext, run: Run): boolean | null {
+  const assigned = assignedNodes(input, facts.rollout, run.stage) ?? []
+  if (assigned.length === 0 || input.pool.isOpen) return null
+  const slotMs = Math.max(leastSlotMs, 2 * facts.rollout.policy.gate.settleMs)
+  const slot = Math.floor(input.nowMs / slotMs)
+  wakeup.reached((slot + 1) * slotMs)
+  const owner = assigned.toSorted((a, b) => (a.hex < b.hex ? -1 : 1))[slot % assigned.length]
+  const isOwn = owner !== undefined && equal(owner.key, input.self.nodeKey)
+  return isOwn && input.nowMs - slot * slotMs < slotMs / 4
+}
+
+/** Whether the release command failed on the node that went first, which halts under every plan. */
+export function hasFirstCommandFailed({ input, facts }: RolloutContext, run: Run): boolean {
+  if (!run.solo || !runsReleaseCommand(facts.rollout.policy)) return false
+  return input.pool
+    .reporters(facts.hex)
+    .some(({ arm, live }) => arm === 'treated' && live.tries > 1)
 }

@@ -3,6 +3,7 @@ import { unreachable } from '../../base/assert.ts'
 import { PPM } from '../../base/units.ts'
 import type { Band, Bands } from '../../evidence/stage-bands.ts'
 import { jitterMs } from '../../evidence/draws.ts'
+import { runsReleaseCommand } from '../../records/authority/pace-extension.ts'
 import { awaitsAnalyses } from '../analysis/gate-input.ts'
 import { holdLg, evaluateGate, thresholds } from '../gate/evaluate.ts'
 import { treatedQuota } from '../plan/presets.ts'
@@ -16,7 +17,7 @@ import {
 import { hasConfirmedFailures } from './confirmed-failures.ts'
 import { mayEndBakeEarly } from './pace.ts'
 import { resourceHolders } from './resource-hold.ts'
-import { endSoloIfPassed, soloStallReason } from './solo-canary.ts'
+import { endSoloIfPassed, hasFirstCommandFailed, soloStallReason } from './solo-canary.ts'
 import { countAssignedNodes } from './stage-size.ts'
 import { applySuspension } from './suspension.ts'
 import { evidenceToHold, isOpenHoldOver, reasonsToWait } from './hold-reasons.ts'
@@ -79,8 +80,9 @@ function leaveWaiting(context: RolloutContext, run: Run): Run {
   }
   // A params release has no new program to run in a shadow.
   const isSkipped = policy.approvals.shadow === 'off' || facts.known.body.kind === 'params'
-  if (isSkipped) return startStage(run, 1, input.nowMs)
-  return { ...run, phase: 'shadow', startMs: input.nowMs }
+  const solo = run.solo || runsReleaseCommand(policy)
+  if (isSkipped) return startStage({ ...run, solo }, 1, input.nowMs)
+  return { ...run, solo, phase: 'shadow', startMs: input.nowMs }
 }
 
 function startStage(run: Run, stage: number, nowMs: number): Run {
@@ -119,6 +121,7 @@ function hasHaltEvidence(context: RolloutContext, run: Run): boolean {
   const { input, facts } = context
   const { haltLg } = evaluateGate(input.pool.aggregate(facts.hex), facts.rollout)
   if (haltLg >= thresholds(facts.rollout).halt || hasConfirmedFailures(context)) return true
+  if (hasFirstCommandFailed(context, run)) return true
   return failFast(context) || hasFailedEverywhere(context, run) || hasFailedShadows(context)
 }
 

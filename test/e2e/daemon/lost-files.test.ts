@@ -8,8 +8,8 @@ import { upgrade } from '../../support/damage/each-file.ts'
 import { Site, type SiteNode } from '../../support/damage/site.ts'
 import { reservePort } from '../../support/ports.ts'
 
-async function hasAlarm(node: SiteNode): Promise<boolean> {
-  return (await node.status())?.alarms.includes('BAD_TREE') === true
+async function hasAlarm(node: SiteNode, code = 'BAD_TREE'): Promise<boolean> {
+  return (await node.status())?.alarms.includes(code) === true
 }
 
 test('a node that loses several files recovers', { timeout: 600_000 }, async (t) => {
@@ -52,8 +52,9 @@ test('a node that loses several files recovers', { timeout: 600_000 }, async (t)
 
   node = after(`chmod u+w ${tree} && echo cache > ${tree}/added`)
   await node.start()
+  await node.until('the alarm', () => hasAlarm(node, 'NOT_PERSISTED'))
   await recovers(node, 'an added file')
-  t.is(node.read(`damaged/${tree}/added`), 'cache\n')
+  t.is(node.read(`${tree}/added`), 'cache\n', 'the app may have written it')
 
   node = after(loseTree)
   await node.start()

@@ -11,6 +11,8 @@ export interface HostBehavior {
   readonly rehearse?: 'rehearsed' | 'unavailable' | 'retry-later' | Reason
   /** `silent` runs until cancelled. */
   readonly shadow?: Verdict | 'silent' | Reason
+  /** The result of the release's `release` command; by default it has none. */
+  readonly releaseCommand?: 'done' | 'failed' | 'silent'
   readonly migrate?: 'sealed' | 'silent' | Reason
   /** Durations of the rehearsed migration and of the shadow's start. */
   readonly tookMs?: { readonly migration?: number; readonly start?: number }

@@ -17,6 +17,7 @@ import type { Pair, Pointer } from '../../../lib/records/current-pointer.ts'
 import { unreachable } from '../../../lib/base/assert.ts'
 import { concat, type Bytes } from '../../../lib/base/bytes.ts'
 import type { HostBehavior } from './host-behavior.ts'
+import { slotOf, type Proc } from './simulated-process.ts'
 
 export const releaseA = 'a'.repeat(52)
 export const releaseB = 'b'.repeat(52)
@@ -24,15 +25,6 @@ export const releaseC = 'c'.repeat(52)
 
 /** Thrown when the simulated daemon is killed. */
 export class Killed extends Error {}
-
-/** An app process. It outlives the daemon, and the launcher remembers its exit. */
-interface Proc {
-  readonly release: string
-  readonly gen: string
-  readonly role: 'waiting' | 'primary' | 'released' | 'down'
-  /** The release whose tree it was started from. */
-  readonly tree: string
-}
 
 /**
  * In-memory host for the cutover state machine. Journal, pointer and generations are durable;
@@ -61,6 +53,8 @@ export class SimulatedHost {
   rules: HostBehavior
   #queue: Event[] = []
   #seq = 0
+  /** The op whose release command succeeded, which a new daemon forgets. */
+  releasedOp: number | null = null
 
   constructor(rules: HostBehavior = {}) {
     this.rules = rules
@@ -87,6 +81,7 @@ export class SimulatedHost {
   /** Restarts the daemon. If `alive`, app processes survived. */
   restart(alive: boolean): void {
     this.#queue = []
+    this.releasedOp = null
     if (!alive) {
       this.procs.a = null
       this.procs.b = null
@@ -193,8 +188,16 @@ export class SimulatedHost {
           tag: 'confirmed',
           op: command.op,
           mayPause: this.rules.mayPause === true,
-          alone: this.rules.alone === true
+          alone: this.rules.alone === true,
+          needsReleaseCommand: 'releaseCommand' in this.rules && this.releasedOp !== command.op
         })
+      case 'release-command': {
+        const [{ op }, result] = [command, this.rules.releaseCommand]
+        if (result === 'failed') emit({ tag: 'failed', op, reason: 'release-command' })
+        if (result !== 'done') return
+        this.releasedOp = op
+        return emit({ tag: 'release-command-done', op })
+      }
       case 'snapshot':
       case 'rehearse':
       case 'shadow':
@@ -386,11 +389,4 @@ export class SimulatedHost {
     this.pointer = pointer
     emit({ tag: 'flipped', seq: pointer.seq })
   }
-}
-
-function slotOf(proc: Proc | null): Slot | null {
-  if (proc === null) return null
-  const { release, role, tree } = proc
-  const status = role === 'down' || role === 'released' ? role : 'starting'
-  return { release, tree, status, exits: [] }
 }

@@ -165,6 +165,7 @@ export class FakeDeployer implements DeployerPort {
       case 'confirm':
       case 'keep':
       case 'arm':
+      case 'release-command':
       case 'disarm':
       case 'report':
       case 'gc':

@@ -107,6 +107,7 @@ function respond(command: Command, rules: HostBehavior): readonly Event[] {
       return [{ tag: 'flipped', seq: command.pointer.seq }]
     case 'alarm':
     case 'arm':
+    case 'release-command':
     case 'disarm':
     case 'discard':
     case 'gc':

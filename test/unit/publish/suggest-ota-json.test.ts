@@ -16,9 +16,11 @@ async function suggestFor(t: TestContext, folder: string, answers?: readonly str
   }
   const { text, notes } = await suggestOtaJson(disk, folder, { ask: answers ? ask : null })
   t.alike(left, [])
-  const { start, env, listen, handover, state } = decodeOtaJson(fromText(text))
+  const { start, env, listen, handover, state, release, persist } = decodeOtaJson(fromText(text))
   return {
     start: start.join('|'),
+    release: release?.run.join('|'),
+    persist,
     env: Object.fromEntries(env),
     service: `${listen[0]?.port ?? 'no port'} ${handover.proxy} ${handover.class} ${state.class}`,
     notes: notes.join(' ')
@@ -52,7 +54,28 @@ test('a Procfile gives the command and the port', async (t) => {
     [worker.start, worker.env, worker.service],
     ['w|-p|22', { A: 'b' }, 'no port off exclusive none']
   )
-  t.ok(worker.notes.includes('not "release"'))
+  t.is(worker.release, 'm')
+})
+
+test("a Procfile's release line becomes the release command", async (t) => {
+  const cases = [
+    ['python manage.py migrate', 'python3|manage.py|migrate'],
+    ['prisma migrate deploy', './node_modules/.bin/prisma|migrate|deploy'],
+    ['A=b m && n', 'sh|-c|A=b m && n'],
+    ['A=b m', 'sh|-c|A=b m'],
+    ['m ${B:-c}', 'sh|-c|eval "$RELEASE_COMMAND"']
+  ]
+  for (const [line, release] of cases) {
+    const Procfile = `release: ${line}\nweb: w`
+    const found = await suggest(t, { Procfile, 'node_modules/.bin/prisma': '' })
+    t.is(found.release, release)
+    t.absent('A' in found.env || found.notes.includes('"release"'))
+  }
+})
+
+test("a script's relative data folder persists", async (t) => {
+  const { persist } = await suggest(t, { Procfile: 'web: w' }, ['', './data/'])
+  t.alike(persist, { folders: ['data'], files: [] })
 })
 
 const django = (settings: string): TreeSpec => ({
@@ -62,22 +85,24 @@ const django = (settings: string): TreeSpec => ({
   'shop/settings.py': settings
 })
 
-test('Django runs under its server, with its database outside the release', async (t) => {
+test('Django runs under its server, is migrated, and keeps its database and uploads', async (t) => {
   const postgres = django("'ENGINE': 'django.db.backends.postgresql'")
   const served = await suggest(t, { ...postgres, 'requirements.txt': 'Gunicorn==23' }, ['80'])
   t.is(served.start, 'python3|-m|gunicorn|--bind|127.0.0.1:${PORT}|shop.wsgi')
   t.is(served.service, '80 hold overlap external')
+  t.is(served.release, 'python3|manage.py|migrate|--noinput')
   t.ok((await suggest(t, postgres)).notes.includes('development server'))
 
-  const stock = { ...django("'NAME': BASE_DIR / 'db.sqlite3'"), 'vendor/django/__init__.py': '' }
-  const { start, env, service } = await suggest(t, {
-    ...stock,
-    Procfile: 'web: gunicorn shop.wsgi'
+  const found = await suggest(t, {
+    ...django("'NAME': BASE_DIR / 'db.sqlite3'\nMEDIA_ROOT = os.path.join(BASE_DIR, 'media/')"),
+    'vendor/django/__init__.py': '',
+    Procfile: 'web: gunicorn shop.wsgi\nrelease: python manage.py setup'
   })
-  t.ok(start.endsWith('manage.py migrate --noinput && exec python3 -m gunicorn shop.wsgi'), start)
-  t.is(env['PYTHONPATH'], '{tree}/vendor:{tmp}')
-  t.ok(env['NODE_SETTINGS']?.endsWith("= '{state}/db.sqlite3'"))
-  t.is(service, '8080 hold exclusive append-only')
+  t.is(found.start, 'python3|-m|gunicorn|shop.wsgi')
+  t.is(found.release, 'python3|manage.py|setup')
+  t.alike(found.env, { PYTHONPATH: '{tree}/vendor' })
+  t.alike(found.persist, { folders: ['media'], files: ['db.sqlite3'] })
+  t.is(found.service, '8080 hold exclusive external')
 })
 
 test('a jar is started as its manifest says', async (t) => {

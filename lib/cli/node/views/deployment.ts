@@ -18,6 +18,12 @@ export function deploymentRows(view: DeploymentView): (readonly [string, string]
   if (configFault !== null) {
     rows.push(['config', `not applied, the app uses the previous one: ${escapeText(configFault)}`])
   }
+  for (const [index, path] of (view.written ?? []).entries()) {
+    rows.push([index === 0 ? 'app wrote' : '', escapeText(path)])
+  }
+  if (view.releaseCommand !== undefined) {
+    rows.push(['upgrade', `the release command is ${escapeText(view.releaseCommand)}`])
+  }
   if (overridden) rows.push(['command', 'overridden by the operator'])
   rows.push(['isolation', user === null ? 'none: app and daemon share a user' : `user ${user}`])
   if (limits !== null) rows.push(['limits', limitsText(limits)])

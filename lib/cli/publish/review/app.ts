@@ -12,7 +12,7 @@ import { changeText, detail, main, warning, type Row } from './rows.ts'
 export function appRows(review: ArtifactReview, kind: Release['kind']): readonly Row[] {
   const { otaJson, changes, params, stateFaults, isComparedOtaJson } = review
   if (otaJson === null) return []
-  const { start, state, network, listen, env, requires } = otaJson
+  const { start, state, network, listen, env, requires, persist } = otaJson
   // After a comparison, the warnings show any change to these.
   const setting = isComparedOtaJson ? detail : main
   const list = (label: string, items: readonly string[], row = setting): readonly Row[] =>
@@ -29,6 +29,7 @@ export function appRows(review: ArtifactReview, kind: Release['kind']): readonly
     ...list('egress', network.expect),
     ...list('requires', [requires.node, ...requires.os, ...requires.arch].filter(Boolean)),
     ...(state.class === 'none' ? [] : [main('state', stateText(otaJson))]),
+    ...list('persists', [...(persist?.folders ?? []), ...(persist?.files ?? [])]),
     ...(params === null ? [] : paramsRows(params, kind === 'params' && otaJson.level === 2)),
     ...list('retires', state.retired),
     ...(state.lossOk ? [warning('a rollback may lose state')] : []),
