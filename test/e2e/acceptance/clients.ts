@@ -33,15 +33,16 @@ export const redisClient: Client = {
   read: (port) => callRedis(port, 'SMEMBERS items')
 }
 
-async function callHttp(options: RequestOptions): Promise<string> {
+/** Rejects unless the status is 2xx. */
+export async function callHttp(options: RequestOptions, content?: string): Promise<string> {
   const signal = AbortSignal.timeout(timeoutMs)
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
-    request({ ...options, signal }, resolve)
+    request({ host, ...options, signal }, resolve)
       .on('error', reject)
-      .end()
+      .end(content)
   })
   const body = await text(response)
-  if (response.statusCode !== 200) throw new Error(`HTTP ${response.statusCode}`)
+  if (!String(response.statusCode).startsWith('2')) throw new Error(`HTTP ${response.statusCode}`)
   return body
 }
 

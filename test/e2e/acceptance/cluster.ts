@@ -1,9 +1,11 @@
+import type { ChildProcess } from 'node:child_process'
 import { appendFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isOtaError } from '../../../lib/base/errors.ts'
 import type { NodeStatus } from '../../../lib/daemon/status/node-status.ts'
 import { callDaemon } from '../../../lib/control/client.ts'
+import { stop } from '../../demo/processes.ts'
 import type { Shell } from '../install/shell.ts'
 import { reservePort } from '../../support/ports.ts'
 
@@ -21,6 +23,7 @@ export class Cluster {
   readonly shell: Shell
   readonly #network: readonly string[]
   readonly #packFlags: readonly string[]
+  readonly #processes: ChildProcess[] = []
 
   constructor(shell: Shell, bootstrap: string, packFlags: readonly string[]) {
     this.#packFlags = packFlags
@@ -38,9 +41,20 @@ export class Cluster {
       const user = appUser === null ? '' : `user = "${appUser}"\n`
       const config = `[app]\nlisten = ["main=tcp:127.0.0.1:${port}"]\n${user}`
       await appendFile(join(home, 'ota-node.toml'), config)
-      await shell.start(`n${slot}`, 'ota-node', 'run', '--home', home, ...this.#network)
       this.nodes.push({ home, port, status: null })
     }
+    await this.startNodes()
+  }
+
+  async startNodes(): Promise<void> {
+    for (const [slot, { home }] of this.nodes.entries()) {
+      const args = ['run', '--home', home, ...this.#network]
+      this.#processes.push(await this.shell.start(`n${slot}`, 'ota-node', ...args))
+    }
+  }
+
+  async stopNodes(): Promise<void> {
+    await Promise.all(this.#processes.splice(0).map((child) => stop(child, 60_000)))
   }
 
   /** The default plan with shorter timers; a node must be healthy for `bake` before the next goes. */
@@ -55,6 +69,12 @@ export class Cluster {
     const options = ['--plan', 'plan.json', '--nodes', '3', '--seeds', '1', ...this.#packFlags]
     const lines = await this.shell.withKey('release', tree, ...options, ...flags, ...this.#network)
     return String(lines.at(-1)?.data['release'])
+  }
+
+  /** Publishes the release before the current one again. */
+  async rollBack(): Promise<void> {
+    const options = ['--plan', 'plan.json', '--nodes', '3', '--seeds', '1']
+    await this.shell.withKey('rollback', ...options, ...this.#network)
   }
 
   async abort(release: string): Promise<void> {

@@ -11,13 +11,22 @@ export class Load {
   readonly versionsSeen = new Set<string>()
   readonly #client: Client
   readonly #port: number
-  readonly #writers: readonly Promise<void>[]
+  readonly #pace: { readonly writers: number; readonly pauseMs: number }
+  #writers: readonly Promise<void>[] = []
   #sent = 0
   #stopped = false
 
   constructor(client: Client, port: number, { writers = 2, pauseMs = 100 } = {}) {
     this.#client = client
     this.#port = port
+    this.#pace = { writers, pauseMs }
+    this.resume()
+  }
+
+  /** Continues after `stop`. */
+  resume(): void {
+    const { writers, pauseMs } = this.#pace
+    this.#stopped = false
     this.#writers = Array.from({ length: writers }, () => this.#write(pauseMs))
   }
 

@@ -15,21 +15,26 @@ import { installCommands, installFlags } from '../install/package.ts'
 import { Shell } from '../install/shell.ts'
 import { readFlags } from '../../support/flags.ts'
 import { Cluster } from './cluster.ts'
+import { django } from './production/django.ts'
+import { nginx } from './production/nginx.ts'
+import { ProductionScenario } from './production/scenario.ts'
 import { Scenario } from './scenario.ts'
 import { services } from './services.ts'
 import { runVerdaccio } from './verdaccio/scenario.ts'
 
+const productionServices = { django, nginx }
+const defaultScenarios = [...Object.keys(services), ...Object.keys(productionServices)]
 const isRoot = userInfo().uid === 0
 const { values: flags } = readFlags({
   options: {
-    scenario: { type: 'string', default: Object.keys(services).join() },
+    scenario: { type: 'string', default: defaultScenarios.join() },
     user: { type: 'string', default: isRoot ? 'root,ordinary' : 'ordinary' },
     ...installFlags,
     'no-patches': { type: 'boolean', default: false },
     ...matrixFlags
   }
 })
-const scenarios = select(flags.scenario, [...Object.keys(services), 'verdaccio'])
+const scenarios = select(flags.scenario, [...defaultScenarios, 'verdaccio'])
 const users = select(flags.user, ['root', 'ordinary'])
 if (users.includes('root') && !isRoot) usageError('--user root must be run as root')
 
@@ -44,7 +49,7 @@ let installed: Promise<string> | undefined
 
 async function runService(
   { root, folder, signal, log }: CaseContext,
-  create: (typeof services)[string],
+  name: string,
   user: string
 ): Promise<void> {
   const bin = await (installed ??= installCommands(root, flags))
@@ -52,21 +57,29 @@ async function runService(
   if (account !== undefined) await chown(folder, uid, gid)
   const shell = new Shell({ folder, bin, account, signal })
   try {
-    const service = await create(shell)
     const cluster = new Cluster(shell, bootstrap, flags['no-patches'] ? ['--no-patches'] : [])
+    const options = { cluster, appUid: uid, log }
+    const create = services[name]
+    const context = { folder, account: isRoot ? { uid, gid } : undefined }
+    const scenario =
+      create === undefined
+        ? new ProductionScenario({
+            ...options,
+            service: await productionServices[name === 'django' ? name : 'nginx'](context)
+          })
+        : new Scenario({ ...options, service: await create(shell) })
     await cluster.start(user === 'root' ? unprivileged : null)
-    await new Scenario({ cluster, service, appUid: uid, log }).run()
+    await scenario.run()
   } finally {
     await shell.close()
   }
 }
 
 const cases = scenarios.flatMap((name): Case[] => {
-  const create = services[name]
-  if (create === undefined) return [{ name, run: ({ folder }) => runVerdaccio(folder, bootstrap) }]
+  if (name === 'verdaccio') return [{ name, run: ({ folder }) => runVerdaccio(folder, bootstrap) }]
   return users.map((user) => ({
     name: `${name}-${user}`,
-    run: (context) => runService(context, create, user)
+    run: (context) => runService(context, name, user)
   }))
 })
 await runMatrix(cases, flags)

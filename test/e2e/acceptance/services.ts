@@ -27,7 +27,11 @@ export interface Service {
 const versions = ['1.0.0', '2.0.0'] as const
 const health = { probe: { http: 'main:/health' } }
 
-async function copyFixture(name: string, folder: string, dependency?: string): Promise<void> {
+export async function copyFixture(
+  name: string,
+  folder: string,
+  dependency?: string
+): Promise<void> {
   await cp(join('fixtures', 'acceptance', name), folder, { recursive: true })
   if (dependency === undefined) return
   const flags = ['--omit=optional', '--ignore-scripts', '--prefer-offline']
@@ -35,7 +39,7 @@ async function copyFixture(name: string, folder: string, dependency?: string): P
   await prune(join(folder, 'node_modules'))
 }
 
-async function requireProgram(name: string): Promise<string> {
+export async function requireProgram(name: string): Promise<string> {
   return (await findProgram(name, systemPath)) ?? assert.fail(`${name} is not installed`)
 }
 
