@@ -92,6 +92,8 @@ const policy = v.strictObject({
   strike: v.optional(v.array(destination), []),
   // Whether to gossip this node's status. "anonymous" omits its name and labels.
   status: v.optional(v.picklist(['on', 'anonymous', 'off']), 'on'),
+  // Whether signers may fetch its failures with their output. "auto": in a private network.
+  shareFailures: v.optional(v.picklist(['auto', 'on', 'off']), 'auto'),
   // Migrations cannot be overridden. With "refuse", a release that needs one is not installed.
   migrations: v.optional(v.picklist(['run', 'refuse']), 'run')
 })

@@ -1,21 +1,44 @@
 import { alloc, equal, toHex, type Bytes } from '../base/bytes.ts'
 import { isOtaError } from '../base/errors.ts'
 import { decodeMembership } from '../records/authority/membership.ts'
+import { isPrivate } from '../records/authority/privacy.ts'
+import type { Trust } from '../records/authority/trust.ts'
 import type { Heads } from '../records/frames/authority.ts'
 import type { TrustState } from '../trust/state/trust-state.ts'
 import { findRevoke, verifyMembership } from '../trust/membership.ts'
+import { readerKeys, signerRoles } from '../trust/private/readers.ts'
+import { isBelowCheckpoint } from '../trust/state/derive-state.ts'
 import { authorityDigest } from '../trust/queries/state-digest.ts'
 import type { AuthoritySource } from './context.ts'
 
 /** The members of the authority that gossip uses. */
 export interface GossipAuthority extends Omit<
   AuthoritySource,
-  'heads' | 'access' | 'isOpen' | 'protoLow' | 'member' | 'membershipRules' | 'grounds'
+  | 'heads'
+  | 'access'
+  | 'privacy'
+  | 'isSignerKey'
+  | 'isOpen'
+  | 'protoLow'
+  | 'member'
+  | 'membershipRules'
+  | 'grounds'
 > {
   readonly trustState: TrustState
 }
 
 const emptyHeads: Heads = { trustVersion: 0, digest: alloc(32) }
+
+const signerKeys = new WeakMap<Trust, ReadonlySet<string>>()
+
+function signerKeysOf({ trust }: TrustState): ReadonlySet<string> {
+  if (trust === null) return new Set()
+  const { body } = trust
+  const keys =
+    signerKeys.get(body) ?? new Set([...body.feeds, ...readerKeys(body, signerRoles)].map(toHex))
+  signerKeys.set(body, keys)
+  return keys
+}
 
 /** Adapts the authority to `AuthoritySource`, computing the digest once per trust state. */
 export function createAuthoritySource(authority: GossipAuthority): AuthoritySource {
@@ -33,6 +56,12 @@ export function createAuthoritySource(authority: GossipAuthority): AuthoritySour
   return {
     heads: currentHeads,
     access: () => authority.trustState.trust?.body.access ?? 'any',
+    privacy() {
+      const { trustState } = authority
+      if (trustState.trust === null || isBelowCheckpoint(trustState)) return 'unknown'
+      return isPrivate(trustState.trust.body) ? 'private' : 'public'
+    },
+    isSignerKey: (key) => signerKeysOf(authority.trustState).has(toHex(key)),
     isOpen: () => authority.trustState.trust?.body.membership === 'open',
     protoLow: () => authority.trustState.trust?.body.protoLow ?? 0,
     member(wire, nowMs) {

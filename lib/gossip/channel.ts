@@ -8,7 +8,7 @@ const protocol = 'upswell/gossip/1'
 const dropThreshold = 256
 /** Queue length at which the peer is considered stuck and is disconnected. */
 const maxQueueLength = 1_024
-/** Frames that are safe to drop, because anti-entropy repairs the loss. */
+/** Frames that are safe to drop, because anti-entropy or a retry repairs the loss. */
 const droppableFrames: ReadonlySet<number> = new Set([
   FRAME.push,
   FRAME.have,
@@ -19,7 +19,12 @@ const droppableFrames: ReadonlySet<number> = new Set([
   FRAME.status,
   FRAME.statusHave,
   FRAME.statusWant,
-  FRAME.statusPoll
+  FRAME.statusPoll,
+  FRAME.failuresWant,
+  FRAME.failures,
+  FRAME.names,
+  FRAME.namesHave,
+  FRAME.namesWant
 ])
 
 /** Passes bytes through. A decoder that threw would close the connection, replication included. */

@@ -16,6 +16,10 @@ export interface AuthoritySource {
   heads(): Heads
   /** The trust's access policy. `any` until there is a trust. */
   access(): 'any' | 'members'
+  /** `unknown` until there is a trust, and until it has reached the join string's checkpoint. */
+  privacy(): 'unknown' | 'public' | 'private'
+  /** Whether the trust lists this feed, or a signer with this reader key. */
+  isSignerKey(key: Bytes): boolean
   /** Whether nodes report without an invite. */
   isOpen(): boolean
   /** Minimum protocol version required by the trust. 0 until there is a trust. */

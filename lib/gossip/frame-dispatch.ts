@@ -12,6 +12,10 @@ import {
   statusPollFrame,
   statusWantFrame
 } from '../records/frames/status.ts'
+import { failureAnswerFrame, failureRequestFrame } from '../records/frames/failures.ts'
+import { signerFrame } from '../records/frames/signer.ts'
+import type { FailureExchange } from './status/failure-exchange.ts'
+import type { NameGossip } from './status/name-gossip.ts'
 import type { StatusGossip } from './status/status-gossip.ts'
 import type { DataConnections } from './data/data-connections.ts'
 import type { AddressExchange } from './discovery/address-exchange.ts'
@@ -34,6 +38,8 @@ export interface FrameHandlers {
   readonly versions: VersionExchange
   readonly data: DataConnections
   readonly status: StatusGossip
+  readonly names: NameGossip
+  readonly failures: FailureExchange
 }
 
 export interface Frame {
@@ -86,6 +92,18 @@ export function dispatchFrame(handlers: FrameHandlers, peer: Peer, { number, byt
       return status.handleWant(peer, statusWantFrame.decode(bytes))
     case FRAME.statusPoll:
       return status.handlePoll(peer, statusPollFrame.decode(bytes))
+    case FRAME.failuresWant:
+      return handlers.failures.handleRequest(peer, failureRequestFrame.decode(bytes))
+    case FRAME.failures:
+      return handlers.failures.handleAnswer(failureAnswerFrame.decode(bytes))
+    case FRAME.names:
+      return handlers.names.records.handleRecords(peer, statusFrame.decode(bytes))
+    case FRAME.namesHave:
+      return handlers.names.records.handleHave(peer, statusHaveFrame.decode(bytes))
+    case FRAME.namesWant:
+      return handlers.names.records.handleWant(peer, statusWantFrame.decode(bytes))
+    case FRAME.signer:
+      return handlers.names.handleProof(peer, signerFrame.decode(bytes))
     case FRAME.bye:
     case FRAME.proof:
       // Handled by `ConnectionManager`.

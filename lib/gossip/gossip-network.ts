@@ -9,34 +9,31 @@ import type { OfferResult } from '../evidence/gossip-interface.ts'
 import { wireVersions } from '../records/frames/version-exchange.ts'
 import { keyPairFromSeed, type KeyPair } from '../trust/keys.ts'
 import { parsePeer } from './discovery/peer-address.ts'
-import { DataConnections } from './data/data-connections.ts'
 import { ReplicationStreams, type StreamListener } from './data/replication-streams.ts'
-import { AddressExchange, savedPort } from './discovery/address-exchange.ts'
+import { savedPort } from './discovery/address-exchange.ts'
 import { dispatchFrame, type FrameHandlers } from './frame-dispatch.ts'
-import { PeerExchange } from './discovery/peer-exchange.ts'
 import { TimerGroup } from './timer-group.ts'
 import { ConnectionManager } from './connection-manager.ts'
 import { LookupRetry } from './discovery/lookup-retry.ts'
 import { noPeerStore, PeerCache } from './discovery/peer-cache.ts'
 import type { Peer } from './peer.ts'
 import type { GossipContext } from './context.ts'
-import { StatementSync } from './statements/statement-sync.ts'
-import { StatusGossip } from './status/status-gossip.ts'
+import { createHandlers } from './create-handlers.ts'
+import type { FailureExchange } from './status/failure-exchange.ts'
+import type { NameGossip } from './status/name-gossip.ts'
+import type { StatusGossip } from './status/status-gossip.ts'
 import { beaconSet, knowsNewerBeacon } from './search/newest-beacon.ts'
 import { createSearchSteps } from './search/steps.ts'
 import { StatementSearch } from './search/statement-search.ts'
 import { learnsAddresses, type PeerView, type GossipOptions, type GossipDeps } from './options.ts'
 import { createGossipContext } from './create-context.ts'
-import { VersionExchange } from './versions/version-exchange.ts'
 import { buildHello } from './versions/hello.ts'
-import { Broadcast } from './evidence/broadcast.ts'
 import { evidenceCoverage, hasSettled, medianSkewMs } from './sync-metrics.ts'
 import { SharedSwarm } from './discovery/shared-swarm.ts'
 import { SwarmMaintenance } from './discovery/swarm-maintenance.ts'
 import { OwnedSwarm, type SwarmAdapter } from './discovery/swarm.ts'
 import type { TrafficCounters } from './traffic-counters.ts'
 import { toPeerView } from './peer-view.ts'
-import { AntiEntropy } from './evidence/anti-entropy.ts'
 
 const membershipDelayMs = 50
 /** Cached peers dialled at startup, in addition to the twelve found by lookup. */
@@ -98,7 +95,11 @@ export class GossipNetwork extends Resource {
         ? new OwnedSwarm(clock, own, accept)
         : new SharedSwarm(options.network, options.swarm, accept)
     this.#connections = this.#createConnectionManager()
-    this.#handlers = this.#createHandlers()
+    this.#handlers = createHandlers(this.#context, options, {
+      swarm: this.#swarm,
+      connections: this.#connections,
+      onDataStream: (stream, peer) => this.#streams.opened(stream, peer, true)
+    })
     this.#peerCache = new PeerCache(
       this.#context,
       isFoundByAddress ? noPeerStore : store,
@@ -170,6 +171,14 @@ export class GossipNetwork extends Resource {
 
   get status(): StatusGossip {
     return this.#handlers.status
+  }
+
+  get names(): NameGossip {
+    return this.#handlers.names
+  }
+
+  get failures(): FailureExchange {
+    return this.#handlers.failures
   }
 
   /** Gossip traffic since startup. */
@@ -306,41 +315,14 @@ export class GossipNetwork extends Resource {
           dispatchFrame(this.#handlers, peer, { number, bytes })
           this.#startAntiEntropyIfInSync(peer)
         },
-        member: (_, membershipBytes) => {
+        member: (peer, membershipBytes) => {
+          this.#handlers.names.update(peer)
           this.#handlers.broadcast.ingest(membershipBytes)
           this.#emit('peers')
         },
         stream: (stream, peer) => this.#streams.opened(stream, peer, false)
       }
     )
-  }
-
-  #createHandlers(): FrameHandlers {
-    const penalize = (peer: Peer, reason: string): void => this.#connections.penalize(peer, reason)
-    const broadcast = new Broadcast(this.#context, penalize)
-    return {
-      statements: new StatementSync(this.#context, penalize),
-      broadcast,
-      status: new StatusGossip(this.#context),
-      antiEntropy: new AntiEntropy(this.#context, broadcast, this.#options.scalesRounds),
-      versions: new VersionExchange(this.#context, {
-        running: () => this.#options.running?.() ?? null,
-        newest: (channel) => this.#options.newest?.(channel) ?? null
-      }),
-      data: new DataConnections(this.#context, this.#options, {
-        pair: () => this.#swarm.pair,
-        opened: (stream, peer) => this.#streams.opened(stream, peer, true)
-      }),
-      exchange: new PeerExchange(this.#context, this.#swarm, {
-        peers: () => this.#connections.peers,
-        dials: this.#options.bootstrap !== 'none'
-      }),
-      addresses: new AddressExchange(this.#context, this.#swarm, {
-        peers: () => this.#connections.peers,
-        learns: learnsAddresses(this.#options),
-        store: this.#options.passive ?? noPeerStore
-      })
-    }
   }
 
   #onPeerReady(peer: Peer): void {
@@ -368,6 +350,7 @@ export class GossipNetwork extends Resource {
   /** A new trust state can end memberships and activate more evidence sets. */
   #onAuthorityChange(): void {
     this.#connections.reviewMemberships()
+    this.#handlers.names.review()
     this.#publishMembership()
     this.#handlers.broadcast.retryIgnored()
     this.#handlers.antiEntropy.hurry()

@@ -10,6 +10,9 @@ import { sign, verify, type KeyPair } from '../trust/keys.ts'
 import type { Peer } from './peer.ts'
 import type { GossipContext } from './context.ts'
 
+/** First byte of a membership in its wire form. */
+export const membershipPrefix = 0x75
+
 export interface Credential {
   /** Invite and certificate with their signatures. */
   readonly membership: Bytes
@@ -59,6 +62,18 @@ export function verifyMembershipProof(
     if (memberKey === null || !equal(memberKey, key)) return { tag: 'stranger' }
   }
   return { tag: 'member', key, membership: proof.membership }
+}
+
+/** Whether the peer is a proven member or signer of a private network. */
+export function maySeeNames({ authority }: GossipContext, peer: Peer): boolean {
+  if (authority.privacy() !== 'private') return false
+  return peer.member !== null || peer.signerKeys.some((key) => authority.isSignerKey(key))
+}
+
+/** Whether an item of the evidence pool is a membership with labels that the peer may not see. */
+export function hidesLabels(context: GossipContext, peer: Peer, item: Bytes): boolean {
+  if (item[0] !== membershipPrefix || context.authority.privacy() !== 'private') return false
+  return !maySeeNames(context, peer) && decodeMembership(item).invite.labels.length > 0
 }
 
 /** Forgets a peer's membership if the current trust or a revoke has ended it. */

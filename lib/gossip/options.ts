@@ -35,6 +35,10 @@ export interface GossipOptions {
   /** The encoded invite and certificate. `nodePair` is the reporting key they certify. */
   readonly membership: Bytes | null
   readonly nodePair: KeyPair | null
+  /** The feeds that this publisher can write. They identify it as a signer's in a private network. */
+  readonly feedPairs?: readonly KeyPair[]
+  /** The key of the feed that a public key writes. Without it, no such proof is accepted. */
+  readonly feedKeyOf?: (publicKey: Bytes) => Bytes
   /** `settle` of the current rollout. Values below 60 s shorten the gossip intervals. */
   readonly settleMs?: () => number
   /** False keeps the default interval between periodic anti-entropy rounds. */

@@ -65,6 +65,8 @@ export class Peer {
   member: Bytes | null = null
   /** The invite and certificate of `member`. */
   membership: Bytes | null = null
+  /** Feed and reader keys that the peer holds. They count while the trust lists them. */
+  readonly signerKeys: Bytes[] = []
   /** Whether our certificate has been sent to the peer. */
   proofSent = false
   readonly #disconnect: () => void

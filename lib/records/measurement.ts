@@ -42,7 +42,7 @@ export interface RouteCounts {
 
 /**
  * By name: `GET /users/:id`, or `TCP name` and `TLS name` for the connections to a listen entry. A
- * route that is absent has no requests, or was too rare to keep. Names stay on the node.
+ * route that is absent has no requests, or was too rare to keep. Names are not gossiped.
  */
 export type RouteTotals = Readonly<Record<string, RouteCounts>>
 
@@ -136,6 +136,8 @@ export interface TrafficPort {
    * by itself when the route changes or either process exits or is stopped.
    */
   split(split: TrafficSplit | null): Promise<boolean>
+  /** The end of what a running release has printed. */
+  lastOutput?(release: string): Promise<string>
 }
 
 const firstBoundMs = 0.125

@@ -1,5 +1,5 @@
 /** What a node tells the fleet about itself. For display only; no rollout decision uses it. */
-import { fromText, type Bytes } from '../base/bytes.ts'
+import { alloc, fromText, type Bytes } from '../base/bytes.ts'
 import type { Label } from './authority/membership.ts'
 import { decodeWhole, encodeWhole, struct, type Codec } from './codec/codec.ts'
 import { ext, inOrder, opt, type Ext } from './codec/collections.ts'
@@ -7,6 +7,7 @@ import { id, oneOf, text, u8, uint } from './codec/primitives.ts'
 import { statusBodyBytesMax } from './frames/status.ts'
 
 const labelsMax = 32
+const sharesFailuresTag = 129
 
 /** The traffic that one version served. */
 export interface VersionRates {
@@ -63,10 +64,12 @@ export interface StatusReport {
     readonly old: VersionRates
     readonly new: VersionRates
   } | null
+  /** Whether it answers its signers' requests for its failures. */
+  readonly sharesFailures?: boolean
 }
 
 /** Text that is cleaned and shortened on writing, so that no name or message prevents a report. */
-function clipped(bytesMax: number): Codec<string> {
+export function clipped(bytesMax: number): Codec<string> {
   const codec = text(bytesMax)
   return {
     read: (reader) => codec.read(reader),
@@ -85,7 +88,7 @@ const rates = struct<VersionRates>({
   p50Us: opt(uint),
   p95Us: opt(uint)
 })
-const report = struct<StatusReport & { readonly ext: readonly Ext[] }>({
+const report = struct<Omit<StatusReport, 'sharesFailures'> & { readonly ext: readonly Ext[] }>({
   name: clipped(64),
   labels: inOrder(labelsMax, struct<Label>({ name: clipped(32), value: clipped(64) })),
   kind: oneOf(['daemon', 'library']),
@@ -109,15 +112,17 @@ const report = struct<StatusReport & { readonly ext: readonly Ext[] }>({
 /** Omits the last labels if the report would be too large. */
 export function encodeStatusReport(value: StatusReport): Bytes {
   const labels = value.labels.slice(0, labelsMax)
+  const flags = value.sharesFailures === true ? [{ tag: sharesFailuresTag, bytes: alloc(0) }] : []
   for (;;) {
-    const bytes = encodeWhole(report, { ...value, labels, ext: [] }, 'status')
+    const bytes = encodeWhole(report, { ...value, labels, ext: flags }, 'status')
     if (bytes.byteLength <= statusBodyBytesMax || labels.pop() === undefined) return bytes
   }
 }
 
-/** Throws `NOT_CANONICAL`, `OVER_LIMIT` or `UNSUPPORTED`. Ignores extensions. */
+/** Throws `NOT_CANONICAL`, `OVER_LIMIT` or `UNSUPPORTED`. Ignores unknown extensions. */
 export function decodeStatusReport(bytes: Bytes): StatusReport {
   const options = { what: 'status', bytesMax: statusBodyBytesMax }
-  const { ext: _, ...value } = decodeWhole(report, bytes, options)
-  return value
+  const { ext: extensions, ...value } = decodeWhole(report, bytes, options)
+  const isSharing = extensions.some(({ tag }) => tag === sharesFailuresTag)
+  return isSharing ? { ...value, sharesFailures: true } : value
 }

@@ -2,6 +2,7 @@ import type { Authority } from '../authority/authority.ts'
 import type { Clock, Random, Log } from '../base/ports.ts'
 import { MINUTE } from '../base/units.ts'
 import type { Pool } from '../evidence/pool.ts'
+import { feedKey } from '../feed/core-manager.ts'
 import type { GossipOptions } from '../gossip/options.ts'
 import { GossipNetwork } from '../gossip/gossip-network.ts'
 import { newestCompleted } from '../rollout/decide/completed-release.ts'
@@ -32,6 +33,7 @@ export function createNetwork(
     options: {
       ...options,
       exchangesAddresses: true,
+      feedKeyOf: feedKey,
       network: authority.trustState.network,
       membership: member?.membership ?? null,
       nodePair: member?.pair ?? null,

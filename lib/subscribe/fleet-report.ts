@@ -29,7 +29,7 @@ export class SubscriptionStatus {
     const isFirst = this.#latest === null
     const first = (this.#latest = { input, decision })
     if (!isFirst) return gossip.status.refresh()
-    gossip.status.report({
+    gossip.names.report({
       pair,
       read: () => ({ ...identity, ...buildReport(this.#latest ?? first) })
     })

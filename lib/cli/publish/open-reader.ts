@@ -1,5 +1,7 @@
 /** Opens the key with which a signer decrypts. */
+import { isOtaError } from '../../base/errors.ts'
 import type { PublisherContext } from '../../publish/context.ts'
+import type { SigningKey } from '../../publish/keys/key-store.ts'
 import { readerPairOf, selectReaderKey } from '../../publish/keys/reader-key.ts'
 import type { Trust } from '../../records/authority/trust.ts'
 import type { BoxPair } from '../../trust/private/box.ts'
@@ -18,6 +20,32 @@ export function openReaderKey(
   const pair = opened.get(context.flags) ?? open(context, publisher, trust)
   opened.set(context.flags, pair)
   return pair
+}
+
+/** Keeps the reader key of a key that is open for signing, if it has one and none is open yet. */
+export async function keepReaderKey(
+  { flags, out }: CommandContext,
+  trust: Trust,
+  key: SigningKey
+): Promise<void> {
+  if (opened.has(flags)) return
+  try {
+    opened.set(flags, Promise.resolve(await readerPairOf(trust, key)))
+  } catch (error) {
+    if (!isOtaError(error)) throw error
+    out.detail(`no reader key: ${error.message}`)
+  }
+}
+
+/** The key that the command has already opened, or null. It asks for nothing. */
+export async function openedReaderKey({ flags }: CommandContext): Promise<BoxPair | null> {
+  try {
+    return (await opened.get(flags)) ?? null
+  } catch (error) {
+    // The step that tried to open it has dealt with that.
+    if (!isOtaError(error)) throw error
+    return null
+  }
 }
 
 async function open(

@@ -26,6 +26,7 @@ Single steps and progress
   seed                     serve releases until nodes have them
   watch                    show rollout progress
   nodes, dashboard         show every node, as a table or a live web page
+  why NODE                 show a node's last failures with their output
 
 Rollout control
   brake RELEASE            hold a rollout for up to a day, with one key

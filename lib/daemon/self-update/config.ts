@@ -21,7 +21,15 @@ export function selfUpdateConfig(home: string, config: NodeConfig): NodeConfig {
     channel: self.channel,
     app: { ...app, user: null },
     // Never restart the daemon just to serve as a control.
-    policy: { ...policy, attest: 0, build: false, tier: 0, shamRestart: 'no', status },
+    policy: {
+      ...policy,
+      attest: 0,
+      build: false,
+      tier: 0,
+      shamRestart: 'no',
+      status,
+      shareFailures: 'off'
+    },
     swarm: { ...swarm, port: 0, dataPort, rendezvous: false, relay: false, peers: self.peers },
     // Other homes also keep their self-update network in `self`.
     mirrors: { urls: self.mirrors, homes: mirrors.homes.map((other) => join(other, 'self')) },

@@ -9,11 +9,15 @@ const outputLinesMax = 30
 /** One line of app output without colours or other terminal controls. */
 export function printable(line: string): string {
   const plain = stripVTControlCharacters(line).trimEnd().replaceAll('\t', '  ')
-  return plain.replaceAll(/[\p{Cc}\p{Cf}]/gu, escapeText)
+  return plain.replaceAll(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, escapeText)
 }
 
 /** A host fault with its remedy, a probe's answer and the last lines of output. */
-export function detailLines(failure: Pick<Failure, 'fault' | 'probe' | 'output'>): string[] {
+export function detailLines(
+  failure: Pick<Failure, 'probe' | 'output'> & {
+    readonly fault?: { readonly text: string; readonly remedy: string } | null | undefined
+  }
+): string[] {
   const { fault, probe, output } = failure
   const lines = output.split('\n').filter((line) => line.trim() !== '')
   return [

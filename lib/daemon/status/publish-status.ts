@@ -6,20 +6,27 @@ import type { GossipNetwork } from '../../gossip/gossip-network.ts'
 import type { Node } from '../../node/node.ts'
 import type { DaemonContext } from '../context.ts'
 import { buildFleetReport } from './fleet-report.ts'
+import { shareFailures, sharesFailures } from './share-failures.ts'
 
-/** Gossips the node's status, as far as `policy.status` allows. */
+/** Gossips the node's status and serves its failures, as far as its policy allows. */
 export function publishStatus(
-  { config, identity, pool }: DaemonContext,
+  context: DaemonContext,
   node: Node,
   gossip: GossipNetwork,
   failures: FailureStore
 ): Closable {
+  const { authority, config, identity, pool } = context
+  shareFailures(context, gossip, failures)
   const read = async () => {
     const [status, why] = await Promise.all([node.status(), node.why(null)])
     const name = publicName(config, status.member && !pool.isOpen)
-    return buildFleetReport({ status, why, name, failures: failures.all })
+    const trust = authority.trustState.trust?.body
+    return {
+      ...buildFleetReport({ status, why, name, failures: failures.all }),
+      sharesFailures: trust !== undefined && sharesFailures(config.policy, trust)
+    }
   }
-  if (config.policy.status !== 'off') gossip.status.report({ pair: identity.pair, read })
+  if (config.policy.status !== 'off') gossip.names.report({ pair: identity.pair, read })
   return { close: node.onEvent(() => gossip.status.refresh()) }
 }
 

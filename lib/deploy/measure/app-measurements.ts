@@ -84,6 +84,11 @@ export class AppMeasurements implements TrafficPort {
     return reply?.['applied'] === true
   }
 
+  async lastOutput(release: string): Promise<string> {
+    const slots = Object.values((await this.#view())?.slots ?? {})
+    return slots.find((slot) => slot?.release === release)?.output ?? ''
+  }
+
   /** Starts to scrape each running process whose release declares a Prometheus endpoint. */
   startScraping(): void {
     for (const slot of ['a', 'b'] as const) {

@@ -18,6 +18,7 @@ import { RetryBuffer } from './retry-buffer.ts'
 import type { Peer } from '../peer.ts'
 import { samplePeers, evictOldest } from '../collections.ts'
 import type { GossipContext } from '../context.ts'
+import { hidesLabels, membershipPrefix } from '../membership-proof.ts'
 import { WantList } from './want-list.ts'
 
 const { eagerPush, eagerHave, lazyHave, ownPush, flushMs, gatherMs } = FANOUT
@@ -31,9 +32,6 @@ const idsCredit = 1_024
 const maxSentMemberships = 4_096
 /** Number of maximum-size items that fit in one frame. */
 const perFrame = Math.min(frameStatementsMax, Math.floor(frameBytesMax / (evidenceBytesMax + 3)))
-
-/** First byte of a membership in its wire form. */
-const membershipPrefix = 0x75
 
 interface State {
   /** Ids announced to the peer, by short id, with the number of times each was served. */
@@ -159,6 +157,7 @@ export class Broadcast {
     const state = this.#states.get(peer)
     if (state === undefined || state.out.length >= inboxMax) return
     const membership = this.#context.pool.membershipFor?.(item) ?? null
+    if (hidesLabels(this.#context, peer, membership ?? item)) return
     if (membership !== null && !state.sentMemberships.has(membership)) {
       state.sentMemberships.add(membership)
       evictOldest(state.sentMemberships, maxSentMemberships)

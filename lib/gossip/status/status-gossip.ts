@@ -1,7 +1,7 @@
 import { alloc, toHex, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import { SECOND } from '../../base/units.ts'
-import { FRAME } from '../../records/frames/frame-numbers.ts'
+import { FRAME, type FrameNumber } from '../../records/frames/frame-numbers.ts'
 import { HELLO_FEATURE } from '../../records/frames/hello.ts'
 import {
   statusBatchMax,
@@ -33,6 +33,19 @@ const announceNodesMax = 200
 const announceDelayMs = 2 * SECOND
 const knownPollsMax = 256
 
+/** The frames that carry a table's records, and the peers that get them. */
+interface RecordRouting {
+  readonly feature: number
+  readonly frames: Readonly<Record<'records' | 'have' | 'want', FrameNumber>>
+  readonly mayReceive: (peer: Peer) => boolean
+}
+
+const publicRouting: RecordRouting = {
+  feature: HELLO_FEATURE.status,
+  frames: { records: FRAME.status, have: FRAME.statusHave, want: FRAME.statusWant },
+  mayReceive: () => true
+}
+
 interface Link {
   /** The table version up to which records were offered. */
   offered: number
@@ -53,6 +66,7 @@ interface Link {
 export class StatusGossip {
   readonly table: StatusTable
   readonly #context: GossipContext
+  readonly #routing: RecordRouting
   readonly #timers: TimerGroup
   readonly #links = new Map<Peer, Link>()
   readonly #requested = new Map<string, number>()
@@ -62,9 +76,10 @@ export class StatusGossip {
   #lastPoll: { readonly id: Bytes; readonly untilMs: number } | null = null
   #reporter: StatusReporter | null = null
 
-  constructor(context: GossipContext) {
+  constructor(context: GossipContext, routing = publicRouting) {
     const { clock, network, pool } = context
     this.#context = context
+    this.#routing = routing
     this.#timers = new TimerGroup(clock)
     this.#pollLimit = this.#bucket(32, 2)
     this.#verifyLimit = this.#bucket(4 * statusRecordsMax, 500)
@@ -99,7 +114,7 @@ export class StatusGossip {
   }
 
   joined(peer: Peer): void {
-    if (((peer.hello?.features ?? 0) & HELLO_FEATURE.status) === 0) return
+    if (((peer.hello?.features ?? 0) & this.#routing.feature) === 0) return
     this.#links.set(peer, {
       offered: 0,
       forwardUntilMs: -Infinity,
@@ -107,7 +122,7 @@ export class StatusGossip {
       records: this.#bucket(3 * statusRecordsMax, 200),
       polls: this.#bucket(16, 1)
     })
-    this.#offer(peer)
+    this.offer(peer)
     this.#scheduleOffer()
     if (this.#lastPoll !== null && this.#context.clock.steadyMs() < this.#lastPoll.untilMs) {
       peer.send(FRAME.statusPoll, statusPollFrame.encode(this.#lastPoll.id))
@@ -139,7 +154,7 @@ export class StatusGossip {
     }
     if (this.table.size === sizeBefore || this.table.size > announceNodesMax) return
     this.#timers.once('announce', announceDelayMs, () => {
-      for (const other of this.#links.keys()) this.#offer(other)
+      for (const other of this.#links.keys()) this.offer(other)
     })
   }
 
@@ -154,7 +169,7 @@ export class StatusGossip {
       wanted.push(id)
     }
     if (wanted.length === 0) return
-    peer.send(FRAME.statusWant, statusWantFrame.encode(wanted))
+    peer.send(this.#routing.frames.want, statusWantFrame.encode(wanted))
     this.#timers.once('requests', requestTimeoutMs, () => this.#requested.clear())
   }
 
@@ -199,16 +214,25 @@ export class StatusGossip {
   }
 
   #send(peer: Peer, ids: readonly string[]): void {
+    if (!this.#routing.mayReceive(peer)) return
     const records = ids.flatMap((id) => this.table.get(id) ?? [])
     for (let start = 0; start < records.length; start += statusBatchMax) {
-      peer.send(FRAME.status, statusFrame.encode(records.slice(start, start + statusBatchMax)))
+      peer.send(
+        this.#routing.frames.records,
+        statusFrame.encode(records.slice(start, start + statusBatchMax))
+      )
     }
   }
 
-  #offer(peer: Peer): void {
+  /** Offers the records that have changed since the last offer to this peer. */
+  offer(peer: Peer): void {
     const link = this.#links.get(peer)
     if (link === undefined || link.offered === this.table.version) return
-    peer.send(FRAME.statusHave, statusHaveFrame.encode(this.table.changesSince(link.offered)))
+    if (!this.#routing.mayReceive(peer)) return
+    peer.send(
+      this.#routing.frames.have,
+      statusHaveFrame.encode(this.table.changesSince(link.offered))
+    )
     link.offered = this.table.version
   }
 
@@ -216,7 +240,7 @@ export class StatusGossip {
     this.#timers.once('offer', offerIntervalMs, () => {
       this.table.prune()
       for (const peer of this.#sample(1)) {
-        this.#offer(peer)
+        this.offer(peer)
       }
       if (this.#links.size > 0) this.#scheduleOffer()
     })
@@ -227,6 +251,10 @@ export class StatusGossip {
   }
 
   #sample(count: number): readonly Peer[] {
-    return sampleItems(this.#context.random, [...this.#links.keys()], count)
+    return sampleItems(
+      this.#context.random,
+      [...this.#links.keys()].filter(this.#routing.mayReceive),
+      count
+    )
   }
 }

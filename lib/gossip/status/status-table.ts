@@ -143,16 +143,19 @@ export class StatusTable {
     })
   }
 
+  reportOf(key: Bytes): StatusReport | null {
+    const entry = this.#entries.get(this.idOf(key))
+    return entry === undefined ? null : reportOf(entry)
+  }
+
   /** The name that a node gave itself, or null. Escape it for display. */
   nameOf(key: Bytes): string | null {
-    const entry = this.#entries.get(this.idOf(key))
-    return (entry && reportOf(entry)?.name) || null
+    return this.reportOf(key)?.name || null
   }
 
   /** The rise in resource use that a node reports, or null. Escape it for display. */
   holdOf(key: Bytes): string | null {
-    const entry = this.#entries.get(this.idOf(key))
-    const reason = entry && reportOf(entry)?.reason
+    const reason = this.reportOf(key)?.reason
     return reason?.code === analysisCodes.hold ? reason.text : null
   }
 

@@ -23,6 +23,7 @@ export function buildHello(
     ...(versions ?? wireVersions),
     features:
       HELLO_FEATURE.status |
+      HELLO_FEATURE.privacy |
       (supportsDataConnections(options) ? HELLO_FEATURE.data : 0) |
       (learnsAddresses(options) ? HELLO_FEATURE.addresses : 0),
     roles,

@@ -25,6 +25,8 @@ import type { CutoverExecutor } from '../cutover-executor.ts'
 import type { NodeDeps, NodePorts } from '../dependencies.ts'
 import type { EventPublisher } from '../event-publisher.ts'
 import type { FailStopQueue } from '../fail-stop-queue.ts'
+import { failingRoutes } from '../../rollout/analysis/failing-routes.ts'
+import { saveLastRegression } from './last-regression.ts'
 import { AnalysisStore } from './analysis-store.ts'
 import { TrafficSampler } from './traffic-sampler.ts'
 
@@ -229,9 +231,31 @@ export class AnalysisController {
     await this.#store.save()
     const { view } = this
     if (view === null) return
+    if (next !== null) await this.#recordRegression(next, view.finding ?? view.text)
     const { release, attempt, text } = view
     events.publish('analysis', { release, state: view.state, attempt, text })
     onChange()
+  }
+
+  /** Runs before the rollback, which discards the output. A retry that passes removes the record. */
+  async #recordRegression({ release, analysis }: Attempt, message: string): Promise<void> {
+    const { ports, services } = this.#deps
+    const isRetracted = analysis.state === 'passed' && analysis.attempt > 1
+    if (analysis.state !== 'regressed' && !isRetracted) return
+    const failure = isRetracted
+      ? null
+      : {
+          release: fromZ32(release),
+          atMs: Math.floor(ports.clock.wallMs()),
+          source: 'traffic',
+          message,
+          probe: null,
+          fault: null,
+          routes: failingRoutes(analysis),
+          output: (await this.#traffic.lastOutput?.(release)) ?? ''
+        }
+    const code = await saveLastRegression(ports.disk, services.deployer.home.path, failure)
+    if (code !== null) ports.log('analysis-not-saved', { code })
   }
 
   #windowMs(): number | null {

@@ -93,7 +93,8 @@ export function mergeNodes(
     const former = entry.names.filter(
       (other) => other.name !== current.name && nowMs - other.seenMs < retentionMs
     )
-    const names = [current, ...former].slice(0, maxNames)
+    // A private name may not have arrived yet.
+    const names = current.name === '' ? entry.names : [current, ...former].slice(0, maxNames)
     const seenMs = Math.max(entry.seenMs, nowMs - status.ageMs)
     nodes.set(entry.key, { ...entry, names, seenMs })
   }

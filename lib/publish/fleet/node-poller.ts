@@ -53,7 +53,7 @@ export class NodePoller {
     const nowMs = this.#clock.wallMs()
     const sample = table?.isSample ?? false
     const nodes = buildNodeRows({
-      statuses: table?.list() ?? [],
+      statuses: gossip?.names.list() ?? [],
       census: sample ? [] : pool.members(nowMs),
       releases: this.#authority.trustState.releases,
       pool,

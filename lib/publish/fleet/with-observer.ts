@@ -23,6 +23,7 @@ interface ObserverOptions {
 
 export interface Observation {
   readonly observer: RolloutObserver
+  readonly peer: PublisherPeer
   /** Waits until the view is current. A timeout is not an error. */
   readonly sync: (needs: 'nodes' | 'rollouts') => Promise<void>
 }
@@ -39,7 +40,7 @@ export async function withObserver<T>(
     const observer = new RolloutObserver(publisher, authority, peer)
     const sync: Observation['sync'] = (needs) =>
       syncView(context, publisher, { peer, observer }, needs === 'rollouts')
-    return await work({ observer, sync })
+    return await work({ observer, peer, sync })
   })
 }
 

@@ -18,6 +18,8 @@ import { EvidenceStore } from '../../replica/evidence-store.ts'
 import { openKeyPair, type Identity } from '../../replica/identity.ts'
 import { createNetwork } from '../../replica/network.ts'
 import { Replication, trackAuthority } from '../../replica/replication.ts'
+import { isPrivate } from '../../records/authority/privacy.ts'
+import type { BoxPair } from '../../trust/private/box.ts'
 import { wipe } from '../../trust/secretbox.ts'
 import { authorityDigest } from '../../trust/queries/state-digest.ts'
 import { writeCensus } from '../fleet-size.ts'
@@ -74,6 +76,7 @@ export class PublisherPeer extends Resource {
   #store: ReleaseStore | null = null
   #gossip: GossipNetwork | null = null
   #evidence: EvidenceStore | null = null
+  #reader: BoxPair | null = null
 
   constructor(publisher: PublisherContext, authority: Authority, options: PublisherPeerOptions) {
     super()
@@ -126,6 +129,7 @@ export class PublisherPeer extends Resource {
     if (gossip === null) return
     await gossip.ready()
     this.#gossip = gossip
+    if (this.#reader !== null) gossip.names.proveReader(this.#reader)
     this.#connected.push({ close: async () => await this.saveCensus() })
     this.#connected.push({ close: async () => await this.#rememberNodes(gossip) })
   }
@@ -175,11 +179,26 @@ export class PublisherPeer extends Resource {
       network.port === null
         ? this.#temporaryKeyPair()
         : await openKeyPair(disk, random, `${paths.home}/swarm`)
+    const trust = this.#authority.trustState.trust?.body
+    const pairs = trust !== undefined && isPrivate(trust) ? await feedPairs(this.#publisher) : []
+    for (const { secret } of pairs) this.#connected.push({ close: () => wipe(secret) })
     return createNetwork(
       { clock, random, log: this.#log },
       { authority: this.#authority, pool: this.pool, identity, channel: null },
-      { ...connection, port: network.port ?? lastPort, keyPair, rendezvous: false }
+      {
+        ...connection,
+        port: network.port ?? lastPort,
+        keyPair,
+        feedPairs: pairs,
+        rendezvous: false
+      }
     )
+  }
+
+  /** Identifies this peer as a signer's in a private network, also after it reconnects. */
+  proveReader(pair: BoxPair): void {
+    this.#reader = pair
+    this.#gossip?.names.proveReader(pair)
   }
 
   #temporaryKeyPair(): KeyPair | null {
@@ -277,11 +296,11 @@ export class PublisherPeer extends Resource {
     return Math.round(this.pool.census(this.#publisher.clock.wallMs()).nodes)
   }
 
-  async #rememberNodes({ status }: GossipNetwork): Promise<void> {
+  async #rememberNodes({ status, names }: GossipNetwork): Promise<void> {
     const memberships = this.pool.sets().find(({ ref }) => ref.type === 0)?.members ?? []
     if (status.table.size === 0 && memberships.length === 0) return
     const { rememberNodes } = await import('../fleet/known-nodes.ts')
-    await rememberNodes(this.#publisher, { statuses: status.table.list(), memberships })
+    await rememberNodes(this.#publisher, { statuses: names.list(), memberships })
   }
 
   /** Saves a non-zero census for `propose`. */

@@ -261,7 +261,7 @@ export class RolloutObserver {
       },
       network: {
         peers: gossip?.peers().length ?? 0,
-        nameOf: (key) => gossip?.status.table.nameOf(key) ?? null,
+        nameOf: (key) => gossip?.names.nameOf(key) ?? null,
         holdOf: (key) => gossip?.status.table.holdOf(key) ?? null,
         settledSince: () => this.#peer.isSettled(0),
         coverage: (release, resume) => gossip?.coverage(release, resume) ?? 0,

@@ -20,7 +20,13 @@ export const FRAME = {
   statusHave: 17,
   statusWant: 18,
   statusPoll: 19,
-  addresses: 20
+  addresses: 20,
+  failuresWant: 21,
+  failures: 22,
+  names: 23,
+  namesHave: 24,
+  namesWant: 25,
+  signer: 26
 } as const
 
 export type FrameNumber = (typeof FRAME)[keyof typeof FRAME]

@@ -42,21 +42,21 @@ export function statusSigningInput(network: Bytes, record: Signed): Bytes {
 }
 
 /** `decode` throws `NOT_CANONICAL` or `OVER_LIMIT`. */
-function frame<T>(what: string, codec: Codec<T>) {
+export function frameCodec<T>(what: string, codec: Codec<T>) {
   return {
     encode: (value: T): Bytes => encodeWhole(codec, value, what),
     decode: (bytes: Bytes): T => decodeWhole(codec, bytes, { what, bytesMax: frameBytesMax })
   }
 }
 
-export const statusFrame = frame(
+export const statusFrame = frameCodec(
   'status',
   inOrder(statusBatchMax, struct<StatusRecord>({ ...fields, signature: fixed(64), ageMs: uint }))
 )
-export const statusHaveFrame = frame(
+export const statusHaveFrame = frameCodec(
   'status offer',
   inOrder(statusRecordsMax, struct<StatusOffer>({ id: shortId, seq: uint }))
 )
-export const statusWantFrame = frame('status request', inOrder(statusRecordsMax, shortId))
+export const statusWantFrame = frameCodec('status request', inOrder(statusRecordsMax, shortId))
 /** A random id, by which peers recognise a poll that they have already relayed. */
-export const statusPollFrame = frame('status poll', shortId)
+export const statusPollFrame = frameCodec('status poll', shortId)

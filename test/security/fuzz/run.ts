@@ -6,6 +6,7 @@ import { Hasher } from '../../../lib/trust/hash.ts'
 import { FuzzRandom } from './random.ts'
 import type { FuzzInput, Outcome, Target } from './target.ts'
 import { evidence } from './evidence.ts'
+import { failureReports } from './failure-reports.ts'
 import { manifests, otaJsons, policies } from './release-files.ts'
 import { folders, journals } from './stored-state.ts'
 import { members } from './memberships.ts'
@@ -24,7 +25,8 @@ export const targets: readonly Target[] = [
   policies,
   manifests,
   folders,
-  journals
+  journals,
+  failureReports
 ]
 
 /** Targets for trees and patches. */

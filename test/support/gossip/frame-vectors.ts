@@ -6,6 +6,8 @@ import {
   statusPollFrame,
   statusWantFrame
 } from '../../../lib/records/frames/status.ts'
+import { failureAnswerFrame, failureRequestFrame } from '../../../lib/records/frames/failures.ts'
+import { signerFrame } from '../../../lib/records/frames/signer.ts'
 import { alloc, toHex, type Bytes } from '../../../lib/base/bytes.ts'
 import {
   decodeAuthIds,
@@ -213,5 +215,28 @@ export const samples: readonly Sample[] = [
     }),
     roundTrip: (bytes) => encodeAddresses(decodeAddresses(bytes)),
     golden: `0101c000020749c2${hex(32, 1)}`
+  },
+  {
+    name: 'FAILURES_WANT',
+    bytes: failureRequestFrame.encode({ id: fill(16, 3), node: fill(32, 1) }),
+    roundTrip: (bytes) => failureRequestFrame.encode(failureRequestFrame.decode(bytes)),
+    golden: `${hex(16, 3)}${hex(32, 1)}`
+  },
+  ...[fill(2, 4), null].map((sealed): Sample => ({
+    name: sealed === null ? 'FAILURES of a node that refuses' : 'FAILURES',
+    bytes: failureAnswerFrame.encode({
+      id: fill(16, 3),
+      node: fill(32, 1),
+      sealed,
+      signature: fill(64, 2)
+    }),
+    roundTrip: (bytes) => failureAnswerFrame.encode(failureAnswerFrame.decode(bytes)),
+    golden: `${hex(16, 3)}${hex(32, 1)}${sealed === null ? '00' : '01020404'}${hex(64, 2)}`
+  })),
+  {
+    name: 'SIGNER',
+    bytes: signerFrame.encode({ kind: 'reader', key: fill(32, 1), proof: fill(3, 2) }),
+    roundTrip: (bytes) => signerFrame.encode(signerFrame.decode(bytes)),
+    golden: `01${hex(32, 1)}03020202`
   }
 ]

@@ -59,7 +59,10 @@ const role = (number: number, key: Bytes, label: string): Role => ({
 })
 
 /** Creates a network with one signer, two trust versions and an announced era. */
-export function makeNetwork(access: Trust['access'] = 'any'): TestNetwork {
+export function makeNetwork(
+  access: Trust['access'] = 'any',
+  fields: Partial<Trust> = {}
+): TestNetwork {
   const [signer, enrol] = [pairOf('signer'), pairOf('enrol')]
   const trust: Trust = {
     name: 'demo',
@@ -78,7 +81,8 @@ export function makeNetwork(access: Trust['access'] = 'any'): TestNetwork {
     feeds: [],
     protoLow: 1,
     protoHigh: 1,
-    ext: []
+    ext: [],
+    ...fields
   }
   const first = seal(zeroNetworkId, { tag: 'trust', trust }, [signer, enrol])
   const id = networkIdOf(decodeStatement(first))

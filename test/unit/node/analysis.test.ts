@@ -3,6 +3,7 @@ import test, { type TestContext } from 'brittle'
 import { MINUTE } from '../../../lib/base/units.ts'
 import { formatStatus } from '../../../lib/cli/node/views/status.ts'
 import { buildFleetReport } from '../../../lib/daemon/status/fleet-report.ts'
+import { readLastRegression } from '../../../lib/node/analysis/last-regression.ts'
 import type { RouteCounts, TrafficPort } from '../../../lib/records/measurement.ts'
 import { addRouteCounts, emptyRoute } from '../../../lib/rollout/analysis/sample.ts'
 import { readPolicyFile } from '../../../lib/rollout/plan/read-policy-file.ts'
@@ -26,6 +27,7 @@ async function upgradeNode(t: TestContext, app: App) {
   let process = { release: '', startedMs: 0, readMs: 0, totals: emptyRoute }
   const traffic: TrafficPort = {
     split: () => Promise.resolve(false),
+    lastOutput: (id) => Promise.resolve(id === process.release ? 'stack trace' : ''),
     read: () => {
       const [running, nowMs] = [harness?.node.runs() ?? null, harness?.clock.wallMs() ?? 0]
       if (running === null) return Promise.resolve({ apps: [], split: null })
@@ -51,6 +53,7 @@ async function upgradeNode(t: TestContext, app: App) {
   const status = async () => await current.node.status()
   return {
     status,
+    regression: async () => await readLastRegression(current.disk, current.deployer.home.path),
     run: async (ms: number) => await current.run(ms),
     report: async () => {
       const why = await current.node.why(null)
@@ -82,6 +85,13 @@ test('a regression after completion and a daemon restart fails the release', opt
   const { state, reason } = await node.report()
   t.is(state, 'failed')
   t.ok(reason?.text.endsWith('4xx or empty responses (0 → 100 %)'), reason?.text)
+  await node.restart()
+  const { routes = [], output, release: failed } = (await node.regression()) ?? {}
+  t.alike([failed && toZ32(failed), output], [newId, 'stack trace'], 'kept for the signers')
+  t.alike(
+    routes.map(({ name, old, new: next }) => [name, old.failed, next.failed > 0]),
+    [['GET /secret', 0, true]]
+  )
 })
 
 test(

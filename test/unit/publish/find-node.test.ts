@@ -84,7 +84,7 @@ test("a node cannot take another's key for its name", (t) => {
   )
   const nodes = see(['web', keyText(0)])
   t.is(findNode(nodes, keyText(0), none)?.key, keyText(0))
-  t.is(findNode(nodes, keyText(1), none)?.names[0]?.name, '', 'that name is not shown')
+  t.alike(findNode(nodes, keyText(1), none)?.names, [], 'that name is not shown')
 })
 
 test('a renamed node is found by its former name for a week', (t) => {

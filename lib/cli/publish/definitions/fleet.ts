@@ -74,6 +74,20 @@ waits or failed. Above 1,000 nodes the list is a random sample. Exits 75 if no p
     run: async (context) => (await import('../commands/nodes.ts')).nodes(context)
   },
   {
+    name: 'why',
+    synopsis: ['NODE'],
+    description: `Shows the last failures of a node, with their output and failing routes. NODE is a
+name or key that "nodes" shows. The node encrypts them for the signers, so this needs a key. Exits 16
+if the node does not share them, and 75 if it does not answer.`,
+    flags: {
+      ...keyFlags,
+      ...networkFlags
+    },
+    examples: ['web-7'],
+    args: { min: 1, max: 1, what: 'the name or key of a node' },
+    run: async (context) => (await import('../commands/why.ts')).why(context)
+  },
+  {
     name: 'dashboard',
     description:
       'Serves a live, read-only page about the fleet, and Prometheus metrics at /metrics. Needs no keys.',

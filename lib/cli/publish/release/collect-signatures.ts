@@ -4,6 +4,7 @@ import { OtaError, isOtaError } from '../../../base/errors.ts'
 import { escapeText } from '../../../base/format-text.ts'
 import { writeLine } from '../io.ts'
 import { Passphrases, openKey } from '../open-key.ts'
+import { keepReaderKey } from '../open-reader.ts'
 import { tallyData } from '../output/tally.ts'
 import { showReview } from '../review/show-review.ts'
 import { shellJoin } from '../../shared/command-hints.ts'
@@ -17,7 +18,7 @@ import {
 } from '../../../publish/drafts/request.ts'
 import { refuseTakenNumber } from '../../../publish/drafts/taken-number.ts'
 import type { KeyInfo } from '../../../publish/keys/key-codec.ts'
-import { listKeys } from '../../../publish/keys/key-store.ts'
+import { listKeys, type SigningKey } from '../../../publish/keys/key-store.ts'
 import { releaseOf } from '../../../publish/operations/propose.ts'
 import { loadTrusts, signWithKey, type LoadedDraft } from '../../../publish/operations/sign.ts'
 import { savePending, withEntries, type PendingRelease } from '../../../publish/release/pending.ts'
@@ -34,7 +35,8 @@ import { toZ32 } from '../../../trust/z32.ts'
 export async function collectSignatures(
   context: CommandContext,
   publisher: PublisherContext,
-  pending: PendingRelease
+  pending: PendingRelease,
+  keepsReaderKey: boolean
 ): Promise<Draft> {
   const loaded = await loadTrusts(publisher, pending.draft)
   if (loaded.trustState !== null) refuseTakenNumber(loaded.trustState, pending.draft)
@@ -58,11 +60,13 @@ export async function collectSignatures(
     for (const info of keys) {
       context.signal.throwIfAborted()
       if (!isNeeded(info)) continue
-      entries.push(
-        await signWithKey(loaded, info, (draws) =>
-          openKey(context, publisher, info, { passphrases, draws })
-        )
-      )
+      const open = async (draws: boolean): Promise<SigningKey> => {
+        const key = await openKey(context, publisher, info, { passphrases, draws })
+        const trust = loaded.trustState?.trust?.body
+        if (keepsReaderKey && trust !== undefined) await keepReaderKey(context, trust, key)
+        return key
+      }
+      entries.push(await signWithKey(loaded, info, open))
       await savePending(publisher, { ...pending, draft: signed() })
     }
   } finally {

@@ -2,6 +2,7 @@
 import { pluralize } from '../../../base/format-text.ts'
 import { sleep } from '../../../base/sleep.ts'
 import { SECOND, MINUTE } from '../../../base/units.ts'
+import { expectsFailureReports, FirstFailure } from './first-failure.ts'
 import { ReleaseProgress } from './release-progress.ts'
 import type { ReleaseOrigin } from './skip-queue.ts'
 import type { OutputValue } from '../../shared/output.ts'
@@ -18,6 +19,8 @@ import { releaseOf } from '../../../publish/operations/propose.ts'
 const POLL_MS = SECOND / 2
 /** Time for the failed nodes' reasons to arrive after the verdict. */
 const REASONS_MS = 2 * SECOND
+/** Time for a node that is still rolling back to report its failure. */
+const ROLLBACK_MS = 15 * SECOND
 
 /**
  * Runs until it is stopped or `--timeout` passes. It also ends with the rollout if `--wait` is set
@@ -48,17 +51,23 @@ export async function followRelease(
   const release = requireRelease(authority.trustState, draft.id)
   const progress = new ReleaseProgress(context, session, release, origin)
   const endMs = clock.steadyMs() + (context.timeoutMs ?? Infinity)
+  const firstFailure = await FirstFailure.open(context, session, release)
   let verdict: RolloutVerdict | null = null
   while (!signal.aborted && clock.steadyMs() < endMs) {
     verdict = await progress.update()
+    if (verdict !== null && isFailure(verdict)) await firstFailure.show(progress.failedNodes)
     if (verdict !== null && (flags.has('wait') || !session.isSeeder)) break
     await sleep(clock, POLL_MS, signal)
   }
   if (verdict?.result === 'halted') {
     peer.gossip?.status.poll()
-    await sleep(clock, REASONS_MS, signal)
-    const later = await progress.update()
-    if (later?.result === 'halted') verdict = later
+    const lastMs = clock.steadyMs() + (expectsFailureReports(session) ? ROLLBACK_MS : 0)
+    do {
+      await sleep(clock, REASONS_MS, signal)
+      const later = await progress.update()
+      if (later?.result === 'halted') verdict = later
+    } while (progress.failedNodes.length === 0 && clock.steadyMs() < lastMs && !signal.aborted)
+    await firstFailure.show(progress.failedNodes)
   }
   progress.end()
   const final = {
@@ -68,6 +77,10 @@ export async function followRelease(
   if (verdict === null) return { ...final, code: 'TIMEOUT', message: timeoutMessage(release) }
   const { code, message } = verdict
   return code === null ? final : { ...final, code, message }
+}
+
+function isFailure({ result }: RolloutVerdict): boolean {
+  return result === 'halted' || result === 'failed' || result === 'stalled'
 }
 
 /** Waits for `--seeds` copies. Counting needs the store, which it gives up when asked. */

@@ -6,7 +6,9 @@ import { readReleaseSettings } from '../commands/propose.ts'
 import { createPublisherContext, withReader } from '../io.ts'
 import { readNetworkOptions } from '../network-options.ts'
 import { collectSignatures } from './collect-signatures.ts'
+import { expectsFailureReports } from './first-failure.ts'
 import { followRelease } from './follow-release.ts'
+import { proveSigner } from './prove-signer.ts'
 import { skipQueueHint, type ReleaseOrigin } from './skip-queue.ts'
 import { readSeedCount } from '../signing-helpers.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
@@ -90,6 +92,7 @@ export async function publishRelease(
   const authority = await requireAuthority(publisher)
   const network = flags.has('alone') ? null : await readNetworkOptions(context, publisher)
   return await withSession(context, { publisher, authority, network }, async (session) => {
+    await proveSigner(context, session)
     await startSeeding(context, session)
     await syncFleet(context, session)
     const pending = await select(session)
@@ -97,7 +100,9 @@ export async function publishRelease(
     const body = releaseOf(pending.draft)
     const { channel, seq, label } = body
     const isNew = !authority.trustState.releases.some((known) => equal(known.id, id))
-    const draft = isNew ? await collectSignatures(context, publisher, pending) : pending.draft
+    const draft = isNew
+      ? await collectSignatures(context, publisher, pending, expectsFailureReports(session))
+      : pending.draft
     const data = { release: id, channel, seq, label, published: isNew && !context.dryRun }
     if (context.dryRun) return { data: { ...data, dryRun: true } }
     // A draft that is both admitted and pending was interrupted before it reached the feeds.

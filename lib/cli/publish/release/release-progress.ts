@@ -3,7 +3,7 @@ import { escapeText } from '../../../base/format-text.ts'
 import { formatDuration } from '../../../base/quantities.ts'
 import { SECOND } from '../../../base/units.ts'
 import { describeReason } from '../../../publish/fleet/node-rows.ts'
-import type { NodeList } from '../../../publish/fleet/types.ts'
+import type { NodeList, NodeRow } from '../../../publish/fleet/types.ts'
 import { recordFailures } from '../../../publish/guards/failed-releases.ts'
 import type { PeerSession } from '../../../publish/network/peer-session.ts'
 import { RolloutObserver, type ChannelStatus } from '../../../publish/network/rollout-observer.ts'
@@ -34,7 +34,7 @@ export class ReleaseProgress {
   readonly #release: KnownRelease
   readonly #origin: ReleaseOrigin
   readonly #observer: RolloutObserver
-  readonly #failed = new Set<string>()
+  readonly #failed = new Map<string, NodeRow>()
   readonly #changes = new ChangeFilter()
   #printed = ''
   #blocking: KnownRelease | null = null
@@ -82,6 +82,11 @@ export class ReleaseProgress {
     return verdict
   }
 
+  /** The nodes on which the release has failed, in the order in which that became known. */
+  get failedNodes(): readonly NodeRow[] {
+    return [...this.#failed.values()]
+  }
+
   /** Leaves the last status on the terminal. */
   end(): void {
     if (this.#live.length > 0) this.#context.out.result('rollout', {}, this.#live)
@@ -123,9 +128,10 @@ export class ReleaseProgress {
   #printFailures(status: ChannelStatus): void {
     const { out } = this.#context
     const id = toZ32(this.#release.id)
-    for (const { key, name, state, target, detail, reason } of status.nodeRows) {
+    for (const row of status.nodeRows) {
+      const { key, name, state, target, detail, reason } = row
       if (state !== 'failed' || target !== id || this.#failed.has(key)) continue
-      const { size } = this.#failed.add(key)
+      const { size } = this.#failed.set(key, row)
       const text =
         size > FAILURES_SHOWN
           ? null

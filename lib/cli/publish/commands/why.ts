@@ -1,0 +1,93 @@
+import { OtaError } from '../../../base/errors.ts'
+import { escapeText } from '../../../base/format-text.ts'
+import { SECOND } from '../../../base/units.ts'
+import { currentTrust } from '../../../publish/drafts/control.ts'
+import { openFailures, requestFailures } from '../../../publish/fleet/fetch-failures.ts'
+import { findNode } from '../../../publish/fleet/find-node.ts'
+import type { NodeList, NodeRow } from '../../../publish/fleet/types.ts'
+import { withObserver } from '../../../publish/fleet/with-observer.ts'
+import { requireAuthority } from '../../../publish/trust-store.ts'
+import { isPrivate } from '../../../records/authority/privacy.ts'
+import type { TrustState } from '../../../trust/state/trust-state.ts'
+import { fromZ32 } from '../../../trust/z32.ts'
+import type { CommandContext, CommandResult } from '../../shared/program.ts'
+import { createPublisherContext } from '../io.ts'
+import { readNetworkOptions } from '../network-options.ts'
+import { openReaderKey } from '../open-reader.ts'
+import { failureData, failureLines } from '../output/failures.ts'
+import { nodeTable } from '../output/nodes.ts'
+
+const answerMs = 10 * SECOND
+
+/** `why`: shows a node's state, then asks it for its last failures and decrypts them. */
+export async function why(context: CommandContext): Promise<CommandResult> {
+  const { out, args, signal } = context
+  const publisher = createPublisherContext(context)
+  const { clock } = publisher
+  const authority = await requireAuthority(publisher)
+  const network = await readNetworkOptions(context, publisher)
+  const trust = currentTrust(authority.trustState).body
+  // A private network shows names only to a signer. Elsewhere the key may not be needed at all.
+  const early = isPrivate(trust) ? await openReaderKey(context, publisher, trust) : null
+  const options = { publisher, authority, network }
+  const { node, answer } = await withObserver(
+    context,
+    options,
+    async ({ observer, peer, sync }) => {
+      if (early !== null) peer.proveReader(early)
+      await sync('nodes')
+      signal.throwIfAborted()
+      const row = selectNode(observer.nodes.read(), args[0] ?? '', authority.trustState)
+      out.result('node', row, nodeTable([row], out.options.long))
+      if (row.kind === 'library') throw refusal(row, 'the library does not record output')
+      const query = { node: fromZ32(row.key), withinMs: context.timeoutMs ?? answerMs, signal }
+      return { node: row, answer: await requestFailures(clock, peer, query) }
+    }
+  )
+  signal.throwIfAborted()
+  if (answer === null) {
+    throw new OtaError('TIMEOUT', `${escapeText(node.name)} did not send its failures`, {
+      hint: 'it is offline, older than 0.6.0 or connected only through older nodes; try "ota-node why" on it'
+    })
+  }
+  if (answer.sealed === null) {
+    throw refusal(node, 'its operator can allow that with policy.shareFailures = "on"')
+  }
+  const reader = early ?? (await openReaderKey(context, publisher, trust))
+  const failures = openFailures(answer.node, answer.sealed, reader)
+  const lines = failures.flatMap((failure) => [
+    '',
+    ...failureLines(failure, authority.trustState, clock.wallMs())
+  ])
+  const data = { node, failures: failures.map(failureData) }
+  out.result('why', data, failures.length === 0 ? 'no failures recorded' : lines)
+  return { data }
+}
+
+function selectNode({ peers, nodes }: NodeList, text: string, trustState: TrustState): NodeRow {
+  if (peers === 0) {
+    throw new OtaError('NO_PEERS', 'the state of the nodes is unknown: no peer answered', {
+      hint: 'check --peers and --bootstrap, or wait longer with --timeout'
+    })
+  }
+  const find = (rows: readonly NodeRow[]): string | undefined => {
+    const known = rows.map(({ key, name }) => ({
+      key,
+      names: [{ name, seenMs: 0 }],
+      slots: [],
+      seenMs: 0
+    }))
+    return findNode(known, text, trustState)?.key
+  }
+  // A replaced machine stays listed for a week, often under the same name.
+  const key = find(nodes.filter(({ state }) => state !== 'offline')) ?? find(nodes)
+  const node = nodes.find((row) => row.key === key)
+  if (node !== undefined) return node
+  throw new OtaError('USAGE', `no node "${escapeText(text)}" is known`, {
+    hint: 'give a name or key that "ota-publish nodes" shows'
+  })
+}
+
+function refusal({ name }: NodeRow, hint: string): OtaError {
+  return new OtaError('NOT_ELIGIBLE', `${escapeText(name)} does not share its failures`, { hint })
+}

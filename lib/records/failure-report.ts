@@ -1,0 +1,94 @@
+/** A node's last failures, as its signers read them. All text is untrusted. */
+import { fromText, toText, type Bytes } from '../base/bytes.ts'
+import { KIB } from '../base/units.ts'
+import { decodeWhole, encodeWhole, struct, type Codec } from './codec/codec.ts'
+import { ext, inOrder, opt, type Ext } from './codec/collections.ts'
+import { blob, id, key, ms, uint } from './codec/primitives.ts'
+import { clipped } from './status-report.ts'
+
+export const failureReportBytesMax = 16 * KIB
+const failuresMax = 5
+export const failingRoutesMax = 10
+const outputBytesMax = 4 * KIB
+
+/** What one version did on a route. */
+export interface RouteResult {
+  readonly requests: number
+  /** Requests that failed, were refused or went unanswered. */
+  readonly failed: number
+  /** Of the successes, in microseconds. */
+  readonly p95Us: number | null
+}
+
+export interface FailingRoute {
+  readonly name: string
+  readonly old: RouteResult
+  readonly new: RouteResult
+}
+
+export interface ReportedFailure {
+  readonly release: Bytes
+  readonly atMs: number
+  /** `app`, `shadow`, `hook`, `install`, `traffic`, or a source added by a later version. */
+  readonly source: string
+  readonly message: string
+  readonly probe: string | null
+  readonly fault: { readonly text: string; readonly remedy: string } | null
+  readonly routes: readonly FailingRoute[]
+  /** The end of stdout and stderr. */
+  readonly output: string
+}
+
+export interface FailureReport {
+  /** The author, so that no node can pass on another's report as its own. */
+  readonly node: Bytes
+  /** Newest first. */
+  readonly failures: readonly ReportedFailure[]
+}
+
+const outputBytes = blob(outputBytesMax)
+/** UTF-8 with any characters, of which the last are kept. */
+const output: Codec<string> = {
+  read: (reader) => toText(outputBytes.read(reader)),
+  write(writer, value) {
+    const tail = fromText(value).subarray(-outputBytesMax)
+    const firstCharacter = tail.findIndex((byte) => (byte & 0xc0) !== 0x80)
+    outputBytes.write(writer, tail.subarray(Math.max(0, firstCharacter)))
+  }
+}
+
+const result = struct<RouteResult>({ requests: uint, failed: uint, p95Us: opt(uint) })
+const route = struct<FailingRoute>({ name: clipped(128), old: result, new: result })
+const failure = struct<ReportedFailure>({
+  release: id,
+  atMs: ms,
+  source: clipped(16),
+  message: clipped(512),
+  probe: opt(clipped(512)),
+  fault: opt(
+    struct<NonNullable<ReportedFailure['fault']>>({ text: clipped(256), remedy: clipped(256) })
+  ),
+  routes: inOrder(failingRoutesMax, route),
+  output
+})
+const report = struct<FailureReport & { readonly ext: readonly Ext[] }>({
+  node: key,
+  failures: inOrder(failuresMax, failure),
+  ext
+})
+
+/** Shortens long texts, and omits the oldest failures if the report would be too large. */
+export function encodeFailureReport({ node, failures }: FailureReport): Bytes {
+  for (let count = failuresMax; ; count--) {
+    const value = { node, failures: failures.slice(0, count), ext: [] }
+    const bytes = encodeWhole(report, value, 'failure report')
+    if (bytes.byteLength <= failureReportBytesMax) return bytes
+  }
+}
+
+/** Throws `NOT_CANONICAL` or `OVER_LIMIT`. Ignores extensions. */
+export function decodeFailureReport(bytes: Bytes): FailureReport {
+  const options = { what: 'failure report', bytesMax: failureReportBytesMax }
+  const { node, failures } = decodeWhole(report, bytes, options)
+  return { node, failures }
+}
