@@ -68,7 +68,7 @@ export async function run(given: CommandContext): Promise<CommandResult> {
     ? { status: first, message: 'the node is running' }
     : await waitForApp(context, started)
   const result = { ...data, running: status.running?.release ?? null }
-  out.result('setup', result, [`${name}: ${message}`, ...(await summary(name, plan))])
+  out.result('setup', result, [`${name}: ${message}`, ...(await summary(name, plan, status))])
   warnAboutIdentity(context, status)
   return { data: result }
 }
@@ -172,14 +172,19 @@ async function restart(unit: string, signal: AbortSignal): Promise<void> {
   }
 }
 
-async function summary(name: string, { home, invite }: HomePlan): Promise<readonly string[]> {
+async function summary(
+  name: string,
+  { home, invite }: HomePlan,
+  { slot }: NodeStatus
+): Promise<readonly string[]> {
   const flag = (await installedServices()).length > 1 ? ` --service ${name}` : ''
   const hasFile = invite !== null && isLastingFile(invite.path)
+  const when = slot?.state === 'held' ? 'now' : 'once status shows a slot that counts'
   return formatTable([
     ['  home', home],
     ['  status', `ota-node status${flag}`],
     ['  log', `journalctl -u ota-node@${name}`],
-    ...(hasFile ? [['  invite', `${invite.path} is a secret; the node restarts without it`]] : [])
+    ...(hasFile ? [['  invite', `${invite.path} is a secret: delete it ${when}`]] : [])
   ])
 }
 
