@@ -27,7 +27,7 @@ function checkNode(program: string): boolean {
   const message = `Upswell needs Node ${oldestNode.join('.')} or newer, and ${process.execPath} is ${process.version}`
   const hint = "install Upswell's .deb or archive, which include Node, or install a newer Node"
   process.stderr.write(`${program}: error: ${message}\n${program}: hint: ${hint}\n`)
-  const final = { tag: 'final', ok: false, code: 'CONFIG_INVALID', exit: 2, message, hint }
+  const final = { tag: 'final', ok: false, code: 'HOST_UNSUPPORTED', exit: 2, message, hint }
   if (process.argv.includes('--json')) {
     process.stdout.write(`${JSON.stringify({ ...final, data: {} })}\n`)
   }

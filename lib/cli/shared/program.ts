@@ -310,6 +310,7 @@ async function withRemedy(error: unknown): Promise<unknown> {
   process.off('unhandledRejection', ignoreRepeat)
   const explained = explainHostError(error)
   if (explained === null || !isOtaError(error)) return explained ?? error
+  if (error.code === 'INTERNAL' && explained.code !== 'INTERNAL') return explained
   const { code, message, facts, cause } = error
   return new OtaError(code, message, { hint: explained.hint ?? '', facts, cause })
 }

@@ -18,7 +18,7 @@ const packages: Readonly<Record<string, string>> = {
 /** Throws unless this process can install and start a service. */
 export async function requireServiceManager(): Promise<void> {
   if (!existsSync('/run/systemd/system')) {
-    throw new OtaError('CONFIG_INVALID', 'setup needs systemd, which is not running here', {
+    throw new OtaError('HOST_UNSUPPORTED', 'setup needs systemd, which is not running here', {
       hint: 'in a container or under another supervisor, use: ota-node run --invite FILE'
     })
   }
@@ -29,7 +29,7 @@ export async function requireServiceManager(): Promise<void> {
   }
   for (const [program, provider] of Object.entries(packages)) {
     if ((await findProgram(program, systemPath)) !== null) continue
-    throw new OtaError('CONFIG_INVALID', `the program ${program} is missing`, {
+    throw new OtaError('HOST_UNSUPPORTED', `the program ${program} is missing`, {
       hint: `install the package ${provider}`
     })
   }
@@ -71,7 +71,7 @@ async function runTool(argv: readonly string[], signal?: AbortSignal): Promise<s
   const { end, output } = await runBounded(argv, { ...bounds, ...(signal && { signal }) })
   if (end.exit === 0) return output.trim()
   const reason = output.trim().replaceAll(/\s*\n\s*/g, '; ') || `exit code ${end.exit}`
-  throw new OtaError('CONFIG_INVALID', `"${argv.join(' ')}" failed: ${reason}`, {
+  throw new OtaError('HOST_UNSUPPORTED', `"${argv.join(' ')}" failed: ${reason}`, {
     hint: 'remove the cause, then run the same setup command again'
   })
 }

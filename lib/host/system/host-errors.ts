@@ -45,7 +45,7 @@ export function explainHostError(error: unknown): OtaError | null {
   if (inner !== null) return inner
   const diagnosis = diagnoseInstallation(error)
   if (diagnosis !== null) {
-    return new OtaError('CONFIG_INVALID', diagnosis.text, { hint: diagnosis.hint, cause: error })
+    return new OtaError('HOST_UNSUPPORTED', diagnosis.text, { hint: diagnosis.hint, cause: error })
   }
   if (!isSystemError(error)) return null
   const { syscall = '', path } = error

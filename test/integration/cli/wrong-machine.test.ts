@@ -40,7 +40,7 @@ test('an old Node is named before anything else loads', async (t) => {
     const { status, stderr, stdout } = await runWith(t, preload, `${program} help --json`)
     t.is(status, 2)
     t.ok(stderr.startsWith(`${program}: error: Upswell needs Node ${needed} or newer`), stderr)
-    t.is((JSON.parse(stdout) as { code: string }).code, 'CONFIG_INVALID')
+    t.is((JSON.parse(stdout) as { code: string }).code, 'HOST_UNSUPPORTED')
   }
 })
 
