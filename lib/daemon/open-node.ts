@@ -18,6 +18,8 @@ import { Node } from '../node/node.ts'
 import type { NodeOptions, NodeDeps } from '../node/dependencies.ts'
 import { MetricHistory } from '../replica/metric-history.ts'
 import { findHeldRelease } from '../trust/state/derive-state.ts'
+import { compareOrder } from '../trust/state/release-order.ts'
+import { inBackground } from '../base/resource.ts'
 import { fromZ32 } from '../trust/z32.ts'
 import { VERSION } from '../base/package-version.ts'
 import { BundleService } from './bundles/bundle-service.ts'
@@ -106,12 +108,12 @@ export async function openNode(context: DaemonContext, options: OpenNodeOptions)
   const controlDeps = { clock, identity, authority, pool, store, gossip, mirrors, ...callbacks }
   const control: ControlApi = createControlHandlers(node, controlDeps, bundles)
   const server = new ControlServer(control, socketPath(join(home, 'run'), 'ctl.sock'))
-  own(server)
-  await server.ready()
+  await own(server).ready()
   own(store)
   await store.ready()
   own(gossip)
   await gossip.ready()
+  own({ close: followWithdrawals(context, node, deployer) })
   await node.attach()
   own(publishStatus(context, node, gossip, deployer.failures))
   bundles.open()
@@ -148,16 +150,35 @@ function createDeployer(
   })
 }
 
+/** A daemon also reports old halts when it starts. Those before the running release are skipped. */
+function followWithdrawals(
+  { authority }: DaemonContext,
+  node: Node,
+  deployer: Deployer
+): () => void {
+  const bodyOf = (name: unknown) =>
+    typeof name === 'string'
+      ? findHeldRelease(authority.trustState, fromZ32(name))?.body
+      : undefined
+  return node.onEvent((event, { release }) => {
+    if (event !== 'halted') return
+    const [halted, running] = [bodyOf(release), bodyOf(node.runs())]
+    if (halted === undefined || running === undefined || compareOrder(halted, running) <= 0) return
+    deployer.fileTimes.onWithdrawn(String(release)).catch(inBackground)
+  })
+}
+
 function createDeploymentReader(
   disk: Disk,
   deployer: Deployer,
   user: AppUser | null
 ): ControlDeps['machine'] {
   const failures = () => deployer.failures.all
+  const warningsOf = (release: string) => deployer.warningsOf(release)
   const configFault = () => deployer.configFault
   const deps = { disk, home: deployer.home, user, launcherPid: process.ppid, configFault }
   return async (names: DeploymentReleases) =>
-    await readDeploymentView({ ...deps, failures, folders: deployer.folders }, names)
+    await readDeploymentView({ ...deps, failures, warningsOf, folders: deployer.folders }, names)
 }
 
 function hostAlarms({ repair, folders }: Deployer, { status }: GossipNetwork): readonly Code[] {
@@ -213,6 +234,7 @@ function nodeOptions(
     network: networkJoin.network,
     pair: identity.pair,
     membership: identity.membership,
+    keyring: identity.keyring,
     platform,
     channel: config.channel,
     tier: policy.tier,

@@ -29,6 +29,7 @@ import { lacksMemory, residentBytes } from './app/memory-check.ts'
 import { ProcessExecutor } from './app/process-executor.ts'
 import { recoveredSlot } from './app/app-process.ts'
 import type { DeployerOptions } from './deployer-options.ts'
+import { FileTimes } from './home/file-times.ts'
 import { HomeRepair } from './repair/home-repair.ts'
 import { ReleaseFolders } from './release-folders.ts'
 import { isLoaded } from './app/control.ts'
@@ -51,6 +52,7 @@ export class Deployer extends Resource {
   readonly traffic: AppMeasurements
   readonly repair: HomeRepair
   readonly folders: ReleaseFolders
+  readonly fileTimes: FileTimes
   readonly #clock: Clock
   readonly #disk: Disk
   readonly #log: Log
@@ -89,6 +91,7 @@ export class Deployer extends Resource {
     this.traffic = new AppMeasurements(clock, disk, log, { ...options, ...sources })
     const parts = this.#parts()
     this.repair = new HomeRepair(parts)
+    this.fileTimes = this.own(new FileTimes(parts))
     this.folders = new ReleaseFolders(parts)
     const verify = async (release: string) => await this.#files.verifyInstalled(release)
     this.#dataSlots = new DataSlots({ ...parts, verify })
@@ -117,6 +120,10 @@ export class Deployer extends Resource {
   /** The notes persisted by other modules. */
   get notes(): ReadonlyMap<string, string> {
     return this.#requireJournal().notes
+  }
+
+  warningsOf(release: string): readonly string[] {
+    return this.#processes?.listeners.warningsOf(release) ?? []
   }
 
   /** Sets the single listener and replays earlier events. */
@@ -314,6 +321,7 @@ export class Deployer extends Resource {
       case 'prepare':
       case 'flip':
         return async () => {
+          if (command.tag === 'flip') await this.fileTimes.beforeFlip(command.pointer)
           const event = await this.#files.perform(command)
           if (command.tag === 'flip' && event?.tag === 'flipped') {
             await this.#dataKeeper.onFlipped(command.pointer)

@@ -37,6 +37,11 @@ const newerFields: readonly NewerField[] = [
     feature: 'x-upswell-metrics.headers',
     isUsed: ({ metrics }) => metrics?.headers !== undefined
   },
+  {
+    version: '0.5.0',
+    feature: 'handover.trustedProxies',
+    isUsed: ({ handover }) => handover.trustedProxies !== undefined
+  },
   { version: '0.5.0', feature: 'persist', isUsed: ({ persist }) => persist !== undefined },
   { version: '0.5.0', feature: 'release', isUsed: ({ release }) => release !== undefined }
 ]

@@ -1,6 +1,7 @@
 import { readlink, rename, symlink, unlink } from 'node:fs/promises'
-import { dirname, resolve } from 'node:path'
+import { dirname, isAbsolute, resolve } from 'node:path'
 import { nullIfMissing } from '../host/system/disk.ts'
+import { advanceFileTimes } from '../host/system/file-times.ts'
 
 /**
  * Points `link` at `target`, for other programs; the updater never reads it. Windows gets a
@@ -16,4 +17,7 @@ export async function updateLink(link: string, target: string): Promise<void> {
   await symlink(target, temporary, 'junction')
   if (process.platform === 'win32' && existing !== null) await unlink(link)
   await rename(temporary, link)
+  // An absolute target is the app's own installation.
+  if (existing !== null && !isAbsolute(target))
+    await advanceFileTimes(absolute(target), absolute(existing))
 }

@@ -36,6 +36,8 @@ export interface DeploymentView {
   readonly written?: readonly string[]
   /** Present while the next release's command runs or waits for its turn. */
   readonly releaseCommand?: CommandPhase
+  /** About the running app, such as a private port that other machines can reach. Absent if none. */
+  readonly warnings?: readonly string[]
 }
 
 export interface DeploymentViewDeps {
@@ -46,6 +48,7 @@ export interface DeploymentViewDeps {
   readonly failures: () => readonly Failure[]
   readonly configFault: () => string | null
   readonly folders?: ReleaseFolders
+  readonly warningsOf?: (release: string) => readonly string[]
 }
 
 export interface DeploymentReleases {
@@ -57,7 +60,7 @@ export interface DeploymentReleases {
 let cachedCapabilities: ReturnType<typeof detectConfinement> | null = null
 
 export async function readDeploymentView(
-  { disk, home, user, launcherPid, configFault, failures, folders }: DeploymentViewDeps,
+  { disk, home, user, launcherPid, configFault, failures, folders, warningsOf }: DeploymentViewDeps,
   releases: DeploymentReleases
 ): Promise<DeploymentView> {
   const { running, next } = releases
@@ -68,8 +71,10 @@ export async function readDeploymentView(
   const data = await readDataView(disk, home.path)
   const paths = folders?.written.paths ?? []
   const phase = folders?.command.phase ?? null
+  const warnings = running === null ? [] : (warningsOf?.(running) ?? [])
   return {
     ...(data && { data }),
+    ...(warnings.length > 0 && { warnings }),
     ...(phase !== null && { releaseCommand: phase }),
     ...(paths.length > 0 && { written: paths }),
     user: user?.name ?? null,

@@ -163,7 +163,7 @@ function responsibilityOf({ responsibility }: OtaJson): RunSpec['responsibility'
 function listenSettings(
   { handover, level, listen }: OtaJson,
   local: LocalApp
-): Pick<RunSpec, 'listen' | 'proxy' | 'hold' | 'passes'> {
+): Pick<RunSpec, 'listen' | 'proxy' | 'hold' | 'trustedProxies' | 'passes'> {
   const proxy = handover.proxy !== 'off' || local.handover === 'proxy'
   return {
     listen: listen.map(({ name, host, port, spares, proxyProtocol }) => ({
@@ -174,6 +174,7 @@ function listenSettings(
     })),
     proxy,
     hold: handover.proxy === 'hold',
+    ...(handover.trustedProxies && { trustedProxies: handover.trustedProxies }),
     passes: !proxy && level > 0 && listen.length > 0
   }
 }

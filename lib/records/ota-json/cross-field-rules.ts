@@ -21,6 +21,10 @@ function checkHandover({ handover, level, listen, state }: OtaJson, get: GetFiel
     const hint = 'set handover.proxy to "bytes", or remove proxyProtocol from listen'
     get('handover').fail('proxyProtocol needs proxy "bytes"', hint)
   }
+  if (proxy !== 'hold' && handover.trustedProxies !== undefined) {
+    const hint = 'only "hold" changes headers: select it, or remove trustedProxies'
+    get('handover').fail('trustedProxies needs proxy "hold"', hint)
+  }
   if (kind !== 'overlap') return
   if (level === 0 && proxy === 'off') {
     const hint = 'set handover.proxy to "bytes", or class to "exclusive"'

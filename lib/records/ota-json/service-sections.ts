@@ -104,7 +104,8 @@ export function readHandover(field: Field): Handover {
     'linger',
     'drainMax',
     'maxPause',
-    'proxy'
+    'proxy',
+    'trustedProxies'
   )
   const drainMaxMs = get('drainMax').or(null, (value) => value.seconds(0, 3_600))
   const maxPauseMs = get('maxPause').or(null, (value) => value.seconds(0, 3_600))
@@ -118,6 +119,18 @@ export function readHandover(field: Field): Handover {
     // The drain is part of the pause: leave half of it for the new version to start.
     stallMaxMs: drainMaxMs ?? Math.min(defaultStallMaxMs, (maxPauseMs ?? Infinity) / 2),
     maxPauseMs,
-    proxy: get('proxy').or('off', (value) => value.oneOf('off', 'bytes', 'hold'))
+    proxy: get('proxy').or('off', (value) => value.oneOf('off', 'bytes', 'hold')),
+    ...get('trustedProxies').or({}, (value) => ({ trustedProxies: value.set(64, readPeers) }))
   }
+}
+
+function readPeers(field: Field): string {
+  const text = field.text(64)
+  const [, address = '', bits = '0'] = /^([\da-f:.]+)(?:\/(\d{1,3}))?$/i.exec(text) ?? []
+  const isIPv4 = /^(?:(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)\.){4}$/.test(`${address}.`)
+  const isValid = isIPv4
+    ? Number(bits) <= 32
+    : Number(bits) <= 128 && URL.canParse(`http://[${address}]`)
+  if (isValid || text === 'private') return text
+  return field.fail(`expected an IP address, a CIDR block or "private", got "${text}"`)
 }

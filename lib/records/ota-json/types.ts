@@ -87,6 +87,8 @@ export interface Handover {
   /** The maximum downtime of an exclusive handover; null for no limit. */
   readonly maxPauseMs: number | null
   readonly proxy: 'off' | 'bytes' | 'hold'
+  /** With `hold`: addresses, CIDR blocks or `private`, whose forwarding headers reach the app. */
+  readonly trustedProxies?: readonly string[]
 }
 
 export interface StateRules {

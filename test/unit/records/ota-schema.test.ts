@@ -75,6 +75,7 @@ const samples: readonly object[] = [
     ...minimal,
     level: 2,
     listen,
+    handover: { proxy: 'hold', trustedProxies: ['192.0.2.0/24', '2001:db8::1'] },
     health: { probe: { tcp: 'http' } },
     parts: ['a'],
     params: {

@@ -24,6 +24,7 @@ export function deploymentRows(view: DeploymentView): (readonly [string, string]
   if (view.releaseCommand !== undefined) {
     rows.push(['upgrade', `the release command is ${escapeText(view.releaseCommand)}`])
   }
+  for (const text of view.warnings ?? []) rows.push(['warning', escapeText(text)])
   if (overridden) rows.push(['command', 'overridden by the operator'])
   rows.push(['isolation', user === null ? 'none: app and daemon share a user' : `user ${user}`])
   if (limits !== null) rows.push(['limits', limitsText(limits)])

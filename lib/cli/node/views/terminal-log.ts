@@ -10,6 +10,7 @@ const formatters: Readonly<Record<string, (facts: Facts) => string>> = {
   ready: ({ address }) => (address === '' ? 'ready' : `ready, reachable at ${address}`),
   listening: ({ name, address }) => `app listener "${name}" is served at ${address}`,
   'client-address-hidden': ({ text }) => `warning: ${text}`,
+  'private-port-exposed': ({ text }) => `warning: ${text}`,
   'trust-expiry': ({ text }) => `warning: ${text}`,
   relay: ({ address }) => `relaying at ${address}`,
   'env-file-ambiguous': ({ text }) => `warning: ${text}`,

@@ -160,7 +160,7 @@ export function requestHead(
   text += isTrusted
     ? `${fields.forwardingLines}X-Forwarded-For: ${fields.forwardedFor}${client.address}\r\n`
     : `X-Forwarded-For: ${client.address}\r\nX-Forwarded-Proto: http\r\n`
-  return text + (isUpgrade ? `${fields.hopLines}\r\n` : 'Connection: keep-alive\r\n\r\n')
+  return `${text}${isUpgrade ? fields.hopLines : ''}\r\n`
 }
 
 /** The head of a final response as the client receives it. */

@@ -23,6 +23,23 @@ test('an app that requires the PROXY protocol passes its probe and sees the clie
   t.ok(new RegExp(`PROXY TCP4 127.0.0.7 127.0.0.1 \\d+ ${port}\r\n$`).test(answer))
 })
 
+test('the trusted proxies of a release reach the hold proxy', async (t) => {
+  const rig = await LauncherRig.open(await t.tmp())
+  t.teardown(async () => await rig.close())
+  const install = async (...trustedProxies: string[]) =>
+    await rig.install(one, 'good', { handover: { proxy: 'hold', trustedProxies } })
+  for (const entry of ['lb.test', '192.0.2.256', '192.0.2.0/33', '192.0.2', '1::2::3', '::/129'])
+    await t.exception(install(entry), /expected an IP address/)
+  await install('127.0.0.7', '2001:db8::/32')
+  const app = `require('http').createServer((q, r) => r.end('<' + q.headers['x-forwarded-proto'] + '>'))
+    .listen(process.argv[2], '127.0.0.1')`
+  await writeFile(join(rig.home.tree(one), 'server.js'), app)
+  await rig.serve('a', one)
+  const request = 'GET / HTTP/1.0\r\nX-Forwarded-Proto: https\r\n\r\n'
+  t.ok(await new RawClient(t, await rig.port(), request, '127.0.0.7').receives('<https>'))
+  t.ok(await new RawClient(t, await rig.port(), request, '127.0.0.8').receives('<http>'))
+})
+
 test('an endless response is cut at the stall limit; held clients reach a bytes release', async (t) => {
   const rig = await LauncherRig.open(await t.tmp())
   t.teardown(async () => await rig.close())

@@ -1,3 +1,5 @@
+import { once } from 'node:events'
+import { createServer, type AddressInfo } from 'node:net'
 import test from 'brittle'
 import { KIB } from '../../../../lib/base/units.ts'
 import {
@@ -6,6 +8,7 @@ import {
   parseStatus,
   readDescriptorTargets,
   readLimit,
+  readListeners,
   readStat,
   readStatus
 } from '../../../../lib/host/system/proc.ts'
@@ -42,4 +45,16 @@ test('this process is found, and a missing one gives no error', (t) => {
     [null, null, null]
   )
   t.alike(readDescriptorTargets(missing), [])
+})
+
+test('a listener has its address and the name of its descriptor', async (t) => {
+  const server = createServer().listen(0, '127.0.0.3')
+  t.teardown(() => void server.close())
+  await once(server, 'listening')
+  const own = readDescriptorTargets('self') ?? []
+  const found = readListeners().filter(({ socket }) => own.includes(socket))
+  t.alike(
+    found.map(({ address, port }) => [address, port]),
+    [['7f000003', (server.address() as AddressInfo).port]]
+  )
 })
