@@ -1,10 +1,11 @@
 import { hostname } from 'node:os'
 import type { Closable } from '../../base/resource.ts'
 import type { NodeConfig } from '../../config/schema.ts'
-import type { FailureStore } from '../../deploy/diagnostics/failure-store.ts'
+import type { Deployer } from '../../deploy/deployer.ts'
 import type { GossipNetwork } from '../../gossip/gossip-network.ts'
 import type { Node } from '../../node/node.ts'
 import type { DaemonContext } from '../context.ts'
+import { countNodesAhead, withCommandPhase } from '../first-install-order.ts'
 import { buildFleetReport } from './fleet-report.ts'
 import { shareFailures, sharesFailures } from './share-failures.ts'
 
@@ -13,7 +14,7 @@ export function publishStatus(
   context: DaemonContext,
   node: Node,
   gossip: GossipNetwork,
-  failures: FailureStore
+  { failures, folders: { command } }: Pick<Deployer, 'failures' | 'folders'>
 ): Closable {
   const { authority, config, identity, pool } = context
   shareFailures(context, gossip, failures)
@@ -21,11 +22,20 @@ export function publishStatus(
     const [status, why] = await Promise.all([node.status(), node.why(null)])
     const name = publicName(config, status.member && !pool.isOpen)
     const trust = authority.trustState.trust?.body
+    const report = buildFleetReport({ status, why, name, failures: failures.all })
     return {
-      ...buildFleetReport({ status, why, name, failures: failures.all }),
+      ...withCommandPhase(report, command.phase),
       sharesFailures: trust !== undefined && sharesFailures(config.policy, trust)
     }
   }
+  // In an open network anyone could create nodes that claim to be ahead.
+  const members = () =>
+    pool.isOpen ? [] : gossip.status.table.list().filter(({ key }) => pool.seatOf(key) !== null)
+  const own = { key: identity.pair.key, channel: config.channel }
+  command.connect({
+    nodesAhead: () => countNodesAhead(own, members()),
+    onPhaseChange: () => gossip.status.refresh()
+  })
   if (config.policy.status !== 'off') gossip.names.report({ pair: identity.pair, read })
   return { close: node.onEvent(() => gossip.status.refresh()) }
 }

@@ -5,10 +5,12 @@ import type { Clock } from '../../../lib/base/ports.ts'
 import { opDefaults } from '../../../lib/cutover/edges/operation.ts'
 import { emptyState } from '../../../lib/cutover/journal-replay.ts'
 import type { CutoverState } from '../../../lib/cutover/state.ts'
+import { countNodesAhead, withCommandPhase } from '../../../lib/daemon/first-install-order.ts'
 import { FailureStore } from '../../../lib/deploy/diagnostics/failure-store.ts'
-import { ReleaseCommand } from '../../../lib/deploy/release-command.ts'
+import { ReleaseCommand, type CommandPhase } from '../../../lib/deploy/release-command.ts'
 import { AppCommandRunner } from '../../../lib/host/sandbox/privileges/app-command-runner.ts'
 import { realClock } from '../../../lib/host/system/clock.ts'
+import type { StatusReport } from '../../../lib/records/status-report.ts'
 import { defaultPolicy } from '../../../lib/rollout/plan/defaults.ts'
 import { disk } from '../../support/artifact/trees.ts'
 import { a, b, TreeHome } from '../../support/host/tree-home.ts'
@@ -22,6 +24,21 @@ const clock: Clock = {
   after(delayMs, fn) {
     const timer = setTimeout(fn, delayMs / 100)
     return () => clearTimeout(timer)
+  }
+}
+
+function member(key: number, phase: CommandPhase | null, fields: Partial<StatusReport> = {}) {
+  const unset = { running: null, target: null, reason: null, rollout: null, rates: null }
+  const report = {
+    name: '',
+    labels: [],
+    kind: 'daemon',
+    channel: 'stable',
+    state: 'waiting'
+  } as const
+  return {
+    key: Uint8Array.of(key),
+    report: withCommandPhase({ ...report, ...unset, ...fields }, phase)
   }
 }
 
@@ -97,6 +114,17 @@ test('a first install waits for the nodes ahead of it, and retries a collision',
   t.alike([log(), runner.phase], [null, 'queued'])
   ahead = 0
   t.alike([await result, log(), failures.all], [done, 'run\nrun\n', []])
+})
+
+test('a new node waits for those that run the command, or wait with a lower key', (t) => {
+  const own = { key: Uint8Array.of(5), channel: 'stable' }
+  const cases = [
+    [[member(4, 'queued'), member(6, 'running')], 2],
+    [[member(6, 'queued'), member(5, 'running'), member(4, null)], 0],
+    [[member(4, 'running', { channel: 'beta' })], 0],
+    [[member(4, 'running'), member(6, null, { running: Uint8Array.of(1) })], 0]
+  ] as const
+  for (const [members, ahead] of cases) t.is(countNodesAhead(own, members), ahead)
 })
 
 test('a plan without the command, as in a rollback, skips it except in a first install', async (t) => {

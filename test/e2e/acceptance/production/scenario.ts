@@ -36,7 +36,7 @@ export class ProductionScenario {
     const [first, second, third, fourth] = versions
     try {
       await service.database.start()
-      await cluster.writePlan('6s')
+      await cluster.writePlan('6s', '8s')
       await cluster.release(await this.#build(first))
       await this.#untilRunning(first)
       this.#loads = cluster.nodes.map(({ port }) => new Load(service.client, port, { writers: 1 }))
