@@ -1,0 +1,67 @@
+import { cpSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join, resolve } from 'node:path'
+import { VERSION } from '../../lib/base/package-version.ts'
+import { addLibraries, carriedLibraries, writeArchive } from './archive.ts'
+import { installFolder, writeDeb } from './deb.ts'
+import { architectureOf, unmetNeeds } from './elf.ts'
+import { listFiles } from './files.ts'
+import { PackageError } from './tools.ts'
+import { assembleTree } from './tree.ts'
+
+export const formats = ['deb', 'archive'] as const
+export type Format = (typeof formats)[number]
+
+export interface BuildOptions {
+  /** The binary to bundle, which decides the architecture. */
+  readonly node: string
+  readonly formats: readonly Format[]
+  readonly out: string
+  /** The xz level. */
+  readonly level: number
+  /** Accepts a Node that needs more than the oldest supported system has. For tests. */
+  readonly anyNode?: boolean
+}
+
+/** Builds the packages for one architecture and returns their paths. */
+export function buildPackages(options: BuildOptions): readonly string[] {
+  const { node, out, level } = options
+  const arch = architectureOf(node)
+  if (options.anyNode !== true) requirePortable(node, 'pass --node with a build from nodejs.org')
+  const umask = process.umask(0o022)
+  const work = mkdtempSync(join(tmpdir(), 'upswell-package-'))
+  try {
+    const tree = join(work, 'upswell')
+    assembleTree(tree, { node, arch, scratch: join(work, 'npm') })
+    for (const name of listFiles(tree).filter((file) => file.endsWith('.node'))) {
+      requirePortable(join(tree, name), 'pin an older version, or raise the documented minimum')
+    }
+    mkdirSync(out, { recursive: true })
+    const files: string[] = []
+    if (options.formats.includes('deb')) {
+      const file = resolve(out, `upswell_${VERSION}_${arch.debian}.deb`)
+      cpSync(tree, join(work, 'deb', installFolder), { recursive: true })
+      writeDeb(join(work, 'deb'), { file, version: VERSION, arch, level })
+      files.push(file)
+    }
+    if (options.formats.includes('archive')) {
+      const file = resolve(out, `upswell-${VERSION}-linux-${arch.name}.tar.xz`)
+      addLibraries(tree, arch)
+      for (const name of carriedLibraries) {
+        requirePortable(join(tree, 'runtime/lib', name), 'carry another build of GCC')
+      }
+      writeArchive(tree, file, level)
+      files.push(file)
+    }
+    return files
+  } finally {
+    process.umask(umask)
+    rmSync(work, { recursive: true, force: true })
+  }
+}
+
+function requirePortable(file: string, remedy: string): void {
+  const needs = unmetNeeds(file)
+  if (needs.length === 0) return
+  throw new PackageError(`${file} needs ${needs.join(', ')}, which some systems lack; ${remedy}`)
+}

@@ -1,0 +1,17 @@
+import { spawnSync } from 'node:child_process'
+
+/** A failure that is reported without a stack trace. */
+export class PackageError extends Error {}
+
+/** Runs a program and returns its output. */
+export function run(program: string, args: readonly string[], cwd?: string): string {
+  const env = { ...process.env, LC_ALL: 'C' }
+  const ended = spawnSync(program, args, { cwd, env, encoding: 'utf8', maxBuffer: 1 << 28 })
+  if (ended.error !== undefined) {
+    throw new PackageError(`${program} cannot be run; see "Packages" in CONTRIBUTING.md`, {
+      cause: ended.error
+    })
+  }
+  if (ended.status === 0) return ended.stdout
+  throw new PackageError(`${program} ${args.join(' ')} failed:\n${ended.stderr.trim()}`)
+}
