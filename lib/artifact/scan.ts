@@ -1,9 +1,9 @@
 /** Builds a manifest by walking a folder and hashing its files. */
-import { alloc, compare, fromText, type Bytes } from '../base/bytes.ts'
+import { alloc, compareText, type Bytes } from '../base/bytes.ts'
 import { fileBytesMax, pathDepthMax, treeEntriesMax } from '../base/limits.ts'
 import { MIB } from '../base/units.ts'
 import type { Disk } from '../base/ports.ts'
-import { Hasher } from '../trust/hash.ts'
+import { hash, Hasher } from '../trust/hash.ts'
 import { TaskPool } from './task-pool.ts'
 import { checkTree, tooManyEntries, type Manifest, type TreeEntry } from './manifest.ts'
 import { badPath, fileTooLarge, tooDeep } from './path-rules.ts'
@@ -46,10 +46,7 @@ export async function scanTree(disk: Disk, folder: string): Promise<Manifest> {
 
 /** Sorts in manifest order, by the bytes of the full path: `a-b` comes before `a/b`. */
 function sortEntries(entries: readonly TreeEntry[]): readonly TreeEntry[] {
-  return entries
-    .map((entry) => ({ entry, bytes: fromText(entry.path) }))
-    .toSorted((a, b) => compare(a.bytes, b.bytes))
-    .map(({ entry }) => entry)
+  return entries.toSorted((a, b) => compareText(a.path, b.path))
 }
 
 interface Walk {
@@ -125,6 +122,12 @@ export async function hashFile(
   size: number,
   buffer = alloc(Math.min(bufferBytes, size))
 ): Promise<Bytes> {
+  if (size > 0 && size <= buffer.byteLength) {
+    // For a small file, the state of a hasher costs as much as hashing.
+    const whole = buffer.subarray(0, size)
+    await readInto(disk, path, 0, whole)
+    return hash([whole])
+  }
   const hasher = new Hasher()
   for (let offset = 0; offset < size; offset += buffer.byteLength) {
     const part = buffer.subarray(0, size - offset)

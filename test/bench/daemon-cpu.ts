@@ -38,7 +38,7 @@ const startBatch = 4
  * Until this long after a download, its connections are open and V8 is shrinking the heap, which
  * costs more than everything else.
  */
-const settleMs = 120_000
+const settleMs = 180_000
 const testnet = await createTestnet(3)
 const bootstrap = testnet.bootstrap.map(({ host, port }) => `${host}:${port}`).join()
 const network = ['--bootstrap', bootstrap, '--host', '127.0.0.1']
@@ -120,7 +120,7 @@ async function measureRollout(seeder: ChildProcess): Promise<void> {
     start('ota-publish', 'publisher', ['seed'])
     await until('the rollout', homes, (home) => serves(home, '2') && hasCompleted(home))
   })
-  await measure('next two minutes', () => sleep(settleMs))
+  await measure('next three minutes', () => sleep(settleMs))
   await measure('at rest again', () => sleep(Number(flags.seconds) * 1_000))
 }
 
@@ -137,7 +137,7 @@ try {
     await until('the daemons', earlier, (name) => fs.existsSync(join(cwd, name, 'run', 'ctl.sock')))
   }
   await until('the first install', homes, (home) => serves(home, '1'))
-  await measure('first two minutes', () => sleep(settleMs))
+  await measure('first three minutes', () => sleep(settleMs))
   await measure('at rest', () => sleep(Number(flags.seconds) * 1_000))
   if (flags.rollout) await measureRollout(seeder)
 } finally {

@@ -31,7 +31,7 @@ const programs: Readonly<Record<string, { readonly spec: string; readonly before
       spec: 'deb:mariadb-server-core@1:10.11.18-0+deb12u1..1:10.11.19-0+deb12u1',
       before: null
     },
-    awscli: { spec: 'conda:awscli@2.17.5..2.17.39', before: null },
+    rt: { spec: 'deb:request-tracker5@5.0.3+dfsg-3~deb12u6..5.0.3+dfsg-3~deb12u7', before: null },
     wordpress: {
       spec: 'deb:wordpress@6.1.9+dfsg1-0+deb12u1..6.1.17+dfsg1-0+deb12u1',
       before: { firstBytes: 8_353_644, updateBytes: 23_700 }

@@ -5,6 +5,8 @@ import { splitIntoWindows, type ByteRange, type FilePair, type PatchWindow } fro
 const largeFileBytes = 8 * MIB
 /** More new bytes than this may have moved from anywhere, and are compared with all old files. */
 const maxUnpairedBytes = 64 * KIB
+/** Limits what can be lost by compressing the other files apart. */
+const minDominantShare = 0.75
 
 /** Whether a large file replaces one of a comparable size. */
 export function isLargePair({ target, partner }: FilePair): boolean {
@@ -71,7 +73,12 @@ export function splitByFolders(
     else if (end === start) return
     ranges.push({ start: ranges.at(-1)?.end ?? 0, end })
   }
-  const pending: [number, number][] = [[0, files.length]]
+  const [first, last] = dominantFolder(starts, ranks)
+  const pending: [number, number][] = [
+    [last, files.length],
+    [first, last],
+    [0, first]
+  ]
   for (let next = pending.pop(); next !== undefined; next = pending.pop()) {
     const [from, to] = next
     const [start, end] = [starts[from] ?? 0, starts[to] ?? 0]
@@ -84,6 +91,22 @@ export function splitByFolders(
     for (let at = start; at < end; at += step) add(at, Math.min(end, at + step))
   }
   return ranges.map((target) => ({ target, source: { start: 0, end: 0 } }))
+}
+
+/**
+ * The files of the outermost folder with most of the bytes, or else all files. It is usually the
+ * dependencies, which then stay compressed while the app's own files change.
+ */
+function dominantFolder(starts: readonly number[], ranks: readonly number[]): [number, number] {
+  const count = ranks.length
+  const depth = Math.floor(ranks[indexOfLowest(ranks, 1, count)] ?? 0)
+  for (let [from, to] = [0, 1]; to <= count; to += 1) {
+    if (to < count && Math.floor(ranks[to] ?? 0) > depth) continue
+    const bytes = (starts[to] ?? 0) - (starts[from] ?? 0)
+    if (bytes >= minDominantShare * (starts[count] ?? 0)) return [from, to]
+    from = to
+  }
+  return [0, count]
 }
 
 /** The number of folders that both paths are in, plus a fraction that hashes the next name. */

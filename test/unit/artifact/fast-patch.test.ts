@@ -100,6 +100,18 @@ test('stable windows cover the target in order and stay within their bound', (t)
   t.pass('500 trees')
 })
 
+function endsOf(sizes: Readonly<Record<string, number>>): number[] {
+  const files = Object.entries(sizes).map(([path, size]) => ({ path, size }))
+  return splitByFolders(files, 800).map(({ target }) => target.end)
+}
+
+test("dependencies and an app's own files have separate windows, unless both are small", (t) => {
+  t.alike(endsOf({ 'app/a': 10, 'deps/a': 200, 'deps/b/c': 200, main: 5, z: 5 }), [10, 410, 420])
+  t.alike(endsOf({ 'top/deps/a': 200, 'top/deps/b': 200, 'top/main': 5 }), [400, 405])
+  t.alike(endsOf({ 'cjs/a': 200, 'esm/a': 200, main: 5 }), [405], 'similar folders stay together')
+  t.alike(endsOf({ 'deps/a': 80, main: 5 }), [85])
+})
+
 test('a changed file compresses only its window of the solid stream again', async (t) => {
   const spec = { 'a/x': noise(900 * KIB), 'b/y': noise(900 * KIB, 2), 'c/z': noise(900 * KIB, 3) }
   const cache = memoryCache(64 * MIB)
