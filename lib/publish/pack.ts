@@ -198,12 +198,12 @@ export async function packedFolder(
 
 /**
  * Packs the signer's own build and compares: throws `BUILD_MISMATCH` when its tree digest or its
- * core key is not the one in the release.
+ * core key is not the one in the release. `tree` is null if it is encrypted and cannot be compared.
  */
 export async function matchBuild(
   publisher: PublisherContext,
   { folder, name }: { readonly folder: string; readonly name: string },
-  artifact: Artifact,
+  artifact: Omit<Artifact, 'tree'> & { readonly tree: CoreRef | null },
   operation: PackOperation
 ): Promise<Pack> {
   const pack = await packWithCache(publisher, { folder, platform: artifact.platform }, operation)
@@ -215,7 +215,7 @@ export async function matchBuild(
       facts: { have: toZ32(pack.treeDigest), need: toZ32(artifact.treeDigest) }
     })
   }
-  if (!equal(pack.core.key, artifact.tree.key)) {
+  if (artifact.tree !== null && !equal(pack.core.key, artifact.tree.key)) {
     throw new OtaError('BUILD_MISMATCH', `the core key of ${name} does not match the release`, {
       hint: 'the files match but their encoding differs: ask the release author to pack again'
     })

@@ -37,7 +37,6 @@ import { readDownloadSizes, type Downloads } from './patches/download-sizes.ts'
 import { findSecrets, type SuspectedSecret } from './secrets.ts'
 import { artifactsFor } from '../records/authority/platforms.ts'
 import { isPrivate } from '../records/authority/privacy.ts'
-import { packWithCache } from './pack-work.ts'
 
 /** Locally available information about one artifact. */
 export interface ArtifactReview {
@@ -229,18 +228,8 @@ async function packBuild(
   { remember, isEncrypted }: Pick<ArtifactReviewOptions, 'remember' | 'isEncrypted'>
 ): Promise<Pack> {
   const { disk } = await viewInput(publisher.disk, build.folder, build.exclude)
-  const [viewer, operation] = [{ ...publisher, disk }, { dryRun: !remember }]
-  // An offline signer cannot open an encrypted core, so only the digest is compared.
-  const tree = isEncrypted
-    ? (
-        await packWithCache(
-          viewer,
-          { folder: build.folder, platform: artifact.platform },
-          operation
-        )
-      ).core
-    : artifact.tree
-  const pack = await matchBuild(viewer, build, { ...artifact, tree }, operation)
+  const signed = { ...artifact, tree: isEncrypted ? null : artifact.tree }
+  const pack = await matchBuild({ ...publisher, disk }, build, signed, { dryRun: !remember })
   if (remember) {
     await cachePack(publisher, { artifact, folder: build.folder }, pack)
     await saveExcludePatterns(publisher, artifact.treeDigest, build.exclude)

@@ -1,3 +1,4 @@
+import { join } from 'node:path'
 import { equal, fromText } from '../../base/bytes.ts'
 import { inBackground, type Closable } from '../../base/resource.ts'
 import { SECOND } from '../../base/units.ts'
@@ -6,15 +7,17 @@ import { decodeMembership, type Membership } from '../../records/authority/membe
 import { checkInvite, claimSlot } from '../../trust/invites.ts'
 import { toZ32 } from '../../trust/z32.ts'
 import type { DaemonContext } from '../context.ts'
-import { keyPath } from './key-backup.ts'
+import { keyPath, saveKeyBackup } from './key-backup.ts'
 import { configuredInvite } from './open-identity.ts'
+import { openSlotKeys } from '../../replica/slot-keys.ts'
+import { findRevoke } from '../../trust/membership.ts'
 
 const intervalMs = 10 * SECOND
 
 /**
  * Replaces a certificate that does not count, as long as the invite file is there: one for a random
- * slot that another node drew too, or one dated by a clock that was ahead. The daemon must then
- * restart, which `onRenewed` requests.
+ * slot that another node drew too or that was already revoked, or one dated by a clock that was
+ * ahead. The daemon must then restart, which `onRenewed` requests.
  */
 export function monitorMembership(
   context: DaemonContext,
@@ -52,29 +55,36 @@ async function renew(context: DaemonContext, own: Membership): Promise<boolean> 
   checkInvite(file, { slot, nowMs })
   // The earlier date keeps the node's right to report on releases published since.
   const claim = { pair: identity.pair, slot, nowMs: Math.min(nowMs, certificate.issuedMs) }
-  const text = `${toZ32(claimSlot(file, random, claim))}\n`
-  await disk.writeDurable(keyPath(home, 'membership'), fromText(text))
+  const membership = claimSlot(file, random, claim)
+  await openSlotKeys(disk, join(home, 'daemon', 'keys'), membership, file)
+  await disk.writeDurable(keyPath(home, 'membership'), fromText(`${toZ32(membership)}\n`))
+  await saveKeyBackup(disk, home)
   const why = isMisdated
     ? 'its certificate was dated in the future'
-    : `another node claims slot ${certificate.slot}`
+    : `slot ${certificate.slot} is claimed by another node or revoked`
   log('membership-renewed', { slot, text: `the node now uses slot ${slot}: ${why}` })
   return true
 }
 
-/** A random free slot if this node's is contested and was not assigned by the operator. */
+/** A random free slot if this node drew a contested one, or one that had been revoked before. */
 function replacementSlot(
-  { pool, random, config }: DaemonContext,
+  { pool, random, config, authority }: DaemonContext,
   { invite, certificate }: Membership
 ): number | null {
-  if (config.slot !== null || pool.doubledSlots() === 0) return null
+  const { trustState } = authority
+  const revoke = findRevoke(trustState, certificate)
+  if (config.slot !== null || (revoke === undefined && pool.doubledSlots() === 0)) return null
+  // A node that may itself have been meant stays out, even if it has the invite.
+  if (revoke !== undefined && certificate.issuedMs <= revoke.body.head.issuedMs + maxClockSkewMs)
+    return null
   const members = pool.sets().find(({ ref }) => ref.type === 0)?.members ?? []
   const claims = members
     .map(({ wire }) => decodeMembership(wire).certificate)
     .filter((claim) => equal(claim.invite, invite.invite) && !equal(claim.node, certificate.node))
   const taken = new Set(claims.map(({ slot }) => slot))
-  if (!taken.has(certificate.slot)) return null
+  if (revoke === undefined && !taken.has(certificate.slot)) return null
   const free = Array.from({ length: invite.slots }, (_, slot) => slot).filter(
-    (slot) => !taken.has(slot)
+    (slot) => !taken.has(slot) && findRevoke(trustState, { ...certificate, slot }) === undefined
   )
   return free[Math.floor(random.next() * free.length)] ?? null
 }

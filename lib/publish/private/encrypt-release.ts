@@ -1,6 +1,6 @@
 /** Turns a drafted release into one whose cores are encrypted. */
 import { CoreHasher } from '../../artifact/core-hasher.ts'
-import { alloc, type Bytes } from '../../base/bytes.ts'
+import { alloc, equal, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import {
   envelopeExtension,
@@ -15,7 +15,7 @@ import {
   type CoreRef,
   type Release
 } from '../../records/authority/release.ts'
-import { coreCipher, cryptBlocks } from '../../trust/private/core-cipher.ts'
+import { coreCipher, cryptBlock } from '../../trust/private/core-cipher.ts'
 import { sealEnvelope } from '../../trust/private/release-keys.ts'
 import { wipe } from '../../trust/secretbox.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
@@ -91,9 +91,16 @@ async function encryptCore(
   plain: { readonly core: CoreRef; readonly blocks: () => AsyncIterable<Bytes> }
 ): Promise<CoreRef> {
   const cipher = coreCipher(releaseKey, plain.core)
-  const hasher = new CoreHasher()
-  for await (const block of cryptBlocks(cipher, plain.blocks())) hasher.push(block)
-  const core = hasher.core()
+  const [input, output] = [new CoreHasher(), new CoreHasher()]
+  let index = 0
+  for await (const block of plain.blocks()) {
+    input.push(block)
+    output.push(cryptBlock(cipher, index++, block))
+  }
+  // Other blocks would be a second plaintext under this key, and no node could install them.
+  if (!equal(input.core().key, plain.core.key))
+    throw new OtaError('HASH_MISMATCH', 'the packed blocks have changed', { hint: 'pack again' })
+  const core = output.core()
   await saveCipher(publisher, core, cipher)
   return core
 }

@@ -40,7 +40,7 @@ export class Workspace {
     this.#bin = bin
   }
 
-  async init(): Promise<void> {
+  async init(flags = ''): Promise<void> {
     this.#port = await reservePort()
     const listen = [{ name: 'http', default: `127.0.0.1:${await reservePort()}` }]
     const app = { ota: 1, name: 'site', start: ['node', 'server.cjs'], state: { class: 'none' } }
@@ -52,7 +52,7 @@ export class Workspace {
     writeFileSync(this.#path('site/server.cjs'), server)
     writeFileSync(this.#path('passphrase'), 'a benchmark passphrase\n')
     const init = `init --name bench --solo --slots 8 --memory 64MiB ${offline} --port ${this.#port}`
-    await this.cpuOf(this.#publish(`${init} ${signing}`))
+    await this.cpuOf(this.#publish(`${init} ${flags} ${signing}`))
   }
 
   /** Replaces the program beside the small server. */
@@ -81,6 +81,14 @@ export class Workspace {
     const lines = (await run('sh', ['-c', pack], { cwd: this.#folder })).trim().split('\n')
     const { data } = v.parse(packResult, JSON.parse(lines.at(-1) ?? ''))
     return { firstBytes: data.firstInstall.bytes, updateBytes: data.updates[0]?.bytes ?? null }
+  }
+
+  /** The size of a mirror of all releases. */
+  async mirrorBytes(): Promise<number> {
+    await this.cpuOf(this.#publish('export --mirror mirror'))
+    return Number(
+      await run('sh', ['-c', 'cat mirror/index mirror/*/* | wc -c'], { cwd: this.#folder })
+    )
   }
 
   /** Starts a seeder and a node, and returns the node's launcher. */

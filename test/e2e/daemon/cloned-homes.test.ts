@@ -112,6 +112,34 @@ test('two machines that drew one slot move to free ones', options, async (t) => 
   }
 })
 
+test(
+  'a machine that drew a revoked slot moves, but a revoked machine does not',
+  options,
+  async (t) => {
+    const site = await Site.create(t)
+    const [revoked, late] = [site.node(), site.node()]
+    for (const [slot, node] of [revoked, late].entries()) {
+      await node.must('join', site.invite)
+      await node.must('reset-identity', '--slot', String(slot))
+    }
+    const { signers } = site.publisher
+    await signers.must('a', 'revoke', `${site.invite}:0`, '--alone')
+    const { now } = Date
+    t.teardown(() => void (Date.now = now))
+    Date.now = () => now() - DAY
+    await signers.must('a', 'revoke', `${site.invite}:1`, '--alone')
+    Date.now = now
+    const bundle = await site.release('1.0.0')
+    for (const node of [revoked, late]) await node.must('import', bundle)
+    const keys = late.read('daemon/keys/slot-keys').trim()
+    await late.start(await listen(revoked))
+    await late.until('another slot', async () => (await late.status())?.slot?.state === 'held')
+    for (const name of ['slot-keys', 'backup'])
+      t.absent(late.read(`daemon/keys/${name}`).includes(keys), `${name} lacks the old keys`)
+    t.absent(revoked.logged('membership-renewed'))
+  }
+)
+
 test('a certificate dated by a clock that was ahead is renewed', options, async (t) => {
   const site = await Site.create(t)
   const { node: peer, bundle } = await site.install()

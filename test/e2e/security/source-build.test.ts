@@ -33,6 +33,7 @@ import {
   vendored,
   type Files
 } from '../../support/host/source-fixtures.ts'
+import { filesWith } from '../../support/cli/private-team.ts'
 
 const disk = realDisk()
 const platform = `${process.platform}-${process.arch}`
@@ -340,6 +341,34 @@ test('S52 S53 signers review a source and a builder attests its output', slow, a
   }
   const again = await context.run('a', ...attest, ...flags)
   t.is(again.exit, 0, again.stderr)
+})
+
+test('the source of a private release is encrypted, also when promoted', slow, async (t) => {
+  const context = new InProcessSigners(await t.tmp())
+  await context.createNetwork(['a'], '--private', '--builder', 'acme=file:a.card')
+  await context.must('a', 'rekey', '--alone')
+  writeSourceFiles(context.file('source'), sourceFiles)
+  await context.must(
+    'a',
+    'pack',
+    '--source',
+    'file:source',
+    '--into',
+    'file:tree',
+    '-o',
+    'file:app.source'
+  )
+  const first = ['file:tree', '--pack', 'file:app.source', '--channel', 'staging', '--alone']
+  const staged = await context.must('a', 'release', ...first)
+  const packs = join(context.person('a').home, 'packs')
+  await disk.remove(packs)
+  const { release } = await context.must('a', 'promote', String(staged['release']), '--alone')
+  await disk.remove(packs)
+  const attested = await context.must('a', 'attest', String(release), '--recipe', '--alone')
+  t.is(attested['equal'], true)
+  await context.must('a', 'export', '--mirror', 'file:mirror')
+  t.ok(readdirSync(context.file('mirror/cores')).length >= 4, 'two trees and two sources')
+  t.alike(filesWith(context.file('mirror'), 'git bundle'), [])
 })
 
 test('S53 packing rejects dependency drift', slow, async (t) => {

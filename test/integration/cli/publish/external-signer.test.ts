@@ -280,6 +280,24 @@ test('an Ed25519 key in ssh-agent can create a card and sign', async (t) => {
   await signers.must('s', 'sign', 'file:t1.req', '--sign-with', 'ssh-agent', '-o', 'file:t1.s.sig')
   const committed = await signers.run('s', 'commit', 'file:t1.req', 'file:t1.s.sig', '-y')
   t.is(committed.exit, 0, errorOf(committed))
+
+  const signing = ['--sign-with', 'ssh-agent']
+  signers.person('p', { SSH_AUTH_SOCK: agent.socketPath })
+  await signers.must(
+    'p',
+    'keys',
+    'new',
+    '--label',
+    'p',
+    '--public',
+    `${key}.pub`,
+    '-o',
+    'file:p.card',
+    ...signing
+  )
+  await signers.must('p', 'init', '--name', 'demo', '--solo', '--private', ...signing)
+  const { rotated } = await signers.must('p', 'rekey', '--alone', ...signing)
+  t.is(rotated, false, 'it also decrypts the key record of a private network')
 })
 
 test('a missing or misbehaving ssh-agent is reported', async (t) => {

@@ -20,6 +20,13 @@ import { reservePort } from '../../../support/ports.ts'
 import { removeTree } from '../../../support/remove-tree.ts'
 import { nextEvent } from '../../../support/subscribe/subscription-helpers.ts'
 import { startApp } from '../../../support/subscribe/updater-helpers.ts'
+import { PackCache } from '../../../../lib/artifact/pack-cache.ts'
+import { fromText } from '../../../../lib/base/bytes.ts'
+import { noop } from '../../../../lib/base/noop.ts'
+import { readConfig } from '../../../../lib/config/read-config.ts'
+import { runSeeder } from '../../../../lib/daemon/run-seeder.ts'
+import { FileCache } from '../../../../lib/host/system/file-cache.ts'
+import { decodePackFile } from '../../../../lib/publish/pack.ts'
 
 useFastKeyDerivation()
 const slow = { timeout: 240_000 }
@@ -271,4 +278,65 @@ test('an external signer decrypts with a key derived from its signature', slow, 
   const back = String((await team.must('a', 'rollback', '--alone', ...external))['release'])
   t.is(await team.readAs('first.invite', 0, back), secretText('1'))
   t.is(team.person('a').typed.length, typed, 'no passphrase is needed')
+})
+
+test('a seeder without a key carries a release, and stores no plaintext', slow, async (t) => {
+  const team = await PrivateTeam.create(t)
+  const network = await team.initSolo()
+  const first = await team.release('1')
+  const flags = { network, swarm: { host: '127.0.0.1', bootstrap: 'none' } }
+  const { config } = await readConfig({
+    file: team.file('none.toml'),
+    named: false,
+    env: {},
+    flags
+  })
+  const stop = new AbortController()
+  let running = Promise.resolve()
+  const address = await new Promise<string>((resolve, reject) => {
+    const onOpen = (text: string | null): void => resolve(text ?? '')
+    running = runSeeder(team.file('seeder'), config, {
+      log: noop,
+      signal: stop.signal,
+      onOpen
+    }).catch(reject)
+  })
+  t.teardown(async () => {
+    stop.abort()
+    await running
+  })
+  await team.must('a', 'release', 'file:site', '--seeds', '1', '--plan', 'fast', '--peers', address)
+
+  const invite = readFileSync(team.file('first.invite'), 'utf8')
+  const options = { network, host: '127.0.0.1', peers: [address], bootstrap: [], invite }
+  const subscription = subscribe({ ...options, folder: team.file('library') })
+  t.teardown(() => subscription.close())
+  await nextEvent(subscription[Symbol.asyncIterator](), 'release')
+  await subscription.fetch(first, team.file('fetched'))
+  t.is(readFileSync(team.file(`fetched/${secretName}`), 'utf8'), secretText('1'))
+  for (const text of [secretName, secretText('1'), 'OTC1', 'ota.json'])
+    t.alike(filesWith(team.file('seeder'), text), [], text)
+})
+
+test('cached blocks that are not the packed ones are never encrypted', slow, async (t) => {
+  const team = await PrivateTeam.create(t)
+  await team.initSolo()
+  team.writeSite('1')
+  await team.must('a', 'pack', 'file:site', '--no-patches', '-o', 'file:r.pack')
+  const { artifact } = decodePackFile(readFileSync(team.file('r.pack')), 'r.pack')
+  // An entry with a valid checksum.
+  const cache = new FileCache(join(team.person('a').home, 'cache'), { onError: noop })
+  await new PackCache(cache).putCore(artifact.tree, fromText('another head'), [])
+  const { release } = await team.must(
+    'a',
+    'propose',
+    'file:r.pack',
+    '--kind',
+    'code',
+    '-o',
+    'file:r.req'
+  )
+  await team.must('a', 'sign', 'file:r.req', '-o', 'file:r.sig')
+  await team.must('a', 'commit', 'file:r.req', 'file:r.sig', '--alone')
+  t.is(await team.readAs('first.invite', 0, String(release)), secretText('1'), 'the folder is used')
 })
