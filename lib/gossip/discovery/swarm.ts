@@ -306,7 +306,7 @@ export class OwnedSwarm implements SwarmAdapter {
   #bindError(cause: unknown): OtaError {
     const { host, port } = this.#options
     return new OtaError('CONFIG_INVALID', `cannot listen on ${host ?? '*'}:${port ?? 0} (UDP)`, {
-      hint: 'another program may be using this port; choose a different one',
+      hint: 'use an address of this machine, and a port that no other program uses',
       cause
     })
   }

@@ -11,8 +11,14 @@ import { distPath, repoRoot } from '../../support/paths.ts'
 import { matrixFlags, runMatrix, select, usageError } from '../install/matrix.ts'
 import { arm64Debian, downloads, installPrograms, run } from './debian.ts'
 import { archiveScenario, arm64Scenario, debScenario } from './scenarios.ts'
+import { setupScenario } from './setup-scenario.ts'
 
-const scenarios = { deb: debScenario, archive: archiveScenario, arm64: arm64Scenario }
+const scenarios = {
+  deb: debScenario,
+  setup: setupScenario,
+  archive: archiveScenario,
+  arm64: arm64Scenario
+}
 const { values: flags } = readFlags({
   options: {
     case: { type: 'string', default: Object.keys(scenarios).join() },
