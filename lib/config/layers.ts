@@ -158,6 +158,7 @@ const ENV_KEYS: readonly (readonly [section: string | null, key: string, parse: 
   ['policy', 'phoneHome', asText],
   ['policy', 'shamRestart', asText],
   ['policy', 'status', asText],
+  ['policy', 'shareFailures', asText],
   ['policy', 'strike', asList],
   ['policy', 'migrations', asText],
   ['swarm', 'host', asText],

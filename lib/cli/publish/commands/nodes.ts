@@ -1,7 +1,9 @@
 import { OtaError } from '../../../base/errors.ts'
 import type { NodeRow } from '../../../publish/fleet/types.ts'
 import { withObserver } from '../../../publish/fleet/with-observer.ts'
+import { ownsFeed } from '../../../publish/network/local-feeds.ts'
 import { requireAuthority } from '../../../publish/trust-store.ts'
+import { isPrivate } from '../../../records/authority/privacy.ts'
 import { nodeStates } from '../../../records/status-report.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { createPublisherContext } from '../io.ts'
@@ -29,6 +31,11 @@ export async function nodes(context: CommandContext): Promise<CommandResult> {
   const data = { ...list, nodes: shown }
   const table = nodeTable(shown, out.options.long)
   out.result('nodes', data, [...table, countLine(list, shown), coverageLine(list)])
+  const { trustState } = authority
+  const hidesNames = trustState.trust !== null && isPrivate(trustState.trust.body)
+  if (hidesNames && network.identity === null && !(await ownsFeed(publisher, trustState))) {
+    out.note('this private network shows names and labels only to members: pass --invite FILE once')
+  }
   return { data }
 }
 
