@@ -32,6 +32,7 @@ export const emptyState: CutoverState = {
   gap: null,
   lateFailure: null,
   recoveredMs: null,
+  isRebooted: false,
   isDaemon: false,
   restartAt: null,
   fault: null

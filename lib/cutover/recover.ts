@@ -45,7 +45,7 @@ export function recover(input: RecoveryInput, nowMs: number): Step {
   const { op } = step.state
   if (op !== null) recoverOp(step, op, input.alive)
   keepRunning(step)
-  step.set({ recoveredMs: nowMs })
+  step.set({ recoveredMs: nowMs, isRebooted: !input.alive })
   return step.result(false)
 }
 

@@ -207,6 +207,8 @@ export interface CutoverState {
   readonly lateFailure: LateFailure | null
   /** When this daemon started; null once it has installed a release. Not journaled. */
   readonly recoveredMs: number | null
+  /** That daemon is the first of its launcher. Not journaled. */
+  readonly isRebooted: boolean
   /** The app is the daemon itself, which the launcher does not restart for ever. Not journaled. */
   readonly isDaemon: boolean
   /** When to restart a process that exited. */

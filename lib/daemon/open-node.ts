@@ -51,6 +51,8 @@ export interface OpenNodeOptions {
   readonly deployer: Pick<DeployerOptions, 'user' | 'check' | 'capabilities'>
   /** Returns the self-update status. */
   readonly self: () => Promise<SelfUpdateView | null>
+  /** Awaited once the app has been started, if there is one, and before the network opens. */
+  readonly beforeNetwork?: (hasApp: boolean) => Promise<void>
   /** The home's app is the daemon itself. */
   readonly isSelfUpdate?: boolean
 }
@@ -109,8 +111,8 @@ export async function openNode(context: DaemonContext, options: OpenNodeOptions)
   const control: ControlApi = createControlHandlers(node, controlDeps, bundles)
   const server = new ControlServer(control, socketPath(join(home, 'run'), 'ctl.sock'))
   await own(server).ready()
-  own(store)
-  await store.ready()
+  await own(store).ready()
+  await options.beforeNetwork?.(node.runs() !== null)
   own(gossip)
   await gossip.ready()
   own({ close: followWithdrawals(context, node, deployer) })

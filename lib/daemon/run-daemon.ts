@@ -1,5 +1,6 @@
 import { backUpStatements } from '../authority/statement-backup.ts'
 import type { Log } from '../base/ports.ts'
+import { waitForAddress } from './late-address.ts'
 import { launchedUser } from './launched-user.ts'
 import type { LoadedConfig } from '../config/read-config.ts'
 import type { NodeConfig } from '../config/schema.ts'
@@ -43,6 +44,10 @@ export async function runDaemon(
       local,
       onFatal,
       deployer: { user },
+      // Meanwhile the app is started and supervised. Without one, a wrong address is an error.
+      beforeNetwork: async (hasApp) => {
+        if (hasApp) await waitForAddress(context, config.swarm.host, signal)
+      },
       self: async () => await selfUpdate.view()
     })
     own(backUpStatements(context, statementBackupPath(home)))

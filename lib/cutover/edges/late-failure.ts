@@ -139,6 +139,13 @@ function rollBack(step: StepBuilder, { phase, reason, isCrashLoop: loops }: Late
   rollBackCommitted(step, reason)
 }
 
+/** Whether failed requests say nothing about a completed release, because of a reboot or outage. */
+export function isTrafficExcused(state: CutoverState, nowMs: number): boolean {
+  const { lateFailure, recoveredMs, isRebooted } = state
+  const isBooting = isRebooted && recoveredMs !== null && nowMs < recoveredMs + bootMs
+  return isCompleted(state) && (isBooting || lateFailure?.phase === 'waiting')
+}
+
 /** Whether the installed release is an app whose rollout is complete. */
 export function isCompleted({ pointer, lastGood, isDaemon }: CutoverState): boolean {
   return !isDaemon && pointer !== null && pointer.release === lastGood

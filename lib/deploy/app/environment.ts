@@ -31,6 +31,7 @@ export function spawnOrder(spec: RunSpec, gen: string, paths: AppPaths): SpawnOr
     cwd: paths.tree,
     ports: spec.proxy ? spec.listen.map(({ name }) => name) : [],
     ...(versions.length > 0 && { proxyProtocol: Object.fromEntries(versions) }),
+    ...(spec.umask !== undefined && { umask: spec.umask }),
     signal: spec.signal
   }
 }

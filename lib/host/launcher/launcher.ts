@@ -153,9 +153,9 @@ export class Launcher {
   }
 
   #onFatalExit(code: number): void {
-    const isServing = Object.values(this.#slots).some((slot) => slot.target !== null)
+    const hasApp = Object.values(this.#slots).some((slot) => !slot.isFree)
     // A daemon that cannot start must not stop the app or keep it from restarting.
-    if (isServing && code === 2) return
+    if (hasApp && code === 2) return
     if (code !== 2) void this.stop(code)
     else {
       void this.#fallback.start().then((isStarted) => {

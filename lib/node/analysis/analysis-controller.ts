@@ -2,6 +2,7 @@ import { toHex } from '../../base/bytes.ts'
 import type { Code } from '../../base/error-codes.ts'
 import { MINUTE, PPM, SECOND } from '../../base/units.ts'
 import { canRollBackRegression } from '../../cutover/edges/analysis.ts'
+import { isTrafficExcused } from '../../cutover/edges/late-failure.ts'
 import { isBefore } from '../../cutover/edges/operation.ts'
 import type { TrafficPort } from '../../records/measurement.ts'
 import { isUndecided, usesSplit } from '../../rollout/analysis/analysis.ts'
@@ -196,8 +197,10 @@ export class AnalysisController {
     const window = await this.#sampler.read()
     const { attempt } = this.#store.canary
     const settings = attempt && this.#settings(attempt.release)
-    const isRollingBack = this.#deps.executor.state.op?.state === 'back'
-    if (attempt === null || settings === null || isRollingBack || this.#windowMs() === null) {
+    const { executor, ports } = this.#deps
+    const isIgnored =
+      executor.state.op?.state === 'back' || isTrafficExcused(executor.state, ports.clock.wallMs())
+    if (attempt === null || settings === null || isIgnored || this.#windowMs() === null) {
       await this.#store.save(idleSaveMs)
     } else {
       const lacksSplit = usesSplit(attempt.analysis) && !window.isSplit

@@ -51,26 +51,18 @@ export class SiteNode {
       swarm: { host: '127.0.0.1', bootstrap: 'none', ...swarm },
       mirrors: { urls: mirrors }
     }
-    const { config, origins } = await readConfig({
-      file: join(home, 'ota-node.toml'),
-      named: false,
-      env: {},
-      flags
-    })
+    const file = join(home, 'ota-node.toml')
+    const read = async () => await readConfig({ file, named: false, env: {}, flags })
     const log = (event: string, facts: Facts = {}) => void this.events.push({ event, facts })
     const launcher = new Launcher({ home, daemon: ['sleep', '600'] }, log)
     await launcher.start()
     const abort = new AbortController()
     const { signal } = abort
     const supervise = async (): Promise<void> => {
-      while (!signal.aborted)
-        await runDaemon(home, config, {
-          log,
-          signal,
-          rest: null,
-          origins,
-          readConfig: async () => null
-        })
+      while (!signal.aborted) {
+        const { config, origins } = await read()
+        await runDaemon(home, config, { log, signal, rest: null, origins, readConfig: read })
+      }
     }
     const daemon = supervise().catch((error: unknown) => void (this.#failure = error as Error))
     this.#stop = async () => {

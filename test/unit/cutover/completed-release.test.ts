@@ -1,6 +1,7 @@
 // A release whose rollout is complete is rolled back only for a failure of its own.
 import test from 'brittle'
 import { HOUR, MINUTE, SECOND } from '../../../lib/base/units.ts'
+import { isTrafficExcused } from '../../../lib/cutover/edges/late-failure.ts'
 import type { HandoverPlan } from '../../../lib/cutover/state.ts'
 import { appHealth, lateFailureAlarm } from '../../../lib/node/app-health.ts'
 import {
@@ -75,6 +76,19 @@ test('after a reboot or a restart of the daemon, it waits for what it needs', (t
       t.alike(outcomeOf(sim), unchanged, name)
     }
   }
+})
+
+test('its requests are not analysed just after a reboot, or while it waits', (t) => {
+  const sim = completed({ handover: 'exclusive' })
+  const isExcused = (): boolean => isTrafficExcused(sim.state, sim.nowMs)
+  sim.restart(true)
+  t.absent(isExcused(), 'a new daemon does not affect the app')
+  sim.restart(false)
+  t.ok(isExcused())
+  sim.advance(11 * MINUTE)
+  t.absent(isExcused())
+  sim.dispatch({ tag: 'unhealthy', slot: sim.state.live, lacksService: true })
+  t.ok(isExcused())
 })
 
 test('a reboot during its trial does not roll it back', (t) => {

@@ -13,6 +13,7 @@ const formatters: Readonly<Record<string, (facts: Facts) => string>> = {
   'private-port-exposed': ({ text }) => `warning: ${text}`,
   'trust-expiry': ({ text }) => `warning: ${text}`,
   relay: ({ address }) => `relaying at ${address}`,
+  'address-not-found': ({ text }) => `warning: ${text}`,
   'env-file-ambiguous': ({ text }) => `warning: ${text}`,
   'env-file-not-found': ({ text }) => `warning: ${text}`,
   'settings-changed': ({ text }) => `${text}`,
