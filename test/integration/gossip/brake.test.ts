@@ -1,4 +1,5 @@
 /** Tests the propagation and filtering of brakes, beacons and attestations over loopback. */
+import { setImmediate } from 'node:timers/promises'
 import test from 'brittle'
 import { toHex, type Bytes } from '../../../lib/base/bytes.ts'
 import { encodePush } from '../../../lib/records/frames/evidence.ts'
@@ -161,11 +162,14 @@ test('S48 a future-dated beacon is logged once and its sender is not penalized',
 
 test('S79 S114 a flood of 10,000 unauthorized items does not block other peers', async (t) => {
   const { network, node, behind, rogue, push, address } = await setupWithRogue(t)
-  const frames = 200
-  for (let frame = 0; frame < frames; frame++) {
+  const frames: Bytes[][] = []
+  for (let frame = 0; frame < 200; frame++) {
     const stranger = nodePair(5_000 + frame)
-    push(Array.from({ length: 50 }, (_, seq) => brakeBy(network, stranger, { seq })))
+    frames.push(Array.from({ length: 50 }, (_, seq) => brakeBy(network, stranger, { seq })))
+    // Signing takes seconds on a busy machine, and the connections must be served meanwhile.
+    await setImmediate()
   }
+  for (const frame of frames) push(frame)
   const fresh = await actNode(t, network, { peers: [address] })
   await until('a newcomer is greeted and served', () => sameTrustState(fresh, node))
   behind.gossip.publish(brakeBy(network, person(1)))
