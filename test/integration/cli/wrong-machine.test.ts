@@ -95,8 +95,8 @@ test("each of the dynamic linker's reasons has its remedy", (t) => {
 })
 
 test('system errors get a remedy, and bugs none', async (t) => {
-  const { error } = spawnSync('no-such-program')
-  t.is(explainHostError(error)?.message, 'the program no-such-program is missing')
+  const program = join(await t.tmp(), 'tool')
+  t.is(explainHostError(spawnSync(program).error)?.message, `the program ${program} is missing`)
   const missing = await import(String('no-such-package')).catch((cause: unknown) => cause)
   t.ok(explainHostError(missing)?.hint?.includes('reinstall'))
   const full = thrownBy(() => writeFileSync('/dev/full', 'x'))

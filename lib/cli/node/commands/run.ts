@@ -19,7 +19,7 @@ import {
 import { VERSION } from '../../../base/package-version.ts'
 import { resolveConfigFile, resolveHome } from '../paths.ts'
 import { createLog, logsToJournal } from '../node-log.ts'
-import { flagsToLayer } from '../definitions/run.ts'
+import { flagsToLayer } from '../flag-settings.ts'
 import { dropInWarnings } from '../../../config/layers.ts'
 import type { NodeConfig } from '../../../config/schema.ts'
 import type { LaunchConfig } from '../../../host/launcher/types.ts'

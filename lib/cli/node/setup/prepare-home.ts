@@ -19,7 +19,7 @@ import { noop } from '../../../base/noop.ts'
 import { checkInvite } from '../../../trust/invites.ts'
 import { formatJoin } from '../../../trust/join-string.ts'
 import type { CommandContext } from '../../shared/program.ts'
-import { flagsToLayer } from '../definitions/run.ts'
+import { flagsToLayer } from '../flag-settings.ts'
 import { checkHomeAccepts, type JoinRequest } from '../join-request.ts'
 import { resolveConfigFile, resolveHome } from '../paths.ts'
 

@@ -1,0 +1,34 @@
+import { resolve } from 'node:path'
+import type { ConfigLayer } from '../../config/layers.ts'
+import type { Flags } from '../shared/flags.ts'
+
+/** The settings that the flags of `run` give. Those of absent flags are undefined. */
+export function flagsToLayer(flags: Flags): ConfigLayer {
+  const bootstrap = flags.text('bootstrap')
+  const isKeyword = bootstrap === 'public' || bootstrap === 'none'
+  const peers = flags.list('peers').flatMap((list) => list.split(','))
+  const listen = flags.list('listen')
+  const mirrors = flags.list('mirror')
+  const invite = flags.text('invite')
+  return {
+    network: flags.text('network') ?? undefined,
+    invite: invite === null ? undefined : resolve(invite),
+    slot: flags.count('slot', 0, 65_535) ?? undefined,
+    level: flags.choice('level', ['auto', 'stage', 'notify']) ?? undefined,
+    name: flags.text('name') ?? undefined,
+    channel: flags.text('channel') ?? undefined,
+    app: { listen: listen.length === 0 ? undefined : listen },
+    mirrors: { urls: mirrors.length === 0 ? undefined : mirrors },
+    swarm: {
+      host: flags.text('host') ?? undefined,
+      port: flags.count('port', 0, 65_535) ?? undefined,
+      peers: peers.length === 0 ? undefined : peers,
+      bootstrap: bootstrap === null || isKeyword ? (bootstrap ?? undefined) : bootstrap.split(','),
+      relay: flags.has('relay') ? true : undefined,
+      relayThrough: flags.has('relay-through')
+        ? flags.list('relay-through').flatMap((list) => list.split(','))
+        : undefined,
+      rendezvous: flags.has('rendezvous') ? true : undefined
+    }
+  }
+}
