@@ -58,10 +58,11 @@ export class Cluster {
   }
 
   /** The default plan with shorter timers; a node must be healthy for `bake` before the next goes. */
-  async writePlan(bake: string, closingWait = '3m'): Promise<void> {
+  async writePlan(bake: string, { closingWait = '3m', analysis = 'prefer' } = {}): Promise<void> {
     const gate = { checkpoints: ['2s', bake, closingWait, '5m', '10m'], settle: '1s' }
     const plan = { policy: 1, plan: 'small', prefetch: '1s', undoSpread: '1s', gate }
-    await writeFile(join(this.shell.folder, 'plan.json'), JSON.stringify(plan))
+    const text = JSON.stringify({ ...plan, analysis: { policy: analysis } })
+    await writeFile(join(this.shell.folder, 'plan.json'), text)
   }
 
   /** Publishes a folder; returns the release id. */

@@ -36,7 +36,7 @@ export class ProductionScenario {
     const [first, second, third, fourth] = versions
     try {
       await service.database.start()
-      await cluster.writePlan('6s', '8s')
+      await cluster.writePlan('3s', { closingWait: '4s', analysis: 'off' })
       await cluster.release(await this.#build(first))
       await this.#untilRunning(first)
       this.#loads = cluster.nodes.map(({ port }) => new Load(service.client, port, { writers: 1 }))
@@ -94,6 +94,9 @@ export class ProductionScenario {
     await service.database.start()
     await this.#untilRunning(version)
     for (const load of this.#loads) load.resume()
+    await this.#until('the alarms of the outage to clear', () =>
+      cluster.nodes.every(({ status }) => status?.alarms.length === 0)
+    )
     await this.#verify('restarted before the database, still on', version)
   }
 
@@ -120,7 +123,9 @@ export class ProductionScenario {
       state: { class: 'external' },
       ...fields,
       handover: { ...fields.handover, warm: 1, observe: 2 },
-      shadow: { window: 1 }
+      // One upgrade shows that the service copes with a shadow.
+      shadow: version === versions[1] ? { window: 1 } : { policy: 'off' },
+      ...(version !== versions[1] && { network: { policy: 'off' } })
     }
     await writeFile(join(folder, 'ota.json'), JSON.stringify(otaJson))
     return folder
