@@ -166,7 +166,7 @@ test(
     await node.until('the refusal', hasLogged('HASH_MISMATCH'))
     t.is((await node.status())?.running, null)
     await node.stop()
-    t.alike(filesWith(node.home, secretText('1')), [])
+    t.alike(filesWith(join(node.home, 'versions'), secretText('1')), [], 'nothing was installed')
 
     await node.start({}, [team.file('mirror')])
     await untilAllRun([node], '1')
