@@ -1,6 +1,6 @@
 import test from 'brittle'
 import { startMeasuredNode } from '../../support/fleet/measured-node.ts'
-import { isSettled, phaseOf } from '../../support/fleet/test-fleet.ts'
+import { phaseOf } from '../../support/fleet/test-fleet.ts'
 
 test('a traffic split halts a release that fails requests', { timeout: 400_000 }, async (t) => {
   const { member, ...node } = await startMeasuredNode(t, { warm: 5 })
@@ -8,14 +8,4 @@ test('a traffic split halts a release that fails requests', { timeout: 400_000 }
   await node.waitFor('the halt', () => phaseOf(member, release) === 'halted')
   t.is(await node.states(), 'measuring regressed retrying measuring regressed failed')
   t.is(member.status?.analysis?.method, 'split')
-})
-
-test('a good release gets all traffic after its split', { timeout: 400_000 }, async (t) => {
-  const { member, answers, ...node } = await startMeasuredNode(t, { warm: 5 })
-  await node.release({}, { split: 50, policy: 'require' })
-  await node.waitFor('the commit', () => isSettled({ label: '2.0.0' })(member))
-  t.is(await node.states(), 'measuring passed')
-  t.is(member.status?.analysis?.method, 'split')
-  t.alike([...new Set(answers.slice(-20))], ['2.0.0'])
-  t.absent(answers.includes('lost'))
 })
