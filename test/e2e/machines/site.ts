@@ -80,6 +80,7 @@ export class Site {
         name: 'site',
         version: `${version}.0.0`,
         start: ['node', 'server.cjs'],
+        startTimeout: 300,
         listen: [{ name: 'http', default: '127.0.0.1:8080' }],
         health: { probe: { http: 'http:/' } },
         handover: { class: 'overlap', proxy: 'bytes', warm: 2, observe: 2 },
