@@ -283,7 +283,7 @@ test('a shadow run cannot access live state, sockets, keys or processes', slow, 
     tried.env = Object.keys(process.env).filter((n) => n.startsWith('UPSWELL')).length
     require('net').connect(${port}, '127.0.0.1').on('error', () => {})
     fs.writeFileSync(process.env.OTA_STATE_DIR + '/seen.json', JSON.stringify(tried))
-    console.log(JSON.stringify(tried))`
+    fs.writeFileSync('/dev/stdout', JSON.stringify(tried) + '\\n')`
   await fixture.install('old', { from: { 'app.js': serve, 'ota.json': inlineOtaJson(stateful) } })
   await fixture.install('app', { from: { 'app.js': code, 'ota.json': inlineOtaJson(stateful) } })
   process.env['UPSWELL_SECRET'] = 'secret'
