@@ -117,7 +117,7 @@ test(
     t.not(upgraded.pids.daemon, first.pids.daemon)
 
     // As `systemctl reload` does.
-    process.kill(Number(first.pids.launcher), 'SIGUSR2')
+    process.kill(first.pids.launcher, 'SIGUSR2')
     await machine.until(({ pids }) => pids.daemon !== upgraded.pids.daemon)
     const reloaded = await fixture.until(({ running }) => running?.release === goodRelease)
     t.ok(isUntouched(reloaded), 'a reload replaces only the daemon')

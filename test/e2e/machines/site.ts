@@ -61,7 +61,11 @@ export class Site {
     await this.shell.withKey('init', ...networkFlags('demo', 49_911))
     await this.#release(1, 'off', '--alone')
     const seeder = await this.shell.start('seed', 'ota-publish', 'seed')
-    await install().finally(async () => await stop(seeder, 10_000))
+    try {
+      await install()
+    } finally {
+      await stop(seeder, 10_000)
+    }
   }
 
   /** Returns when the rollout has completed. A required shadow proves that the jail works. */

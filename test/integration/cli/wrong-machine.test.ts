@@ -97,7 +97,8 @@ test("each of the dynamic linker's reasons has its remedy", (t) => {
 test('system errors get a remedy, and bugs none', async (t) => {
   const program = join(await t.tmp(), 'tool')
   t.is(explainHostError(spawnSync(program).error)?.message, `the program ${program} is missing`)
-  const missing = await import(String('no-such-package')).catch((cause: unknown) => cause)
+  const name = 'no-such-package'
+  const missing = await import(name).catch((cause: unknown) => cause)
   t.ok(explainHostError(missing)?.hint?.includes('reinstall'))
   const full = thrownBy(() => writeFileSync('/dev/full', 'x'))
   t.is(explainHostError(full)?.code, 'NO_SPACE')

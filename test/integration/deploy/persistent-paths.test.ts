@@ -149,7 +149,7 @@ test('local data at persistent paths is not packed', async (t) => {
   )
 })
 
-test('invalid paths are refused, and older nodes do not get the fields', (t) => {
+test('invalid paths are refused, and older nodes do not get the fields', async (t) => {
   const cases: readonly (readonly [unknown, RegExp])[] = [
     [['uploads'], /expected an object/],
     [{ folders: ['/srv/uploads'] }, /not a path inside/],
@@ -161,9 +161,9 @@ test('invalid paths are refused, and older nodes do not get the fields', (t) => 
     [{ folders: ['a'], files: ['a/b'] }, /already covered/],
     [{ files: ['a.db', 'a.db-wal'] }, /already covered/]
   ]
-  for (const [value, message] of cases) t.exception(() => decode({ persist: value }), message)
-  t.exception(() => decode({ release: 'migrate' }), /expected an object/)
-  t.exception(() => decode({ release: { run: ['a', '${PORT}'] } }), /unknown placeholder/)
+  for (const [value, message] of cases) await t.exception(() => decode({ persist: value }), message)
+  await t.exception(() => decode({ release: 'migrate' }), /expected an object/)
+  await t.exception(() => decode({ release: { run: ['a', '${PORT}'] } }), /unknown placeholder/)
   t.alike(newestField(decode({ persist })), { version: '0.5.0', feature: 'persist' })
   t.alike(newestField(decode({ release: { run: ['a'] } })), {
     version: '0.5.0',

@@ -49,7 +49,10 @@ test('dotted keys and subtables are understood', (t) => {
   t.is(editToml('[app.env]\nA = "1"\n', change, 'x'), '[app.env]\nA = "1"\n\n[app]\nuser = "b"\n')
 })
 
-test('an inline table is refused instead of damaged', (t) => {
+test('an inline table is refused instead of damaged', async (t) => {
   const text = 'app = { user = "a" }\n'
-  t.exception(() => editToml(text, { app: { user: 'b' } }, 'x.toml'), /cannot set "user" in x.toml/)
+  await t.exception(
+    () => editToml(text, { app: { user: 'b' } }, 'x.toml'),
+    /cannot set "user" in x.toml/
+  )
 })

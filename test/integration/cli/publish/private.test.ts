@@ -169,7 +169,7 @@ test(
     const network = await team.initSolo()
     const first = await team.release('1')
     const seeder = await seed(team)
-    t.teardown(seeder.close)
+    t.teardown(() => seeder.close())
     team.writeSite('2')
     const { passphrase } = team.person('a')
 
@@ -205,7 +205,7 @@ test(
     const network = await team.initSolo()
     await team.release('1')
     const seeder = await seed(team)
-    t.teardown(seeder.close)
+    t.teardown(() => seeder.close())
     const invite = readFileSync(team.file('first.invite'), 'utf8')
     const options = { network, host: '127.0.0.1', peers: [seeder.address], bootstrap: [], invite }
     const subscription = subscribe({ ...options, folder: team.file('library'), slot: 1 })

@@ -39,10 +39,10 @@ test('each network and channel has one service', (t) => {
   t.not(choose(bare), 'demo /srv/demo', 'only --service changes a channel')
 })
 
-test("another app's service is never taken over", (t) => {
-  t.exception(() => choose({ network: 'other' }), /follows another network/)
-  t.exception(() => choose({ home: '/data/demo' }), /has the home \/srv\/demo/)
-  t.exception(() => choose({ home: '/srv/demo', service: 'x' }), /home of the service demo/)
+test("another app's service is never taken over", async (t) => {
+  await t.exception(() => choose({ network: 'other' }), /follows another network/)
+  await t.exception(() => choose({ home: '/data/demo' }), /has the home \/srv\/demo/)
+  await t.exception(() => choose({ home: '/srv/demo', service: 'x' }), /home of the service demo/)
 })
 
 test('every service gets a valid user name of its own', (t) => {
