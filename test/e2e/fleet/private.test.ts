@@ -58,9 +58,10 @@ test(
     rmSync(team.file('first.invite'))
 
     writeFileSync(team.file('plan.json'), JSON.stringify(plan))
+    // Only the seeder announces a release, so its patches are on offer from the start.
     const publish = async (version: string, ...flags: string[]): Promise<string> => {
       team.writeSite(version)
-      const args = ['file:site', '--nodes', '5', '--seeds', '1', ...flags]
+      const args = ['file:site', '--nodes', '5', '--alone', ...flags]
       return String((await team.must('a', 'release', ...args))['release'])
     }
     await publish('2', '--plan', 'file:plan.json')
