@@ -57,6 +57,10 @@ test('S88 an untrusted version or label is never used as a pattern', (t) => {
     'lib/daemon/doctor/inspect-machine.ts',
     'lib/host/launcher/http/simple-message.ts',
     'lib/publish/suggest/django.ts',
+    'lib/artifact/path-rules.ts',
+    'lib/host/launcher/hold/forwarding.ts',
+    'lib/host/launcher/hold/headers.ts',
+    'lib/host/system/proc.ts',
     'lib/records/ota-json/editor-forms.ts'
   ]
   const built = sourceFiles('lib').filter((path) =>
