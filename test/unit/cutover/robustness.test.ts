@@ -79,6 +79,10 @@ test('a release that crashes the machine three times is abandoned', (t) => {
 
 const slotNames = ['a', 'b'] as const
 const releases = [releaseA, releaseB, releaseC]
+const slotTags = new Set(
+  `healthy unhealthy start-timeout start-failed exited ended watchdog loaded released
+  release-timeout primary takeover-timeout refused`.split(/\s+/)
+)
 const anyEvent: fc.Arbitrary<Event> = fc
   .record({
     tag: fc.constantFrom(
@@ -90,7 +94,7 @@ const anyEvent: fc.Arbitrary<Event> = fc
       ...(['rehearsed', 'retry-later', 'unavailable', 'shadow-ready', 'shadowed'] as const),
       ...(['sealed', 'watchdog', 'loaded', 'released', 'release-timeout', 'primary'] as const),
       ...(['takeover-timeout', 'refused', 'apply', 'retry', 'park'] as const),
-      ...(['restart'] as const)
+      ...(['restart', 'release-command-done', 'reconfigured'] as const)
     ),
     op: fc.integer({ min: 0, max: 3 }),
     seq: fc.integer({ min: 0, max: 6 }),
@@ -113,6 +117,7 @@ const anyEvent: fc.Arbitrary<Event> = fc
     acceptLoss: fc.boolean(),
     mayPause: fc.boolean(),
     alone: fc.boolean(),
+    needsReleaseCommand: fc.boolean(),
     readyMs: fc.constantFrom(0, 9_000),
     pauseMs: fc.constantFrom(0, 9_000),
     plan: fc.record({
@@ -130,7 +135,8 @@ const anyEvent: fc.Arbitrary<Event> = fc
       phoneHome: fc.constantFrom('off' as const, 'prefer' as const)
     })
   })
-  // The record has the fields of every event type; extra ones are ignored.
+  // The record has the fields of every event type; extra ones but `slot` are ignored.
+  .map(({ slot, ...fields }) => ({ ...fields, ...(slotTags.has(fields.tag) && { slot }) }))
   .map((fields) => fields as unknown as Event)
 
 /** Every state that the scenarios pass through. */
