@@ -28,6 +28,11 @@ import { keyPairFromSeed, type KeyPair } from '../../trust/keys.ts'
 import { assert } from '../../base/assert.ts'
 import { publisherCiphers } from '../private/core-keys.ts'
 
+/**
+ * A seeder frees its port while it pauses, and without a DHT its peers cannot follow it to another.
+ * So publishers avoid the default port, which the next process to start would take.
+ */
+const temporaryPorts = { first: 61_000, count: 4_000 }
 const STOP_SEED = 'this is usually "ota-publish seed": stop it, and restart it afterwards'
 
 /** How this command reaches its network. */
@@ -188,6 +193,7 @@ export class PublisherPeer extends Resource {
       {
         ...connection,
         port: network.port ?? lastPort,
+        preferredPort: temporaryPorts.first + Math.floor(random.next() * temporaryPorts.count),
         keyPair,
         feedPairs: pairs,
         rendezvous: false

@@ -29,7 +29,10 @@ test('a large window and a window per binary', { timeout: 300_000 }, async (t) =
     const { windows } = decodePatchHeader(bytes)
     t.is(lgwin, 24, 'small nodes may use it')
     if (from === null)
-      t.ok(windows.some(({ extra }) => extra.codec === 2) && bytes.length < 5 * MIB, 'distant repeat')
+      t.ok(
+        windows.some(({ extra }) => extra.codec === 2) && bytes.length < 5 * MIB,
+        'distant repeat'
+      )
     else t.ok(windows.length === 3 && bytes.length < 2_000, `${bytes.length} bytes`)
     const read = async (at: number, size: number) => bytes.subarray(at, at + size)
     for (const release of releases) {
