@@ -30,6 +30,7 @@ test(
     const network = { bootstrap: [], host: '127.0.0.1' }
     const seeder = await createPublisher({ home: w.path('publisher'), network }).seed()
     t.teardown(() => seeder.close(), { order: -1 })
+    t.ok(Number(/:(\d+)#/.exec(seeder.address)?.[1]) > 60_000, 'it avoids the default port')
     for (const [home, build] of builds) {
       await w.node(build, `join @fleet.invite --slot ${homes.indexOf(home)} --home @${home}`)
       await w.start(build.root, home, ['--peers', seeder.address])

@@ -134,7 +134,6 @@ test('a home publishes while a view and a seeder share its port', slow, async (t
   t.teardown(await cli.start('freshness', 'watch', '--timeout', '1s'), { order: -1 })
   await t.exception(publisher.seed({ uploadBytesPerSecond: 1 }), /at least/)
   const seeder = await publisher.seed()
-  t.ok(Number(/:(\d+)#/.exec(seeder.address)?.[1]) > 60_000, 'it avoids the default port')
   t.is(seeder.trees, 1)
   t.teardown(() => seeder.close(), { order: -1 })
   await t.exception(publisher.seed(), /already seeding/)
