@@ -153,10 +153,10 @@ export async function archiveScenario(context: CaseContext, packages: Packages):
       await checkDoctor(machine, `${program} doctor`)
     })
     log(`a release: ${await withoutDowntime(async () => await site.release(2))}`)
-    await selfUpdate(site, machine, packages.unpacked)
-    log('the daemon has updated itself')
     const upgrade = "tar -xf next.tar -C /opt --recursive-unlink; systemctl reload 'ota-node@*'"
     log(`a newer archive: ${await checkUpgrade(machine, `${program} status`, upgrade)}`)
+    await selfUpdate(site, machine, packages.unpacked)
+    log('the daemon has updated itself')
   })
 }
 
