@@ -133,7 +133,10 @@ async function loadIdentity(
   if (path === null && (await disk.stat(`${folder}/membership`)) === null) return null
   const invite = path === null ? null : await readInvite(disk, path)
   const ports = { disk, random, nowMs: clock.wallMs() }
-  return await openIdentity(ports, folder, { invite, slot: null })
+  // Operators number their nodes' slots from 0, so a publisher draws from the upper half.
+  const slots = invite?.invite.slots ?? 1
+  const slot = slots - 1 - Math.floor((random.next() * slots) / 2)
+  return await openIdentity(ports, folder, { invite, slot })
 }
 
 function parseBootstrap(text: string): PublisherNetworkOptions['bootstrap'] {
