@@ -133,10 +133,13 @@ async function loadIdentity(
   if (path === null && (await disk.stat(`${folder}/membership`)) === null) return null
   const invite = path === null ? null : await readInvite(disk, path)
   const ports = { disk, random, nowMs: clock.wallMs() }
-  // Operators number their nodes' slots from 0, so a publisher draws from the upper half.
-  const slots = invite?.invite.slots ?? 1
-  const slot = slots - 1 - Math.floor((random.next() * slots) / 2)
+  const slot = invite && publisherSlot(invite.invite.slots, random.next())
   return await openIdentity(ports, folder, { invite, slot })
+}
+
+/** Operators number their nodes' slots from 0, so a publisher draws from the upper half. */
+export function publisherSlot(slots: number, draw: number): number {
+  return slots - 1 - Math.floor((draw * slots) / 2)
 }
 
 function parseBootstrap(text: string): PublisherNetworkOptions['bootstrap'] {
