@@ -264,7 +264,7 @@ export class StaticCores {
     const isAlone = (): boolean => this.#streams().length === 0
     const failures = this.#failuresFor(artifact)
     const downloader = new TreeDownloader(
-      { disk, log, work, progress, failures, open, isAlone },
+      { clock, disk, log, work, progress, failures, open, isAlone },
       {
         artifact,
         into: options.into,

@@ -41,8 +41,8 @@ export class PatchIndexLoader {
     this.#options = options
   }
 
-  /** Returns an empty list if there is no patch core or its index is unavailable. */
-  async load({ patch }: Artifact): Promise<readonly PatchIndexItem[]> {
+  /** Returns an empty list if there is no usable index, and null if no peer sent it. */
+  async load({ patch }: Artifact): Promise<readonly PatchIndexItem[] | null> {
     if (patch === null) return []
     try {
       const download = await this.#deps.open(patch)
@@ -51,7 +51,7 @@ export class PatchIndexLoader {
       this.#options.signal?.throwIfAborted()
       if (!isOtaError(error) || !ignoredCodes.some((code) => isOtaError(error, code))) throw error
       this.#deps.log('index-failed', { code: error.code, message: error.message })
-      return []
+      return error.code === 'NO_PEERS' || error.code === 'TIMEOUT' ? null : []
     }
   }
 
@@ -67,7 +67,7 @@ export class PatchIndexLoader {
           includesTree(from, other) && !steps.some((step) => isSameTree(step.artifact, other))
       )
       const loaded = await Promise.all(
-        next.map(async (artifact) => ({ artifact, items: await this.load(artifact) }))
+        next.map(async (artifact) => ({ artifact, items: (await this.load(artifact)) ?? [] }))
       )
       steps.push(...loaded)
       frontier = loaded.flatMap((step) => step.items)

@@ -1,6 +1,7 @@
 import { equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { isOtaError, OtaError } from '../../base/errors.ts'
-import type { Disk, Log } from '../../base/ports.ts'
+import type { Clock, Disk, Log } from '../../base/ports.ts'
+import { SECOND } from '../../base/units.ts'
 import { rankRoutes, type DownloadRoute, type ChainStep } from '../../artifact/download-routes.ts'
 import type { PatchIndexItem } from '../../artifact/patch/core-index.ts'
 import type { TreeWorker } from '../../artifact/tree-worker.ts'
@@ -37,6 +38,7 @@ export interface RouteFailures {
 }
 
 export interface TreeDownloaderDeps {
+  readonly clock: Clock
   readonly disk: Disk
   readonly log: Log
   readonly work: TreeWorker
@@ -57,6 +59,8 @@ const invalidDataCodes = [
   'UNSUPPORTED'
 ] as const
 const unavailableCodes = ['NO_PEERS', 'TIMEOUT'] as const
+/** A connected peer that has the tree sends its first block within this time. */
+const firstBlockMs = 2 * SECOND
 
 /** Thrown when chunks turn out to cost more than the next route. */
 class CostExceeded extends Error {}
@@ -82,7 +86,7 @@ export class TreeDownloader {
   async download(): Promise<DownloadRoute['tag']> {
     const { artifact, bases, lgwinMax } = this.#request
     const local = bases.map(({ treeDigest }) => treeDigest)
-    const items = await this.#indices.load(artifact)
+    const items = await this.#loadIndex()
     const others = await this.#indices.loadChainSteps(items)
     const routes = rankRoutes({ artifact, items, local, others, lgwinMax })
     let lastError: unknown = null
@@ -111,6 +115,23 @@ export class TreeDownloader {
       }
     }
     throw lastError
+  }
+
+  /**
+   * A missing index may only mean that the publisher is away, so that no route would work yet. The
+   * index is then requested again as soon as some peer has the tree.
+   */
+  async #loadIndex(): Promise<readonly PatchIndexItem[]> {
+    const { clock, open, progress } = this.#deps
+    const { artifact } = this.#request
+    const items = await this.#indices.load(artifact)
+    if (items !== null) return items
+    const tree = await open(artifact.tree)
+    progress.setRoute('index', tree)
+    const sinceMs = clock.steadyMs()
+    await tree.waitForBlock(0)
+    if (clock.steadyMs() - sinceMs < firstBlockMs) return []
+    return (await this.#indices.load(artifact)) ?? []
   }
 
   /** Prefers chunks to solid if an unlisted local tree may have most. The head tells cheaply. */

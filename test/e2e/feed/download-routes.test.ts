@@ -9,6 +9,7 @@ import { KIB } from '../../../lib/base/units.ts'
 import type { DownloadProgress } from '../../../lib/feed/download/progress.ts'
 import { codeOf, disk, noise, type TreeSpec } from '../../support/artifact/trees.ts'
 import { baseOf, publish, release, spec, type Release } from '../../support/feed/releases.ts'
+import { drivenClock } from '../../support/feed/manual-clock.ts'
 import { link, openStore, type TestStore } from '../../support/feed/stores.ts'
 
 /** The routes taken by the store's completed fetches. */
@@ -54,6 +55,25 @@ test('S109 a patched node serves the full tree after the publisher has left', as
   await verifyTree(disk, `${root}/new`, b.artifact)
   t.alike(routesTaken(newcomer), ['chunks'], 'no peer has the solid stream')
   t.is(countLogged(newcomer, 'PATCH_FAILED'), 0)
+})
+
+test('a node that waited for the publisher to return still uses the patch', async (t) => {
+  const root = await t.tmp()
+  const clock = drivenClock()
+  const publisher = await openStore(t, `${root}/p`)
+  const node = await openStore(t, `${root}/n`, { clock, stallMs: 600_000 })
+  const a = await release(root, spec(1))
+  const b = await release(root, spec(2), [a])
+  await publish(publisher, b)
+  const into = `${root}/into`
+  const fetched = node.store.fetchTree(b.artifact, { into, bases: [baseOf(a)] })
+  while (countLogged(node, 'index-failed') === 0) await clock.advance(1_000)
+  await clock.advance(300_000)
+  link(t, publisher, node)
+  const realTime = setInterval(() => void clock.advance(250), 250)
+  await fetched.finally(() => clearInterval(realTime))
+  await verifyTree(disk, into, b.artifact)
+  t.alike(routesTaken(node), ['patch'])
 })
 
 test('a patch chain upgrades an older release and removes intermediate trees', async (t) => {
