@@ -1,7 +1,8 @@
 import { availableParallelism, cpus } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
 
-const minJobs = 2
+/** One more than two cores can run, because most tests wait for part of their time. */
+const minJobs = 3
 /** Bounds memory use: each job may start a fleet of nodes. */
 const maxJobs = Math.min(8, 2 * availableParallelism() + 1)
 /** Processors that must have been idle during the last sample before another job starts. */
