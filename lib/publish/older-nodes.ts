@@ -8,6 +8,7 @@ import { withCriticalAnalysisTerms } from '../records/authority/analysis-extensi
 import { anyPlatform } from '../records/authority/platforms.ts'
 import type { Policy } from '../records/authority/policy.ts'
 import { isDataRelease } from '../records/ota-json/data-release.ts'
+import { imagesSince, isImageRelease } from '../records/ota-json/image-section.ts'
 import type { OtaJson } from '../records/ota-json/types.ts'
 
 interface Tree {
@@ -20,13 +21,14 @@ interface Tree {
 interface NewerField {
   /** The first version that knows the field. */
   readonly version: string
-  /** The field's path. */
+  /** The field's path, or what it stands for. */
   readonly feature: string
   readonly isUsed: (ota: OtaJson) => boolean
 }
 
 /** Newest version first. */
 const newerFields: readonly NewerField[] = [
+  { version: imagesSince, feature: 'a container image', isUsed: isImageRelease },
   {
     version: '0.5.0',
     feature: 'health.probe.headers',

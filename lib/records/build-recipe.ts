@@ -56,7 +56,9 @@ export function decodeRecipe(bytes: Bytes): Recipe {
     'memory'
   )
   get('build').oneOf(1)
-  const steps = get('steps').list(stepsMax).map(readHook)
+  const steps = get('steps')
+    .list(stepsMax)
+    .map((step) => readHook(step))
   if (steps.length === 0) get('steps').fail('must list at least one step')
   const vendor = get('vendor').or([], (item) => item.set(16, readTreePath))
   const out = readTreePath(get('out'))

@@ -175,6 +175,7 @@ test('ota.json fields in ota.schema.json and in the validator', (t) => {
   const run = { run: ['a'] }
   const files = [
     { validate: run },
+    { image: {}, state: { class: 'none' } },
     {
       start: ['a'],
       listen: [{ name: 'http', default: '127.0.0.1:80' }],

@@ -40,11 +40,18 @@ export function portVariable(listen: string, index: number): string {
   return index === 0 ? 'PORT' : `PORT_${listen.toUpperCase().replaceAll(/[^A-Z0-9]/g, '_')}`
 }
 
-/**
- * Reads a start or probe command and checks its placeholders. `ports` are the proxy's variables.
- */
-export function readStart(field: Field, ports: readonly string[]): Argv {
-  const argv = readArgv(field)
+/** What a command may refer to. */
+export interface CommandScope {
+  /** The proxy's variables. */
+  readonly ports: readonly string[]
+  /** In an image every path belongs to the release, and other placeholders are left to a shell. */
+  readonly isImage: boolean
+}
+
+/** Reads a start or probe command and checks its placeholders. */
+export function readStart(field: Field, { ports, isImage }: CommandScope): Argv {
+  const argv = readArgv(field, isImage)
+  if (isImage) return argv
   for (const argument of argv) {
     for (const [placeholder, port, name] of argument.matchAll(/\$\{([^}]*)\}|\{([A-Za-z_]+)\}/g)) {
       if (port !== undefined && ports.includes(port)) continue
@@ -62,8 +69,9 @@ export function readStart(field: Field, ports: readonly string[]): Argv {
 }
 
 /** Reads a hook command. It may refer only to files in the tree, so that a review covers them. */
-export function readHook(field: Field): Argv {
-  const argv = readArgv(field)
+export function readHook(field: Field, isImage = false): Argv {
+  const argv = readArgv(field, isImage)
+  if (isImage) return argv
   for (const argument of argv.slice(1)) {
     if (argument.startsWith('/') || hasParentSegment(argument)) {
       field.fail(`"${argument}" is outside the tree; a hook may only use files inside it`)
@@ -79,11 +87,11 @@ export function readTreePath(field: Field): string {
   return clean ? path : field.fail(`"${path}" is not a path inside the tree`)
 }
 
-function readArgv(field: Field): Argv {
+function readArgv(field: Field, isImage: boolean): Argv {
   const argv = field.list(argumentsMax).map((item) => item.text(argumentBytesMax))
   const program = argv[0] ?? ''
   if (program === '') field.fail('must start with a program name')
-  if (program.startsWith('/') || hasParentSegment(program)) {
+  if (!isImage && (program.startsWith('/') || hasParentSegment(program))) {
     const hint = 'an operator can override the command in the local configuration'
     field.fail(`program "${program}" is neither a name on PATH nor a path inside the tree`, hint)
   }

@@ -1,7 +1,17 @@
 import type { Field } from './field.ts'
 import type { OtaJson } from './types.ts'
 
-type Section = 'state' | 'handover' | 'migrate' | 'check' | 'level' | 'params' | 'health'
+type Section =
+  | 'state'
+  | 'handover'
+  | 'migrate'
+  | 'check'
+  | 'level'
+  | 'params'
+  | 'health'
+  | 'image'
+  | 'listen'
+  | 'persist'
 type GetField = (key: Section) => Field
 
 /** Checks that the sections of `ota.json` agree. Throws `BAD_TREE` at the section to change. */
@@ -10,6 +20,31 @@ export function checkCrossFieldRules(ota: OtaJson, get: GetField): void {
   checkState(ota, get)
   checkLevel(ota, get)
   checkParams(ota, get)
+  checkImage(ota, get)
+}
+
+function checkImage(
+  { image, level, listen, handover, state, persist }: OtaJson,
+  get: GetField
+): void {
+  const hasFixedPort = listen.some(({ containerPort }) => containerPort !== undefined)
+  if (image === undefined) {
+    if (hasFixedPort) get('listen').fail('containerPort needs "image"')
+    return
+  }
+  if (hasFixedPort && listen.some(({ containerPort }) => containerPort === undefined)) {
+    get('listen').fail('containerPort is required on every entry if one has it')
+  }
+  if (hasFixedPort && level > 0) get('level').fail('containerPort needs level 0')
+  if (hasFixedPort && handover.proxy === 'off') {
+    get('handover').fail('containerPort needs a proxy', 'set handover.proxy to "bytes" or "hold"')
+  }
+  if (persist !== undefined) {
+    get('persist').fail('cannot be used with an image', 'list the folders in image.volumes')
+  }
+  if (image.volumes.length > 0 && state.class === 'none') {
+    get('image').fail('volumes cannot be used with state of class none', 'use class "external"')
+  }
 }
 
 function checkHandover({ handover, level, listen, state }: OtaJson, get: GetField): void {

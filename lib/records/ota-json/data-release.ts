@@ -26,8 +26,8 @@ const programKeys = [
 
 type GetField = (key: (typeof programKeys)[number] | 'start' | 'state' | 'responsibility') => Field
 
-export function isDataRelease({ start }: Pick<OtaJson, 'start'>): boolean {
-  return start.length === 0
+export function isDataRelease({ start, image }: Pick<OtaJson, 'start' | 'image'>): boolean {
+  return start.length === 0 && image === undefined
 }
 
 export function readValidate(field: Field): Hook {
@@ -41,7 +41,7 @@ export function checkDataFields(get: GetField): StateRules {
   const refuse = (cause: string): never =>
     get('start').fail(
       `is missing, but ${cause} needs a program`,
-      `add "start", or remove ${cause} to publish the folder as data`
+      `add "start" or "image", or remove ${cause} to publish the folder as data`
     )
   for (const key of programKeys) get(key).or(null, () => refuse(`"${key}"`))
   const source = orEmpty(get('responsibility')).object('from', 'run', 'fixed')('from')

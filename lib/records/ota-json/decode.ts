@@ -1,7 +1,8 @@
 import type { Bytes } from '../../base/bytes.ts'
 import { GIB, MIB } from '../../base/units.ts'
-import { portVariable, readEnv, readHook, readStart } from './commands.ts'
+import { portVariable, readEnv, readHook, readStart, type CommandScope } from './commands.ts'
 import { Field, namePattern, orEmpty } from './field.ts'
+import { readImage } from './image-section.ts'
 import { blankComments } from './editor-forms.ts'
 import { parseJson } from './strict-json.ts'
 import { metricsKey, readMetrics } from './metrics-section.ts'
@@ -23,6 +24,7 @@ const keys = [
   'level',
   'requires',
   'start',
+  'image',
   'validate',
   'env',
   'startTimeout',
@@ -53,36 +55,39 @@ export function decodeOtaJson(bytes: Bytes): OtaJson {
   const get = new Field(parseJson(bytes, 'ota.json', blankComments), '').object(...keys)
   get('$schema').or('', (field) => field.text(1_024))
   get('ota').oneOf(1)
-  const dataState = get('start').or(true, () => false) ? checkDataFields(get) : null
+  const isImage = get('image').or(false, () => true)
+  const dataState = get('start').or(!isImage, () => false) ? checkDataFields(get) : null
   const listen = get('listen').or([], readListen)
-  const handover = readHandover(get('handover'))
+  const handover = readHandover(get('handover'), listen)
   const ports =
     handover.proxy === 'off' ? [] : listen.map((value, i) => portVariable(value.name, i))
+  const scope = { ports, isImage }
+  const { signal, timeoutMs } = readStop(get('stop'))
   const ota: OtaJson = {
     name: get('name').text(32, namePattern),
     version: get('version').or('', (field) => field.text(64)),
     level: get('level').or(0, (field) => field.oneOf(0, 1, 2)),
     requires: readRequires(get('requires')),
-    start: get('start').or([], (field) => readStart(field, ports)),
+    start: get('start').or([], (field) => readStart(field, scope)),
+    ...get('image').or({}, (field) => ({ image: readImage(field, signal) })),
     ...get('validate').or({}, (field) => ({ validate: readValidate(field) })),
     env: get('env').or(new Map(), readEnv),
     startTimeoutMs: get('startTimeout').or(60_000, (field) => field.seconds(1, 3_600)),
-    stop: readStop(get('stop')),
+    stop: { signal: signal ?? 'SIGTERM', timeoutMs },
     listen,
-    health: readHealth(get('health'), { listen, ports }),
+    health: readHealth(get('health'), { listen, ...scope }),
     ...get(metricsKey).or({}, (field) => ({ metrics: readMetrics(field, listen) })),
     handover,
-    state: dataState ?? readState(get('state')),
+    state: dataState ?? readState(get('state'), isImage),
     ...get('persist').or({}, (field) => ({ persist: readPersist(field) })),
-    ...get('release').or({}, (field) => ({ release: readRelease(field) })),
-    migrate: get('migrate').or(null, readMigrate),
-    check: get('check').or(null, readCheck),
-    shadow: readShadow(get('shadow'), ports),
+    ...get('release').or({}, (field) => ({ release: readRelease(field, isImage) })),
+    migrate: get('migrate').or(null, (field) => readMigrate(field, isImage)),
+    check: get('check').or(null, (field) => readCheck(field, isImage)),
+    shadow: readShadow(get('shadow'), scope),
     limits: readLimits(get('limits')),
     network: readNetwork(get('network')),
-    responsibility: get('responsibility').or(
-      { tag: 'fixed', value: 0 } as const,
-      readResponsibility
+    responsibility: get('responsibility').or({ tag: 'fixed', value: 0 } as const, (field) =>
+      readResponsibility(field, isImage)
     ),
     eras: get('eras').or([], (field) => field.set(16, (value) => value.text(32, namePattern))),
     params: get('params').or(new Map(), readParams),
@@ -92,7 +97,7 @@ export function decodeOtaJson(bytes: Bytes): OtaJson {
   if (dataState !== null) return withDataDefaults(ota)
   if (ota.validate === undefined) return ota
   return get('validate').fail(
-    'is only for data releases, which have no "start"',
+    'is only for data releases, which have no "start" or "image"',
     'check a program with health.probe or shadow.probe'
   )
 }
@@ -111,22 +116,22 @@ function readIdentifiers(field: Field): readonly string[] {
   return field.set(16, (value) => value.text(32, /^[a-z0-9_]+$/))
 }
 
-function readStop(field: Field): OtaJson['stop'] {
+function readStop(field: Field): { signal: string | null; timeoutMs: number } {
   const get = orEmpty(field).object('signal', 'timeout')
   return {
-    signal: get('signal').or('SIGTERM', (value) =>
+    signal: get('signal').or(null, (value) =>
       value.oneOf('SIGTERM', 'SIGINT', 'SIGQUIT', 'SIGHUP', 'SIGUSR1', 'SIGUSR2')
     ),
     timeoutMs: get('timeout').or(30_000, (value) => value.seconds(0, 3_600))
   }
 }
 
-function readShadow(field: Field, ports: readonly string[]): OtaJson['shadow'] {
+function readShadow(field: Field, scope: CommandScope): OtaJson['shadow'] {
   const get = orEmpty(field).object('policy', 'window', 'probe')
   return {
     policy: get('policy').or('prefer', (value) => value.oneOf('off', 'prefer', 'require')),
     windowMs: get('window').or(60_000, (value) => value.seconds(1, DAY_S)),
-    probe: get('probe').or(null, (value) => readStart(value, ports))
+    probe: get('probe').or(null, (value) => readStart(value, scope))
   }
 }
 
@@ -150,7 +155,7 @@ function readNetwork(field: Field): OtaJson['network'] {
   }
 }
 
-function readResponsibility(field: Field): Responsibility {
+function readResponsibility(field: Field, isImage: boolean): Responsibility {
   const get = field.object('from', 'run', 'fixed')
   const fixed = get('fixed').or(null, (value) => value.integer(0, 100))
   if (fixed !== null) {
@@ -160,7 +165,7 @@ function readResponsibility(field: Field): Responsibility {
     return { tag: 'fixed', value: fixed }
   }
   const tag = get('from').oneOf('app', 'command')
-  if (tag === 'command') return { tag, run: readHook(get('run')) }
+  if (tag === 'command') return { tag, run: readHook(get('run'), isImage) }
   get('run').or(null, (value) => value.fail('requires "from": "command"'))
   return { tag }
 }

@@ -1,6 +1,6 @@
 /** Reads the `listen`, `health` and `handover` sections of `ota.json`. Errors are `BAD_TREE`. */
 import { unreachable } from '../../base/assert.ts'
-import { portVariable, readStart } from './commands.ts'
+import { portVariable, readStart, type CommandScope } from './commands.ts'
 import { namePattern, orEmpty, type Field } from './field.ts'
 import { readHeaders } from './probe-headers.ts'
 import type { Handover, Listen, OtaJson, Probe } from './types.ts'
@@ -13,14 +13,15 @@ export const defaultStallMaxMs = 10_000
 /** Reads up to 16 listen entries. */
 export function readListen(field: Field): readonly Listen[] {
   const listen = field.list(16).map((value): Listen => {
-    const get = value.object('name', 'proto', 'default', 'spares', 'proxyProtocol')
+    const get = value.object('name', 'proto', 'default', 'spares', 'proxyProtocol', 'containerPort')
     const proxyProtocol = get('proxyProtocol').or(null, (version) => version.oneOf('v1', 'v2'))
     return {
       name: get('name').text(32, namePattern),
       proto: get('proto').or('tcp', (proto) => proto.oneOf('tcp')),
       ...readAddress(get('default')),
       spares: get('spares').or(0, (spares) => spares.integer(0, 64)),
-      ...(proxyProtocol !== null && { proxyProtocol })
+      ...(proxyProtocol !== null && { proxyProtocol }),
+      ...get('containerPort').or({}, (port) => ({ containerPort: port.integer(1, 65_535) }))
     }
   })
   const variables = new Set(listen.map(({ name }) => portVariable(name, 1)))
@@ -39,9 +40,8 @@ function readAddress(field: Field): Pick<Listen, 'host' | 'port'> {
 }
 
 /** The listen entries and port variables that a probe may refer to. */
-interface Ports {
+interface Ports extends CommandScope {
   readonly listen: readonly Listen[]
-  readonly ports: readonly string[]
 }
 
 export function readHealth(field: Field, known: Ports): OtaJson['health'] {
@@ -62,7 +62,7 @@ function defaultProbe(listen: readonly Listen[]): Probe {
     : { tag: 'tcp', listen: first.name }
 }
 
-function readProbe(field: Field, { listen, ports }: Ports): Probe {
+function readProbe(field: Field, { listen, ...scope }: Ports): Probe {
   const get = field.object('http', 'tcp', 'command', 'alive', 'expect', 'headers')
   const found = (['http', 'tcp', 'command', 'alive'] as const).filter((key) =>
     get(key).or(false, () => true)
@@ -86,7 +86,7 @@ function readProbe(field: Field, { listen, ports }: Ports): Probe {
     case 'tcp':
       return { tag, listen: checkListenName(get(tag).text(32)) }
     case 'command':
-      return { tag, run: readStart(get(tag), ports) }
+      return { tag, run: readStart(get(tag), scope) }
     case 'alive':
       return { tag, aliveMs: get(tag).seconds(0.1, 3_600) }
     default:
@@ -94,8 +94,9 @@ function readProbe(field: Field, { listen, ports }: Ports): Probe {
   }
 }
 
-/** Defaults to the safest handover: exclusive, without a proxy. */
-export function readHandover(field: Field): Handover {
+/** Defaults to the safest handover: exclusive, and without a proxy unless a container needs one. */
+export function readHandover(field: Field, listen: readonly Listen[]): Handover {
+  const needsProxy = listen.some(({ containerPort }) => containerPort !== undefined)
   const get = orEmpty(field).object(
     'class',
     'split',
@@ -119,7 +120,9 @@ export function readHandover(field: Field): Handover {
     // The drain is part of the pause: leave half of it for the new version to start.
     stallMaxMs: drainMaxMs ?? Math.min(defaultStallMaxMs, (maxPauseMs ?? Infinity) / 2),
     maxPauseMs,
-    proxy: get('proxy').or('off', (value) => value.oneOf('off', 'bytes', 'hold')),
+    proxy: get('proxy').or(needsProxy ? 'bytes' : 'off', (value) =>
+      value.oneOf('off', 'bytes', 'hold')
+    ),
     ...get('trustedProxies').or({}, (value) => ({ trustedProxies: value.set(64, readPeers) }))
   }
 }

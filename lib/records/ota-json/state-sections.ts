@@ -5,7 +5,7 @@ import type { Hook, Kind, OtaJson, Persist, StateRules } from './types.ts'
 
 const DAY_S = 86_400
 
-export function readState(field: Field): StateRules {
+export function readState(field: Field, isImage = false): StateRules {
   const get = field.object(
     'class',
     'schema',
@@ -25,7 +25,7 @@ export function readState(field: Field): StateRules {
     lossOk: get('lossOk').or(false, (value) => value.bool()),
     shared: get('shared').or(false, (value) => value.bool()),
     snapshot: get('snapshot').or('crash', (value) =>
-      value.isText ? value.oneOf('crash', 'freeze') : readHook(value)
+      value.isText ? value.oneOf('crash', 'freeze') : readHook(value, isImage)
     ),
     retired: get('retired').or([], (value) => value.set(64, (kind) => kind.text(64))),
     kinds: get('kinds').or(new Map(), readKinds)
@@ -47,29 +47,29 @@ function readKinds(field: Field): ReadonlyMap<string, Kind> {
   )
 }
 
-export function readMigrate(field: Field): OtaJson['migrate'] {
+export function readMigrate(field: Field, isImage: boolean): OtaJson['migrate'] {
   const get = field.object('run', 'down', 'timeout')
   return {
-    run: readHook(get('run')),
-    down: get('down').or(null, readHook),
+    run: readHook(get('run'), isImage),
+    down: get('down').or(null, (value) => readHook(value, isImage)),
     timeoutMs: get('timeout').or(600_000, (value) => value.seconds(1, DAY_S))
   }
 }
 
 /** Reads the hook that counts the items in the app's state. */
-export function readCheck(field: Field): Hook {
+export function readCheck(field: Field, isImage: boolean): Hook {
   const get = field.object('run', 'timeout')
   const timeoutMs = get('timeout').or(60_000, (value) => value.seconds(1, DAY_S))
-  return { run: readHook(get('run')), timeoutMs }
+  return { run: readHook(get('run'), isImage), timeoutMs }
 }
 
-export function readRelease(field: Field): Hook {
+export function readRelease(field: Field, isImage: boolean): Hook {
   if (!field.isObject) {
     field.fail('expected an object', 'for example: { "run": ["python3", "manage.py", "migrate"] }')
   }
   const get = field.object('run', 'timeout')
   const timeoutMs = get('timeout').or(600_000, (value) => value.seconds(1, DAY_S))
-  return { run: readStart(get('run'), []), timeoutMs }
+  return { run: readStart(get('run'), { ports: [], isImage }), timeoutMs }
 }
 
 export function readPersist(field: Field): Persist {

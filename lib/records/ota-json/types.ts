@@ -36,6 +36,18 @@ export interface Listen {
   readonly spares: number
   /** The byte proxy starts each connection with a header that gives the client's address. */
   readonly proxyProtocol?: ProxyProtocol
+  /** The fixed port on which an image listens. Without it, the image reads `$PORT`. */
+  readonly containerPort?: number
+}
+
+/** Overrides of an image's own configuration. Null keeps the image's value. */
+export interface ImageSection {
+  readonly entrypoint: Argv | null
+  readonly user: string | null
+  readonly workdir: string | null
+  readonly stopSignal: string | null
+  /** Folders to keep besides the image's own volumes. */
+  readonly volumes: readonly string[]
 }
 
 /** Selects the Prometheus series of one name that match all the labels. */
@@ -157,8 +169,9 @@ export interface OtaJson {
     /** Such as ">=20"; "" for any. */
     readonly node: string
   }
-  /** Empty for a data release. */
+  /** Empty for a data release, and for an image that runs its own command. */
   readonly start: Argv
+  readonly image?: ImageSection
   /** Checks the files of a data release before they are used. */
   readonly validate?: Hook
   readonly env: ReadonlyMap<string, string>

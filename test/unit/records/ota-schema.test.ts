@@ -14,6 +14,13 @@ const listen = [{ name: 'http', default: '[::1]:80' }]
 const samples: readonly object[] = [
   { ota: 1, name: 'a', validate: { run: ['a'], timeout: 1 }, state: { class: 'none' } },
   {
+    ota: 1,
+    name: 'a',
+    image: { entrypoint: ['/a'], user: 'a:b', workdir: '/a', volumes: ['/a'] },
+    listen: [{ ...listen[0], containerPort: 80 }],
+    state: { class: 'external' }
+  },
+  {
     ...minimal,
     version: '1',
     level: 2,
