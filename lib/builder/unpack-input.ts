@@ -80,7 +80,8 @@ async function findSidecars(disk: Disk, folder: string): Promise<Sidecars> {
   if (files[0]?.name !== 'ota.json') return noSidecars
   try {
     const ota = decodeOtaJson((await disk.read(files[0].path, otaJsonBytesMax)) ?? fromText(''))
-    const words = [...ota.start, ...(ota.validate?.run ?? []), ...ota.env.values()]
+    const commands = [ota.start, ota.validate?.run ?? [], ota.activate?.run ?? []]
+    const words = [...commands.flat(), ...ota.env.values()]
     return { files, words, isData: isDataRelease(ota) }
   } catch (error) {
     // Packing reports the problem, if the file is used.

@@ -24,6 +24,7 @@ const descriptions: Readonly<Record<Reason, string>> = {
   'suspected-regression': 'it measured worse than the previous version',
   inconclusive: 'both versions measured worse than the baseline',
   validation: 'its validation command failed',
+  activate: 'its activate command failed',
   operator: 'an operator rolled it back',
   disk: 'the disk was full',
   denied: 'a permission is missing, or a disk is read-only',

@@ -26,6 +26,7 @@ const QUARANTINE_KINDS = {
   'rehearsal-loop': 'own',
   regression: 'own',
   validation: 'own',
+  activate: 'own',
   operator: 'own',
   disk: 'host',
   denied: 'host',
@@ -62,6 +63,7 @@ const CODES: Readonly<Partial<Record<Reason, Code>>> = {
   health: 'HEALTH_FAILED',
   regression: 'HEALTH_FAILED',
   validation: 'HEALTH_FAILED',
+  activate: 'HEALTH_FAILED',
   params: 'HEALTH_FAILED',
   'over-limit': 'HEALTH_FAILED',
   pause: 'HEALTH_FAILED',
@@ -113,6 +115,6 @@ export function isRepairable(reason: Reason | null): boolean {
 
 /** Whether the release cannot stay running, which permits a rollback even below a floor (S102). */
 export function isLivenessFailure(reason: Reason): boolean {
-  const reasons: readonly Reason[] = ['start-timeout', 'exit', 'crash-loop', 'watchdog']
+  const reasons: readonly Reason[] = ['start-timeout', 'exit', 'crash-loop', 'watchdog', 'activate']
   return reasons.includes(reason)
 }

@@ -200,6 +200,7 @@ const CRASHES: readonly Reason[] = ['exit', 'crash-loop', 'rehearsal-loop']
 const HEALTH_FAILURES: readonly Reason[] = [
   'health',
   'regression',
+  'activate',
   'start-timeout',
   'stop-timeout',
   'watchdog',

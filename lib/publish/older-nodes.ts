@@ -29,6 +29,7 @@ interface NewerField {
 /** Newest version first. */
 const newerFields: readonly NewerField[] = [
   { version: imagesSince, feature: 'a container image', isUsed: isImageRelease },
+  { version: '0.7.0', feature: 'activate', isUsed: ({ activate }) => activate !== undefined },
   {
     version: '0.5.0',
     feature: 'health.probe.headers',

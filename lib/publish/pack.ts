@@ -59,6 +59,7 @@ export async function packFolder(
   const tree = { disk: publisher.disk, folder, entries: pack.manifest.entries }
   await checkProgram('start', otaJson.start[0] ?? '', tree)
   await checkProgram('validate.run', otaJson.validate?.run[0] ?? '', tree)
+  await checkProgram('activate.run', otaJson.activate?.run[0] ?? '', tree)
   // Catch invalid parameters before they reach nodes.
   if (otaJson.params.size > 0) await refuseOversized(publisher, `${folder}/${paramsFile}`)
   const params = otaJson.params.size === 0 ? null : await readParams(publisher, folder)

@@ -196,7 +196,11 @@ function extendTimeouts(time: Policy['time'], all: readonly OtaJson[]): Policy['
       time.migrateMs,
       ({ migrate, release }) => (migrate?.timeoutMs ?? 0) + (release?.timeoutMs ?? 0)
     ),
-    startMs: longest(time.startMs, ({ startTimeoutMs }) => startTimeoutMs),
+    startMs: longest(time.startMs, ({ startTimeoutMs, validate, activate }) =>
+      activate === undefined
+        ? startTimeoutMs
+        : (validate?.timeoutMs ?? 0) + activate.timeoutMs + startTimeoutMs
+    ),
     shadowMs: longest(time.shadowMs, ({ shadow }) =>
       shadow.policy === 'off' ? 0 : shadow.windowMs
     )

@@ -87,7 +87,7 @@ export async function draftRelease(
     for (const pack of request.packs) await refuseForeignBinary(publisher, pack)
   }
   await validateParams(operation, publisher, trustState, release)
-  await warnOfStoppedProgram(operation, publisher, trustState, { release, packs: request.packs })
+  await warnOfChangedKind(operation, publisher, trustState, { release, packs: request.packs })
   const { policy } = release
   if (request.plan !== 'fast') warnShortBakes(operation, policy)
   // A plan file may set its own fleet size.
@@ -195,20 +195,24 @@ async function validateParams(
   }
 }
 
-/** Leaving `start` out of `ota.json` by mistake would stop the app on every node. */
-async function warnOfStoppedProgram(
+/** Leaving `start` or `activate` out of `ota.json` by mistake would affect every node. */
+async function warnOfChangedKind(
   { out }: Operation,
   publisher: PublisherContext,
   trustState: TrustState,
   { release, packs }: Pick<Proposal, 'packs'> & { readonly release: Release }
 ): Promise<void> {
-  const data = packs.find(({ otaJson }) => isDataRelease(otaJson))
-  if (data === undefined) return
+  const pack = packs.find(({ otaJson }) => isDataRelease(otaJson)) ?? packs[0]
+  if (pack === undefined) return
   const last = await previousRelease(publisher, trustState, release)
-  const before = matchingArtifact(last, data.file.artifact)
-  const otaJson = before === null ? null : await cachedOtaJson(publisher, before.treeDigest)
-  if (otaJson === null || isDataRelease(otaJson)) return
-  out.warn('ota.json has no "start": nodes will stop the program of the previous release')
+  const artifact = matchingArtifact(last, pack.file.artifact)
+  const before = artifact === null ? null : await cachedOtaJson(publisher, artifact.treeDigest)
+  if (before === null) return
+  if (isDataRelease(pack.otaJson) && !isDataRelease(before)) {
+    out.warn('ota.json has no "start": nodes will stop the program of the previous release')
+  } else if (before.activate !== undefined && pack.otaJson.activate === undefined) {
+    out.warn('ota.json has no "activate": nodes will no longer reload the service, nor stop it')
+  }
 }
 
 /** Returns the highest locally signed numbers, which must not be reused. */

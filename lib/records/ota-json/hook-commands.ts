@@ -10,6 +10,7 @@ export function hookCommands(otaJson: OtaJson): readonly HookCommand[] {
   const { migrate, check, shadow, health, state, responsibility, validate } = otaJson
   const hooks: [string, Argv | null][] = [
     ['validate', validate?.run ?? null],
+    ['activate', otaJson.activate?.run ?? null],
     ['release', otaJson.release?.run ?? null],
     ['migrate', migrate?.run ?? null],
     ['migrate down', migrate?.down ?? null],

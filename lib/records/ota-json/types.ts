@@ -81,6 +81,11 @@ export interface Hook {
   readonly timeoutMs: number
 }
 
+export interface Activate extends Hook {
+  /** It needs the node's own privileges, not just the app user's. */
+  readonly privileged: boolean
+}
+
 /** How one kind of data is compared between two state generations. */
 export interface Kind {
   readonly is: 'durable' | 'ephemeral' | 'inPlace'
@@ -174,6 +179,8 @@ export interface OtaJson {
   readonly image?: ImageSection
   /** Checks the files of a data release before they are used. */
   readonly validate?: Hook
+  /** Makes a service that has its own manager load the files of a data release. */
+  readonly activate?: Activate
   readonly env: ReadonlyMap<string, string>
   readonly startTimeoutMs: number
   readonly stop: { readonly signal: string; readonly timeoutMs: number }

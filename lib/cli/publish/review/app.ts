@@ -4,6 +4,7 @@ import type { Difference } from '../../../publish/diff.ts'
 import type { ParamsReview } from '../../../publish/params-review.ts'
 import { listHooks, type ArtifactReview } from '../../../publish/review.ts'
 import type { Release } from '../../../records/authority/release.ts'
+import { activateText, allowActivateFlag } from '../../../records/ota-json/activate-section.ts'
 import { isDataRelease } from '../../../records/ota-json/data-release.ts'
 import type { OtaJson } from '../../../records/ota-json/types.ts'
 import { formatPolicyChange } from './policy.ts'
@@ -20,7 +21,7 @@ export function appRows(review: ArtifactReview, kind: Release['kind']): readonly
   const ports = listen.map(({ host, port }) => `${escapeText(host)}:${port}`).join(', ')
   const command = start.map(escapeText).join(' ') + (ports === '' ? '' : `, serving ${ports}`)
   return [
-    main('runs', isDataRelease(otaJson) ? 'nothing: this is a data release' : command),
+    ...(isDataRelease(otaJson) ? dataRows(otaJson) : [main('runs', command)]),
     ...listHooks(otaJson).map((hook, i) => main(i === 0 ? 'hooks' : '', escapeText(hook))),
     ...list(
       'env',
@@ -37,6 +38,19 @@ export function appRows(review: ArtifactReview, kind: Release['kind']): readonly
     ...stateFaults.map((text) =>
       warning(`nodes cannot upgrade from the last release: ${escapeText(text)}`)
     )
+  ]
+}
+
+function dataRows({ activate, health }: OtaJson): readonly Row[] {
+  if (activate === undefined) return [main('runs', 'nothing: this is a data release')]
+  const user = activate.privileged ? "with the node's privileges, usually root" : 'as the app user'
+  const flag = escapeText(allowActivateFlag(activateText(activate.run)))
+  return [
+    main('runs', `only its hooks: this is a data release, activated ${user}`),
+    ...(activate.privileged ? [main('', `a node with an app user needs ${flag}`)] : []),
+    ...(health.probe.tag === 'alive'
+      ? [main('', 'it has no health probe, so nodes cannot tell if the service fails')]
+      : [])
   ]
 }
 
