@@ -1,0 +1,89 @@
+/** Test images that are configured like the official ones. Each function writes an OCI layout. */
+import { spawnSync } from 'node:child_process'
+import * as fs from 'node:fs'
+import { join } from 'node:path'
+import { debianWith, previousVersion } from './debian-layers.ts'
+import { addLayer, configure, createLayout, writeFiles, writeLinks, type Files } from './layout.ts'
+
+const env = 'PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
+
+function accounts(name: string, id: number): Files {
+  return {
+    'etc/passwd': `root:x:0:0::/root:/bin/sh\n${name}:x:${id}:${id}::/nonexistent:/bin/false\n`,
+    'etc/group': `root:x:0:\n${name}:x:${id}:\n`
+  }
+}
+
+/** The part of the nginx image that needs the network. */
+export function nginxPackages(libssl: 'previous' | 'newest'): string {
+  return libssl === 'newest'
+    ? debianWith('nginx', () => ['nginx'])
+    : debianWith('nginx-previous-libssl', () => ['nginx', previousVersion('libssl3')])
+}
+
+export function redisPackages(): string {
+  return debianWith('redis', () => ['redis-server'])
+}
+
+/** Starts as root, listens on port 80 with Debian's configuration, and logs to its output. */
+export function nginxImage(
+  layout: string,
+  files: Files = {},
+  libssl: 'previous' | 'newest' = 'newest'
+): void {
+  fs.cpSync(nginxPackages(libssl), layout, { recursive: true })
+  addLayer(layout, (root) => {
+    writeFiles(root, { ...accounts('www-data', 33), 'var/www/html/index.html': 'ok\n', ...files })
+    writeLinks(root, {
+      'etc/nginx/sites-enabled/default': '/etc/nginx/sites-available/default',
+      'var/log/nginx/access.log': '/dev/stdout',
+      'var/log/nginx/error.log': '/dev/stderr'
+    })
+  })
+  const cmd = ['nginx', '-g', 'daemon off;']
+  configure(layout, { cmd, env, exposedports: '80/tcp', stopsignal: 'SIGQUIT' })
+}
+
+/** Runs as the user `redis` on port 6379, with its data in the volume `/data`. */
+export function redisImage(layout: string, settings: readonly string[] = []): void {
+  fs.cpSync(redisPackages(), layout, { recursive: true })
+  addLayer(layout, (root) => {
+    const lines = ['protected-mode no', 'appendonly yes', ...settings, '']
+    writeFiles(root, {
+      ...accounts('redis', 999),
+      'etc/redis.conf': lines.join('\n'),
+      'usr/local/bin/entrypoint.sh': '#!/bin/sh\nexec "$@"\n'
+    })
+    fs.mkdirSync(join(root, 'data'))
+    fs.chownSync(join(root, 'data'), 999, 999)
+  })
+  configure(layout, {
+    entrypoint: 'entrypoint.sh',
+    cmd: ['redis-server', '/etc/redis.conf'],
+    env,
+    exposedports: '6379/tcp',
+    user: 'redis',
+    volume: '/data',
+    workingdir: '/data'
+  })
+}
+
+/** The host's BusyBox, serving `/www` on port 80 as the user `web`. It needs no download. */
+export function busyboxImage(layout: string, files: Files = {}): void {
+  const output = (...argv: [string, ...string[]]): string =>
+    spawnSync(argv[0], argv.slice(1), { encoding: 'utf8' }).stdout
+  createLayout(layout)
+  addLayer(layout, (root) => {
+    const libraries = output('ldd', '/bin/busybox').match(/\/\S+/g) ?? []
+    for (const path of ['/bin/busybox', ...libraries]) {
+      fs.cpSync(fs.realpathSync(path), join(root, path))
+    }
+    const commands = output('/bin/busybox', '--list').trim().split('\n')
+    const links = commands.filter((name) => name !== 'busybox').map((name) => `bin/${name}`)
+    writeLinks(root, Object.fromEntries(links.map((path) => [path, '/bin/busybox'])))
+    writeFiles(root, { ...accounts('web', 1000), 'www/index.html': 'ok\n', ...files })
+  })
+  // As process 1, httpd would ignore the stop signal.
+  const cmd = ['sh', '-c', 'trap exit TERM; httpd -f -p 80 -h /www & wait $!']
+  configure(layout, { cmd, env, exposedports: '80/tcp', user: 'web' })
+}
