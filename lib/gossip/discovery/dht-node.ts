@@ -1,6 +1,7 @@
 /* oxlint-disable no-underscore-dangle -- names defined by dht-rpc */
 import HyperDHT, { type ConnectOptions, type DhtAddress, type DhtRequest } from 'hyperdht'
 import { copy, equal, toHex, type Bytes } from '../../base/bytes.ts'
+import { proxyAddress } from '../../base/container-addresses.ts'
 import { hash } from '../../trust/hash.ts'
 import type { StaticPeer } from './peer-address.ts'
 
@@ -65,6 +66,11 @@ export class DirectDialDht extends HyperDHT {
     const address = this.#addresses.get(toHex(key))
     // Using the peer as its own relay makes it answer the handshake directly.
     return super.connect(key, address ? { ...options, relayAddresses: [address] } : options)
+  }
+
+  /** Every host with a container has the proxy's address, so a peer would dial itself. */
+  override async validateLocalAddresses(addresses: readonly DhtAddress[]): Promise<DhtAddress[]> {
+    return await super.validateLocalAddresses(addresses.filter(({ host }) => host !== proxyAddress))
   }
 
   /** dht-rpc never binds again after a failure. This leaves it suspended, so that it can. */

@@ -70,6 +70,8 @@ declare module 'hyperdht' {
     suspend(): Promise<void>
     resume(): Promise<void>
     localAddress(): DhtAddress | null
+    /** Selects the local addresses that handshakes offer to peers behind the same NAT. */
+    validateLocalAddresses(addresses: readonly DhtAddress[]): Promise<DhtAddress[]>
     connect(key: Uint8Array, options?: ConnectOptions): unknown
     /** Yields the peers announced on a topic, one result per DHT node. */
     lookup(

@@ -24,6 +24,7 @@ const orderNames: Names<SpawnOrder> = {
   env: 'env',
   cwd: 'cwd',
   ports: 'ports',
+  containerPorts: 'containerPorts',
   signal: 'signal',
   hold: 'hold',
   proxyProtocol: 'proxyProtocol',

@@ -213,7 +213,7 @@ export class Frontend {
 
 /** Leaves out the ports that expect a PROXY protocol header. */
 function upstreamOf({ key, target }: ActiveSlot): Upstream {
-  const { ports, proxyProtocol = {}, trustedProxies } = target
+  const { host, ports, proxyProtocol = {}, trustedProxies } = target
   const plain = Object.entries(ports).filter(([name]) => !Object.hasOwn(proxyProtocol, name))
-  return { key, ports: Object.fromEntries(plain), trustedProxies }
+  return { key, host, ports: Object.fromEntries(plain), trustedProxies }
 }

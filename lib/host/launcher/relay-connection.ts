@@ -9,6 +9,8 @@ import { batchTimeMs, flushSoon } from './write-batch.ts'
 
 /** A process that receives relayed connections. */
 export interface RelayTarget {
+  /** The address of its `ports`; loopback by default. */
+  readonly host?: string
   readonly ports: Readonly<Record<string, number>>
   /** The ports that expect a PROXY protocol header, by name. */
   readonly proxyProtocol?: Readonly<Record<string, ProxyProtocol>> | undefined

@@ -114,10 +114,11 @@ export class Relay {
   }
 
   /** The process's private port, or else the public address once the relay has left it. */
-  #upstreamFor(name: string, { ports, proxyProtocol = {} }: RelayTarget): UpstreamAddress | null {
+  #upstreamFor(name: string, target: RelayTarget): UpstreamAddress | null {
+    const { host = '127.0.0.1', ports, proxyProtocol = {} } = target
     const port = ports[name]
     const version = Object.hasOwn(proxyProtocol, name) ? proxyProtocol[name] : undefined
-    if (port !== undefined) return { host: '127.0.0.1', port, proxyProtocol: version }
+    if (port !== undefined) return { host, port, proxyProtocol: version }
     return this.#servers.has(name) ? null : (this.#public.get(name) ?? null)
   }
 }

@@ -74,6 +74,7 @@ export function parseSpawnOrder(run: unknown): SpawnOrder {
     env: Object.fromEntries(env),
     cwd: requireString(fields, 'cwd'),
     ports: parseStrings(fields['ports']),
+    ...('containerPorts' in fields && { containerPorts: parsePorts(fields['containerPorts']) }),
     signal: stopSignals.find((name) => name === fields['signal']) ?? 'SIGTERM',
     pass: parsePassOptions(fields['pass']),
     hold: fields['hold'] === true,
@@ -82,6 +83,16 @@ export function parseSpawnOrder(run: unknown): SpawnOrder {
     limits: parseLimits(fields['limits']),
     ...(typeof fields['umask'] === 'number' && { umask: fields['umask'] & 0o777 })
   }
+}
+
+function parsePorts(value: unknown): Readonly<Record<string, number>> {
+  const ports: Record<string, number> = {}
+  for (const [name, field] of Object.entries(fieldsOf(value, 'containerPorts'))) {
+    const port = parseCount(field)
+    if (port === null || port > 65_535) throw new Error('invalid container port')
+    ports[name] = port
+  }
+  return ports
 }
 
 function parseProxyProtocol(value: unknown): Readonly<Record<string, ProxyProtocol>> {

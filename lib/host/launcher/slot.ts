@@ -4,6 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { errorCode } from '../../base/errors.ts'
 import { backoffMs, recordExit } from '../../cutover/restart-backoff.ts'
 import { AppChannel } from './app-channel.ts'
+import { openAppNetwork } from './app-network.ts'
 import type { ServingMode, SlotRequests, SlotView, SpawnOrder, Traffic } from './types.ts'
 import type { RelayTarget } from './relay-connection.ts'
 import { SlotMeter } from './measure/slot-meter.ts'
@@ -11,7 +12,7 @@ import type { SlotOptions } from './slot-options.ts'
 import { OutputTail } from './output-log.ts'
 import { capTimeouts, type DrainTimeouts } from './drain-timeouts.ts'
 import { removePidFile, writePidFile } from './pid-files.ts'
-import { freePort, someTaken } from './ports.ts'
+import { someTaken } from './ports.ts'
 import { stopDescendants, stopGroup } from './process-group.ts'
 import { detachProcess, closeOutput, defaultPassOptions, startProcess } from './start-process.ts'
 import type { Started } from './start-process.ts'
@@ -106,6 +107,7 @@ export class AppSlot {
       gen,
       status: this.#status,
       pid: this.#child?.pid ?? null,
+      host: this.#target?.host,
       ports: this.#target?.ports ?? {},
       restart: this.#restart,
       exits: this.#exits.map((ms) => Math.round(Date.now() - (performance.now() - ms))),
@@ -230,20 +232,22 @@ export class AppSlot {
     const { name, incarnation, emit, output, pids, socket } = this.#options
     this.#markWaiting()
     await this.#cleanup
-    const ports: Record<string, number> = {}
-    for (const port of order.ports) ports[port] = await freePort()
     const confine = await this.#options.confine(order)
+    const network = await openAppNetwork(order, output)
     const pipes = await openOutputPipes()
     // Stopped or replaced in the meantime.
     const isObsolete = this.#order !== order || this.#status === 'ending' || this.#child !== null
-    if (isObsolete || typeof confine === 'string') pipes.close()
-    if (isObsolete) return
-    if (typeof confine === 'string') return this.#failed(null, confine)
+    if (isObsolete || typeof confine === 'string' || typeof network === 'string') {
+      pipes.close()
+      if (typeof network !== 'string') network.close()
+      const errno = [confine, network].find((result) => typeof result === 'string')
+      return isObsolete ? undefined : this.#failed(null, String(errno))
+    }
     if (this.#live) this.#inc = incarnation.raise()
     this.#tail = new OutputTail()
     const started = startProcess({
       order,
-      ports,
+      ports: network.address.ports,
       incarnation: this.#inc ?? incarnation.last(),
       socket,
       pipes,
@@ -251,16 +255,17 @@ export class AppSlot {
         this.#tail.write(bytes)
         output(bytes)
       },
-      confine
+      confine: (argv) => confine([...network.enter, ...argv])
     })
     const { child, stream, tag } = started
+    network.attach(child)
     for (const pipe of started.output) pipe.on('data', this.meter.outputListener())
     this.#child = child
     this.#leader = started
     this.#tree = order.release
     const proxy = { proxyProtocol: order.proxyProtocol, trustedProxies: order.trustedProxies }
     const counters = { counts: this.#counts, meter: this.meter.requests }
-    this.#target = { ports, ...proxy, links: new Set(), ...counters, served: false }
+    this.#target = { ...network.address, ...proxy, links: new Set(), ...counters, served: false }
     this.#status = 'up'
     child.once('error', (error: NodeJS.ErrnoException) => {
       if (child.pid === undefined) this.#failed(child, error.code ?? 'unknown')
@@ -269,7 +274,7 @@ export class AppSlot {
     if (child.pid === undefined) return
     this.#channel = stream === null ? null : this.#listenTo(stream, order)
     writePidFile(pids, name, child.pid, { signal: order.signal, graceMs: this.ending.graceMs, tag })
-    emit({ slot: name, what: 'started', pid: child.pid, ports })
+    emit({ slot: name, what: 'started', pid: child.pid, ...network.address })
     if (this.#live) this.#channel?.send(`OTA=takeover:${this.#inc}`)
   }
 
@@ -351,8 +356,8 @@ export class AppSlot {
   }
 
   async #isPortTaken(): Promise<boolean> {
-    const { ports, served } = this.#target ?? { ports: {}, served: true }
-    if (served || this.#portTries >= portTriesMax) return false
+    const { host, ports, served } = this.#target ?? { ports: {}, served: true }
+    if (served || host !== undefined || this.#portTries >= portTriesMax) return false
     return await someTaken(Object.values(ports))
   }
 

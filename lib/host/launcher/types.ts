@@ -72,6 +72,8 @@ export interface SpawnOrder {
   readonly cwd: string
   /** Names of the ports to choose; the first one is `${PORT}`. */
   readonly ports: readonly string[]
+  /** Fixed numbers for all of `ports`. The process then gets a network namespace of its own. */
+  readonly containerPorts?: Readonly<Record<string, number>>
   readonly signal: (typeof stopSignals)[number]
   /** Queue requests while no process serves. */
   readonly hold?: boolean
@@ -96,6 +98,8 @@ export interface SlotView {
   /** `waiting`: about to start or restart; `down`: exited and not restarting. */
   readonly status: 'up' | 'waiting' | 'ending' | 'down'
   readonly pid: number | null
+  /** The address of its `ports`, unless that is loopback. */
+  readonly host?: string | undefined
   readonly ports: Readonly<Record<string, number>>
   readonly restart: boolean
   readonly exits: readonly number[]
@@ -155,7 +159,7 @@ export interface LauncherView {
 
 /** A slot event. `ev` is a consecutive sequence number. */
 export type LauncherEvent = { readonly ev: number; readonly slot: 'a' | 'b' } & (
-  | { readonly what: 'started'; readonly pid: number; readonly ports: Record<string, number> }
+  | ({ readonly what: 'started'; readonly pid: number } & Pick<SlotView, 'host' | 'ports'>)
   | { readonly what: 'spawn-failed'; readonly errno: string }
   | {
       readonly what: 'exited'

@@ -7,6 +7,10 @@ import { addLayer, configure, createLayout, writeFiles, writeLinks, type Files }
 
 const env = 'PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
 
+function output(program: string, argument: string): string {
+  return spawnSync(program, [argument], { encoding: 'utf8' }).stdout
+}
+
 function accounts(name: string, id: number): Files {
   return {
     'etc/passwd': `root:x:0:0::/root:/bin/sh\n${name}:x:${id}:${id}::/nonexistent:/bin/false\n`,
@@ -70,8 +74,6 @@ export function redisImage(layout: string, settings: readonly string[] = []): vo
 
 /** The host's BusyBox, serving `/www` on port 80 as the user `web`. It needs no download. */
 export function busyboxImage(layout: string, files: Files = {}): void {
-  const output = (...argv: [string, ...string[]]): string =>
-    spawnSync(argv[0], argv.slice(1), { encoding: 'utf8' }).stdout
   createLayout(layout)
   addLayer(layout, (root) => {
     const libraries = output('ldd', '/bin/busybox').match(/\/\S+/g) ?? []

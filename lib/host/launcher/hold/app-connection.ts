@@ -36,10 +36,10 @@ export class AppConnection implements MessageHandler {
   #listener: AppListener | null = null
   #state: 'idle' | 'waiting' | 'body' | 'tunnel' | 'closed' = 'idle'
 
-  constructor(port: number) {
+  constructor(port: number, host = '127.0.0.1') {
     this.#parser = new MessageParser('RESPONSE', this, parserOptions)
     this.socket = new AppSocket((bytes) => this.#onData(bytes), false)
-    this.socket.connect({ host: '127.0.0.1', port })
+    this.socket.connect({ host, port })
     this.socket.on('connect', () => {
       this.isConnected = true
       this.#listener?.onAppWritable()

@@ -14,6 +14,8 @@ export type Outcome = 'passed' | 'lost' | 'unsent' | 'stale' | 'left'
 /** The process that serves: its own port for each listen name. */
 export interface Upstream {
   readonly key: string
+  /** Loopback by default. */
+  readonly host?: string | undefined
   readonly ports: Readonly<Record<string, number>>
   readonly trustedProxies?: readonly string[] | undefined
 }
@@ -73,7 +75,7 @@ export class Backend {
         break
       }
     }
-    return new AppConnection(port)
+    return new AppConnection(port, this.upstream.host)
   }
 
   /**

@@ -78,7 +78,9 @@ export class Exchange implements Transfer, ClientListener, AppListener {
     // Many servers stop parsing HTTP on a connection after an upgrade request, even a declined one.
     const { isUpgrade, isRepeated, isRepeatable } = this.#request
     this.#app =
-      isUpgrade || isRepeated ? new AppConnection(port) : backend.acquire(port, isRepeatable)
+      isUpgrade || isRepeated
+        ? new AppConnection(port, backend.upstream.host)
+        : backend.acquire(port, isRepeatable)
     this.#app.attach(this)
     this.#client.listener = this
     this.onAppWritable()

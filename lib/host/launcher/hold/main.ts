@@ -14,7 +14,7 @@ let lastReported = ''
 process.on('message', (message: unknown, socket: unknown) => {
   if (typeof message !== 'object' || message === null) return
   const fields: Record<string, unknown> = Object.fromEntries(Object.entries(message))
-  const { name, key, ports, trustedProxies } = fields
+  const { name, key, host, ports, trustedProxies } = fields
   switch (fields['do']) {
     case 'open':
       // Node's types omit raw handles.
@@ -32,6 +32,7 @@ process.on('message', (message: unknown, socket: unknown) => {
     case 'flow':
       proxy.flow({
         key: String(key),
+        host: typeof host === 'string' ? host : undefined,
         ports: portsOf(ports),
         trustedProxies: textsOf(trustedProxies)
       })

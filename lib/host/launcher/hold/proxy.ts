@@ -166,8 +166,8 @@ export class HoldProxy {
     return backend.lost - lostBefore
   }
 
-  #backendOf({ key, ports, trustedProxies }: Upstream): Backend {
-    const upstream = { key, ports, trustedProxies }
+  #backendOf({ key, host, ports, trustedProxies }: Upstream): Backend {
+    const upstream = { key, host, ports, trustedProxies }
     const known = this.#backends.get(key)
     if (known !== undefined && isDeepStrictEqual(known.upstream, upstream)) return known
     const meter = this.#meters.get(key) ?? new RequestMeter(new OutcomeBuffer())

@@ -1,0 +1,14 @@
+/** The addresses that a container with a network of its own sees. Only /32 routes reach the host. */
+
+/** The subnet of slirp4netns, which fixes the last part of the two addresses below. */
+export const outboundSubnet = '10.213.236.0/25'
+/** Leads to the host's loopback interface. */
+export const hostAddress = '10.213.236.2'
+/** Forwards to the host's name server. */
+export const nameServerAddress = '10.213.236.3'
+
+/**
+ * The host's end of every link to a container. It is a private address, because web frameworks
+ * accept forwarding headers from those.
+ */
+export const proxyAddress = '10.213.236.129'
