@@ -55,6 +55,13 @@ export function listPids(): readonly number[] {
   return listNumbers('/proc')
 }
 
+/** The children of each thread of a process, oldest first. */
+export function readChildren(pid: number): readonly number[] {
+  return listNumbers(`/proc/${pid}/task`).flatMap(
+    (thread) => readProc(`${pid}/task/${thread}/children`).match(/\d+/g)?.map(Number) ?? []
+  )
+}
+
 export function listDescriptors(pid: Pid): readonly number[] {
   return listNumbers(`/proc/${pid}/fd`)
 }

@@ -1,0 +1,81 @@
+/** Runs commands in containers. All of this needs root. */
+import { randomUUID } from 'node:crypto'
+import { readFile, rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { nullIfMissing } from '../system/disk.ts'
+import { runBounded, type CommandResult, type RunBounds } from '../system/run-bounded.ts'
+import { signalGroup } from '../system/signal-group.ts'
+import { helperArgv, helperEnv } from './helper.ts'
+import { bundleFolder, containerId, type ContainerJob, type ContainerName } from './job.ts'
+import { removeContainer } from './remove.ts'
+
+type Environment = Readonly<Record<string, string>>
+
+/** Carries the app's variables through the starter, whatever their names, without affecting it. */
+const variablePrefix = 'OTA_CONTAINER_VARIABLE_'
+
+/** A host command that behaves like `argv` in a new container. Call `removeContainer` after it. */
+export function containerCommand(
+  job: ContainerJob,
+  argv: readonly string[],
+  env: Environment
+): { readonly argv: readonly string[]; readonly env: Environment } {
+  const carried = Object.entries(env).map(
+    ([name, value], index) => [`${variablePrefix}${index}`, `${name}=${value}`] as const
+  )
+  return {
+    argv: helperArgv('starter', [JSON.stringify(job), ...argv]),
+    env: { ...helperEnv, ...Object.fromEntries(carried) }
+  }
+}
+
+/** The variables that `containerCommand` has put into the starter's environment. */
+export function appVariables(env: NodeJS.ProcessEnv): Environment {
+  const lines = Object.entries(env).flatMap(([key, line = '']) =>
+    key.startsWith(variablePrefix) ? [line] : []
+  )
+  return Object.fromEntries(
+    lines.map((line) => [line.slice(0, line.indexOf('=')), line.slice(line.indexOf('=') + 1)])
+  )
+}
+
+/** Runs a command in a new container, and removes that. */
+export async function runInContainer(
+  job: ContainerJob,
+  argv: readonly string[],
+  bounds: Omit<RunBounds, 'cwd' | 'uid' | 'gid'>
+): Promise<CommandResult> {
+  const command = containerCommand(job, argv, bounds.env)
+  try {
+    return await runBounded(command.argv, { ...bounds, cwd: '/', env: command.env })
+  } finally {
+    await removeContainer(job)
+  }
+}
+
+/** Runs a command in a running container, with the user, environment and limits of its app. */
+export async function execInContainer(
+  container: ContainerName,
+  argv: readonly string[],
+  { timeMs }: Pick<RunBounds, 'timeMs'>
+): Promise<CommandResult> {
+  const pidFile = join(bundleFolder(container), `exec-${randomUUID()}`)
+  const args = [`--pid-file=${pidFile}`, containerId(container), ...argv]
+  const bounds = { cwd: '/', env: helperEnv, timeMs }
+  const result = await runBounded(runcArgv(container, 'exec', args), bounds)
+  if (result.end.exit === null) {
+    // The command has its own session, so it has survived runc.
+    const pid = Number(await nullIfMissing(readFile(pidFile, 'utf8')))
+    if (pid > 1) signalGroup(pid, 'SIGKILL')
+  }
+  await rm(pidFile, { force: true })
+  return result
+}
+
+export function runcArgv(
+  container: ContainerName,
+  command: string,
+  args: readonly string[]
+): readonly string[] {
+  return ['runc', `--root=${join(bundleFolder(container), 'runc')}`, command, ...args]
+}

@@ -1,0 +1,92 @@
+/** What a container is started from, and where its files are kept. */
+import { createHash } from 'node:crypto'
+import { statSync } from 'node:fs'
+import { join } from 'node:path'
+import type { Limits } from '../sandbox/privileges/limits.ts'
+
+/** At most one container of a home has a given name. */
+export interface ContainerName {
+  readonly home: string
+  readonly name: string
+}
+
+/** How an image runs, after `ota.json` has overridden its configuration. */
+export interface ImageOptions {
+  /** `USER` or `USER:GROUP`, by name or number; empty for root. */
+  readonly user: string
+  readonly workdir: string
+  /** Absolute paths, none inside another. */
+  readonly volumes: readonly string[]
+  /** What the container receives when its starter gets SIGTERM. */
+  readonly stopSignal: string
+}
+
+export interface BindMount {
+  readonly source: string
+  readonly destination: string
+  readonly isWritable: boolean
+}
+
+export interface ContainerJob extends ContainerName {
+  readonly release: string
+  readonly image: ImageOptions
+  /** The state generation, or copy of one, that holds the volumes; null for none. */
+  readonly state: string | null
+  readonly limits: Limits
+  readonly umask: number
+  /** The number of descriptors from 3 on that the container inherits. */
+  readonly descriptors: number
+  /** The app user's group, which may read the operator's configuration files. */
+  readonly configGroup: number | null
+  /** Leaves out the operator's configuration files. */
+  readonly withoutConfig?: true
+  readonly mounts?: readonly BindMount[]
+}
+
+/** Paths inside a container. */
+export const containerPaths = {
+  /** Read-only; holds the next four. */
+  node: '/upswell',
+  state: '/upswell/state',
+  config: '/upswell/config',
+  params: '/upswell/params.json',
+  eras: '/upswell/eras',
+  tree: '/',
+  tmp: '/tmp'
+} as const
+
+/** The folder of a state generation that holds volumes. Only root can enter it. */
+export const volumesFolder = 'image-volumes'
+
+/** Holds a folder for each release; see `useLayer`. */
+export function layersFolder(home: string): string {
+  return join(home, 'containers', 'layers')
+}
+
+/** Holds the writable layer of each container. */
+export function writableFolder(home: string): string {
+  return join(home, 'containers', 'writable')
+}
+
+/**
+ * Holds each container's runc bundle and state. They name processes, so they must neither survive a
+ * reboot nor be copied with the home.
+ */
+export function runtimeFolder(home: string): string {
+  return join('/run/upswell-containers', homeId(home))
+}
+
+export function bundleFolder({ home, name }: ContainerName): string {
+  return join(runtimeFolder(home), name)
+}
+
+/** Unique on the host. It names the container for runc, and its cgroup. */
+export function containerId({ home, name }: ContainerName): string {
+  return `upswell-${homeId(home)}-${name}`
+}
+
+/** The same for every path to a home, and after the home is renamed. */
+function homeId(home: string): string {
+  const { dev, ino } = statSync(home, { bigint: true })
+  return createHash('sha256').update(`${dev}:${ino}`).digest('hex').slice(0, 12)
+}

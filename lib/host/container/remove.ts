@@ -1,0 +1,122 @@
+/** Removes containers. It does not need runc, which may have been uninstalled since their start. */
+import { execFile } from 'node:child_process'
+import { existsSync } from 'node:fs'
+import * as fs from 'node:fs/promises'
+import { basename, join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { promisify } from 'node:util'
+import { OtaError } from '../../base/errors.ts'
+import { removeCgroup } from '../sandbox/privileges/cgroup.ts'
+import { tryLockFile } from '../system/file-lock.ts'
+import { readStat } from '../system/proc.ts'
+import { signalEach } from '../system/process-tag.ts'
+import { errnoOf } from '../system/system-errors.ts'
+import { helperEnv } from './helper.ts'
+import { bundleFolder, containerId, runtimeFolder, writableFolder } from './job.ts'
+import type { ContainerName } from './job.ts'
+
+const pollMs = 10
+const slowPollMs = 1_000
+
+/** The fields of runc's `state.json` that identify what a container occupies. */
+interface RuncState {
+  readonly init_process_pid: number
+  readonly init_process_start: number
+  readonly cgroup_paths: Readonly<Record<string, string>>
+}
+
+/** Held by a container's starter for as long as it runs. */
+export function lockPath(container: ContainerName): string {
+  return `${bundleFolder(container)}.lock`
+}
+
+/** Kills a container whose starter has exited, and removes its cgroup and writable layer. */
+export async function removeContainer(container: ContainerName): Promise<void> {
+  await fs.mkdir(runtimeFolder(container.home), { recursive: true, mode: 0o700 })
+  const lock = await tryLockFile(lockPath(container))
+  if (lock === null) return
+  try {
+    await removeLocked(container)
+  } finally {
+    lock.close()
+  }
+}
+
+/** Removes all of a home's containers that have no starter, such as those left by a crash. */
+export async function removeAbandoned(home: string): Promise<void> {
+  if (process.getuid?.() !== 0) return
+  const names = [...(await list(writableFolder(home))), ...(await list(runtimeFolder(home)))]
+  for (const name of new Set(names)) {
+    if (!name.endsWith('.lock')) await removeContainer({ home, name })
+  }
+}
+
+/** For the holder of the container's lock. Waits for the last process, which may be writing. */
+export async function removeLocked(container: ContainerName): Promise<void> {
+  const state = await readState(container)
+  if (state !== null) {
+    const pid = state.init_process_pid
+    const isAlive = (): boolean => {
+      const stat = readStat(pid)
+      return stat?.isRunning === true && stat.startTime === String(state.init_process_start)
+    }
+    // The first process of a PID namespace exits only after all the others.
+    if (isAlive()) signalEach([pid], 'SIGKILL')
+    for (let polls = 0; isAlive(); polls++) await sleep(polls < 500 ? pollMs : slowPollMs)
+    for (const folder of cgroupsOf(container, state)) await removeCgroup(folder)
+  }
+  await removeDeep(join(writableFolder(container.home), container.name))
+  await fs.rm(bundleFolder(container), { recursive: true, force: true })
+}
+
+/** Whether the kernel killed a process of the container for exceeding its own memory limit. */
+export async function hasHitMemoryLimit(container: ContainerName): Promise<boolean> {
+  const state = await readState(container)
+  for (const folder of state === null ? [] : cgroupsOf(container, state)) {
+    const read = async (name: string): Promise<string> => await readText(join(folder, name))
+    // The first file of each pair is that of cgroup v2.
+    const events = (await read('memory.events')) || (await read('memory.oom_control'))
+    const limit = (await read('memory.max')) || (await read('memory.limit_in_bytes'))
+    if (/^oom_kill [1-9]/m.test(events) && Number(limit) < Number.MAX_SAFE_INTEGER) return true
+  }
+  return false
+}
+
+/** Unlike `fs.rm`, this handles the paths beyond Linux's length limit that a container can create. */
+export async function removeDeep(path: string): Promise<void> {
+  if (!existsSync(path)) return
+  try {
+    await promisify(execFile)('rm', ['-rf', '--', path], { env: helperEnv })
+  } catch (cause) {
+    throw new OtaError('NO_PERMISSION', `cannot remove "${path}"`, { cause })
+  }
+}
+
+function cgroupsOf(container: ContainerName, state: RuncState): readonly string[] {
+  const id = containerId(container)
+  return Object.values(state.cgroup_paths).filter((path) => basename(path) === id)
+}
+
+async function readState(container: ContainerName): Promise<RuncState | null> {
+  const path = join(bundleFolder(container), 'runc', containerId(container), 'state.json')
+  const text = await readText(path)
+  // runc writes the file atomically, in a folder that only root can enter.
+  return text === '' ? null : (JSON.parse(text) as RuncState)
+}
+
+async function readText(path: string): Promise<string> {
+  return await unlessMissing(fs.readFile(path, 'utf8'), '')
+}
+
+async function list(folder: string): Promise<readonly string[]> {
+  return await unlessMissing(fs.readdir(folder), [])
+}
+
+async function unlessMissing<T>(operation: Promise<T>, fallback: T): Promise<T> {
+  try {
+    return await operation
+  } catch (error) {
+    if (errnoOf(error) === 'ENOENT') return fallback
+    throw error
+  }
+}

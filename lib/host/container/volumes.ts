@@ -1,0 +1,141 @@
+/** Creates, seeds and mounts a container's volumes. */
+import { execFileSync } from 'node:child_process'
+import * as fs from 'node:fs'
+import { basename, dirname, join } from 'node:path'
+import { OtaError } from '../../base/errors.ts'
+import { MINUTE } from '../../base/units.ts'
+import { errnoOf } from '../system/system-errors.ts'
+import { helperEnv } from './helper.ts'
+import { findInRoot } from './image-root.ts'
+import { containerPaths, runtimeFolder, volumesFolder } from './job.ts'
+import type { BindMount, ContainerJob } from './job.ts'
+import { waitForLock } from './locks.ts'
+import { bindMount } from './syscalls.ts'
+import type { ContainerUser } from './user.ts'
+
+const { O_DIRECTORY, O_NOFOLLOW, O_RDONLY } = fs.constants
+const seedTimeoutMs = 10 * MINUTE
+
+interface Container {
+  readonly bundle: string
+  /** The image's mounted root. */
+  readonly root: string
+  readonly user: ContainerUser
+}
+
+/**
+ * Binds each volume into the bundle. The app user and running containers can replace folders with
+ * symlinks, so every step goes through an open folder, and runc gets no path in the state.
+ */
+export async function mountVolumes(
+  { home, state, image }: ContainerJob,
+  container: Container
+): Promise<readonly BindMount[]> {
+  if (state === null) return []
+  const lock = await waitForLock(join(runtimeFolder(home), 'volumes.lock'), seedTimeoutMs)
+  const opened: number[] = []
+  const enter = (parent: string, name: string): string => {
+    const fd = openFolder(join(parent, name))
+    opened.push(fd)
+    return `/proc/${process.pid}/fd/${fd}/.`
+  }
+  const descend = (top: string, path: string): string =>
+    path.split('/').filter(Boolean).reduce(enter, top)
+  try {
+    const top = enter(state, volumesFolder)
+    // Root in a container can create set-id files, which no user of the host may reach.
+    fs.chownSync(top, 0, 0)
+    fs.chmodSync(top, 0o700)
+    const staging = join(descend(top, containerPaths.node), 'seed')
+    return [...image.volumes, containerPaths.state].map((destination, index) => {
+      const parent = descend(top, dirname(destination))
+      const isNew = !fs.lstatSync(join(parent, basename(destination)), { throwIfNoEntry: false })
+      if (isNew) seed({ parent, destination, staging }, container)
+      const volume = enter(parent, basename(destination))
+      if (!isNew && isEmpty(volume)) reseed({ volume, destination, staging }, container)
+      const source = join(container.bundle, 'volumes', String(index))
+      fs.mkdirSync(source, { recursive: true })
+      bindMount(volume, source)
+      return { source, destination, isWritable: true }
+    })
+  } finally {
+    for (const fd of opened) fs.closeSync(fd)
+    lock.close()
+  }
+}
+
+/** Creates the folder if it is missing. */
+function openFolder(path: string): number {
+  if (fs.lstatSync(path, { throwIfNoEntry: false }) === undefined) fs.mkdirSync(path, 0o755)
+  try {
+    return fs.openSync(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW)
+  } catch (cause) {
+    if (errnoOf(cause) !== 'ELOOP' && errnoOf(cause) !== 'ENOTDIR') throw cause
+    const text = `"${basename(path)}" in the path of a volume is a link, or not a folder`
+    throw new OtaError('NO_PERMISSION', text, { cause })
+  }
+}
+
+/** A new volume appears complete or not at all. */
+function seed(
+  { parent, destination, staging }: Record<'parent' | 'destination' | 'staging', string>,
+  container: Container
+): void {
+  stage(destination, staging, container)
+  fs.renameSync(staging, join(parent, basename(destination)))
+  const fd = fs.openSync(parent, O_RDONLY)
+  fs.fsyncSync(fd)
+  fs.closeSync(fd)
+}
+
+/** An empty volume is filled in place, because another container may have it mounted. */
+function reseed(
+  { volume, destination, staging }: Record<'volume' | 'destination' | 'staging', string>,
+  container: Container
+): void {
+  const { uid, gid, mode } = stage(destination, staging, container)
+  for (const name of fs.readdirSync(staging, 'buffer')) {
+    const at = (folder: string): Buffer => Buffer.concat([Buffer.from(`${folder}/`), name])
+    fs.renameSync(at(staging), at(volume))
+  }
+  fs.rmdirSync(staging)
+  // Root has access anyway, and an entrypoint may have given the folder to the app's own user.
+  if (uid === 0 && container.user.uid === 0) return
+  fs.chownSync(volume, uid, gid)
+  fs.chmodSync(volume, mode)
+}
+
+/** Copies the image's folder. If it has none, the volume belongs to the container's user. */
+function stage(destination: string, staging: string, { root, user }: Container): fs.Stats {
+  fs.rmSync(staging, { recursive: true, force: true })
+  const found = findInRoot(root, destination)
+  if (found?.stats.isFile() === true) {
+    throw new OtaError('BAD_TREE', `the volume ${destination} is a file in the image`)
+  }
+  if (found !== null && !isEmpty(found.path)) {
+    run('cp', ['-a', '--no-preserve=xattr,context', '-T', found.path, staging])
+    run('sync', ['-f', staging])
+  } else {
+    const { uid, gid, mode } = found?.stats ?? { ...user, mode: 0o755 }
+    fs.mkdirSync(staging)
+    fs.chownSync(staging, uid, gid)
+    fs.chmodSync(staging, mode)
+  }
+  return fs.lstatSync(staging)
+}
+
+function isEmpty(path: string): boolean {
+  const folder = fs.opendirSync(path)
+  const first = folder.readSync()
+  folder.closeSync()
+  return first === null
+}
+
+/** The program's own message goes to the app's log. */
+function run(program: string, args: readonly string[]): void {
+  try {
+    execFileSync(program, args, { env: helperEnv, stdio: ['ignore', 'ignore', 'inherit'] })
+  } catch (cause) {
+    throw new OtaError('INTERNAL', "cannot copy the image's files into a volume", { cause })
+  }
+}

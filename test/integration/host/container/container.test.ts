@@ -1,0 +1,194 @@
+// Real containers under runc, without a launcher or a daemon.
+import { execFileSync, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import * as fs from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import test, { type TestContext } from 'brittle'
+import { MIB } from '../../../../lib/base/units.ts'
+import { containerObstacle } from '../../../../lib/host/container/check.ts'
+import {
+  containerCommand,
+  execInContainer,
+  runInContainer
+} from '../../../../lib/host/container/command.ts'
+import { runtimeFolder, type ContainerJob } from '../../../../lib/host/container/job.ts'
+import { useLayer } from '../../../../lib/host/container/layer.ts'
+import {
+  hasHitMemoryLimit,
+  removeAbandoned,
+  removeContainer
+} from '../../../../lib/host/container/remove.ts'
+import { noLimits } from '../../../../lib/host/sandbox/privileges/limits.ts'
+import { readChildren, readStat } from '../../../../lib/host/system/proc.ts'
+import {
+  busyboxFiles,
+  cannotRunContainers as skip,
+  imageTime,
+  writeImageTree,
+  type ImageFiles
+} from '../../../support/host/image-tree.ts'
+import { removeTree } from '../../../support/remove-tree.ts'
+
+const asRoot = { user: '', workdir: '/', volumes: [], stopSignal: 'SIGTERM' }
+
+function createJob(t: TestContext, files: ImageFiles = {}): ContainerJob & { state: string } {
+  const home = fs.mkdtempSync(join(tmpdir(), 'a:b,c "d\\ é='))
+  const state = join(home, 'state', '0-1')
+  for (const path of [state, join(home, 'config')]) fs.mkdirSync(path, { recursive: true })
+  writeImageTree(join(home, 'versions', 'r1'), { ...busyboxFiles(), ...files })
+  t.teardown(async () => {
+    await removeAbandoned(home)
+    removeTree(runtimeFolder(home))
+    removeTree(home)
+  })
+  const settings = { limits: noLimits, umask: 0o022, descriptors: 0, configGroup: null }
+  return { home, name: 'a', release: 'r1', image: asRoot, state, ...settings }
+}
+
+async function sh(job: ContainerJob, script: string, env = {}): Promise<string> {
+  const { output } = await runInContainer(job, ['sh', '-c', script], { env, timeMs: 60_000 })
+  return output.trim()
+}
+
+/** Resolves once the script has printed something. */
+async function start(job: ContainerJob, script: string) {
+  const { argv, env } = containerCommand(job, ['sh', '-c', script], {})
+  const [program = '', ...args] = argv
+  const child = spawn(program, args, { env, stdio: ['ignore', 'pipe', 'inherit'] })
+  const exited = once(child, 'exit')
+  await Promise.race([once(child.stdout, 'data'), exited])
+  const [init = 0] = readChildren(child.pid ?? 0)
+  return { child, exited, init }
+}
+
+function diskBytes(path: string): number {
+  return Number.parseInt(execFileSync('du', ['-s', '-B1', path], { encoding: 'utf8' }))
+}
+
+test('the image has its metadata, and its signed files stay as they are', { skip }, async (t) => {
+  const long = `${'d'.repeat(200)}/${'e'.repeat(200)}`
+  const job = createJob(t, {
+    'app/big': { text: 'x'.repeat(8 * MIB), uid: 1234, mode: 0o640 },
+    'app/same': { hardlink: 'app/big' },
+    'app/odd:\u00ff': { text: 'odd', storedAs: '%1' },
+    'app/link': { symlink: '/app/big', uid: 7 },
+    [long]: { text: 'long' },
+    long: { hardlink: long },
+    empty: { folder: true, uid: 5, mode: 0o1770 }
+  })
+  const rootfs = join(job.home, 'versions', 'r1', 'rootfs')
+  const listing = (): string =>
+    execFileSync('find', [rootfs, '-printf', '%p %m %U %s %C@\n'], { encoding: 'utf8' })
+  const before = listing()
+  const inspect = `cd /app; stat -c '%u %a %Y' . big /empty link; stat -c %h same; cat odd* /long`
+  const expected = ['0 755', '1234 640', '5 1770', '7 777'].map((text) => `${text} ${imageTime}`)
+  const description = [...expected, '2', 'oddlong'].join('\n')
+  t.is(await sh(job, `${inspect}; echo changed > odd*; rm big; chmod 0 /empty`), description)
+  t.is(listing(), before)
+  t.ok(diskBytes(join(job.home, 'containers')) < MIB, 'no second copy')
+  t.alike(fs.readdirSync(join(job.home, 'containers', 'writable')), [])
+
+  const layers = join(job.home, 'containers', 'layers', 'r1')
+  const inUse = await useLayer(job.home, 'r1')
+  fs.chmodSync(rootfs, 0o555)
+  t.is(await sh(job, inspect), description, 'a repair of the tree renews the layer')
+  t.ok(fs.existsSync(inUse.folders[0]), 'and keeps the one in use')
+  inUse.close()
+  const current = await useLayer(job.home, 'r1')
+  current.close()
+  t.is(fs.readdirSync(layers).length, 2, 'until it is free')
+})
+
+test('metadata is not applied through a symlink in the signed tree', { skip }, async (t) => {
+  const job = createJob(t, { 'app/file': { text: '', uid: 1234 } })
+  const app = join(job.home, 'versions', 'r1', 'rootfs', 'app')
+  fs.renameSync(app, join(job.home, 'outside'))
+  fs.symlinkSync(join(job.home, 'outside'), app)
+  await t.exception(useLayer(job.home, 'r1'), /"app" is not a folder/)
+  t.is(fs.statSync(join(job.home, 'outside', 'file')).uid, 0)
+})
+
+test('a container has few privileges and no host files', { skip }, async (t) => {
+  const job = createJob(t)
+  fs.writeFileSync(join(job.home, 'config', 'secret'), 'hidden\n')
+  const script = `
+    grep -E '^(CapBnd|NoNewPrivs|Seccomp):' /proc/self/status | cut -f2
+    ls /; cat /upswell/config/secret; wc -c < /proc/keys; echo "$LD_PRELOAD $NODE_OPTIONS"
+    for try in 'unshare -U true' 'mknod /tmp/null c 1 3' 'touch /upswell/config/new'
+    do $try 2>/dev/null || echo refused; done
+    su web -c 'touch /dev/shm/file /tmp/file && grep -q localhost /etc/hosts && id -u >/dev/stdout'`
+  const env = { LD_PRELOAD: '', NODE_OPTIONS: '--no-such-option' }
+  const lines = (await sh(job, script, env)).split('\n').filter((line) => !line.startsWith('lib'))
+  t.is(
+    lines.join(' '),
+    '00000000000005eb 1 2 bin dev etc proc sys tmp upswell hidden 0  --no-such-option ' +
+      'refused refused refused 1234'
+  )
+  t.is(await containerObstacle(job.home), null)
+})
+
+test("volumes are seeded once, with the image's owner", { skip }, async (t) => {
+  const base = createJob(t, {
+    'srv/data': { folder: true, uid: 1234, mode: 0o750 },
+    'srv/data/seed': { text: 'first\n', uid: 1234 },
+    data: { symlink: '/srv/../../srv/data' }
+  })
+  const job = { ...base, image: { ...asRoot, user: 'web', volumes: ['/data', '/var/new'] } }
+  const script = `echo more >> /data/seed; touch /var/new/a /upswell/state/b; cat /data/seed`
+  t.is(await sh(job, `id -G; echo $HOME; ${script}`), '1234 77\n/home/web\nfirst\nmore')
+  t.is(await sh(job, script), 'first\nmore\nmore')
+  const volumes = join(job.state, 'image-volumes')
+  const describe = (path: string): string => {
+    const { uid, mode } = fs.statSync(join(volumes, path))
+    return `${uid} ${(mode & 0o777).toString(8)}`
+  }
+  t.alike(['', 'data', 'var/new/a'].map(describe), ['0 700', '1234 750', '1234 644'])
+
+  fs.rmSync(join(volumes, 'data'), { recursive: true })
+  fs.symlinkSync(job.home, join(volumes, 'data'))
+  t.ok(/"data" in the path of a volume is a link/.test(await sh(job, 'ls /data')))
+})
+
+test('signals and exit codes are those of a process', { skip }, async (t) => {
+  const job = createJob(t)
+  const plain = await start(job, 'echo up; exec sleep 100')
+  plain.child.kill('SIGTERM')
+  t.alike(await plain.exited, [null, 'SIGTERM'], 'a program without a handler stops')
+
+  const server = `trap 'sleep 0.2; exit 7' WINCH; echo up; while :; do sleep 0.1; done`
+  const image = { ...asRoot, stopSignal: 'SIGWINCH' }
+  const wrapped = await start({ ...job, image }, `sh -c "${server}"; exit $?`)
+  wrapped.child.kill('SIGTERM')
+  t.alike(await wrapped.exited, [7, null], "a server behind a script gets the image's signal")
+})
+
+test('commands run inside, and a killed starter leaves nothing behind', { skip }, async (t) => {
+  const job = createJob(t)
+  const { child, exited, init } = await start(job, 'echo up | tee /tmp/mark; exec sleep 100')
+  const exec = async (script: string, timeMs = 30_000) =>
+    await execInContainer(job, ['sh', '-c', script], { timeMs })
+  const { end, output } = await exec('cat /tmp/mark; exit 3')
+  t.alike([end.exit, output], [3, 'up\n'])
+  t.ok((await exec('exec sleep 77', 1_500)).end.timedOut)
+  t.is((await exec('ps | grep -c "sleep 7[7]"')).output, '0\n', 'a late probe is killed')
+
+  await removeAbandoned(job.home)
+  t.ok(readStat(init)?.isRunning, 'a container with a starter is left alone')
+  child.kill('SIGKILL')
+  await exited
+  await removeAbandoned(job.home)
+  t.absent(readStat(init)?.isRunning)
+  t.alike(fs.readdirSync(join(job.home, 'containers', 'writable')), [])
+  t.absent(fs.readFileSync('/proc/self/mountinfo', 'utf8').includes(runtimeFolder(job.home)))
+})
+
+test('limits apply to the whole container', { skip }, async (t) => {
+  const job = { ...createJob(t), limits: { memory: 32 * MIB, pids: 20, nofile: 99 } }
+  const script = '[ $(ulimit -n) = 99 ] && exec dd if=/dev/zero of=/dev/null bs=2000M count=1'
+  const { exited } = await start(job, script)
+  t.alike(await exited, [null, 'SIGKILL'])
+  t.ok(await hasHitMemoryLimit(job))
+  await removeContainer(job)
+  t.absent(await hasHitMemoryLimit(job))
+})
