@@ -23,6 +23,21 @@ const layers = [
   ['cli/node', 'cli/publish']
 ]
 
+/** The parts of `deploy`, lowest first. The files at its top assemble all but `runners`. */
+const deployLayers = [
+  ['home'],
+  ['spec'],
+  ['requirements', 'health', 'snapshot'],
+  ['diagnostics'],
+  ['state'],
+  ['shadow'],
+  ['runner'],
+  ['trees', 'supervisor'],
+  ['install'],
+  ['measure', 'host-faults', 'repair'],
+  ['runners']
+].map((layer) => layer.map((part) => `deploy/${part}`))
+
 /** Packages that only one module may import, so that an upgrade of them affects one place. */
 const packageOwners = {
   base: ['b4a', 'ready-resource', 'safety-catch'],
@@ -35,17 +50,42 @@ const packageOwners = {
 const inModules = (...modules) => `^dist/lib/(${modules.join('|')})/`
 const forbid = (name, from, to) => ({ name, severity: 'error', from, to })
 
+/** Within `scope`, each module may import only from itself and from lower layers. */
+const layerRules = (ordered, scope) =>
+  ordered.flatMap((layer, index) =>
+    layer.map((name) =>
+      forbid(
+        `layer-of-${name}`,
+        { path: inModules(name) },
+        { path: scope, pathNot: inModules(name, ...ordered.slice(0, index).flat()) }
+      )
+    )
+  )
+
 module.exports = {
   forbidden: [
     forbid('no-cycles', {}, { circular: true }),
-    ...layers.flatMap((layer, index) =>
-      layer.map((name) =>
-        forbid(
-          `layer-of-${name}`,
-          { path: inModules(name) },
-          { path: '^dist/', pathNot: inModules(name, ...layers.slice(0, index).flat()) }
-        )
-      )
+    ...layerRules(layers, '^dist/'),
+    ...layerRules(deployLayers, inModules('deploy')),
+    forbid(
+      'deploy-part-has-a-layer',
+      { path: '^dist/lib/deploy/.+/', pathNot: inModules(...deployLayers.flat()) },
+      {}
+    ),
+    forbid(
+      'deploy-knows-no-runner',
+      { path: inModules('deploy'), pathNot: inModules('deploy/runners') },
+      { path: inModules('deploy/runners') }
+    ),
+    forbid(
+      'runners-are-reached-through-the-registry',
+      { pathNot: inModules('deploy/runners') },
+      { path: inModules('deploy/runners/[^/]+') }
+    ),
+    forbid(
+      'runners-are-independent',
+      { path: '^dist/lib/deploy/runners/([^/]+)/' },
+      { path: inModules('deploy/runners'), pathNot: inModules('deploy/runners/$1') }
     ),
     forbid(
       'module-has-a-layer',

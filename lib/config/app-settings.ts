@@ -1,4 +1,4 @@
-import type { LocalApp } from '../deploy/app/runspec.ts'
+import type { LocalApp } from '../deploy/spec/runspec.ts'
 import type { NodeConfig } from './schema.ts'
 
 /**

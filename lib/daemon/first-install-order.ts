@@ -1,6 +1,6 @@
 /** Lets the nodes of a new fleet run the release command one at a time, by their status reports. */
 import { compare, type Bytes } from '../base/bytes.ts'
-import type { CommandPhase } from '../deploy/release-command.ts'
+import type { CommandPhase } from '../deploy/install/release-command.ts'
 import type { KnownStatus } from '../gossip/status/status-table.ts'
 import type { StatusReport } from '../records/status-report.ts'
 

@@ -4,13 +4,13 @@ import { OtaError } from '../base/errors.ts'
 import type { Disk } from '../base/ports.ts'
 import type { ControlApi } from '../control/api.ts'
 import { ControlServer } from '../control/server.ts'
-import type { LocalApp } from '../deploy/app/runspec.ts'
+import type { LocalApp } from '../deploy/spec/runspec.ts'
 import { blockingDisk } from '../host/system/blocking-disk.ts'
 import { appNodeVersion } from '../host/sandbox/jail/app-node.ts'
 import { socketPath } from '../host/launcher/socket-path.ts'
 import { Deployer } from '../deploy/deployer.ts'
 import { canMigrateDown } from '../deploy/state/down-migration-check.ts'
-import type { ReleaseFacts } from '../deploy/file-executor.ts'
+import type { ReleaseFacts } from '../deploy/install/file-executor.ts'
 import type { AppUser } from '../host/sandbox/privileges/app-user.ts'
 import { describeRunningRelease } from '../gossip/versions/running-release.ts'
 import { OwnEvidenceLog } from '../authority/own-evidence-log.ts'
@@ -42,6 +42,7 @@ import type { GossipNetwork } from '../gossip/gossip-network.ts'
 import { findArtifact } from '../records/authority/platforms.ts'
 import type { Artifact } from '../records/authority/release.ts'
 import { RepairSource } from './repair-source.ts'
+import { runners } from '../deploy/runners/registry.ts'
 
 export interface OpenNodeOptions {
   readonly own: <T extends { close(): unknown }>(resource: T) => T
@@ -140,6 +141,7 @@ function createDeployer(
   return new Deployer(clock, disk, log, {
     treeDisk: blockingDisk(),
     ...options.deployer,
+    runners,
     home,
     source,
     local: () => local,

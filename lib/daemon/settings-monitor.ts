@@ -1,7 +1,7 @@
 import type { Clock } from '../base/ports.ts'
 import { inBackground, type Closable } from '../base/resource.ts'
 import { SECOND } from '../base/units.ts'
-import type { LocalApp } from '../deploy/app/runspec.ts'
+import type { LocalApp } from '../deploy/spec/runspec.ts'
 
 const intervalMs = 10 * SECOND
 

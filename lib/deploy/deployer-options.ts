@@ -1,14 +1,16 @@
 import type { Disk } from '../base/ports.ts'
 import type { AppUser } from '../host/sandbox/privileges/app-user.ts'
-import type { MetricListener } from './app/process-executor.ts'
-import type { HostFacts, LocalApp } from './app/runspec.ts'
-import type { ReleaseFacts } from './file-executor.ts'
+import type { MetricListener } from './supervisor/process-executor.ts'
+import type { HostFacts, LocalApp } from './spec/runspec.ts'
+import type { ReleaseFacts } from './install/file-executor.ts'
 import type { TreeSource } from './repair/tree-repair.ts'
 import type { RehearsalOptions } from './shadow/options.ts'
+import type { RunnerSet } from './runner/runner-set.ts'
 
 export interface DeployerOptions {
   /** Absolute path. */
   readonly home: string
+  readonly runners: RunnerSet
   /** Hashes trees instead of the home's disk, if it is quicker with many files. */
   readonly treeDisk?: Disk
   /** Read at each `prepare`, so that config changes apply. */

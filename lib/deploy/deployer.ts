@@ -5,13 +5,12 @@ import type { Clock, Disk, Log } from '../base/ports.ts'
 import { inBackground, Resource } from '../base/resource.ts'
 import type { Command } from '../cutover/commands.ts'
 import { compactLines } from '../cutover/journal-replay.ts'
-import { recover } from '../cutover/recover.ts'
 import type { Step } from '../cutover/step-builder.ts'
 import type { Event } from '../cutover/events.ts'
 import type { Reason } from '../cutover/failure-reasons.ts'
 import type { CutoverState } from '../cutover/state.ts'
 import type { JournalDraft } from '../records/journal-line.ts'
-import { LauncherClient } from './app/launcher-client.ts'
+import { LauncherClient } from '../host/launcher/launcher-client.ts'
 import type { BackgroundJobs, BackgroundCommand } from './background-jobs.ts'
 import { FailureStore } from './diagnostics/failure-store.ts'
 import { CrashPoint } from './home/crash-point.ts'
@@ -21,23 +20,21 @@ import type { LauncherEvent, LauncherView } from '../host/launcher/types.ts'
 import { applyOwnership } from './home/ownership.ts'
 import { startedAt } from '../host/launcher/pid-files.ts'
 import { takeLock } from './home/lock.ts'
-import { restorePointer } from './home/restore-pointer.ts'
 import { AppMeasurements } from './measure/app-measurements.ts'
 import { Outbox } from './outbox.ts'
-import { FileExecutor } from './file-executor.ts'
-import { lacksMemory, residentBytes } from './app/memory-check.ts'
-import { ProcessExecutor } from './app/process-executor.ts'
-import { recoveredSlot } from './app/app-process.ts'
+import { FileExecutor } from './install/file-executor.ts'
+import { lacksMemory, residentBytes } from './requirements/memory-check.ts'
+import { ProcessExecutor, type ProcessCommand } from './supervisor/process-executor.ts'
 import type { DeployerOptions } from './deployer-options.ts'
 import { FileTimes } from './home/file-times.ts'
 import { HomeRepair } from './repair/home-repair.ts'
-import { ReleaseFolders } from './release-folders.ts'
-import { isLoaded } from './app/control.ts'
+import { ReleaseFolders } from './install/release-folders.ts'
+import { isLoaded } from './supervisor/control.ts'
 import { createJobs } from './create-jobs.ts'
-import { DataKeeper } from './data/data-keeper.ts'
-import { DataSlots } from './data/data-slots.ts'
-import { readDataSpec } from './data/data-spec.ts'
 import { HostFaultMonitor } from './host-faults/host-fault-monitor.ts'
+import { RunnerServices } from './runner/runner-services.ts'
+import { SlotDispatcher } from './slot-dispatcher.ts'
+import { recoverHome } from './recover-home.ts'
 
 /**
  * Carries out cutover commands on this host. Owns the home's lock, journal, pointer and version
@@ -60,8 +57,8 @@ export class Deployer extends Resource {
   readonly #files: FileExecutor
   readonly #crash: CrashPoint
   readonly #hostFaults: HostFaultMonitor
-  readonly #dataSlots: DataSlots
-  readonly #dataKeeper: DataKeeper
+  readonly #services: RunnerServices
+  readonly #slots: SlotDispatcher
   #journal: JournalFile | null = null
   #client: LauncherClient | null = null
   #renews = false
@@ -87,15 +84,19 @@ export class Deployer extends Resource {
     this.failures = failures
     const renews = (): boolean => this.#renews
     this.#files = new FileExecutor(disk, this.home, { ...options, renews, log, failures })
-    const sources = { home: this.home, launcher: () => this.#launcher() }
-    this.traffic = new AppMeasurements(clock, disk, log, { ...options, ...sources })
     const parts = this.#parts()
+    this.traffic = new AppMeasurements(clock, disk, log, {
+      ...parts,
+      measuredPid: (slot, view) => this.#processes?.measuredPid(slot, view) ?? null
+    })
     this.repair = new HomeRepair(parts)
     this.fileTimes = this.own(new FileTimes(parts))
     this.folders = new ReleaseFolders(parts)
-    const verify = async (release: string) => await this.#files.verifyInstalled(release)
-    this.#dataSlots = new DataSlots({ ...parts, verify })
-    this.#dataKeeper = new DataKeeper({ ...parts, ...sources, trees: this.repair.trees })
+    const checkTree = (release: string) =>
+      void this.repair.trees?.check(release).catch(inBackground)
+    this.#services = new RunnerServices(options.runners, { ...parts, checkTree })
+    const supervise = async (command: ProcessCommand) => await this.#processes?.perform(command)
+    this.#slots = new SlotDispatcher({ ...parts, services: this.#services, supervise })
     this.#hostFaults = new HostFaultMonitor({ ...parts, emit: (event) => this.#events.emit(event) })
     this.#crash = new CrashPoint(this.home.run, options.crashAfter)
   }
@@ -190,9 +191,11 @@ export class Deployer extends Resource {
   /** Whether two versions of the app at once would need more memory than there is. */
   async isMemoryLow(): Promise<boolean> {
     const { live, op } = this.#state ?? this.recovered.state
-    // Data has no process, and must be validated before the old version stops.
-    if (op !== null && (await readDataSpec(this.#disk, this.home, op.release))) return false
-    const pid = await this.#launcher().pidOf(live)
+    const next = op && (await this.#options.runners.lookUp(this.#parts(), op.release))
+    // A release without a program needs no memory, and must be started before the old one stops.
+    if (next !== null && next.runner.program === undefined) return false
+    const view = await this.#launcher().slot(live)
+    const pid = view && (this.#processes?.measuredPid(live, view) ?? null)
     return pid !== null && lacksMemory(residentBytes(pid))
   }
 
@@ -210,7 +213,7 @@ export class Deployer extends Resource {
   /** Slots, ports, pids, traffic and lost requests, as the launcher knows them. */
   async view(): Promise<LauncherView> {
     const view = await this.#launcher().view()
-    return { ...view, slots: this.#dataSlots.visibleSlots(view) }
+    return { ...view, slots: this.#slots.visibleSlots(view) }
   }
 
   protected async start(): Promise<void> {
@@ -218,8 +221,7 @@ export class Deployer extends Resource {
     this.own(await takeLock(join(this.home.path, 'lock')))
     await this.own(this.failures).load([this.#options.local(), this.#options.user ?? null])
     await this.own(this.repair).open()
-    const nowMs = (): number => this.#clock.wallMs()
-    const journal = await JournalFile.open(this.#disk, this.home.path, nowMs)
+    const journal = await JournalFile.open(this.#disk, this.home.path, () => this.#clock.wallMs())
     this.#journal = journal
     const { client, view } = await LauncherClient.open(
       this.home.run,
@@ -234,41 +236,23 @@ export class Deployer extends Resource {
     // An older launcher lacks `renew`.
     this.#renews = view.renews === true
     const processes = new ProcessExecutor(this.#clock, this.#disk, this.#log, {
-      home: this.home,
+      ...this.#parts(),
       client,
-      failures: this.failures,
-      emit: (event) => this.#emit(event),
       verify: async (release) =>
         this.repair.guard?.verified === release ? null : await this.#files.verifyInstalled(release),
       reapplyConfig: async (release) => {
         this.#configFault = await this.#files.reapplyConfig(release)
       },
-      read: this.traffic.addMetric,
-      user: this.#options.user ?? null
+      read: this.traffic.addMetric
     })
     this.#processes = this.own(processes)
     this.#jobs = this.own(createJobs({ ...this.#parts(), control: processes.control }))
     await processes.adopt(view)
     this.own(this.traffic).startScraping()
-    const restored = await restorePointer(this.#disk, this.#log, this.home, journal)
-    const found = restored.pointer
-    const releases = [found?.release, found?.prev?.release].filter((name) => name !== undefined)
-    this.recoveredMs = Math.max(nowMs(), journal.lastMs)
-    const parked = (await this.#options.parked?.(journal.notes, releases)) ?? []
-    const installed = found === null || parked.includes(found.release) ? null : found.release
-    const slots = { a: recoveredSlot(view.slots.a), b: recoveredSlot(view.slots.b) }
-    this.#recovered = recover(
-      {
-        lines: journal.lines,
-        ...restored,
-        slots: await this.own(this.#dataSlots).adopt(installed, { slots, routed: view.routed }),
-        routed: view.routed,
-        alive: view.daemonStarts > 1,
-        isDaemon: Object.values(view.slots).some((slot) => slot?.pid === process.pid),
-        parked
-      },
-      this.recoveredMs
-    )
+    this.own(this.#services)
+    const recovery = await recoverHome({ ...this.#parts(), slots: this.#slots }, journal, view)
+    this.recoveredMs = recovery.atMs
+    this.#recovered = recovery.step
     this.own(this.#hostFaults).watch()
     const { op } = this.#recovered.state
     // A first install that was interrupted has a run spec with the earlier settings.
@@ -276,7 +260,7 @@ export class Deployer extends Resource {
     await this.home.sweep(op?.op ?? null)
     // A rehearsal does not survive its daemon.
     await this.#disk.remove(join(this.home.path, 'snapshots'))
-    await this.own(this.#dataKeeper).maintain()
+    await this.#services.start()
     this.own(this.folders).open()
     const early = this.#earlyEvents ?? []
     this.#earlyEvents = null
@@ -294,6 +278,8 @@ export class Deployer extends Resource {
       home,
       failures,
       files: this.#files,
+      verify: async (release: string) => await this.#files.verifyInstalled(release),
+      launcher: () => this.#launcher(),
       state: () => this.#state ?? this.recovered.state,
       enqueue: (task: () => Promise<void>) => this.#enqueue(task),
       emit: (event: Event) => this.#emit(event)
@@ -324,13 +310,13 @@ export class Deployer extends Resource {
           if (command.tag === 'flip') await this.fileTimes.beforeFlip(command.pointer)
           const event = await this.#files.perform(command)
           if (command.tag === 'flip' && event?.tag === 'flipped') {
-            await this.#dataKeeper.onFlipped(command.pointer)
+            await this.#services.onFlipped(command.pointer)
           }
           if (event !== null) this.#emit(event)
         }
       case 'gc':
         return async () =>
-          await this.folders.keepOnly(await this.#dataKeeper.versionsToKeep(command.keep))
+          await this.folders.keepOnly([...command.keep, ...(await this.#services.releasesInUse())])
       case 'release-command':
         return async () => await Promise.resolve(this.folders.runCommand(command))
       case 'start':
@@ -345,7 +331,7 @@ export class Deployer extends Resource {
       case 'tell':
         return async () => {
           if (command.tag === 'start' && !(await this.folders.prepareStart(command))) return
-          if (!(await this.#dataSlots.perform(command))) await this.#processes?.perform(command)
+          await this.#slots.perform(command)
         }
       case 'snapshot':
       case 'rehearse':

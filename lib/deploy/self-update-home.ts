@@ -10,7 +10,7 @@ import {
   readOtaJson,
   writeRunSpec,
   type HostFacts
-} from './app/runspec.ts'
+} from './spec/runspec.ts'
 import { Home } from './home/home.ts'
 import { findDaemonScript } from '../host/launcher/self-update/daemon-script.ts'
 

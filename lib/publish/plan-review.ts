@@ -1,5 +1,5 @@
 /** Describes a signed policy in the terms of a plan file: a preset, and what differs from it. */
-import { withFastTimers } from '../deploy/app/fast-timers.ts'
+import { withFastTimers } from '../deploy/spec/fast-timers.ts'
 import { formatDuration } from '../base/quantities.ts'
 import type { Policy, Stage, Waypoint, Window } from '../records/authority/policy.ts'
 import { analysisTermsOf } from '../records/authority/analysis-extension.ts'

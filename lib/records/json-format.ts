@@ -23,6 +23,8 @@ function plain<T>(schema: v.GenericSchema<unknown, T>): Format<T> {
 export const string = plain(v.string())
 export const number = plain(v.number())
 export const boolean = plain(v.boolean())
+/** Any JSON value, which its reader validates. */
+export const opaque = plain(v.unknown())
 export const count = plain(v.pipe(v.number(), v.safeInteger(), v.minValue(0)))
 
 export function matching(pattern: RegExp): Format<string> {

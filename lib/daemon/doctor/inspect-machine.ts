@@ -1,19 +1,19 @@
 /** Gathers the facts about a machine and home that the `doctor` checks evaluate. */
 import * as fs from 'node:fs/promises'
 import { join } from 'node:path'
-import { tryDecodePointer } from '../../records/current-pointer.ts'
+import { tryDecodePointer, type Pair } from '../../records/current-pointer.ts'
 import { isOtaError } from '../../base/errors.ts'
 import { diskMarginBytes } from '../../base/limits.ts'
 import type { Disk } from '../../base/ports.ts'
 import { Home } from '../../deploy/home/home.ts'
 import { probeCapabilities, type Capabilities } from '../../deploy/host-capabilities.ts'
 import { runningPid } from '../../host/launcher/pid-files.ts'
-import { readRunSpec } from '../../deploy/app/runspec.ts'
-import { detectConfinement, execErrno } from '../../host/sandbox/privileges/drop.ts'
+import { detectConfinement } from '../../host/sandbox/privileges/drop.ts'
 import type { ConfinementSupport } from '../../host/sandbox/privileges/limits.ts'
 import { readCgroup, readLimit } from '../../host/system/proc.ts'
-import { readDataView, type DataView } from '../../deploy/data/data-link.ts'
-import { readDataSpec } from '../../deploy/data/data-spec.ts'
+import { runners } from '../../deploy/runners/registry.ts'
+import { readInstallation, type Site } from '../../deploy/spec/installation.ts'
+import type { Finding } from '../../deploy/diagnostics/finding.ts'
 
 /** The permissions of a path that must be protected from other users. */
 export interface PathPermissions {
@@ -42,8 +42,8 @@ export interface MachineFacts {
   /** The rollback target, or null if there is none. */
   readonly previous: { readonly release: string; readonly fault: string | null } | null
   readonly running: string | null
-  /** Set if the installed release is data; `view` is null if its link is missing. */
-  readonly data?: { readonly view: DataView | null }
+  /** The results of the runners' own checks. */
+  readonly runners?: readonly Finding[]
 }
 
 const privateFolders = ['daemon', 'daemon/keys', 'run', 'trusted']
@@ -55,10 +55,9 @@ const maxEntries = 200_000
 export async function inspectMachine(disk: Disk, home: string): Promise<MachineFacts> {
   const pointer = tryDecodePointer(await disk.read(join(home, 'current')))
   const launcherPid = runningPid(join(home, 'run'), 'launcher.pid')
-  const isData =
-    pointer !== null && (await readDataSpec(disk, new Home(disk, home), pointer.release)) !== null
+  const site = { disk, home: new Home(disk, home) }
   return {
-    ...(isData && { data: { view: await readDataView(disk, home) } }),
+    runners: await inspectRunners(site, pointer?.release ?? null),
     home,
     uid: process.getuid?.() ?? 0,
     modes: await readPermissions(home),
@@ -69,7 +68,7 @@ export async function inspectMachine(disk: Disk, home: string): Promise<MachineF
     launcherPid,
     hasCgroup: managesCgroup(launcherPid),
     openFiles: readOpenFileLimit(launcherPid),
-    previous: await inspectPrevious(disk, home, pointer?.prev?.release ?? null),
+    previous: await inspectPrevious(site, pointer?.prev ?? null),
     running: pointer?.release ?? null
   }
 }
@@ -175,22 +174,26 @@ function readOpenFileLimit(pid: number | null): number | null {
   return soft === Infinity ? null : soft
 }
 
-async function inspectPrevious(
-  disk: Disk,
-  path: string,
-  release: string | null
-): Promise<MachineFacts['previous']> {
-  if (release === null) return null
-  const home = new Home(disk, path)
+async function inspectRunners(site: Site, release: string | null): Promise<readonly Finding[]> {
+  const installed = release === null ? null : await runners.lookUp(site, release)
+  const findings: Finding[] = []
+  for (const runner of runners.all) {
+    const spec = installed?.runner === runner ? installed.spec : null
+    findings.push(...((await runner.doctor?.(site, spec)) ?? []))
+  }
+  return findings
+}
+
+async function inspectPrevious(site: Site, pair: Pair | null): Promise<MachineFacts['previous']> {
+  if (pair === null) return null
+  const { disk, home } = site
+  const { release } = pair
   try {
     if ((await disk.stat(home.tree(release)))?.type !== 'folder') {
       return { release, fault: 'its folder is missing' }
     }
-    const { argv, env } = await readRunSpec(disk, home.runSpec(release))
-    if (argv.length === 0) return { release, fault: null }
-    const lookup = { cwd: home.tree(release), path: env['PATH'] ?? process.env['PATH'] ?? '' }
-    const reason = await execErrno(argv[0] ?? '', lookup)
-    return { release, fault: reason === null ? null : `its program "${argv[0]}" is missing` }
+    const app = await readInstallation(site, pair)
+    return { release, fault: (await runners.of(app.spec).program?.startFault(app)) ?? null }
   } catch (error) {
     if (!isOtaError(error)) throw error
     return { release, fault: error.message }

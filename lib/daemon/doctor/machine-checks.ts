@@ -1,15 +1,7 @@
 /** The `doctor` checks of the machine and home, as pure functions of the gathered facts. */
-import { join, relative } from 'node:path'
+import { relative } from 'node:path'
 import type { MachineFacts, PathPermissions } from './inspect-machine.ts'
-
-/** The result of one check. */
-export interface Finding {
-  readonly id: string
-  readonly state: 'ok' | 'warn' | 'fail'
-  readonly text: string
-  /** The suggested fix, if any. */
-  readonly next: string | null
-}
+import { finding, type Finding } from '../../deploy/diagnostics/finding.ts'
 
 /** The operator's policy. A missing capability fails the check if it is set to `require`. */
 export interface DoctorPolicy {
@@ -35,17 +27,8 @@ export function diagnoseMachine(facts: MachineFacts, policy: DoctorPolicy): read
     checkService(facts),
     checkOpenFiles(facts),
     checkRollback(facts),
-    ...(facts.data === undefined ? [] : [checkData(facts)])
+    ...(facts.runners ?? [])
   ]
-}
-
-export function finding(
-  id: string,
-  state: Finding['state'],
-  text: string,
-  next: string | null = null
-): Finding {
-  return { id, state, text, next }
 }
 
 function checkPermissions({ modes, home, uid }: MachineFacts): Finding {
@@ -175,21 +158,4 @@ function checkRollback({ previous, running }: MachineFacts): Finding {
     text,
     'fix this now: the running version cannot be rolled back'
   )
-}
-
-function checkData({ data, running, home }: MachineFacts): Finding {
-  const view = data?.view ?? null
-  if (view?.release !== running) {
-    const text = `${join(home, 'data')} does not lead to the installed release`
-    return finding(
-      'data',
-      'fail',
-      text,
-      'move anything else of that name away: the node restores the link'
-    )
-  }
-  const { path, closedFolder } = view
-  if (closedFolder === null) return finding('data', 'ok', `every user can read ${path}`)
-  const text = `other users cannot read ${path}, because they may not enter ${closedFolder}`
-  return finding('data', 'warn', text, `if they need it, run: chmod o+x ${closedFolder}`)
 }

@@ -1,7 +1,6 @@
 /** The `doctor` checks of daemon, clock, trust, feeds, peers, mirrors and slot. */
 import { HOUR, MINUTE } from '../../base/units.ts'
 import { maxClockSkewMs as aheadMsMax } from '../../evidence/offer-results.ts'
-import { finding, type Finding } from './machine-checks.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
 import { signedDateMs } from '../../trust/queries/signed-date.ts'
 import { formatTime } from '../../host/system/date-time.ts'
@@ -10,6 +9,7 @@ import { VERSION } from '../../base/package-version.ts'
 import type { NodeConfig } from '../../config/schema.ts'
 import type { NodeStatus } from '../status/node-status.ts'
 import { renewalPeriodMs } from '../../trust/queries/expiry.ts'
+import { finding, type Finding } from '../../deploy/diagnostics/finding.ts'
 
 /** Gathered from the daemon, or from the home's files if none is running. */
 export interface NetworkFacts {

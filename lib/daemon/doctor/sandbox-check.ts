@@ -3,7 +3,8 @@ import { isOtaError } from '../../base/errors.ts'
 import { MIB, SECOND } from '../../base/units.ts'
 import { runJailed, type Jail } from '../../host/sandbox/jail/jail.ts'
 import { nodeMounts } from '../../host/sandbox/jail/node-mounts.ts'
-import { finding, type Finding, type DoctorPolicy } from './machine-checks.ts'
+import type { DoctorPolicy } from './machine-checks.ts'
+import { finding, type Finding } from '../../deploy/diagnostics/finding.ts'
 
 const limits = {
   timeMs: 30 * SECOND,

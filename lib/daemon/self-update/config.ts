@@ -1,5 +1,5 @@
 import { join, resolve } from 'node:path'
-import { noLocalApp, type LocalApp } from '../../deploy/app/runspec.ts'
+import { noLocalApp, type LocalApp } from '../../deploy/spec/runspec.ts'
 import type { NodeConfig } from '../../config/schema.ts'
 
 /**

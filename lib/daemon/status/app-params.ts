@@ -1,8 +1,8 @@
 /** Reports the app's active parameters and how a release would change them. */
 import { isOtaError } from '../../base/errors.ts'
 import type { Disk } from '../../base/ports.ts'
-import { resolveParams, paramsOf } from '../../deploy/app/params.ts'
-import { readOtaJson } from '../../deploy/app/runspec.ts'
+import { resolveParams, paramsOf } from '../../deploy/spec/params.ts'
+import { readOtaJson } from '../../deploy/spec/runspec.ts'
 import type { Home } from '../../deploy/home/home.ts'
 import { changedParams, showParam } from '../../records/ota-json/params.ts'
 import type { ParamValue, ParamValues } from '../../records/ota-json/types.ts'

@@ -1,10 +1,10 @@
 /** Reports how the app is deployed: its user, limits, parameters, last shadow and failures. */
 import type { Disk } from '../../base/ports.ts'
-import { readRunSpec } from '../../deploy/app/runspec.ts'
+import { readRunSpec } from '../../deploy/spec/runspec.ts'
 import type { Failure } from '../../deploy/diagnostics/failure-store.ts'
 import { managesCgroup } from '../doctor/inspect-machine.ts'
-import type { CommandPhase } from '../../deploy/release-command.ts'
-import type { ReleaseFolders } from '../../deploy/release-folders.ts'
+import type { CommandPhase } from '../../deploy/install/release-command.ts'
+import type { ReleaseFolders } from '../../deploy/install/release-folders.ts'
 import type { Home } from '../../deploy/home/home.ts'
 import { detectConfinement } from '../../host/sandbox/privileges/drop.ts'
 import { enforcedLimits, type LimitsView } from '../../host/sandbox/privileges/limits.ts'
@@ -12,10 +12,11 @@ import type { AppUser } from '../../host/sandbox/privileges/app-user.ts'
 import { readShadowReport, formatShadowReport } from '../../deploy/shadow/report.ts'
 import { readActiveParams, type ActiveParams } from './app-params.ts'
 import { detailLines } from './failure-details.ts'
-import { readDataView, type DataView } from '../../deploy/data/data-link.ts'
+import { runners, type RunnerStatus } from '../../deploy/runners/registry.ts'
+import type { RunSpec } from '../../deploy/spec/runspec-format.ts'
 
 /** The `machine` field of the status response. */
-export interface DeploymentView {
+export interface DeploymentView extends RunnerStatus {
   /** The app's user. Null if it runs as the daemon's user, without isolation. */
   readonly user: string | null
   /** Whether the operator's command overrides the release's. */
@@ -30,8 +31,6 @@ export interface DeploymentView {
   readonly failures?: readonly Failure[]
   /** The active parameters, or null if the app has none. */
   readonly params: ActiveParams | null
-  /** Where other programs read a data release. Absent if none is in use. */
-  readonly data?: DataView
   /** Some of what the app wrote outside its persistent paths, relative to the home. Absent if none. */
   readonly written?: readonly string[]
   /** Present while the next release's command runs or waits for its turn. */
@@ -68,12 +67,13 @@ export async function readDeploymentView(
   const spec = running === null ? null : await readSpecIfPresent(disk, home, running)
   const capabilities = await (cachedCapabilities ??= detectConfinement({ readOnly: true }))
   const group = managesCgroup(launcherPid) ? home.path : null
-  const data = await readDataView(disk, home.path)
+  const added: RunnerStatus = {}
+  for (const runner of runners.all) Object.assign(added, await runner.status?.({ disk, home }))
   const paths = folders?.written.paths ?? []
   const phase = folders?.command.phase ?? null
   const warnings = running === null ? [] : (warningsOf?.(running) ?? [])
   return {
-    ...(data && { data }),
+    ...added,
     ...(warnings.length > 0 && { warnings }),
     ...(phase !== null && { releaseCommand: phase }),
     ...(paths.length > 0 && { written: paths }),
@@ -81,7 +81,7 @@ export async function readDeploymentView(
     overridden: spec?.overridden ?? false,
     configFault: configFault(),
     limits:
-      spec === null || spec.argv.length === 0
+      spec === null || !hasProgram(spec)
         ? null
         : enforcedLimits(spec.limits, { ...capabilities, cgroup: group }, user),
     shadow: subject === null ? [] : await shadowLines(disk, home, subject, next !== null),
@@ -95,11 +95,15 @@ async function shadowLines(disk: Disk, home: Home, release: string, detailed: bo
   const report = await readShadowReport(disk, home.path, release)
   if (report === null) {
     const spec = await readSpecIfPresent(disk, home, release)
-    const isOff = spec?.shadow.policy === 'off' && spec.argv.length > 0
+    const isOff = spec?.shadow.policy === 'off' && hasProgram(spec)
     return isOff ? ['shadow skipped: the release turns it off'] : []
   }
   const details = detailed && report.shadow === 'unavailable' ? detailLines(report) : []
   return [...formatShadowReport(report), ...details]
+}
+
+function hasProgram(spec: RunSpec): boolean {
+  return runners.find(spec)?.program !== undefined
 }
 
 async function readSpecIfPresent(disk: Disk, home: Home, release: string) {

@@ -1,13 +1,14 @@
 import { isOtaError } from '../../base/errors.ts'
 import type { Disk } from '../../base/ports.ts'
-import { resolveParams } from '../../deploy/app/params.ts'
+import { resolveParams } from '../../deploy/spec/params.ts'
 import {
-  makeRunSpec,
+  checkEligibility,
   readOtaJson,
   type HostFacts,
   type LocalApp
-} from '../../deploy/app/runspec.ts'
+} from '../../deploy/spec/runspec.ts'
 import type { Home } from '../../deploy/home/home.ts'
+import { runners } from '../../deploy/runners/registry.ts'
 
 export interface IncompatibilityDeps {
   readonly disk: Disk
@@ -26,7 +27,8 @@ export async function explainIncompatibility(
 ): Promise<string> {
   try {
     const ota = await readOtaJson(disk, home.tree(release))
-    makeRunSpec({ release, ota, deadlines: null }, local, facts)
+    checkEligibility(ota, local, facts)
+    await runners.accepting(ota).createSpec({ release, ota }, local, { disk, home })
     const pointer = await home.pointer()
     await resolveParams(disk, home, { release, ota, from: pointer?.release ?? null })
     const { schema, from } = ota.state

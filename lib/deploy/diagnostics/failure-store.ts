@@ -5,7 +5,7 @@ import { isOtaError } from '../../base/errors.ts'
 import { inBackground } from '../../base/resource.ts'
 import type { Clock, Disk } from '../../base/ports.ts'
 import { hash } from '../../trust/hash.ts'
-import { hostFaultSchema } from '../host-faults/requirement.ts'
+import { hostFaultSchema } from '../requirements/requirement.ts'
 
 const failuresMax = 32
 const outputMax = 4_096

@@ -5,13 +5,25 @@ import { diskMarginBytes } from '../../base/limits.ts'
 import type { Disk } from '../../base/ports.ts'
 import { formatSize } from '../../base/units.ts'
 import { tryDecodePointer, type Pointer, type ReleaseName } from '../../records/current-pointer.ts'
-import type { AppPaths } from '../app/environment.ts'
-import { provideNode } from '../app/node-runtime.ts'
+import { provideNode } from './node-runtime.ts'
 import { onDisk } from '../../host/system/system-errors.ts'
 import { chownFolder } from '../../host/sandbox/privileges/safe-folders.ts'
 import type { AppUser } from '../../host/sandbox/privileges/app-user.ts'
-import { Generations } from '../state/generations.ts'
-import { measureState } from '../state/walk.ts'
+import { Generations } from './generations.ts'
+import { measureState } from './walk.ts'
+import { AppCommandRunner } from '../../host/sandbox/privileges/app-command-runner.ts'
+
+/** The paths that placeholders in a start command can refer to. */
+export interface AppPaths {
+  readonly tree: string
+  readonly state: string
+  readonly config: string
+  readonly tmp: string
+  /** The file with the parameters in force. */
+  readonly params: string
+  /** Folder with a copy of the daemon's Node, if the app user cannot run the original. */
+  readonly nodeFolder?: string
+}
 
 /** The disk space that an upgrade needs. */
 export interface SpaceNeeded {
@@ -38,15 +50,18 @@ const sharedModes = new Map([
 export class Home {
   readonly path: string
   readonly gens: Generations
+  /** The app user, or null for the daemon's own. */
+  readonly user: AppUser | null
+  /** Runs commands as the app user. */
+  readonly commands: AppCommandRunner
   readonly #disk: Disk
-  readonly #user: AppUser | null
   #nodeFolder: string | null = null
 
-  /** `user` is the app user, or null for the daemon's own. */
   constructor(disk: Disk, path: string, user: AppUser | null = null) {
     this.#disk = disk
     this.path = path
-    this.#user = user
+    this.user = user
+    this.commands = new AppCommandRunner(user)
     this.gens = new Generations(disk, join(path, 'state'), user)
   }
 
@@ -113,7 +128,7 @@ export class Home {
         hint: `run: chmod -R go-w ${this.path}`
       })
     }
-    const user = this.#user
+    const { user } = this
     for (const name of ['', 'versions', 'state', 'config', 'tmp', 'tmp/app', 'run']) {
       const path = join(this.path, name)
       await this.#disk.makeFolder(path, 0o700)

@@ -5,8 +5,8 @@ import { persistFolder } from '../../artifact/symlink-rules.ts'
 import type { Log } from '../../base/ports.ts'
 import { nullIfMissing } from '../../host/system/disk.ts'
 import { errnoOf } from '../../host/system/system-errors.ts'
-import { isGen } from '../state/generation-meta.ts'
-import { walkState, type StateEntry, type Owner } from '../state/walk.ts'
+import { isGen } from './generation-meta.ts'
+import { walkState, type StateEntry, type Owner } from './walk.ts'
 
 const { O_NOFOLLOW, O_NONBLOCK, O_RDONLY } = constants
 

@@ -7,7 +7,7 @@ import type { RecoveryInput } from '../../cutover/recover.ts'
 import type { JournalDraft } from '../../records/journal-line.ts'
 import { intactLines } from '../../records/journal.ts'
 import { decodePointer, encodePointer, type Pointer } from '../../records/current-pointer.ts'
-import type { Generations } from '../state/generations.ts'
+import type { Generations } from './generations.ts'
 import type { Home } from './home.ts'
 
 /**

@@ -3,9 +3,9 @@ import { diskMarginBytes } from '../../base/limits.ts'
 import type { Clock } from '../../base/ports.ts'
 import { HOUR } from '../../base/units.ts'
 import { isSystemError } from '../../host/system/system-errors.ts'
-import type { AppPaths } from '../app/environment.ts'
 import { freeDiskBytes } from '../state/disk-guard.ts'
-import { measureState } from '../state/walk.ts'
+import { measureState } from '../home/walk.ts'
+import type { AppPaths } from '../home/home.ts'
 
 /** After this long, growth is ordinary use rather than a defect. */
 const validMs = HOUR

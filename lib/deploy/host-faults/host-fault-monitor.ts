@@ -13,8 +13,8 @@ import { isSystemError } from '../../host/system/system-errors.ts'
 import type { Pair } from '../../records/current-pointer.ts'
 import type { Failure, FailureInput, FailureStore } from '../diagnostics/failure-store.ts'
 import { Diagnosis, type DiagnosisDeps } from './diagnosis.ts'
-import { reportsMissingService } from './error-hints.ts'
-import type { HostFault } from './requirement.ts'
+import { reportsMissingService } from '../requirements/error-hints.ts'
+import type { HostFault } from '../requirements/requirement.ts'
 
 const pollMs = 5 * SECOND
 /** A check can hang on a network mount, and must not hold up a rollback for long. */
@@ -110,7 +110,8 @@ export class HostFaultMonitor {
     const slot = state.slots[event.slot]
     const pair = slot === null || slot.status === 'ending' ? null : pairOf(state, slot.release)
     if (pair === null) return null
-    const diagnose: Diagnose = async (failure) => await this.#diagnosis.ofProcess(pair, failure)
+    const diagnose: Diagnose = async (failure) =>
+      await this.#diagnosis.ofRelease(pair, failure, 'app')
     const isValidation = event.tag === 'start-failed' && event.reason === 'validation'
     const fault = await this.#explain(pair.release, [isValidation ? 'install' : 'app'], diagnose)
     if (event.tag === 'start-failed')
@@ -136,6 +137,7 @@ export class HostFaultMonitor {
     // A rollback that cannot be completed is the operator's to resolve.
     if (op === null || op.state === 'back') return null
     const { release } = op
+    const pair = { release, gen: op.gen ?? '' }
     if (reason === 'denied')
       return await this.#explain(release, ['install', 'shadow'], () => diagnosis.ofHome())
     if (reason === 'command')
@@ -143,12 +145,13 @@ export class HostFaultMonitor {
     if (reason === 'hook')
       return await this.#explain(release, ['hook'], (hook) => diagnosis.ofOperatorHook(hook))
     if (reason === 'migrate' || reason === 'check') {
-      const diagnose: Diagnose = (hook) => diagnosis.ofStateHook(release, reason, hook)
+      const diagnose: Diagnose = (hook) => diagnosis.ofRelease(pair, hook, reason)
       return await this.#explain(release, ['hook'], diagnose)
     }
     if (reason !== 'exit' && reason !== 'start-timeout' && reason !== 'health') return null
-    const pair = { release, gen: op.gen ?? '' }
-    return await this.#explain(release, ['shadow'], (shadow) => diagnosis.ofShadow(pair, shadow))
+    return await this.#explain(release, ['shadow'], (shadow) =>
+      diagnosis.ofRelease(pair, shadow, 'shadow')
+    )
   }
 
   /** Diagnoses the release's latest failure from one of `sources`, and records the fault with it. */

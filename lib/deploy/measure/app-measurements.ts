@@ -2,7 +2,7 @@ import { isOtaError } from '../../base/errors.ts'
 import { inBackground } from '../../base/resource.ts'
 import type { Clock, Disk, Log } from '../../base/ports.ts'
 import type { RoutePage } from '../../host/launcher/measure/route-counters.ts'
-import type { LauncherView, SlotRequests } from '../../host/launcher/types.ts'
+import type { LauncherView, SlotRequests, SlotView } from '../../host/launcher/types.ts'
 import type {
   AppMeasurement,
   Measurements,
@@ -12,9 +12,9 @@ import type {
   TrafficPort,
   TrafficSplit
 } from '../../records/measurement.ts'
-import { LauncherRefusal, type LauncherClient } from '../app/launcher-client.ts'
-import type { MetricListener } from '../app/process-executor.ts'
-import { readOtaJson, readRunSpec } from '../app/runspec.ts'
+import { LauncherRefusal, type LauncherClient } from '../../host/launcher/launcher-client.ts'
+import type { MetricListener } from '../supervisor/process-executor.ts'
+import { readOtaJson, readRunSpec } from '../spec/runspec.ts'
 import type { Home } from '../home/home.ts'
 import type { MetricScraper } from './metric-scraper.ts'
 import { withInheritedHeaders } from '../../records/ota-json/probe-headers.ts'
@@ -25,6 +25,8 @@ type Launcher = Pick<LauncherClient, 'view' | 'request'>
 interface MeasurementSources {
   readonly home: Home
   readonly launcher: () => Launcher
+  /** The leader of the process group to measure; by default the slot's own process. */
+  readonly measuredPid?: (slot: 'a' | 'b', view: SlotView) => number | null
   /** Receives every reading of a named metric. */
   readonly onMetric?: MetricListener
 }
@@ -142,7 +144,9 @@ export class AppMeasurements implements TrafficPort {
   #measure(slot: 'a' | 'b', view: LauncherView): AppMeasurement | null {
     const running = view.slots[slot]
     if (running === null) return null
-    const { release, pid } = running
+    const { release } = running
+    const { measuredPid } = this.#sources
+    const pid = measuredPid === undefined ? running.pid : measuredPid(slot, running)
     const { generation, ...counts } = view.requests?.[slot] ?? oldLauncher
     const series = [this.#startedMs, slot, generation, release].join(':')
     const known = this.#usage.get(slot)

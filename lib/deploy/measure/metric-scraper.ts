@@ -3,9 +3,9 @@ import { inBackground } from '../../base/resource.ts'
 import type { LauncherView } from '../../host/launcher/types.ts'
 import type { MetricsEndpoint } from '../../records/ota-json/types.ts'
 import { isPresent, readingOf, scrape, type Scraped } from '../../records/prometheus-text.ts'
-import { toLoopback } from '../app/app-process.ts'
-import type { MetricListener } from '../app/process-executor.ts'
-import type { RunSpec } from '../app/runspec-format.ts'
+import { toLoopback } from '../supervisor/app-process.ts'
+import type { MetricListener } from '../supervisor/process-executor.ts'
+import type { RunSpec } from '../spec/runspec-format.ts'
 import { fetchMetrics } from './fetch-metrics.ts'
 
 interface ScraperOptions {

@@ -3,10 +3,10 @@ import { equal } from '../../base/bytes.ts'
 import { isOtaError } from '../../base/errors.ts'
 import type { Disk, Log } from '../../base/ports.ts'
 import { encodeParams } from '../../records/ota-json/params.ts'
-import { resolveParams, writeParams } from '../app/params.ts'
-import { readOtaJson, readRunSpec } from '../app/runspec.ts'
+import { resolveParams, writeParams } from '../spec/params.ts'
+import { readOtaJson, readRunSpec } from '../spec/runspec.ts'
 import type { Home } from '../home/home.ts'
-import { isGen } from '../state/generation-meta.ts'
+import { isGen } from '../home/generation-meta.ts'
 import { setAside } from './set-aside.ts'
 
 /** Null if reading fails for any reason but a newer format. */

@@ -2,8 +2,8 @@ import type { ChildProcess } from 'node:child_process'
 import { accessSync, constants } from 'node:fs'
 import type { Socket } from 'node:net'
 import { resolve as resolvePath } from 'node:path'
-import { probeEnvironment } from '../app/environment.ts'
-import { commandFailure, probeFailure, type ProbeTarget } from '../app/health-probe.ts'
+import { probeEnvironment } from '../spec/environment.ts'
+import { commandFailure, probeFailure, type ProbeTarget } from '../health/health-probe.ts'
 import { runBounded, type ProcessExit } from '../../host/system/run-bounded.ts'
 import { openOutputPipes, type OutputPipes } from '../../host/system/output-pipes.ts'
 import { realClock } from '../../host/system/clock.ts'
@@ -250,8 +250,8 @@ export class AppObserver {
     return this.#selfCheck === 'silent' && this.#earlyOutcome === null
   }
 
-  async #hook(run: readonly string[], { cwd, env }: ProbeTarget): Promise<ProcessExit> {
-    const result = await runBounded(this.#probeArgv(run), { cwd, env, timeMs: shadowProbeMs })
+  async #hook(run: readonly string[], target: ProbeTarget): Promise<ProcessExit> {
+    const result = await target.run(run, shadowProbeMs)
     this.#probe = commandFailure(result)
     return result.end
   }
@@ -265,11 +265,7 @@ export class AppObserver {
     const timeoutMs = probeTimeoutMs(intervalMs)
     const refusedBefore = failedConnections()
     const failures = await Promise.all(
-      probes.map(async (probe) => {
-        const confined =
-          probe.tag === 'command' ? { ...probe, run: this.#probeArgv(probe.run) } : probe
-        return await probeFailure(this.#clock, confined, target, timeoutMs)
-      })
+      probes.map(async (probe) => await probeFailure(this.#clock, probe, target, timeoutMs))
     )
     // A command may connect any number of times, so all failures while it ran count as its own.
     this.#refusedProbes += probes.some(({ tag }) => tag === 'command')
@@ -287,7 +283,9 @@ export class AppObserver {
       return [name, how === 'port' && port !== undefined ? `127.0.0.1:${port}` : bound]
     })
     const probeEnv = probeEnvironment(env, listen, this.#ports)
-    return { cwd, env: probeEnv, addresses: Object.fromEntries(addresses), startedMs }
+    const run: ProbeTarget['run'] = async (argv, timeMs) =>
+      await runBounded(this.#probeArgv(argv), { cwd, env: probeEnv, timeMs })
+    return { run, addresses: Object.fromEntries(addresses), startedMs }
   }
 
   /** Drops this process's capabilities, so that the app cannot use or inspect them. */

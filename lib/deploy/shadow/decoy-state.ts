@@ -1,7 +1,7 @@
 /** Detects a shadow's attempts to write to the live state. */
 import * as fs from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { walkState } from '../state/walk.ts'
+import { walkState } from '../home/walk.ts'
 
 const entriesMax = 2_000
 const shownMax = 16

@@ -2,7 +2,7 @@
 import * as fs from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { persistFolder } from '../../artifact/symlink-rules.ts'
-import { environment, pathExpander } from '../app/environment.ts'
+import { environment, pathExpander } from '../spec/environment.ts'
 import type { Overlay, Mount, SessionJob } from '../../host/sandbox/jail/job.ts'
 import { nodeMounts } from '../../host/sandbox/jail/node-mounts.ts'
 import {
@@ -17,7 +17,7 @@ import type { Decoy, EgressMonitorOptions } from '../../host/sandbox/egress/moni
 import { readProc } from '../../host/system/proc.ts'
 import type { Probe } from '../../records/ota-json/types.ts'
 import type { ShadowJob } from './messages.ts'
-import type { RunSpec } from '../app/runspec-format.ts'
+import type { RunSpec } from '../spec/runspec-format.ts'
 
 /** Paths inside the jail, the same on every host. */
 const jailPaths = {

@@ -4,7 +4,7 @@ import type { Destination } from '../../host/sandbox/egress/destination.ts'
 import type { ObservedEgress } from '../../host/sandbox/egress/verdict.ts'
 import type { EgressMonitorOptions } from '../../host/sandbox/egress/monitor.ts'
 import type { PassOptions, SpawnOrder } from '../../host/launcher/types.ts'
-import type { Limits } from '../app/runspec-format.ts'
+import type { Limits } from '../spec/runspec-format.ts'
 
 /** Everything the observer needs to run a release. */
 export interface ShadowJob {

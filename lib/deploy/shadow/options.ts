@@ -5,9 +5,26 @@ import type { Home } from '../home/home.ts'
 import type { Jail, JailLookup } from '../../host/sandbox/jail/jail.ts'
 import type { Freezer } from '../snapshot/take-snapshot.ts'
 import type { Migrator } from '../state/migrator.ts'
+import type { Installation } from '../spec/installation.ts'
+import type { RunSpec } from '../spec/runspec-format.ts'
+import type { Staging } from './jail-layout.ts'
+import type { JailRunResult, ShadowRunOptions } from './jail-run.ts'
+
+/** Runs the shadows of one kind of release. */
+export interface ShadowSandbox {
+  readonly runShadow: (
+    jail: Jail,
+    staging: Staging,
+    options: ShadowRunOptions
+  ) => Promise<JailRunResult>
+  /** The host's file or program whose absence from the jail failed a shadow, or null. */
+  readonly hiddenDependency?: (app: Installation, end: JailRunResult) => Promise<string | null>
+}
 
 export interface RehearsalOptions {
   readonly home: Home
+  /** Undefined for a release that has no program. */
+  readonly sandboxOf: (spec: RunSpec) => ShadowSandbox | undefined
   readonly failures?: FailureRecorder
   /** Migrates and checks a copy of the state. */
   readonly state: Pick<Migrator, 'rehearse'>

@@ -3,8 +3,7 @@ import type { Clock, Disk, Log } from '../../base/ports.ts'
 import { SerialQueue } from '../../base/queue.ts'
 import type { Command } from '../../cutover/commands.ts'
 import type { Event } from '../../cutover/events.ts'
-import { readRunSpec } from '../app/runspec.ts'
-import { journalReasonOf } from '../file-executor.ts'
+import { readRunSpec } from '../spec/runspec.ts'
 import { evaluateShadow, type ShadowVerdict } from './verdict.ts'
 import {
   pruneShadowReports,
@@ -16,6 +15,7 @@ import { skippedShadow } from './jail-run.ts'
 import { ShadowRunner, type ShadowResult } from './runner.ts'
 import { prepareShadowState, type PreparedState } from './state.ts'
 import type { RehearsalOptions } from './options.ts'
+import { journalReasonOf } from '../diagnostics/journal-reason.ts'
 
 /** Commands that precede a hand-over. `from` is the running version, if any. */
 export type RehearsalCommand = Extract<

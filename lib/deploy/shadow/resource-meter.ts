@@ -6,7 +6,7 @@ import {
   readWrittenBytes
 } from '../../host/system/proc.ts'
 import { noMeters, type Meters } from './messages.ts'
-import type { Limits } from '../app/runspec-format.ts'
+import type { Limits } from '../spec/runspec-format.ts'
 
 interface Reading {
   readonly rssBytes: number

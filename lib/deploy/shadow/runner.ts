@@ -4,20 +4,20 @@ import { isDeepStrictEqual } from 'node:util'
 import { isOtaError } from '../../base/errors.ts'
 import type { Clock, Disk, Log } from '../../base/ports.ts'
 import type { Command } from '../../cutover/commands.ts'
-import { lacksMemory } from '../app/memory-check.ts'
-import { readOtaJson, readRunSpec } from '../app/runspec.ts'
+import { lacksMemory } from '../requirements/memory-check.ts'
+import { readOtaJson, readRunSpec } from '../spec/runspec.ts'
 import { onDisk } from '../../host/system/system-errors.ts'
 import { chownForJail } from '../../host/sandbox/jail/spawn.ts'
 import type { OtaJson } from '../../records/ota-json/types.ts'
 import { createDecoyState } from './decoy-state.ts'
-import { findHiddenDependency } from './hidden-dependency.ts'
 import { evaluateShadow, type ShadowVerdict } from './verdict.ts'
 import { readShadowReport } from './report.ts'
-import { runShadow, skippedShadow, type JailRunResult } from './jail-run.ts'
+import { skippedShadow, type JailRunResult } from './jail-run.ts'
 import type { Staging } from './jail-layout.ts'
 import { prepareShadowState, type PreparedState } from './state.ts'
-import type { RunSpec } from '../app/runspec-format.ts'
+import type { RunSpec } from '../spec/runspec-format.ts'
 import type { RehearsalOptions } from './options.ts'
+import { installationOf } from '../spec/installation.ts'
 
 export interface ShadowResult {
   readonly end: JailRunResult
@@ -46,7 +46,7 @@ export class ShadowRunner {
 
   /** The result is meaningless if the signal was aborted. */
   async evaluate(snapshot: PreparedState | null): Promise<ShadowResult> {
-    const { clock, disk, home } = this.#deps
+    const { clock, disk, home, sandboxOf } = this.#deps
     const { release, from, shadow, phoneHome } = this.#command
     const spec = await readRunSpec(disk, home.runSpec(release))
     const ota = await readOtaJson(disk, home.tree(release))
@@ -64,7 +64,7 @@ export class ShadowRunner {
         end = await this.#run(spec, copy, 'candidate')
       }
     }
-    const app = { spec, paths: home.places(release, from?.gen ?? ''), home: home.path }
+    const app = installationOf(this.#deps, spec, from?.gen)
     const rules = {
       shadow,
       phoneHome,
@@ -73,7 +73,7 @@ export class ShadowRunner {
       before: before?.seen?.destinations ?? [],
       readOnly: prepared?.state.tag === 'live',
       lacking: await this.#lacking(ota),
-      hidden: await findHiddenDependency(app, end)
+      hidden: (await sandboxOf(spec)?.hiddenDependency?.(app, end)) ?? null
     }
     const verdict = evaluateShadow(end, rules)
     if (verdict.reason === null || from === null) return { end, verdict, prepared }
@@ -142,6 +142,8 @@ export class ShadowRunner {
   ): Promise<JailRunResult> {
     const { disk, home, log, jail, watches, slackMs, onEvent } = this.#deps
     const { op, from, phoneHome } = this.#command
+    const sandbox = this.#deps.sandboxOf(spec)
+    if (sandbox === undefined) return skippedShadow('it has no program')
     if (prepared === null) return skippedShadow('there is no copy of the state')
     const found = await jail()
     if (found.tag === 'none') return skippedShadow(`there is no jail: ${found.why}`)
@@ -169,7 +171,12 @@ export class ShadowRunner {
     const onReady = (): void => {
       if (role === 'candidate') onEvent({ tag: 'shadow-ready', op })
     }
-    return await runShadow(found.jail, staging, { log, signal: this.#signal, slackMs, onReady })
+    return await sandbox.runShadow(found.jail, staging, {
+      log,
+      signal: this.#signal,
+      slackMs,
+      onReady
+    })
   }
 
   /** The jail's user is never root, so it gets a readable copy of root's configuration files. */

@@ -1,6 +1,6 @@
 import type { Stats } from 'node:fs'
 import { dirname } from 'node:path'
-import { walkState } from '../state/walk.ts'
+import { walkState } from '../home/walk.ts'
 
 export interface CopyPlan {
   readonly bytes: number

@@ -6,7 +6,7 @@ import { isOtaError, OtaError } from '../../base/errors.ts'
 import { formatSize } from '../../base/units.ts'
 import { errnoOf, onDisk } from '../../host/system/system-errors.ts'
 import { jailUser } from '../../host/sandbox/jail/job.ts'
-import { walkState, type StateEntry } from '../state/walk.ts'
+import { walkState, type StateEntry } from '../home/walk.ts'
 import { canOverlay, canReflink } from './filesystem-support.ts'
 import { isExcluded, planCopy, type CopyPlan } from './copy-plan.ts'
 

@@ -1,7 +1,7 @@
 import * as fs from 'node:fs/promises'
 import { diskMarginBytes } from '../../base/limits.ts'
 import type { Clock } from '../../base/ports.ts'
-import { measureState } from './walk.ts'
+import { measureState } from '../home/walk.ts'
 
 const POLL_MS = 200
 

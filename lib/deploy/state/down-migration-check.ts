@@ -1,7 +1,7 @@
 import { isOtaError } from '../../base/errors.ts'
 import type { Disk } from '../../base/ports.ts'
 import type { Pointer } from '../../records/current-pointer.ts'
-import { readOtaJson } from '../app/runspec.ts'
+import { readOtaJson } from '../spec/runspec.ts'
 import type { Home } from '../home/home.ts'
 
 /** Whether the installed release can convert its state to the previous version's schema. */

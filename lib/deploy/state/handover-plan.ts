@@ -5,7 +5,7 @@ import {
 } from '../../records/ota-json/state-compatibility.ts'
 import type { StateRules } from '../../records/ota-json/types.ts'
 import type { HandoverPlan, CheckRequirement } from '../../cutover/state.ts'
-import type { RunSpec } from '../app/runspec-format.ts'
+import type { RunSpec } from '../spec/runspec-format.ts'
 
 /** `before` is null for a first install. */
 export interface HandoverPlanInput {

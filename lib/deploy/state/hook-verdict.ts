@@ -1,4 +1,4 @@
-import type { LocalHooks } from '../app/runspec.ts'
+import type { LocalHooks } from '../spec/runspec.ts'
 import type { ProcessExit } from '../../host/system/run-bounded.ts'
 
 /**

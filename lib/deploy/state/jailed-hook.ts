@@ -10,12 +10,13 @@ import type { JailExit, JailLimits, Mount } from '../../host/sandbox/jail/job.ts
 import { nodeMounts } from '../../host/sandbox/jail/node-mounts.ts'
 import { interpretHookExit, type HookVerdict } from './hook-verdict.ts'
 import { DiskGuard } from './disk-guard.ts'
-import type { Limits } from '../app/runspec-format.ts'
+import type { Installation } from '../spec/installation.ts'
 
 /** One run of a release's migration or check hook. */
 export interface HookJob {
   readonly hook: Hook
-  readonly tree: string
+  /** The release that the hook belongs to. */
+  readonly app: Installation
   /** Read-only and writable folders, keyed by the variable that holds their path. */
   readonly reads: Readonly<Record<string, string>>
   readonly writes: Readonly<Record<string, string>>
@@ -23,7 +24,6 @@ export interface HookJob {
   readonly env: Readonly<Record<string, string>>
   /** Whether the hook must write a file at `OTA_RESULT`. */
   readonly requiresResult: boolean
-  readonly limits: Limits
   /** A temporary folder for this run. */
   readonly scratch: string
   readonly signal?: AbortSignal | undefined
@@ -37,6 +37,11 @@ export interface HookOutcome {
   readonly output: string
   /** The disk space status; see `DiskGuard`. */
   readonly space: 'enough' | 'over' | 'none'
+}
+
+/** Runs the `migrate` and `check` hooks of one kind of release. */
+export interface HookSandbox {
+  readonly runHook: (clock: Clock, jail: Jail, job: HookJob) => Promise<HookOutcome>
 }
 
 const RESULT_BYTES = MIB
@@ -54,14 +59,22 @@ export async function runHook(clock: Clock, jail: Jail, job: HookJob): Promise<H
   })
   const names = { ...pathVariables(job.reads), ...pathVariables(job.writes) }
   const node = await nodeMounts()
-  const guard = new DiskGuard(clock, Object.values(job.writes)[0] ?? result, job.limits.disk)
+  const guard = new DiskGuard(
+    clock,
+    Object.values(job.writes)[0] ?? result,
+    job.app.spec.limits.disk
+  )
   try {
     const end = await guard.during(
       async (signal) =>
         await runJailed(jail, {
           argv: job.hook.run,
           cwd: '/app',
-          readOnly: [{ path: job.tree, at: '/app' }, ...toMounts(job.reads), ...node.places],
+          readOnly: [
+            { path: job.app.paths.tree, at: '/app' },
+            ...toMounts(job.reads),
+            ...node.places
+          ],
           writable: [...toMounts(job.writes), { path: result, at: '/result' }],
           env: new Map(
             Object.entries({
@@ -137,7 +150,8 @@ function mountPoint(name: string): string {
 const MIN_MEMORY = GIB
 const PROCESSES = 256
 
-function limitsOf({ hook, limits }: HookJob): JailLimits {
+function limitsOf({ hook, app }: HookJob): JailLimits {
+  const { limits } = app.spec
   return {
     timeMs: hook.timeoutMs,
     memoryBytes: Math.max(limits.memory ?? 2 * GIB, MIN_MEMORY),

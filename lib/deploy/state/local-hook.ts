@@ -1,4 +1,4 @@
-import type { LocalHooks } from '../app/runspec.ts'
+import type { LocalHooks } from '../spec/runspec.ts'
 import { systemPath } from '../../host/sandbox/jail/system-mounts.ts'
 import { runBounded } from '../../host/system/run-bounded.ts'
 import type { FailureInput } from '../diagnostics/failure-store.ts'

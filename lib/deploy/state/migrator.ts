@@ -6,25 +6,27 @@ import type { Command } from '../../cutover/commands.ts'
 import type { Event } from '../../cutover/events.ts'
 import type { Reason } from '../../cutover/failure-reasons.ts'
 import type { Pair } from '../../records/current-pointer.ts'
-import { readOtaJson, readRunSpec, type LocalApp } from '../app/runspec.ts'
+import { readOtaJson, type LocalApp } from '../spec/runspec.ts'
 import type { FailureRecorder } from '../diagnostics/failure-store.ts'
 import { onDisk } from '../../host/system/system-errors.ts'
 import type { Home } from '../home/home.ts'
 import type { Jail, JailLookup } from '../../host/sandbox/jail/jail.ts'
-import { journalReasonOf } from '../file-executor.ts'
 import type { HookOutcome } from './jailed-hook.ts'
 import { hookFailure, runLocalHook } from './local-hook.ts'
 import {
   runTransition,
   type InstalledVersion,
   type StateTransition,
+  type TransitionDeps,
   type TransitionResult
 } from './transition.ts'
-import { firstDifference } from './walk.ts'
+import { firstDifference } from '../home/walk.ts'
+import { journalReasonOf } from '../diagnostics/journal-reason.ts'
+import { readInstallation } from '../spec/installation.ts'
 
 export type StateCommand = Extract<Command, { tag: 'migrate' | 'down' }>
 
-export interface MigratorDeps {
+export interface MigratorDeps extends Pick<TransitionDeps, 'sandboxOf'> {
   readonly home: Home
   readonly failures?: FailureRecorder
   readonly local: () => LocalApp
@@ -223,7 +225,7 @@ export class Migrator {
     const hooks: HookOutcome[] = []
     const onHook = (outcome: HookOutcome): void => void hooks.push(outcome)
     const result = await runTransition(
-      { clock: this.#clock, log: this.#log, jail, onHook },
+      { clock: this.#clock, log: this.#log, jail, sandboxOf: this.#deps.sandboxOf, onHook },
       transition
     )
     if (result.tag === 'done') return result
@@ -236,8 +238,7 @@ export class Migrator {
   async #version(release: string): Promise<InstalledVersion> {
     const { home } = this.#deps
     const ota = await readOtaJson(this.#disk, home.tree(release))
-    const { limits } = await readRunSpec(this.#disk, home.runSpec(release))
-    return { ota, tree: home.tree(release), limits }
+    return { ota, app: await readInstallation({ disk: this.#disk, home }, { release, gen: '' }) }
   }
 
   async #jail(): Promise<Jail | null> {

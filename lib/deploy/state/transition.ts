@@ -19,14 +19,14 @@ import {
   checkResultProblem,
   type CheckedState
 } from './data-loss-check.ts'
-import { runHook, type HookJob, type HookOutcome } from './jailed-hook.ts'
+import type { HookJob, HookOutcome, HookSandbox } from './jailed-hook.ts'
 import { freeDiskBytes } from './disk-guard.ts'
-import type { Limits } from '../app/runspec-format.ts'
+import type { Installation } from '../spec/installation.ts'
+import type { RunSpec } from '../spec/runspec-format.ts'
 
 export interface InstalledVersion {
   readonly ota: OtaJson
-  readonly tree: string
-  readonly limits: Limits
+  readonly app: Installation
 }
 
 /** `down` marks a migration back to an earlier schema. */
@@ -53,6 +53,7 @@ export interface TransitionDeps {
   readonly clock: Clock
   readonly log: Log
   readonly jail: Jail
+  readonly sandboxOf: (spec: RunSpec) => HookSandbox
   /** Called after each hook that ran. */
   readonly onHook?: (outcome: HookOutcome) => void
 }
@@ -194,16 +195,16 @@ class TransitionRunner {
   }
 
   async #runHook(
-    { tree, limits }: InstalledVersion,
+    { app }: InstalledVersion,
     job: Pick<HookJob, 'hook' | 'reads' | 'writes' | 'requiresResult'>
-  ): ReturnType<typeof runHook> {
+  ): Promise<HookOutcome> {
     const { before, after, scratch } = this.#transition
     const env = {
       OTA_FROM: String(before.ota.state.schema),
       OTA_TO: String(after.ota.state.schema)
     }
-    const { clock, jail } = this.#deps
-    const outcome = await runHook(clock, jail, { ...job, tree, limits, scratch, env })
+    const { clock, jail, sandboxOf } = this.#deps
+    const outcome = await sandboxOf(app.spec).runHook(clock, jail, { ...job, app, scratch, env })
     this.#deps.onHook?.(outcome)
     return outcome
   }

@@ -9,17 +9,18 @@ import { isOtaError, OtaError } from '../../base/errors.ts'
 import type { Disk, Log } from '../../base/ports.ts'
 import { onDisk } from '../../host/system/system-errors.ts'
 import { isReleaseName } from '../../records/current-pointer.ts'
-import { readDataSpec } from '../data/data-spec.ts'
 import type { Home } from '../home/home.ts'
 import { compareTree, type Hashing, type TreeChanges } from './compare.ts'
 import { ManifestStore, type StoredManifest } from './manifests.ts'
 import { moveWithJournal, newRescuePath, removeEmptyFolders, whileWritable } from './rescue.ts'
 import { emptyCaches } from './runtime-caches.ts'
+import type { RunnerSet } from '../runner/runner-set.ts'
 
 export interface InstalledTreesDeps {
   readonly disk: Disk
   readonly home: Home
   readonly log?: Log | undefined
+  readonly runners: RunnerSet
   /** Null while the release's statement is missing. */
   readonly release: (name: string) => ExpectedTree | null
 }
@@ -205,9 +206,9 @@ export class InstalledTrees {
 
   /** A full disk must not keep the app from starting, so the manifest need not be stored. */
   async #record(release: string, manifest: Manifest, installedMs: number): Promise<StoredManifest> {
-    const { disk, home, log } = this.#deps
+    const { log, runners } = this.#deps
     const hasRun =
-      (await this.manifests.hasRun(release)) && (await readDataSpec(disk, home, release)) === null
+      (await this.manifests.hasRun(release)) && (await runners.writesToTree(this.#deps, release))
     const stored = { manifest, hasRun, installedMs }
     try {
       await this.manifests.save(release, stored)

@@ -7,7 +7,7 @@ import { equal } from '../../base/bytes.ts'
 import type { Disk } from '../../base/ports.ts'
 import { errnoOf } from '../../host/system/system-errors.ts'
 import { withSqliteFiles } from '../../records/ota-json/state-sections.ts'
-import { descriptorPath, walkState, type Owner } from '../state/walk.ts'
+import { descriptorPath, walkState, type Owner } from '../home/walk.ts'
 import { moveWithJournal, statOrNull } from './rescue.ts'
 import { isSqliteDatabase } from './sqlite.ts'
 

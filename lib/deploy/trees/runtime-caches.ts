@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { OtaError } from '../../base/errors.ts'
 import type { Disk, Log } from '../../base/ports.ts'
 import { nullIfMissing } from '../../host/system/disk.ts'
-import { walkState } from '../state/walk.ts'
+import { walkState } from '../home/walk.ts'
 
 /** The launcher records a start just after the process begins to run. */
 const startSlackMs = 500

@@ -5,16 +5,17 @@ import type { Clock, Disk, Log } from '../../base/ports.ts'
 import { SerialQueue } from '../../base/queue.ts'
 import { inBackground } from '../../base/resource.ts'
 import { SECOND } from '../../base/units.ts'
-import type { FileExecutor } from '../file-executor.ts'
 import type { Home } from '../home/home.ts'
 import { rescuedFolder } from './rescue.ts'
+import type { InstalledTrees } from './installed-trees.ts'
+import type { PersistentPaths } from './persistent-paths.ts'
 
 export interface WrittenFilesDeps {
   readonly clock: Clock
   readonly disk: Disk
   readonly log: Log
   readonly home: Home
-  readonly files: Pick<FileExecutor, 'trees' | 'persistent'>
+  readonly files: { readonly trees: InstalledTrees; readonly persistent: PersistentPaths }
 }
 
 const leastIntervalMs = 30 * SECOND

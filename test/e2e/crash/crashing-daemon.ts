@@ -2,7 +2,7 @@ import { appendFileSync, existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { mayRestart } from '../../../lib/cutover/edges/control-restart.ts'
 import { isQuarantined } from '../../../lib/cutover/quarantine.ts'
-import { noLocalApp } from '../../../lib/deploy/app/runspec.ts'
+import { noLocalApp } from '../../../lib/deploy/spec/runspec.ts'
 import { TestDaemon, releases, type AppName } from '../../support/host/test-daemon.ts'
 
 // Daemon for crash tests: installs FROM, then upgrades until TO runs or is quarantined. Usage:

@@ -103,7 +103,7 @@ test('a home that cannot be used is refused with the reason', options, async (t)
 
 test('the app gets a copy of a Node that its user cannot reach', options, async (t) => {
   const script = `
-    import { environment } from '${import.meta.resolve('../../../lib/deploy/app/environment.js')}'
+    import { environment } from '${import.meta.resolve('../../../lib/deploy/spec/environment.js')}'
     import { realDisk } from '${import.meta.resolve('../../../lib/host/system/disk.js')}'
     import { Home } from '${import.meta.resolve('../../../lib/deploy/home/home.js')}'
     process.umask(0o077)

@@ -1,5 +1,5 @@
 import test, { type TestContext } from 'brittle'
-import { noLocalApp, type LocalApp } from '../../../lib/deploy/app/runspec.ts'
+import { noLocalApp, type LocalApp } from '../../../lib/deploy/spec/runspec.ts'
 import { findJail } from '../../../lib/host/sandbox/jail/jail.ts'
 import type { Reason } from '../../../lib/cutover/failure-reasons.ts'
 import { TestDaemon, releases, type AppName } from '../../support/host/test-daemon.ts'

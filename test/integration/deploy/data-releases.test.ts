@@ -11,7 +11,7 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import test from 'brittle'
-import { linkedRelease, readDataView } from '../../../lib/deploy/data/data-link.ts'
+import { linkedRelease, readDataView } from '../../../lib/deploy/runners/data/data-link.ts'
 import { disk } from '../../support/artifact/trees.ts'
 import { dataId, DataNode } from '../../support/host/data-node.ts'
 import { later } from '../../support/host/launcher-rig.ts'

@@ -9,17 +9,21 @@ import { OtaError } from '../../../lib/base/errors.ts'
 import type { Disk } from '../../../lib/base/ports.ts'
 import { emptyState } from '../../../lib/cutover/journal-replay.ts'
 import { Home } from '../../../lib/deploy/home/home.ts'
-import { noLocalApp, makeRunSpec, type LocalApp } from '../../../lib/deploy/app/runspec.ts'
+import { noLocalApp, makeRunSpec, type LocalApp } from '../../../lib/deploy/spec/runspec.ts'
 import { realClock } from '../../../lib/host/system/clock.ts'
 import { realRandom } from '../../../lib/host/system/random.ts'
 import { realDisk } from '../../../lib/host/system/disk.ts'
 import { JournalFile } from '../../../lib/deploy/home/journal-file.ts'
-import { probeFailure } from '../../../lib/deploy/app/health-probe.ts'
-import { spawnOrder } from '../../../lib/deploy/app/environment.ts'
+import { probeFailure } from '../../../lib/deploy/health/health-probe.ts'
+import { spawnOrder } from '../../../lib/deploy/spec/environment.ts'
 import { decodeOtaJson } from '../../../lib/records/ota-json/decode.ts'
+import { runBounded } from '../../../lib/host/system/run-bounded.ts'
 
 const release = 'a'.repeat(52)
 const facts = { platform: 'linux', arch: 'x64', node: '20.20.2', daemon: '0.1.0' }
+
+const runProbe = async (argv: readonly string[], timeMs: number) =>
+  await runBounded(argv, { cwd: '/', env: {}, timeMs })
 
 test('a missing file reads as null, and create never overwrites', async (t) => {
   const disk = realDisk()
@@ -139,7 +143,7 @@ test('a probe passes only on the expected result (S89)', async (t) => {
   const port = typeof bound === 'object' && bound !== null ? bound.port : 0
   const clock = realClock()
   const addresses = { http: `127.0.0.1:${port}`, dead: '127.0.0.1:1' }
-  const context = { cwd: '/', env: {}, addresses, startedMs: clock.steadyMs() }
+  const context = { run: runProbe, addresses, startedMs: clock.steadyMs() }
   const passes = async (probe: Parameters<typeof probeFailure>[1]): Promise<boolean> =>
     (await probeFailure(clock, probe, context, 2_000)) === null
   t.ok(await passes({ tag: 'http', listen: 'http', path: '/ok', expect: 200 }))

@@ -1,8 +1,8 @@
 import { chmodSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'brittle'
-import { checkRequirement } from '../../../lib/deploy/host-faults/check-requirement.ts'
-import type { Requirement } from '../../../lib/deploy/host-faults/requirement.ts'
+import { checkRequirement } from '../../../lib/deploy/requirements/check-requirement.ts'
+import type { Requirement } from '../../../lib/deploy/requirements/requirement.ts'
 
 const nobody = { name: 'nobody', uid: 65_534, gid: 65_534 }
 const user = process.getuid?.() === 0 ? nobody : null

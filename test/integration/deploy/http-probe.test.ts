@@ -6,16 +6,18 @@ import test from 'brittle'
 import * as v from 'valibot'
 import { fromText } from '../../../lib/base/bytes.ts'
 import { probes } from '../../../lib/config/value-schemas.ts'
-import { mergeRunSpec, noLocalApp } from '../../../lib/deploy/app/runspec.ts'
-import { runSpecFormat } from '../../../lib/deploy/app/runspec-format.ts'
+import { mergeRunSpec, noLocalApp } from '../../../lib/deploy/spec/runspec.ts'
+import { runSpecFormat } from '../../../lib/deploy/spec/runspec-format.ts'
 import { fetchMetrics } from '../../../lib/deploy/measure/fetch-metrics.ts'
 import { parse, stringify } from '../../../lib/records/json-format.ts'
 import { decodeOtaJson } from '../../../lib/records/ota-json/decode.ts'
 import { withInheritedHeaders } from '../../../lib/records/ota-json/probe-headers.ts'
 import type { OtaJson } from '../../../lib/records/ota-json/types.ts'
 import { listen } from '../../support/host/proxies.ts'
-import { probeFailure } from '../../../lib/deploy/app/health-probe.ts'
+import { probeFailure } from '../../../lib/deploy/health/health-probe.ts'
 import { realClock } from '../../../lib/host/system/clock.ts'
+
+const noCommand = async () => await Promise.reject(new Error('not a command probe'))
 
 test('a failed HTTP probe returns the answer it got', async (t) => {
   const server = createServer(({ url, socket }, response) => {
@@ -25,7 +27,7 @@ test('a failed HTTP probe returns the answer it got', async (t) => {
   })
   await once(server.listen(0, '127.0.0.1'), 'listening')
   const web = `127.0.0.1:${(server.address() as AddressInfo).port}`
-  const at = { cwd: '/', env: {}, addresses: { web }, startedMs: 0 }
+  const at = { run: noCommand, addresses: { web }, startedMs: 0 }
   const expect = async (path: string, answer: string, timeoutMs = 10_000) => {
     const probe = { tag: 'http', listen: 'web', path, expect: 200 } as const
     t.is(await probeFailure(realClock(), probe, at, timeoutMs), `GET ${web}${path}: ${answer}`)
@@ -53,7 +55,7 @@ test('probes and scrapes pass an app that checks the host and the scheme', async
     else response.writeHead(301, { location: 'https://shop.test/' }).end()
   })
   const web = `127.0.0.1:${await listen(t, server)}`
-  const at = { cwd: '/', env: {}, addresses: { web, admin: web }, startedMs: 0 }
+  const at = { run: noCommand, addresses: { web, admin: web }, startedMs: 0 }
   const answers = async (headers: object, local: object[] = []) => {
     const ota = otaWith({ http: 'web:/', headers })
     const settings = { ...noLocalApp, probes: v.parse(probes, local) }

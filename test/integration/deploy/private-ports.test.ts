@@ -4,7 +4,7 @@ import test from 'brittle'
 
 const isolated = ['--net', '--map-root-user']
 const skip = spawnSync('unshare', [...isolated, 'ip', 'link', 'set', 'lo', 'up']).status !== 0
-const source = new URL('../../../lib/deploy/app/private-ports.js', import.meta.url)
+const source = new URL('../../../lib/deploy/supervisor/private-ports.js', import.meta.url)
 const hosts = ['127.0.0.1', '127.0.0.9', '::1', '::ffff:127.0.0.1', '0.0.0.0', '::', '192.0.2.1']
 const script = `
   import { once } from 'node:events'

@@ -7,13 +7,13 @@ import { emptyState } from '../../../lib/cutover/journal-replay.ts'
 import type { CutoverState } from '../../../lib/cutover/state.ts'
 import { countNodesAhead, withCommandPhase } from '../../../lib/daemon/first-install-order.ts'
 import { FailureStore } from '../../../lib/deploy/diagnostics/failure-store.ts'
-import { ReleaseCommand, type CommandPhase } from '../../../lib/deploy/release-command.ts'
-import { AppCommandRunner } from '../../../lib/host/sandbox/privileges/app-command-runner.ts'
+import { ReleaseCommand, type CommandPhase } from '../../../lib/deploy/install/release-command.ts'
 import { realClock } from '../../../lib/host/system/clock.ts'
 import type { StatusReport } from '../../../lib/records/status-report.ts'
 import { defaultPolicy } from '../../../lib/rollout/plan/defaults.ts'
 import { disk } from '../../support/artifact/trees.ts'
 import { a, b, TreeHome } from '../../support/host/tree-home.ts'
+import { runners } from '../../../lib/deploy/runners/registry.ts'
 
 const command = { tag: 'release-command', op: 2, release: b, gen: '0-1' } as const
 const done = { tag: 'release-command-done', op: 2 }
@@ -58,10 +58,9 @@ async function setUp(
   const state: CutoverState = { ...emptyState, op, pointer: await home.pointer() }
   const failures = new FailureStore(clock, disk, home.path)
   t.teardown(async () => await failures.close(), { order: -2 })
-  const runner = new AppCommandRunner(null)
   const facts = { state: () => state, release: (name: string) => node.facts.get(name) ?? null }
   const open = () =>
-    new ReleaseCommand({ clock, disk, log: noop, home, files, failures, runner, ...facts })
+    new ReleaseCommand({ clock, disk, log: noop, home, files, failures, runners, ...facts })
   return { node, open, failures, log: () => node.read(b, 'log') }
 }
 

@@ -11,13 +11,13 @@ import {
   readRunSpec,
   writeRunSpec,
   type LocalApp
-} from '../../../lib/deploy/app/runspec.ts'
+} from '../../../lib/deploy/spec/runspec.ts'
 import { realDisk } from '../../../lib/host/system/disk.ts'
 import { planHandover } from '../../../lib/deploy/state/handover-plan.ts'
 import { decodeOtaJson } from '../../../lib/records/ota-json/decode.ts'
 import type { OtaJson } from '../../../lib/records/ota-json/types.ts'
 import { StateFixture, release1, release2 } from '../../support/host/state-fixture.ts'
-import type { RunSpec } from '../../../lib/deploy/app/runspec-format.ts'
+import type { RunSpec } from '../../../lib/deploy/spec/runspec-format.ts'
 
 const facts = { platform: 'linux', arch: 'x64', node: '20.20.2', daemon: '0.2.0' }
 const policyLevel = fc.constantFrom('off', 'prefer', 'require' as const)

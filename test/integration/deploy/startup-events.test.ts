@@ -10,7 +10,7 @@ import {
   makeRunSpec,
   readOtaJson,
   writeRunSpec
-} from '../../../lib/deploy/app/runspec.ts'
+} from '../../../lib/deploy/spec/runspec.ts'
 import { realClock } from '../../../lib/host/system/clock.ts'
 import { realDisk } from '../../../lib/host/system/disk.ts'
 import { socketPath } from '../../../lib/host/launcher/socket-path.ts'
@@ -19,6 +19,7 @@ import type { LauncherEvent, LauncherView } from '../../../lib/host/launcher/typ
 import { Home } from '../../../lib/deploy/home/home.ts'
 import { onLines, sendLine } from '../../../lib/host/launcher/json-lines.ts'
 import { makeTree } from '../../support/host/launcher-rig.ts'
+import { runners } from '../../../lib/deploy/runners/registry.ts'
 
 const facts = { platform: 'linux', arch: 'x64', node: '20.20.2', daemon: '0.1.0' }
 const counts = { connections: 0, open: 0, lost: 0 }
@@ -83,6 +84,7 @@ test('events received during startup are handled in order', async (t) => {
   }
   const deployer = new Deployer(realClock(), disk, () => undefined, {
     home: path,
+    runners,
     local: () => noLocalApp,
     facts,
     release: () => null,

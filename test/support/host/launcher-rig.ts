@@ -11,18 +11,19 @@ import {
   makeRunSpec,
   readOtaJson,
   writeRunSpec
-} from '../../../lib/deploy/app/runspec.ts'
+} from '../../../lib/deploy/spec/runspec.ts'
 import { realClock } from '../../../lib/host/system/clock.ts'
 import { realDisk } from '../../../lib/host/system/disk.ts'
 import type { LauncherView } from '../../../lib/host/launcher/types.ts'
-import { LauncherClient } from '../../../lib/deploy/app/launcher-client.ts'
+import { LauncherClient } from '../../../lib/host/launcher/launcher-client.ts'
 import {
   ProcessExecutor,
   type MetricListener,
   type ProcessCommand
-} from '../../../lib/deploy/app/process-executor.ts'
+} from '../../../lib/deploy/supervisor/process-executor.ts'
 import { Home } from '../../../lib/deploy/home/home.ts'
 import { distPath } from '../paths.ts'
+import { runners } from '../../../lib/deploy/runners/registry.ts'
 
 const machine = { platform: 'linux', arch: 'x64', node: '20.20.2', daemon: '0.1.0' }
 const idle = ['-e', 'setInterval(() => {}, 60000)']
@@ -82,6 +83,7 @@ export class LauncherRig {
         this.#client = opened.client
         const processes = new ProcessExecutor(realClock(), realDisk(), this.#log, {
           home: this.home,
+          runners,
           client: opened.client,
           emit: (event) => this.#emit(event),
           verify: () => Promise.resolve(null),

@@ -8,17 +8,18 @@ import {
   makeRunSpec,
   readOtaJson,
   writeRunSpec
-} from '../../../lib/deploy/app/runspec.ts'
+} from '../../../lib/deploy/spec/runspec.ts'
 import { realClock } from '../../../lib/host/system/clock.ts'
 import { realDisk } from '../../../lib/host/system/disk.ts'
 import { findJail, type JailLookup } from '../../../lib/host/sandbox/jail/jail.ts'
 import { Rehearsal, type RehearsalCommand } from '../../../lib/deploy/shadow/rehearsal.ts'
 import { readShadowReport, type ShadowReport } from '../../../lib/deploy/shadow/report.ts'
 import { Home } from '../../../lib/deploy/home/home.ts'
-import { writeParams } from '../../../lib/deploy/app/params.ts'
+import { writeParams } from '../../../lib/deploy/spec/params.ts'
 import type { Event } from '../../../lib/cutover/events.ts'
 import type { Pair } from '../../../lib/records/current-pointer.ts'
 import type { RehearsalOptions } from '../../../lib/deploy/shadow/options.ts'
+import { runners } from '../../../lib/deploy/runners/registry.ts'
 
 export const jail = await findJail({ kinds: ['unshare'] })
 /** Containers and hardened kernels may not allow namespaces. */
@@ -113,6 +114,7 @@ export class ShadowFixture {
       home: this.home,
       state: { rehearse: async (op) => await Promise.resolve({ tag: 'rehearsed', op }) },
       verify: async () => await Promise.resolve(null),
+      sandboxOf: (spec) => runners.programOf(spec),
       app: () => null,
       onEvent: (event) => void this.events.push(event),
       jail: async () => await Promise.resolve<JailLookup>(jail),

@@ -9,13 +9,14 @@ import { scanTree } from '../../../lib/artifact/scan.ts'
 import type { Facts } from '../../../lib/base/errors.ts'
 import type { Event } from '../../../lib/cutover/events.ts'
 import { Home } from '../../../lib/deploy/home/home.ts'
-import { noLocalApp, type LocalApp } from '../../../lib/deploy/app/runspec.ts'
+import { noLocalApp, type LocalApp } from '../../../lib/deploy/spec/runspec.ts'
 import { realClock } from '../../../lib/host/system/clock.ts'
 import { realDisk } from '../../../lib/host/system/disk.ts'
 import { findJail, type JailLookup } from '../../../lib/host/sandbox/jail/jail.ts'
-import { type ReleaseFacts, FileExecutor } from '../../../lib/deploy/file-executor.ts'
+import { type ReleaseFacts, FileExecutor } from '../../../lib/deploy/install/file-executor.ts'
 import { Migrator } from '../../../lib/deploy/state/migrator.ts'
 import type { Pair, Pointer } from '../../../lib/records/current-pointer.ts'
+import { runners } from '../../../lib/deploy/runners/registry.ts'
 
 const jail: JailLookup = await findJail()
 /** Migrations need namespaces, which containers and hardened kernels may not allow. */
@@ -46,6 +47,7 @@ export class StateFixture {
     const disk = realDisk()
     this.home = new Home(disk, path)
     this.files = new FileExecutor(disk, this.home, {
+      runners,
       local: () => this.local,
       facts: { platform: 'linux', arch: 'x64', node: '20.20.2', daemon: '0.2.0' },
       release: (name) => this.#facts.get(name) ?? null
@@ -54,6 +56,7 @@ export class StateFixture {
     this.state = new Migrator(realClock(), disk, log, {
       home: this.home,
       local: () => this.local,
+      sandboxOf: (spec) => runners.programOf(spec),
       jail: async () => await Promise.resolve(this.jail),
       verify: async (release) => await this.files.verifyInstalled(release)
     })

@@ -10,12 +10,14 @@ import type { Command, Report } from '../../../lib/cutover/commands.ts'
 import type { Step } from '../../../lib/cutover/step-builder.ts'
 import type { Event } from '../../../lib/cutover/events.ts'
 import type { CutoverState } from '../../../lib/cutover/state.ts'
-import { noLocalApp, type LocalApp } from '../../../lib/deploy/app/runspec.ts'
+import { noLocalApp, type LocalApp } from '../../../lib/deploy/spec/runspec.ts'
 import { realClock } from '../../../lib/host/system/clock.ts'
 import { realDisk } from '../../../lib/host/system/disk.ts'
 import { Deployer } from '../../../lib/deploy/deployer.ts'
-import type { ReleaseFacts } from '../../../lib/deploy/file-executor.ts'
+import type { ReleaseFacts } from '../../../lib/deploy/install/file-executor.ts'
 import type { AppUser } from '../../../lib/host/sandbox/privileges/app-user.ts'
+import { runners } from '../../../lib/deploy/runners/registry.ts'
+import type { RunnerSet } from '../../../lib/deploy/runner/runner-set.ts'
 
 export const releases = {
   good: 'a'.repeat(52),
@@ -94,6 +96,7 @@ export class TestDaemon {
     home: string,
     options: {
       readonly local?: LocalApp
+      readonly runners?: RunnerSet
       readonly user?: AppUser | null
       readonly crashAfter?: string
       readonly onLost?: () => void
@@ -112,6 +115,7 @@ export class TestDaemon {
     }
     const deployer = new Deployer(realClock(), realDisk(), log, {
       home,
+      runners: options.runners ?? runners,
       local: () => options.local ?? { ...noLocalApp, shadow: 'off', phoneHome: 'off' },
       facts: { platform: 'linux', arch: 'x64', node: '20.20.2', daemon: '0.1.0' },
       release: (name) => facts.get(name) ?? null,

@@ -7,8 +7,8 @@ import type { TestContext } from 'brittle'
 import { encodeManifest, totalFileBytes, treeDigest } from '../../../lib/artifact/manifest.ts'
 import { scanTree } from '../../../lib/artifact/scan.ts'
 import { noop } from '../../../lib/base/noop.ts'
-import { noLocalApp } from '../../../lib/deploy/app/runspec.ts'
-import { FileExecutor, type ReleaseFacts } from '../../../lib/deploy/file-executor.ts'
+import { noLocalApp } from '../../../lib/deploy/spec/runspec.ts'
+import { FileExecutor, type ReleaseFacts } from '../../../lib/deploy/install/file-executor.ts'
 import { Home } from '../../../lib/deploy/home/home.ts'
 import { InstalledFiles } from '../../../lib/deploy/repair/installed-files.ts'
 import { restoreModes } from '../../../lib/deploy/repair/restore-tree.ts'
@@ -16,6 +16,7 @@ import { WrittenFiles } from '../../../lib/deploy/trees/written-files.ts'
 import type { AppUser } from '../../../lib/host/sandbox/privileges/app-user.ts'
 import { realClock } from '../../../lib/host/system/clock.ts'
 import { disk, writeTree, type TreeSpec } from '../artifact/trees.ts'
+import { runners } from '../../../lib/deploy/runners/registry.ts'
 
 export const [a, b, c] = ['a'.repeat(52), 'b'.repeat(52), 'c'.repeat(52)]
 
@@ -32,6 +33,7 @@ export class TreeHome {
     const release = (name: string) => this.facts.get(name) ?? null
     const facts = { platform: 'linux', arch: 'x64', node: '20.20.2', daemon: '0.5.0' }
     this.files = new FileExecutor(disk, this.home, {
+      runners,
       local: () => noLocalApp,
       facts,
       release,

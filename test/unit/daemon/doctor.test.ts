@@ -8,16 +8,13 @@ import { readConfig } from '../../../lib/config/read-config.ts'
 import type { NodeStatus } from '../../../lib/daemon/status/node-status.ts'
 import { VERSION } from '../../../lib/base/package-version.ts'
 import type { MachineFacts } from '../../../lib/daemon/doctor/inspect-machine.ts'
-import {
-  diagnoseMachine,
-  type Finding,
-  type DoctorPolicy
-} from '../../../lib/daemon/doctor/machine-checks.ts'
+import { diagnoseMachine, type DoctorPolicy } from '../../../lib/daemon/doctor/machine-checks.ts'
 import type { Capabilities, CapabilityName } from '../../../lib/deploy/host-capabilities.ts'
 import { emptyTrustState } from '../../../lib/trust/state/derive-state.ts'
 import { admit } from '../../../lib/trust/intake/admit.ts'
 import { foundNetwork, testNowMs } from '../../support/statements.ts'
 import { runNodeCli } from '../../support/cli/node-cli.ts'
+import type { Finding } from '../../../lib/deploy/diagnostics/finding.ts'
 
 const names: readonly CapabilityName[] = [
   'reflink',

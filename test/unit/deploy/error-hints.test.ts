@@ -2,7 +2,7 @@ import test from 'brittle'
 import {
   findErrorHint,
   reportsMissingService
-} from '../../../lib/deploy/host-faults/error-hints.ts'
+} from '../../../lib/deploy/requirements/error-hints.ts'
 
 const nodeTail = "\n    at open (node:fs:1:1) {\n  code: 'ENOENT'\n}\n\nNode.js v22.0.0\n"
 

@@ -1,5 +1,5 @@
 import test from 'brittle'
-import { probeEnvironment } from '../../../lib/deploy/app/environment.ts'
+import { probeEnvironment } from '../../../lib/deploy/spec/environment.ts'
 
 const listen = [{ name: 'http' }, { name: 'admin' }]
 

@@ -1,6 +1,6 @@
 import { realDisk } from '../../../host/system/disk.ts'
 import { inspectMachine } from '../../../daemon/doctor/inspect-machine.ts'
-import { finding, diagnoseMachine, type Finding } from '../../../daemon/doctor/machine-checks.ts'
+import { diagnoseMachine } from '../../../daemon/doctor/machine-checks.ts'
 import { checkJailedNode } from '../../../daemon/doctor/sandbox-check.ts'
 import { SourceBuilder } from '../../../builder/source-builder.ts'
 import { isOtaError } from '../../../base/errors.ts'
@@ -14,6 +14,7 @@ import type { NodeStatus } from '../../../daemon/status/node-status.ts'
 import { readHomeAuthority } from '../../../offline/read-trust-state.ts'
 import { diagnoseNetwork } from '../../../daemon/doctor/network-checks.ts'
 import { withInviteSettings } from '../../../daemon/invite-settings.ts'
+import { finding, type Finding } from '../../../deploy/diagnostics/finding.ts'
 
 /** Checks the configuration, the machine, the home and the network. */
 export async function runChecks(context: CommandContext): Promise<readonly Finding[]> {

@@ -1,0 +1,17 @@
+/** The result of one check of `doctor`. */
+export interface Finding {
+  readonly id: string
+  readonly state: 'ok' | 'warn' | 'fail'
+  readonly text: string
+  /** The suggested fix, if any. */
+  readonly next: string | null
+}
+
+export function finding(
+  id: string,
+  state: Finding['state'],
+  text: string,
+  next: string | null = null
+): Finding {
+  return { id, state, text, next }
+}

@@ -1,0 +1,19 @@
+import { isOtaError } from '../../../base/errors.ts'
+import type { Site } from '../../spec/installation.ts'
+import type { RunSpec } from '../../spec/runspec-format.ts'
+import { readRunSpec } from '../../spec/runspec.ts'
+
+/** The stored form has no other mark, because older daemons wrote and read none. */
+export function isDataSpec({ runner, argv }: RunSpec): boolean {
+  return runner === undefined && argv.length === 0
+}
+
+/** False for another kind of release, or if the run spec cannot be read. */
+export async function isInstalledData({ disk, home }: Site, release: string): Promise<boolean> {
+  try {
+    return isDataSpec(await readRunSpec(disk, home.runSpec(release)))
+  } catch (error) {
+    if (isOtaError(error)) return false
+    throw error
+  }
+}

@@ -1,0 +1,28 @@
+import type { Runner } from '../../runner/runner.ts'
+import { runShadow } from '../../shadow/jail-run.ts'
+import { mergeRunSpec } from '../../spec/runspec.ts'
+import { runHook } from '../../state/jailed-hook.ts'
+import { findHiddenDependency } from './hidden-dependency.ts'
+import { execBesideApp, runOnItsOwn } from './run-command.ts'
+import { checkLocalCommand, findStartFault } from './start-command.ts'
+import { processRequirements, processSuspects } from './suspects.ts'
+
+/** Releases whose `start` command runs directly on the host. */
+export const processRunner: Runner = {
+  accepts: () => true,
+  owns: ({ runner, argv }) => runner === undefined && argv.length > 0,
+  writesToTree: true,
+  createSpec: async (candidate, local) => mergeRunSpec(candidate, local),
+  checkSpec: checkLocalCommand,
+  requirements: processRequirements,
+  suspects: processSuspects,
+  program: {
+    spawnOrder: async (_app, order) => order,
+    exec: execBesideApp,
+    run: runOnItsOwn,
+    runHook,
+    runShadow,
+    hiddenDependency: findHiddenDependency,
+    startFault: findStartFault
+  }
+}

@@ -1,0 +1,10 @@
+/** The only file outside a runner's folder that may import it. */
+import { RunnerSet } from '../runner/runner-set.ts'
+import { dataRunner, type DataStatus } from './data/data-runner.ts'
+import { processRunner } from './process/process-runner.ts'
+
+/** The process runner accepts every release, so it comes last. */
+export const runners = new RunnerSet([dataRunner, processRunner])
+
+/** The fields that runners add to the node's status. */
+export type RunnerStatus = DataStatus

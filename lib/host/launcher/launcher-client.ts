@@ -1,0 +1,129 @@
+import { connect, type Socket } from 'node:net'
+import { inBackground } from '../../base/resource.ts'
+import { isOtaError, OtaError } from '../../base/errors.ts'
+import type { SlotName } from '../../cutover/state.ts'
+import type { LauncherEvent, LauncherView, SlotView } from './types.ts'
+import { onLines, sendLine } from './json-lines.ts'
+import { socketPath } from './socket-path.ts'
+
+const requestTimeoutMs = 30_000
+
+/** An error response from the launcher. */
+export class LauncherRefusal extends Error {
+  override readonly name = 'LauncherRefusal'
+  readonly errno: string
+
+  constructor(message: string, errno: string) {
+    super(message)
+    this.errno = errno
+  }
+}
+
+/** The daemon's end of `run/launcher.sock`. */
+export class LauncherClient {
+  readonly #socket: Socket
+  readonly #pending = new Map<number, (reply: Record<string, unknown>) => void>()
+  #lastId = 0
+  #closed = false
+
+  private constructor(socket: Socket) {
+    this.#socket = socket
+  }
+
+  /**
+   * Connects and takes control. Throws `INTERNAL` if the launcher is unreachable. `onLost` is
+   * called once when the connection drops.
+   */
+  static async open(
+    folder: string,
+    onEvent: (event: LauncherEvent) => void,
+    onLost: () => void
+  ): Promise<{ client: LauncherClient; view: LauncherView }> {
+    const socket = connect(socketPath(folder, 'launcher.sock'))
+    await new Promise<void>((resolve, reject) => {
+      socket.once('connect', resolve)
+      socket.once('error', (cause) => {
+        const hint = 'the daemon is started by `ota-node run`, not by hand'
+        reject(new OtaError('INTERNAL', 'cannot reach the launcher', { cause, hint }))
+      })
+    })
+    const client = new LauncherClient(socket)
+    socket.on('error', () => socket.destroy())
+    socket.on('close', () => {
+      const wasOpen = !client.#closed
+      client.#fail()
+      if (wasOpen) onLost()
+    })
+    onLines(socket, (value) => client.#onMessage(value, onEvent))
+    const view = await client.request('hello', { proto: [1, 1] })
+    // The launcher is our own program, and `hello` has checked its protocol version.
+    return { client, view: view as unknown as LauncherView }
+  }
+
+  /** Sends a request. Throws `LauncherRefusal`, or `TIMEOUT` after 30 s. */
+  async request(command: string, fields: object = {}): Promise<Record<string, unknown>> {
+    const id = ++this.#lastId
+    const reply = await new Promise<Record<string, unknown>>((resolve, reject) => {
+      const timer = setTimeout(() => {
+        this.#pending.delete(id)
+        reject(new OtaError('TIMEOUT', `the launcher did not answer "${command}"`))
+      }, requestTimeoutMs)
+      this.#pending.set(id, (value) => {
+        clearTimeout(timer)
+        resolve(value)
+      })
+      if (this.#closed) this.#fail()
+      else sendLine(this.#socket, { ...fields, id, do: command })
+    })
+    if (reply['ok'] === true) return reply
+    throw new LauncherRefusal(String(reply['error']), String(reply['errno']))
+  }
+
+  /** Slots, ports, pids, traffic and lost requests, as the launcher knows them. */
+  async view(): Promise<LauncherView> {
+    // The launcher's responses are trusted.
+    return (await this.request('list')) as unknown as LauncherView
+  }
+
+  /** Null if the slot is empty or the launcher is stopping. */
+  async slot(name: SlotName): Promise<SlotView | null> {
+    try {
+      return (await this.view()).slots[name]
+    } catch (error) {
+      if (error instanceof LauncherRefusal || isOtaError(error, 'TIMEOUT')) return null
+      throw error
+    }
+  }
+
+  /** Sends a request without waiting. A lost launcher is reported through `onLost`. */
+  notify(command: string, fields: object = {}): void {
+    this.request(command, fields).catch((error: unknown) => {
+      if (isOtaError(error, 'TIMEOUT') || error instanceof LauncherRefusal) return
+      inBackground(error)
+    })
+  }
+
+  async close(): Promise<void> {
+    this.#closed = true
+    this.#socket.destroy()
+    await Promise.resolve()
+  }
+
+  #onMessage(value: Record<string, unknown>, onEvent: (event: LauncherEvent) => void): void {
+    const { id, ev } = value
+    if (typeof id === 'number') {
+      this.#pending.get(id)?.(value)
+      this.#pending.delete(id)
+    }
+    // The launcher's events are trusted.
+    else if (typeof ev === 'number') onEvent(value as unknown as LauncherEvent)
+  }
+
+  #fail(): void {
+    this.#closed = true
+    for (const reply of this.#pending.values()) {
+      reply({ ok: false, error: 'the launcher is gone', errno: 'EPIPE' })
+    }
+    this.#pending.clear()
+  }
+}
