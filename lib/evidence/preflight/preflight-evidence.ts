@@ -38,6 +38,7 @@ export class PreflightEvidence {
   rollout: Rollout
   readonly #shadows = new RankedRecords<ShadowPayload>(shadowsMax)
   readonly #votes = new RankedRecords<VotePayload>(votersMax)
+  readonly #refs: Readonly<Record<'shadow' | 'vote', SetRef>>
   #isEvicted = false
   #voteTerms = { of: 1, endMs: 0 }
   #votesCache: { readonly version: number; readonly votes: VoteTally } | null = null
@@ -45,6 +46,8 @@ export class PreflightEvidence {
 
   constructor(rollout: Rollout) {
     this.rollout = rollout
+    const place = { subject: rollout.id.slice(0, 8), a: rollout.resume, c: 0 }
+    this.#refs = { shadow: { type: 32, ...place, b: 1 }, vote: { type: 49, ...place, b: 0 } }
   }
 
   /** Applies a new trust state. A second resume with the same number may extend the vote. */
@@ -99,7 +102,7 @@ export class PreflightEvidence {
   }
 
   views(): readonly SetView[] {
-    return [this.#shadows.view(this.#refOf('shadow')), this.#votes.view(this.#refOf('vote'))]
+    return [this.#shadows.view(this.#refs.shadow), this.#votes.view(this.#refs.vote)]
   }
 
   /** Only shadow results from nodes drawn for the first stage count (S58). */
@@ -112,7 +115,7 @@ export class PreflightEvidence {
     const place = { u: rank, population: populationOf(stratum), lag: stageLag(this.rollout, seat) }
     if (armOf(bands, 1, place) !== 'treated') return null
     const payload = { result, cause, operator: seat.operator }
-    return toCandidate(this.#shadows, evidence, { ref: this.#refOf('shadow'), rank, payload })
+    return toCandidate(this.#shadows, evidence, { ref: this.#refs.shadow, rank, payload })
   }
 
   /** A vote must be on time and come from a slot that may vote and predates the release. */
@@ -126,13 +129,7 @@ export class PreflightEvidence {
     const { choice, reason } = body.vote
     const rank = verdictRank(lottery, signer)
     const payload = { choice, reason, weight, operator }
-    return toCandidate(this.#votes, evidence, { ref: this.#refOf('vote'), rank, payload })
-  }
-
-  #refOf(kind: 'shadow' | 'vote'): SetRef {
-    const { id, resume } = this.rollout
-    const place = kind === 'shadow' ? { type: 32, b: 1 } : { type: 49, b: 0 }
-    return { ...place, subject: id.slice(0, 8), a: resume, c: 0 }
+    return toCandidate(this.#votes, evidence, { ref: this.#refs.vote, rank, payload })
   }
 }
 

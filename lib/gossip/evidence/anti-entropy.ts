@@ -3,7 +3,7 @@ import { verifyPerPeerPerSecondMax } from '../../base/limits.ts'
 import { SECOND } from '../../base/units.ts'
 import type { SetView } from '../../evidence/gossip-interface.ts'
 import { FRAME } from '../../records/frames/frame-numbers.ts'
-import { setKey, type SetRef } from '../../records/frames/set-ref.ts'
+import { isSameSet, setKey, type SetRef } from '../../records/frames/set-ref.ts'
 import {
   bucketCount,
   encodeBuckets,
@@ -261,8 +261,7 @@ export class AntiEntropy {
 
   /** Unknown sets are treated as empty. */
   #view(set: SetRef): SetView {
-    const name = setKey(set)
-    const view = this.#context.pool.sets().find(({ ref }) => setKey(ref) === name)
+    const view = this.#context.pool.sets().find(({ ref }) => isSameSet(ref, set))
     return view ?? emptySet(set)
   }
 

@@ -59,6 +59,8 @@ export class Broadcast {
   readonly #verifyLimit: TokenBucket
   readonly #retryBuffer: RetryBuffer
   readonly #timers: TimerGroup
+  /** The peers to which this batch's lazy items are announced, so that they share frames. */
+  #batchPeers: readonly Peer[] | null = null
 
   /** Peers forward only items they accepted, so `penalize` is called for each invalid one. */
   constructor(context: GossipContext, penalize: (peer: Peer, reason: string) => void) {
@@ -78,6 +80,7 @@ export class Broadcast {
 
   joined(peer: Peer): void {
     this.wantList.joined(peer)
+    this.#batchPeers = null
     const listed = { burst: 2_048, perSecond: () => 2_048_000 / this.#context.scaled(10 * SECOND) }
     this.#states.set(peer, {
       advertised: new Map(),
@@ -99,6 +102,7 @@ export class Broadcast {
 
   left(peer: Peer): void {
     this.wantList.left(peer)
+    this.#batchPeers = null
     this.#states.delete(peer)
   }
 
@@ -247,20 +251,28 @@ export class Broadcast {
     // Peers that have announced the item keep their chance to be drawn, but are sent nothing.
     const holders = id === null ? [] : this.wantList.markReceived(id)
     if (spread === 'none') return
-    const [pushes, haves] = spread === 'eager' ? [eagerPush, eagerHave] : [0, lazyHave]
+    const { random } = this.#context
     const others = this.#peers().filter((peer) => peer !== source)
-    const pushed = samplePeers(this.#context.random, others, pushes)
+    const pushed = spread === 'eager' ? samplePeers(random, others, eagerPush) : []
     for (const peer of pushed) if (!holders.includes(peer)) this.send(peer, item)
     if (id === null || ref === null) return
     const name = setKey(ref)
     const remaining = others.filter((peer) => !pushed.includes(peer))
-    for (const peer of samplePeers(this.#context.random, remaining, haves)) {
+    const offered =
+      spread === 'eager' ? samplePeers(random, remaining, eagerHave) : this.#lazyPeers(source)
+    for (const peer of offered) {
       const state = this.#states.get(peer)
       if (state === undefined || holders.includes(peer)) continue
       const waiting = state.haves.get(name) ?? new Map<string, Bytes>()
       state.haves.set(name, waiting.set(peer.sid(id), id))
     }
-    this.#timers.once('have', this.#context.scaled(flushMs), () => this.#flushHaves())
+    this.#timers.once('have', flushMs, () => this.#flushHaves())
+  }
+
+  /** One more is drawn than needed, since an item's source may be among them. */
+  #lazyPeers(source: Peer | null): readonly Peer[] {
+    this.#batchPeers ??= samplePeers(this.#context.random, this.#peers(), lazyHave + 1)
+    return this.#batchPeers.filter((peer) => peer !== source).slice(0, lazyHave)
   }
 
   #flushPushes(): void {
@@ -270,6 +282,7 @@ export class Broadcast {
   }
 
   #flushHaves(): void {
+    this.#batchPeers = null
     for (const [peer, { haves }] of this.#states) {
       for (const [name, waiting] of haves) {
         const ids = [...waiting]

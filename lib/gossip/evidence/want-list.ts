@@ -2,7 +2,7 @@ import { fromHex, type Bytes } from '../../base/bytes.ts'
 import { MINUTE, SECOND } from '../../base/units.ts'
 import { encodeWant, haveMax } from '../../records/frames/evidence.ts'
 import { FRAME } from '../../records/frames/frame-numbers.ts'
-import { setKey, type SetRef } from '../../records/frames/set-ref.ts'
+import { isSameSet, setKey, type SetRef } from '../../records/frames/set-ref.ts'
 import { TokenBucket } from '../token-bucket.ts'
 import { FANOUT } from './fanout.ts'
 import { TimerGroup } from '../timer-group.ts'
@@ -74,7 +74,7 @@ export class WantList {
     if (state === undefined) return
     const nowMs = this.#context.clock.steadyMs()
     const name = setKey(set)
-    const view = this.#context.pool.sets().find(({ ref }) => setKey(ref) === name)
+    const view = this.#context.pool.sets().find(({ ref }) => isSameSet(ref, set))
     const local = view === undefined ? null : peer.sids(view)
     for (const sid of sids) {
       if (local?.has(sid) === true || this.#isIgnored(state, sid, nowMs)) continue

@@ -1,4 +1,4 @@
-import { fromHex, toHex, type Bytes } from '../../base/bytes.ts'
+import { equal, fromHex, toHex, type Bytes } from '../../base/bytes.ts'
 import { struct, type Codec } from '../codec/codec.ts'
 import { fixed, u8, uint } from '../codec/primitives.ts'
 
@@ -28,6 +28,11 @@ export const setRef: Codec<SetRef> = struct<SetRef>({
   b: uint,
   c: uint
 })
+
+export function isSameSet(x: SetRef, y: SetRef): boolean {
+  const isSamePlace = x.type === y.type && x.a === y.a && x.b === y.b && x.c === y.c
+  return isSamePlace && equal(x.subject, y.subject)
+}
 
 /** A unique string for use as a map key. */
 export function setKey(ref: SetRef): string {

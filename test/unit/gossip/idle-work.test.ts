@@ -8,6 +8,7 @@ import { KeepAlive } from '../../../lib/gossip/discovery/keep-alive.ts'
 import { Broadcast } from '../../../lib/gossip/evidence/broadcast.ts'
 import type { Peer } from '../../../lib/gossip/peer.ts'
 import { VersionExchange } from '../../../lib/gossip/versions/version-exchange.ts'
+import { decodeHave } from '../../../lib/records/frames/evidence.ts'
 import { FRAME } from '../../../lib/records/frames/frame-numbers.ts'
 import { SeededRandom } from '../../../lib/sim/random.ts'
 import { DrivenClock } from '../../support/net/clocks.ts'
@@ -89,4 +90,27 @@ test('an item is not announced to peers that have announced it', async (t) => {
   await clock.drive(SECOND)
   broadcast.close()
   t.alike(told, ['silent'])
+})
+
+test('the items of one batch are announced in one frame to each of eight peers', async (t) => {
+  const clock = new DrivenClock()
+  const ref = { type: 32, subject: alloc(8), a: 0, b: 0, c: 0 }
+  const pool = { offer: (id: Bytes) => ({ answer: 'accepted', id, ref, spread: 'lazy' }) }
+  // Casts: announcements use only these members.
+  const context = { clock, scaled, pool, random: new SeededRandom(1), accepted: noop }
+  const broadcast = new Broadcast(context as unknown as GossipContext, noop)
+  const frames: { peer: number; ids: number }[] = []
+  for (let peer = 0; peer < 24; peer++) {
+    const send = (_: number, bytes: Bytes): unknown =>
+      frames.push({ peer, ids: decodeHave(bytes).sids.length })
+    broadcast.joined({ member: null, sid: (of: Bytes) => toHex(of), send } as unknown as Peer)
+  }
+  for (let batch = 0; batch < 20; batch++) {
+    for (let item = 0; item < 5; item++) broadcast.ingest(alloc(8).fill(5 * batch + item))
+    await clock.drive(SECOND)
+  }
+  broadcast.close()
+  t.is(frames.length, 20 * 8)
+  t.ok(frames.every(({ ids }) => ids === 5))
+  t.is(new Set(frames.map(({ peer }) => peer)).size, 24, 'each batch draws its peers anew')
 })
