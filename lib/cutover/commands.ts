@@ -23,7 +23,7 @@ export type Command =
       readonly release: ReleaseName
       readonly from: Pair | null
     }
-  /** Copy the live state if needed → `snapped`, `unavailable`, `failed` */
+  /** Copy the live state if needed → `snapshot-taken`, `unavailable`, `failed` */
   | {
       readonly tag: 'snapshot'
       readonly op: number

@@ -4,7 +4,8 @@ import type { HandoverPlan, SlotName, Verdict } from './state.ts'
 
 /** Inputs of the cutover state machine. An event with an outdated op number is ignored. */
 export type Event =
-  | { readonly tag: 'want'; readonly release: ReleaseName; readonly kind: string }
+  /** Download the release and make it ready to install. */
+  | { readonly tag: 'set-target'; readonly release: ReleaseName; readonly kind: string }
   | { readonly tag: 'preflighted'; readonly op: number }
   | { readonly tag: 'fetched'; readonly op: number }
   | { readonly tag: 'no-source'; readonly op: number }
@@ -13,12 +14,13 @@ export type Event =
   | { readonly tag: 'placed'; readonly op: number }
   | { readonly tag: 'prepared'; readonly op: number; readonly plan: HandoverPlan }
   | { readonly tag: 'failed'; readonly op: number; readonly reason: Reason }
-  | { readonly tag: 'go'; readonly release: ReleaseName }
+  /** Install the release that is ready: this node's turn has come. */
+  | { readonly tag: 'upgrade'; readonly release: ReleaseName }
   /** Restart the running release as a rollout control. */
   | { readonly tag: 'restart' }
   /** Run the release in a shadow without installing it. */
   | { readonly tag: 'shadow'; readonly release: ReleaseName }
-  | { readonly tag: 'snapped'; readonly op: number }
+  | { readonly tag: 'snapshot-taken'; readonly op: number }
   /** `pauseMs`: duration of the migration, during which the app could not write. */
   | { readonly tag: 'rehearsed'; readonly op: number; readonly pauseMs?: number }
   /** A hook asked to be retried. */
@@ -46,7 +48,7 @@ export type Event =
       /** Downtime may exceed the release's limit. */
       readonly mayPause?: boolean
       /** There is no memory for two versions at once. */
-      readonly alone?: boolean
+      readonly isMemoryLow?: boolean
       /** The release has a `release` command that has not succeeded in this op. */
       readonly needsReleaseCommand?: boolean
     }
@@ -92,7 +94,7 @@ export type Event =
   /** Releases below a floor; `dead`: those of them that were aborted as well. */
   | {
       readonly tag: 'floor'
-      readonly barred: readonly ReleaseName[]
+      readonly noRollbackTo: readonly ReleaseName[]
       readonly dead?: readonly ReleaseName[]
     }
   /** Releases that an active era forbids. The app stops until another release is installed. */
@@ -111,6 +113,17 @@ export type Event =
   /** The app's settings differ from those with which it last failed. */
   | { readonly tag: 'reconfigured' }
   | { readonly tag: 'tick' }
+
+const loggedTags: Readonly<Partial<Record<Event['tag'], string>>> = {
+  'set-target': 'want',
+  upgrade: 'go',
+  'snapshot-taken': 'snapped'
+}
+
+/** An event's name in the log, which programs read. */
+export function loggedTag({ tag }: Event): string {
+  return loggedTags[tag] ?? tag
+}
 
 /** What a diagnosis has found out about a failed process. */
 interface FailureCause {
@@ -162,11 +175,11 @@ export type RehearsalEvent = Extract<
   Event,
   {
     tag:
-      | 'go'
+      | 'upgrade'
       | 'restart'
       | 'shadow'
       | 'confirmed'
-      | 'snapped'
+      | 'snapshot-taken'
       | 'rehearsed'
       | 'retry-later'
       | 'unavailable'

@@ -18,7 +18,7 @@ export const emptyState: CutoverState = {
   lastGood: null,
   gcAt: null,
   held: false,
-  barred: [],
+  noRollbackTo: [],
   parked: [],
   dead: [],
   handover: 'overlap',
@@ -125,7 +125,7 @@ export function edgeLine(state: CutoverState, edge: number, ended: Op | null = n
     boots: op?.boots ?? 0,
     rehearsals: op?.rehearsals ?? 0,
     tries: op?.tries ?? 0,
-    turn: op?.turn ?? 'no',
+    turn: op?.turn === 'upgrade' ? 'go' : (op?.turn ?? 'no'),
     deadline: op?.deadline ?? null,
     reason: op?.reason ?? null,
     next: op?.next ?? null,
@@ -150,9 +150,10 @@ export function compactLines(state: CutoverState): readonly JournalDraft[] {
 
 function readOp(line: EdgeLine): Op | null {
   const { op, state, release, from, gen, handover, warmMs, observeMs, level, fromLevel } = line
-  const { split, back, transition, shadow, phoneHome, verdicts, loss, warm, turn } = line
+  const { split, back, transition, shadow, phoneHome, verdicts, loss, warm } = line
   const { boots, rehearsals, tries, deadline, next, restarts, maxPauseMs, pauseMs } = line
   if (state === 'idle' || release === null) return null
+  const turn: Op['turn'] = line.turn === 'go' ? 'upgrade' : line.turn
   const checks = { shadow, phoneHome }
   const strategy = { handover, level, split, back, transition, restarts }
   const plan = { ...strategy, warmMs, observeMs, maxPauseMs, ...checks }

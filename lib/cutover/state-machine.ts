@@ -64,7 +64,7 @@ type DispatchedEvent = Exclude<Event, { tag: 'park' | 'forget' | 'analysis' | 'r
 function dispatch(builder: StepBuilder, event: DispatchedEvent): boolean {
   if ('slot' in event) return onSlotEvent(builder, event.slot, event)
   switch (event.tag) {
-    case 'want':
+    case 'set-target':
       return beginUpgrade(builder, event.release, event.kind)
     case 'preflighted':
     case 'fetched':
@@ -86,10 +86,10 @@ function dispatch(builder: StepBuilder, event: DispatchedEvent): boolean {
       return onFlipFailed(builder, event)
     case 'tick':
       return tick(builder)
-    case 'go':
+    case 'upgrade':
     case 'restart':
     case 'shadow':
-    case 'snapped':
+    case 'snapshot-taken':
     case 'rehearsed':
     case 'retry-later':
     case 'unavailable':
@@ -121,14 +121,14 @@ function dispatch(builder: StepBuilder, event: DispatchedEvent): boolean {
 
 function dispatchRehearsal(builder: StepBuilder, event: RehearsalEvent): boolean {
   switch (event.tag) {
-    case 'go':
+    case 'upgrade':
     case 'shadow':
       return rehearsal.beginTurn(builder, event.release, event.tag)
     case 'restart':
       return beginRestart(builder)
     case 'confirmed':
       return rehearsal.onConfirmed(builder, event)
-    case 'snapped':
+    case 'snapshot-taken':
       return rehearsal.onSnapshotTaken(builder, event.op)
     case 'rehearsed':
       return rehearsal.onRehearsed(builder, event.op, event.pauseMs)
@@ -169,7 +169,7 @@ function dispatchExternal(builder: StepBuilder, event: ExternalEvent): boolean {
       return true
     }
     case 'floor':
-      builder.set({ barred: event.barred, dead: event.dead ?? [] })
+      builder.set({ noRollbackTo: event.noRollbackTo, dead: event.dead ?? [] })
       return true
     case 'rollback':
       return onManualRollback(builder, event.acceptLoss === true)

@@ -85,7 +85,8 @@ export interface Op extends Omit<HandoverPlan, 'gen' | 'handover'> {
   readonly slot: SlotName | null
   /** In trial: the old version still runs and can take over at once. */
   readonly warm: boolean
-  readonly turn: 'no' | 'shadow' | 'go'
+  /** What the rollout has allowed so far. */
+  readonly turn: 'no' | 'shadow' | 'upgrade'
   readonly boots: number
   readonly rehearsals: number
   readonly tries: number
@@ -181,8 +182,8 @@ export interface CutoverState {
   readonly gcAt: number | null
   readonly held: boolean
   /** Releases that a floor excludes as rollback targets. Not journaled; set after each start. */
-  readonly barred: readonly ReleaseName[]
-  /** Barred releases that were also aborted, and are never rolled back to. */
+  readonly noRollbackTo: readonly ReleaseName[]
+  /** Those of `noRollbackTo` that were also aborted, and are never rolled back to. */
   readonly dead: readonly ReleaseName[]
   /** Releases that lack an active era and must not start. Not journaled. */
   readonly parked: readonly ReleaseName[]

@@ -40,12 +40,13 @@ function floorEvents(state: CutoverState, trustState: TrustState): readonly Even
   // A parked release would be stopped immediately.
   const isParked = prev !== undefined && state.parked.includes(prev)
   const isBelow = restrictions !== null && restrictions.floor !== null
-  const barred = prev !== undefined && (isBelow || isParked) ? [prev] : []
+  const noRollbackTo = prev !== undefined && (isBelow || isParked) ? [prev] : []
   // A parked or also aborted release is excluded even if the current one keeps crashing.
   const isDead = isParked || (restrictions !== null && restrictions.aborted.length > 0)
-  const dead = isDead ? barred : []
-  const isKnown = barred.join() === state.barred.join() && dead.join() === state.dead.join()
-  return isKnown ? [] : [{ tag: 'floor', barred, dead }]
+  const dead = isDead ? noRollbackTo : []
+  const isKnown =
+    noRollbackTo.join() === state.noRollbackTo.join() && dead.join() === state.dead.join()
+  return isKnown ? [] : [{ tag: 'floor', noRollbackTo, dead }]
 }
 
 function haltEvents(
@@ -157,7 +158,7 @@ function actionEvents(
       // Blocked until the op's own deadline.
       if (isReady && op.deadline !== null) return []
       return isReady
-        ? [{ tag: action.tag === 'shadow' ? 'shadow' : 'go', release }]
+        ? [{ tag: action.tag === 'shadow' ? 'shadow' : 'upgrade', release }]
         : fetchEvents(release, state, trustState)
     }
     case 'restart':
@@ -193,7 +194,7 @@ function fetchEvents(
   if (isOwn) events.push({ tag: 'retry', release })
   // Drop an older release that was staged but never installed.
   if (op !== null && op.state !== 'stuck') events.push({ tag: 'superseded', release: op.release })
-  return [...events, { tag: 'want', release, kind: known.body.kind }]
+  return [...events, { tag: 'set-target', release, kind: known.body.kind }]
 }
 
 /** Whether the current op has not yet proposed a pointer. */

@@ -3,7 +3,7 @@ import type { Facts } from '../base/errors.ts'
 import type { Command } from '../cutover/commands.ts'
 import { isControlRestart } from '../cutover/edges/operation.ts'
 import type { Step } from '../cutover/step-builder.ts'
-import type { Event } from '../cutover/events.ts'
+import { loggedTag, type Event } from '../cutover/events.ts'
 import type { CutoverState } from '../cutover/state.ts'
 import { step } from '../cutover/state-machine.ts'
 import type { Artifact } from '../records/authority/release.ts'
@@ -124,7 +124,7 @@ export class CutoverExecutor {
     const next = step(this.#state, event, nowMs)
     if (next.ignored) {
       const state = this.#state.op?.state ?? 'idle'
-      this.#deps.ports.log('ignored', { event: event.tag, state })
+      this.#deps.ports.log('ignored', { event: loggedTag(event), state })
       return false
     }
     await this.#execute(next, nowMs)
@@ -199,9 +199,9 @@ export class CutoverExecutor {
       const mayPause = this.#deps.mayPause(fromZ32(release))
       this.#deps.queue.push(async () => {
         const { services } = this.#deps
-        const alone = (await services.isMemoryLow?.()) === true
+        const isMemoryLow = (await services.isMemoryLow?.()) === true
         const needsReleaseCommand = (await services.needsReleaseCommand?.(op, release)) === true
-        await this.step({ tag: 'confirmed', op, mayPause, alone, needsReleaseCommand })
+        await this.step({ tag: 'confirmed', op, mayPause, isMemoryLow, needsReleaseCommand })
       })
     } else if (result.tag === 'withhold') this.push({ tag: 'withhold', release })
     else this.push({ tag: 'halted', release, why: result.why })

@@ -345,7 +345,7 @@ export class Node extends Resource {
     const result =
       era ?? evaluateGuards(this.#authorityInput(), known, this.#guardContext(known.id))
     const { op } = this.#executor.state
-    const isHandoverNext = op?.turn === 'go' && op.release === toZ32(known.id)
+    const isHandoverNext = op?.turn === 'upgrade' && op.release === toZ32(known.id)
     const blocker =
       isHandoverNext && result.tag === 'confirmed' ? this.#controller.policyBlocker(known.id) : null
     if (blocker === null) return result

@@ -66,6 +66,7 @@ export interface EdgeLine {
   readonly boots: number
   readonly rehearsals: number
   readonly tries: number
+  /** `go` is the stored name of `upgrade`. */
   readonly turn: 'no' | 'shadow' | 'go'
   /** An absolute time, so that it survives restarts. */
   readonly deadline: number | null

@@ -162,7 +162,7 @@ test('S78: repeated announcements of a quarantined release write nothing', (t) =
     const host = installed(releaseA)
     cause(host)
     const { writes } = host
-    const again: Event = { tag: 'want', release: releaseB, kind: 'code' }
+    const again: Event = { tag: 'set-target', release: releaseB, kind: 'code' }
     for (let i = 0; i < 1_000; i++) host.dispatch(again)
     t.is(host.writes, writes, why)
     host.restart(false)
@@ -204,14 +204,14 @@ test('S78: host retry delays survive a daemon restart', (t) => {
 })
 
 function dropFor(host: SimulatedHost, reason: 'disk' | 'port' | 'tree-rule'): void {
-  host.dispatch({ tag: 'want', release: releaseB, kind: 'code' })
+  host.dispatch({ tag: 'set-target', release: releaseB, kind: 'code' })
   host.dispatch({ tag: 'failed', op: host.state.op?.op ?? 0, reason })
 }
 
 test('S90: two upgrades in one second share no folder and no number', async (t) => {
   const host = installed(releaseA, { plan: { handover: 'exclusive', transition: true } })
   const { nowMs } = host
-  host.dispatch({ tag: 'want', release: releaseB, kind: 'code' })
+  host.dispatch({ tag: 'set-target', release: releaseB, kind: 'code' })
   const first = host.state.op!.op
   host.dispatch({ tag: 'superseded', release: releaseB })
   upgrade(host, releaseC)

@@ -1,7 +1,7 @@
 /**
- * The state machine's edges, by the numbers stored in the journal. Unused numbers: 5 and 23
- * (building is part of fetching), 19 (a restart after an exit is not journaled) and 37 (lifting a
- * quarantine has its own line type).
+ * The state machine's edges, by the numbers stored in the journal, with the names that
+ * `history --json` prints. Unused numbers: 5 and 23 (building is part of fetching), 19 (a restart
+ * after an exit is not journaled) and 37 (lifting a quarantine has its own line type).
  */
 export const EDGES = {
   0: 'recovered',

@@ -23,9 +23,9 @@ export function newSlot(step: StepBuilder, op: Op): SlotName {
 
 /**
  * Edge 13: starts the new version alongside the old one, or after the old one releases its lock.
- * With `alone` (too little memory for both), the old process always exits first.
+ * With `isMemoryLow` (too little memory for both), the old process always exits first.
  */
-export function beginHandover(step: StepBuilder, requested: Op, alone: boolean): boolean {
+export function beginHandover(step: StepBuilder, requested: Op, isMemoryLow: boolean): boolean {
   const { slots, live, held } = step.state
   if (requested.gen === null || held) return false
   if (canUpdateInPlace(step, requested)) {
@@ -36,7 +36,7 @@ export function beginHandover(step: StepBuilder, requested: Op, alone: boolean):
     return true
   }
   const op: Op =
-    alone && requested.from !== null ? { ...requested, handover: 'exclusive' } : requested
+    isMemoryLow && requested.from !== null ? { ...requested, handover: 'exclusive' } : requested
   const status = op.from === null ? null : (slots[live]?.status ?? 'down')
   const baselineBad = status === 'bad' || status === 'down'
   const reason = baselineBad ? 'baseline-bad' : null
@@ -51,7 +51,7 @@ export function beginHandover(step: StepBuilder, requested: Op, alone: boolean):
     step.route(null)
     step.slot(live, null)
     onOldQuiesced(step)
-  } else if (alone || !bothUseControlStream(op)) {
+  } else if (isMemoryLow || !bothUseControlStream(op)) {
     beginServiceGap(step)
     step.end(live, true)
   } else if (op.transition) releaseOldProcess(step)

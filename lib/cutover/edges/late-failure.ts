@@ -76,7 +76,7 @@ export function testInsteadOfRestart(step: StepBuilder): boolean {
   const { lateFailure, op } = step.state
   if (lateFailure?.phase !== 'stopping') return false
   const target = findRollbackTarget(step, lateFailure.reason)
-  const mayTest = target !== null && isSupervising(step.state) && op?.turn !== 'go'
+  const mayTest = target !== null && isSupervising(step.state) && op?.turn !== 'upgrade'
   if (mayTest) beginTest(step, target.pair)
   else enterPhase(step, 'observing')
   return mayTest
@@ -92,7 +92,7 @@ export function lateFailureDeadlineMs(state: CutoverState): number | null {
   if (phase === 'kept') return phaseMs + MINUTE
   if (phase !== 'observing' && phase !== 'shared') return null
   // Wait for the slot that the previous version needs, and for a fix that may be about to take it.
-  const isFixNear = state.op?.turn === 'go'
+  const isFixNear = state.op?.turn === 'upgrade'
   if (state.slots[otherSlot(state.live)] !== null || isFixNear) return null
   if (phase === 'shared') return phaseMs + backoffMs(sharedFailures, retestBackoff)
   return phaseMs + (lateFailure.isCrashLoop ? 0 : badHealthMs)

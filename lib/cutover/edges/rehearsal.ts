@@ -15,13 +15,17 @@ const blockedMs = HOUR
 const hookRetriesMs = [MINUTE, 5 * MINUTE, 15 * MINUTE]
 
 /** Edge 7: the node's turn begins. The caller must enrol first, if required. */
-export function beginTurn(step: StepBuilder, release: ReleaseName, kind: 'go' | 'shadow'): boolean {
+export function beginTurn(
+  step: StepBuilder,
+  release: ReleaseName,
+  kind: 'upgrade' | 'shadow'
+): boolean {
   const { op, held, fault, slots, live, pointer } = step.state
   if (op === null || op.release !== release || op.state !== 'waiting') return false
   if (op.turn !== 'no' || held || fault !== null || op.deadline !== null) return false
   // As in tableflip, never start an upgrade while an old process is still draining.
   const free = pointer === null ? slots[live] === null : slots[otherSlot(live)] === null
-  if (!free && kind === 'go') return false
+  if (!free && kind === 'upgrade') return false
   const rehearsals = op.rehearsals + 1
   step.edge(7, { ...op, turn: kind, rehearsals, reason: null, verdicts: null })
   step.command({ tag: 'confirm', op: op.op, release })
@@ -38,7 +42,7 @@ export function onConfirmed(
   if (found === null || found.turn === 'no' || step.state.held) return false
   const op = mayPause ? { ...found, maxPauseMs: null } : found
   if (op.state === 'checked') {
-    if (op.turn !== 'go') return false
+    if (op.turn !== 'upgrade') return false
     if (!exceedsMaxPause(op)) return proceedToHandover(step, op, event)
     block(step, op, 'pause')
     return true
@@ -47,7 +51,7 @@ export function onConfirmed(
     step.command({ tag: 'snapshot', op: op.op, release: op.release, from: op.from })
     return true
   }
-  if (op.turn === 'go') return proceedToHandover(step, op, event)
+  if (op.turn === 'upgrade') return proceedToHandover(step, op, event)
   finishRehearsal(step, { shadow: 'off', phoneHome: 'off' })
   return true
 }
@@ -56,11 +60,11 @@ export function onConfirmed(
 function proceedToHandover(
   step: StepBuilder,
   op: Op,
-  { alone = false, needsReleaseCommand = false }: Extract<Event, { tag: 'confirmed' }>
+  { isMemoryLow = false, needsReleaseCommand = false }: Extract<Event, { tag: 'confirmed' }>
 ): boolean {
   const { release, gen, restarts } = op
   if (!needsReleaseCommand || !restarts || gen === null || isControlRestart(op)) {
-    return beginHandover(step, op, alone)
+    return beginHandover(step, op, isMemoryLow)
   }
   step.command({ tag: 'release-command', op: op.op, release, gen })
   return true
@@ -69,7 +73,7 @@ function proceedToHandover(
 /** The command may have taken minutes, so the guards are checked again. */
 export function onReleaseCommandDone(step: StepBuilder, opNumber: number): boolean {
   const op = matchingOp(step, opNumber, ['waiting', 'checked'])
-  if (op?.turn !== 'go') return false
+  if (op?.turn !== 'upgrade') return false
   step.command({ tag: 'confirm', op: op.op, release: op.release })
   return true
 }
@@ -219,7 +223,7 @@ function finishRehearsal(step: StepBuilder, verdicts: Verdicts): void {
   const { op } = step.state
   if (op === null) return
   endShadow(step, op)
-  if (op.turn === 'go') {
+  if (op.turn === 'upgrade') {
     step.command({ tag: 'confirm', op: op.op, release: op.release })
     return
   }

@@ -31,10 +31,10 @@ export function findRollbackTarget(
   reason: Reason,
   loss = false
 ): RollbackTarget | null {
-  const { pointer, barred, dead } = step.state
+  const { pointer, noRollbackTo, dead } = step.state
   const prev = pointer?.prev ?? null
   if (prev === null || dead.includes(prev.release)) return null
-  if (barred.includes(prev.release) && !isLivenessFailure(reason)) return null
+  if (noRollbackTo.includes(prev.release) && !isLivenessFailure(reason)) return null
   const pair = { release: prev.release, gen: prev.gen }
   if (prev.back === 'code') return { pair, how: 'code' }
   if (prev.back === 'snapshot') return { pair, how: 'down' }
@@ -252,10 +252,10 @@ function markStuck(
   op: Op,
   deadline: number | null = null
 ): void {
-  const { dead, barred, pointer } = step.state
+  const { dead, noRollbackTo, pointer } = step.state
   step.edge(edge, { ...op, state: 'stuck', next: null, deadline })
   const prev = pointer?.prev?.release ?? ''
-  const isClosed = dead.includes(prev) || barred.includes(prev)
+  const isClosed = dead.includes(prev) || noRollbackTo.includes(prev)
   step.command({ tag: 'alarm', what: isClosed ? 'kept' : 'stuck', release: op.release })
   // The analysis reports a regression itself, if it lasts.
   if (deadline === null && op.reason !== 'suspected-regression')

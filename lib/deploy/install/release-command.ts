@@ -147,7 +147,7 @@ export class ReleaseCommand {
 
   #isAwaited(op: number): boolean {
     const current = this.#deps.state().op
-    return !this.#closing.signal.aborted && current?.op === op && current.turn === 'go'
+    return !this.#closing.signal.aborted && current?.op === op && current.turn === 'upgrade'
   }
 
   /** A first install is outside the rollout plan, so the nodes of a new fleet take turns here. */

@@ -107,7 +107,7 @@ export class Rehearsal {
   }
 
   async #snapshot({ op, release, from }: CommandOf<'snapshot'>): Promise<Event> {
-    if (this.#snapshotState?.op === op) return { tag: 'snapped', op }
+    if (this.#snapshotState?.op === op) return { tag: 'snapshot-taken', op }
     // Remove the leftovers of other ops.
     await this.#drop(null)
     const folder = await this.#folder(op)
@@ -124,7 +124,7 @@ export class Rehearsal {
     const { how, consistency, bytes, ms } = prepared.facts
     this.#log('snapshot', { op, how, consistency: consistency ?? 'none', bytes, ms })
     this.#snapshotState = { ...prepared, op }
-    return { tag: 'snapped', op }
+    return { tag: 'snapshot-taken', op }
   }
 
   async #rehearse({ op, release, from }: CommandOf<'rehearse'>): Promise<Event> {

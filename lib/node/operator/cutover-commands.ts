@@ -13,7 +13,7 @@ export async function rollBack(
   executor: Executor,
   { to = null, acceptLoss = false }: RollbackOptions
 ): Promise<RollbackResult> {
-  const { pointer, barred } = executor.state
+  const { pointer, noRollbackTo } = executor.state
   const prev = pointer?.prev ?? null
   if (pointer === null || prev === null) {
     throw new OtaError('ROLLBACK_REFUSED', 'there is no previous version to roll back to')
@@ -24,7 +24,7 @@ export async function rollBack(
     throw new OtaError('ROLLBACK_REFUSED', text, { hint })
   }
   assertNotParked(executor.state, prev.release)
-  if (barred.includes(prev.release)) {
+  if (noRollbackTo.includes(prev.release)) {
     throw new OtaError('ROLLBACK_REFUSED', 'the previous version is below a floor')
   }
   if (prev.back === 'none' && !acceptLoss) {

@@ -160,7 +160,7 @@ test('a parameter restarts only the part that needs it', async (t) => {
   t.not(third.pid, first.pid, 'the whole app')
   t.alike([third.cache, third.workers.count], ['large', 4])
   // A value that violates the schema fails before the cutover.
-  fixture.testDaemon.dispatch({ tag: 'want', release: 'd'.repeat(52), kind: 'params' })
+  fixture.testDaemon.dispatch({ tag: 'set-target', release: 'd'.repeat(52), kind: 'params' })
   const state = await fixture.testDaemon.until(({ quarantine }) => quarantine.length > 0)
   t.is(state.quarantine[0]?.code, 'tree-rule')
   t.alike(await fixture.reported(), third)

@@ -69,7 +69,7 @@ test(
       if (process.getuid?.() === 0) execFileSync('chown', ['-R', '65534:65534', live])
       const rehearsal = fixture.rehearsal()
       const event = await rehearsal.perform({ tag: 'snapshot', op: 1, release: 'old', from })
-      t.is(event?.tag, reason === '' ? 'snapped' : 'unavailable', name)
+      t.is(event?.tag, reason === '' ? 'snapshot-taken' : 'unavailable', name)
       const logged = fixture.logged.find((entry) => entry.event === 'snapshot-unavailable')
       t.ok(String(logged?.facts['why'] ?? '').startsWith(reason), String(logged?.facts['why']))
       const copy = join(fixture.home.snapshots(1), 'copy/state')
@@ -91,8 +91,8 @@ test('a cancelled snapshot is removed once it completes', async (t) => {
     rehearsal.perform({ tag: 'snapshot', op: 2, ...request }),
     rehearsal.perform({ tag: 'snapshot', op: 2, ...request })
   ])
-  const snapped = { tag: 'snapped', op: 2 }
-  t.alike(answers, [{ tag: 'snapped', op: 1 }, null, snapped, snapped], 'repeats run once')
+  const snapped = { tag: 'snapshot-taken', op: 2 }
+  t.alike(answers, [{ tag: 'snapshot-taken', op: 1 }, null, snapped, snapped], 'repeats run once')
   t.alike(
     readdirSync(join(fixture.home.path, 'snapshots')),
     ['2'],

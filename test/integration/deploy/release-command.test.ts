@@ -54,7 +54,14 @@ async function setUp(
   const fields = { release, env: { COLOUR: 'red' }, persist: { files: ['log'] } }
   await node.stage(b, { 'release.sh': script }, fields)
   const { home, files } = node
-  const op = { ...opDefaults, op: 2, release: b, from: null, state: 'waiting', turn: 'go' } as const
+  const op = {
+    ...opDefaults,
+    op: 2,
+    release: b,
+    from: null,
+    state: 'waiting',
+    turn: 'upgrade'
+  } as const
   const state: CutoverState = { ...emptyState, op, pointer: await home.pointer() }
   const failures = new FailureStore(clock, disk, home.path)
   t.teardown(async () => await failures.close(), { order: -2 })

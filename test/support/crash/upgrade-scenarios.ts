@@ -46,16 +46,16 @@ export const upgradeScenarios: readonly UpgradeScenario[] = [
     plot: 'good',
     end: releaseB
   },
-  { name: 'memory for one', rules: { alone: true }, plot: 'good', end: releaseB },
+  { name: 'memory for one', rules: { isMemoryLow: true }, plot: 'good', end: releaseB },
   {
     name: 'memory for one, level 2',
-    rules: { alone: true, plan: { ...exclusive, ...level2 } },
+    rules: { isMemoryLow: true, plan: { ...exclusive, ...level2 } },
     plot: 'good',
     end: releaseB
   },
   {
     name: 'memory for one, crash on trial',
-    rules: { alone: true, plan: level2 },
+    rules: { isMemoryLow: true, plan: level2 },
     plot: 'crash',
     end: releaseA
   },
@@ -211,7 +211,7 @@ export const upgradeScenarios: readonly UpgradeScenario[] = [
     end: releaseA
   },
   { name: 'again, rehearsed', rules: { plan: withShadow }, plot: 'again', end: releaseA },
-  { name: 'again, memory for one', rules: { alone: true }, plot: 'again', end: releaseA },
+  { name: 'again, memory for one', rules: { isMemoryLow: true }, plot: 'again', end: releaseA },
   {
     name: 'again, and never primary',
     rules: { plan: level2, takeover: 'takeover-timeout' },
@@ -236,7 +236,7 @@ export function playScenario(sim: SimulatedHost, { plot, left }: UpgradeScenario
     else if (plot === 'crash' && op?.state === 'trial') crash(sim)
     else if (plot === 'again') sim.dispatch({ tag: 'restart' })
     else if (plot === 'shadow') {
-      sim.dispatch({ tag: 'want', release: releaseB, kind: 'code' })
+      sim.dispatch({ tag: 'set-target', release: releaseB, kind: 'code' })
       sim.dispatch({ tag: 'shadow', release: releaseB })
     } else upgrade(sim, releaseB)
     sim.advance(plot === 'crash' ? 5_000 : 700_000)

@@ -7,7 +7,7 @@ export interface HostBehavior {
   readonly start?: Readonly<Record<string, 'healthy' | 'exit' | 'timeout' | 'silent'>>
   /** Overrides for the new release's handover plan. */
   readonly plan?: Partial<HandoverPlan>
-  readonly snapshot?: 'snapped' | 'unavailable' | Reason
+  readonly snapshot?: 'snapshot-taken' | 'unavailable' | Reason
   readonly rehearse?: 'rehearsed' | 'unavailable' | 'retry-later' | Reason
   /** `silent` runs until cancelled. */
   readonly shadow?: Verdict | 'silent' | Reason
@@ -18,7 +18,7 @@ export interface HostBehavior {
   readonly tookMs?: { readonly migration?: number; readonly start?: number }
   readonly mayPause?: boolean
   /** The machine has no memory for two processes at once. */
-  readonly alone?: boolean
+  readonly isMemoryLow?: boolean
   /** `same`: there is no down migration, and the release declares the data loss. */
   readonly down?: 'sealed' | 'same' | Reason
   readonly release?: 'released' | 'release-timeout'

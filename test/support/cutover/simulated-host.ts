@@ -188,7 +188,7 @@ export class SimulatedHost {
           tag: 'confirmed',
           op: command.op,
           mayPause: this.rules.mayPause === true,
-          alone: this.rules.alone === true,
+          isMemoryLow: this.rules.isMemoryLow === true,
           needsReleaseCommand: 'releaseCommand' in this.rules && this.releasedOp !== command.op
         })
       case 'release-command': {
@@ -259,15 +259,22 @@ export class SimulatedHost {
     emit: (event: Event) => void
   ): void {
     const { tag, op } = command
-    const { snapshot = 'snapped', rehearse = 'rehearsed', shadow = 'pass' } = this.rules
+    const { snapshot = 'snapshot-taken', rehearse = 'rehearsed', shadow = 'pass' } = this.rules
     if (tag === 'end-shadow') {
       this.snapshots.delete(op)
       // A cancelled rehearsal emits no more events.
-      const mute = ['snapped', 'rehearsed', 'retry-later', 'unavailable', 'shadowed', 'failed']
+      const mute = [
+        'snapshot-taken',
+        'rehearsed',
+        'retry-later',
+        'unavailable',
+        'shadowed',
+        'failed'
+      ]
       this.#queue = this.#queue.filter((event) => !mute.includes(event.tag))
     } else if (tag === 'snapshot') {
-      if (snapshot === 'snapped') this.snapshots.add(op)
-      if (snapshot === 'snapped') emit({ tag: 'snapped', op })
+      if (snapshot === 'snapshot-taken') this.snapshots.add(op)
+      if (snapshot === 'snapshot-taken') emit({ tag: 'snapshot-taken', op })
       else if (snapshot === 'unavailable') emit({ tag: 'unavailable', op, what: 'snapshot' })
       else emit({ tag: 'failed', op, reason: snapshot })
     } else if (tag === 'rehearse') {
@@ -343,7 +350,7 @@ export class SimulatedHost {
     const existing = this.procs[slot]
     if (existing !== null && existing.role !== 'down') throw new Error(`slot ${slot} is in use`)
     const sibling = this.procs[slot === 'a' ? 'b' : 'a']
-    if (this.rules.alone === true && sibling !== null && sibling.role !== 'down') {
+    if (this.rules.isMemoryLow === true && sibling !== null && sibling.role !== 'down') {
       throw new Error('two at once, and memory for one')
     }
     if (!this.placed.has(release)) throw new Error(`${release} is not in its folder`)

@@ -21,8 +21,8 @@ export function installed(release: string, rules: HostBehavior = {}): SimulatedH
 
 /** Requests `release` and allows its cutover. */
 export function upgrade(sim: SimulatedHost, release: string): void {
-  sim.dispatch({ tag: 'want', release, kind: 'code' })
-  sim.dispatch({ tag: 'go', release })
+  sim.dispatch({ tag: 'set-target', release, kind: 'code' })
+  sim.dispatch({ tag: 'upgrade', release })
 }
 
 /** Replays the journal. The result must match the persistent part of the live state. */

@@ -61,9 +61,9 @@ export async function attemptUpgrade(t: TestContext, upgrade: Upgrade) {
     const opsBefore = daemon.state?.lastOp ?? 0
     const isOver = ({ op, lastOp }: CutoverState) => lastOp > opsBefore && op === null
     await daemon.until(({ slots }) => slots.a === null || slots.b === null)
-    daemon.dispatch({ tag: 'want', release, kind: 'code' })
+    daemon.dispatch({ tag: 'set-target', release, kind: 'code' })
     await daemon.until((state) => isOver(state) || state.op?.state === 'waiting')
-    daemon.dispatch({ tag: 'go', release })
+    daemon.dispatch({ tag: 'upgrade', release })
     const { quarantine } = await daemon.until(isOver)
     const entry = quarantine.find(({ active }) => active)
     return entry === undefined ? 'none' : `${entry.why} ${entry.code}`

@@ -140,14 +140,14 @@ export class TestDaemon {
   }
 
   async upgradeTo(release: string): Promise<void> {
-    this.dispatch({ tag: 'want', release, kind: 'code' })
+    this.dispatch({ tag: 'set-target', release, kind: 'code' })
     await this.until(({ op }) => op?.release === release && op.state === 'waiting')
     // A cutover cannot begin while an old process is still stopping.
     await this.until(({ slots, pointer }) => {
       const used = [slots.a, slots.b].filter((slot) => slot !== null).length
       return used <= (pointer === null ? 0 : 1)
     })
-    this.dispatch({ tag: 'go', release })
+    this.dispatch({ tag: 'upgrade', release })
     await this.until(({ op }) => op === null || op.state !== 'waiting')
   }
 

@@ -154,7 +154,7 @@ export class FakeDeployer implements DeployerPort {
         this.pointer = command.pointer
         return [{ tag: 'flipped', seq: command.pointer.seq }]
       case 'snapshot':
-        return [{ tag: 'snapped', op: command.op }]
+        return [{ tag: 'snapshot-taken', op: command.op }]
       case 'rehearse':
         return [{ tag: 'rehearsed', op: command.op }]
       case 'shadow': {

@@ -14,7 +14,7 @@ test('a suspected regression rolls back without quarantine, during and after the
       sim.dispatch({ ...about, action: 'roll-back' })
       t.is(sim.serving, releaseA)
       t.alike(sim.state.quarantine, [])
-      sim.dispatch({ tag: 'want', release: releaseB, kind: 'code' })
+      sim.dispatch({ tag: 'set-target', release: releaseB, kind: 'code' })
       sim.dispatch({ ...about, action: 'quarantine', reason: 'regression' })
       t.is(sim.state.op, null, 'the prepared retry is dropped')
       t.is(replay(sim).quarantine[0]?.why, 'own')

@@ -32,7 +32,7 @@ test('a restart replaces the process in every handover mode', (t) => {
     { plan: { handover: 'exclusive' } },
     { plan: overlap },
     { plan: exclusive },
-    { alone: true, plan: overlap },
+    { isMemoryLow: true, plan: overlap },
     { plan: { shadow: 'prefer', phoneHome: 'prefer' } }
   ]
   for (const rules of kinds) {
@@ -79,7 +79,7 @@ test('an app that fails to start after a restart is retried without an alarm', (
 
 test('a restart displaces a waiting upgrade, which can proceed afterwards', (t) => {
   const host = installed(releaseA)
-  host.dispatch({ tag: 'want', release: releaseB, kind: 'code' })
+  host.dispatch({ tag: 'set-target', release: releaseB, kind: 'code' })
   t.is(host.state.op?.state, 'waiting')
   host.dispatch({ tag: 'restart' })
   t.is(host.state.op?.release, releaseA)

@@ -2,17 +2,18 @@
 import test from 'brittle'
 import { HOUR, MINUTE } from '../../../lib/base/units.ts'
 import { EDGES } from '../../../lib/cutover/edges/edge-numbers.ts'
-import type { Event } from '../../../lib/cutover/events.ts'
+import { loggedTag, type Event } from '../../../lib/cutover/events.ts'
 import { isQuarantined } from '../../../lib/cutover/quarantine.ts'
 import type { HandoverPlan } from '../../../lib/cutover/state.ts'
 import { upgradeScenarios, playScenario } from '../../support/crash/upgrade-scenarios.ts'
-import { installed, upgrade } from '../../support/cutover/upgrades.ts'
+import { installed, replay, upgrade } from '../../support/cutover/upgrades.ts'
 import {
   releaseA,
   releaseB,
   releaseC,
   SimulatedHost
 } from '../../support/cutover/simulated-host.ts'
+import { toText } from '../../../lib/base/bytes.ts'
 
 const withShadow = { shadow: 'prefer', phoneHome: 'prefer' } as const
 const exclusiveLevel2 = { handover: 'exclusive', level: 2 } as const
@@ -36,14 +37,14 @@ test('a rehearsal precedes the handover, and guards are checked again after it',
 
 test('a shadow-only turn is reported and returns to waiting (edge 12)', (t) => {
   const sim = installed(releaseA, { plan: withShadow })
-  sim.dispatch({ tag: 'want', release: releaseB, kind: 'code' })
+  sim.dispatch({ tag: 'set-target', release: releaseB, kind: 'code' })
   sim.dispatch({ tag: 'shadow', release: releaseB })
   t.is(sim.edges.at(-1), 12)
   t.is(sim.state.op?.turn, 'no')
   t.is(sim.state.op?.rehearsals, 0)
   const [report] = sim.commands('report')
   t.ok(report?.tag === 'report' && report.result === 'shadowed' && report.why === null)
-  sim.dispatch({ tag: 'go', release: releaseB })
+  sim.dispatch({ tag: 'upgrade', release: releaseB })
   t.is(sim.serving, releaseB, 'rehearses again before its own upgrade')
   t.is(sim.commands('snapshot').length, 2)
 })
@@ -64,11 +65,11 @@ test('an unavailable check is recorded under prefer and blocks under require', (
     t.absent(isQuarantined(sim.state, releaseB), 'no vote')
     const [report] = sim.commands('report')
     t.ok(report?.tag === 'report' && report.result === 'blocked')
-    sim.dispatch({ tag: 'go', release: releaseB })
+    sim.dispatch({ tag: 'upgrade', release: releaseB })
     t.is(sim.edges.at(-1), 27, 'no retry before the delay')
     sim.rules = { plan }
     sim.advance(HOUR)
-    sim.dispatch({ tag: 'go', release: releaseB })
+    sim.dispatch({ tag: 'upgrade', release: releaseB })
     t.is(sim.serving, releaseB, 'the machine was repaired')
   }
 })
@@ -93,7 +94,7 @@ test('a failed check quarantines the release; a shadow-only turn reports shadowe
     t.ok(report?.tag === 'report' && report.verdicts?.[check] === 'fail')
   }
   const sim = installed(releaseA, { plan: withShadow, shadow: 'phone-home' })
-  sim.dispatch({ tag: 'want', release: releaseB, kind: 'code' })
+  sim.dispatch({ tag: 'set-target', release: releaseB, kind: 'code' })
   sim.dispatch({ tag: 'shadow', release: releaseB })
   const [report] = sim.commands('report')
   t.ok(report?.tag === 'report' && report.result === 'shadowed' && report.why === 'own')
@@ -242,7 +243,7 @@ test('a rollback that loses data needs acceptLoss', (t) => {
 test('there is no rollback to an aborted version below the floor', (t) => {
   const sim = installed(releaseA)
   upgrade(sim, releaseB)
-  sim.dispatch({ tag: 'floor', barred: [releaseA], dead: [releaseA] })
+  sim.dispatch({ tag: 'floor', noRollbackTo: [releaseA], dead: [releaseA] })
   sim.exit('b')
   t.is(sim.state.op?.state, 'stuck')
   t.alike(sim.commands('alarm').at(-1), { tag: 'alarm', what: 'kept', release: releaseB })
@@ -278,7 +279,7 @@ function extraRuns(): readonly SimulatedHost[] {
   const restarted = upgradeThen(withShadow)
   restarted.restart(true)
   const early = installed(releaseA)
-  early.dispatch({ tag: 'want', release: releaseB, kind: 'code' })
+  early.dispatch({ tag: 'set-target', release: releaseB, kind: 'code' })
   const op = early.state.op!
   early.state = { ...early.state, op: { ...op, state: 'admitted' } }
   early.dispatch({ tag: 'no-source', op: op.op })
@@ -310,3 +311,18 @@ function extraRuns(): readonly SimulatedHost[] {
     upgradeThen(withShadow, { tag: 'superseded', release: releaseB })
   ]
 }
+
+test('the journal and the log keep the names that released versions use', (t) => {
+  const sim = installed(releaseA)
+  upgrade(sim, releaseB)
+  t.is(replay(sim).op?.turn, 'upgrade')
+  const turns = new Set(toText(sim.journal).match(/"turn":"\w+"/g))
+  t.alike([...turns].toSorted(), ['"turn":"go"', '"turn":"no"'])
+  const events: readonly Event[] = [
+    { tag: 'set-target', release: releaseB, kind: 'code' },
+    { tag: 'upgrade', release: releaseB },
+    { tag: 'snapshot-taken', op: 1 },
+    { tag: 'tick' }
+  ]
+  t.alike(events.map(loggedTag), ['want', 'go', 'snapped', 'tick'])
+})

@@ -12,7 +12,7 @@ test('a parked app exits, is not restarted, and is replaced by the next release'
   t.is(sim.commands('start').length, starts, 'no restart loop')
   t.is(sim.pointer?.release, releaseA, 'nothing was rolled back')
 
-  sim.dispatch({ tag: 'floor', barred: [releaseA], dead: [releaseA] })
+  sim.dispatch({ tag: 'floor', noRollbackTo: [releaseA], dead: [releaseA] })
   upgrade(sim, releaseB)
   t.is(sim.serving, releaseB)
   sim.advance(661_000)

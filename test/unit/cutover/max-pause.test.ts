@@ -32,7 +32,7 @@ test('a slow rehearsal keeps the release waiting without quarantine', (t) => {
     t.absent(isQuarantined(sim.state, releaseB))
     sim.rules = { plan }
     sim.advance(HOUR)
-    sim.dispatch({ tag: 'go', release: releaseB })
+    sim.dispatch({ tag: 'upgrade', release: releaseB })
     t.is(sim.serving, releaseB, 'a faster retry succeeds')
   }
 })
@@ -47,7 +47,7 @@ test('a maintenance window or operator approval lifts the limit', (t) => {
   t.is(approved.serving, releaseA)
   approved.rules = { ...rules, mayPause: true }
   approved.dispatch({ tag: 'apply', release: releaseB })
-  approved.dispatch({ tag: 'go', release: releaseB })
+  approved.dispatch({ tag: 'upgrade', release: releaseB })
   t.is(approved.serving, releaseB, 'without the retry delay')
 })
 

@@ -49,7 +49,7 @@ test('after a crash during the command, the next turn runs it again', (t) => {
   host.restart(false)
   t.is(host.serving, releaseA)
   host.rules = { releaseCommand: 'done' }
-  host.dispatch({ tag: 'go', release: releaseB })
+  host.dispatch({ tag: 'upgrade', release: releaseB })
   t.alike([host.commands('release-command').length, host.serving], [2, releaseB])
 })
 
@@ -68,7 +68,7 @@ test('a halt or hold during the command prevents the handover', (t) => {
 
 test('a shadow alone and a control restart do not run it', (t) => {
   const host = installed(releaseA, { plan: { shadow: 'prefer' }, releaseCommand: 'done' })
-  host.dispatch({ tag: 'want', release: releaseB, kind: 'code' })
+  host.dispatch({ tag: 'set-target', release: releaseB, kind: 'code' })
   host.dispatch({ tag: 'shadow', release: releaseB })
   host.dispatch({ tag: 'restart' })
   t.alike(steps(host), ['shadow', 'shadow', 'start'])

@@ -63,10 +63,10 @@ test('a release that crashes the machine three times is abandoned', (t) => {
       // The machine goes down as soon as the release starts.
       const before = sim.edges.length
       sim.killAfter = sim.points + 20
-      sim.dispatch({ tag: 'want', release: releaseB, kind: 'code' })
+      sim.dispatch({ tag: 'set-target', release: releaseB, kind: 'code' })
       const left = sim.edges.slice(before).length
       sim.killAfter = left > 0 || sim.state.op !== null ? sim.writes + 2 : Infinity
-      sim.dispatch({ tag: 'go', release: releaseB })
+      sim.dispatch({ tag: 'upgrade', release: releaseB })
     } catch (error) {
       if (!(error instanceof Killed)) throw error
       kills++
@@ -88,9 +88,25 @@ const anyEvent: fc.Arbitrary<Event> = fc
     tag: fc.constantFrom(
       ...(['preflighted', 'fetched', 'no-source', 'verified', 'hash-differs', 'placed'] as const),
       ...(['confirmed', 'healthy', 'unhealthy', 'start-timeout', 'exited', 'ended'] as const),
-      ...(['want', 'go', 'withhold', 'halted', 'undo', 'resume', 'completed', 'flipped'] as const),
+      ...([
+        'set-target',
+        'upgrade',
+        'withhold',
+        'halted',
+        'undo',
+        'resume',
+        'completed',
+        'flipped'
+      ] as const),
       ...(['superseded', 'hold', 'floor', 'rollback', 'keep', 'clear', 'tick'] as const),
-      ...(['prepared', 'failed', 'start-failed', 'flip-failed', 'shadow', 'snapped'] as const),
+      ...([
+        'prepared',
+        'failed',
+        'start-failed',
+        'flip-failed',
+        'shadow',
+        'snapshot-taken'
+      ] as const),
       ...(['rehearsed', 'retry-later', 'unavailable', 'shadow-ready', 'shadowed'] as const),
       ...(['sealed', 'watchdog', 'loaded', 'released', 'release-timeout', 'primary'] as const),
       ...(['takeover-timeout', 'refused', 'apply', 'retry', 'park'] as const),
@@ -107,7 +123,7 @@ const anyEvent: fc.Arbitrary<Event> = fc
     atMs: fc.integer({ min: 0, max: 3_000_000 }),
     on: fc.boolean(),
     restarting: fc.boolean(),
-    barred: fc.subarray(releases),
+    noRollbackTo: fc.subarray(releases),
     dead: fc.subarray(releases),
     releases: fc.subarray(releases),
     what: fc.constantFrom('snapshot' as const, 'rehearse' as const),
@@ -116,7 +132,7 @@ const anyEvent: fc.Arbitrary<Event> = fc
     phoneHome: fc.constantFrom('pass', 'unavailable', 'off'),
     acceptLoss: fc.boolean(),
     mayPause: fc.boolean(),
-    alone: fc.boolean(),
+    isMemoryLow: fc.boolean(),
     needsReleaseCommand: fc.boolean(),
     readyMs: fc.constantFrom(0, 9_000),
     pauseMs: fc.constantFrom(0, 9_000),

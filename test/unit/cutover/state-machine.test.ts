@@ -73,13 +73,13 @@ test('a start timeout fails a release, while a hold only delays it', (t) => {
   t.is(sim.state.quarantine[0]?.code, 'start-timeout')
   t.is(sim.slots.b, null, 'the process was stopped')
   const held = installed(releaseA)
-  held.dispatch({ tag: 'want', release: releaseB, kind: 'code' })
+  held.dispatch({ tag: 'set-target', release: releaseB, kind: 'code' })
   held.dispatch({ tag: 'hold', on: true })
-  held.dispatch({ tag: 'go', release: releaseB })
+  held.dispatch({ tag: 'upgrade', release: releaseB })
   t.is(held.state.op?.state, 'waiting')
   t.is(held.state.op?.turn, 'no')
   held.dispatch({ tag: 'hold', on: false })
-  held.dispatch({ tag: 'go', release: releaseB })
+  held.dispatch({ tag: 'upgrade', release: releaseB })
   t.is(held.serving, releaseB)
 })
 
@@ -209,7 +209,7 @@ test('an undo without a previous version keeps the release and alarms once', (t)
 test('a floor blocks a requested rollback but not one after a crash', (t) => {
   const sim = installed(releaseA)
   upgrade(sim, releaseB)
-  sim.dispatch({ tag: 'floor', barred: [releaseA] })
+  sim.dispatch({ tag: 'floor', noRollbackTo: [releaseA] })
   sim.dispatch({ tag: 'rollback' })
   t.is(sim.serving, releaseB)
   t.is(sim.ignored.at(-1)?.tag, 'rollback')
@@ -267,7 +267,7 @@ test('host failures are retried three times, release failures once after complet
   for (const reason of ['port', 'disk'] as const) {
     const sim = installed(releaseA)
     const failing = (): void => {
-      sim.dispatch({ tag: 'want', release: releaseB, kind: 'code' })
+      sim.dispatch({ tag: 'set-target', release: releaseB, kind: 'code' })
       // The release is already fetched; failures are accepted up to `waiting`.
       sim.dispatch({ tag: 'failed', op: sim.state.op?.op ?? 0, reason })
       t.ok(isQuarantined(sim.state, releaseB))
@@ -305,7 +305,7 @@ test('a quarantined release offered a thousand times writes no journal entry (S7
   sim.dispatch({ tag: 'halted', release: releaseB, why: 'halted' })
   const { writes } = sim
   for (let i = 0; i < 1_000; i++) {
-    sim.dispatch({ tag: 'want', release: releaseB, kind: 'code' })
+    sim.dispatch({ tag: 'set-target', release: releaseB, kind: 'code' })
     sim.dispatch({ tag: 'halted', release: releaseB, why: 'halted' })
   }
   t.is(sim.writes, writes)
@@ -317,7 +317,7 @@ test('a halted, aborted or superseded release is dropped in every waiting state'
     { tag: 'superseded', release: releaseB }
   ] as const) {
     const sim = installed(releaseA)
-    sim.dispatch({ tag: 'want', release: releaseB, kind: 'code' })
+    sim.dispatch({ tag: 'set-target', release: releaseB, kind: 'code' })
     sim.dispatch(event)
     t.is(sim.state.op, null)
     t.is(isQuarantined(sim.state, releaseB), event.tag === 'halted')
@@ -326,7 +326,7 @@ test('a halted, aborted or superseded release is dropped in every waiting state'
 
 test('missing sources and hash mismatches are retried', (t) => {
   const sim = installed(releaseA)
-  sim.dispatch({ tag: 'want', release: releaseB, kind: 'code' })
+  sim.dispatch({ tag: 'set-target', release: releaseB, kind: 'code' })
   const op = sim.state.op!
   const admitted = { ...sim.state, op: { ...op, state: 'admitted' as const } }
   const first = step(admitted, { tag: 'no-source', op: op.op }, sim.nowMs)
@@ -340,9 +340,9 @@ test('missing sources and hash mismatches are retried', (t) => {
 
 test('an unknown kind is never acted on (S110)', (t) => {
   const sim = installed(releaseA)
-  sim.dispatch({ tag: 'want', release: releaseB, kind: 'node' })
+  sim.dispatch({ tag: 'set-target', release: releaseB, kind: 'node' })
   t.is(sim.state.op, null)
-  t.is(sim.ignored.at(-1)?.tag, 'want')
+  t.is(sim.ignored.at(-1)?.tag, 'set-target')
 })
 
 test('a damaged journal keeps the app running and blocks upgrades', (t) => {

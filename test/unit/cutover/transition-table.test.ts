@@ -34,15 +34,15 @@ function eventsFor({ op, pointer, pending }: CutoverState): readonly Event[] {
     { tag: 'exited', slot, restarting: false }
   ])
   return [
-    { tag: 'want', release: releaseC, kind: 'code' },
+    { tag: 'set-target', release: releaseC, kind: 'code' },
     ...(['preflighted', 'fetched', 'verified', 'placed', 'no-source', 'hash-differs'] as const).map(
       (tag) => ({ tag, op: number })
     ),
     { tag: 'prepared', op: number, plan: { ...plan, ...more, ...checks } },
     { tag: 'failed', op: number, reason: 'disk' },
-    { tag: 'go', release },
+    { tag: 'upgrade', release },
     { tag: 'shadow', release },
-    ...(['confirmed', 'snapped', 'rehearsed', 'retry-later', 'shadow-ready'] as const).map(
+    ...(['confirmed', 'snapshot-taken', 'rehearsed', 'retry-later', 'shadow-ready'] as const).map(
       (tag) => ({ tag, op: number })
     ),
     { tag: 'unavailable', op: number, what: 'snapshot' },
@@ -58,7 +58,7 @@ function eventsFor({ op, pointer, pending }: CutoverState): readonly Event[] {
     { tag: 'completed', release },
     { tag: 'superseded', release },
     { tag: 'hold', on: true },
-    { tag: 'floor', barred: [], dead: [] },
+    { tag: 'floor', noRollbackTo: [], dead: [] },
     ...(['rollback', 'keep', 'forget', 'restart', 'tick'] as const).map((tag) => ({ tag })),
     ...(['clear', 'apply', 'retry'] as const).map((tag) => ({ tag, release })),
     ...slots
@@ -84,13 +84,22 @@ const table: Readonly<Record<StateName, readonly string[]>> = {
     'superseded',
     'tick',
     'undo',
-    'want'
+    'set-target'
   ],
   admitted: [...early, 'fetched', 'no-source', 'preflighted'],
   fetched: [...early, 'hash-differs', 'verified'],
   verified: [...early, 'placed'],
   unpacked: [...early, 'prepared'],
-  waiting: [...early, 'confirmed', 'go', 'restart', 'shadow', 'snapped', 'unavailable', 'withhold'],
+  waiting: [
+    ...early,
+    'confirmed',
+    'upgrade',
+    'restart',
+    'shadow',
+    'snapshot-taken',
+    'unavailable',
+    'withhold'
+  ],
   snapshot: [...early, 'rehearsed', 'retry-later', 'unavailable', 'withhold'],
   migrated: [...early, 'shadow-ready', 'shadowed', 'withhold'],
   shadow: [...early, 'shadowed', 'withhold'],
@@ -99,7 +108,7 @@ const table: Readonly<Record<StateName, readonly string[]>> = {
   trial: ['completed', 'keep', 'rollback', 'superseded', 'tick', 'undo'],
   committed: ['completed', 'flip-failed', 'flipped', 'rollback', 'superseded', 'undo'],
   back: ['completed', 'failed', 'flip-failed', 'flipped', 'sealed', 'superseded'],
-  stuck: ['completed', 'keep', 'rollback', 'superseded', 'tick', 'want']
+  stuck: ['completed', 'keep', 'rollback', 'superseded', 'tick', 'set-target']
 }
 
 test('each state accepts the events of its edges and ignores all others', (t) => {

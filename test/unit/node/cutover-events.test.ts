@@ -81,7 +81,7 @@ function apply(sim: SimulatedHost, fields: DecisionFields, trustState = plain): 
 /** A machine on release A, with B fetched beside it and waiting for its turn. */
 function waiting(): SimulatedHost {
   const sim = installed(nameA)
-  sim.dispatch({ tag: 'want', release: nameB, kind: 'code' })
+  sim.dispatch({ tag: 'set-target', release: nameB, kind: 'code' })
   return sim
 }
 
@@ -103,15 +103,15 @@ test('waiting, fetching the running release or undoing another emits nothing', (
 test('the release is requested once', (t) => {
   const sim = installed(nameA)
   const act: RolloutAction = { tag: 'fetch', release: idB }
-  t.alike(eventsFor({ act }, sim.state), [{ tag: 'want', release: nameB, kind: 'code' }])
-  t.alike(apply(sim, { act }), ['want'])
+  t.alike(eventsFor({ act }, sim.state), [{ tag: 'set-target', release: nameB, kind: 'code' }])
+  t.alike(apply(sim, { act }), ['set-target'])
   t.alike(apply(sim, { act }), [])
 })
 
 test('fetching another release supersedes the waiting one', (t) => {
   const sim = waiting()
   const act: RolloutAction = { tag: 'fetch', release: idC }
-  t.alike(apply(sim, { act }), ['superseded', 'want'])
+  t.alike(apply(sim, { act }), ['superseded', 'set-target'])
   t.is(sim.state.op?.release, nameC)
 })
 
@@ -125,8 +125,8 @@ test('no other release is requested during a handover', (t) => {
 test('upgrade fetches a missing release, then starts its cutover', (t) => {
   const sim = installed(nameA)
   const act: RolloutAction = { tag: 'upgrade', release: idB, first: false }
-  t.alike(apply(sim, { act }), ['want'])
-  t.alike(apply(sim, { act }), ['go'])
+  t.alike(apply(sim, { act }), ['set-target'])
+  t.alike(apply(sim, { act }), ['upgrade'])
   t.alike(apply(sim, { act }), [])
   t.is(sim.serving, nameB)
 })
@@ -135,7 +135,7 @@ test('a retry first lifts the local quarantine', (t) => {
   const sim = installed(nameA, { start: { [nameB]: 'exit' } })
   upgrade(sim, nameB)
   const act: RolloutAction = { tag: 'upgrade', release: idB, first: false }
-  t.alike(apply(sim, { act }), ['retry', 'want'])
+  t.alike(apply(sim, { act }), ['retry', 'set-target'])
   t.is(sim.state.op?.state, 'waiting')
 })
 
@@ -241,7 +241,7 @@ test('a release is superseded once, and only by newer ones', (t) => {
 test('a floor bars rollback below it, once (S102)', (t) => {
   const trustState = trustStateOf(release(5, { floor: { tag: 'release', id: idB } }))
   const sim = upgraded()
-  t.alike(eventsFor({}, sim.state, trustState), [{ tag: 'floor', barred: [nameA], dead: [] }])
+  t.alike(eventsFor({}, sim.state, trustState), [{ tag: 'floor', noRollbackTo: [nameA], dead: [] }])
   apply(sim, {}, trustState)
   t.alike(apply(sim, {}, trustState), [])
   t.alike(apply(sim, {}), ['floor'], 'lifting the floor is applied too')
@@ -261,7 +261,7 @@ const machines: Readonly<Record<string, () => CutoverState>> = {
   held: () => ({ ...waiting().state, held: true }),
   cutover: () => {
     const sim = waiting()
-    const gone = step(sim.state, { tag: 'go', release: nameB }, sim.nowMs)
+    const gone = step(sim.state, { tag: 'upgrade', release: nameB }, sim.nowMs)
     return step(gone.state, { tag: 'confirmed', op: gone.state.op!.op }, sim.nowMs).state
   },
   flipping: () => {

@@ -81,6 +81,6 @@ test('a fast or paced release ends the trial of a completed one', (t) => {
   )
   t.ok(decide(quick, [running]).includes('keep'))
   t.is(replay(host).op, null)
-  t.alike([...decide(quick, []), ...decide(quick, [])], ['want', 'go'])
+  t.alike([...decide(quick, []), ...decide(quick, [])], ['set-target', 'upgrade'])
   t.is(host.serving, toZ32(quick))
 })

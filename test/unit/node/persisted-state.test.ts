@@ -64,8 +64,8 @@ class Scenario {
   }
 
   upgrade(release: string): void {
-    this.tell({ tag: 'want', release, kind: 'code' })
-    this.tell({ tag: 'go', release })
+    this.tell({ tag: 'set-target', release, kind: 'code' })
+    this.tell({ tag: 'upgrade', release })
   }
 
   /** Release, state, tries and cause of the treatment, as one line. */
@@ -189,7 +189,7 @@ test('a retry continues the failure count', (t) => {
 
 test('a host failure is not recorded against the release', (t) => {
   const scenario = new Scenario({ start: { [releaseB]: 'exit' } })
-  scenario.tell({ tag: 'want', release: releaseB, kind: 'code' })
+  scenario.tell({ tag: 'set-target', release: releaseB, kind: 'code' })
   const { op } = scenario.host.state
   scenario.tell({ tag: 'failed', op: op!.op, reason: 'disk' })
   t.is(scenario.treatment, 'none')
@@ -206,7 +206,7 @@ test('a retry that fails because of the host keeps the first failure', (t) => {
   scenario.upgrade(releaseB)
   const first = scenario.remembered.treatment
   scenario.tell({ tag: 'retry', release: releaseB })
-  scenario.tell({ tag: 'want', release: releaseB, kind: 'code' })
+  scenario.tell({ tag: 'set-target', release: releaseB, kind: 'code' })
   scenario.tell({ tag: 'failed', op: scenario.host.state.op!.op, reason: 'disk' })
   t.alike(scenario.remembered.treatment, first)
   scenario.pass(HOUR)
