@@ -9,13 +9,13 @@ import { readFlags } from '../../support/flags.ts'
 /**
  * Entry point of `npm run test:crash`. Kills the simulated daemon after every journal write and
  * command, and again during recovery; kills real daemons with SIGKILL at every edge. Exits with 1
- * if any run ends in an inconsistent state.
+ * if any run ends in an inconsistent state. `--jobs` is the number of real daemons at a time.
  */
-readFlags({})
-const [simulated, real] = await Promise.all([
-  runSimulated(),
-  runRealDaemons(availableParallelism() + 1)
-])
+const { values } = readFlags({
+  options: { jobs: { type: 'string', default: String(availableParallelism() + 1) } }
+})
+if (!/^[1-9]\d*$/.test(values.jobs)) throw new Error('--jobs needs a positive whole number')
+const [simulated, real] = await Promise.all([runSimulated(), runRealDaemons(Number(values.jobs))])
 print(`simulated: ${simulated.runs} runs, ${simulated.half} half states`)
 print(`real daemons: ${real.runs} runs, ${real.half} half states`)
 for (const failure of [...simulated.faults, ...real.faults].slice(0, 50)) print(failure)
