@@ -19,6 +19,7 @@ export function localApp(
     command: rest ?? app.command,
     env: app.env,
     ...(app.umask !== null && { umask: Number.parseInt(app.umask, 8) }),
+    ...(app.allowActivate.length > 0 && { allowActivate: app.allowActivate }),
     listen: Object.fromEntries(listen),
     handover: app.handover,
     startTimeoutMs: app.startTimeout,

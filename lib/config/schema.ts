@@ -55,6 +55,8 @@ const app = v.strictObject({
   command: orNull(argv),
   // The app's user, as NAME or UID:GID. Requires a launcher that runs as root.
   user: orNull(trimmedString),
+  // `activate` commands of data releases that run with the daemon's privileges, not the app user's.
+  allowActivate: v.optional(v.array(trimmedString), []),
   umask: orNull(umask),
   env: v.optional(environment, {}),
   // NAME=value lines, merged into `env` when the configuration is read.

@@ -181,8 +181,11 @@ function createDeploymentReader(
   const warningsOf = (release: string) => deployer.warningsOf(release)
   const configFault = () => deployer.configFault
   const deps = { disk, home: deployer.home, user, launcherPid: process.ppid, configFault }
-  return async (names: DeploymentReleases) =>
-    await readDeploymentView({ ...deps, failures, warningsOf, folders: deployer.folders }, names)
+  const { folders, services } = deployer
+  return async (names: DeploymentReleases) => ({
+    ...(await readDeploymentView({ ...deps, failures, warningsOf, folders }, names)),
+    ...services.status()
+  })
 }
 
 function hostAlarms({ repair, folders }: Deployer, { status }: GossipNetwork): readonly Code[] {
@@ -215,7 +218,9 @@ function deployerDeps(
     traffic: deployer.traffic,
     responsibility: () => deployer.responsibility,
     isMemoryLow: async () => await deployer.isMemoryLow(),
-    needsReleaseCommand: async (op, release) => await deployer.folders.command.isDue(op, release),
+    needsReleaseCommand: async (op, release) =>
+      (await deployer.services.isCheckDue(op, release)) ||
+      (await deployer.folders.command.isDue(op, release)),
     describeDiskShortfall: async (release) => await deployer.describeDiskShortfall(release),
     verify: async (release) => await deployer.verify(release)
   }

@@ -50,6 +50,7 @@ export class Deployer extends Resource {
   readonly repair: HomeRepair
   readonly folders: ReleaseFolders
   readonly fileTimes: FileTimes
+  readonly services: RunnerServices
   readonly #clock: Clock
   readonly #disk: Disk
   readonly #log: Log
@@ -57,7 +58,6 @@ export class Deployer extends Resource {
   readonly #files: FileExecutor
   readonly #crash: CrashPoint
   readonly #hostFaults: HostFaultMonitor
-  readonly #services: RunnerServices
   readonly #slots: SlotDispatcher
   #journal: JournalFile | null = null
   #client: LauncherClient | null = null
@@ -94,9 +94,10 @@ export class Deployer extends Resource {
     this.folders = new ReleaseFolders(parts)
     const checkTree = (release: string) =>
       void this.repair.trees?.check(release).catch(inBackground)
-    this.#services = new RunnerServices(options.runners, { ...parts, checkTree })
+    const measure = this.traffic.addExternal
+    this.services = new RunnerServices(options.runners, { ...parts, checkTree, measure })
     const supervise = async (command: ProcessCommand) => await this.#processes?.perform(command)
-    this.#slots = new SlotDispatcher({ ...parts, services: this.#services, supervise })
+    this.#slots = new SlotDispatcher({ ...parts, services: this.services, supervise })
     this.#hostFaults = new HostFaultMonitor({ ...parts, emit: (event) => this.#events.emit(event) })
     this.#crash = new CrashPoint(this.home.run, options.crashAfter)
   }
@@ -240,16 +241,13 @@ export class Deployer extends Resource {
       client,
       verify: async (release) =>
         this.repair.guard?.verified === release ? null : await this.#files.verifyInstalled(release),
-      reapplyConfig: async (release) => {
-        this.#configFault = await this.#files.reapplyConfig(release)
-      },
       read: this.traffic.addMetric
     })
     this.#processes = this.own(processes)
     this.#jobs = this.own(createJobs({ ...this.#parts(), control: processes.control }))
     await processes.adopt(view)
     this.own(this.traffic).startScraping()
-    this.own(this.#services)
+    this.own(this.services)
     const recovery = await recoverHome({ ...this.#parts(), slots: this.#slots }, journal, view)
     this.recoveredMs = recovery.atMs
     this.#recovered = recovery.step
@@ -260,7 +258,7 @@ export class Deployer extends Resource {
     await this.home.sweep(op?.op ?? null)
     // A rehearsal does not survive its daemon.
     await this.#disk.remove(join(this.home.path, 'snapshots'))
-    await this.#services.start()
+    await this.services.start()
     this.own(this.folders).open()
     const early = this.#earlyEvents ?? []
     this.#earlyEvents = null
@@ -279,6 +277,9 @@ export class Deployer extends Resource {
       failures,
       files: this.#files,
       verify: async (release: string) => await this.#files.verifyInstalled(release),
+      reapplyConfig: async (release: string) => {
+        this.#configFault = await this.#files.reapplyConfig(release)
+      },
       launcher: () => this.#launcher(),
       state: () => this.#state ?? this.recovered.state,
       enqueue: (task: () => Promise<void>) => this.#enqueue(task),
@@ -310,15 +311,17 @@ export class Deployer extends Resource {
           if (command.tag === 'flip') await this.fileTimes.beforeFlip(command.pointer)
           const event = await this.#files.perform(command)
           if (command.tag === 'flip' && event?.tag === 'flipped') {
-            await this.#services.onFlipped(command.pointer)
+            await this.services.onFlipped(command.pointer)
           }
           if (event !== null) this.#emit(event)
         }
       case 'gc':
         return async () =>
-          await this.folders.keepOnly([...command.keep, ...(await this.#services.releasesInUse())])
+          await this.folders.keepOnly([...command.keep, ...(await this.services.releasesInUse())])
       case 'release-command':
-        return async () => await Promise.resolve(this.folders.runCommand(command))
+        return async () => {
+          if (!(await this.services.beginCheck(command))) this.folders.runCommand(command)
+        }
       case 'start':
       case 'keep':
       case 'route':

@@ -51,9 +51,10 @@ export class SlotDispatcher {
     const isFree = (name: SlotName): boolean => (slots[name]?.status ?? 'down') === 'down'
     const slot = ([routed ?? 'a', 'a', 'b'] as const).find(isFree)
     if (found === null || executor === null || slot === undefined) return slots
+    const status = await executor.adopt(slot, installationOf(this.#deps, found.spec, gen))
+    if (status === null) return slots
     this.#executors.set(slot, executor)
-    executor.adopt(slot, installationOf(this.#deps, found.spec, gen))
-    return { ...slots, [slot]: { release, status: 'healthy', exits: [] } }
+    return { ...slots, [slot]: { release, status, exits: [] } }
   }
 
   /** Hides the exited processes that the launcher remembers in slots that it no longer holds. */

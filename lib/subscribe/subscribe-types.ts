@@ -283,6 +283,11 @@ export interface SubscribeOptions {
   readonly shareStatus?: boolean
   /** False skips the validation command of data releases. */
   readonly runValidation?: boolean
+  /**
+   * True accepts data releases with an `activate` command, which the library never runs: the
+   * program must reload the service itself. By default they are refused with `NOT_ELIGIBLE`.
+   */
+  readonly ignoreActivate?: boolean
   /** Names of the eras that this program supports. */
   readonly eras?: readonly string[]
   /** An existing corestore. Default: a new one in `folder`. */

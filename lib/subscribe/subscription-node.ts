@@ -206,8 +206,9 @@ export class SubscriptionNode extends Resource {
     const validate = async (tree: string): Promise<void> => {
       // A release that has been in use passed before, and a rollback must not fail.
       const isKnownGood = [memory.value.running, memory.value.previous].includes(name)
-      if (isKnownGood || this.#options.runValidation === false) return
-      await validateData(this.#io.disk, tree, { release, artifact, signal: options.signal })
+      if (isKnownGood) return
+      const check = { release, artifact, signal: options.signal }
+      await validateData(this.#io.disk, tree, check, this.#options)
     }
     try {
       const request = { ...options, release: name, artifact, folder, onProgress, validate }

@@ -9,7 +9,7 @@ import {
   modifiedByValidation
 } from '../host/system/validation-failure.ts'
 import { decodeOtaJson } from '../records/ota-json/decode.ts'
-import type { ReleaseInfo } from './subscribe-types.ts'
+import type { ReleaseInfo, SubscribeOptions } from './subscribe-types.ts'
 
 interface DataValidation {
   readonly release: ReleaseInfo
@@ -17,15 +17,26 @@ interface DataValidation {
   readonly signal?: AbortSignal | undefined
 }
 
-/** Runs the `validate` command of the release in `tree`, if it has one. Throws `HEALTH_FAILED`. */
+/**
+ * Runs the `validate` command of the release in `tree`, if it has one. Throws `HEALTH_FAILED`, or
+ * `NOT_ELIGIBLE` for a release that relies on its `activate` command.
+ */
 export async function validateData(
   disk: Disk,
   tree: string,
-  { release, artifact, signal }: DataValidation
+  { release, artifact, signal }: DataValidation,
+  { runValidation, ignoreActivate }: Pick<SubscribeOptions, 'runValidation' | 'ignoreActivate'>
 ): Promise<void> {
   const bytes = await disk.read(join(tree, 'ota.json'))
   const ota = bytes === null ? null : decodeOtaJson(bytes)
-  if (ota?.validate === undefined) return
+  if (ota?.activate !== undefined && ignoreActivate !== true) {
+    const text = `release "${escapeText(release.label)}" has an activate command, which only ota-node runs`
+    throw new OtaError('NOT_ELIGIBLE', text, {
+      hint: 'if this program reloads the service itself, pass ignoreActivate: true',
+      facts: { release: release.id }
+    })
+  }
+  if (ota?.validate === undefined || runValidation === false) return
   const { run, timeoutMs: timeMs } = ota.validate
   const inherited = Object.entries(process.env).flatMap(([name, value]) =>
     value === undefined ? [] : [[name, value] as const]

@@ -10,6 +10,7 @@ const optionTypes = {
   invite: 'string',
   background: 'boolean',
   runValidation: 'boolean',
+  ignoreActivate: 'boolean',
   validate: 'function'
 } as const
 

@@ -82,7 +82,8 @@ test('configuration keys without an environment variable', (t) => {
     const name = `OTA_NODE_${key.replace('.', '_').toUpperCase()}`
     return valueAt(readEnv({ [name]: '1' }), key) === undefined && !key.startsWith('self.')
   })
-  const commandsAndTables = 'app.command app.env app.health policy.windows hooks.before hooks.after'
+  const commandsAndTables =
+    'app.command app.allowActivate app.env app.health policy.windows hooks.before hooks.after'
   compare(t, commandsAndTables.split(' '), missing)
 })
 
@@ -174,7 +175,7 @@ test('ota.json fields on the page and in ota.schema.json', (t) => {
 test('ota.json fields in ota.schema.json and in the validator', (t) => {
   const run = { run: ['a'] }
   const files = [
-    { validate: run },
+    { validate: run, activate: run },
     { image: {}, state: { class: 'none' } },
     {
       start: ['a'],

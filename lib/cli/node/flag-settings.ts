@@ -8,6 +8,7 @@ export function flagsToLayer(flags: Flags): ConfigLayer {
   const isKeyword = bootstrap === 'public' || bootstrap === 'none'
   const peers = flags.list('peers').flatMap((list) => list.split(','))
   const listen = flags.list('listen')
+  const allowed = flags.list('allow-activate')
   const mirrors = flags.list('mirror')
   const invite = flags.text('invite')
   return {
@@ -17,7 +18,10 @@ export function flagsToLayer(flags: Flags): ConfigLayer {
     level: flags.choice('level', ['auto', 'stage', 'notify']) ?? undefined,
     name: flags.text('name') ?? undefined,
     channel: flags.text('channel') ?? undefined,
-    app: { listen: listen.length === 0 ? undefined : listen },
+    app: {
+      listen: listen.length === 0 ? undefined : listen,
+      allowActivate: allowed.length === 0 ? undefined : allowed
+    },
     mirrors: { urls: mirrors.length === 0 ? undefined : mirrors },
     swarm: {
       host: flags.text('host') ?? undefined,

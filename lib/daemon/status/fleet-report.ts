@@ -11,6 +11,8 @@ export interface FleetReportInput {
   readonly status: StatusView
   readonly why: Pick<WhyView, 'release' | 'conditions'>
   readonly failures: readonly Pick<Failure, 'release' | 'exitCode' | 'signal'>[]
+  /** A service that has its own manager, and so is not `status.app`, fails its probe. */
+  readonly isServiceFailing?: boolean
   /** Null withholds the labels too. */
   readonly name: string | null
 }
@@ -54,7 +56,7 @@ function activeState({ state, undo }: StatusView): ReportedState | null {
 }
 
 function faultState(
-  { status, failures }: FleetReportInput,
+  { status, failures, isServiceFailing = false }: FleetReportInput,
   target: string | null
 ): ReportedState | null {
   const reason = (release: string, code: string, text: string): StatusReason => {
@@ -68,7 +70,7 @@ function faultState(
   if (running !== null && (worst === 'APP_DOWN' || worst === 'ERA_UNSUPPORTED')) {
     return { state: 'down', reason: reason(running.release, worst, 'the app is not running') }
   }
-  if (app?.health === 'unwell') {
+  if (app?.health === 'unwell' || (running !== null && isServiceFailing)) {
     return { state: 'unhealthy', reason: plainReason('HEALTH_FAILED', 'its probes are failing') }
   }
   const entry = status.quarantine.find(({ release, why }) => release === target && why !== 'fleet')

@@ -2,6 +2,7 @@ import { hostname } from 'node:os'
 import type { Closable } from '../../base/resource.ts'
 import type { NodeConfig } from '../../config/schema.ts'
 import type { Deployer } from '../../deploy/deployer.ts'
+import type { RunnerStatus } from '../../deploy/runners/registry.ts'
 import type { GossipNetwork } from '../../gossip/gossip-network.ts'
 import type { Node } from '../../node/node.ts'
 import type { DaemonContext } from '../context.ts'
@@ -14,7 +15,7 @@ export function publishStatus(
   context: DaemonContext,
   node: Node,
   gossip: GossipNetwork,
-  { failures, folders: { command } }: Pick<Deployer, 'failures' | 'folders'>
+  { failures, services, folders: { command } }: Pick<Deployer, 'failures' | 'folders' | 'services'>
 ): Closable {
   const { authority, config, identity, pool } = context
   shareFailures(context, gossip, failures)
@@ -22,7 +23,9 @@ export function publishStatus(
     const [status, why] = await Promise.all([node.status(), node.why(null)])
     const name = publicName(config, status.member && !pool.isOpen)
     const trust = authority.trustState.trust?.body
-    const report = buildFleetReport({ status, why, name, failures: failures.all })
+    const { service }: RunnerStatus = services.status()
+    const isServiceFailing = service?.health === 'bad'
+    const report = buildFleetReport({ status, why, name, failures: failures.all, isServiceFailing })
     return {
       ...withCommandPhase(report, command.phase),
       sharesFailures: trust !== undefined && sharesFailures(config.policy, trust)

@@ -28,6 +28,8 @@ export async function notifyWhenReady(home: string, socket: string, log: Log): P
 
 async function isReady(home: string): Promise<boolean> {
   const status = await queryStatus(home)
+  // A service with its own unit may be ordered after this one.
+  if (status?.machine?.service !== undefined) return true
   return status !== null && (status.running === null || isServing(status))
 }
 

@@ -82,8 +82,9 @@ export class Diagnosis {
 
   async firstFault(requirements: readonly Requirement[]): Promise<HostFault | null> {
     const { user, run } = this.#deps.home
+    const allowed = this.#deps.local().allowActivate
     for (const requirement of requirements) {
-      const fault = await checkRequirement(requirement, { user, run })
+      const fault = await checkRequirement(requirement, { user, run, allowed })
       if (fault !== null) return fault
     }
     return null

@@ -144,6 +144,10 @@ export class HostFaultMonitor {
       return await this.#explain(release, ['install'], () => diagnosis.ofLocalCommand(release))
     if (reason === 'hook')
       return await this.#explain(release, ['hook'], (hook) => diagnosis.ofOperatorHook(hook))
+    if (reason === 'validation') {
+      const diagnose: Diagnose = (failure) => diagnosis.ofRelease(pair, failure, 'app')
+      return await this.#explain(release, ['install'], diagnose)
+    }
     if (reason === 'migrate' || reason === 'check') {
       const diagnose: Diagnose = (hook) => diagnosis.ofRelease(pair, hook, reason)
       return await this.#explain(release, ['hook'], diagnose)

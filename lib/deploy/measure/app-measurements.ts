@@ -15,9 +15,11 @@ import type {
 import { LauncherRefusal, type LauncherClient } from '../../host/launcher/launcher-client.ts'
 import type { MetricListener } from '../supervisor/process-executor.ts'
 import { readOtaJson, readRunSpec } from '../spec/runspec.ts'
+import type { ExternalApp } from '../runner/runner.ts'
 import type { Home } from '../home/home.ts'
 import type { MetricScraper } from './metric-scraper.ts'
 import { withInheritedHeaders } from '../../records/ota-json/probe-headers.ts'
+import type { MetricsEndpoint } from '../../records/ota-json/types.ts'
 import { ResourceUsage } from './resource-usage.ts'
 
 type Launcher = Pick<LauncherClient, 'view' | 'request'>
@@ -33,6 +35,14 @@ interface MeasurementSources {
 
 const namesMax = 64
 const oldLauncher: SlotRequests = { generation: 0, http: null, unmeasured: 'old-launcher' }
+const unmeasuredApp = {
+  isRouted: true,
+  http: null,
+  unmeasured: 'no-proxy',
+  cpuMs: null,
+  memoryBytes: null,
+  metrics: {}
+} as const
 
 /** Combines the launcher's request counts with resource usage and the app's own metrics. */
 export class AppMeasurements implements TrafficPort {
@@ -45,7 +55,9 @@ export class AppMeasurements implements TrafficPort {
   readonly #usage = new Map<'a' | 'b', { series: string; usage: ResourceUsage }>()
   /** By release, then by name. */
   readonly #metrics = new Map<string, Map<string, MetricTotals>>()
-  readonly #scrapers = new Map<'a' | 'b', MetricScraper>()
+  readonly #scrapers = new Map<'a' | 'b', { pid: number; scraper: MetricScraper }>()
+  readonly #external = new Set<AppMeasurement>()
+  #externalCount = 0
   #isClosed = false
 
   constructor(clock: Clock, disk: Disk, log: Log, sources: MeasurementSources) {
@@ -63,6 +75,17 @@ export class AppMeasurements implements TrafficPort {
     const { count = 0, sum = 0, sumOfSquares = 0 } = totals.get(name) ?? {}
     const next = { count: count + 1, sum: sum + value, sumOfSquares: sumOfSquares + value ** 2 }
     if (Number.isFinite(next.sumOfSquares)) this.#metrics.set(release, totals.set(name, next))
+  }
+
+  /** Lists a release that has no process here, and scrapes its metrics, until `signal` aborts. */
+  readonly addExternal = (app: ExternalApp, signal: AbortSignal): void => {
+    const { slot, release } = app
+    const series = [this.#startedMs, 'external', ++this.#externalCount, release].join(':')
+    const measurement = { slot, release, series, ...unmeasuredApp }
+    this.#metrics.delete(release)
+    this.#external.add(measurement)
+    signal.addEventListener('abort', () => this.#external.delete(measurement))
+    this.#scrapeExternal(app, signal).catch((error: unknown) => this.#onScrapeError(slot, error))
   }
 
   async read(): Promise<Measurements> {
@@ -94,32 +117,51 @@ export class AppMeasurements implements TrafficPort {
   /** Starts to scrape each running process whose release declares a Prometheus endpoint. */
   startScraping(): void {
     for (const slot of ['a', 'b'] as const) {
-      this.#startScraper(slot).catch((error: unknown) => {
-        if (isOtaError(error)) this.#log('metrics-not-read', { slot, message: error.message })
-        else inBackground(error)
-      })
+      this.#startScraper(slot).catch((error: unknown) => this.#onScrapeError(slot, error))
     }
   }
 
   close(): void {
     this.#isClosed = true
-    for (const scraper of this.#scrapers.values()) scraper.stop()
+    for (const { scraper } of this.#scrapers.values()) scraper.stop()
   }
 
   async #startScraper(slot: 'a' | 'b'): Promise<void> {
     const { home } = this.#sources
     const { release = '', pid = null } = (await this.#view())?.slots[slot] ?? {}
     if (pid === null) return
-    const { metrics, health } = await readOtaJson(this.#disk, home.tree(release))
-    if (metrics === undefined) return
-    const endpoint = withInheritedHeaders(metrics, health.probe)
+    const endpoint = await this.#endpointOf(release)
+    if (endpoint === null) return
     const { listen } = await readRunSpec(this.#disk, home.runSpec(release))
-    const { MetricScraper } = await import('./metric-scraper.ts')
+    const { MetricScraper, locateProcess } = await import('./metric-scraper.ts')
     if (this.#isClosed || this.#scrapers.get(slot)?.pid === pid) return
-    this.#scrapers.get(slot)?.stop()
-    const view = async () => await this.#view()
-    const options = { slot, pid, endpoint, listen, view, onMetric: this.addMetric }
-    this.#scrapers.set(slot, new MetricScraper(this.#clock, this.#log, options))
+    this.#scrapers.get(slot)?.scraper.stop()
+    const entry = listen.find(({ name }) => name === endpoint.listen)
+    const locate = async () => locateProcess(await this.#view(), { slot, pid }, entry)
+    const options = { slot, endpoint, locate, onMetric: this.addMetric }
+    this.#scrapers.set(slot, { pid, scraper: new MetricScraper(this.#clock, this.#log, options) })
+  }
+
+  async #scrapeExternal({ slot, release, addresses }: ExternalApp, signal: AbortSignal) {
+    const endpoint = await this.#endpointOf(release)
+    const address = addresses[endpoint?.listen ?? '']
+    if (endpoint === null || address === undefined) return
+    const { MetricScraper } = await import('./metric-scraper.ts')
+    if (signal.aborted) return
+    const locate = async () => ({ release, address })
+    const options = { slot, endpoint, locate, onMetric: this.addMetric }
+    const scraper = new MetricScraper(this.#clock, this.#log, options)
+    signal.addEventListener('abort', () => scraper.stop())
+  }
+
+  async #endpointOf(release: string): Promise<MetricsEndpoint | null> {
+    const { metrics, health } = await readOtaJson(this.#disk, this.#sources.home.tree(release))
+    return metrics === undefined ? null : withInheritedHeaders(metrics, health.probe)
+  }
+
+  #onScrapeError(slot: 'a' | 'b', error: unknown): void {
+    if (isOtaError(error)) this.#log('metrics-not-read', { slot, message: error.message })
+    else inBackground(error)
   }
 
   async #view(): Promise<LauncherView | null> {
@@ -142,6 +184,8 @@ export class AppMeasurements implements TrafficPort {
   }
 
   #measure(slot: 'a' | 'b', view: LauncherView): AppMeasurement | null {
+    const external = [...this.#external].find((app) => app.slot === slot)
+    if (external !== undefined) return { ...external, metrics: this.#metricsOf(external.release) }
     const running = view.slots[slot]
     if (running === null) return null
     const { release } = running
@@ -161,8 +205,12 @@ export class AppMeasurements implements TrafficPort {
       ...counts,
       cpuMs: used?.cpuMs ?? null,
       memoryBytes: used?.memoryBytes ?? null,
-      metrics: Object.fromEntries(this.#metrics.get(release) ?? [])
+      metrics: this.#metricsOf(release)
     }
+  }
+
+  #metricsOf(release: string): AppMeasurement['metrics'] {
+    return Object.fromEntries(this.#metrics.get(release) ?? [])
   }
 }
 

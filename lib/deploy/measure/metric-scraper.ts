@@ -1,25 +1,33 @@
 import type { Clock, Log } from '../../base/ports.ts'
 import { inBackground } from '../../base/resource.ts'
 import type { LauncherView } from '../../host/launcher/types.ts'
-import type { MetricsEndpoint } from '../../records/ota-json/types.ts'
+import type { MetricsEndpoint, ProxyProtocol } from '../../records/ota-json/types.ts'
 import { isPresent, readingOf, scrape, type Scraped } from '../../records/prometheus-text.ts'
 import { toLoopback } from '../supervisor/app-process.ts'
 import type { MetricListener } from '../supervisor/process-executor.ts'
 import type { RunSpec } from '../spec/runspec-format.ts'
 import { fetchMetrics } from './fetch-metrics.ts'
 
+/** Where to scrape now. `shared`: an answer could be another version's. */
+export type ScrapeTarget =
+  | {
+      readonly release: string
+      readonly address: string
+      readonly proxyProtocol?: ProxyProtocol | undefined
+    }
+  | 'unknown'
+  | 'shared'
+  | 'gone'
+
 interface ScraperOptions {
   readonly slot: 'a' | 'b'
-  readonly pid: number
   readonly endpoint: MetricsEndpoint
-  readonly listen: RunSpec['listen']
-  readonly view: () => Promise<LauncherView | null>
+  readonly locate: () => Promise<ScrapeTarget>
   readonly onMetric: MetricListener
 }
 
-/** Turns the Prometheus endpoint of one process into readings, until the process exits. */
+/** Turns the Prometheus endpoint of one version into readings, until that is gone. */
 export class MetricScraper {
-  readonly pid: number
   readonly #clock: Clock
   readonly #log: Log
   readonly #options: ScraperOptions
@@ -29,7 +37,6 @@ export class MetricScraper {
   #isStopped = false
 
   constructor(clock: Clock, log: Log, options: ScraperOptions) {
-    this.pid = options.pid
     this.#clock = clock
     this.#log = log
     this.#options = options
@@ -49,24 +56,13 @@ export class MetricScraper {
   }
 
   async #poll(): Promise<void> {
-    const { slot, endpoint, listen } = this.#options
-    const view = await this.#options.view()
-    if (view === null) return
-    const running = view.slots[slot]
-    const entry = listen.find(({ name }) => name === endpoint.listen)
-    if (running?.pid !== this.pid || running.status !== 'up' || entry === undefined) {
-      this.stop()
-      return
-    }
-    const port = running.ports[entry.name]
-    if (!isAttributable(view, slot, port !== undefined)) {
-      this.#previous.clear()
-      return
-    }
-    const shared = view.listens[entry.name] ?? entry.address
-    const address = port === undefined ? toLoopback(shared) : `127.0.0.1:${port}`
-    const { release } = running
-    const options = { headers: endpoint.headers, proxyProtocol: entry.proxyProtocol }
+    const { slot, endpoint, locate } = this.#options
+    const target = await locate()
+    if (target === 'gone') this.stop()
+    if (target === 'shared') this.#previous.clear()
+    if (typeof target === 'string') return
+    const { release, address, proxyProtocol } = target
+    const options = { headers: endpoint.headers, proxyProtocol }
     const problem = await fetchMetrics(address, endpoint.path, options).then(
       (page) => this.#record(release, page),
       (error: Error) => error.message
@@ -92,6 +88,22 @@ export class MetricScraper {
     }
     return missing.length === 0 ? null : `no series for ${missing.join(', ')}`
   }
+}
+
+/** The address of the process `pid`, given its listen entry. */
+export function locateProcess(
+  view: LauncherView | null,
+  { slot, pid }: { readonly slot: 'a' | 'b'; readonly pid: number },
+  entry: RunSpec['listen'][number] | undefined
+): ScrapeTarget {
+  if (view === null) return 'unknown'
+  const running = view.slots[slot]
+  if (running?.pid !== pid || running.status !== 'up' || entry === undefined) return 'gone'
+  const port = running.ports[entry.name]
+  if (!isAttributable(view, slot, port !== undefined)) return 'shared'
+  const shared = view.listens[entry.name] ?? entry.address
+  const address = port === undefined ? toLoopback(shared) : `${running.host ?? '127.0.0.1'}:${port}`
+  return { release: running.release, address, proxyProtocol: entry.proxyProtocol }
 }
 
 /** Beside another version, a process must receive traffic and be the only one on its port. */

@@ -1,22 +1,16 @@
 import { unreachable } from '../../base/assert.ts'
-import type { AppUser } from '../../host/sandbox/privileges/app-user.ts'
 import { checkAccess, checkExecMount, checkExists, checkSpace } from './check-paths.ts'
 import { checkAddress, checkLowPort, checkPort } from './check-ports.ts'
+import { checkPrivilege } from './check-privilege.ts'
 import { checkLibrary, checkProgram } from './check-programs.ts'
-import type { HostFault, Requirement } from './requirement.ts'
-
-export interface CheckContext {
-  /** The app user; null for the daemon's own. */
-  readonly user: AppUser | null
-  /** The home's `run` folder. */
-  readonly run: string
-}
+import type { CheckContext, HostFault, Requirement } from './requirement.ts'
 
 /** Inspects the host without changing it. Null means that the host is not at fault. */
 export async function checkRequirement(
   requirement: Requirement,
-  { user: appUser, run }: CheckContext
+  context: CheckContext
 ): Promise<HostFault | null> {
+  const { user: appUser, run } = context
   const user = 'by' in requirement && requirement.by === 'daemon' ? null : appUser
   switch (requirement.kind) {
     case 'program':
@@ -35,6 +29,8 @@ export async function checkRequirement(
       return checkPort(requirement, run)
     case 'low-port':
       return checkLowPort(requirement, user?.uid ?? process.getuid?.() ?? 0)
+    case 'privilege':
+      return checkPrivilege(requirement, context)
     case 'address':
       return checkAddress(requirement)
     default:

@@ -1,5 +1,6 @@
 /** What a release may need from the host, and the fault if it is missing. */
 import * as v from 'valibot'
+import type { AppUser } from '../../host/sandbox/privileges/app-user.ts'
 
 const userSchema = v.picklist(['app', 'daemon'])
 
@@ -27,6 +28,8 @@ const requirementSchema = v.variant('kind', [
   v.object({ kind: v.literal('port'), host: v.string(), port: v.number() }),
   /** The port is not reserved for root. */
   v.object({ kind: v.literal('low-port'), port: v.number() }),
+  /** The operator lets a release run the command with the daemon's privileges. */
+  v.object({ kind: v.literal('privilege'), command: v.string() }),
   /** The IP address belongs to this machine. */
   v.object({ kind: v.literal('address'), host: v.string() })
 ])
@@ -42,6 +45,15 @@ export const hostFaultSchema = v.object({
 export type Requirement = v.InferOutput<typeof requirementSchema>
 export type RequirementOf<K extends Requirement['kind']> = Extract<Requirement, { kind: K }>
 export type HostFault = v.InferOutput<typeof hostFaultSchema>
+
+export interface CheckContext {
+  /** The app user; null for the daemon's own. */
+  readonly user: AppUser | null
+  /** The home's `run` folder. */
+  readonly run: string
+  /** The commands of `[app] allowActivate`. */
+  readonly allowed?: readonly string[] | undefined
+}
 
 export function isWithin(folder: string, path: string): boolean {
   return path === folder || path.startsWith(`${folder}/`)

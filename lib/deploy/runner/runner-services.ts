@@ -1,5 +1,11 @@
 import type { Pointer } from '../../records/current-pointer.ts'
-import type { Runner, RunnerContext, RunnerService, SlotExecutor } from './runner.ts'
+import type {
+  HandoverCheckCommand,
+  Runner,
+  RunnerContext,
+  RunnerService,
+  SlotExecutor
+} from './runner.ts'
 import type { RunnerSet } from './runner-set.ts'
 
 /** The services of all runners of one deployer. */
@@ -19,6 +25,28 @@ export class RunnerServices {
 
   async start(): Promise<void> {
     for (const service of this.#services.values()) await service.start?.()
+  }
+
+  /** What the services add to `machine` in the node's status. */
+  status(): object {
+    const status = {}
+    for (const service of this.#services.values()) Object.assign(status, service.status?.())
+    return status
+  }
+
+  async isCheckDue(op: number, release: string): Promise<boolean> {
+    for (const { handoverCheck } of this.#services.values()) {
+      if ((await handoverCheck?.isDue(op, release)) === true) return true
+    }
+    return false
+  }
+
+  /** False if no runner has a check of its own for the release. */
+  async beginCheck(command: HandoverCheckCommand): Promise<boolean> {
+    for (const { handoverCheck } of this.#services.values()) {
+      if ((await handoverCheck?.begin(command)) === true) return true
+    }
+    return false
   }
 
   async onFlipped(pointer: Pointer): Promise<void> {

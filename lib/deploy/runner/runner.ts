@@ -3,7 +3,7 @@ import type { Clock, Log } from '../../base/ports.ts'
 import type { Command } from '../../cutover/commands.ts'
 import type { Event } from '../../cutover/events.ts'
 import type { Reason } from '../../cutover/failure-reasons.ts'
-import type { SlotName } from '../../cutover/state.ts'
+import type { CutoverState, SlotName } from '../../cutover/state.ts'
 import type { LauncherClient } from '../../host/launcher/launcher-client.ts'
 import type { SpawnOrder } from '../../host/launcher/types.ts'
 import type { CommandResult, RunBounds } from '../../host/system/run-bounded.ts'
@@ -100,12 +100,30 @@ export interface RunnerContext extends Site {
   /** Hashes an installed tree again, and repairs it in the background if necessary. */
   readonly checkTree: (release: string) => void
   readonly launcher: () => Pick<LauncherClient, 'view' | 'notify'>
+  readonly local: () => LocalApp
+  /** As of the cutover's last step. Not available before recovery has ended. */
+  readonly state: () => CutoverState
+  /** Writes the run spec of an installed release again, with the current configuration. */
+  readonly reapplyConfig: (release: string) => Promise<void>
+  /** Feeds the named metrics of a release to the analysis, until `signal` aborts. */
+  readonly measure: (app: ExternalApp, signal: AbortSignal) => void
+}
+
+/** A release in a slot that the launcher does not hold. */
+export interface ExternalApp {
+  readonly slot: SlotName
+  readonly release: string
+  /** `host:port` by listen name. */
+  readonly addresses: Readonly<Record<string, string>>
 }
 
 /** The part of a runner that lives as long as the deployer. */
 export interface RunnerService {
   /** Holds the releases of a runner that has no `program`. */
   readonly slots?: SlotExecutor
+  readonly handoverCheck?: HandoverCheck
+  /** More fields for `machine` in the node's status. */
+  readonly status?: () => object
   /** Called after recovery. */
   readonly start?: () => Promise<void>
   /** Called for a release of any kind once `pointer` is on disk, before the cutover continues. */
@@ -113,6 +131,15 @@ export interface RunnerService {
   /** Releases that garbage collection must keep besides those of the cutover. */
   readonly releasesInUse?: () => Promise<readonly string[]>
   readonly close: () => void
+}
+
+export type HandoverCheckCommand = Extract<Command, { tag: 'release-command' }>
+
+/** Work that precedes a handover, in place of a release command. */
+export interface HandoverCheck {
+  readonly isDue: (op: number, release: string) => Promise<boolean>
+  /** Emits `release-command-done` or `failed` later. False for a release of another kind. */
+  readonly begin: (command: HandoverCheckCommand) => Promise<boolean>
 }
 
 export type StartCommand = Extract<Command, { tag: 'start' }>
@@ -129,8 +156,11 @@ export interface SlotExecutor {
   readonly start: (command: StartCommand, app: Installation) => void
   /** Emits the events that `Command` lists. Later commands wait until it resolves. */
   readonly perform: (command: SlotCommand) => Promise<void>
-  /** Takes over the installed release after a restart of the daemon. It counts as healthy. */
-  readonly adopt: (slot: SlotName, app: Installation) => void
+  /**
+   * Takes over the installed release after a restart of the daemon, and returns the slot's status.
+   * With null, the cutover starts it.
+   */
+  readonly adopt: (slot: SlotName, app: Installation) => Promise<'healthy' | 'starting' | null>
   /** Abandons any work on a slot that is about to be started again. */
   readonly vacate: (slot: SlotName) => void
 }

@@ -28,6 +28,8 @@ export interface LocalApp {
   readonly command: readonly string[] | null
   readonly env: Readonly<Record<string, string>>
   readonly umask?: number
+  /** The `activate` commands that run with the daemon's privileges. */
+  readonly allowActivate?: readonly string[]
   /** `host:port` by listen name. */
   readonly listen: Readonly<Record<string, string>>
   readonly handover: 'auto' | 'overlap' | 'exclusive' | 'proxy'

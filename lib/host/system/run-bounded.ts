@@ -1,5 +1,6 @@
 import { execFile, spawn, type ChildProcess } from 'node:child_process'
 import { join } from 'node:path'
+import type { Readable } from 'node:stream'
 import { allClosed, openOutputPipes, spawnWithOutput } from './output-pipes.ts'
 import { signalGroup } from './signal-group.ts'
 import { windowsPrograms } from './user-folders.ts'
@@ -23,6 +24,8 @@ export interface RunBounds {
   readonly outputBytesMax?: number
   /** Receives the PID, which is also that of the process group. */
   readonly onSpawn?: (pid: number) => void
+  /** What the program leaves running after its exit, such as a server, is not killed. */
+  readonly keepsChildren?: boolean
 }
 
 /** How a child process ended. */
@@ -49,8 +52,9 @@ export interface CommandResult {
  */
 export async function runBounded(
   [program = '', ...args]: readonly string[],
-  { timeMs, env, signal: abort, outputBytesMax = OUTPUT_BYTES, onSpawn, ...options }: RunBounds
+  { timeMs, env, signal: abort, outputBytesMax = OUTPUT_BYTES, ...bounds }: RunBounds
 ): Promise<CommandResult> {
+  const { onSpawn, keepsChildren = false, ...options } = bounds
   const pipes = await openOutputPipes()
   const { child, streams } = spawnWithOutput(pipes, (stdio) =>
     spawn(program, args, {
@@ -66,7 +70,9 @@ export async function runBounded(
   const closed = allClosed(streams)
   return await new Promise((resolve) => {
     let [printed, output, timedOut, overflowed] = [0, '', false, false]
-    const kill = (): void => killGroup(child)
+    const kill = (): void => {
+      if (!keepsChildren || child.exitCode === null) killGroup(child)
+    }
     abort?.addEventListener('abort', kill)
     if (abort?.aborted === true) kill()
     const timer = setTimeout(() => {
@@ -92,12 +98,27 @@ export async function runBounded(
       settle(127, null)
     })
     child.once('exit', (exit, signal) => {
+      clearTimeout(timer)
       // Kill the rest of the group, and do not wait for processes that left it.
       kill()
       void closed.then(() => settle(exit, signal))
-      setTimeout(() => settle(exit, signal), flushMs).unref()
+      setTimeout(() => {
+        if (keepsChildren) for (const stream of streams) discardOutput(stream)
+        settle(exit, signal)
+      }, flushMs).unref()
     })
   })
+}
+
+/** Gives an open pipe a reader that outlives this process, so that its writers get no SIGPIPE. */
+function discardOutput(stream: Readable): void {
+  if (stream.destroyed || process.platform === 'win32') return
+  const env = { PATH: '/usr/bin:/bin' }
+  // Without `cat`, this process goes on reading.
+  spawn('cat', { cwd: '/', env, detached: true, stdio: [stream, 'ignore', 'ignore'] })
+    .once('spawn', () => stream.destroy())
+    .once('error', () => stream.resume())
+    .unref()
 }
 
 /** Windows has no process groups, and finds the descendants only of a running process. */

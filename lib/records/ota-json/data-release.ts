@@ -5,13 +5,13 @@ import { metricsKey } from './metrics-section.ts'
 import { readState } from './state-sections.ts'
 import type { Hook, OtaJson, StateRules } from './types.ts'
 
+/** With `activate`, these describe the service that reads the data. */
+const serviceKeys = ['startTimeout', 'listen', 'health', metricsKey] as const
+
 /** Their presence suggests that `start` was left out by mistake. */
 const programKeys = [
   'level',
-  'startTimeout',
   'stop',
-  'listen',
-  'health',
   'handover',
   'persist',
   'release',
@@ -20,11 +20,11 @@ const programKeys = [
   'shadow',
   'limits',
   'network',
-  'parts',
-  metricsKey
+  'parts'
 ] as const
 
-type GetField = (key: (typeof programKeys)[number] | 'start' | 'state' | 'responsibility') => Field
+type Key = (typeof programKeys | typeof serviceKeys)[number]
+type GetField = (key: Key | 'start' | 'activate' | 'state' | 'responsibility') => Field
 
 export function isDataRelease({ start, image }: Pick<OtaJson, 'start' | 'image'>): boolean {
   return start.length === 0 && image === undefined
@@ -38,12 +38,16 @@ export function readValidate(field: Field): Hook {
 
 /** Throws `BAD_TREE` if a file without `start` describes a program. Returns its state rules. */
 export function checkDataFields(get: GetField): StateRules {
-  const refuse = (cause: string): never =>
+  const refuse = (cause: string, keys = '"start" or "image"'): never =>
     get('start').fail(
       `is missing, but ${cause} needs a program`,
-      `add "start" or "image", or remove ${cause} to publish the folder as data`
+      `add ${keys}, or remove ${cause} to publish the folder as data`
     )
   for (const key of programKeys) get(key).or(null, () => refuse(`"${key}"`))
+  for (const key of get('activate').or(serviceKeys, () => [])) {
+    get(key).or(null, () => refuse(`"${key}"`, '"start", "image" or "activate"'))
+  }
+  checkServiceProbe(get('health'))
   const source = orEmpty(get('responsibility')).object('from', 'run', 'fixed')('from')
   source.or(null, () => refuse('"responsibility.from"'))
   const noState = new Field(new Map([['class', 'none']]), 'state')
@@ -51,13 +55,32 @@ export function checkDataFields(get: GetField): StateRules {
   return state.class === 'none' ? state : refuse(`state of class ${state.class}`)
 }
 
-/** Data is validated while its predecessor is in use. Nothing runs in a shadow or on standby. */
+function checkServiceProbe(health: Field): void {
+  const probe = orEmpty(health)
+    .entries(Infinity)
+    .find(([key]) => key === 'probe')?.[1]
+  if (probe?.entries(Infinity).some(([key]) => key === 'alive') !== true) return
+  probe.fail('alive needs a process of the node', 'probe the service with http, tcp or command')
+}
+
+/**
+ * Data is validated while its predecessor is in use. Nothing runs in a shadow or on standby. A
+ * service has one version at a time, and without a probe it is healthy once it is activated.
+ */
 export function withDataDefaults(ota: OtaJson): OtaJson {
-  return {
+  const data: OtaJson = {
     ...ota,
-    startTimeoutMs: ota.validate?.timeoutMs ?? ota.startTimeoutMs,
     handover: { ...ota.handover, class: 'overlap', warmMs: 0, observeMs: 0 },
     shadow: { ...ota.shadow, policy: 'off' },
     network: { ...ota.network, policy: 'off' }
+  }
+  if (ota.activate === undefined) {
+    return { ...data, startTimeoutMs: ota.validate?.timeoutMs ?? ota.startTimeoutMs }
+  }
+  const { probe } = ota.health
+  return {
+    ...data,
+    handover: { ...data.handover, class: 'exclusive' },
+    health: { ...ota.health, probe: probe.tag === 'alive' ? { ...probe, aliveMs: 0 } : probe }
   }
 }

@@ -1,5 +1,6 @@
 import type { Bytes } from '../../base/bytes.ts'
 import { GIB, MIB } from '../../base/units.ts'
+import { readActivate } from './activate-section.ts'
 import { portVariable, readEnv, readHook, readStart, type CommandScope } from './commands.ts'
 import { Field, namePattern, orEmpty } from './field.ts'
 import { readImage } from './image-section.ts'
@@ -26,6 +27,7 @@ const keys = [
   'start',
   'image',
   'validate',
+  'activate',
   'env',
   'startTimeout',
   'stop',
@@ -71,6 +73,7 @@ export function decodeOtaJson(bytes: Bytes): OtaJson {
     start: get('start').or([], (field) => readStart(field, scope)),
     ...get('image').or({}, (field) => ({ image: readImage(field, signal) })),
     ...get('validate').or({}, (field) => ({ validate: readValidate(field) })),
+    ...get('activate').or({}, (field) => ({ activate: readActivate(field) })),
     env: get('env').or(new Map(), readEnv),
     startTimeoutMs: get('startTimeout').or(60_000, (field) => field.seconds(1, 3_600)),
     stop: { signal: signal ?? 'SIGTERM', timeoutMs },
@@ -95,11 +98,11 @@ export function decodeOtaJson(bytes: Bytes): OtaJson {
   }
   checkCrossFieldRules(ota, get)
   if (dataState !== null) return withDataDefaults(ota)
-  if (ota.validate === undefined) return ota
-  return get('validate').fail(
-    'is only for data releases, which have no "start" or "image"',
-    'check a program with health.probe or shadow.probe'
-  )
+  const onlyData = 'is only for data releases, which have no "start" or "image"'
+  if (ota.validate)
+    get('validate').fail(onlyData, 'check a program with health.probe or shadow.probe')
+  if (ota.activate) get('activate').fail(onlyData, 'the node starts a program by itself')
+  return ota
 }
 
 function readRequires(field: Field): OtaJson['requires'] {

@@ -74,7 +74,10 @@ const noticeRunner: Runner = {
         rmSync(join(home.path, 'notice'))
         emit({ tag: 'ended', slot })
       },
-      adopt: (_slot, { spec }) => writeFileSync(join(home.path, 'notice'), `${spec.version} again`),
+      async adopt(_slot, { spec }) {
+        writeFileSync(join(home.path, 'notice'), `${spec.version} again`)
+        return 'healthy'
+      },
       vacate: noop
     },
     close: noop

@@ -1,5 +1,6 @@
-import { readdirSync, readFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import test from 'brittle'
+import type { SubscribeOptions } from '../../../lib/subscribe/subscribe-types.ts'
 import type { TreeSpec } from '../../support/artifact/trees.ts'
 import { immediatePolicy, LoopbackPublisher } from '../../support/subscribe/loopback-publisher.ts'
 import { codeOf, socketTimeout, subscribeTo } from '../../support/subscribe/subscription-helpers.ts'
@@ -47,6 +48,23 @@ test('fetch replaces a folder only with data that passes', socketTimeout, async 
   while (trusting.releases().length < 5) await trusting.once('release')
   await trusting.fetch(failing.name, path)
   t.is(page(), 'three', 'runValidation: false')
+})
+
+test('an activate command is refused unless the program opts out', socketTimeout, async (t) => {
+  const publisher = await LoopbackPublisher.create(t)
+  const marker = publisher.folder('activated')
+  const ota = { ota: 1, name: 'site', activate: { run: ['mkdir', marker] } }
+  const { name } = await publisher.release(1, { 'ota.json': JSON.stringify(ota), page: 'one' })
+  const path = publisher.folder('app/site')
+  const fetch = async (folder: string, options: Partial<SubscribeOptions>): Promise<string> => {
+    const subscription = subscribeTo(t, publisher, { folder: publisher.folder(folder), ...options })
+    while (subscription.releases().length === 0) await subscription.once('release')
+    return await codeOf(subscription.fetch(name, path))
+  }
+  t.is(await fetch('refusing', { runValidation: false }), 'NOT_ELIGIBLE')
+  t.absent(existsSync(path))
+  t.is(await fetch('accepting', { ignoreActivate: true }), 'none')
+  t.alike([readFileSync(`${path}/page`, 'utf8'), existsSync(marker)], ['one', false])
 })
 
 test('the updater reports data that fails, and keeps the old', socketTimeout, async (t) => {

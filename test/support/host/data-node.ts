@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import type { TestContext } from 'brittle'
 import { noLocalApp, type LocalApp } from '../../../lib/deploy/spec/runspec.ts'
 import { Launcher } from '../../../lib/host/launcher/launcher.ts'
+import type { AppUser } from '../../../lib/host/sandbox/privileges/app-user.ts'
 import { writeTree } from '../artifact/trees.ts'
 import { TestDaemon, type CustomRelease } from './test-daemon.ts'
 
@@ -15,6 +16,9 @@ export interface DataSample {
   readonly validate?: string
   readonly timeout?: number
   readonly trialMs?: number
+  /** More fields of `ota.json`, and more files. */
+  readonly ota?: object
+  readonly files?: Readonly<Record<string, string>>
 }
 
 /** The id of the sample whose page has this letter. */
@@ -25,6 +29,7 @@ export function dataId(letter: string): string {
 export class DataNode {
   readonly home: string
   local: LocalApp = { ...noLocalApp, shadow: 'off', phoneHome: 'off' }
+  user: AppUser | null = null
   readonly #laid: ReadonlyMap<string, CustomRelease>
   #launcher: Launcher | null = null
   #daemon: TestDaemon | null = null
@@ -42,10 +47,10 @@ export class DataNode {
     const root = await t.tmp()
     await chmod(root, 0o755)
     const laid = new Map<string, CustomRelease>()
-    for (const [letter, { validate, timeout, trialMs = 0 }] of Object.entries(samples)) {
+    for (const [letter, { validate, timeout, trialMs = 0, ...more }] of Object.entries(samples)) {
       const hook = validate === undefined ? undefined : { run: ['sh', 'check.sh'], timeout }
-      const ota = JSON.stringify({ ota: 1, name: 'site', validate: hook })
-      const files = { 'ota.json': ota, page: letter, 'check.sh': validate ?? '' }
+      const ota = JSON.stringify({ ota: 1, name: 'site', validate: hook, ...more.ota })
+      const files = { 'ota.json': ota, page: letter, 'check.sh': validate ?? '', ...more.files }
       const folder = await writeTree(join(root, letter), files)
       laid.set(dataId(letter), { folder, kind: 'code', trialMs })
     }
@@ -74,7 +79,11 @@ export class DataNode {
       this.#launcher = new Launcher(config, () => undefined)
       await this.#launcher.start()
     }
-    this.#daemon = await TestDaemon.open(this.home, { laid: this.#laid, local: this.local })
+    this.#daemon = await TestDaemon.open(this.home, {
+      laid: this.#laid,
+      local: this.local,
+      user: this.user
+    })
   }
 
   async stop(): Promise<void> {
@@ -88,6 +97,14 @@ export class DataNode {
   async install(release: string): Promise<void> {
     await this.daemon.upgradeTo(release)
     await this.settle()
+  }
+
+  /** Offers a release that the node refuses before its turn. */
+  async refuse(release: string): Promise<void> {
+    const { reports } = this.daemon
+    const count = reports.length
+    this.daemon.dispatch({ tag: 'set-target', release, kind: 'code' })
+    await this.daemon.until(() => reports.length > count)
   }
 
   /** Waits until at most one slot is in use and no operation is under way. */

@@ -194,8 +194,13 @@ export class TestDaemon {
 
   #perform(command: Command): void {
     if (command.tag === 'report') this.reports.push(command)
-    if (command.tag === 'confirm') this.dispatch({ tag: 'confirmed', op: command.op })
+    if (command.tag === 'confirm') void this.#confirm(command.op, command.release)
     if (command.tag === 'fetch') void this.#fetch(command.op, command.release)
+  }
+
+  async #confirm(op: number, release: string): Promise<void> {
+    const needsReleaseCommand = await this.deployer.services.isCheckDue(op, release)
+    this.dispatch({ tag: 'confirmed', op, needsReleaseCommand })
   }
 
   async #fetch(op: number, release: string): Promise<void> {

@@ -1,5 +1,6 @@
 /** `ota.json` without a start command. */
 import test from 'brittle'
+import { activateText, allowActivateFlag } from '../../../lib/records/ota-json/activate-section.ts'
 import { isDataRelease } from '../../../lib/records/ota-json/data-release.ts'
 import {
   complete,
@@ -49,4 +50,40 @@ test('an invalid validation command is refused with its path', (t) => {
     ['start', { start: null }]
   ]
   for (const [path, change] of cases) t.is(refusedAt({ ...data, ...change }), path, path)
+})
+
+const service = { ...data, activate: { run: ['nginx', '-c', '/etc/nginx/a.conf', '-s', 'reload'] } }
+
+test('with activate, data can describe the service that reads it', (t) => {
+  const ota = decode(service)
+  t.ok(isDataRelease(ota))
+  t.alike(ota.activate, { ...service.activate, timeoutMs: 120_000, privileged: true })
+  t.alike(ota.health.probe, { tag: 'alive', aliveMs: 0 }, 'without a probe, the command decides')
+  const listen = [{ name: 'http', default: '127.0.0.1:80' }]
+  const metrics = { http: 'http:/metrics', read: { queue: { gauge: 'queue' } } }
+  const validate = { run: ['true'], timeout: 900 }
+  const probed = decode({ ...service, listen, validate, 'x-upswell-metrics': metrics })
+  t.alike(probed.health.probe, { tag: 'tcp', listen: 'http' })
+  t.alike([probed.metrics?.path, probed.startTimeoutMs], ['/metrics', 60_000])
+})
+
+test('an invalid service is refused with its path', (t) => {
+  const cases: readonly (readonly [string, Loose])[] = [
+    ['activate', minimal],
+    ['activate', { activate: ['systemctl', 'restart', 'a'] }],
+    ['activate.run', { activate: { run: 'systemctl restart a' } }],
+    ['activate.run', { activate: { run: ['reload', '${PORT}'] } }],
+    ['activate.privileged', { activate: { run: ['a'], privileged: 'no' } }],
+    ['health.probe', { health: { probe: { alive: 5 } } }],
+    ['health.probe.http', { health: { probe: { http: 'http:/' } } }],
+    ['start', { handover: { proxy: 'bytes' } }]
+  ]
+  for (const [path, change] of cases) t.is(refusedAt({ ...service, ...change }), path, path)
+})
+
+test('different commands are allowed by different texts', (t) => {
+  const commands = [['a', 'b'], ['a b'], ['"a', 'b"'], ['a', 'b', ''], ['a', 'b', '""']]
+  t.is(new Set(commands.map(activateText)).size, commands.length)
+  const flag = allowActivateFlag(activateText(['sh', '-c', "echo 'a'"]))
+  t.is(flag, String.raw`--allow-activate 'sh -c "echo '\''a'\''"'`)
 })

@@ -21,6 +21,14 @@ const samples: readonly object[] = [
     state: { class: 'external' }
   },
   {
+    ota: 1,
+    name: 'a',
+    activate: { run: ['a'], timeout: 1, privileged: false },
+    startTimeout: 1,
+    listen,
+    health: { probe: { tcp: 'http' } }
+  },
+  {
     ...minimal,
     version: '1',
     level: 2,

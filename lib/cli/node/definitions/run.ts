@@ -12,6 +12,10 @@ const appFlags = {
     'NAME=tcp:ADDR:PORT',
     'address for a listener named under "listen" in ota.json'
   ),
+  'allow-activate': repeatable(
+    'COMMAND',
+    'let releases run this "activate" command with the privileges of the node'
+  ),
   name: option('NAME', 'shown by "ota-publish nodes"; default the host name, if enrolled'),
   channel: option('C', 'default stable'),
   level: option('L', 'auto; stage: download, then wait for "apply"; notify: only report')

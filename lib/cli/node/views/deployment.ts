@@ -15,6 +15,10 @@ export function deploymentRows(view: DeploymentView): (readonly [string, string]
     if (closedFolder !== null)
       rows.push(['', `other users cannot enter ${escapeText(closedFolder)}`])
   }
+  if (view.service !== undefined) {
+    const { health, command } = view.service
+    rows.push(['service', `${serviceHealth[health]}; activated by: ${escapeText(command)}`])
+  }
   if (configFault !== null) {
     rows.push(['config', `not applied, the app uses the previous one: ${escapeText(configFault)}`])
   }
@@ -67,3 +71,10 @@ export function formatParamChanges({ changes, refused }: ParamsChange): readonly
       `parameter ${name} changes from ${escapeText(from)} to ${escapeText(to)}`
   )
 }
+
+const serviceHealth = {
+  activating: 'being activated',
+  starting: 'waiting for its probe',
+  well: 'healthy',
+  bad: 'failing'
+} as const

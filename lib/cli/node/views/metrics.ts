@@ -24,6 +24,7 @@ function collectMetrics(status: NodeStatus): readonly Metric[] {
   const { running, app, trust, freshness, rollout } = status
   const none: Metric['values'] = []
   const isData = app === null && status.machine?.data !== undefined
+  const health = app?.health ?? status.machine?.service?.health
   return [
     gauge(
       'running_info',
@@ -41,7 +42,7 @@ function collectMetrics(status: NodeStatus): readonly Metric[] {
     gauge(
       'app_well',
       'Whether the app answers its probes.',
-      app?.health === undefined ? none : sample(app.health === 'well' ? 1 : 0)
+      health === undefined ? none : sample(health === 'well' ? 1 : 0)
     ),
     {
       name: 'app_restarts_total',

@@ -54,6 +54,8 @@ const formatters: Readonly<Record<string, (facts: Facts) => string>> = {
   'release-command-queued': () => 'waiting for another node to run the release command first',
   'release-command-started': ({ release, command }) => `${shortId(release)} runs ${command}`,
   'release-command-failed': ({ release, message }) => `${shortId(release)}: ${message}`,
+  'activate-started': ({ release, command }) => `${shortId(release)} runs ${command}`,
+  'activate-failed': ({ release, message }) => `${shortId(release)}: ${message}`,
   'runtime-cache-removed': ({ path }) => `removed an unsigned runtime cache: ${path}`,
   'era-unsupported': ({ text }) => `${text}`,
   era: ({ era, phase }) => `era ${era} is ${phase}`,

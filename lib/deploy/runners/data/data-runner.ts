@@ -1,19 +1,25 @@
 import { join } from 'node:path'
 import { isDataRelease } from '../../../records/ota-json/data-release.ts'
 import { finding, type Finding } from '../../diagnostics/finding.ts'
-import { liveSuspects, programsOf } from '../../requirements/suspects.ts'
+import { appProgram, liveSuspects, programsOf } from '../../requirements/suspects.ts'
 import type { Requirement } from '../../requirements/requirement.ts'
-import type { Runner } from '../../runner/runner.ts'
+import type { Runner, RunnerContext, RunnerService } from '../../runner/runner.ts'
 import type { Installation, Site } from '../../spec/installation.ts'
 import { mergeRunSpec, noLocalApp } from '../../spec/runspec.ts'
+import { Activation } from './activation.ts'
 import { DataKeeper } from './data-keeper.ts'
 import { readDataView, type DataView } from './data-link.ts'
 import { DataSlots } from './data-slots.ts'
 import { isDataSpec } from './data-spec.ts'
+import { HandoverValidation } from './handover-validation.ts'
+import type { ServiceView } from './managed-service.ts'
+import { permissionFor, serviceSettingsOf, serviceSpec } from './service-settings.ts'
 
 export interface DataStatus {
   /** Where other programs read a data release. Absent if none is in use. */
   readonly data?: DataView
+  /** Present if that release has an `activate` command. */
+  readonly service?: ServiceView
 }
 
 /** Releases without a program, which other programs read through the link `data` in the home. */
@@ -21,34 +27,58 @@ export const dataRunner: Runner = {
   accepts: isDataRelease,
   owns: isDataSpec,
   writesToTree: false,
-  // Of the operator's settings, only the environment applies to a validation command.
-  createSpec: async (candidate, { env }) => mergeRunSpec(candidate, { ...noLocalApp, env }),
+  async createSpec(candidate, local) {
+    const { activate } = candidate.ota
+    if (activate !== undefined) return serviceSpec(candidate, activate, local)
+    // Of the operator's settings, only the environment applies to a validation command.
+    return mergeRunSpec(candidate, { ...noLocalApp, env: local.env })
+  },
   requirements,
-  suspects: async (app, failure) => liveSuspects(app, failure, requirements(app)),
+  async suspects(app, failure) {
+    const suspects = liveSuspects(app, failure, requirements(app))
+    return serviceSettingsOf(app.spec) === null ? suspects : suspects.filter(appliesToService)
+  },
   doctor: async (site, installed) =>
     installed === null ? [] : [await checkLink(site, installed.release)],
   async status({ disk, home }): Promise<DataStatus> {
     const data = await readDataView(disk, home.path)
     return data === null ? {} : { data }
   },
-  open(context) {
-    const slots = new DataSlots(context)
-    const keeper = new DataKeeper(context)
-    return {
-      slots,
-      start: async () => await keeper.maintain(),
-      onFlipped: async (pointer) => await keeper.onFlipped(pointer),
-      releasesInUse: async () => await keeper.releasesInUse(),
-      close() {
-        keeper.close()
-        slots.close()
-      }
+  open
+}
+
+function open(context: RunnerContext): RunnerService {
+  const activation = new Activation(context)
+  const onMove = (release: string | null): void => slots.stopServicesExcept(release)
+  const keeper = new DataKeeper({ ...context, activation, onMove })
+  const slots: DataSlots = new DataSlots({ ...context, activation, keeper })
+  const handoverCheck = new HandoverValidation(context)
+  return {
+    slots,
+    handoverCheck,
+    start: async () => await keeper.maintain(),
+    onFlipped: async (pointer) => await keeper.onFlipped(pointer),
+    releasesInUse: async () => await keeper.releasesInUse(),
+    status: (): DataStatus => (slots.serviceView === null ? {} : { service: slots.serviceView }),
+    close() {
+      for (const part of [keeper, slots, handoverCheck, activation]) part.close()
     }
   }
 }
 
 function requirements(app: Installation): readonly Requirement[] {
-  return programsOf(app, app.spec.validate ?? [])
+  const programs = programsOf(app, app.spec.validate ?? [])
+  const { activate } = serviceSettingsOf(app.spec) ?? {}
+  if (activate === undefined) return programs
+  const program = appProgram(app, activate.run[0] ?? '')
+  const permission = permissionFor(activate)
+  if (permission === null) return [...programs, program]
+  return [...programs, { ...program, by: 'daemon' }, permission]
+}
+
+/** A service has a user of its own, and is meant to hold its port. */
+function appliesToService({ kind }: Requirement): boolean {
+  return kind !== 'access' && kind !== 'port' && kind !== 'low-port'
 }
 
 async function checkLink({ disk, home }: Site, release: string): Promise<Finding> {

@@ -1,62 +1,64 @@
-import { isOtaError } from '../../../base/errors.ts'
-import { inBackground } from '../../../base/resource.ts'
-import type { Reason } from '../../../cutover/failure-reasons.ts'
-import type { SlotName } from '../../../cutover/state.ts'
-import {
-  describeValidationFailure,
-  modifiedByValidation
-} from '../../../host/system/validation-failure.ts'
-import { spawnOrder } from '../../spec/environment.ts'
-import type { RunSpec } from '../../spec/runspec-format.ts'
-import type { FailureInput } from '../../diagnostics/failure-store.ts'
-import { checkLinkIsFree } from './data-link.ts'
-import type { RunnerContext, SlotCommand, SlotExecutor, StartCommand } from '../../runner/runner.ts'
 import { unreachable } from '../../../base/assert.ts'
-import { noop } from '../../../base/noop.ts'
+import { inBackground } from '../../../base/resource.ts'
+import type { SlotName } from '../../../cutover/state.ts'
+import type { SlotCommand, SlotExecutor, StartCommand } from '../../runner/runner.ts'
 import type { Installation } from '../../spec/installation.ts'
+import { ManagedService, type ManagedServiceDeps, type ServiceView } from './managed-service.ts'
+import { serviceSettingsOf } from './service-settings.ts'
+import { validateRelease } from './validate-release.ts'
 
-type Refusal = Omit<FailureInput, 'release' | 'source'> & { readonly reason: Reason }
+interface Occupant {
+  /** Aborting stops the validation. */
+  readonly controller: AbortController
+  readonly service: ManagedService | null
+}
 
 /**
- * Executes the slot commands of a cutover for data releases. Such a release occupies a slot
- * without a process: starting it runs its validation, and it is healthy once that has passed.
+ * Executes the slot commands of a cutover for data releases, which occupy a slot without a process.
+ * Plain data is healthy once it is validated. With `activate`, the service decides.
  */
 export class DataSlots implements SlotExecutor {
-  readonly #deps: RunnerContext
-  /** Aborting stops the validation in a slot. */
-  readonly #validations = new Map<SlotName, AbortController>()
+  readonly #deps: ManagedServiceDeps
+  readonly #occupants = new Map<SlotName, Occupant>()
 
-  constructor(deps: RunnerContext) {
+  constructor(deps: ManagedServiceDeps) {
     this.#deps = deps
   }
 
-  start({ slot, restart }: StartCommand, { spec, gen }: Installation): void {
-    const { log, failures, emit } = this.#deps
-    const { release } = spec
-    const controller = new AbortController()
-    this.#validations.set(slot, controller)
+  /** The service that was started last; null if no release in a slot has one. */
+  get serviceView(): ServiceView | null {
+    return [...this.#occupants.values()].findLast(({ service }) => service)?.service?.view ?? null
+  }
+
+  start({ slot, restart }: StartCommand, app: Installation): void {
+    const { emit, state } = this.#deps
+    const { controller, service } = this.#occupy(slot, app)
+    // Only a release on trial is validated, so that a rollback cannot fail.
+    const isValidated = restart || (service !== null && state().pointer !== null)
     const admit = async (): Promise<void> => {
-      // Only a release on trial is validated, so that a rollback cannot fail.
-      const refusal = restart ? null : await this.#check(spec, gen, controller.signal)
+      const reason = isValidated ? null : await validateRelease(this.#deps, app, controller.signal)
       if (controller.signal.aborted) return
-      if (refusal === null) return emit({ tag: 'healthy', slot })
-      const { reason, ...failure } = refusal
-      failures.record({ ...failure, release, source: 'install' })
-      log('release-refused', { release, reason, message: failure.message })
-      emit({ tag: 'start-failed', slot, reason })
+      if (reason !== null) emit({ tag: 'start-failed', slot, reason })
+      else if (service === null) emit({ tag: 'healthy', slot })
+      else await service.start(restart)
     }
     admit().catch(inBackground)
   }
 
   async perform(command: SlotCommand): Promise<void> {
-    const { emit } = this.#deps
+    const { emit, activation, keeper } = this.#deps
     const { slot } = command
     switch (command.tag) {
       case 'keep':
         return
-      case 'end':
+      case 'end': {
+        const release = this.#occupants.get(slot)?.service?.release
         this.vacate(slot)
+        // The cutover restarts a failing release by ending it without a drain.
+        if (release !== undefined && !command.drain) await activation.invalidate(release)
+        if (release !== undefined) keeper.unpin(release)
         return emit({ tag: 'ended', slot })
+      }
       // The remaining commands need a process that answers.
       case 'release':
         return emit({ tag: 'release-timeout', slot })
@@ -70,40 +72,37 @@ export class DataSlots implements SlotExecutor {
     }
   }
 
-  /** Installed data needs no attention. */
-  readonly adopt: SlotExecutor['adopt'] = noop
+  /** A service that has not loaded the release is left to be started. */
+  async adopt(slot: SlotName, app: Installation): Promise<'healthy' | 'starting' | null> {
+    if (serviceSettingsOf(app.spec) === null) return 'healthy'
+    if (!(await this.#deps.activation.isDone(app.spec.release))) return null
+    this.#occupy(slot, app).service?.start(true).catch(inBackground)
+    return 'starting'
+  }
+
+  /** Stops the command and the probes of every release but the one that the link is about to name. */
+  stopServicesExcept(release: string | null): void {
+    for (const { service } of this.#occupants.values()) {
+      if (service?.release !== release) service?.stop()
+    }
+  }
 
   vacate(slot: SlotName): void {
-    this.#validations.get(slot)?.abort()
-    this.#validations.delete(slot)
+    const occupant = this.#occupants.get(slot)
+    occupant?.controller.abort()
+    occupant?.service?.stop()
+    this.#occupants.delete(slot)
   }
 
   close(): void {
-    for (const slot of this.#validations.keys()) this.vacate(slot)
+    for (const slot of this.#occupants.keys()) this.vacate(slot)
   }
 
-  async #check(spec: RunSpec, gen: string, signal: AbortSignal): Promise<Refusal | null> {
-    const { disk, home, failures, verify } = this.#deps
-    const { release, startTimeoutMs: timeMs } = spec
-    failures.clear(release)
-    try {
-      await checkLinkIsFree(disk, home.path)
-    } catch (error) {
-      if (!isOtaError(error)) throw error
-      return { reason: 'denied', message: error.message }
-    }
-    if (spec.validate === undefined) return null
-    const { cwd, env } = spawnOrder(spec, gen, home.places(release, gen))
-    const bounds = { cwd, env, timeMs, signal }
-    const { end, output } = await home.commands.run(spec.validate, bounds)
-    const message = describeValidationFailure(end, timeMs)
-    if (message !== null) {
-      return { reason: 'validation', message, exitCode: end.exit, signal: end.signal, output }
-    }
-    const reason = await verify(release)
-    if (reason === null) return null
-    return reason === 'tree-rule'
-      ? { reason: 'validation', message: modifiedByValidation, output }
-      : { reason, message: 'the files could not be read after the validation' }
+  #occupy(slot: SlotName, app: Installation): Occupant {
+    const settings = serviceSettingsOf(app.spec)
+    const service = settings && new ManagedService(this.#deps, slot, app, settings)
+    const occupant = { controller: new AbortController(), service }
+    this.#occupants.set(slot, occupant)
+    return occupant
   }
 }

@@ -8,12 +8,13 @@ export function isDataSpec({ runner, argv }: RunSpec): boolean {
   return runner === undefined && argv.length === 0
 }
 
-/** False for another kind of release, or if the run spec cannot be read. */
-export async function isInstalledData({ disk, home }: Site, release: string): Promise<boolean> {
+/** Null for another kind of release, or if the run spec cannot be read. */
+export async function readDataSpec({ disk, home }: Site, release: string): Promise<RunSpec | null> {
   try {
-    return isDataSpec(await readRunSpec(disk, home.runSpec(release)))
+    const spec = await readRunSpec(disk, home.runSpec(release))
+    return isDataSpec(spec) ? spec : null
   } catch (error) {
-    if (isOtaError(error)) return false
+    if (isOtaError(error)) return null
     throw error
   }
 }

@@ -47,6 +47,22 @@ test('data is released for any platform, with a warning if it stops a program', 
   )
 })
 
+test('signers see what activate needs, and older nodes hold it', slow, async (t) => {
+  const signers = await solo(t)
+  const activate = { run: ['systemctl', 'restart', 'shop'] }
+  writeFileSync(signers.file('site/ota.json'), JSON.stringify({ ...data, activate }))
+  const { stdout, stderr } = await signers.run('a', ...release('site'))
+  const shown = ['usually root', "--allow-activate 'systemctl restart shop'", 'no health probe']
+  for (const text of shown) t.ok(stdout.includes(text), text)
+  t.ok(stderr.includes('activate needs Upswell 0.7.0'), stderr)
+  const { trustState } = await requireAuthority(openContext(signers.person('a').home, {}))
+  t.is(admittedReleases(trustState, 'stable')[0]?.body.policy.targeting.requires.daemon, '0.7.0')
+
+  writeFileSync(signers.file('site/ota.json'), JSON.stringify(data))
+  const dropped = await signers.run('a', ...release('site'))
+  t.ok(dropped.stderr.includes('will no longer reload the service'), dropped.stderr)
+})
+
 test('data that no node could install is refused', slow, async (t) => {
   const signers = await solo(t)
   const plan = { policy: 1, plan: 'standard', shadow: { policy: 'require' } }
