@@ -26,18 +26,33 @@ export interface Difference {
   readonly to: string
 }
 
+/** Two entries of one path are the same if their `content` is. */
+export interface DescribedFile {
+  readonly line: FileLine
+  readonly content: string
+}
+
 /** If `old` is null, every entry counts as added. */
 export function compareManifests(old: Manifest | null, now: Manifest): FileChanges {
-  const before = byPath(old)
-  const after = byPath(now)
-  const added = [...after.values()].filter(({ path }) => !before.has(path)).map(toFileLine)
-  const removed = [...before.values()].filter(({ path }) => !after.has(path)).map(toFileLine)
-  const changed = [...after.values()].flatMap((entry) => {
-    const was = before.get(entry.path)
-    if (was === undefined || contentOf(was) === contentOf(entry)) return []
-    return [{ was: toFileLine(was), now: toFileLine(entry) }]
+  return compareFiles((old?.entries ?? []).map(describeEntry), now.entries.map(describeEntry))
+}
+
+export function compareFiles(
+  old: readonly DescribedFile[],
+  now: readonly DescribedFile[]
+): FileChanges {
+  const [before, after] = [byPath(old), byPath(now)]
+  const added = now.map(({ line }) => line).filter(({ path }) => !before.has(path))
+  const removed = old.map(({ line }) => line).filter(({ path }) => !after.has(path))
+  const changed = now.flatMap(({ line, content }) => {
+    const was = before.get(line.path)
+    return was === undefined || was.content === content ? [] : [{ was: was.line, now: line }]
   })
   return { added, removed, changed }
+}
+
+export function describeEntry(entry: TreeEntry): DescribedFile {
+  return { line: toFileLine(entry), content: contentOf(entry) }
 }
 
 export function changedPaths(old: Manifest, now: Manifest): readonly string[] {
@@ -55,8 +70,8 @@ export function diffDocuments(from: object, to: object): readonly Difference[] {
     .filter(({ from: before, to: after }) => before !== after)
 }
 
-function byPath(manifest: Manifest | null): ReadonlyMap<string, TreeEntry> {
-  return new Map((manifest?.entries ?? []).map((entry) => [entry.path, entry]))
+function byPath(files: readonly DescribedFile[]): ReadonlyMap<string, DescribedFile> {
+  return new Map(files.map((file) => [file.line.path, file]))
 }
 
 function contentOf(entry: TreeEntry): string {

@@ -1,11 +1,13 @@
 /** Packs a folder into an artifact and caches its metadata for review and commit. */
 import { equal, fromText, toText, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
+import type { Disk } from '../base/ports.ts'
 import { builds020 } from '../base/package-version.ts'
 import { decodeManifest, encodeManifest, treeDigest, type Manifest } from '../artifact/manifest.ts'
 import type { Pack } from '../artifact/pack.ts'
 import { plainOtaJson } from '../artifact/plain-ota-json.ts'
 import { requiredVersion, type RequiredVersion } from '../artifact/required-version.ts'
+import { imageMetadataFile } from '../records/image/metadata.ts'
 import { decodeOtaJson } from '../records/ota-json/decode.ts'
 import { decodeParams, keepParams } from '../records/ota-json/params.ts'
 import type { OtaJson } from '../records/ota-json/types.ts'
@@ -13,6 +15,8 @@ import type { Artifact, CoreRef } from '../records/authority/release.ts'
 import { hash } from '../trust/hash.ts'
 import { fromZ32, toZ32, toShortZ32 } from '../trust/z32.ts'
 import type { PublisherContext } from './context.ts'
+import type { CheckedImage } from './image/check-tree.ts'
+import { isImageTree } from './image/tree-paths.ts'
 import { newestField, secondBuildFeature } from './older-nodes.ts'
 import { packWithCache, type PackOperation } from './pack-work.ts'
 import { executableHint, mismatchNote } from './portability.ts'
@@ -35,6 +39,7 @@ export interface Packed {
   readonly pack: Pack
   /** Why `file.daemon` is set. */
   readonly required: RequiredVersion | null
+  readonly image: CheckedImage | null
 }
 
 /** The file of parameter values, next to `ota.json`. */
@@ -57,7 +62,8 @@ export async function packFolder(
   const pack = await packWithCache(publisher, { folder, platform }, operation)
   const otaJson = await readOtaJson(publisher, folder)
   const tree = { disk: publisher.disk, folder, entries: pack.manifest.entries }
-  await checkProgram('start', otaJson.start[0] ?? '', tree)
+  const image = await checkIfImage(publisher.disk, folder, { manifest: pack.manifest, otaJson })
+  if (image === null) await checkProgram('start', otaJson.start[0] ?? '', tree)
   await checkProgram('validate.run', otaJson.validate?.run[0] ?? '', tree)
   await checkProgram('activate.run', otaJson.activate?.run[0] ?? '', tree)
   // Catch invalid parameters before they reach nodes.
@@ -72,7 +78,17 @@ export async function packFolder(
     requiredVersion(pack) ??
     (feature === null ? null : { version: builds020.second, feature })
   const file = { artifact, folder, ...(required !== null && { daemon: required.version }) }
-  return { file, otaJson, pack, required }
+  return { file, otaJson, pack, required, image }
+}
+
+/** Null unless the tree is that of an image. Throws `BAD_TREE`. */
+export async function checkIfImage(
+  disk: Disk,
+  folder: string,
+  tree: { readonly manifest: Manifest; readonly otaJson: OtaJson }
+): Promise<CheckedImage | null> {
+  if (tree.otaJson.image === undefined) return null
+  return await (await import('./image/check-tree.ts')).checkImageTree(disk, folder, tree)
 }
 
 /** Checks that the program named by `field` exists in the tree and is executable. */
@@ -118,6 +134,8 @@ export async function cachePack(
   if (otaJson !== null) await disk.writeDurable(`${base}.ota`, plainOtaJson(otaJson))
   const params = await readParams(publisher, folder)
   if (params !== null) await disk.writeDurable(`${base}.params`, params)
+  const image = isImageTree(manifest) ? await disk.read(`${folder}/${imageMetadataFile}`) : null
+  if (image !== null) await disk.writeDurable(`${base}.image`, image)
 }
 
 /** Removes a tree's cached metadata. */
@@ -125,7 +143,7 @@ export async function removeCachedPack(
   { disk, paths }: PublisherContext,
   digest: Bytes
 ): Promise<void> {
-  for (const end of ['manifest', 'folder', 'ota', 'params']) {
+  for (const end of ['manifest', 'folder', 'ota', 'params', 'image']) {
     await disk.remove(`${paths.packs}/${toZ32(digest)}.${end}`)
   }
 }
@@ -169,6 +187,14 @@ export async function cachedParams(
   digest: Bytes
 ): Promise<Bytes | null> {
   return await cachedFile(publisher, digest, { path: paramsFile, extension: 'params' })
+}
+
+/** Returns the cached `image.json`, or null. */
+export async function cachedImageMetadata(
+  publisher: PublisherContext,
+  digest: Bytes
+): Promise<Bytes | null> {
+  return await cachedFile(publisher, digest, { path: imageMetadataFile, extension: 'image' })
 }
 
 async function cachedFile(
@@ -281,23 +307,30 @@ const packFormat = json.object<Artifact & Pick<PackFile, 'folder' | 'daemon'>>(
   { head: HEAD }
 )
 
-/** The pack file: one line of JSON. */
-export function encodePackFile({ artifact, ...rest }: PackFile): Bytes {
-  return fromText(`${json.stringify(packFormat, { ...artifact, ...rest })}\n`)
+/** The pack file: one line of JSON, which is a list for an image with several platforms. */
+export function encodePackFile(files: readonly PackFile[]): Bytes {
+  const packs = files.map(({ artifact, ...rest }) =>
+    json.stringify(packFormat, { ...artifact, ...rest })
+  )
+  return fromText(packs.length === 1 ? `${packs.join()}\n` : `[${packs.join()}]\n`)
 }
 
 /** Throws `NOT_CANONICAL` for an invalid pack file. */
-export function decodePackFile(bytes: Bytes, path: string): PackFile {
-  const { folder, daemon, ...artifact } = json.parseOr(
-    packFormat,
-    decodeLossy(bytes),
-    (problem): never => {
-      throw new OtaError('NOT_CANONICAL', `${path} is not a pack file: ${problem}`, {
-        hint: 'create one: ota-publish pack DIR -o FILE'
-      })
-    }
-  )
-  return { folder, artifact, ...(daemon !== undefined && { daemon }) }
+export function decodePackFile(bytes: Bytes, path: string): readonly PackFile[] {
+  const text = decodeLossy(bytes)
+  const refuse = (problem: string): never => {
+    throw new OtaError('NOT_CANONICAL', `${path} is not a pack file: ${problem}`, {
+      hint: 'create one: ota-publish pack DIR -o FILE'
+    })
+  }
+  const packs = /^\s*\[\s*\{/.test(text)
+    ? json.parseOr(json.array(packFormat), text, refuse)
+    : [json.parseOr(packFormat, text, refuse)]
+  return packs.map(({ folder, daemon, ...artifact }) => ({
+    folder,
+    artifact,
+    ...(daemon !== undefined && { daemon })
+  }))
 }
 
 function artifactOf(pack: Pack, platform: string): Artifact {

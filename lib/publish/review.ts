@@ -12,17 +12,20 @@ import { stateIncompatibilities } from '../records/ota-json/state-compatibility.
 import { hookCommands } from '../records/ota-json/hook-commands.ts'
 import type { OtaJson } from '../records/ota-json/types.ts'
 import type { Recipe } from '../records/build-recipe.ts'
+import { imageMetadataFile } from '../records/image/metadata.ts'
 import { defaultPolicy } from '../rollout/plan/defaults.ts'
 import type { TrustState } from '../trust/state/trust-state.ts'
 import type { KnownRelease } from '../trust/state/known-statement.ts'
 import { roleMembers } from '../trust/state/quorum.ts'
 import { compareManifests, diffDocuments, type Difference, type FileChanges } from './diff.ts'
 import type { PublisherContext } from './context.ts'
+import type { ImageContent, ImageReview } from './image/review.ts'
 import { saveExcludePatterns } from './exclusions.ts'
 import { matchingArtifact, previousRelease } from './previous-release.ts'
 import {
   cachePack,
   packedFolder,
+  cachedImageMetadata,
   cachedManifest,
   cachedOtaJson,
   cachedParams,
@@ -51,6 +54,8 @@ export interface ArtifactReview {
   readonly isUncompared: boolean
   /** Null when `files` is null. */
   readonly otaJson: OtaJson | null
+  /** Null unless it is an image and its files are available. */
+  readonly image: ImageReview | null
   /** Changes to `ota.json`, if both versions are available. */
   readonly changes: readonly Difference[]
   readonly isComparedOtaJson: boolean
@@ -206,11 +211,16 @@ async function reviewArtifact(
     : readParams(publisher, build.folder))
   const oldBytes = before === null ? null : await cachedParams(publisher, before.treeDigest)
   const lastParams: TreeParams | null = oldJson && { otaJson: oldJson, bytes: oldBytes }
+  const image = await reviewIfImage(
+    await imageIn(publisher, before, { manifest: old, otaJson: oldJson, build: null }),
+    await imageIn(publisher, artifact, { manifest, otaJson, build })
+  )
   return {
     artifact,
+    image,
     secrets: await secretsIn(publisher, artifact, manifest, build),
     ownBuild: build?.name ?? null,
-    files: manifest === null ? null : compareManifests(old, manifest),
+    files: image?.files ?? (manifest === null ? null : compareManifests(old, manifest)),
     isUncompared,
     otaJson,
     changes: otaJson === null || oldJson === null ? [] : diffDocuments(oldJson, otaJson),
@@ -219,6 +229,30 @@ async function reviewArtifact(
     stateFaults: otaJson === null || oldJson === null ? [] : findStateErrors(oldJson, otaJson),
     downloads: await readDownloadSizes(publisher, artifact, trustState)
   }
+}
+
+async function imageIn(
+  publisher: PublisherContext,
+  artifact: Artifact | null,
+  {
+    manifest,
+    otaJson,
+    build
+  }: Pick<ArtifactReviewOptions, 'build'> &
+    Pick<ArtifactReview, 'otaJson'> & { readonly manifest: Manifest | null }
+): Promise<ImageContent | null> {
+  if (artifact === null || manifest === null || otaJson?.image === undefined) return null
+  const metadata = await (build === null
+    ? cachedImageMetadata(publisher, artifact.treeDigest)
+    : publisher.disk.read(`${build.folder}/${imageMetadataFile}`))
+  return metadata && { manifest, otaJson, metadata }
+}
+
+async function reviewIfImage(
+  old: ImageContent | null,
+  now: ImageContent | null
+): Promise<ImageReview | null> {
+  return now && (await import('./image/review.ts')).reviewImage(old, now)
 }
 
 async function packBuild(

@@ -4,8 +4,9 @@ import { isOtaError } from '../base/errors.ts'
 import type { Disk } from '../base/ports.ts'
 import { KIB } from '../base/units.ts'
 import { hash } from '../trust/hash.ts'
+import { containerPath, isImageTree, ownEntries } from './image/tree-paths.ts'
 
-/** A path in a release that probably should not be published. */
+/** A path in a release that probably should not be published. In an image, it is absolute. */
 export interface SuspectedSecret {
   readonly path: string
   readonly kind: 'repository' | 'environment file' | 'private key' | 'credentials'
@@ -56,9 +57,9 @@ interface Files {
   readonly buffer: Bytes
 }
 
-async function search(files: Files, { entries }: Manifest): Promise<readonly SuspectedSecret[]> {
+async function search(files: Files, manifest: Manifest): Promise<readonly SuspectedSecret[]> {
   const found = new Map<string, SuspectedSecret['kind']>()
-  for (const entry of entries) {
+  for (const entry of ownEntries(manifest)) {
     const { path } = entry
     const root = repository.exec(path)?.[0]
     if (root !== undefined) found.set(root, 'repository')
@@ -68,9 +69,10 @@ async function search(files: Files, { entries }: Manifest): Promise<readonly Sus
       if (kind !== null) found.set(path, kind)
     }
   }
+  const isImage = isImageTree(manifest)
   // The project's own files first, so that test keys of dependencies cannot hide them.
   return [...found]
-    .map(([path, kind]) => ({ path, kind }))
+    .map(([path, kind]) => ({ path: isImage ? containerPath(path) : path, kind }))
     .toSorted((a, b) => Number(isDependency(a.path)) - Number(isDependency(b.path)))
 }
 

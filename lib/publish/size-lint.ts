@@ -3,6 +3,7 @@ import type { Disk } from '../base/ports.ts'
 import { KIB, MIB } from '../base/units.ts'
 import { compress } from '../artifact/compression.ts'
 import type { Manifest } from '../artifact/manifest.ts'
+import { ownEntries } from './image/tree-paths.ts'
 
 /** A file that makes downloads unnecessarily large. */
 export interface Lint {
@@ -31,7 +32,7 @@ export async function findLint(
   manifest: Manifest
 ): Promise<readonly Lint[]> {
   const found: Lint[] = []
-  for (const entry of manifest.entries) {
+  for (const entry of ownEntries(manifest)) {
     if (entry.tag !== 'file' || entry.size < ARCHIVE_BYTES) continue
     const { path, size } = entry
     const file = `${folder}/${path}`

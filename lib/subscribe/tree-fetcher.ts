@@ -6,6 +6,8 @@ import { scanTree } from '../artifact/scan.ts'
 import type { FetchTreeOptions } from '../feed/static-cores.ts'
 import type { Disk } from '../base/ports.ts'
 import type { Artifact } from '../records/authority/release.ts'
+import { decodeOtaJson } from '../records/ota-json/decode.ts'
+import { isImageRelease } from '../records/ota-json/image-section.ts'
 import type { Components } from './components.ts'
 import { installFolder, resolveDestination, stagingPath } from './install-folder.ts'
 import { readParams, withParams } from './release-params.ts'
@@ -25,6 +27,8 @@ export interface TreeRequest extends Omit<FetchTreeOptions, 'into'> {
 export class TreeFetcher {
   readonly #disk: Disk
   readonly #mutex = new KeyedMutex()
+  /** Releases found to be container images, which are not unpacked again. */
+  readonly #images = new Set<string>()
 
   constructor(disk: Disk) {
     this.#disk = disk
@@ -32,9 +36,10 @@ export class TreeFetcher {
 
   /**
    * A folder that holds an unmodified release is replaced, since nothing is lost. Throws `USAGE`
-   * for any other content.
+   * for any other content, and `NOT_ELIGIBLE` for a container image.
    */
   async fetch(components: Components, request: TreeRequest): Promise<void> {
+    if (this.#images.has(request.release)) throw imageError()
     const path = await resolveDestination(this.#disk, request.folder)
     await this.#mutex.run(path, () => this.#install(components, request, path))
   }
@@ -65,6 +70,10 @@ export class TreeFetcher {
     if (present !== null) bases.push({ folder: path, treeDigest: present.treeDigest })
     await installFolder(disk, { path, staging }, async (into) => {
       await store.fetchTree(artifact, { ...request, into, bases })
+      if (await isImage(disk, into)) {
+        this.#images.add(release)
+        throw imageError()
+      }
       await request.validate?.(into)
       await storeParams(into)
       // The app may have written to the destination during the download.
@@ -86,6 +95,21 @@ export class TreeFetcher {
       hint: 'remove it, or name a folder that does not exist yet'
     })
   }
+}
+
+async function isImage(disk: Disk, tree: string): Promise<boolean> {
+  const bytes = await disk.read(`${tree}/ota.json`)
+  return bytes !== null && isImageRelease(decodeOtaJson(bytes))
+}
+
+function imageError(): OtaError {
+  return new OtaError(
+    'NOT_ELIGIBLE',
+    'the release is a container image, which only ota-node runs',
+    {
+      hint: 'publish images on a channel that the library does not follow'
+    }
+  )
 }
 
 async function identifyTree(

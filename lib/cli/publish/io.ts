@@ -9,7 +9,6 @@ import { toLine } from '../../publish/z32-file.ts'
 import { boxCostMax, boxMemoryMin } from '../../trust/secretbox.ts'
 import type { CommandContext } from '../shared/program.ts'
 import { firstLine } from '../shared/prompt.ts'
-import { escapeText } from '../../base/format-text.ts'
 import { parseSize } from '../../base/quantities.ts'
 import { openContext } from '../../publish/open-context.ts'
 import { detectEncoding, stripBom } from '../../base/user-text.ts'
@@ -41,25 +40,6 @@ export function withReader(context: CommandContext, publisher: PublisherContext)
 /** Returns a normalised absolute path. */
 export function absolute(path: string): string {
   return resolve(path)
-}
-
-/** Resolves a folder, archive or executable to a folder, adding any `--signatures` files. */
-export async function resolveTree(
-  { flags, out }: CommandContext,
-  publisher: PublisherContext,
-  path: string
-): Promise<string> {
-  const { disk, paths } = publisher
-  // Imported on demand: most commands read no tree.
-  const { unpackFiles, unpackInput } = await import('../../builder/unpack-input.ts')
-  const tree = await unpackInput(disk, absolute(path), paths.laid)
-  const signatures = flags.text('signatures')
-  if (signatures === null) return tree
-  const { addSignatures } = await import('../../builder/signatures.ts')
-  const stages = { tree, signatures: await unpackFiles(disk, absolute(signatures), paths.laid) }
-  const { folder, added } = await addSignatures(disk, stages, paths.laid)
-  out.note(`added signature files: ${added.map(escapeText).join(', ')}`)
-  return folder
 }
 
 /** Reads from `--passphrase-fd` or the terminal, never from arguments or the environment. */

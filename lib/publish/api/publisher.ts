@@ -34,7 +34,14 @@ import {
 import { decodeAnswer, decodeRequest, encodeAnswer } from '../../records/signer-exchange.ts'
 import { decodePackFile, encodePackFile } from '../pack.ts'
 import { draftRelease, withOtaJson } from '../operations/propose.ts'
-import { finishPack, refuseSecrets, scanFolder } from '../operations/pack.ts'
+import {
+  finishPack,
+  refuseSecrets,
+  scanFolder,
+  type PackResult,
+  type PatchSettings,
+  type ScannedFolder
+} from '../operations/pack.ts'
 import { fromLine, toLine } from '../z32-file.ts'
 import { loadTrusts, signWithKey } from '../operations/sign.ts'
 import { openContext } from '../open-context.ts'
@@ -51,6 +58,8 @@ import { openSeeder } from './seeder.ts'
 import { waitForRollout } from './wait.ts'
 import { syncFleet, countChannel } from '../release/sync-fleet.ts'
 import { toShortZ32, toZ32 } from '../../trust/z32.ts'
+import { assert } from '../../base/assert.ts'
+import { stageImage } from '../image/input.ts'
 import { unpackInput } from '../../builder/unpack-input.ts'
 
 /** Opens nothing until a method is called. */
@@ -97,27 +106,43 @@ async function pack(home: Home, path: string, options: PackOptions): Promise<Pac
     patchFrom = [],
     compression = 'fast'
   } = options
-  const folder = await unpackInput(publisher.disk, resolve(path), publisher.paths.laid)
-  const scanned = await scanFolder(operation, publisher, { folder, platform, exclude })
-  if (allowSecrets !== true) refuseSecrets(scanned, allowSecrets || [], 'in allowSecrets')
+  const changes = exclude.length === 0 ? [] : ['exclude']
+  const trees = (await stageImage(operation, publisher, { input: path, platform, changes })) ?? [
+    { folder: await unpackInput(publisher.disk, resolve(path), publisher.paths.laid), platform }
+  ]
+  const scanned: ScannedFolder[] = []
+  for (const tree of trees)
+    scanned.push(await scanFolder(operation, publisher, { ...tree, exclude }))
+  for (const tree of scanned)
+    if (allowSecrets !== true) refuseSecrets(tree, allowSecrets || [], 'in allowSecrets')
   const settings = {
     enabled: patchFrom !== false,
     from: patchFrom || [],
     memoryBytes: null,
     compression
   }
-  const { file, patches } =
+  const finish = async (
+    finder: Pick<PatchSettings, 'findTrees'>
+  ): Promise<readonly PackResult[]> => {
+    const results: PackResult[] = []
+    for (const tree of scanned)
+      results.push(await finishPack(operation, publisher, tree, { ...settings, ...finder }))
+    return results
+  }
+  const results =
     settings.enabled && (await readJoin(publisher)) !== null
       ? await withSession(operation, await sessionOptions(home), (session) =>
-          finishPack(operation, publisher, scanned, {
-            ...settings,
-            findTrees: baseTreeFinder(operation, session)
-          })
+          finish({ findTrees: baseTreeFinder(operation, session) })
         )
-      : await finishPack(operation, publisher, scanned, settings)
-  const { artifact } = file
+      : await finish({})
+  const [first, ...others] = results.map(describePack)
+  assert(first !== undefined, 'there is a tree')
+  const text = toText(encodePackFile(results.map(({ file }) => file)))
+  return { text, ...first, ...(others.length > 0 && { others }) }
+}
+
+function describePack({ file: { artifact }, patches }: PackResult): Omit<PackedTree, 'text'> {
   return {
-    text: toText(encodePackFile(file)),
     treeDigest: toZ32(artifact.treeDigest),
     platform: artifact.platform,
     files: artifact.entries,
@@ -154,7 +179,7 @@ async function propose(
     seq: null,
     force: options.force === true
   })
-  const files = packs.map((file) => decodePackFile(bytesOf(file, 'the pack'), 'the pack'))
+  const files = packs.flatMap((file) => decodePackFile(bytesOf(file, 'the pack'), 'the pack'))
   const content = {
     packs: await Promise.all(files.map((file) => withOtaJson(publisher, file))),
     source: null

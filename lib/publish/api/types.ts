@@ -30,7 +30,7 @@ export interface PublishEvent {
 }
 
 export interface PackOptions {
-  /** Such as `linux-x64`, or `any`. Default: `any` for a data release, else this machine's. */
+  /** Such as `linux-x64`, or `any`. Default: `any` for data, all of an image, else this machine's. */
   readonly platform?: string
   /** Patterns in addition to `.otaignore`. */
   readonly exclude?: readonly string[]
@@ -54,6 +54,8 @@ export interface PackedTree extends FileText {
   readonly bytes: number
   /** The download size of each patch, by the id of the release it starts from. */
   readonly patches: readonly { readonly from: string; readonly bytes: number }[]
+  /** The further platforms of an image. `text` includes them. */
+  readonly others?: readonly Omit<PackedTree, 'text' | 'others'>[]
 }
 
 /** See `ota-publish help propose`. Releases are named by label or id. */
@@ -121,7 +123,7 @@ export interface FinishedRollout {
 
 /** Methods reject with `OtaError`. They may be used while the home is seeding. */
 export interface Publisher {
-  /** Packs a folder, archive or executable, which must not change until it is committed. */
+  /** Packs a folder, archive, executable or image, which must not change until it is committed. */
   pack(path: string, options?: PackOptions): Promise<PackedTree>
   /** Drafts a release from one pack per platform. */
   propose(packs: FileText | readonly FileText[], options?: ProposeOptions): Promise<ReleaseRequest>

@@ -17,7 +17,7 @@ import { isDataRelease } from '../../records/ota-json/data-release.ts'
 import { hookCommands } from '../../records/ota-json/hook-commands.ts'
 import type { OtaJson } from '../../records/ota-json/types.ts'
 import type { PublisherContext } from '../context.ts'
-import { cachedManifest, packedFolder, type PackFile } from '../pack.ts'
+import { cachedManifest, checkIfImage, packedFolder, type PackFile } from '../pack.ts'
 import { thisPlatform } from '../platform.ts'
 
 type FileEntry = Extract<TreeEntry, { tag: 'file' }>
@@ -55,8 +55,10 @@ interface PackedFolder {
 
 async function refuseForeignInFolder(disk: Disk, tree: PackedFolder): Promise<void> {
   const { folder, platform, manifest, otaJson } = tree
-  const programs = programPaths(otaJson, manifest)
-  const hasProgram = !isDataRelease(otaJson)
+  // An image declares its platform, and may hold emulators and cross compilers.
+  const image = await checkIfImage(disk, folder, tree)
+  const programs = image === null ? programPaths(otaJson, manifest) : new Set([image.program ?? ''])
+  const hasProgram = !isDataRelease(otaJson) && image === null
   const binaries: Binary[] = []
   for (const file of manifest.entries) {
     if (file.tag !== 'file') continue
@@ -75,7 +77,8 @@ async function refuseForeignInFolder(disk: Disk, tree: PackedFolder): Promise<vo
   if (!equal(await hashFile(disk, `${folder}/${path}`, size), hash)) return
   const { os, cpu } = found.target
   const built = cpu === null ? os : `${os}-${cpu}`
-  const other = os === 'linux' ? `pass --platform ${built} if the nodes have that CPU, ` : ''
+  const other =
+    os === 'linux' && image === null ? `pass --platform ${built} if the nodes have that CPU, ` : ''
   throw new OtaError(
     'BAD_TREE',
     `${escapeText(path)} is built for ${built}, but the release is for ${platform}`,

@@ -69,7 +69,11 @@ export async function scanFolder(
   const packed = await packIncluded(publisher, { folder, platform: target }, exclude, operation)
   signal.throwIfAborted()
   const { start, validate } = packed.otaJson
-  const program = { start: validate?.run ?? start, manifest: packed.pack.manifest }
+  const { image } = packed
+  const program = {
+    start: image === null ? (validate?.run ?? start) : [image.program ?? ''],
+    manifest: packed.pack.manifest
+  }
   await checkLineEndings(publisher.disk, { folder, platform: target }, program)
   const platformWarning = platform === null ? defaultPlatformWarning(target) : null
   if (platformWarning !== null) out.warn(platformWarning)
@@ -80,13 +84,14 @@ export async function scanFolder(
   for (const warning of handover.proxy === 'bytes' ? listen.map(clientAddressWarning) : []) {
     if (warning !== null) out.warn(warning)
   }
+  for (const warning of image?.warnings ?? []) out.warn(warning)
   const { required } = packed
   if (required !== null) {
     const needs = needsUpswell(showHidden(required.feature), required.version)
     out.warn(`${needs}: older nodes will keep their current release`)
   }
   const nested = packed.pack.manifest.entries.find(({ path }) => path.endsWith('/.otaignore'))
-  if (nested !== undefined) {
+  if (nested !== undefined && image === null) {
     out.warn(`${escapeText(nested.path)} has no effect: only the top-level .otaignore is read`)
   }
   const secrets = await findSecrets(
@@ -110,7 +115,7 @@ async function defaultPlatform(publisher: PublisherContext, folder: string): Pro
 
 /** Throws `BAD_TREE` for likely secrets outside the `allowed` files and folders. */
 export function refuseSecrets(
-  { secrets }: ScannedFolder,
+  { secrets, image }: ScannedFolder,
   allowed: readonly string[],
   remedy: string
 ): void {
@@ -122,7 +127,7 @@ export function refuseSecrets(
   const shown = found.slice(0, 10).map(({ path, kind }) => `${escapeText(path)} (${kind})`)
   const more = found.length > shown.length ? ` and ${found.length - shown.length} more` : ''
   throw new OtaError('BAD_TREE', `refusing to publish likely secrets: ${shown.join(', ')}${more}`, {
-    hint: `every node could read them: list them in .otaignore, or ${remedy}`,
+    hint: `every node could read them: list them in ${image === null ? '.otaignore' : '.dockerignore'}, or ${remedy}`,
     facts: { secrets: found.length }
   })
 }

@@ -40,15 +40,15 @@ export async function suggestOtaJson(
   const name = appName((await folder.packageJson()).name, file?.name ?? null, path)
   const found = await detectApp(folder, file?.isExecutable === false ? file.name : null)
   if (found === 'data') {
-    return { text: format({ ota: 1, name }), isComplete: true, isData: true, notes: [] }
+    return { text: formatOtaJson({ ota: 1, name }), isComplete: true, isData: true, notes: [] }
   }
   const guess =
     found === null ? guessOf(['./PROGRAM']) : ask === null ? found : await completeGuess(found, ask)
-  const text = format({ ota: 1, name, ...programFields(guess) })
+  const text = formatOtaJson({ ota: 1, name, ...programFields(guess) })
   return { text, isComplete: found !== null, isData: false, notes: notesOf(guess) }
 }
 
-function appName(declared: string | null, fileName: string | null, path: string): string {
+export function appName(declared: string | null, fileName: string | null, path: string): string {
   // The name must outlast the version and the platform of this build.
   const stem = fileName?.replace(/(?:[-_](?:v?\d|linux).*|(?:\.tar)?\.\w+)$/i, '')
   const name = (declared ?? stem ?? basename(path))
@@ -90,7 +90,7 @@ function notesOf({ port, data, notes }: Guess): readonly string[] {
 }
 
 /** Strict JSON with one field per line, and one variable per line if there are several. */
-function format(fields: object): string {
+export function formatOtaJson(fields: object): string {
   const lines = Object.entries(fields).map(([key, value]: [string, unknown]) => {
     const isLong = key === 'env' && Object.keys(Object(value)).length > 1
     const text = isLong

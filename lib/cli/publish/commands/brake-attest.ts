@@ -24,7 +24,7 @@ import { pluralize, escapeText } from '../../../base/format-text.ts'
 import { formatDuration } from '../../../base/quantities.ts'
 import { selectRoleKey, confirmSigning, openRoleKey } from '../signing-helpers.ts'
 import { requireAuthority } from '../../../publish/trust-store.ts'
-import { createPublisherContext, resolveTree } from '../io.ts'
+import { createPublisherContext } from '../io.ts'
 import { withPeer } from '../../../publish/network/with-peer.ts'
 import { findAdmittedRelease } from '../find-release.ts'
 import { readNetworkOptions } from '../network-options.ts'
@@ -165,10 +165,19 @@ async function compareLocalBuild(
   const build = { platform: flags.text('platform'), localPlatform: thisPlatform() }
   if (!flags.has('recipe')) {
     const name = flags.required('build')
-    const folder = await resolveTree(context, publisher, name)
+    const { resolveTrees } = await import('../input-trees.ts')
+    const trees = await resolveTrees(context, publisher, { input: name, platform: build.platform })
+    const released = trees.filter((tree) =>
+      release.body.artifacts.some((one) => one.platform === tree.platform)
+    )
+    const { folder, platform } =
+      released.find((tree) => tree.platform === build.localPlatform) ?? released[0] ?? trees[0]
     out.progress('packing', folder)
     const exclude = flags.list('exclude')
-    return { compared: await compareBuild(publisher, release, { ...build, folder, exclude }), name }
+    return {
+      compared: await compareBuild(publisher, release, { ...build, folder, platform, exclude }),
+      name
+    }
   }
   const { withRecipe } = await import('./pack-source.ts')
   const compared = await withRecipe(context, publisher, { authority, source }, async (folder) => {

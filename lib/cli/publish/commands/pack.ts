@@ -1,17 +1,13 @@
+import { assert } from '../../../base/assert.ts'
 import { OtaError } from '../../../base/errors.ts'
 import { checkPatchMemory } from '../../../host/workers/make-patches.ts'
-import { findLint } from '../../../publish/size-lint.ts'
+import { findLint, type Lint } from '../../../publish/size-lint.ts'
 import { encodePackFile } from '../../../publish/pack.ts'
 import { checkOutputPath } from '../../../offline/check-output-path.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { parseSize } from '../../../base/quantities.ts'
-import {
-  absolute,
-  createPublisherContext,
-  resolveTree,
-  writeOutputFile,
-  wroteMessage
-} from '../io.ts'
+import { absolute, createPublisherContext, writeOutputFile, wroteMessage } from '../io.ts'
+import { resolveTrees } from '../input-trees.ts'
 import { lintText, packData, packLines } from '../output/pack.ts'
 import { noteExcluded, warnOfSecrets } from '../output/secret-warnings.ts'
 import { finishPack, scanFolder, type PatchSettings } from '../../../publish/operations/pack.ts'
@@ -29,36 +25,57 @@ export async function pack(context: CommandContext): Promise<CommandResult> {
   }
   const settings = readPatchSettings(context)
   const publisher = createPublisherContext(context)
-  const folder = await resolveTree(context, publisher, args[0] ?? '')
+  const trees = await resolveTrees(context, publisher, {
+    input: args[0] ?? '',
+    platform: flags.text('platform')
+  })
   const output = flags.text('output')
   if (output !== null) await checkOutputPath(publisher.disk, absolute(output))
   const exclude = flags.list('exclude')
-  const packed = await scanFolder(context, publisher, {
-    folder,
-    platform: flags.text('platform'),
-    exclude
+  const results = []
+  let path = output
+  for (const { folder, platform, dropped } of trees) {
+    const packed = await scanFolder(context, publisher, { folder, platform, exclude })
+    noteExcluded(out, packed.excluded)
+    path ??= `${packed.otaJson.name}${trees.length === 1 ? `-${packed.file.artifact.platform}` : ''}.pack`
+    results.push({ ...(await finishPack(context, publisher, packed, settings)), packed, dropped })
+  }
+  assert(path !== null, 'there is a tree')
+  await writeOutputFile(context, publisher, {
+    path,
+    bytes: encodePackFile(results.map(({ file }) => file))
   })
-  noteExcluded(out, packed.excluded)
-  const path = output ?? `${packed.otaJson.name}-${packed.file.artifact.platform}.pack`
-  const { file, patches, missing } = await finishPack(context, publisher, packed, settings)
-  await writeOutputFile(context, publisher, { path, bytes: encodePackFile(file) })
-  const lint = [...(await findLint(publisher.disk, folder, packed.pack.manifest)), ...patches.lint]
-  // Warn once per file: incompressible files are also unpatchable.
+  const platforms = []
+  for (const { file, patches, missing, packed, dropped } of results) {
+    const lint = [
+      ...(await findLint(publisher.disk, file.folder, packed.pack.manifest)),
+      ...patches.lint
+    ]
+    warnOfLint(context, lint)
+    const data = {
+      ...packData(file.artifact, patches, { path, lint, missing }),
+      excluded: packed.excluded,
+      secrets: packed.secrets.map((secret) => ({ ...secret })),
+      ...(packed.otaJson.image && { dropped })
+    }
+    out.result('pack', data, packLines(out, file.artifact, patches))
+    platforms.push(data)
+  }
+  out.note(wroteMessage(context, path))
+  warnOfSecrets(
+    out,
+    results.flatMap(({ packed }) => packed.secrets)
+  )
+  return { data: { ...platforms[0], ...(platforms.length > 1 && { platforms }) } }
+}
+
+/** Warns once per file: incompressible files are also unpatchable. */
+function warnOfLint({ out }: CommandContext, lint: readonly Lint[]): void {
   const warned = new Set<string>()
   for (const item of lint) {
     if (!warned.has(item.path)) out.warn(lintText(item))
     warned.add(item.path)
   }
-  const { secrets } = packed
-  const data = {
-    ...packData(file.artifact, patches, { path, lint, missing }),
-    excluded: packed.excluded,
-    secrets: secrets.map((secret) => ({ ...secret }))
-  }
-  out.result('pack', data, packLines(out, file.artifact, patches))
-  out.note(wroteMessage(context, path))
-  warnOfSecrets(out, secrets)
-  return { data }
 }
 
 /** Parses `--patch-memory` in bytes. Throws `USAGE` if the smallest window would not fit. */

@@ -99,7 +99,7 @@ export async function readPacks(
     }
     source ??= parsed
     if (parsed !== null) continue
-    packs.push(await withOtaJson(publisher, decodePackFile(bytes, path)))
+    for (const file of decodePackFile(bytes, path)) packs.push(await withOtaJson(publisher, file))
   }
   return { packs, source }
 }

@@ -4,9 +4,10 @@ import { OtaError, isOtaError } from '../../../base/errors.ts'
 import { MIB } from '../../../base/units.ts'
 import { readPatchSettings } from './pack.ts'
 import { readPacks } from './propose.ts'
-import { absolute, resolveTree } from '../io.ts'
+import { resolveTrees, type InputTree } from '../input-trees.ts'
+import { absolute } from '../io.ts'
 import { noteExcluded } from '../output/secret-warnings.ts'
-import { offerOtaJson } from '../release/offer-ota-json.ts'
+import { offerForImage, offerOtaJson } from '../release/offer-ota-json.ts'
 import {
   asPending,
   beginRelease,
@@ -39,7 +40,7 @@ import { readLineFile } from '../../../publish/z32-file.ts'
 import { decodeAnswer } from '../../../records/signer-exchange.ts'
 import { toShortZ32 } from '../../../trust/z32.ts'
 
-/** `release`: takes a folder, or a request that awaited signatures, all the way to the nodes. */
+/** `release`: takes a folder or image, or a request that awaited signatures, all the way to the nodes. */
 export async function release(context: CommandContext): Promise<CommandResult> {
   const { flags, args } = context
   const [input = '', ...answers] = args
@@ -54,7 +55,15 @@ export async function release(context: CommandContext): Promise<CommandResult> {
     ])
     return await resume(context, publisher, settings, { ...stored, draft, request: resolve(input) })
   }
-  const scanned = await scanInput(context, publisher, settings.channel)
+  const [first, ...rest] = await resolveTrees(context, publisher, {
+    input,
+    platform: flags.text('platform'),
+    offer: (suggestion, path) => offerForImage(context, publisher, suggestion, path),
+    beforeUnpack: () => offerOtaJson(context, publisher, absolute(input))
+  })
+  const scanned = await scanInput(context, publisher, first, settings.channel)
+  const all = [scanned]
+  for (const tree of rest) all.push(await scanInput(context, publisher, tree, settings.channel))
   if (answers[0] !== undefined)
     return await resume(
       context,
@@ -62,17 +71,14 @@ export async function release(context: CommandContext): Promise<CommandResult> {
       settings,
       await findAnswered(publisher, answers[0], scanned)
     )
-  if (!flags.has('allow-secrets')) {
-    refuseSecrets(
-      scanned,
-      flags.list('allow-secret'),
-      'pass --allow-secret PATH or --allow-secrets'
-    )
+  for (const tree of flags.has('allow-secrets') ? [] : all) {
+    refuseSecrets(tree, flags.list('allow-secret'), 'pass --allow-secret PATH or --allow-secrets')
   }
   const others = await readPacks(publisher, flags.list('pack'))
   const label =
     settings.label ??
     (scanned.otaJson.version ||
+      first.label ||
       (await new AppFolder(publisher.disk, scanned.file.folder).packageJson()).version)
   return await publishRelease(
     context,
@@ -80,12 +86,16 @@ export async function release(context: CommandContext): Promise<CommandResult> {
     'files',
     async (session) =>
       await draftCandidate(context, session, {
-        artifacts: [scanned, ...others.packs].map(({ file }) => file.artifact),
+        artifacts: [...all, ...others.packs].map(({ file }) => file.artifact),
         settings: { ...settings, label },
         async prepare() {
           const findTrees = baseTreeFinder(context, session)
-          const { file } = await finishPack(context, publisher, scanned, { ...patches, findTrees })
-          return { ...others, packs: [{ file, otaJson: scanned.otaJson }, ...others.packs] }
+          const packs = []
+          for (const tree of all) {
+            const { file } = await finishPack(context, publisher, tree, { ...patches, findTrees })
+            packs.push({ file, otaJson: tree.otaJson })
+          }
+          return { ...others, packs: [...packs, ...others.packs] }
         }
       })
   )
@@ -168,11 +178,10 @@ async function findAnswered(
 async function scanInput(
   context: CommandContext,
   publisher: PublisherContext,
+  { folder, platform }: InputTree,
   channel: string
 ): Promise<ScannedFolder> {
   const { flags, args, out } = context
-  await offerOtaJson(context, publisher, absolute(args[0] ?? ''))
-  const folder = await resolveTree(context, publisher, args[0] ?? '')
   // Requests and signatures saved inside the folder must not change the tree they are about.
   const request = flags.text('output')?.replace(/\.req$/, '') ?? `${channel}-[0-9]*`
   const own = [`${request}.req`, `${request}.*.sig`, ...args.slice(1)]
@@ -180,11 +189,7 @@ async function scanInput(
     .filter((path) => !path.startsWith('..') && !isAbsolute(path))
     .map((path) => `/${path.replaceAll(sep, '/')}`)
   const exclude = [...flags.list('exclude'), ...own]
-  const scanned = await scanFolder(context, publisher, {
-    folder,
-    platform: flags.text('platform'),
-    exclude
-  })
+  const scanned = await scanFolder(context, publisher, { folder, platform, exclude })
   noteExcluded(out, scanned.excluded)
   return scanned
 }

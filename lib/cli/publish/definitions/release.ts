@@ -7,7 +7,7 @@ const packFlags = {
   platform: option(
     'P',
     `target platform, such as linux-x64, or any for a portable program; default any for a data
-    release, else this machine's`
+    release, every platform of an image, else this machine's`
   ),
   exclude: repeatable(
     'PATTERN',
@@ -98,11 +98,14 @@ const republishFlags = {
 export const releaseCommands: readonly Command[] = [
   {
     name: 'release',
-    synopsis: ['DIR', 'DIR|REQ SIG...'],
+    synopsis: ['DIR|IMAGE', 'DIR|IMAGE|REQ SIG...'],
     description: `Packs DIR, shows the review, signs, commits, and seeds until it is stopped, showing
 the rollout. If another command is seeding this home, it exits when the rollout ends. If others must
 sign, it writes a request and exits 10; the second form continues. Repeating the command never
-publishes twice.`,
+publishes twice.
+
+IMAGE is an OCI layout or an archive of "docker save", as PATH or PATH:TAG; docker-daemon:NAME for
+an image that Docker has; or docker://NAME, which skopeo pulls from a registry.`,
     flags: {
       ...section('Packing', {
         ...packFlags,
@@ -112,7 +115,7 @@ publishes twice.`,
       }),
       ...publishFlags
     },
-    examples: ['build --plan fast --wait'],
+    examples: ['build --plan fast --wait', 'docker-daemon:shop:1.4 --wait'],
     args: { min: 1, max: 256, what: 'a folder' },
     run: async (context) => (await import('../commands/release.ts')).release(context)
   },
@@ -148,7 +151,7 @@ fast if the current release used a fast one. To undo a state migration, use "abo
     name: 'pack',
     synopsis: ['TREE', '(--git REPO | --source DIR)'],
     description: `Prepares TREE for release. TREE is a folder, a zip or tar archive, or one
-program with an ota.json next to it. Validates it, prints its tree digest and core key, creates
+program or image (see "release") with an ota.json next to it. Validates it, prints its tree digest and core key, creates
 patches from earlier releases and a solid stream, and reports download sizes. Commit from this
 home, whose cache holds the packed files. Warns about possible secrets,
 and about files that inflate downloads: ARCHIVE_INSIDE, INCOMPRESSIBLE, NOT_DELTA_ABLE.

@@ -55,7 +55,7 @@ export const ownBuildFlags = {
 }
 
 export const signFlags = {
-  build: repeatable('[P=]DIR', 'sign only if your own build, for platform P, matches'),
+  build: repeatable('[P=]DIR', 'sign only if your own build or image, for platform P, matches'),
   ...ownBuildFlags,
   append: toggle('also append the signature to your feed'),
   output: outputFlag('SIG', 'default REQ.LABEL.sig')

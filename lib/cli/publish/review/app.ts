@@ -1,6 +1,7 @@
 /** What a release will run, according to its `ota.json` and parameters. */
 import { escapeText } from '../../../base/format-text.ts'
 import type { Difference } from '../../../publish/diff.ts'
+import type { ImageReview } from '../../../publish/image/review.ts'
 import type { ParamsReview } from '../../../publish/params-review.ts'
 import { listHooks, type ArtifactReview } from '../../../publish/review.ts'
 import type { Release } from '../../../records/authority/release.ts'
@@ -11,7 +12,7 @@ import { formatPolicyChange } from './policy.ts'
 import { changeText, detail, main, warning, type Row } from './rows.ts'
 
 export function appRows(review: ArtifactReview, kind: Release['kind']): readonly Row[] {
-  const { otaJson, changes, params, stateFaults, isComparedOtaJson } = review
+  const { otaJson, image, changes, params, stateFaults, isComparedOtaJson } = review
   if (otaJson === null) return []
   const { start, state, network, listen, env, requires, persist } = otaJson
   // After a comparison, the warnings show any change to these.
@@ -19,9 +20,12 @@ export function appRows(review: ArtifactReview, kind: Release['kind']): readonly
   const list = (label: string, items: readonly string[], row = setting): readonly Row[] =>
     items.length === 0 ? [] : [row(label, items.map(escapeText).join(', '))]
   const ports = listen.map(({ host, port }) => `${escapeText(host)}:${port}`).join(', ')
-  const command = start.map(escapeText).join(' ') + (ports === '' ? '' : `, serving ${ports}`)
+  const command =
+    (image?.settings.argv ?? start).map(escapeText).join(' ') +
+    (ports === '' ? '' : `, serving ${ports}`)
   return [
     ...(isDataRelease(otaJson) ? dataRows(otaJson) : [main('runs', command)]),
+    ...(image === null ? [] : imageRows(image)),
     ...listHooks(otaJson).map((hook, i) => main(i === 0 ? 'hooks' : '', escapeText(hook))),
     ...list(
       'env',
@@ -38,6 +42,19 @@ export function appRows(review: ArtifactReview, kind: Release['kind']): readonly
     ...stateFaults.map((text) =>
       warning(`nodes cannot upgrade from the last release: ${escapeText(text)}`)
     )
+  ]
+}
+
+function imageRows({ settings, changes }: ImageReview): readonly Row[] {
+  const { user, workdir, volumes, env } = settings
+  const kept = volumes.length === 0 ? 'no volumes' : `volumes ${volumes.join(', ')}`
+  const variables = Object.entries(env).map(([name, value]) => `${name}=${value}`)
+  return [
+    main('image', escapeText(`a container as ${user || 'root'} in ${workdir}, with ${kept}`)),
+    ...(variables.length === 0
+      ? []
+      : [(changes === null ? main : detail)('', escapeText(variables.join(', ')))]),
+    ...(changes ?? []).map((change) => main('', changeText(change)))
   ]
 }
 

@@ -2,6 +2,7 @@
 import { escapeText, pluralize } from '../../../base/format-text.ts'
 import { formatSize } from '../../../base/units.ts'
 import type { FileChanges, FileLine } from '../../../publish/diff.ts'
+import { isInstalledPath } from '../../../publish/image/tree-paths.ts'
 import type { ArtifactReview } from '../../../publish/review.ts'
 import { main, warning, type Row } from './rows.ts'
 
@@ -15,10 +16,11 @@ interface Change {
 }
 
 export function fileRows(
-  { artifact, files, isUncompared }: ArtifactReview,
+  { artifact, files, image, isUncompared }: ArtifactReview,
   isLong: boolean
 ): Row[] {
-  const total = `${pluralize(artifact.entries, 'file')} (${formatSize(artifact.bytes)})`
+  const count = image?.count ?? artifact.entries
+  const total = `${pluralize(count, 'file')} (${formatSize(artifact.bytes)})`
   if (files === null) {
     return [
       main('files', total),
@@ -28,7 +30,7 @@ export function fileRows(
     ]
   }
   const changes = listChanges(files)
-  const isAllNew = files.added.length === artifact.entries && files.removed.length === 0
+  const isAllNew = files.added.length === count && files.removed.length === 0
   const shown = isLong || changes.length <= FILES_SHOWN + 1 ? changes : mostNotable(changes)
   const rest = shown === changes ? [] : changes.filter((change) => !shown.includes(change))
   return [
@@ -55,13 +57,23 @@ function countsText({ added, removed, changed }: FileChanges): string {
 /** The app's own files before its dependencies; then programs and links, and short paths. */
 function mostNotable(changes: readonly Change[]): readonly Change[] {
   const rank = ({ sign, file: { path, note } }: Change): number =>
-    (/(?:^|\/)(?:node_modules|vendor|site-packages)\//.test(path) ? 2_000 : 0) +
+    (/(?:^|\/)(?:node_modules|vendor|site-packages)\//.test(path) || isSystemFile(path)
+      ? 2_000
+      : 0) +
     (note === '' || sign === '-' ? 1_000 : 0) +
     path.split('/').length
   const ranked = changes.map((change) => ({ change, rank: rank(change) }))
   const first = ranked.toSorted((a, b) => a.rank - b.rank).slice(0, FILES_SHOWN)
   const chosen = new Set(first.map(({ change }) => change))
   return changes.filter((change) => chosen.has(change))
+}
+
+/** Only the paths of an image are absolute. */
+function isSystemFile(path: string): boolean {
+  return (
+    /^\/(?:etc|var|run|tmp|root|s?bin|lib[^/]*)(?:\/|$)/.test(path) ||
+    (path.startsWith('/') && isInstalledPath(path))
+  )
 }
 
 function changeLine({ sign, file, was }: Change): string {
@@ -82,7 +94,8 @@ function changeLine({ sign, file, was }: Change): string {
 function restLine(rest: readonly Change[]): string {
   const counts = new Map<string, number>()
   for (const { file } of rest) {
-    const folder = file.path.slice(0, file.path.indexOf('/') + 1) || './'
+    const folder =
+      file.path.slice(0, file.path.indexOf('/', 1) + 1) || (file.path.startsWith('/') ? '/' : './')
     counts.set(folder, (counts.get(folder) ?? 0) + 1)
   }
   const folders = [...counts]

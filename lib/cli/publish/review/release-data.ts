@@ -1,6 +1,7 @@
 /** A release review for `--json`. */
 import type { FileLine } from '../../../publish/diff.ts'
 import type { Draft } from '../../../publish/drafts/request.ts'
+import type { ImageReview } from '../../../publish/image/review.ts'
 import { listHooks, type ReleaseReview } from '../../../publish/review.ts'
 import { downloadData } from '../output/pack.ts'
 import { recipeData, sourceData } from './source.ts'
@@ -44,6 +45,7 @@ export function releaseData(draft: Draft, review: ReleaseReview) {
         files,
         ownBuild,
         otaJson,
+        image,
         changes,
         params,
         stateFaults,
@@ -80,12 +82,17 @@ export function releaseData(draft: Draft, review: ReleaseReview) {
                 changes: params.changes.map((change) => ({ ...change })),
                 restart: params.restart
               },
+        ...(image && { image: imageData(image) }),
         stateFaults,
         secrets: secrets?.map((secret) => ({ ...secret })) ?? null
       })
     ),
     policy: review.policy.map((change) => ({ ...change, path: releasedPath(change.path) }))
   }
+}
+
+function imageData({ settings, changes }: ImageReview) {
+  return { ...settings, changes: (changes ?? []).map((change) => ({ ...change })) }
 }
 
 function releasedPath(path: string): string {

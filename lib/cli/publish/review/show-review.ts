@@ -10,7 +10,7 @@ import type { TrustState } from '../../../trust/state/trust-state.ts'
 import type { OutputValue } from '../../shared/output.ts'
 import type { CommandContext } from '../../shared/program.ts'
 import { pluralize, escapeText } from '../../../base/format-text.ts'
-import { createPublisherContext, resolveTree } from '../io.ts'
+import { createPublisherContext } from '../io.ts'
 import { thisPlatform } from '../../../publish/platform.ts'
 import { controlLines, revokeLines } from './control.ts'
 import { eraLines } from './era.ts'
@@ -54,7 +54,7 @@ export async function showReview(
 ): Promise<ReviewResult> {
   const { out } = context
   const { draft, trust } = input
-  const builds = ownBuilds ?? (await readBuilds(context))
+  const builds = ownBuilds ?? (await readBuilds(context, draft))
   if (builds.length > 0 && draft.body.tag !== 'release') {
     throw new OtaError('USAGE', `--build applies only to a release, not to ${draftName(draft)}`)
   }
@@ -150,9 +150,10 @@ function showTrust(
 }
 
 /**
- * Parses each `--build TREE` or `--build PLATFORM=TREE`. `--platform` applies to the first form.
+ * Parses each `--build TREE` or `--build PLATFORM=TREE`. `--platform` applies to the first form. An
+ * image counts for each of its platforms that the release has.
  */
-async function readBuilds(context: CommandContext): Promise<readonly OwnBuild[]> {
+async function readBuilds(context: CommandContext, { body }: Draft): Promise<readonly OwnBuild[]> {
   const { flags } = context
   const platform = flags.text('platform')
   const buildArgs = flags.list('build')
@@ -164,15 +165,21 @@ async function readBuilds(context: CommandContext): Promise<readonly OwnBuild[]>
     throw new OtaError('USAGE', '--exclude applies to --build; to change the release, pack again')
   }
   const publisher = createPublisherContext(context)
-  const builds = buildArgs.map(async (arg) => {
+  const released = body.tag === 'release' ? body.release.artifacts.map((one) => one.platform) : []
+  const builds: OwnBuild[] = []
+  for (const arg of buildArgs) {
     const match = /^([a-z0-9]+-[a-z0-9]+)=(.+)$/.exec(arg)
     const name = match?.[2] ?? arg
-    return {
-      folder: await resolveTree(context, publisher, name),
-      name,
-      platform: match?.[1] ?? platform,
-      exclude
+    // Imported on demand: most reviews read no tree.
+    const { resolveTrees } = await import('../input-trees.ts')
+    const trees = await resolveTrees(context, publisher, {
+      input: name,
+      platform: match?.[1] ?? platform
+    })
+    const used = trees.filter((tree) => released.includes(tree.platform ?? ''))
+    for (const tree of used.length > 0 ? used : trees) {
+      builds.push({ folder: tree.folder, name, platform: tree.platform, exclude })
     }
-  })
-  return await Promise.all(builds)
+  }
+  return builds
 }

@@ -323,7 +323,7 @@ test('cached blocks that are not the packed ones are never encrypted', slow, asy
   await team.initSolo()
   team.writeSite('1')
   await team.must('a', 'pack', 'file:site', '--no-patches', '-o', 'file:r.pack')
-  const { artifact } = decodePackFile(readFileSync(team.file('r.pack')), 'r.pack')
+  const { artifact } = decodePackFile(readFileSync(team.file('r.pack')), 'r.pack')[0]!
   // An entry with a valid checksum.
   const cache = new FileCache(join(team.person('a').home, 'cache'), { onError: noop })
   await new PackCache(cache).putCore(artifact.tree, fromText('another head'), [])
