@@ -10,6 +10,7 @@ const layers = [
   ['feed', 'gossip', 'control'],
   ['host/system'],
   ['host/sandbox'],
+  ['host/container'],
   ['host/workers', 'host/launcher'],
   ['builder'],
   ['deploy'],

@@ -27,7 +27,7 @@ const budgets: readonly LoadBudget[] = [
   { call: 'ota-node hold', max: 100, without: network },
   { call: 'ota-node why', max: 100, without: online },
   // The launcher is long-lived; here it exits because its daemon finds no invite.
-  { call: `ota-node run --network ${someNetwork} --invite none`, max: 150, without: daemon },
+  { call: `ota-node run --network ${someNetwork} --invite none`, max: 160, without: daemon },
   { call: 'ota-publish --version', max: 60 },
   { call: 'ota-publish help', max: 60 },
   { call: 'ota-publish frobnicate', max: 60 },

@@ -6,13 +6,13 @@ import type { Log } from '../../base/ports.ts'
 import { nullIfMissing } from '../../host/system/disk.ts'
 import { errnoOf } from '../../host/system/system-errors.ts'
 import { isGen } from './generation-meta.ts'
-import { walkState, type StateEntry, type Owner } from './walk.ts'
+import { isInVolumes, walkState, type StateEntry, type Owner } from './walk.ts'
 
 const { O_NOFOLLOW, O_NONBLOCK, O_RDONLY } = constants
 
 type Change = Owner & { readonly mode?: number }
 /** Null leaves an entry as it is. */
-type Rule = (stats: Stats) => Change | null
+type Rule = (stats: Stats, path: string) => Change | null
 
 /**
  * Applies a new, changed or removed `[app] user` to a prepared home while no app runs. It covers
@@ -26,11 +26,12 @@ export async function applyOwnership(home: string, user: Owner | null, log: Log)
   if (user === null && previous.uid === 0) return
   const { uid, gid } = user ?? { uid: 0, gid: 0 }
   const own: Rule = (stats) => (stats.uid === uid && stats.gid === gid ? null : { uid, gid })
+  const ownState: Rule = (stats, path) => (isInVolumes(path) ? null : own(stats, path))
   const revoke: Rule = (stats) => (stats.gid === previous.gid ? { uid: stats.uid, gid } : null)
   await changeTree(join(home, 'config'), user === null ? revoke : readableBy(user), log)
   for (const entry of await fs.readdir(join(home, 'state'), { withFileTypes: true })) {
     if (!entry.isDirectory() || !isGen(entry.name)) continue
-    await changeTree(join(home, 'state', entry.name), own, log)
+    await changeTree(join(home, 'state', entry.name), ownState, log)
   }
   const persist = await nullIfMissing(fs.realpath(join(home, persistFolder)))
   if (persist !== null) await changeTree(persist, own, log)
@@ -54,7 +55,7 @@ async function changeTree(top: string, rule: Rule, log: Log): Promise<void> {
   const pending = new Map<string, { path: string; links: number; why: string }>()
   await walkState(top, async (found) => {
     const { stats, path } = found
-    const change = rule(stats)
+    const change = rule(stats, path)
     if (change === null) return
     const inode = `${stats.dev}:${stats.ino}`
     const links = (pending.get(inode)?.links ?? 0) + 1

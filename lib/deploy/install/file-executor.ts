@@ -272,7 +272,9 @@ export class FileExecutor {
   }
 
   /** False if the running app can apply the release as a parameter update. */
-  async #needsRestart({ release, level }: RunSpec, from: string): Promise<boolean> {
+  async #needsRestart(spec: RunSpec, from: string): Promise<boolean> {
+    const { release, level } = spec
+    if (this.#options.runners.of(spec).program?.restartsForParams === true) return true
     const { kind } = this.#expected(release)
     if (kind !== 'params' || level < 2 || this.#options.renews?.() !== true) return true
     const change = { from, to: release }

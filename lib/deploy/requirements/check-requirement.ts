@@ -1,4 +1,5 @@
 import { unreachable } from '../../base/assert.ts'
+import { checkContainer } from './check-container.ts'
 import { checkAccess, checkExecMount, checkExists, checkSpace } from './check-paths.ts'
 import { checkAddress, checkLowPort, checkPort } from './check-ports.ts'
 import { checkPrivilege } from './check-privilege.ts'
@@ -31,6 +32,8 @@ export async function checkRequirement(
       return checkLowPort(requirement, user?.uid ?? process.getuid?.() ?? 0)
     case 'privilege':
       return checkPrivilege(requirement, context)
+    case 'container':
+      return await checkContainer(requirement)
     case 'address':
       return checkAddress(requirement)
     default:

@@ -30,6 +30,8 @@ const requirementSchema = v.variant('kind', [
   v.object({ kind: v.literal('low-port'), port: v.number() }),
   /** The operator lets a release run the command with the daemon's privileges. */
   v.object({ kind: v.literal('privilege'), command: v.string() }),
+  /** The host and the launcher of `home` can run containers. */
+  v.object({ kind: v.literal('container'), home: v.string() }),
   /** The IP address belongs to this machine. */
   v.object({ kind: v.literal('address'), host: v.string() })
 ])

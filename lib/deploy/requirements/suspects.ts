@@ -77,7 +77,7 @@ export function liveSuspects(
 }
 
 /** The declared addresses, if the app binds them itself or the launcher failed to. */
-function listenSuspects(
+export function listenSuspects(
   { listen, proxy, passes }: RunSpec,
   { errno, message }: Symptoms,
   hint: ErrorHint | null

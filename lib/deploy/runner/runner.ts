@@ -83,6 +83,8 @@ export interface Program extends ShadowSandbox, HookSandbox {
   readonly run: (app: Installation, argv: Argv, bounds: CommandBounds) => Promise<CommandResult>
   /** The leader of the process group whose CPU time and memory count. Defaults to `app.pid`. */
   readonly measuredPid?: (app: RunningApp) => number | null
+  /** Set if a running app cannot read the parameters of a later release. */
+  readonly restartsForParams?: true
   /** Why the release could not be started now, or null. `doctor` asks for the previous version. */
   readonly startFault: (app: Installation) => Promise<string | null>
 }

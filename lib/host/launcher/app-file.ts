@@ -1,6 +1,6 @@
 import type { Limits } from '../sandbox/privileges/limits.ts'
 import { parseShutdownOptions, fieldsOf, parseSpawnOrder, type Request } from './requests.ts'
-import type { PassOptions, SpawnOrder } from './types.ts'
+import type { ContainerOrder, PassOptions, SpawnOrder } from './types.ts'
 import type { DrainTimeouts } from './drain-timeouts.ts'
 import type { ShutdownOptions } from './slot.ts'
 
@@ -23,6 +23,7 @@ const orderNames: Names<SpawnOrder> = {
   argv: 'argv',
   env: 'env',
   cwd: 'cwd',
+  container: 'container',
   ports: 'ports',
   containerPorts: 'containerPorts',
   signal: 'signal',
@@ -32,6 +33,13 @@ const orderNames: Names<SpawnOrder> = {
   pass: 'pass',
   limits: 'limits',
   umask: 'umask'
+}
+const containerNames: Names<ContainerOrder> = {
+  argv: 'argv',
+  user: 'user',
+  workdir: 'workdir',
+  volumes: 'volumes',
+  stopSignal: 'stopSignal'
 }
 const passNames: Names<PassOptions> = {
   level: 'level',
@@ -55,11 +63,12 @@ function stored<T extends object>(value: T, names: NoInfer<Names<T>>): object {
 }
 
 export function encodeAppFile(app: SavedApp): string {
-  const { pass, limits } = app.order
+  const { container, pass, limits } = app.order
   const { drain } = app.ending
   return JSON.stringify({
     run: {
       ...stored(app.order, orderNames),
+      container: container && stored(container, containerNames),
       pass: pass && {
         ...stored(pass, passNames),
         sockets: pass.sockets.map((socket) => stored(socket, socketNames))

@@ -1,3 +1,8 @@
+import { join } from 'node:path'
+import { isOtaError } from '../../base/errors.ts'
+import type { Log } from '../../base/ports.ts'
+import { containerCommand } from '../container/command.ts'
+import { hasHitMemoryLimit, removeAbandoned, removeContainer } from '../container/remove.ts'
 import {
   removeCgroup,
   killCgroup,
@@ -14,33 +19,41 @@ import {
 } from '../sandbox/privileges/drop.ts'
 import { noLimits, type ConfinementSupport } from '../sandbox/privileges/limits.ts'
 import { newProcessTag } from '../system/process-tag.ts'
-import type { LaunchConfig, SpawnOrder } from './types.ts'
-import type { ConfinedCommand } from './start-process.ts'
+import { isSystemError } from '../system/system-errors.ts'
+import type { ContainerOrder, LaunchConfig, SpawnOrder } from './types.ts'
+import type { Confine } from './start-process.ts'
 
-/** Starts apps with minimal privileges and tracks their cgroups. */
+/** Starts apps with minimal privileges and tracks their cgroups and containers. */
 export class Confinement {
+  readonly #home: string
   readonly #user: LaunchConfig['user']
+  readonly #log: Log
+  /** The slots that have a container to remove. */
+  readonly #containers = new Set<string>()
   readonly #groups = new Map<string, string>()
   #support: ConfinementSupport | null = null
   #machineKills = 0
 
-  constructor(user: LaunchConfig['user']) {
+  constructor({ home, user }: Pick<LaunchConfig, 'home' | 'user'>, log: Log) {
+    this.#home = home
     this.#user = user
+    this.#log = log
   }
 
-  /** Detects the available tools. Must be called first. */
+  /** Detects the available tools and removes what a crash left of containers. Must be called first. */
   async init(): Promise<void> {
     this.#support = await detectConfinement()
     this.#machineKills = machineOomKills()
+    await this.#tryToRemove(removeAbandoned(this.#home))
   }
 
   /** Returns a function that confines a command, or an errno if the program is missing. */
-  async confine(
-    slot: string,
-    order: SpawnOrder
-  ): Promise<((argv: readonly string[]) => ConfinedCommand) | string> {
+  async confine(slot: string, order: SpawnOrder): Promise<Confine | string> {
     const support = this.#support
     if (support === null) throw new Error('confinement is not initialized')
+    const { container } = order
+    if (container !== undefined) return this.#contain(slot, { ...order, container }, support)
+    this.#containers.delete(slot)
     const [program = ''] = order.argv
     const path = order.env['PATH'] ?? ''
     const errno = await execErrno(program, { cwd: order.cwd, path })
@@ -54,23 +67,65 @@ export class Confinement {
     const { umask = defaultUmask } = order
     const tag = newProcessTag()
     const options = { user, limits, group, umask, tag, initGroups: await hasAccount(user) }
-    return (argv) => ({ ...dropPrivileges(argv, options, support), tag })
+    return (argv, _context, prefix) => ({
+      ...dropPrivileges([...prefix, ...argv], options, support),
+      tag
+    })
+  }
+
+  /** Only the starter, which is part of this package, runs as root. runc confines the app. */
+  #contain(
+    name: string,
+    order: SpawnOrder & { readonly container: ContainerOrder },
+    support: ConfinementSupport
+  ): Confine | string {
+    if (!support.isRoot) return 'EPERM'
+    const { release, gen, limits = noLimits, umask = defaultUmask } = order
+    const { user, workdir, volumes, stopSignal } = order.container
+    const image = { user, workdir, volumes, stopSignal }
+    const home = this.#home
+    const state = join(home, 'state', gen)
+    const configGroup = this.#user?.gid ?? null
+    const job = { home, name, release, image, state, limits, umask, configGroup }
+    const tag = newProcessTag()
+    this.#containers.add(name)
+    return (argv, { env, descriptors }, prefix) => {
+      const starter = containerCommand({ ...job, descriptors }, argv, env)
+      const options = { user: null, limits: noLimits, tag }
+      const command = dropPrivileges([...prefix, ...starter.argv], options, support)
+      return { argv: command.argv, env: starter.env, tag }
+    }
   }
 
   /** Whether an OOM kill hit the slot, from its own limit or from the host. */
   async oom(slot: string, signal: string | null): Promise<'own' | 'machine' | null> {
     const group = this.#groups.get(slot)
     if (group !== undefined && (await oomKills(group)) > 0) return 'own'
+    const container = { home: this.#home, name: slot }
+    if (this.#containers.has(slot) && (await hasHitMemoryLimit(container))) return 'own'
     const before = this.#machineKills
     this.#machineKills = machineOomKills()
     return signal === 'SIGKILL' && this.#machineKills > before ? 'machine' : null
   }
 
-  /** Kills the processes left in a slot's cgroup. */
+  /** Kills the processes left in a slot's cgroup or container. */
   async sweep(slot: string): Promise<void> {
+    if (this.#containers.has(slot)) {
+      await this.#tryToRemove(removeContainer({ home: this.#home, name: slot }))
+    }
     const group = this.#groups.get(slot)
     if (group === undefined) return
     await killCgroup(group)
     if (await removeCgroup(group)) this.#groups.delete(slot)
+  }
+
+  /** The next container of the same name tries again, and does not start unless that works. */
+  async #tryToRemove(removal: Promise<void>): Promise<void> {
+    try {
+      await removal
+    } catch (error) {
+      if (!isOtaError(error) && !isSystemError(error)) throw error
+      this.#log('container-not-removed', { message: error.message })
+    }
   }
 }

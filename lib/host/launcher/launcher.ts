@@ -81,7 +81,7 @@ export class Launcher {
     this.ended = new Promise((resolve) => {
       this.#end = resolve
     })
-    this.#confinement = new Confinement(config.user)
+    this.#confinement = new Confinement(config, log)
     this.#guard = new RequestGuard(config)
     this.#slots = { a: this.#slot('a'), b: this.#slot('b') }
     this.#front = new Frontend({
@@ -116,7 +116,7 @@ export class Launcher {
     this.#output = new OutputLog(join(this.#config.home, 'log'), 'app')
     this.#routes.load(join(this.#run, 'routes'), performance.now())
     await this.#confinement.init()
-    const json = JSON.stringify(this.#config)
+    const json = JSON.stringify({ ...this.#config, containers: true })
     bestEffort(() => writeFileSync(join(this.#run, 'launch.json'), json, { mode: 0o600 }))
     await this.#server.listen(socketPath(this.#run, 'launcher.sock'))
     await this.#selector?.open()

@@ -2,11 +2,12 @@ import { realpathSync } from 'node:fs'
 import { isAbsolute } from 'node:path'
 import { OtaError } from '../../base/errors.ts'
 import {
+  containerViolation,
   listenViolation,
   spawnViolation,
-  type LauncherPolicy,
-  type SpawnRequest
+  type LauncherPolicy
 } from '../sandbox/privileges/launcher-policy.ts'
+import type { SpawnOrder } from './types.ts'
 
 /** The launcher settings that restrict requests. */
 interface Grants {
@@ -23,11 +24,19 @@ export class RequestGuard {
     this.#grants = grants
   }
 
-  /** `NO_PERMISSION` for anything but a program in a version folder of this home, as its user. */
-  checkSpawn({ cwd, argv, env }: Pick<SpawnRequest, 'argv' | 'cwd' | 'env'>): void {
+  /**
+   * `NO_PERMISSION` for anything but a program in a version folder of this home, as its user, or a
+   * container of such a folder.
+   */
+  checkSpawn(order: Pick<SpawnOrder, 'argv' | 'cwd' | 'env'> & Partial<SpawnOrder>): void {
+    const { cwd, argv, env, container, release = '', gen = '' } = order
     const { uid = null, gid = null } = this.#grants.user ?? {}
     const real = isAbsolute(cwd) ? realpathSync(cwd) : cwd
-    refuse(spawnViolation(this.#allowed(), { cwd: real, argv, env, uid, gid }))
+    refuse(
+      container === undefined
+        ? spawnViolation(this.#allowed(), { cwd: real, argv, env, uid, gid })
+        : containerViolation(this.#allowed(), { ...container, cwd: real, env, release, gen })
+    )
   }
 
   /** `NO_PERMISSION` for an address that the launcher was not told to hold. */

@@ -2,7 +2,8 @@
 import type { TrafficSplit } from '../../records/measurement.ts'
 import type { ProxyProtocol } from '../../records/ota-json/types.ts'
 import type { Limits } from '../sandbox/privileges/limits.ts'
-import { stopSignals, type PassOptions, type ServingMode, type SpawnOrder } from './types.ts'
+import { stopSignals } from './types.ts'
+import type { ContainerOrder, PassOptions, ServingMode, SpawnOrder } from './types.ts'
 import { defaultPassOptions } from './start-process.ts'
 import type { ShutdownOptions } from './slot.ts'
 
@@ -73,6 +74,7 @@ export function parseSpawnOrder(run: unknown): SpawnOrder {
     argv,
     env: Object.fromEntries(env),
     cwd: requireString(fields, 'cwd'),
+    ...('container' in fields && { container: parseContainer(fields['container']) }),
     ports: parseStrings(fields['ports']),
     ...('containerPorts' in fields && { containerPorts: parsePorts(fields['containerPorts']) }),
     signal: stopSignals.find((name) => name === fields['signal']) ?? 'SIGTERM',
@@ -82,6 +84,17 @@ export function parseSpawnOrder(run: unknown): SpawnOrder {
     ...('trustedProxies' in fields && { trustedProxies: parseStrings(fields['trustedProxies']) }),
     limits: parseLimits(fields['limits']),
     ...(typeof fields['umask'] === 'number' && { umask: fields['umask'] & 0o777 })
+  }
+}
+
+function parseContainer(value: unknown): ContainerOrder {
+  const fields = fieldsOf(value, 'container')
+  return {
+    argv: parseStrings(fields['argv']),
+    user: requireString(fields, 'user'),
+    workdir: requireString(fields, 'workdir'),
+    volumes: parseStrings(fields['volumes']),
+    stopSignal: requireString(fields, 'stopSignal')
   }
 }
 

@@ -1,7 +1,7 @@
 import type { DrainTimeouts } from './drain-timeouts.ts'
 import type { RouteMemory } from './measure/route-memory.ts'
 import type { RelayTarget } from './relay-connection.ts'
-import type { ConfinedCommand } from './start-process.ts'
+import type { Confine } from './start-process.ts'
 import type { LauncherEventDraft, SpawnOrder } from './types.ts'
 
 /** What an `AppSlot` needs from the launcher. */
@@ -14,9 +14,7 @@ export interface SlotOptions {
   readonly incarnation: { readonly raise: () => number; readonly last: () => number }
   readonly socket: (name: string) => number | undefined
   /** Returns a function that confines a command, or an errno if the program is missing. */
-  readonly confine: (
-    order: SpawnOrder
-  ) => Promise<((argv: readonly string[]) => ConfinedCommand) | string>
+  readonly confine: (order: SpawnOrder) => Promise<Confine | string>
   /** Drains the proxies; resolves with the number of requests cut off. */
   readonly drain: (target: RelayTarget, timeouts: DrainTimeouts) => Promise<number>
   /** Kills processes that left the process group. */

@@ -255,7 +255,7 @@ export class AppSlot {
         this.#tail.write(bytes)
         output(bytes)
       },
-      confine: (argv) => confine([...network.enter, ...argv])
+      confine: (argv, context) => confine(argv, context, network.enter)
     })
     const { child, stream, tag } = started
     network.attach(child)

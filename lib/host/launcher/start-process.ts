@@ -14,11 +14,27 @@ const exportPid = 'LISTEN_PID=$$; export LISTEN_PID; exec "$@"'
 /** A command wrapped in privilege-dropping tools, with IDs for `spawn`. */
 export interface ConfinedCommand {
   readonly argv: readonly string[]
+  /** Replaces the app's environment. */
+  readonly env?: Readonly<Record<string, string>>
   readonly uid?: number
   readonly gid?: number
   /** Identifies all of its descendants; see `newProcessTag`. */
   readonly tag?: number
 }
+
+/** What a command gets besides its arguments. */
+interface CommandContext {
+  readonly env: Readonly<Record<string, string>>
+  /** The number of descriptors from 3 on that it inherits. */
+  readonly descriptors: number
+}
+
+/** `prefix` runs on the host, with the privileges that remain. */
+export type Confine = (
+  argv: readonly string[],
+  context: CommandContext,
+  prefix: readonly string[]
+) => ConfinedCommand
 
 export interface StartOptions {
   readonly order: SpawnOrder
@@ -29,7 +45,7 @@ export interface StartOptions {
   readonly socket: (name: string) => number | undefined
   readonly pipes: OutputPipes
   readonly output: (bytes: Uint8Array) => void
-  readonly confine: (argv: readonly string[]) => ConfinedCommand
+  readonly confine: (argv: readonly string[], context: CommandContext) => ConfinedCommand
 }
 
 export interface Started {
@@ -57,25 +73,29 @@ export function startProcess(options: StartOptions): Started {
   const pass = order.pass ?? defaultPassOptions
   const hasStream = pass.level === 2
   const fill = portExpander(order.ports, ports)
-  const command = order.argv.map(fill)
   const count = pass.level === 0 ? 0 : pass.sockets.length
-  const inner = count > 0 ? ['/bin/sh', '-c', exportPid, 'sh', ...command] : command
-  const { argv, uid, gid, tag } = confine(inner)
+  const inherited = (descriptor: StartOptions['socket']): readonly (number | 'pipe')[] => [
+    ...descriptors(pass, descriptor),
+    ...(hasStream ? ['pipe' as const] : []),
+    ...spareRounds(pass, descriptor)
+  ]
+  const command = (order.container ?? order).argv.map(fill)
+  const needsPid = count > 0 && order.container === undefined
+  const inner = needsPid ? ['/bin/sh', '-c', exportPid, 'sh', ...command] : command
+  const context = {
+    env: { ...expandEnv(order.env, fill), ...variables(options, count) },
+    descriptors: inherited(() => 0).length
+  }
+  const { argv, env = context.env, uid, gid, tag } = confine(inner, context)
   const [program = '', ...args] = argv
   const { child, streams: output } = spawnWithOutput(options.pipes, (pipes) =>
     spawn(program, args, {
       uid,
       gid,
       cwd: order.cwd,
-      env: { ...expandEnv(order.env, fill), ...variables(options, count) },
+      env,
       detached: true,
-      stdio: [
-        'ignore',
-        ...pipes,
-        ...descriptors(pass, socket),
-        ...(hasStream ? ['pipe' as const] : []),
-        ...spareRounds(pass, socket)
-      ]
+      stdio: ['ignore', ...pipes, ...inherited(socket)]
     })
   )
   // Output errors of an exiting app are ignored.

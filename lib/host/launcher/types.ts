@@ -8,12 +8,13 @@ import type {
   UnmeasuredReason
 } from '../../records/measurement.ts'
 import type { ProxyProtocol } from '../../records/ota-json/types.ts'
+import type { ImageOptions } from '../container/job.ts'
 import type { Limits } from '../sandbox/privileges/limits.ts'
 import type { AppUser } from '../sandbox/privileges/app-user.ts'
 import type { HoldCounts } from './hold/proxy.ts'
 import type { AppMessage, AppReport } from './app-messages.ts'
 
-/** Also written to `run/launch.json` for inspection. */
+/** Also written to `run/launch.json`, with `containers: true` if the launcher can run them. */
 export interface LaunchConfig {
   /** Absolute path of the home. */
   readonly home: string
@@ -61,6 +62,12 @@ export interface PassOptions {
 /** The stop signals that an app can choose. */
 export const stopSignals = ['SIGTERM', 'SIGINT', 'SIGQUIT', 'SIGHUP', 'SIGUSR1', 'SIGUSR2'] as const
 
+/** Runs the image in a release's folder. The launcher alone decides its mounts and privileges. */
+export interface ContainerOrder extends ImageOptions {
+  /** Replaces the order's own `argv`, which an older launcher would run on the host. */
+  readonly argv: readonly string[]
+}
+
 /** A request to start a process. The launcher chooses its ports. */
 export interface SpawnOrder {
   readonly release: string
@@ -70,6 +77,7 @@ export interface SpawnOrder {
   readonly env: Readonly<Record<string, string>>
   /** Must lie below `versions/` of the home. */
   readonly cwd: string
+  readonly container?: ContainerOrder
   /** Names of the ports to choose; the first one is `${PORT}`. */
   readonly ports: readonly string[]
   /** Fixed numbers for all of `ports`. The process then gets a network namespace of its own. */

@@ -199,7 +199,9 @@ export class TestDaemon {
   }
 
   async #confirm(op: number, release: string): Promise<void> {
-    const needsReleaseCommand = await this.deployer.services.isCheckDue(op, release)
+    const { services, folders: installed } = this.deployer
+    const needsReleaseCommand =
+      (await services.isCheckDue(op, release)) || (await installed.command.isDue(op, release))
     this.dispatch({ tag: 'confirmed', op, needsReleaseCommand })
   }
 

@@ -20,6 +20,13 @@ export interface SpawnRequest {
   readonly gid: number | null
 }
 
+/** A request to run an image. Its command and variables take effect only inside the container. */
+export interface ContainerRequest extends Pick<SpawnRequest, 'cwd' | 'argv' | 'env'> {
+  readonly release: string
+  readonly gen: string
+  readonly volumes: readonly string[]
+}
+
 /** Variables that inject code into a program. */
 const loaders = /^(?:LD_|DYLD_|NODE_OPTIONS$|BASH_ENV$|ENV$)/
 
@@ -34,7 +41,26 @@ export function spawnViolation(policy: LauncherPolicy, request: SpawnRequest): s
   if (!cwd.startsWith(versions) || cwd === versions || hasDotSegments(cwd)) {
     return `"${cwd}" is not a version folder of this home`
   }
+  const loader = Object.keys(env).find((name) => loaders.test(name.toUpperCase()))
+  if (loader !== undefined) return `the variable ${loader} would load code into the program`
   return userViolation(policy, request) ?? commandViolation(argv, env)
+}
+
+/**
+ * Returns the reason a container is forbidden, or null. A container may use any user, so no name in
+ * the request may lead out of the release's own folder or the state folder.
+ */
+export function containerViolation(
+  { root }: Pick<LauncherPolicy, 'root'>,
+  { cwd, release, gen, volumes, argv, env }: ContainerRequest
+): string | null {
+  if (!/^\w[\w.-]*$/.test(release) || cwd !== `${root}/versions/${release}`) {
+    return `"${cwd}" is not the folder of release ${release} in this home`
+  }
+  if (!/^\d+-\d+$/.test(gen)) return `"${gen}" is not a state generation`
+  const volume = volumes.find((path) => !/^(?:\/[^/\0]+)+$/.test(path) || hasDotSegments(path))
+  if (volume !== undefined) return `the volume "${volume}" is not a clean absolute path`
+  return commandViolation(argv, env)
 }
 
 /** Returns the reason listening on `address` is forbidden, or null. */
@@ -64,8 +90,6 @@ function commandViolation(
   if (program === '') return 'no program is named'
   if (argv.length > argumentsMax) return `${argv.length} arguments, at most ${argumentsMax}`
   if (values.length > environmentMax) return `${values.length} variables, at most ${environmentMax}`
-  const loader = values.find(([name]) => loaders.test(name.toUpperCase()))
-  if (loader !== undefined) return `the variable ${loader[0]} would load code into the program`
   const isInvalid = [...argv, ...values.flat()].some(
     (text) => text.includes('\0') || text.length > textMax
   )

@@ -14,8 +14,9 @@ const user = process.getuid?.() === 0 ? { name: 'app', uid: 4711, gid: 4712 } : 
 const stop = { drain: null, graceMs: 10_000 }
 
 async function startApp(t: TestContext, script: string, umask?: number) {
-  const pids = join(await t.tmp(), 'pids')
-  const confinement = new Confinement(user)
+  const home = await t.tmp()
+  const pids = join(home, 'pids')
+  const confinement = new Confinement({ home, user }, () => undefined)
   await confinement.init()
   const events: string[] = []
   let output = ''

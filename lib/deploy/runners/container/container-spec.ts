@@ -1,0 +1,80 @@
+/** The run spec of an image release. */
+import { join } from 'node:path'
+import { OtaError } from '../../../base/errors.ts'
+import { containerPaths } from '../../../host/container/job.ts'
+import type { ContainerOrder } from '../../../host/launcher/types.ts'
+import { decodeImageMetadata, imageMetadataFile } from '../../../records/image/metadata.ts'
+import { imageSettings } from '../../../records/image/settings.ts'
+import type { ImageConfig } from '../../../records/image/types.ts'
+import * as json from '../../../records/json-format.ts'
+import { isReservedMount } from '../../../records/ota-json/image-section.ts'
+import { pathExpander } from '../../spec/environment.ts'
+import type { Site } from '../../spec/installation.ts'
+import type { RunSpec } from '../../spec/runspec-format.ts'
+import { mergeRunSpec, type Candidate, type LocalApp } from '../../spec/runspec.ts'
+
+export const runnerName = 'container'
+
+interface ContainerSettings extends ContainerOrder {
+  /** The image's own variables, which those of the run spec override. */
+  readonly env: Readonly<Record<string, string>>
+}
+
+const strings = json.array(json.string)
+const settingsFormat = json.object<ContainerSettings>({
+  argv: ['argv', strings],
+  env: ['env', json.record(json.string)],
+  user: ['user', json.string],
+  workdir: ['workdir', json.string],
+  volumes: ['volumes', strings],
+  stopSignal: ['stopSignal', json.string]
+})
+
+/** What an older daemon or launcher would try to run on the host. Its error shows the name. */
+const placeholderArgv = ['/container-images-need-upswell-0.7.0']
+
+/** Fills in placeholders such as `{state}` with paths inside the container. */
+export const expandPaths = pathExpander({
+  tree: containerPaths.tree,
+  state: containerPaths.state,
+  config: containerPaths.config,
+  tmp: containerPaths.tmp,
+  params: containerPaths.params
+})
+
+export async function createContainerSpec(
+  candidate: Candidate,
+  local: LocalApp,
+  site: Site
+): Promise<RunSpec> {
+  const spec = mergeRunSpec(candidate, local)
+  const config = await readImageConfig(site, candidate.release)
+  const ota = { ...candidate.ota, start: spec.argv.map(expandPaths) }
+  const { argv, env, user, workdir, volumes, stopSignal } = imageSettings(ota, config)
+  if (argv.length === 0) {
+    throw new OtaError('BAD_TREE', 'the image has no command, and ota.json has no "start"')
+  }
+  const reserved = volumes.find(isReservedMount)
+  if (reserved !== undefined) throw new OtaError('BAD_TREE', `${reserved} cannot be a volume`)
+  const settings: ContainerSettings = { argv, env, user, workdir, volumes, stopSignal }
+  return {
+    ...spec,
+    argv: placeholderArgv,
+    // The starter translates it.
+    signal: 'SIGTERM',
+    runner: runnerName,
+    runnerSettings: settingsFormat.toJson(settings)
+  }
+}
+
+export function settingsOf({ runnerSettings, release }: RunSpec): ContainerSettings {
+  const text = JSON.stringify(runnerSettings ?? null)
+  return json.parse(settingsFormat, text, `the run spec of ${release}`)
+}
+
+async function readImageConfig({ disk, home }: Site, release: string): Promise<ImageConfig> {
+  const path = join(home.tree(release), imageMetadataFile)
+  const bytes = (await disk.stat(path))?.type === 'file' ? await disk.read(path) : null
+  if (bytes === null) throw new OtaError('BAD_TREE', `the release has no ${imageMetadataFile}`)
+  return decodeImageMetadata(bytes).config
+}

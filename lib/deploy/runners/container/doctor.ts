@@ -1,0 +1,26 @@
+import { missingForContainers } from '../../../host/container/check.ts'
+import { finding, type Finding } from '../../diagnostics/finding.ts'
+import { checkContainer } from '../../requirements/check-container.ts'
+import type { Site } from '../../spec/installation.ts'
+import type { RunSpec } from '../../spec/runspec-format.ts'
+
+/** A node that runs no image needs nothing, so it is only told what it would need. */
+export async function checkContainers(
+  { home }: Site,
+  installed: RunSpec | null
+): Promise<readonly Finding[]> {
+  if (installed === null) {
+    const missing = await missingForContainers()
+    const text =
+      missing === null
+        ? 'runc is installed, for container images'
+        : `not in use: ${missing.text} (${missing.remedy})`
+    return [finding('containers', 'ok', text)]
+  }
+  const fault = await checkContainer({ kind: 'container', home: home.path })
+  return [
+    fault === null
+      ? finding('containers', 'ok', 'runc can run the installed image')
+      : finding('containers', 'fail', fault.text, fault.remedy)
+  ]
+}
