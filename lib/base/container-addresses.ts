@@ -12,3 +12,5 @@ export const nameServerAddress = '10.213.236.3'
  * accept forwarding headers from those.
  */
 export const proxyAddress = '10.213.236.129'
+/** The name of that link in the container. */
+export const containerLink = 'upswell-proxy'

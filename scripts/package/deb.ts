@@ -65,6 +65,7 @@ Architecture: ${arch.debian}
 Maintainer: Upswell
 Installed-Size: ${Math.ceil(bytes / 1_024)}
 Depends: ${depends.join(', ')}
+Recommends: runc, slirp4netns
 Suggests: git
 Section: admin
 Priority: optional

@@ -1,18 +1,16 @@
 import type { ChildProcess } from 'node:child_process'
-import { accessSync, constants } from 'node:fs'
 import type { Socket } from 'node:net'
-import { resolve as resolvePath } from 'node:path'
 import { probeEnvironment } from '../spec/environment.ts'
 import { commandFailure, probeFailure, type ProbeTarget } from '../health/health-probe.ts'
-import { runBounded, type ProcessExit } from '../../host/system/run-bounded.ts'
+import type { ProcessExit } from '../../host/system/run-bounded.ts'
 import { openOutputPipes, type OutputPipes } from '../../host/system/output-pipes.ts'
 import { realClock } from '../../host/system/clock.ts'
 import { AppChannel } from '../../host/launcher/app-channel.ts'
 import { portExpander, freePort } from '../../host/launcher/ports.ts'
 import { addressOf, bindRaw, isRaw, type RawSocket } from '../../host/launcher/raw-socket.ts'
-import { startProcess } from '../../host/launcher/start-process.ts'
 import { EgressMonitor } from '../../host/sandbox/egress/monitor.ts'
 import { interpretHookExit } from '../state/hook-verdict.ts'
+import type { AppIsolation } from './app-isolation.ts'
 import { ResourceMeter, overLimit } from './resource-meter.ts'
 import {
   probeTimeoutMs,
@@ -40,9 +38,10 @@ const unavailable = (why: string): Outcome => ({ answer: 'unavailable', reason: 
 /** Runs inside the jail: starts the app, observes it for the window and reports the result. */
 export class AppObserver {
   readonly #job: ShadowJob
+  readonly #app: AppIsolation
   readonly #send: (message: ObserverMessage) => void
   readonly #clock = realClock()
-  readonly #meter = new ResourceMeter([1, process.pid])
+  readonly #meter: ResourceMeter
   #ports: Readonly<Record<string, number>> = {}
   /** Bound addresses, with port 0 resolved. */
   readonly #bound = new Map<string, string>()
@@ -55,8 +54,10 @@ export class AppObserver {
   #earlyOutcome: Outcome | null = null
   #wake: () => void = () => undefined
 
-  constructor(job: ShadowJob, send: (message: ObserverMessage) => void) {
+  constructor(job: ShadowJob, app: AppIsolation, send: (message: ObserverMessage) => void) {
     this.#job = job
+    this.#app = app
+    this.#meter = new ResourceMeter(app.isApp)
     this.#send = send
   }
 
@@ -85,7 +86,7 @@ export class AppObserver {
   }
 
   async #runApp(): Promise<Outcome> {
-    const missing = this.#missingProgram()
+    const missing = this.#app.missingProgram()
     if (missing !== null) {
       return { ...unavailable(`the jail has no program "${missing}"`), errno: 'ENOENT' }
     }
@@ -105,14 +106,6 @@ export class AppObserver {
     }
   }
 
-  /** The program's name if it is missing, as an operator's command may be; otherwise null. */
-  #missingProgram(): string | null {
-    const { argv, cwd, env } = this.#job
-    const [program = ''] = argv
-    const folders = program.includes('/') ? [cwd] : (env['PATH'] ?? '').split(':')
-    return folders.some((folder) => isProgram(resolvePath(folder, program))) ? null : program
-  }
-
   #bind(): ReadonlyMap<string, RawSocket> {
     const sockets = new Map<string, RawSocket>()
     for (const { name, address, how } of this.#job.listen) {
@@ -128,8 +121,8 @@ export class AppObserver {
 
   async #choosePorts(): Promise<void> {
     const ports: Record<string, number> = {}
-    for (const { name, how } of this.#job.listen) {
-      if (how === 'port') ports[name] = await freePort()
+    for (const { name, how, port } of this.#job.listen) {
+      if (how === 'port') ports[name] = port ?? (await freePort())
     }
     this.#ports = ports
   }
@@ -145,14 +138,13 @@ export class AppObserver {
     const ports = listen.flatMap(({ name, how }) => (how === 'port' ? [name] : []))
     // Listen, pass on and close within one tick, so that this process accepts nothing.
     for (const socket of sockets.values()) socket.listen(backlog)
-    const { child, stream } = startProcess({
+    const { child, stream } = this.#app.start({
       order: { release, gen, argv, env, cwd, ports, signal: 'SIGTERM', pass },
       ports: this.#ports,
       incarnation: shadowIncarnation,
       socket: (name) => sockets.get(name)?.fd,
       pipes,
-      output: (bytes) => void process.stderr.write(bytes),
-      confine: (command) => ({ argv: this.#confine(command) })
+      output: (bytes) => void process.stderr.write(bytes)
     })
     for (const socket of sockets.values()) socket.close()
     child.once('error', (error) =>
@@ -256,10 +248,6 @@ export class AppObserver {
     return result.end
   }
 
-  #probeArgv(run: readonly string[]): readonly string[] {
-    return this.#confine(run.map(portExpander(Object.keys(this.#ports), this.#ports)))
-  }
-
   async #probesPass(target: ProbeTarget): Promise<boolean> {
     const { intervalMs, probes } = this.#job
     const timeoutMs = probeTimeoutMs(intervalMs)
@@ -283,21 +271,10 @@ export class AppObserver {
       return [name, how === 'port' && port !== undefined ? `127.0.0.1:${port}` : bound]
     })
     const probeEnv = probeEnvironment(env, listen, this.#ports)
+    const fill = portExpander(Object.keys(this.#ports), this.#ports)
     const run: ProbeTarget['run'] = async (argv, timeMs) =>
-      await runBounded(this.#probeArgv(argv), { cwd, env: probeEnv, timeMs })
+      await this.#app.run(argv.map(fill), { cwd, env: probeEnv, timeMs })
     return { run, addresses: Object.fromEntries(addresses), startedMs }
-  }
-
-  /** Drops this process's capabilities, so that the app cannot use or inspect them. */
-  #confine(command: readonly string[]): readonly string[] {
-    const { nofile } = this.#job.limits
-    const limits = ['prlimit', '--core=0', ...(nofile === null ? [] : [`--nofile=${nofile}`])]
-    const drop =
-      process.getuid?.() === 0
-        ? ['unshare', '--user', '--map-user=65534', '--map-group=65534']
-        : ['setpriv', '--inh-caps=-all', '--ambient-caps=-all']
-    const last = drop[0] === 'unshare' ? ['setpriv'] : []
-    return [...drop, ...last, '--no-new-privs', ...limits, ...command]
   }
 
   #measure(): () => void {
@@ -328,15 +305,6 @@ export class AppObserver {
         resolve()
       }
     })
-  }
-}
-
-function isProgram(path: string): boolean {
-  try {
-    accessSync(path, constants.X_OK)
-    return true
-  } catch {
-    return false
   }
 }
 

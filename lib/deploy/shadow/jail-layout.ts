@@ -16,6 +16,7 @@ import { listeningSockets, socketsMax } from '../../host/sandbox/egress/unix-soc
 import type { Decoy, EgressMonitorOptions } from '../../host/sandbox/egress/monitor.ts'
 import { readProc } from '../../host/system/proc.ts'
 import type { Probe } from '../../records/ota-json/types.ts'
+import type { Installation } from '../spec/installation.ts'
 import type { ShadowJob } from './messages.ts'
 import type { RunSpec } from '../spec/runspec-format.ts'
 
@@ -47,6 +48,7 @@ interface Owner {
 }
 
 export interface Staging {
+  readonly app: Installation
   readonly spec: RunSpec
   readonly gen: string
   readonly tree: string
@@ -109,19 +111,35 @@ export async function stageShadow(staging: Staging, system: SystemMounts): Promi
     network: watch === 'full' ? ('everything' as const) : ('loopback' as const),
     ...(state.tag === 'live' ? { user: state.owner } : {})
   }
-  return { job, order: observerJob(staging, node.path, decoys) }
+  return { job, order: processJob(staging, node.path, decoys) }
 }
 
-function observerJob(
-  { spec, gen, state, watch }: Staging,
-  path: string,
-  decoys: readonly Decoy[]
-): ShadowJob {
+function processJob(staging: Staging, path: string, decoys: readonly Decoy[]): ShadowJob {
+  const { spec, state } = staging
   const fill = pathExpander(jailPaths)
   const env = environment(jailPaths, spec)
   const extra = Object.entries(spec.env).map(([key, value]) => [key, fill(value)] as const)
   const readOnly: Readonly<Record<string, string>> =
     state.tag === 'live' ? { OTA_STATE_RO: '1' } : {}
+  const command = {
+    argv: spec.argv.map(fill),
+    env: { ...env, PATH: path, ...Object.fromEntries(extra), ...readOnly },
+    cwd: jailPaths.tree
+  }
+  return observerJob(staging, { ...command, fill }, decoys)
+}
+
+/** `fill` expands the paths in probe commands. */
+export function observerJob(
+  { spec, gen, watch }: Staging,
+  {
+    argv,
+    env,
+    cwd,
+    fill
+  }: Pick<ShadowJob, 'argv' | 'env' | 'cwd'> & { readonly fill: (text: string) => string },
+  decoys: readonly Decoy[]
+): ShadowJob {
   const sockets = spec.passes ? spec.listen.map(({ name, spares }) => ({ name, spares })) : []
   const listen = spec.listen.map(({ name, address }) => {
     if (spec.proxy) return { name, address, how: 'port' as const }
@@ -131,9 +149,9 @@ function observerJob(
     watch: watch === null ? null : { how: watch, decoys },
     release: spec.release,
     gen,
-    argv: spec.argv.map(fill),
-    env: { ...env, PATH: path, ...Object.fromEntries(extra), ...readOnly, OTA_MODE: 'shadow' },
-    cwd: jailPaths.tree,
+    argv,
+    env: { ...env, OTA_MODE: 'shadow' },
+    cwd,
     pass: { level: spec.level, mode: 'live', sockets, watchdogMs: spec.watchdogMs },
     listen,
     probes: spec.probes.map((probe) => filledProbe(probe, fill)),
@@ -158,7 +176,7 @@ function onLoopback(address: string): string {
 }
 
 /** Name service files that reveal nothing of the host and point to the recording resolver. */
-async function systemFiles(scratch: string): Promise<readonly Mount[]> {
+export async function systemFiles(scratch: string): Promise<readonly Mount[]> {
   const texts = {
     'resolv.conf': `nameserver ${resolverAddress}\noptions timeout:1 attempts:2\n`,
     hosts: '127.0.0.1 localhost\n::1 localhost\n',

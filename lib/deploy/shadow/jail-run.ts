@@ -1,10 +1,20 @@
 import { isOtaError } from '../../base/errors.ts'
 import type { Log } from '../../base/ports.ts'
 import type { Jail } from '../../host/sandbox/jail/jail.ts'
-import { runJailSession } from '../../host/sandbox/jail/session.ts'
+import {
+  runJailSession,
+  type SessionExit,
+  type SessionHandlers
+} from '../../host/sandbox/jail/session.ts'
 import { formatDestination } from '../../host/sandbox/egress/destination.ts'
 import { changedPaths, fingerprintEntries, type EntryFingerprints } from './decoy-state.ts'
-import { maxShadowMs, noMeters, type ObserverResult, type ObserverMessage } from './messages.ts'
+import {
+  maxShadowMs,
+  noMeters,
+  type ObserverResult,
+  type ObserverMessage,
+  type ShadowJob
+} from './messages.ts'
 import { stageShadow, type Staging } from './jail-layout.ts'
 
 /** The observer's result, plus what the daemon saw from outside the jail. */
@@ -26,17 +36,32 @@ export interface ShadowRunOptions {
 /** For a busy machine. */
 const defaultSlackMs = 120_000
 
-/**
- * Runs a release in a jail until its window ends. Host limitations and an aborted `signal` give
- * `unavailable`. An app that keeps the observer from finishing in time fails.
- */
+/** An observer process, and the job to send it. */
+export interface Observer extends Pick<Staging, 'decoy'> {
+  readonly order: ShadowJob
+  readonly start: (signal: AbortSignal, handlers: SessionHandlers) => Promise<SessionExit>
+}
+
+/** Runs a release as a process in a jail. */
 export async function runShadow(
   jail: Jail,
   staging: Staging,
   options: ShadowRunOptions
 ): Promise<JailRunResult> {
   const { job, order } = await stageShadow(staging, jail.system)
-  const { decoy } = staging
+  const start: Observer['start'] = async (signal, handlers) =>
+    await runJailSession(jail, { ...job, signal }, handlers)
+  return await observeShadow({ order, decoy: staging.decoy, start }, options)
+}
+
+/**
+ * Runs a shadow until its window ends. Host limitations and an aborted `signal` give `unavailable`.
+ * An app that keeps the observer from finishing in time fails.
+ */
+export async function observeShadow(
+  { order, decoy, start }: Observer,
+  options: ShadowRunOptions
+): Promise<JailRunResult> {
   let [isUp, before, end]: [boolean, EntryFingerprints, ObserverResult | null] = [
     false,
     new Map(),
@@ -55,14 +80,10 @@ export async function runShadow(
   }
   const timeout = AbortSignal.timeout(maxShadowMs(order) + (options.slackMs ?? defaultSlackMs))
   try {
-    const session = await runJailSession(
-      jail,
-      { ...job, signal: AbortSignal.any([options.signal, timeout]) },
-      {
-        onBegin: (send) => void begin(send).catch(() => undefined),
-        onLine: (line) => read(line, onMessage)
-      }
-    )
+    const session = await start(AbortSignal.any([options.signal, timeout]), {
+      onBegin: (send) => void begin(send).catch(() => undefined),
+      onLine: (line) => read(line, onMessage)
+    })
     const result = end ?? missingResult(isUp && !options.signal.aborted, session.output)
     const after =
       decoy === null || before.size === 0 ? before : await fingerprintEntries(decoy.path)

@@ -22,6 +22,8 @@ export interface ShadowJob {
     readonly name: string
     readonly address: string
     readonly how: 'passed' | 'port' | 'own'
+    /** For `port`: a fixed number instead of a free one. */
+    readonly port?: number | undefined
   }[]
   readonly probes: readonly Probe[]
   readonly shadowProbe: Argv | null

@@ -3,6 +3,8 @@ import type { Reason } from '../../cutover/failure-reasons.ts'
 import type { FailureRecorder } from '../diagnostics/failure-store.ts'
 import type { Home } from '../home/home.ts'
 import type { Jail, JailLookup } from '../../host/sandbox/jail/jail.ts'
+import type { CommandResult } from '../../host/system/run-bounded.ts'
+import type { Argv } from '../../records/ota-json/types.ts'
 import type { Freezer } from '../snapshot/take-snapshot.ts'
 import type { Migrator } from '../state/migrator.ts'
 import type { Installation } from '../spec/installation.ts'
@@ -12,6 +14,13 @@ import type { JailRunResult, ShadowRunOptions } from './jail-run.ts'
 
 /** Runs the shadows of one kind of release. */
 export interface ShadowSandbox {
+  /** Its shadows always get a folder with a copy of the state, never the live state or a layer. */
+  readonly needsCopy?: true
+  /** Runs a `state.snapshot` command, which copies the app's state `into` an empty folder. */
+  readonly runSnapshotHook?: (
+    app: Installation,
+    job: { readonly run: Argv; readonly into: string; readonly timeMs: number }
+  ) => Promise<CommandResult>
   readonly runShadow: (
     jail: Jail,
     staging: Staging,

@@ -111,8 +111,9 @@ export class Rehearsal {
     // Remove the leftovers of other ops.
     await this.#drop(null)
     const folder = await this.#folder(op)
+    const { home, sandboxOf, app } = this.#options
     const prepared = await prepareShadowState(
-      { clock: this.#clock, disk: this.#disk, home: this.#options.home, app: this.#options.app() },
+      { clock: this.#clock, disk: this.#disk, home, sandboxOf, app: app() },
       { release, from, folder, maxBytes: this.#options.copyMax, jail: this.#options.jail }
     )
     if (prepared.tag === 'unavailable') {

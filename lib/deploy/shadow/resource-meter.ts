@@ -16,16 +16,16 @@ interface Reading {
 }
 
 /**
- * Samples the app's resource use from the jail's `/proc`, skipping the PIDs in `except`. A process
- * that lives only between two samples counts only through its parent's CPU time.
+ * Samples the app's resource use from the jail's `/proc`. A process that lives only between two
+ * samples counts only through its parent's CPU time.
  */
 export class ResourceMeter {
-  readonly #except: ReadonlySet<number>
+  readonly #isApp: (pid: number) => boolean
   readonly #sums = new Map<string, Reading>()
   #peak: Meters = noMeters
 
-  constructor(except: readonly number[]) {
-    this.#except = new Set(except)
+  constructor(isApp: (pid: number) => boolean) {
+    this.#isApp = isApp
   }
 
   get meters(): Meters {
@@ -35,7 +35,7 @@ export class ResourceMeter {
   sample(): void {
     const now: Reading[] = []
     for (const pid of listPids()) {
-      if (this.#except.has(pid)) continue
+      if (!this.#isApp(pid)) continue
       const found = readProcess(pid)
       if (found === null) continue
       now.push(found.reading)

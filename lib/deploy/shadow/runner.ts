@@ -123,13 +123,13 @@ export class ShadowRunner {
   /** Replaces all copies of this operation, so that a second run needs no more disk space. */
   async #freshState(release: string, writable: boolean): Promise<PreparedState | null> {
     if (this.#signal.aborted) return null
-    const { clock, disk, home, app, jail, copyMax: maxBytes } = this.#deps
+    const { clock, disk, home, app, jail, sandboxOf, copyMax: maxBytes } = this.#deps
     const { op, from } = this.#command
     const folder = home.snapshots(op)
     await disk.remove(folder)
     await disk.makeFolder(folder, 0o700)
     const prepared = await prepareShadowState(
-      { clock, disk, home, app: app() },
+      { clock, disk, home, sandboxOf, app: app() },
       { release, from, folder, maxBytes, jail, writable }
     )
     return prepared.tag === 'shown' ? prepared : null
@@ -157,6 +157,7 @@ export class ShadowRunner {
       await createDecoyState(places.state, decoy.path)
     }
     const staging: Staging = {
+      app: installationOf(this.#deps, spec, gen),
       spec,
       gen,
       tree: places.tree,

@@ -2,17 +2,19 @@ import * as fs from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Clock, Disk } from '../../base/ports.ts'
 import { MIB } from '../../base/units.ts'
-import type { OtaJson } from '../../records/ota-json/types.ts'
+import type { Argv, OtaJson } from '../../records/ota-json/types.ts'
 import type { Pair } from '../../records/current-pointer.ts'
 import { readOtaJson } from '../spec/runspec.ts'
 import { onDisk } from '../../host/system/system-errors.ts'
-import type { Home } from '../home/home.ts'
-import type { JailLookup } from '../../host/sandbox/jail/jail.ts'
+import type { AppPaths, Home } from '../home/home.ts'
+import type { CommandResult } from '../../host/system/run-bounded.ts'
+import { readInstallation } from '../spec/installation.ts'
+import type { RehearsalOptions } from './options.ts'
+import type { Jail, JailLookup } from '../../host/sandbox/jail/jail.ts'
 import { nodeMounts } from '../../host/sandbox/jail/node-mounts.ts'
-import { systemPath } from '../../host/sandbox/jail/system-mounts.ts'
-import { chownForJail } from '../../host/sandbox/jail/spawn.ts'
 import { runJailSession } from '../../host/sandbox/jail/session.ts'
 import { planCopy } from '../snapshot/copy-plan.ts'
+import { chownCopyForJail } from '../snapshot/jail-owner.ts'
 import { takeSnapshot, type Freezer, type Snapshot } from '../snapshot/take-snapshot.ts'
 import { interpretHookExit } from '../state/hook-verdict.ts'
 import type { ShadowStateInfo } from './report.ts'
@@ -26,7 +28,7 @@ export interface PreparedState {
   readonly facts: ShadowStateInfo
 }
 
-export interface ShadowStateDeps {
+export interface ShadowStateDeps extends Pick<RehearsalOptions, 'sandboxOf'> {
   readonly clock: Clock
   readonly disk: Disk
   readonly home: Home
@@ -60,9 +62,12 @@ export async function prepareShadowState(
   const after = await readOtaJson(disk, home.tree(release))
   if (from === null || after.state.class === 'none') return await emptyState(request.folder)
   const live = home.places(from.release, from.gen).state
-  if (after.state.class === 'append-only' && request.writable !== true) return await mountLive(live)
+  const { spec } = await readInstallation(deps, { release, gen: from.gen })
+  const needsCopy = deps.sandboxOf(spec)?.needsCopy === true
+  const isLive = after.state.class === 'append-only' && request.writable !== true && !needsCopy
+  if (isLive) return await mountLive(live)
   const before = await readOtaJson(disk, home.tree(from.release))
-  const found = await snapshot(deps, request, { live, before })
+  const found = await snapshot(deps, request, { live, before, needsCopy })
   if (found.tag === 'unavailable') return found
   const { copy, consistency, ms } = found
   const { how, bytes, excluded, path, layer } = copy
@@ -73,7 +78,7 @@ export async function prepareShadowState(
     return { tag: 'shown', state, copy: path, facts }
   }
   // The jail user must own the copy, whatever the app user is.
-  if (process.getuid?.() === 0) await chownForJail(path, systemPath)
+  if (process.getuid?.() === 0) await chownCopyForJail(path)
   return { tag: 'shown', state: { tag: 'folder', path }, copy: path, facts }
 }
 
@@ -108,6 +113,7 @@ interface SnapshotSource {
   readonly live: string
   /** The running version, which defines how its state is copied. */
   readonly before: OtaJson
+  readonly needsCopy: boolean
 }
 
 async function snapshot(
@@ -116,12 +122,13 @@ async function snapshot(
   source: SnapshotSource
 ): Promise<Snapshot> {
   const { clock, app } = deps
-  const { live, before } = source
+  const { live, before, needsCopy } = source
   const into = join(request.folder, 'copy')
   const mode = before.state.snapshot
   if (typeof mode !== 'string') return await snapshotWithHook(deps, request, source)
   return await takeSnapshot(clock, live, into, {
     asked: mode,
+    ...(needsCopy && { methods: ['reflink', 'copy'] }),
     app,
     ...(request.maxBytes === undefined ? {} : { maxBytes: request.maxBytes })
   })
@@ -132,10 +139,11 @@ async function snapshot(
  * copy to `OTA_STATE_COPY`.
  */
 async function snapshotWithHook(
-  { clock, home }: ShadowStateDeps,
+  deps: ShadowStateDeps,
   { from, folder, jail }: ShadowStateRequest,
-  { live, before }: SnapshotSource
+  { before }: SnapshotSource
 ): Promise<Snapshot> {
+  const { clock } = deps
   const start = clock.steadyMs()
   const done = (): { consistency: 'crash'; ms: number } => ({
     consistency: 'crash',
@@ -148,20 +156,37 @@ async function snapshotWithHook(
   if (typeof run === 'string' || from === null) return unavailable('there is no hook')
   const path = join(folder, 'copy', 'state')
   await onDisk('make folder', path, async () => await fs.mkdir(path, { recursive: true }))
+  const app = await readInstallation(deps, from)
+  const hook = { run, into: path, timeMs: hookMs }
+  const running = deps.sandboxOf(app.spec)?.runSnapshotHook?.(app, hook)
+  const result = await (running ?? runJailedSnapshot(found.jail, app.paths, hook))
+  const verdict = interpretHookExit(result.end)
+  if (verdict.tag !== 'done') {
+    const output = result.output.trim().slice(-1_024)
+    const text = verdict.tag === 'failed' ? verdict.text : verdict.tag
+    return unavailable(`the snapshot hook failed: ${text} ${output}`.trim())
+  }
+  const { bytes, files, excluded, fault } = await planCopy(path)
+  if (fault !== null) return unavailable(`the snapshot hook left an invalid copy: ${fault}`)
+  const copy = { how: 'copy', bytes, files, excluded, path, layer: null } as const
+  return { tag: 'copied', copy, ...done() }
+}
+
+async function runJailedSnapshot(
+  jail: Jail,
+  { tree, state: live }: AppPaths,
+  { run, into }: { readonly run: Argv; readonly into: string }
+): Promise<CommandResult> {
   const node = await nodeMounts()
   const { uid, gid } = await onDisk('stat', live, async () => await fs.lstat(live))
   const timeout = AbortSignal.timeout(hookMs)
   const end = await runJailSession(
-    found.jail,
+    jail,
     {
       argv: run,
       cwd: '/app',
-      readOnly: [
-        { path: home.tree(from.release), at: '/app' },
-        { path: live, at: '/state' },
-        ...node.places
-      ],
-      writable: [{ path, at: '/copy' }],
+      readOnly: [{ path: tree, at: '/app' }, { path: live, at: '/state' }, ...node.places],
+      writable: [{ path: into, at: '/copy' }],
       env: new Map([
         ['PATH', node.path],
         ['OTA_STATE_DIR', '/state'],
@@ -178,14 +203,5 @@ async function snapshotWithHook(
     { onBegin: () => undefined, onLine: () => undefined }
   )
   const how = { signal: null, timedOut: timeout.aborted, overflowed: false, hasResult: null }
-  const verdict = interpretHookExit({ ...how, exit: end.exit })
-  if (verdict.tag !== 'done') {
-    const output = end.output.trim().slice(-1_024)
-    const text = verdict.tag === 'failed' ? verdict.text : verdict.tag
-    return unavailable(`the snapshot hook failed: ${text} ${output}`.trim())
-  }
-  const { bytes, files, excluded, fault } = await planCopy(path)
-  if (fault !== null) return unavailable(`the snapshot hook left an invalid copy: ${fault}`)
-  const copy = { how: 'copy', bytes, files, excluded, path, layer: null } as const
-  return { tag: 'copied', copy, ...done() }
+  return { end: { ...how, exit: end.exit }, output: end.output }
 }

@@ -4,9 +4,10 @@ import { toText, type Bytes } from '../../base/bytes.ts'
 import type { Clock } from '../../base/ports.ts'
 import { GIB, MIB } from '../../base/units.ts'
 import type { Hook } from '../../records/ota-json/types.ts'
+import type { CommandResult } from '../../host/system/run-bounded.ts'
 import { onDisk } from '../../host/system/system-errors.ts'
 import { runJailed, type Jail } from '../../host/sandbox/jail/jail.ts'
-import type { JailExit, JailLimits, Mount } from '../../host/sandbox/jail/job.ts'
+import type { JailLimits, Mount } from '../../host/sandbox/jail/job.ts'
 import { nodeMounts } from '../../host/sandbox/jail/node-mounts.ts'
 import { interpretHookExit, type HookVerdict } from './hook-verdict.ts'
 import { DiskGuard } from './disk-guard.ts'
@@ -52,54 +53,63 @@ const OUTPUT_BYTES = MIB
  * are the same on every host, so the output cannot depend on them.
  */
 export async function runHook(clock: Clock, jail: Jail, job: HookJob): Promise<HookOutcome> {
-  const result = join(job.scratch, 'result')
-  await onDisk('make folder', result, async () => {
-    await fs.rm(result, { recursive: true, force: true })
-    await fs.mkdir(result, { mode: 0o700 })
-  })
   const names = { ...pathVariables(job.reads), ...pathVariables(job.writes) }
   const node = await nodeMounts()
-  const guard = new DiskGuard(
-    clock,
-    Object.values(job.writes)[0] ?? result,
-    job.app.spec.limits.disk
-  )
+  return await superviseHook(clock, job, async ({ result, env, signal }) => {
+    const end = await runJailed(jail, {
+      argv: job.hook.run,
+      cwd: '/app',
+      readOnly: [{ path: job.app.paths.tree, at: '/app' }, ...toMounts(job.reads), ...node.places],
+      writable: [...toMounts(job.writes), result],
+      env: new Map(Object.entries({ PATH: node.path, HOME: '/tmp', ...env, ...names })),
+      limits: limitsOf(job),
+      opensOutput: true,
+      signal
+    })
+    return { end: { ...end, hasResult: null }, output: toText(end.output) }
+  })
+}
+
+/** What a sandbox provides to every hook. */
+export interface HookRun {
+  /** The folder for its result. */
+  readonly result: Mount
+  readonly env: Readonly<Record<string, string>>
+  readonly signal: AbortSignal
+}
+
+/** Watches the disk while `start` runs a hook, and collects its result. */
+export async function superviseHook(
+  clock: Clock,
+  job: HookJob,
+  start: (run: HookRun) => Promise<CommandResult>
+): Promise<HookOutcome> {
+  const path = join(job.scratch, 'result')
+  await onDisk('make folder', path, async () => {
+    await fs.rm(path, { recursive: true, force: true })
+    await fs.mkdir(path, { mode: 0o700 })
+  })
+  const result = { path, at: '/result' }
+  const env = { ...hookEnv, ...job.env }
+  const guard = new DiskGuard(clock, Object.values(job.writes)[0] ?? path, job.app.spec.limits.disk)
   try {
-    const end = await guard.during(
-      async (signal) =>
-        await runJailed(jail, {
-          argv: job.hook.run,
-          cwd: '/app',
-          readOnly: [
-            { path: job.app.paths.tree, at: '/app' },
-            ...toMounts(job.reads),
-            ...node.places
-          ],
-          writable: [...toMounts(job.writes), { path: result, at: '/result' }],
-          env: new Map(
-            Object.entries({
-              PATH: node.path,
-              HOME: '/tmp',
-              TMPDIR: '/tmp',
-              LANG: 'C.UTF-8',
-              TZ: 'UTC',
-              OTA_PROTO: '1',
-              OTA_RESULT: '/result/result.json',
-              ...job.env,
-              ...names
-            })
-          ),
-          limits: limitsOf(job),
-          opensOutput: true,
-          signal
-        }),
+    const ran = await guard.during(
+      async (signal) => await start({ result, env, signal }),
       job.signal
     )
-    if (end === null) return { verdict: outOfSpace, result: null, output: '', space: guard.space }
-    return await outcomeOf(job, end, { file: join(result, 'result.json'), space: guard.space })
+    if (ran === null) return { verdict: outOfSpace, result: null, output: '', space: guard.space }
+    return await outcomeOf(job, ran, { file: join(path, 'result.json'), space: guard.space })
   } finally {
-    await fs.rm(result, { recursive: true, force: true })
+    await fs.rm(path, { recursive: true, force: true })
   }
+}
+
+const hookEnv = {
+  TMPDIR: '/tmp',
+  LANG: 'C.UTF-8',
+  TZ: 'UTC',
+  OTA_PROTO: '1',
+  OTA_RESULT: '/result/result.json'
 }
 
 const outOfSpace: HookVerdict = {
@@ -110,7 +120,7 @@ const outOfSpace: HookVerdict = {
 
 async function outcomeOf(
   job: HookJob,
-  end: JailExit,
+  { end, output }: CommandResult,
   at: { readonly file: string; readonly space: HookOutcome['space'] }
 ): Promise<HookOutcome> {
   const result = job.requiresResult ? await readResult(at.file) : null
@@ -119,7 +129,7 @@ async function outcomeOf(
     verdict: interpretHookExit({ ...end, hasResult }),
     result,
     exitCode: end.exit,
-    output: toText(end.output).split('\n').slice(-20).join('\n').slice(-2_048),
+    output: output.split('\n').slice(-20).join('\n').slice(-2_048),
     space: at.space
   }
 }

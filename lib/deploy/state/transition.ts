@@ -11,8 +11,8 @@ import type { OtaJson, Hook } from '../../records/ota-json/types.ts'
 import { onDisk } from '../../host/system/system-errors.ts'
 import type { Jail } from '../../host/sandbox/jail/jail.ts'
 import { jailUser } from '../../host/sandbox/jail/job.ts'
-import { chownForJail } from '../../host/sandbox/jail/spawn.ts'
 import { copyState } from '../snapshot/copy-state.ts'
+import { chownCopyForJail } from '../snapshot/jail-owner.ts'
 import {
   checkResultDigest,
   findDataLoss,
@@ -89,7 +89,7 @@ export async function runTransition(
  * copy fails.
  */
 async function readableState(
-  { jail, log }: TransitionDeps,
+  { log }: TransitionDeps,
   { old, scratch }: StateTransition
 ): Promise<string | null> {
   if (process.getuid?.() !== 0) return old
@@ -98,7 +98,7 @@ async function readableState(
   const methods = ['reflink', 'copy'] as const
   const result = await copyState(old, join(scratch, 'old'), { isSourceStable: true, methods })
   if (result.tag === 'copied') {
-    await chownForJail(result.copy.path, jail.path)
+    await chownCopyForJail(result.copy.path)
     return result.copy.path
   }
   log('state-not-copied', { why: result.why })

@@ -1,6 +1,6 @@
 import type { Log } from '../../base/ports.ts'
 import { clientAddressWarning } from '../../records/ota-json/client-address.ts'
-import type { ServingMode } from '../../host/launcher/types.ts'
+import type { ServingMode, SlotView } from '../../host/launcher/types.ts'
 import { LauncherRefusal, type LauncherClient } from '../../host/launcher/launcher-client.ts'
 import { toLoopback } from './app-process.ts'
 import { privatePortWarnings } from './private-ports.ts'
@@ -56,8 +56,9 @@ export class Listeners {
   }
 
   /** To be called once a process listens on its private `ports`. */
-  checkPrivatePorts(release: string, ports: Readonly<Record<string, number>>): void {
-    const warnings = privatePortWarnings(ports)
+  checkPrivatePorts(release: string, { host, ports }: Pick<SlotView, 'host' | 'ports'>): void {
+    // Only this machine has a route to a process with an address of its own.
+    const warnings = host === undefined ? privatePortWarnings(ports) : []
     for (const text of warnings) this.#log('private-port-exposed', { text })
     if (warnings.length > 0) this.#warnings.set(release, warnings)
     else this.#warnings.delete(release)
@@ -71,12 +72,12 @@ export class Listeners {
   /** The probe address of each listen entry, given the process's private `ports`. */
   addressesOf(
     { listen, passes }: RunSpec,
-    ports: Readonly<Record<string, number>>
+    { host = '127.0.0.1', ports }: Pick<SlotView, 'host' | 'ports'>
   ): Readonly<Record<string, string>> {
     const addresses = listen.map(({ name, address }) => {
       const port = ports[name]
       const bound = passes ? (this.#addresses.get(name) ?? address) : address
-      return [name, port === undefined ? toLoopback(bound) : `127.0.0.1:${port}`] as const
+      return [name, port === undefined ? toLoopback(bound) : `${host}:${port}`] as const
     })
     return Object.fromEntries(addresses)
   }

@@ -5,6 +5,7 @@ import type { Command } from '../../cutover/commands.ts'
 import type { Event } from '../../cutover/events.ts'
 import type { Reason } from '../../cutover/failure-reasons.ts'
 import type { SlotName } from '../../cutover/state.ts'
+import { noNetworkErrno } from '../../host/launcher/app-network.ts'
 import { LauncherRefusal, type LauncherClient } from '../../host/launcher/launcher-client.ts'
 import { AppFailures } from './app-failures.ts'
 import type { FailureRecorder } from '../diagnostics/failure-store.ts'
@@ -350,18 +351,18 @@ export class ProcessExecutor {
     this.#deps.client.notify('end', { slot, drain: drain ? limits : null, graceMs })
   }
 
-  #probe(slot: SlotName, view: Pick<SlotView, 'pid' | 'ports'>): void {
+  #probe(slot: SlotName, view: Pick<SlotView, 'pid' | 'host' | 'ports'>): void {
     const running = this.#running[slot]
     if (running === null) return
     const { spec } = running
     const app = this.#runningApp(slot, running, view)
     startMonitors(this.#clock, running, {
-      addresses: this.listeners.addressesOf(spec, view.ports),
+      addresses: this.listeners.addressesOf(spec, view),
       exec: async (argv, bounds) =>
         await this.#deps.runners.programOf(spec).exec(app, argv, bounds),
       onChange: (tag) => {
         this.#failures.onProbe(slot, tag, running)
-        if (tag === 'healthy') this.listeners.checkPrivatePorts(spec.release, view.ports)
+        if (tag === 'healthy') this.listeners.checkPrivatePorts(spec.release, view)
         this.#deps.emit({ tag, slot })
       }
     })
@@ -371,9 +372,10 @@ export class ProcessExecutor {
     stopMonitors(this.#running[slot])
   }
 
-  /** Blames the release unless memory ran out or the operator overrode the command. */
+  /** Blames the release unless the host lacks something or the operator overrode the command. */
   #spawnReason(slot: SlotName, errno: string): Reason {
     if (errno === 'ENOMEM' || errno === 'EAGAIN') return 'memory'
+    if (errno === noNetworkErrno) return 'runtime'
     return this.#running[slot]?.spec.overridden === true ? 'command' : 'exit'
   }
 }

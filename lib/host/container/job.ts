@@ -32,6 +32,8 @@ export interface ContainerJob extends ContainerName {
   readonly image: ImageOptions
   /** The state generation, or copy of one, that holds the volumes; null for none. */
   readonly state: string | null
+  /** Mounts the volumes read-only. */
+  readonly isStateReadOnly?: true
   readonly limits: Limits
   readonly umask: number
   /** The number of descriptors from 3 on that the container inherits. */

@@ -28,7 +28,7 @@ interface Container {
  * symlinks, so every step goes through an open folder, and runc gets no path in the state.
  */
 export async function mountVolumes(
-  { home, state, image }: ContainerJob,
+  { home, state, isStateReadOnly, image }: ContainerJob,
   container: Container
 ): Promise<readonly BindMount[]> {
   if (state === null) return []
@@ -56,7 +56,7 @@ export async function mountVolumes(
       const source = join(container.bundle, 'volumes', String(index))
       fs.mkdirSync(source, { recursive: true })
       bindMount(volume, source)
-      return { source, destination, isWritable: true }
+      return { source, destination, isWritable: isStateReadOnly !== true }
     })
   } finally {
     for (const fd of opened) fs.closeSync(fd)

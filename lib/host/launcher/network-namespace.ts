@@ -4,7 +4,7 @@
  */
 import { spawn, type ChildProcessWithoutNullStreams } from 'node:child_process'
 import { randomInt } from 'node:crypto'
-import { outboundSubnet, proxyAddress } from '../../base/container-addresses.ts'
+import { containerLink, outboundSubnet, proxyAddress } from '../../base/container-addresses.ts'
 import { systemPath } from '../sandbox/jail/system-mounts.ts'
 import { signalGroup } from '../system/signal-group.ts'
 
@@ -21,13 +21,13 @@ const setupMs = 30_000
 const script = `
 set -eu
 link=$1 address=$2 host="nsenter --net=/proc/$3/ns/net"
-ip link add proxy type veth peer name "$link" netns "$3" ||
+ip link add ${containerLink} type veth peer name "$link" netns "$3" ||
   { ! $host ip link show "$link" >/dev/null 2>&1 || exit ${addressTakenCode}; exit 1; }
-trap 'ip link delete proxy' EXIT
+trap 'ip link delete ${containerLink}' EXIT
 echo 0 > /proc/sys/net/ipv4/ip_unprivileged_port_start
 ip -batch - <<END
-address add $address peer ${proxyAddress} dev proxy scope link
-link set proxy up
+address add $address peer ${proxyAddress} dev ${containerLink} scope link
+link set ${containerLink} up
 END
 $host ip -batch - <<END
 address add ${proxyAddress} peer $address dev $link scope link

@@ -59,11 +59,12 @@ async function chownWritable(job: SessionJob, path: string): Promise<void> {
 
 interface Session {
   readonly path: string
-  readonly job: SessionJob
+  readonly job: Pick<SessionJob, 'signal'>
   readonly handlers: SessionHandlers
 }
 
-async function spawnSession(
+/** Runs a command that isolates itself, and then writes to descriptor 3. */
+export async function spawnSession(
   argv: readonly string[],
   { path, job, handlers }: Session
 ): Promise<SessionExit> {
