@@ -79,7 +79,7 @@ export class Deployer extends Resource {
     this.#disk = disk
     this.#log = log
     this.#options = options
-    this.home = new Home(disk, options.home, options.user ?? null)
+    this.home = new Home(disk, options.home, options.user ?? null, options.runners.stateFolders)
     const failures = new FailureStore(clock, disk, options.home)
     this.failures = failures
     const renews = (): boolean => this.#renews
@@ -233,7 +233,8 @@ export class Deployer extends Resource {
     const isRunning = Object.values(view.slots).some(
       (slot) => slot?.status === 'up' || slot?.status === 'ending'
     )
-    if (!isRunning) await applyOwnership(this.home.path, this.#options.user ?? null, this.#log)
+    const { path, user, runnerFolders } = this.home
+    if (!isRunning) await applyOwnership(path, user, this.#log, runnerFolders)
     // An older launcher lacks `renew`.
     this.#renews = view.renews === true
     const processes = new ProcessExecutor(this.#clock, this.#disk, this.#log, {

@@ -20,12 +20,19 @@ export class Generations {
   readonly folder: string
   readonly #disk: Disk
   readonly #user: AppUser | null
+  readonly #runnerFolders: readonly string[]
 
-  /** `user` is the app user, or null for the daemon's own. */
-  constructor(disk: Disk, folder: string, user: AppUser | null) {
+  /** `user` is the app user, or null for the daemon's own. It does not get `runnerFolders`. */
+  constructor(
+    disk: Disk,
+    folder: string,
+    user: AppUser | null,
+    runnerFolders: readonly string[] = []
+  ) {
     this.#disk = disk
     this.folder = folder
     this.#user = user
+    this.#runnerFolders = runnerFolders
   }
 
   path(gen: string): string {
@@ -113,7 +120,7 @@ export class Generations {
 
   /** Syncs and chowns all data, and only then marks it sealed. */
   async seal(gen: string, digest: string | null = null): Promise<void> {
-    await sealTree(this.path(gen), this.#user ?? rootOwner())
+    await sealTree(this.path(gen), this.#user ?? rootOwner(), this.#runnerFolders)
     await this.#disk.chmod(this.path(gen), 0o700)
     await this.#disk.syncFolder(this.folder)
     await this.#change(gen, { sealed: true, digest })

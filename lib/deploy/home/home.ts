@@ -52,17 +52,25 @@ export class Home {
   readonly gens: Generations
   /** The app user, or null for the daemon's own. */
   readonly user: AppUser | null
+  /** The folders in a state generation whose files keep the owners that a runner gives them. */
+  readonly runnerFolders: readonly string[]
   /** Runs commands as the app user. */
   readonly commands: AppCommandRunner
   readonly #disk: Disk
   #nodeFolder: string | null = null
 
-  constructor(disk: Disk, path: string, user: AppUser | null = null) {
+  constructor(
+    disk: Disk,
+    path: string,
+    user: AppUser | null = null,
+    runnerFolders: readonly string[] = []
+  ) {
     this.#disk = disk
     this.path = path
     this.user = user
+    this.runnerFolders = runnerFolders
     this.commands = new AppCommandRunner(user)
-    this.gens = new Generations(disk, join(path, 'state'), user)
+    this.gens = new Generations(disk, join(path, 'state'), user, runnerFolders)
   }
 
   get run(): string {

@@ -6,7 +6,7 @@ import type { Log } from '../../base/ports.ts'
 import { nullIfMissing } from '../../host/system/disk.ts'
 import { errnoOf } from '../../host/system/system-errors.ts'
 import { isGen } from './generation-meta.ts'
-import { isInVolumes, walkState, type StateEntry, type Owner } from './walk.ts'
+import { isInAny, walkState, type StateEntry, type Owner } from './walk.ts'
 
 const { O_NOFOLLOW, O_NONBLOCK, O_RDONLY } = constants
 
@@ -18,7 +18,12 @@ type Rule = (stats: Stats, path: string) => Change | null
  * Applies a new, changed or removed `[app] user` to a prepared home while no app runs. It covers
  * every state generation, because a rollback uses an earlier one. Safe to repeat after a crash.
  */
-export async function applyOwnership(home: string, user: Owner | null, log: Log): Promise<void> {
+export async function applyOwnership(
+  home: string,
+  user: Owner | null,
+  log: Log,
+  runnerFolders: readonly string[] = []
+): Promise<void> {
   if (process.getuid?.() !== 0) return
   // The owner of this folder is the only record of a removed user, so it changes last.
   const tmp = join(home, 'tmp', 'app')
@@ -26,7 +31,7 @@ export async function applyOwnership(home: string, user: Owner | null, log: Log)
   if (user === null && previous.uid === 0) return
   const { uid, gid } = user ?? { uid: 0, gid: 0 }
   const own: Rule = (stats) => (stats.uid === uid && stats.gid === gid ? null : { uid, gid })
-  const ownState: Rule = (stats, path) => (isInVolumes(path) ? null : own(stats, path))
+  const ownState: Rule = (stats, path) => (isInAny(runnerFolders, path) ? null : own(stats, path))
   const revoke: Rule = (stats) => (stats.gid === previous.gid ? { uid: stats.uid, gid } : null)
   await changeTree(join(home, 'config'), user === null ? revoke : readableBy(user), log)
   for (const entry of await fs.readdir(join(home, 'state'), { withFileTypes: true })) {

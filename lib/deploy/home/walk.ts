@@ -4,7 +4,6 @@ import { constants, type Stats } from 'node:fs'
 import * as fs from 'node:fs/promises'
 import { join } from 'node:path'
 import { OtaError } from '../../base/errors.ts'
-import { volumesFolder } from '../../host/container/job.ts'
 import { errnoOf, onDisk } from '../../host/system/system-errors.ts'
 
 const { O_DIRECTORY, O_NOFOLLOW, O_NONBLOCK, O_RDONLY } = constants
@@ -110,20 +109,24 @@ export async function measureState(root: string): Promise<{ bytes: number; entri
   return sum
 }
 
-/** Whether a path in a state generation belongs to a container, whose image decides the owners. */
-export function isInVolumes(path: string): boolean {
-  return `${path}/`.startsWith(`${volumesFolder}/`)
+/** Whether the relative `path` is one of `folders`, or inside one. */
+export function isInAny(folders: readonly string[], path: string): boolean {
+  return folders.some((folder) => `${path}/`.startsWith(`${folder}/`))
 }
 
 const SPECIAL_BITS = 0o6000
 
 /**
- * Syncs a tree bottom-up and chowns all but volumes to `appOwner`. Throws `BAD_TREE` for set-id
- * files, devices, pipes and sockets.
+ * Syncs a tree bottom-up and chowns it to `appOwner`, except for the `skipped` folders. Throws
+ * `BAD_TREE` for set-id files, devices, pipes and sockets.
  */
-export async function sealTree(root: string, appOwner: Owner | null): Promise<void> {
+export async function sealTree(
+  root: string,
+  appOwner: Owner | null,
+  skipped: readonly string[]
+): Promise<void> {
   await walkState(root, async ({ path, at, stats }) => {
-    const owner = isInVolumes(path) ? null : appOwner
+    const owner = isInAny(skipped, path) ? null : appOwner
     if (stats.isSymbolicLink()) {
       if (owner !== null) await fs.lchown(at, owner.uid, owner.gid)
       return

@@ -81,10 +81,11 @@ export class Diagnosis {
   }
 
   async firstFault(requirements: readonly Requirement[]): Promise<HostFault | null> {
-    const { user, run } = this.#deps.home
-    const allowed = this.#deps.local().allowActivate
+    const { home, local, runners } = this.#deps
     for (const requirement of requirements) {
-      const fault = await checkRequirement(requirement, { user, run, allowed })
+      const fault = await (requirement.kind === 'runner'
+        ? runners.check(requirement, home, local())
+        : checkRequirement(requirement, home))
       if (fault !== null) return fault
     }
     return null

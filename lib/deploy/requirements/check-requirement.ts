@@ -1,17 +1,22 @@
 import { unreachable } from '../../base/assert.ts'
-import { checkContainer } from './check-container.ts'
 import { checkAccess, checkExecMount, checkExists, checkSpace } from './check-paths.ts'
 import { checkAddress, checkLowPort, checkPort } from './check-ports.ts'
-import { checkPrivilege } from './check-privilege.ts'
 import { checkLibrary, checkProgram } from './check-programs.ts'
-import type { CheckContext, HostFault, Requirement } from './requirement.ts'
+import type { CommonRequirement, HostFault } from './requirement.ts'
+import type { AppUser } from '../../host/sandbox/privileges/app-user.ts'
+
+interface CheckContext {
+  /** The app user; null for the daemon's own. */
+  readonly user: AppUser | null
+  /** The home's `run` folder. */
+  readonly run: string
+}
 
 /** Inspects the host without changing it. Null means that the host is not at fault. */
 export async function checkRequirement(
-  requirement: Requirement,
-  context: CheckContext
+  requirement: CommonRequirement,
+  { user: appUser, run }: CheckContext
 ): Promise<HostFault | null> {
-  const { user: appUser, run } = context
   const user = 'by' in requirement && requirement.by === 'daemon' ? null : appUser
   switch (requirement.kind) {
     case 'program':
@@ -30,10 +35,6 @@ export async function checkRequirement(
       return checkPort(requirement, run)
     case 'low-port':
       return checkLowPort(requirement, user?.uid ?? process.getuid?.() ?? 0)
-    case 'privilege':
-      return checkPrivilege(requirement, context)
-    case 'container':
-      return await checkContainer(requirement)
     case 'address':
       return checkAddress(requirement)
     default:

@@ -1,6 +1,5 @@
 /** What a release may need from the host, and the fault if it is missing. */
 import * as v from 'valibot'
-import type { AppUser } from '../../host/sandbox/privileges/app-user.ts'
 
 const userSchema = v.picklist(['app', 'daemon'])
 
@@ -28,10 +27,8 @@ const requirementSchema = v.variant('kind', [
   v.object({ kind: v.literal('port'), host: v.string(), port: v.number() }),
   /** The port is not reserved for root. */
   v.object({ kind: v.literal('low-port'), port: v.number() }),
-  /** The operator lets a release run the command with the daemon's privileges. */
-  v.object({ kind: v.literal('privilege'), command: v.string() }),
-  /** The host and the launcher of `home` can run containers. */
-  v.object({ kind: v.literal('container'), home: v.string() }),
+  /** Something that only one runner needs. `check` is a key of its `checks`. */
+  v.object({ kind: v.literal('runner'), check: v.string(), subject: v.optional(v.string()) }),
   /** The IP address belongs to this machine. */
   v.object({ kind: v.literal('address'), host: v.string() })
 ])
@@ -46,16 +43,9 @@ export const hostFaultSchema = v.object({
 
 export type Requirement = v.InferOutput<typeof requirementSchema>
 export type RequirementOf<K extends Requirement['kind']> = Extract<Requirement, { kind: K }>
+/** What any release may need. */
+export type CommonRequirement = Exclude<Requirement, { kind: 'runner' }>
 export type HostFault = v.InferOutput<typeof hostFaultSchema>
-
-export interface CheckContext {
-  /** The app user; null for the daemon's own. */
-  readonly user: AppUser | null
-  /** The home's `run` folder. */
-  readonly run: string
-  /** The commands of `[app] allowActivate`. */
-  readonly allowed?: readonly string[] | undefined
-}
 
 export function isWithin(folder: string, path: string): boolean {
   return path === folder || path.startsWith(`${folder}/`)

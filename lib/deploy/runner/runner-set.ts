@@ -2,8 +2,10 @@ import { isOtaError, OtaError } from '../../base/errors.ts'
 import type { OtaJson } from '../../records/ota-json/types.ts'
 import type { Site } from '../spec/installation.ts'
 import type { RunSpec } from '../spec/runspec-format.ts'
-import { readRunSpec } from '../spec/runspec.ts'
+import { readRunSpec, type LocalApp } from '../spec/runspec.ts'
 import type { Program, Runner } from './runner.ts'
+import type { Home } from '../home/home.ts'
+import type { HostFault, RequirementOf } from '../requirements/requirement.ts'
 
 /** Finds the runner of a release. The first one that matches is chosen. */
 export class RunnerSet {
@@ -11,6 +13,11 @@ export class RunnerSet {
 
   constructor(runners: readonly Runner[]) {
     this.all = runners
+  }
+
+  /** The `stateFolder` of each runner that has one. */
+  get stateFolders(): readonly string[] {
+    return this.all.flatMap(({ stateFolder }) => stateFolder ?? [])
   }
 
   /** Throws `UNSUPPORTED`. */
@@ -45,6 +52,18 @@ export class RunnerSet {
       if (isOtaError(error)) return null
       throw error
     }
+  }
+
+  /** Null if the requirement is met, or is that of a newer daemon's runner. */
+  async check(
+    requirement: RequirementOf<'runner'>,
+    home: Home,
+    local: LocalApp
+  ): Promise<HostFault | null> {
+    const { check: name, subject = '' } = requirement
+    const { checks } = this.all.find((runner) => Object.hasOwn(runner.checks ?? {}, name)) ?? {}
+    const fault = (await checks?.[name]?.(subject, home, local)) ?? null
+    return fault && { ...fault, requirement }
   }
 
   /** True if unknown, so that nothing that an app wrote is taken for damage. */

@@ -11,13 +11,14 @@ import type { Pointer } from '../../records/current-pointer.ts'
 import type { Argv, OtaJson } from '../../records/ota-json/types.ts'
 import type { FailureRecorder } from '../diagnostics/failure-store.ts'
 import type { Finding } from '../diagnostics/finding.ts'
-import type { Requirement } from '../requirements/requirement.ts'
+import type { HostFault, Requirement } from '../requirements/requirement.ts'
 import type { FailedStage, Symptoms } from '../requirements/suspects.ts'
 import type { ShadowSandbox } from '../shadow/options.ts'
 import type { Installation, Site } from '../spec/installation.ts'
 import type { RunSpec } from '../spec/runspec-format.ts'
 import type { Candidate, LocalApp } from '../spec/runspec.ts'
 import type { HookSandbox } from '../state/jailed-hook.ts'
+import type { Home } from '../home/home.ts'
 
 /**
  * Everything that depends on the kind of a release. A runner has no state, so commands such as
@@ -30,6 +31,8 @@ export interface Runner {
   readonly owns: (spec: RunSpec) => boolean
   /** Whether a release can write into its folder. If not, any change there is damage. */
   readonly writesToTree: boolean
+  /** A folder in each state generation whose files keep the owners that this runner gives them. */
+  readonly stateFolder?: string
   /** Called once the tree is in place, and again before a restart. Build on `mergeRunSpec`. */
   readonly createSpec: (candidate: Candidate, local: LocalApp, site: Site) => Promise<RunSpec>
   /** Throws an `OtaError` to refuse a spec before it is stored. */
@@ -46,6 +49,8 @@ export interface Runner {
     failure: Symptoms,
     stage: FailedStage
   ) => Promise<readonly Requirement[]>
+  /** For its requirements of kind `runner`. The keys are stored, and unique among all runners. */
+  readonly checks?: Readonly<Record<string, RunnerCheck>>
   /** Checks for `doctor`. `installed` is null unless the installed release is of this kind. */
   readonly doctor?: (site: Site, installed: RunSpec | null) => Promise<readonly Finding[]>
   /** More fields for `machine` in the node's status. */
@@ -55,6 +60,13 @@ export interface Runner {
   /** Called once by each deployer, before it takes the home's lock. Must not do I/O yet. */
   readonly open?: (context: RunnerContext) => RunnerService
 }
+
+/** Inspects the host without changing it. Null means that the requirement is met. */
+export type RunnerCheck = (
+  subject: string,
+  home: Home,
+  local: LocalApp
+) => Promise<Omit<HostFault, 'requirement'> | null>
 
 /** A release in a slot of the launcher. */
 export interface RunningApp extends Installation {

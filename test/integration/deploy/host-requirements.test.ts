@@ -2,12 +2,12 @@ import { chmodSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'brittle'
 import { checkRequirement } from '../../../lib/deploy/requirements/check-requirement.ts'
-import type { Requirement } from '../../../lib/deploy/requirements/requirement.ts'
+import type { CommonRequirement } from '../../../lib/deploy/requirements/requirement.ts'
 
 const nobody = { name: 'nobody', uid: 65_534, gid: 65_534 }
 const user = process.getuid?.() === 0 ? nobody : null
 
-async function faultOf(requirement: Requirement): Promise<string | null> {
+async function faultOf(requirement: CommonRequirement): Promise<string | null> {
   const fault = await checkRequirement(requirement, { user, run: '/nonexistent' })
   return fault && `${fault.reason}: ${fault.text}`
 }

@@ -37,7 +37,13 @@ const scriptRunner: Runner = {
       if (!keep.includes(name)) await disk.remove(join(folder, name))
     }
   },
-  requirements: ({ home }) => [{ kind: 'exists', path: join(home.path, 'shell-allowed') }],
+  requirements: () => [{ kind: 'runner', check: 'consent', subject: 'shell-allowed' }],
+  checks: {
+    consent: async (file, home) =>
+      existsSync(join(home.path, file))
+        ? null
+        : { reason: 'denied', text: 'scripts are not allowed', remedy: `create ${file}` }
+  },
   suspects: async () => [],
   program: {
     async spawnOrder({ home, spec }, order) {
@@ -162,6 +168,7 @@ test('a registered runner with a program is checked, supervised and collected', 
   node.daemon.dispatch({ tag: 'set-target', release: idOf('s'), kind: 'code' })
   await node.daemon.until(({ quarantine }) => quarantine.length > 0)
   t.is(node.daemon.state?.quarantine[0]?.why, 'host', 'its unmet requirement is a host fault')
+  t.is(node.daemon.deployer.failures.all[0]?.fault?.remedy, 'create shell-allowed')
   t.alike(await node.pids(), before)
 
   writeFileSync(join(node.home, 'shell-allowed'), '')

@@ -8,16 +8,20 @@ import { createContainerSpec, runnerName } from './container-spec.ts'
 import { checkContainers } from './doctor.ts'
 import { buildLayer, collectLayers } from './layers.ts'
 import { containerRequirements, containerSuspects } from './suspects.ts'
+import { checkContainer } from './check-container.ts'
+import { volumesFolder } from '../../../host/container/job.ts'
 
 /** Container images, which run under runc. */
 export const containerRunner: Runner = {
   accepts: isImageRelease,
   owns: ({ runner }) => runner === runnerName,
   writesToTree: false,
+  stateFolder: volumesFolder,
   createSpec: createContainerSpec,
   install: buildLayer,
   collect: collectLayers,
-  requirements: containerRequirements,
+  requirements: () => containerRequirements,
+  checks: { container: async (_subject, home) => await checkContainer(home.path) },
   suspects: async (app, failure) => containerSuspects(app, failure),
   doctor: checkContainers,
   program: {

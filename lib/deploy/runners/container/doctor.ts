@@ -1,6 +1,6 @@
 import { missingForContainers } from '../../../host/container/check.ts'
 import { finding, type Finding } from '../../diagnostics/finding.ts'
-import { checkContainer } from '../../requirements/check-container.ts'
+import { checkContainer } from './check-container.ts'
 import type { Site } from '../../spec/installation.ts'
 import type { RunSpec } from '../../spec/runspec-format.ts'
 
@@ -17,7 +17,7 @@ export async function checkContainers(
         : `not in use: ${missing.text} (${missing.remedy})`
     return [finding('containers', 'ok', text)]
   }
-  const fault = await checkContainer({ kind: 'container', home: home.path })
+  const fault = await checkContainer(home.path)
   return [
     fault === null
       ? finding('containers', 'ok', 'runc can run the installed image')

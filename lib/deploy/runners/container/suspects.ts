@@ -8,9 +8,9 @@ import type { Installation } from '../../spec/installation.ts'
 /** The programs that run before the image's own code, as they name themselves in errors. */
 const startError = /\b(?:cannot start the container|runc|unshare|koffi)\b/
 
-export function containerRequirements({ home }: Installation): readonly Requirement[] {
-  return [{ kind: 'container', home: home.path }]
-}
+export const containerRequirements: readonly Requirement[] = [
+  { kind: 'runner', check: 'container' }
+]
 
 export function containerSuspects(app: Installation, failure: Symptoms): readonly Requirement[] {
   const { spec, paths, home } = app
@@ -19,7 +19,7 @@ export function containerSuspects(app: Installation, failure: Symptoms): readonl
   const isUnstarted = failure.errno !== null || startError.test(failure.output)
   const bytes = hint?.kind === 'full' ? diskMarginBytes : MIB
   return [
-    ...(isUnstarted ? containerRequirements(app) : []),
+    ...(isUnstarted ? containerRequirements : []),
     ...listenSuspects(spec, failure, hint),
     ...[paths.state, home.path].map((path) => ({ kind: 'space', path, bytes }) as const)
   ]

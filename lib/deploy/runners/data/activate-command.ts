@@ -10,7 +10,7 @@ import { signalGroup } from '../../../host/system/signal-group.ts'
 import { activateText } from '../../../records/ota-json/activate-section.ts'
 import type { Activate } from '../../../records/ota-json/types.ts'
 import type { FailureInput } from '../../diagnostics/failure-store.ts'
-import { checkPrivilege } from '../../requirements/check-privilege.ts'
+import { checkPrivilege } from './check-privilege.ts'
 import type { RunnerContext } from '../../runner/runner.ts'
 import { environment, pathExpander, spawnOrder } from '../../spec/environment.ts'
 import type { Installation } from '../../spec/installation.ts'
@@ -34,8 +34,8 @@ const deniedPattern =
 export function refuseActivate({ home, local }: Deps, activate: Activate): Refusal | null {
   const requirement = permissionFor(activate)
   if (requirement === null) return null
-  const context = { user: home.user, run: home.run, allowed: local().allowActivate }
-  const fault = checkPrivilege(requirement, context)
+  const found = checkPrivilege(activateText(activate.run), home, local())
+  const fault = found && { ...found, requirement }
   return fault && { reason: fault.reason, message: 'cannot run on this machine', fault }
 }
 

@@ -14,6 +14,7 @@ import { isDataSpec } from './data-spec.ts'
 import { HandoverValidation } from './handover-validation.ts'
 import type { ServiceView } from './managed-service.ts'
 import { permissionFor, serviceSettingsOf, serviceSpec } from './service-settings.ts'
+import { checkPrivilege } from './check-privilege.ts'
 
 export interface DataStatus {
   /** Where other programs read a data release. Absent if none is in use. */
@@ -34,6 +35,7 @@ export const dataRunner: Runner = {
     return mergeRunSpec(candidate, { ...noLocalApp, env: local.env })
   },
   requirements,
+  checks: { privilege: async (command, home, local) => checkPrivilege(command, home, local) },
   async suspects(app, failure) {
     const suspects = liveSuspects(app, failure, requirements(app))
     return serviceSettingsOf(app.spec) === null ? suspects : suspects.filter(appliesToService)

@@ -41,6 +41,6 @@ export function serviceSpec(candidate: Candidate, activate: Activate, local: Loc
 }
 
 /** The operator's permission, if the command needs one. */
-export function permissionFor({ run, privileged }: Activate): RequirementOf<'privilege'> | null {
-  return privileged ? { kind: 'privilege', command: activateText(run) } : null
+export function permissionFor({ run, privileged }: Activate): RequirementOf<'runner'> | null {
+  return privileged ? { kind: 'runner', check: 'privilege', subject: activateText(run) } : null
 }

@@ -2,9 +2,9 @@
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import * as v from 'valibot'
-import { containerObstacle } from '../../host/container/check.ts'
-import { nullIfMissing } from '../../host/system/disk.ts'
-import type { HostFault, RequirementOf } from './requirement.ts'
+import { containerObstacle } from '../../../host/container/check.ts'
+import { nullIfMissing } from '../../../host/system/disk.ts'
+import type { HostFault } from '../../requirements/requirement.ts'
 
 const launchFile = v.pipe(
   v.string(),
@@ -17,12 +17,9 @@ const oldLauncher = {
   remedy: 'update the package to 0.7.0 or later, and restart ota-node'
 }
 
-export async function checkContainer(
-  requirement: RequirementOf<'container'>
-): Promise<HostFault | null> {
-  const { home } = requirement
+export async function checkContainer(home: string): Promise<Omit<HostFault, 'requirement'> | null> {
   const obstacle = (await containerObstacle(home)) ?? ((await isOld(home)) ? oldLauncher : null)
-  return obstacle && { reason: 'runtime', ...obstacle, requirement }
+  return obstacle && { reason: 'runtime', ...obstacle }
 }
 
 /** A self-update replaces only the daemon. */
