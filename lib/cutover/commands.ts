@@ -90,7 +90,7 @@ export type Command =
   | { readonly tag: 'resume'; readonly slot: SlotName }
   /** Replace the parameters of `before` with those of `release` → `primary`, `refused` */
   | {
-      readonly tag: 'tell'
+      readonly tag: 'update-params'
       readonly slot: SlotName
       readonly release: ReleaseName
       readonly gen: string

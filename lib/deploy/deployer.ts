@@ -332,7 +332,7 @@ export class Deployer extends Resource {
       case 'release':
       case 'takeover':
       case 'resume':
-      case 'tell':
+      case 'update-params':
         return async () => {
           if (command.tag === 'start' && !(await this.folders.prepareStart(command))) return
           await this.#slots.perform(command)

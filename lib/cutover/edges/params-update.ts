@@ -56,7 +56,7 @@ export function restoreParams(step: StepBuilder): boolean {
     return false
   }
   step.slot(live, { ...slot, status: 'taking' })
-  step.command({ tag: 'tell', slot: live, ...op.from, before: op.release })
+  step.command({ tag: 'update-params', slot: live, ...op.from, before: op.release })
   return true
 }
 
@@ -82,7 +82,7 @@ function sendParams(step: StepBuilder, op: Op, slot: Slot): void {
   const { live } = step.state
   step.slot(live, withRelease(slot, release))
   const pair: Pair = { release, gen }
-  step.command({ tag: 'tell', slot: live, ...pair, before: from.release })
+  step.command({ tag: 'update-params', slot: live, ...pair, before: from.release })
 }
 
 /** Relabels the slot, recording the tree it still runs from so that cleanup keeps it. */

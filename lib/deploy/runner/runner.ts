@@ -161,7 +161,7 @@ export type StartCommand = Extract<Command, { tag: 'start' }>
 /** The commands for a slot that has been started. */
 export type SlotCommand = Extract<
   Command,
-  { tag: 'keep' | 'end' | 'release' | 'takeover' | 'resume' | 'tell' }
+  { tag: 'keep' | 'end' | 'release' | 'takeover' | 'resume' | 'update-params' }
 >
 
 /** Puts releases into the cutover's slots without the launcher. */

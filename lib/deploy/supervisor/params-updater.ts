@@ -16,7 +16,7 @@ import { isOtaError } from '../../base/errors.ts'
 
 const superseded = 'superseded by a newer update'
 
-type TellCommand = Extract<Command, { tag: 'tell' }>
+type UpdateParamsCommand = Extract<Command, { tag: 'update-params' }>
 
 export interface ParamsUpdaterDeps {
   readonly home: Home
@@ -47,7 +47,7 @@ export class ParamsUpdater {
   }
 
   /** Emits `primary` once the parameters are in use and the app is healthy, else `refused`. */
-  update(command: TellCommand): void {
+  update(command: UpdateParamsCommand): void {
     const { slot, release } = command
     const number = ++this.#newest
     this.#stopWaiting()
@@ -69,7 +69,7 @@ export class ParamsUpdater {
 
   /** Returns the failure reason, or null. */
   async #apply(
-    { slot, release, gen, before }: TellCommand,
+    { slot, release, gen, before }: UpdateParamsCommand,
     number: number
   ): Promise<string | null> {
     const { home, client, control, orderOf, running } = this.#deps

@@ -148,7 +148,7 @@ export class ProcessExecutor {
       case 'release':
         this.#activator.release(command.slot, this.#running[command.slot])
         break
-      case 'tell':
+      case 'update-params':
         this.#paramsUpdater.update(command)
         break
       default:

@@ -178,7 +178,7 @@ export const upgradeScenarios: readonly UpgradeScenario[] = [
   },
   {
     name: 'params refused',
-    rules: { plan: paramsOnly, tell: { [releaseB]: 'refused' } },
+    rules: { plan: paramsOnly, paramsReply: { [releaseB]: 'refused' } },
     plot: 'bad',
     end: releaseA,
     // After a crash the app starts with the new parameters and cannot refuse them.
@@ -186,7 +186,7 @@ export const upgradeScenarios: readonly UpgradeScenario[] = [
   },
   {
     name: 'old params refused on rollback',
-    rules: { plan: { ...paramsOnly, ...exclusive }, tell: { [releaseA]: 'refused' } },
+    rules: { plan: { ...paramsOnly, ...exclusive }, paramsReply: { [releaseA]: 'refused' } },
     plot: 'undo',
     end: releaseA
   },

@@ -25,5 +25,5 @@ export interface HostBehavior {
   readonly takeover?: 'primary' | 'takeover-timeout'
   readonly resume?: 'primary' | 'takeover-timeout'
   /** Answer to the parameters of a release: default primary. */
-  readonly tell?: Readonly<Record<string, 'primary' | 'refused'>>
+  readonly paramsReply?: Readonly<Record<string, 'primary' | 'refused'>>
 }

@@ -223,12 +223,12 @@ export class SimulatedHost {
           if (op === command.op && !isUsed) this.gens.delete(gen)
         }
         return
-      case 'tell': {
+      case 'update-params': {
         const { slot, release } = command
         const proc = this.procs[slot]
         if (proc === null || proc.role === 'down') return
         this.procs[slot] = { ...proc, release }
-        return emit({ tag: this.rules.tell?.[release] ?? 'primary', slot })
+        return emit({ tag: this.rules.paramsReply?.[release] ?? 'primary', slot })
       }
       case 'gc':
         for (const proc of [this.procs.a, this.procs.b]) {

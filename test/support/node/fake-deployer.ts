@@ -177,7 +177,7 @@ export class FakeDeployer implements DeployerPort {
       case 'release':
       case 'takeover':
       case 'resume':
-      case 'tell':
+      case 'update-params':
         return []
       default:
         return unreachable(command)

@@ -123,7 +123,7 @@ function respond(command: Command, rules: HostBehavior): readonly Event[] {
     case 'release':
     case 'takeover':
     case 'resume':
-    case 'tell':
+    case 'update-params':
       return []
     default:
       return unreachable(command)

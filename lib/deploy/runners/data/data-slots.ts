@@ -65,7 +65,7 @@ export class DataSlots implements SlotExecutor {
       case 'takeover':
       case 'resume':
         return emit({ tag: 'takeover-timeout', slot })
-      case 'tell':
+      case 'update-params':
         return emit({ tag: 'refused', slot })
       default:
         return unreachable(command)
