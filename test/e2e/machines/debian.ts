@@ -7,14 +7,19 @@ import { repoRoot } from '../../support/paths.ts'
 const cache = join(repoRoot, 'build', 'machines')
 const mirror = 'http://deb.debian.org/debian'
 
-/** Programs that the suite and the packager run, and their Debian packages. */
-const programs = {
-  'aarch64-linux-gnu-strip': 'binutils-aarch64-linux-gnu',
-  'qemu-aarch64-static': 'qemu-user-static',
+/** Programs that containers need, and their Debian packages. */
+const containerPrograms = {
   'systemd-nspawn': 'systemd-container',
   debootstrap: 'debootstrap',
   ip: 'iproute2',
-  pgrep: 'procps',
+  nginx: 'nginx',
+  pgrep: 'procps'
+}
+
+/** Those of the packager and of the emulated machine. */
+const packagePrograms = {
+  'aarch64-linux-gnu-strip': 'binutils-aarch64-linux-gnu',
+  'qemu-aarch64-static': 'qemu-user-static',
   readelf: 'binutils',
   xz: 'xz-utils'
 }
@@ -24,7 +29,15 @@ export function run(program: string, args: readonly string[], cwd?: string): voi
   execFileSync(program, args, { cwd, env, stdio: ['ignore', 'ignore', 'inherit'] })
 }
 
-export function installPrograms(): void {
+/** Does everything for a `Container` that needs the network. */
+export function prepareContainers(): void {
+  installPrograms(containerPrograms)
+  downloads()
+}
+
+export function installPrograms(
+  programs: Readonly<Record<string, string>> = packagePrograms
+): void {
   const missing = Object.entries(programs)
     .filter(([program]) => spawnSync(program, ['--version']).error !== undefined)
     .map(([, name]) => name)

@@ -55,9 +55,12 @@ export class Container extends Machine {
   readonly root: string
   #nspawn: ChildProcess | null = null
   #cgroups: string[] = []
+  readonly #mounts: Readonly<Record<string, string>>
 
-  constructor(context: CaseContext) {
+  /** `mounts`: paths of this machine, by the path at which the container can read them. */
+  constructor(context: CaseContext, mounts: Readonly<Record<string, string>> = {}) {
     super(context)
+    this.#mounts = mounts
     this.root = `${context.folder}.root`
     run('cp', ['-a', minimalDebian(), this.root])
     for (const path of ['etc/apt', 'var/lib/apt', 'var/cache/apt']) {
@@ -76,7 +79,8 @@ export class Container extends Machine {
       ...(hasSystemd ? [] : ['--keep-unit']),
       `--machine=${basename(root)}`,
       `--directory=${this.root}`,
-      `--bind=${folder}:/mnt`
+      `--bind=${folder}:/mnt`,
+      ...Object.entries(this.#mounts).map(([inside, path]) => `--bind-ro=${path}:${inside}`)
     ]
     const joins = this.#cgroups.map((cgroup) => `echo $$ > '${cgroup}/cgroup.procs'; `).join('')
     const log = fs.openSync(join(folder, 'console.log'), 'a')

@@ -9,7 +9,8 @@ import { buildPackages, formats } from '../../../scripts/package/build.ts'
 import { readFlags } from '../../support/flags.ts'
 import { distPath, repoRoot } from '../../support/paths.ts'
 import { matrixFlags, runMatrix, select, usageError } from '../install/matrix.ts'
-import { arm64Debian, downloads, installPrograms, run } from './debian.ts'
+import { activateScenario } from './activate-scenario.ts'
+import { arm64Debian, installPrograms, prepareContainers, run } from './debian.ts'
 import { archiveScenario, arm64Scenario, debScenario } from './scenarios.ts'
 import { setupScenario } from './setup-scenario.ts'
 
@@ -17,7 +18,8 @@ const scenarios = {
   deb: debScenario,
   setup: setupScenario,
   archive: archiveScenario,
-  arm64: arm64Scenario
+  arm64: arm64Scenario,
+  activate: activateScenario
 }
 const { values: flags } = readFlags({
   options: {
@@ -40,8 +42,10 @@ const packages = {
 
 /** Does everything that needs the network. */
 function prepare(): void {
+  prepareContainers()
+  // This case runs the working tree.
+  if (names.every((name) => name === 'activate')) return
   installPrograms()
-  downloads()
   rmSync(work, { recursive: true, force: true })
   run('mkdir', ['-p', work])
   if (flags.packages === '') {
