@@ -176,10 +176,13 @@ function onLoopback(address: string): string {
 }
 
 /** Name service files that reveal nothing of the host and point to the recording resolver. */
-export async function systemFiles(scratch: string): Promise<readonly Mount[]> {
+export async function systemFiles(
+  scratch: string,
+  ...ownNames: readonly string[]
+): Promise<readonly Mount[]> {
   const texts = {
     'resolv.conf': `nameserver ${resolverAddress}\noptions timeout:1 attempts:2\n`,
-    hosts: '127.0.0.1 localhost\n::1 localhost\n',
+    hosts: `127.0.0.1 ${['localhost', ...ownNames].join(' ')}\n::1 localhost\n`,
     // Other sources would make libc connect to sockets on its own.
     'nsswitch.conf': 'passwd: files\ngroup: files\nshadow: files\nhosts: files dns\n'
   }

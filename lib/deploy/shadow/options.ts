@@ -12,15 +12,18 @@ import type { RunSpec } from '../spec/runspec-format.ts'
 import type { Staging } from './jail-layout.ts'
 import type { JailRunResult, ShadowRunOptions } from './jail-run.ts'
 
+export interface SnapshotHookJob {
+  readonly run: Argv
+  readonly into: string
+  readonly timeMs: number
+}
+
 /** Runs the shadows of one kind of release. */
 export interface ShadowSandbox {
   /** Its shadows always get a folder with a copy of the state, never the live state or a layer. */
   readonly needsCopy?: true
   /** Runs a `state.snapshot` command, which copies the app's state `into` an empty folder. */
-  readonly runSnapshotHook?: (
-    app: Installation,
-    job: { readonly run: Argv; readonly into: string; readonly timeMs: number }
-  ) => Promise<CommandResult>
+  readonly runSnapshotHook?: (app: Installation, job: SnapshotHookJob) => Promise<CommandResult>
   readonly runShadow: (
     jail: Jail,
     staging: Staging,

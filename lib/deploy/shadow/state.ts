@@ -2,14 +2,14 @@ import * as fs from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Clock, Disk } from '../../base/ports.ts'
 import { MIB } from '../../base/units.ts'
-import type { Argv, OtaJson } from '../../records/ota-json/types.ts'
+import type { OtaJson } from '../../records/ota-json/types.ts'
 import type { Pair } from '../../records/current-pointer.ts'
 import { readOtaJson } from '../spec/runspec.ts'
 import { onDisk } from '../../host/system/system-errors.ts'
 import type { AppPaths, Home } from '../home/home.ts'
 import type { CommandResult } from '../../host/system/run-bounded.ts'
 import { readInstallation } from '../spec/installation.ts'
-import type { RehearsalOptions } from './options.ts'
+import type { RehearsalOptions, SnapshotHookJob } from './options.ts'
 import type { Jail, JailLookup } from '../../host/sandbox/jail/jail.ts'
 import { nodeMounts } from '../../host/sandbox/jail/node-mounts.ts'
 import { runJailSession } from '../../host/sandbox/jail/session.ts'
@@ -78,7 +78,7 @@ export async function prepareShadowState(
     return { tag: 'shown', state, copy: path, facts }
   }
   // The jail user must own the copy, whatever the app user is.
-  if (process.getuid?.() === 0) await chownCopyForJail(path)
+  if (process.getuid?.() === 0) await chownCopyForJail(path, home)
   return { tag: 'shown', state: { tag: 'folder', path }, copy: path, facts }
 }
 
@@ -175,7 +175,7 @@ async function snapshotWithHook(
 async function runJailedSnapshot(
   jail: Jail,
   { tree, state: live }: AppPaths,
-  { run, into }: { readonly run: Argv; readonly into: string }
+  { run, into }: SnapshotHookJob
 ): Promise<CommandResult> {
   const node = await nodeMounts()
   const { uid, gid } = await onDisk('stat', live, async () => await fs.lstat(live))

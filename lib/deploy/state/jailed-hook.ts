@@ -62,7 +62,7 @@ export async function runHook(clock: Clock, jail: Jail, job: HookJob): Promise<H
       readOnly: [{ path: job.app.paths.tree, at: '/app' }, ...toMounts(job.reads), ...node.places],
       writable: [...toMounts(job.writes), result],
       env: new Map(Object.entries({ PATH: node.path, HOME: '/tmp', ...env, ...names })),
-      limits: limitsOf(job),
+      limits: hookLimits(job),
       opensOutput: true,
       signal
     })
@@ -160,7 +160,7 @@ function mountPoint(name: string): string {
 const MIN_MEMORY = GIB
 const PROCESSES = 256
 
-function limitsOf({ hook, app }: HookJob): JailLimits {
+export function hookLimits({ hook, app }: HookJob): JailLimits {
   const { limits } = app.spec
   return {
     timeMs: hook.timeoutMs,

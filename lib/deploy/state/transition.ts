@@ -90,7 +90,7 @@ export async function runTransition(
  */
 async function readableState(
   { log }: TransitionDeps,
-  { old, scratch }: StateTransition
+  { old, scratch, after }: StateTransition
 ): Promise<string | null> {
   if (process.getuid?.() !== 0) return old
   const { uid } = await onDisk('stat', old, async () => await lstat(old))
@@ -98,7 +98,7 @@ async function readableState(
   const methods = ['reflink', 'copy'] as const
   const result = await copyState(old, join(scratch, 'old'), { isSourceStable: true, methods })
   if (result.tag === 'copied') {
-    await chownCopyForJail(result.copy.path)
+    await chownCopyForJail(result.copy.path, after.app.home)
     return result.copy.path
   }
   log('state-not-copied', { why: result.why })

@@ -14,9 +14,14 @@ import type { Installation } from '../../spec/installation.ts'
 import { expandPaths, settingsOf } from './container-spec.ts'
 
 export function containerOrder(app: Installation, order: SpawnOrder): SpawnOrder {
-  const { argv, user, workdir, volumes, stopSignal } = settingsOf(app.spec)
+  const { argv, user, workdir, volumes, stopSignal, ports } = settingsOf(app.spec)
   const container = { argv, user, workdir, volumes, stopSignal }
-  return { ...order, env: containerEnvironment(app), container }
+  return {
+    ...order,
+    env: containerEnvironment(app),
+    container,
+    ...(ports && { containerPorts: ports })
+  }
 }
 
 /** A container with the app's user, volumes and limits. */

@@ -1,12 +1,13 @@
-import { OtaError } from '../../../base/errors.ts'
 import { missingForContainers } from '../../../host/container/check.ts'
 import { isImageRelease } from '../../../records/ota-json/image-section.ts'
 import type { Runner } from '../../runner/runner.ts'
-import { skippedShadow } from '../../shadow/jail-run.ts'
+import { checkNetwork } from './check-network.ts'
 import { containerOrder, execInApp, firstProcess, runOnItsOwn } from './commands.ts'
 import { createContainerSpec, runnerName } from './container-spec.ts'
 import { checkContainers } from './doctor.ts'
+import { runContainerHook, runContainerSnapshot } from './hooks.ts'
 import { buildLayer, collectLayers } from './layers.ts'
+import { runContainerShadow } from './shadow.ts'
 import { containerRequirements, containerSuspects } from './suspects.ts'
 import { checkContainer } from './check-container.ts'
 import { volumesFolder } from '../../../host/container/job.ts'
@@ -20,18 +21,21 @@ export const containerRunner: Runner = {
   createSpec: createContainerSpec,
   install: buildLayer,
   collect: collectLayers,
-  requirements: () => containerRequirements,
-  checks: { container: async (_subject, home) => await checkContainer(home.path) },
+  requirements: containerRequirements,
+  checks: {
+    container: async (_subject, home) => await checkContainer(home.path),
+    'container-network': checkNetwork
+  },
   suspects: async (app, failure) => containerSuspects(app, failure),
   doctor: checkContainers,
   program: {
     spawnOrder: async (app, order) => containerOrder(app, order),
     exec: execInApp,
     run: runOnItsOwn,
-    runHook: async () => {
-      throw new OtaError('UNSUPPORTED', 'the state hooks of an image cannot run on this node')
-    },
-    runShadow: async () => skippedShadow('images have no shadow'),
+    runHook: runContainerHook,
+    runSnapshotHook: runContainerSnapshot,
+    runShadow: runContainerShadow,
+    needsCopy: true,
     measuredPid: firstProcess,
     restartsForParams: true,
     startFault: async () => (await missingForContainers())?.text ?? null

@@ -18,12 +18,15 @@ export const runnerName = 'container'
 interface ContainerSettings extends ContainerOrder {
   /** The image's own variables, which those of the run spec override. */
   readonly env: Readonly<Record<string, string>>
+  /** Fixed ports by listen name. With them, the container has a network of its own. */
+  readonly ports?: Readonly<Record<string, number>>
 }
 
 const strings = json.array(json.string)
 const settingsFormat = json.object<ContainerSettings>({
   argv: ['argv', strings],
   env: ['env', json.record(json.string)],
+  ports: ['ports', json.optional(json.record(json.number))],
   user: ['user', json.string],
   workdir: ['workdir', json.string],
   volumes: ['volumes', strings],
@@ -56,7 +59,11 @@ export async function createContainerSpec(
   }
   const reserved = volumes.find(isReservedMount)
   if (reserved !== undefined) throw new OtaError('BAD_TREE', `${reserved} cannot be a volume`)
-  const settings: ContainerSettings = { argv, env, user, workdir, volumes, stopSignal }
+  const fixed = ota.listen.flatMap(({ name, containerPort }) =>
+    containerPort === undefined ? [] : [[name, containerPort] as const]
+  )
+  const ports = fixed.length > 0 && { ports: Object.fromEntries(fixed) }
+  const settings: ContainerSettings = { argv, env, ...ports, user, workdir, volumes, stopSignal }
   return {
     ...spec,
     argv: placeholderArgv,

@@ -3,6 +3,8 @@ import { finding, type Finding } from '../../diagnostics/finding.ts'
 import { checkContainer } from './check-container.ts'
 import type { Site } from '../../spec/installation.ts'
 import type { RunSpec } from '../../spec/runspec-format.ts'
+import { checkNetwork, missingForNetwork } from './check-network.ts'
+import { settingsOf } from './container-spec.ts'
 
 /** A node that runs no image needs nothing, so it is only told what it would need. */
 export async function checkContainers(
@@ -10,14 +12,15 @@ export async function checkContainers(
   installed: RunSpec | null
 ): Promise<readonly Finding[]> {
   if (installed === null) {
-    const missing = await missingForContainers()
+    const missing = (await missingForContainers()) ?? (await missingForNetwork())
     const text =
       missing === null
-        ? 'runc is installed, for container images'
+        ? 'runc and slirp4netns are installed, for container images'
         : `not in use: ${missing.text} (${missing.remedy})`
     return [finding('containers', 'ok', text)]
   }
-  const fault = await checkContainer(home.path)
+  const fault =
+    (await checkContainer(home.path)) ?? (settingsOf(installed).ports ? await checkNetwork() : null)
   return [
     fault === null
       ? finding('containers', 'ok', 'runc can run the installed image')

@@ -4,13 +4,15 @@ import { MIB } from '../../../base/units.ts'
 import type { Requirement } from '../../requirements/requirement.ts'
 import { hintOf, listenSuspects, type Symptoms } from '../../requirements/suspects.ts'
 import type { Installation } from '../../spec/installation.ts'
+import { settingsOf } from './container-spec.ts'
 
 /** The programs that run before the image's own code, as they name themselves in errors. */
 const startError = /\b(?:cannot start the container|runc|unshare|koffi)\b/
 
-export const containerRequirements: readonly Requirement[] = [
-  { kind: 'runner', check: 'container' }
-]
+export function containerRequirements({ spec }: Installation): readonly Requirement[] {
+  const checks = ['container', ...(settingsOf(spec).ports ? ['container-network'] : [])]
+  return checks.map((check) => ({ kind: 'runner', check }))
+}
 
 export function containerSuspects(app: Installation, failure: Symptoms): readonly Requirement[] {
   const { spec, paths, home } = app
@@ -19,7 +21,7 @@ export function containerSuspects(app: Installation, failure: Symptoms): readonl
   const isUnstarted = failure.errno !== null || startError.test(failure.output)
   const bytes = hint?.kind === 'full' ? diskMarginBytes : MIB
   return [
-    ...(isUnstarted ? containerRequirements : []),
+    ...(isUnstarted ? containerRequirements(app) : []),
     ...listenSuspects(spec, failure, hint),
     ...[paths.state, home.path].map((path) => ({ kind: 'space', path, bytes }) as const)
   ]

@@ -1,0 +1,32 @@
+/** Checks that the host can give a container a network of its own. */
+import type { ContainerObstacle } from '../../../host/container/check.ts'
+import { NetworkNamespace } from '../../../host/launcher/network-namespace.ts'
+import { findProgram, systemPath } from '../../../host/sandbox/jail/system-mounts.ts'
+import type { HostFault } from '../../requirements/requirement.ts'
+
+const packages = { slirp4netns: 'slirp4netns', ip: 'iproute2', nsenter: 'util-linux' }
+
+/** What is missing, as far as can be told without trying. */
+export async function missingForNetwork(): Promise<ContainerObstacle | null> {
+  for (const [program, name] of Object.entries(packages)) {
+    if ((await findProgram(program, systemPath)) !== null) continue
+    const text = `images with a containerPort need the program "${program}", which is not installed`
+    return { text, remedy: `install it: apt install ${name}` }
+  }
+  return null
+}
+
+export async function checkNetwork(): Promise<Omit<HostFault, 'requirement'> | null> {
+  const obstacle = (await missingForNetwork()) ?? (await tryNetwork())
+  return obstacle && { reason: 'runtime', ...obstacle }
+}
+
+async function tryNetwork(): Promise<ContainerObstacle | null> {
+  const namespace = await NetworkNamespace.create()
+  if (typeof namespace === 'string') {
+    const remedy = 'load the kernel modules veth and tun, and give the node CAP_NET_ADMIN'
+    return { text: `a container's network cannot be set up: ${namespace}`, remedy }
+  }
+  namespace.close()
+  return null
+}
