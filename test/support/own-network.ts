@@ -7,10 +7,9 @@ process.env['PATH'] = `${process.env['PATH']}:/usr/sbin:/sbin`
 
 export const hasOwnNetwork = process.env[marker] !== undefined
 
-/** Runs this program again in the namespaces, with other arguments if given. Returns its status. */
-export function rerunInOwnNetwork(args: readonly string[] = process.argv.slice(2)): number {
-  const program = [...process.argv.slice(0, 2), ...args]
-  const inside = ['sh', '-ec', 'ip link set lo up; exec "$@"', 'sh', ...program]
+/** Runs this program again in the namespaces. Returns its status. */
+export function rerunInOwnNetwork(): number {
+  const inside = ['sh', '-ec', 'ip link set lo up; exec "$@"', 'sh', ...process.argv]
   const env = { ...process.env, [marker]: '1' }
   return (
     spawnSync('unshare', ['--net', '--mount', ...inside], { env, stdio: 'inherit' }).status ?? 1

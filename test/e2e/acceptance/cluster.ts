@@ -1,4 +1,5 @@
 import type { ChildProcess } from 'node:child_process'
+import { once } from 'node:events'
 import { appendFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -17,7 +18,7 @@ export interface ClusterNode {
 
 const stepTimeoutMs = 600_000
 
-/** A publisher and three nodes, all run with the installed commands. */
+/** A publisher and its nodes, all run with the installed commands. */
 export class Cluster {
   readonly nodes: ClusterNode[] = []
   readonly shell: Shell
@@ -31,10 +32,10 @@ export class Cluster {
     this.#network = ['--bootstrap', bootstrap, '--host', '127.0.0.1']
   }
 
-  async start(appUser: string | null): Promise<void> {
+  async start(appUser: string | null, { nodes = 3, isPrivate = false } = {}): Promise<void> {
     const { shell } = this
-    await shell.createNetwork()
-    for (const slot of ['0', '1', '2']) {
+    await shell.createNetwork({ slots: nodes, isPrivate })
+    for (const slot of Array.from({ length: nodes }, (_, index) => `${index}`)) {
       const home = join(shell.folder, `n${slot}`)
       const port = await reservePort()
       await shell.run('ota-node', 'join', 'fleet.invite', '--slot', slot, '--home', home)
@@ -47,10 +48,19 @@ export class Cluster {
   }
 
   async startNodes(): Promise<void> {
-    for (const [slot, { home }] of this.nodes.entries()) {
-      const args = ['run', '--home', home, ...this.#network]
-      this.#processes.push(await this.shell.start(`n${slot}`, 'ota-node', ...args))
-    }
+    for (const slot of this.nodes.keys()) await this.#startNode(slot)
+  }
+
+  /** Kills a node's launcher with SIGKILL, and starts it again as a service manager would. */
+  async killAndRestart(slot: number): Promise<void> {
+    const launcher = this.#processes[slot]
+    if (launcher?.kill('SIGKILL') === true) await once(launcher, 'exit')
+    await this.#startNode(slot)
+  }
+
+  async #startNode(slot: number): Promise<void> {
+    const args = ['run', '--home', `${this.nodes[slot]?.home}`, '--json', ...this.#network]
+    this.#processes[slot] = await this.shell.start(`n${slot}`, 'ota-node', ...args)
   }
 
   async stopNodes(): Promise<void> {
@@ -67,7 +77,15 @@ export class Cluster {
 
   /** Publishes a folder; returns the release id. */
   async release(tree: string, ...flags: readonly string[]): Promise<string> {
-    const options = ['--plan', 'plan.json', '--nodes', '3', '--seeds', '1', ...this.#packFlags]
+    const options = [
+      '--plan',
+      'plan.json',
+      '--nodes',
+      `${this.nodes.length}`,
+      '--seeds',
+      '1',
+      ...this.#packFlags
+    ]
     const lines = await this.shell.withKey('release', tree, ...options, ...flags, ...this.#network)
     return String(lines.at(-1)?.data['release'])
   }

@@ -51,7 +51,13 @@ test('hooks copy, check and migrate volumes as the user of the image', options, 
   const state = { class: 'snapshot', snapshot: sh('cp log /state/copy/data/log && ! touch log') }
   const isConfined = '! touch /state/old/data/log && ! ip link show up | grep -q .'
   const node = await openNode(t, {
-    i: { ...shadowed, shadow: base.shadow, network: base.network, state: { ...state, schema: 1 }, check: { run: sh(`grep -q live log && ${result(1)}`) } },
+    i: {
+      ...shadowed,
+      shadow: base.shadow,
+      network: base.network,
+      state: { ...state, schema: 1 },
+      check: { run: sh(`grep -q live log && ${result(1)}`) }
+    },
     j: {
       ...shadowed,
       state: { ...state, schema: 2, from: [1] },

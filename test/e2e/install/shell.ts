@@ -63,9 +63,24 @@ export class Shell {
   }
 
   /** Creates a network with one signer, and the file `fleet.invite`. */
-  async createNetwork(): Promise<void> {
-    await this.withKey('init', '--name', 'fleet', '--solo', '--memory', '64MiB')
-    await this.withKey('invite', '--slots', '3', '-o', 'fleet.invite')
+  async createNetwork({ slots = 3, isPrivate = false } = {}): Promise<void> {
+    await this.withKey(
+      'init',
+      '--name',
+      'fleet',
+      '--solo',
+      '--memory',
+      '64MiB',
+      ...(isPrivate ? ['--private'] : [])
+    )
+    await this.withKey(
+      'invite',
+      '--slots',
+      `${slots}`,
+      '-o',
+      'fleet.invite',
+      ...(isPrivate ? ['--alone'] : [])
+    )
   }
 
   /** Starts a command that runs until `close`, with its output in `NAME.log`. */

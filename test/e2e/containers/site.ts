@@ -1,0 +1,88 @@
+/** A private network of real nodes that release images, run from the working tree. */
+import assert from 'node:assert/strict'
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { networkInterfaces } from 'node:os'
+import { join } from 'node:path'
+import createTestnet from '@hyperswarm/testnet'
+import { runtimeFolder } from '../../../lib/host/container/job.ts'
+import { listPids, readProc } from '../../../lib/host/system/proc.ts'
+import { until } from '../../support/net/test-network.ts'
+import { binPath } from '../../support/paths.ts'
+import { removeTree } from '../../support/remove-tree.ts'
+import { Cluster } from '../acceptance/cluster.ts'
+import { Shell } from '../install/shell.ts'
+
+interface SiteOptions {
+  readonly folder: string
+  readonly signal: AbortSignal
+  readonly nodes: number
+}
+
+/** Runs `use` on started nodes, then stops them and checks that nothing of theirs is left. */
+export async function withCluster(
+  { folder, signal, nodes }: SiteOptions,
+  use: (cluster: Cluster) => Promise<void>
+): Promise<void> {
+  assert.deepEqual(Object.keys(networkInterfaces()), ['lo'])
+  const testnet = await createTestnet(3)
+  const bootstrap = testnet.bootstrap.map(({ host, port }) => `${host}:${port}`).join()
+  const shell = new Shell({ folder, bin: writeCommands(join(folder, 'bin')), signal })
+  const cluster = new Cluster(shell, bootstrap, [])
+  try {
+    // Like the user that `ota-node setup` creates, it owns nothing else.
+    await cluster.start('daemon', { nodes, isPrivate: true })
+    await use(cluster)
+  } finally {
+    writeFileSync(join(folder, 'status.json'), JSON.stringify(cluster.nodes))
+    await shell.close()
+    await testnet.destroy()
+    for (const { home } of cluster.nodes) removeTree(runtimeFolder(home))
+  }
+  await until('the links to go', () => Object.keys(networkInterfaces()).length === 1)
+  const left = listPids().map((pid) => readProc(`${pid}/cmdline`))
+  assert.deepEqual(
+    left.filter((command) => command.includes(`${folder}/`)),
+    []
+  )
+}
+
+/** Puts `ota.json` into an OCI layout. Its timers are short, and its checks required. */
+export function describeImage(layout: string, version: string, fields: ImageFields): void {
+  const { containerPort, handover, network, ...rest } = fields
+  const otaJson = {
+    ota: 1,
+    name: 'service',
+    version,
+    image: {},
+    listen: [{ name: 'main', default: '127.0.0.1:8080', containerPort }],
+    handover: { warm: 2, observe: 2, ...handover },
+    shadow: { policy: 'require', window: 1 },
+    network: { policy: 'require', ...network },
+    ...rest
+  }
+  writeFileSync(join(layout, 'ota.json'), JSON.stringify(otaJson))
+}
+
+export interface ImageFields {
+  readonly containerPort: number
+  readonly health: object
+  readonly handover: object
+  readonly state: object
+  readonly network?: object
+}
+
+export function allRun({ nodes }: Cluster, version: string): boolean {
+  return nodes.every(
+    ({ status }) =>
+      status?.running?.label === version && status.state === 'idle' && status.app?.health === 'well'
+  )
+}
+
+function writeCommands(bin: string): string {
+  mkdirSync(bin)
+  for (const program of ['ota-node', 'ota-publish'] as const) {
+    const script = `#!/bin/sh\nexec node '${binPath(program)}' "$@"\n`
+    writeFileSync(join(bin, program), script, { mode: 0o755 })
+  }
+  return bin
+}
