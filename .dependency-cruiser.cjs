@@ -76,7 +76,7 @@ module.exports = {
     forbid(
       'deploy-knows-no-runner',
       { path: inModules('deploy'), pathNot: inModules('deploy/runners') },
-      { path: inModules('deploy/runners') }
+      { path: inModules('deploy/runners', 'host/container') }
     ),
     forbid(
       'runners-are-reached-through-the-registry',
