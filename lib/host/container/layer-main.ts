@@ -1,5 +1,5 @@
-/** Usage: `layer-main.js TREE FOLDER`. Builds the metadata layer of an image in `FOLDER/upper`. */
-import { lstatSync, readFileSync } from 'node:fs'
+/** Usage: `layer-main.js TREE FOLDER`. Builds the metadata layer of an image in `FOLDER/layer`. */
+import { lstatSync, mkdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { OtaError } from '../../base/errors.ts'
 import {
@@ -7,9 +7,8 @@ import {
   imageMetadataFile,
   imageRootFolder
 } from '../../records/image/metadata.ts'
-import { applyMetadata } from './apply-metadata.ts'
 import { runHelper } from './helper.ts'
-import { mountOverlay } from './overlay.ts'
+import { writeLayer } from './write-layer.ts'
 
 await runHelper('', () => {
   const [tree = '', folder = ''] = process.argv.slice(2)
@@ -18,6 +17,7 @@ await runHelper('', () => {
     throw new OtaError('BAD_TREE', `${imageMetadataFile} or ${imageRootFolder} has the wrong type`)
   }
   const { entries } = decodeImageMetadata(readFileSync(metadata))
-  process.chdir(mountOverlay(folder, [files], join(folder, 'root')))
-  applyMetadata(entries)
+  const layer = join(folder, 'layer')
+  mkdirSync(layer, { recursive: true, mode: 0o700 })
+  writeLayer(entries, files, layer)
 })

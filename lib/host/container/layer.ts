@@ -38,7 +38,7 @@ export async function useLayer(home: string, release: string): Promise<Layer> {
     await removeUnused(parent, isBuilt ? name : null)
     if (!isBuilt) await build(tree, folder)
     const lock = await tryLockFile(join(folder, 'complete'), { shared: true })
-    return { folders: [join(folder, 'upper'), files], close: () => lock?.close() }
+    return { folders: [join(folder, 'layer'), files], close: () => lock?.close() }
   } finally {
     building.close()
   }

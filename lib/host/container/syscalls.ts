@@ -5,6 +5,7 @@ import koffi from 'koffi'
 const libc = koffi.load(null)
 const mountCall = libc.func('mount', 'int', ['str', 'str', 'str', 'unsigned long', 'str'])
 const umountCall = libc.func('umount', 'int', ['str'])
+const fsetxattrCall = libc.func('fsetxattr', 'int', ['int', 'str', 'void *', 'size_t', 'int'])
 const prctlCall = libc.func('prctl', 'int', ['int', 'long', 'long', 'long', 'long'])
 const waitpidCall = libc.func('waitpid', 'int', ['int', 'void *', 'int'])
 
@@ -28,6 +29,11 @@ export function bindMount(source: string, target: string): void {
 
 export function unmount(target: string): void {
   check('umount', umountCall(target))
+}
+
+/** Sets an extended attribute. */
+export function setAttribute(fd: number, name: string, value: Uint8Array): void {
+  check('fsetxattr', fsetxattrCall(fd, name, value, value.byteLength, 0))
 }
 
 /** Makes this process the parent of its descendants when their own parent exits. */

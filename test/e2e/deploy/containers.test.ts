@@ -81,4 +81,12 @@ test('a missing runc and an old launcher are faults of the host', options, async
   await node.restart()
   await retried()
   t.is(await node.install('i'), 'installed')
+
+  execFileSync('mount', ['--bind', '/dev/null', runc])
+  const { slots, routed } = await node.daemon().deployer.view()
+  process.kill(slots[routed ?? 'a']?.pid ?? NaN, 'SIGKILL')
+  await node.daemon().until(() => node.shown().includes('apt install runc'))
+  t.alike(fs.readdirSync(join(node.home, 'containers/writable')), [], 'removal needs no runc')
+  execFileSync('umount', [runc])
+  await node.settled()
 })

@@ -58,8 +58,7 @@ async function start(job: ContainerJob, script: string) {
   const child = spawn(program, args, { env, stdio: ['ignore', 'pipe', 'inherit'] })
   const exited = once(child, 'exit')
   await Promise.race([once(child.stdout, 'data'), exited])
-  const [init = 0] = readChildren(child.pid ?? 0)
-  return { child, exited, init }
+  return { child, exited }
 }
 
 function diskBytes(path: string): number {
@@ -72,6 +71,7 @@ test('the image has its metadata, and its signed files stay as they are', { skip
     'app/big': { text: 'x'.repeat(8 * MIB), uid: 1234, mode: 0o640 },
     'app/same': { hardlink: 'app/big' },
     'app/odd:\u00ff': { text: 'odd', storedAs: '%1' },
+    'app/odd:2': { text: '', storedAs: '%2' },
     'app/link': { symlink: '/app/big', uid: 7 },
     [long]: { text: 'long' },
     long: { hardlink: long },
@@ -81,10 +81,20 @@ test('the image has its metadata, and its signed files stay as they are', { skip
   const listing = (): string =>
     execFileSync('find', [rootfs, '-printf', '%p %m %U %s %C@\n'], { encoding: 'utf8' })
   const before = listing()
-  const inspect = `cd /app; stat -c '%u %a %Y' . big /empty link; stat -c %h same; cat odd* /long`
+  const inspect = `cd /app; stat -c '%u %a %Y' . big /empty link; stat -c %h same; cat odd* /long; ls / | grep %`
   const expected = ['0 755', '1234 640', '5 1770', '7 777'].map((text) => `${text} ${imageTime}`)
   const description = [...expected, '2', 'oddlong'].join('\n')
-  t.is(await sh(job, `${inspect}; echo changed > odd*; rm big; chmod 0 /empty`), description)
+  t.is(
+    await sh(
+      job,
+      `${inspect}; for name in odd*; do echo changed > $name; done; rm big; chmod 0 /empty`
+    ),
+    description
+  )
+  t.is(
+    await sh(job, 'mv /app/same /moved; chown 1 /moved; tail -c 2 /moved /app/big | tr -cd x'),
+    'xxxx'
+  )
   t.is(listing(), before)
   t.ok(diskBytes(join(job.home, 'containers')) < MIB, 'no second copy')
   t.alike(fs.readdirSync(join(job.home, 'containers', 'writable')), [])
@@ -165,7 +175,7 @@ test('signals and exit codes are those of a process', { skip }, async (t) => {
 
 test('commands run inside, and a killed starter leaves nothing behind', { skip }, async (t) => {
   const job = createJob(t)
-  const { child, exited, init } = await start(job, 'echo up | tee /tmp/mark; exec sleep 100')
+  const { child, exited } = await start(job, 'echo up | tee /tmp/mark; exec sleep 100')
   const exec = async (script: string, timeMs = 30_000) =>
     await execInContainer(job, ['sh', '-c', script], { timeMs })
   const { end, output } = await exec('cat /tmp/mark; exit 3')
@@ -173,6 +183,7 @@ test('commands run inside, and a killed starter leaves nothing behind', { skip }
   t.ok((await exec('exec sleep 77', 1_500)).end.timedOut)
   t.is((await exec('ps | grep -c "sleep 7[7]"')).output, '0\n', 'a late probe is killed')
 
+  const [init = NaN] = readChildren(child.pid ?? NaN)
   await removeAbandoned(job.home)
   t.ok(readStat(init)?.isRunning, 'a container with a starter is left alone')
   child.kill('SIGKILL')
