@@ -42,37 +42,45 @@ export async function removeContainer(container: ContainerName): Promise<void> {
   }
 }
 
-/** Removes all of a home's containers that have no starter, such as those left by a crash. */
-export async function removeAbandoned(home: string): Promise<void> {
+/**
+ * Removes all of a home's containers that have no starter, such as those left by a crash. Those named
+ * in `strays` are killed even if they have one.
+ */
+export async function removeAbandoned(home: string, strays: readonly string[] = []): Promise<void> {
   if (process.getuid?.() !== 0) return
+  for (const name of strays) await kill(await readState({ home, name }))
   const names = [...(await list(writableFolder(home))), ...(await list(runtimeFolder(home)))]
   for (const name of new Set(names)) {
     if (!name.endsWith('.lock')) await removeContainer({ home, name })
   }
 }
 
-/** For the holder of the container's lock. Waits for the last process, which may be writing. */
+/** For the holder of the container's lock. */
 export async function removeLocked(container: ContainerName): Promise<void> {
   const state = await readState(container)
-  if (state !== null) {
-    const pid = state.init_process_pid
-    const isAlive = (): boolean => {
-      const stat = readStat(pid)
-      return stat?.isRunning === true && stat.startTime === String(state.init_process_start)
-    }
-    // The first process of a PID namespace exits only after all the others.
-    if (isAlive()) signalEach([pid], 'SIGKILL')
-    for (let polls = 0; isAlive(); polls++) await sleep(polls < 500 ? pollMs : slowPollMs)
-    for (const folder of cgroupsOf(container, state)) await removeCgroup(folder)
-  }
+  await kill(state)
+  for (const folder of cgroupsOf(container, state)) await removeCgroup(folder)
   await removeDeep(join(writableFolder(container.home), container.name))
   await fs.rm(bundleFolder(container), { recursive: true, force: true })
+}
+
+/** Waits for the container's last process, which may be writing to a volume. */
+async function kill(state: RuncState | null): Promise<void> {
+  if (state === null) return
+  const pid = state.init_process_pid
+  const isAlive = (): boolean => {
+    const stat = readStat(pid)
+    return stat?.isRunning === true && stat.startTime === String(state.init_process_start)
+  }
+  // The first process of a PID namespace exits only after all the others.
+  if (isAlive()) signalEach([pid], 'SIGKILL')
+  for (let polls = 0; isAlive(); polls++) await sleep(polls < 500 ? pollMs : slowPollMs)
 }
 
 /** Whether the kernel killed a process of the container for exceeding its own memory limit. */
 export async function hasHitMemoryLimit(container: ContainerName): Promise<boolean> {
   const state = await readState(container)
-  for (const folder of state === null ? [] : cgroupsOf(container, state)) {
+  for (const folder of cgroupsOf(container, state)) {
     const read = async (name: string): Promise<string> => await readText(join(folder, name))
     // The first file of each pair is that of cgroup v2.
     const events = (await read('memory.events')) || (await read('memory.oom_control'))
@@ -92,9 +100,9 @@ export async function removeDeep(path: string): Promise<void> {
   }
 }
 
-function cgroupsOf(container: ContainerName, state: RuncState): readonly string[] {
+function cgroupsOf(container: ContainerName, state: RuncState | null): readonly string[] {
   const id = containerId(container)
-  return Object.values(state.cgroup_paths).filter((path) => basename(path) === id)
+  return Object.values(state?.cgroup_paths ?? {}).filter((path) => basename(path) === id)
 }
 
 async function readState(container: ContainerName): Promise<RuncState | null> {

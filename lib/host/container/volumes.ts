@@ -42,11 +42,9 @@ export async function mountVolumes(
   const descend = (top: string, path: string): string =>
     path.split('/').filter(Boolean).reduce(enter, top)
   try {
-    const top = enter(state, volumesFolder)
     // Root in a container can create set-id files, which no user of the host may reach.
-    fs.chownSync(top, 0, 0)
-    fs.chmodSync(top, 0o700)
-    const staging = join(descend(top, containerPaths.node), 'seed')
+    const top = restrictToRoot(enter(state, volumesFolder))
+    const staging = join(restrictToRoot(descend(top, containerPaths.node)), 'seed')
     return [...image.volumes, containerPaths.state].map((destination, index) => {
       const parent = descend(top, dirname(destination))
       const isNew = !fs.lstatSync(join(parent, basename(destination)), { throwIfNoEntry: false })
@@ -62,6 +60,12 @@ export async function mountVolumes(
     for (const fd of opened) fs.closeSync(fd)
     lock.close()
   }
+}
+
+function restrictToRoot(folder: string): string {
+  fs.chownSync(folder, 0, 0)
+  fs.chmodSync(folder, 0o700)
+  return folder
 }
 
 /** Creates the folder if it is missing. */

@@ -44,7 +44,8 @@ export class Confinement {
   async init(): Promise<void> {
     this.#support = await detectConfinement()
     this.#machineKills = machineOomKills()
-    await this.#tryToRemove(removeAbandoned(this.#home))
+    // A starter whose PID file was lost has not been stopped.
+    await this.#tryToRemove(removeAbandoned(this.#home, ['a', 'b']))
   }
 
   /** Returns a function that confines a command, or an errno if the program is missing. */

@@ -192,6 +192,10 @@ test('commands run inside, and a killed starter leaves nothing behind', { skip }
   t.absent(readStat(init)?.isRunning)
   t.alike(fs.readdirSync(join(job.home, 'containers', 'writable')), [])
   t.absent(fs.readFileSync('/proc/self/mountinfo', 'utf8').includes(runtimeFolder(job.home)))
+
+  const stray = await start(job, 'echo up; exec sleep 100')
+  await removeAbandoned(job.home, ['a'])
+  t.alike(await stray.exited, [null, 'SIGKILL'], 'a new launcher ends one that it has no record of')
 })
 
 test('limits apply to the whole container', { skip }, async (t) => {
