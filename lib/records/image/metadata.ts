@@ -13,7 +13,7 @@ export const imageMetadataFile = 'image.json'
 /** The folder of a release that holds the image's regular files. */
 export const imageRootFolder = 'rootfs'
 /** Linux's limit for a path or the target of a link. */
-export const imagePathBytesMax = 4_095
+const imagePathBytesMax = 4_095
 export const imageIdMax = 0xffff_fffe
 export const imageTimeMax = 2 ** 33
 /** Permissions and the sticky bit. */

@@ -28,7 +28,10 @@ test('the updater keeps its version, and does not fail the image', socketTimeout
   const updater = await startApp(t, options)
   await updater.confirm()
   const failed = new Promise<Error>((resolve) => updater.on('error', ({ error }) => resolve(error)))
-  const { id } = await publisher.release(2, container, { policy: longBakePolicy, supersedes: first.id })
+  const { id } = await publisher.release(2, container, {
+    policy: longBakePolicy,
+    supersedes: first.id
+  })
   t.ok(/container image/.test((await failed).message))
   t.alike([updater.next, readdirSync(`${options.folder}/current/`)], [null, ['ota.json', 'page']])
   t.absent(publisher.reports(id).some(({ result }) => result === 'fail'))

@@ -81,7 +81,7 @@ export interface SyntheticImage {
 /** Files by path. */
 export type FileMap = Map<string, Buffer>
 
-export function sha256(bytes: Buffer): string {
+function sha256(bytes: Buffer): string {
   return createHash('sha256').update(bytes).digest('hex')
 }
 

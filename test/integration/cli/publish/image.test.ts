@@ -5,6 +5,9 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { gzipSync } from 'node:zlib'
 import test, { type TestContext } from 'brittle'
+import { viewInput } from '../../../../lib/artifact/input-view.ts'
+import { scanTree } from '../../../../lib/artifact/scan.ts'
+import { realDisk } from '../../../../lib/host/system/disk.ts'
 import { createPublisher } from '../../../../lib/publish/api/publisher.ts'
 import { InProcessSigners, useFastKeyDerivation } from '../../../support/cli/in-process-cli.ts'
 import {
@@ -79,6 +82,9 @@ test('every form of an image has one digest', slow, async (t) => {
   )
   const { treeDigest, platform, dropped } = await pack(team, 'gzip')
   t.alike([platform, dropped], ['linux-x64', { setId: ['/bin/su'] }])
+  const { folder } = JSON.parse(fs.readFileSync('web-linux-x64.pack', 'utf8')) as { folder: string }
+  const onWindows = await viewInput(realDisk({ platform: 'win32' }), folder)
+  t.alike(await scanTree(onWindows.disk, folder), await scanTree(realDisk(), folder), 'on Windows')
   const others = [
     'zstd',
     'plain/',
@@ -161,7 +167,15 @@ function multiPlatform(layout: Layout) {
 
 test('a multi-platform image is one release, which a signer reproduces', slow, async (t) => {
   const team = await workspace(t)
-  await team.createNetwork(['a', 'b'], '--root', '2', '--release', '2')
+  await team.createNetwork(
+    ['a', 'b'],
+    '--root',
+    '2',
+    '--release',
+    '2',
+    '--builder',
+    'acme=file:a.card'
+  )
   const layout = new Layout()
   writeFolder('multi', layout.tag('1.4', multiPlatform(layout)).files)
   const { exit, stdout, stderr } = await team.run(
@@ -191,6 +205,9 @@ test('a multi-platform image is one release, which a signer reproduces', slow, a
   t.is((await team.run('b', 'sign', 'r.req', '--build', 'other', '-y')).exit, 15, 'an owner counts')
   await team.must('b', 'sign', 'r.req', '--build', 'own.tar', '-o', 'r.b.sig')
   t.is((await team.must('a', 'release', 'multi', 'r.b.sig', '--alone'))['published'], true)
+  const attest = ['attest', '1.4', '--alone', '-y', '--build']
+  t.is((await team.run('a', ...attest, 'other')).exit, 15)
+  t.is((await team.run('a', ...attest, 'own.tar')).exit, 0)
 
   await pack(team, 'multi')
   await team.must('a', 'propose', 'web.pack', '-o', 'p.req')
