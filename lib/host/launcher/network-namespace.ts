@@ -46,7 +46,18 @@ export class NetworkNamespace {
 
   private constructor(index: number) {
     this.host = `169.254.${64 + (index >> 8)}.${index & 0xff}`
-    const args = ['--net', 'sh', '-c', script, 'sh', `upswell${index}`, this.host, `${process.pid}`]
+    // Where /tmp is a shared mount, as under systemd, slirp4netns would mount over the host's.
+    const namespaces = ['--net', '--mount', '--propagation', 'slave']
+    const args = [
+      ...namespaces,
+      'sh',
+      '-c',
+      script,
+      'sh',
+      `upswell${index}`,
+      this.host,
+      `${process.pid}`
+    ]
     const holder = spawn('unshare', args, { detached: true, env: { PATH: systemPath } })
     this.#holder = holder
     let errors = ''

@@ -23,6 +23,8 @@ import { until } from '../../../support/feed/stores.ts'
 import { enterOwnNetwork } from '../../../support/own-network.ts'
 
 const skip = !enterOwnNetwork(['ip', 'slirp4netns'])
+// As under systemd with a separate /tmp.
+if (!skip) execFileSync('mount', ['--bind', '--make-shared', '/tmp', '/tmp'])
 const [one, two] = ['1'.repeat(52), '2'.repeat(52)]
 
 /** Answers on port 80 with the value of an expression. */
