@@ -81,17 +81,14 @@ export class ImageScenario {
     await this.#verify('halted a bad image, and stayed on', versions.good, exposed)
   }
 
-  /** Kills the first node's daemon, and then the second node's launcher with its daemon. */
   async #killInHandover(): Promise<void> {
     const cluster = this.#cluster
     await cluster.writePlan('3s', { closingWait: '4s', analysis: 'off' })
-    await this.#release(versions.last, '--supersedes', String(this.#bad))
-    const first = await this.#nextHandover(-1)
-    this.#killDaemon(first)
-    const second = await this.#nextHandover(first)
-    this.#killDaemon(second)
-    await cluster.killAndRestart(second)
-    this.#log(`killed the daemon of n${first}, and the daemon and launcher of n${second}`)
+    // The command waits for a seed, and meanwhile the rollout begins.
+    const [second] = await Promise.all([
+      this.#killTwoNodes(),
+      this.#release(versions.last, '--supersedes', String(this.#bad))
+    ])
     await this.#verify(
       'recovered and upgraded to',
       versions.last,
@@ -101,6 +98,17 @@ export class ImageScenario {
       'one link for each node',
       () => Object.keys(networkInterfaces()).length === 1 + cluster.nodes.length
     )
+  }
+
+  /** Kills one node's daemon, and then another's daemon and launcher. Returns that second node. */
+  async #killTwoNodes(): Promise<number> {
+    const first = await this.#nextHandover(-1)
+    this.#killDaemon(first)
+    const second = await this.#nextHandover(first)
+    this.#killDaemon(second)
+    await this.#cluster.killAndRestart(second)
+    this.#log(`killed the daemon of n${first}, and the daemon and launcher of n${second}`)
+    return second
   }
 
   /** Resolves with a node that is starting the new version, or has it on trial. */

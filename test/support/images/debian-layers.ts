@@ -9,6 +9,11 @@ import { addLayer, createLayout } from './layout.ts'
 const cache = join(repoRoot, 'build', 'images')
 const basePackages = ['base-files', 'bash', 'coreutils', 'dash', 'grep', 'libc-bin', 'sed']
 
+/** Left out of the base layer, since the publisher and every node compress each byte. */
+const unusedFiles = /^usr\/(?:share\/(?:doc|info|locale|man|perl5?)|lib\/[^/]+\/(?:gconv|perl.*))$/
+/** Only installation scripts need these, and none is run. */
+const unusedPackages = /^(?:adduser|passwd|perl|libperl|libdb5|libpam)/
+
 /** An interrupted `make` leaves nothing that a later run would take for complete. */
 function cached(name: string, make: (layout: string) => void): string {
   const [layout, partial] = [join(cache, name), join(cache, `${name}.partial`)]
@@ -47,11 +52,16 @@ function unpack(root: string, packages: readonly string[]): void {
 export function debianWith(name: string, packages: () => readonly string[]): string {
   const base = cached('base', (layout) => {
     createLayout(layout)
-    addLayer(layout, (root) => unpack(root, resolve(basePackages)))
+    addLayer(layout, (root) => {
+      unpack(root, resolve(basePackages))
+      for (const path of fs.readdirSync(root, { recursive: true, encoding: 'utf8' })) {
+        if (unusedFiles.test(path)) fs.rmSync(join(root, path), { recursive: true, force: true })
+      }
+    })
   })
   return cached(name, (layout) => {
     const present = new Set(resolve(basePackages))
-    const added = resolve([...basePackages, ...packages()]).filter((item) => !present.has(item))
+    const added = resolve([...basePackages, ...packages()]).filter((item) => !present.has(item) && !unusedPackages.test(item))
     fs.cpSync(base, layout, { recursive: true })
     addLayer(layout, (root) => unpack(root, added))
   })
