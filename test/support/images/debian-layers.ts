@@ -61,7 +61,9 @@ export function debianWith(name: string, packages: () => readonly string[]): str
   })
   return cached(name, (layout) => {
     const present = new Set(resolve(basePackages))
-    const added = resolve([...basePackages, ...packages()]).filter((item) => !present.has(item) && !unusedPackages.test(item))
+    const added = resolve([...basePackages, ...packages()]).filter(
+      (item) => !present.has(item) && !unusedPackages.test(item)
+    )
     fs.cpSync(base, layout, { recursive: true })
     addLayer(layout, (root) => unpack(root, added))
   })
