@@ -68,7 +68,7 @@ export function planOverrides(policy: Policy, otaJsons: readonly OtaJson[]): rea
 }
 
 function overridesOf(policy: Policy, otaJson: OtaJson): string | null {
-  if (isDataRelease(otaJson)) return null
+  if (isDataRelease(otaJson) && otaJson.activate === undefined) return null
   const used = withFastTimers(otaJson, policy)
   const [asked, trial] = [trialOf(otaJson), trialOf(used)]
   const isForced = policy.approvals.shadow === 'require' && otaJson.shadow.policy !== 'require'

@@ -6,13 +6,12 @@ import { readState } from './state-sections.ts'
 import type { Hook, OtaJson, StateRules } from './types.ts'
 
 /** With `activate`, these describe the service that reads the data. */
-const serviceKeys = ['startTimeout', 'listen', 'health', metricsKey] as const
+const serviceKeys = ['startTimeout', 'listen', 'health', 'handover', metricsKey] as const
 
 /** Their presence suggests that `start` was left out by mistake. */
 const programKeys = [
   'level',
   'stop',
-  'handover',
   'persist',
   'release',
   'migrate',
@@ -47,6 +46,9 @@ export function checkDataFields(get: GetField): StateRules {
   for (const key of get('activate').or(serviceKeys, () => [])) {
     get(key).or(null, () => refuse(`"${key}"`, '"start", "image" or "activate"'))
   }
+  for (const [key] of orEmpty(get('handover')).entries(Infinity)) {
+    if (key !== 'observe') refuse(`"handover.${key}"`)
+  }
   checkServiceProbe(get('health'))
   const source = orEmpty(get('responsibility')).object('from', 'run', 'fixed')('from')
   source.or(null, () => refuse('"responsibility.from"'))
@@ -65,7 +67,7 @@ function checkServiceProbe(health: Field): void {
 
 /**
  * Data is validated while its predecessor is in use. Nothing runs in a shadow or on standby. A
- * service has one version at a time, and without a probe it is healthy once it is activated.
+ * service has one version at a time and a trial. Without a probe it is healthy once activated.
  */
 export function withDataDefaults(ota: OtaJson): OtaJson {
   const data: OtaJson = {
@@ -80,7 +82,7 @@ export function withDataDefaults(ota: OtaJson): OtaJson {
   const { probe } = ota.health
   return {
     ...data,
-    handover: { ...data.handover, class: 'exclusive' },
+    handover: { ...ota.handover, class: 'exclusive', warmMs: 0 },
     health: { ...ota.health, probe: probe.tag === 'alive' ? { ...probe, aliveMs: 0 } : probe }
   }
 }

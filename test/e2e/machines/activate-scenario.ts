@@ -29,9 +29,8 @@ const prepareMachine = `apt-get install --yes libatomic1
   mkdir -p /etc/nginx /var/log/nginx /var/lib/nginx
   echo 'pid /run/nginx.pid; events {} http { include /var/lib/upswell/demo-web/data/*.conf; }' \\
     > /etc/nginx/nginx.conf
-  cp units/* /etc/systemd/system
-  systemctl enable shop nginx
-  systemctl start nginx`
+  cp units/nginx.service /etc/systemd/system
+  systemctl enable --now nginx`
 
 const units = {
   'shop.service': `[Service]
@@ -116,7 +115,7 @@ class Services {
     const listen = [{ name: 'http', default: `127.0.0.1:${port}` }]
     const ota = { ota: 1, name: 'demo', listen, health: { probe: { http: 'http:/' } }, ...fields }
     await writeTree(join(this.#folder, label), { ...files, 'ota.json': JSON.stringify(ota) })
-    return `ota-publish release ${label} --label ${label} --plan fast --timeout 2m ${withKey}`
+    return `ota-publish release ${label} --label ${label} --plan fast --timeout 3m ${withKey}`
   }
 }
 
@@ -125,10 +124,10 @@ async function checkUnit(services: Services, { log }: CaseContext): Promise<void
   const refusal = await services.refused('ota-node setup demo.invite')
   const [remedy = ''] = /ota-node setup .*--allow-activate '[^']*'/.exec(refusal) ?? []
   assert.match(remedy, /'systemctl restart shop'$/, refusal)
-  assert.equal(await services.mainPid('shop'), '0', 'a confined release cannot start the unit')
-  await machine.sh(remedy)
-  assert.equal(await page(shopPort), '1')
-  log('setup names the setting that the command needs, and then installs the release')
+  assert.match(await services.refused(remedy), /host fault: the unit shop.service is not installed/)
+  await machine.sh('cp units/shop.service /etc/systemd/system; systemctl enable shop')
+  await services.untilSettled('demo', shopPort, 1)
+  log('setup names the missing permission and unit, and the node installs once both are there')
 
   await machine.sh(`${await services.shop(2)} --wait`)
   await services.untilSettled('demo', shopPort, 2)
@@ -145,10 +144,6 @@ async function checkUnit(services: Services, { log }: CaseContext): Promise<void
     await services.refused('ota-node status'),
     /probe: GET 127.0.0.1:8080\/: .*ECONNREFUSED/
   )
-  const refused = await machine.sh(
-    "journalctl --unit ota-node@demo | grep -c 'activate command exited' || true"
-  )
-  log(`systemd refused ${refused} restarts`)
   log('a release that crashes halts the rollout, and the unit is rolled back')
 
   await machine.sh(`${await services.shop(4)} --wait`)

@@ -45,6 +45,7 @@ export class ServiceNode {
     const { port } = server.address() as AddressInfo
     const service = {
       startTimeout: 1,
+      handover: { observe: 0 },
       listen: [{ name: 'http', default: `0.0.0.0:${port}` }],
       health: { probe: { http: 'http:/health' }, interval: 0.1, badFor: 0.3 },
       'x-upswell-metrics': { http: 'http:/m', interval: 0.1, read: { page: { gauge: 'page' } } }

@@ -59,6 +59,8 @@ test('with activate, data can describe the service that reads it', (t) => {
   t.ok(isDataRelease(ota))
   t.alike(ota.activate, { ...service.activate, timeoutMs: 120_000, privileged: true })
   t.alike(ota.health.probe, { tag: 'alive', aliveMs: 0 }, 'without a probe, the command decides')
+  t.alike([ota.handover.warmMs, ota.handover.observeMs], [0, 600_000], 'it has a trial')
+  t.is(decode({ ...service, handover: { observe: 30 } }).handover.observeMs, 30_000)
   const listen = [{ name: 'http', default: '127.0.0.1:80' }]
   const metrics = { http: 'http:/metrics', read: { queue: { gauge: 'queue' } } }
   const validate = { run: ['true'], timeout: 900 }

@@ -25,6 +25,7 @@ const samples: readonly object[] = [
     name: 'a',
     activate: { run: ['a'], timeout: 1, privileged: false },
     startTimeout: 1,
+    handover: { observe: 1 },
     listen,
     health: { probe: { tcp: 'http' } }
   },

@@ -15,6 +15,7 @@ import { HandoverValidation } from './handover-validation.ts'
 import type { ServiceView } from './managed-service.ts'
 import { permissionFor, serviceSettingsOf, serviceSpec } from './service-settings.ts'
 import { checkPrivilege } from './check-privilege.ts'
+import { checkUnit, unitSuspects } from './check-unit.ts'
 
 export interface DataStatus {
   /** Where other programs read a data release. Absent if none is in use. */
@@ -35,10 +36,14 @@ export const dataRunner: Runner = {
     return mergeRunSpec(candidate, { ...noLocalApp, env: local.env })
   },
   requirements,
-  checks: { privilege: async (command, home, local) => checkPrivilege(command, home, local) },
+  checks: {
+    privilege: async (command, home, local) => checkPrivilege(command, home, local),
+    unit: checkUnit
+  },
   async suspects(app, failure) {
     const suspects = liveSuspects(app, failure, requirements(app))
-    return serviceSettingsOf(app.spec) === null ? suspects : suspects.filter(appliesToService)
+    if (serviceSettingsOf(app.spec) === null) return suspects
+    return [...unitSuspects(failure.output), ...suspects.filter(appliesToService)]
   },
   doctor: async (site, installed) =>
     installed === null ? [] : [await checkLink(site, installed.release)],
