@@ -14,7 +14,7 @@ test(
   async (t) => {
     const folder = await t.tmp()
     await withCluster(
-      { folder, signal: new AbortController().signal, nodes: 1 },
+      { folder, signal: new AbortController().signal, nodes: 1, isQuick: true },
       async (cluster) => {
         const install = async (version: string): Promise<void> => {
           const layout = join(folder, version)
@@ -30,7 +30,7 @@ test(
         }
         await cluster.writePlan('3s', { closingWait: '4s', analysis: 'off' })
         await install('1.0.0')
-        const load = startLoad(Number(cluster.nodes[0]?.port), 50, false)
+        const load = startLoad(Number(cluster.nodes[0]?.port), 100, false)
         await install('2.0.0').finally(() => load.stop())
         t.alike([...load.answers.keys()], ['1.0.0', '2.0.0'])
         t.is(load.lost(), 0)

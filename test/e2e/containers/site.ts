@@ -1,4 +1,4 @@
-/** A private network of real nodes that release images, run from the working tree. */
+/** A network of real nodes that release images, run from the working tree. */
 import assert from 'node:assert/strict'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { networkInterfaces } from 'node:os'
@@ -16,21 +16,23 @@ interface SiteOptions {
   readonly folder: string
   readonly signal: AbortSignal
   readonly nodes: number
+  /** Saves CPU time by leaving out encryption and patches. */
+  readonly isQuick?: boolean
 }
 
 /** Runs `use` on started nodes, then stops them and checks that nothing of theirs is left. */
 export async function withCluster(
-  { folder, signal, nodes }: SiteOptions,
+  { folder, signal, nodes, isQuick = false }: SiteOptions,
   use: (cluster: Cluster) => Promise<void>
 ): Promise<void> {
   assert.deepEqual(Object.keys(networkInterfaces()), ['lo'])
   const testnet = await createTestnet(3)
   const bootstrap = testnet.bootstrap.map(({ host, port }) => `${host}:${port}`).join()
   const shell = new Shell({ folder, bin: writeCommands(join(folder, 'bin')), signal })
-  const cluster = new Cluster(shell, bootstrap, [])
+  const cluster = new Cluster(shell, bootstrap, isQuick ? ['--no-patches'] : [])
   try {
     // Like the user that `ota-node setup` creates, it owns nothing else.
-    await cluster.start('daemon', { nodes, isPrivate: true })
+    await cluster.start('daemon', { nodes, isPrivate: !isQuick })
     await use(cluster)
   } finally {
     writeFileSync(join(folder, 'status.json'), JSON.stringify(cluster.nodes))

@@ -12,7 +12,7 @@ import { TestDaemon, type CustomRelease } from './test-daemon.ts'
 import { removeTree } from '../remove-tree.ts'
 
 export const sh = (script: string): readonly string[] => ['sh', '-c', script]
-export const serve = 'exec httpd -f -p 127.0.0.1:$PORT -h /data'
+const serve = 'exec httpd -f -p 127.0.0.1:$PORT -h /data'
 
 export const base = {
   ota: 1,
