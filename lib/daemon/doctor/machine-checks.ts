@@ -16,7 +16,8 @@ const minOpenFiles = 1_024
 
 /** Returns the findings in a fixed order. */
 export function diagnoseMachine(facts: MachineFacts, policy: DoctorPolicy): readonly Finding[] {
-  return [
+  const { runners = [] } = facts
+  const general = [
     checkPermissions(facts),
     checkSpace(facts),
     checkJail(facts, policy),
@@ -26,9 +27,9 @@ export function diagnoseMachine(facts: MachineFacts, policy: DoctorPolicy): read
     checkLimits(facts),
     checkService(facts),
     checkOpenFiles(facts),
-    checkRollback(facts),
-    ...(facts.runners ?? [])
+    checkRollback(facts)
   ]
+  return [...general.filter(({ id }) => runners.every((other) => other.id !== id)), ...runners]
 }
 
 function checkPermissions({ modes, home, uid }: MachineFacts): Finding {

@@ -19,6 +19,8 @@ import type { RunSpec } from '../../deploy/spec/runspec-format.ts'
 export interface DeploymentView extends RunnerStatus {
   /** The app's user. Null if it runs as the daemon's user, without isolation. */
   readonly user: string | null
+  /** Present if the running app is isolated in another way than by `user`. */
+  readonly isolation?: string
   /** Whether the operator's command overrides the release's. */
   readonly overridden: boolean
   /** The reason the configuration could not be applied, if any. */
@@ -66,7 +68,9 @@ export async function readDeploymentView(
   const subject = next ?? running
   const spec = running === null ? null : await readSpecIfPresent(disk, home, running)
   const capabilities = await (cachedCapabilities ??= detectConfinement({ readOnly: true }))
-  const group = managesCgroup(launcherPid) ? home.path : null
+  const isolation = spec === null ? null : runners.find(spec)?.program?.describeIsolation?.(spec)
+  const isIsolated = typeof isolation === 'string'
+  const group = isIsolated || managesCgroup(launcherPid) ? home.path : null
   const added: RunnerStatus = {}
   for (const runner of runners.all) Object.assign(added, await runner.status?.({ disk, home }))
   const paths = folders?.written.paths ?? []
@@ -74,6 +78,7 @@ export async function readDeploymentView(
   const warnings = running === null ? [] : (warningsOf?.(running) ?? [])
   return {
     ...added,
+    ...(isIsolated && { isolation }),
     ...(warnings.length > 0 && { warnings }),
     ...(phase !== null && { releaseCommand: phase }),
     ...(paths.length > 0 && { written: paths }),

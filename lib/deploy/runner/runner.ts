@@ -51,7 +51,10 @@ export interface Runner {
   ) => Promise<readonly Requirement[]>
   /** For its requirements of kind `runner`. The keys are stored, and unique among all runners. */
   readonly checks?: Readonly<Record<string, RunnerCheck>>
-  /** Checks for `doctor`. `installed` is null unless the installed release is of this kind. */
+  /**
+   * Checks for `doctor`, which replace general ones of the same id. `installed` is null unless the
+   * installed release is of this kind.
+   */
   readonly doctor?: (site: Site, installed: RunSpec | null) => Promise<readonly Finding[]>
   /** More fields for `machine` in the node's status. */
   readonly status?: (site: Site) => Promise<object>
@@ -95,6 +98,8 @@ export interface Program extends ShadowSandbox, HookSandbox {
   readonly run: (app: Installation, argv: Argv, bounds: CommandBounds) => Promise<CommandResult>
   /** The leader of the process group whose CPU time and memory count. Defaults to `app.pid`. */
   readonly measuredPid?: (app: RunningApp) => number | null
+  /** Set if the app has its own user and cgroup, whatever the node's settings. Shown in `status`. */
+  readonly describeIsolation?: (spec: RunSpec) => string
   /** Set if a running app cannot read the parameters of a later release. */
   readonly restartsForParams?: true
   /** Why the release could not be started now, or null. `doctor` asks for the previous version. */

@@ -34,6 +34,7 @@ test(
         await install('2.0.0').finally(() => load.stop())
         t.alike([...load.answers.keys()], ['1.0.0', '2.0.0'])
         t.is(load.lost(), 0)
+        t.is(cluster.nodes[0]?.status?.machine?.isolation, 'a container, as its user root')
       }
     )
   }

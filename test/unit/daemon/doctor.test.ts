@@ -79,6 +79,15 @@ test('a healthy machine passes every check', (t) => {
   )
 })
 
+test("a runner's finding replaces the general one", (t) => {
+  const own = { id: 'isolation', state: 'ok', text: 'a container', next: null } as const
+  const findings = diagnoseMachine({ ...good, runners: [own] }, { ...required, user: null })
+  t.alike(
+    findings.filter(({ id }) => id === 'isolation'),
+    [own]
+  )
+})
+
 test('loose permissions fail, with a command to fix them', (t) => {
   const keys = '/srv/demo/daemon/keys'
   const finding = (change: object) =>

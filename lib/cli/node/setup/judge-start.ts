@@ -31,7 +31,7 @@ export function judgeStart(status: NodeStatus, why: WhyView): StartState {
   const { running, slot, worst, channel } = status
   const { sentence } = why
   if (running !== null && isServing(status)) {
-    const message = `${escapeText(running.label)} is serving`
+    const message = `${escapeText(running.label) || 'the app'} is serving`
     return slot?.state === 'doubled'
       ? { phase: 'claiming a slot', finalAfterMs: slotMs, code: null, message }
       : { phase: 'serving', finalAfterMs: 0, code: null, message }

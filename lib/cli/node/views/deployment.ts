@@ -30,7 +30,8 @@ export function deploymentRows(view: DeploymentView): (readonly [string, string]
   }
   for (const text of view.warnings ?? []) rows.push(['warning', escapeText(text)])
   if (overridden) rows.push(['command', 'overridden by the operator'])
-  rows.push(['isolation', user === null ? 'none: app and daemon share a user' : `user ${user}`])
+  const byUser = user === null ? 'none: app and daemon share a user' : `user ${user}`
+  rows.push(['isolation', escapeText(view.isolation ?? byUser)])
   if (limits !== null) rows.push(['limits', limitsText(limits)])
   rows.push(...paramsRows(view.params))
   for (const [index, line] of shadow.entries()) {

@@ -4,7 +4,7 @@ import type { Runner } from '../../runner/runner.ts'
 import { checkNetwork } from './check-network.ts'
 import { containerOrder, execInApp, firstProcess, runOnItsOwn } from './commands.ts'
 import { createContainerSpec, runnerName } from './container-spec.ts'
-import { checkContainers } from './doctor.ts'
+import { checkContainers, describeIsolation } from './doctor.ts'
 import { runContainerHook, runContainerSnapshot } from './hooks.ts'
 import { buildLayer, collectLayers } from './layers.ts'
 import { runContainerShadow } from './shadow.ts'
@@ -37,6 +37,7 @@ export const containerRunner: Runner = {
     runShadow: runContainerShadow,
     needsCopy: true,
     measuredPid: firstProcess,
+    describeIsolation,
     restartsForParams: true,
     startFault: async () => (await missingForContainers())?.text ?? null
   }

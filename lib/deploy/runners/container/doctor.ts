@@ -6,6 +6,10 @@ import type { RunSpec } from '../../spec/runspec-format.ts'
 import { checkNetwork, missingForNetwork } from './check-network.ts'
 import { settingsOf } from './container-spec.ts'
 
+export function describeIsolation(spec: RunSpec): string {
+  return `a container, as its user ${settingsOf(spec).user || 'root'}`
+}
+
 /** A node that runs no image needs nothing, so it is only told what it would need. */
 export async function checkContainers(
   { home }: Site,
@@ -22,6 +26,8 @@ export async function checkContainers(
   const fault =
     (await checkContainer(home.path)) ?? (settingsOf(installed).ports ? await checkNetwork() : null)
   return [
+    finding('isolation', 'ok', `the app runs in ${describeIsolation(installed)}`),
+    finding('limits', 'ok', 'limits are enforced by a control group'),
     fault === null
       ? finding('containers', 'ok', 'runc can run the installed image')
       : finding('containers', 'fail', fault.text, fault.remedy)
