@@ -5,6 +5,7 @@ import { AppObserver } from './app-observer.ts'
 import type { ShadowJob, ObserverMessage } from './messages.ts'
 
 /** Reads a job from descriptor 4 and reports there, ending with the result. Then exits. */
+// oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- each runner extends the job
 export function serveObserver<Job extends ShadowJob>(isolate: (job: Job) => AppIsolation): void {
   const channel = new Socket({ fd: 4 })
   const send = (message: ObserverMessage): void => void channel.write(encode(message))

@@ -31,7 +31,11 @@ test(
         await cluster.writePlan('3s', { closingWait: '4s', analysis: 'off' })
         await install('1.0.0')
         const load = startLoad(Number(cluster.nodes[0]?.port), 100, false)
-        await install('2.0.0').finally(() => load.stop())
+        try {
+          await install('2.0.0')
+        } finally {
+          await load.stop()
+        }
         t.alike([...load.answers.keys()], ['1.0.0', '2.0.0'])
         t.is(load.lost(), 0)
         t.is(cluster.nodes[0]?.status?.machine?.isolation, 'a container, as its user root')

@@ -209,6 +209,6 @@ test("no runner claims the run spec of a newer daemon's runner", (t) => {
   const ota = decodeOtaJson(fromText(JSON.stringify(samples.p)))
   const spec = mergeRunSpec({ release: idOf('p'), ota }, noLocalApp)
   t.is(runners.of(spec), runners.accepting(ota))
-  t.exception(() => runners.of({ ...spec, runner: 'unknown' }), /cannot run the release/)
+  void t.exception(() => runners.of({ ...spec, runner: 'unknown' }), /cannot run the release/)
   t.is(runners.find({ ...spec, runner: 'unknown', argv: [] }), null)
 })

@@ -95,7 +95,7 @@ test('the release holds exactly the listed files', (t) => {
     tag: 'file' as const,
     path
   }))
-  t.execution(() => checkImageFiles(metadata, tree))
+  void t.execution(() => checkImageFiles(metadata, tree))
   void t.exception(() => checkImageFiles(metadata, tree.slice(0, 2)), /missing/)
   for (const path of ['rootfs', 'rootfs/etc', 'rootfs/etc/b']) {
     void t.exception(

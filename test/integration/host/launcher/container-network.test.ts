@@ -181,5 +181,6 @@ test('an address in use is skipped, and a failure is explained', { skip }, async
   t.alike(await dht.validateLocalAddresses(addresses), addresses.slice(1), 'not offered to peers')
   execFileSync('mount', ['--bind', '/dev/null', '/dev/net/tun'])
   t.teardown(() => void execFileSync('umount', ['/dev/net/tun']))
-  t.ok(/TUNSETIFF/.test(String(await NetworkNamespace.create())))
+  const failure = await NetworkNamespace.create()
+  t.ok(typeof failure === 'string' && failure.includes('TUNSETIFF'))
 })

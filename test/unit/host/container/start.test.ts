@@ -24,9 +24,9 @@ test('a user is resolved in the image', (t) => {
   const none = { passwd: '', group: '' }
   t.alike(resolveUser('7:8', none), { uid: 7, gid: 8, groups: [], home: '/' })
   t.is(resolveUser('root', none).uid, 0)
-  t.exception(() => resolveUser('nobody', files), /no user "nobody" in its \/etc\/passwd/)
-  t.exception(() => resolveUser('web:none', files), /no group "none" in its \/etc\/group/)
-  t.exception(() => resolveUser('4294967295', files), /no user/)
+  void t.exception(() => resolveUser('nobody', files), /no user "nobody" in its \/etc\/passwd/)
+  void t.exception(() => resolveUser('web:none', files), /no group "none" in its \/etc\/group/)
+  void t.exception(() => resolveUser('4294967295', files), /no user/)
 })
 
 function hasShell(program: string, env: Record<string, string>, ...paths: string[]): boolean {
