@@ -38,7 +38,7 @@ test(
         }
         t.alike([...load.answers.keys()], ['1.0.0', '2.0.0'])
         t.is(load.lost(), 0)
-        t.is(cluster.nodes[0]?.status?.machine?.isolation, 'a container, as its user root')
+        t.is(cluster.nodes[0]?.status?.machine?.isolation, 'a container, as its user web')
       }
     )
   }
