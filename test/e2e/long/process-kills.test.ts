@@ -1,6 +1,6 @@
 /** Crash recovery of real daemon processes. */
 import test from 'brittle'
-import { runCrashCase } from './process-runner.ts'
+import { runCrashCase } from '../crash/process-runner.ts'
 
 test(
   'a daemon killed at every edge of a migration ends on the new version (S67)',

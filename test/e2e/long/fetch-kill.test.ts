@@ -17,7 +17,7 @@ import { disk, noise, prose, type TreeSpec } from '../../support/artifact/trees.
 import { FuzzRandom } from '../../security/fuzz/random.ts'
 import { baseOf, publish, release, spec, type Release } from '../../support/feed/releases.ts'
 import { openStore } from '../../support/feed/stores.ts'
-import type { FetchTask, FetchMessage } from './fetch-process.ts'
+import type { FetchTask, FetchMessage } from '../fleet/fetch-process.ts'
 import { removeTree } from '../../support/remove-tree.ts'
 
 /** Kills per download strategy. Set TEST_DEATHS for more. */
@@ -83,7 +83,7 @@ interface RunResult {
 
 /** Runs the process once. `afterMs` kills it that long after the download starts. */
 async function runOnce(task: FetchTask, afterMs: number | null = null): Promise<RunResult> {
-  const child = fork(fileURLToPath(new URL('./fetch-process.js', import.meta.url)), [], {
+  const child = fork(fileURLToPath(new URL('../fleet/fetch-process.js', import.meta.url)), [], {
     serialization: 'advanced',
     stdio: ['ignore', 'pipe', 'inherit', 'ipc']
   })

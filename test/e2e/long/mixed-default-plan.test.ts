@@ -1,9 +1,9 @@
 import { writeFileSync } from 'node:fs'
 import test from 'brittle'
 import { createPublisher } from '../../../lib/publish/api/index.ts'
-import { current, released, releases } from './builds.ts'
-import { sendRequests, writeWebApp } from './features.ts'
-import { at, Workspace } from './workspace.ts'
+import { current, released, releases } from '../compat/builds.ts'
+import { sendRequests, writeWebApp } from '../compat/features.ts'
+import { at, Workspace } from '../compat/workspace.ts'
 
 /** A daemon credits an analysis with at most this much time between two samples. */
 const analysisStepMs = 15_000
