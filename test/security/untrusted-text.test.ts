@@ -57,6 +57,8 @@ test('S88 an untrusted version or label is never used as a pattern', (t) => {
     'lib/daemon/doctor/inspect-machine.ts',
     'lib/host/launcher/http/simple-message.ts',
     'lib/publish/suggest/django.ts',
+    'lib/publish/image/locate.ts',
+    'lib/publish/image/tree-paths.ts',
     'lib/artifact/path-rules.ts',
     'lib/host/launcher/hold/forwarding.ts',
     'lib/host/launcher/hold/headers.ts',
