@@ -6,6 +6,7 @@ import type { ProcessExit } from '../../host/system/run-bounded.ts'
 import { openOutputPipes, type OutputPipes } from '../../host/system/output-pipes.ts'
 import { realClock } from '../../host/system/clock.ts'
 import { AppChannel } from '../../host/launcher/app-channel.ts'
+import { closeOutput, type Started } from '../../host/launcher/start-process.ts'
 import { portExpander, freePort } from '../../host/launcher/ports.ts'
 import { addressOf, bindRaw, isRaw, type RawSocket } from '../../host/launcher/raw-socket.ts'
 import { EgressMonitor } from '../../host/sandbox/egress/monitor.ts'
@@ -92,7 +93,8 @@ export class AppObserver {
     }
     const sockets = this.#bind()
     await this.#choosePorts()
-    const { child, channel } = this.#start(sockets, await openOutputPipes())
+    const { started, channel } = this.#start(sockets, await openOutputPipes())
+    const { child } = started
     const startedMs = this.#clock.steadyMs()
     const stop = this.#measure()
     try {
@@ -103,6 +105,7 @@ export class AppObserver {
       channel?.close()
       this.#earlyOutcome ??= passed
       if (child.pid !== undefined) signalGroup(child.pid, 'SIGKILL')
+      await closeOutput(started)
     }
   }
 
@@ -131,14 +134,14 @@ export class AppObserver {
     sockets: ReadonlyMap<string, RawSocket>,
     pipes: OutputPipes
   ): {
-    readonly child: ChildProcess
+    readonly started: Started
     readonly channel: AppChannel | null
   } {
     const { release, gen, argv, env, cwd, pass, listen } = this.#job
     const ports = listen.flatMap(({ name, how }) => (how === 'port' ? [name] : []))
     // Listen, pass on and close within one tick, so that this process accepts nothing.
     for (const socket of sockets.values()) socket.listen(backlog)
-    const { child, stream } = this.#app.start({
+    const started = this.#app.start({
       order: { release, gen, argv, env, cwd, ports, signal: 'SIGTERM', pass },
       ports: this.#ports,
       incarnation: shadowIncarnation,
@@ -146,6 +149,7 @@ export class AppObserver {
       pipes,
       output: (bytes) => void process.stderr.write(bytes)
     })
+    const { child, stream } = started
     for (const socket of sockets.values()) socket.close()
     child.once('error', (error) =>
       this.#end(unavailable(`the app could not be started: ${error.message}`))
@@ -155,7 +159,7 @@ export class AppObserver {
       const when = this.#readyMs === null ? 'before it was ready' : 'during observation'
       this.#end({ ...failed('exit', `the app ${how} ${when}`), exitCode: code, signal })
     })
-    return { child, channel: stream === null ? null : this.#listen(stream) }
+    return { started, channel: stream === null ? null : this.#listen(stream) }
   }
 
   #listen(stream: Socket): AppChannel {

@@ -31,8 +31,6 @@ export interface ShutdownOptions {
 const portTriesMax = 5
 /** Part of `allMs` reserved for the app to close its files. */
 const closeMs = 10_000
-/** Time allowed for remaining output after the exit. */
-const flushMs = 500
 
 /** Runs one app process in its own process group, and optionally restarts it. */
 export class AppSlot {
@@ -184,7 +182,7 @@ export class AppSlot {
       const { child, tag } = leader
       await stopGroup(leader.child.pid, { signal: order?.signal ?? 'SIGTERM', graceMs, tag })
       if (this.#child === child) await this.#waitForExit()
-      setTimeout(() => closeOutput(leader), flushMs).unref()
+      void closeOutput(leader)
     }
     // A concurrent call may have finished first, and the slot may hold a new process.
     if (this.#order !== order) return
@@ -316,7 +314,7 @@ export class AppSlot {
     removePidFile(this.#options.pids, this.#options.name)
     for (const resolve of this.#exitWaiters.splice(0)) resolve()
     if (this.#status === 'ending') return
-    setTimeout(() => closeOutput(started), flushMs).unref()
+    const outputRead = closeOutput(started)
     this.#leader = null
     this.#status = 'down'
     this.#channel?.close()
@@ -327,6 +325,7 @@ export class AppSlot {
     const isRolledBack = this.#options.onExit()
     const oom = await this.#trackCleanup(this.#cleanUpAfterExit(signal, tag))
     const isPortLost = !isRolledBack && (await this.#isPortTaken())
+    await outputRead
     // Stopped or replaced in the meantime.
     if (this.#order !== order || this.#status !== 'down') return
     if (isPortLost) {

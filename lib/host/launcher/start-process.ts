@@ -3,7 +3,7 @@ import { spawn, type ChildProcess } from 'node:child_process'
 import { Socket } from 'node:net'
 import type { Readable } from 'node:stream'
 import { noop } from '../../base/noop.ts'
-import { spawnWithOutput, type OutputPipes } from '../system/output-pipes.ts'
+import { outputFlushed, spawnWithOutput, type OutputPipes } from '../system/output-pipes.ts'
 import type { PassOptions, SpawnOrder } from './types.ts'
 import { portExpander, portVariables } from './ports.ts'
 
@@ -111,12 +111,13 @@ export function detachProcess(started: Started): void {
     const reader = spawn('cat', [], { detached: true, stdio: [stream, 'ignore', 'ignore'] })
     reader.on('error', noop).unref()
   }
-  closeOutput(started)
+  for (const stream of started.output) stream.destroy()
   started.child.unref()
 }
 
-/** Closes pipes that a process outside the group may still hold. */
-export function closeOutput({ output }: Started): void {
+/** After an exit: reads the rest, then closes pipes that a process outside the group may hold. */
+export async function closeOutput({ output }: Started): Promise<void> {
+  await outputFlushed(output)
   for (const stream of output) stream.destroy()
 }
 

@@ -12,6 +12,9 @@ import type { Readable } from 'node:stream'
 import { promisify } from 'node:util'
 import { noop } from '../../base/noop.ts'
 
+/** Time allowed for remaining output after an exit. */
+const flushMs = 1_000
+
 export interface OutputPipes {
   /** For descriptors 1 and 2 in `spawn`. */
   readonly stdio: readonly (number | 'pipe')[]
@@ -59,10 +62,22 @@ export function spawnWithOutput(
 /** Resolves once every writer has closed the streams. */
 export async function allClosed(streams: readonly Readable[]): Promise<void> {
   await Promise.all(
-    streams.map(
-      async (stream) => await new Promise((resolve) => void stream.once('close', resolve))
-    )
+    streams
+      .filter(({ closed }) => !closed)
+      .map(async (stream) => await new Promise((resolve) => void stream.once('close', resolve)))
   )
+}
+
+/**
+ * Resolves once the output of a process that has exited is read: `exit` can come before the last
+ * `data`. Waits only briefly for other processes that hold the pipes.
+ */
+export async function outputFlushed(streams: readonly Readable[]): Promise<void> {
+  await new Promise((resolve) => {
+    // After a stall, timers run before the pipes are read.
+    setTimeout(() => setImmediate(resolve), flushMs).unref()
+    void allClosed(streams).then(resolve)
+  })
 }
 
 async function openIn(parent: string): Promise<OutputPipes> {

@@ -1,14 +1,12 @@
 import { execFile, spawn, type ChildProcess } from 'node:child_process'
 import { join } from 'node:path'
 import type { Readable } from 'node:stream'
-import { allClosed, openOutputPipes, spawnWithOutput } from './output-pipes.ts'
+import { openOutputPipes, outputFlushed, spawnWithOutput } from './output-pipes.ts'
 import { signalGroup } from './signal-group.ts'
 import { windowsPrograms } from './user-folders.ts'
 
 const OUTPUT_BYTES = 1_048_576
 const TAIL_CHARS = 2_048
-/** Time allowed for remaining output after the exit. */
-const flushMs = 1_000
 
 export interface RunBounds {
   readonly cwd: string
@@ -67,7 +65,6 @@ export async function runBounded(
     })
   )
   if (child.pid !== undefined) onSpawn?.(child.pid)
-  const closed = allClosed(streams)
   return await new Promise((resolve) => {
     let [printed, output, timedOut, overflowed] = [0, '', false, false]
     const kill = (): void => {
@@ -101,11 +98,10 @@ export async function runBounded(
       clearTimeout(timer)
       // Kill the rest of the group, and do not wait for processes that left it.
       kill()
-      void closed.then(() => settle(exit, signal))
-      setTimeout(() => {
+      void outputFlushed(streams).then(() => {
         if (keepsChildren) for (const stream of streams) discardOutput(stream)
         settle(exit, signal)
-      }, flushMs).unref()
+      })
     })
   })
 }

@@ -1,4 +1,5 @@
 // What an app's process gets from the launcher, and what is left of it afterwards.
+import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import test, { type TestContext } from 'brittle'
@@ -13,19 +14,30 @@ import { listDescriptors } from '../../../../lib/host/system/proc.ts'
 const user = process.getuid?.() === 0 ? { name: 'app', uid: 4711, gid: 4712 } : null
 const stop = { drain: null, graceMs: 10_000 }
 
-async function startApp(t: TestContext, script: string, umask?: number) {
+interface AppOptions {
+  readonly umask?: number
+  readonly onOutput?: () => void
+}
+
+async function startApp(t: TestContext, script: string, { umask, onOutput }: AppOptions = {}) {
   const home = await t.tmp()
   const pids = join(home, 'pids')
   const confinement = new Confinement({ home, user }, () => undefined)
   await confinement.init()
   const events: string[] = []
-  let output = ''
+  let [output, lastOutput] = ['', '']
   const slot = new AppSlot({
     name: 'a',
     pids,
     routes: new RouteMemory(),
-    output: (bytes) => void (output += toText(bytes)),
-    emit: ({ what }) => void events.push(what),
+    output: (bytes) => {
+      output += toText(bytes)
+      onOutput?.()
+    },
+    emit: (event) => {
+      events.push(event.what)
+      if (event.what === 'exited') lastOutput = event.output ?? ''
+    },
     incarnation: { raise: () => 1, last: () => 0 },
     socket: () => undefined,
     confine: async (order) => await confinement.confine('a', order),
@@ -44,7 +56,7 @@ async function startApp(t: TestContext, script: string, umask?: number) {
     await until(() => output.split('\n').length > count)
     return output.trim().split('\n')
   }
-  return { slot, pids, events, lines }
+  return { slot, pids, events, lines, lastOutput: () => lastOutput }
 }
 
 async function until(isMet: () => boolean): Promise<void> {
@@ -61,6 +73,16 @@ test('an app can open /dev/stdout and /dev/stderr, also to truncate them', async
   t.alike((await lines(4)).toSorted(), ['1', '2', '3', '4'])
 })
 
+test('an exit is reported with output that was still unread', async (t) => {
+  // Each `sleep` stalls this process and leaves a SIGCHLD pending, as on a busy machine.
+  const stall = () => void execFileSync('sleep', ['1'])
+  const script = 'echo starting; sleep 1.5; echo failed >&2; exit 1'
+  const { events, lastOutput } = await startApp(t, script, { onOutput: stall })
+  stall()
+  await until(() => events.includes('exited'))
+  t.is(lastOutput(), 'starting\nfailed\n')
+})
+
 test('the pipes of an app are closed after it', async (t) => {
   const before = listDescriptors('self').length
   const { slot, lines } = await startApp(t, 'echo ready; sleep 600')
@@ -74,7 +96,7 @@ test("its umask is 022 or the configured one, not the node's", async (t) => {
   const own = process.umask(0o077)
   t.teardown(() => void process.umask(own))
   t.alike(await (await startApp(t, 'umask')).lines(1), ['0022'])
-  t.alike(await (await startApp(t, 'umask', 0o007)).lines(1), ['0007'])
+  t.alike(await (await startApp(t, 'umask', { umask: 0o007 })).lines(1), ['0007'])
 })
 
 test('a detached child gets SIGTERM when the app stops, and that of another app stays', async (t) => {
