@@ -140,12 +140,12 @@ export class Pool implements EvidencePool, PoolView {
   }
 
   get(id: Bytes): Bytes | null {
-    const membership = this.#memberships.get(toHex(id))
-    if (membership !== null) return membership
     const hex = toHex(id)
+    const membership = this.#memberships.get(hex)
+    if (membership !== null) return membership
     for (const view of this.sets()) {
-      const wire = indexSetView(view).get(hex)
-      if (wire !== undefined) return wire
+      const member = indexSetView(view).get(hex)
+      if (member !== undefined) return member.wire
     }
     return null
   }

@@ -114,6 +114,17 @@ export class GossipChannel {
     this.#queue.push({ number, bytes })
   }
 
+  /** The frames that `send` writes during the call share one encrypted message. */
+  batch(send: () => void): void {
+    this.#mux.cork()
+    try {
+      send()
+    } finally {
+      this.#mux.uncork()
+      this.#drained &&= this.#channel.drained
+    }
+  }
+
   close(): void {
     if (!this.closed) this.#channel.close()
   }

@@ -29,6 +29,7 @@ export function samplePeers<P extends { readonly member: unknown }>(
 
 /** Evicts the oldest key if there are more than `max`. Bounds data supplied by peers. */
 export function evictOldest<K>(map: Map<K, unknown> | Set<K>, max: number): void {
+  if (map.size <= max) return
   const [oldest] = map.keys()
-  if (map.size > max && oldest !== undefined) map.delete(oldest)
+  if (oldest !== undefined) map.delete(oldest)
 }

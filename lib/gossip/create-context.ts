@@ -1,4 +1,5 @@
 import type { Clock, Log, Random } from '../base/ports.ts'
+import type { SetRef } from '../records/frames/set-ref.ts'
 import { createAuthoritySource } from './authority-source.ts'
 import { scaleInterval, type GossipContext } from './context.ts'
 import type { GossipDeps, GossipOptions } from './options.ts'
@@ -7,7 +8,7 @@ import { createTrafficCounters } from './traffic-counters.ts'
 
 interface ContextHooks extends Pick<GossipContext, 'searching' | 'changed'> {
   /** Evidence was accepted. A beacon can reveal statements that this node lacks. */
-  readonly accepted: (revealsStatements: boolean) => void
+  readonly accepted: (ref: SetRef | null, revealsStatements: boolean) => void
 }
 
 export function createGossipContext(
@@ -27,6 +28,6 @@ export function createGossipContext(
     traffic: createTrafficCounters(),
     scaled: (ms) => scaleInterval(ms, settleMs?.()),
     catchingUp: () => authority.heads().trustVersion === 0,
-    accepted: (item, ref) => hooks.accepted(beaconDigests.isNew(item, ref))
+    accepted: (item, ref) => hooks.accepted(ref, beaconDigests.isNew(item, ref))
   }
 }

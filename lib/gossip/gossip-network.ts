@@ -3,7 +3,7 @@ import { alloc, type Bytes } from '../base/bytes.ts'
 import { errorMessage, type Facts } from '../base/errors.ts'
 import { peersInMax } from '../base/limits.ts'
 import type { Clock, Random, Log } from '../base/ports.ts'
-import { SECOND } from '../base/units.ts'
+import { MINUTE, SECOND } from '../base/units.ts'
 import { Resource } from '../base/resource.ts'
 import type { OfferResult } from '../evidence/gossip-interface.ts'
 import { wireVersions } from '../records/frames/version-exchange.ts'
@@ -38,6 +38,8 @@ import { toPeerView } from './peer-view.ts'
 const membershipDelayMs = 50
 /** Cached peers dialled at startup, in addition to the twelve found by lookup. */
 const cachedPeerDials = 4
+/** Stage reports and the census come from every node, and each notification costs a decision. */
+const frequentTypes: ReadonlySet<number> = new Set([32, 34])
 
 export type GossipChange = 'peers' | 'evidence'
 
@@ -76,11 +78,13 @@ export class GossipNetwork extends Resource {
     this.#context = createGossipContext({ clock, random, log }, deps, {
       searching: () => this.#search.isRunning,
       changed: () => this.#emit('peers'),
-      accepted: (revealsStatements) => {
+      accepted: (ref, revealsStatements) => {
         // The caller decides whether to wait or search (S39, S40).
         if (revealsStatements) this.#handlers.statements.requestAllIds()
         this.#handlers.antiEntropy.noteActivity()
-        this.#emit('evidence')
+        const emit = (): void => this.#emit('evidence')
+        if (ref === null || !frequentTypes.has(ref.type)) return emit()
+        this.#timers.throttle('evidence', Math.min(SECOND, this.#context.scaled(MINUTE)), emit)
       }
     })
     const peers = options.peers.map(parsePeer)

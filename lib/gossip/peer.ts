@@ -1,11 +1,11 @@
-import { toHex, type Bytes } from '../base/bytes.ts'
+import { alloc, toHex, type Bytes } from '../base/bytes.ts'
 import type { Clock } from '../base/ports.ts'
 import type { AuthId, Heads } from '../records/frames/authority.ts'
 import type { Hello, Running } from '../records/frames/hello.ts'
 import { FRAME, type FrameNumber } from '../records/frames/frame-numbers.ts'
 import { encodeBye } from '../records/frames/connection.ts'
 import { setKey } from '../records/frames/set-ref.ts'
-import { hash, hash128 } from '../trust/hash.ts'
+import { hash } from '../trust/hash.ts'
 import { toShortZ32 } from '../trust/z32.ts'
 import { linkKeyInput, type GossipChannel } from './channel.ts'
 import type { SetView } from '../evidence/gossip-interface.ts'
@@ -33,6 +33,9 @@ export interface ConnectionInfo {
 /** Short ids are cached per peer: for this many sets of any size, and for more if they are small. */
 const minCachedSets = 2
 const maxCachedIds = 512
+/** Reused for every short id, which is the first half of a 128-bit hash. */
+const shortHash = alloc(16)
+const shortId = shortHash.subarray(0, 8)
 
 /** The state of one connected peer. */
 export class Peer {
@@ -139,7 +142,8 @@ export class Peer {
 
   /** Short id of `id` on this connection, as hex. */
   sid(id: Bytes): string {
-    return toHex(hash128([id], this.linkKey).subarray(0, 8))
+    hash([id], this.linkKey, shortHash)
+    return toHex(shortId)
   }
 
   /** Maps the short ids of a set's members to their full ids. */

@@ -4,6 +4,8 @@ import type { Clock } from '../base/ports.ts'
 export class TimerGroup {
   readonly #clock: Clock
   readonly #cancels = new Map<string, () => void>()
+  /** Throttled calls that wait for their interval to end. */
+  readonly #deferred = new Set<string>()
   #nextId = 0
 
   constructor(clock: Clock) {
@@ -18,6 +20,15 @@ export class TimerGroup {
       fn()
     })
     this.#cancels.set(name, cancel)
+  }
+
+  /** Calls `fn` now, or at the end of the interval that the previous call began. */
+  throttle(name: string, intervalMs: number, fn: () => void): void {
+    if (this.#cancels.has(name)) return void this.#deferred.add(name)
+    this.once(name, intervalMs, () => {
+      if (this.#deferred.delete(name)) this.throttle(name, intervalMs, fn)
+    })
+    fn()
   }
 
   /** Starts an unnamed timer. */

@@ -1,10 +1,10 @@
 /** A census samples the nodes with the smallest tickets, and estimates the fleet size from them. */
-import { fromChars, toChars, toHex, type Bytes } from '../../base/bytes.ts'
+import { toChars, toHex, type Bytes } from '../../base/bytes.ts'
 import { HOUR, MINUTE } from '../../base/units.ts'
 import type { Census, Evidence } from '../../records/evidence/types.ts'
 import { log2q } from '../fixed-point.ts'
 import type { SetRef, SetView } from '../gossip-interface.ts'
-import { viewId } from '../set-view-index.ts'
+import { viewMember } from '../set-view-index.ts'
 import { maxRankBytes, rankBytes } from '../reports/stage-set.ts'
 
 /** Sample size of a census. */
@@ -115,10 +115,7 @@ export class CensusSet {
   view(): SetView {
     if (this.#view?.version === this.version) return this.#view.view
     const members = this.#order.flatMap((entry) =>
-      (this.#equivocations.get(entry.hex) ?? [entry]).map((record) => ({
-        id: viewId(record, record.idHex),
-        wire: fromChars(record.chars)
-      }))
+      (this.#equivocations.get(entry.hex) ?? [entry]).map(viewMember)
     )
     const worst = this.#order[censusMax - 1]
     const kthRank =

@@ -1,4 +1,4 @@
-import { alloc, fromHex, toHex, type Bytes } from '../../base/bytes.ts'
+import { alloc, copy, fromHex, toHex, type Bytes } from '../../base/bytes.ts'
 import { decodeMembership } from '../../records/authority/membership.ts'
 import { signerIn } from '../../records/evidence/envelope.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
@@ -9,7 +9,6 @@ import { toPoolSeat, type PoolSeat } from './pool-seat.ts'
 import type { Tiers } from '../stage-bands.ts'
 import type { SeatedNode } from '../weight-delays.ts'
 import type { OfferResult, SetRef, SetView } from '../gossip-interface.ts'
-import { viewId } from '../set-view-index.ts'
 import { maxRankBytes } from '../reports/stage-set.ts'
 
 /** The gossip set that holds the memberships of the common slots. */
@@ -29,6 +28,8 @@ interface StoredMembership {
   readonly wire: Bytes
   readonly node: string
   readonly slotId: string
+  /** Set for the first view, and kept because gossip recognises ids by identity. */
+  id?: Bytes
 }
 
 /**
@@ -150,7 +151,7 @@ export class MembershipStore {
     if (this.#view !== null) return this.#view
     const members = [...this.#wires]
       .filter(([, { slotId }]) => this.#common.has(slotId))
-      .map(([hex, stored]) => ({ id: viewId(stored, hex), wire: stored.wire }))
+      .map(([hex, stored]) => ({ id: (stored.id ??= copy(fromHex(hex))), wire: stored.wire }))
     this.#view = { ref: membershipRef, count: members.length, kthRank: maxRankBytes(), members }
     return this.#view
   }

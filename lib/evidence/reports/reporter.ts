@@ -1,10 +1,10 @@
 /** Tracks one node's reports in a stage and detects contradictions among them. */
-import { fromChars, toChars, toHex, type Bytes } from '../../base/bytes.ts'
+import { toChars, toHex, type Bytes } from '../../base/bytes.ts'
 import type { Cause, Evidence, Metric } from '../../records/evidence/types.ts'
 import type { Arm } from '../stage-bands.ts'
 import type { U64 } from '../draws.ts'
 import type { SetView } from '../gossip-interface.ts'
-import { viewId } from '../set-view-index.ts'
+import { viewMember } from '../set-view-index.ts'
 
 /**
  * A verified report in compact form. An 18-stage rollout produces about 100,000, and strings take a
@@ -98,10 +98,7 @@ export function recordReport(reporter: Reporter, report: StageReport): boolean {
 /** The reports to advertise: the latest, or all of them if they prove a conflict. */
 export function advertisedReports(reporter: Reporter): SetView['members'] {
   const reports = reporter.conflict ? reporter.reports : [reporter.live]
-  return reports.map((report) => ({
-    id: viewId(report, report.idHex),
-    wire: fromChars(report.chars)
-  }))
+  return reports.map(viewMember)
 }
 
 /** Detects a reused sequence number, a changed data mask, or a report after a failure. */

@@ -129,6 +129,7 @@ export class Broadcast {
     state.credit -= credited
     state.inbox.push(...items.slice(0, inboxMax - state.inbox.length))
     this.#drain()
+    this.wantList.onReply(peer)
   }
 
   handleHave(peer: Peer, { set, sids }: Have): void {
@@ -284,10 +285,13 @@ export class Broadcast {
   #flushHaves(): void {
     this.#batchPeers = null
     for (const [peer, { haves }] of this.#states) {
-      for (const [name, waiting] of haves) {
-        const ids = [...waiting]
-        while (ids.length > 0) this.#sendHave(peer, name, ids.splice(0, haveMax))
-      }
+      if (haves.size === 0) continue
+      peer.channel.batch(() => {
+        for (const [name, waiting] of haves) {
+          const ids = [...waiting]
+          while (ids.length > 0) this.#sendHave(peer, name, ids.splice(0, haveMax))
+        }
+      })
       haves.clear()
     }
   }

@@ -17,6 +17,8 @@ export const FANOUT = {
   flushMs: SECOND,
   /** Batching delay for pushes. */
   gatherMs: 5,
-  /** Delay between requests to successive peers. */
-  askEveryMs: 25
+  /** Delay between a reply and the request to the next peer. */
+  askEveryMs: 25,
+  /** How long an unanswered request delays the next one. */
+  replyMs: SECOND / 2
 } as const

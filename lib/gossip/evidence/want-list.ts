@@ -10,8 +10,7 @@ import type { Peer } from '../peer.ts'
 import { evictOldest } from '../collections.ts'
 import type { GossipContext } from '../context.ts'
 
-/** Requests are staggered, so that the first reply makes the others unnecessary. */
-const { askEveryMs } = FANOUT
+const { askEveryMs, replyMs } = FANOUT
 /** Delay before an unanswered request is retried. */
 const retryMs = 5 * SECOND
 /** An announced id that is not delivered within this time is assumed false or obsolete. */
@@ -36,13 +35,19 @@ interface State {
   readonly requestLimit: TokenBucket
 }
 
-/** Tracks evidence that peers announced and this node lacks, and requests it round-robin. */
+/**
+ * Tracks evidence that peers announced and this node lacks, and requests it round-robin. Short ids
+ * differ per connection, so only a reply shows which other peers announced the same items. The next
+ * request therefore waits for it; otherwise a slow link or a busy node gets each item many times.
+ */
 export class WantList {
   readonly #context: GossipContext
   readonly #onRequest: (peer: Peer, count: number) => void
   readonly #states = new Map<Peer, State>()
   readonly #timers: TimerGroup
   #cursor = 0
+  /** The peer whose reply the next request waits for. */
+  #awaited: Peer | null = null
 
   /** `onRequest` is called with the number of items requested from a peer. */
   constructor(context: GossipContext, onRequest: (peer: Peer, count: number) => void) {
@@ -66,6 +71,15 @@ export class WantList {
 
   left(peer: Peer): void {
     this.#states.delete(peer)
+    this.onReply(peer)
+  }
+
+  /** Call it after the items that a peer pushed have been offered to the pool. */
+  onReply(peer: Peer): void {
+    if (peer !== this.#awaited) return
+    this.#awaited = null
+    this.#timers.cancel('ask')
+    this.#timers.once('ask', askEveryMs, () => this.#requestNext())
   }
 
   /** Records the ids a peer announced and schedules requests for the missing ones. */
@@ -124,19 +138,28 @@ export class WantList {
   #requestNext(): void {
     const nowMs = this.#context.clock.steadyMs()
     const states = [...this.#states]
+    this.#awaited = null
     for (let step = 0; step < states.length; step++) {
       const [peer, state] = states[this.#cursor++ % states.length] ?? []
       if (peer !== undefined && state !== undefined && this.#requestFrom(peer, state, nowMs)) break
     }
-    const pending = states.flatMap(([, { wants }]) => [...wants.values()])
+    this.#scheduleNext()
+  }
+
+  #scheduleNext(): void {
+    if (this.#awaited !== null) return this.#timers.once('ask', replyMs, () => this.#requestNext())
+    const pending = [...this.#states.values()].flatMap(({ wants }) => [...wants.values()])
     if (pending.some(({ tries }) => tries === 0)) {
       this.#timers.once('ask', askEveryMs, () => this.#requestNext())
     } else if (pending.some(({ tries }) => tries < triesMax)) {
-      this.#timers.once('ask', retryMs, () => this.#requestNext())
+      this.#timers.once('retry', retryMs, () =>
+        this.#timers.once('ask', 0, () => this.#requestNext())
+      )
     }
   }
 
   #requestFrom(peer: Peer, state: State, nowMs: number): boolean {
+    if (state.wants.size === 0) return false
     const due: string[] = []
     for (const [sid, want] of state.wants) {
       if (this.#isExpired(want, nowMs)) state.wants.delete(sid)
@@ -149,6 +172,8 @@ export class WantList {
       const want = state.wants.get(sid)
       if (want !== undefined) Object.assign(want, { askedMs: nowMs, tries: want.tries + 1 })
     }
+    // Anyone can dial in, announce false ids and stay silent.
+    if (peer.counted) this.#awaited = peer
     this.#onRequest(peer, sids.length)
     peer.send(FRAME.want, encodeWant(sids.map(fromHex)))
     return true

@@ -29,6 +29,9 @@ declare module 'protomux' {
     readonly _remoteBacklog: number
     /** Calls `notify` when the peer opens a channel, which stays unpaired until that resolves. */
     pair(options: { readonly protocol: string }, notify: () => Promise<void>): void
+    /** Until `uncork`, messages are collected and then written as one. */
+    cork(): void
+    uncork(): void
     createChannel(options: {
       readonly protocol: string
       readonly id: Uint8Array

@@ -7,6 +7,7 @@ import { scaleInterval, type GossipContext } from '../../../lib/gossip/context.t
 import { KeepAlive } from '../../../lib/gossip/discovery/keep-alive.ts'
 import { Broadcast } from '../../../lib/gossip/evidence/broadcast.ts'
 import type { Peer } from '../../../lib/gossip/peer.ts'
+import { TimerGroup } from '../../../lib/gossip/timer-group.ts'
 import { VersionExchange } from '../../../lib/gossip/versions/version-exchange.ts'
 import { decodeHave } from '../../../lib/records/frames/evidence.ts'
 import { FRAME } from '../../../lib/records/frames/frame-numbers.ts'
@@ -66,6 +67,26 @@ test('under a short plan, the running release is polled often only after a chang
   t.is(await pollsIn(MINUTE), 0)
 })
 
+/** Cast: announcements use only these members. */
+function announcedTo(send: (frame: number, bytes: Bytes) => unknown): Peer {
+  const channel = { batch: (write: () => void) => write() }
+  return { member: null, sid: toHex, send, channel } as unknown as Peer
+}
+
+test('throttled calls run at once, and then once per interval', async (t) => {
+  const clock = new DrivenClock()
+  const timers = new TimerGroup(clock)
+  let calls = 0
+  const call = () => timers.throttle('name', SECOND, () => void calls++)
+  for (let count = 0; count < 5; count++) call()
+  t.is(calls, 1)
+  await clock.drive(5 * SECOND)
+  t.is(calls, 2, 'the last call is not lost')
+  call()
+  t.is(calls, 3)
+  timers.close()
+})
+
 test('an item is not announced to peers that have announced it', async (t) => {
   const clock = new DrivenClock()
   const [id, set] = [alloc(8).fill(1), { type: 32, subject: alloc(8), a: 0, b: 0, c: 0 }]
@@ -79,7 +100,7 @@ test('an item is not announced to peers that have announced it', async (t) => {
   const told: string[] = []
   const join = (name: string): Peer => {
     const send = (frame: number): unknown => frame === FRAME.have && told.push(name)
-    const peer = { member: null, sid: (of: Bytes) => toHex(of), send } as unknown as Peer
+    const peer = announcedTo(send)
     broadcast.joined(peer)
     return peer
   }
@@ -103,7 +124,7 @@ test('the items of one batch are announced in one frame to each of eight peers',
   for (let peer = 0; peer < 24; peer++) {
     const send = (_: number, bytes: Bytes): unknown =>
       frames.push({ peer, ids: decodeHave(bytes).sids.length })
-    broadcast.joined({ member: null, sid: (of: Bytes) => toHex(of), send } as unknown as Peer)
+    broadcast.joined(announcedTo(send))
   }
   for (let batch = 0; batch < 20; batch++) {
     for (let item = 0; item < 5; item++) broadcast.ingest(alloc(8).fill(5 * batch + item))
