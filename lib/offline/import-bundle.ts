@@ -69,6 +69,7 @@ export async function importBundle(
   const bundle = await readBundle(disk, file, { network, ...(signal && { signal }) })
   const after = simulateAdmission(authority.trustState, bundle.records, storage.nowMs())
   const wanted = selectCores(bundle, after, options.platform)
+  await checkStoredCores(storage, options.platform)
   const cores = await storeCores(
     storage,
     wanted.map(({ source }) => source)
@@ -130,6 +131,19 @@ function referencedCores({ body }: KnownRelease, platform: string | null): reado
 
 function matchesCore(a: CoreRef): (b: CoreRef) => boolean {
   return (b) => equal(a.key, b.key) && a.blocks === b.blocks && a.bytes === b.bytes
+}
+
+/**
+ * A node recreates its store when it reads a damaged file. Were that to happen after the import, the
+ * content would be lost, and there may be no peer to fetch it from.
+ */
+async function checkStoredCores(
+  { authority, store }: BundleStorage,
+  platform: string | null
+): Promise<void> {
+  for (const release of authority.trustState.releases) {
+    for (const core of referencedCores(release, platform)) await store.hasWhole(core)
+  }
 }
 
 interface Cores {

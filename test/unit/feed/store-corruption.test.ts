@@ -6,6 +6,13 @@ const wrapped = (text: string) => new Error('Batch was not applied', { cause: ne
 test('damaged and missing storage files count as corruption', (t) => {
   t.ok(isStoreCorrupt(wrapped('block checksum mismatch: stored = 1, computed = 2 in 000009.sst')))
   t.ok(isStoreCorrupt(wrapped('While opening 000012.blob: No such file or directory')))
+  for (const text of [
+    'Malformed blob file',
+    'Key mismatch when reading blob',
+    'Invalid blob offset'
+  ])
+    t.ok(isStoreCorrupt(wrapped(text)), text)
+  t.absent(isStoreCorrupt(wrapped('cannot write "src/blob/index.js"')))
   t.absent(isStoreCorrupt(wrapped('the store is closed')))
 })
 
