@@ -1,4 +1,5 @@
 import { equal, fromChars } from '../../base/bytes.ts'
+import { markOf } from '../../evidence/reports/analysis-mark.ts'
 import { jitterMs } from '../../evidence/draws.ts'
 import { decodeEvidence } from '../../records/evidence/envelope.ts'
 import { enrol } from '../reporting/own-evidence.ts'
@@ -92,7 +93,7 @@ function recoverEnrolment({ input, facts }: RolloutContext, run: Run): Run {
   if (body.tag !== 'enrol' && body.tag !== 'outcome') return run
   const { stratum } = body.tag === 'enrol' ? body.enrol : body.outcome
   const enrolment = { arm, stage, stratum, enrolMs, isReporter: true, seq, isFinished: seq >= 5 }
-  return { ...run, enrolments: [...run.enrolments, enrolment] }
+  return { ...run, enrolments: [...run.enrolments, { ...enrolment, mark: markOf(live) }] }
 }
 
 /** After a resume without rollback, nodes already on the release enrol as treated. */

@@ -77,10 +77,15 @@ function smallTurn(context: RolloutContext, run: Run): Turn {
       text: () => 'waiting to retry'
     }
   }
-  // A node that withdrew because of its host queues again.
-  const hasWithdrawn = enrolment?.isReporter === true && enrolment.seq === withdrawal.seq
-  if (enrolment !== undefined && !hasWithdrawn)
-    return { ...base, isAdmitted: run.phase === 'filling', text: () => "it is this node's turn" }
+  const hasRunRelease = enrolment?.mark !== undefined
+  // A node that withdrew because of its host queues again. A marked report can have the same number.
+  const hasWithdrawn =
+    enrolment?.isReporter === true && enrolment.seq === withdrawal.seq && !hasRunRelease
+  if (enrolment !== undefined && !hasWithdrawn) {
+    // A second attempt exposes no further node, and its result may be what a hold waits for.
+    const isAdmitted = run.phase === 'filling' || (run.phase === 'hold' && hasRunRelease)
+    return { ...base, isAdmitted, text: () => "it is this node's turn" }
+  }
   if (run.phase === 'waiting')
     return {
       ...base,

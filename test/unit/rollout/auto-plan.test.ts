@@ -74,6 +74,22 @@ test('a node that is still analysing is not skipped as silent', (t) => {
   t.is(fleet.running(fleet.id), 5)
 })
 
+for (const hold of [null, 'memory']) {
+  const report = hold === null ? 'a delay' : 'a resource hold'
+  test(`a node that has reported ${report} makes its second attempt`, (t) => {
+    const fleet = new MeasuringFleet({ nodes: 5 })
+    fleet.analyse = () => (hold === null ? { state: 'measuring' } : { state: 'passed', hold })
+    fleet.advance(HOUR)
+    const [node] = fleet.upgraded
+    // The analysis rolls back to confirm a regression, which is no failed attempt yet.
+    Object.assign(node!, { running: fleet.first, previous: null, treatment: null })
+    fleet.analyse = passesInThreeMinutes
+    fleet.advance(HOUR, () => fleet.phases === 'completed')
+    t.is(node?.attempts.length, 2)
+    t.is(fleet.running(fleet.id), 5)
+  })
+}
+
 test('stages widen on measured traffic, and the first waits for all its nodes', (t) => {
   const fleet = new MeasuringFleet({ nodes: 60 })
   fleet.analyse = (node, ageMs) =>
