@@ -47,8 +47,9 @@ test(
     t.is(w.read('old/data/index.html'), 'site-1')
     const status = await w.control('old', '/status')
     t.alike([at(status, 'quarantine'), at(status, 'peers')], [[], 1], 'it keeps its peer')
-    const refusals = w.events('old', 'gossip-refused').length
-    t.ok(refusals >= 1 && refusals <= 2, `the record is requested once per trust: ${refusals}`)
+    const refusals = () => w.events('old', 'gossip-refused').length
+    await w.until('it has refused the key record', () => Promise.resolve(refusals() > 0))
+    t.ok(refusals() <= 2, `the record is requested once per trust: ${refusals()}`)
 
     await w.stop('old')
     await w.start(current.root, 'old', peers)
