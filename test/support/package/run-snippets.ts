@@ -31,6 +31,8 @@ for await (const event of subscription) {
 
 const dataFiles = 100
 const immediate = { policy: immediatePolicy }
+/** A stage stalls if its node is silent for three bakes, and a restart can take that many seconds. */
+const outlastsKill = { policy: longBakePolicy }
 
 /** Version 2 has the `data` folder that triggers the kill. Version 3 is bad. */
 function appTree(version: number, exitsForUpdates = false): TreeSpec {
@@ -58,7 +60,7 @@ async function runLauncher(t: TestContext, folder: string, snippet: string): Pro
   const exits = !/subscribe|apply|close/.test(snippet)
   await publisher.release(1, appTree(1, exits), immediate)
   await app.runUntil(() => app.output.includes('runs 1'))
-  const second = await publisher.release(2, appTree(2, exits), immediate)
+  const second = await publisher.release(2, appTree(2, exits), outlastsKill)
   await app.runUntil(() => app.output.includes('runs 2'))
   t.alike(
     app.exits.filter((exit) => exit !== 0),
@@ -106,7 +108,7 @@ async function runData(t: TestContext, folder: string, snippet: string): Promise
     existsSync(main) && readFileSync(main, 'utf8').includes(`runs ${version}`)
   await publisher.release(1, dataTree(1), immediate)
   await app.runUntil(() => shows(1))
-  const second = await publisher.release(2, dataTree(2), immediate)
+  const second = await publisher.release(2, dataTree(2), outlastsKill)
   await app.runUntil(() => app.exits.length > 0)
   t.ok(shows(1), 'the kill left the first release in place')
   await app.runUntil(() => shows(2))
