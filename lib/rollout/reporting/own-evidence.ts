@@ -16,7 +16,8 @@ import type { Treatment } from '../decide/input.ts'
 import type { OwnEnrolment, Run } from '../decide/memory.ts'
 import { withdrawal } from '../../evidence/reports/reporter.ts'
 import { allowsRetry, isOutcomeDeferred, reportedTries } from './fault-attribution.ts'
-import { dueDelayReport, dueSuccessReport, type SuccessReport } from './success-report.ts'
+import { dueDelayReport, dueSuccessReport, isSoonReplaced } from './success-report.ts'
+import type { SuccessReport } from './success-report.ts'
 import { mustWithdraw } from './withdrawal.ts'
 
 /** Evidence to publish, and the updated run that prevents publishing it twice. */
@@ -324,7 +325,9 @@ function checkpointOutcome(
     return recordFailure(context, enrolled, { ...failure, cause: 'health' })
   }
   if (isTreated) return success && recordSuccess(context, enrolled, success, tries)
-  return isCheckpoint ? recordSuccess(context, enrolled, { seq }, tries) : null
+  if (!isCheckpoint) return null
+  const update = recordSuccess(context, enrolled, { seq }, tries)
+  return isSoonReplaced(context, enrolled, seq) ? { ...update, evidence: [] } : update
 }
 
 function recordSuccess(

@@ -1,5 +1,6 @@
-/** Chooses the next `ok` report of a node that runs the release. */
+/** Chooses a node's next `ok` report. */
 import type { AnalysisMark } from '../../evidence/reports/analysis-mark.ts'
+import { checkpointsInBake } from '../../evidence/reports/rollout-evidence.ts'
 import { isPaced } from '../../records/authority/pace-extension.ts'
 import { analysisOutcome, hasResourceHold, isAnalysing } from '../analysis/gate-input.ts'
 import { analysisSettings } from '../analysis/settings.ts'
@@ -54,6 +55,20 @@ function reachedSeq({ facts }: RolloutContext, checkpoints: number, isMeasured: 
   if (!bands.small) return Math.max(checkpoints, isEarly ? 1 : 0)
   if (!isEarly && checkpoints < smallSeq.success) return 0
   return Math.max(checkpoints, isPaced(policy) ? smallSeq.final : smallSeq.success)
+}
+
+/**
+ * Whether a control's next report, which implies this one, follows long before its first is overdue.
+ * Controls send most of a rollout's evidence, and plan `fast` has checkpoints seconds apart.
+ */
+export function isSoonReplaced(
+  context: RolloutContext,
+  { stage }: OwnEnrolment,
+  seq: number
+): boolean {
+  const { rollout } = context.facts
+  if (seq >= checkpointsInBake(rollout, rollout.bands.list[stage - 1]?.bakeMs ?? 0)) return false
+  return checkpointMs(context, seq) <= rollout.policy.time.reportMs / 2
 }
 
 /** Tells a small plan, shortly before it would skip this node, that the analysis takes longer. */
