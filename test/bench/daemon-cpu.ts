@@ -72,7 +72,7 @@ async function until(
   names: readonly string[],
   test: (home: string) => boolean
 ): Promise<void> {
-  const deadlineMs = performance.now() + 600_000
+  const deadlineMs = performance.now() + 1_200_000
   while (!names.every(test)) {
     if (performance.now() > deadlineMs) throw new Error(`gave up waiting for ${what}`)
     await sleep(250)

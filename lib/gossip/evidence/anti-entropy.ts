@@ -35,8 +35,11 @@ const roundJitterMs = 20 * SECOND
 /** Under a short plan, the interval grows by this factor with every round until there is activity. */
 const backoffFactor = 1.5
 const maxSlowdown = 100
-/** The multiple of the shortest interval that new evidence asks for. Pushes deliver most of it. */
-const activeSlowdown = 4
+/**
+ * The multiple of the shortest interval that new evidence asks for. Pushes deliver most of it, and a
+ * round repeats what is still in transit.
+ */
+const activeSlowdown = 10
 /** SUM frames sent on connect; more sets come with later rounds. */
 const firstFrames = 8
 /** Time allowed for pushes to arrive after the last frame of a round. */

@@ -1,4 +1,4 @@
-import { fromHex, toHex, type Bytes } from '../../base/bytes.ts'
+import { fromHex, toChars, toHex, type Bytes } from '../../base/bytes.ts'
 import {
   evidenceBytesMax,
   frameBytesMax,
@@ -25,6 +25,9 @@ const { eagerPush, eagerHave, lazyHave, ownPush, flushMs, gatherMs } = FANOUT
 /** Each id is served at most twice per connection. */
 const maxSendsPerId = 2
 const advertisedMax = 2_048
+/** Copies of an item arrive within seconds, and are recognised without decoding them. */
+const recentMs = 10 * SECOND
+const recentMax = 512
 const inboxMax = 1_024
 /** Items a peer may push beyond its rate limit in reply to one IDS frame. */
 const idsCredit = 1_024
@@ -59,6 +62,8 @@ export class Broadcast {
   readonly #verifyLimit: TokenBucket
   readonly #retryBuffer: RetryBuffer
   readonly #timers: TimerGroup
+  /** The ids of items that the pool holds, by their bytes. */
+  readonly #recent = new Map<string, Bytes>()
   /** The peers to which this batch's lazy items are announced, so that they share frames. */
   #batchPeers: readonly Peer[] | null = null
 
@@ -194,6 +199,7 @@ export class Broadcast {
   /** Retries ignored items after the trust, releases or memberships change. */
   retryIgnored(): void {
     this.wantList.clearIgnored()
+    this.#recent.clear()
     this.#timers.once('parked', 50, () => {
       for (const item of this.#retryBuffer.takeAll()) this.#offer(null, item)
     })
@@ -223,8 +229,12 @@ export class Broadcast {
   }
 
   #offer(peer: Peer | null, item: Bytes): void {
+    const chars = toChars(item)
+    const knownId = this.#recent.get(chars)
+    if (knownId !== undefined) return void this.wantList.markReceived(knownId)
     const offered = this.#context.pool.offer(item, this.#context.clock.wallMs())
     const { answer, id, ref, code } = offered
+    if (answer === 'accepted' && id !== null) this.#remember(chars, id)
     // Only logged: the author of a future-dated item may be several hops away (S48).
     if (code !== undefined) this.#context.log('gossip-evidence', { code, id: id && toHex(id) })
     switch (answer) {
@@ -246,6 +256,12 @@ export class Broadcast {
         if (peer !== null) this.#penalize(peer, 'evidence: invalid encoding or signature')
         break
     }
+  }
+
+  #remember(chars: string, id: Bytes): void {
+    this.#recent.set(chars, id)
+    evictOldest(this.#recent, recentMax)
+    this.#timers.once('recent', recentMs, () => this.#recent.clear())
   }
 
   #forward(source: Peer | null, item: Bytes, { id, ref, spread }: OfferResult): void {

@@ -113,6 +113,24 @@ test('an item is not announced to peers that have announced it', async (t) => {
   t.alike(told, ['silent'])
 })
 
+test('copies of an item are not decoded again, until the pool may have dropped it', async (t) => {
+  const clock = new DrivenClock()
+  let offers = 0
+  const pool = { offer: (id: Bytes) => (offers++, { answer: 'accepted', id, ref: null }) }
+  const context = { clock, scaled, pool, random: new SeededRandom(1), accepted: noop }
+  const broadcast = new Broadcast(context as unknown as GossipContext, noop)
+  const offersAfter = (...items: number[]): number => {
+    for (const item of items) broadcast.ingest(alloc(8).fill(item))
+    return offers
+  }
+  t.is(offersAfter(1, 1, 2, 1), 2)
+  broadcast.retryIgnored()
+  t.is(offersAfter(1, 1), 3, 'after a change of the trust')
+  await clock.drive(MINUTE)
+  t.is(offersAfter(1), 4)
+  broadcast.close()
+})
+
 test('the items of one batch are announced in one frame to each of eight peers', async (t) => {
   const clock = new DrivenClock()
   const ref = { type: 32, subject: alloc(8), a: 0, b: 0, c: 0 }

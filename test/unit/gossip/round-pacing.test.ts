@@ -49,7 +49,7 @@ test('under a short plan, rounds are frequent only while they are needed', async
   t.ok((await roundsIn(2 * SECOND)) >= 2, 'a waiting decision gets its two rounds at once')
   await roundsIn(2 * MINUTE)
   const active = await roundsIn(MINUTE, () => antiEntropy.noteActivity())
-  t.ok(active >= 20 && active <= 35, `${active} rounds a minute while evidence arrives`)
+  t.ok(active >= 10 && active <= 20, `${active} rounds a minute while evidence arrives`)
 })
 
 test('activity neither adds nor delays rounds under the default settle time', async (t) => {

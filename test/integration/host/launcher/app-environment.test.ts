@@ -73,9 +73,10 @@ test('an app can open /dev/stdout and /dev/stderr, also to truncate them', async
   t.alike((await lines(4)).toSorted(), ['1', '2', '3', '4'])
 })
 
+/** Blocks this process and leaves a SIGCHLD pending, as on a busy machine. */
+const stall = () => void execFileSync('sleep', ['1'])
+
 test('an exit is reported with output that was still unread', async (t) => {
-  // Each `sleep` stalls this process and leaves a SIGCHLD pending, as on a busy machine.
-  const stall = () => void execFileSync('sleep', ['1'])
   const script = 'echo starting; sleep 1.5; echo failed >&2; exit 1'
   const { events, lastOutput } = await startApp(t, script, { onOutput: stall })
   stall()
