@@ -189,6 +189,7 @@ export function peerOf(
     label: String(other),
     sid,
     sids: (view: SetView) => new Map(view.members.map(({ id }) => [sid(id), id])),
+    channel: { batch: (write: () => void) => write() },
     send: (number: FrameNumber, bytes: Bytes) => {
       if (number !== FRAME.heads) send(number, bytes)
     }
