@@ -90,6 +90,18 @@ for (const hold of [null, 'memory']) {
   })
 }
 
+test('a brake also stops a second attempt', (t) => {
+  const fleet = new MeasuringFleet({ nodes: 5 })
+  fleet.analyse = () => ({ state: 'measuring' })
+  fleet.advance(HOUR)
+  const [node] = fleet.upgraded
+  t.is(fleet.brake(fleet.id, HOUR), 'accepted')
+  Object.assign(node!, { running: fleet.first, previous: null, treatment: null })
+  fleet.advance(30 * MINUTE)
+  t.is(fleet.phases, 'hold')
+  t.is(node?.attempts.length, 1)
+})
+
 test('stages widen on measured traffic, and the first waits for all its nodes', (t) => {
   const fleet = new MeasuringFleet({ nodes: 60 })
   fleet.analyse = (node, ageMs) =>
