@@ -9,6 +9,8 @@ useFastKeyDerivation()
 
 test('an offline node gets each release as a file', { timeout: 400_000 }, async (t) => {
   const publisher = await OfflinePublisher.create(await t.tmp())
+  // In a fleet of one, a node needs no reports: it takes its turn and ends the rollout by itself.
+  publisher.nodes = 3
   const { signers, joinString } = publisher
   const machine = await OfflineNode.create(t, joinString)
   const { home } = machine

@@ -22,6 +22,8 @@ export class OfflinePublisher {
   readonly joinString: string
   /** Overrides the default rollout plan. */
   plan: object | null = null
+  /** The fleet size that releases are planned for, if not the default. */
+  nodes: number | null = null
 
   private constructor(signers: InProcessSigners, joinString: string) {
     this.signers = signers
@@ -54,7 +56,8 @@ export class OfflinePublisher {
     const sources = source === null ? [] : [source]
     const plan = this.plan === null ? [] : ['--plan', signers.file('plan.json')]
     if (this.plan !== null) writeFileSync(signers.file('plan.json'), JSON.stringify(this.plan))
-    const args = [`file:${name}.pack`, ...sources, ...kind, ...plan]
+    const nodes = this.nodes === null ? [] : ['--nodes', `${this.nodes}`]
+    const args = [`file:${name}.pack`, ...sources, ...kind, ...plan, ...nodes]
     const { release } = await signers.must('a', 'propose', ...args)
     const answers = await signers.sign(name, 'a')
     await signers.must('a', 'commit', `file:${name}.req`, ...answers, '--alone')
