@@ -56,6 +56,13 @@ export function nodesYetToUpgrade(
   return assigned.filter(({ hex }) => !enrolled.has(hex))
 }
 
+/** Whether no node has the release yet, and one in this stage is online and free to upgrade. */
+export function isFirstNodeExpected(context: RolloutContext, run: Run): boolean {
+  if (context.input.pool.aggregate(context.facts.hex).n > 0) return false
+  const missing = nodesYetToUpgrade(context, run) ?? []
+  return missing.some((member) => !member.heldBack && !isOffline(context, run, member))
+}
+
 /** The nodes of the current stage that have withdrawn. */
 export function withdrawnNodes({ input, facts }: RolloutContext, run: Run): readonly Reporter[] {
   return input.pool

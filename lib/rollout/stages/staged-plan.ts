@@ -1,6 +1,6 @@
 /** The state machine of staged plans: each stage fills, bakes, and then widens, holds or halts. */
 import { unreachable } from '../../base/assert.ts'
-import { PPM } from '../../base/units.ts'
+import { MINUTE, PPM } from '../../base/units.ts'
 import type { Band, Bands } from '../../evidence/stage-bands.ts'
 import { jitterMs } from '../../evidence/draws.ts'
 import { runsReleaseCommand } from '../../records/authority/pace-extension.ts'
@@ -9,6 +9,7 @@ import { holdLg, evaluateGate, thresholds } from '../gate/evaluate.ts'
 import { treatedQuota } from '../plan/presets.ts'
 import {
   countOnlineNodes,
+  isFirstNodeExpected,
   isStageAbandoned,
   isStageEmpty,
   isStageExhausted,
@@ -41,6 +42,8 @@ export const stallBakes = 3
 const smallSampleNodes = 2_000
 /** Stages with at most this many treated nodes halt at the second failure. */
 const failFastMax = 4
+/** How long the first nodes may take to download a release, however short the bake. */
+const downloadWaitMs = 15 * MINUTE
 
 /**
  * One pure transition. The caller repeats it until the run stops changing, so a node that was
@@ -248,7 +251,8 @@ function maySkip(context: RolloutContext, run: Run, band: Band): boolean {
   const { length: withdrawn } = withdrawnNodes(context, run)
   const isGivenUp = withdrawn > 0 && withdrawn <= tinyNodes && isStageExhausted(context, run)
   if (isGivenUp && bandAt(context, run.stage + 1)?.approve !== 1) return true
-  return (isTiny || isEmpty) && wakeup.reached(run.startMs + band.bakeMs / 2)
+  if (!(isTiny || isEmpty) || !wakeup.reached(run.startMs + band.bakeMs / 2)) return false
+  return !isFirstNodeExpected(context, run) || wakeup.reached(run.startMs + downloadWaitMs)
 }
 
 /** Caps the quota at half the nodes actually assigned to the stage, if that number is known. */
