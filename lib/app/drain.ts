@@ -1,6 +1,7 @@
 /** Graceful shutdown of a server without losing requests. */
 import type { Server as HttpServer, IncomingMessage, ServerResponse } from 'node:http'
 import { Server, type Socket } from 'node:net'
+import { setImmediate } from 'node:timers/promises'
 import { Server as TlsServer } from 'node:tls'
 import { currentIncarnation } from './incarnation.ts'
 
@@ -129,6 +130,8 @@ export async function drain(server: Server, options: DrainOptions = {}): Promise
       server.closeIdleConnections()
     if (elapsedMs >= lingerMs) endIdle(tracker, Math.min(lingerMs, drainMaxMs - elapsedMs))
     await sleep(Math.min(pollMs, Math.max(1, drainMaxMs - elapsedMs)))
+    // Timers run before reads, so after a stall a connection with unread bytes would look idle.
+    await setImmediate()
   }
   const remaining = await countConnections(server)
   await respondUpgraded(tracker.answers)

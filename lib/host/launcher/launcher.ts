@@ -91,17 +91,15 @@ export class Launcher {
     })
     this.#server = new ControlServer((command, request) => this.#perform(command, request))
     this.#selector = this.#createSelector()
-    const onFatalExit = (code: number): void => this.#onFatalExit(code)
     this.#fallback = new FallbackStarter({
       home: config.home,
       log,
       start: async (app) => await this.#startFallback(app)
     })
-    const onUnexpectedExit = (): void => this.#fallback.onDaemonExit()
     this.#daemon = new DaemonSupervisor(config, {
       pids: this.#pids,
-      onFatalExit,
-      onUnexpectedExit,
+      onFatalExit: (code) => this.#onFatalExit(code),
+      onUnexpectedExit: () => this.#fallback.onDaemonExit(),
       own: this.#selector
     })
   }
@@ -116,10 +114,12 @@ export class Launcher {
     this.#output = new OutputLog(join(this.#config.home, 'log'), 'app')
     this.#routes.load(join(this.#run, 'routes'), performance.now())
     await this.#confinement.init()
+    if (this.#stopped !== null) return
     const json = JSON.stringify({ ...this.#config, containers: true })
     bestEffort(() => writeFileSync(join(this.#run, 'launch.json'), json, { mode: 0o600 }))
     await this.#server.listen(socketPath(this.#run, 'launcher.sock'))
     await this.#selector?.open()
+    if (this.#stopped !== null) return this.#selector?.close()
     this.#fallback.wait()
     this.#daemon.start()
   }

@@ -1,5 +1,5 @@
 import { createServer, type Server, type Socket } from 'node:net'
-import { setTimeout as sleep } from 'node:timers/promises'
+import { setImmediate, setTimeout as sleep } from 'node:timers/promises'
 import { RelayConnection, type RelayTarget, type UpstreamAddress } from './relay-connection.ts'
 import type { DrainTimeouts } from './drain-timeouts.ts'
 import { rawOfServer, type RawSocket } from './raw-socket.ts'
@@ -109,6 +109,8 @@ export class Relay {
         else if (isBusy && overdueMs >= gapSearchMs) link.cutAtNextRequest()
       }
       await sleep(overdueMs >= 0 ? 10 : Math.max(5, Math.min(100, lingerMs / 4)))
+      // Timers run before reads, so after a stall a connection with unread bytes would look idle.
+      await setImmediate()
     }
     return target.counts.lost - lostBefore
   }

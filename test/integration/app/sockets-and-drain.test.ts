@@ -4,11 +4,13 @@ import type { ServerHttp2Stream } from 'node:http2'
 import { once } from 'node:events'
 import { Agent, createServer, get, type Server } from 'node:http'
 import * as net from 'node:net'
+import { setImmediate } from 'node:timers/promises'
 import test, { type TestContext } from 'brittle'
 import { Door, drain, ota, sockets, track, watchdog } from '../../../lib/app/index.ts'
 import { canBind, isRaw, rawOfServer } from '../../../lib/host/launcher/raw-socket.ts'
 import { ListeningSockets } from '../../../lib/host/launcher/listening-sockets.ts'
 import { later } from '../../support/host/launcher-rig.ts'
+import { stall, stopClock } from '../../support/host/proxies.ts'
 
 interface Opened {
   readonly server: Server
@@ -17,8 +19,10 @@ interface Opened {
 
 async function listening(t: TestContext, answerMs: number): Promise<Opened> {
   const server = createServer((request, response) => {
+    const answer = (): void => void setTimeout(() => response.end('answer'), answerMs).unref()
     if (request.url === '/long') response.write('begun ')
-    setTimeout(() => response.end('answer'), request.url === '/long' ? 600_000 : answerMs).unref()
+    else if (request.url === '/held') server.once('answer', answer)
+    else answer()
   })
   track(server)
   server.listen(0, '127.0.0.1')
@@ -38,9 +42,9 @@ async function arrived(server: Server, count: number): Promise<void> {
   })
 }
 
-async function ask(port: number, agent: Agent | false = false): Promise<string> {
+async function ask(port: number, agent: Agent | false = false, path = '/'): Promise<string> {
   return await new Promise((resolve, reject) => {
-    get({ port, agent, host: '127.0.0.1' }, (response) => {
+    get({ port, agent, path, host: '127.0.0.1' }, (response) => {
       let body = ''
       response.setEncoding('utf8').on('data', (text: string) => (body += text))
       response.on('end', () => resolve(`${response.headers.connection} ${body}`))
@@ -99,9 +103,10 @@ test('a drain answers pending requests with Connection: close', async (t) => {
   const { server, port } = await listening(t, 150)
   const agent = new Agent({ keepAlive: true })
   const both = arrived(server, 2)
-  const [keepAlive, fresh] = [ask(port, agent), ask(port)]
+  const [keepAlive, fresh] = [ask(port, agent, '/held'), ask(port, false, '/held')]
   await both
   const drained = drain(server, { lingerMs: 100, drainMaxMs: 60_000 })
+  server.emit('answer')
   t.is(await keepAlive, 'close answer')
   t.is(await fresh, 'close answer')
   t.is(await drained, 0)
@@ -148,6 +153,24 @@ test('idle connections close after the linger; partial requests may finish', asy
   t.is(await drained, 0)
 })
 
+test('a request that arrives while the app is stalled is answered', async (t) => {
+  const { server, port } = await listening(t, 1)
+  const { socket, all } = await raw(port, plain)
+  while (!all.join('').includes('answer')) await later(5)
+  // Timers are the next phase of the event loop after this.
+  await setImmediate()
+  const clock = stopClock(t)
+  const drained = drain(server, { lingerMs: 60_000, drainMaxMs: 600_000 })
+  // The drain first looks at the connections after one tick.
+  for (let tick = 0; tick < 2; tick++) await new Promise((resolve) => process.nextTick(resolve))
+  socket.write(plain)
+  clock.advance(60_001)
+  stall(50)
+  await new Promise((resolve) => socket.once('close', resolve))
+  t.is(all.join('').split('answer').length - 1, 2)
+  t.is(await drained, 0)
+})
+
 test('a WebSocket and a long download last until drainMax and are counted', async (t) => {
   const { server, port } = await listening(t, 1)
   server.on('upgrade', (_request, socket) => {
@@ -158,10 +181,13 @@ test('a WebSocket and a long download last until drainMax and are counted', asyn
   const long = await raw(port, 'GET /long HTTP/1.1\r\nhost: x\r\n\r\n')
   while (!tunnel.all.join('').includes('101')) await later(5)
   while (!long.all.join('').includes('begun')) await later(5)
+  const clock = stopClock(t)
   const drained = drain(server, { lingerMs: 50, drainMaxMs: 4_000 })
+  clock.advance(3_900)
   await later(300)
   tunnel.socket.write('still here')
   while (!tunnel.all.join('').includes('still here')) await later(5)
+  clock.advance(101)
   t.is(await drained, 2)
   t.absent(server.listening)
   long.socket.destroy()

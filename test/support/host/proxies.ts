@@ -13,6 +13,19 @@ export async function until(condition: () => boolean): Promise<void> {
   while (!condition()) await sleep(5)
 }
 
+/** Stops `performance.now()` until the test ends. */
+export function stopClock(t: TestContext): { advance(ms: number): void } {
+  let nowMs = performance.now()
+  performance.now = () => nowMs
+  t.teardown(() => void Reflect.deleteProperty(performance, 'now'))
+  return { advance: (ms) => void (nowMs += ms) }
+}
+
+/** Blocks this process, as a busy machine or a long garbage collection would. */
+export function stall(ms: number): void {
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms)
+}
+
 /** Listens on a free loopback port until the test ends. */
 export async function listen(t: TestContext, server: Server): Promise<number> {
   const sockets: Socket[] = []

@@ -1,18 +1,20 @@
 /** Upgrades, rollbacks, home locking and orphan cleanup with a real launcher. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdir, readdir, readFile } from 'node:fs/promises'
+import { existsSync } from 'node:fs'
+import { mkdir, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
+import { setImmediate } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import test, { type TestContext } from 'brittle'
 import { isQuarantined } from '../../../../lib/cutover/quarantine.ts'
 import { noLocalApp } from '../../../../lib/deploy/spec/runspec.ts'
-import { startTime } from '../../../../lib/host/launcher/pid-files.ts'
+import { runningPid, startTime } from '../../../../lib/host/launcher/pid-files.ts'
 import { Launcher } from '../../../../lib/host/launcher/launcher.ts'
 import { TestDaemon, releases } from '../../../support/host/test-daemon.ts'
 import { httpGet, startLoad } from '../../../support/host/http-load.ts'
-import { makeTree } from '../../../support/host/launcher-rig.ts'
+import { later, LauncherRig, makeTree } from '../../../support/host/launcher-rig.ts'
 
 const idle = [process.execPath, '-e', 'setInterval(() => {}, 60000)']
 
@@ -26,8 +28,16 @@ async function home(t: TestContext): Promise<{ path: string; launcher: Launcher 
   return { path, launcher }
 }
 
-async function open(t: TestContext, path: string): Promise<TestDaemon> {
-  const daemon = await TestDaemon.open(path)
+/** `folders` replaces the trees of fixture releases. */
+async function open(
+  t: TestContext,
+  path: string,
+  folders: Readonly<Record<string, string>> = {}
+): Promise<TestDaemon> {
+  const laid = new Map(
+    Object.entries(folders).map(([release, folder]) => [release, { folder, kind: 'code' } as const])
+  )
+  const daemon = await TestDaemon.open(path, { laid })
   t.teardown(async () => await daemon.close(), { order: 1 })
   return daemon
 }
@@ -39,17 +49,22 @@ async function publicPort(daemon: TestDaemon): Promise<number> {
 
 test('a hand-over under load loses no request', async (t) => {
   const { path } = await home(t)
-  const daemon = await open(t, path)
+  // The load keeps connections busy, and the deadline of the drain would cut them.
+  const folder = join(await t.tmp(), 'good')
+  await makeTree(folder, 'good', { handover: { drainMax: 120 } })
+  const daemon = await open(t, path, { [releases.good]: folder })
   await daemon.upgrade('good')
   await daemon.until(({ op, pointer }) => op === null && pointer !== null)
   const port = await publicPort(daemon)
   const load = startLoad(port)
+  await load.answered('good')
   await daemon.upgrade('slow')
   await daemon.until(({ op, pointer }) => op === null && pointer?.release === releases.slow)
+  await load.answered('slow')
+  while (load.sent() <= 50) await later(10)
   await load.stop()
   t.comment(`${load.sent()} requests, ${[...load.answers].join(' ')}`)
   t.is(load.lost(), 0)
-  t.ok(load.sent() > 50)
   t.ok((load.answers.get('good') ?? 0) > 0 && (load.answers.get('slow') ?? 0) > 0)
   const { slots, refused, traffic } = await daemon.deployer.view()
   t.is(refused, 0)
@@ -77,13 +92,21 @@ test('the same tree released again is an upgrade like any other', async (t) => {
 
 test('a version that crashes soon after becoming healthy is rolled back', async (t) => {
   const { path } = await home(t)
-  const daemon = await open(t, path)
+  // It crashes at its first request, because a timer could fire before the first probe.
+  const folder = join(await t.tmp(), 'crashing')
+  await makeTree(folder, 'good', { handover: { warm: 120 } })
+  const server = `require('http')
+    .createServer(({ url }, response) => (url === '/healthz' ? response.end() : process.exit(7)))
+    .listen(process.argv[2], '127.0.0.1')`
+  await writeFile(join(folder, 'server.js'), server)
+  const daemon = await open(t, path, { [releases.crashing]: folder })
   await daemon.upgrade('good')
   await daemon.until(({ op, pointer }) => op === null && pointer !== null)
   const port = await publicPort(daemon)
   const before = (await daemon.deployer.view()).slots.a?.pid
   await daemon.upgrade('crashing')
   await daemon.until(({ pointer }) => pointer?.release === releases.crashing)
+  while ((await httpGet(port).catch(String)) === 'good') await later(10)
   const state = await daemon.until(({ op }) => op === null)
   t.is(state.pointer?.release, releases.good)
   t.ok(isQuarantined(state, releases.crashing))
@@ -158,6 +181,19 @@ test('exactly one of several concurrent launchers locks the home', async (t) => 
   t.is((await ended)[0], 0, 'the winner exits cleanly on SIGTERM')
 })
 
+test('a launcher that is stopped while it starts leaves no daemon or socket', async (t) => {
+  const path = join(await t.tmp(), 'home')
+  await mkdir(path, { mode: 0o700 })
+  const launcher = new Launcher({ home: path, daemon: idle, output: 'ignore' }, () => undefined)
+  const started = launcher.start()
+  // By now it is waiting for the checks of the host.
+  await setImmediate()
+  await Promise.all([launcher.stop(), started])
+  const daemon = runningPid(join(path, 'run', 'pids'), 'daemon')
+  t.is(daemon, null)
+  t.absent(existsSync(join(path, 'run', 'launcher.sock')))
+})
+
 test('a port in use is blamed on the host', async (t) => {
   const { path } = await home(t)
   const server = createServer()
@@ -177,47 +213,20 @@ test('a port in use is blamed on the host', async (t) => {
 })
 
 test('orphans of a killed launcher are stopped at the next start', async (t) => {
-  const path = join(await t.tmp(), 'home')
-  await mkdir(path, { mode: 0o700 })
-  const daemon = [
-    process.execPath,
-    fileURLToPath(new URL('../../../support/host/upgrade-daemon.js', import.meta.url)),
-    path,
-    process.cwd()
-  ]
-  const child = spawn(
-    process.execPath,
-    [fileURLToPath(new URL('../../../support/host/launch.js', import.meta.url)), path, ...daemon],
-    {
-      stdio: 'ignore'
-    }
-  )
-  const pids = join(path, 'run', 'pids')
-  for (;;) if ((await names(pids)).some((name) => name === 'a' || name === 'b')) break
-  const recorded = await Promise.all(
-    (await names(pids)).map(async (name) => await readPid(pids, name))
-  )
-  child.kill('SIGKILL')
-  await once(child, 'exit')
-  t.ok(recorded.length >= 2)
+  const rig = await LauncherRig.open(await t.tmp())
+  t.teardown(async () => await rig.close())
+  await rig.install(releases.good, 'good')
+  await rig.serve('a', releases.good)
+  const { path, run } = rig.home
+  const recorded = ['daemon', 'a'].flatMap((name) => runningPid(join(run, 'pids'), name) ?? [])
+  rig.launcher.kill('SIGKILL')
+  await once(rig.launcher, 'exit')
+  t.is(recorded.filter(isUp).length, 2)
   const launcher = new Launcher({ home: path, daemon: idle, output: 'ignore' }, () => undefined)
   await launcher.start()
   t.teardown(async () => await launcher.stop())
   for (const pid of recorded) t.absent(isUp(pid), `process ${pid} is gone`)
 })
-
-async function names(folder: string): Promise<readonly string[]> {
-  await new Promise((resolve) => setImmediate(resolve))
-  return await readdir(folder).catch(() => [])
-}
-
-async function readPid(folder: string, name: string): Promise<number> {
-  let text = ''
-  // A pid file is briefly empty after creation.
-  while (text === '') text = await readFile(join(folder, name), 'utf8')
-  const recorded: unknown = JSON.parse(text)
-  return Number(Object.entries(recorded ?? {}).find(([key]) => key === 'pid')?.[1])
-}
 
 /** Treats zombies as stopped. */
 function isUp(pid: number): boolean {

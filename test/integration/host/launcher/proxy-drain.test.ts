@@ -1,11 +1,12 @@
 /** Draining long-lived connections while new clients wait. */
 import { createServer, type ServerResponse } from 'node:http'
 import * as net from 'node:net'
+import { setImmediate } from 'node:timers/promises'
 import test from 'brittle'
 import { defaultHoldBounds } from '../../../../lib/host/launcher/hold/proxy.ts'
 import { drainLeftMs } from '../../../../lib/host/launcher/stall-limits.ts'
 import { decodeOtaJson } from '../../../../lib/records/ota-json/decode.ts'
-import { holdFor, listen, RawClient, relayFor, until } from '../../../support/host/proxies.ts'
+import { holdFor, listen, RawClient, relayFor, stall, stopClock, until } from '../../../support/host/proxies.ts'
 
 /** Longer than any test may run. */
 const hour = 3_600_000
@@ -63,6 +64,25 @@ test('bytes: an unanswered request is cut at the stall limit', async (t) => {
   route(target)
   await until(() => [...target.links].some((link) => link.requests === 1))
   t.absent(waiting.socket.closed)
+})
+
+test('bytes: a request that arrives while the launcher is stalled is not cut', async (t) => {
+  const app = createServer(({ url }, response) => response.end(`<${url}>`))
+  const { relay, port, target } = await relayFor(t, app)
+  const client = new RawClient(t, port, get('/first'))
+  await client.receives('</first>')
+  // Timers are the next phase of the event loop after this.
+  await setImmediate()
+  client.socket.write(get('/second'))
+  // The drain sees the connection as recently used, and its next timer is overdue at once.
+  const clock = stopClock(t)
+  const lingerMs = 60_000
+  const drained = relay.drain(target, { lingerMs, drainMaxMs: hour })
+  clock.advance(lingerMs + 1)
+  stall(150)
+  t.ok(await client.receives('</second>'))
+  clock.advance(2 * lingerMs)
+  t.is(await drained, 0)
 })
 
 test('bytes: a drain waits for a connection that is still being established', async (t) => {
