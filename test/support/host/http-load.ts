@@ -11,28 +11,47 @@ export interface Load {
   stop(): Promise<void>
 }
 
-/**
- * Idle timeout for keep-alive connections: half the shortest linger of the fixture apps. It avoids
- * the inherent race of reusing a connection just as the server closes it.
- */
+/** Half the shortest linger of the fixture apps. */
 const idleTimeoutMs = 100
+
+/**
+ * Keep-alive connections, one per agent. Reusing one just as the server closes it loses a request,
+ * so each is reused only soon after its last request was sent. An idle timer alone is not enough:
+ * it fires late if this process is paused.
+ */
+class ConnectionPool {
+  readonly #free: { readonly agent: Agent; readonly sentMs: number }[] = []
+
+  async get(port: number): Promise<string> {
+    const sentMs = performance.now()
+    const agent = this.#take(sentMs)
+    return await httpGet(port, agent).finally(() => this.#free.push({ agent, sentMs }))
+  }
+
+  close(): void {
+    for (const { agent } of this.#free) agent.destroy()
+  }
+
+  #take(nowMs: number): Agent {
+    for (let free = this.#free.shift(); free !== undefined; free = this.#free.shift()) {
+      if (nowMs - free.sentMs < idleTimeoutMs) return free.agent
+      free.agent.destroy()
+    }
+    return new Agent({ keepAlive: true, maxSockets: 1, timeout: idleTimeoutMs })
+  }
+}
 
 /** Sends requests at a steady rate. With `keepAlive`, every second one reuses a connection. */
 export function startLoad(port: number, everyMs = 10, keepAlive = true): Load {
-  const keepAliveAgent = new Agent({
-    keepAlive: true,
-    maxSockets: 4,
-    scheduling: 'fifo',
-    timeout: idleTimeoutMs
-  })
+  const pool = new ConnectionPool()
   const answers = new Map<string, number>()
   const open = new Set<Promise<void>>()
   const awaited = new Map<string, () => void>()
   let [sent, lost] = [0, 0]
   const timer = setInterval(() => {
     sent++
-    const agent = keepAlive && sent % 2 === 0 ? keepAliveAgent : false
-    const request = httpGet(port, agent).then(
+    const answer = keepAlive && sent % 2 === 0 ? pool.get(port) : httpGet(port)
+    const request = answer.then(
       (body) => {
         answers.set(body, (answers.get(body) ?? 0) + 1)
         awaited.get(body)?.()
@@ -53,7 +72,7 @@ export function startLoad(port: number, everyMs = 10, keepAlive = true): Load {
     async stop() {
       clearInterval(timer)
       await Promise.all(open)
-      keepAliveAgent.destroy()
+      pool.close()
     }
   }
 }

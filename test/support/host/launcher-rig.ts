@@ -4,6 +4,7 @@ import { once } from 'node:events'
 import { chmod, cp, mkdir, readFile, realpath, rm, writeFile } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import type { Clock } from '../../../lib/base/ports.ts'
 import type { Event } from '../../../lib/cutover/events.ts'
 import type { SlotName } from '../../../lib/cutover/state.ts'
 import {
@@ -29,6 +30,9 @@ const machine = { platform: 'linux', arch: 'x64', node: '20.20.2', daemon: '0.1.
 const idle = ['-e', 'setInterval(() => {}, 60000)']
 const launch = fileURLToPath(new URL('./launch.js', import.meta.url))
 
+/** The commands that an app must answer within a few seconds. */
+const timedCommands = new Set<ProcessCommand['tag']>(['takeover', 'resume', 'release'])
+
 /** Overrides for `ota.json`. */
 export type OtaOverrides = Readonly<Record<string, unknown>>
 
@@ -46,6 +50,11 @@ export class LauncherRig {
   #client: LauncherClient | null = null
   #processes: ProcessExecutor | null = null
   #watchers = new Set<() => void>()
+  #timerScale = 1
+  readonly #clock: Clock = {
+    ...realClock(),
+    after: (delayMs, fn) => realClock().after(delayMs * this.#timerScale, fn)
+  }
 
   private constructor(path: string, launcher: ChildProcess) {
     this.home = new Home(realDisk(), path)
@@ -81,7 +90,7 @@ export class LauncherRig {
           noop
         )
         this.#client = opened.client
-        const processes = new ProcessExecutor(realClock(), realDisk(), this.#log, {
+        const processes = new ProcessExecutor(this.#clock, realDisk(), this.#log, {
           home: this.home,
           runners,
           client: opened.client,
@@ -126,8 +135,13 @@ export class LauncherRig {
     await mkdir(join(this.home.path, 'state', '0-1'), { recursive: true, mode: 0o700 })
   }
 
+  /** Gives the app a hundred times as long to answer. `processes.perform` has the real timeouts. */
   async perform(command: ProcessCommand): Promise<void> {
-    await this.processes.perform(command)
+    // The timeout starts before the call returns.
+    this.#timerScale = timedCommands.has(command.tag) ? 100 : 1
+    const performed = this.processes.perform(command)
+    this.#timerScale = 1
+    await performed
   }
 
   async start(slot: SlotName, release: string, mode: 'live' | 'wait' = 'live'): Promise<void> {

@@ -38,13 +38,14 @@ test('an upgrade completes without disturbing the app if the daemon is killed at
   let pid: number | null = null
   let pids = new Set<number>()
   for (;;) {
-    await new Promise((resolve) => setTimeout(resolve, 20))
+    await new Promise((resolve) => setTimeout(resolve, 200))
+    // Read first, so that the last view is no older than the commit.
+    const bytes = await disk.read(join(path, 'current'))
     const view = await queryLauncher(path)
     for (const slot of [view?.slots.a, view?.slots.b]) {
       if (slot?.release === releases.good && slot.pid !== null) pids.add(slot.pid)
       if (slot?.release === releases.better && slot.pid !== null) pid = slot.pid
     }
-    const bytes = await disk.read(join(path, 'current'))
     if (bytes === null) pids = new Set()
     const pointer = bytes === null ? null : decodePointer(bytes)
     const isOver = pointer?.release === releases.better && pointer.phase === 'committed'

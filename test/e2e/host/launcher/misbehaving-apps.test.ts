@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
 import { startTime } from '../../../../lib/host/launcher/pid-files.ts'
 import { httpGet } from '../../../support/host/http-load.ts'
-import { later, LauncherRig, type OtaOverrides } from '../../../support/host/launcher-rig.ts'
+import { later, LauncherRig } from '../../../support/host/launcher-rig.ts'
 
 const [v1, v2] = ['1'.repeat(52), '2'.repeat(52)]
 
@@ -14,17 +14,23 @@ async function openRig(t: TestContext): Promise<LauncherRig> {
   return opened
 }
 
-/** Serves `v1` and installs the misbehaving app as `v2`. */
-async function withFaultyApp(
-  t: TestContext,
-  mode: string,
-  change: OtaOverrides = {}
-): Promise<LauncherRig> {
+/** Serves `v1`. */
+async function served(t: TestContext): Promise<LauncherRig> {
   const opened = await openRig(t)
   await opened.install(v1, 'steady', { start: ['node', 'server.mjs', 'one'] })
   await opened.serve('a', v1)
-  await opened.install(v2, 'odd', { start: ['node', 'server.mjs', mode], ...change })
   return opened
+}
+
+/** Starts the misbehaving app as `v2`. */
+async function startFaulty(host: LauncherRig, mode: string): Promise<void> {
+  await host.install(v2, 'odd', { start: ['node', 'server.mjs', mode] })
+  await host.start('b', v2, 'wait')
+}
+
+async function endFaulty(host: LauncherRig): Promise<void> {
+  await host.perform({ tag: 'end', slot: 'b', drain: false })
+  await host.waitFor('ended', 'b')
 }
 
 test('an exit, a hang, bad health and a failed takeover are each reported', async (t) => {
@@ -35,23 +41,23 @@ test('an exit, a hang, bad health and a failed takeover are each reported', asyn
     'never-primary': 'takeover-timeout',
     closes: 'takeover-timeout'
   } as const
+  const host = await served(t)
   for (const [mode, tag] of Object.entries(expected)) {
-    const host = await withFaultyApp(t, mode)
-    await host.start('b', v2, 'wait')
+    await startFaulty(host, mode)
     if (tag === 'takeover-timeout') {
       await host.waitFor('healthy', 'b')
-      await host.perform({ tag: 'takeover', slot: 'b' })
+      await host.processes.perform({ tag: 'takeover', slot: 'b' })
     }
     await host.waitFor(tag, 'b')
     t.is(await httpGet(await host.port()), 'one', `${mode}: the old version serves`)
-    await host.close()
+    await endFaulty(host)
   }
 })
 
 test('control stream floods and huge lines do not affect the active version', async (t) => {
+  const host = await served(t)
   for (const mode of ['long-line', 'flood', 'floods-on']) {
-    const host = await withFaultyApp(t, mode)
-    await host.start('b', v2, 'wait')
+    await startFaulty(host, mode)
     if (mode !== 'floods-on') await host.waitFor('healthy', 'b')
     while (((await host.view()).slots.b?.dropped ?? 0) === 0) await later(20)
     const { slots } = await host.view()
@@ -64,26 +70,23 @@ test('control stream floods and huge lines do not affect the active version', as
       `${received.length} readings reached the daemon`
     )
     t.is(await httpGet(await host.port()), 'one')
-    await host.close()
+    await endFaulty(host)
   }
 })
 
 test('an app that ignores stop requests is killed with its children', async (t) => {
-  const deaf = await withFaultyApp(t, 'deaf')
-  await deaf.start('b', v2, 'wait')
-  await deaf.waitFor('healthy', 'b')
-  const pid = await deaf.pid('b')
-  await deaf.perform({ tag: 'end', slot: 'b', drain: false })
-  await deaf.waitFor('ended', 'b')
+  const host = await served(t)
+  await startFaulty(host, 'deaf')
+  await host.waitFor('healthy', 'b')
+  const pid = await host.pid('b')
+  await endFaulty(host)
   t.is(startTime(pid), null)
-  await deaf.close()
-  const strays = await withFaultyApp(t, 'strays')
-  await strays.start('b', v2, 'wait')
-  await strays.waitFor('healthy', 'b')
-  const stray = Number((await strays.view()).slots.b?.word?.status)
+  await startFaulty(host, 'strays')
+  await host.waitFor('healthy', 'b')
+  const stray = Number((await host.view()).slots.b?.word?.status)
   t.ok(startTime(stray) !== null)
-  process.kill(await strays.pid('b'), 'SIGKILL')
-  await strays.waitFor('exited', 'b')
+  process.kill(await host.pid('b'), 'SIGKILL')
+  await host.waitFor('exited', 'b')
   while (startTime(stray) !== null) await later(10)
   t.is(startTime(stray), null, 'the rest of its process group is killed')
 })
@@ -92,7 +95,7 @@ test('an app that does not release its lock times out', async (t) => {
   const host = await openRig(t)
   await host.install(v1, 'odd', { start: ['node', 'server.mjs', 'keeps-the-lock'] })
   await host.serve('a', v1)
-  await host.perform({ tag: 'release', slot: 'a' })
+  await host.processes.perform({ tag: 'release', slot: 'a' })
   await host.waitFor('release-timeout', 'a')
   t.pass('the timeout was reported')
 })
@@ -126,8 +129,8 @@ test('a missed watchdog is reported and restarts a committed app', async (t) => 
 })
 
 test('the app log is rotated and bounded', async (t) => {
-  const host = await withFaultyApp(t, 'prints')
-  await host.start('b', v2, 'wait')
+  const host = await openRig(t)
+  await startFaulty(host, 'prints')
   await host.waitFor('healthy', 'b')
   const folder = join(host.home.path, 'log')
   for (;;) {

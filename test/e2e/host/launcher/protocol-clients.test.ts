@@ -8,6 +8,7 @@ import { encodeParams } from '../../../../lib/records/ota-json/params.ts'
 import { startTime } from '../../../../lib/host/launcher/pid-files.ts'
 import { httpGet, startLoad } from '../../../support/host/http-load.ts'
 import { later, LauncherRig } from '../../../support/host/launcher-rig.ts'
+import { reservePort } from '../../../support/ports.ts'
 
 const [v1, v2] = ['1'.repeat(52), '2'.repeat(52)]
 const hasPython = spawnSync('python3', ['--version']).status === 0
@@ -102,9 +103,11 @@ test('the shell and Python clients track active eras', async (t) => {
 test('a new launcher stops orphans of a killed one and binds the same port', async (t) => {
   const folder = await t.tmp()
   const rig = await LauncherRig.open(folder)
-  await rig.install(v1, 'steady')
+  const port = await reservePort()
+  const listen = [{ name: 'http', default: `127.0.0.1:${port}`, spares: 4 }]
+  await rig.install(v1, 'steady', { listen })
   await rig.serve('a', v1)
-  const [port, pid] = [await rig.port(), await rig.pid('a')]
+  const pid = await rig.pid('a')
   await rig.disconnect()
   rig.launcher.kill('SIGKILL')
   await once(rig.launcher, 'exit')
@@ -112,7 +115,6 @@ test('a new launcher stops orphans of a killed one and binds the same port', asy
   const next = await LauncherRig.open(folder)
   t.teardown(async () => await next.close())
   t.is(startTime(pid), null, 'the orphan is stopped first')
-  const listen = [{ name: 'http', default: `127.0.0.1:${port}`, spares: 4 }]
   await next.install(v1, 'steady', { listen })
   await next.serve('a', v1)
   t.is(await next.port(), port)

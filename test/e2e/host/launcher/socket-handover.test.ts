@@ -235,6 +235,8 @@ async function passesOn(t: TestContext, app: string, change: OtaOverrides): Prom
   client.setEncoding('utf8').on('data', (text: string) => (received += text))
   while ((await host.view()).traffic.a.open === 0) await later(10)
   await host.serve('b', v2)
+  // The route must be in effect when the drain first looks at the connection.
+  await host.view()
   await host.perform({ tag: 'end', slot: 'a', drain: true })
   await host.waitFor('ended', 'a')
   for (const count of [1, 2]) {

@@ -65,7 +65,7 @@ async function until(isMet: () => boolean): Promise<void> {
 
 /** Prints the PID of a process that has left the app's session, parent and environment. */
 const detach = (script = ''): string =>
-  `(setsid env -i /bin/sh -c '${script} echo $$; sleep 600 & wait' &)`
+  `(setsid env -i /bin/sh -c '${script} sleep 600 & echo $$; wait' &)`
 
 test('an app can open /dev/stdout and /dev/stderr, also to truncate them', async (t) => {
   const script = 'echo 1 >/dev/stdout; echo 2 >>/dev/stderr; echo 3 >/proc/self/fd/2; echo 4'
@@ -104,7 +104,7 @@ test('a detached child gets SIGTERM when the app stops, and that of another app 
   const app = await startApp(t, `${detach('trap "echo saved; exit" TERM;')}; sleep 600`)
   const other = await startApp(t, `${detach()}; sleep 600`)
   const [[pid], [otherPid]] = [await app.lines(1), await other.lines(1)]
-  await app.slot.end({ ...stop, graceMs: 2_000 })
+  await app.slot.end(stop)
   t.is(startTime(Number(pid)), null)
   t.is((await app.lines(2))[1], 'saved')
   t.not(startTime(Number(otherPid)), null)

@@ -11,7 +11,7 @@ import {
 import { waitOf } from '../../../../lib/host/launcher/requests.ts'
 import { startLoad } from '../../../support/host/http-load.ts'
 import { later, LauncherRig } from '../../../support/host/launcher-rig.ts'
-import { listen, until } from '../../../support/host/proxies.ts'
+import { listen, stopClock, until } from '../../../support/host/proxies.ts'
 import { reservePort } from '../../../support/ports.ts'
 
 function portOf(server: net.Server): number {
@@ -94,12 +94,14 @@ test('held requests reach the next version intact', async (t) => {
 })
 
 test('requests over the count, size or time limit get 503 and are counted', async (t) => {
-  const { proxy: holdProxy, port } = await startProxy(t, { requests: 2, bytes: 10_000, ms: 1_500 })
+  const { proxy: holdProxy, port } = await startProxy(t, { requests: 2, bytes: 10_000, ms: 100 })
+  const clock = stopClock(t)
   const waiting = [send(port), send(port)]
   while (holdProxy.counts.held < 2) await later(5)
   const third = await send(port)
   t.is(third.status, 503)
   t.is(third.retryAfter, '1')
+  clock.advance(101)
   for (const item of await Promise.all(waiting)) t.is(item.status, 503, 'timed out')
   const big = await send(port, { method: 'POST', body: 'x'.repeat(20_000) })
   t.is(big.status, 503, 'bytes')
@@ -110,9 +112,11 @@ test('the hold timeout is configurable', async (t) => {
   const next = await startApp(t, (_, response) => response.end('next'))
   const { proxy: holdProxy, port } = await startProxy(t, { requests: 9, bytes: 10_000, ms: 1 })
   t.is((await send(port)).status, 503)
+  // The first request counts as held only if it reached the queue within its millisecond.
+  const { held } = holdProxy.counts
   holdProxy.maxWaitMs = 600_000
   const waits = send(port)
-  while (holdProxy.counts.held < 2) await later(5)
+  await until(() => holdProxy.counts.held > held)
   holdProxy.flow({ key: 'a', ports: { http: next } })
   t.is((await waits).body, 'next')
   t.alike([0, 30_000, 1e9, 'x'].map(waitOf), [10_000, 30_000, 60_000, undefined])

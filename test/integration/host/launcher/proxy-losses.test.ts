@@ -4,7 +4,7 @@ import { createServer, type ServerResponse } from 'node:http'
 import * as net from 'node:net'
 import { text as readText } from 'node:stream/consumers'
 import test from 'brittle'
-import { holdFor, RawClient, relayFor, until } from '../../../support/host/proxies.ts'
+import { holdFor, RawClient, relayFor, stopClock, until } from '../../../support/host/proxies.ts'
 
 const request = (start: string, lines = ''): string =>
   `${start} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n${lines}\r\n`
@@ -50,6 +50,8 @@ test('hold: a closing pooled connection loses no request and is not counted', as
     })
   })
   const { port, proxy } = await holdFor(t, app)
+  // A FIN counts as a half-close only if it is read soon after the request.
+  stopClock(t)
   const methods = ['GET', 'POST', 'PUT', 'PATCH', 'GET', 'DELETE', 'HEAD']
   for (const method of methods) {
     const body = method.startsWith('P') ? 'a' : ''
@@ -85,8 +87,7 @@ test('hold: POSTs share connections only in great numbers, and are not repeated 
   })
   const { port } = await holdFor(t, app)
   // The budget is per second.
-  performance.now = () => 1
-  t.teardown(() => void Reflect.deleteProperty(performance, 'now'))
+  stopClock(t)
   const posts = 'POST / HTTP/1.1\r\nHost: x\r\n\r\n'.repeat(270)
   const answers = await new RawClient(t, port, posts + request('POST /drop')).all()
   t.alike([answers.match(/ 200 /g)?.length, sockets.size, drops], [270, 250, 1])

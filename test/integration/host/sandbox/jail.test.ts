@@ -175,8 +175,9 @@ test('time, process, output, memory and file limits are enforced', { skip }, asy
     })
     t.alike([hung.timedOut, hung.exit, hung.signal], [true, null, 'SIGKILL'])
     const forked = await inJail(jail, {
-      argv: ['sh', '-c', 'f() { f | f & }; f; sleep 1000'],
-      limits: { ...limits, timeMs: 1_500, processes: 32 }
+      // The shell exits when it cannot fork.
+      argv: ['sh', '-c', 'for i in $(seq 1000); do sleep 1000 & done'],
+      limits: { ...limits, processes: 32 }
     })
     t.ok(forked.exit !== 0 && toText(forked.output).toLowerCase().includes('fork'), 'no more forks')
     const loud = await inJail(jail, {
