@@ -6,7 +6,15 @@ import test from 'brittle'
 import { defaultHoldBounds } from '../../../../lib/host/launcher/hold/proxy.ts'
 import { drainLeftMs } from '../../../../lib/host/launcher/stall-limits.ts'
 import { decodeOtaJson } from '../../../../lib/records/ota-json/decode.ts'
-import { holdFor, listen, RawClient, relayFor, stall, stopClock, until } from '../../../support/host/proxies.ts'
+import {
+  holdFor,
+  listen,
+  RawClient,
+  relayFor,
+  stall,
+  stopClock,
+  until
+} from '../../../support/host/proxies.ts'
 
 /** Longer than any test may run. */
 const hour = 3_600_000
