@@ -32,6 +32,7 @@ export class AppChannel {
   readonly #lines = new ControlLines()
   #report: AppReport = emptyAppReport
   #timer: NodeJS.Timeout | null = null
+  #expiry: NodeJS.Immediate | undefined
   #open = true
 
   constructor(socket: Socket, options: ChannelOptions) {
@@ -69,6 +70,7 @@ export class AppChannel {
     this.#open = false
     if (this.#timer !== null) clearTimeout(this.#timer)
     this.#timer = null
+    clearImmediate(this.#expiry)
     this.#socket.destroy()
   }
 
@@ -87,7 +89,10 @@ export class AppChannel {
   #resetWatchdog(): void {
     const { watchdogMs, onWatchdog } = this.#options
     if (watchdogMs <= 0 || !this.#open) return
-    if (this.#timer === null) this.#timer = setTimeout(onWatchdog, 2 * watchdogMs).unref()
+    clearImmediate(this.#expiry)
+    // Timers run before reads, so after a stall of the launcher a ping may still be unread.
+    const expire = (): void => void (this.#expiry = setImmediate(onWatchdog))
+    if (this.#timer === null) this.#timer = setTimeout(expire, 2 * watchdogMs).unref()
     else this.#timer.refresh()
   }
 
