@@ -304,11 +304,18 @@ export class Simulation {
 
   #decide(agent: Agent, side: PartitionSide, nowMs: number): Decision {
     if (agent.sleeps) agent.memory = catchUpMemory(agent, side.watcher, this.#hex)
-    const input = buildDecideInput(this.#context, agent, side, nowMs)
+    const { trustState, pool, self, network, memory } = buildDecideInput(
+      this.#context,
+      agent,
+      side,
+      nowMs
+    )
     const decision = this.#fleet.track(agent, () => {
-      const fullInput = { ...input, node: agent.facts(nowMs, this.#failureModel) }
-      const result = decide(fullInput)
-      agent.applyDecision(result, fullInput, this.#failureModel)
+      // With a spread, V8 would give each input a hidden class of its own, which slows `decide`.
+      const node = agent.facts(nowMs, this.#failureModel)
+      const input = { nowMs, trustState, pool, self, network, memory, node }
+      const result = decide(input)
+      agent.applyDecision(result, input, this.#failureModel)
       return result
     })
     const isWatcher = agent === side.watcher

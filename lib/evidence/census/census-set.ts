@@ -47,6 +47,8 @@ interface Entry {
   readonly ticket: bigint
   readonly signedMs: number
   readonly census: Census
+  /** `census.running` in hex. */
+  readonly running: string
   readonly idHex: string
   /** The wire form, one character per byte. */
   readonly chars: string
@@ -60,6 +62,8 @@ export function censusInterval(nowMs: number, { everyMs }: CensusSchedule = hour
 /** One census: the k smallest tickets of one anchor and interval. */
 export class CensusSet {
   readonly ref: SetRef
+  /** `ref.subject` in hex. */
+  readonly about: string
   readonly entries = new Map<string, Entry>()
   readonly #order: Entry[] = []
   /** Nodes that signed two records in this census. They are not listed as members. */
@@ -69,6 +73,7 @@ export class CensusSet {
 
   constructor(ref: SetRef) {
     this.ref = ref
+    this.about = toHex(ref.subject)
   }
 
   canStore(ticket: bigint, hex: string): boolean {
@@ -87,7 +92,8 @@ export class CensusSet {
     if (body.tag !== 'census' || this.#equivocations.has(hex)) return false
     const { census } = body
     const idHex = toHex(id)
-    const entry = { hex, key, ticket, signedMs: tsS * 1_000, census, idHex, chars: toChars(wire) }
+    const [running, chars] = [toHex(census.running), toChars(wire)]
+    const entry = { hex, key, ticket, signedMs: tsS * 1_000, census, running, idHex, chars }
     this.version++
     const existing = this.entries.get(hex)
     if (existing !== undefined) {
@@ -109,7 +115,8 @@ export class CensusSet {
 
   /** Size of the fleet: exact up to k, else ⌊(k − 1) · 2¹²⁸ / t₍k₎⌋. */
   estimate(): number {
-    return estimateSize(this.#order.map(({ ticket }) => ticket))
+    const { length } = this.#order
+    return length < censusMax ? length : estimateSize(this.#order.map(({ ticket }) => ticket))
   }
 
   view(): SetView {
@@ -141,11 +148,10 @@ export function estimateSize(tickets: readonly bigint[], k = censusMax): number 
 }
 
 export function toCensusMember(
-  { ref }: CensusSet,
-  { hex, key, signedMs, census }: Entry
+  { about }: CensusSet,
+  { hex, key, signedMs, census, running }: Entry
 ): CensusMember {
-  const { running, flags, eraBits } = census
+  const { flags, eraBits } = census
   const heldBack = (flags & 19) !== 0
-  const about = toHex(ref.subject)
-  return { hex, key, running: toHex(running), about, heldBack, eraBits, signedMs }
+  return { hex, key, running, about, heldBack, eraBits, signedMs }
 }

@@ -51,6 +51,7 @@ export class RolloutEvidence {
   readonly #isSeated: (node: ReporterKey) => boolean
   #verdictCache: { readonly version: number; readonly reading: MajorityVerdict } | null = null
   #aggregateCache: { readonly version: number; readonly aggregate: Aggregate } | null = null
+  #reporterCache: { readonly version: number; readonly list: readonly Reporter[] } | null = null
   #version = 0
   /** Set once the reports are evicted, so that peers cannot fill the sets again. */
   #isEvicted = false
@@ -145,7 +146,12 @@ export class RolloutEvidence {
 
   /** All reporters. In a small plan, that is every enrolled node. */
   reporters(): readonly Reporter[] {
-    return [...this.#sets.values()].flatMap((set) => set.byRank())
+    if (this.#reporterCache?.version !== this.#version) {
+      const list: Reporter[] = []
+      for (const set of this.#sets.values()) list.push(...set.byRank())
+      this.#reporterCache = { version: this.#version, list }
+    }
+    return this.#reporterCache.list
   }
 
   /** Whether a report is still needed: its set has fewer than k reporters of lower rank. */
@@ -175,6 +181,7 @@ export class RolloutEvidence {
     const bytes = this.#sizes().reduce((sum, size) => sum + size.bytes, 0)
     const drop = (): void => {
       this.#sets.clear()
+      this.#reporterCache = null
       this.#isEvicted = true
       this.#version++
     }

@@ -54,17 +54,34 @@ export function encodeEvidence(
   const writer = new Writer(draft.body.tag)
   checkEvidenceHeader(draft, (code, reason) => writer.fail(code, reason))
   writeHead(writer, { network, signer, type: EVIDENCE[draft.body.tag] })
-  tail.write(writer, { ...draft, tsS, body: encodeEvidenceBody(draft.body) })
-  return { ...draft, network, signer, tsS, canonical: writer.finish() }
+  // Fields are listed because V8 is slow to add to an object made by a spread.
+  const { subject, stage, interval, seq, ttlS, body } = draft
+  tail.write(writer, { subject, stage, interval, seq, tsS, ttlS, body: encodeEvidenceBody(body) })
+  const canonical = writer.finish()
+  return { subject, stage, interval, seq, ttlS, body, network, signer, tsS, canonical }
 }
 
 /** Attaches the signature and builds the wire form with the full key. */
 export function sealEvidence(unsigned: UnsignedEvidence, signature: Bytes): Evidence {
-  const { network, signer, body, canonical } = unsigned
+  const { subject, stage, interval, seq, ttlS, body, network, signer, tsS, canonical } = unsigned
   const head = Uint8Array.of(VERSION_KEY, EVIDENCE[body.tag])
   const tailBytes = canonical.subarray(HEAD_BYTES)
   const net = network.subarray(0, NETWORK_REF_BYTES)
-  return { ...unsigned, signature, wire: concat([head, net, signer, tailBytes, signature]) }
+  const wire = concat([head, net, signer, tailBytes, signature])
+  return {
+    subject,
+    stage,
+    interval,
+    seq,
+    ttlS,
+    body,
+    network,
+    signer,
+    tsS,
+    canonical,
+    signature,
+    wire
+  }
 }
 
 /** The short wire form, for peers that have the certificate. `ref` is its 8-byte id prefix. */

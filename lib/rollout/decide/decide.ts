@@ -64,7 +64,7 @@ export function decide(input: DecideInput): Decision {
       queued
     })
   )
-  return {
+  return new LazyDecision(chosen.conditions, view, {
     memory: builder.memory,
     act: chosen.act.tag === 'wait' ? { tag: 'wait', untilMs: wakeup.untilMs } : chosen.act,
     untilMs: wakeup.untilMs,
@@ -72,14 +72,47 @@ export function decide(input: DecideInput): Decision {
     halted: idsOf(releases.filter(({ aborted }, i) => statuses[i] === 'halted' || aborted)),
     completed: idsOf(releases.filter((_, i) => statuses[i] === 'completed')),
     evidence: builder.evidence,
-    about: chosen.about,
-    // Computed lazily, because they are only needed for display.
-    get conditions() {
-      return chosen.conditions()
-    },
-    get view() {
-      return view()
-    }
+    about: chosen.about
+  })
+}
+
+/**
+ * Computes on demand the parts that are only displayed. V8 creates an object literal with getters
+ * far more slowly, and a simulation makes millions of decisions.
+ */
+class LazyDecision implements Decision {
+  readonly memory: Decision['memory']
+  readonly act: Decision['act']
+  readonly untilMs: Decision['untilMs']
+  readonly halted: Decision['halted']
+  readonly completed: Decision['completed']
+  readonly evidence: Decision['evidence']
+  readonly about: Decision['about']
+  readonly #conditions: () => Decision['conditions']
+  readonly #view: () => Decision['view']
+
+  constructor(
+    conditions: () => Decision['conditions'],
+    view: () => Decision['view'],
+    fields: Omit<Decision, 'conditions' | 'view'>
+  ) {
+    this.memory = fields.memory
+    this.act = fields.act
+    this.untilMs = fields.untilMs
+    this.halted = fields.halted
+    this.completed = fields.completed
+    this.evidence = fields.evidence
+    this.about = fields.about
+    this.#conditions = conditions
+    this.#view = view
+  }
+
+  get conditions(): Decision['conditions'] {
+    return this.#conditions()
+  }
+
+  get view(): Decision['view'] {
+    return this.#view()
   }
 }
 

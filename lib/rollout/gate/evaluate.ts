@@ -45,10 +45,11 @@ export function evaluateGate(aggregate: Aggregate, rollout: Rollout): GateEvalua
   if (cached !== undefined) return cached
   const { gate } = rollout.policy
   const crashLg = crashEvidence(aggregate, gate)
+  const parts = weighted(crashLg, aggregate, rollout)
   const result = {
     crashLg,
-    parts: weighted(crashLg, aggregate, rollout),
-    haltLg: combine(weighted(crashLg, aggregate, rollout)),
+    parts,
+    haltLg: combine(parts),
     ceilingLg: absolute(aggregate.x, aggregate.n, share(gate.hardCeilingPpm, 1_000_000))
   }
   evaluationCache.set(aggregate, result)

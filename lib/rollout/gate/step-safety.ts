@@ -61,5 +61,10 @@ export function isSafe(input: SafeInput, threshold: Lg): boolean {
   const u = safeBound(input)
   if (u === null) return true
   if (input.n === 0) return false
-  return safeLg(input.x, input.n, u) >= threshold
+  const { x, n } = input
+  if (last.x !== x || last.n !== n || last.u !== u) last = { x, n, u, lg: safeLg(x, n, u) }
+  return last.lg >= threshold
 }
+
+/** The last evidence computed, since a waiting node asks about the same counts in every decision. */
+let last = { x: 0, n: 0, u: 0n, lg: 0n }
