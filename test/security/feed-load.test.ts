@@ -7,6 +7,7 @@ import { feedJunkBlocksMax } from '../../lib/base/limits.ts'
 import { KIB, MIB } from '../../lib/base/units.ts'
 import { feedKey } from '../../lib/feed/core-manager.ts'
 import type { FeedAlarm } from '../../lib/feed/signer-feeds/feed-reader.ts'
+import { drivenClock } from '../support/feed/manual-clock.ts'
 import { rogue } from '../support/feed/rogue-feed.ts'
 import { link, openStore, signer, until, type TestStore } from '../support/feed/stores.ts'
 
@@ -23,8 +24,8 @@ function inUse(): number {
   return heapUsed + external
 }
 
-async function reader(t: TestContext, folder: string) {
-  const opened = await openStore(t, folder, { stallMs: 800 })
+async function reader(t: TestContext, folder: string, options?: Parameters<typeof openStore>[2]) {
+  const opened = await openStore(t, folder, options)
   const alarms: FeedAlarm[] = []
   const read = { blocks: 0 }
   opened.store.onBlock((_feed, _index, bytes) => {
@@ -118,13 +119,14 @@ test('S30 withheld blocks delay neither other feeds nor shutdown', async (t) => 
   const other = await openStore(t, `${dir}/other`)
   const own = await other.store.ownFeed(signer(2))
   await own.append(fromText('good elsewhere'))
-  const node = await reader(t, `${dir}/node`)
+  const clock = drivenClock()
+  const node = await reader(t, `${dir}/node`, { clock, stallMs: 800 })
   await node.store.openFeeds([feed, own.key])
   link(t, asStore(owner), node)
   link(t, other, node)
   await until(() => node.read.blocks === 1)
   t.is(node.store.feeds()[1]?.length, 1, 'the other feed is fully read')
-  await until(() => node.read.blocks === 2)
+  await clock.tickUntilSettled(until(() => node.read.blocks === 2))
   t.alike(node.alarms, [], 'two gaps are skipped and the third block is read')
   await node.store.close()
   t.pass('close does not wait for blocks')

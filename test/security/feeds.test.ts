@@ -4,7 +4,9 @@ import { feedKey } from '../../lib/feed/core-manager.ts'
 import type { FeedAlarm } from '../../lib/feed/signer-feeds/feed-reader.ts'
 import { fromText, toHex, toText, type Bytes } from '../../lib/base/bytes.ts'
 import { feedJunkBlocksMax } from '../../lib/base/limits.ts'
+import type { Clock } from '../../lib/base/ports.ts'
 import { MIB } from '../../lib/base/units.ts'
+import { drivenClock } from '../support/feed/manual-clock.ts'
 import { rogue, type Rogue } from '../support/feed/rogue-feed.ts'
 import { toZ32 } from '../../lib/trust/z32.ts'
 import { link, openStore, signer, until, type TestStore } from '../support/feed/stores.ts'
@@ -14,8 +16,13 @@ interface Reader extends TestStore {
   readonly alarms: FeedAlarm[]
 }
 
-async function reader(t: TestContext, folder: string, useful = true): Promise<Reader> {
-  const opened = await openStore(t, folder, { stallMs: 800 })
+async function reader(
+  t: TestContext,
+  folder: string,
+  useful = true,
+  clock?: Clock
+): Promise<Reader> {
+  const opened = await openStore(t, folder, clock && { clock, stallMs: 800 })
   const texts: string[] = []
   const alarms: FeedAlarm[] = []
   opened.store.onBlock((_feed, _index, bytes) => {
@@ -160,13 +167,15 @@ test('S30 a withheld block is skipped and later fetched from another peer', asyn
   await until(() => other.texts.length === 3)
   await wire.cut()
   await owner.core.clear(1, 2)
-  const node = await reader(t, `${dir}/node`)
+  const clock = drivenClock()
+  const node = await reader(t, `${dir}/node`, true, clock)
   connect(t, owner, node)
-  await until(() => node.texts.length === 2)
+  await until(() => node.texts.length === 1)
+  await clock.tickUntilSettled(until(() => node.texts.length === 2))
   t.alike(node.texts, ['one', 'three'])
   connect(t, other, node)
   await owner.core.append(fromText('four'))
-  await until(() => node.texts.length === 4)
+  await clock.tickUntilSettled(until(() => node.texts.length === 4))
   t.alike(node.texts.toSorted(), ['four', 'one', 'three', 'withheld'])
 })
 

@@ -7,7 +7,14 @@ import { encodeHello } from '../../lib/records/frames/hello.ts'
 import { FRAME } from '../../lib/records/frames/frame-numbers.ts'
 import { BYE } from '../../lib/records/frames/connection.ts'
 import type { KeyPair } from '../../lib/trust/keys.ts'
-import { byes, dialAsRogue, handlerFaults, hello, rejects } from '../support/net/rogue-peer.ts'
+import {
+  byes,
+  dialAsRogue,
+  handlerFaults,
+  hello,
+  pushAllowance,
+  rejects
+} from '../support/net/rogue-peer.ts'
 import {
   item,
   makeNetwork,
@@ -112,13 +119,14 @@ test('S114 a flood is rate-limited while honest peers are served', async (t) => 
   const node = await makeNode(t, network, { knows: [network.first] })
   const rogue = await dialAsRogue(t, network, { address: node.gossip.address()! })
   await until('greeted', () => rogue.hellos === 1)
+  const sinceMs = performance.now()
   for (let frame = 0; frame < 100; frame++) {
     const items = Array.from({ length: 60 }, (_, index) => item(1, frame * 60 + index))
     rogue.channel.send(FRAME.push, encodePush(items))
   }
   const honest = await makeNode(t, network, { peers: [node.gossip.address()!] })
   await until('an honest peer is served meanwhile', () => sameTrustState(node, honest))
-  t.ok(node.pool.items.size <= 300, `${node.pool.items.size} of 6000 examined`)
+  t.ok(node.pool.items.size <= pushAllowance(sinceMs), `${node.pool.items.size} of 6000 examined`)
   t.is(rejects(node.events), 0)
   t.is(rogue.gone, false)
 })

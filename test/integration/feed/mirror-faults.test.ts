@@ -10,14 +10,15 @@ import { realClock } from '../../../lib/host/system/clock.ts'
 import { realRandom } from '../../../lib/host/system/random.ts'
 import { coreTableBytes } from '../../../lib/records/mirror.ts'
 import { toZ32 } from '../../../lib/trust/z32.ts'
-import { disk } from '../../support/artifact/trees.ts'
+import { codeOf, disk } from '../../support/artifact/trees.ts'
+import { drivenClock } from '../../support/feed/manual-clock.ts'
 import { release, spec, type Release } from '../../support/feed/releases.ts'
 import { until } from '../../support/feed/stores.ts'
 import {
   client,
   fetchInto,
   files,
-  clientWithTimeout,
+  clientWith,
   createMirror,
   network,
   serve,
@@ -35,7 +36,7 @@ const idleConsumer = {
 interface FaultCase {
   readonly name: string
   readonly code: string
-  readonly answer: (folder: string, built: Release) => RequestHandler
+  readonly answer: (folder: string, built: Release, elsewhere: string) => RequestHandler
 }
 
 const corrupting = (change: (bytes: Buffer, table: number) => Buffer) => {
@@ -87,8 +88,8 @@ const faultCases: readonly FaultCase[] = [
   {
     name: 'a redirect elsewhere',
     code: 'UNSUPPORTED',
-    answer: () => async (_, response) => {
-      response.writeHead(302, { location: 'http://127.0.0.1:1/secret' }).end()
+    answer: (_folder, _built, elsewhere) => async (_, response) => {
+      response.writeHead(302, { location: `${elsewhere}/secret` }).end()
     }
   },
   {
@@ -111,14 +112,17 @@ test('a faulty mirror is dropped and logged, and the next one is used', async (t
   const built = await release(await t.tmp(), spec(1, 100_000))
   const tries = faultCases.map(async ({ name, code, answer }) => {
     const folder = await createMirror(t, [built])
-    const wrong = await serve(t, answer(folder, built))
     const right = await serve(t, files(folder))
+    const wrong = await serve(t, answer(folder, built, right.url))
     const alarms: PeerAlarm[] = []
-    const alone = await clientWithTimeout(t, 3_000, [wrong.url])
+    const clock = drivenClock()
+    const alone = await clientWith(t, { clock, stallMs: 30_000 }, [wrong.url])
     const onAlarm = (alarm: PeerAlarm): void => {
       alarms.push(alarm)
     }
-    await t.exception(async () => await fetchInto(t, alone, built, { onAlarm }), name)
+    const failure = codeOf(fetchInto(t, alone, built, { onAlarm }))
+    await clock.tickUntilSettled(until(() => alone.mirrors.views()[0]?.dropped !== null))
+    t.is(await clock.advanceUntilSettled(failure), 'NO_PEERS', name)
     t.is(alone.mirrors.views()[0]?.dropped?.code, code, name)
     const dropped = alone.mirrorLog.find(({ event }) => event === 'mirror-dropped')
     t.is(dropped?.facts?.['mirror'], wrong.url)

@@ -105,12 +105,12 @@ export interface Client extends TestStore {
 
 /** A store with these mirrors and without peers. */
 export async function client(t: TestContext, ...urls: readonly string[]): Promise<Client> {
-  return await clientWithTimeout(t, 6_000, urls)
+  return await clientWith(t, {}, urls)
 }
 
-export async function clientWithTimeout(
+export async function clientWith(
   t: TestContext,
-  stallMs: number,
+  options: Parameters<typeof openStore>[2],
   urls: readonly string[]
 ): Promise<Client> {
   const mirrorLog: Client['mirrorLog'] = []
@@ -121,7 +121,7 @@ export async function clientWithTimeout(
   const mirrors = new MirrorSet(ports, { urls, network })
   await mirrors.ready()
   t.teardown(async () => await mirrors.close(), { order: 3 })
-  const store = await openStore(t, join(await t.tmp(), 'store'), { mirrors, stallMs })
+  const store = await openStore(t, join(await t.tmp(), 'store'), { mirrors, ...options })
   return { ...store, mirrors, mirrorLog }
 }
 

@@ -7,9 +7,18 @@ import { writeMirror } from '../../../lib/feed/mirror/write.ts'
 import { coreTableBytes } from '../../../lib/records/mirror.ts'
 import { toZ32 } from '../../../lib/trust/z32.ts'
 import { disk, prose } from '../../support/artifact/trees.ts'
+import { drivenClock } from '../../support/feed/manual-clock.ts'
 import { baseOf, publish, release, spec, type Release } from '../../support/feed/releases.ts'
 import { link, openStore } from '../../support/feed/stores.ts'
-import { client, fetchInto, files, createMirror, network, serve } from './mirror-server.ts'
+import {
+  client,
+  clientWith,
+  fetchInto,
+  files,
+  createMirror,
+  network,
+  serve
+} from './mirror-server.ts'
 
 test('a node without peers fetches from a folder and over HTTP', async (t) => {
   const first = await release(await t.tmp(), spec(1, 100_000))
@@ -71,7 +80,8 @@ test('blocks from a mirror are stored and served to peers', async (t) => {
 test('peers are preferred over mirrors', async (t) => {
   const first = await release(await t.tmp(), spec(1, 100_000))
   const web = await serve(t, files(await createMirror(t, [first])))
-  const node = await client(t, web.url)
+  // Peers have a second to answer, which a loaded machine can exceed.
+  const node = await clientWith(t, { clock: drivenClock() }, [web.url])
   const seeder = await openStore(t, join(await t.tmp(), 'seeder'))
   await publish(seeder, first)
   link(t, seeder, node)

@@ -83,19 +83,23 @@ test('S31 a peer whose blocks fail verification is reported and not used again',
   const prologue = { hash: await treeHashOf(pack), length: blocks.length }
   const manifest = { version: 1, quorum: 0, signers: [], prologue }
   const bad = await corruptPeer(t, `${root}/l`, blocks, manifest)
-  const node = await openStore(t, `${root}/n`, { stallMs: 2_000 })
+  const clock = drivenClock()
+  const node = await openStore(t, `${root}/n`, { clock, stallMs: 20_000 })
   link(t, bad, node)
   const into = `${root}/into`
   const alarms: PeerAlarm[] = []
   const options = { into, onAlarm: (event: PeerAlarm): unknown => alarms.push(event) }
-  t.is(await codeOf(node.store.fetchTree(artifact, options)), 'NO_PEERS')
+  const failure = codeOf(node.store.fetchTree(artifact, options))
+  // A poll before the first bad block would count the peer as a source, and give TIMEOUT.
+  await until(() => alarms.length > 0)
+  t.is(await clock.advanceUntilSettled(failure), 'NO_PEERS')
   t.alike(
     alarms.map(({ code }) => code),
     ['HASH_MISMATCH']
   )
   t.is(await disk.stat(into), null)
   const connection = link(t, seed, node)
-  await node.store.fetchTree(artifact, options)
+  await clock.tickUntilSettled(node.store.fetchTree(artifact, options))
   await verifyTree(disk, into, artifact)
   t.ok(connection.isOpen())
   t.is(alarms.length, 1, 'the faulty peer gets no more requests')
@@ -114,7 +118,7 @@ test('S85 a stalled peer is reported and replaced by a faster one', async (t) =>
   const clock = drivenClock()
   const node = await openStore(t, `${root}/n`, { clock, stallMs: 600 * SECOND })
   const slow = await openStore(t, `${root}/slow`)
-  const fast = await openStore(t, `${root}/fast`)
+  const fast = await openStore(t, `${root}/fast`, { clock, uploadBytesPerSecond: 4 * MIB })
   for (const { store } of [slow, fast]) await store.buildTreeCore(pack)
   const slowLink = link(t, slow, node, { bytesMax: 40 * KIB })
   const seen: DownloadProgress[] = []
@@ -132,11 +136,15 @@ test('S85 a stalled peer is reported and replaced by a faster one', async (t) =>
   t.is(seen.at(-1)!.rate, 0, 'the rate decays while no data arrives')
   t.is(seen.at(-1)!.msLeft, null)
   const steady = link(t, fast, node)
+  // Time stands still until the fast peer has delivered, or the other is dropped as merely silent.
+  const { bytes } = seen.at(-1)!
+  await clock.advance(250)
+  await until(() => seen.at(-1)!.bytes > bytes + 40 * KIB)
   while (alarms.length === 0) await clock.advance(250)
   t.is(alarms[0]!.code, 'SLOW_PEER')
   t.ok(alarms[0]!.text.includes(alarms[0]!.peer))
   t.ok(slowLink.isOpen(), 'the connection stays open')
-  await clock.advanceUntilSettled(fetching)
+  await clock.tickUntilSettled(fetching)
   await verifyTree(disk, into, artifact)
   t.ok(steady.bytes.value > pack.core.bytes / 2)
 })

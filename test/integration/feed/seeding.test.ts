@@ -2,7 +2,7 @@
 import test from 'brittle'
 import { packTree } from '../../../lib/artifact/pack.ts'
 import { verifyTree } from '../../../lib/artifact/verify.ts'
-import { KIB, MIB } from '../../../lib/base/units.ts'
+import { KIB, MIB, SECOND } from '../../../lib/base/units.ts'
 import { shouldSeedFully } from '../../../lib/feed/seeding-policy.ts'
 import { artifactOf, codeOf, disk, noise, writeTree } from '../../support/artifact/trees.ts'
 import { drivenClock } from '../../support/feed/manual-clock.ts'
@@ -25,13 +25,19 @@ test('uploads respect the rate limit and are shared fairly', async (t) => {
     fetches.push(node.store.fetchTree(artifact, { into: `${root}/into-${name}` }))
   }
   const sent = (): number => wires.reduce((sum, { bytes }) => sum + bytes.value, 0)
-  await until(() => sent() > 200 * KIB)
-  for (let second = 1; second <= 4; second += 1) {
-    for (let i = 0; i < 20; i += 1) await clock.advance(50)
-    const max = second * rate + 256 * KIB + 256 * KIB
-    t.ok(sent() <= max, `${sent()} bytes after ${second} s, at most ${max}`)
+  const startMs = clock.steadyMs()
+  await clock.tickUntilSettled(until(() => wires.every(({ bytes }) => bytes.value > 100 * KIB)))
+  const before = sent()
+  for (let step = 1; step <= 80; step += 1) {
+    await clock.advance(50)
+    // Unused tokens expire, so the clock must not run ahead of a slow disk.
+    await until(() => sent() - before >= (step / 20) * rate - 128 * KIB)
+    if (step % 20 !== 0) continue
+    const seconds = (clock.steadyMs() - startMs) / SECOND
+    const max = seconds * rate + 256 * KIB + 256 * KIB
+    t.ok(sent() <= max, `${sent()} bytes after ${seconds} s, at most ${max}`)
   }
-  t.ok(sent() > 3 * rate, `${sent()} bytes after 4 s: the limit is used`)
+  t.ok(sent() - before > 3 * rate, `${sent() - before} bytes in 4 s: the limit is used`)
   const [a = 0, b = 0] = wires.map(({ bytes }) => bytes.value)
   t.ok(Math.min(a, b) > Math.max(a, b) / 3, `${a} and ${b}: both are served`)
   await clock.advanceUntilSettled(Promise.all(fetches))
@@ -46,7 +52,7 @@ test('S79 peers on an old release are served in full, at lower priority', async 
   const artifact = artifactOf(pack)
   await seed.store.buildTreeCore(pack)
   const fresh = await openStore(t, `${root}/fresh`)
-  const old = await openStore(t, `${root}/old`, { stallMs: 60_000 })
+  const old = await openStore(t, `${root}/old`)
   const [first, last] = [link(t, seed, fresh), link(t, seed, old, { isBehind: true })]
   const soon = fresh.store.fetchTree(artifact, { into: `${root}/into-fresh` })
   await until(() => first.bytes.value > 100 * KIB)

@@ -7,6 +7,7 @@ import { fromHex, fromText, toHex, type Bytes } from '../../../lib/base/bytes.ts
 import { KIB, MIB } from '../../../lib/base/units.ts'
 import type { DownloadProgress } from '../../../lib/feed/download/progress.ts'
 import { artifactOf, codeOf, disk, noise, prose, writeTree } from '../../support/artifact/trees.ts'
+import { drivenClock } from '../../support/feed/manual-clock.ts'
 import { link, openStore, until } from '../../support/feed/stores.ts'
 
 const old = prose(3 * MIB, 41)
@@ -164,7 +165,8 @@ test('a fetch from a peer without the needed blocks fails with TIMEOUT and clean
   const root = await t.tmp()
   const publisher = await openStore(t, `${root}/p`)
   const sparse = await openStore(t, `${root}/s`)
-  const node = await openStore(t, `${root}/n`, { stallMs: 700 })
+  const clock = drivenClock()
+  const node = await openStore(t, `${root}/n`, { clock, stallMs: 20_000 })
   const before = await writeTree(`${root}/before`, { 'app.js': old })
   const pack = await packTree(disk, await writeTree(`${root}/from`, after()))
   const artifact = artifactOf(pack)
@@ -174,21 +176,27 @@ test('a fetch from a peer without the needed blocks fails with TIMEOUT and clean
   await connection.cut()
   link(t, sparse, node)
   const into = `${root}/into`
-  t.is(await codeOf(node.store.fetchTree(artifact, { into, reuse: [] })), 'TIMEOUT')
+  const seen: DownloadProgress[] = []
+  const onProgress = (progress: DownloadProgress): unknown => seen.push(progress)
+  const failure = codeOf(node.store.fetchTree(artifact, { into, reuse: [], onProgress }))
+  await clock.tickUntilSettled(until(() => seen.some(({ peers }) => peers === 1)))
+  t.is(await clock.advanceUntilSettled(failure), 'TIMEOUT')
   t.is(await disk.stat(into), null)
 })
 
 test('a fetch fails when no peer has the core, and a dropped core is deleted', async (t) => {
   const root = await t.tmp()
   const empty = await openStore(t, `${root}/e`)
-  const node = await openStore(t, `${root}/n`, { stallMs: 600 })
+  const clock = drivenClock()
+  const node = await openStore(t, `${root}/n`, { clock, stallMs: 20_000 })
   const pack = await packTree(disk, await writeTree(`${root}/from`, { a: 'one' }))
   link(t, empty, node)
   const options = { into: `${root}/into`, reuse: [] }
-  t.is(await codeOf(node.store.fetchTree(artifactOf(pack), options)), 'NO_PEERS')
+  const fetch = (): Promise<void> => node.store.fetchTree(artifactOf(pack), options)
+  t.is(await codeOf(clock.advanceUntilSettled(fetch())), 'NO_PEERS')
   // The same connection works once the peer has the core.
   await empty.store.buildTreeCore(pack)
-  await node.store.fetchTree(artifactOf(pack), options)
+  await clock.tickUntilSettled(fetch())
   t.ok(await node.store.hasWhole(pack.core))
   await node.store.drop(pack.core)
   t.absent(await node.store.hasWhole(pack.core))

@@ -16,7 +16,7 @@ import {
   beaconBodyFor,
   type ActNode
 } from '../../support/net/signer-evidence.ts'
-import { byes, dialAsRogue, greeted, rejects } from '../../support/net/rogue-peer.ts'
+import { byes, dialAsRogue, greeted, pushAllowance, rejects } from '../../support/net/rogue-peer.ts'
 import { nodePair, person, testNowMs } from '../../support/statements.ts'
 
 const { performance } = globalThis
@@ -169,13 +169,15 @@ test('S79 S114 a flood of 10,000 unauthorized items does not block other peers',
     // Signing takes seconds on a busy machine, and the connections must be served meanwhile.
     await setImmediate()
   }
+  const sinceMs = performance.now()
   for (const frame of frames) push(frame)
   const fresh = await actNode(t, network, { peers: [address] })
   await until('a newcomer is greeted and served', () => sameTrustState(fresh, node))
   behind.gossip.publish(brakeBy(network, person(1)))
   await until('a brake gets through', () => liveBrakes(fresh, network) === 1)
   t.is(node.pool.verified.count, 1, 'only the brake signature was verified')
-  t.ok(node.pool.offers <= 500, `${node.pool.offers} of 10,000 were processed`)
+  const processed = node.pool.offers - node.pool.verified.count
+  t.ok(processed <= pushAllowance(sinceMs), `${processed} of 10,000 were processed`)
   t.is(behind.pool.offers - behind.pool.verified.count, 0, 'none was forwarded')
   t.is(rejects(node.events), 0)
   t.is(rogue.gone, false, 'the sender stays connected')

@@ -1,4 +1,6 @@
 /** Tests discovery and synchronization between real gossip nodes on loopback. */
+import { createSocket } from 'node:dgram'
+import { once } from 'node:events'
 import createTestnet from '@hyperswarm/testnet'
 import test, { type TestContext } from 'brittle'
 import type { Authority } from '../../../lib/authority/authority.ts'
@@ -60,7 +62,10 @@ test('three nodes that know one address find each other without any other DHT no
 test('S37 a cached peer is reached without static peers or a DHT', async (t) => {
   const network = makeNetwork()
   const known = await makeNode(t, network, { knows: [network.first], keyPair: pairOf('known') })
-  const saved = [known.gossip.address()!, `127.0.0.1:9#${'y'.repeat(52)}`]
+  const dead = createSocket('udp4').bind(0, '127.0.0.1')
+  t.teardown(() => dead.close())
+  await once(dead, 'listening')
+  const saved = [known.gossip.address()!, `127.0.0.1:${dead.address().port}#${'y'.repeat(52)}`]
   const passive = { saved, keep: () => undefined }
   const back = await makeNode(t, network, { passive })
   await until('trust', () => sameTrustState(known, back))

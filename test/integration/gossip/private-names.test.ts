@@ -86,6 +86,7 @@ test('members and signers learn names and labels, and other peers only the state
     'the status',
     () => rogue.frames.filter(({ number }) => number === FRAME.status).length > before
   )
+  await until('the proof is rejected', () => rejects(node.events) > 0)
   t.is(rejects(node.events), 1)
   t.absent(rogue.frames.some(({ bytes }) => mentions(bytes, 'secret-')))
   t.alike(

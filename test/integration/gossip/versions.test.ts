@@ -46,6 +46,11 @@ test('S79 a node with both protocol versions bridges versions 1 and 2', async (t
   const two = await actNode(t, network, { peers, versions: { low: 2, high: 2 } })
   two.gossip.onStream((_, { key }) => streams.push(toHex(key)))
   await until('the oldest and newest nodes sync', () => sameTrustState(two, one))
+  // That takes only one of the three connections.
+  await until(
+    'the other connections',
+    () => seenBy(both, one)?.ready === true && loggedRangeError(one) && loggedRangeError(two)
+  )
   t.alike(
     [seenBy(both, one), seenBy(both, two)].map((peer) => [peer?.protoLow, peer?.protoHigh]),
     [

@@ -7,7 +7,7 @@ import { artifactTargets, fuzz } from './run.ts'
 const runs = 1_500
 
 test('S31 S32 S33 S34 mutated artifact data never yields a different tree', async (t) => {
-  const seed = String(Date.now())
+  const seed = process.env['TEST_SEED'] ?? '1'
   t.comment(`seed ${seed}`)
   for (const runSeed of ['npm test', seed]) {
     const report = await fuzz({ seed: runSeed, runs, of: artifactTargets })

@@ -78,6 +78,7 @@ export async function floodWire(
     connections++
     const probe = item(1, 10_000 + connections)
     const count = Math.min(perConnection, messages - sent)
+    const { framesIn } = node.gossip.traffic
     sendMalformed(rogue, { seed, from: sent, count })
     sent += count
     const begun = performance.now()
@@ -85,7 +86,9 @@ export async function floodWire(
     await until('an honest statement at the far end', () => right.pool.has(probe))
     probes++
     slowestProbeMs = Math.max(slowestProbeMs, performance.now() - begun)
-    if (!patient) await until('the flood is cut', () => rogue.gone)
+    // The probe travels on other connections and can overtake the flood.
+    const isRead = (): boolean => patient && node.gossip.traffic.framesIn >= framesIn + count
+    await until('the flood is read or cut', () => rogue.gone || isRead())
     if (rogue.gone) cut++
     else rogue.stream.destroy()
     for (const close of closers) await close()

@@ -1,3 +1,4 @@
+import { setTimeout as delay } from 'node:timers/promises'
 import type { Clock } from '../../../lib/base/ports.ts'
 
 export interface DrivenClock extends Clock {
@@ -5,6 +6,8 @@ export interface DrivenClock extends Clock {
   advance(ms: number): Promise<void>
   /** Advances time until the promise settles. */
   advanceUntilSettled<T>(promise: Promise<T>): Promise<T>
+  /** The same, but no faster than real time, so that slow I/O does not run into a timeout. */
+  tickUntilSettled<T>(promise: Promise<T>): Promise<T>
 }
 
 interface Timer {
@@ -45,6 +48,11 @@ export function drivenClock(): DrivenClock {
       promise.then(over, over)
       while (!state.isOver) await clock.advance(250)
       return await promise
+    },
+    async tickUntilSettled(promise) {
+      const settled = Promise.allSettled([promise])
+      while ((await Promise.race([settled, delay(250, null)])) === null) await clock.advance(250)
+      return await promise
     }
   }
   return clock
@@ -52,5 +60,5 @@ export function drivenClock(): DrivenClock {
 
 /** Waits briefly in real time, because streams and storage ignore the manual clock. */
 async function yieldToIo(): Promise<void> {
-  await new Promise<void>((resolve) => setTimeout(resolve, 2))
+  await delay(2)
 }

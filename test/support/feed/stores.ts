@@ -44,7 +44,6 @@ export async function openStore(
   const store = new ReleaseStore(other ?? clock, realRandom(), note, {
     disk,
     folder,
-    stallMs: 8_000,
     ...options
   })
   await store.ready()

@@ -80,6 +80,10 @@ export async function dialAsRogue(
 export const byes = ({ frames }: Rogue): number[] =>
   frames.filter(({ number }) => number === FRAME.bye).map(({ bytes }) => decodeBye(bytes).reason)
 
+/** The most items that a node examines from one peer that began to push at `sinceMs`. */
+export const pushAllowance = (sinceMs: number): number =>
+  200 + 40 * Math.ceil((performance.now() - sinceMs) / 1_000)
+
 /** Waits for the node's HELLO. */
 export async function greeted(rogue: Rogue): Promise<void> {
   await until('greeted', () => rogue.hellos === 1)

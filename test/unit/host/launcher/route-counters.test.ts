@@ -1,5 +1,5 @@
 /** How paths become routes, and which route an outcome counts against. */
-import { createHash, randomUUID } from 'node:crypto'
+import { createHash } from 'node:crypto'
 import { appendFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test from 'brittle'
@@ -65,7 +65,11 @@ const social = (i: number): string => {
 const real = (i: number): string => `/api/${word(i % 60)}/${i}/${word(`a${((i % 600) / 60) >> 0}`)}`
 const scan = (i: number): string =>
   ['', '/api', `/${word(`d${i}`)}`][i % 3] + `/${word(`s${i}`)}${i % 2 === 0 ? '.php' : ''}`
-const order = (): string => `/orders/${randomUUID()}`
+let orders = 0
+const order = (): string => {
+  const hex = digest(`order ${orders++}`).toString('hex', 0, 16)
+  return `/orders/${hex.replace(/(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-')}`
+}
 const shop = (i: number): string => (i % 2 === 0 ? `/u/${word(i)}` : `/cart/${i}`)
 
 test('identifiers are collapsed by their form', (t) => {
