@@ -46,18 +46,17 @@ export async function checkToolchain(
   const timeMs = Math.max(limits?.timeMs ?? 0, 30_000)
   const query = limits === undefined ? base : { ...base, limits: { ...limits, timeMs } }
   for (const [name, version] of toolchain) {
-    // Most tools support the first form, some only the second.
-    const results = [
-      await runInWorkspace(workspace, { ...query, argv: [name, '--version'] }),
-      await runInWorkspace(workspace, { ...query, argv: [name, 'version'] })
-    ]
-    const [first] = results
-    if (first?.exit === 127) {
+    const ask = async (argument: string) => {
+      const { exit, output } = await runInWorkspace(workspace, { ...query, argv: [name, argument] })
+      return { exit, text: toText(output.slice(0, 4_096)) }
+    }
+    const { exit, text } = await ask('--version')
+    if (exit === 127) {
       throw new OtaError('CANNOT_BUILD', `${name} is not installed, need ${version}`)
     }
-    const outputs = results.map(({ output }) => toText(output.slice(0, 4_096)))
-    if (outputs.some((text) => hasVersion(text, version))) continue
-    const have = outputs[0]?.trim().split('\n')[0]?.slice(0, 80) ?? ''
+    // Some tools support only the second form.
+    if (hasVersion(text, version) || hasVersion((await ask('version')).text, version)) continue
+    const have = text.trim().split('\n')[0]?.slice(0, 80) ?? ''
     throw new OtaError('CANNOT_BUILD', `${name} here is "${have}", the recipe needs ${version}`, {
       hint: 'another version may build other bytes: install that one, or use the prebuilt release',
       facts: { tool: name, have, need: version }

@@ -97,8 +97,7 @@ export function edgeLine(state: CutoverState, edge: number, ended: Op | null = n
   const op = state.op ?? ended
   const { undo } = state
   const slot = op?.slot ?? null
-  return {
-    ...(slot === null ? {} : { slot }),
+  const line: EdgeLine = {
     tag: 'edge',
     edge,
     op: op?.op ?? 0,
@@ -133,6 +132,7 @@ export function edgeLine(state: CutoverState, edge: number, ended: Op | null = n
     undoAt: undo?.atMs ?? null,
     undoWhy: undo?.why ?? null
   }
+  return slot === null ? line : { slot, ...line }
 }
 
 /** Everything persistent, as the lines of a fresh journal (without notes). */
@@ -149,18 +149,40 @@ export function compactLines(state: CutoverState): readonly JournalDraft[] {
 }
 
 function readOp(line: EdgeLine): Op | null {
-  const { op, state, release, from, gen, handover, warmMs, observeMs, level, fromLevel } = line
-  const { split, back, transition, shadow, phoneHome, verdicts, loss, warm } = line
-  const { boots, rehearsals, tries, deadline, next, restarts, maxPauseMs, pauseMs } = line
+  const { state, release } = line
   if (state === 'idle' || release === null) return null
-  const turn: Op['turn'] = line.turn === 'go' ? 'upgrade' : line.turn
-  const checks = { shadow, phoneHome }
-  const strategy = { handover, level, split, back, transition, restarts }
-  const plan = { ...strategy, warmMs, observeMs, maxPauseMs, ...checks }
-  const counts = { boots, rehearsals, tries, deadline, pauseMs }
-  const reason = isReason(line.reason) ? line.reason : null
-  const progress = { op, release, state, from, gen, fromLevel, verdicts, loss, warm, turn, next }
-  return { ...plan, ...counts, ...progress, slot: line.slot ?? null, reason, quiet: false }
+  return {
+    handover: line.handover,
+    level: line.level,
+    split: line.split,
+    back: line.back,
+    transition: line.transition,
+    restarts: line.restarts,
+    warmMs: line.warmMs,
+    observeMs: line.observeMs,
+    maxPauseMs: line.maxPauseMs,
+    shadow: line.shadow,
+    phoneHome: line.phoneHome,
+    boots: line.boots,
+    rehearsals: line.rehearsals,
+    tries: line.tries,
+    deadline: line.deadline,
+    pauseMs: line.pauseMs,
+    op: line.op,
+    release,
+    state,
+    from: line.from,
+    gen: line.gen,
+    fromLevel: line.fromLevel,
+    verdicts: line.verdicts,
+    loss: line.loss,
+    warm: line.warm,
+    turn: line.turn === 'go' ? 'upgrade' : line.turn,
+    next: line.next,
+    slot: line.slot ?? null,
+    reason: isReason(line.reason) ? line.reason : null,
+    quiet: false
+  }
 }
 
 function readUndo({ undo, undoAt, undoWhy }: EdgeLine): Undo | null {
