@@ -10,7 +10,7 @@ import { TestDaemon, releases } from '../../support/host/test-daemon.ts'
 import { httpGet, startLoad } from '../../support/host/http-load.ts'
 import { later, makeTree } from '../../support/host/launcher-rig.ts'
 
-const idle = [process.execPath, '-e', 'setInterval(() => {}, 60000)']
+const idle = ['sleep', '900']
 
 interface Upgraded {
   readonly daemon: TestDaemon

@@ -10,7 +10,7 @@ import { decodeJournal } from '../../../lib/records/journal.ts'
 import { TestDaemon, releases } from '../../support/host/test-daemon.ts'
 import { traceFiles, UnsyncedPaths } from './fs-trace.ts'
 
-const idle = [process.execPath, '-e', 'setInterval(() => {}, 60000)']
+const idle = ['sleep', '900']
 
 test('nothing is renamed before it is synced, and nothing is journaled before it is durable', async (t) => {
   const path = join(await t.tmp(), 'home')

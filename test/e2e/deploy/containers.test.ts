@@ -18,7 +18,7 @@ test('a volume survives upgrades, a rollback, a crash and a restart', options, a
     j: { start: sh('echo j >> log; cat /etc/no-such-file; exit 3') },
     k: {
       release: { run: sh('echo $(id -un) $COLOUR $(cat $KEY_FILE) {state} >> log') },
-      health: { probe: { command: sh('wget -qO /tmp/probed 127.0.0.1:$PORT/log') }, interval: 1 }
+      health: { probe: { command: sh('wget -qO /tmp/probed 127.0.0.1:$PORT/log') }, interval: 5 }
     }
   })
   t.is(await node.install('i'), 'installed')

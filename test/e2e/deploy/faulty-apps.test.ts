@@ -1,3 +1,5 @@
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
 import { noLocalApp, type LocalApp } from '../../../lib/deploy/spec/runspec.ts'
 import { findJail } from '../../../lib/host/sandbox/jail/jail.ts'
@@ -15,6 +17,8 @@ interface FaultyApp {
   /** The previous version; `good` by default. */
   readonly after?: AppName
   readonly local?: Partial<LocalApp>
+  /** A file that is created in the app's temporary folder when its warm period ends. */
+  readonly trigger?: string
 }
 
 const noShadow: LocalApp = { ...noLocalApp, shadow: 'off', phoneHome: 'off' }
@@ -26,7 +30,7 @@ const faultyApps: readonly FaultyApp[] = [
   { app: 'sluggish', what: 'is not ready in time', reason: 'start-timeout' },
   { app: 'hanging', what: 'hangs', reason: 'health' },
   { app: 'leaking', what: 'exceeds its memory limit', reason: 'over-limit' },
-  { app: 'late', what: 'crashes after the warm period', reason: 'crash-loop' }
+  { app: 'late', what: 'crashes after the warm period', reason: 'crash-loop', trigger: 'full' }
 ]
 
 const jailed: readonly FaultyApp[] = [
@@ -46,7 +50,7 @@ const jailed: readonly FaultyApp[] = [
 ]
 
 async function expectRejected(t: TestContext, faulty: FaultyApp): Promise<void> {
-  const { app, reason, after = 'good', local = {} } = faulty
+  const { app, reason, after = 'good', local = {}, trigger } = faulty
   const path = await home(t)
   const daemon = await TestDaemon.open(path, { local: { ...noShadow, ...local } })
   t.teardown(async () => await daemon.close(), { order: 1 })
@@ -54,6 +58,11 @@ async function expectRejected(t: TestContext, faulty: FaultyApp): Promise<void> 
   // Add data that the migration can lose.
   if (after === 'stateful1') for (const id of ['ada', 'bob']) await requestApp(daemon, `/${id}`, id)
   const before = await requestApp(daemon, '/healthz')
+  if (trigger !== undefined) {
+    void daemon
+      .until(({ op }) => op?.state === 'trial' && !op.warm)
+      .then(() => writeFileSync(join(path, 'tmp', 'app', trigger), ''))
+  }
   t.is(await tryUpgrade(daemon, app), after, 'the previous version is active')
   t.is(await requestApp(daemon, '/healthz'), before, 'and serves')
   const report = daemon.reports.at(-1)

@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
 import { noLocalApp } from '../../../lib/deploy/spec/runspec.ts'
 import {
+  aliveFor,
   attemptUpgrade,
   expectHostFault,
   idle,
@@ -65,7 +66,7 @@ test('a missing runtime, interpreter or tool is a host fault', { timeout }, asyn
 test('a port taken by another program is a host fault', { timeout }, async (t) => {
   const upgrades = [
     (port: number) => ({ listen: [{ name: 'http', default: `127.0.0.1:${port}` }] }),
-    (port: number) => ({ start: listenOn(port), health: { probe: { alive: 5 } } })
+    (port: number) => ({ start: listenOn(port) })
   ]
   const done = upgrades.map(async (ota) => {
     const port = await reservePort()
@@ -81,9 +82,9 @@ test('a port taken by another program is a host fault', { timeout }, async (t) =
 
 test('a folder missing in the trial is watched across a daemon restart', { timeout }, async (t) => {
   const folder = join(await t.tmp(), 'volume')
-  const start = shell(`sleep 4; : >${folder}/data && ${idle}`)
-  const handover = { class: 'overlap', proxy: 'bytes', linger: 0, warm: 6, observe: 1 }
-  const node = await attemptUpgrade(t, { ota: { start, handover } })
+  const start = shell(`sleep 2; : >${folder}/data && ${idle}`)
+  const handover = { class: 'overlap', proxy: 'bytes', linger: 0, warm: 9, observe: 1 }
+  const node = await attemptUpgrade(t, { ota: { start, handover, health: aliveFor(0.1) } })
   t.is(node.blame, 'host mount')
   t.ok(node.shown.includes(`${folder} does not exist\nremedy: mount or create it`), node.shown)
   await node.restartDaemon()
@@ -94,7 +95,7 @@ test('a folder missing in the trial is watched across a daemon restart', { timeo
 test('a broken release is blamed', { timeout }, async (t) => {
   const port = await reservePort()
   const listen = [{ name: 'http', default: `127.0.0.1:${port}` }]
-  const slow = { probe: { alive: 30 } }
+  const slow = aliveFor(30)
   const manifest = '{ "dependencies": { "a-runtime": "1" } }'
   const upgrades: Readonly<Record<string, Upgrade>> = {
     'no start file': { ota: { start: ['./missing'] } },

@@ -12,7 +12,7 @@ import { TestDaemon, releases } from '../../support/host/test-daemon.ts'
 import { httpGet } from '../../support/host/http-load.ts'
 import { later, makeTree } from '../../support/host/launcher-rig.ts'
 
-const idle = [process.execPath, '-e', 'setInterval(() => {}, 60000)']
+const idle = ['sleep', '900']
 const plain: LocalApp = { ...noLocalApp, shadow: 'off', phoneHome: 'off' }
 const slow = { timeout: 180_000 }
 
@@ -91,7 +91,7 @@ test('the launcher starts the app even if the daemon keeps failing', slow, async
 
   // Exit 1 is an ordinary failure; exit 2 is final and would normally stop the launcher.
   for (const code of [1, 2]) {
-    const daemon = [process.execPath, '-e', `process.exit(${code})`]
+    const daemon = ['sh', '-c', `exit ${code}`]
     const launcher = await launch(t, home, { daemon, backoff: { leastMs: 20, mostMs: 100 } })
     const pids = join(home, 'run', 'pids')
     while (runningPid(pids, 'a') === null) await later(20)

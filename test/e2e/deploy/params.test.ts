@@ -8,7 +8,7 @@ import { TestDaemon, type CustomRelease } from '../../support/host/test-daemon.t
 import { httpGet } from '../../support/host/http-load.ts'
 import { later, makeTree } from '../../support/host/launcher-rig.ts'
 
-const idle = [process.execPath, '-e', 'setInterval(() => {}, 60000)']
+const idle = ['sleep', '900']
 
 /** Response of `fixtures/apps/tunable`. */
 interface AppStatus {
@@ -75,6 +75,8 @@ class Fixture {
   async restart(): Promise<void> {
     await this.testDaemon.close()
     this.testDaemon = await TestDaemon.open(this.#path, { laid: this.#laid })
+    // An adopted process counts as starting until its first probe.
+    await this.testDaemon.until(({ slots, live }) => slots[live]?.status === 'healthy')
   }
 
   get running(): string | undefined {

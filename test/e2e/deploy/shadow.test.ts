@@ -9,6 +9,7 @@ import { shadowCapabilities } from '../../../lib/deploy/shadow/capabilities.ts'
 import { formatShadowReport } from '../../../lib/deploy/shadow/report.ts'
 import { changedPaths } from '../../../lib/deploy/shadow/decoy-state.ts'
 import { overLimit } from '../../../lib/deploy/shadow/resource-meter.ts'
+import { until } from '../../support/host/proxies.ts'
 import {
   inlineOtaJson,
   serve,
@@ -18,6 +19,8 @@ import {
 } from '../../support/host/shadow-fixture.ts'
 
 const slow = { skip, timeout: 180_000 }
+/** One slow probe fails an app with this, so it is only for apps that are expected to fail. */
+const strictHealth = { probe: { http: 'http:/' }, interval: 0.2, badFor: 1 }
 
 /** Runs `code` as an app in a shadow and returns the outcome and its reasons. */
 async function runShadow(
@@ -57,7 +60,7 @@ test('a version that suspends its supervisor fails without hanging the node', sl
       }
     }
     ${serve}`
-  const quick = { startTimeout: 8, stop: { timeout: 1 } }
+  const quick = { startTimeout: 8, stop: { timeout: 1 }, health: strictHealth }
   const { outcome, why } = await runShadow(await t.tmp(), code, quick, { slackMs: 0 })
   t.is(outcome, 'exit')
   t.is(why, 'the jail exited prematurely')
@@ -92,7 +95,7 @@ test('each kind of shadow failure has its own reason', slow, async (t) => {
       require('http').createServer(answer).listen(8137, '127.0.0.1')`
   const unhealthy = `let n = 0; const answer = (q, r) => { r.statusCode = n++ > 2 ? 500 : 200; r.end() }
       require('http').createServer(answer).listen(8137, '127.0.0.1')`
-  const leaks = `${serve} const kept = []; setInterval(() => kept.push(Buffer.alloc(2e7, 1)), 50)`
+  const leaks = `${serve} globalThis.kept = Buffer.alloc(1.5e8, 1)`
   const cases: readonly [string, string, object, string, string][] = [
     ['exits', 'process.exit(3)', {}, 'exit', 'the app exited with code 3 before it was ready'],
     [
@@ -103,7 +106,13 @@ test('each kind of shadow failure has its own reason', slow, async (t) => {
       'the app exited with code 0 during observation'
     ],
     ['hangs', hang, { startTimeout: 1 }, 'start-timeout', 'the app was not ready after 1000 ms'],
-    ['sick', unhealthy, { shadow: { window: 40 } }, 'health', 'health probes failed for 1000 ms'],
+    [
+      'sick',
+      unhealthy,
+      { shadow: { window: 40 }, health: strictHealth },
+      'health',
+      'health probes failed for 1000 ms'
+    ],
     [
       'eats',
       leaks,
@@ -148,7 +157,8 @@ test(
     const cases: readonly [string, string, object, string][] = [
       ['one', level1App, { ...listen, level: 1 }, 'shadowed pass'],
       ['two', level2App('ok'), listen, 'shadowed pass'],
-      ['bad', level2App('bad:disk'), listen, 'health'],
+      // The answer is awaited no longer than the window.
+      ['bad', level2App('bad:disk'), { ...listen, shadow: { window: 7 } }, 'health'],
       ['mute', level1App, { ...listen, startTimeout: 1 }, 'start-timeout']
     ]
     const done = cases.map(async ([name, code, ota, outcome]) => {
@@ -239,7 +249,7 @@ test('shadow capabilities are detected once and match the host', slow, async (t)
 test('a cancelled shadow emits no result and is cleaned up', slow, async (t) => {
   const fixture = await ShadowFixture.open(await t.tmp())
   const mark = `upswell-mark-${process.pid}`
-  const ota = { shadow: { window: 60 }, start: ['node', 'app.js', mark] }
+  const ota = { shadow: { window: 600 }, start: ['node', 'app.js', mark] }
   await fixture.install('app', { from: { 'app.js': serve, 'ota.json': inlineOtaJson(ota) } })
   const waiting: (() => void)[] = []
   const ready = new Promise<void>((resolve) => {
@@ -258,7 +268,8 @@ test('a cancelled shadow emits no result and is cleaned up', slow, async (t) => 
   t.ok(isRunning(mark), 'it runs')
   t.is(await rehearsal.perform({ tag: 'end-shadow', op: 7 }), null)
   t.is(await answer, null)
-  t.absent(isRunning(mark), 'the shadow is cleaned up')
+  // The kernel kills the rest of a PID namespace only after its first process has closed its pipes.
+  await until(() => !isRunning(mark))
   t.absent(existsSync(join(fixture.home.path, 'snapshots', '7')))
 })
 

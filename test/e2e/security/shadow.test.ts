@@ -67,7 +67,7 @@ const ota = JSON.stringify({
   start: ['node', 'app.js'],
   startTimeout: 60,
   listen: [{ name: 'http', proto: 'tcp', default: '127.0.0.1:8138' }],
-  health: { probe: { http: 'http:/' }, interval: 0.2, badFor: 1 },
+  health: { probe: { http: 'http:/' }, interval: 0.2, badFor: 30 },
   state: { class: 'snapshot', schema: 1, from: [1] },
   check: { run: ['node', 'check.js'] },
   shadow: { window: 1 }

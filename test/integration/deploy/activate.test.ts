@@ -8,6 +8,8 @@ import { ServiceNode } from '../../support/host/service-node.ts'
 import { releases } from '../../support/host/test-daemon.ts'
 
 const slow = { timeout: 120_000 }
+/** For a release that is expected never to become healthy. */
+const shortStart = { startTimeout: 1 }
 const hour = 3_600_000
 const [a, b, c, d] = [dataId('a'), dataId('b'), dataId('c'), dataId('d')]
 
@@ -55,8 +57,8 @@ test('the validation, the command and the probe decide the trial', slow, async (
   const service = await ServiceNode.create(t, {
     a: {},
     b: { script: 'echo bad directive; exit 3' },
-    c: { script: 'sleep 600', activate: { timeout: 1 } },
-    d: { script: 'echo reloaded' },
+    c: { script: 'sleep 600', activate: { timeout: 6 } },
+    d: { script: 'echo reloaded', ota: shortStart },
     e: { validate: 'false' },
     f: { trialMs: hour }
   })
@@ -66,7 +68,7 @@ test('the validation, the command and the probe decide the trial', slow, async (
   await node.install(a)
   const cases = [
     ['b', 'activate', 'ba', /exited with code 3\nbad directive/],
-    ['c', 'activate', 'ca', /did not finish within 1 s/],
+    ['c', 'activate', 'ca', /did not finish within 6 s/],
     ['d', 'start-timeout', 'da', /not healthy within 1000 ms\nreloaded\n.*HTTP 503/s],
     ['e', 'validation', '', /validation command exited/]
   ] as const
@@ -132,7 +134,11 @@ test('a command that was interrupted runs again', slow, async (t) => {
 })
 
 test('a failed first install leaves the service without the files', slow, async (t) => {
-  const service = await ServiceNode.create(t, { a: { script: 'false' }, b: {}, c: {} })
+  const service = await ServiceNode.create(t, {
+    a: { script: 'false' },
+    b: { ota: shortStart },
+    c: {}
+  })
   const { node } = service
   service.broken.add('b')
   await node.start()
@@ -190,7 +196,7 @@ test('metrics are measured for the release that the service has loaded', slow, a
 })
 
 test('a completed release that fails later is compared with the previous', slow, async (t) => {
-  const service = await ServiceNode.create(t, { a: {}, b: {} })
+  const service = await ServiceNode.create(t, { a: {}, b: { ota: { startTimeout: 6 } } })
   const { node } = service
   const now = Date.now.bind(Date)
   t.teardown(() => void (Date.now = now))

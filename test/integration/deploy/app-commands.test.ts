@@ -88,8 +88,9 @@ test('responsibility must be an integer from 0 to 100 on the last line', (t) => 
 })
 
 test('memory for a second version is estimated from the running one', async (t) => {
-  const child = spawn('/bin/sh', ['-c', 'sleep 600 & sleep 600'], { detached: true })
-  await once(child, 'spawn')
+  const child = spawn('/bin/sh', ['-c', 'sleep 600 & echo; wait'], { detached: true })
+  // At `spawn`, the program may not be in memory yet.
+  await once(child.stdout, 'data')
   t.teardown(() => signalGroup(child.pid ?? 0, 'SIGKILL'))
   const resident = residentBytes(child.pid ?? 0)
   t.ok(resident > 0 && resident < 1e9, `${resident} bytes in its group`)

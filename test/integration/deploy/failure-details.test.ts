@@ -15,10 +15,12 @@ const [old, next] = ['i'.repeat(52), 'j'.repeat(52)]
 const shell = (script: string) => ['sh', '-c', script]
 const hook = (before: string[]) => ({ hooks: { ...noLocalApp.hooks, before } })
 const exits = shell('echo MISSING_SETTING >&2; exit 7')
+/** It cannot count as healthy before its exit is seen. */
+const crashing = { start: exits, health: { probe: { alive: 30 } } }
 const base = {
   start: shell('while echo OLD_VERSION; do sleep 0.05; done'),
   listen: [{ name: 'http', default: '127.0.0.1:0' }],
-  health: { probe: { alive: 2 }, interval: 0.2 },
+  health: { probe: { alive: 0.1 }, interval: 0.2 },
   handover: { class: 'overlap', proxy: 'bytes', linger: 0, warm: 0, observe: 1 },
   shadow: { policy: 'off', window: 1 },
   network: { policy: 'off' }
@@ -61,7 +63,7 @@ test(
       health: { probe: { command: exits }, interval: 5 }
     }
     const cases = [
-      [{ start: exits }, {}, /app at .*code 7\n\| MISSING_SETTING$/],
+      [crashing, {}, /app at .*code 7\n\| MISSING_SETTING$/],
       [{ start: ['./missing'] }, {}, /cannot start "\.\/missing" \(ENOENT\)$/],
       [unready, {}, /probe: command exited with code 7: MISSING_SETTING\n\| waiting$/],
       [{}, hook(exits), /\[hooks\] before: .* 7\n\| MISSING_SETTING$/],
@@ -78,7 +80,7 @@ test(
 test('a failure in the jail shows exit code and output', { timeout, skip }, async (t) => {
   const shadow = { window: 1 }
   const [app, check] = await Promise.all([
-    failedUpgrade(t, { shadow, start: exits }),
+    failedUpgrade(t, { shadow, ...crashing }),
     failedUpgrade(t, { shadow, state: { class: 'external' }, check: { run: exits } })
   ])
   t.ok(/shadow at .* with code 7 .*\| MISSING_SETTING$/s.test(app), app)

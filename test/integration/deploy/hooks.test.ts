@@ -102,7 +102,8 @@ test('an operator hook has time and output limits, and its children are killed',
   const flood = await run(hooks('head -c 1073741824 /dev/zero'))
   t.is(flood?.text, 'exceeded the output limit')
   const hangs = 'sleep 600 & echo $! > "$AT/pid"; wait'
-  t.is((await run(hooks(hangs, { timeoutMs: 500 })))?.text, 'timed out')
+  // Long enough for the shell to start its child on a busy machine.
+  t.is((await run(hooks(hangs, { timeoutMs: 6_000 })))?.text, 'timed out')
   const pid = Number(readFileSync(join(folder, 'pid'), 'utf8'))
   // The kill may take a moment on a busy machine. Without it, the test times out.
   while (isRunning(pid)) await later(20)

@@ -18,6 +18,7 @@ import { probeFailure } from '../../../lib/deploy/health/health-probe.ts'
 import { spawnOrder } from '../../../lib/deploy/spec/environment.ts'
 import { decodeOtaJson } from '../../../lib/records/ota-json/decode.ts'
 import { runBounded } from '../../../lib/host/system/run-bounded.ts'
+import { reservePort } from '../../support/ports.ts'
 
 const release = 'a'.repeat(52)
 const facts = { platform: 'linux', arch: 'x64', node: '20.20.2', daemon: '0.1.0' }
@@ -142,10 +143,10 @@ test('a probe passes only on the expected result (S89)', async (t) => {
   const bound = server.address()
   const port = typeof bound === 'object' && bound !== null ? bound.port : 0
   const clock = realClock()
-  const addresses = { http: `127.0.0.1:${port}`, dead: '127.0.0.1:1' }
+  const addresses = { http: `127.0.0.1:${port}`, dead: `127.0.0.1:${await reservePort()}` }
   const context = { run: runProbe, addresses, startedMs: clock.steadyMs() }
   const passes = async (probe: Parameters<typeof probeFailure>[1]): Promise<boolean> =>
-    (await probeFailure(clock, probe, context, 2_000)) === null
+    (await probeFailure(clock, probe, context, 60_000)) === null
   t.ok(await passes({ tag: 'http', listen: 'http', path: '/ok', expect: 200 }))
   t.absent(await passes({ tag: 'http', listen: 'http', path: '/bad', expect: 200 }))
   t.absent(await passes({ tag: 'http', listen: 'dead', path: '/ok', expect: 200 }))

@@ -1,3 +1,5 @@
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import test, { type TestContext } from 'brittle'
 import { noop } from '../../../lib/base/noop.ts'
@@ -86,11 +88,11 @@ test("the command runs once, in the release folder with the app's environment", 
 
 test('a failure or a timeout is recorded with the output', async (t) => {
   const cases = [
-    ['echo no such table >&2; exit 3', 'the release command exited with code 3'],
-    ['echo no such table; sleep 60', 'the release command did not finish within 1 s']
+    ['echo no such table >&2; exit 3', 'the release command exited with code 3', 60],
+    ['echo no such table; sleep 60', 'the release command did not finish within 6 s', 6]
   ] as const
-  for (const [script, message] of cases) {
-    const { open, failures } = await setUp(t, script, { timeout: 1 })
+  for (const [script, message, timeout] of cases) {
+    const { open, failures } = await setUp(t, script, { timeout })
     t.alike(await open().perform(command), failed)
     t.alike(
       failures.all.map((found) => [found.message, found.output]),
@@ -100,11 +102,14 @@ test('a failure or a timeout is recorded with the output', async (t) => {
 })
 
 test('a new daemon lets the command finish before it runs it again', async (t) => {
-  const { open, log } = await setUp(t, 'echo start >>log; sleep 0.5; echo end >>log')
+  const script =
+    'echo start >>log; until test -e $1/go; do sleep 0.1; done; sleep 0.5; echo end >>log'
+  const { node, open, log } = await setUp(t, script)
   const earlier = open()
   const interrupted = earlier.perform(command)
   while (log() === null) await sleep(10)
   earlier.close()
+  writeFileSync(join(node.home.path, 'tmp', 'app', 'go'), '')
   t.alike(await Promise.all([interrupted, open().perform(command)]), [null, done])
   t.is(log(), 'start\nend\nstart\nend\n')
 })

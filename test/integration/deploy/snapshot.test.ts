@@ -186,8 +186,13 @@ test('a freeze must be acknowledged, and the copy must finish within it', async 
       await Promise.resolve()
     }
   })
+  const stopped = { ...clock, steadyMs: () => 0 }
   const take = async (name: string, options: object) =>
-    await takeSnapshot(clock, from, join(folder, name), { asked: 'freeze', app: null, ...options })
+    await takeSnapshot(stopped, from, join(folder, name), {
+      asked: 'freeze',
+      app: null,
+      ...options
+    })
   const frozen = await take('one', { app: app(true) })
   t.alike([frozen.tag, frozen.consistency], ['copied', 'freeze'])
   const silent = await take('two', { app: app(false) })

@@ -9,7 +9,7 @@ import type { AppUser } from '../../../lib/host/sandbox/privileges/app-user.ts'
 import { writeTree } from '../artifact/trees.ts'
 import { TestDaemon, type CustomRelease } from './test-daemon.ts'
 
-const idle = [process.execPath, '-e', 'setInterval(() => {}, 60000)']
+const idle = ['sleep', '900']
 
 export interface DataSample {
   /** A shell command. */

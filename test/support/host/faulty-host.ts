@@ -13,11 +13,13 @@ const [old, next] = ['i'.repeat(52), 'j'.repeat(52)]
 
 export const shell = (script: string) => ['sh', '-c', script]
 export const idle = 'exec sleep 600'
+export const aliveFor = (alive: number) => ({ probe: { alive }, interval: 0.2 })
 
 const base = {
   start: shell(idle),
   listen: [{ name: 'http', default: '127.0.0.1:0' }],
-  health: { probe: { alive: 2 }, interval: 0.2, badFor: 1 },
+  // A failing release must exit, and be seen to, before it counts as healthy.
+  health: aliveFor(8),
   handover: { class: 'overlap', proxy: 'bytes', linger: 0, warm: 0, observe: 1 },
   shadow: { policy: 'off', window: 1 },
   network: { policy: 'off' }
@@ -50,7 +52,7 @@ export async function attemptUpgrade(t: TestContext, upgrade: Upgrade) {
     return [release, { folder, kind: 'code' }] as const
   }
   const laid = new Map([
-    await lay(old, upgrade.oldOta),
+    await lay(old, { health: aliveFor(0.1), ...upgrade.oldOta }),
     await lay(next, upgrade.ota, upgrade.files)
   ])
   const path = await home(t, upgrade.onHome)

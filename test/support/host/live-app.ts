@@ -7,7 +7,7 @@ import { noLocalApp } from '../../../lib/deploy/spec/runspec.ts'
 import { Launcher } from '../../../lib/host/launcher/launcher.ts'
 import { TestDaemon, releases, type AppName } from './test-daemon.ts'
 
-const idle = [process.execPath, '-e', 'setInterval(() => {}, 60000)']
+const idle = ['sleep', '900']
 export const local = { ...noLocalApp, shadow: 'off', phoneHome: 'off' } as const
 
 /** A home with an in-process launcher; the test acts as the daemon. */

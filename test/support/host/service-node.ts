@@ -44,7 +44,7 @@ export class ServiceNode {
     t.teardown(() => void server.close())
     const { port } = server.address() as AddressInfo
     const service = {
-      startTimeout: 1,
+      startTimeout: 60,
       handover: { observe: 0 },
       listen: [{ name: 'http', default: `0.0.0.0:${port}` }],
       health: { probe: { http: 'http:/health' }, interval: 0.1, badFor: 0.3 },

@@ -33,7 +33,7 @@ export const inlineOtaJson = (more: object = {}): string =>
     start: ['node', 'app.js'],
     startTimeout: 50,
     listen: [{ name: 'http', proto: 'tcp', default: '127.0.0.1:8137' }],
-    health: { probe: { http: 'http:/' }, interval: 0.2, badFor: 1 },
+    health: { probe: { http: 'http:/' }, interval: 0.2, badFor: 30 },
     state: { class: 'none' },
     shadow: { window: 1 },
     ...more

@@ -79,6 +79,7 @@ export class TestDaemon {
   #queue: Promise<void> = Promise.resolve()
   #timer: NodeJS.Timeout | null = null
   #watchers = new Set<() => void>()
+  #isClosed = false
 
   private constructor(
     deployer: Deployer,
@@ -165,6 +166,9 @@ export class TestDaemon {
   }
 
   async close(): Promise<void> {
+    this.#isClosed = true
+    // A step that is being journaled would otherwise set a new timer and keep the process alive.
+    await this.#queue
     if (this.#timer !== null) clearTimeout(this.#timer)
     this.#watchers.clear()
     await this.deployer.close()
@@ -172,7 +176,7 @@ export class TestDaemon {
 
   async #next(before: Promise<void>, event: Event): Promise<void> {
     await before
-    if (this.state === null || this.deployer.closing !== null) return
+    if (this.state === null || this.#isClosed || this.deployer.closing !== null) return
     const result = step(this.state, event, Date.now())
     if (result.ignored) {
       this.ignored.push(event)
@@ -215,7 +219,16 @@ export class TestDaemon {
   }
 }
 
+const factsByRoot = new Map<string, Promise<ReadonlyMap<string, ReleaseFacts>>>()
+
+/** Scans the fixtures once per process. */
 async function allFacts(root: string): Promise<ReadonlyMap<string, ReleaseFacts>> {
+  const facts = factsByRoot.get(root) ?? scanFixtures(root)
+  factsByRoot.set(root, facts)
+  return await facts
+}
+
+async function scanFixtures(root: string): Promise<ReadonlyMap<string, ReleaseFacts>> {
   const facts = new Map<string, ReleaseFacts>()
   for (const name of Object.keys(releases) as AppName[]) {
     facts.set(releases[name], await scanRelease(resolve(root, folders[name])))
