@@ -37,6 +37,7 @@ export class StatusReporter {
   #isClosed = false
   #readMs = -Infinity
   #supersededMs = -Infinity
+  #mayRepeatConfirm = false
 
   constructor(context: ReporterContext, source: StatusSource, publish: Publish) {
     this.#context = context
@@ -85,11 +86,19 @@ export class StatusReporter {
       this.refresh()
     }
     // Two machines with the same key would otherwise answer each other without end.
-    if (nowMs - this.#supersededMs < MINUTE) return
+    if (nowMs - this.#supersededMs < MINUTE) {
+      // If their second records crossed, the clone has ignored this one for its lower number.
+      if (this.#mayRepeatConfirm) this.renew()
+      this.#mayRepeatConfirm = false
+      return
+    }
     this.#supersededMs = nowMs
     this.#body = null
     this.refresh()
-    this.#timers.once('confirm', confirmMs, () => this.renew())
+    this.#timers.once('confirm', confirmMs, () => {
+      this.#mayRepeatConfirm = true
+      this.renew()
+    })
   }
 
   close(): void {
