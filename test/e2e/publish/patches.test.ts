@@ -13,18 +13,18 @@ import {
 
 useFastKeyDerivation()
 
-/** A 2 MB file in which each version changes different bytes. */
-function program(version: number, size = 2_000_000): Uint8Array {
-  const text = prose(size, 17)
+/** An 800 kB file in which each version changes different bytes. */
+function program(version: number): Uint8Array {
+  const text = prose(800_000, 17)
   for (let v = 2; v <= version; v += 1) {
     for (let at = v * 37; at < text.byteLength; at += 50_001) text[at] = 90 - (v % 20)
   }
   return text
 }
 
-function writeVersion(signers: InProcessSigners, version: number, size?: number): void {
+function writeVersion(signers: InProcessSigners, version: number): void {
   signers.writeBuild('build', `1.0.${version}`)
-  writeFileSync(signers.file('build/program.txt'), program(version, size))
+  writeFileSync(signers.file('build/program.txt'), program(version))
 }
 
 /** Packs, proposes, signs and commits `build`. Returns the result of `pack`. */

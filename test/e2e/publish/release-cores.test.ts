@@ -19,9 +19,14 @@ useFastKeyDerivation()
 const platforms = ['linux-x64', 'darwin-arm64'] as const
 
 /** Writes a build for a platform. Each version changes a few bytes. */
-function writeVersion(signers: InProcessSigners, platform: string, version: number): void {
+function writeVersion(
+  signers: InProcessSigners,
+  platform: string,
+  version: number,
+  bytes = 30_000
+): void {
   signers.writeBuild(platform, `1.0.${version}`)
-  const text = prose(120_000, platform.length)
+  const text = prose(bytes, platform.length)
   for (let at = version; at < text.byteLength; at += 9_001) text[at] = 64 + version
   writeFileSync(signers.file(`${platform}/program.txt`), text)
 }
@@ -65,7 +70,8 @@ test('S49 a release of two platforms has patches for each, a node fetches its ow
   const packs = platforms.map((platform) => `file:${platform}.pack`)
   for (const version of [1, 2]) {
     for (const platform of platforms) {
-      writeVersion(signers, platform, version)
+      // Large enough for the transferred bytes to tell one tree from two.
+      writeVersion(signers, platform, version, 120_000)
       const { updates } = await pack(signers, platform)
       t.is((updates as readonly unknown[]).length, version - 1, `${platform} ${version}`)
     }

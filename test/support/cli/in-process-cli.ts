@@ -41,14 +41,15 @@ class OutputCapture {
   }
 }
 
-/** A fake terminal that gives the same answer to every prompt. */
+/** A fake terminal that gives the same answer to every prompt. Without one, it is no terminal. */
 class FakeTerminal implements InputStream {
-  readonly isTTY = true
-  readonly #answer: string
+  readonly isTTY: boolean
+  readonly #answer: string | null
   readonly #typed: Uint8Array[]
   readonly #data = new Set<(chunk: Uint8Array) => void>()
 
-  constructor(answer: string, typed: Uint8Array[]) {
+  constructor(answer: string | null, typed: Uint8Array[]) {
+    this.isTTY = answer !== null
     this.#answer = answer
     this.#typed = typed
   }
@@ -65,7 +66,7 @@ class FakeTerminal implements InputStream {
 
   resume(): void {
     queueMicrotask(() => {
-      const chunk = new TextEncoder().encode(`${this.#answer}\n`)
+      const chunk = new TextEncoder().encode(`${this.#answer ?? ''}\n`)
       this.#typed.push(chunk)
       for (const fn of this.#data) fn(chunk)
     })
@@ -81,7 +82,7 @@ export async function runInProcess(
     env,
     passphrase,
     typed = []
-  }: Pick<InProcessCli, 'env' | 'passphrase'> & { typed?: Uint8Array[] }
+  }: Pick<InProcessCli, 'env'> & { passphrase: string | null; typed?: Uint8Array[] }
 ): Promise<PublishCliResult> {
   const [stdout, stderr] = [new OutputCapture(), new OutputCapture()]
   const exit = await runProgram(publishProgram(), {

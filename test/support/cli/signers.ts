@@ -1,7 +1,7 @@
 /** Runs `ota-publish` as several signers. */
 import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdirSync, writeFileSync } from 'node:fs'
+import { closeSync, mkdirSync, openSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import pLimit from 'p-limit'
 import { binPath } from '../paths.ts'
@@ -27,7 +27,7 @@ export class Signers {
   readonly folder: string
   readonly #alwaysSpawn: boolean
 
-  /** `alwaysSpawn` makes `must` start a process too. */
+  /** `alwaysSpawn` starts a process for every command. */
   constructor(folder: string, { alwaysSpawn = false } = {}) {
     this.folder = folder
     this.#alwaysSpawn = alwaysSpawn
@@ -38,22 +38,21 @@ export class Signers {
     return join(this.folder, name)
   }
 
-  /** Spawns `ota-publish` as a signer, with the passphrase available on descriptor 3. */
+  /**
+   * Runs `ota-publish` as a signer without a terminal, and with the passphrase on descriptor 3. By
+   * default it runs in this process, because starting the program costs more than most commands do.
+   */
   async run(label: string, ...args: readonly string[]): Promise<PublishCliResult> {
-    return await this.runAs(label, label, ...args)
+    if (this.#alwaysSpawn) return await this.#runSpawned(label, args)
+    return await exclusive(() => this.#runInProcess(label, args))
   }
 
-  /** Like `run`, with the passphrase of `keyOwner`. */
-  async runAs(
-    label: string,
-    keyOwner: string,
-    ...args: readonly string[]
-  ): Promise<PublishCliResult> {
+  async #runSpawned(label: string, args: readonly string[]): Promise<PublishCliResult> {
     const child = this.#spawn(label, args)
     const secret = child.stdio[3]
     if (secret !== null && secret !== undefined && 'end' in secret) {
       secret.on('error', () => undefined) // a command that needs no key closes it unread
-      secret.end(`pass phrase of ${keyOwner}\n`)
+      secret.end(passphraseOf(label))
     }
     let stdout = ''
     let stderr = ''
@@ -104,28 +103,23 @@ export class Signers {
   }
 
   async #runInProcess(label: string, args: readonly string[]): Promise<PublishCliResult> {
-    // The passphrase is typed instead, and only if the command line offered one.
-    const at = args.indexOf('--passphrase-fd')
-    const argv = at === -1 ? args : args.toSpliced(at, 2)
-    const passphrase = at === -1 ? '' : `pass phrase of ${label}`
+    const file = this.file(`${label}.passphrase`)
+    writeFileSync(file, passphraseOf(label))
+    const fd = openSync(file, 'r')
+    const argv = args.map((arg, at) => (args[at - 1] === '--passphrase-fd' ? String(fd) : arg))
     const cwd = process.cwd()
     process.chdir(this.folder)
     try {
-      return await runInProcess(argv, { env: this.#env(label), passphrase })
+      return await runInProcess(argv, { env: this.#env(label), passphrase: null })
     } finally {
       process.chdir(cwd)
+      closeSync(fd)
     }
   }
 
-  /**
-   * Runs a command that must succeed and returns the data of its final line. It runs in this
-   * process, because starting the program costs more than most commands do.
-   */
+  /** Runs a command that must succeed and returns the data of its final line. */
   async must(label: string, ...args: readonly string[]): Promise<Line['data']> {
-    const argv = [...args, '--json', '-y']
-    const { exit, stderr, lines } = this.#alwaysSpawn
-      ? await this.run(label, ...argv)
-      : await exclusive(() => this.#runInProcess(label, argv))
+    const { exit, stderr, lines } = await this.run(label, ...args, '--json', '-y')
     if (exit !== 0) throw new Error(`ota-publish ${args.join(' ')}: ${stderr}`)
     return lines.at(-1)?.data ?? {}
   }
@@ -192,6 +186,10 @@ export class Signers {
     }
     writeFileSync(this.file(`${folder}/ota.json`), JSON.stringify(otaJson))
   }
+}
+
+function passphraseOf(label: string): string {
+  return `pass phrase of ${label}\n`
 }
 
 function jsonLines(stdout: string): readonly Line[] {

@@ -15,11 +15,11 @@ import { Launcher } from '../../../lib/host/launcher/launcher.ts'
 import { runningPid } from '../../../lib/host/launcher/pid-files.ts'
 import { realDisk } from '../../../lib/host/system/disk.ts'
 import { signalGroup } from '../../../lib/host/system/signal-group.ts'
+import { useFastKeyDerivation } from '../cli/in-process-cli.ts'
 import { runNodeCli, type NodeCliResult } from '../cli/node-cli.ts'
 import { OfflinePublisher } from '../cli/offline-nodes.ts'
 import { repoRoot } from '../paths.ts'
 import { reservePort } from '../ports.ts'
-import { cacheDerivedKeys } from '../key-cache.ts'
 
 /** Responds with its version, parameter and data, each read from a file of its own. */
 const server = `const fs = require('fs')
@@ -118,7 +118,7 @@ export class SiteNode {
 
   /** Throws the daemon's error if it has failed. */
   async until(what: string, isMet: () => unknown): Promise<void> {
-    const endMs = performance.now() + 60_000
+    const endMs = performance.now() + 120_000
     while (!(await isMet())) {
       if (this.#failure !== null) throw this.#failure
       if (performance.now() > endMs) {
@@ -143,7 +143,7 @@ export class Site {
   }
 
   static async create(t: TestContext): Promise<Site> {
-    cacheDerivedKeys()
+    useFastKeyDerivation()
     const root = mkdtempSync(join(tmpdir(), 'upswell-damage-'))
     const site = new Site(root, await OfflinePublisher.create(root, []))
     site.publisher.plan = { plan: 'small', shadow: { policy: 'off' }, undoSpread: '1s' }

@@ -25,7 +25,7 @@ test('a key file is encrypted and private, and a card carries nothing secret', a
 })
 
 test('init --solo creates a single-signer network and warns about it', async (t) => {
-  const signers = new Signers(await t.tmp())
+  const signers = new Signers(await t.tmp(), { alwaysSpawn: true })
   const args = ['init', '--name', 'mine', '--solo', '--passphrase-fd', '3', '-y']
   const solo = await signers.run('me', ...args)
   t.is(solo.exit, 0)

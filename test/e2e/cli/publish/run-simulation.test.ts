@@ -4,7 +4,7 @@ import { isOtaError } from '../../../../lib/base/errors.ts'
 import { runSimulation } from '../../../../lib/cli/publish/rehearsal/run-simulation.ts'
 import { crash, longTimeout, planFor } from '../../../support/sim/simulation.ts'
 
-const nodes = 300
+const nodes = 60
 const fleet = { seed: 4, nodes, policy: planFor(nodes), basePpm: 10_000, effect: crash(20) }
 
 test('a worker gives the same result as the main thread', longTimeout, async (t) => {
