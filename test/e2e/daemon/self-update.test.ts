@@ -98,7 +98,7 @@ class SelfUpdateFixture {
 test(
   'the daemon updates itself and rolls back a failing update (S110)',
   {
-    timeout: 300_000
+    timeout: 600_000
   },
   async (t) => {
     const fixture = await SelfUpdateFixture.create(t)
@@ -147,12 +147,12 @@ test(
     launcher = machine.run(t)
     const installed = await machine.until(({ app }) => app !== null && app.pid !== null)
     t.ok(installed.running !== null, 'the installed daemon runs the app')
+    // The installed daemon may go on to retry the crashing release, and leave it again.
     const left = fixture
       .events()
-      .filter(({ event }) => event === 'own-daemon-left')
-      .at(-1)
-    t.is(left?.['why'], 'damaged')
-    t.is(left?.['release'], goodRelease)
+      .filter(({ event, release }) => event === 'own-daemon-left' && release !== bad)
+      .map(({ why, release }) => [why, release])
+    t.alike(left, [['damaged', goodRelease]])
     await launcher.stop()
   }
 )

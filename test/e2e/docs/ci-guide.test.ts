@@ -1,6 +1,7 @@
 // Runs docs/guides/ci.md from empty homes. The only other peer is a node.
 import { execFile } from 'node:child_process'
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { setTimeout as delay } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import test from 'brittle'
 import { createPublisher } from '../../../lib/publish/api/publisher.ts'
@@ -76,6 +77,8 @@ test('the CI guide works as documented', { timeout: 400_000 }, async (t) => {
     script.replace('HOME', owner.home).replace('PASSPHRASE', owner.passphrase)
   )
   await execute(process.execPath, ['publish.mjs'], { cwd: root })
+  // A node that has only downloaded the first release would install the second without a patch.
+  while ((await served().catch(() => null)) !== '1') await delay(200)
 
   build('2')
   const { disk, random } = openContext(owner.home, {})

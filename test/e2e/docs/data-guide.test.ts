@@ -31,6 +31,8 @@ test('a site is published, updated, halted and rolled back', { timeout: 580_000 
   await shell.runBlock('ota-node run --home n1 --invite site.invite')
   await shell.expectOutput('cat n1/data/index.html', 'version 1')
   t.is(readFileSync(page, 'utf8'), 'version 1\n', 'a restart restores the link and the files')
+  // The files are repaired before the daemon answers.
+  await shell.expectOutput('ota-node status --home n1', '…\ndata        …/n1/data\n…')
   const { output: status } = shell.run('ota-node status --home n1')
   t.absent(/APP_DOWN|not running/.test(status), status)
   const { output: doctor } = shell.run('ota-node doctor --home n1')

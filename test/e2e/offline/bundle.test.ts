@@ -2,6 +2,7 @@
 import test from 'brittle'
 import { appendFileSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
 import { disk } from '../../support/artifact/trees.ts'
 import { hasGit, jail, createRepository, recipe } from '../../support/host/source-fixtures.ts'
 import { useFastKeyDerivation } from '../../support/cli/in-process-cli.ts'
@@ -79,7 +80,7 @@ test('a node that reaches only a mirror installs from it', { timeout: 400_000 },
   await signers.must('a', 'export', next, '-o', file)
   const imported = await machine.command('import', file)
   t.is(imported.exit, 0, imported.stderr)
-  for (;;) {
+  for (; ; await delay(200)) {
     const { final } = await machine.command('why', next)
     const all = final?.data['conditions'] as readonly { id: string; ok: boolean | null }[]
     if (all.find(({ id }) => id === 'ready')?.ok !== true) continue
@@ -203,10 +204,12 @@ test(
     await second.signers.must('a', 'export', '-o', second.signers.file('r1.bundle'))
     const builder = await OfflineNode.create(t, second.joinString, builds)
     await builder.command('import', second.signers.file('r1.bundle'))
-    builder.run(t)
+    const building = builder.run(t)
     const status = await builder.until(({ quarantine }) => quarantine.length > 0)
     t.alike([status.quarantine[0]?.why, status.quarantine[0]?.code], ['own', 'BUILD_MISMATCH'])
     t.is(status.running, null, 'nothing of it runs')
+    // The log is copied from a pipe, so it can lag behind the status.
+    await building.stop()
     const builderLog = readFileSync(join(builder.home, 'node.log'), 'utf8')
     t.ok(
       /the build produced tree [0-9a-f]{64}, but [0-9a-f]{64} was signed/.test(builderLog),

@@ -19,8 +19,9 @@ test('ota-publish nodes lists subscribers that share their status', socketTimeou
     else subscription.running(release.name)
   }
   const viewer = new InProcessSigners(await t.tmp()).person('viewer')
-  await viewer.must('join', publisher.join, '--bootstrap', 'none')
   const flags = ['--bootstrap', 'none', '--host', '127.0.0.1', '--peers', publisher.address]
+  // `nodes` does not wait for statements, and shows an id for a release that it does not know.
+  await viewer.must('join', publisher.join, ...flags, '--timeout', '60s')
   const { nodes } = (await viewer.must('nodes', '--label', 'site=lab', ...flags)) as NodeList
   t.alike(
     nodes.map(({ name, kind, state, version }) => `${name} ${kind} ${state} ${version}`),

@@ -19,6 +19,7 @@ import {
   platform
 } from '../../support/subscribe/subscription-helpers.ts'
 import { immediatePolicy, LoopbackPublisher } from '../../support/subscribe/loopback-publisher.ts'
+import { longBakePolicy } from '../../support/subscribe/updater-helpers.ts'
 
 /** Creates a swarm owned by the embedding app. */
 function appSwarm(dht: unknown): Hyperswarm {
@@ -64,7 +65,7 @@ test(
 test('aborting the running release halts it and requests a rollback', socketTimeout, async (t) => {
   const publisher = await LoopbackPublisher.create(t)
   const first = await publisher.release(1, { 'index.html': 'one' }, { policy: immediatePolicy })
-  const second = await publisher.release(2, { 'index.html': 'two' }, { policy: immediatePolicy })
+  const second = await publisher.release(2, { 'index.html': 'two' }, { policy: longBakePolicy })
   // Gossip delivers releases in any order, so download both before checking the order of events.
   const earlier = subscribeTo(t, publisher, { running: first.name })
   while (earlier.releases().length < 2) await earlier.once('release')

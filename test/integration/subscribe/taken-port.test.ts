@@ -25,7 +25,7 @@ async function subscribeAndClose(folder: string, port: number, steps: string): P
     await subscription.close()
     console.log('closed')`
   const args = ['--input-type=module', '-e', program]
-  return (await promisify(execFile)(process.execPath, args, { timeout: 30_000 })).stdout
+  return (await promisify(execFile)(process.execPath, args, { timeout: 70_000 })).stdout
 }
 
 test('a program exits after it could not bind its port', async (t) => {

@@ -8,7 +8,6 @@ import { LoopbackPublisher } from '../../support/subscribe/loopback-publisher.ts
 import { codeOf, socketTimeout } from '../../support/subscribe/subscription-helpers.ts'
 import {
   appOptions,
-  longBakePolicy,
   publishVersion,
   runApp,
   startApp
@@ -25,7 +24,7 @@ test('an unconfirmed update is rolled back and reported once', socketTimeout, as
   const options = { ...appOptions(publisher), invite: publisher.invite() }
   const first = await publishVersion(publisher, 1)
   await runApp(t, options)
-  const second = await publishVersion(publisher, 2, null, longBakePolicy)
+  const second = await publishVersion(publisher, 2)
   t.is(await runApp(t, options), '1.0.1', 'a download does not affect the running instance')
 
   const trial = await startApp(t, options)

@@ -7,7 +7,7 @@ import type { Updater, UpdaterOptions } from '../../../lib/updater/types.ts'
 import { immediatePolicy, type LoopbackPublisher, type Published } from './loopback-publisher.ts'
 import { platform } from './subscription-helpers.ts'
 
-/** Starts at once, and bakes long enough that a slow restart does not stall it before a retry. */
+/** Starts at once, and does not stall as `immediatePolicy` does after four seconds without a report. */
 export const longBakePolicy: Policy = {
   ...immediatePolicy,
   plan: {
@@ -61,7 +61,7 @@ export async function publishVersion(
   publisher: LoopbackPublisher,
   seq: number,
   before: Published | null = null,
-  policy = immediatePolicy
+  policy = longBakePolicy
 ): Promise<Published> {
   const fields = { policy, supersedes: before?.id ?? null }
   return await publisher.release(seq, { 'site/index.html': `version ${seq}` }, fields)

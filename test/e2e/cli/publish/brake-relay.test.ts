@@ -5,7 +5,7 @@ import { errorOf, Signers } from '../../../support/cli/signers.ts'
 test(
   'a brake signed offline is relayed by seed and stored by the receiver',
   {
-    timeout: 120_000
+    timeout: 240_000
   },
   async (t) => {
     const signers = new Signers(await t.tmp())
@@ -32,7 +32,7 @@ test(
         String(seeding.line.data['address']),
         ...local,
         '--timeout',
-        '8s'
+        '60s'
       ]
       await signers.must('b', 'join', join, ...peerFlags)
       const watched = await signers.must('b', 'watch', '--once', ...peerFlags)

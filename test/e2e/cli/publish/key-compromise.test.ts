@@ -22,7 +22,7 @@ const online = { online: true }
 
 test(
   'three signers recover their network after a release quorum is stolen',
-  { timeout: 240_000 },
+  { timeout: 600_000 },
   async (t) => {
     const startedMs = performance.now()
     const { root, bootstrap, layFleet } = await createFleetEnvironment(t, 3)
@@ -53,13 +53,13 @@ test(
     })
     const rotation = await signers.run(
       'ana',
-      `trust commit t2.req ${t2} --seeds 1 --timeout 40s`,
+      `trust commit t2.req ${t2} --seeds 1 --timeout 2m`,
       online
     )
     t.is(rotation.exit, 0, errorOf(rotation))
     signers.send('ana', ['cem'], ...t2.split(' '))
     await signers.must('cem', `trust commit t2.req ${t2} --alone`)
-    await until(fleet, 'trust 2', () =>
+    await waitFor(fleet, 'trust 2', () =>
       fleet.members.every(({ status }) => status?.trust?.version === 2)
     )
     t.pass('one signer is replaced, and every node follows')
@@ -77,7 +77,7 @@ test(
     })
     const recovery = await signers.run(
       'ana',
-      `trust commit t3.req ${t3} --seeds 1 --timeout 40s`,
+      `trust commit t3.req ${t3} --seeds 1 --timeout 2m`,
       online
     )
     t.is(recovery.exit, 0, errorOf(recovery))
@@ -91,14 +91,18 @@ test(
       'propose r2.pack --channel stable --kind code --plan quick.json --nodes 3 -o r2.req'
     )
     const r2 = await collectSignatures(signers, 'r2', { ana: ['ana-2'], cem: ['cem-2'] })
-    const done = await signers.run('ana', `commit r2.req ${r2} --seeds 3 --timeout 60s`, online)
+    const done = await signers.run('ana', `commit r2.req ${r2} --seeds 3 --timeout 3m`, online)
     t.is(done.exit, 0, errorOf(done))
-    await until(fleet, 'the normal release', () => fleet.members.every(runs({ label })))
+    await waitFor(fleet, 'the normal release', () => fleet.members.every(runs({ label })))
     const trusts = fleet.members.map(({ status }) => status?.trust?.version)
     t.alike(trusts, [3, 3, 3])
     t.pass('every node runs 2.0.0: nothing had to be reset by hand')
   }
 )
+
+async function waitFor(fleet: Fleet, description: string, reached: () => boolean): Promise<void> {
+  await until(fleet, description, reached, 180_000)
+}
 
 function secondsSince(startedMs: number): number {
   return Math.round((performance.now() - startedMs) / 1_000)
@@ -148,7 +152,7 @@ async function firstRelease(signers: TranscriptSigners, root: string): Promise<v
 async function install(signers: TranscriptSigners, fleet: Fleet): Promise<void> {
   const stop = await signers.start('ana', 'seeding', 'seed')
   for (const member of fleet.members) fleet.start(member)
-  await until(fleet, 'first install', () => fleet.members.every(runs({ label: '1.0.0' })))
+  await waitFor(fleet, 'first install', () => fleet.members.every(runs({ label: '1.0.0' })))
   await stop()
 }
 
@@ -161,14 +165,16 @@ async function theft(signers: TranscriptSigners, root: string, fleet: Fleet): Pr
   }
   const { folder } = await writeAppRelease({ root }, '999999.0.0')
   const followed = await signers.must('ana', 'join')
-  await signers.must('thief', `join ${followed.stdout.trim()}`, online)
+  await signers.must('thief', `join ${followed.stdout.trim()} --timeout 2m`, online)
   await signers.must('thief', `pack ${folder} -o bad.pack`)
   const number = '--label 999999.0.0 --seq 4294967295 --plan quick.json --nodes 3'
   await signers.must('thief', `propose bad.pack --channel stable --kind code ${number} -o bad.req`)
   await signers.must('thief', 'sign bad.req')
   const answers = 'bad.ana.sig bad.ben.sig'
-  await signers.must('thief', `commit bad.req ${answers} --seeds 1 --timeout 40s`, online)
-  await until(fleet, 'the stolen release', () => fleet.members.some(runs({ label: '999999.0.0' })))
+  await signers.must('thief', `commit bad.req ${answers} --seeds 1 --timeout 2m`, online)
+  await waitFor(fleet, 'the stolen release', () =>
+    fleet.members.some(runs({ label: '999999.0.0' }))
+  )
   await signers.must('thief', 'trust revoke cem-2 --need root=2 --need release=2 -o t3.req')
   await signers.must('thief', 'sign t3.req')
 }

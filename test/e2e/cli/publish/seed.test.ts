@@ -50,7 +50,8 @@ test('a seeded release reaches a peer and counts as a copy', { timeout: 400_000 
   await signers.must('b', 'pack', 'build', '-o', 'b.pack')
   const committed = await signers.must('b', ...again, '--seeds', '1', '--timeout', '30s')
   t.is(committed['copies'], 1)
-  const short = await signers.run('b', ...again, '--timeout', '2s', '--json')
+  // It waits for the whole timeout, within which the one copy must be counted.
+  const short = await signers.run('b', ...again, '--timeout', '10s', '--json')
   t.is(short.exit, 75)
   t.is(short.lines.at(-1)?.code, 'NOT_SEEDED')
   t.is(
