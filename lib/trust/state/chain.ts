@@ -180,19 +180,10 @@ export function findTrust(trusts: readonly KnownTrust[], id: Bytes): KnownTrust 
     for (const trust of trusts) if (equal(trust.id, id)) return trust
     return null
   }
-  const cached = indexCache.get(trusts) ?? new Map(trusts.map((trust) => [hexOf(trust.id), trust]))
+  const cached = indexCache.get(trusts) ?? new Map(trusts.map((trust) => [toHex(trust.id), trust]))
   indexCache.set(trusts, cached)
-  return cached.get(hexOf(id)) ?? null
+  return cached.get(toHex(id)) ?? null
 }
-
-function hexOf(id: Bytes): string {
-  let hex = hexCache.get(id)
-  if (hex === undefined) hexCache.set(id, (hex = toHex(id)))
-  return hex
-}
-
-// Each new trust gives a new list, in which all the earlier ids are indexed and looked up again.
-const hexCache = new WeakMap<Bytes, string>()
 
 // Trust lists are immutable and searched for every statement, so index them.
 const indexCache = new WeakMap<readonly KnownTrust[], ReadonlyMap<string, KnownTrust>>()
