@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import type { TestContext } from 'brittle'
 import { readExamples } from '../docs/markdown-examples.ts'
-import { installPacked } from './install-packed.ts'
+import { installedProject } from './install-packed.ts'
 import { GuideShell } from './guide-shell.ts'
 
 /**
@@ -12,8 +12,8 @@ import { GuideShell } from './guide-shell.ts'
  */
 export async function followGuide(t: TestContext, before: string | null = null): Promise<number> {
   const lap = stopwatch(t)
-  const project = join(await t.tmp(), 'mine')
-  lap(`installed by ${installPacked(project)}`)
+  const project = installedProject(t)
+  lap('the installation')
   const packed = join(project, 'node_modules/upswell')
   const lint = spawnSync('node_modules/.bin/publint', [packed, '--strict', '--pack', 'false'])
   t.is(lint.status, 0, `publint: ${String(lint.stdout)}${String(lint.stderr)}`)

@@ -1,6 +1,16 @@
 import { spawnSync } from 'node:child_process'
-import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import {
+  chmodSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  symlinkSync,
+  writeFileSync
+} from 'node:fs'
+import { tmpdir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
+import type { TestContext } from 'brittle'
+import { removeTree } from '../remove-tree.ts'
 
 interface LockEntry {
   readonly dev?: boolean
@@ -10,6 +20,20 @@ interface LockEntry {
 
 interface Lock {
   readonly packages: Readonly<Record<string, LockEntry>>
+}
+
+let sharedProject: string | null = null
+
+/** A project with the package installed. That is slow, so the tests of one file share it. */
+export function installedProject(t: TestContext): string {
+  if (sharedProject !== null) return sharedProject
+  const folder = mkdtempSync(join(tmpdir(), 'upswell-project-'))
+  process.once('exit', () => removeTree(folder))
+  // Snippets run as an ordinary user.
+  chmodSync(folder, 0o755)
+  t.comment(`installed by ${installPacked(folder)}`)
+  sharedProject = folder
+  return folder
 }
 
 /**

@@ -1,13 +1,13 @@
 // Runs the manual's library snippets from the installed tarball, as an ordinary user.
 import { execFileSync } from 'node:child_process'
-import { chmodSync, existsSync, readdirSync, readFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import type { TestContext } from 'brittle'
 import type { TreeSpec } from '../artifact/trees.ts'
 import { serveNode } from '../cli/served-node.ts'
 import { readExamples } from '../docs/markdown-examples.ts'
 import { manualPages } from '../docs/pages.ts'
-import { installPacked } from './install-packed.ts'
+import { installedProject } from './install-packed.ts'
 import { fillPlaceholders, ordinaryUser, SnippetProcess } from './snippet-process.ts'
 import { immediatePolicy, LoopbackPublisher } from '../subscribe/loopback-publisher.ts'
 import { longBakePolicy, quickSmallPolicy } from '../subscribe/updater-helpers.ts'
@@ -168,9 +168,7 @@ export async function runSnippets(
   pages: readonly string[],
   { released = false } = {}
 ): Promise<number> {
-  const project = await t.tmp()
-  chmodSync(project, 0o755)
-  t.comment(`installed by ${installPacked(project)}`)
+  const project = installedProject(t)
   // Examples of `upswell/app` are fragments of a program that a node runs.
   const snippets = new Set(codeBlocks(pages).filter((text) => /from 'upswell(?!\/app')/.test(text)))
   const runs = [...snippets].map(async (snippet, i) => {
