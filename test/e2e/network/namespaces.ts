@@ -13,6 +13,11 @@ export const canBuildNetworks =
 
 type Scope = Pick<TestContext, 'teardown'>
 
+interface Peer extends PeerReport {
+  /** Makes the peer issue a revocation of this slot. */
+  revoke(slot: number): void
+}
+
 export class Host {
   readonly #t: Scope
   /** The process that keeps the namespace alive. */
@@ -68,12 +73,13 @@ export class Host {
   }
 
   /** Starts a gossip node. The result is updated as the node reports. */
-  async startPeer(options: object): Promise<PeerReport> {
+  async startPeer(options: object): Promise<Peer> {
     const script = fileURLToPath(new URL('./peer-main.js', import.meta.url))
     const args = ['-t', this.pid, '-n', process.execPath, script, JSON.stringify(options)]
     const child = spawn('nsenter', args, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] })
     this.#t.teardown(() => void child.kill())
-    const report: PeerReport = { key: '', relay: null, peers: [], trustVersion: 0 }
+    const revoke = (slot: number): void => void child.send(slot)
+    const report: Peer = { key: '', relay: null, peers: [], trustVersion: 0, revoke }
     child.on('message', (message) => Object.assign(report, message))
     await until('the peer to start', () => report.key !== '')
     return report

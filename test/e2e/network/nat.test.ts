@@ -64,10 +64,11 @@ test('revoking a member ends its relayed connection', options, async (t) => {
     hasTrust: true,
     slot: 0
   })
-  const member = await east.startPeer({ bootstrap, hasTrust: true, slot: 1, revokes: 2 })
+  const member = await east.startPeer({ bootstrap, hasTrust: true, slot: 1 })
   await until('the member to reach the server', () => linked(member, relay))
   const revoked = await west.startPeer({ bootstrap, relayThrough: [relay.relay], slot: 2 })
   await until('the relayed connection', () => linked(member, revoked))
+  member.revoke(2)
   await until('the cut', () => ![...member.peers, ...relay.peers].includes(revoked.key))
   t.ok(linked(member, relay))
 })

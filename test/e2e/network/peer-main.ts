@@ -1,13 +1,11 @@
 /** A gossip node driven over IPC, for tests that place it in a network namespace. */
-import { setTimeout } from 'node:timers/promises'
-import { equal, toHex } from '../../../lib/base/bytes.ts'
+import { toHex } from '../../../lib/base/bytes.ts'
 import {
   makeNetwork,
   makeNode,
   membershipOf,
   pairOf,
   revokeOf,
-  until,
   type NodeOptions
 } from '../../support/net/test-network.ts'
 
@@ -19,12 +17,10 @@ export interface PeerReport {
   readonly trustVersion: number
 }
 
-const { hasTrust, slot, revokes, ...options } = JSON.parse(process.argv[2] ?? '') as NodeOptions & {
+const { hasTrust, slot, ...options } = JSON.parse(process.argv[2] ?? '') as NodeOptions & {
   hasTrust?: boolean
   /** Makes it a member of a members-only network. */
   slot?: number
-  /** A slot to revoke a second after its node has connected. */
-  revokes?: number
 }
 const network = makeNetwork(slot === undefined ? 'any' : 'members')
 const nodePair = pairOf(`n${slot ?? 0}`)
@@ -36,6 +32,11 @@ const { gossip, authority } = await makeNode({ teardown: () => undefined }, netw
   ...options
 })
 process.on('disconnect', () => process.exit())
+process.on(
+  'message',
+  (revoked: number) => void authority.intake(revokeOf(network, [revoked]), 'test')
+)
+let sent = ''
 setInterval(() => {
   const report: PeerReport = {
     key: toHex(gossip.key),
@@ -43,13 +44,7 @@ setInterval(() => {
     peers: gossip.peers().flatMap(({ key, ready }) => (ready ? [toHex(key)] : [])),
     trustVersion: authority.trustState.trust?.body.version ?? 0
   }
+  if (JSON.stringify(report) === sent) return
+  sent = JSON.stringify(report)
   process.send?.(report)
 }, 100)
-if (revokes !== undefined) {
-  const { key } = pairOf(`n${revokes}`)
-  const isConnected = () =>
-    gossip.peers().some(({ member }) => member !== null && equal(member, key))
-  await until('the node to revoke', isConnected, 150_000)
-  await setTimeout(1_000)
-  await authority.intake(revokeOf(network, [revokes]), 'test')
-}
