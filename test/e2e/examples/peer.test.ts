@@ -24,13 +24,15 @@ test(
       env: { BOOTSTRAP: bootstrap }
     })
     await prints('entry 1 by one')
-    await publisher.release(
+    const bad = await publisher.release(
       2,
       { 'rules.mjs': 'throw new Error("no rules")' },
       { policy: immediatePolicy }
     )
     await prints('stays with one: no rules')
-    await publisher.release(3, { 'rules.mjs': rules('three') }, { policy: immediatePolicy })
+    // If the peer was slow, that rollout has stalled, and would block a release that only follows it.
+    const fix = { policy: immediatePolicy, supersedes: bad.id }
+    await publisher.release(3, { 'rules.mjs': rules('three') }, fix)
     await prints('entry 2 by three')
     t.pass('it appended to the same log')
   }
