@@ -15,7 +15,7 @@ test(
     assertContract(t, 'b684761/feature-homes.json', await readFeatures(w, current))
 
     await w.until('the analysis goes on', async () => {
-      await sendRequests(w, 'node', 10)
+      await sendRequests(w, 'node', 1)
       return Number(at(await w.control('node', '/status'), 'analysis.new.requests')) > 40
     })
     t.is(at(await w.control('node', '/status'), 'analysis.attempt'), 1, 'in the same attempt')

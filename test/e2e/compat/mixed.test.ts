@@ -1,4 +1,4 @@
-import { cpSync, rmSync, symlinkSync } from 'node:fs'
+import { cpSync, renameSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'brittle'
 import { runningPid } from '../../../lib/host/launcher/pid-files.ts'
@@ -56,7 +56,8 @@ for (const release of releases) {
       }
       symlinkSync(join(current.root, 'node_modules'), w.path('package/node_modules'))
       await w.init(old)
-      await w.release(old, 1)
+      const health = { probe: { http: 'http:/healthz' }, interval: 2, badFor: 20 }
+      await w.release(old, 1, { health })
       const homes = ['old', 'new']
       for (const [slot, home] of homes.entries()) {
         await w.node(old, `join @fleet.invite --slot ${slot} --home @${home}`)
@@ -73,7 +74,7 @@ for (const release of releases) {
       const pidOf = (name: string): number | null => runningPid(w.path('new/run/pids'), name)
       const [app, daemon] = [pidOf('a'), pidOf('daemon')]
       if (app === null || daemon === null) throw new Error('the pid files are unreadable')
-      rmSync(w.path('package/dist'), { recursive: true })
+      renameSync(w.path('package/dist'), w.path('package/replaced'))
       symlinkSync(join(current.root, 'dist'), w.path('package/dist'))
       process.kill(daemon, 'SIGKILL')
       await w.until('the new daemon is ready', () => w.events('new', 'ready').length === 2)
@@ -87,7 +88,7 @@ for (const release of releases) {
         [2, current, 'new'],
         [3, old, 'old']
       ] as const) {
-        await w.release(publisher, n, { handover, shadow: { policy: 'off' } })
+        await w.release(publisher, n, { health, handover, shadow: { policy: 'off' } })
         await w.node(old, `import @r${n}.bundle --home @${entry}`)
         for (const home of homes) {
           await w.settled(home, { 'running.label': `${n}.0.0` })

@@ -9,6 +9,7 @@ import { text } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { repository, type Build } from './builds.ts'
 import { Observations } from '../../support/compat/contract.ts'
+import { cacheDerivedKeys } from '../../support/key-cache.ts'
 import { preloadUrl } from './preload.ts'
 import { removeTree } from '../../support/remove-tree.ts'
 
@@ -43,6 +44,7 @@ export class Workspace {
   readonly #terminate = (): void => this.#launchers.forEach((child) => child.kill())
 
   constructor() {
+    cacheDerivedKeys()
     process.env['COMPAT_TRAFFIC'] = this.path('traffic.log')
     fs.writeFileSync(this.path('passphrase'), 'compatibility test passphrase\n')
     // brittle exits without teardown when a test throws.
@@ -172,10 +174,11 @@ export class Workspace {
 
   /** Waits until the node is idle and its status has these values. */
   async settled(home: string, expected: Readonly<Record<string, unknown>>): Promise<void> {
-    await this.until(`${home} has ${JSON.stringify(expected)}`, async () => {
+    const isSettled = async (): Promise<boolean> => {
       const status = await this.control(home, '/status').catch(() => null)
       return Object.entries({ state: 'idle', ...expected }).every(([k, v]) => at(status, k) === v)
-    })
+    }
+    await this.until(`${home} has ${JSON.stringify(expected)}`, isSettled, { everyMs: 500 })
   }
 
   /** Waits until the node has seen the whole fleet complete the release that it runs. */
