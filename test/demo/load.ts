@@ -10,6 +10,8 @@ export interface Tally {
 
 /** Requests a client sends over one connection before it opens the next. */
 const requestsPerConnection = 8
+/** A request this much behind schedule opens a new connection: the server may have closed the idle one. */
+const lateMs = 300
 /** How long `stop` waits for pending responses. */
 const drainMs = 5_000
 
@@ -21,7 +23,7 @@ export class Load {
   readonly tallies: readonly Tally[]
   readonly #ports: readonly number[]
   readonly #everyMs: number
-  readonly #connections: { agent: Agent; uses: number }[]
+  readonly #connections: { agent: Agent; uses: number; usedMs: number }[]
   readonly #pending = new Set<Promise<void>>()
   #timer: NodeJS.Timeout | null = null
   #round = 0
@@ -31,7 +33,7 @@ export class Load {
     this.#ports = ports
     this.#everyMs = everyMs
     this.tallies = ports.map(() => ({ sent: 0, answered: 0, lost: 0, reasons: new Map() }))
-    this.#connections = ports.map(() => ({ agent: keepAlive(), uses: 0 }))
+    this.#connections = ports.map(() => ({ agent: keepAlive(), uses: 0, usedMs: 0 }))
   }
 
   start(): void {
@@ -89,7 +91,10 @@ export class Load {
     if (this.#round % 2 === 0) return false
     const connection = this.#connections[target]
     if (connection === undefined) return false
-    if (++connection.uses > requestsPerConnection) {
+    const nowMs = performance.now()
+    const isLate = nowMs - connection.usedMs > 2 * this.#everyMs + lateMs
+    connection.usedMs = nowMs
+    if (++connection.uses > requestsPerConnection || isLate) {
       connection.agent = keepAlive()
       connection.uses = 1
     }

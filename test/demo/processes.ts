@@ -1,7 +1,7 @@
 /** Runs `ota-node` and `ota-publish` as child processes and tracks them for cleanup. */
 import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
-import { createWriteStream, type WriteStream } from 'node:fs'
+import { closeSync, openSync } from 'node:fs'
 import { join } from 'node:path'
 import { binPath } from '../support/paths.ts'
 
@@ -111,14 +111,14 @@ export function startScript(
   args: readonly string[],
   options: StartOptions
 ): ChildProcess {
-  const log: WriteStream = createWriteStream(options.logFile, { flags: 'a' })
+  // Through a pipe, the log could lag behind a status that this process has already read.
+  const log = openSync(options.logFile, 'a')
   const child = spawn(process.execPath, [script, ...args], {
     cwd: options.cwd,
     env: { ...process.env, NO_COLOR: '1', ...options.env },
-    stdio: ['ignore', 'pipe', 'pipe']
+    stdio: ['ignore', log, log]
   })
-  child.stdout?.pipe(log, { end: false })
-  child.stderr?.pipe(log, { end: false })
+  closeSync(log)
   running.add(child)
   child.once('close', () => running.delete(child))
   return child

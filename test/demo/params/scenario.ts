@@ -1,6 +1,7 @@
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import {
+  failingPlan,
   installFirst,
   isSettled,
   phaseOf,
@@ -14,7 +15,7 @@ import type { Member } from '../fleet.ts'
 import { Load } from '../load.ts'
 import type { Shipped } from '../releases.ts'
 
-/** A bad value takes three seconds to show, so the checkpoint that passes a node is later. */
+/** Each node serves the good values for five seconds before the next one takes them. */
 const plan = {
   ...quickPlan,
   gate: { ...quickPlan.gate, checkpoints: ['1s', '5s', '7s', '30s', '60s'] }
@@ -109,7 +110,11 @@ export class ParamsScenario {
     const shipped = await this.#writeRelease('1.2.0', 'oh', 60)
     const { ceremony, fleet } = this.#testbed
     const begun = performance.now()
-    const release = await ceremony.release(shipped, { plan, seeds: this.#seeds, kind: 'params' })
+    const release = await ceremony.release(shipped, {
+      plan: failingPlan,
+      seeds: this.#seeds,
+      kind: 'params'
+    })
     this.#report(`${shipped.label} is published: it makes 60 % of tasks fail`, {
       phase: 'bad'
     })
@@ -146,8 +151,9 @@ export class ParamsScenario {
   /** Writes the fixture app with the given label and parameters. */
   async #writeRelease(label: string, greeting: string, failing: number): Promise<Shipped> {
     const folder = join(this.#testbed.root, 'releases', label)
-    // Observe long enough for a slow machine to detect the failure.
-    await makeTree(folder, 'tunable', { version: label, handover: { observe: 6 } })
+    // A slow machine must neither look unhealthy nor commit before it has detected the failure.
+    const timers = { health: { interval: 1, badFor: 6 }, handover: { observe: 12 } }
+    await makeTree(folder, 'tunable', { version: label, ...timers })
     await writeFile(join(folder, 'params.json'), JSON.stringify({ greeting, failing }))
     return { label, folder }
   }

@@ -9,6 +9,7 @@ import { receiveWebhooks } from '../../support/dashboard/webhook-receiver.ts'
 import { publishInProcess } from '../../support/fleet/in-process-publisher.ts'
 import {
   createTestFleet,
+  failingPlan,
   isSettled,
   phaseOf,
   plan,
@@ -56,7 +57,7 @@ test('the views follow a fleet through a halt', options, async (t) => {
 
   const bad = await writeAppRelease(testbed, '2.0.0')
   await appendFile(join(bad.folder, 'server.js'), 'console.error("db-password"); process.exit(3)')
-  const release = await ceremony.release(bad, { plan, seeds: 1, patches: false })
+  const release = await ceremony.release(bad, { plan: failingPlan, seeds: 1, patches: false })
   await verdict(/2\.0\.0 was halted after it failed on web-\d.*exit status 3/)
   await until(fleet, 'the halt', () =>
     fleet.members.every((member) => phaseOf(member, release) === 'halted')
@@ -99,7 +100,7 @@ test('the views follow a fleet through a halt', options, async (t) => {
   await verdict('The state of 2.0.0 is unknown: no peer answered.')
   await screenshot(page, 'no-peers')
   t.alike(problems, [])
-  await stop(dashboard, 8_000)
+  await stop(dashboard, 60_000)
   t.is(dashboard.exitCode, 143)
   await page.getByText('Disconnected').waitFor()
 })

@@ -3,7 +3,8 @@ import { startMeasuredNode } from '../../support/fleet/measured-node.ts'
 import { isSettled, phaseOf } from '../../support/fleet/test-fleet.ts'
 
 test('a slow release is rolled back after its trial has ended', { timeout: 400_000 }, async (t) => {
-  const { member, ...node } = await startMeasuredNode(t, { keepAlive: true })
+  // Keep-alive clients make every drain last until its limit.
+  const { member, ...node } = await startMeasuredNode(t, { keepAlive: true, drainMax: 3 })
   const release = await node.release({ delayMs: 800 })
   await node.waitFor('the halt', () => phaseOf(member, release) === 'halted')
   const analysis = member.status?.analysis

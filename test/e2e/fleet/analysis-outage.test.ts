@@ -19,7 +19,9 @@ test(
     const release = await node.release({})
     await node.waitFor('the upgrade', () => answers.includes('2.0.0'))
     database.close()
-    await node.waitFor('the outage', () => member.status?.analysis?.state === 'outage')
+    // The status shows a state before it is saved, and the log only afterwards.
+    const isSaved = async () => (await node.states()).endsWith('outage')
+    await node.waitFor('the outage', () => member.status?.analysis?.state === 'outage' && isSaved())
     t.is(member.status?.running?.label, '1.0.0')
     t.is(member.status?.rollout?.good, 0, 'no success is reported while the analysis is pending')
     const baseline = member.status?.analysis?.old

@@ -3,7 +3,8 @@ import { startMeasuredNode } from '../../support/fleet/measured-node.ts'
 import { isSettled } from '../../support/fleet/test-fleet.ts'
 
 test('a good release gets all traffic after its split', { timeout: 400_000 }, async (t) => {
-  const { member, answers, ...node } = await startMeasuredNode(t, { warm: 5 })
+  // The split must begin within the standby period, and then extends it to the analysis's 15 s.
+  const { member, answers, ...node } = await startMeasuredNode(t, { warm: 12 })
   await node.release({}, { split: 50, policy: 'require' })
   await node.waitFor('the commit', () => isSettled({ label: '2.0.0' })(member))
   t.is(await node.states(), 'measuring passed')

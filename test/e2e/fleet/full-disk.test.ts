@@ -71,6 +71,7 @@ test(
       return
     }
     const offsetFile = join(testbed.root, 'ahead')
+    await writeFile(offsetFile, '0')
     const preload = new URL('./clock-offset.js', import.meta.url).href
     const env = { NODE_OPTIONS: `--import ${preload}`, OTA_TEST_AHEAD: offsetFile }
     await installFirst(testbed, first, rest)

@@ -6,6 +6,7 @@ import type { StatusView } from '../../../lib/node/status/views.ts'
 import { keyPairFromSeed } from '../../../lib/trust/keys.ts'
 import { toZ32 } from '../../../lib/trust/z32.ts'
 import { publish, tryPublish } from '../../demo/processes.ts'
+import { runNodeCli } from '../../support/cli/node-cli.ts'
 import {
   installFirst,
   isSettled,
@@ -47,9 +48,10 @@ test(
     }
     const release = (await ceremony.release(second, { plan: gatedPlan, seeds: 1 })).slice(0, 8)
     const [node, other] = fleet.members
-    const firstBlocker = async () =>
-      (await runNodeCommand(node!, 'why', release)).final?.data['first']
-    await until(fleet, 'the vote to open', async () => (await firstBlocker()) === 'votes')
+    const firstBlocker = async ({ home } = node!) =>
+      (await runNodeCli(['why', release, '--home', home, '--json'])).final?.data?.['first']
+    for (const member of [node!, other!])
+      await until(fleet, 'the vote to open', async () => (await firstBlocker(member)) === 'votes')
     for (const member of [node!, other!]) {
       const voted = await runNodeCommand(member, 'vote', release, 'yes', '--reason', 'read it')
       t.is(voted.exit, 0, voted.stderr)

@@ -17,8 +17,6 @@ import {
 
 interface Behaviour {
   readonly errorShare?: number
-  /** The errors begin this long after each start. */
-  readonly healthyMs?: number
   readonly delayMs?: number
   /** Replaces sections of `ota.json`. */
   readonly ota?: object
@@ -33,8 +31,10 @@ export async function startMeasuredNode(
   {
     databasePort = 0,
     warm = 1,
-    drainMax = 3,
+    drainMax = 30,
     keepAlive = false,
+    /** While this is false, the requests are of a kind that `errorShare` does not apply to. */
+    mayFail = (): boolean => true,
     firstOta = {},
     planFields = {}
   } = {}
@@ -43,21 +43,22 @@ export async function startMeasuredNode(
   const { ceremony, fleet } = testbed
   const [member] = fleet.members
   assert(member !== undefined, 'the fleet has one node')
-  const write = async (label: string, behaviour: Behaviour) => {
-    const { errorShare = 0, delayMs = 0, healthyMs = 0, ota } = behaviour
-    const args = [label, errorShare, delayMs, databasePort, healthyMs].map(String)
+  const write = async (label: string, behaviour: Behaviour, warmS = warm) => {
+    const { errorShare = 0, delayMs = 0, ota } = behaviour
+    const args = [label, errorShare, delayMs, databasePort].map(String)
     const start = ['node', 'server.cjs', '${PORT}', ...args]
-    const handover = { class: 'overlap', proxy: 'bytes', warm, observe: 1, drainMax }
+    const handover = { class: 'overlap', proxy: 'bytes', warm: warmS, observe: 1, drainMax }
     const shipped = await writeAppRelease(testbed, label, { start, handover, ...ota })
     await cp(join(repoRoot, 'fixtures', 'apps', 'measured'), shipped.folder, { recursive: true })
     return shipped
   }
-  await installFirst(testbed, await write('1.0.0', { ota: firstOta }))
+  await installFirst(testbed, await write('1.0.0', { ota: firstOta }, 1))
   /** The version that sent each response. */
   const answers: string[] = []
   const agent = new Agent({ keepAlive })
   const timer = setInterval(() => {
-    get({ host: '127.0.0.1', port: member.port, agent }, (response) => {
+    const headers = mayFail() ? {} : { 'x-healthy': 'yes' }
+    get({ host: '127.0.0.1', port: member.port, agent, headers }, (response) => {
       response.on('data', (label) => answers.push(String(label)))
     }).on('error', () => answers.push('lost'))
   }, 60)
@@ -65,7 +66,7 @@ export async function startMeasuredNode(
     clearInterval(timer)
     agent.destroy()
   })
-  const waitFor = async (description: string, reached: () => boolean) =>
+  const waitFor = async (description: string, reached: () => boolean | Promise<boolean>) =>
     await until(fleet, description, reached, 180_000)
   await waitFor('a baseline', () => answers.length >= 80)
   return {

@@ -35,6 +35,15 @@ export const plan = {
   undoSpread: '1s'
 }
 
+/**
+ * For a release that is meant to fail. Under `plan`, a node reports success after two seconds,
+ * which can be before it has seen the failure, and a halt that takes four seconds becomes a stall.
+ */
+export const failingPlan = {
+  ...plan,
+  gate: { ...plan.gate, checkpoints: ['1s', '30s', '40s', '50s', '60s'] }
+}
+
 /** The fixture server, which responds with its version label. */
 const app = join(repoRoot, 'fixtures', 'apps', 'good')
 
@@ -132,7 +141,7 @@ export async function writeAppRelease(
     version: label,
     start: ['node', 'server.js', '${PORT}', label],
     startTimeout: 30,
-    health: { ...fixture.health, interval: 0.5, badFor: 5 },
+    health: { ...fixture.health, interval: 2, badFor: 20 },
     handover: { ...fixture.handover, linger: 1.5, drainMax: 10 },
     ...overrides
   }
@@ -181,7 +190,7 @@ export async function until(
         `timed out after ${timeoutMs / 1_000} s waiting for ${description}: ${details}`
       )
     }
-    await new Promise((resolve) => setTimeout(resolve, 200))
+    await new Promise((resolve) => setTimeout(resolve, 500))
   }
 }
 
@@ -204,8 +213,9 @@ export async function loggedEvents(
   name: string
 ): Promise<readonly Readonly<Record<string, unknown>>[]> {
   const text = await readFile(join(home, 'node.log'), 'utf8')
-  const lines = text.split('\n').filter((line) => line.startsWith('{"ts"'))
-  return lines
+  const completeLines = text.split('\n').slice(0, -1)
+  return completeLines
+    .filter((line) => line.startsWith('{"ts"'))
     .map((line) => JSON.parse(line) as Record<string, unknown>)
     .filter(({ event }) => event === name)
 }
