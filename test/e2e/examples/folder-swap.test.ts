@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'brittle'
 import { immediatePolicy, LoopbackPublisher } from '../../support/subscribe/loopback-publisher.ts'
+import { longBakePolicy } from '../../support/subscribe/updater-helpers.ts'
 import { installExample, startExample } from './example-process.ts'
 
 test(
@@ -18,14 +19,14 @@ test(
     const page = (): string => readFileSync(join(folder, 'home/current/index.html'), 'utf8')
     await prints('runs 1.0.1')
     t.is(page(), 'one')
-    const second = await publisher.release(2, { 'index.html': 'two' }, { policy: immediatePolicy })
+    const second = await publisher.release(2, { 'index.html': 'two' }, { policy: longBakePolicy })
     await prints('runs 1.0.2')
     t.is(page(), 'two')
     await publisher.abort(second.id)
     await prints('back from 1.0.2')
     t.is(page(), 'one')
 
-    await publisher.release(3, { 'other.html': 'three' }, { policy: immediatePolicy })
+    await publisher.release(3, { 'other.html': 'three' }, { policy: longBakePolicy })
     await prints('1.0.3 is not well')
     t.is(page(), 'one', 'a release without its page is never activated')
   }

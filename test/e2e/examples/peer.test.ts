@@ -3,6 +3,7 @@
 import test from 'brittle'
 import createTestnet from '@hyperswarm/testnet'
 import { immediatePolicy, LoopbackPublisher } from '../../support/subscribe/loopback-publisher.ts'
+import { longBakePolicy } from '../../support/subscribe/updater-helpers.ts'
 import { installExample, startExample } from './example-process.ts'
 
 const rules = (name: string): string =>
@@ -27,11 +28,10 @@ test(
     const bad = await publisher.release(
       2,
       { 'rules.mjs': 'throw new Error("no rules")' },
-      { policy: immediatePolicy }
+      { policy: longBakePolicy }
     )
     await prints('stays with one: no rules')
-    // If the peer was slow, that rollout has stalled, and would block a release that only follows it.
-    const fix = { policy: immediatePolicy, supersedes: bad.id }
+    const fix = { policy: longBakePolicy, supersedes: bad.id }
     await publisher.release(3, { 'rules.mjs': rules('three') }, fix)
     await prints('entry 2 by three')
     t.pass('it appended to the same log')
