@@ -29,11 +29,12 @@ export class NodePoller {
     return this.#connectedMs === null ? 0 : this.#clock.steadyMs() - this.#connectedMs
   }
 
-  /** Whether every known node has answered or has had the time to. */
+  /** Whether every known node, and at least one, has answered or has had the time to. */
   get isComplete(): boolean {
     const { connectedForMs } = this
     const statuses = this.#peer.gossip?.status.table.list() ?? []
-    return connectedForMs >= answerMs || statuses.every(({ ageMs }) => ageMs <= connectedForMs)
+    if (connectedForMs >= answerMs) return true
+    return statuses.length > 0 && statuses.every(({ ageMs }) => ageMs <= connectedForMs)
   }
 
   read(): NodeList {
