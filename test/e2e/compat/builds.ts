@@ -38,7 +38,17 @@ export const releaseB684761: Release = {
   extraSources: []
 }
 
-export const releases: readonly Release[] = [release253e776, releaseB684761]
+export const releaseC0fb483: Release = {
+  ...releaseB684761,
+  name: 'c0fb483',
+  commit: 'c0fb483251fad2d967384897a92ad30efdde7f7b',
+  fixtures: 'c0fb483/'
+}
+
+export const releases: readonly Release[] = [release253e776, releaseB684761, releaseC0fb483]
+
+/** The releases that have everything in `features.ts`. */
+export const featureReleases: readonly Release[] = [releaseB684761, releaseC0fb483]
 
 export const repository = process.cwd()
 

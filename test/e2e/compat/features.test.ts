@@ -1,6 +1,6 @@
 import test from 'brittle'
 import { assertContract } from '../../support/compat/contract.ts'
-import { current, released, releaseB684761 } from './builds.ts'
+import { current, featureReleases, released, releaseB684761 } from './builds.ts'
 import { readFeatures, runFeatures } from './features.ts'
 import { Workspace } from './workspace.ts'
 
@@ -11,7 +11,8 @@ test(
     const w = new Workspace()
     t.teardown(() => w.close())
     await runFeatures(w, current)
-    assertContract(t, 'b684761/features.json', w.seen.contract())
+    for (const { fixtures } of featureReleases)
+      assertContract(t, `${fixtures}features.json`, w.seen.contract())
 
     const stored = await readFeatures(w, await released(releaseB684761))
     t.is(await w.app('node', '/'), 'web-2', 'the old daemon runs the app')

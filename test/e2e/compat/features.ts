@@ -4,15 +4,17 @@ import { join } from 'node:path'
 import type * as PublishApi from '../../../lib/publish/api/index.ts'
 import type * as UpdaterApi from '../../../lib/updater/index.ts'
 import { Observations, type Contract } from '../../support/compat/contract.ts'
-import { load, repository, type Build } from './builds.ts'
+import { load, repository, type Build, type Release } from './builds.ts'
 import type { Archive } from './homes.ts'
 import { observeStoredFiles, observeTraffic } from './observe.ts'
 import { methodsOf } from './surface.ts'
 import { at, jsonLines, LOOPBACK, type Workspace } from './workspace.ts'
 
-export const featureArchive: Archive = {
-  name: 'b684761/feature-homes.json.br',
-  included: /^(?:node|site|updates|publisher|network|app\.invite)(?:\/|$)/
+export function featureArchive({ fixtures }: Release): Archive {
+  return {
+    name: `${fixtures}feature-homes.json.br`,
+    included: /^(?:node|site|updates|publisher|network|app\.invite)(?:\/|$)/
+  }
 }
 
 /** An analysis lasts until the second checkpoint, so it is still running when the scenario ends. */

@@ -3,7 +3,14 @@ import { join } from 'node:path'
 import test from 'brittle'
 import { runningPid } from '../../../lib/host/launcher/pid-files.ts'
 import { addressesInInvite } from '../../../lib/replica/invite-addresses.ts'
-import { current, release253e776, released, releaseLacksJail, releases } from './builds.ts'
+import {
+  current,
+  release253e776,
+  released,
+  releaseB684761,
+  releaseLacksJail,
+  releases
+} from './builds.ts'
 import { writeData } from './features.ts'
 import { at, LOOPBACK, Workspace } from './workspace.ts'
 
@@ -30,7 +37,7 @@ test('253e776 ignores a release that it would fail, and b684761 installs it', as
   const lines = await w.publish(current, `release @site-files --platform ${platform} --alone +key`)
   t.ok(JSON.stringify(lines).includes('needs Upswell 0.2.0+b684761'), 'the publisher is told')
   await w.publish(current, 'export -o @site.bundle')
-  for (const [slot, release] of releases.entries()) {
+  for (const [slot, release] of [release253e776, releaseB684761].entries()) {
     const [old, home] = [await released(release), release.name]
     await w.node(old, `join @fleet.invite --slot ${slot} --home @${home}`)
     const imported = await w.node(old, `import @site.bundle --home @${home}`)

@@ -26,7 +26,7 @@ const UNSTABLE: readonly RegExp[] = [
   /(?:^| |\.)(?:rollout\.phase|first|phoneHome)=|=announced$|onShort=postpone/,
   /run\.env\.(?!OTA_|PORT)|machine\.(?:limits\.\w+\.\w+|\w+)[:=]/,
   /runs\.\*\.\w+Ms:|runs\.\*\.(?:front\.|late\[)/,
-  /nodes\[\]\.(?:name=|state=|channel=site)/,
+  /nodes\[\]\.(?:(?:names\[\]\.)?name=|state=|channel=site|reason\.)|usage\[/,
   /^file updates\/(?:status\.json|network\/memory\.json): .*=/,
   /way=|route=|what=warm-over/
 ]
@@ -78,7 +78,8 @@ const recordings: Readonly<Record<string, () => void | Promise<void>>> = {
     save(`${fixtures}emitted.json`, emittedNames(build, '\\b(?:log|tell|result|gauge)')),
   scenario: () =>
     recordRun({ run: runScenario, read: readHomes }, 'scenario', scenarioArchive(release)),
-  features: () => recordRun({ run: runFeatures, read: readFeatures }, 'features', featureArchive)
+  features: () =>
+    recordRun({ run: runFeatures, read: readFeatures }, 'features', featureArchive(release))
 }
 
 interface Steps {

@@ -13,7 +13,7 @@ import { runScenario } from './scenario.ts'
 import { at, Workspace } from './workspace.ts'
 
 test(
-  'output and files keep their format, and both releases open them',
+  'output and files keep their format, and every release opens them',
   { timeout: 540_000, skip: releaseLacksJail },
   async (t) => {
     const w = new Workspace()
