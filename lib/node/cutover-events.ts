@@ -111,7 +111,10 @@ function completionEvents(
   return events
 }
 
-/** A release with plan `fast` or a paced plan does not wait for the trial of one whose rollout is over. */
+/**
+ * No release waits for the trial of a first install, which has no version to return to. One with
+ * plan `fast` or a paced plan does not wait for the trial of a release whose rollout is over either.
+ */
 function trialEvents(
   { about, completed, halted }: Decision,
   state: CutoverState,
@@ -122,8 +125,10 @@ function trialEvents(
   const running = state.pointer.release
   const [next, current] = [about, fromZ32(running)].map((id) => findHeldRelease(trustState, id))
   if (!next || !current || compareOrder(next.body, current.body) <= 0) return []
+  if (halted.some((id) => equal(id, about))) return []
+  if (state.op?.from === null) return [{ tag: 'keep' }]
   const { policy } = next.body
-  if (!(isFastPlan(policy) || isPaced(policy)) || halted.some((id) => equal(id, about))) return []
+  if (!isFastPlan(policy) && !isPaced(policy)) return []
   const isOver =
     completed.some((id) => toZ32(id) === running) || supersededReleases(trustState).has(running)
   return isOver ? [{ tag: 'keep' }] : []

@@ -10,6 +10,7 @@ import { readPolicyFile } from '../../../lib/rollout/plan/read-policy-file.ts'
 import { admit } from '../../../lib/trust/intake/admit.ts'
 import { emptyTrustState } from '../../../lib/trust/state/derive-state.ts'
 import { toZ32 } from '../../../lib/trust/z32.ts'
+import { SimulatedHost } from '../../support/cutover/simulated-host.ts'
 import { installed, replay, upgrade } from '../../support/cutover/upgrades.ts'
 import {
   foundNetwork,
@@ -46,7 +47,8 @@ test('plan fast keeps the checks that the signers or the operator ask for', (t) 
   t.alike(checksOf(fast, {}, { phoneHome: 'require' }).slice(1), ['off', 'require'])
 })
 
-test('a fast or paced release ends the trial of a completed one', (t) => {
+/** A trust state with five releases: two with the default plan, then `small`, `fast` and the default. */
+function fiveReleases() {
   const network = foundNetwork()
   const statements = [{}, {}, { plan: 'small' }, fast, {}].map((plan, i) =>
     signRelease(network.id, makeRelease(network.id, { seq: i + 1, policy: policyOf(plan) }))
@@ -62,6 +64,29 @@ test('a fast or paced release ends the trial of a completed one', (t) => {
     Bytes,
     Bytes
   ]
+  return { trustState, first, running, slow, quick, paced }
+}
+
+test('a newer release under any plan ends the trial of a first install', (t) => {
+  const { trustState, first, running, slow, quick, paced } = fiveReleases()
+  const host = new SimulatedHost({})
+  upgrade(host, toZ32(running))
+  const eventsFor = (about: Bytes, halted: readonly Bytes[] = []) => {
+    const decision = { act: { tag: 'wait' }, about, halted, completed: [] }
+    return cutoverEvents(decision as unknown as Decision, host.state, trustState)
+  }
+  const keeps = (about: Bytes, halted?: readonly Bytes[]): boolean =>
+    eventsFor(about, halted).some(({ tag }) => tag === 'keep')
+  t.alike([keeps(slow), keeps(quick), keeps(paced)], [true, true, true])
+  t.alike([keeps(first), keeps(running), keeps(slow, [slow])], [false, false, false])
+  for (const event of eventsFor(slow)) host.dispatch(event)
+  upgrade(host, toZ32(slow))
+  t.is(host.serving, toZ32(slow))
+  t.is(host.state.pointer?.prev?.release, toZ32(running), 'it can roll back')
+})
+
+test('a fast or paced release ends the trial of a completed one', (t) => {
+  const { trustState, first, running, slow, quick, paced } = fiveReleases()
   const host = installed(toZ32(first))
   upgrade(host, toZ32(running))
   const decide = (release: Bytes, completed: readonly Bytes[]): string[] => {
