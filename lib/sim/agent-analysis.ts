@@ -1,4 +1,5 @@
 import type { Bytes } from '../base/bytes.ts'
+import type { Precedent } from '../rollout/analysis/analysis.ts'
 import type { AnalysisState } from '../rollout/analysis/types.ts'
 import type { NodeFacts } from '../rollout/decide/input.ts'
 import type { AnalysisEvent, SimulatedAnalysis } from './simulated-analysis.ts'
@@ -7,12 +8,12 @@ import type { AnalysisEvent, SimulatedAnalysis } from './simulated-analysis.ts'
 export class AgentAnalysis {
   current: NonNullable<NodeFacts['analysis']> | null = null
   readonly model: SimulatedAnalysis
-  readonly #isFirstStage: () => boolean
+  readonly #precedent: () => Precedent
   #events: AnalysisEvent[] = []
 
-  constructor(model: SimulatedAnalysis, isFirstStage: () => boolean) {
+  constructor(model: SimulatedAnalysis, precedent: () => Precedent) {
     this.model = model
-    this.#isFirstStage = isFirstStage
+    this.#precedent = precedent
   }
 
   get nextMs(): number {
@@ -25,7 +26,7 @@ export class AgentAnalysis {
   }
 
   begin(release: Bytes, nowMs: number): void {
-    this.#events = [...this.model.attempt(nowMs, this.#isFirstStage())]
+    this.#events = [...this.model.attempt(nowMs, this.#precedent())]
     this.current = { release, state: 'measuring' }
   }
 

@@ -4,6 +4,7 @@ import { checkpointsInBake } from '../evidence/reports/rollout-evidence.ts'
 import type { MetricMeasurements } from '../rollout/decide/input.ts'
 import { marginBuckets } from '../rollout/gate/quantile-test.ts'
 import { metricsOf } from '../rollout/plan/gate-extensions.ts'
+import { noPrecedent, type Precedent } from '../rollout/analysis/analysis.ts'
 import { analysisSettings, type AnalysisSettings } from '../rollout/analysis/settings.ts'
 import { AgentAnalysis } from './agent-analysis.ts'
 import { randomFor, randomStreams } from './random.ts'
@@ -94,7 +95,7 @@ export class FailureModel {
   readonly #requestRate: number
   readonly #workload: Workload
   readonly #settings: AnalysisSettings
-  readonly #isFirstStage: () => boolean
+  readonly #precedent: () => Precedent
 
   constructor(
     seed: number,
@@ -106,8 +107,8 @@ export class FailureModel {
       readonly shadows?: ShadowFaults | null
       /** Whether the stage is currently baking or held. */
       readonly isCurrentStage: (stage: number) => boolean
-      /** Whether no node has reported a measured pass yet. */
-      readonly isFirstStage?: () => boolean
+      /** What the nodes have reported so far. */
+      readonly precedent?: () => Precedent
     }
   ) {
     this.#seed = seed
@@ -125,7 +126,7 @@ export class FailureModel {
     this.#workload = workloadOf(effect)
     // Named metrics are modelled for the fleet's gate only.
     this.#settings = { ...analysisSettings(rollout.policy), metrics: [] }
-    this.#isFirstStage = options.isFirstStage ?? (() => true)
+    this.#precedent = options.precedent ?? (() => noPrecedent)
     this.#latencyBuckets =
       effect.tag === 'latency' ? marginBuckets(Math.round(effect.percent * 10)) : 0
   }
@@ -135,7 +136,7 @@ export class FailureModel {
     if (this.#requestRate === 0 || this.#settings.policy === 'off') return null
     const traffic = new TrafficModel(this.#seed, node, this.#requestRate)
     const model = new SimulatedAnalysis(traffic, this.#workload, this.#settings)
-    return new AgentAnalysis(model, this.#isFirstStage)
+    return new AgentAnalysis(model, this.#precedent)
   }
 
   /** When the new version fails on a node. Each attempt is drawn independently. */

@@ -1,5 +1,5 @@
 import { PPM } from '../base/units.ts'
-import { usesSplit } from '../rollout/analysis/analysis.ts'
+import { usesSplit, type Precedent } from '../rollout/analysis/analysis.ts'
 import { baselineOf, blockMs, blocksPerRelease } from '../rollout/analysis/baseline.ts'
 import {
   emptyCanary,
@@ -58,10 +58,10 @@ export class SimulatedAnalysis {
    * The events of an attempt that starts at `startMs`, including those of its watch. The node rolls
    * back at `regressed`.
    */
-  attempt(startMs: number, isFirstStage: boolean): readonly AnalysisEvent[] {
+  attempt(startMs: number, precedent: Precedent): readonly AnalysisEvent[] {
     const settings = this.#settings
     const upgrade = { release, previous, id: (this.#attempt?.id ?? 0) + 1, settings }
-    const installation = { running: release, upgrade, isFirstStage: () => isFirstStage }
+    const installation = { running: release, upgrade, precedent: () => precedent }
     let attempt = followInstallation(this.#canary(startMs), installation)
     this.#upgradedMs = Math.min(this.#upgradedMs, startMs)
     const events: AnalysisEvent[] = []

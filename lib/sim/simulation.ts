@@ -10,6 +10,7 @@ import { encodeEvidence, sealEvidence } from '../records/evidence/envelope.ts'
 import type { EvidenceDraft } from '../records/evidence/types.ts'
 import { decide } from '../rollout/decide/decide.ts'
 import type { Decision } from '../rollout/decide/decision.ts'
+import { precedentOf } from '../rollout/stages/pace.ts'
 import type { Agent } from './agent.ts'
 import { catchUpMemory } from './wake-planner.ts'
 import { TickScheduler, type TickWork } from './tick-scheduler.ts'
@@ -73,11 +74,11 @@ export class Simulation {
     assert(rollout !== undefined, 'the release that was signed has a rollout')
     this.#rollout = rollout
     const isCurrentStage = (stage: number) => this.#topology.main.view?.stage === stage
-    const isFirstStage = () => this.pool.aggregate(this.#hex).measured === 0
+    const precedent = () => precedentOf(this.pool, this.#hex)
     this.#failureModel = new FailureModel(seed, rollout, {
       ...options,
       isCurrentStage,
-      isFirstStage
+      precedent
     })
     this.#falsifier = new ReportFalsifier(seed, options.lie ?? null)
     const salt = random.fill(alloc(32))

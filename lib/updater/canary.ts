@@ -15,7 +15,7 @@ import { afterFailure, afterRollback, lastConfirmed, type UpdaterState } from '.
 /** Stands for the bundled version in place of a release id. */
 export const bundledKey = 'bundled'
 
-interface CanaryInput extends Pick<Installation, 'isFirstStage'> {
+interface CanaryInput extends Pick<Installation, 'precedent'> {
   readonly state: UpdaterState
   readonly windows: readonly { release: string; atMs: number; sample: Sample }[]
   readonly settingsOf: (release: string) => AnalysisSettings | null
@@ -42,14 +42,14 @@ export function advanceCanary(before: Canary, input: CanaryInput): Canary {
 }
 
 /** A version counts from its confirmation, whose time is the attempt's id. */
-function installationOf({ state, settingsOf, isFirstStage }: CanaryInput): Installation {
+function installationOf({ state, settingsOf, precedent }: CanaryInput): Installation {
   const running = lastConfirmed(state)?.id ?? bundledKey
   const id = state.rollback === null ? (state.current?.confirmedMs ?? null) : null
   const settings = id === null ? null : settingsOf(running)
   const previous = state.previous?.id ?? bundledKey
   const upgrade =
     id === null || settings === null ? null : { release: running, previous, id, settings }
-  return { running, upgrade, isFirstStage }
+  return { running, upgrade, precedent }
 }
 
 /** Rolls back a regression, and fails a release that regressed twice. Idempotent. */

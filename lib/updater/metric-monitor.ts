@@ -13,6 +13,7 @@ import type { DecideInput } from '../rollout/decide/input.ts'
 import { Sketch } from '../rollout/gate/quantile-sketch.ts'
 import { metricsOf } from '../rollout/plan/gate-extensions.ts'
 import type { Reconciled } from '../subscribe/subscription-node.ts'
+import { precedentOf } from '../rollout/stages/pace.ts'
 import { findHeldRelease } from '../trust/state/derive-state.ts'
 import { admittedReleases } from '../trust/state/release-order.ts'
 import type { TrustState } from '../trust/state/trust-state.ts'
@@ -70,7 +71,7 @@ export class MetricMonitor {
       state,
       windows,
       settingsOf: (id) => settingsOf(trustState, id),
-      isFirstStage: (id) => pool.aggregate(toHex(fromZ32(id))).measured === 0
+      precedent: (id) => precedentOf(pool, toHex(fromZ32(id)))
     })
     const { attempt } = canary
     if (windows.length > 0) {

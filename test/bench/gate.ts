@@ -2,11 +2,12 @@
  * Compares the gate with other canary analyses on seeded random rollouts: false halts of good
  * releases, and detection and exposure of bad ones.
  *
- *   npm run bench:gate -- [--runs 1000] [--cell good/3000] [--rows FILE] [--seed N]
+ *   npm run bench:gate -- [--runs 1000] [--cell good/3000] [--rows FILE] [--seed N] [--traffic 10]
  *
  * `--cell` selects the rows whose name contains it, such as `traffic/bad/20/` for rollouts under
  * modelled traffic, whose first seed is `--seed`, or `operators` for the collusion table. `--rows`
  * saves finished work, so that a run can resume and processes with different seeds can share it.
+ * `--traffic` sets the requests per second and node; only the default has detection targets.
  */
 import {
   cells,
@@ -26,6 +27,7 @@ import {
 } from './gate/traffic-table.ts'
 import type { TrafficRun } from './gate/traffic.ts'
 import { verdictMs } from './gate/verdict-time.ts'
+import { defaultRequestRate } from '../../lib/sim/traffic-model.ts'
 import { readFlags } from '../support/flags.ts'
 
 const { values } = readFlags({
@@ -33,6 +35,7 @@ const { values } = readFlags({
     runs: { type: 'string', default: '1000' },
     cell: { type: 'string', default: '' },
     seed: { type: 'string', default: '100000' },
+    traffic: { type: 'string', default: String(defaultRequestRate) },
     rows: { type: 'string' }
   }
 })
@@ -42,6 +45,8 @@ if (!Number.isSafeInteger(runs) || runs < 1)
 const seed = Number(values.seed)
 if (!Number.isSafeInteger(seed) || seed < 0)
   throw new Error(`--seed must be a non-negative integer, got ${values.seed}`)
+const requestRate = Number(values.traffic)
+if (!(requestRate > 0)) throw new Error(`--traffic must be positive, got ${values.traffic}`)
 const seedsPerSave = 50
 const chosen = cells.filter(({ id }) => id.includes(values.cell))
 const chosenTraffic = trafficRows.filter(({ id }) => id.includes(values.cell))
@@ -112,12 +117,14 @@ for (const row of chosenTraffic) {
   const end = seed + runsOf(row, runs)
   for (let from = seed; from < end; from += seedsPerSave) {
     const seeds = Array.from({ length: Math.min(seedsPerSave, end - from) }, (_, i) => from + i)
-    const run = (): readonly TrafficRun[] => seeds.map((each) => runTrafficRow(row, each))
-    results.push(...(await rows.resultOf(`${row.id}@${from}+${seeds.length}`, run)))
+    const run = (): readonly TrafficRun[] =>
+      seeds.map((each) => runTrafficRow(row, each, requestRate))
+    results.push(...(await rows.resultOf(`${row.id}@${from}+${seeds.length}x${requestRate}`, run)))
   }
   const { line, isMet } = summarizeTraffic(row, results)
   print(line)
-  if (!isMet) missed.push(`traffic ${line}`)
+  const hasTarget = row.kind !== 'bad' || requestRate === defaultRequestRate
+  if (hasTarget && !isMet) missed.push(`traffic ${line}`)
 }
 
 const tookMs = verdictMs()

@@ -4,7 +4,7 @@ import { SECOND } from '../../lib/base/units.ts'
 import { withPace } from '../../lib/records/authority/pace-extension.ts'
 import * as json from '../../lib/records/json-format.ts'
 import { latencyBucket, type RouteCounts } from '../../lib/records/measurement.ts'
-import type { Analysis } from '../../lib/rollout/analysis/analysis.ts'
+import { noPrecedent, type Analysis, type Precedent } from '../../lib/rollout/analysis/analysis.ts'
 import * as driver from '../../lib/rollout/analysis/driver.ts'
 import { canaryFormat } from '../../lib/rollout/analysis/format.ts'
 import type { Usage } from '../../lib/rollout/analysis/resources.ts'
@@ -55,14 +55,18 @@ export class AnalysedNode {
     return analysisView('new', this.analysis)
   }
 
-  upgrade({ isFirstStage = true } = {}): this {
+  upgrade({ isFirstStage = true, isFirstNode = isFirstStage }: Partial<Precedent> = {}): this {
     const id = ++this.#upgrades
     const upgrade = { release: 'new', previous: 'old', id, settings: this.#settings }
-    return this.#follow({ running: 'new', upgrade, isFirstStage: () => isFirstStage })
+    return this.#follow({
+      running: 'new',
+      upgrade,
+      precedent: () => ({ isFirstStage, isFirstNode })
+    })
   }
 
   rollBack(running = 'old'): this {
-    return this.#follow({ running, upgrade: null, isFirstStage: () => true })
+    return this.#follow({ running, upgrade: null, precedent: () => noPrecedent })
   }
 
   /** Serves until the state or the hold changes, or for `forMs`, and then restarts the daemon. */

@@ -20,6 +20,7 @@ import { analysisSettings, type AnalysisSettings } from '../../rollout/analysis/
 import type { AnalysisView } from '../../rollout/analysis/types.ts'
 import { analysisView } from '../../rollout/analysis/view.ts'
 import type { NodeFacts } from '../../rollout/decide/input.ts'
+import { precedentOf } from '../../rollout/stages/pace.ts'
 import { findHeldRelease } from '../../trust/state/derive-state.ts'
 import { fromZ32 } from '../../trust/z32.ts'
 import type { CutoverExecutor } from '../cutover-executor.ts'
@@ -171,7 +172,7 @@ export class AnalysisController {
     return {
       running: release,
       upgrade: isUpgrade ? { release, previous, id: attempts[release] ?? 0, settings } : null,
-      isFirstStage: (id) => services.pool.aggregate(toHex(fromZ32(id))).measured === 0
+      precedent: (id) => precedentOf(services.pool, toHex(fromZ32(id)))
     }
   }
 

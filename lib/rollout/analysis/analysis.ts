@@ -3,14 +3,22 @@ import type { ResourceCheck } from './resources.ts'
 import { emptySample, type Sample } from './sample.ts'
 import type { AnalysisState } from './types.ts'
 
-export interface Analysis {
+/** What other nodes had reported about the release when an attempt began. */
+export interface Precedent {
+  /** No node had passed it on real traffic. */
+  readonly isFirstStage: boolean
+  /** No node had succeeded, even without traffic. */
+  readonly isFirstNode: boolean
+}
+
+export const noPrecedent: Precedent = { isFirstStage: true, isFirstNode: true }
+
+export interface Analysis extends Precedent {
   readonly state: AnalysisState
   readonly method: 'baseline' | 'split'
   readonly attempt: number
   /** Consecutive regressions that did not affect the old version. */
   readonly confirmations: number
-  /** Whether no node had passed the release when the attempt began. */
-  readonly isFirstStage: boolean
   /** The observed time in this state. Clock changes and daemon downtime do not count. */
   readonly elapsedMs: number
   /** The `elapsedMs` at which the warm-up ended; null until then. */

@@ -2,7 +2,7 @@
  * Runs canary analyses from what is installed and what was measured. The daemon, the updater and
  * the simulator supply those two, and roll back while the state is `regressed`.
  */
-import { isAccepted, isUndecided, usesSplit, type Analysis } from './analysis.ts'
+import { isAccepted, isUndecided, usesSplit, type Analysis, type Precedent } from './analysis.ts'
 import { baselineOf, recordSample, type History } from './baseline.ts'
 import { compareWithBaseline } from './measuring.ts'
 import { beginResourceCheck, observeUsage, recordUsage, type Usage } from './resources.ts'
@@ -34,8 +34,8 @@ export interface Installation {
   readonly running: string | null
   /** The upgrade that installed the running version, if there was one and its plan is known. */
   readonly upgrade: (Upgrade & { readonly settings: AnalysisSettings }) | null
-  /** Asked when an attempt begins: whether no node has passed the release yet. */
-  readonly isFirstStage: (release: string) => boolean
+  /** Asked when an attempt begins. */
+  readonly precedent: (release: string) => Precedent
 }
 
 /** What each release did since the previous reading. */
@@ -66,7 +66,7 @@ export function followInstallation(canary: Canary, installation: Installation): 
     const { settings, ...identity } = upgrade
     const baseline = baselineOf(canary.history, upgrade.previous)
     const analysis = beginAnalysis(last?.analysis ?? null, baseline, settings, {
-      isFirstStage: installation.isFirstStage(upgrade.release),
+      ...installation.precedent(upgrade.release),
       resources: beginResourceCheck(canary.usage, upgrade.previous, settings)
     })
     return { ...identity, analysis }

@@ -103,6 +103,7 @@ export const analysisFormat = json.object<Analysis>({
   attempt: ['attempt', json.count],
   confirmations: ['confirmations', json.count],
   isFirstStage: ['isFirstStage', json.withDefault(json.boolean, true)],
+  isFirstNode: ['isFirstNode', json.withDefault(json.boolean, true)],
   elapsedMs: ['elapsedMs', json.number],
   warmedUpMs: ['warmedUpMs', json.withDefault(json.nullable(json.number), null)],
   watchMs: ['watchMs', json.withDefault(json.number, 0)],

@@ -16,8 +16,8 @@ import { signalsFor } from './signals.ts'
 
 /** With fewer windows, the test could not have raised an alarm. */
 const minWindows = 8
-/** The successes that let a version pass before the end of the period. */
-const earlyPassRequests = 1_000
+/** A result from this many requests needs no second look. */
+const ampleRequests = 1_000
 /** A single failed or slow request must not prolong the measurement. */
 const minSuspiciousRequests = 3
 /** During the warm-up, only a larger share of bad requests counts: at first, and on a retry. */
@@ -182,24 +182,40 @@ function conclude(
   settings: AnalysisSettings
 ): Analysis {
   const { elapsedMs, canary, windows } = analysis
-  if (elapsedMs < settings.periodMs && !mayPassEarly(analysis, settings)) return analysis
+  if (elapsedMs < settings.periodMs && !mayEndEarly(analysis, settings)) return analysis
   const looksWorse = signals.some((signal) => isSuspicious(signal, signal.observe(canary)))
   if (looksWorse && elapsedMs < settings.extendedMs) return analysis
   const measured = signals.filter(({ hasData }) => hasData(canary))
   if (windows >= minWindows && isSufficient(measured, isRepair(analysis), settings)) {
     return accept(analysis, 'passed', settings)
   }
-  if (elapsedMs < settings.periodMs) return analysis
-  if (analysis.method === 'split') return compareWithBaseline(analysis, settings)
-  return settings.policy === 'require' ? analysis : accept(analysis, 'not-measured', settings)
+  const isOver = elapsedMs >= settings.periodMs
+  if (analysis.method === 'split')
+    return isOver ? compareWithBaseline(analysis, settings) : analysis
+  if (settings.policy === 'require' || !(isOver || isFollower(analysis, settings))) return analysis
+  return accept(analysis, 'not-measured', settings)
 }
 
-function mayPassEarly(analysis: Analysis, settings: AnalysisSettings): boolean {
-  const { isFirstStage, confirmations, elapsedMs, warmedUpMs, resources, canary } = analysis
-  const minMs = isFirstStage || confirmations > 0 ? settings.firstPassMs : settings.laterPassMs
+/**
+ * Whether the node relies on those before it, and on its watch. If none of them had traffic, it does
+ * so only if the whole period would not give it enough either.
+ */
+function isFollower(analysis: Analysis, { periodMs }: AnalysisSettings): boolean {
+  const { isFirstNode, isFirstStage, confirmations, elapsedMs, canary } = analysis
+  if (isFirstNode || confirmations > 0) return false
+  if (!isFirstStage) return true
+  const { good, bad } = userOutcomes(canary)
+  return (good + bad) * periodMs < minRequests * elapsedMs && canary.metrics.size === 0
+}
+
+function mayEndEarly(analysis: Analysis, settings: AnalysisSettings): boolean {
+  const { elapsedMs, warmedUpMs, resources, canary } = analysis
   if (warmedUpMs === null || (resources?.isRising === true && resources.hold === null)) return false
-  const isDue = elapsedMs >= Math.max(minMs, warmedUpMs + minWindows * settings.windowMs)
-  return isDue && userOutcomes(canary).good >= earlyPassRequests
+  return (isFollower(analysis, settings) ? settings.laterResults : settings.firstResults).some(
+    ({ afterMs, requests, warmWindows }) =>
+      elapsedMs >= Math.max(afterMs, warmedUpMs + warmWindows * settings.windowMs) &&
+      userOutcomes(canary).good >= requests
+  )
 }
 
 function isRepair({ baseline, canary }: Analysis): boolean {
@@ -215,13 +231,29 @@ function accept(
   return { ...enter(analysis, state), evidence: noEvidence, watchMs }
 }
 
+/**
+ * A result from little traffic leaves part of the measurement to the watch, which keeps the normal
+ * margins for a period, and beyond it while the version looks worse.
+ */
+function isStillMeasuring(
+  { canary, watchMs, evidence }: Analysis,
+  settings: AnalysisSettings
+): boolean {
+  if (canary.requests >= ampleRequests) return false
+  return evidence.size > 0 || settings.watchMs - watchMs < settings.periodMs
+}
+
 /** Looks for a late regression in a version that has its result. */
 export function watch(
   before: Analysis,
   { new: sample, durationMs }: AnalysisWindow,
   settings: AnalysisSettings
 ): Analysis {
-  const signals = signalsFor(before.baseline, settings, watchSlack)
+  const signals = signalsFor(
+    before.baseline,
+    settings,
+    isStillMeasuring(before, settings) ? 1 : watchSlack
+  )
   const windows = before.windows + 1
   const maxLogRatio = watchMaxLogRatio * Math.min(1, durationMs / settings.watchWindowMs)
   const observe = (signal: Signal): Observation => signal.observe(sample)

@@ -8,6 +8,14 @@ import { isPaced } from '../../records/authority/pace-extension.ts'
 import type { Policy } from '../../records/authority/policy.ts'
 import { metricsOf, type MetricSpec } from '../plan/gate-extensions.ts'
 
+/** A version that does not look worse gets its result after this time and this many successes. */
+export interface EarlyResult {
+  readonly afterMs: number
+  readonly requests: number
+  /** The windows that must have followed the warm-up. */
+  readonly warmWindows: number
+}
+
 /** What the canary analysis takes from a release's plan. */
 export interface AnalysisSettings extends AnalysisTerms {
   readonly metrics: readonly MetricSpec[]
@@ -21,9 +29,14 @@ export interface AnalysisSettings extends AnalysisTerms {
   /** A warm-up lasts the shorter time, and up to the longer one while the version looks worse. */
   readonly minWarmUpMs: number
   readonly maxWarmUpMs: number
-  /** When enough clean traffic passes a version, in the first stage and in later ones. */
-  readonly firstPassMs: number
-  readonly laterPassMs: number
+  /** The ways to end before the period, in the first stage and in later ones, earliest first. */
+  readonly firstResults: readonly EarlyResult[]
+  readonly laterResults: readonly EarlyResult[]
+  /**
+   * How long a node without a measurement is observed once another has succeeded: the warm-up, and
+   * the two comparisons of resource use that a hold needs.
+   */
+  readonly followMs: number
   /** How long a version is still watched after its result, and the time between those samples. */
   readonly watchMs: number
   readonly watchWindowMs: number
@@ -42,6 +55,12 @@ export function analysisSettings(policy: Policy): AnalysisSettings {
   const windowMs = Math.min(10 * SECOND, Math.max(SECOND, Math.round(periodMs / 30)))
   const minWarmUpMs = Math.max(periodMs / 10, 9 * windowMs)
   const paced = isPaced(policy)
+  const early = (fifteenths: number, requests: number, warmWindows = 8): EarlyResult => ({
+    afterMs: (periodMs * fifteenths) / 15,
+    requests,
+    warmWindows
+  })
+  const watchWindowMs = 6 * windowMs
   const settings = {
     ...(analysisTermsOf(policy.ext) ?? defaultAnalysisTerms),
     metrics: metricsOf(policy) ?? [],
@@ -51,10 +70,11 @@ export function analysisSettings(policy: Policy): AnalysisSettings {
     windowMs,
     minWarmUpMs,
     maxWarmUpMs: Math.max(periodMs / 3, minWarmUpMs),
-    firstPassMs: paced ? (periodMs * 8) / 15 : periodMs,
-    laterPassMs: paced ? periodMs / 5 : periodMs,
+    firstResults: paced ? [early(4, 2_000), early(8, 1_000), early(11, 500)] : [],
+    laterResults: paced ? [early(2, 1_000, 2), early(3, 0)] : [],
+    followMs: paced ? Math.min(periodMs, minWarmUpMs + 2.5 * watchWindowMs) : periodMs,
     watchMs: paced ? 4 * Math.max(periodMs, secondMs) : 0,
-    watchWindowMs: 6 * windowMs
+    watchWindowMs
   }
   cache.set(policy, settings)
   return settings

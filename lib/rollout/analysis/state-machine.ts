@@ -23,8 +23,9 @@ export function beginAnalysis(
   settings: AnalysisSettings,
   {
     isFirstStage = true,
+    isFirstNode = true,
     resources = null
-  }: Partial<Pick<Analysis, 'isFirstStage' | 'resources'>> = {}
+  }: Partial<Pick<Analysis, 'isFirstStage' | 'isFirstNode' | 'resources'>> = {}
 ): Analysis {
   const retried = previous?.state === 'retrying' ? previous : null
   const isContinued = previous !== null && previous.state !== 'failed'
@@ -34,6 +35,7 @@ export function beginAnalysis(
     attempt: isContinued ? previous.attempt + 1 : 1,
     confirmations: retried?.confirmations ?? 0,
     isFirstStage,
+    isFirstNode,
     elapsedMs: 0,
     warmedUpMs: null,
     watchMs: 0,

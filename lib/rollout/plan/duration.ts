@@ -12,19 +12,29 @@ export function stepDurationsMs(
 ): readonly number[] {
   const { plan, gate } = policy
   const isMeasured = hasTraffic && canShortenWaits(policy)
-  const { firstPassMs, laterPassMs } = analysisSettings(policy)
+  const { firstResults, laterResults, periodMs, followMs } = analysisSettings(policy)
   const measuredMs = (step: number): number =>
-    gate.settleMs + (step === 0 ? firstPassMs : laterPassMs)
+    gate.settleMs + ((step === 0 ? firstResults : laterResults)[0]?.afterMs ?? periodMs)
   if (!plan.small) {
-    return plan.stages.map(({ bakeMs }, i) =>
-      isMeasured ? Math.min(bakeMs, measuredMs(i) + (bakeMs * plan.jitter) / 1_000) : bakeMs
-    )
+    return plan.stages.map(({ bakeMs }, i) => {
+      const isBrief = i > 0 && isPaced(policy) && isBriefBake(policy, bakeMs)
+      const reportedMs = isBrief ? gate.settleMs + (gate.checkpointsMs[0] ?? 0) : bakeMs
+      const resultMs = isMeasured ? measuredMs(i) : reportedMs
+      return Math.min(bakeMs, resultMs + (bakeMs * plan.jitter) / 1_000)
+    })
   }
   const [, successMs = 15 * MINUTE, closingMs = 0] = gate.checkpointsMs
   return smallSteps(policy, { isMeasured, nodes }).map((_, i, { length }) => {
     if (isMeasured) return measuredMs(i)
-    return gate.settleMs + (i === length - 1 && !isPaced(policy) ? closingMs : successMs)
+    if (isPaced(policy))
+      return gate.settleMs + (i === 0 ? successMs : Math.min(followMs, successMs))
+    return gate.settleMs + (i === length - 1 ? closingMs : successMs)
   })
+}
+
+/** Whether a bake is over before its nodes can report their second checkpoint. */
+export function isBriefBake({ gate }: Policy, bakeMs: number): boolean {
+  return bakeMs <= (gate.checkpointsMs[1] ?? 0)
 }
 
 function canShortenWaits(policy: Policy): boolean {

@@ -34,6 +34,8 @@ export function presetFor(nodes: number): Preset {
 }
 
 const urgentBakeMs = 10 * MINUTE
+/** A bake that ends before the second checkpoint would shorten the canary analysis. */
+const autoBakes = { firstMs: HOUR, laterMs: 15 * MINUTE }
 
 /** Expands a preset into a full policy. Nodes see only the stages, never the preset's name. */
 export function compilePlan(preset: Preset, census: PlanCensus): Policy {
@@ -51,10 +53,15 @@ export function compilePlan(preset: Preset, census: PlanCensus): Policy {
 
 /**
  * The preset for the fleet's size, paced. Turns and downloads are spread over minutes instead of
- * hours, because a stage cannot end before all its nodes have had their turn.
+ * hours, because a stage cannot end before all its nodes have had their turn. The bakes of `short`
+ * are cut too, since failures still halt a paced rollout after it has completed.
  */
 function autoPolicy(nodes: number): Policy {
-  const base = compilePlan(presetFor(nodes), { nodes })
+  const preset = presetFor(nodes)
+  const base =
+    preset === 'short'
+      ? stagedPolicy(defaultPolicy, nodes, shortStages(nodes, autoBakes), 25_000)
+      : compilePlan(preset, { nodes })
   const { plan } = base
   const spread = plan.small ? {} : { jitter: 10, prefetchMs: plan.prefetchMs / 6 }
   return { ...base, plan: { ...plan, ...spread }, ext: withPace(base.ext) }

@@ -6,20 +6,24 @@ import { isPaced } from '../../records/authority/pace-extension.ts'
 export interface Successes {
   readonly good: number
   readonly measured: number
+  /** Whether anyone can join the network, and so forge a success. */
+  readonly isOpen?: boolean
 }
 
-const growth = 4
+/** The nodes that a success admits in a paced plan. */
+const growth = { measured: 4, unmeasured: 2 }
 
 /**
  * One until three succeed, two until five, then a quarter of the fleet. A paced plan allows four
- * for each measured success, up to half the fleet; if it is urgent, any success counts.
+ * for each measured success and two for any other, up to half the fleet; an urgent one always four.
  */
-export function smallWidth(policy: Policy, { good, measured }: Successes): number {
+export function smallWidth(policy: Policy, { good, measured, isOpen = false }: Successes): number {
   const { members } = policy.plan
   const usual = good < 3 ? 1 : good < 5 ? 2 : Math.ceil(members / 4)
-  if (!isPaced(policy)) return usual
+  if (!isPaced(policy) || (isOpen && !policy.mode.urgent)) return usual
   const trusted = policy.mode.urgent ? good : measured
-  return Math.max(usual, Math.min(growth * trusted, Math.ceil(members / 2)))
+  const admitted = growth.measured * trusted + growth.unmeasured * (good - trusted)
+  return Math.max(usual, Math.min(admitted, Math.ceil(members / 2)))
 }
 
 /** The number of nodes in each step, if every node succeeds. */

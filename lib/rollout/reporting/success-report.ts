@@ -6,6 +6,7 @@ import { analysisOutcome, hasResourceHold, isAnalysing } from '../analysis/gate-
 import { analysisSettings } from '../analysis/settings.ts'
 import type { OwnEnrolment } from '../decide/memory.ts'
 import { checkpointMs, type RolloutContext } from '../stages/context.ts'
+import { isFirstNodeDone } from '../stages/pace.ts'
 import { isResourceHoldOverridden } from '../stages/resource-hold.ts'
 
 export interface SuccessReport {
@@ -35,7 +36,8 @@ export function dueSuccessReport(
   // No failure can follow the last report, so that waits until none could halt the rollout.
   const watchedMs = 4 * analysisSettings(context.facts.rollout.policy).watchMs
   const isTooEarly = checkpoints === 5 && !context.wakeup.reached(sinceMs + watchedMs)
-  const reached = reachedSeq(context, isTooEarly ? 4 : checkpoints, outcome === 'measured')
+  const isEarly = outcome === 'measured' || hasFollowed(context, sinceMs)
+  const reached = reachedSeq(context, isTooEarly ? 4 : checkpoints, isEarly)
   if (reached === 0) return null
   const mark = outcome === 'measured' ? 'measured' : undefined
   const seq = mark === enrolled.mark ? reached : Math.max(reached, next)
@@ -48,10 +50,22 @@ function isHolding(context: RolloutContext, { stage }: OwnEnrolment): boolean {
   return hasResourceHold(context) && !isOver && !isResourceHoldOverridden(context, stage)
 }
 
-/** The number that the node has earned, or 0. A paced plan takes a measured pass at once. */
-function reachedSeq({ facts }: RolloutContext, checkpoints: number, isMeasured: boolean): number {
+/**
+ * Whether a node of a small plan that has nothing to measure has been observed for long enough. It
+ * waits as long as the first while over a tenth of the upgraded nodes have failed.
+ */
+function hasFollowed(context: RolloutContext, sinceMs: number): boolean {
+  const { policy, bands } = context.facts.rollout
+  if (!bands.small || !isFirstNodeDone(context)) return false
+  const reporters = context.input.pool.reporters(context.facts.hex)
+  if (10 * reporters.filter(({ live }) => live.tries > 0).length > reporters.length) return false
+  return context.wakeup.reached(sinceMs + analysisSettings(policy).followMs)
+}
+
+/** The number that the node has earned, or 0. A paced plan takes an early result at once. */
+function reachedSeq({ facts }: RolloutContext, checkpoints: number, hasResult: boolean): number {
   const { policy, bands } = facts.rollout
-  const isEarly = isMeasured && isPaced(policy)
+  const isEarly = hasResult && isPaced(policy)
   if (!bands.small) return Math.max(checkpoints, isEarly ? 1 : 0)
   if (!isEarly && checkpoints < smallSeq.success) return 0
   return Math.max(checkpoints, isPaced(policy) ? smallSeq.final : smallSeq.success)

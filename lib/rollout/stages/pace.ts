@@ -1,7 +1,25 @@
-/** Tells when measured traffic makes further waiting in a stage unnecessary. */
+/** Tells when the results of other nodes make further waiting unnecessary. */
 import { isPaced } from '../../records/authority/pace-extension.ts'
+import type { Precedent } from '../analysis/analysis.ts'
+import type { DecideInput } from '../decide/input.ts'
 import type { Run } from '../decide/memory.ts'
+import { isBriefBake } from '../plan/duration.ts'
 import { bandAt, type RolloutContext } from './context.ts'
+import { hasSucceeded } from './small-plan-progress.ts'
+
+/** What the fleet has reported about a release. In an open network a success may be forged (S61). */
+export function precedentOf(pool: DecideInput['pool'], hex: string): Precedent {
+  const isFirstStage = pool.aggregate(hex).measured === 0
+  if (!isFirstStage || pool.isOpen) return { isFirstStage, isFirstNode: isFirstStage }
+  const isPassed = pool.reporters(hex).some((node) => node.arm === 'treated' && hasSucceeded(node))
+  return { isFirstStage, isFirstNode: !isPassed }
+}
+
+/** Whether a paced plan has spent its wait on the first node, so that the others follow quickly. */
+export function isFirstNodeDone({ input, facts }: RolloutContext): boolean {
+  if (!isPaced(facts.rollout.policy) || input.pool.isOpen) return false
+  return !precedentOf(input.pool, facts.hex).isFirstNode
+}
 
 /** In an open network anyone can create keys, so its reports never speed a rollout up (S61). */
 function isStageMeasured({ input, facts }: RolloutContext, { stage }: Run): boolean {
@@ -15,12 +33,23 @@ function isStageMeasured({ input, facts }: RolloutContext, { stage }: Run): bool
   return counts.pending <= maxPending && 2 * counts.measured >= survivors
 }
 
-/** Whether a paced plan may end the stage's bake: all turns have passed, and it is measured. */
+/** Whether a later stage has reported the only checkpoint that its short bake could bring. */
+function isStageReported({ input, facts }: RolloutContext, { stage }: Run): boolean {
+  const { policy, bands } = facts.rollout
+  if (input.pool.isOpen || !isBriefBake(policy, bands.list[stage - 1]?.bakeMs ?? 0)) return false
+  const { stages, done, failed } = input.pool.aggregate(facts.hex)
+  const counts = stages[stage]
+  if (counts === undefined || counts.treated === 0) return false
+  const earlierSuccesses = done - failed - (counts.treatedDone - counts.treatedFailed)
+  return earlierSuccesses > 0 && counts.pending <= Math.floor(counts.treated / 10)
+}
+
+/** Whether a paced plan may end the stage's bake: all turns have passed, and it has its results. */
 export function mayEndBakeEarly(context: RolloutContext, run: Run): boolean {
   const { policy } = context.facts.rollout
   // After a brake or pause the stage bakes in full, so that people can act (S104).
   if (!isPaced(policy) || (run.lapsedMs ?? null) !== null) return false
-  if (!isStageMeasured(context, run)) return false
+  if (!isStageMeasured(context, run) && !isStageReported(context, run)) return false
   const turnsMs = ((bandAt(context, run.stage)?.bakeMs ?? 0) * policy.plan.jitter) / 1_000
   return context.wakeup.reached(run.startMs + turnsMs + policy.gate.settleMs)
 }

@@ -2,6 +2,7 @@
 import { toHex } from '../../base/bytes.ts'
 import type { CensusMember } from '../../evidence/census/census-set.ts'
 import { checkpointMs, type RolloutContext } from './context.ts'
+import { isFirstNodeDone } from './pace.ts'
 import type { Run } from '../decide/memory.ts'
 
 /** The waiting nodes in order, and how many may start now. */
@@ -24,7 +25,7 @@ export function updateQueue(context: RolloutContext, run: Run, { waiting, free }
   // No node needs to be skipped if all may start at once.
   const hasBacklog = waiting.length > next.length
   for (const { hex } of next) {
-    const sinceMs = (hex === ownKey ? run.nextMs : run.front[hex]) ?? nowMs
+    const sinceMs = hex === ownKey ? (run.nextMs ?? ownTurnMs(context)) : (run.front[hex] ?? nowMs)
     if (hasBacklog && wakeup.reached(sinceMs + turnTimeoutMs(context, hex === ownKey))) {
       late = [...late.filter((other) => other !== hex), hex]
     } else front[hex] = sinceMs
@@ -32,6 +33,15 @@ export function updateQueue(context: RolloutContext, run: Run, { waiting, free }
   const { [ownKey]: nextMs = null, ...others } = front
   const same = nextMs === run.nextMs && late === run.late && equalFront(others, run.front)
   return same ? run : { ...run, nextMs, front: others, late }
+}
+
+/**
+ * Since when this node counts as next. It confirms its turn for a settle period, in which the fleet
+ * agrees on the order. In a paced plan that has happened while the first node was observed.
+ */
+function ownTurnMs(context: RolloutContext): number {
+  const { input, facts } = context
+  return input.nowMs - (isFirstNodeDone(context) ? facts.rollout.policy.gate.settleMs : 0)
 }
 
 /** Whether a waiting node has let its turn pass. */

@@ -63,15 +63,19 @@ export function runsOf({ isSpotCheck }: TrafficRow, runs: number): number {
  * The fast model errs against the product: one failed node halts a good release, and a bad one needs
  * as many as the rule for the whole fleet. Crashes need the full simulator.
  */
-export function runTrafficRow(row: TrafficRow, seed: number): TrafficRun {
+export function runTrafficRow(
+  row: TrafficRow,
+  seed: number,
+  requestRate = defaultRequestRate
+): TrafficRun {
   const { kind, nodes, effect } = row
   const policy = compilePlan('auto', { nodes })
   if (kind !== 'crashes' && !row.isSpotCheck) {
     const failuresToHalt = kind === 'good' || policy.plan.small ? 1 : 1 + Math.ceil(nodes / 100)
-    return modelRollout(policy, workloadOf(effect), { seed, failuresToHalt })
+    return modelRollout(policy, workloadOf(effect), { seed, failuresToHalt, requestRate })
   }
   const basePpm = kind === 'crashes' ? crashPpm : 0
-  const options = { seed, nodes, policy, effect, basePpm, requestRate: defaultRequestRate }
+  const options = { seed, nodes, policy, effect, basePpm, requestRate }
   const { ending, stage, exposed, endedMs } = new Simulation(options).run()
   return { ending, stage, exposed, minutes: Math.round(endedMs / MINUTE), rolledBack: null }
 }

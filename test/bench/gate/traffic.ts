@@ -5,6 +5,7 @@
 import { DAY, MINUTE, PPM, SECOND } from '../../../lib/base/units.ts'
 import { computeBands } from '../../../lib/evidence/stage-bands.ts'
 import type { Policy } from '../../../lib/records/authority/policy.ts'
+import type { Precedent } from '../../../lib/rollout/analysis/analysis.ts'
 import { analysisSettings } from '../../../lib/rollout/analysis/settings.ts'
 import { smallSteps } from '../../../lib/rollout/plan/small-steps.ts'
 import { SeededRandom } from '../../../lib/sim/random.ts'
@@ -22,6 +23,12 @@ export interface TrafficRun {
   readonly rolledBack: number | null
 }
 
+interface ModelOptions {
+  readonly seed: number
+  readonly failuresToHalt: number
+  readonly requestRate?: number
+}
+
 const retryDelayMs = 30 * SECOND
 const stepOverheadMs = 90 * SECOND
 /** Leaves room for a baseline. */
@@ -31,7 +38,7 @@ const releaseMs = DAY + DAY / 4
 export function modelRollout(
   policy: Policy,
   workload: Workload,
-  { seed, failuresToHalt }: { readonly seed: number; readonly failuresToHalt: number }
+  { seed, failuresToHalt, requestRate = defaultRequestRate }: ModelOptions
 ): TrafficRun {
   const random = new SeededRandom(seed)
   const settings = analysisSettings(policy)
@@ -44,11 +51,13 @@ export function modelRollout(
   for (const size of stepSizes(policy, random)) {
     if (haltMs() <= nowMs) break
     stage++
-    const isFirstStage = !nodes.some((events) => events.some(({ state }) => state === 'passed'))
+    const states = new Set(nodes.flat().map(({ state }) => state))
+    const isFirstStage = !states.has('passed')
+    const precedent = { isFirstStage, isFirstNode: isFirstStage && !states.has('not-measured') }
     const step = Array.from({ length: size }, (_, i) => {
-      const traffic = new TrafficModel(seed, nodes.length + i, defaultRequestRate)
+      const traffic = new TrafficModel(seed, nodes.length + i, requestRate)
       const node = new SimulatedAnalysis(traffic, workload, settings)
-      return allAttempts(node, nowMs + stepOverheadMs * random.next(), isFirstStage)
+      return allAttempts(node, nowMs + stepOverheadMs * random.next(), precedent)
     })
     nodes.push(...step)
     nowMs = Math.max(nowMs, ...step.map(firstResultMs))
@@ -76,11 +85,11 @@ function stepSizes(policy: Policy, random: SeededRandom): readonly number[] {
 function allAttempts(
   node: SimulatedAnalysis,
   startMs: number,
-  isFirstStage: boolean
+  precedent: Precedent
 ): readonly AnalysisEvent[] {
-  const events = [...node.attempt(startMs, isFirstStage)]
+  const events = [...node.attempt(startMs, precedent)]
   for (let last = events.at(-1); last?.state === 'retrying'; last = events.at(-1)) {
-    events.push(...node.attempt(last.atMs + retryDelayMs, isFirstStage))
+    events.push(...node.attempt(last.atMs + retryDelayMs, precedent))
   }
   return events
 }

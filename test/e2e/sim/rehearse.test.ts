@@ -134,7 +134,7 @@ test('S115 a release that fails in its shadows is halted before any node cuts ov
   const { stdout } = await rehearse(...argv, '100%')
   const lines = stdout.split('\n')
   t.ok(lines[0]?.endsWith('shadows 100.0 % failed'), lines[0])
-  t.ok(/^seed 1: halted in its first shadows after \d+ min: 0.0 % exposed/.test(lines[1] ?? ''))
+  t.ok(/^seed 1: halted in its first shadows after [\d.]+ min: 0.0 % exposed/.test(lines[1] ?? ''))
   t.ok(/^first shadows: 0 passed, \d failed, 0 could not run$/.test(lines[3] ?? ''), lines[3])
 })
 

@@ -1,22 +1,29 @@
 /** Tests how measured traffic speeds up plans `auto` and `urgent`, with default timers. */
 import test from 'brittle'
+import { toHex } from '../../../lib/base/bytes.ts'
 import { HOUR, MINUTE } from '../../../lib/base/units.ts'
 import { isPaced } from '../../../lib/records/authority/pace-extension.ts'
+import { analysisSettings } from '../../../lib/rollout/analysis/settings.ts'
 import { expectedDuration } from '../../../lib/rollout/plan/duration.ts'
 import { compilePlan, presetFor } from '../../../lib/rollout/plan/presets.ts'
 import { readPolicyFile } from '../../../lib/rollout/plan/read-policy-file.ts'
 import { smallSteps } from '../../../lib/rollout/plan/small-steps.ts'
 import { MeasuringFleet, passesInThreeMinutes } from '../../support/rollout/measuring-fleet.ts'
 import { stagesOf } from '../../support/rollout/quick-plan.ts'
-import { TestFleet } from '../../support/rollout/test-fleet.ts'
+import { TestFleet, type TestFleetOptions } from '../../support/rollout/test-fleet.ts'
 
 const paced = (file: object) => isPaced(readPolicyFile(file, { nodes: 100 }).policy)
 const noTraffic = () => ({ state: 'not-measured' }) as const
 
-test('auto signs the stages of the preset for its size, which older nodes follow', (t) => {
+test('auto signs the steps of the preset for its size, which older nodes follow', (t) => {
   for (const nodes of [1, 50, 51, 200, 3_000]) {
     const auto = compilePlan('auto', { nodes })
-    t.alike(auto.plan.stages, compilePlan(presetFor(nodes), { nodes }).plan.stages)
+    const preset = presetFor(nodes)
+    const stages = compilePlan(preset, { nodes }).plan.stages.map((stage, i) =>
+      preset === 'short' ? { ...stage, bakeMs: i === 0 ? HOUR : 15 * MINUTE } : stage
+    )
+    t.alike(auto.plan.stages, stages)
+    t.is(analysisSettings(auto).periodMs, 15 * MINUTE)
     t.ok(auto.ext.length === 1 && auto.ext.every(({ tag }) => tag >= 128), 'not critical')
   }
 })
@@ -34,7 +41,7 @@ test('a plan file is paced unless it names another preset or sets its own timing
 test('measured successes widen a small plan fourfold, up to half the fleet', (t) => {
   const policy = compilePlan('auto', { nodes: 20 })
   t.alike(smallSteps(policy, { isMeasured: true }), [1, 4, 10, 5])
-  t.alike(smallSteps(policy, { isMeasured: false }), [1, 1, 1, 2, 5, 5, 5])
+  t.alike(smallSteps(policy, { isMeasured: false }), [1, 2, 6, 10, 1])
   const fleet = new MeasuringFleet({ nodes: 20 })
   fleet.advance(3 * MINUTE)
   t.is(fleet.upgraded.length, 1)
@@ -43,13 +50,45 @@ test('measured successes widen a small plan fourfold, up to half the fleet', (t)
   t.is(fleet.running(fleet.id), 20)
 })
 
-test('without traffic, a small plan keeps its steps and only loses the closing wait', (t) => {
-  const fleet = new MeasuringFleet({ nodes: 5 })
+function quietFleet(options: TestFleetOptions): MeasuringFleet {
+  const fleet = new MeasuringFleet(options)
   fleet.analyse = noTraffic
+  return fleet
+}
+
+test('without traffic, a small plan spends its wait on the first node', (t) => {
+  const fleet = quietFleet({ nodes: 5 })
+  fleet.advance(15 * MINUTE)
+  t.is(fleet.upgraded.length, 1)
   const expected = expectedDuration(compilePlan('auto', { nodes: 5 })).withoutTrafficMs / MINUTE
-  t.is(expected, 4 * 16)
+  t.is(expected, 16 + 2 * 5)
   const minutes = fleet.until('completed')
-  t.ok(minutes >= expected && minutes < expected + 3, `${minutes} minutes`)
+  t.ok(Math.abs(minutes - expected) < 2, `${minutes} minutes`)
+})
+
+test('without traffic, an open network keeps its steps', (t) => {
+  const fleet = quietFleet({ nodes: 5, open: true })
+  fleet.advance(30 * MINUTE)
+  t.is(fleet.upgraded.length, 2)
+})
+
+test('without traffic, a failure makes the other nodes wait in full', (t) => {
+  const fleet = quietFleet({ nodes: 10 })
+  fleet.advance(HOUR, () => fleet.upgraded.length === 1)
+  const [first] = fleet.upgraded
+  fleet.advance(HOUR, () => fleet.upgraded.length === 8)
+  fleet.fail(first, 1)
+  fleet.advance(10 * MINUTE)
+  t.is(fleet.upgraded.length, 8)
+})
+
+test('without traffic, failures after the completion still roll the fleet back', (t) => {
+  const fleet = quietFleet({ nodes: 5 })
+  fleet.until('completed')
+  fleet.advance(30 * MINUTE)
+  for (const node of fleet.upgraded.slice(0, 2)) fleet.fail(node, 1)
+  fleet.advance(20 * MINUTE)
+  t.alike([fleet.phases, fleet.running(fleet.id)], ['halted', 0])
 })
 
 test('plan small ignores an early pass', (t) => {
@@ -61,7 +100,7 @@ test('urgent takes two steps on three nodes, also without traffic', (t) => {
   const fleet = new MeasuringFleet({ nodes: 3 }, compilePlan('urgent', { nodes: 3 }))
   fleet.analyse = noTraffic
   const minutes = fleet.until('completed')
-  t.ok(minutes >= 20 && minutes < 25, `${minutes} minutes`)
+  t.ok(minutes >= 14 && minutes < 18, `${minutes} minutes`)
 })
 
 test('a node that is still analysing is not skipped as silent', (t) => {
@@ -116,13 +155,15 @@ test('stages widen on measured traffic, and the first waits for all its nodes', 
 })
 
 test('without traffic, or in an open network, the first stage bakes in full', (t) => {
-  const idle = new MeasuringFleet({ nodes: 60 })
-  idle.analyse = noTraffic
-  for (const fleet of [idle, new MeasuringFleet({ nodes: 60, open: true })]) {
+  for (const fleet of [quietFleet({ nodes: 60 }), new MeasuringFleet({ nodes: 60, open: true })]) {
     fleet.advance(15 * MINUTE)
-    fleet.run(5 * HOUR)
+    fleet.run(40 * MINUTE)
     t.is(fleet.phases, 'baking')
-    t.is(fleet.nodes[0]?.decision?.view.stage, 1)
+    const enrolments = fleet.upgraded.flatMap(
+      ({ memory }) => memory.runs[toHex(fleet.id)]!.enrolments
+    )
+    const treated = enrolments.filter(({ arm }) => arm === 'treated')
+    t.is(new Set(treated.map(({ stage }) => stage)).size, 1)
   }
 })
 

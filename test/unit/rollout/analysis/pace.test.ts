@@ -7,20 +7,57 @@ const traffic = (successes: number, failures = 0) => ({
 })
 const [clean, failing] = [traffic(100), traffic(70, 30)]
 
-function upgraded({ old = clean, isFirstStage = false, isPaced = true } = {}): AnalysedNode {
-  return new AnalysedNode({ isPaced }).serve(old, 20 * MINUTE).upgrade({ isFirstStage })
+function upgraded({
+  old = clean,
+  isFirstStage = false,
+  isFirstNode = false,
+  isPaced = true,
+  plan = {}
+} = {}): AnalysedNode {
+  const node = new AnalysedNode({ isPaced, plan }).serve(old, 20 * MINUTE)
+  return node.upgrade({ isFirstStage, isFirstNode })
 }
 
 const minutes = (node: AnalysedNode, behaviour = clean) => node.serve(behaviour).nowMs / MINUTE
 
-test('enough clean traffic passes a paced plan early, and later in the first stage', (t) => {
-  t.is(minutes(upgraded()), 3)
-  t.is(minutes(upgraded({ isFirstStage: true })), 8)
+const first = { isFirstStage: true, isFirstNode: true }
+
+test('the first node passes a paced plan sooner the more clean traffic it has', (t) => {
+  const times = [100, 30, 10, 2, 0].map((count) => minutes(upgraded(first), traffic(count)))
+  t.alike(times, [4, 8, 11, 15, 15])
   t.is(minutes(upgraded({ isPaced: false })), 15)
-  t.is(minutes(upgraded(), traffic(20)), 50 / 6)
-  t.is(minutes(upgraded(), traffic(2)), 15)
   const probed = { routes: { ...traffic(2).routes, 'GET /healthz': route(100) } }
-  t.is(minutes(upgraded({ old: probed }), probed), 15, 'health checks do not count')
+  t.is(minutes(upgraded({ ...first, old: probed }), probed), 15, 'health checks do not count')
+})
+
+test('after a measured pass, a node needs minutes whatever its traffic', (t) => {
+  const results = [100, 10, 1, 0].map((count) => {
+    const node = upgraded()
+    return [minutes(node, traffic(count)), node.view.state, node.view.watching].join()
+  })
+  t.alike(results, ['2,passed,true', '3,passed,true', '3,not-measured,true', '3,not-measured,true'])
+  t.ok(minutes(upgraded(), traffic(9, 1)) > 3, 'unless it looks worse')
+  const strict = upgraded({ plan: { analysis: { policy: 'require' } } })
+  t.is(strict.serve(traffic(0), HOUR).view.state, 'measuring', 'or the plan requires data')
+})
+
+test('after successes without traffic, a node that has some is still the first to measure', (t) => {
+  const times = [100, 10, 1, 0].map((count) =>
+    minutes(upgraded({ isFirstStage: true }), traffic(count))
+  )
+  t.alike(times, [4, 11, 15, 3])
+})
+
+test('a result from little traffic keeps the normal margins for the rest of the period', (t) => {
+  const slow = { routes: { 'GET /': route(10, 70) } }
+  const passed = () => upgraded().serve(traffic(10))
+  t.is(passed().serve(slow, HOUR).view.state, 'regressed')
+  t.is(
+    passed()
+      .serve(traffic(10), 15 * MINUTE)
+      .serve(slow, HOUR).view.state,
+    'passed'
+  )
 })
 
 test('a late regression is rolled back, retried and then fails the release', (t) => {

@@ -1,5 +1,7 @@
 import test from 'brittle'
 import { HOUR, MINUTE } from '../../../../lib/base/units.ts'
+import { analysisSettings } from '../../../../lib/rollout/analysis/settings.ts'
+import { compilePlan } from '../../../../lib/rollout/plan/presets.ts'
 import { AnalysedNode, route, type Behaviour } from '../../../support/analysis.ts'
 
 const web = (usage: Behaviour['usage'] = {}, requests = 100): Behaviour => ({
@@ -28,8 +30,14 @@ test('a gross rise holds and names its figure, with or without traffic', (t) => 
 })
 
 test('a rise that is not yet confirmed delays an early pass', (t) => {
-  const node = upgraded(web()).serve(web({ cpuMs: 2_000 }))
+  const node = upgraded(web({}, 50)).serve(web({ cpuMs: 2_000 }, 50))
   t.ok(node.nowMs > 3 * MINUTE && node.view.hold, 'it holds by the time it passes')
+})
+
+test('a worker holds before a later node would report its success', (t) => {
+  const node = upgraded(worker()).serve(worker({ errorLines: 10 }))
+  t.ok(node.view.hold)
+  t.ok(node.nowMs < analysisSettings(compilePlan('auto', { nodes: 3 })).followMs)
 })
 
 test('a hold lasts as long as the rise', (t) => {
