@@ -46,7 +46,8 @@ export function smallPlanProgress(context: RolloutContext, run: Run): SmallPlanP
   const { good, inFlight, retrying } = lists
   // In an open network anyone can create keys, so its reports never speed a rollout up (S61).
   const measured = input.pool.isOpen ? 0 : input.pool.aggregate(facts.hex).measured
-  const width = run.doubled ? 1 : smallWidth(facts.rollout.policy, { good: good.length, measured })
+  const successes = { good: good.length, measured, isOpen: input.pool.isOpen }
+  const width = run.doubled ? 1 : smallWidth(facts.rollout.policy, successes)
   const free = retrying.length > 0 ? 0 : Math.max(0, width - inFlight.length)
   return { ...lists, ...queueOf(context, run, reporters), tries, free }
 }
