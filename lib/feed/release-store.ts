@@ -2,13 +2,14 @@ import { assert } from '../base/assert.ts'
 import { errorMessage, OtaError } from '../base/errors.ts'
 import { MIB, SECOND } from '../base/units.ts'
 import type { Bytes } from '../base/bytes.ts'
+import { noop } from '../base/noop.ts'
 import type { Clock, Random, Log } from '../base/ports.ts'
 import { inBackground, Resource } from '../base/resource.ts'
 import type { Pack } from '../artifact/pack.ts'
 import type { PatchPack } from '../artifact/patch/pack-patches.ts'
 import type { Artifact, CoreRef } from '../records/authority/release.ts'
 import type { KeyPair } from '../trust/keys.ts'
-import { isStoreFull, translateStoreError } from './store-errors.ts'
+import { isStoreFull, StoreFault, translateStoreError } from './store-errors.ts'
 import type { BlockListener, FeedView } from './signer-feeds/feed-set.ts'
 import { StoreSession, type StoreOptions, type StoreSessionDeps } from './store-session.ts'
 import type { OwnFeed } from './signer-feeds/own-feed.ts'
@@ -17,7 +18,7 @@ import { redirectHypercoreLogs } from './hypercore-log-redirect.ts'
 import type { FetchCoreOptions } from './download/active-downloads.ts'
 import type { FetchTreeOptions, RebuildResult, StaticCores } from './static-cores.ts'
 import type { BlockUser } from './stored-blocks.ts'
-import { isStoreCorrupt } from './store-corruption.ts'
+import { isHostFault, isStoreCorrupt } from './store-corruption.ts'
 import { cryptBlocks, type CoreCipher } from '../trust/private/core-cipher.ts'
 
 const diskCheckIntervalMs = 30 * SECOND
@@ -25,6 +26,9 @@ const diskCheckIntervalMs = 30 * SECOND
 const fullBytes = 4 * MIB
 /** Free space required before the store is reopened. */
 const reopenFreeBytes = 32 * MIB
+
+/** Both close the storage and open it again. `recreate` deletes its files in between. */
+type Recovery = 'reopen' | 'recreate'
 
 type AlarmListener = (alarm: FeedAlarm) => void
 
@@ -48,6 +52,15 @@ interface ClosingStream {
   once(event: 'close' | 'error', fn: (error?: unknown) => void): unknown
 }
 
+/** Null if the error is not the store's, or nothing is left to try. */
+function nextRecovery(error: unknown, tried: Recovery | null): Recovery | null {
+  if (tried === 'recreate') return null
+  if (isStoreCorrupt(error)) return 'recreate'
+  if (!(error instanceof StoreFault)) return null
+  if (tried === null) return 'reopen'
+  return isHostFault(error) ? null : 'recreate'
+}
+
 /**
  * The facade over hypercore: signer feeds carry statements, and static cores carry release files.
  * It opens no connections; the owner of the swarm passes each one to `replicate`.
@@ -65,8 +78,8 @@ export class ReleaseStore extends Resource {
   #feedKeys: readonly Bytes[] = []
   /** A write failed, or may have failed, because the disk was full. */
   #wasFull = false
-  /** The session whose files were found damaged. */
-  #corrupt: StoreSession | null = null
+  /** The session has been stopped, and its replacement is not open yet. */
+  #isDown = false
   #reopening: Promise<void> | null = null
   #cancelDiskCheck: () => void = () => undefined
 
@@ -95,8 +108,11 @@ export class ReleaseStore extends Resource {
         await this.#session?.close()
       }
     })
-    if (this.#options.cache === true && this.#options.corestore === undefined)
-      this.#scheduleDiskCheck()
+    if (this.#isCache) this.#scheduleDiskCheck()
+  }
+
+  get #isCache(): boolean {
+    return this.#options.cache === true && this.#options.corestore === undefined
   }
 
   #sessionDeps(): StoreSessionDeps {
@@ -106,7 +122,10 @@ export class ReleaseStore extends Resource {
       log: this.#log,
       streams: () => [...this.#streams].filter((stream) => !this.#isData(stream)),
       dataOf: (stream) => this.#peers.get(unwrapNoise(stream))?.data?.() ?? null,
-      isLast: (stream) => this.#peers.get(stream)?.isBehind === true
+      isLast: (stream) => this.#peers.get(stream)?.isBehind === true,
+      onServeError: (error) => {
+        if (!this.#resetIfCorrupt(error)) this.#log('store-error', { text: errorMessage(error) })
+      }
     }
   }
 
@@ -130,31 +149,32 @@ export class ReleaseStore extends Resource {
       this.#wasFull = true
       this.#log('NO_SPACE', { folder: this.#options.folder, free })
     }
-    if (this.#wasFull && free >= reopenFreeBytes) await this.#recover()
+    if ((this.#wasFull || this.#isDown) && free >= reopenFreeBytes) await this.#recover('reopen')
   }
 
-  /** Reopens the storage, which rejects all writes after one has failed. */
-  async #recover(): Promise<void> {
-    this.#reopening ??= this.#reopen().finally(() => {
+  /** After a failed write, for one, the storage rejects all others until it is reopened. */
+  async #recover(recovery: Recovery): Promise<void> {
+    this.#reopening ??= this.#reopen(recovery).finally(() => {
       this.#reopening = null
     })
     await this.#reopening
   }
 
-  async #reopen(): Promise<void> {
+  async #reopen(recovery: Recovery): Promise<void> {
     if (this.closing !== null) return
     const previous = this.#requireSession()
-    const isCorrupt = previous === this.#corrupt
+    this.#isDown = true
     await previous.trees.stop(
-      isCorrupt
-        ? new OtaError('INCOMPLETE', 'the store was damaged; recreating it')
-        : new OtaError('NO_SPACE', 'the disk was full; reopening the store')
+      this.#wasFull
+        ? new OtaError('NO_SPACE', 'the disk was full; reopening the store')
+        : new OtaError('INCOMPLETE', 'the store failed; reopening it')
     )
     // Closing may fail to flush. The lost data can be fetched from peers.
-    await previous.close().catch(inBackground)
-    if (isCorrupt) await this.#options.disk.remove(`${this.#options.folder}/cores`)
+    await previous.close().catch(noop)
+    if (recovery === 'recreate') await this.#options.disk.remove(`${this.#options.folder}/cores`)
     this.#session = await StoreSession.open(this.#sessionDeps(), this.#options)
     const { feedSet } = this.#session
+    this.#isDown = false
     this.#wasFull = false
     for (const fn of this.#blockListeners.keys()) {
       this.#blockListeners.set(fn, feedSet.onBlock(fn))
@@ -169,30 +189,45 @@ export class ReleaseStore extends Resource {
 
   /** Damage inside a table shows only when it is read. Returns whether the cache is recreated. */
   #resetIfCorrupt(cause: unknown): boolean {
-    const { cache, corestore } = this.#options
-    if (cache !== true || corestore !== undefined || !isStoreCorrupt(cause)) return false
-    if (this.#reopening === null) {
-      this.#log('store-reset', { text: errorMessage(cause) })
-      this.#corrupt = this.#session
-      this.#recover().catch(inBackground)
-    }
+    if (!this.#isCache || !isStoreCorrupt(cause)) return false
+    this.#startRecovery('recreate', cause)
     return true
   }
 
-  /** Runs `action` after any pending recovery, and records a full disk. */
-  async #withTrees<T>(action: (trees: StaticCores) => Promise<T>): Promise<T> {
+  #startRecovery(recovery: Recovery, cause: unknown): void {
+    if (this.#reopening !== null) return
+    this.#log(recovery === 'recreate' ? 'store-reset' : 'store-error', {
+      text: errorMessage(cause)
+    })
+    this.#recover(recovery).catch(inBackground)
+  }
+
+  /**
+   * Runs `action` after any pending recovery, and records a full disk. If a cache fails, the action
+   * is repeated after reopening it, and then after recreating it.
+   */
+  async #withTrees<T>(
+    action: (trees: StaticCores) => Promise<T>,
+    tried: Recovery | null = null
+  ): Promise<T> {
     if (this.#wasFull && this.#options.cache === true) await this.#checkDisk()
+    if (this.#isDown) await this.#recover('reopen')
     await this.#reopening
+    const session = this.#requireSession()
     try {
-      return await action(this.#requireSession().trees)
+      return await action(session.trees)
     } catch (error) {
       if (this.closing !== null) throw translateStoreError(error, 'the store is closing')
       if (isStoreFull(error)) this.#wasFull = true
       // A failed write can look like damage until the store is reopened.
-      if (this.#wasFull || !this.#resetIfCorrupt(error)) throw error
+      if (this.#wasFull || !this.#isCache) throw error
+      // The recovery from another action's failure has interrupted this one.
+      if (this.#isDown || session !== this.#session) return await this.#withTrees(action, tried)
+      const recovery = nextRecovery(error, tried)
+      if (recovery === null) throw error
+      this.#startRecovery(recovery, error)
+      return await this.#withTrees(action, recovery)
     }
-    await this.#reopening
-    return await action(this.#requireSession().trees)
   }
 
   /**
@@ -208,7 +243,7 @@ export class ReleaseStore extends Resource {
     const closing = stream as ClosingStream
     closing.once('close', () => this.#streams.delete(stream))
     closing.once('error', (error) => void this.#resetIfCorrupt(error))
-    if (session !== this.#corrupt) session.replicate(stream, this.#isData(stream))
+    if (!this.#isDown) session.replicate(stream, this.#isData(stream))
   }
 
   /**
@@ -273,7 +308,7 @@ export class ReleaseStore extends Resource {
 
   /**
    * Downloads a tree into `into`, trying the cheapest route first: a patch, a chain of patches,
-   * chunks or the solid stream. Received blocks are kept after an error. Throws `NO_PEERS`,
+   * chunks or the solid stream. No peer is asked if local data suffices. Received blocks are kept after an error. Throws `NO_PEERS`,
    * `TIMEOUT`, `HELD` if the download budget is exhausted, `NO_KEY`, the errors of `unpackTree`, or
    * the abort reason.
    */
@@ -308,7 +343,9 @@ export class ReleaseStore extends Resource {
    * watching and returns 0.
    */
   holders(core: Pick<CoreRef, 'key' | 'blocks'>): number {
-    return this.#reopening === null ? this.#requireSession().trees.holders(core) : 0
+    return this.#reopening === null && !this.#isDown
+      ? this.#requireSession().trees.holders(core)
+      : 0
   }
 
   /** Yields the stored blocks of a core in order. Throws `INCOMPLETE` if one is missing. */

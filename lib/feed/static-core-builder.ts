@@ -9,7 +9,6 @@ import { CoreHasher } from '../artifact/core-hasher.ts'
 import type { CoreRef } from '../records/authority/release.ts'
 import { keyPairFromSeed } from '../trust/keys.ts'
 import type { CoreManager } from './core-manager.ts'
-import { withStoreErrors } from './store-errors.ts'
 
 /** Larger cores are appended in batches to bound memory use. */
 const maxSingleAppendBytes = 16 * MIB
@@ -24,15 +23,15 @@ export interface CoreBuilderDeps {
 }
 
 /**
- * Builds a core that must not be in the store yet, even partially. Throws `HASH_MISMATCH` and
- * stores nothing if the blocks do not match the key.
+ * Builds a core in place of any partial copy. Throws `HASH_MISMATCH` and stores nothing if the
+ * blocks do not match the key.
  */
 export async function buildCore(
   deps: CoreBuilderDeps,
   ref: CoreRef,
   blocks: AsyncIterable<Bytes>
 ): Promise<void> {
-  await withStoreErrors('build core', async () => {
+  await deps.cores.replace(ref.key, async () => {
     if (ref.bytes <= maxSingleAppendBytes) await buildAtOnce(deps, ref, blocks)
     else await buildInBatches(deps, ref, blocks)
   })
@@ -61,7 +60,7 @@ async function buildAtOnce(
   if (!equal(hasher.core().key, ref.key)) throw keyMismatchError(ref)
   const prologue = { hash: hasher.treeHash(), length: all.length }
   const manifest = { version: 1, quorum: 0, signers: [], prologue }
-  const core = cores.store.session({ active: false }).get({ manifest, active: false })
+  const core = cores.passiveStore.get({ manifest, active: false })
   try {
     await core.ready()
     await core.append(all, { signature: alloc(0) })
@@ -84,7 +83,7 @@ async function buildInBatches(
   const manifest = { version: 1, signers: [{ publicKey: pair.key }] }
   const source = Hypercore.key(manifest)
   await disk.writeDurable(journal, fromText(`${toHex(source)} ${toHex(ref.key)}\n`))
-  const store = cores.store.session({ active: false })
+  const store = cores.passiveStore
   const core = store.get({ manifest, keyPair, active: false })
   try {
     await core.ready()

@@ -1,6 +1,6 @@
 import pLimit from 'p-limit'
 import { equal, toHex, type Bytes } from '../base/bytes.ts'
-import { OtaError } from '../base/errors.ts'
+import { errorMessage, OtaError } from '../base/errors.ts'
 import { openCoresMax } from '../base/limits.ts'
 import type { Clock, Random, Disk, Log } from '../base/ports.ts'
 import type { Pack } from '../artifact/pack.ts'
@@ -12,7 +12,11 @@ import { buildCore, cleanUpInterruptedBuild, type CoreBuilderDeps } from './stat
 import type { CoreManager } from './core-manager.ts'
 import { withStoreErrors } from './store-errors.ts'
 import type { CoreDownload } from './download/core-download.ts'
-import { ActiveDownloads, type FetchCoreOptions } from './download/active-downloads.ts'
+import {
+  ActiveDownloads,
+  type AttemptOptions,
+  type FetchCoreOptions
+} from './download/active-downloads.ts'
 import type { MirrorSet } from './mirror/mirror-set.ts'
 import { CorePresence } from './core-presence.ts'
 import { ProgressTracker } from './download/progress.ts'
@@ -66,7 +70,9 @@ export class StaticCores {
   readonly #downloads: ActiveDownloads
   /** Failed routes by tree core key. Cleared when the core is dropped. */
   readonly #failures = new Map<string, RouteFailures>()
-  readonly #mutex = new KeyedMutex()
+  /** Orders the downloads of a core. Writes do not wait for them, but make them start again. */
+  readonly #downloadMutex = new KeyedMutex()
+  readonly #writeMutex = new KeyedMutex()
   readonly #limit = pLimit(openCoresMax)
 
   constructor(
@@ -108,58 +114,71 @@ export class StaticCores {
   /** Fails all downloads with `error` and waits for pending operations. */
   async stop(error: OtaError): Promise<void> {
     this.#downloads.stop(error)
-    await this.#mutex.idle()
+    await this.#downloadMutex.idle()
+    await this.#writeMutex.idle()
   }
 
   async isComplete(ref: CoreRef): Promise<boolean> {
-    return await withStoreErrors('inspect a core', async () => {
-      return await this.#cores.isComplete(ref.key, ref.blocks)
-    })
+    return await this.#cores.isComplete(ref.key, ref.blocks)
   }
 
   async build(pack: Pick<Pack, 'core' | 'blocks'>): Promise<void> {
-    await this.#mutex.run(toHex(pack.core.key), async () => await this.#storeComplete(pack))
+    await this.#writeMutex.run(toHex(pack.core.key), async () => await this.#storeComplete(pack))
   }
 
   async fetch(artifact: Artifact, options: FetchTreeOptions): Promise<void> {
-    const { tree, patch } = artifact
-    const task = async (): Promise<void> => await this.#downloadTree(artifact, options)
-    const withPatchLock = async (): Promise<void> =>
-      patch === null ? await task() : await this.#mutex.run(toHex(patch.key), task)
-    await withAbortReason(options.signal, async () => {
-      await this.#limit(async () => await this.#mutex.run(toHex(tree.key), withPatchLock))
+    await this.#download(artifact.tree, options, async (attempt) => {
+      await this.#downloadTree(artifact, { ...options, ...attempt })
     })
   }
 
   /** Downloads and announces a whole core. */
   async fetchCore(ref: CoreRef, options: FetchCoreOptions): Promise<void> {
-    await withAbortReason(options.signal, async () => await this.#downloadCore(ref, options))
+    await this.#download(ref, options, async (attempt) => await this.#downloadCore(ref, attempt))
   }
 
-  async #downloadCore(ref: CoreRef, options: FetchCoreOptions): Promise<void> {
-    await this.#limit(async () => {
-      await this.#mutex.run(toHex(ref.key), async () => {
-        if (await this.isComplete(ref)) return
-        await checkStoreSpace(this.#deps.disk, this.#folder, ref.bytes)
-        const progress = new ProgressTracker(this.#deps.clock, options.onProgress)
-        const opening = this.#downloads.open(ref, progress, options)
-        let route: string | null = null
-        try {
-          const fetch = await opening
-          progress.setRoute('core', fetch)
-          const all = Array.from({ length: ref.blocks }, (_, index) => index)
-          await fetch.request(all, ref.bytes / ref.blocks)
-          for (const index of all) await fetch.waitForBlock(index)
-          route = 'core'
-        } finally {
-          await this.#finishDownload(ref, opening, route)
-        }
-      })
-    })
+  /** Runs `task`, and again if a core that it uses is deleted or replaced meanwhile. */
+  async #download(
+    ref: CoreRef,
+    options: FetchCoreOptions,
+    task: (attempt: AttemptOptions) => Promise<void>
+  ): Promise<void> {
+    const run = async (): Promise<void> => {
+      const evicted = new AbortController()
+      const signal = AbortSignal.any([evicted.signal, ...(options.signal ? [options.signal] : [])])
+      try {
+        signal.throwIfAborted()
+        await task({ ...options, signal, onEvicted: () => evicted.abort() })
+      } catch (error) {
+        // The abort reason replaces any error that the abort caused.
+        options.signal?.throwIfAborted()
+        if (!evicted.signal.aborted) throw error
+        await run()
+      }
+    }
+    await this.#downloadMutex.run(toHex(ref.key), async () => await this.#limit(run))
+  }
+
+  async #downloadCore(ref: CoreRef, options: AttemptOptions): Promise<void> {
+    if (await this.isComplete(ref)) return
+    await checkStoreSpace(this.#deps.disk, this.#folder, ref.bytes)
+    const progress = new ProgressTracker(this.#deps.clock, options.onProgress)
+    const opening = this.#downloads.open(ref, progress, options)
+    let route: string | null = null
+    try {
+      const fetch = await opening
+      progress.setRoute('core', fetch)
+      const all = Array.from({ length: ref.blocks }, (_, index) => index)
+      await fetch.request(all, ref.bytes / ref.blocks)
+      for (const index of all) await fetch.waitForBlock(index)
+      route = 'core'
+    } finally {
+      await this.#finishDownload(ref, opening, route)
+    }
   }
 
   async rebuild(artifact: Artifact, folder: string): Promise<RebuildResult> {
-    return await this.#mutex.run(toHex(artifact.tree.key), async () => {
+    return await this.#writeMutex.run(toHex(artifact.tree.key), async () => {
       if (await this.isComplete(artifact.tree)) return 'whole'
       if (!(await this.#shouldSeed(artifact.tree))) return 'sparse'
       const { platform, bytes, entries } = artifact
@@ -201,13 +220,9 @@ export class StaticCores {
   }
 
   async drop(ref: CoreRef): Promise<void> {
-    await this.#mutex.run(toHex(ref.key), async () => {
+    await this.#writeMutex.run(toHex(ref.key), async () => {
       this.#failures.delete(toHex(ref.key))
-      await this.#presence.leave(ref.key)
-      await withStoreErrors('drop a core', async () => {
-        await this.#cores.clear(ref.key)
-        await this.#cores.erase(ref.key)
-      })
+      await this.#cores.erase(ref.key)
     })
   }
 
@@ -224,18 +239,14 @@ export class StaticCores {
   async #storeComplete(pack: Pick<Pack, 'core' | 'blocks'>): Promise<void> {
     if (await this.isComplete(pack.core)) return
     await checkStoreSpace(this.#deps.disk, this.#folder, pack.core.bytes)
-    const wasWatched = this.#presence.isWatched(pack.core.key)
-    await this.#presence.leave(pack.core.key)
-    await withStoreErrors(
-      'delete a sparse core',
-      async () => await this.#cores.erase(pack.core.key)
-    )
     await buildCore(this.#builderDeps, pack.core, pack.blocks())
-    if (wasWatched) this.#presence.watch(pack.core.key)
     await this.#announce(pack.core.key)
   }
 
-  async #downloadTree(artifact: Artifact, options: FetchTreeOptions): Promise<void> {
+  async #downloadTree(
+    artifact: Artifact,
+    options: FetchTreeOptions & AttemptOptions
+  ): Promise<void> {
     const { clock, disk, log, work, lgwinMax, cipherOf } = this.#deps
     // Without the key, fail before anything is downloaded.
     await cipherOf(artifact.tree)
@@ -263,8 +274,10 @@ export class StaticCores {
     await space.check()
     const isAlone = (): boolean => this.#streams().length === 0
     const failures = this.#failuresFor(artifact)
+    const isStored = async (ref: CoreRef, blocks: number): Promise<boolean> =>
+      await this.#cores.isComplete(ref.key, blocks)
     const downloader = new TreeDownloader(
-      { clock, disk, log, work, progress, failures, open, isAlone },
+      { clock, disk, log, work, progress, failures, open, isStored, isAlone },
       {
         artifact,
         into: options.into,
@@ -286,15 +299,20 @@ export class StaticCores {
     }
   }
 
+  /** Never throws: the other sessions must be closed too, and the download's result must stand. */
   async #finishDownload(
     ref: CoreRef,
     opening: Promise<CoreDownload>,
     route: string | null
   ): Promise<void> {
-    await this.#downloads.close(await opening)
-    if (await this.#cores.isComplete(ref.key, ref.blocks)) await this.#announce(ref.key)
-    // Unload after a failure: a refused channel is not retried while the core is in memory.
-    else if (route === null && !this.#presence.has(ref.key)) await this.#cores.unload(ref.key)
+    try {
+      await this.#downloads.close(await opening)
+      if (await this.isComplete(ref)) await this.#announce(ref.key)
+      // Unload after a failure: a refused channel is not retried while the core is in memory.
+      else if (route === null) await this.#cores.unload(ref.key)
+    } catch (error) {
+      this.#deps.log('store-error', { text: errorMessage(error) })
+    }
   }
 
   #failuresFor({ tree }: Artifact): RouteFailures {
@@ -306,16 +324,5 @@ export class StaticCores {
 
   async #announce(key: Bytes): Promise<void> {
     if (this.#seeding.seed !== 'off') await this.#presence.announce(key)
-  }
-}
-
-/** If the signal is aborted, throws its reason instead of any error that the abort caused. */
-async function withAbortReason(signal: AbortSignal | undefined, task: () => Promise<void>) {
-  try {
-    signal?.throwIfAborted()
-    await task()
-  } catch (error) {
-    signal?.throwIfAborted()
-    throw error
   }
 }

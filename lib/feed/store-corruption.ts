@@ -7,8 +7,13 @@ const damage = [
 const hostFault =
   /No space left|quota exceeded|Too many open files|Permission denied|Read-only file system|Cannot allocate memory/i
 
+/** Whether the machine is at fault, so that recreating the store would not help. */
+export function isHostFault(error: Error): boolean {
+  return hostFault.test(error.message)
+}
+
 /** Whether RocksDB reported damaged or missing files, possibly as the cause of another error. */
 export function isStoreCorrupt(error: unknown): boolean {
-  if (!(error instanceof Error) || hostFault.test(error.message)) return false
+  if (!(error instanceof Error) || isHostFault(error)) return false
   return damage.some((pattern) => pattern.test(error.message)) || isStoreCorrupt(error.cause)
 }

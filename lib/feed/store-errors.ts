@@ -20,12 +20,22 @@ const hints: Readonly<Partial<Record<Code, string>>> = {
     'use the original location; if it is lost, remove store/cores of this home, and nothing else'
 }
 
+/** A failure of the store itself that has no more specific code. */
+export class StoreFault extends OtaError {
+  constructor(message: string, cause?: unknown) {
+    super('INTERNAL', message, { cause })
+  }
+}
+
 /** An `OtaError` is returned unchanged. `operation` prefixes the message. */
 export function translateStoreError(error: unknown, operation: string): unknown {
   if (isOtaError(error) || !(error instanceof Error)) return error
   const code = errorCode(error)
   if (code === 'REQUEST_TIMEOUT') {
     return new OtaError('TIMEOUT', `${operation}: no peer answered in time`, { cause: error })
+  }
+  if (code === 'SESSION_CLOSED') {
+    return new OtaError('INCOMPLETE', `${operation}: the core was closed`, { cause: error })
   }
   for (const [fragment, otaCode, text] of knownMessages) {
     if (!error.message.includes(fragment)) continue
@@ -34,7 +44,7 @@ export function translateStoreError(error: unknown, operation: string): unknown 
       hint: hints[otaCode] ?? ''
     })
   }
-  return new OtaError('INTERNAL', `${operation}: ${error.message}`, { cause: error })
+  return new StoreFault(`${operation}: ${error.message}`, error)
 }
 
 /** Whether the storage hit a full disk. It then rejects writes until it is reopened. */

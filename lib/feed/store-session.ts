@@ -20,8 +20,8 @@ export interface StoreOptions {
   /** Contains `cores` (hypercore storage) and `feeds` (marks, proofs and the build journal). */
   readonly folder: string
   /**
-   * Treats the store as a cache: it is recreated if it cannot be opened, and reopened after a full
-   * disk once space is free. Safe for nodes, whose data also exists on peers or in version folders.
+   * Treats the store as a cache: it is reopened after an error, and recreated if that does not
+   * help. Safe for nodes, whose data also exists on peers or in version folders.
    * Never set it for a store that holds a signer's own feed.
    */
   readonly cache?: boolean
@@ -61,6 +61,8 @@ export interface StoreSessionDeps {
   readonly dataOf: (stream: object) => object | null
   /** Whether the peer on this stream has low upload priority. */
   readonly isLast: (stream: object) => boolean
+  /** A core that a peer asked for could not be opened. */
+  readonly onServeError: (error: unknown) => void
 }
 
 /** An open corestore and the components built on it. Replaced when the store is reopened. */
@@ -72,10 +74,10 @@ export class StoreSession {
   readonly #resources: readonly Closable[]
 
   private constructor(deps: StoreSessionDeps, options: StoreOptions, handle: CorestoreHandle) {
-    const { clock, random, log, streams, dataOf } = deps
+    const { clock, random, log, streams, dataOf, onServeError } = deps
     const { disk, folder, seed = 'full', ticket = null, seedBytesMax = Infinity, mirrors } = options
     this.corestore = handle.corestore
-    const cores = new CoreManager(handle.corestore, { servesAll: seed !== 'off' })
+    const cores = new CoreManager(handle.corestore, { servesAll: seed !== 'off', onServeError })
     this.#cores = cores
     const bytesPerSecond = options.uploadBytesPerSecond ?? Infinity
     const { isLast } = deps

@@ -18,8 +18,7 @@ import type { FailStopQueue } from './fail-stop-queue.ts'
 import { changedNotes, readPersistedState } from './journal-notes.ts'
 import { afterStep, type PersistedState } from './persisted-state.ts'
 import type { EventPublisher } from './event-publisher.ts'
-import { ReleaseFetcher } from './release-fetcher.ts'
-import type { FetchView } from './status/views.ts'
+import { ReleaseFetcher, type DownloadState } from './release-fetcher.ts'
 import { mapTimes, type TimeMap } from '../base/map-times.ts'
 import { shiftCutoverTimes } from '../cutover/shift-times.ts'
 import { findArtifact } from '../records/authority/platforms.ts'
@@ -83,8 +82,7 @@ export class CutoverExecutor {
     return this.#persisted
   }
 
-  /** Progress of the current download, or null. */
-  get download(): FetchView | null {
+  get download(): DownloadState {
     return this.#fetcher.download
   }
 

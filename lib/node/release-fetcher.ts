@@ -1,5 +1,6 @@
 import { equal } from '../base/bytes.ts'
 import { isOtaError, OtaError, type Facts } from '../base/errors.ts'
+import { noop } from '../base/noop.ts'
 import { SECOND } from '../base/units.ts'
 import type { Clock, Disk, Log } from '../base/ports.ts'
 import { copyTree } from '../artifact/copy-tree.ts'
@@ -52,6 +53,13 @@ export interface ReleaseFetcherDeps {
   readonly checkRelease: (name: string) => GuardResult
 }
 
+export interface DownloadState {
+  /** Null unless a download is running. */
+  readonly progress: FetchView | null
+  /** The error of the last attempt that ended, or null if it had none. */
+  readonly failure: OtaError | null
+}
+
 /** The release to fetch and the versions already on disk. */
 interface FetchTarget {
   readonly known: KnownRelease
@@ -85,7 +93,10 @@ export class ReleaseFetcher {
   readonly #opened: Promise<void>
   #open: () => void = () => undefined
   #work: Promise<void>
-  #download: FetchView | null = null
+  #progress: FetchView | null = null
+  #failure: OtaError | null = null
+  /** The latest fetch. `done` never rejects. */
+  #current: { readonly cancel: AbortController; readonly done: Promise<unknown> } | null = null
 
   constructor(deps: ReleaseFetcherDeps) {
     this.#deps = deps
@@ -95,9 +106,8 @@ export class ReleaseFetcher {
     this.#work = this.#opened
   }
 
-  /** Progress of the current download, or null. */
-  get download(): FetchView | null {
-    return this.#download
+  get download(): DownloadState {
+    return { progress: this.#progress, failure: this.#failure }
   }
 
   /** Starts the work requested so far. Call it once the store is open. */
@@ -105,9 +115,20 @@ export class ReleaseFetcher {
     this.#open()
   }
 
-  /** Executes a `fetch` command and emits `fetched`, `no-source` or `failed`. */
+  /**
+   * Executes a `fetch` command and emits `fetched`, `no-source` or `failed`. A node has one
+   * operation at a time, so an earlier fetch is cancelled and emits nothing.
+   */
   fetch(op: number, release: string): void {
-    this.#fetch(op, release).catch((error: unknown) => this.#fail(op, error))
+    const previous = this.#current
+    previous?.cancel.abort()
+    const cancel = new AbortController()
+    const signal = AbortSignal.any([this.#stop.signal, cancel.signal])
+    const fetching = (previous?.done ?? this.#opened).then(() => this.#fetch(op, release, signal))
+    this.#current = { cancel, done: fetching.catch(noop) }
+    fetching.catch((error: unknown) => {
+      if (!signal.aborted) this.#fail(op, error)
+    })
   }
 
   /** Rebuilds a release's tree core in the background, one release at a time. */
@@ -156,9 +177,8 @@ export class ReleaseFetcher {
     await this.#work
   }
 
-  async #fetch(op: number, release: string): Promise<void> {
-    await this.#opened
-    this.#stop.signal.throwIfAborted()
+  async #fetch(op: number, release: string, signal: AbortSignal): Promise<void> {
+    signal.throwIfAborted()
     const found = this.#deps.find(release)
     // Recheck before unpacking (S19). The op is dropped without quarantine, so the release is
     // requested again once nothing blocks it.
@@ -171,12 +191,14 @@ export class ReleaseFetcher {
     const versions = names.filter(isReleaseName)
     // Reuse a tree that is still on disk; `verify` hashes it again.
     if (!versions.includes(release))
-      await this.#obtainWithDeadline(op, release, { ...found, versions })
+      await this.#obtainWithDeadline(op, release, { ...found, versions }, signal)
+    signal.throwIfAborted()
     // A fetch can take hours, during which the release may lose its quorum.
     if (isWithdrawn(this.#deps.checkRelease(release))) {
       this.#deps.emit({ tag: 'failed', op, reason: 'held' })
       return
     }
+    this.#failure = null
     this.#deps.log('fetched', { release: toZ32(found.known.id), op })
     this.#deps.emit({ tag: 'fetched', op })
   }
@@ -184,20 +206,25 @@ export class ReleaseFetcher {
   /**
    * Enforces the release's download deadline. A retry keeps the blocks and looks for new sources.
    */
-  async #obtainWithDeadline(op: number, release: string, target: FetchTarget): Promise<void> {
+  async #obtainWithDeadline(
+    op: number,
+    release: string,
+    target: FetchTarget,
+    signal: AbortSignal
+  ): Promise<void> {
     const { clock } = this.#deps
     const { downloadMs } = target.known.body.policy.time
     const timeout = new AbortController()
     const cancel = clock.after(downloadMs, () => timeout.abort())
     try {
-      await this.#obtain(op, release, target, AbortSignal.any([this.#stop.signal, timeout.signal]))
+      await this.#obtain(op, release, target, AbortSignal.any([signal, timeout.signal]))
     } catch (error) {
-      if (!timeout.signal.aborted || this.#stop.signal.aborted) throw error
+      if (!timeout.signal.aborted || signal.aborted) throw error
       const text = `the download did not finish within ${downloadMs} ms`
       throw new OtaError('TIMEOUT', text, { cause: error })
     } finally {
       cancel()
-      this.#download = null
+      this.#progress = null
     }
   }
 
@@ -306,7 +333,7 @@ export class ReleaseFetcher {
     let lastReportMs = -Infinity
     return (progress) => {
       const { route, bytes, bytesNeeded, rate, peers, msLeft } = progress
-      this.#download = { release, route, bytes, bytesNeeded, rate, peers, msLeft }
+      this.#progress = { release, route, bytes, bytesNeeded, rate, peers, msLeft }
       const nowMs = clock.steadyMs()
       const isComplete = progress.blocksNeeded > 0 && progress.blocks === progress.blocksNeeded
       if (nowMs - lastReportMs < progressIntervalMs && !isComplete) return
@@ -316,9 +343,9 @@ export class ReleaseFetcher {
   }
 
   #fail(op: number, error: unknown): void {
-    if (this.#stop.signal.aborted) return
     if (!isOtaError(error)) throw error
     this.#deps.log('fetch-failed', { op, code: error.code, message: error.message })
+    this.#failure = error
     if (error.code === 'NO_SPACE') this.#deps.emit({ tag: 'failed', op, reason: 'disk' })
     else if (error.code === 'NO_PERMISSION')
       this.#deps.emit({ tag: 'failed', op, reason: 'denied' })

@@ -2,7 +2,7 @@ import type { OtaError } from '../../base/errors.ts'
 import type { Clock, Random, Log } from '../../base/ports.ts'
 import type { CoreRef } from '../../records/authority/release.ts'
 import type { CoreManager } from '../core-manager.ts'
-import { CoreDownload } from './core-download.ts'
+import { CoreDownload, type CoreDownloadOptions } from './core-download.ts'
 import type { MirrorSet } from '../mirror/mirror-set.ts'
 import { MirrorFallback, type MirrorFallbackFactory } from '../mirror/mirror-fallback.ts'
 import { PeerCooldowns, type PeerAlarm } from '../peers/peer-selector.ts'
@@ -14,6 +14,9 @@ export interface FetchCoreOptions {
   /** A peer was dropped: `SLOW_PEER` (S85), or `HASH_MISMATCH` for invalid blocks (S31). */
   readonly onAlarm?: (alarm: PeerAlarm) => void
 }
+
+/** The options of one attempt at a download. */
+export type AttemptOptions = FetchCoreOptions & Pick<CoreDownloadOptions, 'onEvicted'>
 
 export interface ActiveDownloadsDeps {
   readonly clock: Clock
@@ -41,19 +44,20 @@ export class ActiveDownloads {
   async open(
     ref: CoreRef,
     progress: ProgressTracker,
-    options: FetchCoreOptions
+    options: AttemptOptions
   ): Promise<CoreDownload> {
     const { cores, stallMs, mirrors, ...deps } = this.#deps
-    const { onAlarm, signal } = options
-    if (this.#stopError !== null) throw this.#stopError
+    const { onAlarm, signal, onEvicted } = options
     const downloadDeps = { ...deps, cooldowns: this.#cooldowns, onAlarm }
     const download = new CoreDownload(downloadDeps, await cores.openActive(ref.key), {
       stallMs,
       signal,
+      onEvicted,
       onBytes: (bytes) => progress.add(bytes),
       mirrorFallback: mirrors && mirrorFallbackFactory(mirrors, ref)
     })
     this.#running.add(download)
+    if (this.#stopError !== null) download.stop(this.#stopError)
     return download
   }
 

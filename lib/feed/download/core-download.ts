@@ -4,7 +4,8 @@ import type { Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import { noop } from '../../base/noop.ts'
 import { SECOND } from '../../base/units.ts'
-import { translateStoreError } from '../store-errors.ts'
+import { onceClosed } from '../core-manager.ts'
+import { translateStoreError, withStoreErrors } from '../store-errors.ts'
 import type { MirrorFallbackFactory, MirrorFallback } from '../mirror/mirror-fallback.ts'
 import { BlockScheduler } from '../peers/block-scheduler.ts'
 import { BlockCache } from '../peers/block-cache.ts'
@@ -23,6 +24,8 @@ export interface CoreDownloadOptions {
   readonly signal: AbortSignal | undefined
   /** Called with the size of each received block, and with 0 on each poll. */
   readonly onBytes: (bytes: number) => void
+  /** The core was deleted or replaced during the download. */
+  readonly onEvicted: () => void
   /** Optional fallback for when no peer delivers. */
   readonly mirrorFallback?: MirrorFallbackFactory | undefined
 }
@@ -100,7 +103,10 @@ export class CoreDownload {
     )
     this.#mirrorFallback =
       options.mirrorFallback?.(core, { onBlock, onStoreError, onAlarm: deps.onAlarm }) ?? null
-    core.on('close', () => this.stop(closedError()))
+    onceClosed(core, () => {
+      if (!this.#closed) options.onEvicted()
+    })
+    if (options.signal?.aborted === true) this.#onAbort()
     options.signal?.addEventListener('abort', this.#onAbort, { once: true })
   }
 
@@ -138,12 +144,14 @@ export class CoreDownload {
 
   /** Waits until a block is stored. Returns it only if it was downloaded. Throws like `block`. */
   async waitForBlock(index: number, withinMs = Infinity): Promise<Bytes | null> {
-    if (this.#stopError !== null) throw this.#stopError
-    if (await this.#core.has(index)) return null
+    this.#throwIfStopped()
+    if (await this.#has(index)) return null
     const waiter = this.#addWaiter(index, withinMs)
     try {
       // The block may have arrived before the waiter was registered.
-      return (await this.#core.has(index)) ? null : await waiter.promise
+      if (await this.#has(index)) return null
+      this.#throwIfStopped()
+      return await waiter.promise
     } finally {
       this.#waiters.delete(waiter)
     }
@@ -162,7 +170,7 @@ export class CoreDownload {
   /** Returns those of `blocks` that are not stored. */
   async missing(blocks: readonly number[]): Promise<readonly number[]> {
     const missing: number[] = []
-    for (const index of blocks) if (!(await this.#core.has(index))) missing.push(index)
+    for (const index of blocks) if (!(await this.#has(index))) missing.push(index)
     return missing
   }
 
@@ -181,6 +189,14 @@ export class CoreDownload {
     this.#mirrorFallback?.close()
     this.#scheduler.close()
     await this.#core.close()
+  }
+
+  #throwIfStopped(): void {
+    if (this.#stopError !== null) throw this.#stopError
+  }
+
+  async #has(index: number): Promise<boolean> {
+    return await withStoreErrors('inspect a core', async () => await this.#core.has(index))
   }
 
   /** Starts peer selection. Deferred until a block is actually missing. */
@@ -214,7 +230,7 @@ export class CoreDownload {
   }
 
   #poll(): void {
-    if (this.#closed) return
+    if (this.#core.closing !== null) return
     this.#cancelPoll = this.#deps.clock.after(pollIntervalMs, () => this.#poll())
     this.#peerSelector.poll(this.#scheduler.missing, this.status.bytesLeft, this.#waiters.size > 0)
     this.#scheduler.poll()
@@ -276,8 +292,4 @@ export class CoreDownload {
       hint: 'stay connected: the download will be retried'
     })
   }
-}
-
-function closedError(): OtaError {
-  return new OtaError('INTERNAL', 'the core was closed while it was fetched')
 }

@@ -23,6 +23,7 @@ const ignoredCodes = [
 interface LoaderDeps {
   readonly log: Log
   readonly open: (ref: CoreRef) => Promise<CoreDownload>
+  readonly isStored: (ref: CoreRef, blocks: number) => Promise<boolean>
 }
 
 interface LoaderOptions {
@@ -55,8 +56,19 @@ export class PatchIndexLoader {
     }
   }
 
+  /** Like `load`, but returns an empty list instead of asking peers. */
+  async loadStored(artifact: Artifact): Promise<readonly PatchIndexItem[]> {
+    if (artifact.patch === null || !(await this.#deps.isStored(artifact.patch, 1))) return []
+    return (await this.load(artifact)) ?? []
+  }
+
   /** Loads the releases that could form a patch chain. Loads none if a direct patch applies. */
-  async loadChainSteps(items: readonly PatchIndexItem[]): Promise<readonly ChainStep[]> {
+  async loadChainSteps(
+    items: readonly PatchIndexItem[],
+    source: 'stored' | 'any' = 'any'
+  ): Promise<readonly ChainStep[]> {
+    const load = async (artifact: Artifact): Promise<readonly PatchIndexItem[]> =>
+      source === 'stored' ? await this.loadStored(artifact) : ((await this.load(artifact)) ?? [])
     const steps: ChainStep[] = []
     let frontier = items
     for (let length = 1; length < maxChainLength; length += 1) {
@@ -67,7 +79,7 @@ export class PatchIndexLoader {
           includesTree(from, other) && !steps.some((step) => isSameTree(step.artifact, other))
       )
       const loaded = await Promise.all(
-        next.map(async (artifact) => ({ artifact, items: (await this.load(artifact)) ?? [] }))
+        next.map(async (artifact) => ({ artifact, items: await load(artifact) }))
       )
       steps.push(...loaded)
       frontier = loaded.flatMap((step) => step.items)

@@ -2,6 +2,7 @@ import { equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { isOtaError, OtaError } from '../../base/errors.ts'
 import type { Clock, Disk, Log } from '../../base/ports.ts'
 import { SECOND } from '../../base/units.ts'
+import { copyTree } from '../../artifact/copy-tree.ts'
 import { rankRoutes, type DownloadRoute, type ChainStep } from '../../artifact/download-routes.ts'
 import type { PatchIndexItem } from '../../artifact/patch/core-index.ts'
 import type { TreeWorker } from '../../artifact/tree-worker.ts'
@@ -46,6 +47,8 @@ export interface TreeDownloaderDeps {
   readonly failures: RouteFailures
   /** Opens a core for this download. Repeated calls return the same object. */
   readonly open: (ref: CoreRef) => Promise<CoreDownload>
+  /** Whether the first `blocks` blocks of a core are stored. */
+  readonly isStored: (ref: CoreRef, blocks: number) => Promise<boolean>
   /** True without any connection, when switching routes would not help. */
   readonly isAlone: () => boolean
 }
@@ -83,12 +86,11 @@ export class TreeDownloader {
   }
 
   /** Builds the tree and returns the route used. Throws the last route's error, or `HELD`. */
-  async download(): Promise<DownloadRoute['tag']> {
-    const { artifact, bases, lgwinMax } = this.#request
-    const local = bases.map(({ treeDigest }) => treeDigest)
+  async download(): Promise<DownloadRoute['tag'] | 'copy'> {
+    const local = await this.#buildLocally()
+    if (local !== null) return local
     const items = await this.#loadIndex()
-    const others = await this.#indices.loadChainSteps(items)
-    const routes = rankRoutes({ artifact, items, local, others, lgwinMax })
+    const routes = this.#rank(items, await this.#indices.loadChainSteps(items))
     let lastError: unknown = null
     let remaining = this.#withoutFailed(await this.#ordered(routes, items))
     for (let route = remaining.shift(); route !== undefined; route = remaining.shift()) {
@@ -115,6 +117,53 @@ export class TreeDownloader {
       }
     }
     throw lastError
+  }
+
+  /** Builds the tree from what this machine has, without asking a peer. Null if that is too little. */
+  async #buildLocally(): Promise<DownloadRoute['tag'] | 'copy' | null> {
+    const { open, isStored } = this.#deps
+    const { artifact, signal } = this.#request
+    const isWhole = await isStored(artifact.tree, artifact.tree.blocks)
+    if (!isWhole && (await this.#tryCopy())) return 'copy'
+    const items = await this.#indices.loadStored(artifact)
+    const steps = isWhole ? [] : await this.#indices.loadChainSteps(items, 'stored')
+    for (const route of this.#withoutFailed(this.#rank(items, steps))) {
+      const isLocal =
+        route.tag === 'chunks' ? isWhole : (await remainingBytes(open, artifact, route)) === 0
+      if (!isLocal) continue
+      try {
+        await this.#runRoute(route, true, Infinity)
+        return route.tag
+      } catch (error) {
+        signal?.throwIfAborted()
+        if (!this.#canFallBack(route, error)) throw error
+        if (route.tag === 'chunks') break
+        await this.#recordFailure(route, error)
+        if (usesPatch(route) && !isWhole) break
+      }
+    }
+    return null
+  }
+
+  /** A rollback or a repeated release has the files of an installed one. */
+  async #tryCopy(): Promise<boolean> {
+    const { artifact, bases, into } = this.#request
+    const same = bases.find(({ treeDigest }) => equal(treeDigest, artifact.treeDigest))
+    if (same === undefined) return false
+    try {
+      await copyTree(this.#deps.disk, same.folder, { artifact, into })
+      return true
+    } catch (error) {
+      if (!isOtaError(error) || error.code === 'NO_SPACE') throw error
+      this.#deps.log('way-failed', { route: 'copy', code: error.code, message: error.message })
+      return false
+    }
+  }
+
+  #rank(items: readonly PatchIndexItem[], others: readonly ChainStep[]): readonly DownloadRoute[] {
+    const { artifact, bases, lgwinMax } = this.#request
+    const local = bases.map(({ treeDigest }) => treeDigest)
+    return rankRoutes({ artifact, items, local, others, lgwinMax })
   }
 
   /**

@@ -5,6 +5,7 @@ import type { Code } from '../../base/error-codes.ts'
 import { fetchPeersMax } from '../../base/limits.ts'
 import type { Clock, Random, Log } from '../../base/ports.ts'
 import { KIB, MINUTE, SECOND } from '../../base/units.ts'
+import { isStoreCorrupt } from '../store-corruption.ts'
 import { isStoreFull, translateStoreError } from '../store-errors.ts'
 import { ConnectionMigration } from './connection-migration.ts'
 import { RateMeter } from './rate-meter.ts'
@@ -101,7 +102,7 @@ export class PeerSelector {
       const storeError = translateStoreError(error, 'store a block')
       if (isInvalidProof(error)) this.#dropForInvalidProof(from, request?.block?.index ?? null)
       // A local storage failure is not the peer's fault.
-      else if (isStoreFull(storeError)) deps.onBroken(storeError)
+      else if (isStoreFull(storeError) || isStoreCorrupt(error)) deps.onBroken(storeError)
       else deps.log('block-refused', { text: error.message })
     })
   }

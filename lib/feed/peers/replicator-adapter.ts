@@ -12,7 +12,8 @@ export interface RequestEvents {
 }
 
 interface Hooks {
-  listener: RequestEvents | null
+  /** Downloads of different trees can share a patch core. */
+  readonly listeners: Set<RequestEvents>
   readonly show: (run: BlockRun) => void
 }
 
@@ -30,15 +31,17 @@ const wantHandle = { addWant() {}, removeWant() {} }
 export class ReplicatorAdapter {
   readonly #replicator: Replicator
   readonly #hooks: Hooks
+  readonly #listener: RequestEvents
 
   constructor(replicator: Replicator, listener: RequestEvents) {
     this.#replicator = replicator
     this.#hooks = hooksByReplicator.get(replicator) ?? installHooks(replicator)
-    this.#hooks.listener = listener
+    this.#listener = listener
+    this.#hooks.listeners.add(listener)
   }
 
   close(): void {
-    this.#hooks.listener = null
+    this.#hooks.listeners.delete(this.#listener)
   }
 
   /** Tells all peers that these blocks are available. */
@@ -86,22 +89,25 @@ export class ReplicatorAdapter {
 
 function installHooks(replicator: Replicator): Hooks {
   const have = replicator.onhave.bind(replicator)
-  const hooks: Hooks = { listener: null, show: ({ start, length }) => have(start, length) }
+  const listeners = new Set<RequestEvents>()
+  const hooks: Hooks = { listeners, show: ({ start, length }) => have(start, length) }
   hooksByReplicator.set(replicator, hooks)
   replicator.onhave = (start, length, isGone = false) => {
-    if (isGone || hooks.listener === null) have(start, length, isGone)
-    else hooks.listener.onStored({ start, length })
+    const [first] = listeners
+    if (isGone || first === undefined) have(start, length, isGone)
+    else first.onStored({ start, length })
   }
   replicator.hotswaps = noHotswaps
   const update = replicator.updatePeer.bind(replicator)
   replicator.updatePeer = (peer) => {
     // Schedule first, so that the initial request fetches a block along with the core's length.
-    hooks.listener?.onPeerReady(peer)
+    for (const listener of listeners) listener.onPeerReady(peer)
     update(peer)
   }
   const onData = replicator._ondata.bind(replicator)
   replicator._ondata = (peer, request, data) => {
-    if (data.block !== null) hooks.listener?.onBlock(data.block.index, data.block.value, peer)
+    const { block } = data
+    if (block !== null) for (const one of listeners) one.onBlock(block.index, block.value, peer)
     onData(peer, request, data)
   }
   return hooks

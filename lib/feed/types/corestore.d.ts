@@ -19,7 +19,11 @@ declare module 'corestore' {
       close(): Promise<void>
     }
     /** Cores in memory by discovery key. */
-    readonly cores: { get(discoveryKey: string): InnerCore | null }
+    readonly cores: {
+      get(discoveryKey: string): InnerCore | null
+      /** Forgets a core without closing it. */
+      _gc(core: InnerCore): void
+    }
     /** Internal API. Opens and attaches a core that a peer requests. */
     _attachMaybe(muxer: object, discoveryKey: Uint8Array): Promise<void>
     /** Calls `fn` for each core that is loaded, before it is open. */

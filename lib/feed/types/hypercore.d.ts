@@ -66,7 +66,12 @@ declare module 'hypercore' {
     /** Batches outgoing messages until `uncork`. */
     cork(): void
     uncork(): void
+    readonly destroyed: boolean
+    /** Also true after the peer has refused or closed the channel. */
+    attached(muxer: object): boolean
     detachFrom(muxer: object): void
+    /** Opens a channel unless there is one. */
+    _makePeer(muxer: object): void
     /** A channel is open at both ends. */
     _addPeer(peer: HypercorePeer): void
     /** A block is about to be sent. */
@@ -95,6 +100,12 @@ declare module 'hypercore' {
     readonly bitfield: { get(index: number): boolean }
     /** Applies an upgrade or block proof as if from a peer. Returns false if it adds nothing. */
     verify(proof: object): Promise<boolean>
+    readonly discoveryKey: Uint8Array
+    readonly opened: boolean
+    ready(): Promise<void>
+    hasSession(): boolean
+    allSessions(): Hypercore[]
+    /** If the core has a session, this fails and so does every later attempt to open it. */
     close(): Promise<void>
   }
   export default class Hypercore {

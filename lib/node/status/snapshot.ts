@@ -7,7 +7,8 @@ import type { AnalysisView } from '../../rollout/analysis/types.ts'
 import type { Decision } from '../../rollout/decide/decision.ts'
 import type { NodeOptions, NodeDeps } from '../dependencies.ts'
 import type { PersistedState } from '../persisted-state.ts'
-import type { EraView, FetchView } from './views.ts'
+import type { DownloadState } from '../release-fetcher.ts'
+import type { EraView } from './views.ts'
 import type { IneligibleRelease, OperatorOverrides } from '../operator/overrides.ts'
 
 /** The node state from which `status` and `why` are built. */
@@ -25,8 +26,7 @@ export interface NodeSnapshot {
   /** Number of slots claimed by two keys, whose evidence is not counted. */
   readonly slotClashes: number
   readonly alarms: readonly string[]
-  /** Progress of the current download, or null. */
-  readonly download: FetchView | null
+  readonly download: DownloadState
   /** Descriptions of disk space shortfalls, by release id. */
   readonly shortfalls: ReadonlyMap<string, string>
   readonly analysis?: AnalysisView | null

@@ -52,7 +52,7 @@ export function buildStatus(snapshot: NodeSnapshot): StatusView {
     previous: release(pointer?.prev?.release),
     next: op?.release === pointer?.release ? null : release(op?.release),
     undo: undoView(snapshot),
-    fetch: snapshot.download,
+    fetch: snapshot.download.progress,
     gen: pointer?.gen ?? null,
     stateDigest: snapshot.stateDigest ?? null,
     wayBack: pointer?.prev?.back ?? null,

@@ -95,12 +95,20 @@ function withDownload(
 ): readonly ConditionView[] {
   if (op?.release !== release || op.state !== 'admitted') return conditions
   const attempts = op.tries === 1 ? 'once' : `${op.tries} times`
+  const { progress, failure } = download
   const text =
-    op.tries === 0 || download !== null
-      ? `downloading${percentText(download)}`
-      : `no reachable peer has the release: tried ${attempts}, retrying soon`
+    op.tries === 0 || progress !== null
+      ? `downloading${percentText(progress)}`
+      : `${failureText(failure)}: tried ${attempts}, retrying soon`
   const notReady = { id: 'ready', ok: false, text } as const
   return [...conditions.filter(({ id }) => id !== 'ready'), notReady]
+}
+
+function failureText(failure: NodeSnapshot['download']['failure']): string {
+  if (failure === null) return 'the download failed'
+  const { code, message } = failure
+  if (code === 'NO_PEERS' || code === 'TIMEOUT') return 'no reachable peer has the release'
+  return `the download failed (${code}: ${message})`
 }
 
 function percentText(download: FetchView | null): string {

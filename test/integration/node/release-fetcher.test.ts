@@ -1,6 +1,7 @@
 /** Obtaining a release tree by download, by local build or from another home on the host. */
 import test, { type TestContext } from 'brittle'
 import { execFileSync } from 'node:child_process'
+import { once } from 'node:events'
 import { chmod, rm, symlink, writeFile } from 'node:fs/promises'
 import { copyTree } from '../../../lib/artifact/copy-tree.ts'
 import { packTree } from '../../../lib/artifact/pack.ts'
@@ -33,6 +34,8 @@ function artifact(n: number): Artifact {
 interface SetupOptions {
   readonly progress?: readonly DownloadProgress[]
   readonly error?: Error
+  /** The first download ends only when it is aborted. */
+  readonly stalls?: boolean
   /** Enables building: the error to throw, or null for a matching build. */
   readonly built?: Error | null
   readonly sourceError?: Error
@@ -62,6 +65,9 @@ async function openFetcher(t: TestContext, setup: SetupOptions = {}) {
         t.alike(await disk.list(`${home.path}/tmp`), ['app'], 'no partial tree remains')
         for (const sample of setup.progress ?? []) options.onProgress?.(sample)
         if (setup.error !== undefined) throw setup.error
+        if (setup.stalls !== true || fetches.length > 1) return
+        if (options.signal?.aborted === false) await once(options.signal, 'abort')
+        options.signal?.throwIfAborted()
       },
       fetchCore: async (ref) => {
         await Promise.resolve()
@@ -131,6 +137,15 @@ test('installed versions are patch bases, and crash leftovers are removed', asyn
   t.ok(equal(options?.bases?.[0]?.treeDigest ?? id(0), artifact(1).treeDigest))
   t.alike(options?.reuse, [home.tree(name(77))], 'unknown versions still provide chunks')
   t.is(options?.others?.length, 4)
+})
+
+test('a fetch cancels the download of an abandoned operation', async (t) => {
+  const { fetcher, fetches, events } = await openFetcher(t, { stalls: true })
+  fetcher.fetch(5, name(2))
+  while (fetches.length === 0) await new Promise((resolve) => setTimeout(resolve, 5))
+  fetcher.fetch(6, name(3))
+  t.alike(await firstEvent(events), { tag: 'fetched', op: 6 })
+  t.ok(fetches[0]?.signal?.aborted)
 })
 
 test('progress is reported once a second and on completion', async (t) => {

@@ -76,6 +76,11 @@ export interface End {
   readonly store: { replicate(stream: object, peer?: { readonly isBehind: boolean }): void }
 }
 
+/** Replicates on the encrypted stream, as a swarm does. A refused core is not offered again there. */
+export function swarmEnd({ store }: End): End {
+  return { store: { replicate: (stream) => store.replicate((stream as Stream).noiseStream) } }
+}
+
 /** Lets `bytesMax` bytes through, then none. */
 function byteLimiter(bytesMax: number): { readonly stream: Transform; isFull(): boolean } {
   let left = bytesMax

@@ -102,7 +102,7 @@ function snapshotOf(fleet: TestFleet, overrides: Overrides = {}): NodeSnapshot {
     member: true,
     slotClashes: overrides.doubled ?? 0,
     alarms: [],
-    download: null,
+    download: { progress: null, failure: null },
     shortfalls: new Map()
   }
 }
