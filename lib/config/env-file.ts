@@ -10,17 +10,23 @@ import { isOtaError } from '../base/errors.ts'
 import { userFileBytesMax } from '../base/limits.ts'
 
 /** These never quote a value or a malformed line, either of which may be a secret. */
-type LineErrors = readonly { readonly line: number | null; readonly text: string }[]
+export interface LineError {
+  readonly line: number | null
+  readonly text: string
+}
 
 export interface EnvFile {
   readonly env: Readonly<Record<string, string>>
-  readonly errors: LineErrors
+  readonly errors: readonly LineError[]
+  /** Values that dotenv and systemd read differently. `env` has them as every version has. */
+  readonly ambiguities: readonly (LineError & Ambiguity)[]
+  readonly isMissing?: boolean
 }
 
-export interface CheckedEnvFile extends EnvFile {
-  /** Values that dotenv and systemd read differently. `env` has them as version 0.4 read them. */
-  readonly ambiguities: LineErrors
-  readonly isMissing?: boolean
+interface Ambiguity {
+  readonly text: string
+  /** The value keeps characters that were almost certainly meant as syntax. */
+  readonly isMisread?: boolean
 }
 
 /** The launcher accepts 256 variables, including the release's 64 and its own. */
@@ -30,9 +36,9 @@ const assignment = /^\s*(?:export\s+)?([A-Za-z_]\w*)\s*=/
 const quoted = /^\s*(?:'([^']*)'|"((?:[^"\\]|\\[^])*)")[^\S\n]*(?:#[^\n]*)?(?=\n|$)/
 const escapes: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t' }
 
-export async function readEnvFile(path: string): Promise<CheckedEnvFile> {
+export async function readEnvFile(path: string): Promise<EnvFile> {
   try {
-    return checkEnvFile(await readBounded(path, userFileBytesMax))
+    return parseEnvFile(await readBounded(path, userFileBytesMax))
   } catch (error) {
     if (isOtaError(error)) return failure(null, error.message)
     if (!(error instanceof Error && 'code' in error)) throw error
@@ -52,28 +58,20 @@ export async function envFileWarnings(
   return (mode & 0o004) === 0 ? [] : [`app.envFile ${path} is world-readable; set its mode to 600`]
 }
 
-/** Parses a file that is not in use yet, so that an ambiguous value is an error too. */
-export function parseEnvFile(bytes: Bytes): EnvFile {
-  const { env, errors, ambiguities } = checkEnvFile(bytes)
-  return ambiguities.length === 0
-    ? { env, errors }
-    : { env: {}, errors: [...ambiguities, ...errors] }
-}
-
 /**
  * Parses `NAME=value` lines. `util.parseEnv` and `dotenv` are not used because they skip malformed
  * lines and cut a password at `#`, both silently.
  */
-export function checkEnvFile(bytes: Bytes): CheckedEnvFile {
+export function parseEnvFile(bytes: Bytes): EnvFile {
   const text = decodeUserText(bytes)
   if (typeof text !== 'string') return failure(text.line, `${text.reason}; ${text.hint}`)
   const lines = text.split('\n')
   const env = new Map<string, string>()
-  const ambiguities: LineErrors[number][] = []
+  const ambiguities: (LineError & Ambiguity)[] = []
   for (let index = 0; index < lines.length; index++) {
     const line = lines[index] ?? ''
     if (/^\s*(?:[#;]|$)/.test(line)) continue
-    const fail = (why: string): CheckedEnvFile => ({ ...failure(index + 1, why), ambiguities })
+    const fail = (why: string): EnvFile => ({ ...failure(index + 1, why), ambiguities })
     const [start = '', name] = assignment.exec(line) ?? []
     if (name === undefined) return fail('expected NAME=value')
     if (isReservedEnv(name)) return fail(`the variable ${name} is reserved`)
@@ -83,7 +81,8 @@ export function checkEnvFile(bytes: Bytes): CheckedEnvFile {
       return fail(`the value of ${name} has a zero byte or exceeds 64 KiB`)
     }
     if (parsed.ambiguity !== null) {
-      ambiguities.push({ line: index + 1, text: `the value of ${name} ${parsed.ambiguity}` })
+      const why = `the value of ${name} ${parsed.ambiguity.text}`
+      ambiguities.push({ ...parsed.ambiguity, line: index + 1, text: why })
     }
     env.set(name, parsed.value)
     if (env.size > variablesMax) return fail(`more than ${variablesMax} variables`)
@@ -96,7 +95,7 @@ interface Value {
   readonly value: string
   readonly extraLines: number
   /** How dotenv and systemd differ on it, with the remedy. */
-  readonly ambiguity: string | null
+  readonly ambiguity: Ambiguity | null
 }
 
 /** A string result describes a syntax error. */
@@ -117,28 +116,37 @@ function parseValue(text: string, following: readonly string[]): Value | string 
 const continued =
   'continues after a backslash, which only systemd understands; write it on one line'
 
-function unquotedAmbiguity(text: string): string | null {
-  if (/^\s*`/.test(text))
-    return 'starts with a backtick, which only dotenv reads as a quote; use single quotes'
-  if (/\s#/.test(text)) {
-    return 'is followed by #, which only dotenv reads as a comment; put the value in single quotes'
+function unquotedAmbiguity(value: string): Ambiguity | null {
+  if (/^\s*`/.test(value)) {
+    const text = 'starts with a backtick, which only dotenv reads as a quote; use single quotes'
+    return { text, isMisread: /^\s*`[^`]*`\s*(?:#.*)?$/.test(value) }
   }
-  if (text.includes('#')) return 'contains #, where dotenv ends it; put it in single quotes'
-  if (text.endsWith('\\')) return continued
-  return text.includes('\\')
-    ? 'contains a backslash, which systemd removes; put it in single quotes'
+  if (/\s#/.test(value)) {
+    return {
+      text: 'is followed by #, which only dotenv reads as a comment; put the value in single quotes'
+    }
+  }
+  if (value.includes('#'))
+    return { text: 'contains #, where dotenv ends it; put it in single quotes' }
+  // Without a space before it, the backslash may well end a password or a Windows path.
+  if (value.endsWith('\\')) return { text: continued, isMisread: /\s\\$/.test(value) }
+  return value.includes('\\')
+    ? { text: 'contains a backslash, which systemd removes; put it in single quotes' }
     : null
 }
 
 /** For the text between double quotes. Both programs keep a backslash before other characters. */
-function escapeAmbiguity(text: string): string | null {
-  const key = /\\([\nnrt"\\$`])/.exec(text)?.[1]
+function escapeAmbiguity(value: string): Ambiguity | null {
+  const keys = [...value.matchAll(/\\([\nnrt"\\$`])/g)].map(([, key]) => key)
+  if (keys.includes('\n')) return { text: continued, isMisread: true }
+  const [key] = keys
   if (key === undefined) return null
-  if (key === '\n') return continued
   const remedy = key === 'n' ? 'write a real line break' : 'write the plain characters'
-  return `contains \\${key}, which dotenv and systemd do not always read alike; ${remedy} between single quotes`
+  return {
+    text: `contains \\${key}, which dotenv and systemd do not always read alike; ${remedy} between single quotes`
+  }
 }
 
-function failure(line: number | null, text: string): CheckedEnvFile {
+function failure(line: number | null, text: string): EnvFile {
   return { env: {}, errors: [{ line, text }], ambiguities: [] }
 }

@@ -30,7 +30,7 @@ export interface ConfigInputs {
   readonly named: boolean
   readonly env: Readonly<Record<string, string | undefined>>
   readonly flags: ConfigLayer
-  /** Refuse ambiguous values in the env file. Otherwise they are only warnings. */
+  /** Refuse the env file's values that are almost certainly misread. Otherwise they are warnings. */
   readonly strict?: boolean
 }
 
@@ -96,7 +96,8 @@ async function withEnvFile(loaded: LoadedConfig, inputs: ConfigInputs): Promise<
   const { env, errors: malformed, ambiguities, isMissing = false } = await readEnvFile(origin)
   const located = (found: EnvFile['errors']): readonly ConfigError[] =>
     found.map(({ line, text }) => ({ key: 'app.envFile', origin, line, text }))
-  const errors = located(inputs.strict === true ? [...ambiguities, ...malformed] : malformed)
+  const refused = inputs.strict === true ? ambiguities.filter(({ isMisread }) => isMisread) : []
+  const errors = located([...refused, ...malformed])
   if (errors.length > 0) return { loaded: null, errors, lacksEnvFile: isMissing }
   const config = { ...loaded.config, app: { ...app, env: { ...app.env, ...env } } }
   const inline = originOf('app.env', loaded.origins)

@@ -6,9 +6,12 @@ import { viewInput } from '../../../lib/artifact/input-view.ts'
 import { encodeManifest, type decodeManifest } from '../../../lib/artifact/manifest.ts'
 import { packTree } from '../../../lib/artifact/pack.ts'
 import { requiredVersion } from '../../../lib/artifact/required-version.ts'
+import { parseEnvFile } from '../../../lib/config/env-file.ts'
 import type { decodeOtaJson } from '../../../lib/records/ota-json/decode.ts'
+import { SeededRandom } from '../../../lib/sim/random.ts'
+import { seedFor } from '../../support/sim/simulation.ts'
 import { disk, writeTree } from '../../support/artifact/trees.ts'
-import { load, released, releaseB684761 } from './builds.ts'
+import { featureReleases, load, released, releaseB684761 } from './builds.ts'
 
 test('b684761 accepts a tree unless it requires 0.4.0', { timeout: 300_000 }, async (t) => {
   const build = await released(releaseB684761)
@@ -32,4 +35,33 @@ test('b684761 accepts a tree unless it requires 0.4.0', { timeout: 300_000 }, as
   const rooted = await packTree(view, folder)
   await t.exception(() => old.decodeManifest(encodeManifest(rooted.manifest)), /modules\/root/)
   t.is(requiredVersion(rooted)?.version, '0.4.0')
+})
+
+function read(parse: typeof parseEnvFile, text: string): string {
+  const { env, errors } = parse(Buffer.from(text))
+  return errors.length > 0 ? 'refused' : JSON.stringify(env)
+}
+
+test('an env file that a release accepted has the same values', { timeout: 300_000 }, async (t) => {
+  const random = new SeededRandom(seedFor(1))
+  const below = (limit: number): number => Math.floor(random.next() * limit)
+  const pick = (items: readonly string[]): string => items[below(items.length)] ?? ''
+  const parts = ['\n', '\r\n', '\nB=', ...'a é n t # = $ ; ` \\ " \''.split(' '), ' ', '\t']
+  const files = Array.from({ length: 5_000 }, () => {
+    const quote = pick(['', '', '"', "'", '`'])
+    const value = Array.from({ length: below(6) }, () => pick(parts)).join('')
+    return `${pick(['', 'export ', '\ufeff'])}A=${quote}${value}${quote}${pick(['', ' # c', '\n'])}`
+  })
+  for (const release of featureReleases) {
+    const old = await load<{ parseEnvFile: typeof parseEnvFile }>(
+      await released(release),
+      'config/env-file'
+    )
+    const accepted = files.filter((text) => read(old.parseEnvFile, text) !== 'refused')
+    t.ok(accepted.length > 1_000, `${release.name} accepts ${accepted.length}`)
+    const changed = accepted.filter(
+      (text) => read(old.parseEnvFile, text) !== read(parseEnvFile, text)
+    )
+    t.alike(changed.slice(0, 5), [])
+  }
 })

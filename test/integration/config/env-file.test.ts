@@ -1,11 +1,15 @@
 /** Tests parsing of `app.envFile` and masking of its values. */
 import { execFileSync, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { chmodSync, rmSync, writeFileSync } from 'node:fs'
+import { chmodSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { Readable } from 'node:stream'
 import test from 'brittle'
-import { checkEnvFile, parseEnvFile } from '../../../lib/config/env-file.ts'
+import { nodeProgram } from '../../../lib/cli/node/program.ts'
+import { runProgram } from '../../../lib/cli/shared/program.ts'
+import { parseEnvFile } from '../../../lib/config/env-file.ts'
 import { readConfig } from '../../../lib/config/read-config.ts'
+import { formatJoin } from '../../../lib/trust/join-string.ts'
 import { binPath } from '../../support/paths.ts'
 
 const bin = binPath('ota-node')
@@ -23,7 +27,7 @@ test('an environment file is read however an editor saved it', (t) => {
   const env = { A: 'p#ss=$x', B: 'a\\n #b', C: 'one\ntwo\n"', D: '', E: 'é' }
   const windows = `\ufeff${text.replaceAll('\n', '\r\n')}`
   for (const bytes of [Buffer.from(text), Buffer.from(windows), Buffer.from(windows, 'utf16le')]) {
-    const read = checkEnvFile(bytes)
+    const read = parseEnvFile(bytes)
     t.alike([read.env, read.errors], [env, []])
   }
 })
@@ -39,33 +43,61 @@ test('values on which dotenv and systemd agree are accepted', (t) => {
     ["'x' # note", 'x']
   ]
   for (const [text, value] of values) {
-    t.alike(parseEnvFile(Buffer.from(`A=${text}\n`)), { env: { A: value }, errors: [] })
+    t.alike(parseEnvFile(Buffer.from(`A=${text}\n`)), {
+      env: { A: value },
+      errors: [],
+      ambiguities: []
+    })
   }
 })
 
-test('values on which they differ are refused with line and remedy', (t) => {
-  const unquoted = ['`hidden`', '`hidden\nx`', 'hidden#x', 'hidden # x', '#hidden', 'hidden\\ x']
-  const continued = ['hidden \\\nx', 'hidden\\\nB=x', '"hidden \\\nx"']
+test('values on which they differ get a warning with line and remedy', (t) => {
+  const unquoted = ['`hidden', 'hidden#x', 'hidden # x', '#hidden', 'hidden\\ x', 'hidden\\\nB=x']
   const escaped = 'nrt"\\$`'.split('').map((key) => `"hidden\\${key}x"`)
-  for (const text of [...unquoted, ...continued, ...escaped]) {
-    const { errors } = parseEnvFile(Buffer.from(`OK=1\nA=${text}\n`))
-    t.is(errors[0]?.line, 2, JSON.stringify(text))
-    t.ok(/single quotes|on one line/.test(errors[0]?.text ?? ''))
-    t.absent(JSON.stringify(errors).includes('hidden'))
+  const misread = ['`hidden`', '`hidden` # x', 'hidden \\\nB=x', '"hidden\\t \\\nx"']
+  for (const text of [...unquoted, ...escaped, ...misread]) {
+    const { errors, ambiguities } = parseEnvFile(Buffer.from(`OK=1\nA=${text}\n`))
+    const [first] = ambiguities
+    t.alike([errors, first?.line], [[], 2], JSON.stringify(text))
+    t.is(first?.isMisread === true, misread.includes(text))
+    t.ok(/single quotes|on one line/.test(first?.text ?? ''))
+    t.absent(JSON.stringify(ambiguities).includes('hidden'))
   }
 })
 
-test('a home with a release tolerates an ambiguous file, and waits for a late one', async (t) => {
+test('an ambiguous value stops no node, and only a misread one fails the check', async (t) => {
   const home = await t.tmp()
-  const run = (...args: string[]) => spawnSync(process.execPath, [bin, ...args, '--home', home])
-  writeFileSync(join(home, 'ota-node.toml'), 'invite = "none"\n[app]\nenvFile = "app.env"\n')
-  writeFileSync(join(home, 'app.env'), 'A=p#ss # note\n')
-  t.ok(String(run('run', '--dry-run').stderr).includes('app.env:1'), 'a new home refuses it')
-  writeFileSync(join(home, 'current'), '')
-  t.is(run('run', '--dry-run').status, 0)
-  t.is(run('config', 'check').status, 2)
+  const run = async (...args: string[]) => {
+    let output = ''
+    const stream = { write: (text: string) => (output += text) }
+    const exit = await runProgram(nodeProgram(), {
+      argv: [...args, '--home', home],
+      env: {},
+      stdin: Readable.from([]),
+      stdout: stream,
+      stderr: stream,
+      signal: new AbortController().signal
+    })
+    return { exit, namesLine: output.includes('app.env:1') }
+  }
+  const file = join(home, 'app.env')
+  const network = formatJoin(new Uint8Array(32).fill(1), null)
+  writeFileSync(join(home, 'ota-node.toml'), `network = "${network}"\n[app]\nenvFile = "app.env"\n`)
+  for (const [value, exit] of [
+    ['p#ss # note', 0],
+    ['`x`', 2]
+  ] as const) {
+    writeFileSync(file, `A=${value}\n`)
+    t.is((await run('run', '--dry-run')).exit, 0)
+    t.alike(await run('setup', '--dry-run', '--env-file', file), { exit: 0, namesLine: true })
+    t.alike(await run('config', 'check'), { exit, namesLine: true })
+  }
+})
 
-  rmSync(join(home, 'app.env'))
+test('a home with a release waits for a late file', async (t) => {
+  const home = await t.tmp()
+  writeFileSync(join(home, 'ota-node.toml'), 'invite = "none"\n[app]\nenvFile = "app.env"\n')
+  writeFileSync(join(home, 'current'), '')
   const child = spawn(process.execPath, [bin, 'daemon', '--home', home])
   t.teardown(() => void child.kill('SIGKILL'))
   let log = ''

@@ -61,6 +61,7 @@ export async function check(context: CommandContext): Promise<CommandResult> {
   })
   const envFile = loaded?.config.app.envFile ?? null
   for (const warning of await envFileWarnings(file, envFile)) context.out.warn(warning)
+  for (const warning of loaded?.warnings ?? []) context.out.warn(formatConfigError(warning))
   for (const error of errors) printError(context, error)
   if (errors.length === 0) {
     const isEmpty = loaded?.origins.size === 0

@@ -61,10 +61,11 @@ export async function runChecks(context: CommandContext): Promise<readonly Findi
   const ignored = (await dropInWarnings(file)).map((text) =>
     finding('config', 'warn', text, 'rename or remove the file')
   )
-  const exposed = (await envFileWarnings(file, config.app.envFile)).map((text) =>
-    finding('config', 'warn', text)
-  )
-  return [configOk, ...ignored, ...exposed, ...machine, ...jailed, ...builds, ...network]
+  const envFile = [
+    ...(await envFileWarnings(file, config.app.envFile)),
+    ...(loaded.warnings ?? []).map(formatConfigError)
+  ].map((text) => finding('config', 'warn', text))
+  return [configOk, ...ignored, ...envFile, ...machine, ...jailed, ...builds, ...network]
 }
 
 /** Checks that this machine can build from source, as `[policy] build` requires. */

@@ -29,16 +29,15 @@ const envFilePollMs = 500
 /** Flags override the environment, which overrides files. */
 function configInputs(context: CommandContext): ConfigInputs {
   const { env } = context.terminal
-  // An env file that is already in use must not keep the app down.
-  const strict = !existsSync(join(resolveHome(context), 'current'))
-  return { ...resolveConfigFile(context), env, flags: flagsToLayer(context.flags), strict }
+  return { ...resolveConfigFile(context), env, flags: flagsToLayer(context.flags) }
 }
 
 /** A home with an installed release waits for a missing env file, which may be on a late mount. */
 async function loadConfig(context: CommandContext): Promise<LoadedConfig> {
   const inputs = configInputs(context)
   let result = await validateConfig(inputs)
-  if (inputs.strict !== true && !context.dryRun && result.lacksEnvFile === true) {
+  const hasRelease = existsSync(join(resolveHome(context), 'current'))
+  if (hasRelease && !context.dryRun && result.lacksEnvFile === true) {
     const log = await createLog(context)
     log('env-file-not-found', { text: `waiting for ${result.errors[0]?.origin}` })
     while (result.lacksEnvFile === true && !context.signal.aborted) {

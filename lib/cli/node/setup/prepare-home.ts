@@ -6,7 +6,7 @@ import { OtaError } from '../../../base/errors.ts'
 import { userFileBytesMax } from '../../../base/limits.ts'
 import type { Disk } from '../../../base/ports.ts'
 import { editToml } from '../../../config/edit-toml.ts'
-import { parseEnvFile } from '../../../config/env-file.ts'
+import { parseEnvFile, type LineError } from '../../../config/env-file.ts'
 import { isTable, readConfigFiles, type ConfigLayer } from '../../../config/layers.ts'
 import { formatConfigError, readConfig } from '../../../config/read-config.ts'
 import { readMembership } from '../../../daemon/identity/key-backup.ts'
@@ -48,7 +48,7 @@ export async function planHome(
   const [home, { file }] = [resolveHome(context), resolveConfigFile(context)]
   const keepsInvite = request !== null && (await checkHomeAccepts({ disk, out }, home, request))
   const invite = keepsInvite ? null : (request?.invite ?? null)
-  const env = await readEnv(disk, flags.text('env-file'))
+  const env = await readEnv(context, disk)
   const layer = flagsToLayer(flags)
   const app = isTable(layer['app']) ? layer['app'] : {}
   const settings: ConfigLayer = {
@@ -131,13 +131,17 @@ export function isLastingFile(path: string): boolean {
   return isFile && !/^\/(?:dev\/(?:fd\/|stdin$)|proc\/)/.test(path)
 }
 
-async function readEnv(disk: Disk, path: string | null): Promise<Bytes | null> {
+async function readEnv({ flags, out }: CommandContext, disk: Disk): Promise<Bytes | null> {
+  const path = flags.text('env-file')
   if (path === null) return null
   const bytes = await disk.read(resolve(path), userFileBytesMax)
   if (bytes === null) throw new OtaError('USAGE', `there is no file ${resolve(path)}`)
-  const [error] = parseEnvFile(bytes).errors
-  if (error === undefined) return bytes
-  throw new OtaError('CONFIG_INVALID', formatConfigError({ key: '', origin: path, ...error }))
+  const { errors, ambiguities } = parseEnvFile(bytes)
+  const format = (found: LineError): string =>
+    formatConfigError({ key: '', origin: path, ...found })
+  for (const ambiguity of ambiguities) out.warn(format(ambiguity))
+  if (errors[0] !== undefined) throw new OtaError('CONFIG_INVALID', format(errors[0]))
+  return bytes
 }
 
 async function writeIfChanged(disk: Disk, path: string, bytes: Bytes): Promise<void> {
