@@ -14,11 +14,11 @@ import { escapeText } from '../../base/format-text.ts'
 import type { Disk } from '../../base/ports.ts'
 import { anyPlatform } from '../../records/authority/platforms.ts'
 import { isDataRelease } from '../../records/ota-json/data-release.ts'
-import { hookCommands } from '../../records/ota-json/hook-commands.ts'
 import type { OtaJson } from '../../records/ota-json/types.ts'
 import type { PublisherContext } from '../context.ts'
 import { cachedManifest, checkIfImage, packedFolder, type PackFile } from '../pack.ts'
 import { thisPlatform } from '../platform.ts'
+import { findCalls, programPaths } from './run-files.ts'
 
 type FileEntry = Extract<TreeEntry, { tag: 'file' }>
 
@@ -30,9 +30,14 @@ interface Binary {
 const libraryName = /\.(?:node|so(?:\.\d+)*)$/
 const namesPlatform =
   /(?:^|[^a-z])(?:arm|aarch64|x64|x86|amd64|darwin|mac|osx|ppc|s390|riscv|mips|loong|ia32|i[36]86)/i
-const maxLinkDepth = 8
+/** An addon or extension module, which its package loads. */
+const installedLibrary =
+  /(?:^|\/)(?:node_modules|(?:site|dist)-packages|build\/Release|prebuilds)\/.*\.(?:node|so)$|\.(?:cpython-[^/]+|abi3)\.so$/
 
-/** Throws `BAD_TREE` for a foreign binary. Files that have changed since packing are not judged. */
+/**
+ * Throws `BAD_TREE` for a foreign binary that the release runs. Files that have changed since
+ * packing are not judged.
+ */
 export async function refuseForeignBinary(
   publisher: PublisherContext,
   { file, otaJson }: { readonly file: PackFile; readonly otaJson: OtaJson }
@@ -43,7 +48,29 @@ export async function refuseForeignBinary(
   if (manifest === null) return
   const isPresent = (await disk.stat(file.folder)) !== null
   const folder = isPresent ? file.folder : await packedFolder(publisher, treeDigest)
-  if (folder !== null) await refuseForeignInFolder(disk, { folder, platform, manifest, otaJson })
+  if (folder === null) return
+  const tree = { folder, platform, manifest, otaJson }
+  // An image declares its platform, and may hold emulators and cross compilers.
+  const image = await checkIfImage(disk, folder, tree)
+  const { run } = await findForeign(disk, tree, image === null ? null : (image.program ?? ''))
+  if (run === undefined) return
+  const { path, size, hash } = run.file
+  if (!equal(await hashFile(disk, `${folder}/${path}`, size), hash)) return
+  const built = nameOf(run.target)
+  const isLinux = run.target.os === 'linux' && image === null
+  const other = isLinux ? `pass --platform ${built} if the nodes have that CPU, ` : ''
+  throw new OtaError('BAD_TREE', describe(run, platform), {
+    hint: `build it for the nodes' platform, ${other}or pass --force if they never run it`,
+    facts: { path, have: built, need: platform }
+  })
+}
+
+/** About the foreign binaries that nothing is known to run, in a tree that is not an image. */
+export async function foreignBinaryWarning(disk: Disk, tree: PackedFolder): Promise<string | null> {
+  const [first, ...others] = (await findForeign(disk, tree, null)).others
+  if (first === undefined) return null
+  const more = others.length === 0 ? '' : ` (and ${others.length} more)`
+  return `${describe(first, tree.platform)}${more}: nodes cannot run it`
 }
 
 interface PackedFolder {
@@ -53,12 +80,22 @@ interface PackedFolder {
   readonly otaJson: OtaJson
 }
 
-async function refuseForeignInFolder(disk: Disk, tree: PackedFolder): Promise<void> {
-  const { folder, platform, manifest, otaJson } = tree
-  // An image declares its platform, and may hold emulators and cross compilers.
-  const image = await checkIfImage(disk, folder, tree)
-  const programs = image === null ? programPaths(otaJson, manifest) : new Set([image.program ?? ''])
-  const hasProgram = !isDataRelease(otaJson) && image === null
+function describe({ file, target }: Binary, platform: string): string {
+  return `${escapeText(file.path)} is built for ${nameOf(target)}, but the release is for ${platform}`
+}
+
+function nameOf({ os, cpu }: BinaryTarget): string {
+  return cpu === null ? os : `${os}-${cpu}`
+}
+
+async function findForeign(
+  disk: Disk,
+  tree: PackedFolder,
+  imageProgram: string | null
+): Promise<{ readonly run: Binary | undefined; readonly others: readonly Binary[] }> {
+  const { folder, manifest, otaJson } = tree
+  const programs = imageProgram === null ? programPaths(otaJson, manifest) : new Set([imageProgram])
+  const hasProgram = !isDataRelease(otaJson) && imageProgram === null
   const binaries: Binary[] = []
   for (const file of manifest.entries) {
     if (file.tag !== 'file') continue
@@ -67,39 +104,21 @@ async function refuseForeignInFolder(disk: Disk, tree: PackedFolder): Promise<vo
     const target = binaryTarget(await disk.readAt(`${folder}/${file.path}`, 0, binaryHeaderBytes))
     if (target !== null) binaries.push({ file, target })
   }
-  const found = findForeign(
-    binaries,
-    programs,
-    platform === anyPlatform ? linuxPlatform() : platform
+  const platform = tree.platform === anyPlatform ? linuxPlatform() : tree.platform
+  const program = binaries.find(
+    ({ file, target }) => programs.has(file.path) && !runsOn(target, platform)
   )
-  if (found === undefined) return
-  const { path, size, hash } = found.file
-  if (!equal(await hashFile(disk, `${folder}/${path}`, size), hash)) return
-  const { os, cpu } = found.target
-  const built = cpu === null ? os : `${os}-${cpu}`
-  const other =
-    os === 'linux' && image === null ? `pass --platform ${built} if the nodes have that CPU, ` : ''
-  throw new OtaError(
-    'BAD_TREE',
-    `${escapeText(path)} is built for ${built}, but the release is for ${platform}`,
-    {
-      hint: `build it for the nodes' platform, ${other}or pass --force if they never run it`,
-      facts: { path, have: built, need: platform }
-    }
-  )
+  const lone = withoutCounterpart(binaries, platform).filter((binary) => binary !== program)
+  const isCalled = lone.length === 0 ? () => false : await findCalls(disk, tree)
+  const isRun = ({ file: { path } }: Binary): boolean =>
+    installedLibrary.test(path) || isCalled(path)
+  return { run: program ?? lone.find(isRun), others: lone.filter((binary) => !isRun(binary)) }
 }
 
 const linuxPlatform = (): string => thisPlatform().replace(/^[^-]+/, 'linux')
 
-/**
- * A program in `ota.json` must run. Packages often bundle other binaries for several platforms, so
- * those count only if the tree has no counterpart for this one.
- */
-function findForeign(
-  binaries: readonly Binary[],
-  programs: ReadonlySet<string>,
-  platform: string
-): Binary | undefined {
+/** Packages often bundle binaries for several platforms, which is fine if this one is among them. */
+function withoutCounterpart(binaries: readonly Binary[], platform: string): readonly Binary[] {
   const native = binaries.filter(({ target }) => runsOn(target, platform))
   const foreign = binaries.filter(({ target }) => !runsOn(target, platform))
   const nativeNames = new Set(native.map(({ file }) => posix.basename(file.path)))
@@ -110,23 +129,9 @@ function findForeign(
     if (target.os === 'win32') return false
     return namesPlatform.test(path) ? native.length === 0 : !nativeNames.has(name)
   }
-  return foreign.find(({ file }) => programs.has(file.path)) ?? foreign.find(isNeeded)
+  return foreign.filter(isNeeded)
 }
 
 function mayBeNative({ path, exec }: FileEntry): boolean {
   return libraryName.test(path) || (exec && !/\.(?!bin$)[a-z]{1,5}$/i.test(path))
-}
-
-/** The files of the tree that `ota.json` executes, with links followed. */
-function programPaths(otaJson: OtaJson, { entries }: Manifest): ReadonlySet<string> {
-  const links = entries.filter((entry) => entry.tag === 'link')
-  const resolve = (path: string, depth: number): string => {
-    const link = links.find((entry) => `${path}/`.startsWith(`${entry.path}/`))
-    if (link === undefined || depth === maxLinkDepth) return path
-    const rest = path.slice(link.path.length)
-    return resolve(posix.join(posix.dirname(link.path), link.target + rest), depth + 1)
-  }
-  const commands = [otaJson.start, ...hookCommands(otaJson).map(({ run }) => run)]
-  const paths = commands.map(([program = '']) => program).filter((path) => path.includes('/'))
-  return new Set(paths.map((path) => resolve(posix.normalize(path.replace('{tree}', '.')), 0)))
 }

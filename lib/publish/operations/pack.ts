@@ -5,6 +5,7 @@ import { needsUpswell } from '../../base/package-version.ts'
 import { escapeText } from '../../base/format-text.ts'
 import type { PublisherContext } from '../context.ts'
 import { packIncluded, saveExcludePatterns } from '../exclusions.ts'
+import { foreignBinaryWarning } from '../guards/foreign-binary.ts'
 import { missingProgram } from '../missing-program.ts'
 import type { Operation } from '../operation.ts'
 import { cachePack, readOtaJson, type PackFile, type Packed } from '../pack.ts'
@@ -80,6 +81,9 @@ export async function scanFolder(
   const absentProgram = missingProgram(program, program.manifest)
   if (absentProgram !== null)
     out.warn(`ota.json starts ${escapeText(absentProgram)}, which is not in the tree`)
+  const tree = { folder, platform: target, manifest: program.manifest, otaJson: packed.otaJson }
+  const foreign = image === null ? await foreignBinaryWarning(publisher.disk, tree) : null
+  if (foreign !== null) out.warn(foreign)
   const { handover, listen } = packed.otaJson
   for (const warning of handover.proxy === 'bytes' ? listen.map(clientAddressWarning) : []) {
     if (warning !== null) out.warn(warning)

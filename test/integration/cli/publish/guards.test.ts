@@ -94,8 +94,7 @@ test('a binary for another platform is refused, unless forced', slow, async (t) 
     [{ app: macArm64 }, 'app is built for darwin-arm64'],
     [{ app: windows }, 'app is built for win32'],
     [{ app: x64, 'build/Release/a.node': macArm64 }, 'build/Release/a.node is built for darwin'],
-    [{ 'bin/server': arm64 }, 'bin/server is built for linux-arm64'],
-    [{ 'sharp-darwin-arm64/sharp.node': macArm64 }, 'sharp-darwin-arm64/sharp.node is built'],
+    [{ 'node_modules/sharp-darwin-arm64/sharp.node': macArm64 }, 'node_modules/sharp-darwin'],
     [{ app: x64 }, null],
     [{ app: elf(3) }, null],
     [{ 'linux-arm64/a.armv8.node': arm64, 'linux-x64/a.node': x64, 'mac/a.node': macArm64 }, null],
@@ -121,6 +120,34 @@ test('a binary for another platform is refused, unless forced', slow, async (t) 
   rmSync(signers.file('build'), { recursive: true })
   t.is((await run('promote', 'staging', ...offline)).exit, 15)
   await must('promote', 'staging', '--force', ...offline)
+})
+
+test('a foreign binary is refused if the release runs it, else a warning', slow, async (t) => {
+  const { signers, run, write } = await solo(t)
+  const [shell, node] = [['./run'], ['node', 'run']]
+  const cases: readonly [start: readonly string[], script: string, isRun: boolean][] = [
+    [['env', 'A=1', 'bin/agent'], '', true],
+    [['sh', '-c', 'cd . && exec ./bin/agent'], '', true],
+    [shell, '#!/bin/sh\nA=1 exec "$(dirname "$0")/bin/agent" "$@"\n', true],
+    [shell, '#!/usr/bin/env bash\nsh bin/inner.sh\n', true],
+    [node, "spawn(path.join(__dirname, 'bin/agent'), [])", true],
+    [node, 'subprocess.run(["bin/agent"])', true],
+    [node, "require('fs').createReadStream('bin/agent').pipe(response)", false],
+    [[...node, '--offer', 'bin/agent'], '', false],
+    [shell, '#!/bin/sh\n# bin/agent\ncp bin/agent /tmp\nagent\n', false],
+    [['qemu-aarch64', 'bin/agent'], '', false]
+  ]
+  for (const [index, [start, script, isRun]] of cases.entries()) {
+    signers.writeBuild('build', `${index}.0.0`, { start })
+    write('run', script)
+    write('bin/inner.sh', '"$HERE/agent"\n')
+    for (const path of ['bin/agent', 'downloads/libagent.so', 'downloads/a.node'])
+      write(path, arm64)
+    const { exit, stderr } = await run(...release, '--platform', 'linux-x64')
+    const level = isRun ? 'error' : 'warning'
+    t.is(exit, isRun ? 15 : 0, `${start.join(' ')}: ${script}`)
+    t.ok(stderr.includes(`${level}: bin/agent is built for linux-arm64`), stderr)
+  }
 })
 
 test('a change to params.json alone is a params release', slow, async (t) => {
