@@ -34,6 +34,7 @@ import { createJobs } from './create-jobs.ts'
 import { HostFaultMonitor } from './host-faults/host-fault-monitor.ts'
 import { RunnerServices } from './runner/runner-services.ts'
 import { SlotDispatcher } from './slot-dispatcher.ts'
+import { keepDefaultProxies } from './spec/default-proxies.ts'
 import { recoverHome } from './recover-home.ts'
 
 /**
@@ -221,6 +222,7 @@ export class Deployer extends Resource {
     await this.home.prepare()
     this.own(await takeLock(join(this.home.path, 'lock')))
     await this.own(this.failures).load([this.#options.local(), this.#options.user ?? null])
+    await keepDefaultProxies({ disk: this.#disk, home: this.home })
     await this.own(this.repair).open()
     const journal = await JournalFile.open(this.#disk, this.home.path, () => this.#clock.wallMs())
     this.#journal = journal

@@ -39,6 +39,7 @@ import type { RunSpec } from '../spec/runspec-format.ts'
 import { journalReasonOf } from '../diagnostics/journal-reason.ts'
 import type { RunningApp, SlotCommand, StartCommand } from '../runner/runner.ts'
 import type { RunnerSet } from '../runner/runner-set.ts'
+import { everyPeer, everyPeerWarning, trustsEveryPeer } from '../spec/default-proxies.ts'
 import { installationOf } from '../spec/installation.ts'
 import { launchOrder } from './launch-order.ts'
 import { startMonitors, stopMonitors } from './monitors.ts'
@@ -322,8 +323,14 @@ export class ProcessExecutor {
   ): Promise<SpawnOrder> {
     const { home, runners, failures } = this.#deps
     const app = installationOf({ disk: this.#disk, home }, spec, gen)
+    let order = launchOrder(app, mode)
+    if (await trustsEveryPeer(app, spec)) {
+      order = { ...order, trustedProxies: everyPeer }
+      const { text, next } = everyPeerWarning
+      this.#log('every-proxy-trusted', { text: `${text}; ${next}` })
+    }
     try {
-      return await runners.programOf(spec).spawnOrder(app, launchOrder(app, mode), slot)
+      return await runners.programOf(spec).spawnOrder(app, order, slot)
     } catch (error) {
       if (isOtaError(error))
         failures?.record({ release: spec.release, source: 'app', message: error.message })

@@ -11,6 +11,7 @@ const formatters: Readonly<Record<string, (facts: Facts) => string>> = {
   listening: ({ name, address }) => `app listener "${name}" is served at ${address}`,
   'client-address-hidden': ({ text }) => `warning: ${text}`,
   'private-port-exposed': ({ text }) => `warning: ${text}`,
+  'every-proxy-trusted': ({ text }) => `warning: ${text}`,
   'trust-expiry': ({ text }) => `warning: ${text}`,
   relay: ({ address }) => `relaying at ${address}`,
   'address-not-found': ({ text }) => `warning: ${text}`,

@@ -1,5 +1,7 @@
+import { finding } from '../../diagnostics/finding.ts'
 import type { Runner } from '../../runner/runner.ts'
 import { runShadow } from '../../shadow/jail-run.ts'
+import { everyPeerWarning, trustsEveryPeer } from '../../spec/default-proxies.ts'
 import { mergeRunSpec } from '../../spec/runspec.ts'
 import { runHook } from '../../state/jailed-hook.ts'
 import { findHiddenDependency } from './hidden-dependency.ts'
@@ -16,6 +18,10 @@ export const processRunner: Runner = {
   checkSpec: checkLocalCommand,
   requirements: processRequirements,
   suspects: processSuspects,
+  doctor: async (site, installed) =>
+    installed !== null && (await trustsEveryPeer(site, installed))
+      ? [finding('proxies', 'warn', everyPeerWarning.text, everyPeerWarning.next)]
+      : [],
   program: {
     spawnOrder: async (_app, order) => order,
     exec: execBesideApp,
