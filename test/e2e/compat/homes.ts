@@ -1,14 +1,14 @@
 import * as fs from 'node:fs'
 import { brotliCompressSync, brotliDecompressSync } from 'node:zlib'
-import type { Build, Release } from './builds.ts'
+import { repository, type Build, type Release } from './builds.ts'
 import { fixturePath, Observations, type Contract } from '../../support/compat/contract.ts'
 import { notesIn } from './observe.ts'
 import { realNow } from './preload.ts'
 import { openLibrary } from './scenario.ts'
 import { at, type Workspace } from './workspace.ts'
 
-/** Path, mode, and content as Latin-1 text; null for a folder. */
-type Entry = [string, number | 'link', string | null]
+/** `content` is Latin-1 text, or null for a folder. Only files of another user have an owner. */
+type Entry = [path: string, mode: number | 'link', content: string | null, owner?: [number, number]]
 
 /** A recording of homes, and the workspace paths that it holds. */
 export interface Archive {
@@ -26,7 +26,7 @@ export function scenarioArchive({ fixtures }: Release): Archive {
 
 /** Files tied to one machine or process. The CORESTORE marker holds an inode number. */
 const EXCLUDED =
-  /\/(?:CORESTORE|LOG[^/]*|OPTIONS-\d+)$|^(?:node|site)\/(?:reserve|log\/|run\/(?!app\.json))/
+  /\/(?:CORESTORE|LOG[^/]*|OPTIONS-\d+)$|^(?:node|site|shop|box)\/(?:reserve|runtime|containers|log\/|run\/(?!app\.json))/
 
 /** The fields of `status` that come from the home. */
 const STORED_STATUS = `network node member held hold pinned skipped labels running previous gen
@@ -35,6 +35,7 @@ const STORED_STATUS = `network node member held hold pinned skipped labels runni
 function placeholders(w: Workspace): [string, string][] {
   return [
     ['<WORKSPACE>', w.root],
+    ['<REPOSITORY>', repository],
     ['<NODE>', process.execPath],
     ['<PATH>', process.env['PATH'] ?? '<PATH>']
   ]
@@ -48,7 +49,9 @@ export function saveHomes(w: Workspace, archive: Archive): void {
     let content = stat.isFile() ? fs.readFileSync(w.path(name), 'latin1') : null
     if (stat.isSymbolicLink()) content = fs.readlinkSync(w.path(name))
     for (const [mark, value] of placeholders(w)) content = content?.replaceAll(value, mark) ?? null
-    entries.push([name, stat.isSymbolicLink() ? 'link' : stat.mode & 0o777, content])
+    const mode = stat.isSymbolicLink() ? 'link' : stat.mode & 0o7777
+    const isOwn = stat.uid === process.getuid?.() && stat.gid === process.getgid?.()
+    entries.push(isOwn ? [name, mode, content] : [name, mode, content, [stat.uid, stat.gid]])
   }
   fs.writeFileSync(
     fixturePath(archive.name),
@@ -68,7 +71,10 @@ export function restoreHomes(w: Workspace, archive: Archive): void {
       else fs.writeFileSync(w.path(name), local, 'latin1')
     }
   }
-  for (const [name, mode] of entries) if (mode !== 'link') fs.chmodSync(w.path(name), mode)
+  for (const [name, mode, , owner] of entries) {
+    if (owner !== undefined) fs.lchownSync(w.path(name), ...owner)
+    if (mode !== 'link') fs.chmodSync(w.path(name), mode)
+  }
   process.env['COMPAT_CLOCK_OFFSET'] = String(recordedMs - realNow())
 }
 

@@ -1,6 +1,6 @@
 import { cpSync, renameSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
-import test from 'brittle'
+import test, { type TestContext } from 'brittle'
 import { runningPid } from '../../../lib/host/launcher/pid-files.ts'
 import { addressesInInvite } from '../../../lib/replica/invite-addresses.ts'
 import {
@@ -8,6 +8,7 @@ import {
   release253e776,
   released,
   releaseB684761,
+  releaseC0fb483,
   releaseLacksJail,
   releases
 } from './builds.ts'
@@ -52,7 +53,7 @@ test('253e776 ignores a release that it would fail, and b684761 installs it', as
 
 for (const release of releases) {
   test(
-    `a node of ${release.name} and a new daemon under its launcher complete a rollout`,
+    `a node of ${release.name} and a new daemon under its launcher roll out releases together`,
     { timeout: 540_000, skip: releaseLacksJail && release === release253e776 },
     async (t) => {
       const old = await released(release)
@@ -91,11 +92,12 @@ for (const release of releases) {
       // Each node gets one release only from the other.
       // With `hold`, the old launcher starts the new proxy.
       const handover = { class: 'exclusive', proxy: 'hold', warm: 0.5, observe: 0.5, linger: 0.2 }
+      const settings = { health, handover, shadow: { policy: 'off' } }
       for (const [n, publisher, entry] of [
         [2, current, 'new'],
         [3, old, 'old']
       ] as const) {
-        await w.release(publisher, n, { health, handover, shadow: { policy: 'off' } })
+        await w.release(publisher, n, settings)
         await w.node(old, `import @r${n}.bundle --home @${entry}`)
         for (const home of homes) {
           await w.settled(home, { 'running.label': `${n}.0.0` })
@@ -108,6 +110,66 @@ for (const release of releases) {
         '3.0.0',
         'old client'
       )
+      if (release === releaseC0fb483) await assertHalts(t, w, settings)
+
+      await w.stop('old')
+      await w.start(current.root, 'old')
+      await w.settled('old', { 'app.health': 'well' })
+      const trustsAll = release !== releaseC0fb483
+      t.is(
+        w.read('old/run/app.json').includes('0.0.0.0/0'),
+        trustsAll,
+        'it trusts the same proxies'
+      )
+      t.is(w.events('old', 'every-proxy-trusted').length > 0, trustsAll, 'and warns if that is all')
     }
   )
+}
+
+/** Each node in turn fails a release, which the other must then not try. A fix reaches both. */
+async function assertHalts(t: TestContext, w: Workspace, settings: object): Promise<void> {
+  const publish = async (n: number, entry: string, changes = {}): Promise<unknown> => {
+    await w.release(current, n, { ...settings, ...changes })
+    await w.node(current, `import @r${n}.bundle --home @${entry}`)
+    const log = await w.publish(current, 'log')
+    return at(
+      log.find((line) => String(at(line, 'data.text')).includes(`${n}.0.0`)),
+      'data.id'
+    )
+  }
+  const logged = (home: string, event: string, release: unknown, field: string): unknown[] =>
+    w
+      .events(home, event)
+      .flatMap((line) => (at(line, 'release') === release ? at(line, field) : []))
+  const failures = []
+  for (const [n, canary, other] of [
+    [4, 'old', 'new'],
+    [5, 'new', 'old']
+  ] as const) {
+    // The hold decides which node goes first.
+    await w.node(current, `hold --reason test --home @${other}`)
+    const bad = await publish(n, other, { start: ['node', '-e', 'process.exit(1)'] })
+    await w.until(`both nodes halt ${n}.0.0`, () =>
+      [canary, other].every((home) => logged(home, 'rollout', bad, 'phase').includes('halted'))
+    )
+    await w.node(current, `unhold --home @${other}`)
+    await w.until(`the halt keeps ${other} from ${n}.0.0`, async () =>
+      JSON.stringify(await w.node(current, `why ${n}.0.0 --home @${other}`)).includes('halted')
+    )
+    for (const home of [canary, other]) {
+      await w.settled(home, { 'running.label': '3.0.0', 'app.health': 'well' })
+      t.is(await w.app(home, '/1'), home, `the ${home} node still serves after ${n}.0.0`)
+    }
+    failures.push({ bad, canary, other })
+  }
+  await publish(6, 'old')
+  for (const home of ['old', 'new']) {
+    await w.settled(home, { 'running.label': '6.0.0' })
+    await w.completed(home)
+  }
+  for (const { bad, canary, other } of failures) {
+    t.ok(logged(canary, 'report', bad, 'result').includes('failed'), `the ${canary} node failed it`)
+    t.absent(logged(other, 'report', bad, 'result').includes('failed'), `the ${other} did not try`)
+  }
+  for (const home of ['old', 'new']) t.alike(w.events(home, 'gossip-reject'), [])
 }

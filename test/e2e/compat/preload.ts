@@ -1,4 +1,4 @@
-import { appendFileSync } from 'node:fs'
+import fs, { appendFileSync } from 'node:fs'
 import { Socket } from 'node:net'
 
 /**
@@ -9,6 +9,18 @@ export const preloadUrl = import.meta.url
 
 export const realNow = Date.now.bind(Date)
 Date.now = (): number => realNow() + Number(process.env['COMPAT_CLOCK_OFFSET'] ?? 0)
+
+// Corestore compares the time in its marker file with the file's own, unless that time is zero.
+fs.write = new Proxy(fs.write, {
+  apply(target, self, args: unknown[]): unknown {
+    const [, bytes] = args
+    if (process.env['COMPAT_CLOCK_OFFSET'] !== undefined && Buffer.isBuffer(bytes)) {
+      const time = /(?<=^device\/created=)\d+/m.exec(bytes.toString('latin1', 0, 512))
+      if (time !== null) bytes.fill('0', time.index, time.index + time[0].length)
+    }
+    return Reflect.apply(target, self, args)
+  }
+})
 
 const write = Reflect.get(Socket.prototype, 'write') as (...args: unknown[]) => boolean
 Socket.prototype.write = function (this: Socket, ...args: unknown[]): boolean {

@@ -1,9 +1,11 @@
 import { writeFileSync } from 'node:fs'
 import { released, releases, type Build } from './builds.ts'
 import { fixturePath, type Contract } from '../../support/compat/contract.ts'
+import { enterOwnNetwork } from '../../support/own-network.ts'
 import { readHomes, restoreHomes, saveHomes, scenarioArchive, type Archive } from './homes.ts'
 import { runScenario } from './scenario.ts'
 import { featureArchive, readFeatures, runFeatures } from './features.ts'
+import { readServers, runServers, serverArchive } from './servers.ts'
 import { commandsOf, emittedNames, exportsOf } from './surface.ts'
 import { Workspace } from './workspace.ts'
 
@@ -13,6 +15,8 @@ const [releaseName, ...parts] = process.argv.slice(2)
 const release = releases.find(({ name }) => name === releaseName)
 if (release === undefined)
   throw new Error(`name one of: ${releases.map(({ name }) => name).join()}`)
+if (parts.includes('servers') && !enterOwnNetwork(['gcc', 'runc', 'slirp4netns']))
+  throw new Error('the part "servers" needs root, gcc, runc and slirp4netns')
 const build = await released(release)
 
 /** Output that a correct build may or may not produce, depending on timing or on the machine. */
@@ -52,17 +56,18 @@ function save(name: string, contract: Contract): void {
   writeFileSync(fixturePath(name), `{\n${lines.join(',\n')}\n}\n`)
 }
 
+async function inWorkspace(observe: (w: Workspace) => Promise<Contract>): Promise<Contract> {
+  const w = new Workspace()
+  try {
+    return await observe(w)
+  } finally {
+    await w.close()
+  }
+}
+
 /** Runs `observe` twice and keeps what both runs agree on. */
 async function record(name: string, observe: (w: Workspace) => Promise<Contract>): Promise<void> {
-  const run = async (): Promise<Contract> => {
-    const w = new Workspace()
-    try {
-      return await observe(w)
-    } finally {
-      await w.close()
-    }
-  }
-  const [first, second] = [await run(), await run()]
+  const [first, second] = [await inWorkspace(observe), await inWorkspace(observe)]
   const common = Object.entries(first).flatMap(([subject, entries]) => {
     const others = second[subject]
     return others ? [[subject, entries.filter((entry) => others.includes(entry))] as const] : []
@@ -79,7 +84,8 @@ const recordings: Readonly<Record<string, () => void | Promise<void>>> = {
   scenario: () =>
     recordRun({ run: runScenario, read: readHomes }, 'scenario', scenarioArchive(release)),
   features: () =>
-    recordRun({ run: runFeatures, read: readFeatures }, 'features', featureArchive(release))
+    recordRun({ run: runFeatures, read: readFeatures }, 'features', featureArchive(release)),
+  servers: () => recordRun({ run: runServers, read: readServers }, null, serverArchive(release))
 }
 
 interface Steps {
@@ -87,13 +93,18 @@ interface Steps {
   readonly read: (w: Workspace, build: Build) => Promise<Contract>
 }
 
-/** Records what a run prints, the homes that it leaves, and the values read from them. */
-async function recordRun({ run, read }: Steps, name: string, archive: Archive): Promise<void> {
-  await record(`${fixtures}${name}.json`, async (w) => {
+/** Records the homes that a run leaves, the values read from them, and as `name` what it prints. */
+async function recordRun(
+  { run, read }: Steps,
+  name: string | null,
+  archive: Archive
+): Promise<void> {
+  const observe = async (w: Workspace): Promise<Contract> => {
     await run(w, build)
     saveHomes(w, archive)
     return w.seen.contract()
-  })
+  }
+  await (name === null ? inWorkspace(observe) : record(`${fixtures}${name}.json`, observe))
   await record(archive.name.replace(/\.br$/, ''), async (w) => {
     restoreHomes(w, archive)
     return await read(w, build)

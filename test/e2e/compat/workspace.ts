@@ -69,16 +69,12 @@ export class Workspace {
 
   /** Runs `ota-publish`; `@name` is a path in the workspace and `+key` supplies the passphrase. */
   async publish(build: Build, command: string, exits = [0]): Promise<unknown[]> {
-    if (process.env['COMPAT_CLOCK_OFFSET'] !== undefined) {
-      // Corestore compares this marker's mtime with the shifted clock, and recreates a missing one.
-      fs.rmSync(this.path('publisher/store/cores/CORESTORE'), { force: true })
-    }
     const home = command.includes('--home') ? '' : ' --home @publisher'
     return await this.#run(build, 'publish', command, { flags: `${home} --yes`, exits })
   }
 
   async node(build: Build, command: string, exits = [0]): Promise<unknown[]> {
-    const flags = command.includes('--home') ? '' : ' --home @node'
+    const flags = /--home|--service/.test(command) ? '' : ' --home @node'
     return await this.#run(build, 'node', command, { flags, exits })
   }
 
