@@ -10,7 +10,7 @@ import type { LauncherView } from '../../host/launcher/types.ts'
 import { isClockOff, type AuthorityCheckInput } from '../../rollout/decide/authority-checks.ts'
 import type { Decision } from '../../rollout/decide/decision.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
-import { conflictingReleases } from '../../trust/state/release-order.ts'
+import { hasOpenConflict } from '../../trust/state/release-order.ts'
 import { isTrustExpired, findHeldRelease } from '../../trust/state/derive-state.ts'
 import { fromZ32, toZ32 } from '../../trust/z32.ts'
 import { refusals } from '../../trust/queries/release-permission.ts'
@@ -184,9 +184,7 @@ function alarmCodes({ authorityInput, alarms, slotClashes }: NodeSnapshot): read
   if (trustState.fork.length > 0) codes.add('TRUST_FORK')
   if (isTrustExpired(trustState, nowMs)) codes.add('TRUST_EXPIRED')
   if ((trustState.trust?.body.protoLow ?? 0) > wireVersions.high) codes.add('PROTOCOL_RANGE')
-  if (trustState.releases.some((known) => conflictingReleases(trustState, known).length > 0)) {
-    codes.add('EQUIVOCATION')
-  }
+  if (hasOpenConflict(trustState)) codes.add('EQUIVOCATION')
   if (slotClashes > 0) codes.add('SLOT_CLASH')
   // Peers ignore evidence from a fast clock well before the skew is large enough to block upgrades.
   const isTooFarAhead = clockSkewMs !== null && clockSkewMs < -aheadMsMax

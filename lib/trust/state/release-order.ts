@@ -35,6 +35,15 @@ export function conflictingReleases(
   return found
 }
 
+/** Whether two releases share the highest number of some channel. */
+export function hasOpenConflict(trustState: TrustState): boolean {
+  return trustState.releases.some(
+    (release, index, all) =>
+      all[index - 1]?.body.channel !== release.body.channel &&
+      conflictingReleases(trustState, release).length > 0
+  )
+}
+
 type WithBody = Pick<KnownRelease, 'body'>
 
 /** Sorts by channel name, then newest first. */

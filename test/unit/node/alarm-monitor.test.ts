@@ -201,3 +201,23 @@ test('a node warns once before the trust expires and once after', async (t) => {
     ['expires in', 'expired']
   )
 })
+
+function signed(seq: number, label: string, channel = 'stable'): Statement {
+  return signRelease(
+    network.id,
+    makeRelease(network.id, { seq, label, channel, policy, artifacts })
+  )
+}
+
+test('S42 the alarm for a shared number ends with a higher number on that channel', async (t) => {
+  const harness = await upgradable(t)
+  const isRaised = async (...statements: Statement[]): Promise<boolean> => {
+    await harness.deliver(...statements)
+    await harness.run(SECOND)
+    return (await harness.node.status()).alarms.includes('EQUIVOCATION')
+  }
+  t.ok(await isRaised(signed(2, 'a'), signed(2, 'b')))
+  t.ok(await isRaised(signed(7, 'c', 'beta')), 'another channel does not help')
+  t.absent(await isRaised(signed(3, 'd')))
+  t.ok(await isRaised(signed(3, 'e')), 'a new conflict raises it again')
+})
