@@ -6,7 +6,7 @@ import { removeCachedPack, packedFolder } from '../pack.ts'
 import { dropPatchFile, cachedPatches } from '../patches/cache.ts'
 import { sourceCore } from '../source-core.ts'
 import { removeCachedSource } from '../source-cache.ts'
-import type { Artifact, CoreRef, Source } from '../../records/authority/release.ts'
+import type { Artifact, CoreRef, Release, Source } from '../../records/authority/release.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
 import type { KnownRelease } from '../../trust/state/known-statement.ts'
 import { admittedReleases, compareOrder } from '../../trust/state/release-order.ts'
@@ -87,6 +87,43 @@ export async function buildSourceCore(
     if (isOtaError(error, 'HASH_MISMATCH')) return false
     throw error
   }
+}
+
+/**
+ * Caches the keys of a published private release whose files were packed here but encrypted in
+ * another home. Without a key that opens it, its cores just cannot be built.
+ */
+export async function recoverKeys(
+  publisher: PublisherContext,
+  peer: PublisherPeer,
+  { artifacts }: Pick<Release, 'artifacts'>
+): Promise<void> {
+  for (const artifact of artifacts) {
+    if (await peer.store.hasWhole(artifact.tree)) continue
+    if ((await packedFolder(publisher, artifact.treeDigest)) === null) continue
+    try {
+      for (const core of coresOf(artifact)) await peer.store.cipherOf(core)
+    } catch (error) {
+      if (!isOtaError(error, 'NO_KEY')) throw error
+    }
+  }
+}
+
+/** Builds what it can of a published release from this home's packs. Returns what it lacks. */
+export async function buildPublished(
+  publisher: PublisherContext,
+  peer: PublisherPeer,
+  release: Release
+): Promise<readonly Artifact[]> {
+  await recoverKeys(publisher, peer, release)
+  await buildSourceCore(publisher, peer, release.source)
+  const missing: Artifact[] = []
+  for (const artifact of release.artifacts) {
+    // A node that finds the tree first may not wait for the patch.
+    await buildPatches(publisher, peer, artifact)
+    if (!(await tryBuildTree(publisher, peer, artifact))) missing.push(artifact)
+  }
+  return missing
 }
 
 /** Whether a tree core is stored or its packed folder is known. */

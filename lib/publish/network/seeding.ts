@@ -11,10 +11,13 @@ import {
   isTreeAvailable,
   tryBuildTree,
   buildPatches,
+  buildPublished,
   buildSourceCore,
   buildTree,
   countCoreCopies
 } from './release-cores.ts'
+import { treesKey } from '../release/select.ts'
+import { admittedReleases } from '../../trust/state/release-order.ts'
 import { waitUntil, type PublisherPeer } from './publisher-peer.ts'
 
 const WAIT_MS = 10 * MINUTE
@@ -29,7 +32,11 @@ export async function buildCores(
   if (draft.body.tag !== 'release') return
   const isPublished = trustState.held.has(toHex(draft.id))
   const isSettled = trustState.held.get(toHex(draft.id))?.settled === true
-  const { source } = draft.body.release
+  const { source, channel, artifacts } = draft.body.release
+  // The draft may repeat a release, or itself, that a lost home published. Nodes wait for that one.
+  const [newest] = admittedReleases(trustState, channel)
+  if (newest !== undefined && treesKey(newest.body.artifacts) === treesKey(artifacts))
+    await buildPublished(publisher, peer, newest.body)
   if (!(await buildSourceCore(publisher, peer, source)) && !isPublished) {
     throw new OtaError('INCOMPLETE', 'the source is not on this machine', {
       hint: 'commit on the machine that packed it: source bundles are not reproducible'

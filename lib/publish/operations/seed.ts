@@ -17,6 +17,7 @@ import {
   countCoreCopies,
   isTreeAvailable,
   pruneOldCores,
+  recoverKeys,
   servedReleases,
   tryBuildTree
 } from '../network/release-cores.ts'
@@ -84,6 +85,7 @@ async function serveCores(
   const { trustState } = authority
   let cores = 0
   for (const { body } of releasesFor(trustState, wanted)) {
+    await recoverKeys(publisher, peer, body)
     if (!(await buildSourceCore(publisher, peer, body.source))) {
       operation.out.note(`the source of ${escapeText(body.label)} is not on this machine`)
     }

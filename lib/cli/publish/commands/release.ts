@@ -25,13 +25,18 @@ import {
   readRequest,
   type Draft
 } from '../../../publish/drafts/request.ts'
+import type { PeerSession } from '../../../publish/network/peer-session.ts'
 import {
   finishPack,
   refuseSecrets,
   scanFolder,
   type ScannedFolder
 } from '../../../publish/operations/pack.ts'
-import { releaseOf, type ReleaseSettings } from '../../../publish/operations/propose.ts'
+import {
+  releaseOf,
+  type ReleaseContent,
+  type ReleaseSettings
+} from '../../../publish/operations/propose.ts'
 import { findPending, withEntries, type PendingRelease } from '../../../publish/release/pending.ts'
 import { baseTreeFinder } from '../../../publish/release/published-trees.ts'
 import { AppFolder } from '../../../publish/suggest/app-folder.ts'
@@ -64,13 +69,19 @@ export async function release(context: CommandContext): Promise<CommandResult> {
   const scanned = await scanInput(context, publisher, first, settings.channel)
   const all = [scanned]
   for (const tree of rest) all.push(await scanInput(context, publisher, tree, settings.channel))
-  if (answers[0] !== undefined)
-    return await resume(
-      context,
-      publisher,
-      settings,
-      await findAnswered(publisher, answers[0], scanned)
-    )
+  const finish = async (session: PeerSession): Promise<ReleaseContent['packs']> => {
+    const findTrees = baseTreeFinder(context, session)
+    const packs = []
+    for (const tree of all) {
+      const { file } = await finishPack(context, publisher, tree, { ...patches, findTrees })
+      packs.push({ file, otaJson: tree.otaJson })
+    }
+    return packs
+  }
+  if (answers[0] !== undefined) {
+    const answered = await findAnswered(publisher, answers[0], scanned)
+    return await resume(context, publisher, settings, { ...answered, finish })
+  }
   for (const tree of flags.has('allow-secrets') ? [] : all) {
     refuseSecrets(tree, flags.list('allow-secret'), 'pass --allow-secret PATH or --allow-secrets')
   }
@@ -88,15 +99,7 @@ export async function release(context: CommandContext): Promise<CommandResult> {
       await draftCandidate(context, session, {
         artifacts: [...all, ...others.packs].map(({ file }) => file.artifact),
         settings: { ...settings, label },
-        async prepare() {
-          const findTrees = baseTreeFinder(context, session)
-          const packs = []
-          for (const tree of all) {
-            const { file } = await finishPack(context, publisher, tree, { ...patches, findTrees })
-            packs.push({ file, otaJson: tree.otaJson })
-          }
-          return { ...others, packs: [...packs, ...others.packs] }
-        }
+        prepare: async () => ({ ...others, packs: [...(await finish(session)), ...others.packs] })
       })
   )
 }
@@ -105,7 +108,10 @@ async function resume(
   context: CommandContext,
   publisher: PublisherContext,
   settings: ReleaseSettings,
-  pending: PendingRelease
+  {
+    finish,
+    ...pending
+  }: PendingRelease & { readonly finish?: (session: PeerSession) => Promise<unknown> }
 ): Promise<CommandResult> {
   const { trustState } = await requireAuthority(publisher)
   if (!hasSameOrder(trustState, { body: releaseOf(pending.draft) }, settings)) {
@@ -119,8 +125,8 @@ async function resume(
   }
   const { own } = await readAnswers(publisher, context.args.slice(1), pending.draft, [])
   const draft = withEntries(pending.draft, [...pending.draft.statement.entries, ...own])
-  return await publishRelease(context, publisher, 'request', () =>
-    Promise.resolve({ ...pending, draft })
+  return await publishRelease(context, publisher, 'request', (session) =>
+    Promise.resolve({ ...pending, draft, ...(finish && { prepare: () => finish(session) }) })
   )
 }
 

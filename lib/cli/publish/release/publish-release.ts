@@ -37,6 +37,7 @@ import {
   type PendingRelease
 } from '../../../publish/release/pending.ts'
 import { likelyBlocking } from '../../../publish/release/queue.ts'
+import { restoreCores } from '../../../publish/release/restore-cores.ts'
 import { releaseName, treesKey } from '../../../publish/release/select.ts'
 import { syncFleet, countChannel } from '../../../publish/release/sync-fleet.ts'
 import { reloadStatements, requireAuthority, resolveRelease } from '../../../publish/trust-store.ts'
@@ -54,6 +55,9 @@ export interface Candidate {
   /** Does the slow work. It is skipped if an earlier run has left a draft. */
   readonly prepare: () => Promise<ReleaseContent>
 }
+
+/** The draft to publish. If it is published already, `prepare` may have to supply its files. */
+export type Selection = PendingRelease & { readonly prepare?: () => Promise<unknown> }
 
 /** Reads the plan file only once: it may be a pipe, or change while the command runs. */
 function createReleaseContext(context: CommandContext): PublisherContext {
@@ -86,7 +90,7 @@ export async function publishRelease(
   context: CommandContext,
   publisher: PublisherContext,
   origin: ReleaseOrigin,
-  select: (session: PeerSession) => Promise<PendingRelease>
+  select: (session: PeerSession) => Promise<Selection>
 ): Promise<CommandResult> {
   const { out, flags } = context
   const authority = await requireAuthority(publisher)
@@ -95,16 +99,18 @@ export async function publishRelease(
     await proveSigner(context, session)
     await startSeeding(context, session)
     await syncFleet(context, session)
-    const pending = await select(session)
+    const { prepare, ...pending } = await select(session)
     const { id } = pending.draft
     const body = releaseOf(pending.draft)
     const { channel, seq, label } = body
-    const isNew = !authority.trustState.releases.some((known) => equal(known.id, id))
+    const published = authority.trustState.releases.find((known) => equal(known.id, id))
+    const isNew = published === undefined
     const draft = isNew
       ? await collectSignatures(context, publisher, pending, expectsFailureReports(session))
       : pending.draft
     const data = { release: id, channel, seq, label, published: isNew && !context.dryRun }
     if (context.dryRun) return { data: { ...data, dryRun: true } }
+    if (!isNew) await restoreCores(context, session, published, prepare)
     // A draft that is both admitted and pending was interrupted before it reached the feeds.
     if (isNew || (await findPending(publisher, id)) !== null)
       await commitSigned(context, session, draft)
@@ -130,7 +136,7 @@ export async function draftCandidate(
   context: CommandContext,
   session: PeerSession,
   { artifacts, settings, prepare }: Candidate
-): Promise<PendingRelease> {
+): Promise<Selection> {
   const { out, flags } = context
   const { publisher, authority } = session
   const [newest] = admittedReleases(authority.trustState, settings.channel)
@@ -141,7 +147,7 @@ export async function draftCandidate(
     hasSameOrder(authority.trustState, newest, settings)
   ) {
     out.note('the files are unchanged; --again publishes them as a new release')
-    return asPending(draftFromStatement(newest.statement))
+    return { ...asPending(draftFromStatement(newest.statement)), prepare }
   }
   const fingerprint = await fingerprintOf(publisher, artifacts, settings)
   const earlier = await findReusable(publisher, authority.trustState, fingerprint)
