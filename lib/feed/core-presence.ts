@@ -1,9 +1,11 @@
 import type Hypercore from 'hypercore'
+import type { HypercorePeer } from 'hypercore'
 import { toHex, type Bytes } from '../base/bytes.ts'
 import type { Clock } from '../base/ports.ts'
 import { SECOND } from '../base/units.ts'
 import { noop } from '../base/noop.ts'
 import { inBackground } from '../base/resource.ts'
+import { sleep } from '../base/sleep.ts'
 import type { CoreRef } from '../records/authority/release.ts'
 import { onceClosed, type CoreManager } from './core-manager.ts'
 
@@ -12,7 +14,7 @@ const announceMs = 20 * SECOND
 
 export interface CorePresenceDeps {
   readonly clock: Clock
-  readonly cores: Pick<CoreManager, 'openActive'>
+  readonly cores: Pick<CoreManager, 'openActive' | 'unload'>
   readonly streams: () => readonly object[]
 }
 
@@ -25,6 +27,8 @@ export class CorePresence {
   /** Null while the session is opening. */
   readonly #watched = new Map<string, Hypercore | null>()
   readonly #sessions = new Set<Hypercore>()
+  /** By connection, the cores for which `waitForHolder` has returned it. */
+  readonly #reported = new WeakMap<object, Set<string>>()
   #isClosed = false
 
   constructor(deps: CorePresenceDeps) {
@@ -42,12 +46,27 @@ export class CorePresence {
    */
   holders({ key, blocks }: Pick<CoreRef, 'key' | 'blocks'>): number {
     if (!this.#watched.has(toHex(key))) void this.#watch(key)
-    const seeders = new Set<string>()
-    for (const peer of this.#watched.get(toHex(key))?.peers ?? []) {
-      const length = Math.min(peer.remoteLength, peer.remoteContiguousLength)
-      if (length >= blocks) seeders.add(toHex(peer.remotePublicKey))
+    const peers = completePeers(this.#watched.get(toHex(key))?.peers ?? [], blocks)
+    return new Set(peers.map((peer) => toHex(peer.remotePublicKey))).size
+  }
+
+  /** See `ReleaseStore.waitForHolder`. */
+  async waitForHolder({ key, blocks }: CoreRef, signal: AbortSignal): Promise<void> {
+    const name = toHex(key)
+    const core = await this.#openOnAllStreams(key, noop)
+    const isNew = ({ stream }: HypercorePeer): boolean => {
+      const reported = this.#reported.get(stream) ?? new Set()
+      if (reported.has(name)) return false
+      this.#reported.set(stream, reported.add(name))
+      return true
     }
-    return seeders.size
+    while (!signal.aborted && core.closing === null) {
+      if (completePeers(core.peers, blocks).filter(isNew).length > 0) break
+      await sleep(this.#deps.clock, SECOND, signal)
+    }
+    await core.close()
+    // Peers that have refused the core are asked again only after it has been unloaded.
+    if (!this.#isClosed) await this.#deps.cores.unload(key)
   }
 
   /** Advertises a complete copy for a while, so that peers can download from it and count it. */
@@ -83,4 +102,8 @@ export class CorePresence {
     if (core.closing === null) for (const stream of streams()) core.replicate(stream)
     return core
   }
+}
+
+function completePeers(peers: readonly HypercorePeer[], blocks: number): HypercorePeer[] {
+  return peers.filter((peer) => Math.min(peer.remoteLength, peer.remoteContiguousLength) >= blocks)
 }

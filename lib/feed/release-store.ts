@@ -348,6 +348,14 @@ export class ReleaseStore extends Resource {
       : 0
   }
 
+  /**
+   * Returns when a peer offers a complete copy, at most once for each connection. It also returns
+   * when the local copy is replaced or deleted, or `signal` aborts.
+   */
+  async waitForHolder(core: CoreRef, signal: AbortSignal): Promise<void> {
+    await this.#withTrees(async (trees) => await trees.waitForHolder(core, signal))
+  }
+
   /** Yields the stored blocks of a core in order. Throws `INCOMPLETE` if one is missing. */
   blocks(core: CoreRef): AsyncIterable<Bytes> {
     return this.#requireSession().trees.blocks(core)

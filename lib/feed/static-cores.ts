@@ -219,6 +219,10 @@ export class StaticCores {
     return this.#presence.holders(ref)
   }
 
+  async waitForHolder(ref: CoreRef, signal: AbortSignal): Promise<void> {
+    await this.#presence.waitForHolder(ref, signal)
+  }
+
   async drop(ref: CoreRef): Promise<void> {
     await this.#writeMutex.run(toHex(ref.key), async () => {
       this.#failures.delete(toHex(ref.key))

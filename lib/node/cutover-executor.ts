@@ -69,6 +69,7 @@ export class CutoverExecutor {
       emit: (event) => this.push(event),
       publish: (event, facts) => deps.events.publish(event, facts),
       knownArtifacts: () => this.#knownArtifacts(),
+      isFetching: (op) => this.#state.op?.op === op && this.#state.op.state === 'admitted',
       find: (name) => this.#find(name),
       checkRelease: (name) => this.#checkRelease(name)
     })

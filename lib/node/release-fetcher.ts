@@ -1,6 +1,5 @@
 import { equal } from '../base/bytes.ts'
 import { isOtaError, OtaError, type Facts } from '../base/errors.ts'
-import { noop } from '../base/noop.ts'
 import { SECOND } from '../base/units.ts'
 import type { Clock, Disk, Log } from '../base/ports.ts'
 import { copyTree } from '../artifact/copy-tree.ts'
@@ -34,7 +33,11 @@ export interface ReleaseFetcherDeps {
   readonly clock: Clock
   readonly disk: Disk
   readonly log: Log
-  readonly store: Pick<ReleaseStore, 'fetchTree' | 'fetchCore' | 'plainBlocks' | 'rebuild' | 'drop'>
+  readonly store: Pick<
+    ReleaseStore,
+    'fetchTree' | 'fetchCore' | 'plainBlocks' | 'rebuild' | 'drop'
+  > &
+    Partial<Pick<ReleaseStore, 'waitForHolder'>>
   /** Null to always download prebuilt trees. */
   readonly builder: Pick<SourceBuilder, 'check' | 'build'> | null
   readonly deployer: Pick<Deployer, 'home'>
@@ -43,6 +46,8 @@ export interface ReleaseFetcherDeps {
   readonly emit: (event: Event) => void
   /** Publishes a node event. */
   readonly publish: (event: string, facts: Facts) => void
+  /** Whether this operation still waits for its release. */
+  readonly isFetching: (op: number) => boolean
   /** Looks up a release and its artifact for this platform. */
   readonly find: (
     name: string
@@ -95,7 +100,6 @@ export class ReleaseFetcher {
   #work: Promise<void>
   #progress: FetchView | null = null
   #failure: OtaError | null = null
-  /** The latest fetch. `done` never rejects. */
   #current: { readonly cancel: AbortController; readonly done: Promise<unknown> } | null = null
 
   constructor(deps: ReleaseFetcherDeps) {
@@ -124,11 +128,8 @@ export class ReleaseFetcher {
     previous?.cancel.abort()
     const cancel = new AbortController()
     const signal = AbortSignal.any([this.#stop.signal, cancel.signal])
-    const fetching = (previous?.done ?? this.#opened).then(() => this.#fetch(op, release, signal))
-    this.#current = { cancel, done: fetching.catch(noop) }
-    fetching.catch((error: unknown) => {
-      if (!signal.aborted) this.#fail(op, error)
-    })
+    const ready = previous?.done ?? this.#opened
+    this.#current = { cancel, done: ready.then(() => this.#fetchWhenOffered(op, release, signal)) }
   }
 
   /** Rebuilds a release's tree core in the background, one release at a time. */
@@ -175,6 +176,27 @@ export class ReleaseFetcher {
     this.#stop.abort()
     this.#open()
     await this.#work
+  }
+
+  /** Retries are hours apart in the end, so a source that appears meanwhile is used at once. */
+  async #fetchWhenOffered(op: number, release: string, signal: AbortSignal): Promise<void> {
+    const { store, find, isFetching } = this.#deps
+    do {
+      try {
+        return await this.#fetch(op, release, signal)
+      } catch (error) {
+        if (signal.aborted) return
+        this.#fail(op, error)
+        if (!isOtaError(error, 'NO_PEERS') && !isOtaError(error, 'TIMEOUT')) return
+      }
+      const tree = find(release)?.artifact.tree
+      if (tree === undefined || store.waitForHolder === undefined) return
+      try {
+        await store.waitForHolder(tree, signal)
+      } catch (error) {
+        return inBackground(error)
+      }
+    } while (isFetching(op))
   }
 
   async #fetch(op: number, release: string, signal: AbortSignal): Promise<void> {

@@ -67,6 +67,7 @@ export class CoreDownload {
   readonly #onAbort = (): void => this.stop(this.#options.signal?.reason)
   #cancelPoll: () => void = noop
   #needed = 0
+  #received = 0
   #averageBlockBytes = 0
   #isLastRoute = true
   #isPolling = false
@@ -117,6 +118,11 @@ export class CoreDownload {
       bytesLeft: Math.round(this.#scheduler.missing.size * this.#averageBlockBytes),
       peers: this.#peerSelector.activePeers.length
     }
+  }
+
+  /** Number of blocks that have arrived. Those of a wait that timed out are still requested. */
+  get received(): number {
+    return this.#received
   }
 
   /** Set to false if another route to the tree remains, so that this one times out sooner. */
@@ -255,6 +261,7 @@ export class CoreDownload {
   /** Called once a block is stored. */
   #onBlock(index: number, block: Bytes): void {
     this.#lastBlockMs = this.#deps.clock.steadyMs()
+    this.#received += 1
     this.#cache.put(index, block)
     this.#options.onBytes(block.byteLength)
     for (const waiter of this.#waiters) if (waiter.index === index) waiter.resolve(block)

@@ -67,6 +67,8 @@ const firstBlockMs = 2 * SECOND
 
 /** Thrown when chunks turn out to cost more than the next route. */
 class CostExceeded extends Error {}
+/** Thrown during chunks when a patch core that no peer served starts to arrive after all. */
+class SourceReturned extends Error {}
 
 /**
  * Downloads one tree by trying its routes in order of cost. Chunks are always among them. Every
@@ -78,6 +80,9 @@ export class TreeDownloader {
   readonly #indices: PatchIndexLoader
   /** Routes that no peer currently serves. */
   readonly #unavailable = new Set<string>()
+  /** The patch core last waited for, and how many of its blocks had arrived when that ended. */
+  #missed: { readonly download: CoreDownload; readonly received: number } | null = null
+  #hasReturned = false
 
   constructor(deps: TreeDownloaderDeps, request: TreeRequest) {
     this.#deps = deps
@@ -89,6 +94,18 @@ export class TreeDownloader {
   async download(): Promise<DownloadRoute['tag'] | 'copy'> {
     const local = await this.#buildLocally()
     if (local !== null) return local
+    try {
+      return await this.#tryRoutes()
+    } catch (error) {
+      if (!(error instanceof SourceReturned)) throw error
+      // Only once, so that a peer cannot delay the download by sending single blocks.
+      this.#hasReturned = true
+      await (await this.#deps.open(this.#request.artifact.tree)).request([], 0)
+      return await this.#tryRoutes()
+    }
+  }
+
+  async #tryRoutes(): Promise<DownloadRoute['tag']> {
     const items = await this.#loadIndex()
     const routes = this.#rank(items, await this.#indices.loadChainSteps(items))
     let lastError: unknown = null
@@ -175,12 +192,16 @@ export class TreeDownloader {
     const { artifact } = this.#request
     const items = await this.#indices.load(artifact)
     if (items !== null) return items
+    if (artifact.patch !== null)
+      this.#missed = { download: await open(artifact.patch), received: 0 }
     const tree = await open(artifact.tree)
     progress.setRoute('index', tree)
     const sinceMs = clock.steadyMs()
     await tree.waitForBlock(0)
     if (clock.steadyMs() - sinceMs < firstBlockMs) return []
-    return (await this.#indices.load(artifact)) ?? []
+    const late = await this.#indices.load(artifact)
+    if (late !== null) this.#missed = null
+    return late ?? []
   }
 
   /** Prefers chunks to solid if an unlisted local tree may have most. The head tells cheaply. */
@@ -292,7 +313,13 @@ export class TreeDownloader {
     const patch = await openRoute(download, step.place)
     progress.report()
     const { from, into } = step
-    await work.unpackPatch({ artifact, patch, from, into, signal: this.#request.signal })
+    try {
+      await work.unpackPatch({ artifact, patch, from, into, signal: this.#request.signal })
+    } catch (error) {
+      if (unavailableCodes.some((code) => isOtaError(error, code)))
+        this.#missed = { download, received: download.received }
+      throw error
+    }
   }
 
   /** Builds and verifies each intermediate tree next to `into`, and removes them afterwards. */
@@ -331,7 +358,13 @@ export class TreeDownloader {
     const average = tree.bytes / tree.blocks
     await work.unpackTree({
       artifact,
-      readBlock: async (index) => await download.block(index),
+      readBlock: async (index) => {
+        const block = await download.block(index)
+        const missed = this.#hasReturned ? null : this.#missed
+        if (missed !== null && missed.download.received > missed.received)
+          throw new SourceReturned()
+        return block
+      },
       onNeed: async (needed) => {
         if (needed.length * average > maxCost) throw new CostExceeded('the next route is cheaper')
         await download.request(needed, average)

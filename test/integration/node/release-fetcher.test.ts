@@ -36,6 +36,8 @@ interface SetupOptions {
   readonly error?: Error
   /** The first download ends only when it is aborted. */
   readonly stalls?: boolean
+  /** The first download finds no source, and one appears afterwards. */
+  readonly isLate?: boolean
   /** Enables building: the error to throw, or null for a matching build. */
   readonly built?: Error | null
   readonly sourceError?: Error
@@ -65,6 +67,7 @@ async function openFetcher(t: TestContext, setup: SetupOptions = {}) {
         t.alike(await disk.list(`${home.path}/tmp`), ['app'], 'no partial tree remains')
         for (const sample of setup.progress ?? []) options.onProgress?.(sample)
         if (setup.error !== undefined) throw setup.error
+        if (setup.isLate === true && fetches.length === 1) throw new OtaError('NO_PEERS', 'nobody')
         if (setup.stalls !== true || fetches.length > 1) return
         if (options.signal?.aborted === false) await once(options.signal, 'abort')
         options.signal?.throwIfAborted()
@@ -77,6 +80,7 @@ async function openFetcher(t: TestContext, setup: SetupOptions = {}) {
       plainBlocks: async function* () {
         yield* await Promise.resolve([fromText('bundle')])
       },
+      waitForHolder: () => Promise.resolve(),
       rebuild: () => Promise.resolve('rebuilt'),
       drop: async (ref) => void dropped.push(await Promise.resolve(ref.key))
     },
@@ -95,6 +99,7 @@ async function openFetcher(t: TestContext, setup: SetupOptions = {}) {
     homes: setup.homes ?? [],
     emit: (event) => void events.push(event),
     publish: (event, facts) => void published.push({ event, facts }),
+    isFetching: (op) => op === 5,
     find: (text) => {
       const found = all.get(text)
       const n = [...all.keys()].indexOf(text) + 1
@@ -146,6 +151,22 @@ test('a fetch cancels the download of an abandoned operation', async (t) => {
   fetcher.fetch(6, name(3))
   t.alike(await firstEvent(events), { tag: 'fetched', op: 6 })
   t.ok(fetches[0]?.signal?.aborted)
+})
+
+test('a source that appears is used before the next retry, if it is still needed', async (t) => {
+  for (const [op, tags] of [
+    [5, ['no-source', 'fetched']],
+    [6, ['no-source']]
+  ] as const) {
+    const { fetcher, events, fetches } = await openFetcher(t, { isLate: true })
+    fetcher.fetch(op, name(2))
+    while (events.length < tags.length) await new Promise((resolve) => setTimeout(resolve, 5))
+    t.alike(
+      events.map(({ tag }) => tag),
+      [...tags]
+    )
+    t.is(fetches.length, tags.length)
+  }
 })
 
 test('progress is reported once a second and on completion', async (t) => {
