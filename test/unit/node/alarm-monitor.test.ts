@@ -209,7 +209,7 @@ function signed(seq: number, label: string, channel = 'stable'): Statement {
   )
 }
 
-test('S42 the alarm for a shared number ends with a higher number on that channel', async (t) => {
+test('the alarm for a shared number ends with a higher number on that channel', async (t) => {
   const harness = await upgradable(t)
   const isRaised = async (...statements: Statement[]): Promise<boolean> => {
     await harness.deliver(...statements)
