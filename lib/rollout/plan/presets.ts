@@ -63,7 +63,9 @@ function autoPolicy(nodes: number): Policy {
       ? stagedPolicy(defaultPolicy, nodes, shortStages(nodes, autoBakes), 25_000)
       : compilePlan(preset, { nodes })
   const { plan } = base
-  const spread = plan.small ? {} : { jitter: 10, prefetchMs: plan.prefetchMs / 6 }
+  // Either way the first stage's turns take under four minutes, in which a crash holds the rest.
+  const jitter = preset === 'short' ? 60 : 10
+  const spread = plan.small ? {} : { jitter, prefetchMs: plan.prefetchMs / 6 }
   return { ...base, plan: { ...plan, ...spread }, ext: withPace(base.ext) }
 }
 

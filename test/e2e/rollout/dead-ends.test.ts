@@ -88,7 +88,9 @@ for (const nodes of [2, 3, 20]) {
 test('a node retired during a small plan is named and does not block the next release', (t) => {
   const fleet = new Fleet({ nodes: 3 })
   const release = fleet.publish()
-  fleet.within(HOUR, () => fleet.tried(release).length === 2)
+  fleet.starts(release, HOUR)
+  // The other two start together once the first has succeeded.
+  fleet.run(14 * MINUTE)
   const last = fleet.nodes.find(({ attempts }) => attempts.length === 0)!
   retire([last])
   const next = fleet.publish()
@@ -155,10 +157,11 @@ test('an empty first stage costs minutes, and a halt still follows', longTimeout
     const fleet = new Fleet({ nodes: 60, behaves: () => 'crash' })
     const release = fleet.publish({ prefetch: '1m', shadow: { policy } })
     retire(fleet.inStage(release, 1))
-    const second = fleet.inStage(release, 2)
+    // The draw can leave a stage empty.
+    const next = [2, 3].map((stage) => fleet.inStage(release, stage)).find(({ length }) => length)
     t.ok(fleet.starts(release, 15 * MINUTE))
     t.ok(fleet.within(2 * HOUR, () => fleet.view.phase === 'halted'))
-    t.ok(fleet.tried(release).every((node) => second.includes(node)))
+    t.ok(fleet.tried(release).every((node) => next?.includes(node)))
   }
 })
 
