@@ -10,7 +10,7 @@ const analysisStepMs = 15_000
 const idleStepMs = 45_000
 
 test(
-  'nodes of both releases and a new one complete a rollout with the default plan and no seeder',
+  'nodes of every release and a new one complete a rollout with the default plan and no seeder',
   { timeout: 540_000 },
   async (t) => {
     const w = new Workspace()
