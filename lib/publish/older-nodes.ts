@@ -28,6 +28,7 @@ interface NewerField {
 
 /** Newest version first. */
 const newerFields: readonly NewerField[] = [
+  { version: '0.8.0', feature: 'assets', isUsed: ({ assets }) => assets !== undefined },
   { version: imagesSince, feature: 'a container image', isUsed: isImageRelease },
   { version: '0.7.0', feature: 'activate', isUsed: ({ activate }) => activate !== undefined },
   {

@@ -15,6 +15,7 @@ import {
 } from '../rollout/plan/presets.ts'
 import { toShortZ32 } from '../trust/z32.ts'
 import { diffDocuments, type Difference } from './diff.ts'
+import { withAssetPrefetch } from './asset-rollout.ts'
 import { expandPolicy } from './expand-policy.ts'
 
 export interface PlanReview {
@@ -32,7 +33,7 @@ export function reviewPlan(policy: Policy, otaJson: OtaJson | null): PlanReview 
   const { nodes, stages } = policy.plan
   const isFix = stages.some(({ population }) => population === 1)
   const reviews = presets.map((preset) => {
-    const compiled = compilePlan(preset, { nodes })
+    const compiled = withAssetPrefetch(compilePlan(preset, { nodes }), otaJson ? [otaJson] : [])
     const staged = isFix ? withFixes(compiled) : compiled
     return { preset, custom: diffPlans(withDerived(staged, policy, otaJson), policy) }
   })

@@ -17,6 +17,7 @@ import { defaultPolicy } from '../rollout/plan/defaults.ts'
 import type { TrustState } from '../trust/state/trust-state.ts'
 import type { KnownRelease } from '../trust/state/known-statement.ts'
 import { roleMembers } from '../trust/state/quorum.ts'
+import { assetWarnings } from './asset-rollout.ts'
 import { compareManifests, diffDocuments, type Difference, type FileChanges } from './diff.ts'
 import type { PublisherContext } from './context.ts'
 import type { ImageContent, ImageReview } from './image/review.ts'
@@ -63,6 +64,8 @@ export interface ArtifactReview {
   readonly params: ParamsReview | null
   /** State incompatibilities that prevent an upgrade from the previous release. */
   readonly stateFaults: readonly string[]
+  /** Why visitors may lose scripts while two versions serve. */
+  readonly assetWarnings: readonly string[]
   /** Download sizes; null unless patches were made locally. */
   readonly downloads: Downloads | null
 }
@@ -215,18 +218,20 @@ async function reviewArtifact(
     await imageIn(publisher, before, { manifest: old, otaJson: oldJson, build: null }),
     await imageIn(publisher, artifact, { manifest, otaJson, build })
   )
+  const files = image?.files ?? (manifest === null ? null : compareManifests(old, manifest))
   return {
     artifact,
     image,
     secrets: await secretsIn(publisher, artifact, manifest, build),
     ownBuild: build?.name ?? null,
-    files: image?.files ?? (manifest === null ? null : compareManifests(old, manifest)),
+    files,
     isUncompared,
     otaJson,
     changes: otaJson === null || oldJson === null ? [] : diffDocuments(oldJson, otaJson),
     isComparedOtaJson: otaJson !== null && oldJson !== null,
     params: otaJson && reviewParams(lastParams, { otaJson, bytes }),
     stateFaults: otaJson === null || oldJson === null ? [] : findStateErrors(oldJson, otaJson),
+    assetWarnings: otaJson && manifest && files ? assetWarnings(otaJson, manifest, files) : [],
     downloads: await readDownloadSizes(publisher, artifact, trustState)
   }
 }

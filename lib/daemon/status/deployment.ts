@@ -75,7 +75,10 @@ export async function readDeploymentView(
   for (const runner of runners.all) Object.assign(added, await runner.status?.({ disk, home }))
   const paths = folders?.written.paths ?? []
   const phase = folders?.command.phase ?? null
-  const warnings = running === null ? [] : (warningsOf?.(running) ?? [])
+  const warnings = [
+    ...(running === null ? [] : (warningsOf?.(running) ?? [])),
+    ...(folders?.assets.warnings ?? [])
+  ]
   return {
     ...added,
     ...(isIsolated && { isolation }),

@@ -72,6 +72,8 @@ export interface FileExecutorOptions {
 export class FileExecutor {
   readonly trees: InstalledTrees
   readonly persistent: PersistentPaths
+  /** Called after a release folder has been added or removed. */
+  onTreesChanged: (() => Promise<void>) | null = null
   readonly #disk: Disk
   readonly #home: Home
   readonly #options: FileExecutorOptions
@@ -186,6 +188,7 @@ export class FileExecutor {
       }
       case 'place':
         await this.#home.place(command.op, command.release)
+        await this.onTreesChanged?.()
         return { tag: 'placed', op: command.op }
       case 'prepare':
         return await this.#prepare(command)
@@ -261,6 +264,7 @@ export class FileExecutor {
   async #collect(keep: readonly string[]): Promise<void> {
     const remaining = await this.trees.keepOnly(keep)
     await this.#home.gc(remaining)
+    await this.onTreesChanged?.()
     for (const runner of this.#options.runners.all) await runner.collect?.(this.#site, remaining)
   }
 

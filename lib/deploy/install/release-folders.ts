@@ -1,6 +1,7 @@
 import { inBackground } from '../../base/resource.ts'
 import type { Command } from '../../cutover/commands.ts'
 import type { Event } from '../../cutover/events.ts'
+import { AssetStore, type AssetStoreDeps } from './asset-store.ts'
 import type { FileExecutor } from './file-executor.ts'
 import {
   ReleaseCommand,
@@ -10,7 +11,7 @@ import {
 import { WrittenFiles } from '../trees/written-files.ts'
 import { journalReasonOf } from '../diagnostics/journal-reason.ts'
 
-interface ReleaseFoldersDeps extends ReleaseCommandDeps {
+interface ReleaseFoldersDeps extends ReleaseCommandDeps, Pick<AssetStoreDeps, 'launcher'> {
   readonly files: FileExecutor
   readonly emit: (event: Event) => void
 }
@@ -22,16 +23,20 @@ const firstCheckMs = 3_000
 export class ReleaseFolders {
   readonly command: ReleaseCommand
   readonly written: WrittenFiles
+  readonly assets: AssetStore
   readonly #deps: ReleaseFoldersDeps
 
   constructor(deps: ReleaseFoldersDeps) {
     this.#deps = deps
     this.command = new ReleaseCommand(deps)
     this.written = new WrittenFiles(deps)
+    this.assets = new AssetStore({ ...deps, trees: deps.files.trees })
+    deps.files.onTreesChanged = async () => await this.assets.sync()
   }
 
   open(): void {
     this.written.watch(firstCheckMs)
+    this.assets.sync().catch(inBackground)
   }
 
   /** Returns at once: the command must not delay a restart or rollback of the running version. */
@@ -69,6 +74,7 @@ export class ReleaseFolders {
 
   async close(): Promise<void> {
     this.command.close()
+    await this.assets.close()
     await this.written.close()
   }
 }

@@ -1,8 +1,10 @@
 import { OtaError } from '../../base/errors.ts'
 import { SerialQueue } from '../../base/queue.ts'
 import { unmeasuredText, type TrafficSplit } from '../../records/measurement.ts'
+import { assetFolder, readAssetIndex } from './asset-index.ts'
 import type { Upstream } from './hold/backend.ts'
 import { llhttp } from './http/llhttp.ts'
+import type { RouteMemory } from './measure/route-memory.ts'
 import { Routes, type ActiveSlot } from './routes.ts'
 import type { ServingMode } from './types.ts'
 import type { RelayTarget } from './relay-connection.ts'
@@ -104,6 +106,13 @@ export class Frontend {
     this.#hold.close(name)
     this.#sockets.unlisten(name)
     this.#addresses.delete(name)
+  }
+
+  /** Makes both proxies use the home's current asset index. */
+  loadAssets(home: string, routes: RouteMemory): void {
+    const folder = assetFolder(home)
+    routes.setHashedFiles(readAssetIndex(folder))
+    this.#hold.loadAssets(folder)
   }
 
   /** A change of the route ends a split. */
@@ -213,7 +222,7 @@ export class Frontend {
 
 /** Leaves out the ports that expect a PROXY protocol header. */
 function upstreamOf({ key, target }: ActiveSlot): Upstream {
-  const { host, ports, proxyProtocol = {}, trustedProxies } = target
+  const { release, host, ports, proxyProtocol = {}, trustedProxies } = target
   const plain = Object.entries(ports).filter(([name]) => !Object.hasOwn(proxyProtocol, name))
-  return { key, host, ports: Object.fromEntries(plain), trustedProxies }
+  return { key, release, host, ports: Object.fromEntries(plain), trustedProxies }
 }

@@ -90,7 +90,16 @@ export class Launcher {
       failed: (slot, error) => log('front-failed', { slot, message: error.message })
     })
     this.#server = new ControlServer((command, request) => this.#perform(command, request))
-    this.#selector = this.#createSelector()
+    this.#selector = config.own
+      ? new DaemonSelector({
+          home: join(config.home, 'self'),
+          own: config.own,
+          log,
+          exchange: () => this.#daemon.exchange(),
+          starts: () => this.#daemon.starts,
+          isBusy: () => Object.values(this.#slots).every((slot) => !slot.isFree)
+        })
+      : null
     this.#fallback = new FallbackStarter({
       home: config.home,
       log,
@@ -113,6 +122,7 @@ export class Launcher {
     this.#inc = new Incarnation(this.#config.home)
     this.#output = new OutputLog(join(this.#config.home, 'log'), 'app')
     this.#routes.load(join(this.#run, 'routes'), performance.now())
+    this.#front.loadAssets(this.#config.home, this.#routes)
     await this.#confinement.init()
     if (this.#stopped !== null) return
     const json = JSON.stringify({ ...this.#config, containers: true })
@@ -206,19 +216,6 @@ export class Launcher {
     })
   }
 
-  #createSelector(): DaemonSelector | null {
-    const { own = null, home } = this.#config
-    if (own === null) return null
-    return new DaemonSelector({
-      home: join(home, 'self'),
-      own,
-      log: this.#log,
-      exchange: () => this.#daemon.exchange(),
-      starts: () => this.#daemon.starts,
-      isBusy: () => Object.values(this.#slots).every((slot) => !slot.isFree)
-    })
-  }
-
   #counter(): Incarnation {
     if (this.#inc === null) throw new Error('the launcher is not started')
     return this.#inc
@@ -248,10 +245,14 @@ export class Launcher {
         return this.#view()
       case 'routes':
         return this.#slots[parseSlot(slot)].meter.routes(Number(request['after'] ?? 0))
+      case 'assets':
+        this.#front.loadAssets(this.#config.home, this.#routes)
+        return {}
       case 'listen':
         return { addr: await this.#listen(request) }
       case 'unlisten':
-        this.#unlisten(requireString(request, 'name'))
+        this.#front.unlisten(requireString(request, 'name'))
+        this.#fallback.forgetListener(requireString(request, 'name'))
         return {}
       case 'spawn':
         await this.#spawn(parseSlot(slot), parseSpawnOrder(request['run']), restart === true)
@@ -316,11 +317,6 @@ export class Launcher {
     const bound = await this.#front.listen(name, address, { how, backlog, waitMs })
     this.#fallback.listens(name, { name, addr: address, how, backlog, waitMs })
     return bound
-  }
-
-  #unlisten(name: string): void {
-    this.#front.unlisten(name)
-    this.#fallback.forgetListener(name)
   }
 
   #saveApp(name: 'a' | 'b'): void {

@@ -14,6 +14,8 @@ export interface RelayTarget {
   readonly ports: Readonly<Record<string, number>>
   /** The ports that expect a PROXY protocol header, by name. */
   readonly proxyProtocol?: Readonly<Record<string, ProxyProtocol>> | undefined
+  /** For the hold proxy: the release that it started from. */
+  readonly release?: string
   /** For the hold proxy: the peers that may set forwarding headers. */
   readonly trustedProxies?: readonly string[] | undefined
   /** Includes connections that are still being established, so that a drain waits for them. */

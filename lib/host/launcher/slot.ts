@@ -133,7 +133,7 @@ export class AppSlot {
     this.#restart = restart
     this.#live = (order.pass ?? defaultPassOptions).mode === 'live'
     this.#portTries = 0
-    this.meter.clear()
+    this.meter.clear(order.release)
     try {
       await this.#spawn(order)
     } catch (error) {
@@ -145,7 +145,7 @@ export class AppSlot {
   /** Replaces the order without a restart. False unless a process is up. */
   renew(order: SpawnOrder): boolean {
     if (this.#status !== 'up' || this.#child === null) return false
-    if (this.#order?.release !== order.release) this.meter.clear()
+    if (this.#order?.release !== order.release) this.meter.clear(order.release)
     this.#order = order
     return true
   }
@@ -261,7 +261,8 @@ export class AppSlot {
     this.#child = child
     this.#leader = started
     this.#tree = order.release
-    const proxy = { proxyProtocol: order.proxyProtocol, trustedProxies: order.trustedProxies }
+    const { release, proxyProtocol, trustedProxies } = order
+    const proxy = { release, proxyProtocol, trustedProxies }
     const counters = { counts: this.#counts, meter: this.meter.requests }
     this.#target = { ...network.address, ...proxy, links: new Set(), ...counters, served: false }
     this.#status = 'up'

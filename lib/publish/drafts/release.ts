@@ -18,6 +18,7 @@ import { withOldestVersion } from '../older-nodes.ts'
 import type { PackFile } from '../pack.ts'
 import { createDraft, type Draft } from './request.ts'
 import { normalizeLine, normalizeNote } from '../../base/user-text.ts'
+import { withAssetPrefetch } from '../asset-rollout.ts'
 import { isDataRelease } from '../../records/ota-json/data-release.ts'
 
 export interface Proposal {
@@ -57,7 +58,10 @@ export function proposeRelease(trustState: TrustState, proposal: Proposal): Draf
   refusePreRelease(channel, label)
   const policy = withOldestVersion(
     withRequirements(
-      planOf(proposal),
+      withAssetPrefetch(
+        planOf(proposal),
+        packs.map(({ otaJson }) => otaJson)
+      ),
       packs.map(({ otaJson }) => otaJson)
     ),
     packs.flatMap(({ file }) => file.daemon ?? [])

@@ -2,6 +2,7 @@
 import { basename } from 'node:path'
 import type { Disk } from '../../base/ports.ts'
 import { AppFolder } from '../suggest/app-folder.ts'
+import { withAssets } from '../suggest/assets.ts'
 import { detectApp } from '../suggest/detect.ts'
 import { defaultPort, guessOf, type Guess } from '../suggest/guess.ts'
 import { completeGuess, type Ask } from '../suggest/questions.ts'
@@ -42,8 +43,9 @@ export async function suggestOtaJson(
   if (found === 'data') {
     return { text: formatOtaJson({ ota: 1, name }), isComplete: true, isData: true, notes: [] }
   }
-  const guess =
+  const completed =
     found === null ? guessOf(['./PROGRAM']) : ask === null ? found : await completeGuess(found, ask)
+  const guess = await withAssets(folder, completed)
   const text = formatOtaJson({ ota: 1, name, ...programFields(guess) })
   return { text, isComplete: found !== null, isData: false, notes: notesOf(guess) }
 }
@@ -60,7 +62,7 @@ export function appName(declared: string | null, fileName: string | null, path: 
   return name || 'app'
 }
 
-function programFields({ start, release, env, port, data, persist }: Guess): object {
+function programFields({ start, release, env, port, data, persist, assets }: Guess): object {
   const number = 'number' in port ? (port.number ?? defaultPort) : null
   // Two versions must not write to one folder at the same time.
   const kind = data === 'state' || data === 'folder' ? 'exclusive' : 'overlap'
@@ -72,6 +74,7 @@ function programFields({ start, release, env, port, data, persist }: Guess): obj
     ...(port.tag === 'proxied' && {
       handover: { class: kind, proxy: port.isHttp ? 'hold' : 'bytes' }
     }),
+    ...(assets && { assets }),
     ...(persist && { persist }),
     state: { class: stateClasses[data] }
   }

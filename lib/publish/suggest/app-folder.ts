@@ -26,6 +26,10 @@ export class AppFolder {
     return (await this.#disk.stat(`${this.path}/${path}`))?.type === 'file'
   }
 
+  async isFolder(path: string): Promise<boolean> {
+    return (await this.#disk.stat(`${this.path}/${path}`))?.type === 'folder'
+  }
+
   /** The paths of a folder's entries. */
   async list(folder = ''): Promise<readonly string[]> {
     const names = await this.#disk.list(`${this.path}/${folder}`)

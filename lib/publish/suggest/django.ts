@@ -5,6 +5,8 @@ import { guessOf, type Guess } from './guess.ts'
 const address = '127.0.0.1:${PORT}'
 const migrate = ['python3', 'manage.py', 'migrate', '--noinput']
 const mediaFolder = /^MEDIA_ROOT.*BASE_DIR\s*[/,]\s*['"](\w[\w-]*(?:\/\w[\w-]*)*)\/?['"]\)?\s*$/m
+const staticFolder = new RegExp(mediaFolder.source.replace('MEDIA', 'STATIC'), 'm')
+const staticUrl = /^STATIC_URL\s*=\s*['"]\/?([\w-]+(?:\/[\w-]+)*)\/?['"]/m
 const dependencyFiles = ['requirements.txt', 'pyproject.toml', 'Pipfile']
 /** Arguments of each server for the project's package, in order of preference. */
 const servers: Readonly<Record<string, (name: string) => readonly string[]>> = {
@@ -40,9 +42,16 @@ export async function guessDjango(
         ? ['python3', '-m', program, ...args]
         : base.start,
     env: { ...(vendor !== null && { PYTHONPATH: `{tree}/${vendor}` }), ...base.env },
+    assets: staticFiles(settings),
     notes: [...base.notes, ...projectNotes(settings, vendor)]
   }
   return withData(guess, settings)
+}
+
+/** Where `collectstatic` puts its files. */
+function staticFiles(settings: string): Readonly<Record<string, string>> {
+  const [url, folder] = [staticUrl, staticFolder].map((form) => form.exec(settings)?.[1])
+  return url === undefined || folder === undefined ? {} : { [`/${url}`]: folder }
 }
 
 /** The stock settings keep uploads and an SQLite database beside `manage.py`. */

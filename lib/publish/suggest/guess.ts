@@ -7,6 +7,8 @@ export interface Guess {
   /** The command to run before each handover. */
   readonly release?: readonly string[]
   readonly persist?: Partial<Persist>
+  /** Folders of front-end files, by URL path. */
+  readonly assets?: Readonly<Record<string, string>>
   readonly port: Port
   readonly data: Data
   /** The app is one file, which can be started from any folder. */

@@ -1,4 +1,5 @@
 /** Suggests an `ota.json` from the configuration of an image. */
+import { posix } from 'node:path'
 import { assert } from '../../base/assert.ts'
 import { fromText } from '../../base/bytes.ts'
 import { isOtaError } from '../../base/errors.ts'
@@ -7,6 +8,7 @@ import { decodeOtaJson } from '../../records/ota-json/decode.ts'
 import { toImageConfig, type ConfigDocument } from '../image/documents.ts'
 import type { SelectedImage } from '../image/select.ts'
 import { appName, formatOtaJson, type SuggestedOtaJson } from '../release/suggest-ota-json.ts'
+import { publicAssetsNote } from './assets.ts'
 
 const httpPorts = new Set([80, 3000, 4000, 4567, 5000, 8000, 8008, 8080, 8081, 8888, 9292])
 const tlsPorts = new Set([443, 8443])
@@ -30,6 +32,7 @@ export function suggestForImage(
     containerPort: port
   }))
   const hasCommand = config.entrypoint.length + config.cmd.length > 0
+  const hasAssets = isRails(config) && isHttp && ports.length > 0
   const fields = (health: object): object => ({
     ota: 1,
     name: appName(/([^/]+):[^/]*$/.exec(name)?.[1] ?? null, fileName, ''),
@@ -43,6 +46,7 @@ export function suggestForImage(
         proxy: isHttp ? 'hold' : 'bytes'
       }
     }),
+    ...(hasAssets && { assets: { '/assets': posix.join('/', config.workdir, 'public/assets') } }),
     ...health,
     state: { class: volumes.length === 0 ? 'none' : 'external' }
   })
@@ -50,6 +54,7 @@ export function suggestForImage(
   const fits = isValid(formatOtaJson(fields(health)))
   const notes = [
     ...notesOf(config, ports),
+    ...(hasAssets ? [publicAssetsNote] : []),
     ...(fits
       ? []
       : [

@@ -13,6 +13,7 @@ const programKeys = [
   'level',
   'stop',
   'persist',
+  'assets',
   'release',
   'migrate',
   'check',

@@ -1,6 +1,7 @@
 import type { Bytes } from '../../base/bytes.ts'
 import { GIB, MIB } from '../../base/units.ts'
 import { readActivate } from './activate-section.ts'
+import { readAssets } from './assets-section.ts'
 import { portVariable, readEnv, readHook, readStart, type CommandScope } from './commands.ts'
 import { Field, namePattern, orEmpty } from './field.ts'
 import { readImage } from './image-section.ts'
@@ -36,6 +37,7 @@ const keys = [
   'handover',
   'state',
   'persist',
+  'assets',
   'release',
   'migrate',
   'check',
@@ -83,6 +85,7 @@ export function decodeOtaJson(bytes: Bytes): OtaJson {
     handover,
     state: dataState ?? readState(get('state'), isImage),
     ...get('persist').or({}, (field) => ({ persist: readPersist(field) })),
+    ...get('assets').or({}, (field) => ({ assets: readAssets(field, listen, isImage) })),
     ...get('release').or({}, (field) => ({ release: readRelease(field, isImage) })),
     migrate: get('migrate').or(null, (field) => readMigrate(field, isImage)),
     check: get('check').or(null, (field) => readCheck(field, isImage)),

@@ -126,6 +126,15 @@ export interface Persist {
   readonly files: readonly string[]
 }
 
+/** A folder of front-end files that nodes also serve while they run another release. */
+export interface AssetFolder {
+  readonly listen: string
+  /** The URL path of the folder, without a final slash. */
+  readonly url: string
+  /** Relative to the release folder, or absolute in an image. */
+  readonly folder: string
+}
+
 export type Responsibility =
   | { readonly tag: 'fixed'; readonly value: number }
   | { readonly tag: 'app' }
@@ -196,6 +205,7 @@ export interface OtaJson {
   readonly handover: Handover
   readonly state: StateRules
   readonly persist?: Persist
+  readonly assets?: readonly AssetFolder[]
   /** Runs like the app, before each handover. */
   readonly release?: Hook
   readonly migrate: (Hook & { readonly down: Argv | null }) | null

@@ -92,7 +92,7 @@ export class Cluster {
 
   /** Publishes the release before the current one again. */
   async rollBack(): Promise<void> {
-    const options = ['--plan', 'plan.json', '--nodes', '3', '--seeds', '1']
+    const options = ['--plan', 'plan.json', '--nodes', `${this.nodes.length}`, '--seeds', '1']
     await this.shell.withKey('rollback', ...options, ...this.#network)
   }
 

@@ -21,6 +21,7 @@ import { ProductionScenario } from './production/scenario.ts'
 import { Scenario } from './scenario.ts'
 import { services } from './services.ts'
 import { runVerdaccio } from './verdaccio/scenario.ts'
+import { runVite } from './vite.ts'
 
 const productionServices = { django, nginx }
 const defaultScenarios = [...Object.keys(services), ...Object.keys(productionServices)]
@@ -34,7 +35,7 @@ const { values: flags } = readFlags({
     ...matrixFlags
   }
 })
-const scenarios = select(flags.scenario, [...defaultScenarios, 'verdaccio'])
+const scenarios = select(flags.scenario, [...defaultScenarios, 'verdaccio', 'vite'])
 const users = select(flags.user, ['root', 'ordinary'])
 if (users.includes('root') && !isRoot) usageError('--user root must be run as root')
 
@@ -58,6 +59,11 @@ async function runService(
   const shell = new Shell({ folder, bin, account, signal })
   try {
     const cluster = new Cluster(shell, bootstrap, flags['no-patches'] ? ['--no-patches'] : [])
+    const appUser = user === 'root' ? unprivileged : null
+    if (name === 'vite') {
+      await cluster.start(appUser, { nodes: 2 })
+      return await runVite(cluster, log)
+    }
     const options = { cluster, appUid: uid, log }
     const create = services[name]
     const context = { folder, account: isRoot ? { uid, gid } : undefined }
@@ -68,7 +74,7 @@ async function runService(
             service: await productionServices[name === 'django' ? name : 'nginx'](context)
           })
         : new Scenario({ ...options, service: await create(shell) })
-    await cluster.start(user === 'root' ? unprivileged : null)
+    await cluster.start(appUser)
     await scenario.run()
   } finally {
     await shell.close()

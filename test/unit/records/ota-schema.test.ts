@@ -93,6 +93,7 @@ const samples: readonly object[] = [
     listen,
     handover: { proxy: 'hold', trustedProxies: ['192.0.2.0/24', '2001:db8::1'] },
     health: { probe: { tcp: 'http' } },
+    assets: { '/assets': 'dist/assets', 'http:/b/': 'b' },
     parts: ['a'],
     params: {
       a: { type: 'boolean', default: true, restart: ['a'] },

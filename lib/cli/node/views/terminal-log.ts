@@ -12,6 +12,7 @@ const formatters: Readonly<Record<string, (facts: Facts) => string>> = {
   'client-address-hidden': ({ text }) => `warning: ${text}`,
   'private-port-exposed': ({ text }) => `warning: ${text}`,
   'every-proxy-trusted': ({ text }) => `warning: ${text}`,
+  'assets-not-served': ({ text }) => `warning: ${text}`,
   'trust-expiry': ({ text }) => `warning: ${text}`,
   relay: ({ address }) => `relaying at ${address}`,
   'address-not-found': ({ text }) => `warning: ${text}`,

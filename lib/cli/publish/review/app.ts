@@ -14,7 +14,7 @@ import { changeText, detail, main, warning, type Row } from './rows.ts'
 export function appRows(review: ArtifactReview, kind: Release['kind']): readonly Row[] {
   const { otaJson, image, changes, params, stateFaults, isComparedOtaJson } = review
   if (otaJson === null) return []
-  const { start, state, network, listen, env, requires, persist } = otaJson
+  const { start, state, network, listen, env, requires, persist, assets = [] } = otaJson
   // After a comparison, the warnings show any change to these.
   const setting = isComparedOtaJson ? detail : main
   const list = (label: string, items: readonly string[], row = setting): readonly Row[] =>
@@ -35,10 +35,15 @@ export function appRows(review: ArtifactReview, kind: Release['kind']): readonly
     ...list('requires', [requires.node, ...requires.os, ...requires.arch].filter(Boolean)),
     ...(state.class === 'none' ? [] : [main('state', stateText(otaJson))]),
     ...list('persists', [...(persist?.folders ?? []), ...(persist?.files ?? [])]),
+    ...list(
+      'assets',
+      assets.map(({ url, folder }) => `${folder} at ${url}/`)
+    ),
     ...(params === null ? [] : paramsRows(params, kind === 'params' && otaJson.level === 2)),
     ...list('retires', state.retired),
     ...(state.lossOk ? [warning('a rollback may lose state')] : []),
     ...changes.filter(({ path }) => path !== 'version').map(otaJsonWarning),
+    ...review.assetWarnings.map((text) => warning(escapeText(text))),
     ...stateFaults.map((text) =>
       warning(`nodes cannot upgrade from the last release: ${escapeText(text)}`)
     )

@@ -14,6 +14,8 @@ export type Outcome = 'passed' | 'lost' | 'unsent' | 'stale' | 'left'
 /** The process that serves: its own port for each listen name. */
 export interface Upstream {
   readonly key: string
+  /** The release that it started from. */
+  readonly release?: string | undefined
   /** Loopback by default. */
   readonly host?: string | undefined
   readonly ports: Readonly<Record<string, number>>

@@ -1,5 +1,6 @@
 import { isRaw } from '../raw-socket.ts'
 import type { Split } from '../split.ts'
+import { Assets } from './assets.ts'
 import type { Upstream } from './backend.ts'
 import { HoldProxy } from './proxy.ts'
 
@@ -14,7 +15,7 @@ let lastReported = ''
 process.on('message', (message: unknown, socket: unknown) => {
   if (typeof message !== 'object' || message === null) return
   const fields: Record<string, unknown> = Object.fromEntries(Object.entries(message))
-  const { name, key, host, ports, trustedProxies } = fields
+  const { name, key, release, host, ports, trustedProxies } = fields
   switch (fields['do']) {
     case 'open':
       // Node's types omit raw handles.
@@ -29,9 +30,13 @@ process.on('message', (message: unknown, socket: unknown) => {
     case 'wait':
       proxy.maxWaitMs = Number(fields['ms'])
       break
+    case 'assets':
+      proxy.assets = new Assets(String(fields['folder']))
+      break
     case 'flow':
       proxy.flow({
         key: String(key),
+        release: typeof release === 'string' ? release : undefined,
         host: typeof host === 'string' ? host : undefined,
         ports: portsOf(ports),
         trustedProxies: textsOf(trustedProxies)

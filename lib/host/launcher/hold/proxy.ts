@@ -7,10 +7,12 @@ import { OutcomeBuffer, type OutcomeBatch } from '../measure/outcomes.ts'
 import { RequestMeter } from '../measure/request-meter.ts'
 import { pickSide, type Split } from '../split.ts'
 import { batchTimeMs } from '../write-batch.ts'
+import type { Assets } from './assets.ts'
 import { Backend, type Outcome, type Upstream } from './backend.ts'
 import { ClientConnection } from './client-connection.ts'
 import { Exchange } from './exchange.ts'
 import type { Request } from './request.ts'
+import { sendAsset } from './send-asset.ts'
 
 /** Queue limits. A request beyond them is rejected and counts as lost. */
 export interface HoldBounds {
@@ -56,6 +58,7 @@ const drainCreditMs = 30_000
  * forwarded is sent again only if it is idempotent and met a closing connection (RFC 9112, 9.3.1).
  */
 export class HoldProxy {
+  assets: Assets | null = null
   #bounds: HoldBounds
   readonly #servers = new Map<string, Server>()
   readonly #backends = new Map<string, Backend>()
@@ -166,8 +169,8 @@ export class HoldProxy {
     return backend.lost - lostBefore
   }
 
-  #backendOf({ key, host, ports, trustedProxies }: Upstream): Backend {
-    const upstream = { key, host, ports, trustedProxies }
+  #backendOf({ key, release, host, ports, trustedProxies }: Upstream): Backend {
+    const upstream = { key, release, host, ports, trustedProxies }
     const known = this.#backends.get(key)
     if (known !== undefined && isDeepStrictEqual(known.upstream, upstream)) return known
     const meter = this.#meters.get(key) ?? new RequestMeter(new OutcomeBuffer())
@@ -177,12 +180,17 @@ export class HoldProxy {
     return backend
   }
 
-  #send(entry: Entry): void {
+  #send(entry: Entry, assets = this.assets): void {
     if (entry.client.isClosed) return
     const split = this.#active === null ? null : this.#split
     const backend = split === null ? this.#active : pickSide(split, entry.request.origin)
     const port = backend?.upstream.ports[entry.name]
-    if (backend === null) this.#enqueue(entry)
+    const asset = assets?.find(backend?.upstream.release ?? '', entry.name, entry.request) ?? null
+    if (asset !== null) {
+      void sendAsset(asset, entry.request, entry.client).then(
+        (isSent) => isSent || this.#send(entry, null)
+      )
+    } else if (backend === null) this.#enqueue(entry)
     else if (port === undefined) this.#reject(entry)
     else {
       const onEnd = (outcome: Outcome): void => {

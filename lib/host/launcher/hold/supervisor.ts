@@ -24,6 +24,7 @@ export class HoldSupervisor {
   #flow: Upstream | null = null
   #split: Split<Upstream> | null = null
   #waitMs: number | null = null
+  #assetFolder: string | null = null
   #lastId = 0
   /** Totals of earlier proxy processes. */
   #before: HoldCounts = zeroCounts
@@ -65,6 +66,12 @@ export class HoldSupervisor {
   wait(ms: number): void {
     this.#waitMs = ms
     this.#child?.send({ do: 'wait', ms })
+  }
+
+  /** Makes the proxy read the folder's index, now and after each restart. */
+  loadAssets(folder: string): void {
+    this.#assetFolder = folder
+    this.#child?.send({ do: 'assets', folder })
   }
 
   flow(upstream: Upstream): void {
@@ -122,6 +129,7 @@ export class HoldSupervisor {
     child.on('error', () => undefined)
     child.on('message', (message) => this.#onMessage(message))
     child.once('exit', () => this.#ended(child))
+    if (this.#assetFolder !== null) this.loadAssets(this.#assetFolder)
     for (const [name, socket] of this.#sockets) this.#sendSocket(name, socket)
     if (this.#waitMs !== null) child.send({ do: 'wait', ms: this.#waitMs })
     if (this.#flow !== null) child.send({ do: 'flow', ...this.#flow })

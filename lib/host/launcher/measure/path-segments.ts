@@ -19,6 +19,8 @@ const manyDigits = /(?:\d\D*){4}|(?:\d+\D+){2}\d/
 const unbrokenLetters = /[a-z]{28}/
 const words = /[A-Z]?[a-z]+|[A-Z]|\d/g
 const fingerprint = /[./-](?=[\w-]*[\dA-Z])[\w-]{8,}[./]/
+const buildOutput =
+  /\.(?:m?js|css|map|wasm|woff2?|ttf|otf)$|\/(?:assets|static|_next|_nuxt|_astro|_app)\//
 
 /** `METHOD /path`, without the query and the host. */
 export function requestKey(method: string, target: string): string {
@@ -42,7 +44,19 @@ export function placeholderOf(segment: string): string | null {
 
 /** Whether a static file's path holds a build hash, so that the next release removes the file. */
 export function isFingerprinted(path: string): boolean {
-  return staticFile.test(path) && fingerprint.test(path)
+  return (staticFile.test(path) || path.includes('/_next/data/')) && fingerprint.test(path)
+}
+
+/** What a hashed file's URL and its path in a tree have in common; null for another file. */
+export function hashedName(path: string): string | null {
+  if (!isFingerprinted(path)) return null
+  // Next.js puts the hash of some files into their folder's name.
+  return /(?<=\/)(?=[\w-]*[\dA-Z])[\w-]{20,}\/[^/]+$|[^/]+$/.exec(path)?.[0] ?? null
+}
+
+/** Tells the files of a front-end build from uploads, whose names can look hashed too. */
+export function isBuildOutput(path: string): boolean {
+  return buildOutput.test(path)
 }
 
 function isIdentifier(segment: string): boolean {

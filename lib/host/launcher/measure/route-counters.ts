@@ -46,6 +46,7 @@ export class RouteCounters implements OutcomeSink {
   readonly #others = new Map<string, Counts>()
   #totals = new Counts()
   #firstMs: number | null = null
+  #release = ''
 
   constructor(memory: RouteMemory) {
     this.#memory = memory
@@ -56,7 +57,8 @@ export class RouteCounters implements OutcomeSink {
     return { successes, failures, refusals, unanswered }
   }
 
-  clear(): void {
+  clear(release = ''): void {
+    this.#release = release
     this.#tallies = new WeakMap()
     this.#others.clear()
     this.#totals = new Counts()
@@ -118,6 +120,11 @@ export class RouteCounters implements OutcomeSink {
   #ofBadRequest(key: string, outcome: RequestOutcome, nowMs: number): Counts {
     const route = this.#memory.table.find(key)
     if (route === null) return this.#other(unmatchedRoute)
+    const isRefused = outcome === outcomes.notFound || outcome === outcomes.refusal
+    const build = isRefused ? this.#memory.buildOf(key, this.#release) : null
+    // A page from a node with another version has named it.
+    if (build === 'other') return this.#other(unmatchedRoute)
+    if (build === 'own') return this.#tally(route).counts
     const mayBeGuess =
       (outcome === outcomes.notFound && hasPlaceholder.test(route.name)) ||
       (outcome === outcomes.refusal && route.name.includes(anySegment))

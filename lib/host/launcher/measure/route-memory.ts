@@ -1,5 +1,7 @@
 import { readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { bestEffort } from '../../system/system-errors.ts'
+import type { ReleaseAssets } from '../asset-index.ts'
+import { hashedName, isBuildOutput } from './path-segments.ts'
 import { hashOf, RouteTable } from './route-table.ts'
 
 const saveIntervalMs = 60_000
@@ -17,6 +19,8 @@ export class RouteMemory {
   readonly listeners = new Set<string>()
   /** Hashes of exact paths; newer ones overwrite older ones. */
   readonly #worked = new Uint32Array(65_536)
+  /** By release, the names of its files that hold a build hash. */
+  #hashed = new Map<string, ReadonlySet<string>>()
   #path: string | null = null
   #saved = ''
   #savedMs = -Infinity
@@ -29,6 +33,22 @@ export class RouteMemory {
   hasWorked(key: string): boolean {
     const hash = hashOf(key)
     return this.#worked[hash % this.#worked.length] === hash
+  }
+
+  setHashedFiles(releases: readonly Pick<ReleaseAssets, 'release' | 'hashed'>[]): void {
+    this.#hashed = new Map(releases.map(({ release, hashed }) => [release, new Set(hashed)]))
+  }
+
+  /**
+   * Whose hashed file a request names, as seen by `release`; null if that is unknown. A file that no
+   * tree lists, such as an embedded one, is known by having worked.
+   */
+  buildOf(key: string, release: string): 'own' | 'other' | null {
+    const name = hashedName(key)
+    if (name === null) return null
+    if (this.#hashed.get(release)?.has(name) === true) return 'own'
+    const isListed = [...this.#hashed.values()].some((names) => names.has(name))
+    return isListed || (isBuildOutput(key) && this.hasWorked(key)) ? 'other' : null
   }
 
   /** Names in a missing or damaged file are learned again. */

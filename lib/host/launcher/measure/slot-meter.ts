@@ -47,9 +47,10 @@ export class SlotMeter {
     replay(outcomes, this.#routes, performance.now())
   }
 
-  clear(): void {
+  /** Starts again from zero, for `release`. */
+  clear(release?: string): void {
     this.requests.clear()
-    this.#routes.clear()
+    this.#routes.clear(release)
     Object.assign(this.#output, { lines: 0, errors: 0 })
     this.#generation++
   }

@@ -4,7 +4,7 @@ import { appendFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test from 'brittle'
 import { outcomeOfStatus } from '../../../../lib/host/launcher/measure/outcomes.ts'
-import { requestKey } from '../../../../lib/host/launcher/measure/path-segments.ts'
+import { hashedName, requestKey } from '../../../../lib/host/launcher/measure/path-segments.ts'
 import { RouteCounters } from '../../../../lib/host/launcher/measure/route-counters.ts'
 import { RouteMemory } from '../../../../lib/host/launcher/measure/route-memory.ts'
 import { hashOf } from '../../../../lib/host/launcher/measure/route-table.ts'
@@ -16,10 +16,11 @@ class Version {
   readonly clock: { nowMs: number }
   readonly #counters: RouteCounters
 
-  constructor(previous?: Version) {
+  constructor(previous?: Version, release = '') {
     this.memory = previous?.memory ?? new RouteMemory()
     this.clock = previous?.clock ?? { nowMs: 0 }
     this.#counters = new RouteCounters(this.memory)
+    this.#counters.clear(release)
   }
 
   get routes(): Record<string, RouteCounts> {
@@ -160,7 +161,35 @@ test('the hashed files of the previous build may be gone, but other files may no
   const refusals = (version: Version): number => version.routes['GET /js/:file.js']!.refusals
   t.is(refusals(new Version(old).ask(after).ask(before, 404)), 0)
   t.is(refusals(new Version(old).ask(after).ask(plain, 404)), 1)
-  t.ok(refusals(new Version(old).repeat(100, () => after, 404)) > 70)
+  t.ok(refusals(new Version(old).repeat(100, () => '/js/app-Zx81LmQa.js', 404)) > 70)
+})
+
+test("another build's file never counts, however few requests are for the version's own", (t) => {
+  const [old, lazy, own] = ['app-BxKa9wfZ.js', 'lazy-Dq3LmQ_a.js', 'app-Ck3LmQ_a.js']
+  const [data, upload] = ['/_next/data/V1StGXR8_Z5jdHi6B/cart.json', '/up/IMG_20261226.jpg']
+  const before = new Version().repeat(150, (i) => [`/js/${old}`, data, upload][i % 3]!)
+  const refusals = (path: string, status = 404): number =>
+    Object.entries(new Version(before, 'b').repeat(200, () => path, status).routes)
+      .filter(([name]) => name !== 'unmatched')
+      .reduce((sum, [, route]) => sum + route.refusals, 0)
+  t.is(refusals(`/js/${old}`) + refusals(`/js/${old}`, 403) + refusals(data), 0)
+  t.ok(refusals(upload) > 100, 'uploads are no part of a build')
+  const hashed = (...names: string[]): void =>
+    before.memory.setHashedFiles([
+      { release: 'a', hashed: [old, lazy] },
+      { release: 'b', hashed: names }
+    ])
+  hashed(own)
+  t.is(refusals(`/js/${lazy}`), 0, 'a file that this node was never asked for')
+  t.is(refusals(`/js/${own}`), 200)
+  hashed(old)
+  t.is(refusals(`/js/${old}`), 200, 'a file that both builds have')
+  const [one, two] = ['DEQhPpgwyHiF5jaMVOsea', 'VGM2OaMjNa39RxN5WI_VG'].map(
+    (id) => `/_next/static/${id}/_buildManifest.js`
+  )
+  before.ask(one!)
+  hashed(hashedName(two!.replace('_next', '.next'))!)
+  t.alike([refusals(one!), refusals(two!)], [0, 200], 'the hash is in the name of the folder')
 })
 
 test('an empty answer is a refusal where a body is expected', (t) => {
