@@ -40,6 +40,7 @@ const descriptions: Readonly<Record<Reason, string>> = {
   'hook-retries': 'a hook requested too many retries',
   'baseline-bad': 'the previous version was already unhealthy',
   'host-lost': 'the machine went down',
+  'slow-host': 'it failed, and this machine was too slow to check whether it is at fault',
   halted: 'the fleet halted it',
   aborted: 'its signers aborted it',
   floor: 'it is below a version floor',

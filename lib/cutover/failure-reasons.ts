@@ -42,6 +42,7 @@ const QUARANTINE_KINDS = {
   'hook-retries': 'host',
   'baseline-bad': 'host',
   'host-lost': 'host',
+  'slow-host': 'host',
   inconclusive: 'host',
   halted: 'fleet',
   aborted: 'fleet',
@@ -107,9 +108,16 @@ export function isReason(text: string | null): text is Reason {
   return text !== null && Object.hasOwn(QUARANTINE_KINDS, text)
 }
 
-/** Whether a defect was found on the host, so that the release may run once it is repaired. */
+/** Whether a defect was found or suspected on the host, so that the release may run once it is repaired. */
 export function isRepairable(reason: Reason | null): boolean {
-  const reasons: readonly (Reason | null)[] = ['disk', 'denied', 'port', 'runtime', 'mount']
+  const reasons: readonly (Reason | null)[] = [
+    'disk',
+    'denied',
+    'port',
+    'runtime',
+    'mount',
+    'slow-host'
+  ]
   return reasons.includes(reason)
 }
 

@@ -6,6 +6,7 @@ import { inBackground } from '../../base/resource.ts'
 import { HOUR, MINUTE, SECOND } from '../../base/units.ts'
 import type { Command } from '../../cutover/commands.ts'
 import type { Event } from '../../cutover/events.ts'
+import { isBefore } from '../../cutover/edges/operation.ts'
 import { quarantineKind, type Reason } from '../../cutover/failure-reasons.ts'
 import { backoffMs } from '../../cutover/restart-backoff.ts'
 import type { CutoverState } from '../../cutover/state.ts'
@@ -19,6 +20,10 @@ import type { HostFault } from '../requirements/requirement.ts'
 const pollMs = 5 * SECOND
 /** A check can hang on a network mount, and must not hold up a rollback for long. */
 const checkTimeoutMs = 5 * SECOND
+/** The limit while the running version is undisturbed. */
+const patientTimeoutMs = MINUTE
+/** For this long, a slow check that found no fault stands in for others that time out. */
+const clearedMs = HOUR
 /** A fault that keeps returning may be caused by the attempts themselves. */
 const promptRetries = 3
 const retryBackoff = { leastMs: MINUTE, mostMs: 6 * HOUR }
@@ -34,6 +39,7 @@ type ProcessFailure = Extract<
   Event,
   { tag: 'exited' | 'unhealthy' | 'start-timeout' | 'start-failed' }
 >
+type Finding = { readonly reason: Reason }
 type Diagnose = (failure: Failure) => Promise<HostFault | null>
 
 /**
@@ -44,6 +50,8 @@ export class HostFaultMonitor {
   readonly #deps: HostFaultMonitorDeps
   readonly #diagnosis: Diagnosis
   readonly #queue = new SerialQueue()
+  /** By release, when a check that had timed out ended without finding a fault. */
+  readonly #cleared = new Map<string, { readonly atMs: number; isRetryDue: boolean }>()
   #queued = 0
   #cancelPoll: (() => void) | null = null
   #isClosed = false
@@ -57,7 +65,8 @@ export class HostFaultMonitor {
   watch(): void {
     const { clock, failures } = this.#deps
     if (this.#isClosed || this.#cancelPoll !== null) return
-    if (!failures.all.some(({ fault }) => fault !== undefined)) return
+    const isRetryDue = [...this.#cleared.values()].some((cleared) => cleared.isRetryDue)
+    if (!isRetryDue && !failures.all.some(({ fault }) => fault !== undefined)) return
     this.#cancelPoll = clock.after(pollMs, () => void this.#poll().catch(inBackground))
   }
 
@@ -125,13 +134,16 @@ export class HostFaultMonitor {
     const { op: current } = this.#deps.state()
     if (current?.op !== op || !plan.restarts) return null
     const { release } = current
-    const fault = await this.#bounded(this.#diagnosis.beforeStart({ release, gen: plan.gen }))
-    if (fault === null) return null
+    const fault = await this.#bounded(
+      this.#diagnosis.beforeStart({ release, gen: plan.gen }),
+      checkTimeoutMs
+    )
+    if (fault === null || fault === 'timeout') return null
     this.#record({ release, source: 'install', message: 'cannot run on this machine' }, fault)
     return { tag: 'failed', op, reason: fault.reason }
   }
 
-  async #diagnoseCommand(reason: Reason): Promise<HostFault | null> {
+  async #diagnoseCommand(reason: Reason): Promise<Finding | null> {
     const { op } = this.#deps.state()
     const diagnosis = this.#diagnosis
     // A rollback that cannot be completed is the operator's to resolve.
@@ -158,17 +170,46 @@ export class HostFaultMonitor {
     )
   }
 
-  /** Diagnoses the release's latest failure from one of `sources`, and records the fault with it. */
+  /**
+   * Diagnoses the release's latest failure from one of `sources`, and records the fault with it. A
+   * check that takes too long blames nobody yet, and goes on in the background.
+   */
   async #explain(
     release: string,
     sources: readonly Failure['source'][],
     diagnose: Diagnose
-  ): Promise<HostFault | null> {
-    await this.#bounded(this.#deps.failures.settled())
-    const failure = this.#latestFailure(release, sources)
-    const fault = failure === undefined ? null : await this.#bounded(diagnose(failure))
-    if (failure !== undefined && fault !== null) this.#record(failure, fault)
-    return fault
+  ): Promise<Finding | null> {
+    const { clock, failures, state } = this.#deps
+    const check = async (): Promise<HostFault | null> => {
+      await failures.settled()
+      const failure = this.#latestFailure(release, sources)
+      const fault = failure === undefined ? null : await diagnose(failure).catch(ignoreUnreadable)
+      // Meanwhile, another attempt may have begun.
+      const isLatest = failure !== undefined && failure === this.#latestFailure(release, sources)
+      if (fault !== null && isLatest && !this.#isClosed) this.#record(failure, fault)
+      return fault
+    }
+    const checking = check()
+    const limitMs = isUndisturbed(state(), release) ? patientTimeoutMs : checkTimeoutMs
+    const fault = await this.#bounded(checking, limitMs)
+    if (fault !== 'timeout') return fault
+    if (clock.steadyMs() - (this.#cleared.get(release)?.atMs ?? -Infinity) < clearedMs) return null
+    checking.then((late) => {
+      if (late === null) this.#cleared.set(release, { atMs: clock.steadyMs(), isRetryDue: true })
+      return this.watch()
+    }, inBackground)
+    return { reason: 'slow-host' }
+  }
+
+  /** The host was sound after all, so another attempt can count against the release. */
+  #retryCleared(): void {
+    const { op, quarantine } = this.#deps.state()
+    for (const [release, cleared] of this.#cleared) {
+      if (!cleared.isRetryDue || op?.release === release) continue
+      cleared.isRetryDue = false
+      const entry = quarantine.find((item) => item.release === release && item.code === 'slow-host')
+      if (entry?.active === true) this.forward({ tag: 'retry', release, isRepaired: true })
+    }
   }
 
   #latestFailure(release: string, sources: readonly Failure['source'][]): Failure | undefined {
@@ -200,29 +241,39 @@ export class HostFaultMonitor {
       failures.clear(release)
       this.forward({ tag: 'retry', release, isRepaired: true })
     }
+    this.#retryCleared()
     this.#cancelPoll = null
     this.watch()
   }
 
-  /** Null if the work takes too long, or cannot read what it needs. */
-  async #bounded<T>(work: Promise<T>): Promise<T | null> {
+  async #bounded<T>(work: Promise<T>, limitMs: number): Promise<T | 'timeout' | null> {
     let cancel: () => void = noop
-    const timeout = new Promise<null>((resolve) => {
-      cancel = this.#deps.clock.after(checkTimeoutMs, () => resolve(null))
+    const timeout = new Promise<'timeout'>((resolve) => {
+      cancel = this.#deps.clock.after(limitMs, () => resolve('timeout'))
     })
     try {
-      return await Promise.race([work, timeout])
-    } catch (error) {
-      if (isOtaError(error) || isSystemError(error)) return null
-      throw error
+      return await Promise.race([work.catch(ignoreUnreadable), timeout])
     } finally {
       cancel()
     }
   }
 }
 
+/** A check that cannot read what it needs finds nothing. */
+function ignoreUnreadable(error: unknown): null {
+  if (isOtaError(error) || isSystemError(error)) return null
+  throw error
+}
+
+/** Whether the running version still serves while `release` is being tried. */
+function isUndisturbed({ op }: CutoverState, release: string): boolean {
+  if (op?.release !== release) return false
+  const isBeside = op.state === 'cutover' && op.handover === 'overlap' && op.next === null
+  return isBeside || isBefore(op.state, 'cutover')
+}
+
 /** Keeps a reason that already names the host. */
-function hostReason(reason: Reason, fault: HostFault): Reason {
+function hostReason(reason: Reason, fault: Finding): Reason {
   return quarantineKind(reason) === 'host' ? reason : fault.reason
 }
 
