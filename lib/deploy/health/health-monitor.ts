@@ -8,6 +8,7 @@ export type HealthChange = 'healthy' | 'unhealthy' | 'start-timeout'
 const startPollMs = 100
 const answerMsMax = 5_000
 const notReady = 'the app has not reported that it is ready'
+const notOwn = 'another program answered on its port'
 
 /** App-reported state that is combined with the probes on every poll. */
 export interface HealthGate {
@@ -90,6 +91,8 @@ export class HealthMonitor {
         isReady ? await probeFailure(this.#clock, probe, this.#target, timeoutMs) : notReady
       )
     )
+    const isFirstPass = this.#isStarting && !failures.some(Boolean)
+    if (isFirstPass && (await this.#target.isOwn?.()) === false) failures.push(notOwn)
     this.#polling = false
     if (this.#stopped) return
     const gate = this.#gate()
@@ -100,11 +103,14 @@ export class HealthMonitor {
       this.#update(passed)
     // The listener may have stopped this monitor.
     if (this.#isStopped()) return
-    const isStarting = this.#state === 'starting' || this.#state === 'late'
     this.#cancel = this.#clock.after(
-      isStarting ? Math.min(startPollMs, intervalMs) : intervalMs,
+      this.#isStarting ? Math.min(startPollMs, intervalMs) : intervalMs,
       () => this.start()
     )
+  }
+
+  get #isStarting(): boolean {
+    return this.#state === 'starting' || this.#state === 'late'
   }
 
   #isStopped(): boolean {

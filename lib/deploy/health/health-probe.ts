@@ -12,6 +12,8 @@ export interface ProbeTarget {
   /** `host:port` of each listen entry, the app's own. */
   readonly addresses: Readonly<Record<string, string>>
   readonly startedMs: number
+  /** Whether it is the app that listens there. Assumed by default. */
+  readonly isOwn?: (() => Promise<boolean>) | undefined
   /** Runs a command probe. */
   readonly run: (argv: readonly string[], timeMs: number) => Promise<CommandResult>
 }

@@ -1,4 +1,6 @@
+import { isOtaError } from '../../base/errors.ts'
 import type { Log } from '../../base/ports.ts'
+import type { SlotName } from '../../cutover/state.ts'
 import { clientAddressWarning } from '../../records/ota-json/client-address.ts'
 import type { ServingMode, SlotView } from '../../host/launcher/types.ts'
 import { LauncherRefusal, type LauncherClient } from '../../host/launcher/launcher-client.ts'
@@ -53,6 +55,16 @@ export class Listeners {
     const message =
       'the launcher is too old for proxyProtocol: update the package and restart ota-node'
     throw new LauncherRefusal(message, 'ENOTSUP')
+  }
+
+  /** Whether no other program has taken a private port. An older launcher cannot tell. */
+  async isOwn(slot: SlotName): Promise<boolean> {
+    try {
+      return (await this.#client.request('confirm', { slot }))['isOwn'] !== false
+    } catch (error) {
+      if (error instanceof LauncherRefusal || isOtaError(error, 'TIMEOUT')) return true
+      throw error
+    }
   }
 
   /** To be called once a process listens on its private `ports`. */

@@ -10,7 +10,7 @@ import { ResponsibilityProbe } from './responsibility-probe.ts'
 
 const responsibilityBounds: CommandBounds = { timeMs: 10_000, isLiteral: true }
 
-interface MonitorOptions extends Pick<ProbeTarget, 'addresses'> {
+interface MonitorOptions extends Pick<ProbeTarget, 'addresses' | 'isOwn'> {
   /** Runs a command beside the process. */
   readonly exec: (argv: Argv, bounds: CommandBounds) => Promise<CommandResult>
   readonly onChange: (change: HealthChange) => void
@@ -20,12 +20,13 @@ interface MonitorOptions extends Pick<ProbeTarget, 'addresses'> {
 export function startMonitors(
   clock: Clock,
   running: AppProcess,
-  { addresses, exec, onChange }: MonitorOptions
+  { addresses, isOwn, exec, onChange }: MonitorOptions
 ): void {
   stopMonitors(running)
   const { spec } = running
   const target = {
     addresses,
+    isOwn,
     startedMs: clock.steadyMs(),
     run: async (argv: Argv, timeMs: number) => await exec(argv, { timeMs }),
     gate: () => gateOf(running)

@@ -365,6 +365,7 @@ export class ProcessExecutor {
     const app = this.#runningApp(slot, running, view)
     startMonitors(this.#clock, running, {
       addresses: this.listeners.addressesOf(spec, view),
+      isOwn: async () => await this.listeners.isOwn(slot),
       exec: async (argv, bounds) =>
         await this.#deps.runners.programOf(spec).exec(app, argv, bounds),
       onChange: (tag) => {
@@ -382,6 +383,7 @@ export class ProcessExecutor {
   /** Blames the release unless the host lacks something or the operator overrode the command. */
   #spawnReason(slot: SlotName, errno: string): Reason {
     if (errno === 'ENOMEM' || errno === 'EAGAIN') return 'memory'
+    if (errno === 'EADDRINUSE') return 'port'
     if (errno === noNetworkErrno) return 'runtime'
     return this.#running[slot]?.spec.overridden === true ? 'command' : 'exit'
   }

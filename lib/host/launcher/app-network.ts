@@ -28,7 +28,7 @@ export async function openAppNetwork(
 ): Promise<AppNetwork | string> {
   if (containerPorts === undefined) {
     const ports: Record<string, number> = {}
-    for (const name of names) ports[name] = await freePort()
+    for (const name of names) ports[name] = await freePort(Object.values(ports))
     return { address: { ports }, enter: [], attach: noop, close: noop }
   }
   const report = (text: string): void => output(Buffer.from(`ota-node: ${text}\n`))

@@ -115,6 +115,10 @@ export class Frontend {
     this.#hold.loadAssets(folder)
   }
 
+  block(slot: 'a' | 'b', ports: readonly number[]): void {
+    this.#hold.block(slot, ports)
+  }
+
   /** A change of the route ends a split. */
   async route(to: 'a' | 'b' | null): Promise<void> {
     if (to !== this.#routes.routed) this.setSplit(null)

@@ -200,6 +200,7 @@ export class Launcher {
       },
       confine: async (order) => await this.#confinement.confine(name, order),
       drain: async (target, how) => await this.#front.drain(name, target, how),
+      block: (ports) => this.#front.block(name, ports),
       sweep: async () => await this.#confinement.sweep(name),
       oom: async (signal) => await this.#confinement.oom(name, signal),
       onExit: () => {
@@ -248,6 +249,8 @@ export class Launcher {
       case 'assets':
         this.#front.loadAssets(this.#config.home, this.#routes)
         return {}
+      case 'confirm':
+        return { isOwn: this.#slots[parseSlot(slot)].ports.confirm() }
       case 'listen':
         return { addr: await this.#listen(request) }
       case 'unlisten':

@@ -1,14 +1,15 @@
 /** Allocates the app's private ports and exposes them as variables. */
 import { createServer } from 'node:net'
 
-export async function freePort(): Promise<number> {
+/** `chosen` are ports that are free but already promised. */
+export async function freePort(chosen: readonly number[] = []): Promise<number> {
   return await new Promise((resolve, reject) => {
     const server = createServer()
     server.once('error', reject)
     server.listen({ host: '127.0.0.1', port: 0 }, () => {
       const bound = server.address()
       const port = typeof bound === 'object' && bound !== null ? bound.port : 0
-      server.close(() => resolve(port))
+      server.close(() => resolve(chosen.includes(port) ? freePort(chosen) : port))
     })
   })
 }

@@ -12,6 +12,8 @@ export interface RelayTarget {
   /** The address of its `ports`; loopback by default. */
   readonly host?: string
   readonly ports: Readonly<Record<string, number>>
+  /** Those on which another program might answer. */
+  readonly blocked?: ReadonlySet<number>
   /** The ports that expect a PROXY protocol header, by name. */
   readonly proxyProtocol?: Readonly<Record<string, ProxyProtocol>> | undefined
   /** For the hold proxy: the release that it started from. */

@@ -120,7 +120,8 @@ export class Relay {
     const { host = '127.0.0.1', ports, proxyProtocol = {} } = target
     const port = ports[name]
     const version = Object.hasOwn(proxyProtocol, name) ? proxyProtocol[name] : undefined
-    if (port !== undefined) return { host, port, proxyProtocol: version }
+    if (port !== undefined)
+      return target.blocked?.has(port) === true ? null : { host, port, proxyProtocol: version }
     return this.#servers.has(name) ? null : (this.#public.get(name) ?? null)
   }
 }

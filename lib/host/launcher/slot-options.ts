@@ -17,6 +17,8 @@ export interface SlotOptions {
   readonly confine: (order: SpawnOrder) => Promise<Confine | string>
   /** Drains the proxies; resolves with the number of requests cut off. */
   readonly drain: (target: RelayTarget, timeouts: DrainTimeouts) => Promise<number>
+  /** Tells the hold proxy which of the slot's ports must get no connection. */
+  readonly block?: (ports: readonly number[]) => void
   /** Kills processes that left the process group. */
   readonly sweep: () => Promise<void>
   /** Detects an OOM kill and its source. */

@@ -12,7 +12,7 @@ import type { SlotOptions } from './slot-options.ts'
 import { OutputTail } from './output-log.ts'
 import { capTimeouts, type DrainTimeouts } from './drain-timeouts.ts'
 import { removePidFile, writePidFile } from './pid-files.ts'
-import { someTaken } from './ports.ts'
+import { PortGuard } from './port-guard.ts'
 import { stopDescendants, stopGroup } from './process-group.ts'
 import { detachProcess, closeOutput, defaultPassOptions, startProcess } from './start-process.ts'
 import type { Started } from './start-process.ts'
@@ -27,8 +27,6 @@ export interface ShutdownOptions {
   readonly allMs?: number
 }
 
-/** Retries when another process takes the chosen port first. */
-const portTriesMax = 5
 /** Part of `allMs` reserved for the app to close its files. */
 const closeMs = 10_000
 
@@ -37,6 +35,7 @@ export class AppSlot {
   /** How its release is stopped when the launcher stops. */
   ending: ShutdownOptions = { drain: null, graceMs: 5_000 }
   readonly meter: SlotMeter
+  readonly ports: PortGuard
   readonly #options: SlotOptions
   readonly #counts = { connections: 0, lost: 0 }
   #order: SpawnOrder | null = null
@@ -53,7 +52,6 @@ export class AppSlot {
   #live = false
   #inc: number | null = null
   #exits: readonly number[] = []
-  #portTries = 0
   #timer: NodeJS.Timeout | null = null
   #exitWaiters: (() => void)[] = []
   /** Clean-up after the previous process. */
@@ -62,6 +60,7 @@ export class AppSlot {
   constructor(options: SlotOptions) {
     this.#options = options
     this.meter = new SlotMeter(options.routes)
+    this.ports = new PortGuard(() => options.block?.([...this.ports.blocked]))
   }
 
   get isFree(): boolean {
@@ -132,7 +131,7 @@ export class AppSlot {
     this.#tree = order.release
     this.#restart = restart
     this.#live = (order.pass ?? defaultPassOptions).mode === 'live'
-    this.#portTries = 0
+    this.ports.reset()
     this.meter.clear(order.release)
     try {
       await this.#spawn(order)
@@ -262,7 +261,7 @@ export class AppSlot {
     this.#leader = started
     this.#tree = order.release
     const { release, proxyProtocol, trustedProxies } = order
-    const proxy = { release, proxyProtocol, trustedProxies }
+    const proxy = { release, proxyProtocol, trustedProxies, blocked: this.ports.blocked }
     const counters = { counts: this.#counts, meter: this.meter.requests }
     this.#target = { ...network.address, ...proxy, links: new Set(), ...counters, served: false }
     this.#status = 'up'
@@ -272,8 +271,17 @@ export class AppSlot {
     child.once('exit', (code, signal) => void this.#exited(started, code, signal))
     if (child.pid === undefined) return
     this.#channel = stream === null ? null : this.#listenTo(stream, order)
-    writePidFile(pids, name, child.pid, { signal: order.signal, graceMs: this.ending.graceMs, tag })
-    emit({ slot: name, what: 'started', pid: child.pid, ...network.address })
+    const { pid } = child
+    const how = { signal: order.signal, graceMs: this.ending.graceMs, tag }
+    writePidFile(pids, name, pid, how)
+    const ports = network.address.host === undefined ? Object.values(network.address.ports) : []
+    this.ports.watch({
+      pid,
+      tag,
+      ports,
+      stop: () => void stopGroup(pid, { ...how, graceMs: 2_000 })
+    })
+    emit({ slot: name, what: 'started', pid, ...network.address })
     if (this.#live) this.#channel?.send(`OTA=takeover:${this.#inc}`)
   }
 
@@ -312,6 +320,7 @@ export class AppSlot {
     const { child, tag } = started
     if (this.#child !== child) return
     this.#child = null
+    this.ports.onExit()
     removePidFile(this.#options.pids, this.#options.name)
     for (const resolve of this.#exitWaiters.splice(0)) resolve()
     if (this.#status === 'ending') return
@@ -325,15 +334,13 @@ export class AppSlot {
     // Roll back before any asynchronous work.
     const isRolledBack = this.#options.onExit()
     const oom = await this.#trackCleanup(this.#cleanUpAfterExit(signal, tag))
-    const isPortLost = !isRolledBack && (await this.#isPortTaken())
     await outputRead
+    const served = this.#target?.served === true
+    const cause = isRolledBack ? null : await this.ports.explainExit(this.#tail.text, served)
     // Stopped or replaced in the meantime.
     if (this.#order !== order || this.#status !== 'down') return
-    if (isPortLost) {
-      this.#portTries++
-      await this.#respawn()
-      return
-    }
+    if (cause === 'retry') return await this.#respawn()
+    if (cause === 'taken') return this.#failed(null, 'EADDRINUSE')
     this.#exits = recordExit(this.#exits, performance.now())
     const restarting = this.#restart
     if (restarting) this.#scheduleRestart()
@@ -353,12 +360,6 @@ export class AppSlot {
     await this.#options.sweep()
     await stopDescendants(tag, 0)
     return oom
-  }
-
-  async #isPortTaken(): Promise<boolean> {
-    const { host, ports, served } = this.#target ?? { ports: {}, served: true }
-    if (served || host !== undefined || this.#portTries >= portTriesMax) return false
-    return await someTaken(Object.values(ports))
   }
 
   #scheduleRestart(): void {

@@ -2,7 +2,7 @@
  * Reads `/proc`. A process can exit at any moment and other systems have no `/proc`, so what cannot
  * be read is empty or null. Sizes come from fields in kB, because the page size varies.
  */
-import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
+import { closeSync, openSync, readdirSync, readFileSync, readlinkSync, readSync } from 'node:fs'
 import { endianness } from 'node:os'
 import { KIB } from '../../base/units.ts'
 import { errnoOf } from './system-errors.ts'
@@ -156,7 +156,32 @@ export function readAvailableMemory(): number | null {
 
 /** The listening TCP sockets of this network namespace. Slow on a machine with many connections. */
 export function readListeners(): readonly TcpListener[] {
-  const tables = readProc('net/tcp') + readProc('net/tcp6')
+  return parseListeners(readProc('net/tcp') + readProc('net/tcp6'))
+}
+
+/** Stops at the first connection. Linux lists listeners before those, but an emulation may not. */
+export function readListenersQuickly(): readonly TcpListener[] {
+  const tables = ['tcp', 'tcp6'].map((name) => unlessUnreadable(() => readUntilConnection(name)))
+  return parseListeners(tables.join('\n'))
+}
+
+function readUntilConnection(table: string): string {
+  const fd = openSync(`/proc/net/${table}`, 'r')
+  try {
+    const buffer = Buffer.allocUnsafe(4 * KIB)
+    let text = ''
+    while (!/^ *\d+: \S+ \S+ 0[^A] /m.test(text.slice(-buffer.length))) {
+      const size = readSync(fd, buffer)
+      if (size === 0) break
+      text += buffer.toString('latin1', 0, size)
+    }
+    return text.slice(0, text.lastIndexOf('\n') + 1)
+  } finally {
+    closeSync(fd)
+  }
+}
+
+function parseListeners(tables: string): readonly TcpListener[] {
   const lines = tables.matchAll(/^ *\d+: (\w+):(\w+) \S+ 0A(?: +\S+){5} +(\d+)/gm)
   return [...lines].map(([, words = '', port = '', inode]) => {
     const bytes = Buffer.from(words, 'hex')

@@ -33,6 +33,9 @@ process.on('message', (message: unknown, socket: unknown) => {
     case 'assets':
       proxy.assets = new Assets(String(fields['folder']))
       break
+    case 'block':
+      proxy.blocked.set(String(key), textsOf(fields['blocked'])?.map(Number) ?? [])
+      break
     case 'flow':
       proxy.flow({
         key: String(key),

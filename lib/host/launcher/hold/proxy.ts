@@ -59,6 +59,8 @@ const drainCreditMs = 30_000
  */
 export class HoldProxy {
   assets: Assets | null = null
+  /** By process key, the ports on which another program might answer. */
+  readonly blocked = new Map<string, readonly number[]>()
   #bounds: HoldBounds
   readonly #servers = new Map<string, Server>()
   readonly #backends = new Map<string, Backend>()
@@ -192,6 +194,7 @@ export class HoldProxy {
       )
     } else if (backend === null) this.#enqueue(entry)
     else if (port === undefined) this.#reject(entry)
+    else if (this.blocked.get(backend.upstream.key)?.includes(port) === true) this.#sendLater(entry)
     else {
       const onEnd = (outcome: Outcome): void => {
         backend.transfers.delete(transfer)
@@ -214,10 +217,12 @@ export class HoldProxy {
       this.#counts.lost++
       backend.lost++
     } else if (outcome === 'stale') this.#send(entry)
-    else if (outcome === 'unsent') {
-      const waiting = this.#enqueue(entry)
-      if (waiting !== null) setTimeout(() => this.#retry(waiting), retryMs)
-    }
+    else if (outcome === 'unsent') this.#sendLater(entry)
+  }
+
+  #sendLater(entry: Entry): void {
+    const waiting = this.#enqueue(entry)
+    if (waiting !== null) setTimeout(() => this.#retry(waiting), retryMs)
   }
 
   #reject({ client }: Entry): void {

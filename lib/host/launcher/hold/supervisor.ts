@@ -20,6 +20,7 @@ export class HoldSupervisor {
   readonly #onRequests: (...taken: TakenRequests) => void
   readonly #drains = new Map<number, (lost: number) => void>()
   readonly #sockets = new Map<string, () => RawSocket | undefined>()
+  readonly #blocked = new Map<string, readonly number[]>()
   #child: ChildProcess | null = null
   #flow: Upstream | null = null
   #split: Split<Upstream> | null = null
@@ -72,6 +73,12 @@ export class HoldSupervisor {
   loadAssets(folder: string): void {
     this.#assetFolder = folder
     this.#child?.send({ do: 'assets', folder })
+  }
+
+  /** Makes requests for these ports of a process wait. */
+  block(key: string, ports: readonly number[]): void {
+    this.#blocked.set(key, ports)
+    this.#child?.send({ do: 'block', key, blocked: ports })
   }
 
   flow(upstream: Upstream): void {
@@ -130,6 +137,7 @@ export class HoldSupervisor {
     child.on('message', (message) => this.#onMessage(message))
     child.once('exit', () => this.#ended(child))
     if (this.#assetFolder !== null) this.loadAssets(this.#assetFolder)
+    for (const [key, ports] of this.#blocked) this.block(key, ports)
     for (const [name, socket] of this.#sockets) this.#sendSocket(name, socket)
     if (this.#waitMs !== null) child.send({ do: 'wait', ms: this.#waitMs })
     if (this.#flow !== null) child.send({ do: 'flow', ...this.#flow })

@@ -1,0 +1,167 @@
+import {
+  readChildren,
+  readDescriptorTargets,
+  readListenersQuickly,
+  readProc,
+  type TcpListener
+} from '../system/proc.ts'
+import { findTagged } from '../system/process-tag.ts'
+import { someTaken } from './ports.ts'
+
+/** Starts on new ports before the failure is reported. */
+const triesMax = 5
+const minPollMs = 50
+const maxPollMs = 5_000
+/** A port that shows no listener for this long may be forwarded by the kernel. */
+const blockMs = 60_000
+/** Another program that listens on this many new ports in a row may be working for the app. */
+const helperTries = 3
+/** It is, if the app outlives that by this long. */
+const helperMs = 10_000
+/** These leave the listening to a service of the host. */
+const delegating = /^(?:docker|podman|nerdctl|systemd-run)/
+/** The addresses that receive a connection to 127.0.0.1. */
+const reachable = /^(?:0+|(?:0{20}ffff)?7f000001)$/
+
+export interface GuardedProcess {
+  readonly pid: number
+  readonly tag?: number | undefined
+  /** Its private ports on loopback. */
+  readonly ports: readonly number[]
+  /** Called when another program has one of them. */
+  readonly stop: () => void
+}
+
+/**
+ * A private port is free from its choice until the app binds it, and again after an exit. This keeps
+ * traffic from a port until the app is seen to hold it, and notices if another program does.
+ */
+export class PortGuard {
+  /** The ports that must get no connection now. */
+  readonly blocked = new Set<number>()
+  readonly #onChange: () => void
+  #app: GuardedProcess | null = null
+  #unverified: readonly number[] = []
+  #startedMs = 0
+  #takenMs: number | null = null
+  #tries = 0
+  #timer: NodeJS.Timeout | undefined
+
+  /** `onChange` is called after `blocked` has changed. */
+  constructor(onChange: () => void) {
+    this.#onChange = onChange
+  }
+
+  /** To be called for each new order. */
+  reset(): void {
+    this.#tries = 0
+  }
+
+  watch(app: GuardedProcess): void {
+    this.#app = app
+    this.#unverified = app.ports
+    this.#startedMs = performance.now()
+    this.#takenMs = null
+    // The public port is always listed, unless this system does not show its sockets.
+    const canSee = app.ports.length > 0 && readListenersQuickly().length > 0
+    this.#block(canSee ? app.ports : [])
+    if (canSee) this.#schedule()
+  }
+
+  /** After a probe has passed: whether the answer can only have come from the app. */
+  confirm(): boolean {
+    this.#check()
+    if (this.#app === null || this.#takenMs !== null) return false
+    this.#block([])
+    return true
+  }
+
+  onExit(): void {
+    clearTimeout(this.#timer)
+    if (this.#app !== null) this.#block(this.#app.ports)
+    this.#app = null
+  }
+
+  /** After an exit: `retry` on new ports, `taken` if that keeps failing, or null for another cause. */
+  async explainExit(output: string, hasServed: boolean): Promise<'retry' | 'taken' | null> {
+    const ports = hasServed ? [] : this.#unverified
+    const isTaken = this.#takenMs !== null || (await someTaken(ports))
+    // An outgoing connection can hold a port for just a moment.
+    const isReported = ports.some((port) => reportsInUse(output, port))
+    if ((isTaken || isReported) && this.#tries++ < triesMax) return 'retry'
+    this.reset()
+    return isTaken ? 'taken' : null
+  }
+
+  #schedule(): void {
+    const ageMs = performance.now() - this.#startedMs
+    const poll = (): void => {
+      this.#check()
+      if (this.#takenMs === null && ageMs >= blockMs) this.#block([])
+      if (this.#unverified.length > 0) this.#schedule()
+    }
+    this.#timer = setTimeout(poll, Math.min(maxPollMs, minPollMs + ageMs / 50)).unref()
+  }
+
+  #check(): void {
+    const app = this.#app
+    if (app === null || this.#unverified.length === 0) return
+    const mayBeHelper = this.#tries + 1 >= helperTries
+    if (this.#takenMs !== null && !mayBeHelper) return
+    const bound = listenersOn(this.#unverified)
+    // A socket can move between the app's processes, or close, while they are read.
+    const isTaken = isForeign(bound, app) && isForeign(listenersOn(this.#unverified), app)
+    const nowMs = performance.now()
+    if (isTaken && (!mayBeHelper || nowMs - (this.#takenMs ?? nowMs) < helperMs)) {
+      this.#takenMs ??= nowMs
+      this.#block(app.ports)
+      if (!mayBeHelper) app.stop()
+    } else if (bound.length > 0) {
+      const wasTaken = this.#takenMs !== null
+      this.#takenMs = null
+      this.#unverified = this.#unverified.filter((port) => bound.every((on) => on.port !== port))
+      this.#block(this.#unverified.filter((port) => wasTaken || this.blocked.has(port)))
+    }
+  }
+
+  #block(ports: readonly number[]): void {
+    if (ports.join() === [...this.blocked].join()) return
+    this.blocked.clear()
+    for (const port of ports) this.blocked.add(port)
+    this.#onChange()
+  }
+}
+
+function listenersOn(ports: readonly number[]): readonly TcpListener[] {
+  return readListenersQuickly().filter(
+    ({ port, address }) => ports.includes(port) && reachable.test(address)
+  )
+}
+
+/** Whether one of the sockets is certainly not the app's. */
+function isForeign(listeners: readonly TcpListener[], { pid, tag }: GuardedProcess): boolean {
+  const sockets = new Set(listeners.map(({ socket }) => socket))
+  const areHeldBy = (pids: Iterable<number>): boolean => {
+    for (const member of pids) {
+      const targets = readDescriptorTargets(member)
+      if (targets === null || delegating.test(readProc(`${member}/comm`))) return true
+      for (const target of targets) sockets.delete(target)
+      if (sockets.size === 0) return true
+    }
+    return false
+  }
+  if (sockets.size === 0 || areHeldBy(withDescendants(pid))) return false
+  // Only now, because this reads every process of the host.
+  return !areHeldBy(tag === undefined ? [] : findTagged(tag))
+}
+
+function withDescendants(pid: number): ReadonlySet<number> {
+  const pids = new Set([pid])
+  for (const parent of pids) for (const child of readChildren(parent)) pids.add(child)
+  return pids
+}
+
+function reportsInUse(output: string, port: number): boolean {
+  const number = new RegExp(`\\b${port}\\b`)
+  return output.split('\n').some((line) => /EADDRINUSE|in use/i.test(line) && number.test(line))
+}
