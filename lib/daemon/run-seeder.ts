@@ -19,8 +19,9 @@ import {
   type DaemonContext
 } from './context.ts'
 import { privateReleaseOf } from '../trust/private/release-keys.ts'
+import { releasesToSeed } from '../rollout/decide/in-service.ts'
 
-/** Number of releases per channel that a seeder stores in full. */
+/** Number of releases per channel that a seeder stores in full, besides the one in service. */
 const releasesPerChannel = 3
 
 /**
@@ -94,13 +95,8 @@ class ReleaseDownloader {
   #scheduleLatest(): void {
     if (this.#stop.signal.aborted) return
     const { trustState } = this.#context.authority
-    const perChannel = new Map<string, number>()
-    for (const { body } of trustState.releases) {
-      const count = (perChannel.get(body.channel) ?? 0) + 1
-      perChannel.set(body.channel, count)
-      if (count <= releasesPerChannel)
-        for (const artifact of body.artifacts) this.#schedule(artifact)
-    }
+    for (const { body } of releasesToSeed(trustState, releasesPerChannel))
+      for (const artifact of body.artifacts) this.#schedule(artifact)
   }
 
   #schedule(artifact: Artifact): void {

@@ -26,6 +26,8 @@ export interface OfferResult {
   readonly id: Bytes | null
   readonly spread: 'eager' | 'lazy' | 'none'
   readonly ref: SetRef | null
+  /** The record only repeats an earlier one in time, so no decision needs to be made again. */
+  readonly isRoutine?: boolean
   /** A condition to log: `CLOCK_SKEW` for a future-dated beacon (S48). */
   readonly code?: Code
 }

@@ -18,9 +18,10 @@ import type { Reporter } from './reports/reporter.ts'
 import type { ReportPosition } from './reports/rollout-evidence.ts'
 import type { Rollout } from './rollouts.ts'
 import type { PoolSeat } from './membership/pool-seat.ts'
-import type { MajorityVerdict, VerdictKind } from './reports/verdict-set.ts'
+import type { MajorityVerdict, VerdictKind, FinalVerdicts } from './reports/verdict-set.ts'
 import type { MembershipLimits } from './membership/membership-store.ts'
 import type { SeatedNode } from './weight-delays.ts'
+import type { PresenceView } from './presence-store.ts'
 
 /** The read-only queries that `decide` makes on the evidence. `hex` is a release id in hex. */
 export interface PoolView {
@@ -29,6 +30,8 @@ export interface PoolView {
   aggregate(hex: string): Aggregate
   reporters(hex: string): readonly Reporter[]
   verdicts(hex: string): MajorityVerdict
+  finalVerdicts(hex: string): FinalVerdicts
+  readonly presence: PresenceView
   members(nowMs: number): readonly CensusMember[]
   census(nowMs: number): CensusEstimate
   /** With open membership every key has a seat, and evidence never halts a rollout. */

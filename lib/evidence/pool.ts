@@ -40,8 +40,15 @@ import type { ReporterKey, ReportPosition } from './reports/rollout-evidence.ts'
 import { ReportStore } from './reports/report-store.ts'
 import type { Rollout } from './rollouts.ts'
 import { openSeat, type PoolSeat } from './membership/pool-seat.ts'
-import type { MajorityVerdict, VerdictKind } from './reports/verdict-set.ts'
+import {
+  type MajorityVerdict,
+  type VerdictKind,
+  noFinalVerdicts,
+  type FinalVerdicts
+} from './reports/verdict-set.ts'
 import { heldByWeight, isHeavy, totalWeight, type SeatedNode } from './weight-delays.ts'
+import { PresenceStore, type PresenceView } from './presence-store.ts'
+import { DurableRecords, splitRecords } from './durable-records.ts'
 
 const noMembers: readonly SeatedNode[] = []
 
@@ -62,6 +69,8 @@ export class Pool implements EvidencePool, PoolView {
   readonly #roles: RoleEvidence
   readonly #rollouts: ReportStore
   readonly #preflight: PreflightStore
+  readonly #presence = new PresenceStore()
+  readonly #durable = new DurableRecords()
   #deferred: Evidence[] = []
   readonly #budget: EvidenceBudget
 
@@ -75,7 +84,8 @@ export class Pool implements EvidencePool, PoolView {
     this.#roles = new RoleEvidence({ trustState, verify: (evidence) => this.#verify(evidence) })
     const checks = {
       verify: (evidence: Evidence) => this.#verify(evidence),
-      isSeated: (node: ReporterKey) => this.#isSeated(node)
+      isSeated: (node: ReporterKey) => this.#isSeated(node),
+      seatOf: ({ hex, key }: ReporterKey) => this.#seat(hex, key)
     }
     this.#preflight = new PreflightStore(trustState, checks)
     this.#rollouts = new ReportStore(trustState, checks)
@@ -127,13 +137,15 @@ export class Pool implements EvidencePool, PoolView {
     if (tag === 'enrol' || tag === 'outcome') {
       return this.#rollouts.addReport(evidence, hex, seat, nowMs)
     }
-    if (tag === 'census') return this.#addCensus(evidence, seat, nowMs)
-    // Open membership has no slots to limit the number of voters, so ignore verdicts (S60).
-    return this.isOpen ? ignored : this.#rollouts.addVerdict(evidence, hex, seat)
+    if (tag === 'census') return this.#addCensus(evidence, nowMs)
+    // Open membership has no slots to limit the number of voters, so ignore the rest (S60).
+    if (this.isOpen) return ignored
+    if (tag === 'verdict') return this.#rollouts.addVerdict(evidence, hex)
+    return this.#presence.offer(evidence, nowMs, (record) => this.#verify(record))
   }
 
   sets(): readonly SetView[] {
-    const censuses = [...this.#census.views(), ...this.#eraCensus.views()]
+    const censuses = [...this.#census.views(), ...this.#eraCensus.views(), this.#presence.view()]
     const others = [...this.#preflight.views(), ...censuses, ...this.#roles.views()]
     const views = [this.#memberships.view(), ...this.#rollouts.views(), ...others]
     return views.filter((view) => view.count > 0)
@@ -171,6 +183,14 @@ export class Pool implements EvidencePool, PoolView {
     const evidence = this.#rollouts.get(hex)
     if (evidence === undefined || this.isOpen) return { tag: 'none', voters: 0 }
     return evidence.reading()
+  }
+
+  finalVerdicts(hex: string): FinalVerdicts {
+    return (this.isOpen ? null : this.#rollouts.get(hex)?.verdicts.finals()) ?? noFinalVerdicts
+  }
+
+  get presence(): PresenceView {
+    return this.#presence.all
   }
 
   members(nowMs: number): readonly CensusMember[] {
@@ -271,27 +291,33 @@ export class Pool implements EvidencePool, PoolView {
     return this.#roles.claim(nowMs)
   }
 
-  /**
-   * The records to store durably and pass to `restore`, which preserve brake receipt times and
-   * beacon sequence numbers. Returns the same array until something changes.
-   */
+  /** The records signed by roles, with the receipt times of brakes. */
   kept(): readonly PersistedRecord[] {
     return this.#roles.kept()
   }
 
-  /** Loads persisted records. Call before offering any evidence. */
-  restore(records: readonly PersistedRecord[], nowMs: number): void {
-    this.#roles.restore(records, nowMs)
+  /** What to store and pass to `restore`: `kept`, and outcomes. The same array until it changes. */
+  durable(): readonly PersistedRecord[] {
+    const membershipOf = (key: Bytes): Bytes | null => this.#memberships.membershipOf(key)
+    return this.#durable.select(this.kept(), this.#rollouts.all, membershipOf)
   }
 
-  #addCensus(evidence: Evidence, seat: PoolSeat, nowMs: number): OfferResult {
+  /** Loads stored or imported records. A verdict is kept even if its signer is no member. */
+  restore(records: readonly PersistedRecord[], nowMs: number): void {
+    const { memberships, verdicts, others } = splitRecords(records, this.#trustState.network)
+    this.#roles.restore(others, nowMs)
+    for (const wire of memberships) this.offer(wire, nowMs)
+    for (const verdict of verdicts) this.#rollouts.addVerdict(verdict, toHex(verdict.signer))
+  }
+
+  #addCensus(evidence: Evidence, nowMs: number): OfferResult {
     const { seq, ttlS, tsS } = evidence
     const [store, schedule] = seq === 0 ? [this.#census, hourly] : [this.#eraCensus, tenMinutes]
     const staleMs = Math.min(ttlS * 1_000, censusTtlMs(schedule)) + maxClockSkewMs
     if (ttlS === 0 || tsS * 1_000 + staleMs < nowMs) return ignored
     const anchor = this.#anchor(evidence.subject)
-    if (anchor === null || seat.issuedMs >= anchor.beforeMs) return ignored
-    return store.offer(evidence, anchor.id, { nowMs, verify: (record) => this.#verify(record) })
+    if (anchor === null) return ignored
+    return store.offer(evidence, anchor, { nowMs, verify: (record) => this.#verify(record) })
   }
 
   #offerMembership(item: Bytes, nowMs: number): OfferResult {
@@ -323,11 +349,10 @@ export class Pool implements EvidencePool, PoolView {
     return measureEvidence({ rollouts, preflight: this.#preflight, censuses, permanent, channel })
   }
 
-  #anchor(subject: Bytes): { readonly id: Bytes; readonly beforeMs: number } | null {
+  #anchor(subject: Bytes): Bytes | null {
     const { network } = this.#trustState
-    if (equal(subject, network.subarray(0, 16))) return { id: network, beforeMs: Infinity }
-    const rollout = this.#rollouts.findBySubject(subject)
-    return rollout === undefined ? null : { id: rollout.id, beforeMs: rollout.votersBeforeMs }
+    if (equal(subject, network.subarray(0, 16))) return network
+    return this.#rollouts.findBySubject(subject)?.id ?? null
   }
 
   #seat(hex: string, nodeKey: Bytes): PoolSeat | null {
@@ -352,5 +377,6 @@ export class Pool implements EvidencePool, PoolView {
   #dropUnseated(): void {
     this.#rollouts.dropUnseated()
     this.#preflight.dropUnseated()
+    this.#presence.retain((node) => this.#isSeated(node))
   }
 }

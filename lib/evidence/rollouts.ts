@@ -30,7 +30,8 @@ export interface Rollout {
   /** Reporting keys that a resume excluded, in hex. */
   readonly excluded: ReadonlySet<string>
   /**
-   * To report, a certificate must predate this (S62); `votersBeforeMs` is for verdicts and census.
+   * A stolen invite must not vote a release through (S62). Newer certificates than this cannot widen
+   * a stage that has older nodes, and newer ones than `votersBeforeMs` cannot outvote older ones.
    */
   readonly reportersBeforeMs: number
   readonly votersBeforeMs: number

@@ -38,8 +38,8 @@ import { toPeerView } from './peer-view.ts'
 const membershipDelayMs = 50
 /** Cached peers dialled at startup, in addition to the twelve found by lookup. */
 const cachedPeerDials = 4
-/** Stage reports and the census come from every node, and each notification costs a decision. */
-const frequentTypes: ReadonlySet<number> = new Set([32, 34])
+/** Reports, census and presence come from every node, and each notification costs a decision. */
+const frequentTypes: ReadonlySet<number> = new Set([32, 34, 37])
 
 export type GossipChange = 'peers' | 'evidence'
 

@@ -1,7 +1,7 @@
 import { alloc, toHex, type Bytes } from '../base/bytes.ts'
 import type { Clock } from '../base/ports.ts'
 import type { AuthId, Heads } from '../records/frames/authority.ts'
-import type { Hello, Running } from '../records/frames/hello.ts'
+import { type Hello, type Running, HELLO_FEATURE } from '../records/frames/hello.ts'
 import { FRAME, type FrameNumber } from '../records/frames/frame-numbers.ts'
 import { encodeBye } from '../records/frames/connection.ts'
 import { setKey } from '../records/frames/set-ref.ts'
@@ -10,6 +10,7 @@ import { toShortZ32 } from '../trust/z32.ts'
 import { linkKeyInput, type GossipChannel } from './channel.ts'
 import type { SetView } from '../evidence/gossip-interface.ts'
 import type { PeerVerdict } from './versions/peer-verdict.ts'
+import { EVIDENCE } from '../records/evidence/types.ts'
 
 /**
  * The state of a gossip connection.
@@ -170,4 +171,9 @@ export class Peer {
       total -= sids.size + 1
     }
   }
+}
+
+/** Older peers would request records of a type that they do not know again in every round. */
+export function storesEvidence({ hello }: Pick<Peer, 'hello'>, type: number | undefined): boolean {
+  return type !== EVIDENCE.presence || ((hello?.features ?? 0) & HELLO_FEATURE.presence) !== 0
 }

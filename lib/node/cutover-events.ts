@@ -83,7 +83,7 @@ function haltEvents(
 }
 
 function completionEvents(
-  { completed }: Decision,
+  { completed, about }: Decision,
   state: CutoverState,
   trustState: TrustState
 ): readonly Event[] {
@@ -103,8 +103,13 @@ function completionEvents(
     if (isRunning || mayRetry) events.push({ tag: 'completed', release })
   }
   for (const release of supersededReleases(trustState)) {
+    // A superseded release can be the one in service, which a new server installs.
+    const isWanted = about && toZ32(about) === release
     const isOp =
-      state.op?.release === release && isBeforeHandover(state) && !isControlRestart(state.op)
+      !isWanted &&
+      state.op?.release === release &&
+      isBeforeHandover(state) &&
+      !isControlRestart(state.op)
     const isPrevious = state.pointer?.release === release && state.pointer.prev !== null
     if (isOp || (isPrevious && state.gcAt === null)) events.push({ tag: 'superseded', release })
   }

@@ -72,6 +72,7 @@ export function buildDecisionInput(
       applied: decodeIds(persisted.applied),
       appliedNow: decodeIds(overrides.now),
       operatorPolicy: buildOperatorPolicy(options, overrides, current.unfit),
+      canRestore: selfStartedMs === null,
       labels: overrides.labels,
       daemon: options.daemon,
       keyring: options.keyring,
@@ -99,15 +100,23 @@ export function buildDecisionInput(
         return localMetrics(services.readings, options.channel, current)
       }
     },
-    network: {
-      peers: services.gossip.peers().length,
-      nameOf: (key) => services.gossip.status?.table.nameOf(key) ?? null,
-      holdOf: (key) => services.gossip.status?.table.holdOf(key) ?? null,
-      settledSince: (sinceMs) => services.gossip.settled(time.steadyMs - (time.nowMs - sinceMs)),
-      coverage: (release, resume) => services.gossip.coverage(release, resume),
-      clockSkewMs: services.gossip.clockSkewMs(),
-      trustSettled: current.trustSettled
-    }
+    network: networkFacts(services.gossip, current.trustSettled, time)
+  }
+}
+
+function networkFacts(
+  gossip: NodeDeps['gossip'],
+  trustSettled: boolean,
+  time: { readonly nowMs: number; readonly steadyMs: number }
+): DecideInput['network'] {
+  return {
+    peers: gossip.peers().length,
+    nameOf: (key) => gossip.status?.table.nameOf(key) ?? null,
+    holdOf: (key) => gossip.status?.table.holdOf(key) ?? null,
+    settledSince: (sinceMs, peers) => gossip.settled(time.steadyMs - (time.nowMs - sinceMs), peers),
+    coverage: (release, resume) => gossip.coverage(release, resume),
+    clockSkewMs: gossip.clockSkewMs(),
+    trustSettled
   }
 }
 

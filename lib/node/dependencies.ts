@@ -46,8 +46,8 @@ export interface NodeDeps {
     | 'onBlock'
     | 'onAlarm'
     | 'replicate'
-  > &
-    Partial<Pick<ReleaseStore, 'waitForHolder'>>
+    | 'waitForHolder'
+  >
   /** Builds releases from source. Without it, prebuilt trees are downloaded. */
   readonly builder?: Pick<SourceBuilder, 'check' | 'build'> | null
   /** Other homes on this host, from which releases can be copied. */

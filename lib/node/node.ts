@@ -179,6 +179,11 @@ export class Node extends Resource {
     this.own({ close: scheduleIntegrityCheck(this.#ports.clock, checkDeps) })
   }
 
+  /** Call it before the network closes, so that no rollout waits for this node. */
+  async leave(): Promise<void> {
+    await this.#controller.leave()
+  }
+
   async status(): Promise<StatusView> {
     const snapshot = await this.#snapshot()
     const gen = snapshot.state.pointer?.gen

@@ -35,9 +35,8 @@ export interface ReleaseFetcherDeps {
   readonly log: Log
   readonly store: Pick<
     ReleaseStore,
-    'fetchTree' | 'fetchCore' | 'plainBlocks' | 'rebuild' | 'drop'
-  > &
-    Partial<Pick<ReleaseStore, 'waitForHolder'>>
+    'fetchTree' | 'fetchCore' | 'plainBlocks' | 'rebuild' | 'drop' | 'waitForHolder'
+  >
   /** Null to always download prebuilt trees. */
   readonly builder: Pick<SourceBuilder, 'check' | 'build'> | null
   readonly deployer: Pick<Deployer, 'home'>
@@ -190,7 +189,7 @@ export class ReleaseFetcher {
         if (!isOtaError(error, 'NO_PEERS') && !isOtaError(error, 'TIMEOUT')) return
       }
       const tree = find(release)?.artifact.tree
-      if (tree === undefined || store.waitForHolder === undefined) return
+      if (tree === undefined) return
       try {
         await store.waitForHolder(tree, signal)
       } catch (error) {

@@ -32,11 +32,15 @@ import type { OperatorSettings } from './operator/operator-settings.ts'
 import { rolloutNote } from './journal-notes.ts'
 import type { NodeTime } from './node-time.ts'
 import { lateFailureAlarm } from './app-health.ts'
+import { PresenceReporter } from './presence-reporter.ts'
+import { sleep } from '../base/sleep.ts'
 
 /** Delay that coalesces a burst of events into one reconcile. */
 const debounceMs = 20
 /** Longest time between reconciles. */
 const maxIntervalMs = 60_000
+/** Time for the last record to leave the socket. */
+const farewellMs = 100
 
 export interface RolloutControllerDeps {
   readonly ports: NodePorts
@@ -66,6 +70,7 @@ export class RolloutController {
   #scanned: TrustState | null = null
   #failedAttempt = ''
   readonly #participant: Participant
+  readonly #presence: PresenceReporter
   readonly #diskSpace: DiskSpaceMonitor
   #memory: RolloutMemory
   #decision: Decision | null = null
@@ -82,6 +87,7 @@ export class RolloutController {
       nodeKey: deps.options.pair.key,
       persist: (memory, nowMs) => this.#persist(memory, nowMs)
     })
+    this.#presence = new PresenceReporter(deps.ports.clock, services, deps.options)
     this.analysis = new AnalysisController({
       ...deps,
       isCompleted: (release) =>
@@ -132,7 +138,15 @@ export class RolloutController {
     this.#isOpen = true
   }
 
+  /** Tells the fleet that this node stops, and waits until that has been sent. */
+  async leave(): Promise<void> {
+    const { ports, services } = this.#deps
+    if (this.#presence.leave() && services.gossip.peers().length > 0)
+      await sleep(ports.clock, farewellMs)
+  }
+
   close(): void {
+    this.#presence.close()
     this.#cancelTimer()
     this.#cancelReconcile?.()
   }
@@ -224,7 +238,8 @@ export class RolloutController {
     this.#decision = decision
     const pending = cutoverEvents(decision, executor.state, trustState)
     for (const event of pending) await executor.step(event)
-    if (hasPublished) this.scheduleReconcile()
+    const hasAnnounced = this.#presence.update(decision, input.node.running)
+    if (hasPublished || hasAnnounced) this.scheduleReconcile()
     this.#armTimer(nowMs, leftMs)
   }
 

@@ -11,7 +11,7 @@ export interface BundleStorage {
   /** The folder whose file system stores the cores; used to check free space. */
   readonly home: string
   readonly authority: Pick<Authority, 'trustState' | 'intake' | 'list' | 'read'>
-  readonly pool: Pick<Pool, 'kept' | 'verdicts'>
+  readonly pool: Pool
   readonly store: Pick<ReleaseStore, 'hasWhole' | 'blocks' | 'buildTreeCore' | 'drop' | 'cipherOf'>
   readonly nowMs: () => number
   /** Accepts an evidence record as if a peer had sent it. */

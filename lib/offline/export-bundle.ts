@@ -1,5 +1,5 @@
 /** Exports statements and release content to a bundle file. */
-import { equal, toHex, type Bytes } from '../base/bytes.ts'
+import { equal, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import type { Disk } from '../base/ports.ts'
 import { packTree } from '../artifact/pack.ts'
@@ -8,7 +8,6 @@ import type { Artifact, CoreRef } from '../records/authority/release.ts'
 import type { TrustState } from '../trust/state/trust-state.ts'
 import type { KnownRelease } from '../trust/state/known-statement.ts'
 import { admittedReleases } from '../trust/state/release-order.ts'
-import { refusals } from '../trust/queries/release-permission.ts'
 import { formatJoin } from '../trust/join-string.ts'
 import { toZ32, toShortZ32 } from '../trust/z32.ts'
 import { resolveRelease } from '../node/operator/overrides.ts'
@@ -19,6 +18,8 @@ import { selectRecords } from './select-records.ts'
 import type { BundleStorage } from './bundle-storage.ts'
 import { artifactsFor } from '../records/authority/platforms.ts'
 import { cryptBlocks } from '../trust/private/core-cipher.ts'
+import { knownOutcome } from '../rollout/decide/in-service.ts'
+import { channelReleases, type ReleaseFacts } from '../rollout/decide/release-facts.ts'
 
 /** Summary of an export. Ids are z-base-32. */
 export interface ExportSummary {
@@ -108,19 +109,17 @@ export function selectExportRelease(trustState: TrustState, query: string): Know
   })
 }
 
-/**
- * Each channel's latest release that is not known to be aborted or halted. A bundle carries no
- * reports, so a new node would install a halted release.
- */
+/** Each channel's latest release that is not known to be aborted or halted. */
 function latestReleases(
-  { authority: { trustState }, pool }: BundleStorage,
+  { authority: { trustState }, pool, nowMs }: BundleStorage,
   channel: string | null
 ): readonly KnownRelease[] {
   const all = channel === null ? trustState.releases.map(({ body }) => body.channel) : [channel]
-  const isStopped = ({ id }: KnownRelease): boolean =>
-    refusals(trustState, id).aborted.length > 0 || pool.verdicts(toHex(id)).tag === 'halted'
+  const fleet = { trustState, pool, nowMs: nowMs() }
+  const isGood = (facts: ReleaseFacts): boolean =>
+    !facts.aborted && knownOutcome(fleet, facts) !== 'halted'
   return [...new Set(all)].flatMap(
-    (name) => admittedReleases(trustState, name).find((known) => !isStopped(known)) ?? []
+    (name) => channelReleases(trustState, name).findLast(isGood)?.known ?? []
   )
 }
 

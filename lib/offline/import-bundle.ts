@@ -18,6 +18,7 @@ import { pluralize, escapeText } from '../base/format-text.ts'
 import { newestJoin } from './export-bundle.ts'
 import type { BundleStorage } from './bundle-storage.ts'
 import { artifactsFor } from '../records/authority/platforms.ts'
+import { isVerdict } from '../evidence/durable-records.ts'
 
 /** Summary of an import. Ids are z-base-32. */
 export interface ImportSummary {
@@ -210,12 +211,18 @@ async function importStatements(
 }
 
 function importEvidence(
-  { offerEvidence }: BundleStorage,
+  { offerEvidence, pool, nowMs }: BundleStorage,
   records: readonly SignedRecord[]
 ): number {
   const offers = records
     .filter(({ tag }) => tag === 'evidence')
     .map(({ bytes }) => offerEvidence(bytes))
+  // The signers of verdicts may be gone, so that no peer can supply their memberships.
+  const verdicts = records.filter(({ bytes }) => isVerdict(bytes))
+  pool.restore(
+    verdicts.map(({ bytes }) => ({ wire: bytes, receivedMs: 0 })),
+    nowMs()
+  )
   return offers.filter(({ answer }) => answer === 'accepted').length
 }
 

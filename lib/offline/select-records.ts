@@ -4,13 +4,14 @@ import type { TrustState } from '../trust/state/trust-state.ts'
 import type { KnownRelease } from '../trust/state/known-statement.ts'
 import { compareOrder } from '../trust/state/release-order.ts'
 import type { BundleStorage } from './bundle-storage.ts'
+import { isVerdict } from '../evidence/durable-records.ts'
 
 /** First byte of encoded evidence. The pool also persists other kinds of record. */
 const evidenceByte = 0x01
 
 /**
  * Returns every statement a peer would get, so that no pause or abort is omitted, plus
- * attestations, brakes and beacons. Node reports are excluded, because a hand-picked sample proves
+ * attestations, brakes, beacons and the outcomes of rollouts. Node reports are excluded, because a hand-picked sample proves
  * nothing.
  *
  * With `release`, newer releases and other channels are excluded too: the importing node would wait
@@ -26,7 +27,11 @@ export function selectRecords(
     .list()
     .filter(({ id }) => !excluded.has(toHex(id)))
     .flatMap(({ id }) => authority.read(id) ?? [])
-  return [...statements, ...selectEvidence({ pool })]
+  const verdicts = pool
+    .durable()
+    .map(({ wire }) => wire)
+    .filter(isVerdict)
+  return [...statements, ...selectEvidence({ pool }), ...verdicts]
 }
 
 /** Returns the persisted attestations, brakes and beacons. */

@@ -13,14 +13,14 @@ const headerBytes = 2 + 8
 
 export interface EvidenceStoreOptions {
   readonly path: string
-  readonly pool: Pick<Pool, 'kept' | 'restore'>
+  readonly pool: Pick<Pool, 'durable' | 'restore'>
   readonly nowMs: number
 }
 
 /**
  * Stores the evidence that must survive a restart: brakes with their receipt times, attestations,
- * and the newest beacons, whose numbers must never decrease (S38, S104). The file is replaced
- * atomically on every change.
+ * the newest beacons, whose numbers must never decrease (S38, S104), and the outcomes of rollouts.
+ * The file is replaced atomically on every change.
  */
 export class EvidenceStore {
   readonly #disk: Disk
@@ -36,7 +36,7 @@ export class EvidenceStore {
     this.#log = log
     this.#path = path
     this.#pool = pool
-    this.#written = pool.kept()
+    this.#written = pool.durable()
   }
 
   /**
@@ -72,7 +72,7 @@ export class EvidenceStore {
   }
 
   async #write(): Promise<void> {
-    const records = this.#pool.kept()
+    const records = this.#pool.durable()
     if (records === this.#written) return
     try {
       await this.#disk.writeDurable(this.#path, encodeRecords(records))

@@ -42,6 +42,11 @@ export class Participant {
   /** Drafts stay here after a failed write, until a later step succeeds. */
   readonly #unsigned = new Map<string, EvidenceDraft>()
   #syncedMs = -Infinity
+  #seen: {
+    readonly trustState: unknown
+    readonly hasPeers: boolean
+    readonly atMs: number
+  } | null = null
 
   constructor(deps: ParticipantDeps) {
     this.#deps = deps
@@ -92,14 +97,21 @@ export class Participant {
    * take minutes to reach two different ones.
    */
   #decide(input: DecideInput): Decision {
-    const { network, nowMs } = input
+    const { network, nowMs, trustState } = input
     const answers: boolean[] = []
-    const settledSince = (sinceMs: number): boolean => {
-      const isSettled = network.settledSince(sinceMs)
+    const settledSince: typeof network.settledSince = (sinceMs, options) => {
+      const isSettled = network.settledSince(sinceMs, options)
       answers.push(isSettled)
       return isSettled
     }
-    const decision = decide({ ...input, network: { ...network, settledSince } })
+    const hasPeers = network.peers > 0
+    let seen = this.#seen
+    if (seen?.trustState !== trustState || seen.hasPeers !== hasPeers || seen.atMs > nowMs)
+      seen = this.#seen = { trustState, hasPeers, atMs: nowMs }
+    const decision = decide({
+      ...input,
+      network: { ...network, settledSince, changedMs: seen.atMs }
+    })
     if (answers.includes(false) && Math.abs(nowMs - this.#syncedMs) >= syncIntervalMs) {
       this.#syncedMs = nowMs
       this.#deps.gossip.startSyncRound()

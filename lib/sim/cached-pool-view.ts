@@ -32,6 +32,7 @@ interface RolloutCache {
  */
 export class CachedPoolView implements PoolView {
   readonly isOpen: boolean
+  readonly presence: PoolView['presence']
   readonly #pool: Pool
   readonly #seats = new Map<Bytes, PoolSeat | null>()
   #caches = new Map<string, RolloutCache>()
@@ -41,6 +42,7 @@ export class CachedPoolView implements PoolView {
   constructor(pool: Pool) {
     this.#pool = pool
     this.isOpen = pool.isOpen
+    this.presence = pool.presence
   }
 
   /** Call after new evidence and on every tick, since some results depend on the time. */
@@ -65,6 +67,10 @@ export class CachedPoolView implements PoolView {
 
   verdicts(hex: string): MajorityVerdict {
     return this.#cacheFor(hex).reading
+  }
+
+  finalVerdicts(hex: string): ReturnType<PoolView['finalVerdicts']> {
+    return this.#pool.finalVerdicts(hex)
   }
 
   members(nowMs: number): readonly CensusMember[] {

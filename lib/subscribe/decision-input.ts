@@ -64,7 +64,7 @@ export function buildSubscriptionInput(
     },
     network: {
       peers: gossip.peers().length,
-      settledSince: (sinceMs) => gossip.settled(steadyMs - (nowMs - sinceMs)),
+      settledSince: (sinceMs, peers) => gossip.settled(steadyMs - (nowMs - sinceMs), peers),
       coverage: (release, resume) => gossip.coverage(release, resume),
       clockSkewMs: gossip.clockSkewMs(),
       trustSettled: state.trustSettled

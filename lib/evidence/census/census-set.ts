@@ -25,6 +25,9 @@ export function censusTtlMs({ everyMs }: CensusSchedule): number {
   return 3 * everyMs
 }
 
+/** The value of `running` for a node without a release. */
+export const noRelease = '0000000000000000'
+
 /** A node as described by its newest census record. */
 export interface CensusMember {
   readonly hex: string

@@ -95,9 +95,15 @@ export class MembershipStore {
   /** The membership that peers need to accept this evidence, or null if they already have it. */
   membershipFor(evidence: Bytes): Bytes | null {
     if (!this.#common.isPartial) return null
-    const seat = this.#slots.slotOf(signerIn(evidence))
-    if (seat === null || this.#common.has(seat.slotId)) return null
-    return this.get(toHex(certificateId(seat.certificate)))
+    const key = signerIn(evidence)
+    const seat = this.#slots.slotOf(key)
+    return seat === null || this.#common.has(seat.slotId) ? null : this.membershipOf(key)
+  }
+
+  /** The membership of a key that has a seat, or null. */
+  membershipOf(nodeKey: Bytes): Bytes | null {
+    const seat = this.#slots.slotOf(nodeKey)
+    return seat && this.get(toHex(certificateId(seat.certificate)))
   }
 
   /** The seat of a node key, or null if it is unknown, revoked or in a contested slot. */

@@ -108,8 +108,8 @@ export class PreflightEvidence {
   /** Only shadow results from nodes drawn for the first stage count (S58). */
   #readShadow(evidence: Evidence, seat: PoolSeat): CandidateRecord | null {
     const { body, signer } = evidence
-    const { lottery, bands, reportersBeforeMs } = this.rollout
-    if (body.tag !== 'outcome' || seat.issuedMs >= reportersBeforeMs) return null
+    const { lottery, bands } = this.rollout
+    if (body.tag !== 'outcome') return null
     const { result, cause, stratum } = body.outcome
     const rank = drawPosition(lottery.seed, signer)
     const place = { u: rank, population: populationOf(stratum), lag: stageLag(this.rollout, seat) }

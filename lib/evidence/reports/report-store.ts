@@ -11,7 +11,7 @@ import type { PoolSeat } from '../membership/pool-seat.ts'
 
 export interface ReportStoreDeps {
   readonly verify: (evidence: Evidence) => boolean
-  readonly isSeated: (node: ReporterKey) => boolean
+  readonly seatOf: (node: ReporterKey) => PoolSeat | null
 }
 
 /** Validates stage reports and verdicts, and stores them by rollout. */
@@ -32,7 +32,7 @@ export class ReportStore {
       const existing = this.#byRelease.get(hex)
       const same = existing !== undefined && existing.rollout.resume === rollout.resume
       if (same) existing.rollout = rollout
-      byRelease.set(hex, same ? existing : new RolloutEvidence(rollout, this.#deps.isSeated))
+      byRelease.set(hex, same ? existing : new RolloutEvidence(rollout, this.#deps.seatOf))
     }
     for (const [hex, entry] of this.#byRelease) {
       // A new trust may arrive just before the release's signatures under it. Keep the evidence in
@@ -72,7 +72,6 @@ export class ReportStore {
   addReport(evidence: Evidence, hex: string, seat: PoolSeat, nowMs: number): OfferResult {
     const entry = this.#entryFor(evidence)
     if (entry === null || entry.rollout.excluded.has(hex)) return ignored
-    if (seat.issuedMs >= entry.rollout.reportersBeforeMs) return ignored
     const { body } = evidence
     if (body.tag !== 'enrol' && body.tag !== 'outcome') return ignored
     // Recompute the arm, so that a node cannot report out of turn (S58).
@@ -91,11 +90,11 @@ export class ReportStore {
   }
 
   /** Adds a drawn voter's verdict on the rollout. */
-  addVerdict(evidence: Evidence, hex: string, seat: PoolSeat): OfferResult {
+  addVerdict(evidence: Evidence, hex: string): OfferResult {
     const entry = this.#entryFor(evidence)
     if (entry === null || evidence.body.tag !== 'verdict') return ignored
     const { rollout, verdicts } = entry
-    if (rollout.excluded.has(hex) || seat.issuedMs >= rollout.votersBeforeMs) return ignored
+    if (rollout.excluded.has(hex)) return ignored
     const { word } = evidence.body.verdict
     const rank = verdictRank(rollout.lottery, evidence.signer)
     // The cutoff uses the signed fleet size, so nodes that join late compute the same one (S105).

@@ -48,7 +48,7 @@ export class RolloutEvidence {
   readonly verdicts = new VerdictSet()
   readonly #sets = new Map<string, StageSet>()
   readonly #aggregator: Aggregator
-  readonly #isSeated: (node: ReporterKey) => boolean
+  readonly #seatOf: (node: ReporterKey) => PoolSeat | null
   #verdictCache: { readonly version: number; readonly reading: MajorityVerdict } | null = null
   #aggregateCache: { readonly version: number; readonly aggregate: Aggregate } | null = null
   #reporterCache: { readonly version: number; readonly list: readonly Reporter[] } | null = null
@@ -56,10 +56,10 @@ export class RolloutEvidence {
   /** Set once the reports are evicted, so that peers cannot fill the sets again. */
   #isEvicted = false
 
-  constructor(rollout: Rollout, isSeated: (node: ReporterKey) => boolean) {
+  constructor(rollout: Rollout, seatOf: (node: ReporterKey) => PoolSeat | null) {
     this.rollout = rollout
     this.#aggregator = new Aggregator(rollout)
-    this.#isSeated = isSeated
+    this.#seatOf = seatOf
   }
 
   /** Incremented on every change to the stage sets. */
@@ -192,7 +192,7 @@ export class RolloutEvidence {
   dropUnseated(): void {
     for (const set of this.#sets.values()) {
       const before = set.version
-      set.retain(this.#isSeated)
+      set.retain((node) => this.#seatOf(node) !== null)
       if (set.version !== before) this.#version++
     }
     this.#verdictCache = null
@@ -202,9 +202,12 @@ export class RolloutEvidence {
   reading(): MajorityVerdict {
     const { version } = this.verdicts
     if (this.#verdictCache?.version !== version) {
-      const { bands, policy } = this.rollout
+      const { bands, policy, votersBeforeMs } = this.rollout
       const plan = { nodes: bands.nodes, isPaced: isPaced(policy) }
-      const reading = this.verdicts.read(plan, this.#isSeated)
+      const reading = this.verdicts.read(
+        plan,
+        (voter) => (this.#seatOf(voter)?.issuedMs ?? Infinity) < votersBeforeMs
+      )
       this.#verdictCache = { version, reading }
     }
     return this.#verdictCache.reading

@@ -26,9 +26,19 @@ interface Ballot {
   readonly stage: number
 }
 
-interface Voter {
+export interface Voter {
   readonly hex: string
   readonly key: Bytes
+}
+
+/** The nodes whose last verdict is of each final kind, with that verdict, members or not. */
+export type FinalVerdicts = Readonly<
+  Record<'completed' | 'halted', readonly (Voter & { readonly wire: Bytes })[]>
+>
+
+export const noFinalVerdicts: FinalVerdicts = { completed: [], halted: [] }
+
+interface StoredVoter extends Voter {
   readonly rank: bigint
   /** By kind. Two ballots of the same kind and stage are both kept as proof of equivocation. */
   readonly ballots: Record<VerdictKind, readonly Ballot[]>
@@ -36,10 +46,16 @@ interface Voter {
 
 /** The verdicts on one rollout: the 64 lowest ranks of each kind. */
 export class VerdictSet {
-  readonly #voters = new Map<string, Voter>()
-  readonly #order: Record<VerdictKind, Voter[]> = { 'widen-to': [], halted: [], completed: [] }
+  readonly #voters = new Map<string, StoredVoter>()
+  readonly #order: Record<VerdictKind, StoredVoter[]> = {
+    'widen-to': [],
+    halted: [],
+    completed: []
+  }
   version = 0
   #views: { readonly version: number; readonly views: readonly SetView[] } | null = null
+
+  #finals: { readonly version: number; readonly finals: FinalVerdicts } | null = null
 
   canStore(kind: VerdictKind, rank: bigint, hex: string): boolean {
     const worst = this.#order[kind][verdictsMax - 1]
@@ -65,7 +81,7 @@ export class VerdictSet {
     if (evidence.body.tag !== 'verdict') return false
     const { word: kind } = evidence.body.verdict
     const hex = toHex(evidence.signer)
-    const voter: Voter = this.#voters.get(hex) ?? {
+    const voter: StoredVoter = this.#voters.get(hex) ?? {
       hex,
       key: evidence.signer,
       rank,
@@ -93,10 +109,10 @@ export class VerdictSet {
    */
   read(
     { nodes, isPaced }: { readonly nodes: number; readonly isPaced: boolean },
-    isSeated: (voter: { readonly hex: string; readonly key: Bytes }) => boolean
+    counts: (voter: Voter) => boolean
   ): MajorityVerdict {
     const voters = [...this.#voters.values()]
-      .filter((voter) => effectiveKind(voter) !== null && isSeated(voter))
+      .filter((voter) => effectiveKind(voter) !== null && counts(voter))
       // Only a paced rollout can halt after it has completed.
       .filter(({ ballots }) => isPaced || ballots.halted.length * ballots.completed.length === 0)
       .toSorted((a, b) => (a.rank < b.rank ? -1 : a.rank > b.rank ? 1 : a.hex < b.hex ? -1 : 1))
@@ -120,6 +136,17 @@ export class VerdictSet {
       : { tag: 'stage', stage, voters: n }
   }
 
+  finals(): FinalVerdicts {
+    if (this.#finals?.version === this.version) return this.#finals.finals
+    const of = (kind: 'completed' | 'halted'): FinalVerdicts['halted'] =>
+      this.#order[kind]
+        .filter((voter) => effectiveKind(voter) === kind)
+        .flatMap(({ hex, key, ballots }) => ballots[kind].map(({ wire }) => ({ hex, key, wire })))
+    const finals = { completed: of('completed'), halted: of('halted') }
+    this.#finals = { version: this.version, finals }
+    return finals
+  }
+
   views(base: Pick<SetRef, 'type' | 'subject' | 'a'>): readonly SetView[] {
     if (this.#views?.version === this.version) return this.#views.views
     const views = verdictKinds.flatMap((kind, b): readonly SetView[] => {
@@ -141,19 +168,19 @@ export function verdictKindIndex(kind: VerdictKind): number {
 }
 
 /** A voter's strongest verdict. Null if it has none or equivocated. */
-function effectiveKind({ ballots }: Voter): VerdictKind | null {
+function effectiveKind({ ballots }: StoredVoter): VerdictKind | null {
   if (verdictKinds.some((kind) => ballots[kind].length > 1)) return null
   if (ballots.halted.length > 0) return 'halted'
   if (ballots.completed.length > 0) return 'completed'
   return ballots['widen-to'].length > 0 ? 'widen-to' : null
 }
 
-function stageOf({ ballots }: Voter, kind: VerdictKind): number {
+function stageOf({ ballots }: StoredVoter, kind: VerdictKind): number {
   return ballots[kind][0]?.stage ?? 0
 }
 
 /** The stage that the rollout has reached according to a voter. */
-function reachedStage(voter: Voter): number {
+function reachedStage(voter: StoredVoter): number {
   const kind = effectiveKind(voter)
   if (kind === 'completed') return stageOf(voter, 'completed')
   return kind === null ? 0 : stageOf(voter, kind)

@@ -17,7 +17,7 @@ import {
 } from '../../records/frames/anti-entropy.ts'
 import { TokenBucket } from '../token-bucket.ts'
 import { TimerGroup } from '../timer-group.ts'
-import type { Peer } from '../peer.ts'
+import { type Peer, storesEvidence } from '../peer.ts'
 import { sampleItems, samplePeers } from '../collections.ts'
 import type { GossipContext } from '../context.ts'
 import type { Broadcast } from './broadcast.ts'
@@ -155,7 +155,10 @@ export class AntiEntropy {
   start(peer: Peer, frames = 1): void {
     const state = this.#states.get(peer)
     if (state === undefined) return
-    const views = [...this.#context.pool.sets()].toSorted(byPriority)
+    const views = this.#context.pool
+      .sets()
+      .filter(({ ref }) => storesEvidence(peer, ref.type))
+      .toSorted(byPriority)
     state.startedMs = this.#context.clock.steadyMs()
     state.differs = false
     for (let frame = 0; frame < frames; frame++) {
@@ -306,7 +309,7 @@ function byPriority(x: SetView, y: SetView): number {
 
 function priority({ type }: SetRef): number {
   if (type === 0) return 0
-  // Attestations, brakes, beacons and verdicts are few and small, and can block a rollout step.
-  if (type === 35 || type >= 48) return 1
+  // Verdicts, presence and the records of roles are few and small, and can block a rollout step.
+  if (type >= 35) return 1
   return type === 32 ? 2 : 3
 }

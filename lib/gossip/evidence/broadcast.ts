@@ -15,7 +15,7 @@ import { TokenBucket } from '../token-bucket.ts'
 import { FANOUT } from './fanout.ts'
 import { TimerGroup } from '../timer-group.ts'
 import { RetryBuffer } from './retry-buffer.ts'
-import type { Peer } from '../peer.ts'
+import { type Peer, storesEvidence } from '../peer.ts'
 import { samplePeers, evictOldest } from '../collections.ts'
 import type { GossipContext } from '../context.ts'
 import { hidesLabels, membershipPrefix } from '../membership-proof.ts'
@@ -118,7 +118,7 @@ export class Broadcast {
     if (offered.id !== null) this.wantList.markReceived(offered.id)
     for (const peer of samplePeers(this.#context.random, this.#peers(), ownPush))
       this.send(peer, item)
-    this.#context.accepted(item, offered.ref)
+    if (offered.isRoutine !== true) this.#context.accepted(item, offered.ref)
     return offered
   }
 
@@ -165,7 +165,8 @@ export class Broadcast {
   /** Queues an item for a batched push, preceded by its author's membership if needed. */
   send(peer: Peer, item: Bytes): void {
     const state = this.#states.get(peer)
-    if (state === undefined || state.out.length >= inboxMax) return
+    if (state === undefined || state.out.length >= inboxMax || !storesEvidence(peer, item[1]))
+      return
     const membership = this.#context.pool.membershipFor?.(item) ?? null
     if (hidesLabels(this.#context, peer, membership ?? item)) return
     if (membership !== null && !state.sentMemberships.has(membership)) {
@@ -242,7 +243,7 @@ export class Broadcast {
         this.#forward(peer, item, offered)
         // A new membership can validate evidence that was ignored earlier.
         if (ref?.type === 0) this.retryIgnored()
-        this.#context.accepted(item, ref)
+        if (offered.isRoutine !== true) this.#context.accepted(item, ref)
         break
       case 'duplicate':
         if (id !== null) this.wantList.markReceived(id)
@@ -279,7 +280,7 @@ export class Broadcast {
       spread === 'eager' ? samplePeers(random, remaining, eagerHave) : this.#lazyPeers(source)
     for (const peer of offered) {
       const state = this.#states.get(peer)
-      if (state === undefined || holders.includes(peer)) continue
+      if (state === undefined || holders.includes(peer) || !storesEvidence(peer, ref.type)) continue
       const waiting = state.haves.get(name) ?? new Map<string, Bytes>()
       state.haves.set(name, waiting.set(peer.sid(id), id))
     }

@@ -24,6 +24,7 @@ export function buildHello(
     features:
       HELLO_FEATURE.status |
       HELLO_FEATURE.privacy |
+      HELLO_FEATURE.presence |
       (supportsDataConnections(options) ? HELLO_FEATURE.data : 0) |
       (learnsAddresses(options) ? HELLO_FEATURE.addresses : 0),
     roles,

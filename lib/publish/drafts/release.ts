@@ -20,6 +20,7 @@ import { createDraft, type Draft } from './request.ts'
 import { normalizeLine, normalizeNote } from '../../base/user-text.ts'
 import { withAssetPrefetch } from '../asset-rollout.ts'
 import { isDataRelease } from '../../records/ota-json/data-release.ts'
+import { inServiceExtension } from '../../records/authority/in-service-extension.ts'
 
 export interface Proposal {
   readonly packs: readonly { readonly file: PackFile; readonly otaJson: OtaJson }[]
@@ -36,6 +37,8 @@ export interface Proposal {
   readonly supersedes: Bytes | null
   readonly fixes: Bytes | null
   readonly floor: Floor
+  /** The release that is known to be in service, if any. */
+  readonly inService?: readonly Bytes[]
   /** Labels of role `draw`. */
   readonly drawers: readonly string[]
   /** Null selects the next number not seen or signed locally. */
@@ -86,7 +89,7 @@ export function proposeRelease(trustState: TrustState, proposal: Proposal): Draf
     artifacts: packs.map(({ file }) => file.artifact),
     source: proposal.source,
     policy,
-    ext: []
+    ext: inServiceExtension(proposal.inService ?? [])
   }
   return createDraft(trustState.network, { tag: 'release', release })
 }

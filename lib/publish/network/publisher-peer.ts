@@ -271,12 +271,14 @@ export class PublisherPeer extends Resource {
   /** Other commands of the home write the same file, so their records are merged in first. */
   async #saveEvidence(): Promise<void> {
     await this.#saving.run(async () => {
-      if (this.pool.kept() === this.#saved) return
+      if (this.pool.durable() === this.#saved) return
       const stored = new Pool(this.#authority.trustState)
       await openEvidenceStore(this.#publisher, stored, this.#log)
       // One-byte records are the pool's own markers.
       for (const { wire } of stored.kept()) if (wire.byteLength > 1) this.#offer(wire)
-      this.#saved = this.pool.kept()
+      const outcomes = stored.durable().slice(stored.kept().length)
+      this.pool.restore(outcomes, this.#publisher.clock.wallMs())
+      this.#saved = this.pool.durable()
       await this.#evidence?.write()
     })
   }

@@ -9,12 +9,13 @@ import { removeCachedSource } from '../source-cache.ts'
 import type { Artifact, CoreRef, Release, Source } from '../../records/authority/release.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
 import type { KnownRelease } from '../../trust/state/known-statement.ts'
-import { admittedReleases, compareOrder } from '../../trust/state/release-order.ts'
+import { compareOrder } from '../../trust/state/release-order.ts'
 import type { PublisherPeer } from './publisher-peer.ts'
 import { saveExcludePatterns } from '../exclusions.ts'
 import { cryptBlocks } from '../../trust/private/core-cipher.ts'
 import { withPackedBlocks } from '../packed-blocks.ts'
 import { cachedCipher, removeCipher } from '../private/cipher-cache.ts'
+import { releasesToSeed } from '../../rollout/decide/in-service.ts'
 
 /** Releases per channel whose cores are retained. */
 const KEPT_RELEASES = 10
@@ -159,12 +160,9 @@ export function countCoreCopies(
   }
 }
 
-/** The newest admitted releases of each channel, whose cores are served. */
+/** The releases whose cores are served. */
 export function servedReleases(trustState: TrustState): readonly KnownRelease[] {
-  const channels = [...new Set(trustState.releases.map(({ body }) => body.channel))]
-  return channels.flatMap((channel) =>
-    admittedReleases(trustState, channel).slice(0, KEPT_RELEASES)
-  )
+  return releasesToSeed(trustState, KEPT_RELEASES)
 }
 
 /**

@@ -40,6 +40,7 @@ import type { NodeList, NodeRow, RolloutSummary } from '../fleet/types.ts'
 import { refusals } from '../../trust/queries/release-permission.ts'
 import { thisPlatform } from '../platform.ts'
 import type { PublisherPeer } from './publisher-peer.ts'
+import { survivingOutcome } from '../../rollout/decide/in-service.ts'
 
 /** The highest rate of anti-entropy rounds that peers answer. */
 const syncIntervalMs = 10 * SECOND
@@ -123,15 +124,17 @@ export class RolloutObserver {
   outcomeOf({ id, body }: KnownRelease): ObservedRollout['outcome'] {
     if (refusals(this.#authority.trustState, id).aborted.length > 0) return 'aborted'
     const hex = toHex(id)
-    const { tag } = this.#peer.pool.verdicts(hex)
-    if (tag === 'halted' || tag === 'completed') return tag
+    const { trustState } = this.#authority
+    const fleet = { trustState, pool: this.#peer.pool, nowMs: this.#publisher.clock.wallMs() }
+    const facts = channelReleases(trustState, body.channel).find((other) => other.hex === hex)
+    const outcome = facts === undefined ? null : survivingOutcome(fleet, facts)
+    if (outcome !== null) return outcome
     const decision = this.#decisions.get(body.channel)
     if (decision?.halted.some((other) => equal(other, id))) return 'halted'
     if (decision?.completed.some((other) => equal(other, id))) return 'completed'
     // The votes on older releases may have been dropped.
     const isFollowed = decision?.memory.runs[hex] !== undefined && this.#peer.isSettled(0)
-    const votes = { pool: this.#peer.pool, nowMs: this.#publisher.clock.wallMs() }
-    return isFollowed && isVotedDown(votes, hex, body.policy) ? 'rejected' : null
+    return isFollowed && isVotedDown(fleet, hex, body.policy) ? 'rejected' : null
   }
 
   isFirst({ id, body }: KnownRelease): boolean {

@@ -27,6 +27,7 @@ import { warnOfExpiry } from '../trust-expiry.ts'
 import { isDataRelease } from '../../records/ota-json/data-release.ts'
 import { matchingArtifact, previousRelease } from '../previous-release.ts'
 import { isPrivateNetwork } from '../private/usable-record.ts'
+import { storedInService } from '../network/evidence-sync.ts'
 
 /** Releases are named by label or id prefix. Null leaves a value to the plan or the default. */
 export interface ReleaseSettings {
@@ -152,6 +153,7 @@ async function toProposal(
     policy: fixes === null ? plan.policy : withFixes(plan.policy),
     supersedes,
     fixes,
+    inService: await storedInService(publisher, trustState, channel),
     floor: parseFloor(trustState, request.floor ?? plan.floor),
     signed: await signedNumbers(publisher, trustState, channel),
     nowMs: publisher.clock.wallMs()

@@ -10,11 +10,52 @@ import type { KnownRelease } from '../../trust/state/known-statement.ts'
 import { admittedReleases, compareOrder } from '../../trust/state/release-order.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
 import { toShortZ32 } from '../../trust/z32.ts'
+import {
+  followersOf,
+  knownOutcome,
+  wasInService,
+  type FleetKnowledge
+} from '../../rollout/decide/in-service.ts'
+import { channelReleases } from '../../rollout/decide/release-facts.ts'
 
 export interface ReleaseHistory {
   readonly trustState: TrustState
   /** Says how the release is known to have failed in the fleet, or returns null. */
   readonly failureOf: (release: KnownRelease) => string | null
+  /** Whether it was ever in service; null if that is unknown. */
+  readonly wasServed: (release: KnownRelease) => boolean | null
+  /** Whether nodes are rolling it out. */
+  readonly isLive: (release: KnownRelease) => boolean
+}
+
+/** What the fleet's evidence says. With `isSynced`, peers have supplied all that they have. */
+export function fleetHistory(fleet: FleetKnowledge, isSynced: boolean): ReleaseHistory {
+  const factsOf = ({ id, body }: KnownRelease) => {
+    const all = channelReleases(fleet.trustState, body.channel)
+    const index = all.findIndex((facts) => equal(facts.id, id))
+    return { facts: all[index], earlier: all.slice(0, index), later: all.slice(index + 1) }
+  }
+  return {
+    trustState: fleet.trustState,
+    failureOf(release) {
+      const { facts } = factsOf(release)
+      return facts && knownOutcome(fleet, facts) === 'halted' ? 'was halted' : null
+    },
+    wasServed(release) {
+      const { facts, earlier, later } = factsOf(release)
+      if (facts === undefined || wasInService(fleet, facts)) return facts !== undefined
+      if (facts.first) return null
+      // Where an earlier outcome has survived, this one would have too.
+      const wouldBeKnown = isSynced || later.some((other) => knownOutcome(fleet, other) !== null)
+      const isMissing = wouldBeKnown && earlier.some((other) => wasInService(fleet, other))
+      return facts.superseded || isMissing ? false : null
+    },
+    isLive(release) {
+      const { facts } = factsOf(release)
+      if (facts === undefined || facts.aborted || facts.superseded) return false
+      return knownOutcome(fleet, facts) === null && followersOf(fleet, facts).length > 0
+    }
+  }
 }
 
 /** Equal for two lists of artifacts exactly if they install the same files. */
@@ -58,14 +99,15 @@ export function selectPromotion(trustState: TrustState, name: string, to: string
 }
 
 /**
- * Without `name`, the target is the last good release with other files. If the newest release is a
- * rollback it is its own target, so that repeating the command does not go back further.
+ * Without `name`, the target is the last release in service with other files. If the newest release
+ * is a rollback it is its own target, so that repeating the command does not go back further.
+ * `ended` is the release whose rollout must end, which the newest may be queued behind.
  */
 export function selectRollback(
   history: ReleaseHistory,
   channel: string,
   name: string | null
-): { readonly current: KnownRelease; readonly target: KnownRelease } {
+): Readonly<Record<'current' | 'target' | 'ended', KnownRelease>> {
   const { trustState } = history
   const [current, ...earlier] = admittedReleases(trustState, channel)
   if (current === undefined)
@@ -73,11 +115,15 @@ export function selectRollback(
   const isSame = ({ body }: KnownRelease): boolean =>
     treesKey(body.artifacts) === treesKey(current.body.artifacts)
   const isRollback = rolledBackBy(trustState, current) !== null
+  const ended = [current, ...earlier].find(history.isLive) ?? current
   if (name === null) {
+    const good = earlier.filter(
+      (release) => !isSame(release) && findObjection(history, release) === null
+    )
     const target = isRollback
       ? current
-      : earlier.find((release) => !isSame(release) && findObjection(history, release) === null)
-    if (target !== undefined) return { current, target }
+      : good.find((release) => history.wasServed(release) !== false)
+    if (target !== undefined) return { current, target, ended }
     throw new OtaError('NOTHING_TO_DO', `channel ${channel} has no earlier good release`)
   }
   const target = findNamed(trustState, [current, ...earlier], name)
@@ -86,8 +132,8 @@ export function selectRollback(
       hint: `pass --channel ${target.body.channel}`
     })
   }
-  if (!isSame(target)) return { current, target }
-  if (isRollback) return { current, target: current }
+  if (!isSame(target)) return { current, target, ended: ended === target ? current : ended }
+  if (isRollback) return { current, target: current, ended }
   throw new OtaError('USAGE', `release ${releaseName(target)} is the current one of ${channel}`, {
     hint: 'name the release to return to, or none for the previous one'
   })

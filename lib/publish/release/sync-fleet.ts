@@ -10,6 +10,9 @@ import { roleMembers } from '../../trust/state/quorum.ts'
 import { NodePoller } from '../fleet/node-poller.ts'
 import { pluralize } from '../../base/format-text.ts'
 import { sleep } from '../../base/sleep.ts'
+import { toHex } from '../../base/bytes.ts'
+import { fromZ32 } from '../../trust/z32.ts'
+import type { NodeRow } from '../fleet/types.ts'
 
 /** A sole signer's first release has nobody to wait for. */
 const FIRST_RELEASE_MS = SECOND
@@ -57,10 +60,16 @@ export async function countChannel(
     signal.throwIfAborted()
     const { nodes, total, peers } = poller.read()
     if (peers === 0) break
-    const own = nodes.filter((node) => node.member && (node.channel ?? channel) === channel)
+    // Peers keep the status of a server for a week after it is gone.
+    const isGone = ({ key, state }: NodeRow): boolean =>
+      state === 'offline' || peer.pool.presence.get(toHex(fromZ32(key)))?.state === 'left'
+    const own = nodes.filter(
+      (node) => node.member && (node.channel ?? channel) === channel && !isGone(node)
+    )
+    const isSure = poller.isComplete || own.every(({ ageMs }) => ageMs <= poller.connectedForMs)
     const estimate = Math.round((own.length * total) / Math.max(1, nodes.length))
     if (estimate !== count) [count, changedMs] = [estimate, clock.steadyMs()]
-    if (clock.steadyMs() >= changedMs + STABLE_MS && peer.isSettled(startMs)) break
+    if (clock.steadyMs() >= changedMs + STABLE_MS && isSure && peer.isSettled(startMs)) break
     // Memberships and the census that depends on them take separate rounds.
     if (tick % 2 === 0 && tick <= 4) peer.gossip?.startSyncRound()
     out.progress('counting', pluralize(count, 'node'))

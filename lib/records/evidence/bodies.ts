@@ -30,7 +30,8 @@ import type {
   Metric,
   Outcome,
   Verdict,
-  Vote
+  Vote,
+  Presence
 } from './types.ts'
 
 /**
@@ -94,6 +95,11 @@ const census: Codec<Census> = struct({
 
 const verdict: Codec<Verdict> = struct({ word: oneOf(['widen-to', 'halted', 'completed']) })
 
+const presence: Codec<Presence> = struct({
+  state: oneOf(['idle', 'waiting', 'started', 'left']),
+  running: fixed(8)
+})
+
 const attest: Codec<Attest> = struct({ treeDigest: id, recipe: id, environment: id })
 
 const choice: Codec<Vote['choice']> = {
@@ -134,6 +140,8 @@ export function encodeEvidenceBody(body: EvidenceBody): Bytes {
       return encodeWhole(census, body.census, 'census')
     case 'verdict':
       return encodeWhole(verdict, body.verdict, 'verdict')
+    case 'presence':
+      return encodeWhole(presence, body.presence, 'presence')
     case 'attest':
       return encodeWhole(attest, body.attest, 'attest')
     case 'vote':
@@ -161,6 +169,8 @@ export function decodeEvidenceBody(name: EvidenceName, bytes: Bytes): EvidenceBo
       return { tag: name, census: decodeWhole(census, bytes, options) }
     case 'verdict':
       return { tag: name, verdict: decodeWhole(verdict, bytes, options) }
+    case 'presence':
+      return { tag: name, presence: decodeWhole(presence, bytes, options) }
     case 'attest':
       return { tag: name, attest: decodeWhole(attest, bytes, options) }
     case 'vote':

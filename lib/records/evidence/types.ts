@@ -7,6 +7,7 @@ export const EVIDENCE = {
   outcome: 33,
   census: 34,
   verdict: 35,
+  presence: 37,
   attest: 48,
   vote: 49,
   brake: 50,
@@ -62,6 +63,14 @@ export interface Verdict {
   readonly word: 'widen-to' | 'halted' | 'completed'
 }
 
+/** A node's latest word on itself. Its subject is the release whose rollout it follows, or zeros. */
+export interface Presence {
+  /** `waiting` to start that rollout, or `started`; `idle` without one; `left` as it stops. */
+  readonly state: 'idle' | 'waiting' | 'started' | 'left'
+  /** First 8 bytes of the running release's id; zeros: none. */
+  readonly running: Bytes
+}
+
 export interface Attest {
   readonly treeDigest: Bytes
   readonly recipe: Bytes
@@ -99,6 +108,7 @@ export type EvidenceBody =
   | { readonly tag: 'outcome'; readonly outcome: Outcome }
   | { readonly tag: 'census'; readonly census: Census }
   | { readonly tag: 'verdict'; readonly verdict: Verdict }
+  | { readonly tag: 'presence'; readonly presence: Presence }
   | { readonly tag: 'attest'; readonly attest: Attest }
   | { readonly tag: 'vote'; readonly vote: Vote }
   | { readonly tag: 'brake'; readonly brake: Brake }

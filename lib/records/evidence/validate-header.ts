@@ -23,6 +23,9 @@ export function checkEvidenceHeader(draft: EvidenceDraft, fail: Fail): void {
     case 'verdict':
       if (seq !== stage) fail('NOT_CANONICAL', `seq of verdict must equal its stage, got ${seq}`)
       return
+    case 'presence':
+      requireZero('stage', stage)
+      return requireZero('interval', interval)
     case 'attest':
       return requireZero('interval', interval)
     case 'vote':

@@ -15,6 +15,7 @@ import type { Run } from './memory.ts'
 import { once } from './once.ts'
 import { isCandidateRelease } from './operator-conditions.ts'
 import { isNewer, runsNewerRelease, rolloutStatus } from './release-queue.ts'
+import { wasInService } from './in-service.ts'
 
 /**
  * Chooses the node's next action. In order of priority: rollback, first install, a manually applied
@@ -28,12 +29,14 @@ export function chooseAction(state: DecisionState): ChosenAction {
   if (input.node.running === null) return chooseFirstInstall(state)
   const manual = chooseManual(state)
   if (manual !== null && manual.act.tag !== 'wait') return manual
+  const restore = chooseRestore(state)
+  if (restore !== null && restore.act.tag !== 'wait') return restore
   const liveAction =
     live === null || runsNewerRelease(input, live) ? null : chooseLiveAction(state, live)
   if (liveAction !== null && isActing(liveAction)) return liveAction
   const catchUp = chooseCatchUp(state)
   if (catchUp !== null && isActing(catchUp)) return catchUp
-  const actions = [manual, liveAction, catchUp].filter((action) => action !== null)
+  const actions = [manual, liveAction, catchUp, restore].filter((action) => action !== null)
   const isFetching = actions.some(({ act }) => act.tag === 'fetch')
   return (isFetching ? chooseStaged(actions) : actions[0]) ?? waitOnNewest(state)
 }
@@ -87,11 +90,18 @@ function chooseManual(state: DecisionState): ChosenAction | null {
 }
 
 /** A rollback after a fleet halt or an abort, spread over time. The node handles local failures. */
-function chooseRollback({ builder, releases, wakeup }: DecisionState): RolloutAction | null {
+function chooseRollback(state: DecisionState): RolloutAction | null {
+  const { input } = state.builder
+  const { previous } = input.node
+  if (previous === null || !mayRollBackTo({ input }, previous)) return null
+  const undo = dueRollback(state)
+  return undo !== null && restoreTarget(state) === null ? undo : null
+}
+
+function dueRollback({ builder, releases, wakeup }: DecisionState): Undo | null {
   const { input } = builder
-  const { running, previous } = input.node
-  if (running === null || previous === null || !mayRollBackTo({ input }, previous)) return null
-  const facts = releases.find(({ id }) => equal(id, running))
+  const { running } = input.node
+  const facts = running === null ? undefined : releases.find(({ id }) => equal(id, running))
   if (facts === undefined) return null
   const { policy } = facts.rollout
   const run = builder.getRun(facts.hex)
@@ -110,22 +120,47 @@ function chooseRollback({ builder, releases, wakeup }: DecisionState): RolloutAc
   return { tag: 'undo', release: facts.id, atMs, why }
 }
 
+type Undo = Extract<RolloutAction, { readonly tag: 'undo' }>
+
+/** A server that came after the release in service has no previous version, and installs it instead. */
+function chooseRestore(state: DecisionState): ChosenAction | null {
+  const undo = dueRollback(state)
+  const target = undo !== null && state.wakeup.reached(undo.atMs) ? restoreTarget(state) : null
+  return target && actionForRelease(state, target, { mode: 'restore', turn: null })
+}
+
+/** The older release in service, if the previous version is missing or was stopped too. */
+function restoreTarget({ builder, releases }: DecisionState): ReleaseFacts | null {
+  const { input } = builder
+  const { previous } = input.node
+  const isStopped = (facts: ReleaseFacts): boolean =>
+    facts.aborted || builder.getRun(facts.hex)?.phase === 'halted'
+  const before = previous && releases.find(({ id }) => equal(id, previous))
+  if (input.self.canRestore !== true || (previous !== null && !(before && isStopped(before))))
+    return null
+  const target = releases.findLast(
+    (facts) =>
+      !isStopped(facts) &&
+      (builder.getRun(facts.hex)?.phase === 'completed' || wasInService(input, facts))
+  )
+  return target !== undefined && runsNewerRelease(input, target) ? target : null
+}
+
 /**
- * Picks the newest completed release, or else the newest that is not halted, using local checks
+ * Picks the release in service, or if none is known the newest that is not halted, using local checks
  * only. A braked, paused, disputed or below-floor release is skipped if there is another (S46).
  */
 function chooseFirstInstall(state: DecisionState): ChosenAction {
   const { builder, releases } = state
   const { input } = builder
+  if (!state.isInformed) return waitOnNewest(state)
   const candidates = releases.filter(
     (facts) =>
       facts.equals === 0 &&
       !input.node.quarantine.some(({ release, why }) => why === 'own' && equal(release, facts.id))
   )
   const checkInput = authorityCheckInput(input)
-  const completed = candidates.filter(
-    (facts) => rolloutStatus(input, facts) === 'completed' || isUnopposed(state, facts)
-  )
+  const completed = candidates.filter((facts) => isProven(state, facts))
   const others = candidates.filter((facts) => {
     const status = rolloutStatus(input, facts)
     return status !== 'halted' && status !== 'ended'
@@ -143,6 +178,15 @@ function chooseFirstInstall(state: DecisionState): ChosenAction {
   return facts === undefined
     ? waitOnNewest(state)
     : actionForRelease(state, facts, { mode: 'first', turn: null })
+}
+
+/** The first release has had no rollout, so being first proves nothing where outcomes are kept. */
+function isProven(state: DecisionState, facts: ReleaseFacts): boolean {
+  const { input } = state.builder
+  const status = rolloutStatus(input, facts)
+  if (input.pool.isOpen) return status === 'completed' || isUnopposed(state, facts)
+  if (facts.aborted || status === 'halted') return false
+  return (status === 'completed' && !facts.first) || wasInService(input, facts)
 }
 
 /**
@@ -183,13 +227,15 @@ function lateTurn({ facts, input, wakeup }: RolloutContext, run: Run | null): Tu
 }
 
 /** Waits, and explains why with the conditions of the newest release. */
-function waitOnNewest({ builder, releases, live, wakeup }: DecisionState): ChosenAction {
+function waitOnNewest(state: DecisionState): ChosenAction {
+  const { builder, releases, live, wakeup, isInformed } = state
   const facts = releases[releases.length - 1]
   const act: RolloutAction = { tag: 'wait', untilMs: null }
   if (facts === undefined) return { act, about: null, conditions: () => [] }
   const { memory, nowMs } = builder.input
-  const behind =
-    live !== null && live !== facts ? describeQueueWait(live.known, memory, nowMs) : null
+  const isQueued = live !== null && live !== facts
+  const asking = isInformed ? null : 'asking peers which release is in service'
+  const behind = isQueued ? describeQueueWait(live.known, memory, nowMs) : asking
   const run = builder.getRun(facts.hex)
   const context = { input: builder.input, facts, wakeup }
   const conditions = once(() =>

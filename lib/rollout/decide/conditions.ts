@@ -20,8 +20,8 @@ import { conditionOrder, type Condition, type ConditionId } from './decision.ts'
 import type { Quarantined } from './input.ts'
 import type { Run } from './memory.ts'
 
-/** How the release would be installed: in its rollout, as a first install, late, or manually. */
-export type InstallMode = 'live' | 'first' | 'catch-up' | 'by-hand'
+/** How the release would be installed: in its rollout, as a first install, late, manually, or to leave a stopped one. */
+export type InstallMode = 'live' | 'first' | 'catch-up' | 'by-hand' | 'restore'
 
 export interface ConditionQuery {
   readonly mode: InstallMode
@@ -93,7 +93,10 @@ function authorityConditions(context: RolloutContext, query: ConditionQuery): Co
       true,
       drawers.length === 0 ? 'no drawer named' : `${drawers.length} drawers contributed a value`
     ),
-    order: orderCondition(context),
+    order:
+      query.mode === 'restore'
+        ? result(true, 'the release in service, in place of a stopped one')
+        : orderCondition(context),
     quarantine: result(
       blocking === undefined,
       blocking === undefined ? 'not quarantined' : `quarantined: ${blocking.why}`
@@ -178,8 +181,11 @@ function fleetConditions(
   const pending =
     busy === null ? 'not downloaded yet' : 'the previous upgrade or trial has not ended'
   const ready = result(isStaged, isStaged ? 'downloaded' : pending)
-  if (mode === 'first') {
-    const outside = result(true, 'first install, outside the plan')
+  if (mode === 'first' || mode === 'restore') {
+    const outside = result(
+      true,
+      `${mode === 'first' ? 'first install' : 'rollback'}, outside the plan`
+    )
     return { place: outside, shadow: outside, gate: outside, jitter: outside, ready }
   }
   if (mode === 'by-hand') {

@@ -25,6 +25,7 @@ import type { DecideInput } from './input.ts'
 import type { Run } from './memory.ts'
 import { buildRolloutView } from './rollout-view.ts'
 import { yieldsTo } from '../stages/blocked-rollout.ts'
+import { followFleet, hasAskedPeers } from './follow-fleet.ts'
 
 /**
  * Decides what this node should do and publish now. The function is pure, so `why` can show the
@@ -40,8 +41,10 @@ export function decide(input: DecideInput): Decision {
   // run, or a treated node would forget to report (S91).
   builder.prune((hex) => rollouts.has(hex) || input.trustState.held.has(hex))
   builder.recordAborts(releases)
+  const isInformed = input.node.running !== null || hasAskedPeers(input, releases, wakeup)
+  if (isInformed) followFleet(builder, releases, wakeup)
   watchCompleted(builder, releases, wakeup)
-  const live = stepChannel(builder, releases, wakeup)
+  const live = isInformed ? stepChannel(builder, releases, wakeup) : null
   recordCompletions(builder, releases)
   const open = live !== null && rolloutStatus(builder.input, live) === 'open' ? live : null
   // Publish nothing with a skewed clock: peers would reject it and its ages are wrong (S47).
@@ -55,7 +58,7 @@ export function decide(input: DecideInput): Decision {
     builder.setEraSignal(eraSignal.memory)
     builder.addEvidence(eraSignal.evidence)
   }
-  const chosen = chooseAction({ builder, releases, live: open, wakeup })
+  const chosen = chooseAction({ builder, releases, live: open, wakeup, isInformed })
   const statuses = releases.map((facts) => rolloutStatus(builder.input, facts))
   const queued = queuedBehind(builder.input, releases, open)
   const view = once(() =>
@@ -68,6 +71,7 @@ export function decide(input: DecideInput): Decision {
     memory: builder.memory,
     act: chosen.act.tag === 'wait' ? { tag: 'wait', untilMs: wakeup.untilMs } : chosen.act,
     untilMs: wakeup.untilMs,
+    live: open?.id ?? null,
     // An abort stops a release like a halt, regardless of the evidence.
     halted: idsOf(releases.filter(({ aborted }, i) => statuses[i] === 'halted' || aborted)),
     completed: idsOf(releases.filter((_, i) => statuses[i] === 'completed')),
@@ -84,6 +88,7 @@ class LazyDecision implements Decision {
   readonly memory: Decision['memory']
   readonly act: Decision['act']
   readonly untilMs: Decision['untilMs']
+  readonly live: Decision['live']
   readonly halted: Decision['halted']
   readonly completed: Decision['completed']
   readonly evidence: Decision['evidence']
@@ -99,6 +104,7 @@ class LazyDecision implements Decision {
     this.memory = fields.memory
     this.act = fields.act
     this.untilMs = fields.untilMs
+    this.live = fields.live
     this.halted = fields.halted
     this.completed = fields.completed
     this.evidence = fields.evidence
@@ -125,7 +131,12 @@ function lastWithRun(
   builder: DecisionBuilder,
   releases: readonly ReleaseFacts[]
 ): ReleaseFacts | null {
-  return releases.findLast(({ hex }) => builder.getRun(hex) !== null) ?? null
+  return (
+    releases.findLast(({ hex, first }) => {
+      const run = builder.getRun(hex)
+      return run !== null && !(first && run.isCatchingUp)
+    }) ?? null
+  )
 }
 
 /** A completed rollout can still halt. */

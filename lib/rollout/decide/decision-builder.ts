@@ -37,6 +37,11 @@ export class DecisionBuilder {
     this.#replace({ runs: { ...this.memory.runs, [hex]: run } })
   }
 
+  dropRun(hex: string): void {
+    const { [hex]: dropped, ...runs } = this.memory.runs
+    if (dropped !== undefined) this.#replace({ runs })
+  }
+
   setCensus(census: RolloutMemory['census']): void {
     if (census !== this.memory.census) this.#replace({ census })
   }

@@ -109,6 +109,8 @@ export interface Decision {
   readonly act: RolloutAction
   /** The latest time to decide again, for any action. Null: only after an event. */
   readonly untilMs: number | null
+  /** The release whose rollout is open, or null. */
+  readonly live: Bytes | null
   /** Releases that must not be started: halted by the fleet or aborted. */
   readonly halted: readonly Bytes[]
   /** Releases whose rollout is completed in the fleet. */

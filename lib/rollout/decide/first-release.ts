@@ -1,6 +1,7 @@
 import { equal } from '../../base/bytes.ts'
 import type { DecideInput } from './input.ts'
 import type { ReleaseFacts } from './release-facts.ts'
+import { heartbeatMs, missedHeartbeats } from '../stages/liveness.ts'
 
 /**
  * The release that an empty node should obtain next. `permitted` is ordered oldest first.
@@ -10,7 +11,7 @@ import type { ReleaseFacts } from './release-facts.ts'
  * only recent releases.
  */
 export function chooseObtainable(
-  { node, network }: DecideInput,
+  { node, network, pool, nowMs }: DecideInput,
   preferred: ReleaseFacts,
   permitted: readonly ReleaseFacts[]
 ): ReleaseFacts {
@@ -23,6 +24,14 @@ export function chooseObtainable(
     const mayDownload = network.peers > 0 && failureOrder(preferred) < 0
     return mayDownload && !newer.includes(imported) ? preferred : imported
   }
+  // A node that runs it can supply it.
+  const isServed = [...pool.presence.values()].some(
+    ({ running, state, heardMs }) =>
+      state !== 'left' &&
+      preferred.hex.startsWith(running) &&
+      nowMs < heardMs + missedHeartbeats * heartbeatMs
+  )
+  if (isServed && network.peers > 0) return preferred
   return newer.reduceRight(
     (best, facts) => (failureOrder(facts) < failureOrder(best) ? facts : best),
     preferred

@@ -59,6 +59,8 @@ export interface SelfFacts {
   readonly appliedNow?: readonly Bytes[]
   /** The node opts out of control restarts, even if the plan asks for them. */
   readonly refusesRestart?: boolean
+  /** Whether it can install an older release that is not its previous one. Default: false. */
+  readonly canRestore?: boolean
   /** Operator-defined labels for selectors. The invite's labels take precedence. */
   readonly labels?: Labels
   /** Daemon version. If absent, releases with `requires.daemon` are held. */
@@ -199,8 +201,13 @@ export interface NetworkFacts {
   readonly nameOf?: (nodeKey: Bytes) => string | null
   /** The rise in resource use that a node reports, if known. Used only for display. */
   readonly holdOf?: (nodeKey: Bytes) => string | null
-  /** Whether anti-entropy rounds with two different peers finished since `sinceMs` (unix ms). */
-  readonly settledSince: (sinceMs: number) => boolean
+  /**
+   * Whether anti-entropy rounds with two different peers finished since `sinceMs` (unix ms). With
+   * `anyPeer`, one that dialled in without a membership counts if there is no other.
+   */
+  readonly settledSince: (sinceMs: number, options?: { readonly anyPeer: boolean }) => boolean
+  /** When the statements last changed or the first peer connected. Absent for an observer. */
+  readonly changedMs?: number
   /** Share of the reports listed by peers that this node has, in ppm. */
   readonly coverage: (release: Bytes, resume: number) => number
   readonly clockSkewMs: number | null

@@ -24,6 +24,8 @@ export interface DecisionState {
   readonly releases: readonly ReleaseFacts[]
   readonly live: ReleaseFacts | null
   readonly wakeup: NextWakeup
+  /** False while an empty node has yet to hear from its peers which release is in service. */
+  readonly isInformed: boolean
 }
 
 export interface ChosenAction {

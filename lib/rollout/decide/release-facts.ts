@@ -39,6 +39,8 @@ export interface ReleaseFacts extends ReleaseAuthorization {
   readonly widenTo: number
   /** A newer admitted release supersedes or fixes this one, which ends its rollout. */
   readonly superseded: boolean
+  /** The release that this one fixes or rolls back, in hex. Its nodes go first. */
+  readonly repairs: string | null
   /** The channel has no earlier release to compare with. */
   readonly first: boolean
   /** Why the policy is invalid, or null. An invalid policy holds the release (S57). */
@@ -72,6 +74,16 @@ function buildFacts(
   if (rollout === undefined) throw new Error(`release ${hex} is admitted and has no rollout`)
   const widened = widenedTo(trustState, known.id) ?? 0
   const isThisRelease = (id: Bytes | null) => id !== null && toHex(id) === hex
+  const { fixes, supersedes, artifacts } = known.body
+  const isReturn = (): boolean =>
+    all.some(
+      ({ body }) =>
+        compareOrder(body, known.body) < 0 &&
+        artifacts.every(({ treeDigest }) =>
+          body.artifacts.some((other) => equal(other.treeDigest, treeDigest))
+        )
+    )
+  const repaired = fixes ?? (supersedes !== null && isReturn() ? supersedes : null)
   return {
     ...authorization,
     rollout,
@@ -82,6 +94,7 @@ function buildFacts(
         compareOrder(body, known.body) > 0 &&
         (isThisRelease(body.supersedes) || isThisRelease(body.fixes))
     ),
+    repairs: repaired && toHex(repaired),
     first: !all.some(({ body }) => compareOrder(body, known.body) < 0),
     invalid: findPolicyError(rollout)
   }

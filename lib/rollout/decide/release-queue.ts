@@ -8,6 +8,7 @@ import { isPresumedCompleted } from './completed-release.ts'
 import type { ReleaseFacts } from './release-facts.ts'
 import type { DecideInput } from './input.ts'
 import type { Run } from './memory.ts'
+import { followersOf } from './in-service.ts'
 
 export type RolloutStatus = 'new' | 'open' | 'resumed' | 'completed' | 'halted' | 'ended'
 
@@ -64,17 +65,54 @@ export function findLiveRelease(
   const status = lastStarted === undefined ? 'new' : rolloutStatus(input, lastStarted)
   const current = status === 'open' || status === 'resumed' ? lastStarted : undefined
   if (current !== undefined && !isIdle(input, current)) return current
-  const candidates = releases.filter(
-    (facts) =>
-      facts.equals === 0 &&
-      isAbove(input, facts, lastStarted) &&
-      rolloutStatus(input, facts) === 'new'
-  )
-  // A node that was offline joins the rollout the fleet has started, even if it is not the newest.
-  const begun = candidates.find(
-    ({ hex }) => input.pool.aggregate(hex).n > 0 || input.pool.verdicts(hex).voters > 0
-  )
-  return begun ?? candidates[candidates.length - 1] ?? current ?? null
+  const after = lastStarted === undefined ? -1 : releases.indexOf(lastStarted)
+  const newest = candidatesAfter(input, releases, after).at(-1)
+  return fleetRelease(input, releases, after) ?? newest ?? current ?? null
+}
+
+/** The release after index `after` that others follow. A node joins it, even if it is not the newest. */
+export function fleetRelease(
+  input: DecideInput,
+  releases: readonly ReleaseFacts[],
+  after: number
+): ReleaseFacts | null {
+  const begun = releases[newestBegun(input, releases)]
+  const { nodeKey } = input.self
+  const isFollowed = (facts: ReleaseFacts): boolean =>
+    facts === begun || followersOf(input, facts).some(({ key }) => !equal(key, nodeKey))
+  return candidatesAfter(input, releases, after).find(isFollowed) ?? null
+}
+
+/** The releases after index `after` that may yet start. */
+function candidatesAfter(
+  input: DecideInput,
+  releases: readonly ReleaseFacts[],
+  after: number
+): readonly ReleaseFacts[] {
+  if (after === releases.length - 1) return []
+  const from = Math.max(after + 1, newestBegun(input, releases))
+  return releases.slice(from).filter((facts) => {
+    const status = rolloutStatus(input, facts)
+    const isUnstarted =
+      status === 'new' || (status === 'open' && input.memory.runs[facts.hex]?.phase === 'waiting')
+    return (
+      facts.equals === 0 && isUnstarted && (after >= 0 || compareWithRunning(input, facts) >= 0)
+    )
+  })
+}
+
+/** The index of the newest release whose rollout any node has begun, or -1. It ends all earlier ones. */
+export function newestBegun({ pool }: DecideInput, releases: readonly ReleaseFacts[]): number {
+  const started = new Set<string>()
+  for (const { state, subject } of pool.presence.values())
+    if (state === 'started') started.add(subject)
+  return releases.findLastIndex(({ hex, equals, rollout }) => {
+    if (equals > 0) return false
+    const { completed, halted } = pool.finalVerdicts(hex)
+    const hasEvidence =
+      pool.aggregate(hex).n + pool.verdicts(hex).voters + completed.length + halted.length > 0
+    return hasEvidence || started.has(rollout.subject)
+  })
 }
 
 /**
@@ -96,15 +134,6 @@ export function queuedBehind(
     (facts) =>
       compareOrder(facts.known.body, live.known.body) > 0 && rolloutStatus(input, facts) === 'new'
   )
-}
-
-function isAbove(
-  input: DecideInput,
-  facts: ReleaseFacts,
-  lastStarted: ReleaseFacts | undefined
-): boolean {
-  if (lastStarted !== undefined) return compareOrder(facts.known.body, lastStarted.known.body) > 0
-  return compareWithRunning(input, facts) >= 0
 }
 
 /** Whether a release is newer than the running one. Upgrades never go backwards (S41). */

@@ -6,7 +6,7 @@ import type { NextWakeup } from '../stages/context.ts'
 import { describeAwaited } from '../stages/blocked-rollout.ts'
 import { channelMembers } from '../stages/channel-members.ts'
 import { smallReasons } from '../stages/small-plan.ts'
-import { hasSucceeded, smallPlanProgress } from '../stages/small-plan-progress.ts'
+import { hasSucceeded } from '../stages/small-plan-progress.ts'
 import { reasonsToHold, reasonsToWait } from '../stages/hold-reasons.ts'
 import { stallReason } from '../stages/stall.ts'
 import type { RolloutView } from './decision.ts'
@@ -69,7 +69,7 @@ function blockingReasons(
   { run, wakeup }: { readonly run: Run; readonly wakeup: NextWakeup }
 ): readonly string[] {
   const context = { input, facts, wakeup }
-  if (facts.rollout.bands.small) return smallReasons(context, smallPlanProgress(context, run))
+  if (facts.rollout.bands.small) return smallReasons(context, run)
   const hard = reasonsToHold(context, run)
   const isWaiting = run.phase === 'hold' || run.phase === 'stalled'
   return isWaiting ? [...hard, ...reasonsToWait(context, run)] : hard

@@ -1,5 +1,5 @@
 /** Decides when this node publishes a census entry, and builds it. */
-import { alloc, equal, toHex, type Bytes } from '../../base/bytes.ts'
+import { alloc, toHex, type Bytes } from '../../base/bytes.ts'
 import { HOUR, MINUTE, SECOND } from '../../base/units.ts'
 import { censusCutoff, censusSalt, censusTicket } from '../../evidence/draws.ts'
 import { log2q } from '../../evidence/fixed-point.ts'
@@ -101,9 +101,8 @@ export function takeEraCensus(
   const { nowMs, memory, self, trustState, pool } = input
   const stored = memory.eraSignal ?? null
   if (!self.member || self.eras?.ahead !== true) return { memory: null, evidence: [] }
-  const seat = pool.seatOf(self.nodeKey)
-  if (seat === null) return { memory: stored, evidence: [] }
-  const anchor = eraAnchor(input, seat.issuedMs)
+  if (pool.seatOf(self.nodeKey) === null) return { memory: stored, evidence: [] }
+  const anchor = eraAnchor(input)
   const interval = censusInterval(nowMs, tenMinutes)
   wakeup.reached((interval + 1) * tenMinutes.everyMs)
   const name = toHex(anchor)
@@ -126,11 +125,10 @@ export function takeEraCensus(
   }
 }
 
-/** The running release if this node may submit evidence about it, otherwise the network id. */
-function eraAnchor({ node, pool, trustState }: DecideInput, issuedMs: number): Bytes {
+/** The running release if it is still admitted, otherwise the network id. */
+function eraAnchor({ node, pool, trustState }: DecideInput): Bytes {
   const rollout = node.running === null ? null : pool.rollout(toHex(node.running))
-  const isAccepted = rollout !== null && issuedMs < rollout.votersBeforeMs
-  return isAccepted ? rollout.id : trustState.network
+  return rollout?.id ?? trustState.network
 }
 
 interface DelayWindow {
@@ -177,12 +175,7 @@ function isSampled(
   anchor: Bytes,
   { interval, newest }: { readonly interval: number; readonly newest: ReleaseFacts | null }
 ): boolean {
-  const { pool, trustState, self } = input
-  const seat = pool.seatOf(self.nodeKey)
-  if (seat === null) return false
-  const isFirst = equal(anchor, trustState.network)
-  const rollout = isFirst ? null : pool.rollout(toHex(anchor))
-  if (rollout !== null && seat.issuedMs >= rollout.votersBeforeMs) return false
+  const { trustState, self } = input
   const ticket = censusTicket(censusSalt(trustState.network, anchor, interval), self.nodeKey)
   return ticket < censusCutoff(censusMax, fleetSize(input, newest))
 }

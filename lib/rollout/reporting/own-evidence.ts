@@ -138,7 +138,6 @@ function mayReport(context: RolloutContext, { arm, stage, position }: EnrolmentR
   const { seat, u, stratum } = position
   if (!member || seat === null) return false
   if (rollout.excluded.has(toHex(nodeKey))) return false
-  if (seat.issuedMs >= rollout.reportersBeforeMs) return false
   // Peers know only the certified tier, so a node delayed by a higher local tier is not counted.
   return (
     armOf(rollout.bands, stage, {

@@ -1,5 +1,5 @@
 /** Builds the verdicts this node publishes about a rollout. */
-import { toHex } from '../../base/bytes.ts'
+import { toHex, equal } from '../../base/bytes.ts'
 import { verdictCutoff, verdictRank } from '../../evidence/draws.ts'
 import type { EvidenceBody } from '../../records/evidence/types.ts'
 import type { Run } from '../decide/memory.ts'
@@ -10,8 +10,12 @@ import { draftEvidence, type EvidenceUpdate } from './own-evidence.ts'
 export function reportVerdict(context: RolloutContext, run: Run): EvidenceUpdate {
   const due = dueVerdict(run, context)
   const unchanged = { run, evidence: [] }
-  if (due === null || run.isCatchingUp) return unchanged
+  if (due === null) return unchanged
   const { input, facts } = context
+  const { running } = input.node
+  // Later generations of servers confirm the release that they run, so its outcome stays known.
+  const confirms = due.word === 'completed' && running !== null && equal(running, facts.id)
+  if (run.isCatchingUp && !confirms) return unchanged
   const { nodeKey, member } = input.self
   const { rollout } = facts
   const seat = input.pool.seatOf(nodeKey)
@@ -19,14 +23,14 @@ export function reportVerdict(context: RolloutContext, run: Run): EvidenceUpdate
     member &&
     !input.pool.isOpen &&
     seat !== null &&
-    seat.issuedMs < rollout.votersBeforeMs &&
     !rollout.excluded.has(toHex(nodeKey)) &&
     verdictRank(rollout.lottery, nodeKey) < verdictCutoff(rollout.bands.nodes)
   const updated: Run = { ...run, verdictStage: due.stage, verdictKind: due.word }
   if (!isVoter || !input.pool.lacksVerdict(facts.hex, due.word, nodeKey)) {
     return { run: updated, evidence: [] }
   }
-  if (!isSettled(context, run.seenMs) || !isCovered(context, run)) return unchanged
+  const isInformed = run.isCatchingUp || (isSettled(context, run.seenMs) && isCovered(context, run))
+  if (!isInformed) return unchanged
   const body: EvidenceBody = { tag: 'verdict', verdict: { word: due.word } }
   return {
     run: updated,

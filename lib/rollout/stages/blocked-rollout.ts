@@ -14,11 +14,12 @@ import {
   type RolloutContext
 } from './context.ts'
 import { nodeNames } from './node-names.ts'
-import { haveTurnsPassed, isOffline, nodesYetToUpgrade } from './presence.ts'
+import { haveTurnsPassed, nodesYetToUpgrade } from './presence.ts'
 import { resourceHolders } from './resource-hold.ts'
 import { finalReportsAwaited, reportDueMs, smallPlanProgress } from './small-plan-progress.ts'
 import { hasMissedTurn } from './small-plan-queue.ts'
 import { missingApproval, stallReason } from './stall.ts'
+import { isOffline, isGone, livenessOf } from './liveness.ts'
 
 /** Up to this fleet size a single failure is a reason to publish a fix, not background noise. */
 const singleFailureNodesMax = 200
@@ -101,6 +102,10 @@ function isSmallPlanIdle(context: RolloutContext, run: Run): boolean {
   if (requiresData(context) && inFlight.length > 0) {
     return inFlight.every(({ receivedMs }) => wakeup.reached(receivedMs + reportDueMs(context, 2)))
   }
+  // It completes as soon as the node has synced, and must not end without its verdict.
+  const isDone =
+    required.length + progress.silent.length + finalReportsAwaited(context, progress).length === 0
+  if (good.length > 0 && isDone) return false
   const awaited = good.length > 0 ? required : waiting
   return (
     inFlight.length === 0 &&
@@ -118,17 +123,21 @@ export function describeAwaited(context: RolloutContext, run: Run): string | nul
   const { input, facts } = context
   const describe = (nodes: Parameters<typeof nodeNames>[1], action: string): string | null =>
     nodes.length === 0 ? null : `waiting for ${nodeNames(input, nodes)} to ${action}`
+  const isHere = (node: Pick<Reporter, 'hex' | 'key'>): boolean =>
+    !isGone(livenessOf(context, run, node))
   if (run.phase === 'waiting') {
     if (input.network.peers > 0 || facts.rollout.policy.plan.nodes <= 1) return null
     const members = input.pool.members(input.nowMs)
     const others = members.filter(({ key }) => !equal(key, input.self.nodeKey))
-    return describe(others, 'connect')
+    return describe(others.filter(isHere), 'connect')
   }
   const isActive = run.phase === 'filling' || run.phase === 'baking' || run.phase === 'hold'
   if (!facts.rollout.bands.small && (isActive || run.phase === 'stalled')) {
     const isFilling = run.bakeMs === null && !(run.solo && input.pool.aggregate(facts.hex).n > 0)
-    const missing = isFilling ? (nodesYetToUpgrade(context, run) ?? []) : []
-    return describe(missing, 'upgrade') ?? describe(stillBaking(context, run), 'report')
+    const missing = (isFilling ? (nodesYetToUpgrade(context, run) ?? []) : []).filter(isHere)
+    return (
+      describe(missing, 'upgrade') ?? describe(stillBaking(context, run).filter(isHere), 'report')
+    )
   }
   if (!isActive) return null
   const progress = smallPlanProgress(context, run)

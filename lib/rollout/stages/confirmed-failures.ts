@@ -38,15 +38,25 @@ export function haltIfFailedLate(context: RolloutContext, run: Run): Run {
   const { nowMs } = input
   const halted: Run = { ...run, phase: 'halted', haltStage: bands.list.length, learnedMs: nowMs }
   if (input.pool.verdicts(facts.hex).tag === 'halted') return halted
-  const watchedMs = Math.max(checkpointMs(context, 3), 4 * analysisSettings(policy).watchMs)
-  // A node that learned of the completion from verdicts cannot date the failures.
-  const isWatched = !run.isCatchingUp && nowMs < (run.learnedMs ?? 0) + watchedMs
+  // A node that learned of the completion from verdicts cannot date the failures, unless one that
+  // saw it has halted.
+  const canDate = !run.isCatchingUp || input.pool.finalVerdicts(facts.hex).halted.length > 0
   const { x, n } = input.pool.aggregate(facts.hex)
-  if (!isWatched || !(hasConfirmedFailures(context) || isBeyondChance(x, n))) {
+  if (
+    !canDate ||
+    !isWatched(context, run) ||
+    !(hasConfirmedFailures(context) || isBeyondChance(x, n))
+  ) {
     return run.crossedMs === null ? run : { ...run, crossedMs: null }
   }
   const crossedMs = run.crossedMs ?? nowMs
   const isOver = wakeup.reached(crossedMs + policy.gate.settleMs)
   if (isOver && isSettled(context, crossedMs) && isCovered(context, run)) return halted
   return run.crossedMs === null ? { ...run, crossedMs } : run
+}
+
+/** Whether a completed rollout can still halt. */
+export function isWatched(context: RolloutContext, { learnedMs }: Run): boolean {
+  const { watchMs } = analysisSettings(context.facts.rollout.policy)
+  return context.input.nowMs < (learnedMs ?? 0) + Math.max(checkpointMs(context, 3), 4 * watchMs)
 }

@@ -1,6 +1,6 @@
 /** The context in which a rollout is evaluated, and the queries shared by all plan types. */
 import { equal, toHex } from '../../base/bytes.ts'
-import { PPM } from '../../base/units.ts'
+import { PPM, SECOND } from '../../base/units.ts'
 import { armShares, noTiers, stageOf, populationOf, type Band } from '../../evidence/stage-bands.ts'
 import { drawPosition, type U64 } from '../../evidence/draws.ts'
 import type { PoolSeat } from '../../evidence/membership/pool-seat.ts'
@@ -23,6 +23,7 @@ import type { Run } from '../decide/memory.ts'
 import { defaultPolicy } from '../plan/defaults.ts'
 import { isPaced } from '../../records/authority/pace-extension.ts'
 import { anyPlatform } from '../../records/authority/platforms.ts'
+import { aloneness, hasMajority } from './liveness.ts'
 
 /** The earliest of the times a decision depends on, so that a node can sleep until then. */
 export class NextWakeup {
@@ -92,11 +93,27 @@ export function checkpointMs({ facts }: RolloutContext, c: number): number {
 /** A stage of this expected size is empty in one of 150 fleets, and smaller ones more often. */
 export const tinyNodes = 5
 
-/** Whether evidence was synced with peers since `sinceMs`. Always true for a fleet of one. */
+/** Whether evidence was synced with peers since `sinceMs`. A node on its own has nobody to ask. */
 export function isSettled(context: RolloutContext, sinceMs: number): boolean {
   const { input, facts } = context
   if (facts.rollout.policy.plan.nodes <= 1) return true
-  return input.network.settledSince(sinceMs) || scheduleRecheck(context)
+  if (input.network.settledSince(sinceMs)) return true
+  const alone = aloneness(context, input.memory.runs[facts.hex] ?? newRun(0, input.nowMs))
+  if (alone === 'certain') return true
+  // A publisher that dialled in shows that this node is not the one that is cut off.
+  const hasWitness = alone !== null && input.network.settledSince(sinceMs, { anyPeer: true })
+  return hasWitness || scheduleRecheck(context)
+}
+
+/** Whether a rollout may start. A plan for one node may be outdated, so its node asks any peer. */
+export function mayStart(context: RolloutContext, { seenMs }: Run): boolean {
+  const { input, facts, wakeup } = context
+  const { network, pool, nowMs } = input
+  if (facts.rollout.policy.plan.nodes > 1) return isSettled(context, seenMs)
+  if (network.peers === 0 || pool.presence.size < 2) return true
+  if (network.settledSince(seenMs, { anyPeer: true }) || wakeup.reached(seenMs + 30 * SECOND))
+    return true
+  return wakeup.reached(nowMs + SECOND)
 }
 
 /** Sync progress raises no event, so poll again within the settle period. */
@@ -119,6 +136,8 @@ export function isCovered(context: RolloutContext, run: Run): boolean {
   if (rollout.policy.plan.nodes <= 1) return true
   if (input.network.coverage(rollout.id, rollout.resume) < need) return scheduleRecheck(context)
   if (rollout.bands.small) return true
+  // Where nodes come and go, the signed size says nothing about how many should have reported.
+  if (hasMajority(context, run)) return true
   const aggregate = input.pool.aggregate(facts.hex)
   const nodes = Math.min(rollout.bands.nodes, input.pool.census(input.nowMs).nodes || Infinity)
   return rollout.bands.list.every((band) => {

@@ -7,6 +7,12 @@ import { resourceReasons } from './resource-hold.ts'
 import { soloStallReason } from './solo-canary.ts'
 import { armsAt, bandAt, suspensionReason, type RolloutContext } from './context.ts'
 import { isWithdrawn } from '../../evidence/reports/reporter.ts'
+import { stageCounts } from './presence.ts'
+import { hasMajority, isOffline } from './liveness.ts'
+import { lostCanaries } from './lost-canaries.ts'
+import type { Bytes } from '../../base/bytes.ts'
+import { assignedNodes } from './stage-size.ts'
+import { channelMembers } from './channel-members.ts'
 
 /** Soft reasons, which block the next stage while the current one keeps filling. */
 export function reasonsToWait(context: RolloutContext, run: Run): readonly string[] {
@@ -28,7 +34,11 @@ export function reasonsToWait(context: RolloutContext, run: Run): readonly strin
   const { treatedDone: done = 0, treated = run.enrolledAtBake } = aggregate.stages[run.stage] ?? {}
   // Require 90 % of the nodes that were enrolled when the bake began and have not withdrawn.
   const withdrawn = treated < run.enrolledAtBake ? countWithdrawn(context, run) : 0
-  const need = Math.ceil(((run.enrolledAtBake - withdrawn) * 9) / 10)
+  const expected = Math.min(
+    run.enrolledAtBake - withdrawn,
+    stageCounts(context, run)?.treated ?? Infinity
+  )
+  const need = Math.ceil((expected * 9) / 10)
   // Nodes on a broken release never wait for proof: staying is no safer.
   const needsProof = band?.population !== 1 && !isHoldExpired
   const needsSuccess = next === undefined || (needsProof && aggregate.failed > 0)
@@ -36,6 +46,10 @@ export function reasonsToWait(context: RolloutContext, run: Run): readonly strin
     reasons.push('no node has reported success')
   if (done < need && !isHoldExpired && !mayEndBakeEarly(context, run))
     reasons.push(`${done} of ${need} reports at the last checkpoint of the bake`)
+  if (needsProof && awaitsOlderNode(context, run))
+    reasons.push('only new nodes have reported success')
+  const lost = lostCanaries(context, run)
+  if (lost.length > 0) reasons.push(`${lost.length} nodes vanished after they switched`)
   const stepPpm = nextStepPpm(context, run)
   const isSafe = () =>
     isSafeByMeasurement(context, run) ||
@@ -45,10 +59,30 @@ export function reasonsToWait(context: RolloutContext, run: Run): readonly strin
     reasons.push(`stage ${next.stage} needs a widen by the signers`)
   }
   const census = input.pool.census(input.nowMs)
-  if (census.before > 0 && census.nodes * 10 < census.before * 7) {
+  if (!hasMajority(context, run) && census.before > 0 && census.nodes * 10 < census.before * 7) {
     reasons.push(`the fleet has shrunk from ${census.before} to ${census.nodes} nodes`)
   }
   return reasons
+}
+
+/** A stolen invite must not vote a release through, so an older node must confirm it if one can (S62). */
+function awaitsOlderNode(context: RolloutContext, run: Run): boolean {
+  const { input, facts } = context
+  const { rollout } = facts
+  if (rollout.reportersBeforeMs === Infinity) return false
+  const isOlder = ({ key }: { readonly key: Bytes }): boolean =>
+    (input.pool.seatOf(key)?.issuedMs ?? Infinity) < rollout.reportersBeforeMs
+  const older = input.pool
+    .reporters(facts.hex)
+    .filter((node) => node.arm === 'treated' && isOlder(node))
+  if (
+    older.some((node) => node.live.result === 'ok' && node.live.tries === 0 && !isWithdrawn(node))
+  )
+    return false
+  const candidates = assignedNodes(input, rollout, run.stage) ?? channelMembers(input, rollout)
+  return candidates.some(
+    (node) => isOlder(node) && !node.heldBack && !isOffline(context, run, node)
+  )
 }
 
 function countWithdrawn({ input, facts }: RolloutContext, { stage }: Run): number {

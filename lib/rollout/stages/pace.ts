@@ -6,6 +6,7 @@ import type { Run } from '../decide/memory.ts'
 import { isBriefBake } from '../plan/duration.ts'
 import { bandAt, type RolloutContext } from './context.ts'
 import { hasSucceeded } from './small-plan-progress.ts'
+import { stageCounts } from './presence.ts'
 
 /** What the fleet has reported about a release. In an open network a success may be forged (S61). */
 export function precedentOf(pool: DecideInput['pool'], hex: string): Precedent {
@@ -22,9 +23,10 @@ export function isFirstNodeDone({ input, facts }: RolloutContext): boolean {
 }
 
 /** In an open network anyone can create keys, so its reports never speed a rollout up (S61). */
-function isStageMeasured({ input, facts }: RolloutContext, { stage }: Run): boolean {
+function isStageMeasured(context: RolloutContext, run: Run): boolean {
+  const { input, facts } = context
   const aggregate = input.pool.aggregate(facts.hex)
-  const counts = aggregate.stages[stage]
+  const counts = stageCounts(context, run)
   if (input.pool.isOpen || counts === undefined || counts.measured === 0) return false
   // A node without a result may be confirming a regression, and the first stage has no other basis.
   const isFirst = counts.measured === aggregate.measured
@@ -34,11 +36,13 @@ function isStageMeasured({ input, facts }: RolloutContext, { stage }: Run): bool
 }
 
 /** Whether a later stage has reported the only checkpoint that its short bake could bring. */
-function isStageReported({ input, facts }: RolloutContext, { stage }: Run): boolean {
+function isStageReported(context: RolloutContext, run: Run): boolean {
+  const { input, facts } = context
   const { policy, bands } = facts.rollout
-  if (input.pool.isOpen || !isBriefBake(policy, bands.list[stage - 1]?.bakeMs ?? 0)) return false
-  const { stages, done, failed } = input.pool.aggregate(facts.hex)
-  const counts = stages[stage]
+  if (input.pool.isOpen || !isBriefBake(policy, bands.list[run.stage - 1]?.bakeMs ?? 0))
+    return false
+  const { done, failed } = input.pool.aggregate(facts.hex)
+  const counts = stageCounts(context, run)
   if (counts === undefined || counts.treated === 0) return false
   const earlierSuccesses = done - failed - (counts.treatedDone - counts.treatedFailed)
   return earlierSuccesses > 0 && counts.pending <= Math.floor(counts.treated / 10)

@@ -1,29 +1,14 @@
 /** Tells which members of the census are online, and so worth waiting for. */
-import { equal } from '../../base/bytes.ts'
-import { SECOND } from '../../base/units.ts'
 import type { CensusMember } from '../../evidence/census/census-set.ts'
 import { isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
 import type { Run } from '../decide/memory.ts'
 import { channelMembers } from './channel-members.ts'
 import { bandAt, type RolloutContext } from './context.ts'
 import { assignedNodes, isCensusExact } from './stage-size.ts'
-
-/** A running node joins the census of a new rollout within one settle period. */
-const censusSettles = 5
-
-/** A census entry outlives its node by hours, so one that predates the rollout is not awaited. */
-export function isOffline(context: RolloutContext, run: Run, member: CensusMember): boolean {
-  const { input, facts } = context
-  // Entries are dated in whole seconds.
-  const isCurrent = facts.hex.startsWith(member.about) || member.signedMs + SECOND > run.seenMs
-  if (isCurrent || equal(member.key, input.self.nodeKey)) return false
-  return isCensusOver(context, run)
-}
-
-/** Whether every running node has had the time to join the rollout's census. */
-export function isCensusOver({ facts, wakeup }: RolloutContext, { startMs }: Run): boolean {
-  return wakeup.reached(startMs + censusSettles * facts.rollout.policy.gate.settleMs)
-}
+import { hasMajority, isCensusOver, isGone, isOffline, livenessOf } from './liveness.ts'
+import { checkpointsInBake } from '../../evidence/reports/rollout-evidence.ts'
+import { markOf } from '../../evidence/reports/analysis-mark.ts'
+import type { StageCount } from '../../evidence/reports/aggregator.ts'
 
 /** Whether the census shows that no node of a stage is online. */
 export function isStageEmpty(context: RolloutContext, run: Run, stage: number): boolean {
@@ -31,7 +16,7 @@ export function isStageEmpty(context: RolloutContext, run: Run, stage: number): 
 }
 
 /**
- * The number of online nodes in a stage. Null if a tenth of the fleet is missing, because this node
+ * The number of online nodes in a stage. Null if too much of the fleet is missing, because this node
  * may be the one that is cut off.
  */
 export function countOnlineNodes(context: RolloutContext, run: Run, stage: number): number | null {
@@ -41,7 +26,7 @@ export function countOnlineNodes(context: RolloutContext, run: Run, stage: numbe
   const countOnline = (members: readonly CensusMember[]): number =>
     members.filter((member) => !isOffline(context, run, member)).length
   const isExact = isCensusExact(countOnline(channelMembers(input, facts.rollout)), facts.rollout)
-  return isExact ? countOnline(assigned) : null
+  return isExact || hasMajority(context, run) ? countOnline(assigned) : null
 }
 
 /** The nodes of the current stage that have not enrolled, or null if they are unknown. */
@@ -70,11 +55,38 @@ export function withdrawnNodes({ input, facts }: RolloutContext, run: Run): read
     .filter((reporter) => reporter.stage === run.stage && isWithdrawn(reporter))
 }
 
-/** Whether all nodes that enrolled in the current stage withdrew. A stage of a fix needs none. */
+/** The nodes of the current stage that left or vanished before they had a result. */
+export function departedNodes(context: RolloutContext, run: Run): readonly Reporter[] {
+  const { input, facts } = context
+  if (input.pool.presence.size === 0) return []
+  const lastSeq = checkpointsInBake(facts.rollout, bandAt(context, run.stage)?.bakeMs ?? 0)
+  return input.pool
+    .reporters(facts.hex)
+    .filter(
+      ({ arm, stage, live }) => arm === 'treated' && stage === run.stage && live.seq < lastSeq
+    )
+    .filter((node) => node.live.result !== 'fail' && markOf(node.live) !== 'measured')
+    .filter((node) => !isWithdrawn(node) && isGone(livenessOf(context, run, node)))
+}
+
+/** The counts of the current stage, without the nodes that departed. */
+export function stageCounts(context: RolloutContext, run: Run): StageCount | undefined {
+  const counts = context.input.pool.aggregate(context.facts.hex).stages[run.stage]
+  const departed = departedNodes(context, run)
+  if (counts === undefined || departed.length === 0) return counts
+  const pending = departed.filter(({ live }) => live.seq === 0 || live.tries > 0).length
+  return {
+    ...counts,
+    treated: Math.max(0, counts.treated - departed.length),
+    pending: Math.max(0, counts.pending - pending)
+  }
+}
+
+/** Whether all nodes that enrolled in the current stage withdrew or departed. A fix needs none. */
 export function isStageAbandoned(context: RolloutContext, run: Run): boolean {
-  const treated = context.input.pool.aggregate(context.facts.hex).stages[run.stage]?.treated ?? 0
+  const treated = stageCounts(context, run)?.treated ?? 0
   if (treated > 0 || bandAt(context, run.stage)?.population === 1) return false
-  return withdrawnNodes(context, run).length > 0
+  return withdrawnNodes(context, run).length + departedNodes(context, run).length > 0
 }
 
 /** Whether the census shows that every online node of the current stage has enrolled. */

@@ -98,8 +98,7 @@ export function isShadowTurn(
   const { rollout, hex } = facts
   if (run.phase !== 'shadow' || run.suspension || stage !== 1 || run.isShadowReported === true)
     return false
-  if (!input.self.member || seat === null || seat.issuedMs >= rollout.reportersBeforeMs)
-    return false
+  if (!input.self.member || seat === null) return false
   if (rollout.excluded.has(toHex(input.self.nodeKey))) return false
   const ticks = shadowTicks(rollout, u)
   if (!wakeup.reached(run.startMs + ticks * rollout.policy.gate.settleMs)) return false

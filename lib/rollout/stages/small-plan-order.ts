@@ -3,19 +3,22 @@ import type { Bytes } from '../../base/bytes.ts'
 import { drawPosition } from '../../evidence/draws.ts'
 import type { PoolView } from '../../evidence/pool-view.ts'
 import { stageLag, type Rollout } from '../../evidence/rollouts.ts'
-import type { CensusMember } from '../../evidence/census/census-set.ts'
+import { type CensusMember, noRelease } from '../../evidence/census/census-set.ts'
 import { compareOrder } from '../../trust/state/release-order.ts'
 import { channelReleases } from '../decide/release-facts.ts'
 import type { RolloutContext } from './context.ts'
 
-const noRelease = '0000000000000000'
-
 /**
- * Whether a member is doing a first install, which is outside the plan. One that reported running
- * nothing before it knew of this release may have installed another since, so it stays queued.
+ * Whether a member is doing a first install, which is outside the plan. Without a presence record,
+ * one that reported running nothing before it knew of this release may have installed another since.
  */
-export function isFirstInstallMember({ running, about }: CensusMember, prefix: string): boolean {
-  return running === noRelease && about === prefix
+export function isFirstInstallMember(
+  { input, facts }: RolloutContext,
+  { hex, running, about }: CensusMember
+): boolean {
+  const record = input.pool.presence.get(hex)
+  if (record !== undefined) return record.running === noRelease
+  return running === noRelease && facts.hex.startsWith(about)
 }
 
 /** Census prefixes of the newer releases. Nodes that run one are not part of this rollout. */

@@ -9,10 +9,10 @@ import type { Run } from '../decide/memory.ts'
 import { smallWidth } from '../plan/small-steps.ts'
 import { channelMembers } from './channel-members.ts'
 import { checkpointMs, type RolloutContext } from './context.ts'
-import { isOffline } from './presence.ts'
 import { isFirstInstallMember, newerReleasePrefixes, upgradeOrder } from './small-plan-order.ts'
+import { isOffline, isGone, livenessOf } from './liveness.ts'
 
-type ReporterState = 'good' | 'inFlight' | 'retrying' | 'failed' | 'silent' | 'withdrawn'
+type ReporterState = 'good' | 'inFlight' | 'retrying' | 'failed' | 'silent' | 'withdrawn' | 'gone'
 
 /** The progress of a small plan, recomputed at each step. Each reporter is in one list. */
 export interface SmallPlanProgress extends Readonly<Record<ReporterState, readonly Reporter[]>> {
@@ -36,7 +36,8 @@ export function smallPlanProgress(context: RolloutContext, run: Run): SmallPlanP
     retrying: [],
     failed: [],
     silent: [],
-    withdrawn: []
+    withdrawn: [],
+    gone: []
   }
   let tries = 0
   for (const reporter of reporters) {
@@ -46,7 +47,11 @@ export function smallPlanProgress(context: RolloutContext, run: Run): SmallPlanP
   const { good, inFlight, retrying } = lists
   // In an open network anyone can create keys, so its reports never speed a rollout up (S61).
   const measured = input.pool.isOpen ? 0 : input.pool.aggregate(facts.hex).measured
-  const successes = { good: good.length, measured, isOpen: input.pool.isOpen }
+  const successes = {
+    good: good.length,
+    measured: Math.min(measured, good.length),
+    isOpen: input.pool.isOpen
+  }
   const width = run.doubled ? 1 : smallWidth(facts.rollout.policy, successes)
   const free = retrying.length > 0 ? 0 : Math.max(0, width - inFlight.length)
   return { ...lists, ...queueOf(context, run, reporters), tries, free }
@@ -54,7 +59,10 @@ export function smallPlanProgress(context: RolloutContext, run: Run): SmallPlanP
 
 function stateOf(context: RolloutContext, run: Run, reporter: Reporter): ReporterState {
   if (reporter.live.result === 'fail') return 'failed'
-  if (hasSucceeded(reporter)) return 'good'
+  const liveness = livenessOf(context, run, reporter)
+  // The release may be why a node vanished, so not even its earlier success counts.
+  if (hasSucceeded(reporter) && liveness !== 'vanished') return 'good'
+  if (isGone(liveness)) return 'gone'
   const mark = markOf(reporter.live)
   // A retry has no deadline: a node that could not roll back never starts it.
   if (reporter.live.tries > 0) return 'retrying'
@@ -79,11 +87,15 @@ function queueOf(
   const withdrawn = new Set(reporters.filter(isWithdrawn).map(({ hex }) => hex))
   const order = upgradeOrder(context, channelMembers(input, facts.rollout))
   const newer = newerReleasePrefixes(context)
+  const { presence } = input.pool
+  // A census entry is up to an hour old.
+  const runningOn = ({ hex, running }: CensusMember): string =>
+    presence.get(hex)?.running ?? running
   const pending = order.filter(
     (member) =>
-      (withdrawn.has(member.hex) || (!enrolled.has(member.hex) && member.running !== prefix)) &&
-      !newer.has(member.running) &&
-      !isFirstInstallMember(member, prefix) &&
+      (withdrawn.has(member.hex) || (!enrolled.has(member.hex) && runningOn(member) !== prefix)) &&
+      !newer.has(runningOn(member)) &&
+      !isFirstInstallMember(context, member) &&
       !facts.rollout.excluded.has(member.hex) &&
       input.pool.seatOf(member.key) !== null &&
       !isOffline(context, run, member)
@@ -91,8 +103,12 @@ function queueOf(
   // A paced plan cannot afford to wait a whole turn for a node that is held or pinned.
   const goesLast = ({ hex, heldBack }: CensusMember): boolean =>
     withdrawn.has(hex) || (heldBack && isPaced(facts.rollout.policy))
-  const rank = (member: CensusMember): number =>
-    run.late.includes(member.hex) ? 2 + run.late.indexOf(member.hex) : Number(goesLast(member))
+  // Older nodes know only the drawn order, and two orders would wait for each other.
+  const repairs = pending.every(({ hex }) => presence.has(hex)) ? facts.repairs : null
+  const rank = (member: CensusMember): number => {
+    if (run.late.includes(member.hex)) return 2 + run.late.indexOf(member.hex)
+    return goesLast(member) ? 1 : repairs?.startsWith(runningOn(member)) === true ? -1 : 0
+  }
   const waiting = pending.toSorted((a, b) => rank(a) - rank(b))
   const required = waiting.filter(({ hex, heldBack }) => !heldBack && !withdrawn.has(hex))
   return { waiting, required, members: order.length }
@@ -104,8 +120,10 @@ function queueOf(
  */
 export function finalReportsAwaited(
   context: RolloutContext,
-  { good }: SmallPlanProgress
+  progress: SmallPlanProgress
 ): readonly Reporter[] {
+  const { presence } = context.input.pool
+  const good = progress.good.filter(({ hex }) => presence.get(hex)?.state !== 'left')
   const lastMs = Math.max(...good.map(({ receivedMs }) => receivedMs))
   const awaited = good.filter(({ receivedMs, live }) => receivedMs === lastMs && live.seq < 3)
   if (awaited.length === 0 || good.every(({ live }) => live.seq < 3)) return awaited

@@ -19,10 +19,12 @@ import {
   isCovered,
   isSettled,
   suspensionReason,
-  type RolloutContext
+  type RolloutContext,
+  mayStart
 } from './context.ts'
 import { isShortLived } from '../decide/short-lived.ts'
 import type { Run } from '../decide/memory.ts'
+import { hasRepeatedSilence, lostCanaries } from './lost-canaries.ts'
 
 /** One pure transition. The caller repeats it until the run stops changing. */
 export function stepSmall(context: RolloutContext, run: Run): Run {
@@ -36,7 +38,7 @@ export function stepSmall(context: RolloutContext, run: Run): Run {
       return confirmHalt(context, run)
     case 'stalled':
       if (context.facts.widenTo > 0) return { ...run, phase: 'filling', doubled: true }
-      if (mustHalt(context, smallPlanProgress(context, run))) {
+      if (mustHalt(context, run, smallPlanProgress(context, run))) {
         if (run.crossedMs === null) return beginHalt(context, run)
         // The halt timed out for lack of synced evidence, which can still arrive.
         if (isHaltConfirmed(context, run, run.crossedMs)) return { ...run, phase: 'pending-halt' }
@@ -54,16 +56,17 @@ export function stepSmall(context: RolloutContext, run: Run): Run {
 }
 
 /** The reasons why no node may start even though there is capacity. */
-export function smallReasons(
-  context: RolloutContext,
-  progress: SmallPlanProgress
-): readonly string[] {
+export function smallReasons(context: RolloutContext, run: Run): readonly string[] {
+  const progress = smallPlanProgress(context, run)
   const suspension = suspensionReason(context)
   const reasons = suspension === null ? [] : [suspension]
   const { silent, retrying, failed } = progress
   const names = (nodes: typeof failed): string => nodeNames(context.input, nodes)
   if (silent.length > 1)
     reasons.push(`${silent.length} nodes switched and did not report in time: ${names(silent)}`)
+  const lost = lostCanaries(context, run)
+  if (lost.length > 0)
+    reasons.push(`${lost.length} nodes vanished after they switched: ${names(lost)}`)
   if (retrying.length > 0) reasons.push(`a failed node is waiting to retry: ${names(retrying)}`)
   if (failed.length > 0) reasons.push(`it failed on ${names(failed)}`)
   return [...reasons, ...resourceReasons(context)]
@@ -85,7 +88,7 @@ export function isSmallPlanTurn(context: RolloutContext, run: Run): boolean {
 function leaveWaiting(context: RolloutContext, run: Run): Run {
   const { input, facts, wakeup } = context
   const { policy } = facts.rollout
-  if (suspensionReason(context) !== null || !isSettled(context, run.seenMs)) return run
+  if (suspensionReason(context) !== null || !mayStart(context, run)) return run
   if (policy.time.startAtMs > 0 && !wakeup.reached(policy.time.startAtMs)) return run
   return { ...run, phase: 'filling', stage: 1, startMs: input.nowMs }
 }
@@ -94,7 +97,7 @@ function stepActive(context: RolloutContext, run: Run): Run {
   const { input, wakeup } = context
   const { nowMs } = input
   const progress = smallPlanProgress(context, run)
-  if (mustHalt(context, progress)) return beginHalt(context, run)
+  if (mustHalt(context, run, progress)) return beginHalt(context, run)
   // A failure that gets no retry stops the next node, unless the signers widened the rollout.
   const hasFailed = !areFailuresTolerated(context, progress) && context.facts.widenTo === 0
   const isHeld = resourceHolders(context).length > 0
@@ -103,15 +106,22 @@ function stepActive(context: RolloutContext, run: Run): Run {
   const mayRecover = isPaced(context.facts.rollout.policy) && progress.inFlight.length > 0
   if (hasFailed && !mayRecover && !input.pool.isOpen)
     return { ...run, phase: 'stalled', nextMs: null }
-  const isSilent = progress.silent.length > (run.doubled ? progress.members : 1)
-  if (run.suspension || isSilent || hasFailed || isHeld || hasHaltEvidence(context, progress)) {
+  const silent = progress.silent.length + lostCanaries(context, run).length
+  const isSilent = silent > (run.doubled ? progress.members : 1)
+  if (
+    run.suspension ||
+    isSilent ||
+    hasFailed ||
+    isHeld ||
+    hasHaltEvidence(context, run, progress)
+  ) {
     // Suspended time does not count towards the hold.
     const since = run.suspension ? null : (run.heldSinceMs ?? nowMs)
     const onHold: Run =
       run.phase === 'hold' && run.heldSinceMs === since && run.nextMs === null
         ? run
         : { ...run, phase: 'hold', heldSinceMs: since, nextMs: null }
-    if (since === null || isHeld || progress.silent.length < 2) return onHold
+    if (since === null || isHeld || silent < 2) return onHold
     if (!wakeup.reached(since + 4 * checkpointMs(context, 1))) return onHold
     // Without failures, continue one node at a time with doubled deadlines. Otherwise stall.
     return progress.tries === 0
@@ -131,15 +141,16 @@ function areFailuresTolerated(
 }
 
 /** Two failed attempts on any nodes. A paced plan allows for unrelated failures on different ones. */
-function hasHaltEvidence(context: RolloutContext, { tries }: SmallPlanProgress): boolean {
+function hasHaltEvidence(context: RolloutContext, run: Run, { tries }: SmallPlanProgress): boolean {
   const { input, facts } = context
-  if (tries < 2) return false
+  if (tries < 2) return hasRepeatedSilence(context, run)
   if (!isPaced(facts.rollout.policy) || input.pool.isOpen) return true
-  return hasConfirmedFailures(context) || isBeyondChance(tries, input.pool.aggregate(facts.hex).n)
+  if (hasConfirmedFailures(context) || hasRepeatedSilence(context, run)) return true
+  return isBeyondChance(tries, input.pool.aggregate(facts.hex).n)
 }
 
-function mustHalt(context: RolloutContext, progress: SmallPlanProgress): boolean {
-  return hasHaltEvidence(context, progress) && !context.input.pool.isOpen
+function mustHalt(context: RolloutContext, run: Run, progress: SmallPlanProgress): boolean {
+  return hasHaltEvidence(context, run, progress) && !context.input.pool.isOpen
 }
 
 /**
@@ -200,7 +211,7 @@ function isHaltConfirmed(context: RolloutContext, run: Run, crossedMs: number): 
 function confirmHalt(context: RolloutContext, run: Run): Run {
   const { input, facts, wakeup } = context
   const crossedMs = run.crossedMs ?? input.nowMs
-  if (!hasHaltEvidence(context, smallPlanProgress(context, run))) {
+  if (!hasHaltEvidence(context, run, smallPlanProgress(context, run))) {
     return { ...run, phase: 'hold', crossedMs: null, heldSinceMs: input.nowMs }
   }
   const { settleMs } = facts.rollout.policy.gate

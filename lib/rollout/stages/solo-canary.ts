@@ -11,6 +11,7 @@ import { runsReleaseCommand } from '../../records/authority/pace-extension.ts'
 import type { Run } from '../decide/memory.ts'
 import { checkpointMs, type RolloutContext } from './context.ts'
 import { assignedNodes } from './stage-size.ts'
+import { isGone, livenessOf } from './liveness.ts'
 
 /** The maximum number of solo canaries, tried one after another. */
 const canariesMax = 2
@@ -35,6 +36,8 @@ function soloProgress({ input, facts, wakeup }: RolloutContext, run: Run): SoloP
   for (const reporter of input.pool.reporters(facts.hex)) {
     if (reporter.arm !== 'treated' || isWithdrawn(reporter)) continue
     const hasFailed = reporter.live.result === 'fail'
+    // Another node replaces it at once. Repeated silence halts the rollout.
+    if (!hasFailed && isGone(livenessOf({ input, facts, wakeup }, run, reporter))) continue
     const untilMs = reporter.receivedMs + bakeMs + (hasFailed ? 0 : graceMs)
     if (hasFailed || wakeup.reached(untilMs)) lost++
     else isUnderWay = true

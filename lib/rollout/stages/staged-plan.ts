@@ -13,7 +13,9 @@ import {
   isStageAbandoned,
   isStageEmpty,
   isStageExhausted,
-  withdrawnNodes
+  withdrawnNodes,
+  departedNodes,
+  stageCounts
 } from './presence.ts'
 import { hasConfirmedFailures } from './confirmed-failures.ts'
 import { mayEndBakeEarly } from './pace.ts'
@@ -32,9 +34,12 @@ import {
   isSettled,
   suspensionReason,
   tinyNodes,
-  type RolloutContext
+  type RolloutContext,
+  mayStart
 } from './context.ts'
 import type { Run } from '../decide/memory.ts'
+import { hasRepeatedSilence } from './lost-canaries.ts'
+import { hasMajority } from './liveness.ts'
 
 /** A hold becomes a stall after this many bake periods. */
 export const stallBakes = 3
@@ -75,7 +80,7 @@ export function stepStaged(context: RolloutContext, run: Run): Run {
 function leaveWaiting(context: RolloutContext, run: Run): Run {
   const { input, facts } = context
   const { policy } = facts.rollout
-  if (suspensionReason(context) !== null || !isSettled(context, run.seenMs)) return run
+  if (suspensionReason(context) !== null || !mayStart(context, run)) return run
   if (bandAt(context, 1)?.approve === 1 && facts.widenTo < 1) return run
   const verdict = input.pool.verdicts(facts.hex)
   if (verdict.tag === 'stage' && verdict.stage > 1) {
@@ -124,7 +129,7 @@ function hasHaltEvidence(context: RolloutContext, run: Run): boolean {
   const { input, facts } = context
   const { haltLg } = evaluateGate(input.pool.aggregate(facts.hex), facts.rollout)
   if (haltLg >= thresholds(facts.rollout).halt || hasConfirmedFailures(context)) return true
-  if (hasFirstCommandFailed(context, run)) return true
+  if (hasFirstCommandFailed(context, run) || hasRepeatedSilence(context, run)) return true
   return failFast(context) || hasFailedEverywhere(context, run) || hasFailedShadows(context)
 }
 
@@ -189,7 +194,7 @@ function leaveFilling(context: RolloutContext, run: Run): Run {
   const band = bandAt(context, run.stage)
   if (band === undefined) return followMajority(context, run)
   const aggregate = input.pool.aggregate(facts.hex)
-  const counts = aggregate.stages[run.stage]
+  const counts = stageCounts(context, run)
   const treated = counts?.treated ?? 0
   const controls = counts?.controls ?? 0
   const { nowMs } = input
@@ -204,14 +209,17 @@ function leaveFilling(context: RolloutContext, run: Run): Run {
     !run.solo &&
     !isStageAbandoned(context, run) &&
     treated >= effectiveQuota(context, run, { minTreated, treated }) &&
-    controls >= band.minControls
+    controls >= controlsQuota(context, run, band)
   ) {
     return { ...run, phase: 'baking', bakeMs: nowMs, enrolledAtBake: treated }
   }
   if (run.suspension) return run
   if (soloStallReason(context, run) !== null) return { ...run, phase: 'stalled' }
   if (treated === 0 && maySkip(context, run, band)) {
-    if (bandAt(context, run.stage + 1) !== undefined) return startStage(run, run.stage + 1, nowMs)
+    // A single node of the next stage replaces canaries that departed.
+    const solo = run.solo || (aggregate.done === 0 && departedNodes(context, run).length > 0)
+    if (bandAt(context, run.stage + 1) !== undefined)
+      return startStage({ ...run, solo }, run.stage + 1, nowMs)
     return mayFinishEmpty(context, run)
       ? { ...run, phase: 'baking', bakeMs: nowMs, enrolledAtBake: 0 }
       : run
@@ -247,12 +255,23 @@ function maySkip(context: RolloutContext, run: Run, band: Band): boolean {
   const { facts, wakeup } = context
   const isTiny = facts.rollout.bands.nodes * armsAt(context, band).treatedPpm <= tinyNodes * PPM
   const isEmpty = isStageEmpty(context, run, run.stage)
-  if (isTiny && isEmpty) return true
-  const { length: withdrawn } = withdrawnNodes(context, run)
+  if (isEmpty && (isTiny || hasMajority(context, run))) return true
+  const withdrawn = withdrawnNodes(context, run).length + departedNodes(context, run).length
   const isGivenUp = withdrawn > 0 && withdrawn <= tinyNodes && isStageExhausted(context, run)
   if (isGivenUp && bandAt(context, run.stage + 1)?.approve !== 1) return true
   if (!(isTiny || isEmpty) || !wakeup.reached(run.startMs + band.bakeMs / 2)) return false
   return !isFirstNodeExpected(context, run) || wakeup.reached(run.startMs + downloadWaitMs)
+}
+
+/** Caps the quota at half the online nodes of later stages, if heartbeats show who they are. */
+function controlsQuota(context: RolloutContext, run: Run, { minControls }: Band): number {
+  if (minControls === 0 || !hasMajority(context, run)) return minControls
+  const later = context.facts.rollout.bands.list.slice(run.stage)
+  const online = later.reduce(
+    (sum, { stage }) => sum + (countOnlineNodes(context, run, stage) ?? 0),
+    0
+  )
+  return Math.min(minControls, Math.floor(online / 2))
 }
 
 /** Caps the quota at half the nodes actually assigned to the stage, if that number is known. */

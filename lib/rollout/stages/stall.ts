@@ -19,7 +19,7 @@ import {
   type RolloutContext
 } from './context.ts'
 import { nodeNames } from './node-names.ts'
-import { haveTurnsPassed, isCensusOver, isStageExhausted, withdrawnNodes } from './presence.ts'
+import { haveTurnsPassed, isStageExhausted, withdrawnNodes } from './presence.ts'
 import { resourceReasons } from './resource-hold.ts'
 import { lacksRequiredShadow } from './shadow-phase.ts'
 import {
@@ -29,6 +29,7 @@ import {
   type SmallPlanProgress
 } from './small-plan-progress.ts'
 import { stallBakes } from './staged-plan.ts'
+import { isCensusOver } from './liveness.ts'
 
 /** How long a rollout waits for an approval that has no deadline of its own. */
 const approvalWaitMs = DAY

@@ -97,8 +97,7 @@ function smallTurn(context: RolloutContext, run: Run): Turn {
   const index = progress.waiting.findIndex(({ hex }) => hex === ownKey)
   const text = (): string => {
     const { free, failed, inFlight, retrying, good } = progress
-    if (run.phase !== 'filling' && failed.length > 0)
-      return smallReasons(context, progress).join('; ')
+    if (run.phase !== 'filling' && failed.length > 0) return smallReasons(context, run).join('; ')
     if (index < 0) return 'this node is not in the census yet'
     if (index < free && (run.phase !== 'hold' || run.suspension))
       return 'next in order, confirming with peers'

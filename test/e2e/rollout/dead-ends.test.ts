@@ -145,7 +145,7 @@ for (const nodes of [60, 200]) {
     const release = fleet.publish({ plan: 'urgent', shadow: { policy: 'off' } })
     const stage = fleet.inStage(release, 1)
     retire(stage)
-    fleet.run(4 * MINUTE)
+    fleet.run(2 * MINUTE)
     t.ok(fleet.awaits(stage[0]!), fleet.view.awaited ?? '')
     t.ok(fleet.starts(release, 10 * MINUTE))
     t.is(fleet.view.stage, 2)

@@ -14,9 +14,12 @@ export class FakeStore implements Store {
   /** Runs during each fetch; a rejection fails the fetch. */
   whileFetching: () => Promise<unknown> = () => Promise.resolve()
 
-  async fetchTree(): Promise<void> {
+  async fetchTree(...[, { signal }]: Parameters<Store['fetchTree']>): Promise<void> {
     this.fetched += 1
-    await this.whileFetching()
+    const cancelled = new Promise((_, reject) => {
+      signal?.addEventListener('abort', () => reject(new Error('cancelled')))
+    })
+    await Promise.race([this.whileFetching(), cancelled])
   }
 
   /** Keys of the cores that are complete locally. */
@@ -24,6 +27,11 @@ export class FakeStore implements Store {
 
   hasWhole({ key }: { readonly key: Bytes }): Promise<boolean> {
     return Promise.resolve(this.stored.some((other) => equal(other, key)))
+  }
+
+  /** No source ever appears. */
+  waitForHolder(): Promise<void> {
+    return new Promise(() => undefined)
   }
 
   async fetchCore(): Promise<void> {}

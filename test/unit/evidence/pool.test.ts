@@ -2,7 +2,7 @@
 import test from 'brittle'
 import * as fc from 'fast-check'
 import { alloc, toHex, type Bytes } from '../../../lib/base/bytes.ts'
-import { DAY, HOUR } from '../../../lib/base/units.ts'
+import { HOUR } from '../../../lib/base/units.ts'
 import { armOf } from '../../../lib/evidence/stage-bands.ts'
 import { drawPosition } from '../../../lib/evidence/draws.ts'
 import { Pool } from '../../../lib/evidence/pool.ts'
@@ -284,14 +284,9 @@ test('a revoked slot is removed from the pool', (t) => {
   t.is(pool.seatOf(pair.key), null)
 })
 
-test('only keys older than the release may report, except in small plans and new networks', (t) => {
-  t.is(answer(compilePlan('standard', { nodes: 3_000 }), testNowMs - DAY), 'ignored', 'a day old')
-  t.is(answer(compilePlan('standard', { nodes: 3_000 }), testNowMs - 8 * DAY), 'accepted')
-  t.is(
-    answer(compilePlan('small', { nodes: 20 }), testNowMs),
-    'accepted',
-    'waived in the small plan'
-  )
+test('new keys may report under every plan', (t) => {
+  t.is(answer(compilePlan('standard', { nodes: 3_000 }), testNowMs), 'accepted')
+  t.is(answer(compilePlan('small', { nodes: 20 }), testNowMs), 'accepted')
 })
 
 test('hiding failed controls changes the statistic and lowers coverage', (t) => {

@@ -25,6 +25,7 @@ import {
   wire
 } from '../../support/statements.ts'
 import { codeOf } from '../../support/error-code.ts'
+import { Pool } from '../../../lib/evidence/pool.ts'
 
 const network = foundNetwork()
 const blocks = [noise(300, 1), noise(200, 2)]
@@ -68,7 +69,7 @@ async function setUp(
     },
     home,
     authority: node.authority,
-    pool: { kept: () => [], verdicts: () => ({ tag: 'none', voters: 0 }) },
+    pool: new Pool(node.authority.trustState),
     store: {
       hasWhole: async ({ key }) => await Promise.resolve(stored.has(toHex(key))),
       cipherOf: () => Promise.resolve(null),

@@ -1,6 +1,6 @@
 /** Tests the small plan, which upgrades a few nodes at a time in a fixed order. */
 import test from 'brittle'
-import { toHex } from '../../../lib/base/bytes.ts'
+import { toHex, equal } from '../../../lib/base/bytes.ts'
 import { HOUR, MINUTE, SECOND } from '../../../lib/base/units.ts'
 import type { Policy } from '../../../lib/records/authority/policy.ts'
 import { readPolicyFile } from '../../../lib/rollout/plan/read-policy-file.ts'
@@ -68,7 +68,9 @@ test('S112 a crash reaches one node: one retry, then the fleet halts', (t) => {
   t.is(tried[0]?.attempts.length, 2, 'tried, waited checkpoint 0, tried once more')
   t.is(fleet.running(first), 20, 'all run the old version')
   for (const { decision } of fleet.nodes) t.alike(decision?.halted, [release])
-  const verdicts = fleet.published.filter(({ draft }) => draft.body.tag === 'verdict')
+  const verdicts = fleet.published.filter(
+    ({ draft }) => draft.body.tag === 'verdict' && equal(draft.subject, release.subarray(0, 16))
+  )
   t.ok(
     verdicts.length > 10 &&
       verdicts.every(

@@ -11,7 +11,8 @@ import {
   releaseName,
   selectPromotion,
   selectRollback,
-  type ReleaseHistory
+  type ReleaseHistory,
+  fleetHistory
 } from '../../../publish/release/select.ts'
 import {
   asPending,
@@ -73,7 +74,7 @@ export async function rollback(context: CommandContext): Promise<CommandResult> 
   const { channel } = given
   return await publishRelease(context, publisher, 'rollback', async (session) => {
     const { nodes, history } = await syncHistory(context, session, channel)
-    const { current, target } = selectRollback(
+    const { current, target, ended } = selectRollback(
       history,
       channel,
       flags.text('to') ?? args[0] ?? null
@@ -84,6 +85,8 @@ export async function rollback(context: CommandContext): Promise<CommandResult> 
     }
     out.note(`rolling ${channel} back from ${releaseName(current)} to ${releaseName(target)}`)
     refuseObjection(context, history, target)
+    if (history.wasServed(target) !== true && target.body.seq > 1)
+      out.warn(`as far as this home knows, no node has run ${releaseName(target)} in service`)
     return await draftCandidate(context, session, {
       artifacts: target.body.artifacts,
       settings: {
@@ -92,7 +95,7 @@ export async function rollback(context: CommandContext): Promise<CommandResult> 
         plan: given.plan ?? (isFastPlan(current.body.policy) ? 'fast' : 'urgent'),
         label: given.label ?? target.body.label,
         notes: given.notes || `Rollback of ${toShortZ32(current.id)} to ${toShortZ32(target.id)}`,
-        rollsBack: toZ32(current.id)
+        rollsBack: toZ32(ended.id)
       },
       async prepare() {
         const content = await publishedContent(context, session, target)
@@ -121,13 +124,16 @@ async function syncHistory(
   for (const release of trustState.releases) {
     const failure = await readFailure(publisher, trustState, release)
     const hex = toHex(release.id)
-    if (peer.pool.verdicts(hex).tag === 'halted') failures.set(hex, 'was halted')
-    else if (failure !== null) {
+    if (failure !== null) {
       const text = failure.result === 'halted' ? 'was halted' : 'failed on every node that tried it'
       failures.set(hex, `${text} (seen ${formatAge(publisher.clock.wallMs() - failure.seenMs)})`)
     }
   }
-  return { nodes, history: { trustState, failureOf: ({ id }) => failures.get(toHex(id)) ?? null } }
+  const fleet = { trustState, pool: peer.pool, nowMs: publisher.clock.wallMs() }
+  const seen = fleetHistory(fleet, peer.isSettled(0))
+  const failureOf: ReleaseHistory['failureOf'] = (release) =>
+    seen.failureOf(release) ?? failures.get(toHex(release.id)) ?? null
+  return { nodes, history: { ...seen, failureOf } }
 }
 
 function refuseObjection(

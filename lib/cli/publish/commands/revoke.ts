@@ -14,6 +14,7 @@ import { resolveRevokeTargets } from '../revoke-targets.ts'
 import { isOtaError } from '../../../base/errors.ts'
 import { writeKeyRecord } from '../../../publish/private/key-record.ts'
 import { isPrivateNetwork } from '../../../publish/private/usable-record.ts'
+import { storedInService } from '../../../publish/network/evidence-sync.ts'
 
 /** `revoke`: revokes nodes, invites or single slots immediately, with one enrol key. */
 export async function revoke(context: CommandContext): Promise<CommandResult> {
@@ -27,7 +28,10 @@ export async function revoke(context: CommandContext): Promise<CommandResult> {
   // A second enrol key may repeat a revocation, so that it outlasts the first.
   const chosen = flags.has('key') ? await selectRoleKey(context, publisher, trust, 'enrol') : null
   const nowMs = publisher.clock.wallMs()
-  const drafts = targets.map((item) => draftRevoke(trustState, item, nowMs, chosen?.key))
+  const inService = await storedInService(publisher, trustState)
+  const drafts = targets.map((item) =>
+    draftRevoke(trustState, { ...item, inService }, nowMs, chosen?.key)
+  )
   const keyInfo = chosen ?? (await selectRoleKey(context, publisher, trust, 'enrol'))
   const { label } = keyInfo
   const names = targets.map((item) => formatTarget(context, item)).join(', ')

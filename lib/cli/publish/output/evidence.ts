@@ -102,6 +102,7 @@ function toView(
     case 'outcome':
     case 'census':
     case 'verdict':
+    case 'presence':
     case 'vote':
       // Publishers do not store node evidence.
       return null

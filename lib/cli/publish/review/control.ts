@@ -8,6 +8,7 @@ import { pluralize, escapeText } from '../../../base/format-text.ts'
 import { formatTime } from '../../../host/system/date-time.ts'
 import { formatShare } from '../../../base/quantities.ts'
 import { extLines } from './trust.ts'
+import { inServiceTag } from '../../../records/authority/in-service-extension.ts'
 
 const EFFECTS: Readonly<Record<Control['action'], string>> = {
   pause: 'no node starts it and no stage advances until a quorum resumes it',
@@ -50,7 +51,7 @@ export function revokeLines(out: Output, { invite, slots, head, ext }: Revoke): 
     `revoke of invite ${out.id(invite)}: ${scope}`,
     '  its nodes count as absent, but can still download statements and releases',
     `  issued ${formatTime(head.issuedMs)} under trust ${head.trustVersion}`,
-    ...extLines(ext)
+    ...extLines(ext, inServiceTag)
   ]
 }
 

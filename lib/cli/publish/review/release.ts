@@ -23,6 +23,7 @@ import { changeText, detail, formatRows, main, warning, type Row } from './rows.
 import { sourceLines } from './source.ts'
 import { extLines } from './trust.ts'
 import { isPrivate, privacyTag } from '../../../records/authority/privacy.ts'
+import { inServiceTag } from '../../../records/authority/in-service-extension.ts'
 
 /** Corrected drafts skip a few numbers. A far larger one would outrank later releases. */
 const MAX_USUAL_SEQ_GAP = 100
@@ -54,7 +55,7 @@ export function releaseLines(
     ...planRows(review),
     ...approvalRows(out, review),
     ...orderWarnings(out, review),
-    ...extLines(release.ext, privacyTag).map(warning),
+    ...extLines(release.ext, privacyTag, inServiceTag).map(warning),
     ...extLines(unknownInPolicy(release.policy.ext)).map(warning)
   ]
   return [...matches, ...formatRows(rows, out.options.long)]

@@ -80,9 +80,9 @@ export function trustChanges(out: Output, before: Trust, next: Trust): string[] 
 }
 
 /** Lists unknown extensions. Tags below 128 are critical and make current nodes hold. */
-export function extLines(ext: readonly Ext[], known?: number): string[] {
+export function extLines(ext: readonly Ext[], ...known: readonly number[]): string[] {
   return ext
-    .filter(({ tag }) => tag !== known)
+    .filter(({ tag }) => !known.includes(tag))
     .map(({ tag, bytes }) => {
       const meaning = tag < 128 ? 'critical, current nodes will hold' : 'current nodes ignore it'
       return `unknown field ${tag}, ${bytes.byteLength} bytes: ${meaning}`

@@ -123,6 +123,8 @@ function inputOf({
   const aggregate = fakeAggregate(observed)
   const [before, nodes] = observed.census ?? [0, 0]
   const view: PoolView = {
+    finalVerdicts: () => ({ completed: [], halted: [] }),
+    presence: new Map(),
     rollout: (hex) => rolloutsOf(network.trustState).get(hex) ?? null,
     aggregate: () => aggregate,
     reporters: () => fakeReporters(observed),

@@ -1,0 +1,134 @@
+/** Finds out how past rollouts ended, and so which release of a channel is in service. */
+import { toHex, type Bytes } from '../../base/bytes.ts'
+import type { PoolView } from '../../evidence/pool-view.ts'
+import type { Voter } from '../../evidence/reports/verdict-set.ts'
+import { inServiceOf } from '../../records/authority/in-service-extension.ts'
+import { isPaced } from '../../records/authority/pace-extension.ts'
+import type { TrustState } from '../../trust/state/trust-state.ts'
+import { channelMembers } from '../stages/channel-members.ts'
+import { hasHeartbeats, heartbeatMs, missedHeartbeats } from '../stages/liveness.ts'
+import { channelReleases, type ReleaseFacts } from './release-facts.ts'
+import { noRelease } from '../../evidence/census/census-set.ts'
+import type { KnownRelease } from '../../trust/state/known-statement.ts'
+import { admittedReleases } from '../../trust/state/release-order.ts'
+import { refusals } from '../../trust/queries/release-permission.ts'
+
+export type Outcome = 'completed' | 'halted'
+
+export interface FleetKnowledge {
+  readonly trustState: TrustState
+  readonly pool: PoolView
+  readonly nowMs: number
+}
+
+/** The members whose latest record says that the release's rollout is still open. */
+export function followersOf(input: FleetKnowledge, { rollout }: ReleaseFacts): readonly Voter[] {
+  const { pool, nowMs } = input
+  const present = [...pool.presence.values()].filter(
+    ({ subject, heardMs, everyMs }) =>
+      subject === rollout.subject &&
+      nowMs < heardMs + missedHeartbeats * Math.max(heartbeatMs, everyMs)
+  )
+  const counted = channelMembers(input, rollout).filter(
+    ({ hex, about }) =>
+      rollout.hex.startsWith(about) && !(hasHeartbeats(rollout) && pool.presence.has(hex))
+  )
+  return [...present, ...counted]
+}
+
+/**
+ * The outcome according to the verdicts that survive. They need not be a majority of the signed
+ * fleet, which may have shrunk or been replaced, but of the nodes that still follow the rollout.
+ * Verdicts of unknown or revoked signers count only with `anySigner`, and only if there is no other.
+ */
+export function survivingOutcome(
+  input: FleetKnowledge,
+  facts: ReleaseFacts,
+  { anySigner = false } = {}
+): Outcome | null {
+  const { pool } = input
+  const { bands, policy, votersBeforeMs } = facts.rollout
+  const finals = pool.finalVerdicts(facts.hex)
+  const all = [...finals.completed, ...finals.halted]
+  if (all.length === 0) return null
+  const isMember = ({ key }: Voter): boolean => pool.seatOf(key) !== null
+  // One member of a small paced plan can halt it anyway, even after it has completed.
+  if (bands.small && isPaced(policy) && finals.halted.some(isMember)) return 'halted'
+  const majority = pool.verdicts(facts.hex).tag
+  if (majority === 'completed' || majority === 'halted') return majority
+  const voted = new Set(all.map(({ hex }) => hex))
+  const followers = followersOf(input, facts).filter(({ hex }) => !voted.has(hex))
+  const isOlder = ({ key }: Voter): boolean =>
+    (pool.seatOf(key)?.issuedMs ?? Infinity) < votersBeforeMs
+  const counts = followers.some(isOlder)
+    ? isOlder
+    : anySigner && !all.some(isMember)
+      ? null
+      : isMember
+  const count = (voters: readonly Voter[]): number =>
+    (counts ? voters.filter(counts) : voters).length
+  const [completed, halted] = [count(finals.completed), count(finals.halted)]
+  const outcome = halted >= completed ? 'halted' : 'completed'
+  const needed = outcome === 'halted' && bands.small ? 1 : Math.max(1, followers.length)
+  return Math.max(completed, halted) >= needed ? outcome : null
+}
+
+/** The outcome for a reader with nothing to lose by believing it: an empty node or a publisher. */
+export function knownOutcome(input: FleetKnowledge, facts: ReleaseFacts): Outcome | null {
+  const outcome = survivingOutcome(input, facts, { anySigner: true })
+  return outcome ?? (namedInService(input.trustState).has(facts.hex) ? 'completed' : null)
+}
+
+/** The newest release that completed and was not stopped since, or null if none is known. */
+export function releaseInService(input: FleetKnowledge, channel: string): ReleaseFacts | null {
+  const releases = channelReleases(input.trustState, channel)
+  const found = releases.findLast((facts) => !facts.aborted && wasInService(input, facts))
+  return found ?? null
+}
+
+/** Without a verdict, a release is in service if most members run it and its rollout is over. */
+export function wasInService(input: FleetKnowledge, facts: ReleaseFacts): boolean {
+  const outcome = knownOutcome(input, facts)
+  if (outcome !== null) return outcome === 'completed'
+  const { pool } = input
+  const running = channelMembers(input, facts.rollout)
+    .filter(({ hex }) => pool.presence.get(hex)?.state !== 'left')
+    .map((member) => pool.presence.get(member.hex)?.running ?? member.running)
+    .filter((prefix) => prefix !== noRelease)
+  const users = running.filter((prefix) => facts.hex.startsWith(prefix))
+  if (2 * users.length <= running.length) return false
+  const { n, done, failed } = pool.aggregate(facts.hex)
+  const hasWorked = n === 0 ? facts.first || !facts.superseded : done > 0 && failed === 0
+  return hasWorked && followersOf(input, facts).length === 0
+}
+
+/** The ids of the releases in service, in one channel or in all. */
+export function releasesInService(input: FleetKnowledge, only?: string): readonly Bytes[] {
+  const channels = new Set(input.trustState.releases.map(({ body }) => only ?? body.channel))
+  return [...channels].flatMap((channel) => releaseInService(input, channel)?.id ?? [])
+}
+
+/** The hex ids that statements name as having been in service. */
+export function namedInService(trustState: TrustState): ReadonlySet<string> {
+  const cached = cache.get(trustState)
+  if (cached !== undefined) return cached
+  const statements = [...trustState.releases, ...trustState.revokes]
+  const named = new Set(statements.flatMap(({ body }) => inServiceOf(body).map(toHex)))
+  cache.set(trustState, named)
+  return named
+}
+
+/** The releases whose files a seeder keeps: each channel's newest, and the one in service. */
+export function releasesToSeed(trustState: TrustState, newest: number): readonly KnownRelease[] {
+  const named = namedInService(trustState)
+  const channels = new Set(trustState.releases.map(({ body }) => body.channel))
+  return [...channels].flatMap((channel) => {
+    const all = admittedReleases(trustState, channel)
+    const inService = all.find(
+      ({ id }) => named.has(toHex(id)) && refusals(trustState, id).aborted.length === 0
+    )
+    return all.filter((release, index) => index < newest || release === inService)
+  })
+}
+
+const cache = new WeakMap<TrustState, ReadonlySet<string>>()

@@ -1,0 +1,32 @@
+/** Judges the nodes that fell silent after they upgraded: the release may have taken them down. */
+import type { Reporter } from '../../evidence/reports/reporter.ts'
+import type { Run } from '../decide/memory.ts'
+import type { RolloutContext } from './context.ts'
+import { livenessOf } from './liveness.ts'
+import { hasSucceeded } from './small-plan-progress.ts'
+
+/**
+ * The upgraded nodes that vanished, or none if that is no cause for concern: there is only one, or
+ * as many others vanished too, as in a partition, or more nodes run the release well.
+ */
+export function lostCanaries(context: RolloutContext, run: Run): readonly Reporter[] {
+  const { pool } = context.input
+  const { hex, rollout } = context.facts
+  if (pool.presence.size === 0) return []
+  const hasVanished = (node: Pick<Reporter, 'hex' | 'key'>): boolean =>
+    livenessOf(context, run, node) === 'vanished'
+  const treated = pool.reporters(hex).filter(({ arm }) => arm === 'treated')
+  const lost = treated.filter(hasVanished)
+  if (lost.length < 2) return []
+  const followers = [...pool.presence.values()].filter(({ subject }) => subject === rollout.subject)
+  const bystanders = followers.filter(hasVanished).length - lost.length
+  const good = treated.filter((node) => hasSucceeded(node) && !lost.includes(node)).length
+  return lost.length - bystanders > Math.max(1, good) ? lost : []
+}
+
+/** Whether canary after canary has vanished, and the release has worked nowhere. */
+export function hasRepeatedSilence(context: RolloutContext, run: Run): boolean {
+  if (lostCanaries(context, run).length === 0) return false
+  const reporters = context.input.pool.reporters(context.facts.hex)
+  return !reporters.some((node) => node.arm === 'treated' && hasSucceeded(node))
+}
