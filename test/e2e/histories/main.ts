@@ -1,0 +1,47 @@
+/** Plays many random histories, or replays and shrinks one. */
+import { readFlags } from '../../support/flags.ts'
+import { describeHistory, drawHistory, shrink } from '../../support/histories/history.ts'
+import { play } from '../../support/histories/world.ts'
+
+const { values } = readFlags({
+  options: {
+    from: { type: 'string', default: '1' },
+    runs: { type: 'string', default: '2000' },
+    seed: { type: 'string' },
+    whole: { type: 'boolean', default: false }
+  }
+})
+const print = (text: string): void => void process.stdout.write(`${text}\n`)
+
+async function replay(seed: number): Promise<number> {
+  const drawn = drawHistory(seed)
+  const rule = (await play(drawn)).violation?.rule
+  const history =
+    rule === undefined || values.whole
+      ? drawn
+      : await shrink(drawn, async (shorter) => (await play(shorter)).violation?.rule === rule)
+  const { violation, trace } = await play(history)
+  print([describeHistory(history), ...trace, violation?.message ?? 'no violation'].join('\n'))
+  return violation === null ? 0 : 1
+}
+
+async function search(from: number, runs: number): Promise<number> {
+  const seedsByState = new Map<string, number>()
+  let failed = 0
+  for (let seed = from; seed < from + runs; seed++) {
+    const { violation, reached } = await play(drawHistory(seed))
+    for (const state of reached.keys()) seedsByState.set(state, (seedsByState.get(state) ?? 0) + 1)
+    if (violation === null) continue
+    failed++
+    print(`--seed ${seed}: ${violation.message}`)
+  }
+  const states = [...seedsByState].map(([state, count]) => `${state} ${count}`)
+  print(`histories with: ${states.toSorted().join(', ')}`)
+  print(`${runs - failed} passed, ${failed} failed`)
+  return failed === 0 ? 0 : 1
+}
+
+process.exitCode =
+  values.seed === undefined
+    ? await search(Number(values.from), Number(values.runs))
+    : await replay(Number(values.seed))

@@ -1,0 +1,261 @@
+/** Plays a history, then ends all faults and checks where the fleet ends up. */
+import { HOUR, MINUTE, SECOND } from '../../../lib/base/units.ts'
+import { fromZ32 } from '../../../lib/trust/z32.ts'
+import { Checker, waitLimitsMs, type Published, type Violation } from './checker.ts'
+import { serversMax, type Action, type History, type Target } from './history.ts'
+import { Network } from './network.ts'
+import { Seeder } from './publisher.ts'
+import { Server, type Build, type ServerWorld } from './server.ts'
+import { Team } from './team.ts'
+
+export interface Result {
+  readonly violation: Violation | null
+  /** How often each kind of event and state occurred. */
+  readonly reached: ReadonlyMap<string, number>
+  readonly trace: readonly string[]
+}
+
+/** Covers a rollout that has to finish first, and the one that matters, without traffic. */
+const convergenceMs = 4 * HOUR
+const checkMs = MINUTE
+
+export async function play(history: History): Promise<Result> {
+  const world = new World(history)
+  await world.begin()
+  for (const step of history.steps) {
+    await world.pass(step.afterMs)
+    if (world.checker.violation === null) await world.apply(step)
+  }
+  await world.finish()
+  return { violation: world.checker.violation, reached: world.reached, trace: world.trace }
+}
+
+class World implements ServerWorld {
+  readonly network: Network
+  readonly seed: number
+  readonly traffic: number
+  readonly checker: Checker
+  readonly reached = new Map<string, number>()
+  readonly trace: string[] = []
+  readonly #history: History
+  readonly #team: Team
+  readonly #seeder: Seeder | null
+  readonly #rebooting = new Map<Server, () => void>()
+  #checksMs: number[] = []
+  #isRolloutOpen = false
+
+  constructor(history: History) {
+    this.network = new Network(history.seed)
+    this.seed = history.seed
+    this.traffic = history.traffic
+    this.checker = new Checker(this.network, (state) => this.count(state))
+    this.#history = history
+    this.#seeder = history.hasSeeder ? new Seeder(this.network, 'seeder') : null
+    this.#team = new Team(this, history.isStaged)
+  }
+
+  count(state: string): void {
+    this.reached.set(state, (this.reached.get(state) ?? 0) + 1)
+  }
+
+  log(text: string): void {
+    const minutes = this.network.clock.steadyMs() / MINUTE
+    this.trace.push(`${minutes.toFixed(2).padStart(9)} min  ${text}`)
+  }
+
+  buildOf(release: string): Build {
+    return this.checker.find(release)!.build
+  }
+
+  onStart(server: Server, release: string): void {
+    this.log(`${server.name} starts ${this.checker.find(release)!.seq}`)
+    this.checker.observe()
+    this.checker.onStart(server, release)
+  }
+
+  onEvent(server: Server, event: string, facts: Readonly<Record<string, unknown>>): void {
+    const release = this.checker.find(facts['release'])
+    if (release === undefined || !['rollout', 'halted', 'report'].includes(event)) return
+    const detail = [facts['phase'], facts['stage'], facts['result'], facts['reason']]
+    this.log(`${server.name} ${event} ${release.seq} ${detail.filter(Boolean).join(' ')}`)
+    if (event !== 'halted') return
+    release.isHalted ||= !release.isAborted
+    this.checker.onStopped(server, release)
+    if (release.build.quality === 'good' && !release.isAborted && release.lost.size < 2)
+      this.checker.fail('verdict', `${server.name} halts ${release.seq}, which is good`)
+  }
+
+  onFatal(error: unknown): void {
+    this.checker.fail('crash', error instanceof Error ? String(error.stack) : String(error))
+  }
+
+  async begin(): Promise<void> {
+    await this.#seeder?.boot()
+    await this.#team.found()
+    for (let i = 0; i < this.#history.servers; i++) await this.#join()
+    await this.pass(this.seed % 3 === 0 ? 2 * MINUTE : 30 * MINUTE)
+  }
+
+  async pass(ms: number, everyMs = checkMs): Promise<void> {
+    const { network, checker } = this
+    const endMs = network.nowMs + ms
+    while (network.nowMs < endMs && checker.violation === null) {
+      this.#checksMs = this.#checksMs.filter((atMs) => atMs > network.nowMs)
+      await network.run(Math.min(endMs, network.nowMs + everyMs, ...this.#checksMs) - network.nowMs)
+      checker.observe()
+      this.#isRolloutOpen = await checker.compareViews()
+    }
+  }
+
+  async apply(action: Action): Promise<void> {
+    this.log(JSON.stringify(action))
+    this.count(action.tag)
+    this.checker.onDisturbance()
+    const { online } = this.checker
+    switch (action.tag) {
+      case 'release':
+        return await this.#team.release(action)
+      case 'abort':
+        return await this.#team.abort()
+      case 'rollback':
+        return await this.#team.rollBack()
+      case 'close-laptop':
+        return this.#team.laptop.kill()
+      case 'open-laptop':
+        return await this.#team.openLaptop()
+      case 'join':
+        return online.length < serversMax ? await this.#join() : undefined
+      case 'leave':
+      case 'vanish':
+        return await this.#stop(this.#pick(action), action.tag === 'leave')
+      case 'restart':
+        return await this.#restart(this.#pick(action), action)
+      case 'replace-all':
+        for (const server of online) await this.#stop(server, action.isOrderly)
+        if (action.revokes) await this.#team.revoke(online)
+        for (let i = 0; i < Math.max(1, online.length); i++) await this.#join()
+        return undefined
+      case 'restart-seeder':
+        this.#seeder?.kill()
+        return void (await this.#seeder?.boot())
+      case 'partition':
+        return this.#partition(action.sides)
+      case 'heal':
+        return this.#partition(0)
+      case 'silence':
+      default:
+        return await this.#silence(action.forMs)
+    }
+  }
+
+  async finish(): Promise<void> {
+    const { checker } = this
+    if (checker.violation !== null) return
+    this.log('faults stop')
+    this.#partition(0)
+    for (const boot of this.#rebooting.values()) boot()
+    await this.#team.openLaptop()
+    if (checker.online.length === 0) await this.#join()
+    checker.onDisturbance()
+    const last = await this.#converge()
+    if (checker.violation !== null || isDeliverable(last)) return
+    await this.apply({ tag: 'release', quality: 'good', via: 'laptop', startMs: SECOND })
+    this.count('fix after a failure')
+    await this.#converge()
+  }
+
+  /** Every server reaches the last release if it is good, and otherwise leaves all that are not. */
+  async #converge(): Promise<Published> {
+    const { checker, network } = this
+    const last = checker.releases.at(-1)!
+    let hasResult = false
+    this.#team.wait(fromZ32(last.name), () => (hasResult = true))
+    const isRight = (server: Server): boolean => {
+      const release = checker.find(server.runs)
+      if (isDeliverable(last)) return release === last
+      const current = checker.inService(network.hosts)
+      if (current === undefined) return true
+      return release !== undefined && release.seq >= current.seq && isDeliverable(release)
+    }
+    const endMs = network.nowMs + convergenceMs
+    while (checker.violation === null) {
+      await this.pass(2 * checkMs, 2 * checkMs)
+      const wrong = checker.online.filter((server) => !isRight(server))
+      const isOver = !this.#isRolloutOpen || !isDeliverable(last)
+      if (wrong.length === 0 && hasResult && isOver) break
+      if (network.nowMs < endMs) continue
+      const runs = wrong.map((server) => `${server.name} runs ${checker.find(server.runs)?.seq}`)
+      const why = await (wrong[0] ?? checker.online[0])!.node!.why(null)
+      this.log(
+        JSON.stringify({ ...why, conditions: why.conditions.filter(({ ok }) => ok === false) })
+      )
+      const text = wrong.length > 0 ? runs.join(', ') : `the rollout or --wait has not ended`
+      checker.fail('convergence', `the last release is ${last.seq}, and ${text}`)
+    }
+    return last
+  }
+
+  async #join(): Promise<void> {
+    const server = new Server(this)
+    server.side = this.#team.laptop.side
+    await server.boot()
+  }
+
+  #pick({ pick, canary }: Target): Server | undefined {
+    const { online } = this.checker
+    const seqOf = ({ runs }: Server): number => this.checker.find(runs)?.seq ?? 0
+    const newest = Math.max(...online.map(seqOf))
+    const list = canary ? online.filter((server) => seqOf(server) === newest) : online
+    if (list.length < online.length) this.count('a canary departs')
+    return list[Math.floor(pick * list.length)]
+  }
+
+  async #stop(server: Server | undefined, isOrderly: boolean): Promise<void> {
+    if (server === undefined) return
+    this.log(`${server.name} stops`)
+    await server.stop(isOrderly)
+    this.checker.onDeparture(server, isOrderly)
+    this.#checksMs.push(this.network.nowMs + waitLimitsMs[isOrderly ? 'left' : 'vanished'])
+  }
+
+  async #restart(
+    server: Server | undefined,
+    { isOrderly, downMs }: { readonly isOrderly: boolean; readonly downMs: number }
+  ): Promise<void> {
+    if (server === undefined) return
+    await this.#stop(server, isOrderly)
+    // Others may rightly go on without it.
+    this.checker.onUnreachable(server)
+    const boot = (): void => {
+      if (!this.#rebooting.delete(server)) return
+      this.log(`${server.name} is back`)
+      this.checker.onDisturbance()
+      server.boot().catch((error: unknown) => this.onFatal(error))
+    }
+    this.#rebooting.set(server, boot)
+    this.network.clock.after(downMs, boot)
+  }
+
+  #partition(sides: number): void {
+    for (const host of this.network.hosts) host.side = (sides >> (host.id % 30)) & 1
+    this.network.rewire()
+  }
+
+  /** Rollouts get the time to end, since slow timers would disturb them. */
+  async #silence(forMs: number): Promise<void> {
+    const { network } = this
+    await this.pass(checkMs)
+    for (let i = 0; i < 60 && (this.#isRolloutOpen || this.#rebooting.size > 0); i++)
+      await this.pass(2 * checkMs)
+    if (this.#isRolloutOpen) return
+    this.count('days of silence')
+    network.gridMs = 2 * HOUR
+    await this.pass(forMs - (network.nowMs % network.gridMs) - 1, forMs)
+    network.gridMs = 0
+    await this.pass(checkMs)
+  }
+}
+
+function isDeliverable({ build, isAborted, isHalted }: Published): boolean {
+  return build.quality === 'good' && !isAborted && !isHalted
+}
