@@ -30,7 +30,7 @@ export interface Rollout {
   /** Reporting keys that a resume excluded, in hex. */
   readonly excluded: ReadonlySet<string>
   /**
-   * A stolen invite must not vote a release through (S62). Newer certificates than this cannot widen
+   * A stolen invite must not vote a release through. Newer certificates than this cannot widen
    * a stage that has older nodes, and newer ones than `votersBeforeMs` cannot outvote older ones.
    */
   readonly reportersBeforeMs: number

@@ -11,8 +11,8 @@ const evidenceByte = 0x01
 
 /**
  * Returns every statement a peer would get, so that no pause or abort is omitted, plus
- * attestations, brakes, beacons and the outcomes of rollouts. Node reports are excluded, because a hand-picked sample proves
- * nothing.
+ * attestations, brakes, beacons and the outcomes of rollouts. Node reports are excluded, because a
+ * hand-picked sample proves nothing.
  *
  * With `release`, newer releases and other channels are excluded too: the importing node would wait
  * for content it cannot get.

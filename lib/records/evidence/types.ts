@@ -63,7 +63,7 @@ export interface Verdict {
   readonly word: 'widen-to' | 'halted' | 'completed'
 }
 
-/** A node's latest word on itself. Its subject is the release whose rollout it follows, or zeros. */
+/** A node's current state. Its subject is the release whose rollout it follows, or zeros. */
 export interface Presence {
   /** `waiting` to start that rollout, or `started`; `idle` without one; `left` as it stops. */
   readonly state: 'idle' | 'waiting' | 'started' | 'left'

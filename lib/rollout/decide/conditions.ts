@@ -20,7 +20,7 @@ import { conditionOrder, type Condition, type ConditionId } from './decision.ts'
 import type { Quarantined } from './input.ts'
 import type { Run } from './memory.ts'
 
-/** How the release would be installed: in its rollout, as a first install, late, manually, or to leave a stopped one. */
+/** In its rollout, as a first install, late, manually, or in place of a stopped release. */
 export type InstallMode = 'live' | 'first' | 'catch-up' | 'by-hand' | 'restore'
 
 export interface ConditionQuery {

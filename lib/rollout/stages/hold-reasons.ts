@@ -65,8 +65,8 @@ export function reasonsToWait(context: RolloutContext, run: Run): readonly strin
   return reasons
 }
 
-/** A stolen invite must not vote a release through, so an older node must confirm it if one can (S62). */
-function awaitsOlderNode(context: RolloutContext, run: Run): boolean {
+/** A stolen invite must not vote a release through, so an older node must confirm it if one can. */
+export function awaitsOlderNode(context: RolloutContext, run: Run): boolean {
   const { input, facts } = context
   const { rollout } = facts
   if (rollout.reportersBeforeMs === Infinity) return false

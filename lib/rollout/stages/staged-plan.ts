@@ -23,7 +23,7 @@ import { resourceHolders } from './resource-hold.ts'
 import { endSoloIfPassed, hasFirstCommandFailed, soloStallReason } from './solo-canary.ts'
 import { countAssignedNodes } from './stage-size.ts'
 import { applySuspension } from './suspension.ts'
-import { evidenceToHold, isOpenHoldOver, reasonsToWait } from './hold-reasons.ts'
+import { awaitsOlderNode, evidenceToHold, isOpenHoldOver, reasonsToWait } from './hold-reasons.ts'
 import { hasFailedShadows, leaveShadow } from './shadow-phase.ts'
 import {
   NextWakeup,
@@ -325,7 +325,12 @@ function leaveBaking(context: RolloutContext, run: Run): Run {
   const hasNoFailures = hard.length === 0 && input.pool.aggregate(facts.hex).failed === 0
   const next = bandAt(context, run.stage + 1)
   // A small sample cannot pass the safety test. Continue if nothing failed, otherwise stall.
-  if (hasNoFailures && next !== undefined && next.approve === 0 && isSmallSample(context)) {
+  if (
+    hasNoFailures &&
+    next?.approve === 0 &&
+    isSmallSample(context) &&
+    !awaitsOlderNode(context, run)
+  ) {
     return { ...startStage(run, run.stage + 1, input.nowMs), bakeTimes: 2 }
   }
   return { ...onHold, phase: 'stalled' }

@@ -79,6 +79,13 @@ export const evidence: Readonly<
     draft: draft({ tag: 'verdict', verdict: { word: 'halted' } }, { stage: 4, seq: 4 }),
     bytes: 133
   },
+  presence: {
+    draft: draft(
+      { tag: 'presence', presence: { state: 'started', running: filled(0x44).slice(0, 8) } },
+      { stage: 0, seq: 1_760_000_000_000, ttlS: 45 }
+    ),
+    bytes: 149
+  },
   attest: {
     draft: draft(
       {

@@ -89,6 +89,8 @@ function others(): readonly Row[] {
     ['census seq 2', splice(census, at.interval + 5, 1, '02'), bad],
     ['verdict word not listed', change('verdict', [1, '03']), unknown],
     ['verdict whose seq is not its stage', splice(verdict, at.seq, 1, '05'), bad],
+    ['presence state not listed', change('presence', [9, '04']), unknown],
+    ['presence with a stage', splice(wireOf('presence'), at.stage, 1, '01'), bad],
     ['attest with an interval', splice(wireOf('attest'), at.interval, 1, '01'), bad],
     ['vote choice not listed', change('vote', [2, '02']), unknown],
     ['vote choice -2', change('vote', [2, 'fe']), unknown],

@@ -198,7 +198,7 @@ test('a queued release says how to skip the queue, and a repeat does', slow, asy
   await must('show', toZ32(third.known.id), '-o', 'file:r.req')
   t.is((await run('release', 'file:r.req', '--supersedes', id, ...offline)).exit, 2)
   await must('rollback', ...offline)
-  t.is((await newest()).body.label, '2', 'skipping the queue was no rollback')
+  t.is((await newest()).body.label, '1', 'release 2 was skipped, and never in service')
 })
 
 test('promote refuses a release that this home saw fail', slow, async (t) => {
