@@ -62,6 +62,8 @@ test('S88 an untrusted version or label is never used as a pattern', (t) => {
     'lib/artifact/path-rules.ts',
     'lib/host/launcher/hold/forwarding.ts',
     'lib/host/launcher/hold/headers.ts',
+    'lib/host/launcher/hold/send-asset.ts',
+    'lib/host/launcher/port-guard.ts',
     'lib/host/system/proc.ts',
     'lib/records/ota-json/editor-forms.ts'
   ]

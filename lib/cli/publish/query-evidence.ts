@@ -4,11 +4,8 @@ import type { PublisherContext } from '../../publish/context.ts'
 import type { CommandContext } from '../shared/program.ts'
 import { withPeer } from '../../publish/network/with-peer.ts'
 import { readNetworkOptions } from './network-options.ts'
-import {
-  waitForInitialSync,
-  loadStoredEvidence,
-  syncUntilStable
-} from '../../publish/network/evidence-sync.ts'
+import { loadStoredEvidence } from '../../publish/stored-evidence.ts'
+import { waitForInitialSync, syncUntilStable } from '../../publish/network/evidence-sync.ts'
 
 /**
  * Loads evidence, querying peers only if network options were given, so offline signers never wait.

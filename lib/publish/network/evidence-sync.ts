@@ -1,42 +1,19 @@
-/** Loads evidence from disk and waits for it to sync from peers. */
-import { toHex, type Bytes } from '../../base/bytes.ts'
+/** Waits for evidence to sync from peers. */
+import { toHex } from '../../base/bytes.ts'
 import { SECOND } from '../../base/units.ts'
-import type { Authority } from '../../authority/authority.ts'
-import { noop } from '../../base/noop.ts'
 import { sleep } from '../../base/sleep.ts'
-import { Pool } from '../../evidence/pool.ts'
+import type { Pool } from '../../evidence/pool.ts'
 import type { PublisherContext } from '../context.ts'
 import type { ReleaseObjections } from '../drafts/control.ts'
 import type { KnownRelease } from '../../trust/state/known-statement.ts'
 import type { OperationOptions } from '../operation.ts'
 import { pluralize } from '../../base/format-text.ts'
-import { openEvidenceStore, type PublisherPeer } from './publisher-peer.ts'
-import { releasesInService } from '../../rollout/decide/in-service.ts'
-import type { TrustState } from '../../trust/state/trust-state.ts'
+import type { PublisherPeer } from './publisher-peer.ts'
 
 const SYNC_TIMEOUT_MS = 10 * SECOND
 const POLL_MS = SECOND
 /** For this many seconds, peers are polled every other second. */
 const BURST_SECONDS = 12
-
-export async function loadStoredEvidence(
-  publisher: PublisherContext,
-  authority: Pick<Authority, 'trustState'>
-): Promise<Pool> {
-  const pool = new Pool(authority.trustState)
-  await openEvidenceStore(publisher, pool, noop)
-  return pool
-}
-
-/** The ids of the releases that this home knows to be in service, in one channel or in all. */
-export async function storedInService(
-  publisher: PublisherContext,
-  trustState: TrustState,
-  channel?: string
-): Promise<readonly Bytes[]> {
-  const pool = await loadStoredEvidence(publisher, { trustState })
-  return releasesInService({ trustState, pool, nowMs: publisher.clock.wallMs() }, channel)
-}
 
 /** Waits for two sync rounds or the timeout. Having no peers is not an error. */
 export async function waitForInitialSync(

@@ -14,7 +14,8 @@ import type { GossipNetwork } from '../../gossip/gossip-network.ts'
 import type { PublisherContext } from '../context.ts'
 import { feedPairs } from '../keys/key-store.ts'
 import type { Evidence } from '../../records/evidence/types.ts'
-import { EvidenceStore } from '../../replica/evidence-store.ts'
+import { openEvidenceStore } from '../stored-evidence.ts'
+import type { EvidenceStore } from '../../replica/evidence-store.ts'
 import { openKeyPair, type Identity } from '../../replica/identity.ts'
 import { createNetwork } from '../../replica/network.ts'
 import { Replication, trackAuthority } from '../../replica/replication.ts'
@@ -316,17 +317,6 @@ export class PublisherPeer extends Resource {
     const nodes = this.census()
     if (nodes > 0) await writeCensus(this.#publisher, nodes)
   }
-}
-
-/** Loads the home's evidence file into the pool. */
-export async function openEvidenceStore(
-  publisher: PublisherContext,
-  pool: Pool,
-  log: Log
-): Promise<EvidenceStore> {
-  const { disk, clock, paths } = publisher
-  const path = `${paths.home}/evidence`
-  return await EvidenceStore.open(disk, log, { path, pool, nowMs: clock.wallMs() })
 }
 
 /** Polls `done` twice a second. Throws the error from `late` after `withinMs`. */

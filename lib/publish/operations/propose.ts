@@ -27,7 +27,6 @@ import { warnOfExpiry } from '../trust-expiry.ts'
 import { isDataRelease } from '../../records/ota-json/data-release.ts'
 import { matchingArtifact, previousRelease } from '../previous-release.ts'
 import { isPrivateNetwork } from '../private/usable-record.ts'
-import { storedInService } from '../network/evidence-sync.ts'
 
 /** Releases are named by label or id prefix. Null leaves a value to the plan or the default. */
 export interface ReleaseSettings {
@@ -146,6 +145,7 @@ async function toProposal(
       hint: '--fixes also ends the other rollout, and upgrades its nodes first'
     })
   }
+  const { storedInService } = await import('../stored-evidence.ts')
   return {
     ...request,
     channel,

@@ -21,7 +21,7 @@ async function storedEvidence(
   publisher: PublisherContext,
   authority: Authority
 ): Promise<readonly EvidenceView[]> {
-  const { loadStoredEvidence } = await import('../../../publish/network/evidence-sync.ts')
+  const { loadStoredEvidence } = await import('../../../publish/stored-evidence.ts')
   const pool = await loadStoredEvidence(publisher, authority)
   return evidenceViews(authority.trustState, pool.kept(), publisher.clock.wallMs())
 }

@@ -14,7 +14,7 @@ import { resolveRevokeTargets } from '../revoke-targets.ts'
 import { isOtaError } from '../../../base/errors.ts'
 import { writeKeyRecord } from '../../../publish/private/key-record.ts'
 import { isPrivateNetwork } from '../../../publish/private/usable-record.ts'
-import { storedInService } from '../../../publish/network/evidence-sync.ts'
+import { storedInService } from '../../../publish/stored-evidence.ts'
 
 /** `revoke`: revokes nodes, invites or single slots immediately, with one enrol key. */
 export async function revoke(context: CommandContext): Promise<CommandResult> {
