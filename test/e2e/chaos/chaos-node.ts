@@ -98,6 +98,11 @@ export class ChaosNode {
     this.load = new Load(httpClientFor(this.machine.address), port, { writers: 1, pauseMs: 90 })
   }
 
+  /** The label of the release that answers on the app's port. */
+  async askVersion(): Promise<string> {
+    return await httpClientFor(this.machine.address).write(port, 'version')
+  }
+
   async verifyWrites(): Promise<void> {
     const acknowledged = [...(this.load?.acknowledged ?? [])]
     const stored = await httpClientFor(this.machine.address).read(port)

@@ -7,11 +7,11 @@ export const routerAddress = '192.0.2.1'
 
 /** Routes between the machines. This process must be alone in a new network namespace. */
 export class Network {
+  readonly machines: Machine[] = []
   readonly #router: Host
   readonly #folder: string
   readonly #signal: AbortSignal
   readonly #teardowns: (() => unknown)[] = []
-  readonly #machines: Machine[] = []
   #partitions = 0
 
   constructor(folder: string, signal: AbortSignal) {
@@ -22,7 +22,7 @@ export class Network {
   }
 
   async addMachine(name: string): Promise<Machine> {
-    const prefix = `10.0.${this.#machines.length}`
+    const prefix = `10.0.${this.machines.length}`
     const host = await this.#router.attach(prefix)
     // The DHT on the router must answer from the address that was called.
     this.#router.run(`ip route add ${prefix}.2 via ${prefix}.2 src ${routerAddress}`)
@@ -34,27 +34,32 @@ export class Network {
       folder,
       signal: this.#signal
     })
-    this.#machines.push(machine)
+    this.machines.push(machine)
     return machine
   }
 
-  /** Drops packets between `side` and all other machines while `action` runs. */
-  async partition(side: readonly Machine[], action: () => Promise<void>): Promise<void> {
+  /** Drops packets between `side` and all other machines. Returns the function that ends this. */
+  cutOff(side: readonly Machine[]): () => void {
     const table = `ip partition${this.#partitions++}`
     const set = `{ ${side.map(({ address }) => address).join()} }`
     this.#router.run(`nft add table ${table}
       nft 'add chain ${table} routed { type filter hook forward priority 0; }'
       nft 'add rule ${table} routed ip saddr ${set} ip daddr != ${set} drop'
       nft 'add rule ${table} routed ip saddr != ${set} ip daddr ${set} drop'`)
+    return () => this.#router.run(`nft delete table ${table}`)
+  }
+
+  async partition(side: readonly Machine[], action: () => Promise<void>): Promise<void> {
+    const heal = this.cutOff(side)
     try {
       await action()
     } finally {
-      this.#router.run(`nft delete table ${table}`)
+      heal()
     }
   }
 
   async close(): Promise<void> {
-    for (const machine of this.#machines) await machine.kill()
+    for (const machine of this.machines) await machine.kill()
     for (const teardown of this.#teardowns) await teardown()
   }
 }

@@ -14,9 +14,10 @@ const folders = ['.config', '.local']
 export class Publisher {
   readonly machine: Machine
   readonly invite: string
-  readonly #network: readonly string[]
+  /** The flags that find the fleet. */
+  readonly network: readonly string[]
+  joinString = ''
   readonly #isQuick: boolean
-  #joinString = ''
   #requests = 0
   #wasKilled = false
 
@@ -24,14 +25,14 @@ export class Publisher {
     this.#isQuick = isQuick
     this.machine = machine
     this.invite = machine.path('fleet.invite')
-    this.#network = network
+    this.network = network
   }
 
   async init(): Promise<void> {
     const { shell } = this.machine
     const options = ['--name', 'fleet', '--solo', '--slots', '100', '--memory', '64MiB']
-    await shell.withKey('init', ...options, ...this.#network)
-    this.#joinString = String((await shell.run('ota-publish', 'join')).at(-1)?.data['join'])
+    await shell.withKey('init', ...options, ...this.network)
+    this.joinString = String((await shell.run('ota-publish', 'join')).at(-1)?.data['join'])
   }
 
   /** Publishes without going online, and returns the path of a bundle. */
@@ -60,18 +61,18 @@ export class Publisher {
     await this.machine.kill()
   }
 
-  async abort({ label }: Release): Promise<void> {
-    await this.#signAndCommit('abort', label, '--reason', 'chaos test')
+  async abort(name: string, ...flags: readonly string[]): Promise<void> {
+    await this.#signAndCommit(['abort', name, '--reason', 'chaos test'], flags)
   }
 
   async renewTrust(): Promise<void> {
     const draft = ['trust', 'propose', '--expires', '365d']
     try {
-      await this.#signAndCommit(...draft)
+      await this.#signAndCommit(draft)
     } catch (error) {
       // A restored home learns at the commit that the number is taken.
       if (!(error instanceof CommandError) || !error.message.includes('EQUIVOCATION')) throw error
-      await this.#signAndCommit(...draft)
+      await this.#signAndCommit(draft)
     }
   }
 
@@ -87,10 +88,10 @@ export class Publisher {
   /** Keeps only the keys, and joins again. */
   async loseHome(): Promise<void> {
     rmSync(this.machine.path('.local'), { recursive: true })
-    await this.machine.shell.run('ota-publish', 'join', this.#joinString, ...this.#network)
+    await this.machine.shell.run('ota-publish', 'join', this.joinString, ...this.network)
   }
 
-  async #signAndCommit(...draft: readonly string[]): Promise<void> {
+  async #signAndCommit(draft: readonly string[], flags: readonly string[] = []): Promise<void> {
     const { shell } = this.machine
     const name = `request${++this.#requests}`
     await shell.run('ota-publish', ...draft, '-o', `${name}.req`)
@@ -101,7 +102,8 @@ export class Publisher {
       `${name}.req`,
       `${name}.sig`,
       '--yes',
-      ...this.#network
+      ...flags,
+      ...this.network
     )
   }
 
@@ -112,15 +114,21 @@ export class Publisher {
   /** Overwrites the previous build, and returns the command that releases the new one. */
   #build(release: Release): readonly string[] {
     const { machine } = this
-    cpSync(join(repoRoot, 'fixtures/apps/ledger'), machine.path('app'), { recursive: true })
-    writeFileSync(machine.path('app/release.json'), JSON.stringify(release))
-    writeFileSync(machine.path('app/ota.json'), JSON.stringify(otaJsonOf(release)))
+    writeApp(machine.path('app'), release)
     writeFileSync(machine.path('plan.json'), JSON.stringify(planOf(release, this.#isQuick)))
-    return ['release', 'app', '--plan', 'plan.json', ...this.#network]
+    return ['release', 'app', '--plan', 'plan.json', ...this.network]
   }
 }
 
-function otaJsonOf({ label, schema, proxy, fault }: Release): object {
+type App = Omit<Release, 'number'> & { readonly startMs?: number }
+
+export function writeApp(folder: string, app: App): void {
+  cpSync(join(repoRoot, 'fixtures/apps/ledger'), folder, { recursive: true })
+  writeFileSync(join(folder, 'release.json'), JSON.stringify(app))
+  writeFileSync(join(folder, 'ota.json'), JSON.stringify(otaJsonOf(app)))
+}
+
+function otaJsonOf({ label, schema, proxy, fault }: App): object {
   const earlier = Array.from({ length: schema - 1 }, (_, index) => index + 1)
   const kinds = { items: { is: 'durable', count: 'same' } }
   const migrate = {

@@ -80,7 +80,7 @@ async function rollOut(
   const abort = async (): Promise<void> => {
     await fleet.until('convergence', `two nodes to serve ${label}`, () => exposed() >= 2)
     fleet.log(`  aborting ${label}`)
-    await fleet.publisher.abort(release)
+    await fleet.publisher.abort(label)
   }
   const publisherIdle = fault === 'aborted' ? abort() : Promise.resolve()
   const disturb = async (): Promise<void> => {
