@@ -1,5 +1,5 @@
 import test from 'brittle'
-import { defaultHistories, historyNamed } from '../../e2e/chaos/histories.ts'
+import { defaultHistories, historyNamed, twentyReleases } from '../../e2e/chaos/histories.ts'
 import { Rules, type NodeEvent } from '../../e2e/chaos/rules.ts'
 import { drawHistory, type History, type Quality } from '../../support/histories/history.ts'
 
@@ -33,6 +33,7 @@ const start = (release: string): NodeEvent => ({
 test('the ten replayed histories are small and have every kind of action', (t) => {
   const histories = defaultHistories.map(historyNamed)
   t.is(histories.length, 10)
+  t.ok(histories.includes(twentyReleases))
   t.ok(histories.every(({ servers }) => servers <= 4))
   t.alike(kindsOf(histories), kindsOf(Array.from({ length: 200 }, (_, seed) => drawHistory(seed))))
 })
