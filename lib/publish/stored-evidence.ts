@@ -1,11 +1,11 @@
 /** Reads the evidence that a publisher's home has stored. */
 import type { Authority } from '../authority/authority.ts'
-import type { Bytes } from '../base/bytes.ts'
 import { noop } from '../base/noop.ts'
 import type { Log } from '../base/ports.ts'
 import { Pool } from '../evidence/pool.ts'
+import type { NamedOutcomes } from '../records/authority/in-service-extension.ts'
 import { EvidenceStore } from '../replica/evidence-store.ts'
-import { releasesInService } from '../rollout/decide/in-service.ts'
+import { outcomesToName } from '../rollout/decide/in-service.ts'
 import type { TrustState } from '../trust/state/trust-state.ts'
 import type { PublisherContext } from './context.ts'
 
@@ -29,12 +29,12 @@ export async function loadStoredEvidence(
   return pool
 }
 
-/** The ids of the releases that this home knows to be in service, in one channel or in all. */
+/** The outcomes that this home knows of, in one channel or in all. */
 export async function storedInService(
   publisher: PublisherContext,
   trustState: TrustState,
   channel?: string
-): Promise<readonly Bytes[]> {
+): Promise<NamedOutcomes> {
   const pool = await loadStoredEvidence(publisher, { trustState })
-  return releasesInService({ trustState, pool, nowMs: publisher.clock.wallMs() }, channel)
+  return outcomesToName({ trustState, pool, nowMs: publisher.clock.wallMs() }, channel)
 }

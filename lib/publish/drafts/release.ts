@@ -20,7 +20,10 @@ import { createDraft, type Draft } from './request.ts'
 import { normalizeLine, normalizeNote } from '../../base/user-text.ts'
 import { withAssetPrefetch } from '../asset-rollout.ts'
 import { isDataRelease } from '../../records/ota-json/data-release.ts'
-import { inServiceExtension } from '../../records/authority/in-service-extension.ts'
+import {
+  inServiceExtension,
+  type NamedOutcomes
+} from '../../records/authority/in-service-extension.ts'
 
 export interface Proposal {
   readonly packs: readonly { readonly file: PackFile; readonly otaJson: OtaJson }[]
@@ -37,8 +40,7 @@ export interface Proposal {
   readonly supersedes: Bytes | null
   readonly fixes: Bytes | null
   readonly floor: Floor
-  /** The release that is known to be in service, if any. */
-  readonly inService?: readonly Bytes[]
+  readonly inService?: NamedOutcomes
   /** Labels of role `draw`. */
   readonly drawers: readonly string[]
   /** Null selects the next number not seen or signed locally. */
@@ -89,7 +91,7 @@ export function proposeRelease(trustState: TrustState, proposal: Proposal): Draf
     artifacts: packs.map(({ file }) => file.artifact),
     source: proposal.source,
     policy,
-    ext: inServiceExtension(proposal.inService ?? [])
+    ext: inServiceExtension(proposal.inService)
   }
   return createDraft(trustState.network, { tag: 'release', release })
 }

@@ -6,7 +6,10 @@ import type { TrustState } from '../../trust/state/trust-state.ts'
 import { toShortZ32, toZ32 } from '../../trust/z32.ts'
 import { createDraft, type Draft } from './request.ts'
 import { currentTrust, statementHead } from './control.ts'
-import { inServiceExtension } from '../../records/authority/in-service-extension.ts'
+import {
+  inServiceExtension,
+  type NamedOutcomes
+} from '../../records/authority/in-service-extension.ts'
 
 /** Maximum slots per statement. */
 const SLOTS_MAX = 256
@@ -16,8 +19,8 @@ export interface RevokeTarget {
   readonly invite: Bytes
   /** Empty revokes the whole invite. */
   readonly slots: readonly number[]
-  /** The releases in service, whose outcomes may rest on the revoked nodes' verdicts. */
-  readonly inService?: readonly Bytes[]
+  /** These outcomes may rest on the verdicts of the revoked nodes. */
+  readonly inService?: NamedOutcomes
 }
 
 /**
@@ -53,7 +56,7 @@ export function draftRevoke(
     head: statementHead(trust, nowMs),
     invite: target.invite,
     slots: [...new Set(target.slots)],
-    ext: inServiceExtension(target.inService ?? [])
+    ext: inServiceExtension(target.inService)
   }
   return createDraft(trustState.network, { tag: 'revoke', revoke })
 }

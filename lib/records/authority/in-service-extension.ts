@@ -1,10 +1,10 @@
 /**
- * The extension in which a release or a revocation names the releases that its author knew to be in
- * service. Unlike verdicts, it survives the loss or revocation of every node.
+ * The extension in which a release or a revocation names the outcomes that its author knew of.
+ * Unlike verdicts, it survives the loss or revocation of every node.
  */
 import type { Bytes } from '../../base/bytes.ts'
 import { channelsMax } from '../../base/limits.ts'
-import { encodeWhole } from '../codec/codec.ts'
+import { encodeWhole, struct, type Codec } from '../codec/codec.ts'
 import { list, type Ext } from '../codec/collections.ts'
 import { id } from '../codec/primitives.ts'
 import { readPolicyExtension } from './approval-extensions.ts'
@@ -12,16 +12,26 @@ import { readPolicyExtension } from './approval-extensions.ts'
 /** Not critical: older nodes ignore it. */
 export const inServiceTag = 129
 
-const ids = list(channelsMax, id)
-
-export function inServiceExtension(releases: readonly Bytes[]): readonly Ext[] {
-  if (releases.length === 0) return []
-  return [
-    { tag: inServiceTag, bytes: encodeWhole(ids, releases.slice(0, channelsMax), 'releases') }
-  ]
+export interface NamedOutcomes {
+  /** Each channel's release in service. */
+  readonly completed: readonly Bytes[]
+  /** Each channel's newest halted release, if it is newer than that. */
+  readonly halted: readonly Bytes[]
 }
 
-export function inServiceOf({ ext }: { readonly ext: readonly Ext[] }): readonly Bytes[] {
-  const found = readPolicyExtension(ext, inServiceTag, ids)
-  return typeof found === 'string' ? [] : found
+const outcomes: Codec<NamedOutcomes> = struct({
+  completed: list(channelsMax, id),
+  halted: list(channelsMax, id)
+})
+const none: NamedOutcomes = { completed: [], halted: [] }
+
+export function inServiceExtension({ completed, halted } = none): readonly Ext[] {
+  if (completed.length + halted.length === 0) return []
+  const value = { completed: completed.slice(0, channelsMax), halted: halted.slice(0, channelsMax) }
+  return [{ tag: inServiceTag, bytes: encodeWhole(outcomes, value, 'outcomes') }]
+}
+
+export function inServiceOf({ ext }: { readonly ext: readonly Ext[] }): NamedOutcomes {
+  const found = readPolicyExtension(ext, inServiceTag, outcomes)
+  return typeof found === 'string' ? none : found
 }

@@ -14,7 +14,7 @@ import {
   survivingOutcome,
   type Outcome,
   releaseInService,
-  namedInService,
+  namedOutcome,
   followersOf
 } from './in-service.ts'
 import type { Run } from './memory.ts'
@@ -127,7 +127,8 @@ function outcomeToAdopt(
     return outcome === 'halted' && mayHalt ? outcome : null
   }
   if (outcome === null) {
-    const isOver = namedInService(input.trustState).has(facts.hex)
+    // A revocation needs only an enrol key, which must not be able to widen a rollout.
+    const isOver = namedOutcome(facts, input.trustState.releases) === 'completed'
     return isOver || (run !== null && isInstalledEverywhere(context, run)) ? 'completed' : null
   }
   if (outcome === 'halted' && bands.small) return outcome

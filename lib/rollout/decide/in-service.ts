@@ -2,7 +2,7 @@
 import { toHex, type Bytes } from '../../base/bytes.ts'
 import type { PoolView } from '../../evidence/pool-view.ts'
 import type { Voter } from '../../evidence/reports/verdict-set.ts'
-import { inServiceOf } from '../../records/authority/in-service-extension.ts'
+import { inServiceOf, type NamedOutcomes } from '../../records/authority/in-service-extension.ts'
 import { isPaced } from '../../records/authority/pace-extension.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
 import { channelMembers } from '../stages/channel-members.ts'
@@ -76,7 +76,8 @@ export function survivingOutcome(
 /** The outcome for a reader with nothing to lose by believing it: an empty node or a publisher. */
 export function knownOutcome(input: FleetKnowledge, facts: ReleaseFacts): Outcome | null {
   const outcome = survivingOutcome(input, facts, { anySigner: true })
-  return outcome ?? (namedInService(input.trustState).has(facts.hex) ? 'completed' : null)
+  const { releases, revokes } = input.trustState
+  return outcome ?? namedOutcome(facts, releases, revokes)
 }
 
 /** The newest release that completed and was not stopped since, or null if none is known. */
@@ -102,25 +103,46 @@ export function wasInService(input: FleetKnowledge, facts: ReleaseFacts): boolea
   return hasWorked && followersOf(input, facts).length === 0
 }
 
-/** The ids of the releases in service, in one channel or in all. */
-export function releasesInService(input: FleetKnowledge, only?: string): readonly Bytes[] {
+/** What a new statement says about one channel, or about all. */
+export function outcomesToName(input: FleetKnowledge, only?: string): NamedOutcomes {
   const channels = new Set(input.trustState.releases.map(({ body }) => only ?? body.channel))
-  return [...channels].flatMap((channel) => releaseInService(input, channel)?.id ?? [])
+  const completed: Bytes[] = []
+  const halted: Bytes[] = []
+  for (const channel of channels) {
+    const inService = releaseInService(input, channel)
+    const newest = channelReleases(input.trustState, channel).findLast(
+      (facts) => facts === inService || knownOutcome(input, facts) === 'halted'
+    )
+    if (inService !== null) completed.push(inService.id)
+    if (newest !== undefined && newest !== inService) halted.push(newest.id)
+  }
+  return { completed, halted }
 }
 
-/** The hex ids that statements name as having been in service. */
-export function namedInService(trustState: TrustState): ReadonlySet<string> {
-  const cached = cache.get(trustState)
-  if (cached !== undefined) return cached
-  const statements = [...trustState.releases, ...trustState.revokes]
-  const named = new Set(statements.flatMap(({ body }) => inServiceOf(body).map(toHex)))
-  cache.set(trustState, named)
+type Statements = readonly { readonly body: Parameters<typeof inServiceOf>[0] }[]
+
+/** The outcome that these statements name. A halt can follow a completion, and a resume a halt. */
+export function namedOutcome(
+  { hex, rollout }: ReleaseFacts,
+  ...lists: readonly Statements[]
+): Outcome | null {
+  const isNamed = (outcome: Outcome): boolean =>
+    lists.some((statements) => namedIn(statements)[outcome].has(hex))
+  if (rollout.resume === 0 && isNamed('halted')) return 'halted'
+  return isNamed('completed') ? 'completed' : null
+}
+
+function namedIn(statements: Statements): Readonly<Record<Outcome, ReadonlySet<string>>> {
+  const of = (outcome: Outcome): ReadonlySet<string> =>
+    new Set(statements.flatMap(({ body }) => inServiceOf(body)[outcome].map(toHex)))
+  const named = cache.get(statements) ?? { completed: of('completed'), halted: of('halted') }
+  cache.set(statements, named)
   return named
 }
 
 /** The releases whose files a seeder keeps: each channel's newest, and the one in service. */
 export function releasesToSeed(trustState: TrustState, newest: number): readonly KnownRelease[] {
-  const named = namedInService(trustState)
+  const named = namedIn(trustState.releases).completed
   const channels = new Set(trustState.releases.map(({ body }) => body.channel))
   return [...channels].flatMap((channel) => {
     const all = admittedReleases(trustState, channel)
@@ -131,4 +153,4 @@ export function releasesToSeed(trustState: TrustState, newest: number): readonly
   })
 }
 
-const cache = new WeakMap<TrustState, ReadonlySet<string>>()
+const cache = new WeakMap<Statements, ReturnType<typeof namedIn>>()

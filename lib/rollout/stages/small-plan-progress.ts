@@ -10,7 +10,7 @@ import { smallWidth } from '../plan/small-steps.ts'
 import { channelMembers } from './channel-members.ts'
 import { checkpointMs, type RolloutContext } from './context.ts'
 import { isFirstInstallMember, newerReleasePrefixes, upgradeOrder } from './small-plan-order.ts'
-import { isOffline, isGone, livenessOf } from './liveness.ts'
+import { isCensusOver, isOffline, isGone, livenessOf } from './liveness.ts'
 
 type ReporterState = 'good' | 'inFlight' | 'retrying' | 'failed' | 'silent' | 'withdrawn' | 'gone'
 
@@ -65,7 +65,13 @@ function stateOf(context: RolloutContext, run: Run, reporter: Reporter): Reporte
   if (isGone(liveness)) return 'gone'
   const mark = markOf(reporter.live)
   // A retry has no deadline: a node that could not roll back never starts it.
-  if (reporter.live.tries > 0) return 'retrying'
+  if (reporter.live.tries > 0) {
+    // Reports are kept for longer than presence records and the census.
+    const isCounted = context.input.pool
+      .members(context.input.nowMs)
+      .some(({ hex }) => hex === reporter.hex)
+    return liveness !== 'unknown' || isCounted || !isCensusOver(context, run) ? 'retrying' : 'gone'
+  }
   if (isWithdrawn(reporter)) return 'withdrawn'
   // A node reports only once it has enough data, and skipping it would spread an unmeasured release.
   if (requiresData(context)) return 'inFlight'

@@ -69,13 +69,13 @@ test('the release in service outlives all servers and their revocation', { timeo
     release('good'),
     release('crash', 30 * MINUTE),
     { tag: 'replace-all', isOrderly: false, revokes: true, afterMs: 30 * MINUTE },
-    { tag: 'close-laptop', afterMs: 0 },
+    { tag: 'close-laptop', afterMs: 10 * MINUTE },
     { tag: 'restart-seeder', afterMs: 5 * MINUTE },
     { tag: 'replace-all', isOrderly: false, revokes: false, afterMs: 0 },
     { tag: 'heal', afterMs: 5 * MINUTE }
   ])
   const replaced = events.slice(events.indexOf('replace-all'), events.indexOf('faults stop'))
-  t.alike(replaced.match(/(?<= starts )\d+/g), ['2', '2', '2', '2'])
+  t.alike(replaced.match(/(?<= starts )\d+/g), ['2', '2', '2', '2'], 'and never the halted one')
 })
 
 test('a server without a previous version leaves an aborted release', { timeout }, async (t) => {

@@ -17,6 +17,8 @@ export interface Published {
   isAborted: boolean
   /** Some node has declared it halted. */
   isHalted: boolean
+  /** A server has tried it after a release with the same errors, which no comparison can detect. */
+  isMasked: boolean
   /** The longest time for which a server has served it. */
   servedMs: number
   /** The servers that became unreachable while they ran it. */
@@ -53,6 +55,8 @@ export class Checker {
   readonly #serving = new Map<Server, { release: string | null; sinceMs: number }>()
   readonly #departures = new Map<Server, { atMs: number; limitMs: number }>()
   readonly #disagreements = new Map<string, number>()
+  /** When the servers last ran different releases, or were partitioned. */
+  #dividedMs = 0
 
   constructor(network: Network, count: (state: string) => void) {
     this.#network = network
@@ -113,12 +117,13 @@ export class Checker {
     if (witnesses.some((host) => this.#knows(host, `stopped ${release.seq}`, knownByMs)))
       this.fail('stopped release', `${text}, which is halted or aborted`)
     if (installed && installed.seq > release.seq) return this.#count('return to an older release')
+    release.isMasked ||= installed?.build.quality === 'errors' && release.build.quality === 'errors'
     const current = this.inService(witnesses, knownByMs)
     if (current === undefined) return
     if (!installed) this.#count('first install with a release in service')
     if (release.seq < current.seq)
       this.fail('old release', `${text}, but ${current.seq} is in service`)
-    const isProven = release.build.quality === 'good' && release.servedMs >= provenMs
+    const isProven = looksGood(release) && release.servedMs >= provenMs
     if (isProven || release.seq <= current.seq) return
     const sources = [server, ...server.peers]
     const isObtainable = sources.some(({ trees }) => trees.has(treeOf(current)))
@@ -134,7 +139,7 @@ export class Checker {
     const { seq, build, lost, isAborted } = release
     const mayFail = build.quality !== 'good' || lost.size >= 2
     const truths: Partial<Record<RolloutResult, boolean>> = {
-      completed: seq === 1 || (build.quality === 'good' && release.servedMs > 0),
+      completed: seq === 1 || (looksGood(release) && release.servedMs > 0),
       halted: mayFail,
       stalled: mayFail,
       aborted: isAborted,
@@ -158,14 +163,10 @@ export class Checker {
       if (release) release.servedMs = Math.max(release.servedMs, this.#servedMs(server))
     }
     const common = this.find(online[0]?.runs)
-    const isEverywhere = online.every(
-      (server) => server.runs === common?.name && this.#servedMs(server) >= inServiceMs
-    )
-    if (
-      common !== undefined &&
-      isEverywhere &&
-      online.every(({ side }) => side === online[0]!.side)
-    )
+    if (online.some(({ runs, side }) => runs !== common?.name || side !== online[0]!.side))
+      this.#dividedMs = nowMs
+    const isEverywhere = online.every((server) => this.#servedMs(server) >= inServiceMs)
+    if (common !== undefined && isEverywhere && nowMs - this.#dividedMs >= inServiceMs)
       for (const server of online) this.#learn(server, `in service ${common.seq}`)
     for (const host of hosts) {
       for (const peer of this.#peersSince(host, gossipMs)) {
@@ -187,7 +188,13 @@ export class Checker {
       if (open) await this.#checkWaiting(server, open)
     }
     for (const [server, seq] of views) {
-      const other = server.peers.find((peer) => (views.get(peer) ?? seq) !== seq)
+      const other = server.peers.find((peer) => {
+        const theirs = views.get(peer) ?? seq
+        // After a partition, a majority repeats the stages that a minority has completed.
+        const followed = this.releases[Math.max(seq, theirs) - 1]
+        const finished = (seq === 0 ? server : theirs === 0 ? peer : null) as Server | null
+        return theirs !== seq && !(followed?.isStaged === true && finished?.runs === followed.name)
+      })
       const sinceMs = this.#disagreements.get(server.name) ?? nowMs
       if (other === undefined) this.#disagreements.delete(server.name)
       else if (nowMs - sinceMs < disagreementMs) this.#disagreements.set(server.name, sinceMs)
@@ -240,6 +247,10 @@ export class Checker {
     this.#facts.set(host, facts)
     if (!facts.has(fact)) facts.set(fact, this.#network.nowMs)
   }
+}
+
+function looksGood({ build, isMasked }: Published): boolean {
+  return build.quality === 'good' || isMasked
 }
 
 export function treeOf({ build }: Pick<Published, 'build'>): string {

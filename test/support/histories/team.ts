@@ -19,7 +19,7 @@ import type { Action } from './history.ts'
 import { founded, type Network } from './network.ts'
 import { Publisher } from './publisher.ts'
 import type { Build, Server } from './server.ts'
-import { releasesInService, type FleetKnowledge } from '../../../lib/rollout/decide/in-service.ts'
+import { outcomesToName, type FleetKnowledge } from '../../../lib/rollout/decide/in-service.ts'
 import { inServiceExtension } from '../../../lib/records/authority/in-service-extension.ts'
 
 interface TeamWorld {
@@ -121,7 +121,7 @@ export class Team {
     if (servers.length === 0) return
     await this.openLaptop()
     const head = build.headUnder(1, founded.id, this.#world.network.nowMs)
-    const ext = inServiceExtension(releasesInService(this.#knowledge(this.laptop)))
+    const ext = inServiceExtension(outcomesToName(this.#knowledge(this.laptop)))
     const slots = servers.map(({ id }) => id)
     const revoke = build.makeRevoke(founded.id, build.nodePair(1_000_001).key, { head, slots, ext })
     await this.#commit(this.laptop, build.signRevoke(founded.id, revoke))
@@ -165,7 +165,7 @@ export class Team {
     const isStaged = this.#isStaged && preset === 'auto' && nodes >= 4
     const policy = isStaged ? stagedPlan(nodes) : compilePlan(preset, { nodes })
     const head = build.headUnder(1, founded.id, network.nowMs)
-    const ext = inServiceExtension(releasesInService(this.#knowledge(home), 'stable'))
+    const ext = inServiceExtension(outcomesToName(this.#knowledge(home), 'stable'))
     const body = build.makeRelease(founded.id, {
       head,
       seq,
@@ -184,6 +184,7 @@ export class Team {
       publishedMs: network.nowMs,
       isAborted: false,
       isHalted: false,
+      isMasked: false,
       servedMs: 0,
       lost: new Set()
     }

@@ -17,6 +17,8 @@ export interface Result {
 
 /** Covers a rollout that has to finish first, and the one that matters, without traffic. */
 const convergenceMs = 4 * HOUR
+/** Without traffic, a stage of a few nodes proves too little, and holds for three more bakes. */
+const stagedConvergenceMs = 10 * HOUR
 const checkMs = MINUTE
 
 export async function play(history: History): Promise<Result> {
@@ -175,9 +177,11 @@ class World implements ServerWorld {
       if (isDeliverable(last)) return release === last
       const current = checker.inService(network.hosts)
       if (current === undefined) return true
-      return release !== undefined && release.seq >= current.seq && isDeliverable(release)
+      if (release === undefined || release.seq < current.seq) return false
+      return isDeliverable(release) || (release.isMasked && !release.isHalted && !release.isAborted)
     }
-    const endMs = network.nowMs + convergenceMs
+    const isSlow = this.#history.isStaged && this.traffic === 0
+    const endMs = network.nowMs + (isSlow ? stagedConvergenceMs : convergenceMs)
     while (checker.violation === null) {
       await this.pass(2 * checkMs, 2 * checkMs)
       const wrong = checker.online.filter((server) => !isRight(server))

@@ -10,7 +10,7 @@ import {
   inServiceOf
 } from '../../../lib/records/authority/in-service-extension.ts'
 import type { Release } from '../../../lib/records/authority/release.ts'
-import { releasesInService, releasesToSeed } from '../../../lib/rollout/decide/in-service.ts'
+import { outcomesToName, releasesToSeed } from '../../../lib/rollout/decide/in-service.ts'
 import type { Decision } from '../../../lib/rollout/decide/decision.ts'
 import { compilePlan } from '../../../lib/rollout/plan/presets.ts'
 import { quickPlan, stagesOf } from '../../support/rollout/quick-plan.ts'
@@ -54,20 +54,22 @@ test('stored evidence and bundles keep the release in service', (t) => {
   const stored = fleet.pool.durable().map(({ wire }) => wire)
   const authority = { trustState: fleet.trustState, list: () => [], read: () => null }
   const bundled = selectRecords({ authority, pool: fleet.pool } as never, null)
-  for (const wires of [stored, bundled]) t.alike(releasesInService(restored(fleet, wires)), [good])
-  t.alike(releasesInService(restored(fleet, stored, false)), [], 'signatures are checked')
-  t.alike(releasesInService(restored(fleet, [])), [], 'the first release is not presumed')
+  for (const wires of [stored, bundled])
+    t.alike(outcomesToName(restored(fleet, wires)).completed, [good])
+  t.alike(outcomesToName(restored(fleet, stored, false)).completed, [], 'signatures are checked')
+  t.alike(outcomesToName(restored(fleet, [])).completed, [], 'the first release is not presumed')
   const damaged = stored.map((wire) => wire.subarray(0, 40))
-  t.alike(releasesInService(restored(fleet, damaged)), [])
+  t.alike(outcomesToName(restored(fleet, damaged)).completed, [])
 })
 
 test('a release names the one in service, which seeders then keep', (t) => {
-  const { fleet, publish, good } = createFleet()
-  const ext = inServiceExtension([good])
-  t.alike([ext[0]!.tag, toHex(ext[0]!.bytes)], [129, `01${toHex(good)}`])
-  t.alike(inServiceOf({ ext: [{ tag: 129, bytes: Uint8Array.of(9) }] }), [])
+  const { fleet, publish, deploy, good } = createFleet()
+  const bad = deploy(false)
+  const ext = inServiceExtension(outcomesToName(fleet))
+  t.alike([ext[0]!.tag, toHex(ext[0]!.bytes)], [129, `01${toHex(good)}01${toHex(bad)}`])
+  t.alike(inServiceOf({ ext: [{ tag: 129, bytes: Uint8Array.of(9) }] }).completed, [])
   const later = [1, 2, 3].map(() => publish({ ext }))
-  t.alike(releasesInService(restored(fleet, [])), [good])
+  t.alike(outcomesToName(restored(fleet, [])), { completed: [good], halted: [bad] })
   const seeded = releasesToSeed(fleet.trustState, 1).map(({ id }) => id)
   t.alike(seeded, [later[2], good])
 })
