@@ -70,7 +70,11 @@ function stateOf(context: RolloutContext, run: Run, reporter: Reporter): Reporte
     const isCounted = context.input.pool
       .members(context.input.nowMs)
       .some(({ hex }) => hex === reporter.hex)
-    return liveness !== 'unknown' || isCounted || !isCensusOver(context, run) ? 'retrying' : 'gone'
+    return liveness !== 'unknown' ||
+      isCounted ||
+      !isCensusOver(context, { ...run, startMs: run.seenMs })
+      ? 'retrying'
+      : 'gone'
   }
   if (isWithdrawn(reporter)) return 'withdrawn'
   // A node reports only once it has enough data, and skipping it would spread an unmeasured release.
