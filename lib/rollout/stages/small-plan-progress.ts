@@ -64,26 +64,25 @@ function stateOf(context: RolloutContext, run: Run, reporter: Reporter): Reporte
   if (hasSucceeded(reporter) && liveness !== 'vanished') return 'good'
   if (isGone(liveness)) return 'gone'
   const mark = markOf(reporter.live)
+  const awaited = (state: ReporterState): ReporterState =>
+    liveness === 'unknown' && hasLeftCensus(context, run, reporter) ? 'gone' : state
   // A retry has no deadline: a node that could not roll back never starts it.
-  if (reporter.live.tries > 0) {
-    // Reports are kept for longer than presence records and the census.
-    const isCounted = context.input.pool
-      .members(context.input.nowMs)
-      .some(({ hex }) => hex === reporter.hex)
-    return liveness !== 'unknown' ||
-      isCounted ||
-      !isCensusOver(context, { ...run, startMs: run.seenMs })
-      ? 'retrying'
-      : 'gone'
-  }
+  if (reporter.live.tries > 0) return awaited('retrying')
   if (isWithdrawn(reporter)) return 'withdrawn'
   // A node reports only once it has enough data, and skipping it would spread an unmeasured release.
-  if (requiresData(context)) return 'inFlight'
+  if (requiresData(context)) return awaited('inFlight')
   // A regression is confirmed by two attempts, and each may be extended.
   const extraMs =
     mark === undefined ? 0 : 2 * analysisSettings(context.facts.rollout.policy).extendedMs
   const allowedMs = reportDueMs(context, 1) * (run.doubled ? 2 : 1) + extraMs
-  return context.wakeup.reached(reporter.receivedMs + allowedMs) ? 'silent' : 'inFlight'
+  return context.wakeup.reached(reporter.receivedMs + allowedMs) ? 'silent' : awaited('inFlight')
+}
+
+/** Reports are kept for longer than presence records and census entries. */
+function hasLeftCensus(context: RolloutContext, run: Run, { hex }: Reporter): boolean {
+  const { pool, nowMs } = context.input
+  if (pool.presence.size === 0 || pool.members(nowMs).some((node) => node.hex === hex)) return false
+  return isCensusOver(context, { ...run, startMs: run.seenMs })
 }
 
 function queueOf(

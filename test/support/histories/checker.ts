@@ -126,7 +126,8 @@ export class Checker {
     const isProven = looksGood(release) && release.servedMs >= provenMs
     if (isProven || release.seq <= current.seq) return
     const sources = [server, ...server.peers]
-    const isObtainable = sources.some(({ trees }) => trees.has(treeOf(current)))
+    const isObtainable =
+      !server.missed.has(treeOf(current)) && sources.some(({ trees }) => trees.has(treeOf(current)))
     if (!installed && isObtainable) this.fail('exposure', `${text} as its first release, unproven`)
     const others = this.#peersSince(server, MINUTE).filter(
       (peer) => peer instanceof Server && peer.runs === name && !release.lost.has(peer)
@@ -222,7 +223,10 @@ export class Checker {
       this.#count('rollout after a departure')
       const why = JSON.stringify(await server.node!.why(null))
       if (new RegExp(`waiting for [^"]*${toShortZ32(other.key!)}`).test(why))
-        this.fail('presence', `${server.name} still waits for ${other.name}`)
+        this.fail(
+          'presence',
+          `${server.name} still waits for ${other.name}: ${/waiting for [^"]*/.exec(why)?.[0]}`
+        )
     }
   }
 

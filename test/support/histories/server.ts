@@ -38,6 +38,8 @@ export interface ServerWorld {
 export class Server extends Host {
   readonly app: App
   node: Node | null = null
+  /** The trees for which it has found no source. */
+  readonly missed = new Set<string>()
   readonly #world: ServerWorld
   readonly #pair
   readonly #membership
@@ -120,7 +122,10 @@ export class Server extends Host {
     const fetchTree = async ({ tree }: Artifact, { signal }: { signal: AbortSignal }) => {
       await sleep(clock, (2 + 15 * this.network.random.next()) * SECOND, signal)
       signal.throwIfAborted()
-      if (!isOffered(tree)) throw new OtaError('NO_PEERS', 'no peer has the release')
+      if (!isOffered(tree)) {
+        this.missed.add(toHex(tree.key))
+        throw new OtaError('NO_PEERS', 'no peer has the release')
+      }
       this.trees.add(toHex(tree.key))
     }
     const waitForHolder = async (tree: Artifact['tree'], signal: AbortSignal) => {
