@@ -74,7 +74,10 @@ export function decide(input: DecideInput): Decision {
     live: open?.id ?? null,
     // An abort stops a release like a halt, regardless of the evidence.
     halted: idsOf(releases.filter(({ aborted }, i) => statuses[i] === 'halted' || aborted)),
-    completed: idsOf(releases.filter((_, i) => statuses[i] === 'completed')),
+    // Until the node has synced, a release may only seem to be the first.
+    completed: idsOf(
+      releases.filter(({ first }, i) => statuses[i] === 'completed' && (isInformed || !first))
+    ),
     evidence: builder.evidence,
     about: chosen.about
   })

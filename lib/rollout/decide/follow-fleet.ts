@@ -46,7 +46,9 @@ export function hasAskedPeers(
   wakeup: NextWakeup
 ): boolean {
   const { peers, changedMs } = network
-  if (releases.length < 2 || peers === 0 || changedMs === undefined) return true
+  // Statements arrive in any order, so a higher number means that earlier ones may follow.
+  const isNewChannel = releases.length < 2 && releases.every(({ known }) => known.body.seq === 1)
+  if (isNewChannel || peers === 0 || changedMs === undefined) return true
   if (pool.isOpen || isShortLived(self) || wakeup.reached(changedMs + askMs)) return true
   if (network.settledSince(changedMs, { anyPeer: true })) return true
   return wakeup.reached(nowMs + SECOND)
