@@ -199,8 +199,10 @@ export class AnalysisController {
     const { attempt } = this.#store.canary
     const settings = attempt && this.#settings(attempt.release)
     const { executor, ports } = this.#deps
-    const isIgnored =
-      executor.state.op?.state === 'back' || isTrafficExcused(executor.state, ports.clock.wallMs())
+    // The check of the old version after a rollback blames nothing on it, and the rollout waits for it.
+    const isJudged = attempt?.release === executor.state.pointer?.release
+    const isExcused = isJudged && isTrafficExcused(executor.state, ports.clock.wallMs())
+    const isIgnored = executor.state.op?.state === 'back' || isExcused
     if (attempt === null || settings === null || isIgnored || this.#windowMs() === null) {
       await this.#store.save(idleSaveMs)
     } else {

@@ -59,10 +59,11 @@ async function upgradeNode(t: TestContext, app: App) {
       const why = await current.node.why(null)
       return buildFleetReport({ status: await status(), why, failures: [], name: 'web' })
     },
-    restart: async () => {
+    restart: async (isAppAlive = true) => {
       await current.close()
       const startMs = current.clock.wallMs()
-      current.deployer.recover(true)
+      const step = current.deployer.recover(isAppAlive)
+      current.deployer.recovered = { ...step, state: { ...step.state, recoveredMs: startMs } }
       harness = null
       harness = current = await NodeHarness.open(network, { before: current, traffic, startMs })
       await current.node.attach()
@@ -92,6 +93,18 @@ test('a regression after completion and a daemon restart fails the release', opt
     routes.map(({ name, old, new: next }) => [name, old.failed, next.failed > 0]),
     [['GET /secret', 0, true]]
   )
+})
+
+test('a reboot of the canary does not delay the check of the old version', options, async (t) => {
+  const node = await upgradeNode(t, (isNew) => ({
+    counts: isNew ? route(0, 0, { refusals: 10 }) : route(10)
+  }))
+  const stateOf = async () => (await node.status()).analysis?.state
+  for (let i = 0; i < 60 && (await stateOf()) === undefined; i++) await node.run(MINUTE / 2)
+  t.is(await stateOf(), 'measuring')
+  await node.restart(false)
+  await node.run(8 * MINUTE)
+  t.is(await stateOf(), 'failed')
 })
 
 test(
