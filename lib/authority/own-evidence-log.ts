@@ -108,9 +108,10 @@ export class OwnEvidenceLog {
   }
 }
 
-/** A node may sign only one record per key. */
+/** A node may sign only one record per key. A stage can have one verdict of each kind. */
 export function draftKey({ subject, stage, interval, seq, body }: EvidenceDraft): string {
-  return [body.tag, subject.join('.'), stage, interval, seq].join(' ')
+  const kind = body.tag === 'verdict' ? body.verdict.word : body.tag
+  return [kind, subject.join('.'), stage, interval, seq].join(' ')
 }
 
 function frameRecord({ wire }: Evidence): Bytes {

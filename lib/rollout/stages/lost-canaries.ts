@@ -3,6 +3,7 @@ import type { Reporter } from '../../evidence/reports/reporter.ts'
 import type { Run } from '../decide/memory.ts'
 import type { RolloutContext } from './context.ts'
 import { livenessOf } from './liveness.ts'
+import { markOf } from '../../evidence/reports/analysis-mark.ts'
 import { hasSucceeded } from './small-plan-progress.ts'
 
 /**
@@ -20,7 +21,7 @@ export function lostCanaries(context: RolloutContext, run: Run): readonly Report
   if (lost.length < 2) return []
   const followers = [...pool.presence.values()].filter(({ subject }) => subject === rollout.subject)
   const bystanders = followers.filter(hasVanished).length - lost.length
-  const good = treated.filter((node) => hasSucceeded(node) && !lost.includes(node)).length
+  const good = treated.filter((node) => hasPassed(node) && !lost.includes(node)).length
   return lost.length - bystanders > Math.max(1, good) ? lost : []
 }
 
@@ -28,5 +29,10 @@ export function lostCanaries(context: RolloutContext, run: Run): readonly Report
 export function hasRepeatedSilence(context: RolloutContext, run: Run): boolean {
   if (lostCanaries(context, run).length === 0) return false
   const reporters = context.input.pool.reporters(context.facts.hex)
-  return !reporters.some((node) => node.arm === 'treated' && hasSucceeded(node))
+  return !reporters.some((node) => node.arm === 'treated' && hasPassed(node))
+}
+
+/** In a stage, a measured pass can precede the checkpoint that counts as success. */
+function hasPassed(node: Reporter): boolean {
+  return hasSucceeded(node) || markOf(node.live) === 'measured'
 }

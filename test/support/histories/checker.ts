@@ -17,6 +17,8 @@ export interface Published {
   isAborted: boolean
   /** Some node has declared it halted. */
   isHalted: boolean
+  /** `--wait` has reported it stalled. */
+  isStalled: boolean
   /** A server has tried it after a release with the same errors, which no comparison can detect. */
   isMasked: boolean
   /** The longest time for which a server has served it. */
@@ -147,6 +149,7 @@ export class Checker {
       replaced: release !== this.releases.at(-1)
     }
     this.#count(`--wait: ${result}`)
+    release.isStalled ||= result === 'stalled'
     if (truths[result] !== true)
       this.fail('verdict', `--wait says that ${seq} (${build.quality}) ${result}`)
   }
@@ -191,10 +194,11 @@ export class Checker {
     for (const [server, seq] of views) {
       const other = server.peers.find((peer) => {
         const theirs = views.get(peer) ?? seq
-        // After a partition, a majority repeats the stages that a minority has completed.
+        // A majority repeats the stages that a minority has completed, or holds for lost canaries.
         const followed = this.releases[Math.max(seq, theirs) - 1]
+        const mayDiffer = followed !== undefined && (followed.isStaged || followed.lost.size >= 2)
         const finished = (seq === 0 ? server : theirs === 0 ? peer : null) as Server | null
-        return theirs !== seq && !(followed?.isStaged === true && finished?.runs === followed.name)
+        return theirs !== seq && !(mayDiffer && finished?.runs === followed.name)
       })
       const sinceMs = this.#disagreements.get(server.name) ?? nowMs
       if (other === undefined) this.#disagreements.delete(server.name)
@@ -253,7 +257,7 @@ export class Checker {
   }
 }
 
-function looksGood({ build, isMasked }: Published): boolean {
+export function looksGood({ build, isMasked }: Published): boolean {
   return build.quality === 'good' || isMasked
 }
 

@@ -185,6 +185,7 @@ export class Team {
       isAborted: false,
       isHalted: false,
       isMasked: false,
+      isStalled: false,
       servedMs: 0,
       lost: new Set()
     }

@@ -1,7 +1,7 @@
 /** Plays a history, then ends all faults and checks where the fleet ends up. */
 import { HOUR, MINUTE, SECOND } from '../../../lib/base/units.ts'
 import { fromZ32 } from '../../../lib/trust/z32.ts'
-import { Checker, waitLimitsMs, type Published, type Violation } from './checker.ts'
+import { Checker, looksGood, waitLimitsMs, type Published, type Violation } from './checker.ts'
 import { serversMax, type Action, type History, type Target } from './history.ts'
 import { Network } from './network.ts'
 import { Seeder } from './publisher.ts'
@@ -178,7 +178,7 @@ class World implements ServerWorld {
       const current = checker.inService(network.hosts)
       if (current === undefined) return true
       if (release === undefined || release.seq < current.seq) return false
-      return isDeliverable(release) || (release.isMasked && !release.isHalted && !release.isAborted)
+      return looksGood(release) && !release.isHalted && !release.isAborted
     }
     const isSlow = this.#history.isStaged && this.traffic === 0
     const endMs = network.nowMs + (isSlow ? stagedConvergenceMs : convergenceMs)
@@ -242,6 +242,7 @@ class World implements ServerWorld {
 
   #partition(sides: number): void {
     for (const host of this.network.hosts) host.side = (sides >> (host.id % 30)) & 1
+    if (sides !== 0) for (const server of this.checker.online) this.checker.onUnreachable(server)
     this.network.rewire()
   }
 
@@ -260,6 +261,7 @@ class World implements ServerWorld {
   }
 }
 
-function isDeliverable({ build, isAborted, isHalted }: Published): boolean {
-  return build.quality === 'good' && !isAborted && !isHalted
+/** A good release stalls or halts only if several of its servers were lost. */
+function isDeliverable({ build, isAborted, isHalted, isStalled }: Published): boolean {
+  return build.quality === 'good' && !isAborted && !isHalted && !isStalled
 }

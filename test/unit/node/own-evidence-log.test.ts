@@ -155,3 +155,17 @@ test('pruning removes records from memory and from the file', async (t) => {
   t.alike(wires(after.all()), wires(log.all()))
   t.is(after.all().length, 2)
 })
+
+test('a stage gets one verdict of each kind', async (t) => {
+  const words = ['widen-to', 'completed', 'halted'] as const
+  const verdicts = words.map((word) =>
+    draft({ seq: 1, body: { tag: 'verdict', verdict: { word } } })
+  )
+  const disk = new MemoryDisk()
+  const signed = await (await open(disk)).signOnce(verdicts, tsS)
+  t.alike(
+    signed.map(({ body }) => body),
+    verdicts.map(({ body }) => body)
+  )
+  t.alike(wires(await (await open(disk.fork())).signOnce(verdicts, tsS + 1)), wires(signed))
+})
