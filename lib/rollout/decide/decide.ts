@@ -74,9 +74,8 @@ export function decide(input: DecideInput): Decision {
     live: open?.id ?? null,
     // An abort stops a release like a halt, regardless of the evidence.
     halted: idsOf(releases.filter(({ aborted }, i) => statuses[i] === 'halted' || aborted)),
-    // Until the node has synced, a release may only seem to be the first.
     completed: idsOf(
-      releases.filter(({ first }, i) => statuses[i] === 'completed' && (isInformed || !first))
+      releases.filter((facts, i) => statuses[i] === 'completed' && !seemsFirst(input, facts))
     ),
     evidence: builder.evidence,
     about: chosen.about
@@ -123,6 +122,11 @@ class LazyDecision implements Decision {
   get view(): Decision['view'] {
     return this.#view()
   }
+}
+
+/** An empty node may not have received the releases before this one yet. */
+function seemsFirst({ node }: DecideInput, { first, known }: ReleaseFacts): boolean {
+  return first && known.body.seq > 1 && node.running === null
 }
 
 function idsOf(releases: readonly ReleaseFacts[]): readonly Bytes[] {

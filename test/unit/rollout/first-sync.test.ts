@@ -13,10 +13,11 @@ function decideWith(seqs: readonly number[], isSynced: boolean) {
 }
 
 test('an empty node does not take the first release it receives for the only one', (t) => {
-  for (const seqs of [[4], [3, 4], [1, 4]]) {
+  for (const seqs of [[4], [3, 4]]) {
     const { act, completed } = decideWith(seqs, false)
     t.alike([act.tag, completed], ['wait', []], `releases ${seqs.join()}`)
-    t.is(decideWith(seqs, true).act.tag, 'fetch')
+    const synced = decideWith(seqs, true)
+    t.alike([synced.act.tag, synced.completed], ['fetch', []])
   }
   t.is(decideWith([1], false).act.tag, 'fetch', 'a new channel installs at once')
 })
