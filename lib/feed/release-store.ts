@@ -308,7 +308,8 @@ export class ReleaseStore extends Resource {
 
   /**
    * Downloads a tree into `into`, trying the cheapest route first: a patch, a chain of patches,
-   * chunks or the solid stream. No peer is asked if local data suffices. Received blocks are kept after an error. Throws `NO_PEERS`,
+   * chunks or the solid stream. No peer is asked if local data suffices.
+   * Received blocks are kept after an error. Throws `NO_PEERS`,
    * `TIMEOUT`, `HELD` if the download budget is exhausted, `NO_KEY`, the errors of `unpackTree`, or
    * the abort reason.
    */

@@ -122,7 +122,7 @@ function dueRollback({ builder, releases, wakeup }: DecisionState): Undo | null 
 
 type Undo = Extract<RolloutAction, { readonly tag: 'undo' }>
 
-/** A server that came after the release in service has no previous version, and installs it instead. */
+/** A node without a usable previous version installs the release in service instead. */
 function chooseRestore(state: DecisionState): ChosenAction | null {
   const undo = dueRollback(state)
   const target = undo !== null && state.wakeup.reached(undo.atMs) ? restoreTarget(state) : null

@@ -47,8 +47,8 @@ function soloProgress({ input, facts, wakeup }: RolloutContext, run: Run): SoloP
 }
 
 /**
- * Opens the stage once a canary reports a measured pass, or success at checkpoint 1. In an open network anyone can
- * create keys, so silent canaries delay the others for at most `openHold` (S61).
+ * Opens the stage once a canary reports a measured pass, or success at checkpoint 1. In an open
+ * network anyone can create keys, so silent canaries delay the others for at most `openHold` (S61).
  */
 export function endSoloIfPassed(context: RolloutContext, run: Run): Run {
   const { input, facts, wakeup } = context
