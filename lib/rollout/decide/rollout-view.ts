@@ -27,8 +27,11 @@ export function buildRolloutView(
   const members = (
     live === null ? input.pool.members(input.nowMs) : channelMembers(input, live.rollout)
   ).length
-  const run = live === null ? undefined : input.memory.runs[live.hex]
-  if (live === null || run === undefined) return { ...emptyView, members }
+  const stored = live === null ? undefined : input.memory.runs[live.hex]
+  if (live === null || stored === undefined) return { ...emptyView, members }
+  const isOver = stored.phase === 'halted' || stored.phase === 'completed'
+  const run: Run =
+    (live.aborted || live.superseded) && !isOver ? { ...stored, phase: 'ended' } : stored
   const { rollout } = live
   const aggregate = input.pool.aggregate(live.hex)
   const small = rollout.bands.small

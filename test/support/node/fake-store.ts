@@ -30,8 +30,11 @@ export class FakeStore implements Store {
   }
 
   /** No source ever appears. */
-  waitForHolder(): Promise<void> {
-    return new Promise(() => undefined)
+  waitForHolder(_core: unknown, signal: AbortSignal): Promise<void> {
+    return new Promise((resolve) => {
+      if (signal.aborted) resolve()
+      signal.addEventListener('abort', () => resolve())
+    })
   }
 
   async fetchCore(): Promise<void> {}
