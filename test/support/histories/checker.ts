@@ -19,7 +19,7 @@ export interface Published {
   isHalted: boolean
   /** `--wait` has reported it stalled. */
   isStalled: boolean
-  /** A server has tried it after a release with the same errors, which no comparison can detect. */
+  /** A server has started it without a good release to compare its errors with. */
   isMasked: boolean
   /** The longest time for which a server has served it. */
   servedMs: number
@@ -119,7 +119,7 @@ export class Checker {
     if (witnesses.some((host) => this.#knows(host, `stopped ${release.seq}`, knownByMs)))
       this.fail('stopped release', `${text}, which is halted or aborted`)
     if (installed && installed.seq > release.seq) return this.#count('return to an older release')
-    release.isMasked ||= installed?.build.quality === 'errors' && release.build.quality === 'errors'
+    release.isMasked ||= release.build.quality === 'errors' && installed?.build.quality !== 'good'
     const current = this.inService(witnesses, knownByMs)
     if (current === undefined) return
     if (!installed) this.#count('first install with a release in service')
