@@ -1,4 +1,4 @@
-import type { Bytes } from '../base/bytes.ts'
+import { equal, type Bytes } from '../base/bytes.ts'
 import { isControlRestart, isBefore } from '../cutover/edges/operation.ts'
 import type { CutoverState } from '../cutover/state.ts'
 import { metricsOf } from '../rollout/plan/gate-extensions.ts'
@@ -10,6 +10,7 @@ import type {
   NodeFacts
 } from '../rollout/decide/input.ts'
 import type { RolloutMemory } from '../rollout/decide/memory.ts'
+import { authorityDigest } from '../trust/queries/state-digest.ts'
 import type { TrustState } from '../trust/state/trust-state.ts'
 import { admittedReleases } from '../trust/state/release-order.ts'
 import { fromZ32 } from '../trust/z32.ts'
@@ -100,13 +101,13 @@ export function buildDecisionInput(
         return localMetrics(services.readings, options.channel, current)
       }
     },
-    network: networkFacts(services.gossip, current.trustSettled, time)
+    network: networkFacts(services.gossip, current, time)
   }
 }
 
 function networkFacts(
   gossip: NodeDeps['gossip'],
-  trustSettled: boolean,
+  { trustSettled, trustState }: DecisionState,
   time: { readonly nowMs: number; readonly steadyMs: number }
 ): DecideInput['network'] {
   return {
@@ -115,6 +116,11 @@ function networkFacts(
     holdOf: (key) => gossip.status?.table.holdOf(key) ?? null,
     settledSince: (sinceMs, peers) => gossip.settled(time.steadyMs - (time.nowMs - sinceMs), peers),
     coverage: (release, resume) => gossip.coverage(release, resume),
+    lacksStatements() {
+      const own = authorityDigest(trustState)
+      const digests = gossip.peers().flatMap(({ digest }) => digest ?? [])
+      return digests.length > 0 && !digests.some((digest) => equal(digest, own))
+    },
     clockSkewMs: gossip.clockSkewMs(),
     trustSettled
   }

@@ -1,4 +1,5 @@
 /** Aligns a node's runs with the fleet's, after it was new, offline or cut off. */
+import { inServiceOf } from '../../records/authority/in-service-extension.ts'
 import { isPaced } from '../../records/authority/pace-extension.ts'
 import { isWatched } from '../stages/confirmed-failures.ts'
 import {
@@ -46,11 +47,15 @@ export function hasAskedPeers(
   wakeup: NextWakeup
 ): boolean {
   const { peers, changedMs } = network
-  // Statements arrive in any order, so a higher number means that earlier ones may follow.
+  if (peers === 0 || changedMs === undefined || pool.isOpen || isShortLived(self)) return true
+  // Statements arrive in any order.
+  const named = releases.slice(-1).flatMap(({ known }) => inServiceOf(known.body).completed)
+  const isComplete =
+    network.lacksStatements?.() !== true &&
+    named.every((id) => releases.some((facts) => equal(facts.id, id)))
   const isNewChannel = releases.length < 2 && releases.every(({ known }) => known.body.seq === 1)
-  if (isNewChannel || peers === 0 || changedMs === undefined) return true
-  if (pool.isOpen || isShortLived(self) || wakeup.reached(changedMs + askMs)) return true
-  if (network.settledSince(changedMs, { anyPeer: true })) return true
+  if ((isComplete && isNewChannel) || wakeup.reached(changedMs + askMs)) return true
+  if (isComplete && network.settledSince(changedMs, { anyPeer: true })) return true
   return wakeup.reached(nowMs + SECOND)
 }
 

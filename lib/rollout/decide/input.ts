@@ -206,6 +206,8 @@ export interface NetworkFacts {
    * `anyPeer`, one that dialled in without a membership counts if there is no other.
    */
   readonly settledSince: (sinceMs: number, options?: { readonly anyPeer: boolean }) => boolean
+  /** Whether no peer has the same statements, so that more may be on their way. */
+  readonly lacksStatements?: () => boolean
   /** When the statements last changed or the first peer connected. Absent for an observer. */
   readonly changedMs?: number
   /** Share of the reports listed by peers that this node has, in ppm. */
