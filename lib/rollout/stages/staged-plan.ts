@@ -1,11 +1,11 @@
 /** The state machine of staged plans: each stage fills, bakes, and then widens, holds or halts. */
 import { unreachable } from '../../base/assert.ts'
 import { MINUTE, PPM } from '../../base/units.ts'
-import type { Band, Bands } from '../../evidence/stage-bands.ts'
+import type { Band } from '../../evidence/stage-bands.ts'
 import { jitterMs } from '../../evidence/draws.ts'
 import { runsReleaseCommand } from '../../records/authority/pace-extension.ts'
 import { awaitsAnalyses } from '../analysis/gate-input.ts'
-import { holdLg, evaluateGate, thresholds } from '../gate/evaluate.ts'
+import { holdLg, thresholds } from '../gate/evaluate.ts'
 import { treatedQuota } from '../plan/presets.ts'
 import {
   countOnlineNodes,
@@ -17,14 +17,14 @@ import {
   departedNodes,
   stageCounts
 } from './presence.ts'
-import { hasConfirmedFailures } from './confirmed-failures.ts'
+import { hasHaltEvidence } from './halt-evidence.ts'
 import { mayEndBakeEarly } from './pace.ts'
 import { resourceHolders } from './resource-hold.ts'
-import { endSoloIfPassed, hasFirstCommandFailed, soloStallReason } from './solo-canary.ts'
+import { endSoloIfPassed, soloStallReason } from './solo-canary.ts'
 import { countAssignedNodes } from './stage-size.ts'
 import { applySuspension } from './suspension.ts'
 import { awaitsOlderNode, evidenceToHold, isOpenHoldOver, reasonsToWait } from './hold-reasons.ts'
-import { hasFailedShadows, leaveShadow } from './shadow-phase.ts'
+import { leaveShadow } from './shadow-phase.ts'
 import {
   NextWakeup,
   armsAt,
@@ -38,15 +38,12 @@ import {
   mayStart
 } from './context.ts'
 import type { Run } from '../decide/memory.ts'
-import { hasRepeatedSilence } from './lost-canaries.ts'
 import { hasMajority } from './liveness.ts'
 
 /** A hold becomes a stall after this many bake periods. */
 export const stallBakes = 3
 /** Smaller fleets may continue without passing the safety test, provided no node failed. */
 const smallSampleNodes = 2_000
-/** Stages with at most this many treated nodes halt at the second failure. */
-const failFastMax = 4
 /** How long the first nodes may take to download a release, however short the bake. */
 const downloadWaitMs = 15 * MINUTE
 
@@ -122,57 +119,6 @@ function stepActive(context: RolloutContext, run: Run): Run {
   const widened = widenByQuorum(context, next)
   if (widened !== null) return widened
   return next.phase === 'filling' ? leaveFilling(context, next) : leaveBaking(context, next)
-}
-
-/** Whether the evidence calls for a halt. `confirmHalt` then checks that it is complete. */
-function hasHaltEvidence(context: RolloutContext, run: Run): boolean {
-  const { input, facts } = context
-  const { haltLg } = evaluateGate(input.pool.aggregate(facts.hex), facts.rollout)
-  if (haltLg >= thresholds(facts.rollout).halt || hasConfirmedFailures(context)) return true
-  if (hasFirstCommandFailed(context, run) || hasRepeatedSilence(context, run)) return true
-  return failFast(context) || hasFailedEverywhere(context, run) || hasFailedShadows(context)
-}
-
-/**
- * Whether every node so far has failed, twice in total, and the stage has no other. The draw can
- * leave a first stage with too few nodes for the gate's test, whatever its expected size.
- */
-function hasFailedEverywhere(context: RolloutContext, run: Run): boolean {
-  const { input, facts } = context
-  const { n, failed, stages } = input.pool.aggregate(facts.hex)
-  if (facts.rollout.policy.gate.failFast === 'off' || n === 0 || failed < n) return false
-  const online = countOnlineNodes(context, run, run.stage)
-  if (online === null || (stages[run.stage]?.treated ?? 0) < online) return false
-  return failedAttempts(context, () => true) >= 2
-}
-
-function failedAttempts(
-  { input, facts }: RolloutContext,
-  isCounted: (stage: number) => boolean
-): number {
-  return input.pool
-    .reporters(facts.hex)
-    .filter(({ arm, stage }) => arm === 'treated' && isCounted(stage))
-    .reduce((sum, { live }) => sum + live.tries, 0)
-}
-
-/**
- * In tiny first stages, a second failed attempt is enough to halt. Controls are ignored because
- * they run the old version. In larger stages the rule would let the first reporters decide alone.
- */
-function failFast(context: RolloutContext): boolean {
-  const { policy, bands } = context.facts.rollout
-  if (policy.gate.failFast === 'off') return false
-  const isTiny = (stage: number) => isFailFastStage(bands, stage)
-  return isTiny(1) && failedAttempts(context, isTiny) >= 2
-}
-
-function isFailFastStage({ list, nodes }: Bands, stage: number): boolean {
-  const band = list[stage - 1]
-  return (
-    band !== undefined &&
-    Math.min(band.maxTreated * PPM, nodes * band.widthPpm) <= failFastMax * PPM
-  )
 }
 
 /**

@@ -1,13 +1,7 @@
 /** A fixed sample of the random histories; `npm run test:histories` plays thousands. */
 import test from 'brittle'
 import { MINUTE, SECOND } from '../../../lib/base/units.ts'
-import {
-  drawHistory,
-  shrink,
-  type History,
-  type Quality,
-  type Step
-} from '../../support/histories/history.ts'
+import { drawHistory, shrink, type Quality, type Step } from '../../support/histories/history.ts'
 import { play } from '../../support/histories/world.ts'
 
 const seeds = [5, 13, 15, 18, 23, 24, 34, 35, 40, 42, 56, 57, 59]
@@ -102,8 +96,9 @@ test('a rollback reaches the server of the bad release first', { timeout }, asyn
 })
 
 test('a failing history shrinks to the steps that matter', async (t) => {
-  const fails = async ({ steps }: History) => steps.some(({ tag }) => tag === 'abort')
   const steps: Step[] = [release('good'), { tag: 'abort', afterMs: 0 }, vanish(0)]
-  const short = await shrink({ ...drawHistory(1), servers: 5, steps }, fails)
+  const short = await shrink({ ...drawHistory(1), servers: 5, steps }, async (history) =>
+    history.steps.some(({ tag }) => tag === 'abort')
+  )
   t.alike([short.servers, short.steps.map(({ tag }) => tag)], [1, ['abort']])
 })
