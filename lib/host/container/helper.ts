@@ -17,7 +17,8 @@ export function helperArgv(
   const path = fileURLToPath(new URL(`./${script}.js`, import.meta.url))
   // A package upgrade may have removed the running Node.
   const node = existsSync(process.execPath) ? process.execPath : `/proc/${process.pid}/exe`
-  return ['unshare', '--mount', '--propagation', 'slave', node, path, ...args]
+  // Without --, Node would act on an --env-file in the app's command.
+  return ['unshare', '--mount', '--propagation', 'slave', node, '--', path, ...args]
 }
 
 /** Runs the main function of a helper. An expected error becomes one line and an exit code. */

@@ -20,4 +20,5 @@ minor=${libc#glibc 2.}
 [ "${minor%%.*}" -ge @GLIBC_MINOR@ ] ||
   refuse "Upswell needs glibc @GLIBC@ or newer, but this machine has $libc" "$systems"
 
-exec "$root/runtime/bin/node" "$root/dist/bin/${self##*/}.js" "$@"
+# Without --, Node itself reads the file after any --env-file, even one that follows the script.
+exec "$root/runtime/bin/node" -- "$root/dist/bin/${self##*/}.js" "$@"

@@ -2,7 +2,7 @@
 import { execFileSync, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { chmodSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { Readable } from 'node:stream'
 import test from 'brittle'
 import { nodeProgram } from '../../../lib/cli/node/program.ts'
@@ -92,6 +92,21 @@ test('an ambiguous value stops no node, and only a misread one fails the check',
     t.alike(await run('setup', '--dry-run', '--env-file', file), { exit: 0, namesLine: true })
     t.alike(await run('config', 'check'), { exit, namesLine: true })
   }
+})
+
+test('setup reads a pipe itself, and refuses one that stays empty', async (t) => {
+  const home = await t.tmp()
+  const network = formatJoin(new Uint8Array(32).fill(1), null)
+  const setup = (file: string): string => {
+    const script = `"$0" setup ${network} --dry-run --home "$1" --env-file ${file}`
+    const env = { PATH: `${dirname(process.execPath)}:${process.env['PATH']}` }
+    const { status, stderr } = spawnSync('bash', ['--norc', '-c', script, bin, home], { env })
+    return `${status} ${String(stderr)}`
+  }
+  t.ok(/^0 .*:2: the value of B contains #/.test(setup("<(printf 'A=1\\nB=a#b\\n')")))
+  t.ok(/^2 .*nothing was written/.test(setup('<(false)')))
+  t.ok(/^2 .*there is no file/.test(setup('missing.env')))
+  t.is(setup('/dev/null'), '0 ')
 })
 
 test('a home with a release waits for a late file', async (t) => {

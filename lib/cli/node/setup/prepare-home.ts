@@ -136,6 +136,11 @@ async function readEnv({ flags, out }: CommandContext, disk: Disk): Promise<Byte
   if (path === null) return null
   const bytes = await disk.read(resolve(path), userFileBytesMax)
   if (bytes === null) throw new OtaError('USAGE', `there is no file ${resolve(path)}`)
+  if (bytes.length === 0 && statSync(path).isFIFO()) {
+    throw new OtaError('USAGE', `nothing was written to ${path}, so the environment is unchanged`, {
+      hint: 'check the command that writes it; to remove all variables, pass /dev/null'
+    })
+  }
   const { errors, ambiguities } = parseEnvFile(bytes)
   const format = (found: LineError): string =>
     formatConfigError({ key: '', origin: path, ...found })
