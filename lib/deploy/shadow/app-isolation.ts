@@ -4,6 +4,7 @@ import { resolve } from 'node:path'
 import { startProcess, type Started, type StartOptions } from '../../host/launcher/start-process.ts'
 import { runBounded, type CommandResult, type RunBounds } from '../../host/system/run-bounded.ts'
 import type { ShadowJob } from './messages.ts'
+import { behindWrappers, type Command } from '../../host/sandbox/privileges/app-environment.ts'
 
 export interface AppIsolation {
   /** The program's name if it is missing, as an operator's command may be; otherwise null. */
@@ -24,20 +25,26 @@ export function processIsolation({ argv, cwd, env, limits }: ShadowJob): AppIsol
       return folders.some((folder) => isProgram(resolve(folder, program))) ? null : program
     },
     start: (options) =>
-      startProcess({ ...options, confine: (command) => ({ argv: confine(command, limits) }) }),
-    run: async (command, bounds) => await runBounded(confine(command, limits), bounds),
+      startProcess({
+        ...options,
+        confine: (command, context) => confine({ argv: command, env: context.env }, limits)
+      }),
+    async run(command, bounds) {
+      const confined = confine({ argv: command, env: bounds.env }, limits)
+      return await runBounded(confined.argv, { ...bounds, env: confined.env })
+    },
     isApp: (pid) => pid !== 1 && pid !== process.pid
   }
 }
 
 /** Drops this process's capabilities, so that the app cannot use or inspect them. */
-function confine(command: readonly string[], { nofile }: ShadowJob['limits']): readonly string[] {
+function confine({ argv, env }: Command, { nofile }: ShadowJob['limits']): Command {
   const limits = ['prlimit', '--core=0', ...(nofile === null ? [] : [`--nofile=${nofile}`])]
   const drop =
     process.getuid?.() === 0
       ? ['unshare', '--user', '--map-user=65534', '--map-group=65534', 'setpriv']
       : ['setpriv', '--inh-caps=-all', '--ambient-caps=-all']
-  return [...drop, '--no-new-privs', ...limits, ...command]
+  return behindWrappers([...drop, '--no-new-privs'], { argv: [...limits, ...argv], env })
 }
 
 function isProgram(path: string): boolean {

@@ -68,8 +68,8 @@ export class Confinement {
     const { umask = defaultUmask } = order
     const tag = newProcessTag()
     const options = { user, limits, group, umask, tag, initGroups: await hasAccount(user) }
-    return (argv, _context, prefix) => ({
-      ...dropPrivileges([...prefix, ...argv], options, support),
+    return (argv, { env }, prefix) => ({
+      ...dropPrivileges([...prefix, ...argv], { ...options, env }, support),
       tag
     })
   }

@@ -1,5 +1,5 @@
 /** Helper commands of a release, such as probes: privileges, limits and output. */
-import { spawn } from 'node:child_process'
+import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { chmod, mkdtemp, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -12,6 +12,8 @@ import { runBounded, type CommandResult } from '../../../lib/host/system/run-bou
 import { startTime } from '../../../lib/host/launcher/pid-files.ts'
 import { later } from '../../support/host/launcher-rig.ts'
 import { signalGroup } from '../../../lib/host/system/signal-group.ts'
+import { detectConfinement, dropPrivileges } from '../../../lib/host/sandbox/privileges/drop.ts'
+import { noLimits } from '../../../lib/host/sandbox/privileges/limits.ts'
 
 const isRoot = process.getuid?.() === 0
 const bounds = { cwd: '/', env: { PATH: '/usr/bin:/bin' }, timeMs: 60_000 }
@@ -57,6 +59,33 @@ test('a release command runs as the app user', { skip: !isRoot }, async (t) => {
   const reads = await new AppCommandRunner(app).run(['/bin/cat', join(folder, 'key')], bounds)
   t.not(reads.end.exit, 0, 'the daemon key is not accessible')
   t.absent(reads.output.includes('secret'))
+})
+
+test('no wrapper gets the variables of a command, which gets them unchanged', async (t) => {
+  const pieces = ["'", '"', '\\', '$x', '${PATH}', '`id`', '\n', ' ', '#', '=', '-i', 'é', '%s', '']
+  const values = pieces.flatMap((first) => pieces.map((second) => first + second))
+  const env = {
+    ...Object.fromEntries(values.map((value, index) => [`V${index}`, value])),
+    ...Object.fromEntries(['A', 'B', 'C'].map((name) => [name, 'x'.repeat(60_000)])),
+    ...Object.fromEntries(
+      ['GCONV_PATH', 'IFS', 'OPTIND', 'UID', 'PATH', 'a.b', '-u'].map((name) => [name, 'secret'])
+    )
+  }
+  const print = [process.execPath, '-p', 'JSON.stringify(process.env)']
+  const support = {
+    ...(await detectConfinement({ readOnly: true })),
+    isRoot: true,
+    setpriv: 'drop'
+  }
+  const wrapped = dropPrivileges(print, { user: app, limits: noLimits, env }, support)
+  t.alike(
+    Object.keys(wrapped.env).filter((name) => !name.startsWith('OTA_ENV_')),
+    ['PATH']
+  )
+  t.absent(JSON.stringify(wrapped).includes('secret'), 'no value is an argument')
+  const [program = '', ...args] = wrapped.argv.slice(wrapped.argv.indexOf('--') + 1)
+  const output = execFileSync(program, args, { cwd: '/', env: wrapped.env, encoding: 'utf8' })
+  t.alike(JSON.parse(output), { PWD: '/', ...env })
 })
 
 test('a command is killed on flood or timeout, and its children with it', async (t) => {

@@ -21,10 +21,11 @@ export class AppCommandRunner {
   ): Promise<CommandResult> {
     this.#support ??= detectConfinement({ readOnly: true })
     const initGroups = await hasAccount(this.#user)
-    const want = { user: this.#user, limits: noLimits, initGroups, umask }
-    const { argv: command, uid, gid } = dropPrivileges(argv, want, await this.#support)
+    const want = { user: this.#user, limits: noLimits, initGroups, umask, env: bounds.env }
+    const { argv: command, env, uid, gid } = dropPrivileges(argv, want, await this.#support)
     return await runBounded(command, {
       ...bounds,
+      env,
       ...(uid === undefined ? {} : { uid }),
       ...(gid === undefined ? {} : { gid })
     })

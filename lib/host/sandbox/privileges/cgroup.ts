@@ -9,6 +9,8 @@ const mount = '/sys/fs/cgroup'
 const controllers = ['memory', 'pids'] as const
 /** The child group for this process: a group with children cannot hold processes. */
 const leaf = 'upswell'
+/** The wrappers that start an app need as many. */
+const pidsMin = 4
 
 /**
  * Prepares the cgroup that systemd delegated to this unit and moves this process into a leaf of it.
@@ -44,7 +46,10 @@ export async function createSlotCgroup(
   const isDone = await attempt(async () => {
     await mkdir(folder, { recursive: true })
     await writeFile(join(folder, 'memory.max'), formatLimit(limits.memory))
-    await writeFile(join(folder, 'pids.max'), formatLimit(limits.pids))
+    await writeFile(
+      join(folder, 'pids.max'),
+      formatLimit(limits.pids && Math.max(limits.pids, pidsMin))
+    )
     // An OOM kill takes down the whole app, not one of its processes.
     await writeFile(join(folder, 'memory.oom.group'), '1')
   })

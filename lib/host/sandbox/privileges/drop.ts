@@ -14,10 +14,13 @@ import {
   type ConfinementSupport
 } from './limits.ts'
 import type { AppUser, HomeMount } from './app-user.ts'
+import { behindWrappers, type Environment } from './app-environment.ts'
 
 export interface UnprivilegedCommand {
   /** The wrappers and the command. Each wrapper calls `exec`, so the PID is kept. */
   readonly argv: readonly string[]
+  /** The complete environment to start `argv` with. */
+  readonly env: Environment
   /** For `spawn`, when there is no `setpriv`. Setting both IDs clears the other groups. */
   readonly uid?: number
   readonly gid?: number
@@ -41,6 +44,8 @@ export function dropPrivileges(
   options: {
     readonly user: AppUser | null
     readonly limits: Limits
+    /** The command's variables. No wrapper gets them before the user is switched. */
+    readonly env?: Environment
     readonly group?: string | null
     /** Apply the user's supplementary groups, which needs an entry in `/etc/passwd`. */
     readonly initGroups?: boolean
@@ -50,7 +55,7 @@ export function dropPrivileges(
   },
   support: ConfinementSupport
 ): UnprivilegedCommand {
-  const { user, group = null } = options
+  const { user, group = null, env = {} } = options
   const inGroup = group !== null && support.cgroup !== null ? group : null
   const limits = enforcedLimits(options.limits, { ...support, cgroup: inGroup }, user)
   const prlimit = prlimitArgv(limits, support)
@@ -62,17 +67,22 @@ export function dropPrivileges(
   const other = support.isRoot ? user : null
   if (setpriv === null) {
     const ids = other === null ? {} : { uid: other.uid, gid: other.gid }
-    return { argv: command, ...ids, limits: withoutGroup(limits), noNewPrivileges: false }
+    return { argv: command, env, ...ids, limits: withoutGroup(limits), noNewPrivileges: false }
   }
   const groups = options.initGroups === true ? '--init-groups' : '--clear-groups'
   const userArgs =
     other === null
       ? []
       : [`--reuid=${other.uid}`, `--regid=${other.gid}`, groups, '--inh-caps=-all']
-  const dropped = [setpriv, ...userArgs, '--no-new-privs', '--', ...command]
+  const dropped = [setpriv, ...userArgs, '--no-new-privs', '--']
   const entered = inGroup === null ? [] : ['/bin/sh', '-c', enter, inGroup]
   const mounted = other?.mount === undefined ? [] : mountArgv(other.mount)
-  return { argv: [...entered, ...mounted, ...dropped], limits, noNewPrivileges: true }
+  const wrappers = [...entered, ...mounted, ...dropped]
+  const wrapped =
+    other === null
+      ? { argv: [...wrappers, ...command], env }
+      : behindWrappers(wrappers, { argv: command, env })
+  return { ...wrapped, limits, noNewPrivileges: true }
 }
 
 function umaskArgv(umask: number | undefined, support: ConfinementSupport): readonly string[] {
@@ -80,7 +90,6 @@ function umaskArgv(umask: number | undefined, support: ConfinementSupport): read
   return ['/bin/sh', '-c', 'umask "$0" && exec "$@"', umask.toString(8).padStart(3, '0')]
 }
 
-/** The mounts are made as root, so they get none of the app's environment. */
 function mountArgv({ unshare, closed, home }: HomeMount): readonly string[] {
   const mounts = [
     'umask 022',
@@ -89,8 +98,7 @@ function mountArgv({ unshare, closed, home }: HomeMount): readonly string[] {
     'mkdir -p "$1"',
     'mount -n --no-canonicalize --rbind /proc/self/cwd "$1"'
   ].join(' && ')
-  const clean = `/usr/bin/env -i PATH=${systemPath}`
-  const script = `${clean} sh -c '${mounts}' "$0" "$1" && shift && exec "$@"`
+  const script = `sh -c '${mounts}' "$0" "$1" && shift && exec "$@"`
   return [unshare, '--mount', '--propagation', 'slave', '/bin/sh', '-c', script, closed, home]
 }
 
