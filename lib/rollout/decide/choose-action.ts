@@ -95,7 +95,7 @@ function chooseRollback(state: DecisionState): RolloutAction | null {
   const { previous } = input.node
   if (previous === null || !mayRollBackTo({ input }, previous)) return null
   const undo = dueRollback(state)
-  return undo !== null && restoreTarget(state) === null ? undo : null
+  return undo !== null && lacksPrevious(state) && restoreTarget(state) !== null ? null : undo
 }
 
 function dueRollback({ builder, releases, wakeup }: DecisionState): Undo | null {
@@ -122,26 +122,54 @@ function dueRollback({ builder, releases, wakeup }: DecisionState): Undo | null 
 
 type Undo = Extract<RolloutAction, { readonly tag: 'undo' }>
 
-/** A node without a usable previous version installs the release in service instead. */
+/**
+ * A node installs the release in service if a rollback has no usable previous version, or if it is
+ * left on a release that no node has passed.
+ */
 function chooseRestore(state: DecisionState): ChosenAction | null {
   const undo = dueRollback(state)
-  const target = undo !== null && state.wakeup.reached(undo.atMs) ? restoreTarget(state) : null
+  const isDue =
+    undo === null ? isLeftUnproven(state) : state.wakeup.reached(undo.atMs) && lacksPrevious(state)
+  const target = isDue ? restoreTarget(state) : null
   return target && actionForRelease(state, target, { mode: 'restore', turn: null })
 }
 
-/** The older release in service, if the previous version is missing or was stopped too. */
-function restoreTarget({ builder, releases }: DecisionState): ReleaseFacts | null {
+function isStopped({ builder }: DecisionState, facts: ReleaseFacts): boolean {
+  return facts.aborted || builder.getRun(facts.hex)?.phase === 'halted'
+}
+
+/** Whether the previous version is missing or was stopped too. */
+function lacksPrevious(state: DecisionState): boolean {
+  const { previous } = state.builder.input.node
+  const before = previous && state.releases.find(({ id }) => equal(id, previous))
+  return previous === null || (!!before && isStopped(state, before))
+}
+
+/** Whether the running release was replaced before any node passed it, by one that then failed. */
+function isLeftUnproven(state: DecisionState): boolean {
+  const { builder, releases, live } = state
   const { input } = builder
-  const { previous } = input.node
-  const isStopped = (facts: ReleaseFacts): boolean =>
-    facts.aborted || builder.getRun(facts.hex)?.phase === 'halted'
-  const before = previous && releases.find(({ id }) => equal(id, previous))
-  if (input.self.canRestore !== true || (previous !== null && !(before && isStopped(before))))
-    return null
-  const target = releases.findLast(
-    (facts) =>
-      !isStopped(facts) &&
-      (builder.getRun(facts.hex)?.phase === 'completed' || wasInService(input, facts))
+  const newest = releases.at(-1)
+  if (live !== null || newest === undefined || !isStopped(state, newest)) return false
+  const facts = releases.find(({ id }) => input.node.running && equal(id, input.node.running))
+  if (facts === undefined || facts === newest || rolloutStatus(input, facts) !== 'ended')
+    return false
+  // An older release may be unable to read migrated data.
+  if (facts.known.body.kind === 'stateful' || isInServiceHere(state, facts)) return false
+  const { n, done, failed } = input.pool.aggregate(facts.hex)
+  return n > 0 && done === failed
+}
+
+function isInServiceHere({ builder }: DecisionState, facts: ReleaseFacts): boolean {
+  return builder.getRun(facts.hex)?.phase === 'completed' || wasInService(builder.input, facts)
+}
+
+/** The release in service, if it is older than the running one. */
+function restoreTarget(state: DecisionState): ReleaseFacts | null {
+  const { input } = state.builder
+  if (input.self.canRestore !== true) return null
+  const target = state.releases.findLast(
+    (facts) => !isStopped(state, facts) && isInServiceHere(state, facts)
   )
   return target !== undefined && runsNewerRelease(input, target) ? target : null
 }

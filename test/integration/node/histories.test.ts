@@ -83,6 +83,17 @@ test('a server without a previous version leaves an aborted release', { timeout 
   t.alike(replaced.match(/(?<= starts )\d+/g), ['2', '1'])
 })
 
+test('no server stays on an unproven release whose successor fails', { timeout }, async (t) => {
+  const events = await eventsOf(3, [
+    release('errors'),
+    { tag: 'release', quality: 'errors', via: 'supersede', startMs: SECOND, afterMs: 3 * MINUTE },
+    { tag: 'heal', afterMs: 60 * MINUTE }
+  ])
+  const canary = /(\S+) starts 2$/m.exec(events)![1]!
+  const starts = events.slice(0, events.indexOf('faults stop')).split(`${canary} starts `)
+  t.is(starts.map((text) => text[0]).join(''), ' 12321')
+})
+
 test('a rollback reaches the server of the bad release first', { timeout }, async (t) => {
   const events = await eventsOf(5, [
     release('good'),

@@ -128,8 +128,11 @@ export class Checker {
     const isProven = looksGood(release) && release.servedMs >= provenMs
     if (isProven || release.seq <= current.seq) return
     const sources = [server, ...server.peers]
+    // The nodes may know of a newer release in service before the checker is certain.
+    const wanted = this.releases.slice(current.seq - 1, release.seq - 1)
     const isObtainable =
-      !server.missed.has(treeOf(current)) && sources.some(({ trees }) => trees.has(treeOf(current)))
+      !wanted.some((one) => server.missed.has(treeOf(one))) &&
+      sources.some(({ trees }) => trees.has(treeOf(current)))
     if (!installed && isObtainable) this.fail('exposure', `${text} as its first release, unproven`)
     const others = this.#peersSince(server, MINUTE).filter(
       (peer) => peer instanceof Server && peer.runs === name && !release.lost.has(peer)
