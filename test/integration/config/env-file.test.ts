@@ -103,7 +103,7 @@ test('setup reads a pipe itself, and refuses one that stays empty', async (t) =>
     const { status, stderr } = spawnSync('bash', ['--norc', '-c', script, bin, home], { env })
     return `${status} ${String(stderr)}`
   }
-  t.ok(/^0 .*:2: the value of B contains #/.test(setup("<(printf 'A=1\\nB=a#b\\n')")))
+  t.ok(/^0 .*:2 the value of B contains #/.test(setup("<(printf 'A=1\\nB=a#b\\n')")))
   t.ok(/^2 .*nothing was written/.test(setup('<(false)')))
   t.ok(/^2 .*there is no file/.test(setup('missing.env')))
   t.is(setup('/dev/null'), '0 ')
