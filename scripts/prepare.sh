@@ -9,6 +9,7 @@ if [ -x node_modules/.bin/tsc ] && [ -d node_modules/@types/node ]; then
   # The incremental state of `npm run build` would no longer describe dist.
   rm -f dist/.tsbuildinfo
   node_modules/.bin/tsc -p tsconfig.package.json
+  node dist/scripts/bundle.js
   chmod +x dist/bin/ota-node.js dist/bin/ota-publish.js
 elif [ ! -f dist/bin/ota-node.js ]; then
   # With --global, npm omits a git package's build tools and links to a clone that it then deletes.

@@ -9,14 +9,16 @@ const oldestNode = [20, 19] as const
 /** Runs `ota-publish` and exits with the command's exit code. */
 export async function otaPublish(): Promise<void> {
   if (!checkNode('ota-publish')) return
-  const { publishMain } = await import('./publish/main.ts')
+  const { loadProgram } = await import('./load-program.ts')
+  const { publishMain } = await loadProgram('ota-publish', () => import('./publish/main.ts'))
   await publishMain()
 }
 
 /** Runs `ota-node` and exits with the command's exit code. */
 export async function otaNode(): Promise<void> {
   if (!checkNode('ota-node')) return
-  const { nodeMain } = await import('./node/main.ts')
+  const { loadProgram } = await import('./load-program.ts')
+  const { nodeMain } = await loadProgram('ota-node', () => import('./node/main.ts'))
   await nodeMain()
 }
 

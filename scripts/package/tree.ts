@@ -72,6 +72,12 @@ function addProgram(tree: string): void {
       write(join(tree, script), code.replace(/^\/\/# sourceMappingURL=.*\n?/m, ''))
     }
   }
+  for (const name of commands.flatMap((command) => [
+    `${command}.bundle.mjs`,
+    `${command}.bundle.mjs.map`
+  ])) {
+    copy(join(repository, 'dist/bin', name), join(tree, 'dist/bin', name))
+  }
   // Messages refer to pages of the manual.
   const manual = listFiles(join(repository, 'docs')).filter((name) => name.endsWith('.md'))
   const others = ['package.json', 'ota.schema.json', 'LICENSE', 'README.md', 'CHANGELOG.md']

@@ -41,7 +41,10 @@ function loadedBy(call: string, folder: string): readonly string[] {
   const [program = '', ...argv] = call.split(' ')
   const coverageDir = mkdtempSync(join(folder, 'seen-'))
   const env = { ...process.env, NODE_OPTIONS: '', NODE_V8_COVERAGE: coverageDir }
-  const args = [`dist/bin/${program}.js`, ...argv, '--home', join(folder, 'home')]
+  // Without the bundle, which initialises the same modules but hides their number.
+  const kind = program.replace('ota-', '')
+  const main = `import('./dist/lib/cli/${kind}/main.js').then((main) => main.${kind}Main())`
+  const args = ['-e', main, '--', program, ...argv, '--home', join(folder, 'home')]
   const { pid } = spawnSync(process.execPath, args, { env })
   const reports = readdirSync(coverageDir).filter((name) => name.startsWith(`coverage-${pid}-`))
   return reports.flatMap((name) => {

@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs'
+import { hasCurrentBundle } from '../../lib/cli/load-program.ts'
 import { readFlags } from './flags.ts'
 import { distPath, repoRoot } from './paths.ts'
 import { killAll, runFile, runLint, type Outcome } from './run/file.ts'
@@ -34,6 +35,8 @@ async function main(): Promise<void> {
   if (suite === undefined) usageError(`--suite must be one of ${suites.join(', ')}`)
 
   process.chdir(repoRoot)
+  if (!hasCurrentBundle('ota-node') || !hasCurrentBundle('ota-publish'))
+    await import('../../scripts/bundle.ts')
   const all = sourceFiles('test').filter((file) => file.endsWith('.test.ts'))
   const files = longestFirst(selectFiles(all, suite, parts), readDurations())
   const unmatched = parts.find((part) => !files.some((file) => file.includes(part)))

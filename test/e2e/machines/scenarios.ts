@@ -24,8 +24,12 @@ const isNew = (now: NodeStatus): boolean => now.daemon === nextVersion && isIdle
 
 /** Turns an unpacked package into one of another version. */
 function setVersion(tree: string, version: string): void {
-  const file = join(tree, 'dist/lib/base/package-version.js')
-  fs.writeFileSync(file, fs.readFileSync(file, 'utf8').replace(VERSION, version))
+  const bundles = ['bin/ota-node.bundle.mjs', 'bin/ota-publish.bundle.mjs']
+  for (const name of ['lib/base/package-version.js', ...bundles]) {
+    const file = join(tree, 'dist', name)
+    const code = fs.readFileSync(file, 'utf8')
+    fs.writeFileSync(file, code.replace(new RegExp(`(?<=\\bVERSION = .)${VERSION}`), version))
+  }
 }
 
 async function checkDoctor(machine: Machine, command: string): Promise<void> {

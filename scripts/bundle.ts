@@ -1,0 +1,73 @@
+/**
+ * Bundles each program from `dist/lib`, for `lib/cli/load-program.ts`. A bundle is one file rather
+ * than chunks, so that a running program cannot load part of a newer version after an upgrade.
+ */
+import { readFileSync, renameSync, writeFileSync } from 'node:fs'
+import { dirname, join, relative } from 'node:path'
+import { build, type Plugin } from 'esbuild'
+
+const dist = join(import.meta.dirname, '..')
+const outdir = join(dist, 'bin')
+/** These have no CommonJS form, and Node 22 cannot `require` them before 22.12. */
+const esmOnly = new Set(['p-limit'])
+
+const banner = `import { createRequire as __createRequire } from 'node:module'
+import { join as __join } from 'node:path'
+const require = __createRequire(import.meta.url)`
+
+/** Gives each module its own location, so that it finds its scripts and workers in `dist/lib`. */
+const moduleLocations: Plugin = {
+  name: 'module-locations',
+  setup(bundler) {
+    bundler.onLoad({ filter: /\.js$/, namespace: 'file' }, ({ path }) => {
+      const file = relative(outdir, path)
+      const contents = readFileSync(path, 'utf8')
+        .replaceAll('import.meta.url', `new URL('${file}', import.meta.url).href`)
+        .replaceAll('import.meta.dirname', `__join(import.meta.dirname, '${dirname(file)}')`)
+        .replaceAll('import.meta.filename', `__join(import.meta.dirname, '${file}')`)
+      return { contents }
+    })
+  }
+}
+
+/**
+ * Leaves packages out, so that the installed versions are the ones that run. An `import` would load
+ * them all at start-up, native addons included, so each is required when its importer loads.
+ */
+const lazyPackages: Plugin = {
+  name: 'lazy-packages',
+  setup(bundler) {
+    bundler.onResolve({ filter: /^[^./]/ }, ({ path, kind }) =>
+      kind === 'import-statement' && !esmOnly.has(path)
+        ? { path, namespace: 'package' }
+        : { path, external: true }
+    )
+    bundler.onLoad({ filter: /^/, namespace: 'package' }, ({ path }) => ({
+      contents: `module.exports = require('${path}')`
+    }))
+  }
+}
+
+const { outputFiles } = await build({
+  absWorkingDir: dist,
+  entryPoints: {
+    'ota-node.bundle': './lib/cli/node/main.js',
+    'ota-publish.bundle': './lib/cli/publish/main.js'
+  },
+  outdir,
+  outExtension: { '.js': '.mjs' },
+  bundle: true,
+  format: 'esm',
+  platform: 'node',
+  banner: { js: banner },
+  plugins: [moduleLocations, lazyPackages],
+  // Not linked, because Node would then read the map at every start.
+  sourcemap: 'external',
+  sourcesContent: false,
+  write: false
+})
+for (const { path, contents } of outputFiles) {
+  // Programs may be starting from this folder.
+  writeFileSync(`${path}.${process.pid}`, contents)
+  renameSync(`${path}.${process.pid}`, path)
+}

@@ -1,0 +1,58 @@
+/** Checks that the programs run from their bundles, and only from current ones. */
+import { spawnSync } from 'node:child_process'
+import * as fs from 'node:fs'
+import { join } from 'node:path'
+import test, { type TestContext } from 'brittle'
+import { distPath, repoRoot } from '../support/paths.ts'
+
+/** Runs a program whose standard output throws, and returns the trace that it prints. */
+async function traceOf(t: TestContext, bin: string, args: readonly string[]): Promise<string> {
+  const folder = await t.tmp()
+  const preload = join(folder, 'preload.cjs')
+  fs.writeFileSync(preload, "process.stdout.write = () => console.error(new Error('here').stack)")
+  const argv = ['--require', preload, bin, ...args, '--json', '--home', join(folder, 'home')]
+  return spawnSync(process.execPath, argv, { encoding: 'utf8' }).stderr
+}
+
+test('stack traces of both bundles name the source line', async (t) => {
+  for (const program of ['ota-node', 'ota-publish']) {
+    const trace = await traceOf(t, distPath(`bin/${program}.js`), ['version'])
+    const [, file = '', line] = /(\/[^\s(]+\.ts):(\d+):\d+/.exec(trace) ?? []
+    t.ok(file.startsWith(join(repoRoot, 'lib/')), trace)
+    t.ok(fs.readFileSync(file, 'utf8').split('\n')[Number(line) - 1]?.includes('write('))
+    t.absent(trace.includes('.bundle.'))
+  }
+})
+
+test('a bundle that is missing or older than the compiled modules does not run', async (t) => {
+  const root = await t.tmp()
+  const inCopy = (path: string): string => join(root, 'dist', path)
+  for (const path of ['bin/ota-node.js', 'lib/cli/programs.js', 'lib/cli/load-program.js']) {
+    fs.cpSync(distPath(path), inCopy(path))
+  }
+  fs.writeFileSync(join(root, 'package.json'), '{"type":"module"}')
+  fs.mkdirSync(inCopy('lib/cli/node'))
+  const add = (path: string, seconds: number): void => {
+    fs.writeFileSync(inCopy(path), `export const nodeMain = () => console.log('${path}')`)
+    fs.utimesSync(inCopy(path), seconds, seconds)
+  }
+  const loaded = (command: string): string =>
+    spawnSync(process.execPath, [inCopy('bin/ota-node.js'), command])
+      .stdout.toString()
+      .trim()
+  const [modules, bundle] = ['lib/cli/node/main.js', 'bin/ota-node.bundle.mjs']
+  add(modules, 10)
+  t.is(loaded('daemon'), modules, 'missing')
+  add(bundle, 0)
+  t.is(loaded('daemon'), bundle, 'installed, with the fixed times of a reproducible build')
+  t.is(loaded('run'), modules, 'the launcher stays small')
+  add('.tsbuildinfo', 10)
+  t.is(loaded('daemon'), modules, 'stale')
+  add(bundle, 11)
+  t.is(loaded('daemon'), bundle, 'built again')
+})
+
+test('a bundle loads a package only for the commands that use it', async (t) => {
+  const args = ['--no-addons', distPath('bin/ota-publish.js'), 'version', '--home', await t.tmp()]
+  t.is(spawnSync(process.execPath, args).status, 0)
+})
