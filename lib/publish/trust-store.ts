@@ -144,7 +144,10 @@ export async function effectiveTrust(
   draft: Draft,
   trustState: TrustState | null
 ): Promise<Trust | null> {
-  if (trustState?.trust) return trustState.trust.body
+  // A trust that is committed already may still be signed, by the keys that it replaced too.
+  const place = trustState?.trusts.findIndex(({ id }) => equal(id, draft.id)) ?? -1
+  const deciding = trustState?.trusts[place - 1] ?? trustState?.trust
+  if (deciding) return deciding.body
   const { body } = draft
   if (body.tag !== 'trust') return await referencedTrust(publisher, draft, trustState)
   const signed = (await listTrustDrafts(publisher)).map((bytes) =>

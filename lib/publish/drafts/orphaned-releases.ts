@@ -27,7 +27,7 @@ export interface TrustCarryover {
   readonly answers: readonly ReleaseAnswer[]
 }
 
-interface Orphan {
+export interface Orphan {
   readonly release: KnownRelease
   readonly count: QuorumCount
 }
@@ -95,7 +95,8 @@ export function countUnlistedAnswers(next: Trust, answers: readonly ReleaseAnswe
   return answers.filter(({ entry }) => !listed.has(signerOf(entry))).length
 }
 
-function findOrphans(
+/** Lists the in-use releases that lack a quorum under `next`. */
+export function findOrphans(
   trustState: TrustState,
   next: Trust,
   { dropped: givenUp, answers }: TrustCarryover

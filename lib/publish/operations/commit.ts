@@ -51,6 +51,8 @@ export interface Commit {
   readonly carryover: TrustCarryover
   /** True if the caller has synced with peers and is still connected. */
   readonly isSynced?: boolean
+  /** True if the caller has called `warnOfTrustChange`. */
+  readonly isReviewed?: boolean
 }
 
 export interface Committed {
@@ -165,7 +167,7 @@ async function addReleaseSignatures(
 async function validateCommit(
   operation: Operation,
   publisher: PublisherContext,
-  { draft, carryover }: Commit,
+  { draft, carryover, isReviewed }: Commit,
   entries: readonly Entry[]
 ): Promise<void> {
   const { trustState } = await requireAuthority(publisher)
@@ -174,19 +176,24 @@ async function validateCommit(
   }
   if (draft.body.tag === 'trust') {
     checkNoOrphans(trustState, draft.body.trust, carryover)
-    warnEndedReleases(operation, trustState, draft.body.trust)
-    warnOfEnrolChanges(operation, trustState, draft.body.trust)
-    for (const { id, body } of lapsingEras(trustState, draft.body.trust)) {
-      const name = operation.out.id(id)
-      operation.out.warn(
-        `era "${escapeText(body.name)}" loses its quorum; write its request: ota-publish show ${name} -o ${name}.req; its new signers run: ota-publish sign ${name}.req`
-      )
-    }
+    if (isReviewed !== true) warnOfTrustChange(operation, trustState, draft.body.trust)
   }
   refuseTakenNumber(trustState, draft)
   refuseStaleKey(trustState, draft)
   const statement = { ...draft.statement, entries }
   requireAdmitted(draft, admit(trustState, statement, publisher.clock.wallMs()))
+}
+
+/** Warns of what a new trust ends. Commands that sign call it first. */
+export function warnOfTrustChange(operation: Operation, trustState: TrustState, next: Trust): void {
+  warnEndedReleases(operation, trustState, next)
+  warnOfEnrolChanges(operation, trustState, next)
+  for (const { id, body } of lapsingEras(trustState, next)) {
+    const name = operation.out.id(id)
+    operation.out.warn(
+      `era "${escapeText(body.name)}" loses its quorum; write its request: ota-publish show ${name} -o ${name}.req; its new signers run: ota-publish sign ${name}.req`
+    )
+  }
 }
 
 /** Warns that releases of an older epoch keep running but can no longer be installed. */

@@ -19,7 +19,9 @@ import { escapeText } from '../../../base/format-text.ts'
 import { findByIdPrefix } from '../../../trust/find-by-id-prefix.ts'
 import { formatDuration } from '../../../base/quantities.ts'
 import { requireAuthority, resolveRelease } from '../../../publish/trust-store.ts'
-import { createPublisherContext, writeLine, wroteMessage } from '../io.ts'
+import { createPublisherContext, writeLine } from '../io.ts'
+import { publishDraft } from '../publish-draft.ts'
+import { releaseName } from '../../../publish/release/select.ts'
 import { parseFloor } from '../../../publish/operations/propose.ts'
 import { normalizeNote } from '../../../base/user-text.ts'
 
@@ -115,8 +117,9 @@ async function control(
   const to = action === 'widen' ? `  to stage ${stage}` : ''
   const text = `${draftName(draft)} of release ${out.id(release.id)}${to}${lifted}: ${EFFECTS[action]}`
   out.result(action, data, text)
-  out.note(`${wroteMessage(context, path)}: signers review and sign it`)
-  return { data }
+  const subject = `the ${action} of ${releaseName(release)}`
+  const published = await publishDraft(context, publisher, { draft, path, subject })
+  return { data: { ...data, published } }
 }
 
 function normaliseReason(text: string | null): string {

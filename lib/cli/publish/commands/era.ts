@@ -21,7 +21,8 @@ import { escapeText, formatTable } from '../../../base/format-text.ts'
 import { formatAge, parseDuration, parseShare } from '../../../base/quantities.ts'
 import { parseDateTime } from '../../../host/system/date-time.ts'
 import { requireAuthority } from '../../../publish/trust-store.ts'
-import { createPublisherContext, writeLine, wroteMessage } from '../io.ts'
+import { createPublisherContext, writeLine } from '../io.ts'
+import { publishDraft } from '../publish-draft.ts'
 import { eraData, eraRow } from '../review/era.ts'
 
 /** Longer than for `watch`, since the date affects the whole fleet. */
@@ -118,8 +119,9 @@ async function writeEraDraft(context: CommandContext, drafter: Drafter): Promise
     data,
     `${draftName(draft)}: ${action} ${escapeText(name)}, seq ${seq}`
   )
-  out.note(`${wroteMessage(context, path)}: signers review and sign it`)
-  return { data }
+  const subject = `${draftName(draft)}, "${action} ${escapeText(name)}"`
+  const published = await publishDraft(context, publisher, { draft, path, subject })
+  return { data: { ...data, published } }
 }
 
 async function collectCensuses(

@@ -58,7 +58,9 @@ export async function propose(context: CommandContext): Promise<CommandResult> {
       ? 'starts when it is committed'
       : `starts when ${before}, if it is still under way; --supersedes ${out.id(preceding.id)} ends it`
   ])
-  out.note(`${wroteMessage(context, path)}: signers review and sign it`)
+  out.note(
+    `${wroteMessage(context, path)}: nothing is published yet; signers run: ota-publish sign ${path}; then run: ota-publish commit ${path} SIG...`
+  )
   return { data }
 }
 

@@ -1,5 +1,5 @@
 /** The `review`, `sign`, `verify` and `commit` commands. */
-import type { Bytes } from '../../../base/bytes.ts'
+import { toHex, type Bytes } from '../../../base/bytes.ts'
 import { OtaError } from '../../../base/errors.ts'
 import type { Entry } from '../../../records/authority/statement.ts'
 import { encodeAnswer } from '../../../records/signer-exchange.ts'
@@ -16,6 +16,7 @@ import { quorumOfSigner, requireQuorum, tally } from '../../../publish/tally.ts'
 import type { TrustState } from '../../../trust/state/trust-state.ts'
 import type { KnownRelease } from '../../../trust/state/known-statement.ts'
 import { findHeldRelease } from '../../../trust/state/derive-state.ts'
+import { shellJoin } from '../../shared/command-hints.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { pluralize } from '../../../base/format-text.ts'
 import { confirmSigning, readSeedCount } from '../signing-helpers.ts'
@@ -57,6 +58,11 @@ export async function sign(context: CommandContext): Promise<CommandResult> {
   if (context.dryRun) return { data: { [draft.body.tag]: draft.id, files } }
   const entries = await signAll(context, loaded, { keys, files })
   if (flags.has('append')) await appendToLocalFeeds(context, publisher, draft, entries)
+  else if (loaded.trustState?.held.has(toHex(draft.id)) !== true) {
+    const [request = ''] = context.args
+    const args = shellJoin([request, ...files])
+    context.out.note(`not published yet; with enough signatures, run: ota-publish commit ${args}`)
+  }
   return { data: { [draft.body.tag]: draft.id, files } }
 }
 

@@ -1,5 +1,6 @@
 import type { Bytes } from '../../../base/bytes.ts'
 import { OtaError } from '../../../base/errors.ts'
+import { escapeText } from '../../../base/format-text.ts'
 import { DAY } from '../../../base/units.ts'
 import { ROLE, type RoleName } from '../../../records/authority/roles.ts'
 import type { Card } from '../../../records/signer-exchange.ts'
@@ -21,7 +22,7 @@ import { formatJoin } from '../../../trust/join-string.ts'
 import { fromZ32 } from '../../../trust/z32.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { requireAuthority } from '../../../publish/trust-store.ts'
-import { createPublisherContext, writeLine, wroteMessage } from '../io.ts'
+import { createPublisherContext, writeLine } from '../io.ts'
 import { roleName, trustChanges, trustLines } from '../review/trust.ts'
 import { warnOfExpiry } from '../../../publish/trust-expiry.ts'
 import { isPrivate } from '../../../records/authority/privacy.ts'
@@ -139,10 +140,11 @@ async function writeTrustDraft(
   }
   out.result('propose', data, [...trustChanges(out, before, next), ...explainTrust(next)])
   for (const warning of trustWarnings(next)) out.warn(warning)
-  out.note(
-    `${wroteMessage(context, path)}: ${draftName(request)} needs the root keys of both trusts`
-  )
-  return { data }
+  // Imported lazily because it loads the network stack.
+  const { publishDraft } = await import('../publish-draft.ts')
+  const subject = `${draftName(request)} of ${escapeText(next.name)}`
+  const published = await publishDraft(context, publisher, { draft: request, path, subject })
+  return { data: { ...data, published } }
 }
 
 /** Parses `--feed`. Null keeps the current feeds. */

@@ -1,35 +1,43 @@
 /** Commands that control or simulate rollouts, and those for eras. */
 import { option, outputFlag, repeatable, toggle } from '../../shared/flag-spec.ts'
 import type { Command } from '../../shared/program.ts'
-import { keyFlags, networkFlags, oneRelease, reachFlags } from './shared-flags.ts'
+import {
+  decisionFlags,
+  decisionHelp,
+  keyFlags,
+  networkFlags,
+  oneRelease,
+  reachFlags
+} from './shared-flags.ts'
 
 const controlFlags = {
   reason: option('TEXT', 'explanation shown to signers and operators'),
-  output: outputFlag('REQ', 'default COMMAND-RELEASE.req')
+  output: outputFlag('REQ', 'default COMMAND-RELEASE.req'),
+  ...decisionFlags
 }
 
 const eraName = { min: 1, max: 1, what: 'the name of an era' }
-const eraRequest = outputFlag('REQ', 'default era-NAME-N.req')
+const eraFlags = { output: outputFlag('REQ', 'default era-NAME-N.req'), ...decisionFlags }
 
 export const rolloutCommands: readonly Command[] = [
   {
     name: 'pause',
     synopsis: ['RELEASE'],
-    description: 'Stops nodes from starting the release until it is resumed.',
+    description: `Stops nodes from starting the release until it is resumed.${decisionHelp}`,
     flags: controlFlags,
-    examples: ['cque4cxk --reason "looking into it" -o pause.req'],
+    examples: ['cque4cxk --reason "looking into it"'],
     args: oneRelease,
     run: async (context) => (await import('../commands/control.ts')).pauseRelease(context)
   },
   {
     name: 'abort',
     synopsis: ['RELEASE'],
-    description: 'Ends a rollout permanently; nodes roll back over ten minutes.',
+    description: `Ends a rollout permanently; nodes roll back over ten minutes.${decisionHelp}`,
     flags: {
       floor: option('RELEASE|self', 'the oldest release that nodes may run'),
       ...controlFlags
     },
-    examples: ['cque4cxk --reason "loses data" -o abort.req'],
+    examples: ['cque4cxk --reason "loses data"'],
     args: oneRelease,
     run: async (context) => (await import('../commands/control.ts')).abortRelease(context)
   },
@@ -37,14 +45,13 @@ export const rolloutCommands: readonly Command[] = [
     name: 'resume',
     synopsis: ['RELEASE'],
     description: `Lifts blocks on a release, or continues after a halt. Lists the locally stored
-brakes and disputes; with --peers or --bootstrap, syncs with peers first.`,
+brakes and disputes; with --peers or --bootstrap, syncs with peers first.${decisionHelp}`,
     flags: {
       lift: repeatable('ID', 'the block to lift; by default, prompts for each'),
       exclude: repeatable('KEY', 'ignore reports from this key'),
-      ...controlFlags,
-      ...networkFlags
+      ...controlFlags
     },
-    examples: ['cque4cxk --lift 8yqe3w5n -o resume.req'],
+    examples: ['cque4cxk --lift 8yqe3w5n'],
     args: oneRelease,
     run: async (context) => (await import('../commands/control.ts')).resumeRelease(context)
   },
@@ -52,7 +59,7 @@ brakes and disputes; with --peers or --bootstrap, syncs with peers first.`,
     name: 'widen',
     synopsis: ['RELEASE [--to STAGE]'],
     description: `Advances a rollout to a later stage of its signed plan, and accepts a rise in resource
-use that holds it. Requires a quorum. Never skips the first bake, a halt, a brake or a pause.`,
+use that holds it. Requires a quorum. Never skips the first bake, a halt, a brake or a pause.${decisionHelp}`,
     flags: {
       to: option(
         'STAGE',
@@ -60,7 +67,7 @@ use that holds it. Requires a quorum. Never skips the first bake, a halt, a brak
       ),
       ...controlFlags
     },
-    examples: ['cque4cxk --to 3 --reason "baked over the weekend" -o widen.req'],
+    examples: ['cque4cxk --to 3 --reason "baked over the weekend"'],
     args: oneRelease,
     run: async (context) => (await import('../commands/control.ts')).widenRelease(context)
   },
@@ -133,13 +140,13 @@ or sent; the same seed gives the same result.`,
   {
     name: 'era announce',
     synopsis: ['NAME'],
-    description: `Drafts an era announcement. Once it is committed, each node reports whether its
-release supports the era ("eras" in ota.json) and warns if it does not. Nothing switches yet.`,
+    description: `Announces an era. Once that is published, each node reports whether its
+release supports the era ("eras" in ota.json) and warns if it does not. Nothing switches yet.${decisionHelp}`,
     flags: {
       share: option('S', 'fleet support required before a date can be set; default 95%'),
       censuses: option('N', 'consecutive hourly censuses with that support, 1 to 4; default 3'),
       notice: option('D', 'minimum notice before the era begins; 72h or more, default 7d'),
-      output: eraRequest
+      ...eraFlags
     },
     examples: ['mesh-2 -o mesh-2.req'],
     args: eraName,
@@ -149,7 +156,7 @@ release supports the era ("eras" in ota.json) and warns if it does not. Nothing 
     name: 'era date',
     synopsis: ['NAME (--at TIME | --at-counter NAME:N)'],
     description: `Sets or moves the start of an announced era. All nodes switch at that time; a node
-whose release does not support the era stops its app. Exits 40 if peers report too little support.`,
+whose release does not support the era stops its app. Exits 40 if peers report too little support.${decisionHelp}`,
     flags: {
       at: option('TIME', '8d, 2026-11-21T18:00 (local) or 2026-11-21T18:00:00Z'),
       'at-counter': option(
@@ -162,8 +169,7 @@ whose release does not support the era stops its app. Exits 40 if peers report t
         `set the date before support is reached; if support is still short a day before, wait for a
         new date (postpone) or abandon the era (fail)`
       ),
-      output: eraRequest,
-      ...networkFlags
+      ...eraFlags
     },
     examples: ['mesh-2 --at 8d -o date.req'],
     args: eraName,
@@ -172,10 +178,10 @@ whose release does not support the era stops its app. Exits 40 if peers report t
   {
     name: 'era cancel',
     synopsis: ['NAME'],
-    description: 'Cancels an era that has not begun yet.',
+    description: `Cancels an era that has not begun yet.${decisionHelp}`,
     flags: {
       force: toggle('allow in the last 48 hours; disconnected nodes will still begin it'),
-      output: eraRequest
+      ...eraFlags
     },
     examples: ['mesh-2 -o cancel.req'],
     args: eraName,

@@ -1,7 +1,14 @@
 /** Commands that manage keys, the trust and membership. */
 import { option, outputFlag, repeatable, section, toggle } from '../../shared/flag-spec.ts'
 import type { Command } from '../../shared/program.ts'
-import { keyFlags, networkFlags, signerFlags, swarmFlags } from './shared-flags.ts'
+import {
+  decisionFlags,
+  decisionHelp,
+  keyFlags,
+  networkFlags,
+  signerFlags,
+  swarmFlags
+} from './shared-flags.ts'
 
 const memory = option(
   'SIZE',
@@ -25,7 +32,8 @@ const nextTrustFlags = {
   protocol: option('N', 'minimum gossip version; older nodes stop updating'),
   number: option('N', 'the version; default the next one not seen or signed locally'),
   ...trustFlags,
-  output: outputFlag('REQ', 'default tN.req')
+  output: outputFlag('REQ', 'default tN.req'),
+  ...decisionFlags
 }
 
 export const setupCommands: readonly Command[] = [
@@ -135,8 +143,8 @@ the latest join string with its checkpoint.`,
   },
   {
     name: 'trust propose',
-    description: `Drafts the next trust. The root keys of both the current and the new trust must sign
-it. The roles are root, release, brake, beacon, draw, build and enrol.`,
+    description: `Changes or renews the trust. The root keys of both the current and the new trust must sign
+it. The roles are root, release, brake, beacon, draw, build and enrol.${decisionHelp}`,
     flags: {
       add: repeatable('ROLE=CARD', 'add a key to a role; a builder as build=ORG=CARD'),
       drop: repeatable('ROLE=LABEL', 'remove a key from a role'),
@@ -150,22 +158,22 @@ it. The roles are root, release, brake, beacon, draw, build and enrol.`,
   {
     name: 'trust rotate',
     synopsis: ['--drop LABEL --add CARD'],
-    description: `Replaces a signer in all of their roles. The new signer also signs the live releases
-("sign ID" or "sign REQ"); pass those signatures to "trust commit" with the others.`,
+    description: `Replaces a signer in all of their roles. The new signer also signs the live releases.
+If that key is on another machine, run "sign REQ" there and pass the signatures to "trust commit".${decisionHelp}`,
     flags: {
       drop: option('LABEL', 'the signer to remove'),
       add: option('CARD', 'the signer to add'),
       ...nextTrustFlags
     },
-    examples: ['--drop signer-b --add signer-d.card -o t2.req'],
+    examples: ['--drop signer-b --add signer-d.card'],
     run: async (context) => (await import('../commands/trust.ts')).trustRotate(context)
   },
   {
     name: 'trust revoke',
     synopsis: ['LABEL...'],
-    description: 'Removes signers from all of their roles.',
+    description: `Removes signers from all of their roles.${decisionHelp}`,
     flags: nextTrustFlags,
-    examples: ['signer-c -o t2.req'],
+    examples: ['signer-c'],
     args: { min: 1, max: 64, what: 'the label of a signer' },
     run: async (context) => (await import('../commands/trust.ts')).trustRevoke(context)
   },
@@ -213,13 +221,7 @@ private releases must be given once.`,
     description: `Revokes nodes, invites or single slots immediately, with one enrol key. NODE is a name
 or key that "nodes" shows or has shown. INVITE is an invite file, or the key or key prefix of a
 locally issued invite. Certificates stay valid until they are revoked.`,
-    flags: {
-      seeds: option('N', 'wait until N peers have it; default 1'),
-      alone: toggle('do not wait for peers'),
-      timeout: option('D', 'default 10m'),
-      ...keyFlags,
-      ...networkFlags
-    },
+    flags: decisionFlags,
     examples: ['web-7', 'demo.invite:3 --alone'],
     args: { min: 1, max: 64, what: 'a node or an invite' },
     run: async (context) => (await import('../commands/revoke.ts')).revoke(context)

@@ -40,6 +40,21 @@ export const keyFlags = section('Signing', {
   ...signerFlags
 })
 
+/** Flags of commands that sign and publish if this home has enough keys. */
+export const decisionFlags = {
+  seeds: option('N', 'wait until N peers have it; default 1'),
+  alone: toggle('stay offline; "seed" or "release" sends it later'),
+  timeout: option('D', 'default 10m'),
+  ...keyFlags,
+  ...networkFlags
+}
+
+/** The closing paragraph in the help of those commands. */
+export const decisionHelp = `
+
+Writes a request, then signs and publishes it if this home has enough keys. With -o, --json or no
+terminal, it does so only if a signing flag such as --passphrase-fd is given.`
+
 /** Flags of commands that publish with a single signature. */
 export const reachFlags = {
   reach: option('N', 'wait until N peers have it, 1 to 8; default 1'),

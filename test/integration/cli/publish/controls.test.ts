@@ -1,5 +1,7 @@
 // Tests pause, resume and abort with a single signer who has every role.
 import test from 'brittle'
+import { EXIT } from '../../../../lib/base/error-codes.ts'
+import { InProcessSigners } from '../../../support/cli/in-process-cli.ts'
 import { Signers } from '../../../support/cli/signers.ts'
 
 test('a quorum pauses, resumes and aborts a release', async (t) => {
@@ -34,4 +36,76 @@ test('a quorum pauses, resumes and aborts a release', async (t) => {
   await signers.sign('a', 'abort.req', 'abort.sig')
   await signers.must('a', 'commit', 'abort.req', 'abort.sig', '--alone')
   t.ok((await signers.run('a', 'log')).stdout.includes('  aborted  '))
+})
+
+const signing = ['--passphrase-fd', '3', '--alone']
+
+async function soloWithRelease(folder: string): Promise<Signers> {
+  const signers = new Signers(folder)
+  await signers.createSoloNetwork('a')
+  signers.writeBuild('build', '1.0.0')
+  await signers.must('a', 'release', 'build', ...signing)
+  return signers
+}
+
+test('one command signs and publishes, and a script may still sign and commit', async (t) => {
+  const signers = await soloWithRelease(await t.tmp())
+  const log = async (): Promise<string> => (await signers.run('a', 'log')).stdout
+  const drafted = await signers.run('a', 'abort', '1.0.0', '--yes')
+  t.is(drafted.exit, 0)
+  t.ok(/nothing is published yet.*ota-publish sign abort-.*ota-publish commit/.test(drafted.stderr))
+  t.absent((await log()).includes('abort'))
+  await signers.must(
+    'a',
+    'keys',
+    'new',
+    '--label',
+    'next',
+    '--memory',
+    '64MiB',
+    '--passphrase-fd',
+    '3'
+  )
+  const rotate = ['trust', 'rotate', '--drop', 'me', '--add', 'next.card']
+  const decisions = [['pause', '1.0.0'], ['resume', '1.0.0'], rotate, ['abort', '1.0.0']]
+  for (const decision of decisions) {
+    const before = await log()
+    const { published, request } = await signers.must('a', ...decision, ...signing)
+    const after = await log()
+    t.ok(published === true && after !== before, decision.join(' '))
+    const { files } = await signers.must('a', 'sign', String(request), '--passphrase-fd', '3')
+    await signers.must('a', 'commit', String(request), ...(files as string[]), '--alone')
+    t.is(await log(), after, 'committing it again changes nothing')
+  }
+  t.ok((await log()).includes('  aborted  '), 'the release kept its quorum under the new key')
+})
+
+test('a terminal is asked before anything is signed, unless -o names a request', async (t) => {
+  const team = new InProcessSigners(await t.tmp())
+  const cli = team.person('a')
+  await cli.must('init', '--name', 'demo', '--solo', '--memory', '64MiB')
+  const cwd = process.cwd()
+  process.chdir(team.folder)
+  t.teardown(() => process.chdir(cwd))
+  const version = async (): Promise<unknown> => (await cli.must('trust', 'show'))['version']
+  const declined = await cli.run('trust', 'propose')
+  t.ok(declined.exit === 2 && declined.stderr.includes('nothing was published'))
+  t.is((await cli.run('trust', 'propose', '-y', '-o', 't.req')).exit, 0)
+  t.is(await version(), 1)
+  t.is(
+    (await cli.run('trust', 'propose', '-y', '--bootstrap', 'none', '--timeout', '1s')).exit,
+    EXIT.NOT_SEEDED
+  )
+  t.is(await version(), 2)
+})
+
+test('a home with too few keys adds its signature to the request and exits 10', async (t) => {
+  const signers = new Signers(await t.tmp())
+  await signers.createNetwork()
+  const { exit, stderr } = await signers.run('a', 'trust', 'propose', '-y', ...signing)
+  t.is(exit, 10)
+  t.ok(/not published yet[^]*ota-publish sign t2.req/.test(stderr), stderr)
+  await signers.sign('b', 't2.req', 'b.sig')
+  await signers.must('a', 'commit', 't2.req', 'b.sig', '--alone')
+  t.is((await signers.must('a', 'trust', 'show'))['version'], 2)
 })

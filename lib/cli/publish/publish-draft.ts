@@ -1,0 +1,172 @@
+/** Signs and publishes a decision if this home can, and otherwise says how to. */
+import { equal } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import { escapeText } from '../../base/format-text.ts'
+import type { PublisherContext } from '../../publish/context.ts'
+import { findOrphans, type ReleaseAnswer } from '../../publish/drafts/orphaned-releases.ts'
+import {
+  draftFromStatement,
+  draftName,
+  encodeDraftRequest,
+  type Draft
+} from '../../publish/drafts/request.ts'
+import type { KeyInfo } from '../../publish/keys/key-codec.ts'
+import { listKeys, wipeKey } from '../../publish/keys/key-store.ts'
+import { warnOfTrustChange } from '../../publish/operations/commit.ts'
+import { loadTrusts, type LoadedDraft } from '../../publish/operations/sign.ts'
+import { withEntries } from '../../publish/release/pending.ts'
+import { selectSigningKeys, signDraft } from '../../publish/sign.ts'
+import { tally, type QuorumProgress } from '../../publish/tally.ts'
+import type { Entry } from '../../records/authority/statement.ts'
+import type { KnownRelease } from '../../trust/state/known-statement.ts'
+import { roleMembers } from '../../trust/state/quorum.ts'
+import { shellJoin } from '../shared/command-hints.ts'
+import type { CommandContext } from '../shared/program.ts'
+import { commitDraft } from './commit-draft.ts'
+import { writeLine, wroteMessage } from './io.ts'
+import { Passphrases, openKey } from './open-key.ts'
+import { readSeedCount } from './signing-helpers.ts'
+
+export interface Decision {
+  readonly draft: Draft
+  /** Where the request has been written. */
+  readonly path: string
+  /** Completes "sign and publish". */
+  readonly subject: string
+}
+
+/** The local keys that sign a draft, or a release that must keep its quorum under a new trust. */
+interface SigningJob {
+  readonly release: KnownRelease | null
+  readonly keys: readonly KeyInfo[]
+  /** Labels of the other signers, if these keys are too few. */
+  readonly others: readonly string[] | null
+}
+
+/** Scripts that only draft a request pass none of these. */
+const publishingFlags = ['passphrase-fd', 'sign-with', 'key', 'alone', 'seeds']
+
+/**
+ * Returns whether the draft is now published. It is signed if a flag asks for that, or if a person
+ * at a terminal has the keys and did not ask for a request file. Throws `THRESHOLD_NOT_MET` only in
+ * the first case.
+ */
+export async function publishDraft(
+  context: CommandContext,
+  publisher: PublisherContext,
+  decision: Decision
+): Promise<boolean> {
+  const { flags, out, terminal } = context
+  const { draft, path, subject } = decision
+  const wait = readSeedCount(context, 1)
+  const loaded = await loadTrusts(publisher, draft)
+  if (draft.body.tag === 'trust' && loaded.trustState !== null)
+    warnOfTrustChange(context, loaded.trustState, draft.body.trust)
+  const jobs = await planSigning(context, loaded)
+  const others = jobs.find((job) => job.others !== null)?.others ?? null
+  const isAsked = publishingFlags.some((name) => flags.has(name))
+  const isAttended = terminal.stdin.isTTY === true && !out.options.json && !flags.has('output')
+  out.note(wroteMessage(context, path))
+  if (context.dryRun) return false
+  if (!isAsked && (!isAttended || others !== null)) {
+    out.warn(`nothing is published yet; ${nextSteps(path, others)}`)
+    if (others === null && !flags.has('output'))
+      out.note('with a terminal, or --yes and --passphrase-fd N, this command does both')
+    return false
+  }
+  if (!(await context.confirm(`${others === null ? 'sign and publish' : 'sign'} ${subject}?`)))
+    throw new OtaError('USAGE', 'nothing was published')
+  const { entries, answers } = await signJobs(context, loaded, jobs)
+  if (others !== null) {
+    if (path !== '-')
+      await writeLine(context, publisher, {
+        path,
+        bytes: encodeDraftRequest(withEntries(draft, entries))
+      })
+    throw new OtaError('THRESHOLD_NOT_MET', `${draftName(draft)} is not published yet`, {
+      hint: nextSteps(path, others),
+      facts: { request: path }
+    })
+  }
+  const carryover = { dropped: [], answers }
+  const commit = { draft, entries, requestName: path, wait, carryover, isReviewed: true }
+  // Already confirmed, so skip the countdown.
+  await commitDraft({ ...context, yes: true }, publisher, commit)
+  out.note(`published ${subject}`)
+  return true
+}
+
+function nextSteps(path: string, others: readonly string[] | null): string {
+  const request = path === '-' ? 'REQ' : shellJoin([path])
+  const sign = others === null ? 'run' : `have enough signers (${others.join(', ')}) run`
+  return `${sign}: ota-publish sign ${request}; then run: ota-publish commit ${request} SIG...`
+}
+
+async function planSigning(
+  { flags }: CommandContext,
+  loaded: LoadedDraft
+): Promise<readonly SigningJob[]> {
+  const { publisher, draft, trust, trustState } = loaded
+  const label = flags.text('key')
+  const local = await (label === null
+    ? listKeys(publisher)
+    : selectSigningKeys(publisher, draft, { trust, label }))
+  const jobs = [{ release: null, ...chooseKeys(local, tally(draft, [], loaded).quorums) }]
+  if (draft.body.tag !== 'trust' || trustState === null) return jobs
+  const members = roleMembers(draft.body.trust, 'release')
+  const orphans = findOrphans(trustState, draft.body.trust, { dropped: [], answers: [] })
+  return [
+    ...jobs,
+    ...orphans.map(({ release, count }) => {
+      const missing = members.filter((member) => !count.signers.includes(member))
+      return { release, ...chooseKeys(local, [{ ...count, missing }]) }
+    })
+  ]
+}
+
+/** Uses no more keys than each quorum needs. */
+function chooseKeys(
+  local: readonly KeyInfo[],
+  quorums: readonly Pick<QuorumProgress, 'have' | 'need' | 'missing'>[]
+): Omit<SigningJob, 'release'> {
+  const keys = new Set<KeyInfo>()
+  const short = quorums.filter(({ have, need, missing }) => {
+    const eligible = local.filter(({ key }) => missing.some((member) => equal(member.key, key)))
+    const chosenFirst = eligible.toSorted((a, b) => Number(keys.has(b)) - Number(keys.has(a)))
+    for (const key of chosenFirst.slice(0, need - have)) keys.add(key)
+    return have + eligible.length < need
+  })
+  const labels = short.flatMap(({ missing }) => missing.map(({ label }) => escapeText(label)))
+  return { keys: [...keys], others: short.length === 0 ? null : [...new Set(labels)] }
+}
+
+/** Opens each key once, in the order of their labels. */
+async function signJobs(
+  context: CommandContext,
+  { publisher, draft, trustState }: LoadedDraft,
+  jobs: readonly SigningJob[]
+): Promise<{ readonly entries: readonly Entry[]; readonly answers: readonly ReleaseAnswer[] }> {
+  const entries: Entry[] = []
+  const answers: ReleaseAnswer[] = []
+  const infos = [...new Set(jobs.flatMap(({ keys }) => keys))]
+  const passphrases = new Passphrases(context)
+  try {
+    for (const info of infos.toSorted((a, b) => (a.label < b.label ? -1 : 1))) {
+      const key = await openKey(context, publisher, info, { passphrases, draws: false })
+      try {
+        for (const { release } of jobs.filter(({ keys }) => keys.includes(info))) {
+          const signed = release === null ? draft : draftFromStatement(release.statement)
+          const { named } = await loadTrusts(publisher, signed, trustState)
+          const entry = await signDraft(publisher, signed, { key, trust: named })
+          if (release === null) entries.push(entry)
+          else answers.push({ release, entry })
+        }
+      } finally {
+        wipeKey(key)
+      }
+    }
+  } finally {
+    passphrases.wipe()
+  }
+  return { entries, answers }
+}
