@@ -92,7 +92,7 @@ export class GossipNetwork extends Resource {
     const accept = (stream: Connection): void => this.#connections.accept(stream)
     const isFoundByAddress = learnsAddresses(options)
     const store = options.passive ?? noPeerStore
-    const preferredPort = isFoundByAddress ? (options.preferredPort ?? savedPort(store)) : null
+    const preferredPort = options.preferredPort ?? (isFoundByAddress ? savedPort(store) : null)
     const own = { ...options, freshPair, peers, isFoundByAddress, preferredPort }
     this.#swarm =
       options.swarm === undefined

@@ -35,7 +35,7 @@ export interface GossipOptions {
   /** The encoded invite and certificate. `nodePair` is the reporting key they certify. */
   readonly membership: Bytes | null
   readonly nodePair: KeyPair | null
-  /** Without a DHT or a fixed port, the port to try first instead of the last or the default one. */
+  /** Without a fixed port, the port to try first instead of the last or the default one. */
   readonly preferredPort?: number
   /** The feeds that this publisher can write. They identify it as a signer's in a private network. */
   readonly feedPairs?: readonly KeyPair[]

@@ -1,9 +1,13 @@
 import type { CommandContext } from '../shared/program.ts'
 import type { PublisherContext } from '../../publish/context.ts'
 import type { PublisherNetworkOptions } from '../../publish/network/publisher-peer.ts'
+import { readReachedPeers } from '../../publish/network/home-address.ts'
 import { readSeederRecord } from '../../publish/network/seeder-record.ts'
 import {
+  advertisedAddress,
   resolveSettings,
+  saveSettings,
+  settingsPath,
   toNetworkOptions,
   type SwarmConfig
 } from '../../publish/network/settings.ts'
@@ -15,7 +19,28 @@ export async function readNetworkOptions(
 ): Promise<PublisherNetworkOptions> {
   const seeder = await readSeederRecord(publisher)
   const settings = await resolveSettings(publisher, readSwarmFlags(context), context.config, seeder)
-  return await toNetworkOptions(publisher, settings, context.flags.text('invite'))
+  // A command that is told where to connect goes nowhere else.
+  const dialsKnownNodes = !['peers', 'bootstrap', 'config'].some((name) => context.flags.has(name))
+  const peers = settings.peers ?? (dialsKnownNodes ? await readReachedPeers(publisher) : [])
+  const options = await toNetworkOptions(
+    publisher,
+    { ...settings, peers },
+    context.flags.text('invite')
+  )
+  return { ...options, dialsKnownNodes }
+}
+
+/** Adds `--peers` and `--bootstrap` to the home's saved settings. */
+export async function savePeerFlags(
+  context: CommandContext,
+  publisher: PublisherContext
+): Promise<void> {
+  const { peers, bootstrap } = readSwarmFlags(context)
+  if (peers === undefined && bootstrap === undefined) return
+  const settings = await resolveSettings(publisher, { peers, bootstrap }, null)
+  advertisedAddress(settings)
+  await saveSettings(publisher, settings)
+  context.out.note(`saved the network settings in ${settingsPath(publisher)}`)
 }
 
 function readSwarmFlags({ flags }: CommandContext): SwarmConfig {

@@ -2,6 +2,7 @@ import type { Authority } from '../../authority/authority.ts'
 import { errorMessage } from '../../base/errors.ts'
 import type { Log } from '../../base/ports.ts'
 import { SerialQueue } from '../../base/queue.ts'
+import { inBackground } from '../../base/resource.ts'
 import { sleep } from '../../base/sleep.ts'
 import { SECOND } from '../../base/units.ts'
 import { formatPeer, parsePeer } from '../../gossip/discovery/peer-address.ts'
@@ -9,7 +10,8 @@ import type { PublisherContext } from '../context.ts'
 import { isLockWanted, requestHomeLock, tryHomeLock, type HomeLock } from '../home-locks.ts'
 import { PublisherPeer, type PublisherNetworkOptions } from './publisher-peer.ts'
 import { readSeederRecord, writeSeederRecord } from './seeder-record.ts'
-import { formatBootstrap, homeAddress } from './settings.ts'
+import { homeEndpoint, saveReachedPeers, type HomeEndpoint } from './home-address.ts'
+import { formatBootstrap } from './settings.ts'
 import type { OperationOptions } from '../operation.ts'
 import { reloadStatements } from '../trust-store.ts'
 
@@ -34,7 +36,7 @@ const CHECK_MS = 250
 /**
  * A command's peer in a home that other commands may be using. Only one of them can have the store
  * or a port open. The home's seeder keeps both while no other command asks for them. Other sessions
- * observe: they gossip with the seeder, and use a fixed port only while it is not needed elsewhere.
+ * observe: they gossip with the seeder, and have the home's address only while no other needs it.
  */
 export class PeerSession {
   readonly peer: PublisherPeer
@@ -52,8 +54,7 @@ export class PeerSession {
   #portLock: HomeLock | null = null
   /** The local addresses that an observer dials; null while it is not connected. */
   #observing: string | null = null
-  /** Reused after a pause, so that a seeder keeps the address it has printed. */
-  #seedingPort: number | null = null
+  #endpoint: HomeEndpoint | null = null
 
   constructor(
     operation: OperationOptions,
@@ -70,6 +71,11 @@ export class PeerSession {
 
   get isSeeder(): boolean {
     return this.#seederLock !== null
+  }
+
+  /** Whether the peer is online with the store open. */
+  get hasStore(): boolean {
+    return this.#storeLock !== null && this.peer.gossip !== null
   }
 
   /** Goes online. With a task, it becomes the home's seeder as soon as there is no other. */
@@ -150,12 +156,8 @@ export class PeerSession {
       ? await requestHomeLock(publisher, 'store', signal)
       : await tryHomeLock(publisher, 'store')
     if (this.#storeLock === null) return
-    const lastPort = this.#seedingPort
-    // If that port has been taken meanwhile, the next attempt accepts any.
-    this.#seedingPort = null
-    await this.#openStore(network, lastPort)
+    await this.#openStore(network)
     const bound = parsePeer(this.peer.gossip?.address() ?? '')
-    this.#seedingPort = bound.port
     await writeSeederRecord(publisher, {
       ...network,
       address: formatPeer({ ...bound, host: localHost(network) }),
@@ -174,44 +176,49 @@ export class PeerSession {
 
   async #updateObserver(network: PublisherNetworkOptions): Promise<void> {
     const { publisher } = this
-    const { port } = network
+    const endpoint = await this.#homeEndpoint(network)
+    const { port, keyPair } = endpoint
     const seeder = await readSeederRecord(publisher)
     const local = seeder === null ? [] : [seeder.address]
-    if (port !== null) {
-      const isFree = seeder?.port !== port && !(await isLockWanted(publisher, `port-${port}`))
-      if (isFree) this.#portLock ??= await tryHomeLock(publisher, `port-${port}`)
-      else if (this.#portLock !== null) await this.#disconnect()
-      if (this.#portLock === null && seeder?.port !== port) {
-        local.push(await homeAddress(publisher, { host: localHost(network), port }))
-      }
-    }
+    const isSeeders = seeder !== null && seeder.port === network.port
+    const isFree = !isSeeders && !(await isLockWanted(publisher, `port-${port}`))
+    if (isFree) this.#portLock ??= await tryHomeLock(publisher, `port-${port}`)
+    else if (this.#portLock !== null) await this.#disconnect()
+    if (this.#portLock === null && !isSeeders)
+      local.push(formatPeer({ host: localHost(network), port, key: keyPair.key }))
     if (this.#observing === local.join()) return
-    const peers = [...network.peers, ...local]
-    const own = { ...network, peers, port: this.#portLock === null ? null : port }
-    await this.peer.connect({ network: own, feeds: false })
+    const own = { ...network, peers: [...network.peers, ...local] }
+    if (this.#portLock !== null) await this.peer.connect({ network: own, feeds: false, endpoint })
+    else await this.peer.connect({ network: { ...own, port: null }, feeds: false })
     this.#observing = local.join()
   }
 
-  async #openStore(
-    network: PublisherNetworkOptions | null,
-    lastPort: number | null = null
-  ): Promise<void> {
+  async #homeEndpoint({ port }: PublisherNetworkOptions): Promise<HomeEndpoint> {
+    return (this.#endpoint ??= await homeEndpoint(this.publisher, port))
+  }
+
+  async #openStore(network: PublisherNetworkOptions | null): Promise<void> {
     const { publisher } = this
-    if (network !== null && network.port !== null) {
+    const endpoint = network === null ? null : await this.#homeEndpoint(network)
+    if (endpoint !== null)
       this.#portLock = await requestHomeLock(
         publisher,
-        `port-${network.port}`,
+        `port-${endpoint.port}`,
         this.#operation.signal
       )
-    }
     await reloadStatements(publisher, this.authority)
-    await this.peer.connect({ network, feeds: true, lastPort })
+    await this.peer.connect({ network, feeds: true, endpoint })
   }
 
   async #disconnect(): Promise<void> {
     try {
       await this.#stopTask?.()
+      const connected = this.peer.gossip?.peers() ?? []
       await this.peer.disconnect()
+      if (connected.length > 0)
+        await saveReachedPeers(this.publisher, this.network?.peers ?? [], connected).catch(
+          inBackground
+        )
     } finally {
       await this.#portLock?.close()
       await this.#storeLock?.close()

@@ -16,7 +16,9 @@ import { feedPairs } from '../keys/key-store.ts'
 import type { Evidence } from '../../records/evidence/types.ts'
 import { openEvidenceStore } from '../stored-evidence.ts'
 import type { EvidenceStore } from '../../replica/evidence-store.ts'
-import { openKeyPair, type Identity } from '../../replica/identity.ts'
+import type { Identity } from '../../replica/identity.ts'
+import { openPeerCache } from '../../replica/peer-cache.ts'
+import { noPeerStore } from '../../gossip/discovery/peer-cache.ts'
 import { createNetwork } from '../../replica/network.ts'
 import { Replication, trackAuthority } from '../../replica/replication.ts'
 import { isPrivate } from '../../records/authority/privacy.ts'
@@ -25,15 +27,10 @@ import { wipe } from '../../trust/secretbox.ts'
 import { authorityDigest } from '../../trust/queries/state-digest.ts'
 import { writeCensus } from '../fleet-size.ts'
 import { isUnsynced, markSynced, recoverRestoredHome } from '../restored-home.ts'
-import { keyPairFromSeed, type KeyPair } from '../../trust/keys.ts'
+import { temporaryPorts, type HomeEndpoint } from './home-address.ts'
 import { assert } from '../../base/assert.ts'
 import { publisherCiphers } from '../private/core-keys.ts'
 
-/**
- * A seeder frees its port while it pauses, and without a DHT its peers cannot follow it to another.
- * So publishers avoid the default port, which the next process to start would take.
- */
-const temporaryPorts = { first: 61_000, count: 4_000 }
 const STOP_SEED = 'this is usually "ota-publish seed": stop it, and restart it afterwards'
 
 /** How this command reaches its network. */
@@ -45,6 +42,8 @@ export interface PublisherNetworkOptions {
   readonly port: number | null
   /** Membership identity, required in members-only networks. */
   readonly identity: Identity | null
+  /** Whether to dial the nodes that earlier commands met, if there is no DHT. */
+  readonly dialsKnownNodes?: boolean
 }
 
 interface Connection {
@@ -52,8 +51,8 @@ interface Connection {
   readonly network: PublisherNetworkOptions | null
   /** Whether to open the store. */
   readonly feeds: boolean
-  /** The port to bind if `network` fixes none. */
-  readonly lastPort?: number | null
+  /** Set for the one command that has the home's address. */
+  readonly endpoint?: HomeEndpoint | null
 }
 
 export interface PublisherPeerOptions {
@@ -72,8 +71,6 @@ export class PublisherPeer extends Resource {
   readonly #log: Log
   readonly #uploadBytesPerSecond: number
   readonly #connected: Closable[] = []
-  /** The swarm key while seeding without a fixed port. */
-  #seedingKeyPair: KeyPair | null = null
   readonly #saving = new SerialQueue()
   #saved: readonly PersistedRecord[] | null = null
   #loaded: Bytes = alloc(0)
@@ -83,6 +80,7 @@ export class PublisherPeer extends Resource {
   #gossip: GossipNetwork | null = null
   #evidence: EvidenceStore | null = null
   #reader: BoxPair | null = null
+  #knowsNodes = false
 
   constructor(publisher: PublisherContext, authority: Authority, options: PublisherPeerOptions) {
     super()
@@ -107,7 +105,7 @@ export class PublisherPeer extends Resource {
   get canHavePeers(): boolean {
     if (this.#network === null) return false
     const { bootstrap, peers, port } = this.#network
-    return bootstrap !== 'none' || peers.length > 0 || port !== null
+    return bootstrap !== 'none' || peers.length > 0 || port !== null || this.#knowsNodes
   }
 
   protected override async start(): Promise<void> {
@@ -115,16 +113,15 @@ export class PublisherPeer extends Resource {
     this.own(trackAuthority(this.pool, this.#authority))
     this.#evidence = this.own(await openEvidenceStore(this.#publisher, this.pool, this.#log))
     this.own({ close: async () => await this.#saveEvidence() })
-    this.own({ close: () => wipe(this.#seedingKeyPair?.secret ?? alloc(0)) })
     this.own({ close: async () => await this.disconnect() })
   }
 
   /** Replaces the store and the connections. Statements and evidence are kept. */
-  async connect({ network, feeds, lastPort = null }: Connection): Promise<void> {
+  async connect({ network, feeds, endpoint = null }: Connection): Promise<void> {
     await this.disconnect()
     this.#network = network
     if (feeds) await this.#startStore()
-    const gossip = network === null ? null : await this.#createGossip(network, lastPort)
+    const gossip = network === null ? null : await this.#createGossip(network, endpoint)
     if (gossip !== null) this.#connected.push(gossip)
     const { clock } = this.#publisher
     const deps = { clock, authority: this.#authority, pool: this.pool, store: this.#store, gossip }
@@ -171,20 +168,20 @@ export class PublisherPeer extends Resource {
 
   async #createGossip(
     network: PublisherNetworkOptions,
-    lastPort: number | null
+    endpoint: HomeEndpoint | null
   ): Promise<GossipNetwork> {
     const { clock, random, disk, paths } = this.#publisher
-    const { identity, ...connection } = network
+    const { identity, dialsKnownNodes = false, ...connection } = network
     if (identity === null && this.#authority.trustState.trust?.body.access === 'members') {
       throw new OtaError('USAGE', 'this network accepts connections from members only', {
         hint: 'enrol once with --invite FILE, created by "ota-publish invite"'
       })
     }
-    // A fixed port is part of an address that peers are configured with, so the key must persist.
-    const keyPair =
-      network.port === null
-        ? this.#temporaryKeyPair()
-        : await openKeyPair(disk, random, `${paths.home}/swarm`)
+    const remembers = dialsKnownNodes && network.bootstrap === 'none'
+    const passive = remembers
+      ? await openPeerCache(disk, this.#log, `${paths.home}/addresses`)
+      : noPeerStore
+    this.#knowsNodes = passive.saved.length > 0
     const trust = this.#authority.trustState.trust?.body
     const pairs = trust !== undefined && isPrivate(trust) ? await feedPairs(this.#publisher) : []
     for (const { secret } of pairs) this.#connected.push({ close: () => wipe(secret) })
@@ -193,9 +190,10 @@ export class PublisherPeer extends Resource {
       { authority: this.#authority, pool: this.pool, identity, channel: null },
       {
         ...connection,
-        port: network.port ?? lastPort,
-        preferredPort: temporaryPorts.first + Math.floor(random.next() * temporaryPorts.count),
-        keyPair,
+        passive,
+        preferredPort:
+          endpoint?.port ?? temporaryPorts.first + Math.floor(random.next() * temporaryPorts.count),
+        keyPair: endpoint?.keyPair ?? null,
         feedPairs: pairs,
         rendezvous: false
       }
@@ -206,16 +204,6 @@ export class PublisherPeer extends Resource {
   proveReader(pair: BoxPair): void {
     this.#reader = pair
     this.#gossip?.names.proveReader(pair)
-  }
-
-  #temporaryKeyPair(): KeyPair | null {
-    if (this.#store === null) return null
-    if (this.#seedingKeyPair === null) {
-      const seed = this.#publisher.random.fill(alloc(32))
-      this.#seedingKeyPair = keyPairFromSeed(seed)
-      wipe(seed)
-    }
-    return this.#seedingKeyPair
   }
 
   /**

@@ -6,11 +6,12 @@ import {
   parsePeer,
   type HostPort
 } from '../../gossip/discovery/peer-address.ts'
-import { openIdentity, openKeyPair, type Identity } from '../../replica/identity.ts'
+import { openIdentity, type Identity } from '../../replica/identity.ts'
 import type { InviteAddresses } from '../../records/authority/invite-addresses.ts'
 import { OtaError } from '../../base/errors.ts'
 import type { PublisherContext } from '../context.ts'
 import type { PublisherNetworkOptions } from './publisher-peer.ts'
+import { homeEndpoint } from './home-address.ts'
 import type { SeederRecord } from './seeder-record.ts'
 import { formatParseError } from '../../base/user-text.ts'
 import { fromText } from '../../base/bytes.ts'
@@ -84,12 +85,8 @@ export async function toNetworkOptions(
 }
 
 /** The `HOST:PORT#KEY` of this home on a fixed port. */
-export async function homeAddress(
-  { disk, random, paths }: PublisherContext,
-  at: HostPort
-): Promise<string> {
-  const { key } = await openKeyPair(disk, random, `${paths.home}/swarm`)
-  return formatPeer({ ...at, key })
+async function homeAddress(publisher: PublisherContext, at: HostPort): Promise<string> {
+  return formatPeer({ ...at, key: (await homeEndpoint(publisher, at.port)).keyPair.key })
 }
 
 /** Validates the settings, and returns where nodes can dial this machine, if anywhere. */

@@ -15,7 +15,7 @@ import {
   writeJoin
 } from '../../../publish/trust-store.ts'
 import { createPublisherContext } from '../io.ts'
-import { readNetworkOptions } from '../network-options.ts'
+import { readNetworkOptions, savePeerFlags } from '../network-options.ts'
 import { warnOfExpiry } from '../../../publish/trust-expiry.ts'
 import { syncHome } from '../../../publish/network/sync.ts'
 import { syncIfConfigured } from '../sync-option.ts'
@@ -33,6 +33,7 @@ export async function join(context: CommandContext): Promise<CommandResult> {
   const wanted = parseJoin(text)
   if (context.dryRun) return { data: { join: text } }
   await writeJoin(publisher, wanted)
+  await savePeerFlags(context, publisher)
   const authority = await openAuthorityFor(publisher, wanted)
   if (authority.trustState.trust === null) await fetchTrust(context, publisher, authority)
   else await syncIfConfigured(context, publisher, authority)

@@ -11,7 +11,10 @@ export const swarmFlags = {
     'DHT nodes to use instead of the public DHT; "none" starts from --peers'
   ),
   host: option('ADDRESS', 'the address on which this home listens for peers'),
-  port: option('N', 'the port on which it listens; with a fixed port the peer key is stable')
+  port: option(
+    'N',
+    'the port on which it listens; by default, one that this home always tries first'
+  )
 }
 
 /** Flags of commands that go online. */

@@ -70,6 +70,15 @@ export async function followRelease(
     await firstFailure.show(progress.failedNodes)
   }
   progress.end()
+  if (
+    session.isSeeder &&
+    !progress.isCopied &&
+    (verdict === null || verdict.result === 'stalled')
+  ) {
+    out.warn(
+      'this machine has the only copy of the release; nodes cannot install it until you run: ota-publish seed'
+    )
+  }
   const final = {
     data: { ...data, result: verdict?.result ?? null, summary: verdict?.summary ?? null }
   }

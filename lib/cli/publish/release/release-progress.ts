@@ -6,6 +6,7 @@ import { describeReason } from '../../../publish/fleet/node-rows.ts'
 import type { NodeList, NodeRow } from '../../../publish/fleet/types.ts'
 import { recordFailures } from '../../../publish/guards/failed-releases.ts'
 import type { PeerSession } from '../../../publish/network/peer-session.ts'
+import { countCoreCopies } from '../../../publish/network/release-cores.ts'
 import { RolloutObserver, type ChannelStatus } from '../../../publish/network/rollout-observer.ts'
 import { blockingRelease } from '../../../publish/release/queue.ts'
 import { rolloutVerdict, type RolloutVerdict } from '../../../publish/release/rollout-result.ts'
@@ -40,6 +41,7 @@ export class ReleaseProgress {
   #blocking: KnownRelease | null = null
   /** The status that a terminal shows in place. */
   #live: readonly string[] = []
+  #isCopied = false
 
   constructor(
     context: CommandContext,
@@ -60,6 +62,7 @@ export class ReleaseProgress {
     const list = this.#observer.nodes.read()
     const status = this.#observer.poll(list).find(({ channel }) => channel === release.body.channel)
     const verdict = rolloutVerdict(release, status, this.#observer.outcomeOf(release))
+    this.#isCopied ||= this.#hasCopy(list)
     if (status === undefined) return verdict
     const { connectedForMs } = this.#observer.nodes
     const isConnecting =
@@ -85,6 +88,18 @@ export class ReleaseProgress {
   /** The nodes on which the release has failed, in the order in which that became known. */
   get failedNodes(): readonly NodeRow[] {
     return [...this.#failed.values()]
+  }
+
+  /** Whether another machine has been seen with the release's files. */
+  get isCopied(): boolean {
+    return this.#isCopied
+  }
+
+  #hasCopy({ nodes }: NodeList): boolean {
+    const { peer, hasStore } = this.#session
+    const id = toZ32(this.#release.id)
+    if (nodes.some(({ release }) => release === id)) return true
+    return hasStore && countCoreCopies(peer, this.#release.body.artifacts).trees > 0
   }
 
   /** Leaves the last status on the terminal. */

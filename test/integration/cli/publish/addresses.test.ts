@@ -1,0 +1,35 @@
+// A publisher on a network without a DHT: its own address, and the peers that it remembers.
+import { cpSync } from 'node:fs'
+import test from 'brittle'
+import { Signers } from '../../../support/cli/signers.ts'
+
+const local = ['--bootstrap', 'none', '--host', '127.0.0.1']
+const signing = ['--passphrase-fd', '3', '--yes']
+
+test('a home keeps its address, and others remember it', { timeout: 240_000 }, async (t) => {
+  const signers = new Signers(await t.tmp())
+  const join = await signers.createSoloNetwork('a')
+  signers.writeBuild('build', '1.0.0')
+  const first = await signers.run('a', 'release', 'build', ...signing, ...local, '--timeout', '1s')
+  t.ok(first.stderr.includes('this machine has the only copy'), first.stderr)
+  const [, printed = ''] = /seeding at (\S+);/.exec(first.stdout) ?? []
+  cpSync(signers.file('home-a'), signers.file('home-copy'), { recursive: true })
+  const seed = await signers.start('a', 'seed', 'seed', ...local)
+  t.teardown(seed.stop)
+  t.is(seed.line.data['address'], printed)
+
+  const peersOf = async (home: string, ...flags: readonly string[]): Promise<unknown> =>
+    (await signers.must(home, 'nodes', '--host', '127.0.0.1', ...flags))['peers']
+  t.is(
+    await peersOf('copy', '--peers', printed, '--bootstrap', 'none'),
+    1,
+    'a copy has another key'
+  )
+  await signers.must('b', 'join', join, '--peers', printed, ...local)
+  t.is(await peersOf('b'), 1, 'join saves its peers')
+  await signers.must('c', 'join', join, ...local)
+  await peersOf('c', '--peers', printed)
+  t.is(await peersOf('c'), 1, 'a peer that answered is dialled again')
+  const alone = await signers.run('c', 'nodes', ...local, '--timeout', '1s')
+  t.ok(alone.stderr.includes('no peer answered'), 'but not if flags say where to connect')
+})
