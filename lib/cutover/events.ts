@@ -112,6 +112,12 @@ export type Event =
   | ({ readonly tag: 'analysis'; readonly release: ReleaseName } & AnalysisAction)
   /** The app's settings differ from those with which it last failed. */
   | { readonly tag: 'reconfigured' }
+  /** The installed release runs with other settings than the configured ones. */
+  | {
+      readonly tag: 'apply-settings'
+      readonly plan: Pick<HandoverPlan, 'handover' | 'warmMs' | 'level' | 'split' | 'maxPauseMs'>
+      readonly isMemoryLow: boolean
+    }
   | { readonly tag: 'tick' }
 
 const loggedTags: Readonly<Partial<Record<Event['tag'], string>>> = {

@@ -11,7 +11,7 @@ import {
   beginUpgrade
 } from './edges/staging.ts'
 import { continueRollback } from './edges/rollback.ts'
-import { retryWithNewSettings } from './edges/new-settings.ts'
+import { applySettings, retryWithNewSettings } from './edges/new-settings.ts'
 import { abortHandover } from './edges/handover.ts'
 import * as rehearsal from './edges/rehearsal.ts'
 import { onSlotEvent } from './edges/slot-events.ts'
@@ -48,6 +48,7 @@ export function step(state: CutoverState, event: Event, nowMs: number): Step {
   // Era restrictions apply even when the journal is unusable.
   if (event.tag === 'park') return builder.result(!park(builder, event.releases))
   if (event.tag === 'reconfigured') return builder.result(!retryWithNewSettings(builder))
+  if (event.tag === 'apply-settings') return builder.result(!applySettings(builder, event))
   if (event.tag === 'analysis') return builder.result(!onAnalysis(builder, event))
   return builder.result(!(event.tag === 'forget' ? forget(builder) : dispatch(builder, event)))
 }
@@ -59,7 +60,10 @@ function forget(builder: StepBuilder): boolean {
   return isFree && pointer !== null && pointer.prev !== null && dropPrevious(builder)
 }
 
-type DispatchedEvent = Exclude<Event, { tag: 'park' | 'forget' | 'analysis' | 'reconfigured' }>
+type DispatchedEvent = Exclude<
+  Event,
+  { tag: 'park' | 'forget' | 'analysis' | 'reconfigured' | 'apply-settings' }
+>
 
 function dispatch(builder: StepBuilder, event: DispatchedEvent): boolean {
   if ('slot' in event) return onSlotEvent(builder, event.slot, event)

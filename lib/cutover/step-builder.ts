@@ -3,7 +3,7 @@ import type { JournalDraft } from '../records/journal-line.ts'
 import type { Pair, Pointer, ReleaseName } from '../records/current-pointer.ts'
 import type { Edge } from './edges/edge-numbers.ts'
 import { applyLine, edgeLine } from './journal-replay.ts'
-import { isControlRestart } from './edges/operation.ts'
+import { isControlRestart, isSettingsHandover } from './edges/operation.ts'
 import { quarantineLine } from './quarantine.ts'
 import { quarantineKind, type Reason } from './failure-reasons.ts'
 import type { Command, Report } from './commands.ts'
@@ -164,6 +164,7 @@ export class StepBuilder {
   }
 
   report(op: Op, result: Report['result'], reason: Reason | null): void {
+    if (isSettingsHandover(op)) return
     const why = reason === null ? null : quarantineKind(reason)
     const { release, verdicts } = op
     const again = isControlRestart(op) ? { again: true as const } : {}

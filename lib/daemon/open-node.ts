@@ -179,8 +179,8 @@ function createDeploymentReader(
 ): ControlDeps['machine'] {
   const failures = () => deployer.failures.all
   const warningsOf = (release: string) => deployer.warningsOf(release)
-  const configFault = () => deployer.configFault
-  const deps = { disk, home: deployer.home, user, launcherPid: process.ppid, configFault }
+  const settings = () => deployer.settings.view
+  const deps = { disk, home: deployer.home, user, launcherPid: process.ppid, settings }
   const { folders, services } = deployer
   return async (names: DeploymentReleases) => ({
     ...(await readDeploymentView({ ...deps, failures, warningsOf, folders }, names)),

@@ -36,6 +36,7 @@ import { RunnerServices } from './runner/runner-services.ts'
 import { SlotDispatcher } from './slot-dispatcher.ts'
 import { keepDefaultProxies } from './spec/default-proxies.ts'
 import { recoverHome } from './recover-home.ts'
+import { SettingsHandover } from './settings-handover.ts'
 
 /**
  * Carries out cutover commands on this host. Owns the home's lock, journal, pointer and version
@@ -52,6 +53,7 @@ export class Deployer extends Resource {
   readonly folders: ReleaseFolders
   readonly fileTimes: FileTimes
   readonly services: RunnerServices
+  readonly settings: SettingsHandover
   readonly #clock: Clock
   readonly #disk: Disk
   readonly #log: Log
@@ -69,7 +71,6 @@ export class Deployer extends Resource {
   #state: CutoverState | null = null
   #recovered: Step | null = null
   readonly #events = new Outbox<Event>()
-  #configFault: string | null = null
   /** Events received while opening; null afterwards. */
   #earlyEvents: LauncherEvent[] | null = []
   #queue: Promise<void> = Promise.resolve()
@@ -100,6 +101,8 @@ export class Deployer extends Resource {
     const supervise = async (command: ProcessCommand) => await this.#processes?.perform(command)
     this.#slots = new SlotDispatcher({ ...parts, services: this.services, supervise })
     this.#hostFaults = new HostFaultMonitor({ ...parts, emit: (event) => this.#events.emit(event) })
+    const isMemoryLow = async () => await this.isMemoryLow()
+    this.settings = this.own(new SettingsHandover({ ...parts, isMemoryLow }))
     this.#crash = new CrashPoint(this.home.run, options.crashAfter)
   }
 
@@ -113,11 +116,6 @@ export class Deployer extends Resource {
   get responsibility(): number {
     const { live } = this.#state ?? this.recovered.state
     return this.#processes?.responsibilityOf(live) ?? 0
-  }
-
-  /** Why the current configuration could not be applied; null if it was. */
-  get configFault(): string | null {
-    return this.#configFault
   }
 
   /** The notes persisted by other modules. */
@@ -147,6 +145,7 @@ export class Deployer extends Resource {
     await journal.append(lines, notes)
     this.#state = state
     this.#crash.passed(lines)
+    this.settings.onStep(lines, state)
     await this.repair.journal.save(state, journal.notes)
     if (journal.isLong && state.op === null) await journal.compact(compactLines(state))
   }
@@ -256,8 +255,9 @@ export class Deployer extends Resource {
     this.#recovered = recovery.step
     this.own(this.#hostFaults).watch()
     const { op } = this.#recovered.state
-    // A first install that was interrupted has a run spec with the earlier settings.
-    if (op?.from === null && op.gen !== null) await this.#files.reapplyConfig(op.release)
+    // A staged release or an interrupted first install has a run spec with the earlier settings.
+    const isUnstarted = op?.state === 'waiting' || (op?.from === null && !isRunning)
+    if (isUnstarted && op.gen !== null) await this.#files.reapplyConfig(op.release)
     await this.home.sweep(op?.op ?? null)
     // A rehearsal does not survive its daemon.
     await this.#disk.remove(join(this.home.path, 'snapshots'))
@@ -280,9 +280,7 @@ export class Deployer extends Resource {
       failures,
       files: this.#files,
       verify: async (release: string) => await this.#files.verifyInstalled(release),
-      reapplyConfig: async (release: string) => {
-        this.#configFault = await this.#files.reapplyConfig(release)
-      },
+      reapplyConfig: async (release: string) => await this.settings.reapply(release),
       launcher: () => this.#launcher(),
       state: () => this.#state ?? this.recovered.state,
       enqueue: (task: () => Promise<void>) => this.#enqueue(task),

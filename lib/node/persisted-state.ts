@@ -1,5 +1,5 @@
 /** The upgrade results that a node persists, and how each cutover step updates them. */
-import { isControlRestart } from '../cutover/edges/operation.ts'
+import { isControlRestart, isSettingsHandover } from '../cutover/edges/operation.ts'
 import { quarantineKind, type Reason } from '../cutover/failure-reasons.ts'
 import type { Report } from '../cutover/commands.ts'
 import type { Step } from '../cutover/step-builder.ts'
@@ -73,7 +73,7 @@ export function afterStep(
 ): PersistedState {
   let after = before
   for (const line of lines) {
-    if (line.tag !== 'edge' || line.release === null) continue
+    if (line.tag !== 'edge' || line.release === null || isSettingsHandover(line)) continue
     const { release, from } = line
     if (isControlRestart({ release, from })) {
       const running = { op: line.op, atMs: now.ms, state: 'running', cause: 'none' } as const

@@ -5,7 +5,7 @@ import type { SlotEvent } from '../events.ts'
 import type { Reason } from '../failure-reasons.ts'
 import type { Op, SlotName } from '../state.ts'
 import { failureReason } from './failure-reason.ts'
-import { isControlRestart } from './operation.ts'
+import { isControlRestart, isSettingsHandover } from './operation.ts'
 import { nextSeq, otherSlot, type StepBuilder } from '../step-builder.ts'
 
 /** How long to wait for the new process to load before the old one releases its lock. */
@@ -27,7 +27,7 @@ export function newSlot(step: StepBuilder, op: Op): SlotName {
  */
 export function beginHandover(step: StepBuilder, requested: Op, isMemoryLow: boolean): boolean {
   const { slots, live, held } = step.state
-  if (requested.gen === null || held) return false
+  if (requested.gen === null || (held && !isSettingsHandover(requested))) return false
   if (canUpdateInPlace(step, requested)) {
     // No process needs starting, so edge 14 follows immediately.
     const reset = { reason: null, boots: 0, deadline: null, quiet: false }

@@ -1,8 +1,49 @@
-/** Retries an app that cannot run once the operator has changed its settings. */
+/** Applies the operator's changed settings: by a handover, or by retrying an app that cannot run. */
+import type { Event } from '../events.ts'
 import { isCrashLoop } from '../restart-backoff.ts'
 import type { CutoverState, Quarantine } from '../state.ts'
-import type { StepBuilder } from '../step-builder.ts'
+import { otherSlot, type StepBuilder } from '../step-builder.ts'
+import { beginHandover } from './handover.ts'
+import { isBefore, isControlRestart, opDefaults } from './operation.ts'
 import { restartLiveSlot } from './previous-version-test.ts'
+import { isHealthyTrial, keepInstalled } from './rollback-requests.ts'
+
+/**
+ * Whether `applySettings` can act now. It waits for an upgrade from its turn to the end of its warm
+ * period, while the old version can still take over at once.
+ */
+export function mayApplySettings(state: CutoverState, nowMs: number): boolean {
+  const { op, pointer, pending, undo, fault, slots, live, parked } = state
+  if (pointer === null || pending !== null || fault !== null) return false
+  if (parked.includes(pointer.release) || (undo !== null && undo.atMs !== null)) return false
+  if (op !== null && isHealthyTrial(state)) {
+    const isObserving = !op.warm && (op.deadline ?? nowMs) - nowMs <= op.observeMs
+    return isObserving || op.from === null || isControlRestart(op)
+  }
+  if (op !== null && (op.turn !== 'no' || !isBefore(op.state, 'cutover'))) return false
+  const slot = slots[live]
+  if (slot === null || slots[otherSlot(live)] !== null) return false
+  const isFailing = slot.status === 'bad' || (slot.status === 'starting' && slot.exits.length > 0)
+  return slot.status === 'healthy' || isFailing
+}
+
+/**
+ * Edge 13 from idle: a handover to the installed release, whose trial is the warm period. A trial in
+ * progress is committed instead, and the event must be repeated.
+ */
+export function applySettings(
+  step: StepBuilder,
+  { plan, isMemoryLow }: Extract<Event, { tag: 'apply-settings' }>
+): boolean {
+  const { pointer, level, live, lastOp } = step.state
+  if (pointer === null || !mayApplySettings(step.state, step.nowMs)) return false
+  if (isHealthyTrial(step.state)) return keepInstalled(step)
+  // The files of a staged release stay on disk for later.
+  step.drop(24, 'superseded')
+  const from = { release: pointer.release, gen: pointer.gen }
+  const own = { op: lastOp + 1, from, fromLevel: level, slot: otherSlot(live) }
+  return beginHandover(step, { ...opDefaults, ...plan, ...from, ...own }, isMemoryLow)
+}
 
 /** Whether a first install has failed, or the installed release is in a crash loop. */
 export function awaitsNewSettings(state: CutoverState): boolean {

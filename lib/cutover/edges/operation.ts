@@ -10,6 +10,16 @@ export function isControlRestart({ release, from }: Pick<Op, 'release' | 'from'>
   return from !== null && from.release === release
 }
 
+/** Whether the op restarts the running release for new settings, which takes no turn in a rollout. */
+export function isSettingsHandover(op: {
+  readonly release: string | null
+  readonly from: Op['from']
+  readonly turn: string
+  readonly slot?: Op['slot']
+}): boolean {
+  return op.release === op.from?.release && op.turn === 'no' && typeof op.slot === 'string'
+}
+
 /** Whether `state` precedes `limit` in an upgrade. */
 export function isBefore(state: OpState, limit: OpState): boolean {
   return OP_STATES.indexOf(state) < OP_STATES.indexOf(limit)

@@ -13,6 +13,7 @@ import { readShadowReport, formatShadowReport } from '../../deploy/shadow/report
 import { readActiveParams, type ActiveParams } from './app-params.ts'
 import { detailLines } from './failure-details.ts'
 import { runners, type RunnerStatus } from '../../deploy/runners/registry.ts'
+import type { SettingsView } from '../../deploy/settings-handover.ts'
 import type { RunSpec } from '../../deploy/spec/runspec-format.ts'
 
 /** The `machine` field of the status response. */
@@ -25,6 +26,8 @@ export interface DeploymentView extends RunnerStatus {
   readonly overridden: boolean
   /** The reason the configuration could not be applied, if any. */
   readonly configFault?: string | null
+  /** Older daemons omit it. */
+  readonly settings?: SettingsView
   /** Null: nothing is installed, or its run spec cannot be read. */
   readonly limits: LimitsView | null
   /** The formatted shadow report of the next release, or else of the running one. */
@@ -47,7 +50,7 @@ export interface DeploymentViewDeps {
   readonly user: AppUser | null
   readonly launcherPid: number
   readonly failures: () => readonly Failure[]
-  readonly configFault: () => string | null
+  readonly settings: () => SettingsView
   readonly folders?: ReleaseFolders
   readonly warningsOf?: (release: string) => readonly string[]
 }
@@ -61,7 +64,7 @@ export interface DeploymentReleases {
 let cachedCapabilities: ReturnType<typeof detectConfinement> | null = null
 
 export async function readDeploymentView(
-  { disk, home, user, launcherPid, configFault, failures, folders, warningsOf }: DeploymentViewDeps,
+  { disk, home, user, launcherPid, settings, failures, folders, warningsOf }: DeploymentViewDeps,
   releases: DeploymentReleases
 ): Promise<DeploymentView> {
   const { running, next } = releases
@@ -87,7 +90,8 @@ export async function readDeploymentView(
     ...(paths.length > 0 && { written: paths }),
     user: user?.name ?? null,
     overridden: spec?.overridden ?? false,
-    configFault: configFault(),
+    configFault: settings().fault ?? null,
+    settings: settings(),
     limits:
       spec === null || !hasProgram(spec)
         ? null

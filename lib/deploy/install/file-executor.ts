@@ -109,26 +109,29 @@ export class FileExecutor {
     }
   }
 
+  /** The run spec that the current configuration gives an installed release. */
+  async currentSpec(release: string): Promise<RunSpec> {
+    const { deadlines = null, policy } = this.#options.release(release) ?? {}
+    const ota = withFastTimers(await readOtaJson(this.#disk, this.#home.tree(release)), policy)
+    const spec = await this.#createSpec({ release, ota, deadlines })
+    await this.#checkSpec(spec)
+    return spec
+  }
+
   /**
    * Applies the current configuration to an installed release before it restarts. On failure the
-   * old run spec stays, so that bad config cannot keep the app down. Returns the error text or
-   * null.
+   * old run spec stays, so that bad config cannot keep the app down.
    */
-  async reapplyConfig(release: string): Promise<string | null> {
+  async reapplyConfig(release: string): Promise<void> {
     await this.#removeCaches(release)
     try {
-      const { deadlines = null, policy } = this.#options.release(release) ?? {}
-      const ota = withFastTimers(await readOtaJson(this.#disk, this.#home.tree(release)), policy)
-      const spec = await this.#createSpec({ release, ota, deadlines })
-      await this.#checkSpec(spec)
+      const spec = await this.currentSpec(release)
       if (await writeRunSpec(this.#disk, this.#home.runSpec(release), spec)) {
         this.#options.log?.('config-in-force', { release })
       }
-      return null
     } catch (error) {
       if (!isOtaError(error)) throw error
       this.#options.log?.('config-not-in-force', { release, message: error.message })
-      return error.message
     }
   }
 

@@ -331,6 +331,7 @@ export class Launcher {
     const slot = this.#slots[name]
     const release = slot.view()?.release
     if (release !== undefined) this.#fallback.ended(release)
+    this.#saveApp(name === 'a' ? 'b' : 'a')
     this.#front.setSplit(null)
     void slot.end(how)
   }

@@ -61,23 +61,19 @@ test('a configuration change applies at the next app start', slow, async (t) => 
   await install(first.daemon)
   t.is(await answer(first.daemon), 'good')
   await first.daemon.close()
-
-  const custom = { ...plain, command: ['node', 'server.js', '${PORT}', 'mine'] }
-  const again = await openDaemon(t, home, custom)
-  t.is(await answer(again), 'good', 'the running app is unaffected')
-  await again.close()
   await first.launcher.stop()
 
+  const custom = { ...plain, command: ['node', 'server.js', '${PORT}', 'mine'] }
   const second = { launcher: await launch(t, home), daemon: await openDaemon(t, home, custom) }
   t.is(await answer(second.daemon), 'mine')
-  t.is(second.daemon.deployer.configFault, null)
+  t.is(second.daemon.deployer.settings.view.fault, undefined)
   await second.daemon.close()
   await second.launcher.stop()
 
   await launch(t, home)
   const wrong = await openDaemon(t, home, { ...plain, command: ['./nowhere'] })
   t.is(await answer(wrong), 'mine', 'a missing command falls back to the previous one')
-  t.is(wrong.deployer.configFault, '[app] command: there is no program "./nowhere"')
+  t.is(wrong.deployer.settings.view.fault, '[app] command: there is no program "./nowhere"')
 })
 
 test('the launcher starts the app even if the daemon keeps failing', slow, async (t) => {

@@ -1,6 +1,7 @@
 // A control node restarts its current release through the same steps as an upgrade, while the
 // pointer keeps its release and generation.
 import test from 'brittle'
+import * as fc from 'fast-check'
 import { HOUR, MINUTE } from '../../../lib/base/units.ts'
 import type { Report } from '../../../lib/cutover/commands.ts'
 import { mayRestart } from '../../../lib/cutover/edges/control-restart.ts'
@@ -140,4 +141,37 @@ test('a journal containing a restart replays to the same state', (t) => {
   t.alike(replay(host).op, host.state.op)
   host.advance(HOUR)
   t.alike(replay(host).op, null)
+})
+
+test('new settings never change or blame the release, whenever and however they end', (t) => {
+  const plans = fc.record({
+    handover: fc.constantFrom('overlap' as const, 'exclusive' as const),
+    level: fc.constantFrom(0 as const, 1 as const, 2 as const)
+  })
+  const ends = fc.constantFrom('well', 'exit', 'late exit', 'held')
+  const afterMs = fc.constantFrom(0, MINUTE / 2, 2 * MINUTE, HOUR)
+  const property = fc.property(plans, ends, afterMs, fc.boolean(), (plan, end, ms, isMemoryLow) => {
+    const host = installed(releaseA, { plan })
+    upgrade(host, releaseB)
+    host.advance(ms)
+    if (end === 'held') host.dispatch({ tag: 'hold', on: true })
+    if (end === 'exit') host.rules = { plan, start: { [releaseB]: 'exit' } }
+    const whole = { ...plan, warmMs: MINUTE, split: false, maxPauseMs: null }
+    const { lastOp } = host.state
+    let waitedMs = 0
+    for (; host.state.lastOp === lastOp && waitedMs < HOUR; waitedMs += 1_000) {
+      host.advance(1_000)
+      host.dispatch({ tag: 'apply-settings', plan: whole, isMemoryLow })
+    }
+    host.rules = { plan }
+    if (end === 'late exit') host.exit(host.routed!)
+    host.advance(3 * MINUTE)
+    const { op, pointer, quarantine } = host.state
+    const isWarmKept = ms + waitedMs >= MINUTE && waitedMs < 2 * MINUTE
+    const isSame = host.serving === releaseB && pointer?.prev?.release === releaseA
+    const isQuiet = reportsOf(host).every(({ result, again }) => result === 'committed' && !again)
+    return isWarmKept && isSame && isQuiet && op === null && quarantine.length === 0
+  })
+  fc.assert(property, { numRuns: 200 })
+  t.pass()
 })

@@ -110,7 +110,7 @@ const anyEvent: fc.Arbitrary<Event> = fc
       ...(['rehearsed', 'retry-later', 'unavailable', 'shadow-ready', 'shadowed'] as const),
       ...(['sealed', 'watchdog', 'loaded', 'released', 'release-timeout', 'primary'] as const),
       ...(['takeover-timeout', 'refused', 'apply', 'retry', 'park'] as const),
-      ...(['restart', 'release-command-done', 'reconfigured'] as const)
+      ...(['restart', 'release-command-done', 'reconfigured', 'apply-settings'] as const)
     ),
     op: fc.integer({ min: 0, max: 3 }),
     seq: fc.integer({ min: 0, max: 6 }),

@@ -29,10 +29,11 @@ import { toZ32 } from '../../../trust/z32.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { readJoinRequest, type JoinRequest } from '../join-request.ts'
 import { controlSocket, resolveHome } from '../paths.ts'
+import { applySettings, type SettingsChange } from '../setup/apply-settings.ts'
 import { chooseService, userName, type ExistingService } from '../setup/choose-service.ts'
 import {
   isLastingFile,
-  isOutOfDate,
+  modifiedMs,
   planHome,
   prepareHome,
   type HomePlan
@@ -59,8 +60,8 @@ export async function run(given: CommandContext): Promise<CommandResult> {
     return { data, message: `would set up ${unit.file}` }
   }
   if (isNew) requireStopped(plan.home)
-  await prepareHome(disk, plan)
-  const started = await startService(context, disk, { unit, plan })
+  const revert = await prepareHome(disk, plan)
+  const started = await startService(context, disk, unit, { plan, revert })
   const first = await waitForDaemon(context, started)
   const setLabels = { method: 'POST', path: '/command/label', args: { labels } } as const
   if (labels !== '') await callDaemon(await controlSocket(context), setLabels)
@@ -135,12 +136,14 @@ function requireStopped(home: string): void {
   })
 }
 
-/** Installs and enables the unit, and restarts it unless it runs with the current settings. */
+/** Installs and enables the unit, and restarts it unless it can take the settings as it runs. */
 async function startService(
-  { out, signal }: CommandContext,
+  context: CommandContext,
   disk: Disk,
-  { unit, plan }: { readonly unit: UnitFile; readonly plan: HomePlan }
+  unit: UnitFile,
+  change: Pick<SettingsChange, 'plan' | 'revert'>
 ): Promise<StartedUnit> {
+  const { out, signal } = context
   const started = { unit: unit.file.replace(/\.service$/, ''), sinceMs: Date.now() }
   const path = join(unitFolder, unit.file)
   const existing = await readUnit(disk, unitFolder, unit.file)
@@ -156,7 +159,9 @@ async function startService(
   }
   await systemctl(['daemon-reload'])
   await systemctl(['enable', unit.file])
-  if (!(await isActive(unit.file)) || (await isOutOfDate(plan, [path]))) {
+  const isNewUnit = modifiedMs(path) > modifiedMs(join(change.plan.home, 'run', 'launch.json'))
+  const isRunning = !isNewUnit && (await isActive(unit.file))
+  if (!isRunning || !(await applySettings(context, { ...started, ...change }))) {
     out.progress(`starting ${started.unit}`, '')
     await restart(unit.file, signal)
   }

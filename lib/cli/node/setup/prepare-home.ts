@@ -93,14 +93,33 @@ export async function planHome(
   }
 }
 
-/** Writes only what differs. The invite's secret is used here and not stored. */
-export async function prepareHome(disk: Disk, plan: HomePlan): Promise<void> {
-  const { home, file, invite, slot } = plan
+/** Writes only what differs. Returns a function that puts the previous settings back, if any did. */
+export async function prepareHome(
+  disk: Disk,
+  plan: HomePlan
+): Promise<(() => Promise<void>) | null> {
+  const { home, file } = plan
   if (plan.user !== null) await ensureUser(plan.user)
   await createHome(home)
   await disk.makeFolder(dirname(file))
-  if (plan.env !== null) await writeIfChanged(disk, join(home, envFileName), plan.env)
-  await writeIfChanged(disk, file, fromText(plan.text))
+  const previous = new Map<string, Bytes | null>()
+  const files = [[join(home, envFileName), plan.env] as const, [file, fromText(plan.text)] as const]
+  for (const [path, bytes] of files) {
+    const existing = await disk.read(path)
+    if (bytes === null || (existing !== null && equal(existing, bytes))) continue
+    previous.set(path, existing)
+    await disk.writeDurable(path, bytes)
+  }
+  await enrol(disk, plan)
+  if (previous.size === 0) return null
+  return async () => {
+    for (const [path, bytes] of [...previous].toReversed())
+      await (bytes === null ? disk.remove(path) : disk.writeDurable(path, bytes))
+  }
+}
+
+/** The invite's secret is used here and not stored. */
+async function enrol(disk: Disk, { home, file, invite, slot }: HomePlan): Promise<void> {
   if (invite === null) return
   const { config } = await readConfig({ file, named: false, env: {}, flags: {} })
   await repairIdentity(disk, noop, home, config)
@@ -110,18 +129,18 @@ export async function prepareHome(disk: Disk, plan: HomePlan): Promise<void> {
   await saveInviteAddresses(disk, home, invite.file)
 }
 
-/** Whether the launcher started before the last change to its settings or to one of `files`. */
-export async function isOutOfDate(plan: HomePlan, files: readonly string[]): Promise<boolean> {
+/** Whether the settings have changed since the start of the process that wrote `run/NAME`. */
+export async function isOutOfDate(plan: HomePlan, name: string): Promise<boolean> {
   const { file, home } = plan
   const { config, origins } = await readConfig({ file, named: false, env: {}, flags: {} })
   const { envFile } = config.app
   const env = envFile === null ? [] : [resolve(dirname(file), envFile)]
-  const startedMs = modifiedMs(join(home, 'run', 'launch.json'))
-  const all = [file, `${file}.d`, ...origins.values(), ...env, ...files]
+  const startedMs = modifiedMs(join(home, 'run', name))
+  const all = [file, `${file}.d`, ...origins.values(), ...env]
   return all.some((path) => modifiedMs(path) > startedMs)
 }
 
-function modifiedMs(path: string): number {
+export function modifiedMs(path: string): number {
   return statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0
 }
 
@@ -147,9 +166,4 @@ async function readEnv({ flags, out }: CommandContext, disk: Disk): Promise<Byte
   for (const ambiguity of ambiguities) out.warn(format(ambiguity))
   if (errors[0] !== undefined) throw new OtaError('CONFIG_INVALID', format(errors[0]))
   return bytes
-}
-
-async function writeIfChanged(disk: Disk, path: string, bytes: Bytes): Promise<void> {
-  const existing = await disk.read(path)
-  if (existing === null || !equal(existing, bytes)) await disk.writeDurable(path, bytes)
 }

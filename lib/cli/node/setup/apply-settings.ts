@@ -1,0 +1,110 @@
+/** Brings changed settings into force in a running service, without interrupting its app. */
+import { readFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import * as v from 'valibot'
+import { OtaError } from '../../../base/errors.ts'
+import { MINUTE, SECOND } from '../../../base/units.ts'
+import { readConfig } from '../../../config/read-config.ts'
+import { hasSelfUpdate } from '../../../config/self-update.ts'
+import { detailLines, printable } from '../../../daemon/status/failure-details.ts'
+import { queryStatus } from '../../../daemon/systemd/readiness.ts'
+import type { SettingsView } from '../../../deploy/settings-handover.ts'
+import { runningPid } from '../../../host/launcher/pid-files.ts'
+import type { CommandContext } from '../../shared/program.ts'
+import { isOutOfDate, type HomePlan } from './prepare-home.ts'
+import { waitForDaemon, type StartedUnit } from './wait-for-app.ts'
+
+const pollMs = 250
+/** Longer than the default `badFor`, so that an app that turns unhealthy at once is noticed. */
+const watchMs = 15 * SECOND
+/** An upgrade that is under way finishes first. */
+const patienceMs = 15 * MINUTE
+
+const launchFile = v.pipe(
+  v.string(),
+  v.parseJson(),
+  v.object({
+    user: v.nullish(v.object({ name: v.string() })),
+    addresses: v.nullish(v.array(v.string())),
+    own: v.unknown()
+  })
+)
+
+export interface SettingsChange extends StartedUnit {
+  readonly plan: HomePlan
+  /** Puts the previous files back. Null if none has changed. */
+  readonly revert: (() => Promise<void>) | null
+}
+
+/** Returns false if the service must be restarted instead. Throws if the app fails with them. */
+export async function applySettings(
+  context: CommandContext,
+  change: SettingsChange
+): Promise<boolean> {
+  const { plan, revert } = change
+  const status = await queryStatus(plan.home)
+  const before = status?.running ? status.machine?.settings : undefined
+  if (before === undefined || (await changesLauncher(plan)))
+    return !(await isOutOfDate(plan, 'launch.json'))
+  const isDue = before.state === 'failed' || (await isOutOfDate(plan, 'pids/daemon'))
+  if (isDue) await replaceDaemon(context, change)
+  const { state, fault = '', failure } = await waitForOutcome(context, change)
+  if (state !== 'failed') return state !== 'restart'
+  const lines = failure === undefined ? [] : detailLines(failure)
+  if (lines.length > 0) context.out.result('why', { lines }, lines)
+  if (revert !== null) {
+    await revert()
+    await replaceDaemon(context, change)
+  }
+  const files = revert === null ? `correct ${plan.file} or its env file` : 'nothing was changed'
+  throw new OtaError('HEALTH_FAILED', printable(fault), {
+    hint: `the app keeps its previous settings; ${files}`
+  })
+}
+
+/** Whether one of the settings differs that the launcher reads only when it starts. */
+async function changesLauncher({ home, file }: HomePlan): Promise<boolean> {
+  const { config } = await readConfig({ file, named: false, env: {}, flags: {} })
+  const text = await readFile(join(home, 'run', 'launch.json'), 'utf8').catch(() => null)
+  const parsed = v.safeParse(launchFile, text)
+  if (!parsed.success) return true
+  const { user, addresses, own } = parsed.output
+  const wanted = [config.app.user, config.app.addresses, hasSelfUpdate(config)]
+  return JSON.stringify([user?.name, addresses, Boolean(own)]) !== JSON.stringify(wanted)
+}
+
+/** As `systemctl reload` does, which a unit from an earlier version may not support. */
+async function replaceDaemon(context: CommandContext, change: SettingsChange): Promise<void> {
+  const run = join(change.plan.home, 'run')
+  const daemon = () => runningPid(join(run, 'pids'), 'daemon')
+  const [old, launcher] = [daemon(), runningPid(run, 'launcher.pid')]
+  context.out.progress('reloading the settings', '')
+  if (launcher !== null && old !== null) {
+    process.kill(launcher, 'SIGUSR2')
+    while (daemon() === old) await sleep(pollMs, undefined, { signal: context.signal })
+  }
+  await waitForDaemon(context, change)
+}
+
+async function waitForOutcome(context: CommandContext, unit: StartedUnit): Promise<SettingsView> {
+  const { out, signal, timeoutMs, flags } = context
+  const untilMs = performance.now() + (timeoutMs ?? patienceMs)
+  let servingMs: number | null = null
+  for (; ; await sleep(pollMs, undefined, { signal })) {
+    const status = await waitForDaemon(context, unit)
+    const view = status.machine?.settings ?? { state: 'restart' }
+    const nowMs = performance.now()
+    const isWell = view.state === 'trial' && status.app?.health === 'well'
+    servingMs = isWell ? (servingMs ?? nowMs) : null
+    if (!['unknown', 'pending', 'trial'].includes(view.state)) return view
+    if (servingMs !== null && (nowMs - servingMs >= watchMs || nowMs > untilMs)) return view
+    if (flags.has('no-wait') && view.state !== 'unknown') return view
+    if (nowMs > untilMs) {
+      throw new OtaError('TIMEOUT', 'the app does not have the new settings yet', {
+        hint: 'the node applies them as soon as it can; see: ota-node status'
+      })
+    }
+    out.progress(isWell ? 'watching the new process' : 'handing over to the new settings', '')
+  }
+}
