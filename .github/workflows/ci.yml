@@ -5,8 +5,6 @@ on:
     branches: [main]
     tags: ['v*']
   pull_request:
-  schedule:
-    - cron: '17 3 * * *'
   workflow_dispatch:
 
 permissions:
@@ -27,7 +25,11 @@ jobs:
     container:
       image: buildpack-deps:bookworm
       options: --privileged --init
-    timeout-minutes: 120
+    timeout-minutes: 45
+    strategy:
+      fail-fast: false
+      matrix:
+        shard: [1, 2, 3]
     steps:
       - uses: actions/checkout@v4
         with:
@@ -40,13 +42,11 @@ jobs:
         with:
           init-shell: none
       - run: git config --system --add safe.directory '*'
-      - run: .ci/run
-      - if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
-        run: npm run test:long
+      - run: .ci/run --shard ${{ matrix.shard }}/${{ strategy.job-total }}
       - if: failure()
         uses: actions/upload-artifact@v4
         with:
-          name: test-logs
+          name: test-logs-${{ matrix.shard }}
           path: build/test-logs
 
   packages:

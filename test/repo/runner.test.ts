@@ -1,18 +1,34 @@
-/** Tests the test runner: result counting, file selection and source maps. */
-import { writeFileSync } from 'node:fs'
+/** Tests the test runner: result counting, batches, selection, scheduling and source maps. */
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { setImmediate } from 'node:timers/promises'
 import test, { type TestContext } from 'brittle'
-import { runFile, type Outcome } from '../support/run/file.ts'
-import { longestFirst, selectFiles } from '../support/run/files.ts'
+import { optInCommands, optInSuites, shellCommandOf } from '../support/run/commands.ts'
+import { runCommand, runFiles, type Outcome } from '../support/run/file.ts'
+import * as files from '../support/run/files.ts'
+import { runAll, type Lane } from '../support/run/scheduler.ts'
 import { mapPositions } from '../support/run/source-maps.ts'
 import { summarize } from '../support/run/tap.ts'
+import { sourceFiles } from '../support/sources.ts'
 
-async function run(t: TestContext, source: string, limitMs = 60_000): Promise<Outcome> {
-  const file = join(await t.tmp(), 'sample.mjs')
+async function runBatch(
+  t: TestContext,
+  sources: readonly string[],
+  limitMs = 60_000
+): Promise<Outcome[]> {
+  const folder = await t.tmp()
   const imports = `import test from '${import.meta.resolve('brittle')}'
     import { skipTest } from '${new URL('../support/skip.js', import.meta.url).href}'`
-  writeFileSync(file, `${imports}\n${source}`)
-  return await runFile(file, limitMs, 1)
+  const paths = sources.map((source, index) => {
+    const path = join(folder, `${index}.mjs`)
+    writeFileSync(path, `${imports}\n${source}`)
+    return path
+  })
+  return await runFiles(paths, { limitMs })
+}
+
+async function run(t: TestContext, source: string, limitMs?: number): Promise<Outcome> {
+  return (await runBatch(t, [source], limitMs))[0]!
 }
 
 test('no kind of skip counts as a pass, and a skip does not hide a failure', async (t) => {
@@ -55,15 +71,98 @@ test('a file fails if it stays alive after its last test, but not during one', a
   t.ok(/^still running after its last test; open: .*timer/.test(results[2]?.reason ?? ''))
 })
 
+test('files of a batch share a process, and a failure belongs to its file alone', async (t) => {
+  const passes = "test('a', (t) => t.pass(`pid ${process.pid}`))"
+  const failures = [
+    "test('b', (t) => t.fail())",
+    "test('b', () => { throw new Error('x') })",
+    "test('b', () => new Promise(() => {}))",
+    "test('b', (t) => { t.pass(); process.exit(0) })",
+    "process.env.TEST_EXIT_MS = '100'; test('b', (t) => t.ok(setInterval(() => {}, 1000)))",
+    'does not parse',
+    ''
+  ]
+  const sources = [passes, passes, ...failures.flatMap((source) => [source, passes])]
+  const outcomes = await runBatch(t, sources)
+  t.alike(
+    outcomes.map(({ results }) => results.every(({ status }) => status === 'passed')),
+    sources.map((source) => source === passes)
+  )
+  const [first, second] = outcomes.map(({ output }) => /pid \d+/.exec(output)?.[0])
+  t.ok(first !== undefined && first === second)
+})
+
+test('a command passes by its exit code', async (t) => {
+  for (const [command, status] of Object.entries({ true: 'passed', 'true && false': 'failed' })) {
+    const { results } = await runCommand('x', command, { limitMs: 60_000, isBackground: true })
+    t.is(results[0]?.status, status)
+  }
+})
+
 test('files are selected by suite or path, and the longest starts first', (t) => {
-  const [unit, e2e, long] = ['t/unit/a', 't/e2e/b', 't/e2e/long/c']
-  const files = [unit, e2e, long]
-  t.alike(selectFiles(files, 'default', []), [unit])
-  t.alike(selectFiles(files, 'e2e', []), [e2e])
-  t.alike(selectFiles(files, 'all', []), [unit, e2e])
-  t.alike(selectFiles(files, 'default', ['long']), [long])
-  t.alike(longestFirst([unit, e2e], {}), [e2e, unit])
-  t.alike(longestFirst([unit, e2e], { [unit]: 100 }), [unit, e2e])
+  const [e2e, long, service, unit] = [
+    'test/e2e/a',
+    'test/e2e/long/b',
+    'test/security/c',
+    'test/unit/d'
+  ]
+  const all = [e2e, long, service, unit]
+  t.alike(files.selectFiles(all, 'default', []), [unit])
+  t.alike(files.selectFiles(all, 'e2e', []), [e2e])
+  t.alike(files.selectFiles(all, 'all', []), [e2e, service, unit])
+  t.alike(files.selectFiles(all, 'default', ['long']), [long])
+  const order = (durations: files.Durations) =>
+    files.longestFirst(files.batchesOf([unit, e2e]), durations).flatMap((batch) => batch.files)
+  t.alike(order({}), [e2e, unit])
+  t.alike(order({ [unit]: 100 }), [unit, e2e])
+  for (const path of [...files.endToEndSample, ...files.fleetHarnesses])
+    t.ok(existsSync(path), path)
+})
+
+test('the shards together run every file once', (t) => {
+  const all = sourceFiles('test').filter((file) => file.endsWith('.test.ts'))
+  const batches = files.batchesOf(all)
+  for (const count of [1, 2, 3, 7]) {
+    const shards = Array.from({ length: count }, (_, at) => files.shardOf(batches, at + 1, count))
+    t.alike(
+      shards
+        .flat()
+        .flatMap((batch) => batch.files)
+        .toSorted(),
+      all.toSorted()
+    )
+  }
+  t.alike(files.batchesOf(all.toReversed()), batches, 'whatever the order of the folder listing')
+  t.is(batches.find((batch) => batch.files[0]?.includes('peer-seeding'))?.lane, 'fleet')
+})
+
+test('every job runs, and never more than two fleets at once', async (t) => {
+  const lanes: readonly Lane[] = ['fleet', 'fleet', 'service', 'compute']
+  let [fleets, most, done] = [0, 0, 0]
+  const jobs = Array.from({ length: 40 }, (_, index) => {
+    const lane = lanes[index % lanes.length]!
+    const work = async (): Promise<void> => {
+      if (lane === 'fleet') most = Math.max(most, ++fleets)
+      for (let turn = 0; turn <= index % 7; turn++) await setImmediate()
+      if (lane === 'fleet') fleets--
+      done++
+    }
+    return { lane, run: work }
+  })
+  await runAll(jobs, 4)
+  t.alike([most, done], [2, 40])
+})
+
+test('every test script is one of the opt-in suites, or part of `.ci/run`', (t) => {
+  const { scripts } = JSON.parse(readFileSync('package.json', 'utf8')) as {
+    scripts: Record<string, string>
+  }
+  const others = ['test:all', 'test:e2e', 'test:gate', 'test:opt-in']
+  const names = Object.keys(scripts).filter((name) => name.startsWith('test:'))
+  t.alike(names.toSorted(), [...Object.keys(optInSuites), ...others].toSorted())
+  for (const { line } of optInCommands('full')) {
+    t.absent(shellCommandOf(line, scripts).includes('npm run'), `${line} does not build again`)
+  }
 })
 
 test('stack traces are mapped to the TypeScript source', (t) => {

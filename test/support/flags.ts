@@ -1,6 +1,9 @@
 import { basename, dirname } from 'node:path'
 import { parseArgs, type ParseArgsConfig } from 'node:util'
 
+/** For a run beside other tests, in which a suite's limits on time mean nothing. */
+export const untimedFlag = { untimed: { type: 'boolean', default: false } } as const
+
 /** Parses a script's flags. Exits with 0 after `--help` and with 2 on an unknown flag. */
 export function readFlags<const T extends ParseArgsConfig>(
   config: T

@@ -2,61 +2,121 @@ import { readFileSync } from 'node:fs'
 import { hasCurrentBundle } from '../../lib/cli/load-program.ts'
 import { readFlags } from './flags.ts'
 import { distPath, repoRoot } from './paths.ts'
-import { killAll, runFile, runLint, type Outcome } from './run/file.ts'
-import { budgetOf, longestFirst, selectFiles, suites } from './run/files.ts'
+import { optInCommands, shellCommandOf, type Command } from './run/commands.ts'
+import { killAll, runCommand, runFiles, type Outcome, type Settings } from './run/file.ts'
+import { batchesOf, longestFirst, selectFiles, shardOf, suites, type Suite } from './run/files.ts'
 import { readDurations, saveDurations, saveLog } from './run/history.ts'
-import { runAll } from './run/scheduler.ts'
+import { runAll, type Job, type Lane } from './run/scheduler.ts'
 import { mapPositions } from './run/source-maps.ts'
 import { summarize, type TestResult } from './run/tap.ts'
 import { attacksPage, rowsOf, scenarioLine } from './scenarios.ts'
 import { sourceFiles } from './sources.ts'
 
 /**
- * Runs each test file once, in its own process, and ends with `N passed, N failed, N skipped`.
+ * Runs tests, and ends with `N passed, N failed, N skipped`.
  *
- *   node dist/test/support/run.js [--suite default|e2e|all] [--seed N] [--lint] [PATH_PART ...]
+ *   node dist/test/support/run.js [--suite NAME] [--shard I/N] [--seed N] [PATH_PART ...]
  *
- * `--seed` changes the generated cases, which are otherwise the same on every machine.
+ * `--seed` changes the generated cases, which are otherwise the same on every machine. The suite
+ * `all` includes lint and short runs of the opt-in suites. With `opt-in`, parts select scripts.
  */
 const options = {
   suite: { type: 'string', default: 'default' },
-  seed: { type: 'string', default: '1' },
-  lint: { type: 'boolean', default: false }
+  shard: { type: 'string', default: '1/1' },
+  seed: { type: 'string', default: '1' }
 } as const
-const lintLimitMs = 600_000
+/** These only catch hangs. */
+const limitMs = 900_000
+const optInLimitMs = 4 * 3_600_000
 const tailLines = 60
 const slowestShown = 10
 
-async function main(): Promise<void> {
+const outcomes = new Map<string, Outcome>()
+
+interface Selection {
+  readonly suite: Suite
+  readonly parts: readonly string[]
+  readonly seed: number
+  readonly shard: <T extends { readonly lane: Lane }>(items: readonly T[]) => T[]
+}
+
+function readSelection(): Selection {
   const { values, positionals: parts } = readFlags({ options, allowPositionals: true })
   const seed = Number(values.seed)
   if (!Number.isSafeInteger(seed)) usageError(`--seed must be an integer, got ${values.seed}`)
   const suite = suites.find((name) => name === values.suite)
   if (suite === undefined) usageError(`--suite must be one of ${suites.join(', ')}`)
+  const [index = 0, count = 0] = /^(\d+)\/(\d+)$/.exec(values.shard)?.slice(1).map(Number) ?? []
+  if (index < 1 || index > count) usageError(`--shard must be like 2/3, got ${values.shard}`)
+  return { suite, parts, seed, shard: (items) => shardOf(items, index, count) }
+}
 
+function record(name: string, outcome: Outcome): void {
+  outcomes.set(name, outcome)
+  printFile(name, outcome)
+}
+
+function commandJob({ line, lane }: Command, settings: Settings): Job {
+  const { scripts } = JSON.parse(readFileSync('package.json', 'utf8')) as {
+    scripts: Record<string, string>
+  }
+  const command = shellCommandOf(line, scripts)
+  return { lane, run: async () => record(line, await runCommand(line, command, settings)) }
+}
+
+async function runTests({ suite, parts, seed, shard }: Selection): Promise<void> {
+  const all = sourceFiles('test').filter((file) => file.endsWith('.test.ts'))
+  const selected = selectFiles(all, suite, parts)
+  const unmatched = parts.find((part) => !selected.some((file) => file.includes(part)))
+  if (unmatched !== undefined) usageError(`no test file matches "${unmatched}"`)
+
+  const batches = longestFirst(shard(batchesOf(selected)), readDurations())
+  const hasDeadlines = batches.some(({ lane }) => lane !== 'compute')
+  const settingsOf = (lane: Lane): Settings => ({
+    limitMs,
+    seed,
+    isBackground: hasDeadlines && lane === 'compute'
+  })
+  const fileJobs = batches.map(({ files, lane }) => ({
+    lane,
+    run: async () => {
+      const compiled = files.map((file) => distPath(file.replace(/\.ts$/, '.js')))
+      const results = await runFiles(compiled, settingsOf(lane))
+      for (const [index, outcome] of results.entries()) record(files[index] ?? '', outcome)
+    }
+  }))
+  const commands: readonly Command[] =
+    suite === 'all' && parts.length === 0
+      ? shard([{ line: 'lint', lane: 'compute' }, ...optInCommands('short')])
+      : []
+  await runAll([
+    ...commands.map((command) => commandJob(command, settingsOf(command.lane))),
+    ...fileJobs
+  ])
+}
+
+/** One at a time, because each fills the machine, and some measure time. */
+async function runOptIn({ parts, shard }: Selection): Promise<void> {
+  const all = optInCommands('full')
+  const unmatched = parts.find((part) => !all.some(({ line }) => line.includes(part)))
+  if (unmatched !== undefined) usageError(`no opt-in suite matches "${unmatched}"`)
+  const chosen = all.filter(({ line }) => parts.length === 0 || parts.some((p) => line.includes(p)))
+  for (const command of shard(chosen)) {
+    print(`> ${command.line}`)
+    await commandJob(command, { limitMs: optInLimitMs, echo: true }).run()
+  }
+}
+
+async function main(): Promise<void> {
+  const selection = readSelection()
   process.chdir(repoRoot)
   if (!hasCurrentBundle('ota-node') || !hasCurrentBundle('ota-publish'))
     await import('../../scripts/bundle.ts')
-  const all = sourceFiles('test').filter((file) => file.endsWith('.test.ts'))
-  const files = longestFirst(selectFiles(all, suite, parts), readDurations())
-  const unmatched = parts.find((part) => !files.some((file) => file.includes(part)))
-  if (unmatched !== undefined) usageError(`no test file matches "${unmatched}"`)
-  if (files.length === 0) usageError(`suite "${suite}" has no test files`)
-
-  const outcomes = new Map<string, Outcome>()
-  const record = (name: string, outcome: Outcome): void => {
-    outcomes.set(name, outcome)
-    printFile(name, outcome)
-  }
-  const jobs = files.map((file) => async () => {
-    const compiled = distPath(file.replace(/\.ts$/, '.js'))
-    record(file, await runFile(compiled, budgetOf(file).limitMs, seed))
-  })
-  if (values.lint) jobs.unshift(async () => record('lint', await runLint(lintLimitMs)))
-  await runAll(jobs)
+  await (selection.suite === 'opt-in' ? runOptIn(selection) : runTests(selection))
+  if (outcomes.size === 0) usageError('this shard has no tests')
 
   saveDurations(Object.fromEntries([...outcomes].map(([file, run]) => [file, run.wallSeconds])))
-  printSummary([...outcomes])
+  printSummary()
   process.exitCode = [...outcomes.values()].some(({ results }) => results.some(isFailed)) ? 1 : 0
 }
 
@@ -64,7 +124,7 @@ function printFile(file: string, { results, output, wallSeconds, cpuSeconds }: O
   const passed = results.filter(({ status }) => status === 'passed').length
   const failed = results.some(isFailed)
   const label = failed ? 'FAIL' : passed < results.length ? 'skip' : 'ok  '
-  const count = results.length === 0 ? '' : `${passed} of ${results.length}`
+  const count = `${passed} of ${results.length}`
   const [wall, cpu] = [wallSeconds, cpuSeconds].map((seconds) => seconds.toFixed(1).padStart(6))
   print(`${label} ${file.padEnd(56)} ${count.padStart(10)} ${wall} s ${cpu} s CPU`)
   if (!failed) return
@@ -74,13 +134,13 @@ function printFile(file: string, { results, output, wallSeconds, cpuSeconds }: O
   print(`     full output: ${saveLog(file, mapped)}`)
 }
 
-function printSummary(outcomes: readonly (readonly [string, Outcome])[]): void {
-  if (outcomes.length > slowestShown) {
-    const slowest = outcomes
+function printSummary(): void {
+  if (outcomes.size > slowestShown) {
+    const slowest = [...outcomes]
       .toSorted(([, a], [, b]) => b.wallSeconds - a.wallSeconds)
       .slice(0, slowestShown)
       .map(([file, { wallSeconds }]) => `${file} ${wallSeconds.toFixed(0)} s`)
-    const cpu = outcomes.reduce((sum, [, { cpuSeconds }]) => sum + cpuSeconds, 0)
+    const cpu = [...outcomes].reduce((sum, [, { cpuSeconds }]) => sum + cpuSeconds, 0)
     print(`slowest: ${slowest.join(', ')}`)
     print(`time: ${process.uptime().toFixed(0)} s, ${cpu.toFixed(0)} s CPU`)
   }
@@ -90,7 +150,7 @@ function printSummary(outcomes: readonly (readonly [string, Outcome])[]): void {
       print(`${status}: ${file}: ${name}${reason === undefined ? '' : ` (${reason})`}`)
     }
   }
-  const results = outcomes.flatMap(([, outcome]) => outcome.results)
+  const results = [...outcomes].flatMap(([, outcome]) => outcome.results)
   print(scenarioLine([...rowsOf(readFileSync(attacksPage, 'utf8')).keys()], results))
   print(summarize(results))
 }

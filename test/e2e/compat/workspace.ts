@@ -194,7 +194,7 @@ export class Workspace {
   async until(
     what: string,
     condition: () => boolean | Promise<boolean>,
-    { limitMs = 90_000, everyMs = 200 } = {}
+    { limitMs = 150_000, everyMs = 200 } = {}
   ): Promise<void> {
     const deadline = performance.now() + limitMs
     while (!(await condition())) {

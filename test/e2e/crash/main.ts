@@ -10,11 +10,17 @@ import { readFlags } from '../../support/flags.ts'
  * Entry point of `npm run test:crash`. Kills the simulated daemon after every journal write and
  * command, and again during recovery; kills real daemons with SIGKILL at every edge. Exits with 1
  * if any run ends in an inconsistent state. `--jobs` is the number of real daemons at a time.
+ * `--sample N` runs only N of the cases with real daemons, and no simulation.
  */
 const { values } = readFlags({
-  options: { jobs: { type: 'string', default: String(availableParallelism() + 1) } }
+  options: {
+    jobs: { type: 'string', default: String(availableParallelism() + 1) },
+    sample: { type: 'string' }
+  }
 })
-if (!/^[1-9]\d*$/.test(values.jobs)) throw new Error('--jobs needs a positive whole number')
+for (const [name, value] of Object.entries(values)) {
+  if (!/^[1-9]\d*$/.test(value)) throw new Error(`--${name} needs a positive whole number`)
+}
 const [simulated, real] = await Promise.all([runSimulated(), runRealDaemons(Number(values.jobs))])
 print(`simulated: ${simulated.runs} runs, ${simulated.half} half states`)
 print(`real daemons: ${real.runs} runs, ${real.half} half states`)
@@ -23,6 +29,7 @@ print(`${simulated.runs + real.runs} runs, ${simulated.half + real.half} half st
 process.exitCode = simulated.half + real.half === 0 ? 0 : 1
 
 async function runSimulated(): Promise<CrashTally> {
+  if (values.sample !== undefined) return { runs: 0, half: 0, faults: [] }
   return await new Promise((resolve, reject) => {
     const thread = new Worker(fileURLToPath(new URL('./simulation-worker.js', import.meta.url)))
     thread.on('message', (message: string | CrashTally) => {
@@ -36,7 +43,9 @@ async function runSimulated(): Promise<CrashTally> {
 
 async function runRealDaemons(concurrency: number): Promise<CrashTally> {
   const tally: CrashTally = { runs: 0, half: 0, faults: [] }
-  const cases = upgradePaths.flatMap(crashCasesFor)
+  const known = upgradePaths.flatMap(crashCasesFor)
+  const step = Math.ceil(known.length / Number(values.sample ?? known.length))
+  const cases = known.filter((_, index) => index % step === 0)
   const all = cases.length
   const work = async (): Promise<void> => {
     for (let crashCase = cases.shift(); crashCase !== undefined; crashCase = cases.shift()) {

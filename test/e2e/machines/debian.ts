@@ -105,11 +105,13 @@ function debsIn(folder: string): readonly string[] {
  */
 export function downloads(): string {
   const base = minimalDebian()
-  return cached('downloads', (root) => {
+  // The last two are what the package recommends.
+  const wanted = ['iproute2', 'libatomic1', 'runc', 'slirp4netns']
+  return cached(`downloads-${wanted.join('-')}`, (root) => {
     writeAptRoot(root, 'bookworm')
     fs.copyFileSync(join(base, 'var/lib/dpkg/status'), join(root, 'var/lib/dpkg/status'))
     aptAt(root, 'amd64', ['update'])
-    aptAt(root, 'amd64', ['install', '--download-only', 'iproute2', 'libatomic1'])
+    aptAt(root, 'amd64', ['install', '--download-only', ...wanted])
     aptAt(root, 'amd64', ['download', 'libstdc++6-11-dbg'], root)
     for (const deb of debsIn(root)) {
       run('dpkg-deb', ['--extract', deb, join(root, 'gcc-11')])

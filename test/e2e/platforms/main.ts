@@ -6,8 +6,10 @@ import { networkInterfaces } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
 import { readFlags } from '../../support/flags.ts'
 import { installPacked } from '../../support/package/install-packed.ts'
+import { repoRoot } from '../../support/paths.ts'
 import { matrixFlags, runMatrix, select, usageError, type Case } from '../install/matrix.ts'
 import { Shell } from '../install/shell.ts'
+import { arm64Debian, installPrograms } from '../machines/debian.ts'
 import { bin, ForeignNode, withKey, type Emulator } from './foreign-node.ts'
 import { runDataRelease, runSubscriber, runUpdater, startPublisher } from './library.ts'
 import { networkFlags, runSigner, writeService, type Machines } from './signer.ts'
@@ -20,15 +22,32 @@ const { values: flags } = readFlags({
     'arm64-node': { type: 'string', default: '' },
     wine: { type: 'string', default: 'wine' },
     wineserver: { type: 'string', default: 'wineserver' },
-    qemu: { type: 'string', default: 'qemu-aarch64' },
-    sysroot: { type: 'string', default: '/usr/aarch64-linux-gnu' },
+    qemu: { type: 'string', default: 'qemu-aarch64-static' },
+    sysroot: { type: 'string', default: '' },
     keep: matrixFlags.keep
   }
 })
 
 function nodeBinary(flag: 'windows-node' | 'arm64-node'): string {
-  if (!existsSync(flags[flag])) usageError(`--${flag} must name a Node binary; or select a --case`)
-  return resolve(flags[flag])
+  const fallback = flag === 'arm64-node' ? debianNode : condaNode
+  const path = flags[flag] === '' ? fallback() : resolve(flags[flag])
+  if (!existsSync(path)) usageError(`--${flag} must name a Node binary; or select a --case`)
+  return path
+}
+
+function debianNode(): string {
+  return join(arm64Debian(), 'usr/bin/node')
+}
+
+function condaNode(): string {
+  const prefix = join(repoRoot, 'build', 'node-windows')
+  const create = 'create --quiet --yes --platform win-64 --override-channels --channel conda-forge'
+  if (!existsSync(join(prefix, 'node.exe'))) {
+    spawnSync('micromamba', [...create.split(' '), '--prefix', prefix, 'nodejs=20.20.0'], {
+      stdio: 'inherit'
+    })
+  }
+  return join(prefix, 'node.exe')
 }
 
 function program(flag: 'wine' | 'wineserver' | 'qemu'): string {
@@ -137,7 +156,13 @@ async function arm64(machines: Machines): Promise<void> {
 function toCase(name: string): Case {
   if (name === 'windows-signer') return windowsCase(name, windowsSigner)
   if (name === 'windows-library') return windowsCase(name, windowsLibrary)
-  const command = [program('qemu'), '-L', flags.sysroot, nodeBinary('arm64-node')] as const
+  if (flags.qemu === 'qemu-aarch64-static') installPrograms({ [flags.qemu]: 'qemu-user-static' })
+  const command = [
+    program('qemu'),
+    '-L',
+    flags.sysroot || arm64Debian(),
+    nodeBinary('arm64-node')
+  ] as const
   return foreignCase(name, () => ({ command, env: {}, path: (path) => path }), arm64)
 }
 

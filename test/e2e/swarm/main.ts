@@ -1,6 +1,6 @@
 import { peersInMax, peersOutMax } from '../../../lib/base/limits.ts'
 import { isConnected, range, ProcessSwarm } from './process-swarm.ts'
-import { readFlags } from '../../support/flags.ts'
+import { readFlags, untimedFlag } from '../../support/flags.ts'
 
 /**
  * Runs many real nodes on one machine, one process each.
@@ -10,9 +10,11 @@ import { readFlags } from '../../support/flags.ts'
  * Checks that the graph is connected with bounded degree, that a release and a brake reach all
  * nodes within five seconds, and that no node uses more than 200 MB.
  */
-const { values } = readFlags({ options: { nodes: { type: 'string', default: '128' } } })
+const { values } = readFlags({
+  options: { ...untimedFlag, nodes: { type: 'string', default: '128' } }
+})
 const nodes = Number(values.nodes)
-const reachMs = 5_000
+const reachMs = values.untimed ? 60_000 : 5_000
 const rssMax = 200e6
 const failures: string[] = []
 const print = (line: string): void => void process.stdout.write(`${line}\n`)

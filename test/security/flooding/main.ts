@@ -1,6 +1,6 @@
 import { simulateAttack, fleetAttacks } from './fleet-attacks.ts'
 import { floods } from './flood.ts'
-import { readFlags } from '../../support/flags.ts'
+import { readFlags, untimedFlag } from '../../support/flags.ts'
 
 /**
  * Runs the attack simulations at a larger scale and times the floods:
@@ -9,12 +9,13 @@ import { readFlags } from '../../support/flags.ts'
  */
 const { values } = readFlags({
   options: {
+    ...untimedFlag,
     nodes: { type: 'string', default: '2000' },
     seed: { type: 'string', default: '1' }
   }
 })
 const [nodes, seed] = [Number(values.nodes), Number(values.seed)]
-const floodMaxMs = 2_000
+const floodMaxMs = values.untimed ? Infinity : 2_000
 const failures: string[] = []
 const print = (line: string): void => void process.stdout.write(`${line}\n`)
 

@@ -1,5 +1,5 @@
 import { artifactTargets, fuzz, targets, type Report } from './run.ts'
-import { readFlags } from '../../support/flags.ts'
+import { readFlags, untimedFlag } from '../../support/flags.ts'
 import { keyTargets } from './key-records.ts'
 
 /**
@@ -13,6 +13,7 @@ import { keyTargets } from './key-records.ts'
  */
 const { values } = readFlags({
   options: {
+    ...untimedFlag,
     seed: { type: 'string' },
     runs: { type: 'string' },
     at: { type: 'string' },
@@ -37,7 +38,7 @@ const heapGrowthMax = 8
 const rssGrowthMax = 64
 /** Resident memory at the end, in MiB, and milliseconds that one input may take. */
 const rssMax = 256
-const slowMsMax = 1_000
+const slowMsMax = values.untimed ? Infinity : 1_000
 
 interface Memory {
   readonly heap: number

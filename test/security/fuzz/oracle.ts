@@ -68,10 +68,9 @@ function checkAuthorized(
   if (trust === null) return 'there is no trust'
   const now = rolesOf(trust)
   if (any.tag === 'other') {
-    const role = any.known.body.type === 1 ? 'root' : 'release'
-    return any.known.body.type < 128 && status === 'admitted'
-      ? 'unread'
-      : checkThreshold(now, role, any)
+    const { type } = any.known.body
+    const role = type === 1 ? 'root' : type === 128 ? 'enrol' : 'release'
+    return type < 128 && status === 'admitted' ? 'unread' : checkThreshold(now, role, any)
   }
   if (any.tag === 'revoke') return checkThreshold(now, 'enrol', any) ?? checkExtensions(any, status)
   const { head } = any.known.body

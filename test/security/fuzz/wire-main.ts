@@ -1,5 +1,5 @@
 import { floodWire } from './gossip-frames.ts'
-import { readFlags } from '../../support/flags.ts'
+import { readFlags, untimedFlag } from '../../support/flags.ts'
 
 /**
  * Sends malformed gossip messages to one node on loopback:
@@ -10,12 +10,13 @@ import { readFlags } from '../../support/flags.ts'
  */
 const { values } = readFlags({
   options: {
+    ...untimedFlag,
     seed: { type: 'string', default: '1' },
     messages: { type: 'string', default: '100000' }
   }
 })
 const messages = Number(values.messages)
-const slowestMs = 2_000
+const slowestMs = values.untimed ? Infinity : 2_000
 const growthMax = 64 * 2 ** 20
 const closers: (() => unknown)[] = []
 let shown = 0

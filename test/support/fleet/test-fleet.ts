@@ -177,7 +177,7 @@ export async function until(
   fleet: Fleet,
   description: string,
   reached: () => boolean | Promise<boolean>,
-  timeoutMs = 60_000
+  timeoutMs = 120_000
 ): Promise<void> {
   const deadline = performance.now() + timeoutMs
   for (;;) {

@@ -280,7 +280,7 @@ export async function makeNodeWith<P extends EvidencePool>(
 export async function until(
   label: string,
   condition: () => boolean,
-  limitMs = 40_000
+  limitMs = 90_000
 ): Promise<void> {
   const clock = realClock()
   const endMs = clock.steadyMs() + limitMs

@@ -1,20 +1,21 @@
+import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
+import { setImmediate } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import { configure, pause, resume, Test, type TestContext } from 'brittle'
 import { compileLess } from '../../../lib/host/system/v8-flags.ts'
 import { makeWritable } from '../remove-tree.ts'
-import { failOnLeak } from './leak-check.ts'
+import { failOnLeak, runnerKey } from './leak-check.ts'
+import { nextFileMark } from './tap.ts'
 
 /**
- * Entry point of a test process: `node child.js FILE`. `TEST_SEED` is the random seed, and
- * `TEST_EXIT_MS` the time allowed for exiting after the last test.
+ * Entry point of a test process: `node child.js FILE...`. `TEST_SEED` is the random seed, and
+ * `TEST_EXIT_MS` the time allowed for closing everything after a file's last test.
  */
-const [file = ''] = process.argv.slice(2)
+const files = process.argv.slice(2)
 
 // Most test processes end before optimised code would pay for itself.
 compileLess()
-// The default timeout only catches hangs, so it allows for a heavily loaded machine.
-configure({ timeout: 150_000 })
 // Brittle removes a temporary folder last, and fails on the read-only release trees in it.
 const { tmp } = Test.prototype
 Test.prototype.tmp = async function (this: TestContext) {
@@ -22,12 +23,33 @@ Test.prototype.tmp = async function (this: TestContext) {
   this.teardown(() => makeWritable(folder), { order: Number.MAX_VALUE, force: true })
   return folder
 }
-// Loading fast-check takes longer than most test files do, so only its users pay for it.
-if (/from ['"]fast-check['"]/.test(readFileSync(file, 'utf8'))) {
-  const { configureGlobal } = await import('fast-check')
-  configureGlobal({ seed: Number(process.env['TEST_SEED'] ?? 1) })
+
+/** Returns once the file has left nothing running, which is when brittle prints its summary. */
+async function runTests(file: string): Promise<void> {
+  Reflect.deleteProperty(globalThis, runnerKey)
+  // The default timeout only catches hangs, so it allows for a heavily loaded machine.
+  configure({ timeout: 150_000 })
+  // Loading fast-check takes longer than most test files do, so only its users pay for it.
+  if (/from ['"]fast-check['"]/.test(readFileSync(file, 'utf8'))) {
+    const { configureGlobal } = await import('fast-check')
+    configureGlobal({ seed: Number(process.env['TEST_SEED'] ?? 1) })
+  }
+  pause()
+  await import(pathToFileURL(file).href)
+  resume()
+  const leakCheck = failOnLeak(Number(process.env['TEST_EXIT_MS'] ?? 60_000))
+  await once(process, 'beforeExit')
+  // Brittle reports a test that never ended as an unhandled rejection.
+  await setImmediate()
+  clearInterval(leakCheck)
 }
-pause()
-await import(pathToFileURL(file).href)
-resume()
-failOnLeak(Number(process.env['TEST_EXIT_MS'] ?? 60_000))
+
+for (const [index, file] of files.entries()) {
+  // The files after a failure get a new process.
+  if (process.exitCode) break
+  if (index > 0) {
+    const { user, system } = process.cpuUsage()
+    process.stdout.write(`\n${nextFileMark} ${process.uptime()} ${(user + system) / 1e6}\n`)
+  }
+  await runTests(file)
+}

@@ -2,11 +2,13 @@ import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import { repoRoot } from '../paths.ts'
-import { parseTap, type TestResult } from './tap.ts'
+import { nextFileMark, parseTap, type TestResult } from './tap.ts'
 
 const entry = fileURLToPath(new URL('./child.js', import.meta.url))
 /** Node cannot read a child's CPU time, so a shell reports it on descriptor 3. */
 const timed = '"$@" 2>&1 3>&-; code=$?; times >&3; exit $code'
+/** Linux may divide CPU time by session first, and each test process starts a session. */
+const lowered = '{ echo 5 >/proc/self/autogroup; } 2>/dev/null; set -- nice -n 5 "$@"; '
 /** How long to wait for output after exit; a leaked process may hold the pipe open for ever. */
 const drainMs = 5_000
 
@@ -25,30 +27,69 @@ export interface Outcome extends Execution {
 
 const running = new Set<ChildProcess>()
 
-/** Runs one compiled test file in its own process. */
-export async function runFile(file: string, limitMs: number, seed: number): Promise<Outcome> {
-  const run = await execute([process.execPath, entry, file], limitMs, { TEST_SEED: `${seed}` })
-  return { ...run, results: parseTap(run.output, run.crash) }
+export interface Settings {
+  readonly limitMs: number
+  readonly seed?: number
+  /** Leaves the processors to tests that have deadlines. */
+  readonly isBackground?: boolean
+  /** Prints the output as it arrives. */
+  readonly echo?: boolean
 }
 
-/** Runs `npm run lint`, which can fail the run but does not count as a passed test. */
-export async function runLint(limitMs: number): Promise<Outcome> {
-  const run = await execute(['npm', 'run', '--silent', 'lint'], limitMs)
-  if (run.crash === null) return { ...run, results: [] }
-  return { ...run, results: [{ name: 'npm run lint', status: 'failed', reason: run.crash }] }
+/** Runs compiled test files in one process, and in another after each failure. */
+export async function runFiles(files: readonly string[], settings: Settings): Promise<Outcome[]> {
+  if (files.length === 0) return []
+  const runs = splitByFile(await execute([process.execPath, entry, ...files], settings))
+  const outcomes = runs.map((run) => ({ ...run, results: parseTap(run.output, run.crash) }))
+  return [...outcomes, ...(await runFiles(files.slice(runs.length), settings))]
+}
+
+/** The last file is charged with the CPU time of all child processes. */
+function splitByFile(run: Execution): Execution[] {
+  const mark = new RegExp(`^${nextFileMark} (\\S+) (\\S+)$`, 'gm')
+  const ends = [...run.output.matchAll(mark)].map(({ index, 1: wall, 2: cpu }) => ({
+    index,
+    wall: Number(wall),
+    cpu: Number(cpu)
+  }))
+  ends.push({ index: run.output.length, wall: run.wallSeconds, cpu: run.cpuSeconds })
+  return ends.map((end, position) => {
+    const start = ends[position - 1] ?? { index: 0, wall: 0, cpu: 0 }
+    return {
+      output: run.output.slice(start.index, end.index).replace(mark, ''),
+      crash: end === ends.at(-1) ? run.crash : null,
+      wallSeconds: end.wall - start.wall,
+      cpuSeconds: Math.max(0, end.cpu - start.cpu)
+    }
+  })
+}
+
+/** Runs a shell command as one test, which its exit code decides. */
+export async function runCommand(
+  name: string,
+  command: string,
+  settings: Settings
+): Promise<Outcome> {
+  const run = await execute(
+    ['/bin/sh', '-c', `PATH="$PWD/node_modules/.bin:$PATH"; ${command}`],
+    settings
+  )
+  const { crash: reason } = run
+  const result: TestResult =
+    reason === null ? { name, status: 'passed' } : { name, status: 'failed', reason }
+  return { ...run, results: [result] }
 }
 
 async function execute(
   argv: readonly string[],
-  limitMs: number,
-  extraEnv: NodeJS.ProcessEnv = {}
+  { limitMs, seed = 1, isBackground = false, echo = false }: Settings
 ): Promise<Execution> {
-  const env = { ...process.env, ...extraEnv }
+  const env: NodeJS.ProcessEnv = { ...process.env, TEST_SEED: `${seed}` }
   // No test needs these certificates, and every Node process would parse them at start-up.
   delete env['NODE_EXTRA_CA_CERTS']
   const startedMs = performance.now()
   // A separate process group, so that the test's children can be killed with it.
-  const child = spawn('/bin/sh', ['-c', timed, 'sh', ...argv], {
+  const child = spawn('/bin/sh', ['-c', isBackground ? lowered + timed : timed, 'sh', ...argv], {
     cwd: repoRoot,
     env,
     detached: true,
@@ -57,7 +98,10 @@ async function execute(
   running.add(child)
   let [output, times] = ['', '']
   let timeout: string | null = null
-  child.stdout?.setEncoding('utf8').on('data', (text: string) => (output += text))
+  child.stdout?.setEncoding('utf8').on('data', (text: string) => {
+    output += text
+    if (echo) process.stdout.write(text)
+  })
   child.stdio[3]?.on('data', (data) => (times += String(data)))
   let timer = setTimeout(() => {
     timeout = `timed out after ${limitMs / 1_000} s`

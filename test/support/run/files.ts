@@ -1,18 +1,40 @@
-export const suites = ['default', 'e2e', 'all'] as const
+/** Decides which test files run, and which share a process. */
+import { existsSync, readFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import type { Lane } from './scheduler.ts'
+
+export const suites = ['default', 'e2e', 'all', 'opt-in'] as const
 export type Suite = (typeof suites)[number]
 
 /** Wall seconds of earlier runs, by test file. */
 export type Durations = Readonly<Record<string, number>>
 
-/** By folder of `test/`: the time limit, and the duration assumed for a file that has never run. */
-const budgets: Readonly<Record<string, { limitMs: number; seconds: number }>> = {
-  e2e: { limitMs: 900_000, seconds: 30 },
-  unit: { limitMs: 300_000, seconds: 1 },
-  repo: { limitMs: 300_000, seconds: 2 }
+/** Files that run in one process, in this order. */
+export interface Batch {
+  readonly files: readonly string[]
+  readonly lane: Lane
 }
-const defaultBudget = { limitMs: 600_000, seconds: 5 }
+
+/** With these, a pass of the default suite means that a release reaches a node. */
+export const endToEndSample: readonly string[] = [
+  'test/e2e/fleet/fast-plan.test.ts',
+  'test/e2e/fleet/peer-seeding.test.ts',
+  'test/integration/cli/publish/release.test.ts',
+  'test/integration/node/histories.test.ts'
+]
 /** Files in these folders take minutes each, and run only when selected by path. */
 const optIn = /\/(?:long|acceptance)\//
+const computing = /^test\/(?:unit|e2e\/rollout|e2e\/sim)\//
+/** Larger batches save little more loading, and leave a core idle at the end of a run. */
+const batchFiles = 16
+/** A test that imports one of these starts daemons. */
+export const fleetHarnesses: readonly string[] = [
+  'test/demo/fleet.ts',
+  'test/e2e/compat/workspace.ts',
+  'test/support/package/guide-shell.ts'
+]
+/** Starts a single daemon, and then waits for minutes. */
+const singleNodeHarness = 'test/support/fleet/measured-node.ts'
 
 /** The files whose path contains one of `parts`; without parts, the files of `suite`. */
 export function selectFiles(
@@ -22,21 +44,61 @@ export function selectFiles(
 ): string[] {
   return files.filter((file) => {
     if (parts.length > 0) return parts.some((part) => file.includes(part))
-    if (optIn.test(file)) return false
-    return suite === 'all' || (folderOf(file) === 'e2e') === (suite === 'e2e')
+    if (optIn.test(file) || suite === 'opt-in') return false
+    if (suite === 'default')
+      return /^test\/(?:unit|repo)\//.test(file) || endToEndSample.includes(file)
+    return suite === 'all' || file.startsWith('test/e2e/')
   })
 }
 
-/** Sorts slow files first, so that a run does not end with one file on an idle machine. */
-export function longestFirst(files: readonly string[], durations: Durations): string[] {
-  const seconds = (file: string): number => durations[file] ?? budgetOf(file).seconds
-  return files.toSorted().toSorted((a, b) => seconds(b) - seconds(a))
+/** Computing files of one top-level module share a process, and so load that module once. */
+export function batchesOf(files: readonly string[]): Batch[] {
+  const batches: { files: string[]; lane: Lane }[] = []
+  for (const file of files.toSorted()) {
+    const [lane, last] = [laneOf(file), batches.at(-1)]
+    const fits = last?.lane === 'compute' && last.files.length < batchFiles
+    if (lane === 'compute' && fits && moduleOf(last.files[0] ?? '') === moduleOf(file)) {
+      last.files.push(file)
+    } else batches.push({ files: [file], lane })
+  }
+  return batches
 }
 
-export function budgetOf(file: string): typeof defaultBudget {
-  return budgets[folderOf(file)] ?? defaultBudget
+function moduleOf(file: string): string {
+  return dirname(file).split('/').slice(0, 3).join('/')
 }
 
-function folderOf(file: string): string {
-  return file.split('/')[1] ?? ''
+function laneOf(file: string): Lane {
+  if (computing.test(file)) return 'compute'
+  const imported = new Set([file])
+  for (const path of imported) for (const next of testImportsOf(path)) imported.add(next)
+  const startsDaemons = fleetHarnesses.some((harness) => imported.has(harness))
+  return optIn.test(file) || (startsDaemons && !imported.has(singleNodeHarness))
+    ? 'fleet'
+    : 'service'
+}
+
+function testImportsOf(file: string): string[] {
+  const source = existsSync(file) ? readFileSync(file, 'utf8') : ''
+  return [...source.matchAll(/^(?!import type).*from '(\.[^']+)'$/gm)]
+    .map(([, path = '']) => join(dirname(file), path))
+    .filter((path) => path.startsWith('test/'))
+}
+
+/** Part `index` of `count`, from 1. Every machine divides the same items alike, lane by lane. */
+export function shardOf<T extends { readonly lane: Lane }>(
+  items: readonly T[],
+  index: number,
+  count: number
+): T[] {
+  return items
+    .toSorted((a, b) => a.lane.localeCompare(b.lane))
+    .filter((_, position) => position % count === index - 1)
+}
+
+/** Sorts slow batches first, so that a run does not end with one on an idle machine. */
+export function longestFirst(batches: readonly Batch[], durations: Durations): Batch[] {
+  const seconds = ({ files }: Batch): number =>
+    files.reduce((sum, file) => sum + (durations[file] ?? (file.includes('/e2e/') ? 30 : 2)), 0)
+  return batches.toSorted((a, b) => seconds(b) - seconds(a))
 }

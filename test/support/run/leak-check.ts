@@ -1,3 +1,5 @@
+/** Where brittle keeps the state of a run. */
+export const runnerKey = Symbol.for('brittle-runner')
 const checks = 20
 /** Active because of the check itself. */
 const ownHandles = new Set(['loop', 'idle'])
@@ -16,13 +18,11 @@ interface LibuvHandle {
 }
 
 /** Fails a test process that is still alive `graceMs` after its last test, and says why. */
-export function failOnLeak(graceMs: number): void {
+export function failOnLeak(graceMs: number): NodeJS.Timeout {
   let idleChecks = 0
   // Counts checks instead of time, so that a paused process does not fail.
-  setInterval(() => {
-    const runner = Reflect.get(globalThis, Symbol.for('brittle-runner')) as
-      | BrittleRunner
-      | undefined
+  return setInterval(() => {
+    const runner = Reflect.get(globalThis, runnerKey) as BrittleRunner | undefined
     idleChecks = runner?.next ? 0 : idleChecks + 1
     if (idleChecks !== checks) return
     // Node's timer handle is inactive while a timer callback runs.

@@ -1,47 +1,42 @@
-import { availableParallelism, cpus } from 'node:os'
-import { setTimeout as sleep } from 'node:timers/promises'
-
-/** One more than two cores can run, because most tests wait for part of their time. */
-const minJobs = 3
-/** Bounds memory use: each job may start a fleet of nodes. */
-const maxJobs = Math.min(8, 2 * availableParallelism() + 1)
-/** Processors that must have been idle during the last sample before another job starts. */
-const minIdle = 0.5
-const sampleMs = 750
+import { availableParallelism } from 'node:os'
 
 /**
- * Starts the jobs in order. Many tests mostly wait, so concurrency grows while processors are idle.
- * It shrinks on a busy machine, which keeps the tests away from their timeouts.
+ * A `fleet` starts several daemons. A `service` test mostly waits for processes and sockets.
+ * A `compute` test only needs CPU time, and takes what the others leave.
  */
-export async function runAll(jobs: readonly (() => Promise<void>)[]): Promise<void> {
-  const running = new Set<Promise<void>>()
-  const idle = new IdleMeter()
-  const canStart = (): boolean =>
-    running.size < minJobs || (running.size < maxJobs && idle.sample() >= minIdle)
-  for (const job of jobs) {
-    while (!canStart()) await Promise.race([...running, sleep(sampleMs / 5)])
-    const started: Promise<void> = job().finally(() => running.delete(started))
-    running.add(started)
-  }
-  await Promise.all(running)
+export type Lane = 'fleet' | 'service' | 'compute'
+
+export interface Job {
+  readonly lane: Lane
+  readonly run: () => Promise<void>
 }
 
-class IdleMeter {
-  #atMs = performance.now()
-  #idleMs = totalIdleMs()
+/** More fleets than this delay each other's daemons past the deadlines of their plans. */
+const maxFleets = 2
+/** Bounds memory use. */
+const maxCores = 4
 
-  /** The mean number of idle processors since the last sample; 0 if that was too recent. */
-  sample(): number {
-    const atMs = performance.now()
-    if (atMs - this.#atMs < sampleMs) return 0
-    const idleMs = totalIdleMs()
-    const idle = (idleMs - this.#idleMs) / (atMs - this.#atMs)
-    this.#atMs = atMs
-    this.#idleMs = idleMs
-    return idle
+/** Starts the jobs of each lane in order. The lanes run side by side. */
+export async function runAll(
+  jobs: readonly Job[],
+  cores = Math.min(maxCores, availableParallelism())
+): Promise<void> {
+  const waiting = new Set(jobs)
+  const running = new Map<Job, Promise<void>>()
+  const hasRoom = (lane: Lane): boolean => {
+    const count = [...running.keys()].filter((job) => job.lane === lane).length
+    if (lane === 'fleet') return count < maxFleets
+    return count < (lane === 'service' || count === running.size ? cores + 1 : cores)
   }
-}
-
-function totalIdleMs(): number {
-  return cpus().reduce((sum, { times }) => sum + times.idle, 0)
+  while (waiting.size + running.size > 0) {
+    for (const job of waiting) {
+      if (!hasRoom(job.lane)) continue
+      waiting.delete(job)
+      running.set(
+        job,
+        job.run().finally(() => running.delete(job))
+      )
+    }
+    await Promise.race(running.values())
+  }
 }

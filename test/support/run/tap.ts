@@ -1,3 +1,6 @@
+/** Starts the line between two files of a process; its wall and CPU seconds so far follow. */
+export const nextFileMark = '# next file at'
+
 /** The result of one top-level test. */
 export interface TestResult {
   readonly name: string

@@ -1,0 +1,55 @@
+/** The opt-in suites, which are programs of their own. */
+import type { Lane } from './scheduler.ts'
+
+export interface Command {
+  /** A script of package.json and its arguments. */
+  readonly line: string
+  readonly lane: Lane
+}
+
+/** Arguments for each run of a suite. `short` runs are part of `.ci/run`. */
+interface OptInSuite {
+  readonly full?: readonly string[]
+  readonly short?: string
+  readonly lane?: Lane
+}
+
+/**
+ * By script. Those without a short run need a registry, an emulator or minutes of real time, or have
+ * test files that run the same code.
+ */
+export const optInSuites: Readonly<Record<string, OptInSuite>> = {
+  'test:trust': { full: ['', '--of keys'], short: '--seed 20261120 --runs 3000 --untimed' },
+  'test:artifact': { short: '--runs 200 --untimed' },
+  'test:wire': { short: '--messages 1000 --untimed' },
+  'test:siege': { short: '--nodes 100 --untimed' },
+  'test:histories': { short: '--runs 1' },
+  'test:swarm': { short: '--nodes 8 --untimed', lane: 'fleet' },
+  'test:crash': { short: '--sample 2', lane: 'fleet' },
+  'test:chaos': { short: '--releases 1 --quick', lane: 'fleet' },
+  'test:long': {},
+  'test:encoder': {},
+  'test:install': {},
+  'test:acceptance': { full: ['', '--scenario verdaccio,vite'] },
+  'test:containers': {},
+  'test:packages': {},
+  'test:platforms': {},
+  'test:defaults': {}
+}
+
+export function optInCommands(length: 'short' | 'full'): Command[] {
+  return Object.entries(optInSuites).flatMap(
+    ([script, { full = [''], short, lane = 'compute' }]) => {
+      const runs = length === 'full' ? full : short === undefined ? [] : [short]
+      return runs.map((args) => ({ line: `${script} ${args}`.trim(), lane }))
+    }
+  )
+}
+
+/** The shell command for a line, without the build with which its script starts. */
+export function shellCommandOf(line: string, scripts: Readonly<Record<string, string>>): string {
+  const [name = '', ...args] = line.split(' ')
+  const script = scripts[name]
+  if (script === undefined) throw new Error(`package.json has no script ${name}`)
+  return [script.replace(/^npm run --silent build && /, ''), ...args].join(' ')
+}
