@@ -26,7 +26,7 @@ async function runCommand(t: TestContext, { machine = 'x86_64', libc = '', loade
 test('the installed command starts its script on the bundled Node', async (t) => {
   for (const libc of ['glibc 2.34', 'glibc 2.41.9000']) {
     const { tree, stdout } = await runCommand(t, { libc })
-    t.is(stdout, `${tree}/dist/bin/ota-node.js\nstatus\na b\n`)
+    t.is(stdout, `--\n${tree}/dist/bin/ota-node.js\nstatus\na b\n`)
   }
 })
 
