@@ -22,16 +22,31 @@ export class OtaError extends Error {
   readonly facts: Facts
 
   constructor(code: Code, message: string, options: ErrorOptions = {}) {
-    super(message, options.cause === undefined ? {} : { cause: options.cause })
+    super(withoutSecrets(message), options.cause === undefined ? {} : { cause: options.cause })
     this.code = code
-    this.hint = options.hint ?? null
-    this.facts = options.facts ?? {}
+    this.hint = options.hint === undefined ? null : withoutSecrets(options.hint)
+    this.facts = Object.fromEntries(
+      Object.entries(options.facts ?? {}).map(([name, value]) => [
+        name,
+        typeof value === 'string' ? withoutSecrets(value) : value
+      ])
+    )
   }
 
   /** The exit status of a command that fails with this error. */
   get exit(): number {
     return EXIT[this.code]
   }
+}
+
+/** One long line of z-base-32, or several wrapped ones. Keys and ids have only 52 characters. */
+const encodedFile = /[a-km-uw-z13-9]{60,}(?:\s+[a-km-uw-z13-9]{60,})*(?:\n[a-km-uw-z13-9]+)?/gi
+
+/** Hides the contents of an invite or key file that were given in place of its name. */
+function withoutSecrets(text: string): string {
+  return text.replace(encodedFile, (found) =>
+    found.length < 200 || new Set(found).size < 20 ? found : '[file contents, not shown]'
+  )
 }
 
 /** Whether `error` is an `OtaError`, optionally with the given code. */
@@ -41,12 +56,12 @@ export function isOtaError(error: unknown, code?: Code): error is OtaError {
 
 /** The message of any thrown value. */
 export function errorMessage(error: unknown): string {
-  return error instanceof Error ? error.message : String(error)
+  return withoutSecrets(error instanceof Error ? error.message : String(error))
 }
 
 /** The stack trace of any thrown value, or its message if it has none. */
 export function errorStack(error: unknown): string {
-  return (error instanceof Error ? error.stack : null) ?? errorMessage(error)
+  return withoutSecrets((error instanceof Error ? error.stack : null) ?? errorMessage(error))
 }
 
 /** The `code` of a system, library or Upswell error; null if it has none. */

@@ -1,11 +1,14 @@
 /** Proves on a connection that a publisher holds a signer's feed key or reader key. */
-import { concat, equal, fromText, type Bytes } from '../base/bytes.ts'
+import { alloc, concat, equal, fromText, type Bytes } from '../base/bytes.ts'
+import { HELLO_FEATURE } from '../records/frames/hello.ts'
 import type { SignerProof } from '../records/frames/signer.ts'
 import { sign, verify, type KeyPair } from '../trust/keys.ts'
 import { box, boxKeyOf, boxPairOf, openBox, type BoxPair } from '../trust/private/box.ts'
 import type { Peer } from './peer.ts'
 
-type Link = Pick<Peer, 'key' | 'linkKey' | 'outbound'>
+type Link = Pick<Peer, 'key' | 'linkKey' | 'outbound'> & {
+  readonly hello?: { readonly features?: number } | null
+}
 
 export function proveFeedKey(link: Link, pair: KeyPair): SignerProof {
   return { kind: 'feed', key: pair.key, proof: sign(proofInput(link, link.outbound), pair) }
@@ -33,6 +36,8 @@ function proofInput({ linkKey }: Link, isFromDialler: boolean): Bytes {
   return concat([fromText('upswell/gossip/signer'), linkKey, Uint8Array.of(isFromDialler ? 0 : 1)])
 }
 
-function nonceOf({ linkKey }: Link): number {
-  return new DataView(linkKey.buffer, linkKey.byteOffset).getUint32(0, true)
+/** Both keys are long-lived, so only the nonce separates connections. Older peers use four bytes. */
+function nonceOf({ linkKey, hello }: Link): Bytes {
+  const length = ((hello?.features ?? 0) & HELLO_FEATURE.longNonce) === 0 ? 4 : 24
+  return concat([linkKey.subarray(0, length), alloc(24 - length)])
 }

@@ -8,6 +8,7 @@ import { statusBodyBytesMax } from './frames/status.ts'
 
 const labelsMax = 32
 const sharesFailuresTag = 129
+const hasInviteTag = 130
 
 /** The traffic that one version served. */
 export interface VersionRates {
@@ -66,6 +67,8 @@ export interface StatusReport {
   } | null
   /** Whether it answers its signers' requests for its failures. */
   readonly sharesFailures?: boolean
+  /** Whether a reusable invite file is on its machine. Sent only where its name is. */
+  readonly hasInvite?: boolean | undefined
 }
 
 /** Text that is cleaned and shortened on writing, so that no name or message prevents a report. */
@@ -88,7 +91,9 @@ const rates = struct<VersionRates>({
   p50Us: opt(uint),
   p95Us: opt(uint)
 })
-const report = struct<Omit<StatusReport, 'sharesFailures'> & { readonly ext: readonly Ext[] }>({
+const report = struct<
+  Omit<StatusReport, 'sharesFailures' | 'hasInvite'> & { readonly ext: readonly Ext[] }
+>({
   name: clipped(64),
   labels: inOrder(labelsMax, struct<Label>({ name: clipped(32), value: clipped(64) })),
   kind: oneOf(['daemon', 'library']),
@@ -113,6 +118,8 @@ const report = struct<Omit<StatusReport, 'sharesFailures'> & { readonly ext: rea
 export function encodeStatusReport(value: StatusReport): Bytes {
   const labels = value.labels.slice(0, labelsMax)
   const flags = value.sharesFailures === true ? [{ tag: sharesFailuresTag, bytes: alloc(0) }] : []
+  if (value.hasInvite !== undefined)
+    flags.push({ tag: hasInviteTag, bytes: Uint8Array.of(value.hasInvite ? 1 : 0) })
   for (;;) {
     const bytes = encodeWhole(report, { ...value, labels, ext: flags }, 'status')
     if (bytes.byteLength <= statusBodyBytesMax || labels.pop() === undefined) return bytes
@@ -124,5 +131,10 @@ export function decodeStatusReport(bytes: Bytes): StatusReport {
   const options = { what: 'status', bytesMax: statusBodyBytesMax }
   const { ext: extensions, ...value } = decodeWhole(report, bytes, options)
   const isSharing = extensions.some(({ tag }) => tag === sharesFailuresTag)
-  return isSharing ? { ...value, sharesFailures: true } : value
+  const invite = extensions.find(({ tag }) => tag === hasInviteTag)
+  return {
+    ...value,
+    ...(isSharing && { sharesFailures: true }),
+    ...(invite && { hasInvite: invite.bytes[0] === 1 })
+  }
 }

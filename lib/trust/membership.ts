@@ -4,11 +4,10 @@ import type { Code } from '../base/error-codes.ts'
 import { MINUTE } from '../base/units.ts'
 import type { Certificate, Invite, Membership } from '../records/authority/membership.ts'
 import { isCritical } from '../records/codec/collections.ts'
-import type { KnownRevoke } from './state/known-statement.ts'
 import type { TrustState } from './state/trust-state.ts'
 import { hash } from './hash.ts'
 import { isKey, verify } from './keys.ts'
-import { hasKey } from './state/quorum.ts'
+import { isInviteOf, revokedAtMs } from './revocations.ts'
 
 /** A verified membership, which binds a node key to a slot of an invite. */
 export interface Seat {
@@ -32,7 +31,7 @@ export function certificateId({ canonical }: Pick<Certificate, 'canonical'>): By
 }
 
 /**
- * Checks that a current enrol key signed the invite, that the invite key signed the certificate
+ * Checks that the trust recognises the invite, that the invite key signed the certificate
  * within its slot range and validity period, and that neither is revoked (S103). Certificates do
  * not expire, but one dated more than five minutes after `nowMs` is not valid yet.
  */
@@ -66,7 +65,7 @@ export function checkMembershipTerms(
   if (!equal(invite.network, network) || !equal(certificate.network, network)) {
     return refused('WRONG_NETWORK', 'the membership belongs to another network')
   }
-  if (trust === null || !hasKey(trust.body, 'enrol', invite.enrol)) {
+  if (trust === null || !isInviteOf(trust.body, invite)) {
     return refused('NOT_ELIGIBLE', 'no enrol key of the current trust signed the invite')
   }
   if (isCritical(invite.ext)) return refused('UNSUPPORTED', 'the invite needs a newer node')
@@ -76,19 +75,8 @@ export function checkMembershipTerms(
   if (!equal(certificate.invite, invite.invite) || slot >= invite.slots || !isInTime) {
     return refused('NOT_ELIGIBLE', 'the certificate is not covered by its invite')
   }
-  if (findRevoke(trustState, certificate) === undefined) return null
+  if (revokedAtMs(trustState, certificate) === null) return null
   return refused('NOT_ELIGIBLE', `slot ${slot} of the invite is revoked`)
-}
-
-/** A revoke in force that covers the slot. */
-export function findRevoke(
-  { revokes }: Pick<TrustState, 'revokes'>,
-  { invite, slot }: Pick<Certificate, 'invite' | 'slot'>
-): KnownRevoke | undefined {
-  return revokes.find(
-    ({ body }) =>
-      equal(body.invite, invite) && (body.slots.length === 0 || body.slots.includes(slot))
-  )
 }
 
 /** Identifies a slot. If two node keys claim the same slot, neither counts (S103). */

@@ -16,12 +16,16 @@ export type SlotClaimResult =
   | { readonly tag: 'clash'; readonly slotId: string; readonly proof: readonly Membership[] }
   | MembershipRefusal
 
-/** Two claims already disable a slot, so further ones are not stored. */
-const maxClaims = 2
+/** Two claims already disable a slot, so further ones are stored only once a node has moved. */
+const maxRivals = 2
+const maxClaims = 8
+/** How many collisions in a row, each at the slot that a node moved to, are resolved. */
+const maxMoves = 4
 
 /**
  * Tracks which node holds each invite slot. Slots bound the number of reporters per invite: a slot
- * claimed by two node keys counts for neither, regardless of arrival order.
+ * claimed by two node keys counts for neither, regardless of arrival order, until one of them holds
+ * another slot.
  */
 export class SlotRegistry {
   #trustState: TrustState
@@ -29,6 +33,10 @@ export class SlotRegistry {
   readonly #byNode = new Map<string, readonly string[]>()
   /** Invites by key, shared to save memory, as thousands of nodes may use the same one. */
   readonly #invites = new Map<string, Invite>()
+
+  /** Claims to contested slots by nodes that hold another; null after a change. */
+  #abandoned: Set<Claim> | null = null
+  readonly #contested = new Set<string>()
 
   constructor(trustState: TrustState) {
     this.#trustState = trustState
@@ -45,10 +53,11 @@ export class SlotRegistry {
     if (existing === undefined) {
       const seat = verifyMembership(this.#trustState, membership, nowMs)
       if (seat.tag === 'refused') return seat
-      if (claims.length >= maxClaims) return this.#clash(slotId, claims)
+      if (claims.length >= maxClaims || this.#rivals(slotId).length >= maxRivals)
+        return this.#clash(slotId, claims)
       const claim = this.#compactClaim(seat, membership)
       const all = [...claims, claim]
-      this.#claims.set(slotId, all)
+      this.#setClaims(slotId, all)
       this.#indexByNode(claim.seat)
       return all.length > 1 ? this.#clash(slotId, all) : { tag: 'added', seat: claim.seat }
     }
@@ -76,8 +85,13 @@ export class SlotRegistry {
 
   /** Both memberships of each contested slot, to be relayed as proof (`SLOT_CLASH`). */
   clashes(): readonly (readonly Membership[])[] {
-    const contested = [...this.#claims.values()].filter((claims) => claims.length > 1)
+    const contested = [...this.#contested].map((slotId) => this.#claims.get(slotId) ?? [])
     return contested.map((claims) => claims.map(({ membership }) => membership).toSorted(byWire))
+  }
+
+  /** Whether any slot has had two claims, so that a new claim can change another node's seat. */
+  get hasClashes(): boolean {
+    return this.#contested.size > 0
   }
 
   /** Ids of all claimed slots. */
@@ -91,8 +105,7 @@ export class SlotRegistry {
     for (const slotId of this.#byNode.get(hex) ?? []) {
       const claims = this.#claims.get(slotId) ?? []
       const remaining = claims.filter(({ seat }) => !equal(nodeOf(seat), nodeKey))
-      if (remaining.length === 0) this.#claims.delete(slotId)
-      else this.#claims.set(slotId, remaining)
+      this.#setClaims(slotId, remaining)
     }
     this.#byNode.delete(hex)
   }
@@ -104,8 +117,7 @@ export class SlotRegistry {
       const valid = claims.filter(
         ({ membership }) => checkMembershipTerms(trustState, membership) === null
       )
-      if (valid.length === 0) this.#claims.delete(slotId)
-      else this.#claims.set(slotId, valid)
+      this.#setClaims(slotId, valid)
     }
     this.#byNode.clear()
     this.#invites.clear()
@@ -113,8 +125,43 @@ export class SlotRegistry {
   }
 
   #uncontestedSeat(slotId: string): Seat | null {
+    const rivals = this.#rivals(slotId)
+    return rivals.length === 1 ? (rivals[0]?.seat ?? null) : null
+  }
+
+  #setClaims(slotId: string, claims: readonly Claim[]): void {
+    if (claims.length === 0) this.#claims.delete(slotId)
+    else this.#claims.set(slotId, claims)
+    if (claims.length > 1) this.#contested.add(slotId)
+    else this.#contested.delete(slotId)
+    this.#abandoned = null
+  }
+
+  /** The claims to a slot that have not been abandoned. */
+  #rivals(slotId: string): readonly Claim[] {
     const claims = this.#claims.get(slotId) ?? []
-    return claims.length === 1 ? (claims[0]?.seat ?? null) : null
+    if (claims.length < 2) return claims
+    const abandoned = (this.#abandoned ??= this.#findAbandoned())
+    return claims.filter((claim) => !abandoned.has(claim))
+  }
+
+  /** Works in rounds, so that the result does not depend on the order of the claims. */
+  #findAbandoned(): Set<Claim> {
+    const abandoned = new Set<Claim>()
+    const remaining = (slotId: string): readonly Claim[] =>
+      (this.#claims.get(slotId) ?? []).filter((claim) => !abandoned.has(claim))
+    const hasMoved = ({ seat }: Claim): boolean =>
+      (this.#byNode.get(toHex(nodeOf(seat))) ?? []).some((slotId) => {
+        const [holder, rival] = slotId === seat.slotId ? [] : remaining(slotId)
+        return holder !== undefined && !rival && equal(nodeOf(holder.seat), nodeOf(seat))
+      })
+    for (let round = 0; round < maxMoves; round++) {
+      const contests = [...this.#contested].map(remaining).filter((claims) => claims.length > 1)
+      const moved = contests.flat().filter(hasMoved)
+      if (moved.length === 0) break
+      for (const claim of moved) abandoned.add(claim)
+    }
+    return abandoned
   }
 
   #indexByNode(seat: Seat): void {

@@ -1,6 +1,9 @@
 /** Who can and cannot read a private release, and what a forged key record achieves. */
 import test from 'brittle'
 import { copy, equal, fromText, toHex, type Bytes } from '../../lib/base/bytes.ts'
+import { authoritySetMax } from '../../lib/base/limits.ts'
+import { noop } from '../../lib/base/noop.ts'
+import { warnOfRecordSize } from '../../lib/publish/private/record-warnings.ts'
 import { decodeKeyPart, encodeKeyPart } from '../../lib/records/authority/key-record.ts'
 import { privacyExtension } from '../../lib/records/authority/privacy.ts'
 import type { Release } from '../../lib/records/authority/release.ts'
@@ -29,6 +32,7 @@ import {
 import {
   idOf,
   keyOf,
+  makeRelease,
   makeRevoke,
   makeTrust,
   person,
@@ -272,4 +276,44 @@ test('a message for the signers opens for each of them, external ones included',
   t.is(openSealed(sealed, boxPairOf(person(9))), null)
   t.is(openSealed(sealed.subarray(0, -1), external), null)
   t.is(openSealed(sealed.subarray(0, 50), external), null)
+})
+
+test('a key record that nears its limit is reported before it overflows', async (t) => {
+  const large = inviteFile(1, 65_535)
+  const { trustState } = (await started(large)).authority
+  const random = new SeededRandom(7)
+  const slots = [
+    ...new Set(Array.from({ length: 2_200 }, () => Math.floor(random.next() * 65_535)))
+  ]
+  const revoked = (count: number) => [{ invite: large.invite.invite, slots: slots.slice(0, count) }]
+  const warning = (count: number): string => {
+    let text = ''
+    const out = {
+      progress: noop,
+      detail: noop,
+      note: noop,
+      id: toHex,
+      warn: (line: string) => void (text = line)
+    }
+    warnOfRecordSize({ out }, trustState, revoked(count))
+    return text
+  }
+  t.is(warning(800), '')
+  t.ok(/^the key record is \d\d % full.*replace invite \w+, which has 1200/.test(warning(1_200)))
+  t.ok(warning(2_000).startsWith('the key record overflows'))
+  t.is(
+    refusalOf(() => rekey(trustState, { revoked: revoked(2_000) })),
+    'OVER_LIMIT'
+  )
+})
+
+test('a full store keeps the record of a removed enroller until there is another', async (t) => {
+  const node = await started()
+  const release = privateRelease(groupOf(node), 1)
+  const seqs = Array.from({ length: authoritySetMax }, (_, index) => index + 1)
+  await node.take(...seqs.map((seq) => signRelease(network.id, makeRelease(network.id, { seq }))))
+  const next = makeTrust({ version: 2, roles: { enrol: { members: [5] } }, ext: network.trust.ext })
+  await node.take(signTrust(network.id, next, [1, 2, 3, 5]))
+  t.is(node.authority.trustState.trust?.body.version, 2)
+  t.ok(openRelease(node.authority.trustState, release, deriveSlotKeys(invite, 0)))
 })

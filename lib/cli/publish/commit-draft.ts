@@ -41,7 +41,8 @@ const COUNTDOWN_MS = 10 * SECOND
 export async function commitDraft(
   context: CommandContext,
   publisher: PublisherContext,
-  commit: Commit
+  commit: Commit,
+  afterCommit?: () => Promise<void>
 ): Promise<CommandResult> {
   const { draft } = commit
   const count = tally(draft, commit.entries, await loadTrusts(publisher, draft))
@@ -65,7 +66,9 @@ export async function commitDraft(
   const alone = commit.wait === 'alone' || isFirst
   const online = alone ? null : await readNetworkOptions(context, publisher)
   const committed = await publishCommit(context, publisher, verified, online)
-  return report(context, { ...committed, draft, counted })
+  await afterCommit?.()
+  const { trustState } = afterCommit === undefined ? committed : await requireAuthority(publisher)
+  return report(context, { ...committed, trustState, draft, counted })
 }
 
 /** Writes the requests that the error's hint names, beside the trust's own. */
@@ -90,8 +93,12 @@ interface CommitResult extends Committed {
   readonly counted: ReturnType<typeof tallyData>
 }
 
-function rekeyNote(trustState: TrustState): string {
-  if (heldRecords(trustState).length === 0)
+function rekeyNote(trustState: TrustState): string | null {
+  const [newest] = heldRecords(trustState).filter(({ isInForce }) => isInForce)
+  if (newest?.head.trustVersion === trustState.trust?.body.version) return null
+  if (newest === undefined && heldRecords(trustState).length > 0)
+    return 'new machines can read no release until an enroller runs: ota-publish rekey'
+  if (newest === undefined)
     return 'next, an enroller passes every invite file in use to: ota-publish rekey INVITE...'
   return currentGroup(trustState).tag === 'stale'
     ? 'before the next release, an enroller runs: ota-publish rekey'
@@ -117,8 +124,9 @@ function report(
   }
   if (draft.body.tag === 'trust') {
     context.out.result('commit', data, [`network ${formatJoin(network)}`, `join    ${joinString}`])
-    if (isPrivate(draft.body.trust) && draft.body.trust.version > 1)
-      context.out.note(rekeyNote(trustState))
+    const needsRecord = isPrivate(draft.body.trust) && draft.body.trust.version > 1
+    const note = needsRecord ? rekeyNote(trustState) : null
+    if (note !== null) context.out.note(note)
     return { data }
   }
   const live = `appended to ${pluralize(feeds, 'feed')}, live`

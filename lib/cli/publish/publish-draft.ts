@@ -11,8 +11,8 @@ import {
   type Draft
 } from '../../publish/drafts/request.ts'
 import type { KeyInfo } from '../../publish/keys/key-codec.ts'
-import { listKeys, wipeKey } from '../../publish/keys/key-store.ts'
-import { warnOfTrustChange } from '../../publish/operations/commit.ts'
+import { listKeys, wipeKey, type SigningKey } from '../../publish/keys/key-store.ts'
+import { warnOfTrustChange, type Commit } from '../../publish/operations/commit.ts'
 import { loadTrusts, type LoadedDraft } from '../../publish/operations/sign.ts'
 import { withEntries } from '../../publish/release/pending.ts'
 import { selectSigningKeys, signDraft } from '../../publish/sign.ts'
@@ -22,6 +22,7 @@ import type { KnownRelease } from '../../trust/state/known-statement.ts'
 import { roleMembers } from '../../trust/state/quorum.ts'
 import { shellJoin } from '../shared/command-hints.ts'
 import type { CommandContext } from '../shared/program.ts'
+import { rekeyWith } from './commands/rekey.ts'
 import { commitDraft } from './commit-draft.ts'
 import { writeLine, wroteMessage } from './io.ts'
 import { Passphrases, openKey } from './open-key.ts'
@@ -76,7 +77,33 @@ export async function publishDraft(
   }
   if (!(await context.confirm(`${others === null ? 'sign and publish' : 'sign'} ${subject}?`)))
     throw new OtaError('USAGE', 'nothing was published')
-  const { entries, answers } = await signJobs(context, loaded, jobs)
+  const keys: SigningKey[] = []
+  try {
+    const signed = await signJobs(context, loaded, jobs, keys)
+    await publishSigned(context, publisher, decision, { ...signed, others, wait, keys })
+  } finally {
+    for (const key of keys) wipeKey(key)
+  }
+  return true
+}
+
+interface Signed {
+  readonly entries: readonly Entry[]
+  readonly answers: readonly ReleaseAnswer[]
+}
+
+async function publishSigned(
+  context: CommandContext,
+  publisher: PublisherContext,
+  { draft, path, subject }: Decision,
+  {
+    entries,
+    answers,
+    others,
+    wait,
+    keys
+  }: Signed & Pick<SigningJob, 'others'> & Pick<Commit, 'wait'> & { keys: readonly SigningKey[] }
+): Promise<void> {
   if (others !== null) {
     if (path !== '-')
       await writeLine(context, publisher, {
@@ -91,9 +118,10 @@ export async function publishDraft(
   const carryover = { dropped: [], answers }
   const commit = { draft, entries, requestName: path, wait, carryover, isReviewed: true }
   // Already confirmed, so skip the countdown.
-  await commitDraft({ ...context, yes: true }, publisher, commit)
-  out.note(`published ${subject}`)
-  return true
+  await commitDraft({ ...context, yes: true }, publisher, commit, async () => {
+    if (draft.body.tag === 'trust') await rekeyWith(context, publisher, keys)
+  })
+  context.out.note(`published ${subject}`)
 }
 
 function nextSteps(path: string, others: readonly string[] | null): string {
@@ -140,12 +168,13 @@ function chooseKeys(
   return { keys: [...keys], others: short.length === 0 ? null : [...new Set(labels)] }
 }
 
-/** Opens each key once, in the order of their labels. */
+/** Opens each key once, in the order of their labels, and adds it to `opened`. */
 async function signJobs(
   context: CommandContext,
   { publisher, draft, trustState }: LoadedDraft,
-  jobs: readonly SigningJob[]
-): Promise<{ readonly entries: readonly Entry[]; readonly answers: readonly ReleaseAnswer[] }> {
+  jobs: readonly SigningJob[],
+  opened: SigningKey[]
+): Promise<Signed> {
   const entries: Entry[] = []
   const answers: ReleaseAnswer[] = []
   const infos = [...new Set(jobs.flatMap(({ keys }) => keys))]
@@ -153,16 +182,13 @@ async function signJobs(
   try {
     for (const info of infos.toSorted((a, b) => (a.label < b.label ? -1 : 1))) {
       const key = await openKey(context, publisher, info, { passphrases, draws: false })
-      try {
-        for (const { release } of jobs.filter(({ keys }) => keys.includes(info))) {
-          const signed = release === null ? draft : draftFromStatement(release.statement)
-          const { named } = await loadTrusts(publisher, signed, trustState)
-          const entry = await signDraft(publisher, signed, { key, trust: named })
-          if (release === null) entries.push(entry)
-          else answers.push({ release, entry })
-        }
-      } finally {
-        wipeKey(key)
+      opened.push(key)
+      for (const { release } of jobs.filter(({ keys }) => keys.includes(info))) {
+        const signed = release === null ? draft : draftFromStatement(release.statement)
+        const { named } = await loadTrusts(publisher, signed, trustState)
+        const entry = await signDraft(publisher, signed, { key, trust: named })
+        if (release === null) entries.push(entry)
+        else answers.push({ release, entry })
       }
     }
   } finally {

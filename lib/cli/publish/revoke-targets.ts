@@ -6,21 +6,34 @@ import { escapeText } from '../../base/format-text.ts'
 import type { PublisherContext } from '../../publish/context.ts'
 import { listIssuedInvites, readInvite } from '../../publish/drafts/invite.ts'
 import type { RevokeTarget } from '../../publish/drafts/revoke.ts'
-import { findNode, isFullKey, nodeLabel, slotsToRevoke } from '../../publish/fleet/find-node.ts'
+import {
+  findNode,
+  isFullKey,
+  liveSlots,
+  nodeLabel,
+  slotsToRevoke,
+  type NodeSlots
+} from '../../publish/fleet/find-node.ts'
 import { readKnownNodes, type KnownNode } from '../../publish/fleet/known-nodes.ts'
 import { withObserver } from '../../publish/fleet/with-observer.ts'
 import { readSeederRecord } from '../../publish/network/seeder-record.ts'
+import { isPrivateNetwork } from '../../publish/private/usable-record.ts'
+import type { SlotClaim } from '../../records/authority/revoked-claims.ts'
 import { findByIdPrefix } from '../../trust/find-by-id-prefix.ts'
+import { listedInvites } from '../../trust/private/current-group.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
 import { fromZ32, toZ32 } from '../../trust/z32.ts'
 import type { CommandContext } from '../shared/program.ts'
 import { readNetworkOptions } from './network-options.ts'
+
+const shownMax = 8
 
 interface Target {
   /** The invite's key, z32. */
   readonly invite: string
   /** Null for the whole invite. */
   readonly slot: number | null
+  readonly claims?: readonly SlotClaim[]
 }
 
 /** An argument that names no invite known here, and the error if it names no node either. */
@@ -42,7 +55,11 @@ export async function resolveRevokeTargets(
     if ('text' in result) unresolved.push(result)
     else targets.push(requireUnambiguous(result, text, findNode(known, text, authority.trustState)))
   }
-  if (unresolved.length > 0) known = await lookUpNodes(context, publisher, authority)
+  // Nodes may have moved to another invite since this home last saw them.
+  const hasMembers = targets.some(({ invite, slot }) =>
+    known.some(({ slots }) => slot === null && slots.some((one) => one.invite === invite))
+  )
+  if (unresolved.length > 0 || hasMembers) known = await lookUpNodes(context, publisher, authority)
   const { trustState } = authority
   const nodes = new Set<KnownNode>()
   for (const { text, error } of unresolved) {
@@ -56,8 +73,52 @@ export async function resolveRevokeTargets(
     }
   }
   const others = known.filter((node) => !nodes.has(node))
-  for (const node of nodes) targets.push(...slotsToRevoke(node, others, trustState))
+  for (const node of nodes) {
+    const { slots, left } = slotsToRevoke(node, others, trustState)
+    const claims = left.map(({ invite, slot }) => ({
+      invite: fromZ32(invite),
+      slot,
+      node: fromZ32(node.key)
+    }))
+    targets.push(...slots.map((slot, index) => ({ ...slot, claims: index === 0 ? claims : [] })))
+    warnOfRemainingKeys(context, node, isPrivateNetwork(trustState) ? left : [])
+  }
+  warnOfMembers(context, targets, others, trustState)
   return { targets: groupByInvite(targets), nodes: [...nodes] }
+}
+
+function warnOfRemainingKeys(
+  { out }: CommandContext,
+  node: KnownNode,
+  left: NodeSlots['left']
+): void {
+  for (const { invite, slot, holder } of left) {
+    out.warn(
+      `${nodeLabel(node)} once had the keys of slot ${slot}, which ${nodeLabel(holder)} keeps; if it may still have them, run "ota-node reset-identity --keep-key --invite FILE" on the latter, and revoke ${invite}:${slot}`
+    )
+  }
+  if (node.hasInvite !== true) return
+  out.warn(
+    `${nodeLabel(node)} still has its invite file, and can join again until you replace that invite`
+  )
+}
+
+/** Names the nodes that have not moved to another invite yet. */
+function warnOfMembers(
+  { out }: CommandContext,
+  targets: readonly Target[],
+  nodes: readonly KnownNode[],
+  trustState: TrustState
+): void {
+  const whole = new Set(targets.filter(({ slot }) => slot === null).map(({ invite }) => invite))
+  const members = nodes.filter((node) => {
+    const slots = liveSlots(node, trustState)
+    return slots.length > 0 && slots.every(({ invite }) => whole.has(invite))
+  })
+  if (members.length === 0) return
+  const names = members.slice(0, shownMax).map((node) => nodeLabel(node))
+  const more = members.length > shownMax ? ` and ${members.length - shownMax} more` : ''
+  out.warn(`no other invite is known for ${names.join(', ')}${more}`)
 }
 
 /** Asks the peers, which updates the known nodes. `--alone` does so only beside a running seeder. */
@@ -97,9 +158,11 @@ async function resolveInviteArgument(
     ((await publisher.disk.stat(path))?.type ?? 'folder') !== 'folder'
   const match = (await isFile(text)) ? null : /^(.+):(\d{1,5})$/.exec(text)
   const [name, slot] = match === null ? [text, null] : [match[1] ?? '', Number(match[2])]
-  const issued = (await listIssuedInvites(publisher)).filter(({ network }) =>
+  const own = (await listIssuedInvites(publisher)).filter(({ network }) =>
     equal(network, trustState.network)
   )
+  const isOther = ({ invite }: { invite: Bytes }) => !own.some((one) => equal(one.invite, invite))
+  const issued = [...own, ...listedInvites(trustState).filter(isOther)]
   if (await isFile(name)) {
     const invite = await readInvite(publisher.disk, name)
     if (equal(invite.network, trustState.network)) return toTarget(invite, slot)
@@ -145,8 +208,10 @@ function toTarget(
 /** A whole invite overrides its slots. */
 function groupByInvite(targets: readonly Target[]): readonly RevokeTarget[] {
   return [...new Set(targets.map(({ invite }) => invite))].map((invite) => {
-    const given = targets.filter((target) => target.invite === invite).map(({ slot }) => slot)
+    const own = targets.filter((target) => target.invite === invite)
+    const given = own.map(({ slot }) => slot)
+    const claims = own.flatMap((target) => target.claims ?? [])
     const slots = given.includes(null) ? [] : given.filter((slot) => slot !== null)
-    return { invite: fromZ32(invite), slots: [...new Set(slots)].toSorted((a, b) => a - b) }
+    return { invite: fromZ32(invite), slots: [...new Set(slots)].toSorted((a, b) => a - b), claims }
   })
 }

@@ -16,6 +16,7 @@ export interface ControlDeps {
   readonly identity: Pick<Identity, 'pair' | 'membership'>
   readonly authority: Pick<Authority, 'trustState' | 'height'>
   readonly pool: Pool
+  readonly inviteFiles?: () => Promise<readonly string[]>
   readonly store: Pick<ReleaseStore, 'feeds'>
   readonly gossip: Pick<
     GossipNetwork,

@@ -34,7 +34,7 @@ export function createControlHandlers(
       const measurements = await deps.traffic?.read()
       return {
         ...status,
-        slot: ownSlot(deps),
+        slot: await ownSlot(deps),
         cloned: deps.gossip.status?.hasClone === true,
         mirrors,
         relay,
@@ -77,8 +77,15 @@ function currentFailures(all: readonly Failure[], status: StatusView): readonly 
   )
 }
 
-function ownSlot({ identity, authority, pool, clock }: ControlDeps): SlotView | null {
-  return inviteSlotStatus(identity, { trustState: authority.trustState, pool }, clock.wallMs())
+async function ownSlot(deps: ControlDeps): Promise<SlotView | null> {
+  const { identity, authority, pool, clock } = deps
+  const inviteFiles = (await deps.inviteFiles?.()) ?? []
+  const view = inviteSlotStatus(
+    identity,
+    { trustState: authority.trustState, pool },
+    clock.wallMs()
+  )
+  return view !== null && inviteFiles.length > 0 ? { ...view, inviteFiles } : view
 }
 
 async function dumpTrust({ authority, pool, store, clock }: ControlDeps): Promise<object> {

@@ -35,7 +35,9 @@ export function diagnoseNetwork(facts: NetworkFacts): readonly Finding[] {
     ...(facts.status === null
       ? []
       : [checkPeers(facts.status, facts), ...checkMirrors(facts.status)]),
-    ...(facts.status === null ? [] : [checkSlot(facts.status), ...checkFiles(facts.status)])
+    ...(facts.status === null
+      ? []
+      : [checkSlot(facts.status), ...checkInvite(facts.status), ...checkFiles(facts.status)])
   ]
 }
 
@@ -148,6 +150,20 @@ function checkFiles({ alarms }: NodeStatus): readonly Finding[] {
   return [finding('files', 'fail', 'an installed release is damaged', remedy)]
 }
 
+export function checkInvite({ slot }: NodeStatus): readonly Finding[] {
+  const copies = (slot?.inviteFiles ?? []).map((path) => {
+    const text = `an invite file is still in ${path}, so revoking this node would not keep it out`
+    const remedy = path.startsWith('/var/lib/cloud/')
+      ? 'user data stays with the provider: give each machine its own invite, from ota-publish invite --count N'
+      : 'delete it'
+    return finding('invite', 'warn', text, remedy)
+  })
+  if (slot?.exposed !== true) return copies
+  const text = 'a removed signer can read releases through the invite of this node'
+  const remedy = 'get a new one and run: ota-node reset-identity --keep-key --invite FILE'
+  return [...copies, finding('invite', 'warn', text, remedy)]
+}
+
 export function checkSlot({ slot: view, cloned }: NodeStatus): Finding {
   if (cloned === true) {
     const remedy = 'stop the copy and run there: ota-node reset-identity'
@@ -157,7 +173,7 @@ export function checkSlot({ slot: view, cloned }: NodeStatus): Finding {
   const name = `slot ${view.slot} of its invite`
   if (view.state === 'held') return finding('slot', 'ok', `${name} is held only by this node`)
   if (view.state === 'doubled') {
-    const remedy = 'stop both nodes and run on each: ota-node reset-identity --keep-key --slot N'
+    const remedy = 'run on the newer node: ota-node reset-identity --keep-key --invite FILE'
     return finding('slot', 'fail', `${name} is claimed by another node too`, remedy)
   }
   const state = view.state === 'refused' ? 'fail' : 'warn'

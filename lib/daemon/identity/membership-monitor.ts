@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { equal, fromText } from '../../base/bytes.ts'
+import { alloc, equal, fromText } from '../../base/bytes.ts'
 import { inBackground, type Closable } from '../../base/resource.ts'
 import { SECOND } from '../../base/units.ts'
 import { maxClockSkewMs } from '../../evidence/offer-results.ts'
@@ -7,17 +7,18 @@ import { decodeMembership, type Membership } from '../../records/authority/membe
 import { checkInvite, claimSlot } from '../../trust/invites.ts'
 import { toZ32 } from '../../trust/z32.ts'
 import type { DaemonContext } from '../context.ts'
-import { keyPath, saveKeyBackup } from './key-backup.ts'
+import { keyPath, readMembership, saveKeyBackup } from './key-backup.ts'
 import { configuredInvite } from './open-identity.ts'
 import { openSlotKeys } from '../../replica/slot-keys.ts'
-import { findRevoke } from '../../trust/membership.ts'
+import { revokedAtMs } from '../../trust/revocations.ts'
 
 const intervalMs = 10 * SECOND
 
 /**
  * Replaces a certificate that does not count, as long as the invite file is there: one for a random
  * slot that another node drew too or that was already revoked, or one dated by a clock that was
- * ahead. The daemon must then restart, which `onRenewed` requests.
+ * ahead. After that or `reset-identity --keep-key`, the daemon must restart, which
+ * `onRenewed` requests.
  */
 export function monitorMembership(
   context: DaemonContext,
@@ -26,8 +27,17 @@ export function monitorMembership(
 ): Closable {
   const { clock, identity, pool } = context
   const check = async (): Promise<void> => {
-    if (identity.membership === null) return
     cancel = schedule()
+    const stored = await readMembership(context.disk, context.home)
+    if (stored !== null && !equal(stored.wire, identity.membership ?? alloc(0))) {
+      const { slot } = stored.certificate
+      context.log('membership-renewed', {
+        slot,
+        text: `the node now uses slot ${slot}: its operator chose it`
+      })
+      return onRenewed()
+    }
+    if (identity.membership === null) return
     // The pool keeps a certificate that it accepted before the clock was corrected.
     const own = decodeMembership(identity.membership)
     const isCounted = pool.seatOf(identity.pair.key) !== null && !isPostdated(own, clock.wallMs())
@@ -72,19 +82,18 @@ function replacementSlot(
   { invite, certificate }: Membership
 ): number | null {
   const { trustState } = authority
-  const revoke = findRevoke(trustState, certificate)
-  if (config.slot !== null || (revoke === undefined && pool.doubledSlots() === 0)) return null
+  const revokedMs = revokedAtMs(trustState, certificate)
+  if (config.slot !== null) return null
   // A node that may itself have been meant stays out, even if it has the invite.
-  if (revoke !== undefined && certificate.issuedMs <= revoke.body.head.issuedMs + maxClockSkewMs)
-    return null
+  if (revokedMs !== null && certificate.issuedMs <= revokedMs + maxClockSkewMs) return null
   const members = pool.sets().find(({ ref }) => ref.type === 0)?.members ?? []
   const claims = members
     .map(({ wire }) => decodeMembership(wire).certificate)
     .filter((claim) => equal(claim.invite, invite.invite) && !equal(claim.node, certificate.node))
   const taken = new Set(claims.map(({ slot }) => slot))
-  if (revoke === undefined && !taken.has(certificate.slot)) return null
+  if (revokedMs === null && !taken.has(certificate.slot)) return null
   const free = Array.from({ length: invite.slots }, (_, slot) => slot).filter(
-    (slot) => !taken.has(slot) && findRevoke(trustState, { ...certificate, slot }) === undefined
+    (slot) => !taken.has(slot) && revokedAtMs(trustState, { ...certificate, slot }) === null
   )
   return free[Math.floor(random.next() * free.length)] ?? null
 }

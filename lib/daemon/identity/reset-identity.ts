@@ -39,7 +39,10 @@ interface Claim {
   readonly slot: number
 }
 
-/** Replaces or removes a stopped node's identity. Returns its new slot. A refusal changes nothing. */
+/**
+ * Replaces or removes a node's identity, and returns its new slot. Only `keep-key` works on a running
+ * node. A refusal changes nothing.
+ */
 export async function resetIdentity(ports: Ports, options: ResetOptions): Promise<number | null> {
   const { home, mode } = options
   if ((await ports.disk.stat(home)) === null) {
@@ -47,6 +50,7 @@ export async function resetIdentity(ports: Ports, options: ResetOptions): Promis
   }
   const lock = await takeLock(join(home, 'lock')).catch((cause: unknown) => {
     if (!isOtaError(cause, 'LOCKED')) throw cause
+    if (mode === 'keep-key') return null
     throw new OtaError('LOCKED', 'the node is running', {
       hint: 'stop its service first, or run: ota-node quit',
       cause
@@ -62,7 +66,7 @@ export async function resetIdentity(ports: Ports, options: ResetOptions): Promis
     }
     return claim?.slot ?? null
   } finally {
-    await lock.close()
+    await lock?.close()
   }
 }
 
@@ -96,12 +100,19 @@ async function chooseClaim(
   if (!equal((await readHomeNetwork(disk, home)) ?? network, network)) {
     throw new OtaError('WRONG_NETWORK', 'the invite is for another network than this home')
   }
-  const old = (await readMembership(disk, home))?.certificate
+  const own = await readMembership(disk, home)
+  const old = own?.certificate
   const oldSlot = old !== undefined && equal(old.invite, invite.invite.invite) ? old.slot : null
   const hint =
     slots === 1
       ? 'pass another invite: --invite FILE'
       : `pass --slot N, with a number from 0 to ${slots - 1} that no node has used`
+  // Nodes that replace an invite cannot collide if each keeps its number.
+  if (slot === null && own !== null && oldSlot === null) {
+    const isAlike = own.invite.slots === slots
+    const same = slots === 1 ? 0 : config.slot !== null || isAlike ? own.certificate.slot : slots
+    if (same < slots) return { invite, slot: same }
+  }
   if (slot === null && config.slot !== null) {
     throw new OtaError('USAGE', 'this node was assigned its slot, so it needs a new one', { hint })
   }

@@ -1,8 +1,10 @@
+import { equal } from '../../base/bytes.ts'
 import type { Pool } from '../../evidence/pool.ts'
 import { decodeMembership } from '../../records/authority/membership.ts'
 import type { Identity } from '../../replica/identity.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
 import { verifyMembership } from '../../trust/membership.ts'
+import { exposedInvites } from '../../trust/private/exposed-invites.ts'
 import { toZ32 } from '../../trust/z32.ts'
 
 /** The invite slot named in this node's certificate. */
@@ -13,6 +15,10 @@ export interface SlotView {
   /** `waiting`: not yet known. `refused`: revoked, or signed by a retired enrol key. */
   readonly state: 'held' | 'doubled' | 'refused' | 'waiting'
   readonly reason: string
+  /** Files on this machine with an invite that can claim another slot. */
+  readonly inviteFiles?: readonly string[]
+  /** Set if a removed enroller can read releases through this invite. */
+  readonly exposed?: true
 }
 
 /**
@@ -27,7 +33,8 @@ export function inviteSlotStatus(
   if (membership === null) return null
   const decoded = decodeMembership(membership)
   const { slot, invite } = decoded.certificate
-  const base = { slot, invite: toZ32(invite) }
+  const isExposed = exposedInvites(trustState).some((one) => equal(one.invite, invite))
+  const base = { slot, invite: toZ32(invite), ...(isExposed && { exposed: true as const }) }
   if (trustState.trust === null)
     return { ...base, state: 'waiting', reason: 'no trust received yet' }
   const seat = verifyMembership(trustState, decoded, nowMs)

@@ -5,8 +5,13 @@ import type { Deployer } from '../../deploy/deployer.ts'
 import type { RunnerStatus } from '../../deploy/runners/registry.ts'
 import type { GossipNetwork } from '../../gossip/gossip-network.ts'
 import type { Node } from '../../node/node.ts'
+import { decodeMembership } from '../../records/authority/membership.ts'
+import { plainReason } from '../../replica/wait-reason.ts'
+import { checkMembershipTerms } from '../../trust/membership.ts'
+import { isBelowCheckpoint } from '../../trust/state/derive-state.ts'
 import type { DaemonContext } from '../context.ts'
 import { countNodesAhead, withCommandPhase } from '../first-install-order.ts'
+import { findInviteCopies } from '../identity/invite-copies.ts'
 import { buildFleetReport } from './fleet-report.ts'
 import { shareFailures, sharesFailures } from './share-failures.ts'
 
@@ -26,8 +31,14 @@ export function publishStatus(
     const { service }: RunnerStatus = services.status()
     const isServiceFailing = service?.health === 'bad'
     const report = buildFleetReport({ status, why, name, failures: failures.all, isServiceFailing })
+    const isIdle = report.state === 'running' || report.state === 'waiting'
     return {
       ...withCommandPhase(report, command.phase),
+      ...(isIdle &&
+        hasEnded(context) && {
+          reason: plainReason('revoked', 'revoked, or its invite has ended')
+        }),
+      hasInvite: name === null ? undefined : (await findInviteCopies(context)).length > 0,
       sharesFailures: trust !== undefined && sharesFailures(config.policy, trust)
     }
   }
@@ -41,6 +52,13 @@ export function publishStatus(
   })
   if (config.policy.status !== 'off') gossip.names.report({ pair: identity.pair, read })
   return { close: node.onEvent(() => gossip.status.refresh()) }
+}
+
+function hasEnded({ identity, authority: { trustState } }: DaemonContext): boolean {
+  if (identity.membership === null || isBelowCheckpoint(trustState) || !trustState.trust)
+    return false
+  const refusal = checkMembershipTerms(trustState, decodeMembership(identity.membership))
+  return refusal?.code === 'NOT_ELIGIBLE'
 }
 
 /** Without an invite the publisher may be a stranger, so the host name is not disclosed. */

@@ -87,7 +87,7 @@ export class MembershipStore {
     const node = toHex(certificate.node)
     this.#wires.set(hex, { wire: membership.wire, node, slotId })
     const shouldRelay = this.#common.add(slotId) || isClash
-    if (shouldRelay) this.#clearCaches()
+    if (shouldRelay || this.#slots.hasClashes) this.#clearCaches()
     else this.#seats.delete(node)
     return { ...base, answer: 'accepted', spread: shouldRelay ? 'eager' : 'none' }
   }
@@ -140,7 +140,7 @@ export class MembershipStore {
     return this.#seated
   }
 
-  /** Number of slots claimed by two keys, unless both have moved to other slots. */
+  /** Number of slots claimed by two keys, unless one has moved to another slot. */
   contestedCount(): number {
     return this.#slots
       .clashes()

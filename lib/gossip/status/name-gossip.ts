@@ -19,7 +19,7 @@ import type { KnownStatus } from './status-table.ts'
 
 /** Four feeds and a reader key, with room for a change of trust. */
 const signerKeysMax = 16
-const anonymous = { name: '', labels: [] }
+const anonymous = { name: '', labels: [], hasInvite: undefined }
 const stateless = {
   channel: '',
   state: '',
@@ -82,7 +82,8 @@ export class NameGossip {
     return this.#deps.status.table.list().map((status) => {
       const named = this.#privateReport(status.key)
       if (named === null) return status
-      return { ...status, report: { ...status.report, name: named.name, labels: named.labels } }
+      const { name, labels, hasInvite } = named
+      return { ...status, report: { ...status.report, name, labels, hasInvite } }
     })
   }
 

@@ -25,6 +25,7 @@ export function buildHello(
       HELLO_FEATURE.status |
       HELLO_FEATURE.privacy |
       HELLO_FEATURE.presence |
+      HELLO_FEATURE.longNonce |
       (supportsDataConnections(options) ? HELLO_FEATURE.data : 0) |
       (learnsAddresses(options) ? HELLO_FEATURE.addresses : 0),
     roles,

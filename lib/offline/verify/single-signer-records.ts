@@ -13,7 +13,8 @@ import {
   type InviteFile
 } from '../../records/signer-exchange.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
-import { hasKey, roleMembers } from '../../trust/state/quorum.ts'
+import { isInviteOf } from '../../trust/revocations.ts'
+import { roleMembers } from '../../trust/state/quorum.ts'
 import { statementId } from '../../trust/ids.ts'
 import { findInviteError } from '../../trust/invites.ts'
 import { verify } from '../../trust/keys.ts'
@@ -95,7 +96,7 @@ function checkInviteAgainstTrust(
   if (!equal(network, expectedNetwork)) {
     return { code: 'WRONG_NETWORK', reason: 'the invite belongs to another network' }
   }
-  if (trust !== null && !hasKey(trust.body, 'enrol', enrol)) {
+  if (trust !== null && !isInviteOf(trust.body, { invite, enrol })) {
     return { code: 'NOT_ELIGIBLE', reason: 'not signed by an enrol key of the current trust' }
   }
   const isRevoked = revokes.some(

@@ -109,13 +109,16 @@ export async function writeInvite(
   path: string,
   file: Bytes
 ): Promise<void> {
-  if ((await publisher.disk.stat(path)) !== null) {
-    throw new OtaError('USAGE', `${path} already exists`, { hint: 'choose another file with -o' })
-  }
+  await refuseExisting(publisher, path)
   const { invite } = decodeInviteFile(file)
   const line = `${toZ32(invite.network)} ${toZ32(invite.invite)} ${invite.slots}\n`
   await publisher.disk.append(invitesPath(publisher), fromText(line))
   await publisher.disk.create(path, toLine(file), 0o600)
+}
+
+export async function refuseExisting({ disk }: PublisherContext, path: string): Promise<void> {
+  if ((await disk.stat(path)) === null) return
+  throw new OtaError('USAGE', `${path} already exists`, { hint: 'choose another file with -o' })
 }
 
 export interface IssuedInvite {

@@ -1,7 +1,13 @@
 import { equal, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import type { Trust } from '../../records/authority/trust.ts'
-import { countSigners, hasQuorum } from '../../trust/state/quorum.ts'
+import {
+  revokedClaimsExtension,
+  revokedClaimsMax,
+  type SlotClaim
+} from '../../records/authority/revoked-claims.ts'
+import { keptInvitesOf } from '../../trust/revocations.ts'
+import { countSigners, hasKey, hasQuorum, roleMembers } from '../../trust/state/quorum.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
 import { toShortZ32, toZ32 } from '../../trust/z32.ts'
 import { createDraft, type Draft } from './request.ts'
@@ -19,6 +25,8 @@ export interface RevokeTarget {
   readonly invite: Bytes
   /** Empty revokes the whole invite. */
   readonly slots: readonly number[]
+  /** The certificates of the revoked nodes for slots that other nodes keep. */
+  readonly claims?: readonly SlotClaim[]
   /** These outcomes may rest on the verdicts of the revoked nodes. */
   readonly inService?: NamedOutcomes
 }
@@ -42,6 +50,16 @@ export function draftRevoke(
       hint: 'revoke the whole invite, or revoke the slots in batches'
     })
   }
+  const { claims = [] } = target
+  if (claims.length > revokedClaimsMax) {
+    throw new OtaError(
+      'USAGE',
+      `too many shared slots: ${claims.length}, at most ${revokedClaimsMax}`,
+      {
+        hint: 'revoke the nodes in batches'
+      }
+    )
+  }
   const earlier = trustState.revokes.filter(
     ({ signers }) => signer === null || signers.some((key) => equal(key, signer))
   )
@@ -56,15 +74,28 @@ export function draftRevoke(
     head: statementHead(trust, nowMs),
     invite: target.invite,
     slots: [...new Set(target.slots)],
-    ext: inServiceExtension(target.inService)
+    ext: [...inServiceExtension(target.inService), ...revokedClaimsExtension(claims)]
   }
   return createDraft(trustState.network, { tag: 'revoke', revoke })
 }
 
 /** The arguments of `revoke` for the revocations that end because `next` removes their key. */
-export function lapsingRevokes({ revokes }: TrustState, next: Trust): readonly string[] {
+export function lapsingRevokes({ revokes, trusts }: TrustState, next: Trust): readonly string[] {
   const lasting = revokes.filter((revoke) => hasQuorum(countSigners(next, 'enrol', revoke)))
-  const lapsing = revokes.filter(({ body }) => !isRevoked(lasting, body))
+  const kept = keptInvitesOf(next)
+  const isCarried = ({ invite, slots }: RevokeTarget): boolean => {
+    const revoked = kept.find((entry) => equal(entry.invite, invite))?.revoked ?? []
+    return slots.length > 0 && slots.every((slot) => revoked.includes(slot))
+  }
+  // If no enrol key that could have signed an invite remains, it ends unless the trust keeps it.
+  const hasEnroller = trusts.some(({ body }) =>
+    roleMembers(body, 'enrol').some(({ key }) => hasKey(next, 'enrol', key))
+  )
+  const hasEnded = ({ invite, slots }: RevokeTarget): boolean =>
+    slots.length === 0 && !hasEnroller && !kept.some((entry) => equal(entry.invite, invite))
+  const isLapsing = (target: RevokeTarget): boolean =>
+    !isRevoked(lasting, target) && !isCarried(target) && !hasEnded(target)
+  const lapsing = revokes.filter(({ body }) => isLapsing(body))
   const args = lapsing.flatMap(({ body: { invite, slots } }) =>
     slots.length === 0 ? [toZ32(invite)] : slots.map((slot) => `${toZ32(invite)}:${slot}`)
   )

@@ -10,6 +10,7 @@ import { currentTrust } from './control.ts'
 import { builderOf, checkThresholds, drawerOf, memberOf } from './initial-trust.ts'
 import { createDraft, type Draft } from './request.ts'
 import { listedReaderKey } from '../../records/authority/privacy.ts'
+import { keepInvites, type KeptInvites } from './keep-invites.ts'
 import { withPrivacy } from './privacy.ts'
 
 export interface NewRoleMember {
@@ -36,6 +37,8 @@ export interface Rotation {
   readonly isPrivate?: boolean
   /** New cards of listed signers, for their reader keys. */
   readonly cards?: readonly Card[]
+  /** Without it, the invites of a removed enrol key end. */
+  readonly keep?: KeptInvites
   readonly expiresMs: number
   readonly allowSplit: boolean
   readonly nowMs: number
@@ -65,7 +68,11 @@ export function proposeTrust(trustState: TrustState, rotation: Rotation): Draft 
   }
   checkThresholds(trust, rotation.allowSplit, (role) => `--need ${role}=`)
   const cards = [...(rotation.cards ?? []), ...rotation.add.map(({ card }) => card)]
-  const next = withPrivacy(trust, rotation.isPrivate === true, cards)
+  const next = withPrivacy(
+    keepInvites(trustState, trust, rotation.keep ?? null),
+    rotation.isPrivate === true,
+    cards
+  )
   for (const { label, key } of rotation.cards ?? []) {
     if (listedReaderKey(next, key) !== null) continue
     throw new OtaError('USAGE', `the card of "${label}" adds no reader key`, {

@@ -1,12 +1,9 @@
 /** Finds the node that an operator means. Nodes choose their names, so any doubt is an error. */
 import { OtaError } from '../../base/errors.ts'
 import { escapeText } from '../../base/format-text.ts'
-import { findRevoke } from '../../trust/membership.ts'
-import type { TrustState } from '../../trust/state/trust-state.ts'
+import { revokedAtMs, type Revocations as Revokes } from '../../trust/revocations.ts'
 import { fromZ32 } from '../../trust/z32.ts'
 import { isSameSlot, type KnownNode, type KnownSlot } from './known-nodes.ts'
-
-type Revokes = Pick<TrustState, 'revokes'>
 
 const minPrefixLength = 6
 const maxListed = 8
@@ -41,34 +38,47 @@ export function findNode(
   return exact.find((node) => active.includes(node)) ?? exact[0] ?? null
 }
 
+export interface NodeSlots {
+  readonly slots: readonly KnownSlot[]
+  /** Slots that it has left to another node, and of which only its certificate is revoked. */
+  readonly left: readonly (KnownSlot & { readonly holder: KnownNode })[]
+}
+
 /**
- * The slots to revoke to end the membership of `node`. Anyone with the invite file can claim any
- * slot, so this throws `USAGE` if one is also claimed by a node in `others`.
+ * What to revoke to end the membership of `node`. Anyone with the invite file can claim any slot, so
+ * this throws `USAGE` if it would take the only slot of a node in `others`.
  */
 export function slotsToRevoke(
   node: KnownNode,
   others: readonly KnownNode[],
   trustState: Revokes
-): readonly KnownSlot[] {
+): NodeSlots {
   if (node.slots.length === 0) {
     throw new OtaError('USAGE', `node ${nodeLabel(node)} holds no slot of an invite`, {
       hint: 'it joined without one, or it is already revoked'
     })
   }
-  const slots = liveSlots(node, trustState)
-  if (slots.length === 0) throw new OtaError('NOTHING_TO_DO', `node ${nodeLabel(node)} is revoked`)
-  for (const slot of slots) {
-    const other = others.find((entry) => entry.slots.some((claim) => isSameSlot(claim, slot)))
-    if (other === undefined) continue
-    const moved = liveSlots(other, trustState).length > 1 ? ', which has another slot too' : ''
-    const args = slots.map((entry) => `${entry.invite}:${entry.slot}`).join(' ')
-    throw new OtaError(
-      'USAGE',
-      `slot ${slot.slot} of node ${nodeLabel(node)} is also claimed by ${nodeLabel(other)}${moved}`,
-      { hint: `to end both claims: ota-publish revoke ${args}` }
-    )
-  }
-  return slots
+  const live = liveSlots(node, trustState)
+  if (live.length === 0) throw new OtaError('NOTHING_TO_DO', `node ${nodeLabel(node)} is revoked`)
+  const holderOf = (slot: KnownSlot): KnownNode | undefined =>
+    others.find((other) => {
+      if (!other.slots.some((claim) => isSameSlot(claim, slot))) return false
+      const own = liveSlots(other, trustState)
+      return own.length > 0 && own.every((claim) => live.some((one) => isSameSlot(one, claim)))
+    })
+  const left = live.flatMap((slot) => {
+    const holder = holderOf(slot)
+    return holder === undefined ? [] : [{ ...slot, holder }]
+  })
+  const slots = live.filter((slot) => !left.some((one) => isSameSlot(one, slot)))
+  const [shared] = left
+  if (slots.length > 0 || shared === undefined) return { slots, left }
+  const args = live.map((entry) => `${entry.invite}:${entry.slot}`).join(' ')
+  throw new OtaError(
+    'USAGE',
+    `slot ${shared.slot} of node ${nodeLabel(node)} is also claimed by ${nodeLabel(shared.holder)}`,
+    { hint: `to end both claims: ota-publish revoke ${args}` }
+  )
 }
 
 /** The key and the current name, safe for a terminal. */
@@ -109,12 +119,13 @@ function mayLookAlike(a: string, b: string): boolean {
   return a === b || (low < '\u0080' && high >= '\u0080' && !distinctScripts.test(high))
 }
 
-function liveSlots({ slots }: KnownNode, trustState: Revokes): readonly KnownSlot[] {
+export function liveSlots({ key, slots }: KnownNode, trustState: Revokes): readonly KnownSlot[] {
+  const node = fromZ32(key)
   return slots.filter(
-    ({ invite, slot }) => findRevoke(trustState, { invite: fromZ32(invite), slot }) === undefined
+    ({ invite, slot }) => revokedAtMs(trustState, { invite: fromZ32(invite), slot, node }) === null
   )
 }
 
-function isRevoked(node: KnownNode, trustState: Revokes): boolean {
+export function isRevoked(node: KnownNode, trustState: Revokes): boolean {
   return node.slots.length > 0 && liveSlots(node, trustState).length === 0
 }

@@ -31,6 +31,8 @@ export interface KnownNode {
   readonly names: readonly KnownName[]
   /** Every slot that was certified for the key, revoked or not. */
   readonly slots: readonly KnownSlot[]
+  /** Whether its last status said that its invite file is still on the machine. */
+  readonly hasInvite?: boolean | undefined
   readonly seenMs: number
 }
 
@@ -50,6 +52,7 @@ const node = json.object<KnownNode>({
   key: ['key', key],
   names: ['names', json.array(name)],
   slots: ['slots', json.array(slot)],
+  hasInvite: ['hasInvite', json.optional(json.boolean)],
   seenMs: ['seenMs', json.number]
 })
 const file = json.object<{ nodes: readonly KnownNode[] }>(
@@ -96,7 +99,8 @@ export function mergeNodes(
     // A private name may not have arrived yet.
     const names = current.name === '' ? entry.names : [current, ...former].slice(0, maxNames)
     const seenMs = Math.max(entry.seenMs, nowMs - status.ageMs)
-    nodes.set(entry.key, { ...entry, names, seenMs })
+    const { hasInvite = entry.hasInvite } = status.report
+    nodes.set(entry.key, { ...entry, names, seenMs, ...(hasInvite !== undefined && { hasInvite }) })
   }
   return [...nodes.values()]
     .filter(({ slots, seenMs }) => slots.length > 0 || nowMs - seenMs < retentionMs)

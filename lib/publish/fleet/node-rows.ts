@@ -22,6 +22,8 @@ export interface NodeRowInput {
 
 type Releases = ReadonlyMap<string, KnownRelease>
 
+export const inviteDetail = 'still has its invite file'
+
 const collator = new Intl.Collator('en', { numeric: true })
 const prefixOf = (id: Bytes): string => toHex(id.subarray(0, 8))
 
@@ -57,6 +59,7 @@ function statusRow(input: NodeRowInput, releases: Releases, status: KnownStatus)
   const details = [
     isCurrent ? '' : `last reported: ${report.state}`,
     reason === null ? '' : subject + describeReason(reason),
+    report.hasInvite === true ? inviteDetail : '',
     rates === null || report.state === 'running' ? '' : describeRates(rates)
   ]
   return {

@@ -27,7 +27,7 @@ import { cachedPatches } from '../patches/cache.ts'
 import { sourceCore } from '../source-core.ts'
 import { saveCipher } from './cipher-cache.ts'
 import { requireUsableRecord } from './usable-record.ts'
-import { unlistedInvites } from './key-record.ts'
+import { warnOfKeyRecord } from './record-warnings.ts'
 
 /**
  * Draws a release key and replaces each core by its ciphertext, of which only the hash is computed
@@ -40,9 +40,7 @@ export async function encryptRelease(
   drafted: Release
 ): Promise<Release> {
   const record = requireUsableRecord(trustState)
-  for (const invite of await unlistedInvites(publisher, trustState, record)) {
-    out.warn(`the nodes of invite ${out.id(invite)} cannot read this: run ota-publish rekey FILE`)
-  }
+  await warnOfKeyRecord({ out }, publisher, trustState)
   // Encoding sorts the artifacts, and the envelope follows that order.
   const plain = decodeRelease(encodeRelease(drafted))
   const cores = releaseCores(plain)

@@ -1,5 +1,5 @@
 /** The key record of a private network, and the statements that carry it in parts. */
-import type { Bytes } from '../../base/bytes.ts'
+import { alloc, concat, isZero, type Bytes } from '../../base/bytes.ts'
 import { authorityBytesMax } from '../../base/limits.ts'
 import { decodeWhole, encodeWhole, refine, struct, type Codec } from '../codec/codec.ts'
 import { inOrder, list } from '../codec/collections.ts'
@@ -12,7 +12,8 @@ export const keyPartBytes = 12_000
 export const keyPartsMax = 32
 export const earlierGroupsMax = 128
 const invitesMax = 2_048
-const recordBytesMax = keyPartBytes * keyPartsMax
+const enrollersMax = 64
+export const recordBytesMax = keyPartBytes * keyPartsMax
 
 /** A slice of an encoded record, signed by `author`, who holds an enrol key. */
 export interface KeyPart {
@@ -90,8 +91,26 @@ const record = struct<KeyRecord>({
   earlier: blob(16 + 32 * earlierGroupsMax),
   signers: list(256, struct<ReaderBox>({ reader: key, box: secretBox })),
   invites: inOrder(invitesMax, inviteEntry),
-  enrollers: list(64, struct<ReaderBox>({ reader: key, box: blob(16 + 32 * invitesMax) }))
+  enrollers: list(enrollersMax, struct<ReaderBox>({ reader: key, box: blob(16 + 32 * invitesMax) }))
 })
+
+/**
+ * Adds the trust version under which each invite was issued, or 0 if unknown. It takes the place of
+ * an enroller with an invalid key, which older versions pass over.
+ */
+export function withIssueVersions(value: KeyRecord, versions: readonly number[]): KeyRecord {
+  if (value.enrollers.length >= enrollersMax) return value
+  const box = concat(versions.map((version) => encodeWhole(u32, version, 'version')))
+  return { ...value, enrollers: [{ reader: alloc(32), box }, ...value.enrollers] }
+}
+
+/** In the order of the invites; empty if the record has none. */
+export function issueVersionsOf({ invites, enrollers }: KeyRecord): readonly number[] {
+  const box = enrollers.find(({ reader }) => isZero(reader))?.box
+  if (box?.byteLength !== 4 * invites.length) return []
+  const view = new DataView(box.buffer, box.byteOffset, box.byteLength)
+  return invites.map((_, index) => view.getUint32(4 * index, true))
+}
 
 export function encodeKeyPart(value: KeyPart): Bytes {
   return encodeWhole(part, value, 'key record part')

@@ -7,7 +7,14 @@ import { id, name, u32, u8, uint } from '../codec/primitives.ts'
 export const HELLO_ROLE = { servesBytes: 1, catchingUp: 2, certified: 4, keepsKey: 8 } as const
 
 /** Bits of `features` in HELLO: optional capabilities beyond the protocol version. */
-export const HELLO_FEATURE = { data: 1, status: 2, addresses: 4, privacy: 8, presence: 16 } as const
+export const HELLO_FEATURE = {
+  data: 1,
+  status: 2,
+  addresses: 4,
+  privacy: 8,
+  presence: 16,
+  longNonce: 32
+} as const
 
 /** The channel and order of the release that a node runs. */
 export interface Running {

@@ -12,7 +12,8 @@ import type { Ledger } from '../state/ledger.ts'
 import { byNumber } from '../state/release-order.ts'
 import { byChannel } from '../state/derive-state.ts'
 import { isLiveControl, isNewestEra } from '../queries/state-digest.ts'
-import { keyPartOf } from '../private/held-records.ts'
+import { rotatedKeysOf } from '../../records/authority/kept-invites.ts'
+import { heldRecords, keyPartOf } from '../private/held-records.ts'
 
 /** How far a batch may exceed the statement limit before eviction runs. */
 const batchSlack = 256
@@ -129,7 +130,8 @@ function scan(ledger: Ledger, inUse: readonly Bytes[]): ScanResult {
 }
 
 /** Eviction order. Null if never evicted, or only as the oldest release of its channel. */
-function evictionRank({ parsed, status }: HeldStatement, trustState: TrustState): number | null {
+function evictionRank(held: HeldStatement, trustState: TrustState): number | null {
+  const { parsed, status } = held
   switch (parsed.tag) {
     case 'trust':
       return null
@@ -150,8 +152,17 @@ function evictionRank({ parsed, status }: HeldStatement, trustState: TrustState)
       return status.tag === 'refused' ? 0 : 2
     case 'other':
     default:
-      return status.tag === 'admitted' && keyPartOf(parsed) !== null ? null : 2
+      return isNeededKeyPart(held, trustState) ? null : 2
   }
+}
+
+/** A former enroller's record is needed until a successor has taken over its keys and invites. */
+function isNeededKeyPart({ parsed, status }: HeldStatement, trustState: TrustState): boolean {
+  const part = keyPartOf(parsed)
+  if (part === null || status.tag === 'admitted') return part !== null
+  const rotated = trustState.trust === null ? [] : rotatedKeysOf(trustState.trust.body)
+  if (rotated.some(({ enrol }) => equal(enrol, part.author))) return true
+  return !heldRecords(trustState).some(({ isInForce }) => isInForce)
 }
 
 /** A resume protects its release; an unlifted abort protects the release its floor names. */

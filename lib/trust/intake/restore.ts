@@ -1,12 +1,13 @@
 import { toHex, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
+import { keyPartType } from '../../records/authority/key-record.ts'
 import type { Statement } from '../../records/authority/statement.ts'
 import type { TrustStateInput, TrustState } from '../state/trust-state.ts'
 import type { ParsedStatement } from '../state/known-statement.ts'
 import { Ledger } from '../state/ledger.ts'
 import { trustKeys } from '../state/quorum.ts'
 import { toStateInput, deriveTrustState, advanceChain } from '../state/derive-state.ts'
-import { eligibleKeys, mergeSignatures, withEntries } from './signatures.ts'
+import { eligibleKeys, enrolKeysOfChain, mergeSignatures, withEntries } from './signatures.ts'
 import { excessPending } from './pending-limits.ts'
 import { readStatement } from './read-statement.ts'
 
@@ -75,13 +76,11 @@ interface DecodedItem {
 }
 
 function verifyItem(trustState: TrustState, { parsed, entries, settled }: DecodedItem): Item {
-  return {
-    parsed: withEntries(
-      parsed,
-      mergeSignatures(trustState, parsed, { entries, eligible: eligibleKeys(trustState, parsed) })
-    ),
-    settled
-  }
+  // The key record of a former enroller still opens releases, and its successor builds on it.
+  const isKeyPart = settled && parsed.tag === 'other' && parsed.known.body.type === keyPartType
+  const eligible = isKeyPart ? enrolKeysOfChain(trustState) : eligibleKeys(trustState, parsed)
+  const merged = mergeSignatures(trustState, parsed, { entries, eligible })
+  return { parsed: withEntries(parsed, merged), settled }
 }
 
 interface Item {

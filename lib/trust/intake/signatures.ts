@@ -61,6 +61,10 @@ export function eligibleKeys(trustState: TrustState, parsed: ParsedStatement): K
   }
 }
 
+export function enrolKeysOfChain(trustState: TrustState): KeySet {
+  return keySet(...chainTrusts(trustState).map(roleKeys('enrol')))
+}
+
 function chainTrusts({ network, trust, trusts, fork, held }: TrustState): readonly KnownTrust[] {
   const ancestors = unlinkedAncestors(network, trusts, held)
   return [...new Set([...ancestors, ...trusts, ...fork, ...(trust ? [trust] : [])])]

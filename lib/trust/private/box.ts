@@ -10,6 +10,9 @@ export interface BoxPair {
   readonly secret: Bytes
 }
 
+/** A counter, or all 24 bytes. */
+type Nonce = number | Bytes
+
 const macBytes = 16
 export const sealBytes = 48
 
@@ -33,14 +36,14 @@ export function boxPairOf(pair: KeyPair): BoxPair {
 }
 
 /** Two keys must never exchange different messages under one `nonce`. Throws `BAD_KEY`. */
-export function box(message: Bytes, nonce: number, from: BoxPair, to: Bytes): Bytes {
+export function box(message: Bytes, nonce: Nonce, from: BoxPair, to: Bytes): Bytes {
   const out = alloc(message.byteLength + macBytes)
   withRecipient(() => sodium.crypto_box_easy(out, message, toNonce(nonce), to, from.secret))
   return out
 }
 
 /** Null if the box was modified or is for another key. */
-export function openBox(bytes: Bytes, nonce: number, from: Bytes, to: BoxPair): Bytes | null {
+export function openBox(bytes: Bytes, nonce: Nonce, from: Bytes, to: BoxPair): Bytes | null {
   if (bytes.byteLength < macBytes) return null
   const out = alloc(bytes.byteLength - macBytes)
   return sodium.crypto_box_open_easy(out, bytes, toNonce(nonce), from, to.secret) ? out : null
@@ -67,7 +70,8 @@ export function streamXor(bytes: Bytes, nonce: number, key: Bytes): Bytes {
   return out
 }
 
-function toNonce(value: number): Bytes {
+function toNonce(value: Nonce): Bytes {
+  if (typeof value !== 'number') return value
   const nonce = new Uint8Array(24)
   new DataView(nonce.buffer).setUint32(0, value, true)
   return nonce

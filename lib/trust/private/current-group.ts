@@ -2,7 +2,8 @@
 import { equal, toHex, type Bytes } from '../../base/bytes.ts'
 import type { InviteEntry, KeyRecord } from '../../records/authority/key-record.ts'
 import type { Trust } from '../../records/authority/trust.ts'
-import { hasKey, roleMembers } from '../state/quorum.ts'
+import { isInviteOf, keptInvitesOf, revokedSlotsOf } from '../revocations.ts'
+import { roleMembers } from '../state/quorum.ts'
 import type { TrustState } from '../state/trust-state.ts'
 import { heldRecords, type HeldRecord } from './held-records.ts'
 import { readerKeys, readerRoles } from './readers.ts'
@@ -42,16 +43,40 @@ export function currentGroup(
 
 /** The slots that the entry or a revocation excludes; null if the whole invite has ended. */
 export function revokedSlots(
-  { trust, revokes }: TrustState,
+  trustState: TrustState,
   entry: Omit<InviteEntry, 'boxes'>,
   planned: readonly Revocation[]
 ): readonly number[] | null {
-  if (trust === null || !hasKey(trust.body, 'enrol', entry.enrol)) return null
-  const all = [...revokes.map(({ body }) => body), ...planned]
-  const matching = all.filter(({ invite }) => equal(invite, entry.invite))
-  if (matching.some(({ slots }) => slots.length === 0)) return null
-  const slots = new Set([...entry.revoked, ...matching.flatMap((revocation) => revocation.slots)])
+  if (trustState.trust === null || !isInviteOf(trustState.trust.body, entry)) return null
+  const revoked = revokedSlotsOf(trustState, entry.invite)
+  const matching = planned.filter(({ invite }) => equal(invite, entry.invite))
+  if (revoked === null || matching.some(({ slots }) => slots.length === 0)) return null
+  const slots = new Set([...entry.revoked, ...revoked, ...matching.flatMap((one) => one.slots)])
   return [...slots].filter((slot) => slot < entry.slots)
+}
+
+/**
+ * The invites that the next record must list, with every slot that a record or revocation excludes.
+ * A record that is no longer in force contributes only the invites that the trust keeps.
+ */
+export function listedInvites(
+  trustState: TrustState,
+  planned: readonly Revocation[] = []
+): readonly Omit<InviteEntry, 'boxes'>[] {
+  const kept = new Set(keptInvitesOf(trustState.trust?.body).map(({ invite }) => toHex(invite)))
+  const merged = new Map<string, Omit<InviteEntry, 'boxes'>>()
+  const held = heldRecords(trustState)
+  for (const { isInForce, read } of held.toSorted((a, b) => +b.isInForce - +a.isInForce)) {
+    for (const entry of read()?.invites ?? []) {
+      const name = toHex(entry.invite)
+      if (!isInForce && !kept.has(name)) continue
+      const { invite, enrol, slots, revoked: earlier } = merged.get(name) ?? entry
+      const listed = { invite, enrol, slots, revoked: [...earlier, ...entry.revoked] }
+      const revoked = revokedSlots(trustState, listed, planned)
+      if (revoked !== null) merged.set(name, { ...listed, revoked })
+    }
+  }
+  return [...merged.values()]
 }
 
 /** A signer who came and went may have been given the key by a record that no longer counts. */

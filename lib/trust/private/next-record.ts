@@ -9,6 +9,7 @@ import {
   keyPartBytes,
   keyPartsMax,
   keyPartType,
+  withIssueVersions,
   type KeyPart,
   type KeyRecord
 } from '../../records/authority/key-record.ts'
@@ -16,16 +17,24 @@ import { envelopeOf } from '../../records/authority/privacy.ts'
 import { encodeCanonical, type Statement } from '../../records/authority/statement.ts'
 import type { InviteFile } from '../../records/signer-exchange.ts'
 import { hash } from '../hash.ts'
+import { keptInvitesOf } from '../revocations.ts'
 import { wipe } from '../secretbox.ts'
 import type { KnownRelease } from '../state/known-statement.ts'
 import type { TrustState } from '../state/trust-state.ts'
 import { toShortZ32 } from '../z32.ts'
 import { boxPairFromSeed, type BoxPair } from './box.ts'
-import { currentGroup, revokedSlots, type Revocation } from './current-group.ts'
-import { heldRecords } from './held-records.ts'
-import { treeSeedOf } from './key-tree.ts'
+import { currentGroup, listedInvites, revokedSlots, type Revocation } from './current-group.ts'
+import { issueVersions } from './exposed-invites.ts'
+import { heldRecords, type HeldRecord } from './held-records.ts'
+import { deriveSlotKeys, treeSeedOf } from './key-tree.ts'
 import { readerKeys, readerRoles } from './readers.ts'
-import { openGroupSecrets, openInvites, sealRecord, type InviteSecret } from './record-boxes.ts'
+import {
+  openGroupSecrets,
+  openInvites,
+  sealRecord,
+  type InviteSecret,
+  type ReaderSecret
+} from './record-boxes.ts'
 
 /** Groups kept without a known release, which may be on its way. */
 const recentGroups = 16
@@ -34,6 +43,8 @@ export interface RecordChange {
   /** The enrol key that will sign, and its reader key. */
   readonly author: Bytes
   readonly reader: BoxPair
+  /** The reader keys of the enrol keys that it replaces. */
+  readonly formerReaders?: readonly BoxPair[]
   readonly added: readonly InviteFile[]
   readonly revoked: readonly Revocation[]
   readonly nowMs: number
@@ -55,7 +66,7 @@ export function nextRecord(
 ): NextRecord {
   const { network, trust } = trustState
   if (trust === null) throw new OtaError('TRUST_GAP', 'no trust has been received yet')
-  const { author, reader, nowMs } = change
+  const { author, reader, formerReaders = [], added, nowMs } = change
   const held = heldRecords(trustState)
   const inForce = held.filter(({ isInForce }) => isInForce)
   const current = currentGroup(trustState, change.revoked)
@@ -65,21 +76,26 @@ export function nextRecord(
   const secret = kept ?? random.fill(alloc(32))
   const known = held
     .flatMap(({ read }) => read() ?? [])
-    .flatMap((record) => openGroupSecrets(record, reader))
+    .flatMap((record) => {
+      const readers = [reader, ...formerReaders, ...slotReaders(record, added)]
+      return readers.flatMap((one) => openGroupSecrets(record, one))
+    })
     .filter((other) => !equal(other, secret))
   const content = {
     secret,
     earlier: selectEarlier(trustState, known),
     signers: readerKeys(trust.body, readerRoles),
     enrollers: readerKeys(trust.body, ['enrol']),
-    invites: liveInvites(
-      trustState,
-      inForce.flatMap(({ read }) => read() ?? []),
-      change
-    )
+    invites: liveInvites(trustState, held, change)
   }
   const senderSeed = random.fill(alloc(32))
-  const record = sealRecord(content, senderSeed)
+  const sealed = sealRecord(content, senderSeed)
+  const versionOf = issueVersions(trustState)
+  const versions = content.invites.map(({ invite }) =>
+    versionOf(invite, added.find((file) => equal(file.invite.invite, invite))?.join.version)
+  )
+  // Under the first trust, no invite can be newer than a removal.
+  const record = trust.body.version === 1 ? sealed : withIssueVersions(sealed, versions)
   const treeSeeds = content.invites.map(({ treeSeed }) => treeSeed)
   for (const bytes of [senderSeed, secret, ...known, ...treeSeeds]) wipe(bytes)
   const head = { trustVersion: trust.body.version, trustId: trust.id, issuedMs: nowMs }
@@ -88,37 +104,61 @@ export function nextRecord(
   return { record, parts, isRotated: kept === undefined }
 }
 
-/** Merges the invites of all records. A slot that one of them excludes stays excluded. */
+/** Finds the tree seed of each invite. A kept invite without one is left out until it is supplied. */
 function liveInvites(
   trustState: TrustState,
-  records: readonly KeyRecord[],
-  { reader, added, revoked: planned }: RecordChange
+  held: readonly HeldRecord[],
+  { reader, formerReaders = [], added, revoked: planned }: RecordChange
 ): readonly InviteSecret[] {
-  const opened: readonly InviteSecret[] = [
-    ...added.map(({ invite: { invite, enrol, slots }, seed }) => {
-      return { invite, enrol, slots, revoked: [], treeSeed: treeSeedOf(seed) }
-    }),
-    ...records.flatMap((record) => openInvites(record, reader))
-  ]
-  const entries = records.flatMap(({ invites }) => invites)
-  const excluded = entries.filter(({ revoked }) => revoked.length > 0)
-  const revocations = [
-    ...planned,
-    ...excluded.map(({ invite, revoked }) => ({ invite, slots: revoked }))
-  ]
+  const kept = new Set(keptInvitesOf(trustState.trust?.body).map(({ invite }) => toHex(invite)))
+  const opened = (isInForce: boolean): readonly InviteSecret[] =>
+    held
+      .flatMap((record) => (record.isInForce === isInForce ? (record.read() ?? []) : []))
+      .flatMap((record) => [reader, ...formerReaders].flatMap((pair) => openInvites(record, pair)))
+      .filter(({ invite }) => isInForce || kept.has(toHex(invite)))
+  const files = added.map(({ invite: { invite, enrol, slots }, seed }) => {
+    return { invite, enrol, slots, revoked: [], treeSeed: treeSeedOf(seed) }
+  })
+  const listed = new Map(listedInvites(trustState, planned).map((one) => [toHex(one.invite), one]))
   const live = new Map<string, InviteSecret>()
-  for (const entry of [...opened, ...entries]) {
+  for (const entry of [...files, ...opened(true), ...opened(false)]) {
     const name = toHex(entry.invite)
-    const revoked = live.has(name) ? null : revokedSlots(trustState, entry, revocations)
-    if (revoked === null) continue
-    if (!('treeSeed' in entry)) {
-      throw new OtaError('NO_KEY', `this key is newer than invite ${toShortZ32(entry.invite)}`, {
-        hint: 'an earlier enroller runs "ota-publish rekey", or you do with the invite file'
-      })
-    }
-    live.set(name, { ...entry, revoked })
+    const known = { ...entry, revoked: listed.get(name)?.revoked ?? [] }
+    const revoked = live.has(name) ? null : revokedSlots(trustState, known, planned)
+    if (revoked !== null) live.set(name, { ...entry, revoked })
+  }
+  for (const { invite } of held.flatMap((one) => (one.isInForce && one.read()?.invites) || [])) {
+    if (live.has(toHex(invite)) || !listed.has(toHex(invite))) continue
+    throw new OtaError('NO_KEY', `this key is newer than invite ${toShortZ32(invite)}`, {
+      hint: 'an earlier enroller runs "ota-publish rekey", or you do with the invite file'
+    })
   }
   return [...live.values()]
+}
+
+/** The keys of a slot of each given invite that `record` includes. */
+function slotReaders(record: KeyRecord, files: readonly InviteFile[]): readonly ReaderSecret[] {
+  return files.flatMap((file) => {
+    const entry = record.invites.find(({ invite }) => equal(invite, file.invite.invite))
+    if (entry === undefined) return []
+    const revoked = new Set(entry.revoked)
+    let slot = 0
+    while (revoked.has(slot)) slot++
+    return deriveSlotKeys(file, slot)
+  })
+}
+
+/** Whether a kept invite or a known release is beyond `readers`, as after a rotation. */
+export function needsFormerReader(trustState: TrustState, readers: readonly BoxPair[]): boolean {
+  const records = heldRecords(trustState).flatMap(({ read }) => read() ?? [])
+  const secrets = records.flatMap((one) => readers.flatMap((pair) => openGroupSecrets(one, pair)))
+  const seeds = records.flatMap((one) => readers.flatMap((pair) => openInvites(one, pair)))
+  const opened = new Set([
+    ...secrets.map((secret) => toHex(boxPairFromSeed(secret).key)),
+    ...seeds.map(({ invite }) => toHex(invite))
+  ])
+  const invites = listedInvites(trustState).map(({ invite }) => toHex(invite))
+  return [...invites, ...trustState.releases.flatMap(groupOf)].some((name) => !opened.has(name))
 }
 
 /** Keeps the newest groups, and those that held releases use. `secrets` are newest first. */

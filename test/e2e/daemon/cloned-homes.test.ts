@@ -3,6 +3,9 @@ import test from 'brittle'
 import { existsSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { DAY } from '../../../lib/base/units.ts'
+import { realDisk } from '../../../lib/host/system/disk.ts'
+import { readInvite } from '../../../lib/publish/read-invite.ts'
+import { toZ32 } from '../../../lib/trust/z32.ts'
 import { Site, type SiteNode } from '../../support/damage/site.ts'
 import { reservePort } from '../../support/ports.ts'
 
@@ -93,7 +96,7 @@ test('each copy of a golden image enrols at its first start', options, async (t)
   t.is(keys.size, 4)
 })
 
-test('two machines that drew one slot move to free ones', options, async (t) => {
+test('two machines that drew one slot both count once one has moved', options, async (t) => {
   const site = await Site.create(t)
   const image = site.node()
   await image.must('join', site.invite)
@@ -102,14 +105,22 @@ test('two machines that drew one slot move to free ones', options, async (t) => 
   // A slot that is not in the configuration counts as drawn.
   for (const node of nodes) await node.must('reset-identity', '--slot', '7')
   await nodes[1].start(await listen(nodes[0]))
-  for (const node of nodes) {
-    await node.until('another slot', async () => {
-      const slot = (await node.status())?.slot
-      return slot?.state === 'held' && slot.slot !== 7
-    })
-    await node.serves('1.0.0 has ')
-    t.ok(node.logged('membership-renewed'))
-  }
+  const slots = () => Promise.all(nodes.map(async (node) => (await node.status())?.slot))
+  await nodes[0].until('two slots that count', async () => {
+    const [first, second] = await slots()
+    return first?.state === 'held' && second?.state === 'held' && first.slot !== second.slot
+  })
+  for (const node of nodes) await node.serves('1.0.0 has ')
+  t.ok(nodes.some((node) => node.logged('membership-renewed')))
+
+  const started = nodes[0].events.filter(({ event }) => event === 'slot-started').length
+  const other = site.publisher.signers.file('other.invite')
+  await site.publisher.signers.must('a', 'invite', '-o', other)
+  await nodes[0].must('reset-identity', '--keep-key', '--invite', other)
+  const { invite } = (await readInvite(realDisk(), other)).invite
+  await nodes[0].until('the new invite', async () => (await slots())[0]?.invite === toZ32(invite))
+  const starts = nodes[0].events.filter(({ event }) => event === 'slot-started').length
+  t.is(starts, started, 'a running node replaces its invite without restarting its app')
 })
 
 test(

@@ -44,11 +44,9 @@ export class PrivateTeam extends InProcessSigners {
   }
 
   /** Writes a data release to `site`. Its large file changes little, so a patch is the best route. */
-  writeSite(version: string): void {
+  writeSite(version: string, length = 4_000): void {
     mkdirSync(this.file('site'), { recursive: true })
-    const lines = Array.from({ length: 4_000 }, (_, i) =>
-      (Math.imul(i, 2_654_435_761) >>> 0).toString(36)
-    )
+    const lines = Array.from({ length }, (_, i) => (Math.imul(i, 2_654_435_761) >>> 0).toString(36))
     writeFileSync(this.file('site/large.txt'), `${lines.join('\n')}\n${version}`)
     writeFileSync(this.file(`site/${secretName}`), secretText(version))
     writeFileSync(this.file('site/ota.json'), JSON.stringify({ ota: 1, name: 'site', version }))

@@ -50,7 +50,7 @@ test('S103 a slot claimed by a second node is doubled', (t) => {
   pool.offer(makeMembership({ network: network.id, slot: 3, node: 2 }).wire, testNowMs)
   t.is(stateOf(trustState, pool), 'doubled')
   pool.offer(makeMembership({ network: network.id, slot: 4, node: 2 }).wire, testNowMs)
-  t.is(stateOf(trustState, pool), 'doubled', 'until it is revoked')
+  t.is(stateOf(trustState, pool), 'held', 'once the other node has moved')
 })
 
 test('a revoked slot is refused; without a trust it waits; without a slot it is null', (t) => {

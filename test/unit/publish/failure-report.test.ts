@@ -1,5 +1,6 @@
 // Tests the format, encryption and display of a node's failures.
 import test from 'brittle'
+import { HELLO_FEATURE } from '../../../lib/records/frames/hello.ts'
 import { alloc, fromHex, fromText, toHex } from '../../../lib/base/bytes.ts'
 import { failureData, failureLines } from '../../../lib/cli/publish/output/failures.ts'
 import { sharesFailures } from '../../../lib/daemon/status/share-failures.ts'
@@ -60,6 +61,25 @@ test('signer proofs match their test vectors and hold in one direction only', (t
     t.absent(verifySignerProof(link, proof, swarm))
     t.absent(verifySignerProof({ ...link, outbound: false, linkKey: fill(32, 4) }, proof, swarm))
   }
+})
+
+test('with a peer that understands it, a reader proof takes its whole nonce from the connection', (t) => {
+  const [signer, swarm] = [keyPairFromSeed(fill(32, 1)), keyPairFromSeed(fill(32, 2))]
+  const hello = { features: HELLO_FEATURE.longNonce }
+  const link = { key: swarm.key, linkKey: fill(32, 3), outbound: true, hello }
+  const proof = proveReaderKey(link, boxPairOf(signer))
+  t.is(
+    toHex(proof.proof),
+    '9672bc90a032d95ef7ce3c658d14a6ad6108e0d21c193fcd0bca5f800270a2701e48b602e37c544ac12eb7d7fb8aa9b5a4a7b561f379ccd6a587d0c7cd58bdfc08c6ac08c689'
+  )
+  t.ok(verifySignerProof({ ...link, outbound: false }, proof, swarm))
+  t.absent(verifySignerProof({ ...link, outbound: false, hello: null }, proof, swarm))
+  // After its 16-byte tag, each box starts with the same text, so equal bytes mean an equal nonce.
+  const start = (changed: number): string => {
+    const linkKey = link.linkKey.with(changed, 9)
+    return toHex(proveReaderKey({ ...link, linkKey }, boxPairOf(signer)).proof.subarray(16, 32))
+  }
+  t.is(new Set([3, 4, 23, 31].map(start)).size, 4)
 })
 
 test('a report keeps the newest failures and the end of their output', (t) => {

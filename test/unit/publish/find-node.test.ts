@@ -104,14 +104,15 @@ const slotsOf = (claimed: number, trustState = none): readonly number[] => {
   const nodes = mergeNodes(see(['web', 'stolen']), { statuses: [], memberships }, testNowMs)
   const node = findNode(nodes, 'stolen', trustState)!
   const others = nodes.filter((other) => other !== node)
-  return slotsToRevoke(node, others, trustState).map(({ slot }) => slot)
+  return slotsToRevoke(node, others, trustState).slots.map(({ slot }) => slot)
 }
 
 test('all slots of a node are revoked, but never one that another node claims', (t) => {
   t.alike(slotsOf(9), [9, 1])
   t.alike(slotsOf(9, slotOneRevoked), [9])
+  t.alike(slotsOf(0), [1], 'the other node keeps the shared slot')
   t.is(
-    refusalOf(() => slotsOf(0)),
+    refusalOf(() => slotsOf(0, slotOneRevoked)),
     'USAGE'
   )
   t.is(

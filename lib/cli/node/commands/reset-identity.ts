@@ -4,6 +4,7 @@ import { resolve } from 'node:path'
 import { OtaError } from '../../../base/errors.ts'
 import { readConfig } from '../../../config/read-config.ts'
 import { resetIdentity } from '../../../daemon/identity/reset-identity.ts'
+import { saveInviteAddresses } from '../../../daemon/invite-settings.ts'
 import { realClock } from '../../../host/system/clock.ts'
 import { realDisk } from '../../../host/system/disk.ts'
 import { realRandom } from '../../../host/system/random.ts'
@@ -30,6 +31,7 @@ export async function run(context: CommandContext): Promise<CommandResult> {
   const ports = { clock: realClock(), disk: realDisk(), random: realRandom() }
   const invite = path === null ? null : await readInvite(ports.disk, resolve(path))
   const claimed = await resetIdentity(ports, { home, config, mode, invite, slot, dryRun })
+  if (invite !== null && !dryRun) await saveInviteAddresses(ports.disk, home, invite)
   const outcome = {
     image: 'no identity: each copy of its home enrols at its first start',
     'keep-key': `slot ${claimed}`,
@@ -37,5 +39,7 @@ export async function run(context: CommandContext): Promise<CommandResult> {
   }[mode]
   const data = { mode, slot: claimed }
   out.result('reset-identity', data, `the node ${dryRun ? 'would have' : 'now has'} ${outcome}`)
+  if (mode === 'keep-key' && !dryRun)
+    out.note('a running node uses it within ten seconds, and its app keeps running')
   return { data }
 }

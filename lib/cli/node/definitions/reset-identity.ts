@@ -9,7 +9,7 @@ Releases, app data, holds and pins are kept.`,
   flags: {
     slot: option('N', 'claim this unused slot; default a random one, unless "slot" is configured'),
     invite: option('FILE', 'use this invite instead of the configured one'),
-    'keep-key': toggle('change only the slot, when two different nodes claim the same one'),
+    'keep-key': toggle('change only the slot or invite; the node may be running'),
     image: toggle('leave no identity, so that each copy of this home enrols at its first start')
   },
   examples: ['--slot 4'],

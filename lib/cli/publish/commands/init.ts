@@ -30,7 +30,7 @@ import {
   settingsPath
 } from '../../../publish/network/settings.ts'
 import { readAddressFlags } from '../network-options.ts'
-import { issueInvite } from './invite.ts'
+import { issueInvites } from './invite.ts'
 import { externalReaderKey } from '../../../publish/keys/reader-key.ts'
 
 const MEMBERS_MAX = 64
@@ -118,6 +118,7 @@ async function initSolo(context: CommandContext): Promise<CommandResult> {
       wait: 'alone',
       carryover: { dropped: [], answers: [] }
     })
+    out.note(`back up ${publisher.paths.keys} and the passphrase: nothing can replace this key`)
     if (invite !== null) await writeFirstInvite(context, publisher, key, invite)
     else if (flags.has('private')) {
       const { writeKeyRecord } = await import('../../../publish/private/key-record.ts')
@@ -165,7 +166,8 @@ async function writeFirstInvite(
   const addresses = await addressesForInvite(publisher, await resolveSettings(publisher, {}, null))
   const options = { slots, labels: [], notAfterMs: 0, nowMs: publisher.clock.wallMs(), addresses }
   const authority = await requireAuthority(publisher)
-  await issueInvite(context, publisher, path, { key, options, authority })
+  await issueInvites(context, publisher, [path], { key, formerReaders: [], options, authority })
+  context.out.note(`move ${path} to your secret store: keep it out of the app and of Git`)
   context.out.note(`next: ota-publish release DIR, and on each node: ota-node setup ${path}`)
 }
 

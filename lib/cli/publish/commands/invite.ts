@@ -1,17 +1,21 @@
+import { extname } from 'node:path'
+import type { Bytes } from '../../../base/bytes.ts'
 import { currentTrust } from '../../../publish/drafts/control.ts'
 import {
   makeInvite,
   parseLabel,
   readInvite,
+  refuseExisting,
   writeInvite,
   type InviteOptions
 } from '../../../publish/drafts/invite.ts'
-import { wipeKey, type SigningKey } from '../../../publish/keys/key-store.ts'
+import { warnOfRecordSize } from '../../../publish/private/record-warnings.ts'
 import type { PublisherContext } from '../../../publish/context.ts'
 import { addressesOf, type InviteAddresses } from '../../../records/authority/invite-addresses.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { pluralize } from '../../../base/format-text.ts'
-import { selectRoleKey, openRoleKey } from '../signing-helpers.ts'
+import { withEnrolKey, type EnrolKey } from '../enrol-key.ts'
+import { selectRoleKey } from '../signing-helpers.ts'
 import { requireAuthority } from '../../../publish/trust-store.ts'
 import { createPublisherContext, wroteMessage } from '../io.ts'
 import {
@@ -37,7 +41,10 @@ export async function invite(context: CommandContext): Promise<CommandResult> {
   const untilMs = flags.duration('until')
   const nowMs = publisher.clock.wallMs()
   const path = flags.text('output') ?? `${currentTrust(trustState).body.name}.invite`
-  if (context.dryRun) return { data: { slots, invite: path } }
+  const count = flags.count('count', 1, 1_000)
+  const paths = count === null ? [path] : numberedPaths(path, count)
+  const data = { slots, invite: paths[0], ...(count !== null && { invites: paths }) }
+  if (context.dryRun) return { data }
   const notAfterMs = untilMs === null ? 0 : nowMs + untilMs
   const mayVote = flags.has('vote')
   const settings = await resolveSettings(publisher, readAddressFlags(context), null)
@@ -46,56 +53,61 @@ export async function invite(context: CommandContext): Promise<CommandResult> {
     : await addressesForInvite(publisher, settings)
   const options = { slots, labels, notAfterMs, nowMs, mayVote, weight, addresses }
   const keyInfo = await selectRoleKey(context, publisher, currentTrust(trustState).body, 'enrol')
-  const key = await openRoleKey(context, publisher, keyInfo)
-  try {
+  await withEnrolKey(context, { publisher, trustState }, keyInfo, async (key) => {
     const issue = (): Promise<void> =>
-      issueInvite(context, publisher, path, { key, options, authority })
+      issueInvites(context, publisher, paths, { ...key, options, authority })
     // Before the first release, the key record can travel with it.
-    if (isPrivateNetwork(trustState) && trustState.releases.length > 0 && !flags.has('alone')) {
-      const { shareKeyRecord } = await import('./rekey.ts')
-      const own = await resolveSettings(
-        publisher,
-        readAddressFlags(context),
-        null,
-        await readSeederRecord(publisher)
-      )
-      const network = await toNetworkOptions(publisher, own, null)
-      await shareKeyRecord(context, publisher, { authority, network }, issue)
-    } else await issue()
-  } finally {
-    wipeKey(key)
-  }
-  return { data: { slots, invite: path } }
+    if (!isPrivateNetwork(trustState) || trustState.releases.length === 0 || flags.has('alone'))
+      return await issue()
+    const { shareKeyRecord } = await import('./rekey.ts')
+    const seeder = await readSeederRecord(publisher)
+    const own = await resolveSettings(publisher, readAddressFlags(context), null, seeder)
+    const network = await toNetworkOptions(publisher, own, null)
+    await shareKeyRecord(context, publisher, { authority, network }, issue)
+  })
+  return { data }
 }
 
-/** Signs an invite, writes it to `path` and describes it. */
-export async function issueInvite(
+/** `web.invite` gives `web-1.invite`, `web-2.invite` and so on. */
+function numberedPaths(path: string, count: number): readonly string[] {
+  const suffix = extname(path)
+  const stem = path.slice(0, path.length - suffix.length)
+  return Array.from({ length: count }, (_, index) => `${stem}-${index + 1}${suffix}`)
+}
+
+/** Signs an invite for each path, writes it there and describes it. */
+export async function issueInvites(
   context: CommandContext,
   publisher: PublisherContext,
-  path: string,
-  request: {
-    readonly key: SigningKey
-    readonly options: InviteOptions
-    readonly authority: Authority
-  }
+  paths: readonly string[],
+  request: EnrolKey & { readonly options: InviteOptions; readonly authority: Authority }
 ): Promise<void> {
   const { out } = context
-  const { authority } = request
-  const file = await makeInvite(publisher, authority.trustState, request)
-  // The record comes first: without it the invite's nodes could not read any release.
-  if (isPrivateNetwork(authority.trustState) && (await publisher.disk.stat(path)) === null) {
-    const { writeKeyRecord } = await import('../../../publish/private/key-record.ts')
-    await writeKeyRecord(publisher, authority, request.key, { added: [decodeInviteFile(file)] })
+  const { authority, key, formerReaders } = request
+  const files = new Map<string, Bytes>()
+  for (const path of paths) {
+    files.set(path, await makeInvite(publisher, authority.trustState, request))
+    await refuseExisting(publisher, path)
   }
-  await writeInvite(publisher, path, file)
+  // The record comes first: without it the invite's nodes could not read any release.
+  if (isPrivateNetwork(authority.trustState)) {
+    const { writeKeyRecord } = await import('../../../publish/private/key-record.ts')
+    const added = [...files.values()].map((file) => decodeInviteFile(file))
+    await writeKeyRecord(publisher, authority, key, { added, formerReaders })
+    warnOfRecordSize(context, authority.trustState)
+  }
+  for (const [path, file] of files) await writeInvite(publisher, path, file)
+  const [path = ''] = paths
   const addresses = addressesOf(await readInvite(publisher.disk, path))
   const { slots, mayVote = false, weight = 1, addresses: wanted = null } = request.options
   const rights = mayVote ? ', each with a vote' : ''
   const weightText = weight === 1 ? '' : `, each of weight ${weight}`
   const summary = `${pluralize(slots, 'slot')}${weightText}${rights}`
   const power = isPrivateNetwork(authority.trustState) ? 'join and read releases' : 'join'
-  const text = `${wroteMessage(context, path)}  ${summary}; anyone with this file can ${power}`
-  out.result('invite', { slots, invite: path, peers: addresses?.peers }, text)
+  for (const one of paths) {
+    const text = `${wroteMessage(context, one)}  ${summary}; anyone with this file can ${power}`
+    out.result('invite', { slots, invite: one, peers: addresses?.peers }, text)
+  }
   const omitted = listAddresses(wanted).filter((one) => !listAddresses(addresses).includes(one))
   if (omitted.length > 0) {
     const remedy = 'give them to nodes with --peers or --bootstrap'

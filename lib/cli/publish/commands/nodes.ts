@@ -1,4 +1,7 @@
 import { OtaError } from '../../../base/errors.ts'
+import { isRevoked } from '../../../publish/fleet/find-node.ts'
+import { readKnownNodes } from '../../../publish/fleet/known-nodes.ts'
+import { inviteDetail } from '../../../publish/fleet/node-rows.ts'
 import type { NodeRow } from '../../../publish/fleet/types.ts'
 import { withObserver } from '../../../publish/fleet/with-observer.ts'
 import { ownsFeed } from '../../../publish/network/local-feeds.ts'
@@ -27,7 +30,16 @@ export async function nodes(context: CommandContext): Promise<CommandResult> {
       hint: 'check --peers and --bootstrap, or wait longer with --timeout'
     })
   }
-  const shown = list.nodes.filter(matches)
+  const known = await readKnownNodes(publisher)
+  const revoked = new Set(
+    known.filter((node) => isRevoked(node, authority.trustState)).map(({ key }) => key)
+  )
+  // Older nodes report a release that they cannot decrypt as incompatible.
+  const shown = list.nodes
+    .filter(matches)
+    .map((node) =>
+      !node.member && revoked.has(node.key) ? { ...node, detail: revokedDetail(node) } : node
+    )
   const data = { ...list, nodes: shown }
   const table = nodeTable(shown, out.options.long)
   out.result('nodes', data, [...table, countLine(list, shown), coverageLine(list)])
@@ -37,6 +49,10 @@ export async function nodes(context: CommandContext): Promise<CommandResult> {
     out.note('this private network shows names and labels only to members: pass --invite FILE once')
   }
   return { data }
+}
+
+function revokedDetail({ detail }: NodeRow): string {
+  return detail.includes(inviteDetail) ? `revoked; ${inviteDetail}` : 'revoked'
 }
 
 function readFilter({ flags }: CommandContext): (node: NodeRow) => boolean {

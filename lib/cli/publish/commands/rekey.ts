@@ -1,33 +1,40 @@
 /** `rekey`, and the same step for other commands that change who may read releases. */
 import type { Authority } from '../../../authority/authority.ts'
 import { equal } from '../../../base/bytes.ts'
-import { OtaError } from '../../../base/errors.ts'
+import { isOtaError, OtaError } from '../../../base/errors.ts'
 import { escapeText, pluralize } from '../../../base/format-text.ts'
 import { SECOND } from '../../../base/units.ts'
 import type { PublisherContext } from '../../../publish/context.ts'
 import { currentTrust } from '../../../publish/drafts/control.ts'
 import { checkFileKind } from '../../../publish/drafts/request.ts'
-import { wipeKey } from '../../../publish/keys/key-store.ts'
+import type { SigningKey } from '../../../publish/keys/key-store.ts'
+import { readerPairOf } from '../../../publish/keys/reader-key.ts'
 import type { PublisherNetworkOptions } from '../../../publish/network/publisher-peer.ts'
 import { syncStatements } from '../../../publish/network/sync.ts'
 import { syncUntil, withPeer } from '../../../publish/network/with-peer.ts'
-import { unlistedInvites, writeKeyRecord } from '../../../publish/private/key-record.ts'
+import { writeKeyRecord, type KeyChange } from '../../../publish/private/key-record.ts'
+import { warnOfKeyRecord } from '../../../publish/private/record-warnings.ts'
 import { isPrivateNetwork } from '../../../publish/private/usable-record.ts'
 import { requireAuthority } from '../../../publish/trust-store.ts'
 import { readLineFile } from '../../../publish/z32-file.ts'
 import { decodeInviteFile, type InviteFile } from '../../../records/signer-exchange.ts'
 import { findInviteError } from '../../../trust/invites.ts'
+import type { BoxPair } from '../../../trust/private/box.ts'
 import { revokedSlots } from '../../../trust/private/current-group.ts'
+import { heldRecords } from '../../../trust/private/held-records.ts'
+import { wipe } from '../../../trust/secretbox.ts'
+import { hasKey } from '../../../trust/state/quorum.ts'
 import type { TrustState } from '../../../trust/state/trust-state.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
+import { lastTrustOf, withEnrolKey, type EnrolKey } from '../enrol-key.ts'
 import { createPublisherContext } from '../io.ts'
 import { readNetworkOptions } from '../network-options.ts'
-import { openRoleKey, selectRoleKey } from '../signing-helpers.ts'
+import { selectRoleKey } from '../signing-helpers.ts'
 
 const DELIVERY_MS = 10 * SECOND
 
 export async function rekey(context: CommandContext): Promise<CommandResult> {
-  const { flags, out } = context
+  const { flags } = context
   const publisher = createPublisherContext(context)
   const authority = await requireAuthority(publisher)
   const trust = currentTrust(authority.trustState).body
@@ -42,20 +49,53 @@ export async function rekey(context: CommandContext): Promise<CommandResult> {
   const keyInfo = await selectRoleKey(context, publisher, trust, 'enrol')
   if (context.dryRun) return { data: { dryRun: true } }
   const network = flags.has('alone') ? null : await readNetworkOptions(context, publisher)
-  const key = await openRoleKey(context, publisher, keyInfo)
-  const { record, isRotated } = await shareKeyRecord(
-    context,
-    publisher,
-    { authority, network },
-    () => writeKeyRecord(publisher, authority, key, { added })
-  ).finally(() => wipeKey(key))
+  const home = { publisher, trustState: authority.trustState }
+  return await withEnrolKey(context, home, keyInfo, (key) =>
+    publishKeyRecord(context, publisher, { authority, network }, { ...key, added })
+  )
+}
+
+/** Rekeys after a new trust with the keys that signed it, if one of them is an enrol key. */
+export async function rekeyWith(
+  context: CommandContext,
+  publisher: PublisherContext,
+  keys: readonly SigningKey[]
+): Promise<void> {
+  const authority = await requireAuthority(publisher)
+  const { trustState } = authority
+  const key = keys.find((one) => hasKey(currentTrust(trustState).body, 'enrol', one.key))
+  if (key === undefined || heldRecords(trustState).length === 0) return
+  const formerReaders: BoxPair[] = []
+  try {
+    for (const other of keys) {
+      const trust = lastTrustOf(trustState, other.key)
+      if (trust !== null) formerReaders.push(await readerPairOf(trust, other))
+    }
+    const network = context.flags.has('alone') ? null : await readNetworkOptions(context, publisher)
+    await publishKeyRecord(context, publisher, { authority, network }, { key, formerReaders })
+  } catch (error) {
+    if (!isOtaError(error)) throw error
+    context.out.warn(`${error.message}; an enroller must run: ota-publish rekey`)
+  } finally {
+    for (const { secret } of formerReaders) wipe(secret)
+  }
+}
+
+async function publishKeyRecord(
+  context: CommandContext,
+  publisher: PublisherContext,
+  home: Parameters<typeof shareKeyRecord>[2],
+  { key, ...change }: EnrolKey & KeyChange
+): Promise<CommandResult> {
+  const { record, isRotated } = await shareKeyRecord(context, publisher, home, () =>
+    writeKeyRecord(publisher, home.authority, key, change)
+  )
   const [signers, invites] = [record.signers.length, record.invites.length]
   const data = { signers, invites, rotated: isRotated }
   const readers = `${pluralize(signers, 'signer')} and the nodes of ${pluralize(invites, 'invite')}`
-  out.result('rekey', data, `${readers} can read releases${isRotated ? ', with a new key' : ''}`)
-  for (const invite of await unlistedInvites(publisher, authority.trustState, record)) {
-    out.warn(`the nodes of invite ${out.id(invite)} cannot: pass its file to rekey, or revoke it`)
-  }
+  const text = `${readers} can read releases${isRotated ? ', with a new key' : ''}`
+  context.out.result('rekey', data, text)
+  await warnOfKeyRecord(context, publisher, home.authority.trustState)
   return { data }
 }
 

@@ -1,18 +1,21 @@
 import { currentTrust } from '../../../publish/drafts/control.ts'
 import { draftRevoke, type RevokeTarget } from '../../../publish/drafts/revoke.ts'
-import { wipeKey } from '../../../publish/keys/key-store.ts'
 import type { Draft } from '../../../publish/drafts/request.ts'
 import { signDraft } from '../../../publish/sign.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { escapeText } from '../../../base/format-text.ts'
 import { nodeLabel } from '../../../publish/fleet/find-node.ts'
-import { selectRoleKey, confirmSigning, openRoleKey, readSeedCount } from '../signing-helpers.ts'
+import { selectRoleKey, confirmSigning, readSeedCount } from '../signing-helpers.ts'
 import { requireAuthority } from '../../../publish/trust-store.ts'
 import { createPublisherContext } from '../io.ts'
+import { withEnrolKey } from '../enrol-key.ts'
 import { commitDraft } from '../commit-draft.ts'
 import { resolveRevokeTargets } from '../revoke-targets.ts'
 import { isOtaError } from '../../../base/errors.ts'
 import { writeKeyRecord } from '../../../publish/private/key-record.ts'
+import { warnOfExposure, warnOfRecordSize } from '../../../publish/private/record-warnings.ts'
+import { listedInvites } from '../../../trust/private/current-group.ts'
+import { equal } from '../../../base/bytes.ts'
 import { isPrivateNetwork } from '../../../publish/private/usable-record.ts'
 import { storedInService } from '../../../publish/stored-evidence.ts'
 
@@ -29,35 +32,42 @@ export async function revoke(context: CommandContext): Promise<CommandResult> {
   const chosen = flags.has('key') ? await selectRoleKey(context, publisher, trust, 'enrol') : null
   const nowMs = publisher.clock.wallMs()
   const inService = await storedInService(publisher, trustState)
-  const drafts = targets.map((item) =>
+  // A single-machine invite ends with its slot, and then takes no room in the key record.
+  const single = listedInvites(trustState).filter(({ slots }) => slots === 1)
+  const ended = targets.map((item) =>
+    single.some(({ invite }) => equal(invite, item.invite)) ? { ...item, slots: [] } : item
+  )
+  const drafts = ended.map((item) =>
     draftRevoke(trustState, { ...item, inService }, nowMs, chosen?.key)
   )
   const keyInfo = chosen ?? (await selectRoleKey(context, publisher, trust, 'enrol'))
   const { label } = keyInfo
   const names = targets.map((item) => formatTarget(context, item)).join(', ')
   for (const node of nodes) out.note(`node ${nodeLabel(node)}`)
+  warnOfRecordSize(context, trustState, ended)
   const data = targets.map(({ invite, slots }) => ({ invite, slots: [...slots] }))
   if (context.dryRun) return { data: { revoked: data, dryRun: true } }
   const name = escapeText(trust.name)
   await confirmSigning(context, `revoke ${names} of ${name} and end the membership of those nodes?`)
-  const key = await openRoleKey(context, publisher, keyInfo)
   const signed: { draft: Draft; entry: Awaited<ReturnType<typeof signDraft>> }[] = []
-  try {
-    for (const draft of drafts) {
-      signed.push({ draft, entry: await signDraft(publisher, draft, { key, trust }) })
-    }
-    if (isPrivateNetwork(trustState)) {
+  await withEnrolKey(
+    context,
+    { publisher, trustState },
+    keyInfo,
+    async ({ key, formerReaders }) => {
+      for (const draft of drafts) {
+        signed.push({ draft, entry: await signDraft(publisher, draft, { key, trust }) })
+      }
+      if (!isPrivateNetwork(trustState)) return
       // The revocation stands even so, and no release can be encrypted for the old key.
-      await writeKeyRecord(publisher, authority, key, { revoked: targets }).catch(
+      await writeKeyRecord(publisher, authority, key, { revoked: ended, formerReaders }).catch(
         (error: unknown) => {
           if (!isOtaError(error)) throw error
           out.warn(`${error.message}; releases are refused until "ota-publish rekey" succeeds`)
         }
       )
     }
-  } finally {
-    wipeKey(key)
-  }
+  )
   for (const { draft, entry } of signed) {
     // Already confirmed, so skip the countdown.
     await commitDraft({ ...context, yes: true }, publisher, {
@@ -71,6 +81,7 @@ export async function revoke(context: CommandContext): Promise<CommandResult> {
   const revokes = signed.map(({ draft }) => draft.id)
   out.result('revoke', { revoked: data, revokes, key: label }, `revoked ${names}`)
   if (nodes.length > 0) out.note('if the invite file was exposed too, revoke the whole invite')
+  warnOfExposure(context, (await requireAuthority(publisher)).trustState)
   return { data: { revoked: data, revokes, key: label } }
 }
 

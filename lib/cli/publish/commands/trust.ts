@@ -14,6 +14,8 @@ import {
   replaceSigner,
   type Rotation
 } from '../../../publish/drafts/trust-rotation.ts'
+import { knownInvites } from '../../../publish/known-invites.ts'
+import { warnOfExposure } from '../../../publish/private/record-warnings.ts'
 import { readCard } from '../../../publish/keys/card.ts'
 import { highestSigned } from '../../../publish/keys/signing-journal.ts'
 import { draftName, encodeDraftRequest } from '../../../publish/drafts/request.ts'
@@ -57,6 +59,7 @@ export async function trustShow(context: CommandContext): Promise<CommandResult>
   }
   const lines = [...trustLines(context.out, body), ...explainTrust(body), `join ${join}`]
   context.out.result('trust', data, lines)
+  warnOfExposure(context, trustState)
   return { data }
 }
 
@@ -85,10 +88,12 @@ export async function trustRotate(context: CommandContext): Promise<CommandResul
   const label = context.flags.required('drop')
   const card = await readCard(publisher, context.flags.required('add'))
   const feeds = readFeeds(context) ?? feedsWith(context, body.feeds, card)
+  const invites = await knownInvites(publisher, trustState)
+  const keep = { invites, isPlanned: context.flags.has('planned') }
   return await writeTrustDraft(
     context,
     { publisher, trustState },
-    { ...replaceSigner(body, label, card), feeds }
+    { ...replaceSigner(body, label, card), feeds, keep }
   )
 }
 
@@ -105,7 +110,7 @@ export async function trustRevoke(context: CommandContext): Promise<CommandResul
   )
 }
 
-type TrustEdits = Pick<Rotation, 'add' | 'drop' | 'feeds' | 'cards' | 'isPrivate'>
+type TrustEdits = Pick<Rotation, 'add' | 'drop' | 'feeds' | 'cards' | 'isPrivate' | 'keep'>
 
 async function writeTrustDraft(
   context: CommandContext,

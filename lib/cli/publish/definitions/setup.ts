@@ -158,11 +158,12 @@ it. The roles are root, release, brake, beacon, draw, build and enrol.${decision
   {
     name: 'trust rotate',
     synopsis: ['--drop LABEL --add CARD'],
-    description: `Replaces a signer in all of their roles. The new signer also signs the live releases.
+    description: `Replaces a signer in all of their roles. Their invites stay valid, and the new signer signs the live releases.
 If that key is on another machine, run "sign REQ" there and pass the signatures to "trust commit".${decisionHelp}`,
     flags: {
       drop: option('LABEL', 'the signer to remove'),
       add: option('CARD', 'the signer to add'),
+      planned: toggle('the old key is not lost or stolen, so its invites need no replacement'),
       ...nextTrustFlags
     },
     examples: ['--drop signer-b --add signer-d.card'],
@@ -183,6 +184,7 @@ If that key is on another machine, run "sign REQ" there and pass the signatures 
 the addresses saved by "init", unless others are given.`,
     flags: {
       slots: option('N', 'the number of nodes that may use it; default 1'),
+      count: option('N', 'write N invites, one for each machine, numbered as in NAME-1.invite'),
       label: repeatable('K=V', 'a label for its nodes'),
       weight: option(
         'W',
@@ -197,7 +199,7 @@ the addresses saved by "init", unless others are given.`,
       ...addressFlags,
       ...keyFlags
     },
-    examples: ['--slots 20 --label operator=demo -o demo.invite'],
+    examples: ['--slots 20 --label operator=demo -o demo.invite', '--count 20 -o web.invite'],
     run: async (context) => (await import('../commands/invite.ts')).invite(context)
   },
   {

@@ -8,6 +8,7 @@ import { pluralize, escapeText } from '../../../base/format-text.ts'
 import { formatTime } from '../../../host/system/date-time.ts'
 import { formatShare } from '../../../base/quantities.ts'
 import { extLines } from './trust.ts'
+import { revokedClaimsOf, revokedClaimsTag } from '../../../records/authority/revoked-claims.ts'
 import { inServiceTag } from '../../../records/authority/in-service-extension.ts'
 
 const EFFECTS: Readonly<Record<Control['action'], string>> = {
@@ -51,7 +52,10 @@ export function revokeLines(out: Output, { invite, slots, head, ext }: Revoke): 
     `revoke of invite ${out.id(invite)}: ${scope}`,
     '  its nodes count as absent, but can still download statements and releases',
     `  issued ${formatTime(head.issuedMs)} under trust ${head.trustVersion}`,
-    ...extLines(ext, inServiceTag)
+    ...revokedClaimsOf({ ext }).map(
+      ({ node, slot }) => `  also ends the claim of node ${out.id(node)} to slot ${slot}`
+    ),
+    ...extLines(ext, inServiceTag, revokedClaimsTag)
   ]
 }
 

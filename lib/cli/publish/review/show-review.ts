@@ -3,7 +3,6 @@ import { OtaError } from '../../../base/errors.ts'
 import type { Trust } from '../../../records/authority/trust.ts'
 import type { PublisherContext } from '../../../publish/context.ts'
 import { explainTrust } from '../../../publish/drafts/initial-trust.ts'
-import { diffRoleMembers } from '../../../publish/drafts/trust-rotation.ts'
 import { draftName, type Draft } from '../../../publish/drafts/request.ts'
 import { reviewRelease, type OwnBuild } from '../../../publish/review.ts'
 import type { TrustState } from '../../../trust/state/trust-state.ts'
@@ -67,6 +66,10 @@ export async function showReview(
     out.note(`checked against ${subject}: this machine cannot tell whether it is current`)
   }
   warnOfSecrets(out, secrets)
+  if (draft.body.tag === 'trust' && input.trustState !== null) {
+    const { warnOfEnrolChanges } = await import('../../../publish/operations/enrol-warnings.ts')
+    warnOfEnrolChanges(context, input.trustState, draft.body.trust)
+  }
   return { data, sentence }
 }
 
@@ -99,7 +102,7 @@ async function render(
       }
     }
     case 'trust':
-      return showTrust(context, draft, body.trust, trustState?.trust?.body ?? trust)
+      return await showTrust(context, draft, body.trust, trustState?.trust?.body ?? trust)
     case 'control': {
       const { action, release, reason, resume, stage, lifts, exclude } = body.control
       const more = { stage, lifts, exclude, trust: body.control.head.trustId }
@@ -130,12 +133,14 @@ async function render(
   }
 }
 
-function showTrust(
+async function showTrust(
   { out }: CommandContext,
   draft: Draft,
   next: Trust,
   before: Trust | null
-): RenderedReview {
+): Promise<RenderedReview> {
+  // Imported on demand: most reviews are of releases.
+  const { diffRoleMembers } = await import('../../../publish/drafts/trust-rotation.ts')
   const memberDiff = before === null ? {} : diffRoleMembers(before, next)
   const { version, epoch, expiresMs } = next
   const changes =

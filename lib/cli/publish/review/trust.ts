@@ -1,6 +1,7 @@
 /** Formats a trust and its changes for review. */
 import { equal, toHex } from '../../../base/bytes.ts'
 import { ROLE, type Member, type Role } from '../../../records/authority/roles.ts'
+import { keptInvitesTags, rotatedKeysOf } from '../../../records/authority/kept-invites.ts'
 import type { Trust } from '../../../records/authority/trust.ts'
 import type { Ext } from '../../../records/codec/collections.ts'
 import type { Output } from '../../shared/output.ts'
@@ -38,7 +39,8 @@ export function trustLines(out: Output, trust: Trust): string[] {
       ? ['releases are encrypted for signers, builders and enrolled nodes']
       : []),
     ...readerLines(out, trust),
-    ...extLines(trust.ext, privacyTag)
+    ...keptLines(out, trust),
+    ...extLines(trust.ext, privacyTag, ...(rotatedKeysOf(trust).length > 0 ? keptInvitesTags : []))
   ]
 }
 
@@ -64,10 +66,9 @@ export function trustChanges(out: Output, before: Trust, next: Trust): string[] 
   if (isPrivate(next) && !isPrivate(before)) {
     lines.push(`    nodes before Upswell ${privacySince} keep their app until they are updated`)
   }
-  const readers = readerLines(out, before)
-  lines.push(
-    ...readerLines(out, next).flatMap((line) => (readers.includes(line) ? [] : `  + ${line}`))
-  )
+  const details = (trust: Trust) => [...readerLines(out, trust), ...keptLines(out, trust)]
+  const known = details(before)
+  lines.push(...details(next).flatMap((line) => (known.includes(line) ? [] : `  + ${line}`)))
   addChange('gossip protocol', range(next), range(before))
   if (next.protoLow > before.protoLow) {
     lines.push(`    nodes on protocol ${next.protoLow - 1} or older get no updates until upgraded`)
@@ -98,6 +99,16 @@ function readerLines(out: Output, trust: Trust): string[] {
   return externalReadersOf(trust).map(({ signer, reader }) => {
     const label = members.find(({ key }) => equal(key, signer))?.label ?? out.id(signer)
     return `${escapeText(label)} decrypts with key ${out.id(reader)}`
+  })
+}
+
+function keptLines(out: Output, trust: Trust): string[] {
+  return rotatedKeysOf(trust).map(({ enrol, isPlanned, invites }) => {
+    const kept = invites.map(({ invite, revoked }) =>
+      revoked.length === 0 ? out.id(invite) : `${out.id(invite)} (${revoked.length} revoked)`
+    )
+    const key = `former key ${out.id(enrol)}${isPlanned ? ', rotated as planned' : ''}`
+    return `keeps the invites of ${key}: ${kept.join(', ') || 'none'}`
   })
 }
 

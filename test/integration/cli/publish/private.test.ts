@@ -148,7 +148,7 @@ test('a public network switches with a trust and its invite files', slow, async 
   const proposed = await team.run('a', 'trust', 'propose', '--private', '-o', 'file:t2.req')
   t.ok(proposed.stdout.includes('~ releases private, was public'))
   await team.must('a', 'commit', 'file:t2.req', ...(await team.sign('t2', 'a')), '--alone')
-  t.ok((await team.run('a', 'rekey', '--alone')).stderr.includes('cannot: pass its file to rekey'))
+  t.ok((await team.run('a', 'rekey', '--alone')).stderr.includes('cannot read releases: pass'))
   const second = await team.release('2')
   t.is(await codeOf(team.readAs('first.invite', 0, second)), 'NO_KEY')
   await team.must('a', 'rekey', 'file:first.invite', '--alone')

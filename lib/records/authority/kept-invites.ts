@@ -1,0 +1,71 @@
+/** The extension in which a trust keeps the invites of enrol keys that were rotated. */
+import { concat, type Bytes } from '../../base/bytes.ts'
+import { isOtaError } from '../../base/errors.ts'
+import { decodeWhole, encodeWhole, struct } from '../codec/codec.ts'
+import { list, type Ext } from '../codec/collections.ts'
+import { bool, key, u16 } from '../codec/primitives.ts'
+import { slotClaim, type SlotClaim } from './revoked-claims.ts'
+import type { Trust } from './trust.ts'
+
+/** The first version that counts the members of a kept invite. */
+export const keptInvitesSince = '0.9.0'
+/** One value, cut into extensions. They are not critical, so older nodes still follow the trust. */
+export const keptInvitesTags = Array.from({ length: 12 }, (_, index) => 144 + index)
+const partBytes = 1_024
+const bytesMax = partBytes * keptInvitesTags.length
+
+/** An invite with its revocations, whose statements end with the key that signed them. */
+export interface KeptInvite {
+  readonly invite: Bytes
+  readonly revoked: readonly number[]
+  readonly claims: readonly SlotClaim[]
+}
+
+export interface RotatedKey {
+  readonly enrol: Bytes
+  /** The root signers state that nobody else has the key. */
+  readonly isPlanned: boolean
+  readonly invites: readonly KeptInvite[]
+}
+
+const keptInvite = struct<KeptInvite>({
+  invite: key,
+  revoked: list(65_535, u16),
+  claims: list(4_096, slotClaim)
+})
+const rotatedKeys = list(
+  4_096,
+  struct<RotatedKey>({ enrol: key, isPlanned: bool, invites: list(65_535, keptInvite) })
+)
+
+const decoded = new WeakMap<readonly Ext[], readonly RotatedKey[]>()
+
+/** Empty if the extension is missing or malformed. */
+export function rotatedKeysOf({ ext }: Pick<Trust, 'ext'>): readonly RotatedKey[] {
+  const keys = decoded.get(ext) ?? decode(ext)
+  decoded.set(ext, keys)
+  return keys
+}
+
+/** Null if they do not fit. */
+export function withRotatedKeys(trust: Trust, keys: readonly RotatedKey[]): Trust | null {
+  const others = trust.ext.filter(({ tag }) => !keptInvitesTags.includes(tag))
+  if (keys.length === 0) return { ...trust, ext: others }
+  const whole = encodeWhole(rotatedKeys, keys, 'kept invites')
+  if (whole.byteLength > bytesMax) return null
+  const parts = keptInvitesTags
+    .map((tag, index) => ({ tag, bytes: whole.slice(index * partBytes, (index + 1) * partBytes) }))
+    .filter(({ bytes }) => bytes.byteLength > 0)
+  return { ...trust, ext: [...others, ...parts] }
+}
+
+function decode(ext: readonly Ext[]): readonly RotatedKey[] {
+  const parts = keptInvitesTags.flatMap((tag) => ext.find((part) => part.tag === tag)?.bytes ?? [])
+  if (parts.length === 0) return []
+  try {
+    return decodeWhole(rotatedKeys, concat(parts), { what: 'kept invites', bytesMax })
+  } catch (error) {
+    if (isOtaError(error)) return []
+    throw error
+  }
+}

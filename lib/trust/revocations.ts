@@ -1,0 +1,66 @@
+/** Decides which invites, slots and certificates have ended. */
+import { equal, type Bytes } from '../base/bytes.ts'
+import { rotatedKeysOf, type KeptInvite } from '../records/authority/kept-invites.ts'
+import type { Invite } from '../records/authority/membership.ts'
+import { revokedClaimsOf, type SlotClaim } from '../records/authority/revoked-claims.ts'
+import type { Trust } from '../records/authority/trust.ts'
+import type { KnownRevoke } from './state/known-statement.ts'
+import { hasKey } from './state/quorum.ts'
+import type { TrustState } from './state/trust-state.ts'
+
+export type Revocations = Pick<TrustState, 'revokes' | 'trust'>
+/** A slot, or with `node` one node's certificate for it. */
+type Subject = Omit<SlotClaim, 'node'> & { readonly node?: Bytes }
+
+/** Whether an enrol key of the trust signed the invite, or the trust keeps it from a rotated one. */
+export function isInviteOf(
+  trust: Trust,
+  { invite, enrol }: Pick<Invite, 'invite' | 'enrol'>
+): boolean {
+  if (hasKey(trust, 'enrol', enrol)) return true
+  const rotated = rotatedKeysOf(trust).find((entry) => equal(entry.enrol, enrol))
+  return rotated?.invites.some((kept) => equal(kept.invite, invite)) ?? false
+}
+
+export function keptInvitesOf(trust: Trust | undefined): readonly KeptInvite[] {
+  return trust === undefined ? [] : rotatedKeysOf(trust).flatMap(({ invites }) => invites)
+}
+
+/** A revoke in force that covers the subject. */
+export function findRevoke(
+  { revokes }: Pick<TrustState, 'revokes'>,
+  subject: Subject
+): KnownRevoke | undefined {
+  const { invite, slot } = subject
+  return revokes.find(
+    ({ body }) =>
+      (equal(body.invite, invite) && (body.slots.length === 0 || body.slots.includes(slot))) ||
+      isAmong(revokedClaimsOf(body), subject)
+  )
+}
+
+/** When the subject was revoked at the latest, or null if it is not. */
+export function revokedAtMs(state: Revocations, subject: Subject): number | null {
+  const revoke = findRevoke(state, subject)
+  if (revoke !== undefined) return revoke.body.head.issuedMs
+  const trust = state.trust?.body
+  const kept = keptInvitesOf(trust).find(({ invite }) => equal(invite, subject.invite))
+  if (trust === undefined || kept === undefined) return null
+  const isRevoked = kept.revoked.includes(subject.slot) || isAmong(kept.claims, subject)
+  return isRevoked ? trust.issuedMs : null
+}
+
+/** The revoked slots of an invite; null if all of it is revoked. */
+export function revokedSlotsOf({ revokes, trust }: Revocations, invite: Bytes): number[] | null {
+  const matching = revokes.map(({ body }) => body).filter((body) => equal(body.invite, invite))
+  if (matching.some(({ slots }) => slots.length === 0)) return null
+  const kept = keptInvitesOf(trust?.body).find((entry) => equal(entry.invite, invite))
+  return [...new Set([...(kept?.revoked ?? []), ...matching.flatMap(({ slots }) => slots)])]
+}
+
+export function isAmong(claims: readonly SlotClaim[], { invite, slot, node }: Subject): boolean {
+  if (node === undefined) return false
+  return claims.some(
+    (claim) => claim.slot === slot && equal(claim.node, node) && equal(claim.invite, invite)
+  )
+}

@@ -1,0 +1,34 @@
+/**
+ * Members open every release, and a removed party opens none that was published without a warning
+ * after its removal. `--seed N` plays other histories, and `TEST_HISTORIES` sets their number.
+ */
+import test from 'brittle'
+import { errorMessage } from '../../lib/base/errors.ts'
+import { AccessHistory } from '../support/access-history.ts'
+import { useFastKeyDerivation } from '../support/cli/in-process-cli.ts'
+import { PrivateTeam } from '../support/cli/private-team.ts'
+
+useFastKeyDerivation()
+
+const first = Number(process.env['TEST_SEED'] ?? 1)
+const count = Number(process.env['TEST_HISTORIES'] ?? 3)
+const isSample = first === 1 && process.env['TEST_HISTORIES'] === undefined
+/** The fixed sample reaches every situation that a history records. */
+const seeds = isSample
+  ? [2, 3, 6]
+  : Array.from({ length: count }, (_, index) => first * count + index)
+
+test('in random histories, only members read', { timeout: 120_000 * seeds.length }, async (t) => {
+  const reached = new Set<string>()
+  for (const seed of seeds) {
+    const history = new AccessHistory(await PrivateTeam.create(t), seed)
+    const violation = await history.play(14).then(() => null, errorMessage)
+    t.is(
+      violation,
+      null,
+      `seed ${seed}: ${violation === null ? [...history.reached].join(', ') : history.log.join('\n')}`
+    )
+    for (const name of history.reached) reached.add(name)
+  }
+  if (isSample) t.is(reached.size, 9, [...reached].join(', '))
+})
