@@ -376,6 +376,7 @@ export class Node extends Resource {
       gossip,
       member: pool.seatOf(this.#options.pair.key) !== null,
       slotClashes: pool.doubledSlots(),
+      reporters: (hex) => pool.reporters(hex),
       alarms: [
         ...this.#events.alarms,
         ...this.#alarms.codes,

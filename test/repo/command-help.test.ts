@@ -6,6 +6,7 @@ import { publishProgram } from '../../lib/cli/publish/program.ts'
 import { COMMON_FLAGS } from '../../lib/cli/shared/flag-spec.ts'
 import { commandPage } from '../../lib/cli/shared/help.ts'
 import type { Program } from '../../lib/cli/shared/program.ts'
+import { wrapHelp } from '../../lib/cli/shared/wrap-help.ts'
 import { manualPages } from '../support/docs/pages.ts'
 import { codeSpans, readSection, tableRows } from '../support/docs/tables.ts'
 import { readCode, sourceFiles } from '../support/sources.ts'
@@ -40,6 +41,14 @@ test('the overview names every command', (t) => {
       name.split(' ').some((word) => !words.has(word))
     )
     t.alike(missing, [], program.name)
+  }
+})
+
+test('the first help page fits on one screen and has the daily commands', (t) => {
+  const daily = ['setup status logs', 'init release status nodes rollback revoke']
+  for (const [index, { summary = '' }] of programs.entries()) {
+    t.ok(wrapHelp(summary, 80).split('\n').length <= 23)
+    for (const name of daily[index]!.split(' ')) t.ok(summary.includes(`\n  ${name} `), name)
   }
 })
 

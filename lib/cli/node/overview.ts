@@ -1,4 +1,25 @@
-/** The list of commands printed by `ota-node help`. */
+/** Printed by `ota-node help`. It must fit on one screen. */
+export const summary = `Usage: ota-node COMMAND [FLAG]...
+
+Runs an app, keeps it up to date, and rolls back failed upgrades.
+
+Daily commands
+  setup INVITE             make this machine a node, or change its settings
+  status                   show what runs here, and any problem
+  logs [-f]                show the app's output
+  why                      explain why a release is not installed
+  rollback                 roll this node back to the previous version
+  doctor                   check this machine for problems
+
+More help
+  ota-node help COMMAND    a command's flags and examples
+  ota-node help --all      every command, and the flags that all of them take
+
+Example:
+  $ ota-node setup demo.invite --env-file demo.env
+`
+
+/** The list of commands printed by `ota-node help --all`. */
 export const overview = `Usage: ota-node COMMAND [FLAG]...
 
 Runs an app, keeps it up to date, and rolls back failed upgrades.

@@ -10,7 +10,7 @@ import { offlineCommands } from './definitions/verify-trust.ts'
 import { longRunningCommands, setupCommand } from './definitions/run.ts'
 import { option } from '../shared/flag-spec.ts'
 import { withService, type ServiceSource } from './select-service.ts'
-import { overview } from './overview.ts'
+import { overview, summary } from './overview.ts'
 import { controlCommands } from './definitions/control.ts'
 import { resetIdentityCommand } from './definitions/reset-identity.ts'
 
@@ -46,6 +46,7 @@ export function nodeProgram(
     name: 'ota-node',
     version: VERSION,
     overview,
+    summary,
     flags: { service: option('NAME', 'the installed service, if this machine has several') },
     commands: [
       linuxOnly(setupCommand, platform),

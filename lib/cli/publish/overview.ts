@@ -1,4 +1,27 @@
-/** The list of commands printed by `ota-publish help`. */
+/** Printed by `ota-publish help`. It must fit on one screen. */
+export const summary = `Usage: ota-publish COMMAND [FLAG]...
+
+Ships signed releases of a program to every machine that runs it.
+
+Daily commands
+  init                        once: create a network, with a key and an invite
+  release DIR                 pack, sign and publish a new version
+  status                      show what is in service and what is rolling out
+  nodes                       list the servers; dashboard: as a live web page
+  rollback                    publish the previous version again
+  abort RELEASE               end a rollout and roll its nodes back
+  revoke NODE                 remove a server
+
+More help
+  ota-publish help COMMAND    a command's flags and examples
+  ota-publish help --all      every command, and the flags that all of them take
+
+Example:
+  $ ota-publish init --name demo --solo --private --slots 65535
+  $ ota-publish release app
+`
+
+/** The list of commands printed by `ota-publish help --all`. */
 export const overview = `Usage: ota-publish COMMAND [FLAG]...
 
 Ships new versions of a program, signed by k of n people, to every machine that runs it.
@@ -24,7 +47,8 @@ Single steps and progress
   verify REQ SIG...        list present and missing signatures
   commit REQ SIG...        publish a request that has its quorum
   seed                     serve releases until nodes have them
-  watch                    show rollout progress
+  status                   show what is in service and what is rolling out
+  watch                    follow a rollout, with its evidence
   nodes, dashboard         show every node, as a table or a live web page
   why NODE                 show a node's last failures with their output
 

@@ -5,7 +5,7 @@ import { releaseCommands } from './definitions/release.ts'
 import { rolloutCommands } from './definitions/rollout.ts'
 import { setupCommands } from './definitions/setup.ts'
 import { signingCommands } from './definitions/signing.ts'
-import { overview } from './overview.ts'
+import { overview, summary } from './overview.ts'
 
 /** Defines `ota-publish`. Commands import their handlers when they run, to keep startup fast. */
 export function publishProgram(): Program {
@@ -13,6 +13,7 @@ export function publishProgram(): Program {
     name: 'ota-publish',
     version: VERSION,
     overview,
+    summary,
     commands: [
       ...setupCommands,
       ...releaseCommands,

@@ -70,8 +70,10 @@ export interface Command extends CommandHelp {
 export interface Program {
   readonly name: string
   readonly version: string
-  /** The list of commands on the top-level help page. */
+  /** The list of commands for `help --all`. */
   readonly overview: string
+  /** The daily commands, for the top-level help page. Without it, that page has all of them. */
+  readonly summary?: string
   readonly commands: readonly Command[]
   /** Flags that every command of this program takes, besides the common ones. */
   readonly flags?: FlagTable
@@ -112,7 +114,7 @@ export async function runProgram(program: Program, terminal: Terminal): Promise<
       return finish(out, {})
     }
     if (invocation.tag === 'none') {
-      out.note(`${wrapForStream(terminal.stderr, program.overview)}\n`)
+      out.note(`${wrapForStream(terminal.stderr, program.summary ?? program.overview)}\n`)
       throw new OtaError('USAGE', 'no command given')
     }
     if (invocation.tag === 'version') {
@@ -206,7 +208,10 @@ function unknownCommand(program: Program, words: readonly string[]): OtaError {
 function helpText(program: Program, words: readonly string[]): string {
   const end = words.findIndex((word) => word.startsWith('-'))
   const topic = end < 0 ? words : words.slice(0, end)
-  if (topic.length === 0) return overviewPage(program.overview, program.flags)
+  if (topic.length === 0) {
+    const summary = words.includes('--all') ? undefined : program.summary
+    return summary ?? overviewPage(program.overview, program.flags)
+  }
   const group = program.commands.filter((c) => c.name.startsWith(`${topic[0]} `))
   const isGroup = topic.length === 1 && group.length > 0
   const commands = isGroup ? group : [findCommand(program, topic).command]

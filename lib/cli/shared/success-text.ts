@@ -3,3 +3,15 @@ export function successText(view: { readonly good: number; readonly unmeasured?:
   const { good, unmeasured = 0 } = view
   return `${good - unmeasured} good${unmeasured === 0 ? '' : `, ${unmeasured} unmeasured`}`
 }
+
+const stateNames: Readonly<Record<string, string>> = {
+  filling: 'rolling out',
+  baking: 'observing',
+  hold: 'on hold',
+  'pending-halt': 'halting'
+}
+
+/** A rollout's state in the words of the dashboard. */
+export function stateName(state: string): string {
+  return stateNames[state] ?? state
+}

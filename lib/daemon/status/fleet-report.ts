@@ -36,7 +36,10 @@ export function buildFleetReport(input: FleetReportInput): StatusReport {
     state,
     reason: reason ?? analysisNote(status, state),
     rollout: rollout && { release: fromZ32(rollout.release), phase: rollout.phase },
-    rates: reportedRates(analysis, target)
+    // A queued release is the target, while the rollout before it is still being measured.
+    rates:
+      reportedRates(analysis, target) ??
+      reportedRates(analysis, state === 'failed' ? null : (rollout?.release ?? null))
   }
 }
 

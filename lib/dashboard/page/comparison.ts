@@ -1,15 +1,19 @@
 import { h, type ComponentChild } from 'preact'
 import type { Comparison, Rates, RolloutSummary } from '../../publish/fleet/types.ts'
-import { card, el, placeholder } from './elements.ts'
+import { card, el, placeholder, toneOf } from './elements.ts'
 import { formatCount } from './format.ts'
 
 const title = 'Errors and latency'
 
 /** The old and the new version as measured on the nodes that upgraded. */
-export function comparisonCard({ rates, label }: RolloutSummary): ComponentChild {
+export function comparisonCard({ rates, label, state }: RolloutSummary): ComponentChild {
   if (rates === null) {
     const hint = 'Nodes compare both versions when they upgrade while serving HTTP requests.'
-    return card(title, null, placeholder('Not measured', hint))
+    return card(
+      title,
+      null,
+      placeholder(toneOf(state) === 'busy' ? 'No measurement yet' : 'Not measured', hint)
+    )
   }
   const counts = `${formatCount(rates.old.requests, 'request')} to the previous version, ${rates.new.requests.toLocaleString()} to ${label}`
   return card(

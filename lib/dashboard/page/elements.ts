@@ -6,11 +6,11 @@ export const tones = ['bad', 'warn', 'busy', 'idle', 'good'] as const
 type Tone = (typeof tones)[number]
 
 const statesByTone: Readonly<Record<Tone, readonly string[]>> = {
-  bad: ['halted', 'aborted', 'rejected', 'failed', 'down', 'unhealthy', 'pending-halt'],
+  bad: ['halted', 'aborted', 'rejected', 'failed', 'failing', 'down', 'unhealthy', 'pending-halt'],
   warn: ['stalled', 'hold', 'held', 'offline', 'rolling-back'],
   busy: ['filling', 'baking', 'shadow', 'installing', 'downloading', 'upgrading', 'trial'],
   idle: [],
-  good: ['completed', 'running']
+  good: ['completed', 'running', 'in service']
 }
 const stateNames = new Map([
   ['filling', 'rolling out'],

@@ -3,7 +3,8 @@ import type { FleetSnapshot } from '../../publish/fleet/types.ts'
 import { badge, card, el, placeholder, table } from './elements.ts'
 import { formatDate, formatSpan } from './format.ts'
 
-export function releasesCard({ releases }: FleetSnapshot): ComponentChild {
+export function releasesCard({ releases, rollouts }: FleetSnapshot): ComponentChild {
+  const inService = new Set(rollouts.map((rollout) => rollout.inService?.release))
   if (releases.length === 0) {
     return card(
       'Releases',
@@ -17,7 +18,7 @@ export function releasesCard({ releases }: FleetSnapshot): ComponentChild {
       '',
       el('td', '', el('strong', '', label), ' ', el('span', 'id', release.slice(0, 8))),
       el('td', '', channel),
-      el('td', '', badge(state)),
+      el('td', '', badge(inService.has(release) && state === 'completed' ? 'in service' : state)),
       el('td', '', signers.join(', ')),
       el('td', 'muted nowrap', formatDate(issuedMs))
     )

@@ -19,21 +19,25 @@ export function rolloutCard(rollout: RolloutSummary): ComponentChild {
     { class: `card rollout ${toneOf(state)}`, 'aria-label': 'Rollout' },
     el('header', '', heading, isKnown && figures(rollout)),
     h('p', { class: 'verdict', role: 'status' }, summary),
-    (state === 'halted' || state === 'stalled') &&
+    ['halted', 'stalled', 'failing'].includes(state) &&
       el('p', 'muted', 'Publish a fix, or end this rollout with ', abort),
     isKnown && stages.length > 0 && el('ol', 'stages', stages.map(stageItem))
   )
 }
 
-function figures({ running, nodes, failures, stages, leftMs }: RolloutSummary): ComponentChild {
+function figures(rollout: RolloutSummary): ComponentChild {
+  const { running, nodes, failures, stages, leftMs, idleLeftMs, inService } = rollout
+  const idle = formatSpan(idleLeftMs ?? leftMs ?? 0)
   const stage = stages.filter(({ state }) => state !== 'pending').length
   return el(
     'dl',
     'figures',
+    inService && figure('In service', inService.label),
     figure('On this release', `${running.toLocaleString()} of ${nodes.toLocaleString()}`),
     figure('Failed', failures.toLocaleString()),
     stages.length > 0 && figure('Stage', `${stage} of ${stages.length}`),
-    leftMs !== null && figure('Time left', leftMs < 1_000 ? 'due' : `~${formatSpan(leftMs)}`)
+    leftMs !== null && figure('Time left', leftMs < 1_000 ? 'due' : `~${formatSpan(leftMs)}`),
+    leftMs !== null && idle !== formatSpan(leftMs) && figure('Without traffic', `~${idle}`)
   )
 }
 

@@ -73,6 +73,11 @@ const noMetrics: readonly Metric[] = []
  */
 export const withdrawal = { seq: 1, result: 'ok', cause: 'hand-over', tries: 0 } as const
 
+/** A node that failed and awaits its retry has no final result yet. */
+export function isRetrying({ arm, live }: Reporter): boolean {
+  return arm === 'treated' && live.result !== 'fail' && live.tries > 0 && live.seq < 2
+}
+
 /** A withdrawn node counts neither for nor against the release until it reports again. */
 export function isWithdrawn({ live }: Reporter): boolean {
   const { seq, result, cause, tries } = withdrawal

@@ -5,6 +5,7 @@ import type { LauncherView } from '../../host/launcher/types.ts'
 import type { AuthorityCheckInput } from '../../rollout/decide/authority-checks.ts'
 import type { AnalysisView } from '../../rollout/analysis/types.ts'
 import type { Decision } from '../../rollout/decide/decision.ts'
+import type { Reporter } from '../../evidence/reports/reporter.ts'
 import type { NodeOptions, NodeDeps } from '../dependencies.ts'
 import type { PersistedState } from '../persisted-state.ts'
 import type { DownloadState } from '../release-fetcher.ts'
@@ -25,6 +26,7 @@ export interface NodeSnapshot {
   readonly member: boolean
   /** Number of slots claimed by two keys, whose evidence is not counted. */
   readonly slotClashes: number
+  readonly reporters?: (release: string) => readonly Reporter[]
   readonly alarms: readonly string[]
   readonly download: DownloadState
   /** Descriptions of disk space shortfalls, by release id. */

@@ -2,6 +2,7 @@ import { toHex } from '../../base/bytes.ts'
 import { EXIT, type Code } from '../../base/error-codes.ts'
 import { MINUTE } from '../../base/units.ts'
 import { maxClockSkewMs as aheadMsMax } from '../../evidence/offer-results.ts'
+import { isRetrying } from '../../evidence/reports/reporter.ts'
 import { wireVersions } from '../../records/frames/version-exchange.ts'
 import { isCrashLoop } from '../../cutover/restart-backoff.ts'
 import { reasonCode } from '../../cutover/failure-reasons.ts'
@@ -61,7 +62,7 @@ export function buildStatus(snapshot: NodeSnapshot): StatusView {
     treatment: treatmentView(persisted),
     ...(snapshot.analysis && { analysis: snapshot.analysis }),
     restarted: restartedView(persisted),
-    rollout: decision === null ? null : rolloutView(authorityInput, decision),
+    rollout: decision === null ? null : rolloutView(snapshot, decision),
     queued: queuedView(snapshot),
     quarantine: state.quarantine
       .filter(({ active }) => active)
@@ -135,7 +136,10 @@ function appHealth({ slots, live }: CutoverState, nowMs: number): NonNullable<Ap
   return status === 'healthy' ? 'well' : 'starting'
 }
 
-function rolloutView(input: AuthorityCheckInput, { view }: Decision): RolloutStatus | null {
+function rolloutView(
+  { authorityInput: input, reporters }: NodeSnapshot,
+  { view }: Decision
+): RolloutStatus | null {
   if (view.release === null) return null
   return {
     release: toZ32(view.release),
@@ -149,6 +153,7 @@ function rolloutView(input: AuthorityCheckInput, { view }: Decision): RolloutSta
     good: view.good,
     unmeasured: view.unmeasured ?? 0,
     failed: view.failures,
+    retrying: reporters?.(toHex(view.release)).filter(isRetrying).length ?? 0,
     controls: view.controls,
     e: view.e,
     reasons: view.reasons,

@@ -215,6 +215,8 @@ export interface RolloutStatus extends Partial<ApprovalsView> {
   /** Of `good`, the nodes that only stayed up, without measuring traffic. */
   readonly unmeasured?: number
   readonly failed: number
+  /** Nodes that failed once and have no final result. Omitted by older daemons. */
+  readonly retrying?: number
   readonly controls: number
   /** The e-value for the release being worse than tolerated; 100 halts the rollout. */
   readonly e: number

@@ -7,7 +7,10 @@ import { analysisCodes } from '../../records/status-report.ts'
 import { describeRates, describeReason } from './node-rows.ts'
 import type { NodeList, NodeRow } from './types.ts'
 
-/** `installing` and `failed` apply to a channel's first release, which has no stages. */
+/**
+ * `installing` and `failed` apply to a channel's first release, which has no stages. A `failing`
+ * rollout has failures and no success, but is not halted yet.
+ */
 export type RolloutState =
   | Phase
   | 'unknown'
@@ -15,6 +18,7 @@ export type RolloutState =
   | 'rejected'
   | 'installing'
   | 'failed'
+  | 'failing'
   | 'no rollout'
 
 export interface ObservedRollout {
@@ -25,6 +29,8 @@ export interface ObservedRollout {
   /** The result according to statements and evidence. */
   readonly outcome: 'aborted' | 'halted' | 'completed' | 'rejected' | null
   readonly view: RolloutView
+  /** Whether a pause, a brake or a missing approval keeps nodes from starting it. */
+  readonly isSuspended?: boolean
   readonly shadows: ApprovalsView['shadows']
   /** Enrolled nodes, and the keys of those that withdrew. Absent before the first sync. */
   readonly treated?: { readonly count: number; readonly withdrawn: ReadonlySet<string> } | undefined
@@ -57,6 +63,30 @@ export function failedNodes({ nodes, release }: ObservedRollout): readonly NodeR
 }
 
 export function rolloutState(rollout: ObservedRollout): RolloutState {
+  const state = reportedState(rollout)
+  if (state !== 'filling' && state !== 'baking') return state
+  const { view, release, isSuspended = false } = rollout
+  const failed = failedNodes(rollout)
+  const hasFailed =
+    failed.length === 0 ? view.failures > 0 : failed.some((node) => !isUnable(node, release))
+  if (hasFailed && view.good === 0) return 'failing'
+  return isSuspended || (state === 'filling' && heldNodes(rollout).length > 0) ? 'hold' : state
+}
+
+/** Conditions of a node that end at no planned time. */
+const openEndedConditions = new Set(['window', 'space', 'era', 'barrier'])
+
+const isHeld = ({ state, reason }: NodeRow): boolean =>
+  state === 'held' || (state === 'waiting' && openEndedConditions.has(reason?.code ?? ''))
+
+/** The nodes that the rollout still needs, if none of them can start and no other is being tested. */
+function heldNodes({ nodes, release, view }: ObservedRollout): readonly NodeRow[] {
+  const others = nodes.filter((node) => node.release !== release && node.state !== 'offline')
+  const isTesting = view.treated > view.good + view.failures
+  return !isTesting && others.every(isHeld) ? others : []
+}
+
+function reportedState(rollout: ObservedRollout): RolloutState {
   const { outcome, view, release } = rollout
   if (outcome === 'aborted') return outcome
   if (rollout.peers === 0) return 'unknown'
@@ -171,8 +201,13 @@ export function summarizeRollout(rollout: ObservedRollout, state: RolloutState):
   if (lacksMembers(rollout)) {
     return `${label} cannot advance because no member can report: nodes need an invite.`
   }
-  const cause = failure === null ? describeBlockingNodes(rollout) : `it ${failure}`
-  const causes = cause === null ? [...view.reasons, view.awaited ?? ''] : [cause]
+  const cause =
+    failure === null ? describeNodes('it cannot run on', blockingNodes(rollout)) : `it ${failure}`
+  const held = state === 'hold' ? describeNodes('it waits for', heldNodes(rollout)) : null
+  const isExplained =
+    view.reasons.length > 0 && (rollout.isSuspended === true || state === 'failing')
+  const awaited = isExplained ? '' : (held ?? view.awaited ?? '')
+  const causes = cause === null ? [...view.reasons, awaited] : [cause]
   const notes = causes.filter((text) => text !== '').map((text) => `; ${text}`)
   return `${label} ${activities[state]} and runs on ${share}${notes.join('')}${caveats}.`
 }
@@ -184,6 +219,7 @@ const activities = {
   baking: 'is under observation',
   installing: 'is being installed',
   hold: 'is on hold',
+  failing: 'is failing',
   'pending-halt': 'is about to be halted',
   stalled: 'has stalled',
   ended: 'was replaced',
@@ -214,11 +250,10 @@ function describeFailures(rollout: ObservedRollout): string | null {
   return `failed on ${first.name}${more}${cause}${rates}`
 }
 
-function describeBlockingNodes(rollout: ObservedRollout): string | null {
-  const nodes = blockingNodes(rollout)
+function describeNodes(lead: string, nodes: readonly NodeRow[]): string | null {
   const first = nodes.find(({ reason }) => reason !== null) ?? nodes[0]
   if (first === undefined) return null
   const more = nodes.length === 1 ? '' : ` and ${pluralize(nodes.length - 1, 'other node')}`
   const cause = first.reason === null ? '' : `: ${describeReason(first.reason)}`
-  return `it cannot run on ${first.name}${more}${cause}`
+  return `${lead} ${first.name}${more}${cause}`
 }

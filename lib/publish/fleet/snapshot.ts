@@ -41,6 +41,7 @@ export function releaseState(
   const row = rows.find(({ channel }) => channel === known.body.channel)
   if (row === undefined) return 'unknown'
   if (equal(row.release.id, known.id)) return row.state
+  if (row.progress.inService?.release === toZ32(known.id)) return 'completed'
   const isNewer = compareOrder(known.body, row.release.body) > 0
   const outcome = observer.outcomeOf(known)
   // Nodes treat a first release as completed even if it never ran.

@@ -73,6 +73,14 @@ export type RolloutSummary = {
   readonly stages: readonly Stage[]
   /** Estimated time to completion; null unless the rollout is advancing. */
   readonly leftMs: number | null
+  /** The longer estimate without traffic, until nodes have reported whether they have any. */
+  readonly idleLeftMs?: number | null
+  /** The channel's release that new nodes install, and the number of nodes that run it. */
+  readonly inService?: {
+    readonly release: string
+    readonly label: string
+    readonly running: number
+  } | null
   readonly nodes: number
   readonly running: number
   readonly failures: number

@@ -38,6 +38,7 @@ export async function withObserver<T>(
   const feeds = options.mayOpenStore === true && (await canRestoreEvidence(publisher))
   return await withPeer(context, { publisher, authority, network, feeds }, async (peer) => {
     const observer = new RolloutObserver(publisher, authority, peer)
+    await observer.steps.load()
     const sync: Observation['sync'] = (needs) =>
       syncView(context, publisher, { peer, observer }, needs === 'rollouts')
     return await work({ observer, peer, sync })

@@ -10,7 +10,7 @@ import { approvalsView } from '../../node/status/approvals.ts'
 import type { ApprovalsView } from '../../node/status/views.ts'
 import type { PublisherContext } from '../context.ts'
 import { ROLE } from '../../records/authority/roles.ts'
-import { isWithdrawn } from '../../evidence/reports/reporter.ts'
+import { isRetrying, isWithdrawn } from '../../evidence/reports/reporter.ts'
 import { isVotedDown } from '../../rollout/approval/vote-result.ts'
 import { decide } from '../../rollout/decide/decide.ts'
 import type { Decision, RolloutView } from '../../rollout/decide/decision.ts'
@@ -35,8 +35,12 @@ import {
   type ObservedRollout,
   type RolloutState
 } from '../fleet/rollout-state.ts'
+import { StepTimes } from '../fleet/step-times.ts'
 import { stageProgress } from '../fleet/stage-progress.ts'
-import type { NodeList, NodeRow, RolloutSummary } from '../fleet/types.ts'
+import { findInService } from '../fleet/in-service.ts'
+import { evictOldest } from '../../gossip/collections.ts'
+import { analysisCodes } from '../../records/status-report.ts'
+import type { Comparison, NodeList, NodeRow, RolloutSummary } from '../fleet/types.ts'
 import { refusals } from '../../trust/queries/release-permission.ts'
 import { thisPlatform } from '../platform.ts'
 import type { PublisherPeer } from './publisher-peer.ts'
@@ -44,6 +48,7 @@ import { survivingOutcome } from '../../rollout/decide/in-service.ts'
 
 /** The highest rate of anti-entropy rounds that peers answer. */
 const syncIntervalMs = 10 * SECOND
+const measuredReleasesMax = 16
 
 interface EvaluatedRollout {
   readonly facts: ReleaseFacts
@@ -91,14 +96,18 @@ export class RolloutObserver {
   readonly #peer: PublisherPeer
   readonly #decisions = new Map<string, Decision>()
   readonly #states = new Map<string, { readonly state: string; readonly sinceMs: number }>()
+  /** By release and node, the last row with rates. */
+  readonly #measured = new Map<string, Map<string, NodeRow>>()
   #syncedMs = -Infinity
   readonly nodes: NodePoller
+  readonly steps: StepTimes
 
   constructor(publisher: PublisherContext, authority: Authority, peer: PublisherPeer) {
     this.#publisher = publisher
     this.#authority = authority
     this.#peer = peer
     this.nodes = new NodePoller(publisher.clock, authority, peer)
+    this.steps = new StepTimes(publisher)
   }
 
   freshness(): BeaconStatus {
@@ -159,17 +168,15 @@ export class RolloutObserver {
       return { facts, view: { ...emptyView, members: view.members }, elapsedMs: 0 }
     }
     const treated = pool.reporters(facts.hex).filter(({ arm }) => arm === 'treated')
-    // A node that failed and awaits its retry has no final result, but counts towards a halt.
-    const failed = treated.filter(
-      ({ live }) => live.result === 'fail' || (live.tries > 0 && live.seq < 2)
-    )
+    const failed = treated.filter((node) => node.live.result === 'fail' || isRetrying(node))
     const sinceMs = view.small
       ? Math.max(0, ...treated.map(({ receivedMs }) => receivedMs))
       : memory.runs[facts.hex]?.bakeMs
+    const step = [facts.hex, view.resume, view.small ? treated.length : view.stage].join('/')
     return {
       facts,
       view: { ...view, failures: Math.max(view.failures, failed.length) },
-      elapsedMs: sinceMs ? Math.max(0, nowMs - sinceMs) : 0
+      elapsedMs: sinceMs ? Math.max(0, nowMs - this.steps.startOf(step, sinceMs)) : 0
     }
   }
 
@@ -191,13 +198,18 @@ export class RolloutObserver {
       peers: list.peers,
       outcome: this.outcomeOf(release),
       view,
+      isSuspended: Boolean(this.#decisions.get(channel)?.memory.runs[hex]?.suspension),
       shadows: approvals.shadows,
       treated: this.#treated(hex),
       nodes: countedNodes(nodeRows),
       scale: sampleScale(list)
     }
     const state = rolloutState(observed)
-    const progress = describeProgress(observed, evaluated, state)
+    const inService = findInService({ trustState, pool, nowMs }, facts, observed, state)
+    const progress = {
+      ...describeProgress(observed, evaluated, state, this.#ratesOf(observed)),
+      inService
+    }
     return [
       {
         channel,
@@ -219,6 +231,15 @@ export class RolloutObserver {
         approvals
       }
     ]
+  }
+
+  /** Nodes stop reporting a comparison when they retry, restart or hear of a newer release. */
+  #ratesOf({ nodes, release }: ObservedRollout): Comparison | null {
+    const known = this.#measured.get(release) ?? new Map<string, NodeRow>()
+    for (const node of nodes) if (node.rates?.release === release) known.set(node.key, node)
+    this.#measured.set(release, known)
+    evictOldest(this.#measured, measuredReleasesMax)
+    return combineRates([...known.values()], release)
   }
 
   #treated(hex: string): ObservedRollout['treated'] {
@@ -279,13 +300,18 @@ export class RolloutObserver {
 function describeProgress(
   observed: ObservedRollout,
   { facts, view, elapsedMs }: EvaluatedRollout,
-  state: RolloutState
+  state: RolloutState,
+  rates: Comparison | null
 ): RolloutSummary {
   const { release, label } = observed
   const { nodes, running } = adoption(observed)
   const { rollout, first, known } = facts
-  const rates = combineRates(observed.nodes, release)
-  const hasTraffic = (rates?.new.requests ?? 0) > 0
+  const isUnmeasured =
+    (view.unmeasured ?? 0) > 0 ||
+    observed.nodes.some(
+      (node) => node.release === release && node.reason?.code === analysisCodes.unmeasured
+    )
+  const hasTraffic = isUnmeasured ? false : view.good > 0 || null
   return {
     channel: known.body.channel,
     release,

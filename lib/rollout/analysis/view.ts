@@ -41,12 +41,17 @@ function stateText(analysis: Analysis, regression: string, unmeasured: string | 
     verifying: `rolled back after a ${regression}, checking the old version`,
     outage: `${regression} on both versions, waiting for recovery`,
     retrying: `rolled back after an unconfirmed ${regression}`,
-    passed: 'passed',
+    passed: passedText(analysis),
     'not-measured': `not measured: ${unmeasured ?? ''}`,
     failed: `failed: ${confirmations > 1 ? 'repeated' : 'lasting'} ${regression}`,
     inconclusive: `inconclusive after ${attempt} attempts: ${regression}`
   }
   return texts[state]
+}
+
+function passedText({ resources }: Analysis): string {
+  if (resources?.hold) return 'on hold'
+  return resources?.isRising ? 'CPU time or error output has risen: checking again' : 'passed'
 }
 
 function lackOfData({ baseline }: Analysis): string {

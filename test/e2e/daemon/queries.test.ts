@@ -68,7 +68,7 @@ test('queries work against a running daemon, and against its files once it stops
   t.is(status.exit, 0, status.stderr)
   t.alike(status.final?.data['freshness'], { state: 'none', ageMs: null, claim: null })
   t.is(status.final?.data['slot'], null, 'there is no slot without an invite')
-  const textStatus = await runNodeCli(['status', '--home', home])
+  const textStatus = await runNodeCli(['status', '--long', '--home', home])
   t.ok(/^freshness +none: /m.test(textStatus.stdout))
   t.ok(/^trust +1, expires .* 36[34] days left$/m.test(textStatus.stdout))
 

@@ -64,7 +64,7 @@ test('the views follow a fleet through a halt', options, async (t) => {
   )
   await screenshot(page, 'crashed')
   const history = await page.getByRole('region', { name: 'Releases' }).innerText()
-  t.ok(/2\.0\.0.*halted.*signer-[ab], signer-[ab].*1\.0\.0.*replaced/s.test(history), history)
+  t.ok(/2\.0\.0.*halted.*signer-[ab], signer-[ab].*1\.0\.0.*in service/s.test(history), history)
   t.absent((await get('api/fleet')).includes('db-password'), 'app output stays on the node')
   t.ok((await get('metrics')).includes('label="2.0.0",state="halted"} 1'))
   await until(fleet, 'the webhook', () => webhook.events.length > 1)

@@ -1,6 +1,8 @@
 import test from 'brittle'
 import { alloc, toHex } from '../../../lib/base/bytes.ts'
 import { countLine, nodeTable } from '../../../lib/cli/publish/output/nodes.ts'
+import { statusLines } from '../../../lib/cli/publish/commands/status.ts'
+import { planSentence, timeLeftText } from '../../../lib/cli/publish/output/plan.ts'
 import { openSeat } from '../../../lib/evidence/membership/pool-seat.ts'
 import { buildNodeRows, combineRates } from '../../../lib/publish/fleet/node-rows.ts'
 import {
@@ -83,6 +85,55 @@ test('a rollout has stalled if the nodes that it needs cannot run the release', 
   t.absent(isStalled({ nodes: [{ ...faulty, reason: reason('CRASH_LOOP', 'x') }] }), 'it retries')
   const repaired = makeRow('d', { state: 'trial', rollout: { release: 'two', phase: 'filling' } })
   t.absent(isStalled({ nodes: [faulty, repaired], view: { ...emptyView, phase: 'stalled' } }))
+})
+
+test('a rollout that is failing or blocked is not said to be rolling out', (t) => {
+  const crashed = makeRow('a', { state: 'failed', reason: reason('CRASH_LOOP', 'it exited') })
+  const held = makeRow('b', { state: 'held', reason: reason('hold', 'held by its operator') })
+  const done = makeRow('c', { release: 'two', state: 'running' })
+  const view = { ...emptyView, phase: 'filling', small: true } as const
+  t.ok(describe({ nodes: [crashed, makeRow('d')] }).startsWith('v2 is failing'))
+  t.ok(describe({ nodes: [crashed, done], view: { ...view, good: 1 } }).includes('rolling out'))
+  t.ok(describe({ isSuspended: true }).startsWith('v2 is on hold'))
+  t.is(
+    describe({ nodes: [held] }),
+    'v2 is on hold and runs on 0 of 1 node; it waits for b: held by its operator.'
+  )
+  t.ok(describe({ nodes: [held, done], view: { ...view, treated: 1 } }).includes('rolling out'))
+})
+
+test('before any node has measured traffic, the time left is what the review said', (t) => {
+  for (const nodes of [1, 3, 10, 200]) {
+    const { policy } = readPolicyFile({ plan: 'auto' }, { nodes })
+    const rollout = { policy, bands: computeBands(policy) }
+    const view = { stage: 1, good: 0 }
+    const input = {
+      rollout,
+      nodes,
+      view,
+      state: 'filling',
+      elapsedMs: 0,
+      hasTraffic: null
+    } as const
+    const left = timeLeftText({ ...makeFleet('filling').rollouts[0]!, ...stageProgress(input) })
+    t.ok(planSentence(policy).endsWith(left!.replace(' left', '')), left!)
+    t.is(stageProgress({ ...input, elapsedMs: 86_400_000 }).leftMs, null, 'unless it is overdue')
+  }
+})
+
+test('status says what is in service, what is rolling out and what is queued', (t) => {
+  const fleet = makeFleet('baking')
+  const inService = { release: 'one', label: '1.0.0', running: 1 }
+  const rollouts = [{ ...fleet.rollouts[0]!, inService, summary: 'It runs; waiting for web.' }]
+  const releases = [{ ...fleet.releases[0]!, release: 'three', label: '3.0.0', state: 'queued' }]
+  t.alike(statusLines({ ...fleet, rollouts, releases }), [
+    'in service  1.0.0  one  on 1 of 1 node',
+    'rollout     2.0.0  two  observing, stage 1 of 2, about 15 min left',
+    '            It runs',
+    '            waiting for web',
+    'queued      3.0.0  three',
+    'nodes       1 node: 1 waiting'
+  ])
 })
 
 test('a release that every node installed out of turn is complete', (t) => {

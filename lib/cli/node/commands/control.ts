@@ -5,6 +5,7 @@ import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { escapeText } from '../../../base/format-text.ts'
 import { describeAlarm } from '../views/alarms.ts'
 import { controlSocket } from '../paths.ts'
+import { formatPlainStatus } from '../views/plain-status.ts'
 import { formatStatus } from '../views/status.ts'
 import type { NodeStatus } from '../../../daemon/status/node-status.ts'
 import type { NodeWhy } from '../views/why.ts'
@@ -13,7 +14,8 @@ import type { NodeWhy } from '../views/why.ts'
 export async function status(context: CommandContext): Promise<CommandResult> {
   const view = await callDaemon(await controlSocket(context), { method: 'GET', path: '/status' })
   const nodeStatus = view as NodeStatus
-  const lines = formatStatus(nodeStatus, Date.now())
+  const format = context.out.options.long ? formatStatus : formatPlainStatus
+  const lines = format(nodeStatus, Date.now())
   context.out.result('status', view as OutputValue, context.out.completeHints(lines.join('\n')))
   const { worst } = nodeStatus
   if (worst === null) return { data: view as OutputValue }

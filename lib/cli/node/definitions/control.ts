@@ -8,7 +8,8 @@ import { inspectCommands } from './inspect.ts'
 export const controlCommands: readonly Command[] = [
   {
     name: 'status',
-    description: `Shows the running and next release, peers, beacon freshness and trust expiry. Exits with 0, or the
+    description: `Shows the running release, its rollout and any problem. --long adds the rollback target,
+isolation, limits, the last shadow run, trust expiry and beacon freshness. Exits with 0, or the
 code of the most severe condition: app stopped by an era (40), operator action required (22), app
 unhealthy (20), trust (12), stale (13), disk (30), held or halted (17).`,
     run: async (context) => (await import('../commands/control.ts')).status(context)

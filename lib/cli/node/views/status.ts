@@ -22,8 +22,13 @@ import type { SlotView } from '../../../daemon/status/invite-slot.ts'
 import { describeFailureReason } from '../../../cutover/failure-descriptions.ts'
 import { expiryWarning } from '../../../trust/queries/expiry.ts'
 
-/** Formats the output of `ota-node status`, one fact per line. */
+/** Formats the output of `ota-node status --long`, one fact per line. */
 export function formatStatus(view: NodeStatus, nowMs: number): readonly string[] {
+  return formatTable(statusRows(view, nowMs))
+}
+
+/** A row without a name continues the one before it. */
+export function statusRows(view: NodeStatus, nowMs: number): (readonly [string, string])[] {
   const rows: (readonly [string, string])[] = [
     [
       'network',
@@ -84,7 +89,7 @@ export function formatStatus(view: NodeStatus, nowMs: number): readonly string[]
   }
   const codes = new Set([...view.alarms, ...(view.worst === null ? [] : [view.worst])])
   for (const code of codes) rows.push(['alarm', `${code}: ${describeAlarm(code)}`])
-  return formatTable([...rows, ...failureRows(view.failures)])
+  return [...rows, ...failureRows(view.failures)]
 }
 
 function rolloutRows({ rollout, peers }: StatusView): (readonly [string, string])[] {
@@ -158,7 +163,7 @@ function formatRollback(view: ReleaseView, method: StatusView['wayBack']): strin
   return `${formatRelease(view)}${method === null ? '' : suffixes[method]}`
 }
 
-function holdText({ untilMs, reason }: NonNullable<StatusView['hold']>): string {
+export function holdText({ untilMs, reason }: NonNullable<StatusView['hold']>): string {
   const until = untilMs === null ? '' : ` until ${formatTime(untilMs)}`
   const reasonSuffix = reason === '' ? '' : `: ${escapeText(reason)}`
   return `held by the operator${until}${reasonSuffix}`

@@ -43,6 +43,13 @@ FILE" verifies it like data from a peer. Prints the latest join string with its 
     run: async (context) => (await import('../commands/export.ts')).exportRelease(context)
   },
   {
+    name: 'status',
+    description: `Shows what is in service, what is rolling out and what that is waiting for. Exits 75
+if no peer answers, and otherwise 0. --json prints the data of the dashboard.`,
+    flags: networkFlags,
+    run: async (context) => (await import('../commands/status.ts')).status(context)
+  },
+  {
     name: 'watch',
     synopsis: ['[RELEASE]'],
     description: `Shows each channel's rollout as a read-only peer: stage, evidence, brakes, disputes

@@ -1,6 +1,7 @@
 import { pluralize } from '../../../base/format-text.ts'
 import { formatDuration } from '../../../base/quantities.ts'
-import { MINUTE } from '../../../base/units.ts'
+import { MINUTE, SECOND } from '../../../base/units.ts'
+import type { RolloutSummary } from '../../../publish/fleet/types.ts'
 import type { Policy } from '../../../records/authority/policy.ts'
 import { expectedDuration } from '../../../rollout/plan/duration.ts'
 
@@ -10,6 +11,14 @@ export function planSentence(policy: Policy): string {
   const [busy, idle] = [roughly(withTrafficMs), roughly(withoutTrafficMs)]
   const duration = busy === idle ? busy : `${busy} with traffic, ${idle} without`
   return `${stepsText(policy)}; about ${duration}${waitsText(policy)}`
+}
+
+/** The estimate of `planSentence` for the steps that remain; null unless the rollout advances. */
+export function timeLeftText({ leftMs, idleLeftMs }: RolloutSummary): string | null {
+  if (leftMs === null) return null
+  if (leftMs < SECOND) return 'waiting for the last reports'
+  const [busy, idle] = [roughly(leftMs), roughly(idleLeftMs ?? leftMs)]
+  return `about ${busy} left${busy === idle ? '' : ` with traffic, ${idle} without`}`
 }
 
 /** Returns a short description such as `plan small` or `plan 3 stages`. */
@@ -41,5 +50,7 @@ function waitsText({ mode, plan, approvals, time }: Policy): string {
 }
 
 function roughly(ms: number): string {
-  return formatDuration(ms < 2 * MINUTE ? ms : Math.round(ms / MINUTE) * MINUTE)
+  return formatDuration(
+    ms < 2 * MINUTE ? Math.round(ms / SECOND) * SECOND : Math.round(ms / MINUTE) * MINUTE
+  )
 }

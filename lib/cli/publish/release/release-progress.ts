@@ -1,6 +1,5 @@
 import { equal } from '../../../base/bytes.ts'
 import { escapeText } from '../../../base/format-text.ts'
-import { formatDuration } from '../../../base/quantities.ts'
 import { SECOND } from '../../../base/units.ts'
 import { describeReason } from '../../../publish/fleet/node-rows.ts'
 import type { NodeList, NodeRow } from '../../../publish/fleet/types.ts'
@@ -16,6 +15,7 @@ import { toZ32 } from '../../../trust/z32.ts'
 import type { CommandContext } from '../../shared/program.ts'
 import { ChangeFilter } from '../output/change-filter.ts'
 import { coverageLine } from '../output/nodes.ts'
+import { timeLeftText } from '../output/plan.ts'
 import { rolloutData, rolloutLines } from '../output/rollout.ts'
 import { skipQueueHint, type ReleaseOrigin } from './skip-queue.ts'
 
@@ -126,9 +126,8 @@ export class ReleaseProgress {
     const lines = isEarly
       ? [`  ${releaseName(blocking)} is rolling out; no node has reported on it yet.`]
       : rolloutLines(this.#context, status).slice(1)
-    const leftMs = isEarly ? null : status.progress.leftMs
-    const left = leftMs === null || leftMs < SECOND ? '' : `about ${formatDuration(leftMs)} left; `
-    const live = [...lines, `  ${left}${coverageLine(list)}`]
+    const left = isEarly ? null : timeLeftText(status.progress)
+    const live = [...lines, `  ${left === null ? '' : `${left}; `}${coverageLine(list)}`]
     if (out.status(live)) {
       this.#live = live
       return

@@ -2,6 +2,7 @@
 import test from 'brittle'
 import { DAY, MINUTE } from '../../../../lib/base/units.ts'
 import { describeAlarm } from '../../../../lib/cli/node/views/alarms.ts'
+import { formatPlainStatus } from '../../../../lib/cli/node/views/plain-status.ts'
 import { formatStatus as linesAt } from '../../../../lib/cli/node/views/status.ts'
 import type { NodeStatus } from '../../../../lib/daemon/status/node-status.ts'
 import { formatWhy } from '../../../../lib/cli/node/views/why.ts'
@@ -71,6 +72,29 @@ test('a new node shows an empty status', (t) => {
     'state    idle',
     'trust    none yet: waiting for a peer',
     'peers    0'
+  ])
+})
+
+test('without --long, status leaves out internal terms but no problem', (t) => {
+  const counts = { stage: 1, stages: 1, widthPpm: 0, treated: 1, good: 0, controls: 0, e: 1 }
+  const rollout = { ...release('b', '2.0.0'), ...counts, phase: 'filling', failed: 1, reasons: [] }
+  const view: NodeStatus = {
+    ...fresh,
+    name: 'demo',
+    running: release('a', '1.0.0'),
+    gen: '0-1',
+    rehearsal: { shadow: 'pass', phoneHome: 'unavailable' },
+    trust: { ...trust, expiresMs: nowMs + 300 * DAY },
+    rollout,
+    peers: 2,
+    alarms: ['NO_SPACE']
+  }
+  t.alike(formatPlainStatus(view, nowMs), [
+    'network     demo  nnnnnnnn',
+    'running     1.0.0  aaaaaaaa',
+    'rollout     2.0.0 failing: tried on 1 node, 1 failed',
+    'peers       2',
+    `alarm       NO_SPACE: ${describeAlarm('NO_SPACE')}`
   ])
 })
 

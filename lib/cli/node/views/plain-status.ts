@@ -1,0 +1,87 @@
+import { escapeText, formatTable, pluralize } from '../../../base/format-text.ts'
+import type { NodeStatus } from '../../../daemon/status/node-status.ts'
+import type { ReleaseView, RolloutStatus } from '../../../node/status/views.ts'
+import { stateName } from '../../shared/success-text.ts'
+import { holdText, statusRows } from './status.ts'
+
+const upgradeSteps: Readonly<Record<string, string>> = {
+  admitted: 'downloading the next release',
+  ...Object.fromEntries(
+    ['fetched', 'verified', 'unpacked', 'built'].map((state) => [
+      state,
+      'preparing the next release'
+    ])
+  ),
+  waiting: 'waiting to install the next release; see: ota-node why',
+  snapshot: 'copying the state for a test run',
+  migrated: 'testing the migration',
+  shadow: 'testing the next release without traffic',
+  checked: 'ready to switch to the next release',
+  cutover: 'switching to the next release',
+  trial: 'watching the new release',
+  committed: 'finishing the upgrade',
+  back: 'rolling back',
+  stuck: 'the rollback failed'
+}
+
+/** Keeps the second column in place while rows come and go. */
+const nameWidth = 10
+
+/** Rows that describe the set-up or the last upgrade, and never a problem. */
+const longOnly = ['generation', 'rehearsal', 'isolation', 'limits', 'shadow', 'restarted', 'labels']
+
+/** `ota-node status` without `--long`: what runs, what is changing and what is wrong. */
+export function formatPlainStatus(view: NodeStatus, nowMs: number): readonly string[] {
+  const { running, next, previous, rollout, analysis, freshness } = view
+  const isCalm = analysis === undefined || (analysis.state === 'passed' && !analysis.hold)
+  const isOver = rollout === null || rollout.phase === 'completed'
+  const hidden = new Set([
+    ...longOnly,
+    ...(view.trust === null ? [] : ['trust']),
+    ...(['none', 'fresh'].includes(freshness.state) && !freshness.claim ? ['freshness'] : []),
+    ...(previous === null || view.wayBack !== 'none' ? ['rollback'] : []),
+    ...(isCalm || (isOver && analysis.state === 'not-measured' && !analysis.hold)
+      ? ['analysis']
+      : []),
+    ...(isOver ? ['first shadows'] : [])
+  ])
+  const replaced: Readonly<Record<string, string | undefined>> = {
+    running: releaseText(running),
+    state: stateText(view),
+    next: releaseText(next),
+    rollback: `${releaseText(previous)}, only with --accept-loss`,
+    rollout: rollout === null ? '' : rolloutText(rollout, view.worst === 'PAUSED')
+  }
+  const quarantine = view.quarantine.filter(({ release }) =>
+    [rollout?.release ?? release, running?.release ?? release, next?.release].includes(release)
+  )
+  let section = ''
+  const rows = statusRows({ ...view, quarantine }, nowMs).flatMap(([name, text]) => {
+    section = name || section
+    const plain = replaced[name] ?? text
+    return hidden.has(section) || plain === '' ? [] : [[name.padEnd(nameWidth), plain]]
+  })
+  return formatTable(rows)
+}
+
+function releaseText(view: ReleaseView | null): string {
+  return view === null ? 'nothing' : `${escapeText(view.label)}  ${view.release.slice(0, 8)}`
+}
+
+function stateText({ state, hold, undo }: NodeStatus): string {
+  const idle = undo ? ['the running release is withdrawn'] : []
+  const step = state === 'idle' ? idle : [upgradeSteps[state] ?? state]
+  return [...step, ...(hold === null ? [] : [holdText(hold)])].join(', ')
+}
+
+function rolloutText(rollout: RolloutStatus, isPaused: boolean): string {
+  const { label, phase, aborted, treated, good, retrying = 0 } = rollout
+  const failed = rollout.failed + retrying
+  const isActive = phase === 'filling' || phase === 'baking'
+  const isFailing = failed > 0 && good === 0
+  const state = isActive && isFailing ? 'failing' : isActive && isPaused ? 'hold' : phase
+  const tried =
+    phase === 'completed' || treated === 0 ? '' : `: tried on ${pluralize(treated, 'node')}`
+  const failures = failed === 0 ? '' : `, ${failed} failed`
+  return `${escapeText(label)} ${aborted ? 'aborted' : stateName(state)}${tried}${failures}`
+}

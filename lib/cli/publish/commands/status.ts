@@ -1,0 +1,65 @@
+import { OtaError } from '../../../base/errors.ts'
+import { escapeText, formatTable, pluralize } from '../../../base/format-text.ts'
+import { takeSnapshot } from '../../../publish/fleet/snapshot.ts'
+import type { FleetSnapshot, RolloutSummary } from '../../../publish/fleet/types.ts'
+import { withObserver } from '../../../publish/fleet/with-observer.ts'
+import { requireAuthority } from '../../../publish/trust-store.ts'
+import type { CommandContext, CommandResult } from '../../shared/program.ts'
+import { stateName } from '../../shared/success-text.ts'
+import { createPublisherContext } from '../io.ts'
+import { readNetworkOptions } from '../network-options.ts'
+import { countLine } from '../output/nodes.ts'
+import { timeLeftText } from '../output/plan.ts'
+
+type Row = readonly [string, string]
+
+/** `status`: what is in service, what is rolling out and what that waits for, as on the dashboard. */
+export async function status(context: CommandContext): Promise<CommandResult> {
+  const { out } = context
+  const publisher = createPublisherContext(context)
+  const authority = await requireAuthority(publisher)
+  const network = await readNetworkOptions(context, publisher)
+  const fleet = await withObserver(context, { publisher, authority, network }, async (view) => {
+    await view.sync('rollouts')
+    return takeSnapshot(view.observer, authority.trustState)
+  })
+  context.signal.throwIfAborted()
+  if (fleet.trust?.warning) out.warn(fleet.trust.warning)
+  if (fleet.peers === 0) {
+    throw new OtaError('NO_PEERS', 'the state of the fleet is unknown: no peer answered', {
+      hint: 'check --peers and --bootstrap, or wait longer with --timeout'
+    })
+  }
+  out.result('status', fleet, out.completeHints(statusLines(fleet).join('\n')))
+  return { data: fleet }
+}
+
+export function statusLines(fleet: FleetSnapshot): readonly string[] {
+  const rows = fleet.rollouts.flatMap((rollout) => channelRows(fleet, rollout))
+  if (rows.length === 0) rows.push(['in service', 'nothing; run: ota-publish release DIR'])
+  rows.push(['nodes', countLine(fleet, fleet.nodes)])
+  return formatTable(rows)
+}
+
+function channelRows({ rollouts, releases }: FleetSnapshot, rollout: RolloutSummary): Row[] {
+  const { channel, inService, state, stages, nodes } = rollout
+  const rows: Row[] = rollouts.length > 1 ? [['channel', escapeText(channel)]] : []
+  const share = `on ${inService?.running ?? 0} of ${pluralize(nodes, 'node')}`
+  rows.push(['in service', inService ? `${nameOf(inService)}  ${share}` : 'nothing'])
+  const stage = stages.findIndex((one) => one.state === 'current') + 1
+  const left = timeLeftText(rollout)
+  const progress = left === null ? [] : [`stage ${stage} of ${stages.length}`, left]
+  rows.push(['rollout', `${nameOf(rollout)}  ${[stateName(state), ...progress].join(', ')}`])
+  const [sentence = '', ...details] = rollout.summary.replace(/\.$/, '').split('; ')
+  const isSettled = state === 'completed' && inService?.release === rollout.release
+  for (const text of isSettled ? details : [sentence, ...details]) rows.push(['', escapeText(text)])
+  if (rollout.failures > 0) rows.push(['', "for a node's output, run: ota-publish why NODE"])
+  if (['halted', 'stalled', 'failing'].includes(state))
+    rows.push(['', `publish a fix, or run: ota-publish abort ${rollout.release.slice(0, 8)}`])
+  const queued = releases.filter((one) => one.channel === channel && one.state === 'queued')
+  return [...rows, ...queued.toReversed().map((one): Row => ['queued', nameOf(one)])]
+}
+
+function nameOf({ label, release }: Pick<RolloutSummary, 'label' | 'release'>): string {
+  return `${escapeText(label)}  ${release.slice(0, 8)}`
+}
