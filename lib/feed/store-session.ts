@@ -168,7 +168,9 @@ async function tryOpen({
   folder,
   writeBufferBytes = 4 * MIB
 }: StoreOptions): Promise<CorestoreHandle> {
-  const settings = { writeBufferSize: writeBufferBytes }
+  // By default, each compaction copies a quarter of all blocks. Cores are written and deleted whole,
+  // so most files become empty without that.
+  const settings = { writeBufferSize: writeBufferBytes, blobGarbageCollectionAgeCutOff: 0.01 }
   const corestore = new Corestore(Hypercore.defaultStorage(`${folder}/cores`, settings))
   try {
     await corestore.ready()
