@@ -3,7 +3,7 @@
  * This module builds, reads and chunks it.
  */
 import { assert } from '../base/assert.ts'
-import { alloc, equal, toHex, type Bytes } from '../base/bytes.ts'
+import { alloc, equal, hashKey, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import { chunkBytesMax } from '../base/limits.ts'
 import { MIB } from '../base/units.ts'
@@ -35,18 +35,23 @@ export interface RawChunk {
 
 const windowBytes = MIB
 
+const sequences = new WeakMap<Manifest, ContentSequence>()
+
 export function buildContentSequence(manifest: Manifest): ContentSequence {
+  const known = sequences.get(manifest)
+  if (known !== undefined) return known
   const seen = new Set<string>()
   const contents: FileContent[] = []
   let size = 0
   for (const entry of manifest.entries) {
     if (entry.tag !== 'file' || entry.size === 0) continue
-    const key = toHex(entry.hash)
+    const key = hashKey(entry.hash)
     if (seen.has(key)) continue
     seen.add(key)
     contents.push({ path: entry.path, size: entry.size, hash: entry.hash, start: size })
     size += entry.size
   }
+  sequences.set(manifest, { contents, size })
   return { contents, size }
 }
 

@@ -1,5 +1,5 @@
 import { assert } from '../base/assert.ts'
-import { alloc, concat, fromHex, type Bytes } from '../base/bytes.ts'
+import { alloc, fromHex, type Bytes } from '../base/bytes.ts'
 import type { CoreRef } from '../records/authority/release.ts'
 import { hash } from '../trust/hash.ts'
 
@@ -48,8 +48,8 @@ export class CoreHasher {
   }
 
   core(): CoreRef {
-    const manifest = staticManifest(this.treeHash(), this.#blocks)
-    return { key: hash([manifestTag, manifest]), blocks: this.#blocks, bytes: this.#bytes }
+    const key = staticCoreKey(this.treeHash(), this.#blocks)
+    return { key, blocks: this.#blocks, bytes: this.#bytes }
   }
 }
 
@@ -73,9 +73,9 @@ function u64(value: number): Bytes {
   return bytes
 }
 
-/** Version 1, prologue flag, BLAKE2b, quorum 0, no signers: the core cannot grow or fork. */
-function staticManifest(treeHash: Bytes, blocks: number): Bytes {
-  return concat([Uint8Array.of(1, 2, 0, 0, 0), treeHash, hypercoreUint(blocks)])
+/** Hashes the manifest: version 1, prologue flag, BLAKE2b, quorum 0, no signers. The core cannot grow or fork. */
+export function staticCoreKey(treeHash: Bytes, blocks: number): Bytes {
+  return hash([manifestTag, Uint8Array.of(1, 2, 0, 0, 0), treeHash, hypercoreUint(blocks)])
 }
 
 /** Encodes an integer as in hypercore's manifest. */

@@ -1,4 +1,4 @@
-import { toHex, type Bytes } from '../base/bytes.ts'
+import { hashKey, toHex, type Bytes } from '../base/bytes.ts'
 import { isOtaError } from '../base/errors.ts'
 import type { Disk } from '../base/ports.ts'
 import { hash } from '../trust/hash.ts'
@@ -55,12 +55,12 @@ export class LocalTreeIndex {
     for (const entry of manifest.entries) {
       if (entry.tag !== 'file') continue
       const file = { path: `${folder}/${entry.path}`, size: entry.size }
-      this.#contents.set(toHex(entry.hash), file)
+      this.#contents.set(hashKey(entry.hash), file)
     }
   }
 
   findFile(contentHash: Bytes): LocalFile | null {
-    return this.#contents.get(toHex(contentHash)) ?? null
+    return this.#contents.get(hashKey(contentHash)) ?? null
   }
 
   /** Chunks the local trees as a publisher would. Call before `has` or `readChunk`. */

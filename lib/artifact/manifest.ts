@@ -1,5 +1,5 @@
 /** The manifest: the canonical file list of a release tree, whose digest identifies the tree. */
-import { compare, compareText, copy, equal, fromText, type Bytes } from '../base/bytes.ts'
+import { alloc, compareText, copy, equal, fromText, type Bytes } from '../base/bytes.ts'
 import { OtaError, type Facts } from '../base/errors.ts'
 import { fileBytesMax, manifestBytesMax, pathBytesMax, treeEntriesMax } from '../base/limits.ts'
 import { MIB } from '../base/units.ts'
@@ -39,6 +39,10 @@ const magic = fromText('OTAM')
 const version = 1
 const hashAlg = 1
 const digestKey = fromText('upswell/tree-digest/v1')
+
+/** A release or an update encodes and decodes the same large manifests several times. */
+const encodings = new WeakMap<Manifest, Bytes>()
+let lastDecoded: readonly WeakRef<Manifest>[] = []
 
 /** Keyed BLAKE2b-256 of the encoded manifest. Independent of the network id. */
 export function treeDigest(manifestBytes: Bytes): Bytes {
@@ -81,29 +85,27 @@ function isSameEntry(a: TreeEntry, b: TreeEntry | undefined): boolean {
  * links. `platform` (`platform-arch`) enables the Windows name restrictions.
  */
 export function encodeManifest(manifest: Manifest, platform = ''): Bytes {
+  const known = encodings.get(manifest)
+  if (known !== undefined && !platform.startsWith('win32')) return copy(known)
   const entries = manifest.entries.toSorted((a, b) => compareText(a.path, b.path))
   checkTree(entries, platform)
   const out = new ByteSink()
-  const writeText = (text: string): void => {
-    const encoded = fromText(text)
-    out.varint(encoded.byteLength)
-    out.bytes(encoded)
-  }
   out.bytes(Uint8Array.of(...magic, version, hashAlg))
   out.varint(entries.length)
   for (const entry of entries) {
     out.u8(typeCode(entry))
-    writeText(entry.path)
-    if (entry.tag === 'link') writeText(entry.target)
+    out.text(entry.path)
+    if (entry.tag === 'link') out.text(entry.target)
     if (entry.tag !== 'file') continue
     out.varint(entry.size)
     out.bytes(entry.hash)
   }
-  const bytes = copy(out.toBytes())
+  const bytes = out.toBytes()
   if (bytes.byteLength > manifestBytesMax) {
     throw treeTooLarge(`a file list of more than ${manifestBytesMax / MIB} MiB`)
   }
-  return bytes
+  encodings.set(manifest, bytes)
+  return copy(bytes)
 }
 
 export function typeCode(entry: TreeEntry): number {
@@ -116,6 +118,10 @@ export function typeCode(entry: TreeEntry): number {
  * version or hash algorithm and `BAD_TREE` for any other problem (S33).
  */
 export function decodeManifest(bytes: Bytes, platform = ''): Manifest {
+  for (const kept of platform.startsWith('win32') ? [] : lastDecoded) {
+    const known = kept.deref()
+    if (known !== undefined && equal(encodings.get(known) ?? alloc(0), bytes)) return known
+  }
   const reader = new ByteReader(bytes, 'the manifest')
   if (bytes.byteLength > manifestBytesMax) throw reader.error('is too long')
   if (!equal(reader.bytes(4), magic)) throw reader.error('does not begin with "OTAM"')
@@ -126,19 +132,35 @@ export function decodeManifest(bytes: Bytes, platform = ''): Manifest {
   }
   const count = reader.varint(treeEntriesMax)
   const entries: TreeEntry[] = []
-  let previous: Bytes | null = null
+  let previous: string | null = null
   for (let i = 0; i < count; i += 1) {
     const type = reader.u8()
-    const path = reader.bytes(reader.varint(pathBytesMax))
-    if (previous !== null && compare(previous, path) >= 0) {
-      throw badPath(pathFromBytes(path), 'is listed twice or out of order')
+    const path = pathFromBytes(reader.bytes(reader.varint(pathBytesMax)))
+    if (previous !== null && compareText(previous, path) >= 0) {
+      throw badPath(path, 'is listed twice or out of order')
     }
     previous = path
-    entries.push(decodeEntry(reader, type, pathFromBytes(path)))
+    entries.push(decodeEntry(reader, type, path))
   }
   reader.end()
   checkTree(entries, platform)
-  return { entries }
+  const manifest = { entries }
+  encodings.set(manifest, copy(bytes))
+  lastDecoded = [new WeakRef(manifest), ...lastDecoded.slice(0, 3)]
+  return manifest
+}
+
+/** A tree's digest, and what is stored as its encoded manifest. */
+export interface StoredTree {
+  readonly treeDigest: Bytes
+  readonly manifestBytes?: Bytes | null
+}
+
+/** Null unless the manifest has the digest. */
+export function decodeIfSigned({ treeDigest: digest, manifestBytes }: StoredTree): Manifest | null {
+  return manifestBytes && equal(treeDigest(manifestBytes), digest)
+    ? decodeManifest(manifestBytes)
+    : null
 }
 
 function decodeEntry(reader: ByteReader, type: number, path: string): TreeEntry {

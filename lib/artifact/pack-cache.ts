@@ -2,6 +2,7 @@
 import { concat, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import type { CoreRef } from '../records/authority/release.ts'
+import { hash } from '../trust/hash.ts'
 import { ByteReader } from './byte-codec.ts'
 import type { Compressed } from './compression.ts'
 import { ByteSink } from './patch/byte-sink.ts'
@@ -14,11 +15,22 @@ export interface ChunkId {
   readonly rawSize: number
 }
 
+/** A chunk, and the hash and size of its block. */
+export interface EncodedChunk extends ChunkId {
+  readonly codec: Compressed['codec']
+  readonly leaf: Bytes
+  readonly size: number
+}
+
 export class PackCache {
   readonly #cache: WorkCache
 
   constructor(cache: WorkCache) {
     this.#cache = cache
+  }
+
+  idOf(raw: Bytes): Bytes {
+    return hash([raw])
   }
 
   async getBlock(id: Bytes): Promise<Compressed | null> {
@@ -30,14 +42,34 @@ export class PackCache {
     await this.#cache.put(cacheKey('block', [id]), concat([Uint8Array.of(codec), bytes]))
   }
 
-  /** The chunks of the files with these concatenated hashes. */
-  async getSegment(hashes: Bytes): Promise<readonly ChunkId[] | null> {
-    const value = await this.#cache.get(cacheKey('segment', [hashes]))
-    return value === null ? null : readChunkIds(new ByteReader(value, 'a cache entry'))
+  /** The chunks of the files with these concatenated hashes. Null unless their blocks are cached. */
+  async getSegment(hashes: Bytes): Promise<readonly EncodedChunk[] | null> {
+    const value = await this.#cache.get(cacheKey('leaves', [hashes]))
+    if (value === null) return null
+    const reader = new ByteReader(value, 'a cache entry')
+    const chunks: EncodedChunk[] = []
+    while (reader.remaining > 0) {
+      const [id, rawSize, codec] = [
+        reader.bytes(32),
+        reader.varint(),
+        reader.u8() === 0 ? 0 : 1
+      ] as const
+      if (!(await this.#cache.keep(cacheKey('block', [id])))) return null
+      chunks.push({ id, rawSize, codec, leaf: reader.bytes(32), size: reader.varint() })
+    }
+    return chunks
   }
 
-  async putSegment(hashes: Bytes, chunks: readonly ChunkId[]): Promise<void> {
-    await this.#cache.put(cacheKey('segment', [hashes]), writeChunkIds(new ByteSink(), chunks))
+  async putSegment(hashes: Bytes, chunks: readonly EncodedChunk[]): Promise<void> {
+    const out = new ByteSink()
+    for (const { id, rawSize, codec, leaf, size } of chunks) {
+      out.bytes(id)
+      out.varint(rawSize)
+      out.u8(codec)
+      out.bytes(leaf)
+      out.varint(size)
+    }
+    await this.#cache.put(cacheKey('leaves', [hashes]), out.toBytes())
   }
 
   async putCore({ key }: CoreRef, head: Bytes, chunks: readonly ChunkId[]): Promise<void> {

@@ -3,12 +3,12 @@ import { concat, copy, equal, toHex, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import type { Disk } from '../base/ports.ts'
 import type { CoreRef } from '../records/authority/release.ts'
-import { hash } from '../trust/hash.ts'
 import { CoreHasher, leafHash } from './core-hasher.ts'
 import { compress, type Compressed, type Compressor } from './compression.ts'
 import { encodeHead, headBlocks } from './tree-head.ts'
 import { totalFileBytes, encodeManifest, treeDigest, type Manifest } from './manifest.ts'
-import { scanTree } from './scan.ts'
+import { scanTree, type KnownHashes } from './scan.ts'
+import { scanWithCache } from './stamp-index.ts'
 import {
   buildContentSequence,
   readSequence,
@@ -18,7 +18,7 @@ import {
   type FileContent
 } from './content-sequence.ts'
 import type { Chunk } from './chunk-table.ts'
-import { PackCache, type ChunkId } from './pack-cache.ts'
+import { PackCache, type ChunkId, type EncodedChunk } from './pack-cache.ts'
 import { TaskPool } from './task-pool.ts'
 import { noCache, type WorkCache } from './work-cache.ts'
 
@@ -47,6 +47,8 @@ export interface Pack {
 export interface PackOptions {
   readonly encode?: Compressor
   readonly cache?: WorkCache
+  /** Takes the place of the file hashes in the cache. Files that are read must match. */
+  readonly known?: KnownHashes | null
   /** Chunks compressed at once. */
   readonly concurrency?: number
   readonly signal?: AbortSignal | undefined
@@ -58,12 +60,7 @@ interface PlacedChunk extends ChunkId {
   readonly start: number
 }
 
-/** A distinct chunk, and the hash and size of its block. */
-interface Leaf extends PlacedChunk {
-  readonly codec: Chunk['codec']
-  readonly leaf: Bytes
-  readonly size: number
-}
+type Leaf = PlacedChunk & EncodedChunk
 
 interface PackSource {
   readonly disk: Disk
@@ -74,7 +71,7 @@ interface PackSource {
 }
 
 /**
- * Hashes every file, then chunks and compresses what the cache lacks, to compute the core key. The
+ * Hashes, chunks and compresses what the cache lacks, to compute the core key. The
  * output does not depend on the cache, file order, ownership or timestamps. Throws `BAD_TREE` with
  * the path of any entry not allowed in a release. `platform` (`platform-arch`) enables the Windows
  * name restrictions.
@@ -85,10 +82,23 @@ export async function packTree(
   platform = '',
   options: PackOptions = {}
 ): Promise<Pack> {
-  const manifest = await scanTree(disk, folder)
-  const manifestBytes = encodeManifest(manifest, platform)
+  const { cache = noCache, known = null } = options
+  const manifest = await (known
+    ? scanTree(disk, folder, known)
+    : scanWithCache(disk, folder, cache))
+  return await packManifest(disk, { folder, platform, manifest }, new PackCache(cache), options)
+}
+
+/** Reads only the files whose chunks the cache lacks. Throws `HASH_MISMATCH` if one differs. */
+export async function packManifest(
+  disk: Disk,
+  tree: { readonly folder: string; readonly platform: string; readonly manifest: Manifest },
+  cache: PackCache,
+  options: Omit<PackOptions, 'cache' | 'known'>
+): Promise<Pack> {
+  const { folder, platform, manifest } = tree
   const { encode = compress } = options
-  const cache = new PackCache(options.cache ?? noCache)
+  const manifestBytes = encodeManifest(manifest, platform)
   const source = { disk, folder, sequence: buildContentSequence(manifest), encode, cache }
   const { leaves, order } = await encodeChunks(source, options)
   const packed = await encode(manifestBytes)
@@ -126,53 +136,54 @@ async function encodeChunks(
   const order: number[] = []
   const indexById = new Map<string, number>()
   const pool = new TaskPool(concurrency)
+  const chunkSegment = segmentChunker(source.disk, source.folder)
+  const newSegments: { readonly hashes: Bytes; readonly from: number; readonly to: number }[] = []
+  /** Returns the index of a chunk that occurs for the first time, or else null. */
+  const append = (id: Bytes, start: number): number | null => {
+    signal?.throwIfAborted()
+    onProgress?.(start, source.sequence.size)
+    const index = indexById.get(toHex(id)) ?? indexById.size
+    order.push(index)
+    if (index < indexById.size) return null
+    indexById.set(toHex(id), index)
+    return index
+  }
   try {
-    for await (const { raw, ...chunk } of listChunks(source)) {
-      signal?.throwIfAborted()
-      onProgress?.(chunk.start, source.sequence.size)
-      const index = indexById.get(toHex(chunk.id)) ?? indexById.size
-      order.push(index)
-      if (index < indexById.size) continue
-      indexById.set(toHex(chunk.id), index)
-      const owned = raw === null ? null : copy(raw)
-      await pool.start(async () => {
-        const { codec, bytes } = await blockOf(source, chunk, owned)
-        leaves[index] = { ...chunk, codec, leaf: leafHash(bytes), size: bytes.byteLength }
-      })
+    for (const segment of segmentsOf(source.sequence)) {
+      const [hashes, from] = [hashesOf(segment), order.length]
+      const known = await source.cache.getSegment(hashes)
+      let next = segment[0]?.start ?? 0
+      for (const chunk of known ?? []) {
+        const index = append(chunk.id, next)
+        if (index !== null) leaves[index] = { ...chunk, start: next }
+        next += chunk.rawSize
+      }
+      if (known !== null) continue
+      for await (const { start, raw } of chunkSegment(segment)) {
+        const chunk = { id: source.cache.idOf(raw), rawSize: raw.byteLength, start }
+        const index = append(chunk.id, start)
+        if (index === null) continue
+        const owned = copy(raw)
+        await pool.start(async () => {
+          const { codec, bytes } = await blockOf(source, chunk, owned)
+          leaves[index] = { ...chunk, codec, leaf: leafHash(bytes), size: bytes.byteLength }
+        })
+      }
+      // Only now are the chunks known to match the hashes of the files.
+      newSegments.push({ hashes, from, to: order.length })
     }
     await pool.end()
   } finally {
     await pool.settle()
   }
+  for (const { hashes, from, to } of newSegments) {
+    const chunks = order.slice(from, to).flatMap((index) => leaves[index] ?? [])
+    await source.cache.putSegment(hashes, chunks)
+  }
   return { leaves, order }
 }
 
-/** `raw` is valid until the next chunk, and null if the files did not have to be read. */
-async function* listChunks(
-  source: PackSource
-): AsyncGenerator<PlacedChunk & { readonly raw: Bytes | null }> {
-  const { disk, folder, sequence, cache } = source
-  const chunkSegment = segmentChunker(disk, folder)
-  for (const segment of segmentsOf(sequence)) {
-    const known = await cache.getSegment(hashesOf(segment))
-    let next = segment[0]?.start ?? 0
-    for (const chunk of known ?? []) {
-      yield { ...chunk, start: next, raw: null }
-      next += chunk.rawSize
-    }
-    if (known !== null) continue
-    const found: ChunkId[] = []
-    for await (const { start, raw } of chunkSegment(segment)) {
-      const chunk = { id: hash([raw]), rawSize: raw.byteLength }
-      found.push(chunk)
-      yield { ...chunk, start, raw }
-    }
-    // Only now are the chunks known to match the hashes of the files.
-    await cache.putSegment(hashesOf(segment), found)
-  }
-}
-
-function hashesOf(segment: readonly FileContent[]): Bytes {
+export function hashesOf(segment: readonly FileContent[]): Bytes {
   return concat(segment.map((content) => content.hash))
 }
 
@@ -189,11 +200,11 @@ async function blockOf(
 }
 
 async function readChunk(
-  { disk, folder, sequence }: PackSource,
+  { disk, folder, sequence, cache }: PackSource,
   { id, start, rawSize }: PlacedChunk
 ): Promise<Bytes> {
   const raw = await readSequence(disk, folder, sequence, { start, size: rawSize })
-  if (equal(hash([raw]), id)) return raw
+  if (equal(cache.idOf(raw), id)) return raw
   throw new OtaError('HASH_MISMATCH', `a file in "${folder}" changed while it was packed`)
 }
 

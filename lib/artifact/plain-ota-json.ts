@@ -2,7 +2,7 @@
 import { fromText, type Bytes } from '../base/bytes.ts'
 import { isOtaError } from '../base/errors.ts'
 import { otaJsonBytesMax } from '../base/limits.ts'
-import type { Disk } from '../base/ports.ts'
+import type { Disk, Stat } from '../base/ports.ts'
 import { detectEncoding } from '../base/user-text.ts'
 import { decodeOtaJson } from '../records/ota-json/decode.ts'
 import { withoutEditorForms } from '../records/ota-json/editor-forms.ts'
@@ -27,28 +27,31 @@ export function withPlainOtaJson(disk: Disk, folder: string): Disk {
   const file = `${folder}/ota.json`
   let content: Promise<Bytes | null> | null = null
   const load = async (): Promise<Bytes | null> => {
-    const stat = await disk.stat(file)
-    const bytes = stat?.type === 'file' && stat.size <= otaJsonBytesMax && (await disk.read(file))
+    const found = await disk.stat(file)
+    const bytes = found?.type === 'file' && found.size <= otaJsonBytesMax && (await disk.read(file))
     if (bytes === false || bytes === null) return null
     const plain = plainOtaJson(bytes)
     return plain === bytes ? null : plain
   }
   const rewritten = (): Promise<Bytes | null> => (content ??= load())
+  const stat = async (): Promise<Stat | null> => {
+    const [found, bytes] = [await disk.stat(file), await rewritten()]
+    if (found === null || bytes === null) return found
+    return { ...found, size: bytes.byteLength, ...('stamp' in found && { stamp: undefined }) }
+  }
+  const readAt = async (offset: number, size: number, into?: Bytes): Promise<Bytes> => {
+    const bytes = await rewritten()
+    if (bytes === null) return await disk.readAt(file, offset, size, into)
+    return Uint8Array.from(bytes.subarray(offset, offset + size))
+  }
   return {
     ...disk,
-    async stat(path) {
-      const stat = await disk.stat(path)
-      const bytes = path === file ? await rewritten() : null
-      return stat === null || bytes === null ? stat : { ...stat, size: bytes.byteLength }
-    },
+    stat: (path) => (path === file ? stat() : disk.stat(path)),
     async read(path, bytesMax) {
       const bytes = path === file ? await rewritten() : null
       return bytes === null ? await disk.read(path, bytesMax) : Uint8Array.from(bytes)
     },
-    async readAt(path, offset, size, into) {
-      const bytes = path === file ? await rewritten() : null
-      if (bytes === null) return await disk.readAt(path, offset, size, into)
-      return Uint8Array.from(bytes.subarray(offset, offset + size))
-    }
+    readAt: (path, offset, size, into) =>
+      path === file ? readAt(offset, size, into) : disk.readAt(path, offset, size, into)
   }
 }

@@ -2,7 +2,7 @@
 import { alloc, compareText, type Bytes } from '../base/bytes.ts'
 import { fileBytesMax, pathDepthMax, treeEntriesMax } from '../base/limits.ts'
 import { MIB } from '../base/units.ts'
-import type { Disk } from '../base/ports.ts'
+import type { Disk, Stat } from '../base/ports.ts'
 import { hash, Hasher } from '../trust/hash.ts'
 import { TaskPool } from './task-pool.ts'
 import { checkTree, tooManyEntries, type Manifest, type TreeEntry } from './manifest.ts'
@@ -19,12 +19,34 @@ const ownerExec = 0o100
 const setIdHint = 'releases cannot have one: chmod u-s,g-s FILE'
 const utf8Hint = 'convert such names: convmv -f latin1 -t utf8'
 
+/** Spares a scan the reading of files. Paths are relative to the folder. */
+export interface KnownHashes {
+  get(path: string, stat: Stat): Bytes | null
+  /** Receives the hash of a file that had this stamp before and after it was read. */
+  add?(stamp: string, hash: Bytes): void
+}
+
+/** Takes a file to have the content of the entry with its path and size. */
+export function hashesOfManifest({ entries }: Manifest): KnownHashes {
+  const byPath = new Map(entries.map((entry) => [entry.path, entry]))
+  return {
+    get(path, { size }) {
+      const entry = byPath.get(path)
+      return entry?.tag === 'file' && entry.size === size ? entry.hash : null
+    }
+  }
+}
+
 /**
  * Returns the manifest of a folder. Throws `BAD_TREE` for a device, FIFO, socket, set-id file or
  * non-UTF-8 name, or if a tree limit is exceeded (S33). The error then also covers the path and
  * link rules, which are otherwise left to `encodeManifest`. Links to persistent paths are left out.
  */
-export async function scanTree(disk: Disk, folder: string): Promise<Manifest> {
+export async function scanTree(
+  disk: Disk,
+  folder: string,
+  known: KnownHashes | null = null
+): Promise<Manifest> {
   const root = await disk.stat(folder)
   if (root === null || root.type !== 'folder') throw badPath(folder, 'is not a folder')
   const windows =
@@ -32,7 +54,17 @@ export async function scanTree(disk: Disk, folder: string): Promise<Manifest> {
       ? await (await import('./windows-scan.ts')).openWindowsScan(disk, folder)
       : null
   const [pool, refusals] = [new TaskPool(), new Refusals()]
-  const walk: Walk = { disk, folder, windows, entries: [], pool, refusals, buffers: [], count: 0 }
+  const walk: Walk = {
+    disk,
+    folder,
+    known,
+    windows,
+    entries: [],
+    pool,
+    refusals,
+    buffers: [],
+    count: 0
+  }
   try {
     await scanFolder(walk, '')
     await walk.pool.end()
@@ -52,6 +84,7 @@ function sortEntries(entries: readonly TreeEntry[]): readonly TreeEntry[] {
 interface Walk {
   readonly disk: Disk
   readonly folder: string
+  readonly known: KnownHashes | null
   readonly windows: WindowsScan | null
   readonly entries: TreeEntry[]
   /** Hashes files concurrently, so entries are appended in completion order. */
@@ -93,16 +126,7 @@ async function scanEntry(walk: Walk, path: string): Promise<void> {
     case 'file':
       if ((stat.mode & setIdBits) !== 0) refusals.add(badPath(path, 'has a set-id bit', setIdHint))
       if (stat.size > fileBytesMax) refusals.add(fileTooLarge(path))
-      await walk.pool.start(async () => {
-        const buffer = walk.buffers.pop() ?? alloc(bufferBytes)
-        // After a refusal, the rest is listed only to find the other refused paths.
-        const fileHash = await hashFile(disk, fullPath, refusals.isEmpty ? stat.size : 0, buffer)
-        walk.buffers.push(buffer)
-        const exec =
-          stat.exec ?? (await walk.windows?.isExecutable(path)) ?? (stat.mode & ownerExec) !== 0
-        entries.push({ tag: 'file', path, exec, size: stat.size, hash: fileHash })
-      })
-      return
+      return await scanFile(walk, path, stat)
     case 'link':
       entries.push({ tag: 'link', path, target })
       return
@@ -113,6 +137,30 @@ async function scanEntry(walk: Walk, path: string): Promise<void> {
     case 'other':
       refusals.add(badPath(path, 'is a device, fifo or socket', 'leave it out of the folder'))
   }
+}
+
+async function scanFile(walk: Walk, path: string, stat: Stat): Promise<void> {
+  const { disk, known } = walk
+  const { size, stamp } = stat
+  const exec =
+    stat.exec ??
+    (walk.windows === null ? null : await walk.windows.isExecutable(path)) ??
+    (stat.mode & ownerExec) !== 0
+  // After a refusal, the rest is listed only to find the other refused paths.
+  const knownHash = walk.refusals.isEmpty ? (known?.get(path, stat) ?? null) : alloc(32)
+  if (knownHash !== null) {
+    walk.entries.push({ tag: 'file', path, exec, size, hash: knownHash })
+    return
+  }
+  await walk.pool.start(async () => {
+    const file = `${walk.folder}/${path}`
+    const buffer = walk.buffers.pop() ?? alloc(bufferBytes)
+    const fileHash = await hashFile(disk, file, size, buffer)
+    walk.buffers.push(buffer)
+    walk.entries.push({ tag: 'file', path, exec, size, hash: fileHash })
+    if (known?.add === undefined || stamp === undefined) return
+    if ((await disk.stat(file))?.stamp === stamp) known.add(stamp, fileHash)
+  })
 }
 
 /** BLAKE2b-256 of the first `size` bytes of a file, read through one buffer. */

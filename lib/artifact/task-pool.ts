@@ -6,8 +6,10 @@ const defaultConcurrency = 3
 
 /** Runs a few tasks concurrently. `start` applies back-pressure, which bounds memory use. */
 export class TaskPool {
-  readonly #running = new Set<Promise<void>>()
   readonly #concurrency: number
+  #running = 0
+  /** Called when the next task ends. */
+  readonly #waiting: (() => void)[] = []
   #failure: { readonly error: unknown } | null = null
 
   constructor(concurrency = defaultConcurrency) {
@@ -16,12 +18,9 @@ export class TaskPool {
 
   /** Starts a task once a slot is free. Throws if an earlier task failed. */
   async start(task: () => Promise<void>): Promise<void> {
-    while (this.#running.size >= this.#concurrency) await Promise.race(this.#running)
+    while (this.#running >= this.#concurrency) await this.#nextEnd()
     this.#throwIfFailed()
-    const running = this.#run(task).then(() => {
-      this.#running.delete(running)
-    })
-    this.#running.add(running)
+    void this.#run(task)
   }
 
   /** Waits for all tasks, then throws the first failure, if any. */
@@ -32,15 +31,24 @@ export class TaskPool {
 
   /** Waits for all tasks. Never throws. */
   async settle(): Promise<void> {
-    while (this.#running.size > 0) await Promise.all(this.#running)
+    while (this.#running > 0) await this.#nextEnd()
+  }
+
+  #nextEnd(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#waiting.push(resolve)
+    })
   }
 
   async #run(task: () => Promise<void>): Promise<void> {
+    this.#running += 1
     try {
       await task()
     } catch (error) {
       this.#failure ??= { error }
     }
+    this.#running -= 1
+    for (const wake of this.#waiting.splice(0)) wake()
   }
 
   #throwIfFailed(): void {

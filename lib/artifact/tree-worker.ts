@@ -1,15 +1,8 @@
 import type { Disk } from '../base/ports.ts'
-import { packTree, type Pack } from './pack.ts'
+import type { Pack } from './pack.ts'
+import { repackTree, type TreeToPack } from './repack.ts'
 import { unpackTree, type UnpackOptions } from './unpack.ts'
 import { unpackPatch, type UnpackPatchOptions } from './unpack-patch.ts'
-
-export interface TreeToPack {
-  readonly folder: string
-  readonly platform: string
-  /** Sum of file sizes. */
-  readonly bytes: number
-  readonly entries?: number
-}
 
 /**
  * CPU-heavy tree operations: hashing, compression and patching. They can run in a worker thread to
@@ -31,6 +24,6 @@ export function inlineTreeWorker(disk: Disk): TreeWorker {
     unpackPatch: async (options) => {
       await unpackPatch(disk, options)
     },
-    packed: async ({ folder, platform }, use) => await use(await packTree(disk, folder, platform))
+    packed: async (tree, use) => await use(await repackTree(disk, tree))
   }
 }

@@ -1,12 +1,18 @@
 /** Builds a release tree on disk by applying a patch to an older tree. */
-import { equal, toHex, type Bytes } from '../base/bytes.ts'
+import { equal, hashKey, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import { fileBytesMax } from '../base/limits.ts'
 import type { Disk } from '../base/ports.ts'
 import type { Artifact } from '../records/authority/release.ts'
 import { Hasher } from '../trust/hash.ts'
 import { TaskPool } from './task-pool.ts'
-import { encodeManifest, treeDigest, type Manifest } from './manifest.ts'
+import {
+  decodeIfSigned,
+  encodeManifest,
+  treeDigest,
+  type Manifest,
+  type StoredTree
+} from './manifest.ts'
 import { matchesDigestPrefix } from './patch/apply-window.ts'
 import { completeManifest, decodeDelta, type NewTree } from './patch/tree-delta-reader.ts'
 import type { FileEntry } from './patch/tree-delta.ts'
@@ -19,7 +25,7 @@ import {
   type PatchHeader
 } from './patch/format.ts'
 import { badPatch } from './patch/byte-sink.ts'
-import { scanTree } from './scan.ts'
+import { hashesOfManifest, scanTree } from './scan.ts'
 import {
   makeFolders,
   makeLinks,
@@ -30,11 +36,16 @@ import {
 } from './staging-folder.ts'
 import { verifyTree } from './verify.ts'
 
+/** A local tree that can be the base of a patch. */
+export interface LocalTree extends StoredTree {
+  readonly folder: string
+}
+
 export interface UnpackPatchOptions {
   readonly artifact: Artifact
   readonly patch: PatchSource
-  /** The base tree, which is verified first. Null for a solid stream. */
-  readonly from: { readonly folder: string; readonly treeDigest: Bytes } | null
+  /** The base tree, which is checked first. Null for a solid stream. */
+  readonly from: LocalTree | null
   /** Must be absent or empty, and on the same disk as the version folders. */
   readonly into: string
   readonly signal?: AbortSignal | undefined
@@ -77,10 +88,11 @@ export async function unpackPatch(disk: Disk, options: UnpackPatchOptions): Prom
   }
 }
 
-/** Rehashes the base, since a damaged file would corrupt the result. */
+/** With a manifest, the files are not read: damage then shows when the result is verified. */
 async function verifyBase(disk: Disk, from: UnpackPatchOptions['from']): Promise<Manifest> {
   if (from === null) return { entries: [] }
-  const scanned = await scanTree(disk, from.folder)
+  const stored = decodeIfSigned(from)
+  const scanned = await scanTree(disk, from.folder, stored && hashesOfManifest(stored))
   if (equal(treeDigest(encodeManifest(scanned)), from.treeDigest)) return scanned
   throw new OtaError('HASH_MISMATCH', `"${from.folder}" is not the base tree of the patch`)
 }
@@ -265,10 +277,10 @@ class PatchUnpacker {
     const folder = this.#options.from?.folder ?? ''
     const pathByHash = new Map<string, string>()
     for (const entry of this.#decoded.base.entries) {
-      if (entry.tag === 'file') pathByHash.set(toHex(entry.hash), `${folder}/${entry.path}`)
+      if (entry.tag === 'file') pathByHash.set(hashKey(entry.hash), `${folder}/${entry.path}`)
     }
     for (const [index, { path }] of this.#targets.entries()) {
-      pathByHash.set(toHex(this.#hashes[index] ?? noHash), `${this.#options.into}/${path}`)
+      pathByHash.set(hashKey(this.#hashes[index] ?? noHash), `${this.#options.into}/${path}`)
     }
     for (const entry of manifest.entries) {
       if (entry.tag !== 'file') continue
@@ -279,7 +291,7 @@ class PatchUnpacker {
 
   async #copy(entry: FileEntry, pathByHash: ReadonlyMap<string, string>): Promise<void> {
     const path = `${this.#options.into}/${entry.path}`
-    const from = pathByHash.get(toHex(entry.hash))
+    const from = pathByHash.get(hashKey(entry.hash))
     if (this.#written.has(path)) return
     if (entry.size === 0) {
       await this.#disk.create(path, new Uint8Array(0), installedFileMode(entry))

@@ -1,5 +1,5 @@
 /** Builds a release tree on disk from the blocks of its tree core. */
-import { alloc, concat, equal, toHex, type Bytes } from '../base/bytes.ts'
+import { alloc, concat, equal, hashKey, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import { chunkBytesMax } from '../base/limits.ts'
 import type { Disk } from '../base/ports.ts'
@@ -119,12 +119,12 @@ class TreeUnpacker {
 
   async #writeFiles(): Promise<void> {
     const contents = new Map(
-      this.#head.sequence.contents.map((content) => [toHex(content.hash), content])
+      this.#head.sequence.contents.map((content) => [hashKey(content.hash), content])
     )
     for (const entry of this.#head.manifest.entries) {
       this.#options.signal?.throwIfAborted()
       if (entry.tag === 'file')
-        await this.#createFile(entry, contents.get(toHex(entry.hash)) ?? null)
+        await this.#createFile(entry, contents.get(hashKey(entry.hash)) ?? null)
     }
     await this.#pool.end()
   }
@@ -140,7 +140,7 @@ class TreeUnpacker {
       await this.#pool.start(async () => await this.#disk.create(path, emptyBytes, mode))
       return
     }
-    const key = toHex(entry.hash)
+    const key = hashKey(entry.hash)
     if (this.#unfinished.has(key)) await this.#pool.end()
     const from = this.#pathByHash.get(key) ?? this.#local.findFile(entry.hash)?.path ?? null
     this.#pathByHash.set(key, path)

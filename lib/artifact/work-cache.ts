@@ -9,6 +9,8 @@ import { hash } from '../trust/hash.ts'
 export interface WorkCache {
   get(key: Bytes): Promise<Bytes | null>
   put(key: Bytes, value: Bytes): Promise<void>
+  /** Counts an entry as used without reading it. False if it is missing. */
+  keep(key: Bytes): Promise<boolean>
 }
 
 export function cacheKey(kind: string, inputs: readonly Bytes[]): Bytes {
@@ -21,6 +23,7 @@ export function memoryCache(maxBytes: number): WorkCache {
   let bytes = 0
   return {
     get: (key) => Promise.resolve(values.get(toHex(key)) ?? null),
+    keep: (key) => Promise.resolve(values.has(toHex(key))),
     put(key, value) {
       bytes += value.byteLength
       if (bytes <= maxBytes) values.set(toHex(key), value)

@@ -56,13 +56,31 @@ export function fromHex(hex: string): Bytes {
 }
 
 export function toHex(bytes: Bytes): string {
-  return b4a.toString(bytes, 'hex')
+  return encode(bytes, 'hex')
 }
 
 /** Encodes one character per byte. Short values take about a third of the memory this way. */
 export function toChars(bytes: Bytes): string {
-  return b4a.toString(bytes, 'latin1')
+  return encode(bytes, 'latin1')
 }
+
+const scratch = b4a.alloc(64)
+
+/** V8 keeps a short array on its heap. Viewing it as a `Buffer` would move it out, which is slow. */
+function encode(bytes: Bytes, encoding: 'hex' | 'latin1'): string {
+  if (bytes.length > scratch.length) return b4a.toString(bytes, encoding)
+  scratch.set(bytes)
+  return b4a.toString(scratch, encoding, 0, bytes.length)
+}
+
+/** A key for a map of 32-byte hashes. It is a quarter as long as hex, and made without a native call. */
+export function hashKey(hash: Bytes): string {
+  for (let i = 0; i < units.length; i++)
+    units[i] = (hash[2 * i] ?? 0) | ((hash[2 * i + 1] ?? 0) << 8)
+  return String.fromCharCode(...units)
+}
+
+const units = Array.from({ length: 16 }, () => 0)
 
 export function fromChars(chars: string): Bytes {
   return plain(b4a.from(chars, 'latin1'))

@@ -70,6 +70,8 @@ export interface Stat {
   readonly mode: number
   /** Whether the file is packed as executable, if something other than its mode decides that. */
   readonly exec?: boolean
+  /** If present, a file with this stamp always has the same content. */
+  readonly stamp?: string | undefined
 }
 
 /** A structured logger. Events are turned into text only for display. */

@@ -329,10 +329,14 @@ export class ReleaseStore extends Resource {
    * Rebuilds the complete tree core from installed files for seeding (S109). Returns `differs` if
    * the local encoder produces different bytes, and `sparse` if the seeding policy or quota
    * excludes the core; both leave the store unchanged. Throws `HASH_MISMATCH` if the folder is not
-   * the signed tree.
+   * the signed tree. Its encoded `manifest` saves reading the files twice.
    */
-  async rebuild(artifact: Artifact, folder: string): Promise<RebuildResult> {
-    return await this.#withTrees(async (trees) => await trees.rebuild(artifact, folder))
+  async rebuild(
+    artifact: Artifact,
+    folder: string,
+    manifest: Bytes | null = null
+  ): Promise<RebuildResult> {
+    return await this.#withTrees(async (trees) => await trees.rebuild(artifact, folder, manifest))
   }
 
   async hasWhole(core: CoreRef): Promise<boolean> {

@@ -5,7 +5,7 @@ import { alloc, equal, fromHex, fromText, toHex, toText, type Bytes } from '../b
 import { OtaError } from '../base/errors.ts'
 import { MIB } from '../base/units.ts'
 import type { Random, Disk } from '../base/ports.ts'
-import { CoreHasher } from '../artifact/core-hasher.ts'
+import { CoreHasher, staticCoreKey } from '../artifact/core-hasher.ts'
 import type { CoreRef } from '../records/authority/release.ts'
 import { keyPairFromSeed } from '../trust/keys.ts'
 import type { CoreManager } from './core-manager.ts'
@@ -104,11 +104,9 @@ async function buildInBatches(
 
 /** Appends all blocks and returns the key of their static core. */
 async function appendBatches(core: Hypercore, blocks: AsyncIterable<Bytes>): Promise<Bytes> {
-  const hasher = new CoreHasher()
   let batch: Bytes[] = []
   let size = 0
   for await (const block of blocks) {
-    hasher.push(block)
     batch.push(block)
     size += block.byteLength
     if (size < batchBytes) continue
@@ -117,7 +115,7 @@ async function appendBatches(core: Hypercore, blocks: AsyncIterable<Bytes>): Pro
     size = 0
   }
   if (batch.length > 0) await core.append(batch)
-  return hasher.core().key
+  return staticCoreKey(await core.treeHash(), core.length)
 }
 
 /** Runs at startup. Deletes the temporary core of a build that a crash interrupted. */

@@ -4,6 +4,8 @@ import { errorMessage, OtaError } from '../base/errors.ts'
 import { openCoresMax } from '../base/limits.ts'
 import type { Clock, Random, Disk, Log } from '../base/ports.ts'
 import type { Pack } from '../artifact/pack.ts'
+import type { TreeToPack } from '../artifact/repack.ts'
+import type { LocalTree } from '../artifact/unpack-patch.ts'
 import type { TreeWorker } from '../artifact/tree-worker.ts'
 import { KeyedMutex } from '../base/queue.ts'
 import type { Artifact, CoreRef } from '../records/authority/release.ts'
@@ -22,8 +24,8 @@ import { CorePresence } from './core-presence.ts'
 import { ProgressTracker } from './download/progress.ts'
 import { shouldSeedFully, type SeedingPolicy } from './seeding-policy.ts'
 import { checkStoreSpace, DiskSpaceGuard } from './download/disk-space-guard.ts'
-import { TreeDownloader, type RouteFailures, type LocalTree } from './download/tree-downloader.ts'
-import { cryptBlocks, type CipherLookup } from '../trust/private/core-cipher.ts'
+import { TreeDownloader, type RouteFailures } from './download/tree-downloader.ts'
+import { cryptBlock, cryptBlocks, type CipherLookup } from '../trust/private/core-cipher.ts'
 
 export interface FetchTreeOptions extends FetchCoreOptions {
   /** Destination folder. Must not exist yet, and is removed on error. */
@@ -74,6 +76,8 @@ export class StaticCores {
   readonly #downloadMutex = new KeyedMutex()
   readonly #writeMutex = new KeyedMutex()
   readonly #limit = pLimit(openCoresMax)
+  /** The next tree probably shares most blocks with it. */
+  #lastRebuilt: Artifact | null = null
 
   constructor(
     deps: StaticCoresDeps,
@@ -177,13 +181,27 @@ export class StaticCores {
     }
   }
 
-  async rebuild(artifact: Artifact, folder: string): Promise<RebuildResult> {
+  async rebuild(
+    artifact: Artifact,
+    folder: string,
+    manifest: Bytes | null
+  ): Promise<RebuildResult> {
     return await this.#writeMutex.run(toHex(artifact.tree.key), async () => {
+      const earlier = this.#lastRebuilt
+      this.#lastRebuilt = artifact
       if (await this.isComplete(artifact.tree)) return 'whole'
       if (!(await this.#shouldSeed(artifact.tree))) return 'sparse'
-      const { platform, bytes, entries } = artifact
-      return await this.#deps.work.packed({ folder, platform, bytes, entries }, async (pack) => {
-        return await this.#rebuildFromPack(artifact, folder, pack)
+      const { platform, bytes, entries, treeDigest } = artifact
+      const expected = { treeDigest, manifestBytes: manifest }
+      const run = (more: Pick<TreeToPack, 'earlier'>): Promise<RebuildResult> =>
+        this.#deps.work.packed({ folder, platform, bytes, entries, expected, ...more }, (pack) =>
+          this.#rebuildFromPack(artifact, folder, pack)
+        )
+      if (earlier === null || !(await this.isComplete(earlier.tree))) return await run({})
+      return await this.withBlocks(earlier.tree, async (readStored) => {
+        const readBlock = async (index: number): Promise<Bytes> =>
+          cryptBlock(await this.#deps.cipherOf(earlier.tree), index, await readStored(index))
+        return await run({ earlier: { artifact: earlier, readBlock } })
       })
     })
   }

@@ -1,4 +1,4 @@
-import { equal } from '../base/bytes.ts'
+import { equal, type Bytes } from '../base/bytes.ts'
 import { isOtaError, OtaError, type Facts } from '../base/errors.ts'
 import { SECOND } from '../base/units.ts'
 import type { Clock, Disk, Log } from '../base/ports.ts'
@@ -6,8 +6,9 @@ import { copyTree } from '../artifact/copy-tree.ts'
 import type { Event } from '../cutover/events.ts'
 import type { DownloadProgress } from '../feed/download/progress.ts'
 import type { ReleaseStore } from '../feed/release-store.ts'
-import type { LocalTree } from '../feed/download/tree-downloader.ts'
+import type { LocalTree } from '../artifact/unpack-patch.ts'
 import type { Deployer } from '../deploy/deployer.ts'
+import { ManifestStore } from '../deploy/trees/manifests.ts'
 import type { SourceBuilder } from '../builder/source-builder.ts'
 import type { Artifact, CoreRef } from '../records/authority/release.ts'
 import { isReleaseName } from '../records/current-pointer.ts'
@@ -141,7 +142,11 @@ export class ReleaseFetcher {
       if (this.#stop.signal.aborted) return
       try {
         const tree = this.#deps.deployer.home.tree(release)
-        const result = await this.#deps.store.rebuild(artifact, tree)
+        const result = await this.#deps.store.rebuild(
+          artifact,
+          tree,
+          await this.#manifestOf(release)
+        )
         this.#deps.log('seeding', { release, result })
       } catch (error) {
         if (!isOtaError(error)) throw error
@@ -262,7 +267,7 @@ export class ReleaseFetcher {
     if (await this.#tryBuild(op, release, target, signal)) return
     await home.discard(op)
     if (await this.#tryCopy(release, target, home.work(op))) return
-    const { bases, reuse } = this.#localTrees(target.versions)
+    const { bases, reuse } = await this.#localTrees(target.versions)
     await store.fetchTree(target.artifact, {
       into: home.work(op),
       bases,
@@ -337,16 +342,21 @@ export class ReleaseFetcher {
   }
 
   /** Local trees to reuse: known releases serve as patch bases, others only supply chunks. */
-  #localTrees(versions: readonly string[]): { bases: LocalTree[]; reuse: string[] } {
+  async #localTrees(versions: readonly string[]): Promise<{ bases: LocalTree[]; reuse: string[] }> {
     const bases: LocalTree[] = []
     const reuse: string[] = []
     for (const name of versions) {
       const folder = this.#deps.deployer.home.tree(name)
       const treeDigest = this.#deps.find(name)?.artifact.treeDigest
       if (treeDigest === undefined) reuse.push(folder)
-      else bases.push({ folder, treeDigest })
+      else bases.push({ folder, treeDigest, manifestBytes: await this.#manifestOf(name) })
     }
     return { bases, reuse }
+  }
+
+  async #manifestOf(release: string): Promise<Bytes | null> {
+    const { disk, deployer } = this.#deps
+    return await new ManifestStore(disk, deployer.home.path).read(release)
   }
 
   #progressReporter(release: string): (progress: DownloadProgress) => void {

@@ -1,5 +1,5 @@
 /** Diffs manifests and structured documents for review. */
-import { toHex } from '../base/bytes.ts'
+import { hashKey, toHex } from '../base/bytes.ts'
 import type { Manifest, TreeEntry } from '../artifact/manifest.ts'
 
 /** A tree entry in display form. */
@@ -75,7 +75,7 @@ function byPath(files: readonly DescribedFile[]): ReadonlyMap<string, DescribedF
 }
 
 function contentOf(entry: TreeEntry): string {
-  if (entry.tag === 'file') return `${entry.exec} ${toHex(entry.hash)}`
+  if (entry.tag === 'file') return `${entry.exec} ${hashKey(entry.hash)}`
   return entry.tag === 'link' ? `link ${entry.target}` : entry.tag
 }
 

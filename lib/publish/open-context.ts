@@ -14,7 +14,7 @@ import {
 /** Uses the real disk and clock. A null `home` selects the user's default folders. */
 export function openContext(home: string | null, env: Environment): PublisherContext {
   const paths = home === null ? defaultPaths(env) : pathsInHome(resolve(home))
-  const disk = blockingDisk()
+  const disk = blockingDisk({ stampClock: Date.now })
   const random = realRandom()
   // Several commands may write to a home at once, so each needs its own temporary file.
   const writeDurable = async (path: string, bytes: Bytes): Promise<void> => {

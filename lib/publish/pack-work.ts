@@ -1,11 +1,11 @@
 /** Runs compression with the home's cache and on all cores, and reports its progress. */
 import { packTree, type Pack } from '../artifact/pack.ts'
-import type { WorkCache } from '../artifact/work-cache.ts'
+import type { KnownHashes } from '../artifact/scan.ts'
 import { errorMessage } from '../base/errors.ts'
 import { formatProgress } from '../base/format-progress.ts'
 import { FileCache } from '../host/system/file-cache.ts'
 import { CompressPool } from '../host/workers/compress-pool.ts'
-import type { PublisherContext } from './context.ts'
+import type { PublisherContext, PublisherPaths } from './context.ts'
 import type { Operation } from './operation.ts'
 
 /** A dry run only reads the cache. Without `out`, nothing is reported. */
@@ -14,17 +14,25 @@ export type PackOperation = Pick<Operation, 'dryRun'> & Partial<Pick<Operation, 
 export async function withWorkCache<T>(
   { paths }: PublisherContext,
   { dryRun, out }: PackOperation,
-  use: (cache: WorkCache) => Promise<T>
+  use: (cache: FileCache) => Promise<T>
 ): Promise<T> {
   const cache = new FileCache(`${paths.home}/cache`, {
     isReadOnly: dryRun,
     onError: (error) => out?.warn(`cannot use the cache: ${errorMessage(error)}`)
   })
-  try {
-    return await use(cache)
-  } finally {
-    cache.prune()
-  }
+  return await use(cache)
+}
+
+/** The hashes of the files in staged images, which their layers record. */
+const stagedHashes = new WeakMap<PublisherPaths, Map<string, KnownHashes>>()
+
+/** Spares `packWithCache` the reading of a folder that this command has staged. */
+export function rememberHashes(
+  { paths }: PublisherContext,
+  folder: string,
+  known: KnownHashes
+): void {
+  stagedHashes.set(paths, new Map(stagedHashes.get(paths)).set(folder, known))
 }
 
 /** Like `packTree`. Only data that this home has not packed before is compressed. */
@@ -40,12 +48,18 @@ export async function packWithCache(
     return await withWorkCache(publisher, operation, async (cache) => {
       const options = {
         cache,
+        known: stagedHashes.get(publisher.paths)?.get(folder) ?? null,
         encode: pool.compress,
         concurrency: pool.concurrency,
         signal,
         onProgress
       }
-      return await packTree(publisher.disk, folder, platform, options)
+      try {
+        return await packTree(publisher.disk, folder, platform, options)
+      } finally {
+        // Only packing uses enough of the cache to tell how large it must be.
+        cache.prune()
+      }
     })
   } finally {
     await pool.close()

@@ -1,5 +1,6 @@
 import type { Manifest, TreeEntry } from '../artifact/manifest.ts'
-import { alloc, equal, toChars, type Bytes } from '../base/bytes.ts'
+import { cacheKey, noCache, type WorkCache } from '../artifact/work-cache.ts'
+import { alloc, equal, fromChars, fromText, toChars, type Bytes } from '../base/bytes.ts'
 import { isOtaError } from '../base/errors.ts'
 import type { Disk } from '../base/ports.ts'
 import { KIB } from '../base/units.ts'
@@ -42,11 +43,17 @@ const results = new WeakMap<
 export async function findSecrets(
   disk: Disk,
   folder: string | null,
-  manifest: Manifest
+  manifest: Manifest,
+  cache: WorkCache = noCache
 ): Promise<readonly SuspectedSecret[]> {
   const known = results.get(manifest)
   if (known?.folder === folder) return known.found
-  const found = await search({ disk, folder, buffer: alloc(contentBytesMax) }, manifest)
+  // Each build of an image has a new folder.
+  const key = cacheKey('no secrets', [fromText(isImageTree(manifest) ? '' : (folder ?? ''))])
+  const wasClean = new Set(toChars((await cache.get(key)) ?? alloc(0)).match(/[^]{32}/g))
+  const files = { disk, folder, buffer: alloc(contentBytesMax), wasClean, clean: new Set<string>() }
+  const found = await search(files, manifest)
+  await cache.put(key, fromChars([...files.clean].join('')))
   results.set(manifest, { folder, found })
   return found
 }
@@ -55,6 +62,9 @@ interface Files {
   readonly disk: Disk
   readonly folder: string | null
   readonly buffer: Bytes
+  /** Hashes of the contents in which the last search, and this one, found nothing. */
+  readonly wasClean: ReadonlySet<string>
+  readonly clean: Set<string>
 }
 
 async function search(files: Files, manifest: Manifest): Promise<readonly SuspectedSecret[]> {
@@ -85,16 +95,23 @@ function isDependency(path: string): boolean {
 }
 
 async function matchContent(
-  { disk, folder, buffer }: Files,
+  { disk, folder, buffer, wasClean, clean }: Files,
   entry: Extract<TreeEntry, { tag: 'file' }>
 ): Promise<SuspectedSecret['kind'] | null> {
   if (folder === null || entry.size > contentBytesMax) return null
   if (isDependency(entry.path) && !/\.(?:pem|npmrc)$/.test(entry.path)) return null
+  const id = toChars(entry.hash)
+  if (wasClean.has(id)) {
+    clean.add(id)
+    return null
+  }
   const path = `${folder}/${entry.path}`
   try {
     const bytes = await disk.readAt(path, 0, entry.size, buffer.subarray(0, entry.size))
+    if (!equal(hash([bytes]), entry.hash)) return null
     const kind = match(contentRules, toChars(bytes))
-    return kind !== null && equal(hash([bytes]), entry.hash) ? kind : null
+    if (kind === null) clean.add(id)
+    return kind
   } catch (error) {
     // A review does not need the folder, which may have become unreadable since it was packed.
     if (isOtaError(error)) return null

@@ -2,11 +2,16 @@
 import sodium from 'sodium-native'
 import { alloc, type Bytes } from '../base/bytes.ts'
 
+/** Passing a new array to native code makes V8 move it out of its heap, which costs more than a copy. */
+const scratch = new Uint8Array(new ArrayBuffer(32))
+
 /** BLAKE2b-256 of the concatenated parts, keyed if `key` (16 to 64 bytes) is given. */
 export function hash(parts: readonly Bytes[], key?: Bytes, out = alloc(32)): Bytes {
   const [only] = parts
-  if (parts.length === 1 && only !== undefined) sodium.crypto_generichash(out, only, key)
-  else sodium.crypto_generichash_batch(out, parts as Bytes[], key)
+  const into = key === undefined && out.length === scratch.length ? scratch : out
+  if (parts.length === 1 && only !== undefined) sodium.crypto_generichash(into, only, key)
+  else sodium.crypto_generichash_batch(into, parts as Bytes[], key)
+  if (into !== out) out.set(into)
   return out
 }
 

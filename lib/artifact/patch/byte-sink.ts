@@ -1,10 +1,11 @@
+import b4a from 'b4a'
 import { assert } from '../../base/assert.ts'
-import type { Bytes } from '../../base/bytes.ts'
+import { plain, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 
 /** A growable buffer for streams that are written a few bytes at a time. */
 export class ByteSink {
-  #bytes: Uint8Array = new Uint8Array(1_024)
+  #bytes = b4a.alloc(1_024)
   #size = 0
 
   get size(): number {
@@ -20,6 +21,14 @@ export class ByteSink {
     this.#reserve(part.byteLength)
     this.#bytes.set(part, this.#size)
     this.#size += part.byteLength
+  }
+
+  /** UTF-8 after its length. */
+  text(value: string): void {
+    const size = b4a.byteLength(value)
+    this.varint(size)
+    this.#reserve(size)
+    this.#size += b4a.write(this.#bytes, value, this.#size)
   }
 
   /** Unsigned LEB128, shortest form. */
@@ -40,13 +49,13 @@ export class ByteSink {
 
   /** Returns a view of the bytes written. */
   toBytes(): Bytes {
-    return this.#bytes.subarray(0, this.#size)
+    return plain(this.#bytes).subarray(0, this.#size)
   }
 
   #reserve(extraBytes: number): void {
     const required = this.#size + extraBytes
     if (required <= this.#bytes.byteLength) return
-    const grown = new Uint8Array(Math.max(required, this.#bytes.byteLength * 2))
+    const grown = b4a.alloc(Math.max(required, this.#bytes.byteLength * 2))
     grown.set(this.#bytes.subarray(0, this.#size))
     this.#bytes = grown
   }

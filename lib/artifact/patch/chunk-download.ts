@@ -1,5 +1,5 @@
 /** Computes what an update costs without a patch. */
-import { toHex } from '../../base/bytes.ts'
+import { hashKey } from '../../base/bytes.ts'
 import type { Disk } from '../../base/ports.ts'
 import { hash } from '../../trust/hash.ts'
 import type { Chunk } from '../chunk-table.ts'
@@ -22,7 +22,7 @@ export async function chunkDownloadBytes(
 ): Promise<number> {
   const files = contentHashes(base.manifest)
   const { contents } = buildContentSequence(pack.manifest)
-  const missing = contents.filter((content) => !files.has(toHex(content.hash)))
+  const missing = contents.filter((content) => !files.has(hashKey(content.hash)))
   const local = missing.length === 0 ? new Set() : await chunkKeysOf(disk, base)
   const sizes = pack.blockSizes.slice(pack.blockSizes.length - pack.chunks.length)
   const needed = new Set<number>()

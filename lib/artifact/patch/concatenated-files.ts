@@ -1,5 +1,5 @@
 import { assert } from '../../base/assert.ts'
-import { concat, fromText, toHex, type Bytes } from '../../base/bytes.ts'
+import { concat, fromText, hashKey, type Bytes } from '../../base/bytes.ts'
 import type { Disk } from '../../base/ports.ts'
 import { hash } from '../../trust/hash.ts'
 import { readInto } from '../content-sequence.ts'
@@ -51,8 +51,8 @@ export class ConcatenatedFiles {
 
   /** The range that holds an entry's content, or null if it is not included. */
   rangeOf(entry: FileEntry): { start: number; end: number } | null {
-    this.#indexByHash ??= new Map(this.#entries.map((file, index) => [toHex(file.hash), index]))
-    const start = this.starts[this.#indexByHash.get(toHex(entry.hash)) ?? -1]
+    this.#indexByHash ??= new Map(this.#entries.map((file, index) => [hashKey(file.hash), index]))
+    const start = this.starts[this.#indexByHash.get(hashKey(entry.hash)) ?? -1]
     return start === undefined ? null : { start, end: start + entry.size }
   }
 

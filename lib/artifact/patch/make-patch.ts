@@ -17,7 +17,7 @@ import {
   windowBytesMax,
   windowsMax
 } from './format.ts'
-import { isLargePair, splitAround, splitByFolders } from './stable-windows.ts'
+import { isLargePair, splitAround } from './stable-windows.ts'
 import { packStream, requiredWindowBits, type Effort } from './stream-compression.ts'
 import { readStreamDescriptor, writeStreamDescriptor } from './stream-descriptor.ts'
 import { isTextAt, textBlockBytes } from './text-detection.ts'
@@ -40,11 +40,7 @@ const bytesPerWindowByte = 20
 /** The same for a solid stream, which needs no index (measured: 15). */
 const bytesPerSolidByte = 16
 const minWindowBytes = MIB
-const maxWindowBytes = {
-  best: { patch: 64 * MIB, solid: windowBytesMax },
-  // A changed file compresses its whole window of the solid stream again.
-  fast: { patch: windowBytesMax, solid: 32 * MIB }
-}
+const maxWindowBytes = { best: 64 * MIB, fast: windowBytesMax }
 /** Up to this many new bytes, high compression takes about a second. */
 const smallTargetBytes = 2 * MIB
 
@@ -125,9 +121,8 @@ async function planWindows(
   { memoryBytes, compression = 'best' }: MakePatchOptions
 ): Promise<readonly PatchWindow[]> {
   const max = isSolid
-    ? windowSizeFor(memoryBytes, bytesPerSolidByte, maxWindowBytes[compression].solid)
-    : windowSizeFor(memoryBytes, bytesPerWindowByte, maxWindowBytes[compression].patch)
-  if (compression === 'fast' && isSolid) return splitByFolders(delta.targets, max)
+    ? windowSizeFor(memoryBytes, bytesPerSolidByte, windowBytesMax)
+    : windowSizeFor(memoryBytes, bytesPerWindowByte, maxWindowBytes[compression])
   const pairs = pairFiles(delta, contents)
   const { size } = contents.source
   if (compression === 'best') return splitIntoWindows(pairs, { start: 0, end: size }, max)

@@ -4,11 +4,10 @@
  */
 import { toHex, type Bytes } from '../../base/bytes.ts'
 import type { Disk } from '../../base/ports.ts'
-import { MIB } from '../../base/units.ts'
+import { KIB, MIB } from '../../base/units.ts'
 import type { CoreRef } from '../../records/authority/release.ts'
 import { CoreHasher } from '../core-hasher.ts'
 import type { Pack } from '../pack.ts'
-import { noCache } from '../work-cache.ts'
 import { chunkDownloadBytes, type BaseTree } from './chunk-download.ts'
 import {
   routeBlockCount,
@@ -18,7 +17,6 @@ import {
 } from './core-index.ts'
 import type { WindowEncoder, WindowStreams } from './encode-window.ts'
 import { digestOf, inTurn, makePatch, type MakePatchOptions, type Patch } from './make-patch.ts'
-import { isSolidPromising } from './solid-estimate.ts'
 
 /** Maximum number of earlier releases per patch core. Most of the gain is from the last three. */
 export const maxPatchBases = 8
@@ -48,7 +46,7 @@ export interface PatchPackOptions extends MakePatchOptions {
   readonly to: { readonly folder: string; readonly pack: Pack }
   /** Earlier trees, newest first. */
   readonly bases: readonly BaseTree[]
-  /** Larger trees get no solid stream. Defaults to 512 MiB. */
+  /** Larger trees get no solid stream. By default, `compression` decides. */
   readonly solidMax?: number
   /** Called for each base in order, even if no patch core results. */
   readonly onCost?: (cost: BaseCost) => void
@@ -62,8 +60,11 @@ const maxPatchPercent = 80
  */
 const maxSolidPerMille = { small: 900, large: 997 } as const
 const largeTreeMinBytes = 8 * MIB
-/** Bounds memory, since a patch core is assembled in it, and the time of the best compression. */
-const solidBytesMax = 512 * MIB
+/**
+ * `best` bounds memory, since a patch core is assembled in it. A solid stream compresses and stores
+ * the whole tree a second time at every release, so `fast` makes one only where that costs nothing.
+ */
+const solidBytesMax = { best: 512 * MIB, fast: 256 * KIB }
 
 /**
  * Generates the patches, verifies each by applying it, and lays them out as a static core: the
@@ -76,10 +77,8 @@ export async function packPatches(
 ): Promise<PatchPack | null> {
   const { pack } = options.to
   const bases = options.bases.slice(0, maxPatchBases)
-  const { compression, cache = noCache, solidMax = solidBytesMax } = options
-  const hasSolid =
-    pack.bytes <= solidMax &&
-    (compression !== 'fast' || (await isSolidPromising(disk, options.to, cache)))
+  const { compression = 'best', solidMax = solidBytesMax[compression] } = options
+  const hasSolid = pack.bytes <= solidMax
   const patches = await makeAll(disk, hasSolid ? [...bases, null] : bases, options)
   const routes: { item: PendingItem; bytes: Bytes | null }[] = []
   const costs: BaseCost[] = []

@@ -36,11 +36,6 @@ export async function compressedSize(raw: Bytes, quality: number): Promise<numbe
   return (await brotli(raw, { quality, bits: usedBits.normal })).byteLength
 }
 
-/** Compressed size with the settings that `fast` has for a long binary without distant repeats. */
-export async function quickBinarySize(raw: Bytes): Promise<number> {
-  return (await brotli(raw, { quality: 5, bits: usedBits.small })).byteLength
-}
-
 /** Compresses a stream once, or leaves it raw if that is smaller. */
 export async function packStream(
   raw: Bytes,

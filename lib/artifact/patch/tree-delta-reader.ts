@@ -1,5 +1,5 @@
 /** Decodes a tree delta: the changes to the file list between two trees. */
-import { compare, concat, fromText, toHex, type Bytes } from '../../base/bytes.ts'
+import { compareText, concat, fromText, hashKey, type Bytes } from '../../base/bytes.ts'
 import { fileBytesMax, pathBytesMax, treeEntriesMax } from '../../base/limits.ts'
 import type { Manifest, TreeEntry } from '../manifest.ts'
 import { pathFromBytes } from '../path-rules.ts'
@@ -55,7 +55,7 @@ class DeltaReader {
   readonly #sizes: number[] = []
   readonly #used = new Set<string>()
   #oldIndex = 0
-  #lastPath: Bytes = new Uint8Array(0)
+  #lastPath = ''
 
   constructor(bytes: Bytes, from: Manifest) {
     this.#reader = new ByteReader(bytes, 'the tree delta')
@@ -88,8 +88,8 @@ class DeltaReader {
 
   #keep(count: number): void {
     for (const entry of this.#take(count)) {
-      if (entry.tag === 'file') this.#used.add(toHex(entry.hash))
-      this.#emit(fromText(entry.path), { tag: 'known', entry })
+      if (entry.tag === 'file') this.#used.add(hashKey(entry.hash))
+      this.#emit(entry.path, { tag: 'known', entry })
     }
   }
 
@@ -110,7 +110,7 @@ class DeltaReader {
     const size = (old?.tag === 'file' ? old.size : Number.NaN) + unzigzag(this.#reader.varint())
     if (old?.tag !== 'file') throw badPatch('edits an entry that is not a file')
     const { path, exec } = old
-    this.#emit(fromText(path), {
+    this.#emit(path, {
       tag: 'target',
       path,
       exec,
@@ -120,16 +120,17 @@ class DeltaReader {
 
   #put(): void {
     const type = this.#reader.u8()
-    const shared = this.#reader.varint(this.#lastPath.byteLength)
+    const last = fromText(this.#lastPath)
+    const shared = this.#reader.varint(last.byteLength)
     const rest = this.#reader.bytes(this.#reader.varint(pathBytesMax))
-    const bytes = concat([this.#lastPath.subarray(0, shared), rest])
+    const bytes = concat([last.subarray(0, shared), rest])
     if (bytes.byteLength > pathBytesMax) throw badPatch('has a path that is too long')
     const path = pathFromBytes(bytes)
-    if (type === 3) this.#emit(bytes, { tag: 'known', entry: { tag: 'folder', path } })
+    if (type === 3) this.#emit(path, { tag: 'known', entry: { tag: 'folder', path } })
     else if (type === 2) {
       const target = pathFromBytes(this.#reader.bytes(this.#reader.varint(pathBytesMax)))
-      this.#emit(bytes, { tag: 'known', entry: { tag: 'link', path, target } })
-    } else if (type < 2) this.#emit(bytes, this.#readFileEntry(path, type === 1))
+      this.#emit(path, { tag: 'known', entry: { tag: 'link', path, target } })
+    } else if (type < 2) this.#emit(path, this.#readFileEntry(path, type === 1))
     else throw badPatch(`has the unknown type ${type}`)
   }
 
@@ -145,7 +146,7 @@ class DeltaReader {
     }
     const oldEntry = this.#from[index]
     if (oldEntry?.tag !== 'file') throw badPatch('copies an entry that is not a file')
-    this.#used.add(toHex(oldEntry.hash))
+    this.#used.add(hashKey(oldEntry.hash))
     const { size, hash } = oldEntry
     return { tag: 'known', entry: { tag: 'file', path, exec, size, hash } }
   }
@@ -156,8 +157,8 @@ class DeltaReader {
     return this.#sizes.length - 1
   }
 
-  #emit(path: Bytes, entry: NewEntry): void {
-    if (this.#entries.length > 0 && compare(this.#lastPath, path) >= 0) {
+  #emit(path: string, entry: NewEntry): void {
+    if (this.#entries.length > 0 && compareText(this.#lastPath, path) >= 0) {
       throw badPatch('lists paths out of order')
     }
     if (this.#entries.length >= treeEntriesMax) throw badPatch('has too many entries')

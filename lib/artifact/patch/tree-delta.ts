@@ -1,5 +1,5 @@
 /** Encodes the changes to the file list between two trees. */
-import { compareText, equal, fromText, toHex, type Bytes } from '../../base/bytes.ts'
+import { compareText, equal, fromText, hashKey, type Bytes } from '../../base/bytes.ts'
 import { typeCode, type Manifest, type TreeEntry } from '../manifest.ts'
 import { ByteSink } from './byte-sink.ts'
 
@@ -35,14 +35,15 @@ class DeltaWriter {
   /** Index of the first old entry with each content hash. */
   readonly #oldIndexByHash: ReadonlyMap<string, number>
   readonly #introduced = new Map<string, number>()
-  readonly #used = new Set<string>()
+  readonly #newHashes: ReadonlyMap<string, number>
   #run: { op: number; count: number } | null = null
   #lastPath = ''
 
   constructor(from: Manifest, to: Manifest) {
     this.#from = from.entries
     this.#to = to.entries
-    this.#oldIndexByHash = indexByHash(from.entries)
+    this.#newHashes = contentHashes(to)
+    this.#oldIndexByHash = contentHashes(from)
   }
 
   write(): TreeDelta {
@@ -70,7 +71,6 @@ class DeltaWriter {
   #diffEntry(old: TreeEntry | null, next: TreeEntry | null): void {
     if (old === null || next === null) return
     if (isSameEntry(old, next)) {
-      if (next.tag === 'file') this.#used.add(toHex(next.hash))
       this.#repeat(KEEP)
       this.#lastPath = next.path
       return
@@ -104,12 +104,11 @@ class DeltaWriter {
   }
 
   #writeReference(entry: FileEntry): void {
-    const hex = toHex(entry.hash)
-    const target = this.#introduced.get(hex)
-    const oldIndex = this.#oldIndexByHash.get(hex)
+    const key = hashKey(entry.hash)
+    const target = this.#introduced.get(key)
+    const oldIndex = this.#oldIndexByHash.get(key)
     if (target !== undefined) this.#out.varint(1 + 2 * target)
     else if (oldIndex !== undefined) {
-      this.#used.add(hex)
       this.#out.varint(2 + 2 * oldIndex)
     } else {
       this.#out.varint(0)
@@ -119,14 +118,14 @@ class DeltaWriter {
   }
 
   #introduce(entry: FileEntry, old: FileEntry | null): void {
-    this.#introduced.set(toHex(entry.hash), this.#targets.length)
+    this.#introduced.set(hashKey(entry.hash), this.#targets.length)
     this.#targets.push(entry)
     this.#partners.push(old)
   }
 
   #isNew({ hash }: FileEntry): boolean {
-    const hex = toHex(hash)
-    return !this.#introduced.has(hex) && !this.#oldIndexByHash.has(hex)
+    const key = hashKey(hash)
+    return !this.#introduced.has(key) && !this.#oldIndexByHash.has(key)
   }
 
   #writeSized(bytes: Bytes): void {
@@ -148,35 +147,40 @@ class DeltaWriter {
   }
 
   #sources(): readonly FileEntry[] {
-    return deltaSources(this.#from, this.#used)
+    return deltaSources(this.#from, this.#newHashes)
   }
 }
 
 /** The distinct contents of the old tree that are not in `used`. Shared by writer and reader. */
 export function deltaSources(
   entries: readonly TreeEntry[],
-  used: ReadonlySet<string>
+  used: Pick<ReadonlySet<string>, 'has'>
 ): readonly FileEntry[] {
   const seen = new Set<string>()
   return entries.filter((entry): entry is FileEntry => {
     if (entry.tag !== 'file' || entry.size === 0) return false
-    const hex = toHex(entry.hash)
-    if (used.has(hex) || seen.has(hex)) return false
-    seen.add(hex)
+    const key = hashKey(entry.hash)
+    if (used.has(key) || seen.has(key)) return false
+    seen.add(key)
     return true
   })
 }
 
-export function contentHashes({ entries }: Manifest): ReadonlySet<string> {
-  return new Set(entries.flatMap((entry) => (entry.tag === 'file' ? toHex(entry.hash) : [])))
+const indices = new WeakMap<Manifest, ReadonlyMap<string, number>>()
+
+/** The index of the first entry with each content, by `hashKey`. */
+export function contentHashes(manifest: Manifest): ReadonlyMap<string, number> {
+  const index = indices.get(manifest) ?? indexByHash(manifest.entries)
+  indices.set(manifest, index)
+  return index
 }
 
 function indexByHash(entries: readonly TreeEntry[]): ReadonlyMap<string, number> {
   const first = new Map<string, number>()
   for (const [index, entry] of entries.entries()) {
     if (entry.tag !== 'file') continue
-    const hex = toHex(entry.hash)
-    if (!first.has(hex)) first.set(hex, index)
+    const key = hashKey(entry.hash)
+    if (!first.has(key)) first.set(key, index)
   }
   return first
 }

@@ -240,6 +240,8 @@ export class Home {
   }
 
   async #seal(folder: string, isTop = true): Promise<void> {
+    // Unpacking has done this already, unless the tree came another way.
+    if (!isTop && (await this.#disk.stat(folder))?.mode === 0o555) return
     // Listing with types saves a system call for each file.
     const entries = await onDisk('list', folder, () => readdir(folder, { withFileTypes: true }))
     for (const entry of entries) {

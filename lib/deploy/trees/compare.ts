@@ -1,6 +1,6 @@
 /** Compares a release folder with its signed manifest. */
 import { lstatSync, readdirSync, readlinkSync, type Dirent } from 'node:fs'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { setImmediate as yieldToEvents } from 'node:timers/promises'
 import type { Manifest, TreeEntry } from '../../artifact/manifest.ts'
 import { ancestorFolders } from '../../artifact/path-rules.ts'
@@ -80,6 +80,7 @@ class Comparison {
     this.#hashing = hashing
     for (const entry of manifest.entries) {
       this.#missing.set(entry.path, entry)
+      if (this.#missing.has(dirname(entry.path))) continue
       for (const path of ancestorFolders(entry.path))
         this.#missing.set(path, { tag: 'folder', path })
     }
@@ -96,7 +97,7 @@ class Comparison {
   async #visitSigned(folder: string): Promise<void> {
     for (const found of this.#list(folder)) {
       if (++this.#visited % entriesPerTurn === 0) await yieldToEvents()
-      const path = join(folder, found.name)
+      const path = folder === '' ? found.name : `${folder}/${found.name}`
       const entry = this.#missing.get(path)
       this.#missing.delete(path)
       if (this.#isPersistLink(path, found)) this.#changes.links.push(path)
@@ -120,7 +121,7 @@ class Comparison {
   }
 
   async #compareFile({ path, size, hash, exec }: TreeEntry & { tag: 'file' }): Promise<void> {
-    const file = join(this.#folder, path)
+    const file = `${this.#folder}/${path}`
     const stats = lstatSync(file)
     const isRecent = stats.mtimeMs >= this.#installedMs
     const isSame =

@@ -7,7 +7,7 @@ import {
   type Manifest
 } from '../../artifact/manifest.ts'
 import type { ExpectedTree } from '../../artifact/verify.ts'
-import { equal } from '../../base/bytes.ts'
+import { equal, type Bytes } from '../../base/bytes.ts'
 import { isOtaError } from '../../base/errors.ts'
 import type { Disk } from '../../base/ports.ts'
 import { onDisk } from '../../host/system/system-errors.ts'
@@ -60,6 +60,16 @@ export class ManifestStore {
     const manifest = tryDecode(bytes)
     const { mtimeMs } = await onDisk('stat', path, async () => await fs.lstat(path))
     return manifest === null ? null : { manifest, hasRun, installedMs: mtimeMs }
+  }
+
+  /** The encoded manifest, unchecked. Null if it cannot be read. */
+  async read(release: string): Promise<Bytes | null> {
+    try {
+      return await this.#disk.read(this.#path(release, await this.hasRun(release)))
+    } catch (error) {
+      if (isOtaError(error)) return null
+      throw error
+    }
   }
 
   /** True as well for a release without a manifest, which an older version installed. */

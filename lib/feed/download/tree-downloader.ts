@@ -6,6 +6,7 @@ import { copyTree } from '../../artifact/copy-tree.ts'
 import { rankRoutes, type DownloadRoute, type ChainStep } from '../../artifact/download-routes.ts'
 import type { PatchIndexItem } from '../../artifact/patch/core-index.ts'
 import type { TreeWorker } from '../../artifact/tree-worker.ts'
+import type { LocalTree } from '../../artifact/unpack-patch.ts'
 import type { Artifact, CoreRef } from '../../records/authority/release.ts'
 import { downloadBudget, overBudgetError } from './budget.ts'
 import type { CoreDownload } from './core-download.ts'
@@ -13,12 +14,6 @@ import { PatchIndexLoader } from './patch-index-loader.ts'
 import { openRoute, type PatchLocation } from './patch-reader.ts'
 import type { ProgressTracker } from './progress.ts'
 import { storedBytes, remainingBytes } from './byte-accounting.ts'
-
-/** A local tree that can be the base of a patch. */
-export interface LocalTree {
-  readonly folder: string
-  readonly treeDigest: Bytes
-}
 
 export interface TreeRequest {
   readonly artifact: Artifact

@@ -2,7 +2,7 @@ import * as fs from 'node:fs'
 import type { WorkCache } from '../../artifact/work-cache.ts'
 import { equal, fromText, plain, toHex, type Bytes } from '../../base/bytes.ts'
 import { VERSION } from '../../base/package-version.ts'
-import { DAY, MIB } from '../../base/units.ts'
+import { DAY, MIB, SECOND } from '../../base/units.ts'
 import { hash } from '../../trust/hash.ts'
 import { errnoOf } from './system-errors.ts'
 
@@ -47,9 +47,16 @@ export class FileCache implements WorkCache {
     if (!equal(stored.subarray(0, checksumBytes), checksum(name, value))) {
       return Promise.resolve(null)
     }
-    this.#used.set(name, stored.byteLength)
-    if (this.#isWritable) this.#attempt(() => fs.utimesSync(path, new Date(), new Date()))
+    this.#markUsed(name, stored.byteLength)
     return Promise.resolve(value)
+  }
+
+  keep(key: Bytes): Promise<boolean> {
+    const name = this.#nameOf(key)
+    const stats = this.#attempt(() => fs.lstatSync(`${this.#folder}/${name}`))
+    if (stats === null) return Promise.resolve(false)
+    this.#markUsed(name, stats.size)
+    return Promise.resolve(true)
   }
 
   put(key: Bytes, value: Bytes): Promise<void> {
@@ -85,6 +92,12 @@ export class FileCache implements WorkCache {
       left -= size
       if (left < 0 || usedMs < Date.now() - maxAgeMs) this.#attempt(() => fs.unlinkSync(path))
     }
+  }
+
+  #markUsed(name: string, size: number): void {
+    this.#used.set(name, size)
+    const now = Date.now() / SECOND
+    if (this.#isWritable) this.#attempt(() => fs.utimesSync(`${this.#folder}/${name}`, now, now))
   }
 
   get #isWritable(): boolean {

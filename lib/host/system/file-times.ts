@@ -3,7 +3,6 @@
  * Web servers answer 304 unless a file is newer than the browser's copy.
  */
 import { lstatSync, lutimesSync, readdirSync, readlinkSync, statSync, type Stats } from 'node:fs'
-import { join } from 'node:path'
 import { setImmediate as yieldToLoop } from 'node:timers/promises'
 import { SECOND } from '../../base/units.ts'
 import { isSystemError } from './system-errors.ts'
@@ -24,13 +23,13 @@ export async function advanceFileTimes(
   for (let count = 1, path; (path = paths.pop()) !== undefined; count++) {
     if (count % entriesPerTurn === 0) await yieldToLoop()
     if (signal?.aborted === true) return
-    const file = join(tree, path)
+    const file = `${tree}/${path}`
     const stats = attempt(() => lstatSync(file))
     if (stats?.isDirectory() === true) {
-      for (const name of attempt(() => readdirSync(file)) ?? []) paths.push(join(path, name))
+      for (const name of attempt(() => readdirSync(file)) ?? []) paths.push(`${path}/${name}`)
       continue
     }
-    const before = replaced === null ? null : join(replaced, path)
+    const before = replaced === null ? null : `${replaced}/${path}`
     const old = before === null ? null : attempt(() => statSync(before, { throwIfNoEntry: false }))
     if (stats?.isFile() === true) advance(file, stats, old)
     // Behind a link that has moved, any unchanged file may replace another.

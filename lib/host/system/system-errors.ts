@@ -58,15 +58,17 @@ export async function onDisk<T>(action: string, path: string, run: () => Promise
   try {
     return await run()
   } catch (cause) {
-    if (cause instanceof OtaError) throw cause
-    const errno = errnoOf(cause) ?? 'unknown'
-    const kind = kinds[errno]
-    const text =
-      kind === undefined
-        ? `cannot ${action} "${path}": ${describeErrno(errno)}`
-        : `"${path}" ${kind}`
-    throw new OtaError(errnoCode(errno), text, { cause, facts: { path, errno } })
+    throw diskError(action, path, cause)
   }
+}
+
+export function diskError(action: string, path: string, cause: unknown): OtaError {
+  if (cause instanceof OtaError) return cause
+  const errno = errnoOf(cause) ?? 'unknown'
+  const kind = kinds[errno]
+  const text =
+    kind === undefined ? `cannot ${action} "${path}": ${describeErrno(errno)}` : `"${path}" ${kind}`
+  return new OtaError(errnoCode(errno), text, { cause, facts: { path, errno } })
 }
 
 export function isSystemError(error: unknown): error is NodeJS.ErrnoException {

@@ -3,6 +3,8 @@ import type { Bytes } from '../../base/bytes.ts'
 import type { Code } from '../../base/error-codes.ts'
 import type { Facts } from '../../base/errors.ts'
 import type { Pack } from '../../artifact/pack.ts'
+import type { TreeToPack } from '../../artifact/repack.ts'
+import type { Artifact } from '../../records/authority/release.ts'
 import type { UnpackPatchOptions } from '../../artifact/unpack-patch.ts'
 import type { UnpackOptions } from '../../artifact/unpack.ts'
 
@@ -12,7 +14,7 @@ export type TreeJob =
       UnpackPatchOptions,
       'artifact' | 'into' | 'from'
     >)
-  | { readonly do: 'pack'; readonly folder: string; readonly platform: string }
+  | ({ readonly do: 'pack'; readonly earlier: Artifact | null } & Omit<TreeToPack, 'earlier'>)
 
 /** A request from the worker, answered by number. */
 export type WorkerRequest =

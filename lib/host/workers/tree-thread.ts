@@ -4,7 +4,8 @@ import { assert } from '../../base/assert.ts'
 import { copy, type Bytes } from '../../base/bytes.ts'
 import { errorStack, isOtaError } from '../../base/errors.ts'
 import { compressOnThisThread } from '../../artifact/compression.ts'
-import { packTree, type Pack } from '../../artifact/pack.ts'
+import type { Pack } from '../../artifact/pack.ts'
+import { repackTree } from '../../artifact/repack.ts'
 import { unpackPatch } from '../../artifact/unpack-patch.ts'
 import { unpackTree } from '../../artifact/unpack.ts'
 import { memoryCache } from '../../artifact/work-cache.ts'
@@ -49,6 +50,10 @@ async function request(body: WorkerRequest): Promise<Bytes> {
   })
 }
 
+function readBlock(index: number): Promise<Bytes> {
+  return request({ tag: 'block', index })
+}
+
 function onMessage(message: ToTreeWorker): void {
   if (message.tag === 'abort') aborted.abort(new Refused('aborted by the main thread'))
   else if (message.tag === 'next') sendNextBlock().catch((error: unknown) => fail(error))
@@ -68,7 +73,7 @@ async function runJob(job: TreeJob): Promise<void> {
     await unpackTree(disk, {
       ...job,
       signal,
-      readBlock: async (index) => await request({ tag: 'block', index }),
+      readBlock,
       onNeed: async (needed) => {
         await request({ tag: 'need', blocks: [...needed] })
       }
@@ -79,9 +84,9 @@ async function runJob(job: TreeJob): Promise<void> {
     await unpackPatch(disk, { ...job, signal, patch: { size: job.size, read } })
   } else {
     const cache = memoryCache(retainedBlockBytes)
-    sendPack(
-      await packTree(disk, job.folder, job.platform, { encode: compressOnThisThread, cache })
-    )
+    const { earlier: artifact, ...rest } = job
+    const tree = { ...rest, ...(artifact && { earlier: { artifact, readBlock } }) }
+    sendPack(await repackTree(disk, tree, { encode: compressOnThisThread, cache }))
     return
   }
   try {

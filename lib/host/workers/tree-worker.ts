@@ -7,7 +7,8 @@ import { treeEntriesMax } from '../../base/limits.ts'
 import type { Disk } from '../../base/ports.ts'
 import { KIB, MIB } from '../../base/units.ts'
 import type { Pack } from '../../artifact/pack.ts'
-import { inlineTreeWorker, type TreeToPack, type TreeWorker } from '../../artifact/tree-worker.ts'
+import type { TreeToPack } from '../../artifact/repack.ts'
+import { inlineTreeWorker, type TreeWorker } from '../../artifact/tree-worker.ts'
 import type {
   WorkerRequest,
   WorkerError,
@@ -74,11 +75,12 @@ export function threadedTreeWork(disk: Disk, options: TreeWorkerOptions = {}): T
     },
     packed: async (tree, use) => {
       if (isSmall(tree)) return await inline.packed(tree, use)
-      const { folder, platform, entries = 0 } = tree
+      const { earlier, ...rest } = tree
       const thread = new Thread(
-        { do: 'pack', folder, platform },
-        () => Promise.resolve(null),
-        entries
+        { ...rest, do: 'pack', earlier: earlier?.artifact ?? null },
+        async (request) =>
+          request.tag === 'block' && earlier ? await earlier.readBlock(request.index) : null,
+        (tree.entries ?? 0) + (earlier?.artifact.entries ?? 0)
       )
       try {
         const found = await thread.packed()

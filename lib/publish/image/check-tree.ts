@@ -1,7 +1,7 @@
 /** Checks the tree of an image as a node would, and that its command can start. */
 import { posix } from 'node:path'
 import type { Manifest } from '../../artifact/manifest.ts'
-import { fromText, toChars } from '../../base/bytes.ts'
+import { equal, fromText, toChars, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import { escapeText } from '../../base/format-text.ts'
 import type { Disk } from '../../base/ports.ts'
@@ -24,6 +24,17 @@ export interface CheckedImage {
   readonly warnings: readonly string[]
 }
 
+const decoded = new WeakMap<Manifest, { readonly bytes: Bytes; readonly metadata: ImageMetadata }>()
+
+/** A release needs the metadata of its tree several times, and decoding is slow. */
+export function decodeOnce(manifest: Manifest, bytes: Bytes): ImageMetadata {
+  const known = decoded.get(manifest)
+  if (known !== undefined && equal(known.bytes, bytes)) return known.metadata
+  const metadata = decodeImageMetadata(bytes)
+  decoded.set(manifest, { bytes, metadata })
+  return metadata
+}
+
 /** Throws `BAD_TREE`. */
 export async function checkImageTree(
   disk: Disk,
@@ -36,7 +47,7 @@ export async function checkImageTree(
       hint: 'name an OCI layout, an archive of "docker save" (not "docker export"), or docker-daemon:NAME'
     })
   }
-  const metadata = decodeImageMetadata(bytes)
+  const metadata = decodeOnce(manifest, bytes)
   checkImageFiles(metadata, manifest.entries)
   const { volumes } = metadata.config
   const isLost = otaJson.state.class === 'none' && volumes.length > 0

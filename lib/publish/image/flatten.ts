@@ -1,6 +1,7 @@
 /** Applies the layers of an image to a file system in memory, so that no entry can leave the root. */
+import { alloc, type Bytes } from '../../base/bytes.ts'
 import { badImage, showPath } from './errors.ts'
-import type { Layer } from './layers.ts'
+import { hashBytes, type Layer } from './layers.ts'
 import type { TarHeader } from './tar-reader.ts'
 
 const whiteout = '.wh.'
@@ -14,6 +15,7 @@ export interface FileNode {
   header: TarHeader
   /** The file that holds the content. */
   readonly source: string
+  readonly hash: Bytes
   /** Null unless it is a folder. */
   readonly children: Map<string, Child> | null
 }
@@ -44,9 +46,12 @@ export class RootFileSystem {
   #layer = 0
 
   /** Throws `BAD_TREE` for an entry that a container runtime would refuse. */
-  apply({ folder, entries }: Layer): void {
+  apply({ folder, entries, hashes }: Layer): void {
     this.#layer += 1
-    for (const [index, header] of entries.entries()) this.#add(header, `${folder}/${index}`)
+    for (const [index, header] of entries.entries()) {
+      const hash = hashes.subarray(index * hashBytes, (index + 1) * hashBytes)
+      this.#add(header, `${folder}/${index}`, hash)
+    }
   }
 
   /** Every path in byte order, starting with the empty one of the root. */
@@ -59,7 +64,7 @@ export class RootFileSystem {
     return found.toSorted(([a], [b]) => (a < b ? -1 : 1))
   }
 
-  #add(header: TarHeader, source: string): void {
+  #add(header: TarHeader, source: string, hash: Bytes): void {
     const parents = cleanParts(header.name)
     const name = parents.pop()
     if (name === undefined) {
@@ -78,7 +83,7 @@ export class RootFileSystem {
     for (const [, child] of trail) child.layer = this.#layer
     const old = siblings.get(name)?.node
     const children = header.type === 'folder' ? (old?.children ?? new Map<string, Child>()) : null
-    siblings.set(name, { node: linked ?? { header, source, children }, layer: this.#layer })
+    siblings.set(name, { node: linked ?? { header, source, hash, children }, layer: this.#layer })
   }
 
   #hide(parents: readonly string[], name: string): void {
@@ -142,7 +147,7 @@ export class RootFileSystem {
 }
 
 function folderNode(header: TarHeader): FileNode {
-  return { header, source: '', children: new Map() }
+  return { header, source: '', hash: alloc(0), children: new Map() }
 }
 
 /** As in container runtimes, a name is relative to the root however it starts. */

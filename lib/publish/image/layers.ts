@@ -1,16 +1,18 @@
 /** Unpacks each layer once, as numbered files and a list, so that no name from it reaches the disk. */
 import { createHash } from 'node:crypto'
 import { utimes } from 'node:fs/promises'
-import { fromText, toHex, toText } from '../../base/bytes.ts'
+import { alloc, concat, fromText, toHex, toText, type Bytes } from '../../base/bytes.ts'
 import { fileBytesMax, treeEntriesMax } from '../../base/limits.ts'
+import type { Disk } from '../../base/ports.ts'
 import { batchDisk } from '../../host/system/batch-disk.ts'
 import { onDisk } from '../../host/system/system-errors.ts'
 import * as json from '../../records/json-format.ts'
-import { hash } from '../../trust/hash.ts'
+import { hash, Hasher } from '../../trust/hash.ts'
 import type { PublisherContext } from '../context.ts'
 import type { Operation } from '../operation.ts'
-import { checkDigest } from './documents.ts'
+import { checkDigest, openBlob, type Blob } from './documents.ts'
 import { badImage } from './errors.ts'
+import type { ImageFiles } from './image-files.ts'
 import { decompress, StreamReader, tap, type FileRange } from './streams.ts'
 import { readTar, type TarHeader } from './tar-reader.ts'
 import { moveIntoPlace } from './move-into-place.ts'
@@ -19,7 +21,11 @@ export interface Layer {
   /** The content of a file is at `FOLDER/INDEX`, unless it is too large for a release. */
   readonly folder: string
   readonly entries: readonly TarHeader[]
+  /** The hash of each entry's content, 32 bytes each. */
+  readonly hashes: Bytes
 }
+
+export const hashBytes = 32
 
 const listFormat = json.object<Pick<Layer, 'entries'>>(
   {
@@ -47,27 +53,35 @@ export function layersFolder({ paths }: PublisherContext): string {
   return `${paths.home}/layers`
 }
 
-/** `diffId` is the digest of the tar, from the image's configuration. Throws `HASH_MISMATCH`. */
+/**
+ * `diffId` is the digest of the tar, from the image's configuration. The blob is not read if a layer
+ * with the same digests and size was unpacked before. Throws `HASH_MISMATCH`.
+ */
 export async function loadLayer(
   operation: Operation,
   publisher: PublisherContext,
-  blob: FileRange & { readonly digest: string },
+  { files, blob }: { readonly files: ImageFiles; readonly blob: Blob },
   { diffId, scratch }: { readonly diffId: string; readonly scratch: string }
 ): Promise<Layer> {
   const { disk } = publisher
-  const key = toHex(hash([fromText(`${blob.digest} ${diffId}`)])).slice(0, 40)
+  const found = await files(blob.name)
+  const isNamed = found !== null && blob.digest !== null
+  const range = isNamed ? { ...found, digest: blob.digest } : await openBlob(files, blob)
+  const key = toHex(hash([fromText(`${range.digest} ${range.size} ${diffId}`)])).slice(0, 40)
   const folder = `${layersFolder(publisher)}/${key}`
   const stored = await disk.read(`${folder}/list.json`)
   const list = stored && json.parseOr(listFormat, toText(stored), () => null)
-  if (list !== null) {
+  const hashes = await disk.read(`${folder}/hashes`)
+  if (list !== null && hashes?.byteLength === hashBytes * list.entries.length) {
     // Pruning keeps the layers that were used last.
     await onDisk('mark', folder, () => utimes(folder, new Date(), new Date()))
-    return { folder, entries: list.entries }
+    return { folder, entries: list.entries, hashes }
   }
+  if (isNamed) await openBlob(files, blob)
+  const layer = await unpack(operation, range, diffId, scratch)
   if ((await disk.stat(folder)) !== null) await disk.remove(folder)
-  const entries = await unpack(operation, blob, diffId, scratch)
   await moveIntoPlace(disk, scratch, folder)
-  return { folder, entries }
+  return { folder, ...layer }
 }
 
 async function unpack(
@@ -75,22 +89,21 @@ async function unpack(
   blob: FileRange,
   diffId: string,
   into: string
-): Promise<readonly TarHeader[]> {
+): Promise<Omit<Layer, 'folder'>> {
   const disk = batchDisk()
   const [algorithm = ''] = diffId.split(':')
   const hasher = createHash(algorithm)
   const reader = new StreamReader(tap(decompress(blob), (chunk) => hasher.update(chunk)))
   const entries: TarHeader[] = []
+  const hashes: Bytes[] = []
   await disk.makeFolder(into)
   try {
     for await (const { content, offset: _, ...header } of readTar(reader)) {
       signal.throwIfAborted()
       const path = `${into}/${entries.length}`
       if (entries.push(header) > 2 * treeEntriesMax) throw badImage('it has too many entries')
-      if (header.type !== 'file' || header.size > fileBytesMax) continue
-      const parts = content()
-      await disk.create(path, (await parts.next()).value ?? fromText(''), 0o644)
-      for await (const part of parts) await disk.append(path, part)
+      const isStored = header.type === 'file' && header.size <= fileBytesMax
+      hashes.push(isStored ? await store(disk, path, content()) : alloc(hashBytes))
     }
     await reader.skipTo(Infinity)
   } finally {
@@ -98,6 +111,21 @@ async function unpack(
   }
   checkDigest('its content', `${algorithm}:${hasher.digest('hex')}`, diffId)
   await disk.create(`${into}/list.json`, fromText(json.stringify(listFormat, { entries })), 0o644)
+  const layer = { entries, hashes: concat(hashes) }
+  await disk.create(`${into}/hashes`, layer.hashes, 0o644)
   await disk.flush()
-  return entries
+  return layer
+}
+
+/** Writes a file and returns its hash. */
+async function store(disk: Disk, path: string, parts: AsyncGenerator<Bytes>): Promise<Bytes> {
+  const next = await parts.next()
+  const first = next.done === true ? alloc(0) : next.value
+  const hasher = new Hasher().update(first)
+  await disk.create(path, first, 0o644)
+  for await (const part of parts) {
+    hasher.update(part)
+    await disk.append(path, part)
+  }
+  return hasher.final()
 }

@@ -1,7 +1,7 @@
 /** Describes the release of an image by the paths and settings that its container will have. */
 import type { Manifest } from '../../artifact/manifest.ts'
-import { toChars, toHex, toText, type Bytes } from '../../base/bytes.ts'
-import { decodeImageMetadata, escapeBytes, imageRootFolder } from '../../records/image/metadata.ts'
+import { hashKey, toChars, toText, type Bytes } from '../../base/bytes.ts'
+import { escapeBytes, imageRootFolder } from '../../records/image/metadata.ts'
 import { imageSettings, type ImageSettings } from '../../records/image/settings.ts'
 import type { ImageEntry } from '../../records/image/types.ts'
 import type { OtaJson } from '../../records/ota-json/types.ts'
@@ -13,6 +13,7 @@ import {
   type Difference,
   type FileChanges
 } from '../diff.ts'
+import { decodeOnce } from './check-tree.ts'
 
 export interface ImageContent {
   readonly manifest: Manifest
@@ -45,7 +46,7 @@ function describe({ manifest, otaJson, metadata }: ImageContent): {
   readonly own: object
   readonly files: readonly DescribedFile[]
 } {
-  const { config, entries } = decodeImageMetadata(metadata)
+  const { config, entries } = decodeOnce(manifest, metadata)
   const stored = new Map(manifest.entries.map((entry) => [entry.path, entry]))
   const inImage = entries.flatMap((entry): readonly DescribedFile[] => {
     const note = noteOf(entry)
@@ -54,7 +55,7 @@ function describe({ manifest, otaJson, metadata }: ImageContent): {
       entry.tag === 'file'
         ? stored.get(`${imageRootFolder}/${entry.storedAs ?? toChars(entry.path)}`)
         : null
-    const [bytes, hash] = file?.tag === 'file' ? [file.size, toHex(file.hash)] : [0, '']
+    const [bytes, hash] = file?.tag === 'file' ? [file.size, hashKey(file.hash)] : [0, '']
     return [{ line: { path: `/${nameOf(entry.path)}`, bytes, note }, content: `${note} ${hash}` }]
   })
   const others = manifest.entries.filter(({ path }) => !path.startsWith(`${imageRootFolder}/`))

@@ -11,7 +11,8 @@ import { encodeImageMetadata, imageMetadataFile } from '../../records/image/meta
 import { hash } from '../../trust/hash.ts'
 import type { PublisherContext } from '../context.ts'
 import type { Operation } from '../operation.ts'
-import { openBlob, toImageConfig } from './documents.ts'
+import { rememberHashes } from '../pack-work.ts'
+import { toImageConfig } from './documents.ts'
 import { badImage, readingImage } from './errors.ts'
 import { RootFileSystem } from './flatten.ts'
 import type { ImageFiles } from './image-files.ts'
@@ -59,6 +60,13 @@ export async function stageBuild(
     await moveIntoPlace(disk, scratch, folder)
   }
   await markStagedInput(disk, folder)
+  const nodes = new Map([...plan.files].map(([node, path]) => [path, node]))
+  rememberHashes(publisher, folder, {
+    get(path, { size }) {
+      const node = nodes.get(path)
+      return node?.header.size === size ? node.hash : null
+    }
+  })
   return { folder, layers, losses: plan.losses }
 }
 
@@ -81,10 +89,7 @@ async function applyLayers(
     operation.out.progress('unpacking', name)
     await readingImage(name, async () => {
       const diffId = diffIds[index] ?? ''
-      const layer = await loadLayer(operation, publisher, await openBlob(files, blob), {
-        diffId,
-        scratch
-      })
+      const layer = await loadLayer(operation, publisher, { files, blob }, { diffId, scratch })
       root.apply(layer)
       layers.push(layer.folder)
     })

@@ -8,6 +8,7 @@ import { packIncluded, saveExcludePatterns } from '../exclusions.ts'
 import { foreignBinaryWarning } from '../guards/foreign-binary.ts'
 import { missingProgram } from '../missing-program.ts'
 import type { Operation } from '../operation.ts'
+import { withWorkCache } from '../pack-work.ts'
 import { cachePack, readOtaJson, type PackFile, type Packed } from '../pack.ts'
 import type { MissingTree } from '../patches/base-trees.ts'
 import {
@@ -98,10 +99,8 @@ export async function scanFolder(
   if (nested !== undefined && image === null) {
     out.warn(`${escapeText(nested.path)} has no effect: only the top-level .otaignore is read`)
   }
-  const secrets = await findSecrets(
-    withPlainOtaJson(publisher.disk, folder),
-    folder,
-    packed.pack.manifest
+  const secrets = await withWorkCache(publisher, operation, (cache) =>
+    findSecrets(withPlainOtaJson(publisher.disk, folder), folder, packed.pack.manifest, cache)
   )
   return { ...packed, exclude, secrets }
 }

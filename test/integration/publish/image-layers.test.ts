@@ -7,6 +7,7 @@ import { encodeManifest } from '../../../lib/artifact/manifest.ts'
 import { scanTree } from '../../../lib/artifact/scan.ts'
 import { toChars } from '../../../lib/base/bytes.ts'
 import { noop } from '../../../lib/base/noop.ts'
+import { packWithCache } from '../../../lib/publish/pack-work.ts'
 import { stageImage } from '../../../lib/publish/image/input.ts'
 import { openContext } from '../../../lib/publish/open-context.ts'
 import { checkImageFiles, decodeImageMetadata } from '../../../lib/records/image/metadata.ts'
@@ -36,6 +37,8 @@ async function flatten(t: TestContext, ...parts: readonly (readonly Member[] | B
   const metadata = decodeImageMetadata(fs.readFileSync(join(folder, 'image.json')))
   const manifest = await scanTree(publisher.disk, folder)
   encodeManifest(manifest, 'win32-x64')
+  const packed = await packWithCache(publisher, { folder, platform: '' }, { dryRun: true })
+  t.alike(packed.manifest, manifest, 'the layers know the hashes of their files')
   checkImageFiles(metadata, manifest.entries)
   const entries = new Map(metadata.entries.map((entry) => [toChars(entry.path), entry]))
   const described = [...entries].slice(1).map(([path, entry]) => {
@@ -300,4 +303,22 @@ test('a layer that no runtime would accept is refused', async (t) => {
     [Buffer.alloc(600, 'x'), /header is damaged/]
   ]
   for (const [layer, message] of refused) await t.exception(flatten(t, layer), message)
+})
+
+test('a layer that was packed before is not read again', async (t) => {
+  const top = await t.tmp()
+  fs.writeFileSync(join(top, 'ota.json'), JSON.stringify(imageOtaJson))
+  const base = tarOf([{ name: 'large', text: 'x'.repeat(100_000) }])
+  const pack = async (home: string, text: string, hasBase = true) => {
+    const files = layoutOf({ layers: [base, tarOf([{ name: 'page', text }])] })
+    const [, blob] = [...files].find(([, bytes]) => bytes[0] === 0x1f)!
+    if (!hasBase) blob.fill(0)
+    const input = writeFolder(join(top, `${home}-${text}`), files)
+    const publisher = openContext(join(top, home), {})
+    const [tree] = (await stageImage(operation, publisher, { input, platform: null, changes: [] }))!
+    if (!hasBase) fs.writeFileSync(join(tree!.folder, 'rootfs/large'), 'y'.repeat(100_000))
+    return (await packWithCache(publisher, tree!, operation)).core
+  }
+  await pack('used', 'one')
+  t.alike(await pack('used', 'two', false), await pack('new', 'two'))
 })

@@ -44,7 +44,8 @@ export async function release(
   const patches = await packPatches(disk, {
     to: { folder, pack },
     bases: bases.map((built) => ({ folder: built.folder, manifest: built.pack.manifest })),
-    compression: 'fast'
+    compression: 'fast',
+    solidMax: Infinity
   })
   return { folder, pack, patches, artifact: { ...artifactOf(pack), patch: patches?.core ?? null } }
 }

@@ -8,8 +8,8 @@ import type { WindowEncoder } from '../../../lib/artifact/patch/encode-window.ts
 import { extractBase } from '../../../lib/artifact/patch/extract-base.ts'
 import { findStreamsQuickly } from '../../../lib/artifact/patch/hash-matcher.ts'
 import { inTurn, makePatch } from '../../../lib/artifact/patch/make-patch.ts'
-import { isSolidPromising } from '../../../lib/artifact/patch/solid-estimate.ts'
-import { splitAround, splitByFolders } from '../../../lib/artifact/patch/stable-windows.ts'
+import { packPatches } from '../../../lib/artifact/patch/pack-patches.ts'
+import { splitAround } from '../../../lib/artifact/patch/stable-windows.ts'
 import type { PatchWindow } from '../../../lib/artifact/patch/windows.ts'
 import { unpackTree } from '../../../lib/artifact/unpack.ts'
 import { memoryCache } from '../../../lib/artifact/work-cache.ts'
@@ -70,7 +70,6 @@ function covers(windows: readonly PatchWindow[], size: number, max: number): boo
 
 test('stable windows cover the target in order and stay within their bound', (t) => {
   const file = fc.record({
-    path: fc.stringMatching(/^([a-c]\/){0,3}[a-z]$/),
     size: fc.nat(300),
     oldSize: fc.option(fc.nat(300)),
     isSeparate: fc.boolean()
@@ -88,28 +87,12 @@ test('stable windows cover the target in order and stay within their bound', (t)
         const separate = new Set(pairs.filter((_, i) => files[i]?.isSeparate === true))
         const windows = splitAround(pairs, separate, source, max)
         const isInside = windows.every((window) => window.source.end <= source)
-        return (
-          isInside &&
-          covers(windows, target, max) &&
-          covers(splitByFolders(files, max), target, max)
-        )
+        return isInside && covers(windows, target, max)
       }
     ),
     { numRuns: 500 }
   )
   t.pass('500 trees')
-})
-
-function endsOf(sizes: Readonly<Record<string, number>>): number[] {
-  const files = Object.entries(sizes).map(([path, size]) => ({ path, size }))
-  return splitByFolders(files, 800).map(({ target }) => target.end)
-}
-
-test("dependencies and an app's own files have separate windows, unless both are small", (t) => {
-  t.alike(endsOf({ 'app/a': 10, 'deps/a': 200, 'deps/b/c': 200, main: 5, z: 5 }), [10, 410, 420])
-  t.alike(endsOf({ 'top/deps/a': 200, 'top/deps/b': 200, 'top/main': 5 }), [400, 405])
-  t.alike(endsOf({ 'cjs/a': 200, 'esm/a': 200, main: 5 }), [405], 'similar folders stay together')
-  t.alike(endsOf({ 'deps/a': 80, main: 5 }), [85])
 })
 
 test('a changed file compresses only its window of the solid stream again', async (t) => {
@@ -148,20 +131,12 @@ test('a new window is verified, also beside cached ones and within a split file'
   }
 })
 
-test('a solid stream is skipped only where it would save little', async (t) => {
-  const program = noise(2 * MIB)
-  const similar = program.map((byte, at) => (at % 500 === 0 ? byte + 1 : byte))
-  const cache = memoryCache(MIB)
-  const cases = [
-    ['one binary', { program, 'ota.json': '{}' }, false],
-    ['the same with another line', { program, 'ota.json': '{ }' }, false],
-    ['two similar binaries', { program, similar }, true],
-    ['many small files beside it', { program, a: noise(MIB, 2) }, true]
-  ] as const
-  for (const [name, spec, expected] of cases) {
-    const folder = await writeTree(await t.tmp(), spec)
-    const pack = await packTree(disk, folder)
-    t.is(await isSolidPromising(disk, { folder, pack }, cache), expected, name)
+test('only a very small tree is compressed a second time, as a solid stream', async (t) => {
+  for (const size of [200 * KIB, 300 * KIB]) {
+    const folder = await writeTree(await t.tmp(), { text: prose(size) })
+    const to = { folder, pack: await packTree(disk, folder) }
+    const patches = await packPatches(disk, { to, bases: [], compression: 'fast' })
+    t.is(patches === null, size > 256 * KIB)
   }
 })
 

@@ -20,6 +20,7 @@ async function setUp(t: TestContext) {
   const entries = new Map<string, Bytes>()
   const cache: WorkCache = {
     get: async (key) => entries.get(toHex(key)) ?? null,
+    keep: async (key) => entries.has(toHex(key)),
     put: async (key, value) => void entries.set(toHex(key), value)
   }
   const pack = async (through: Disk = disk) => {

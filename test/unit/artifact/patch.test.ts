@@ -1,4 +1,5 @@
 /** Tests creating and applying binary patches. */
+import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import * as fc from 'fast-check'
 import test, { type TestContext } from 'brittle'
@@ -23,7 +24,14 @@ import { compare, concat, fromText, toHex, type Bytes } from '../../../lib/base/
 import { isOtaError } from '../../../lib/base/errors.ts'
 import type { Artifact } from '../../../lib/records/authority/release.ts'
 import { applyStreams } from './apply-streams.ts'
-import { disk, noise, prose, writeTree, type TreeSpec } from '../../support/artifact/trees.ts'
+import {
+  codeOf,
+  disk,
+  noise,
+  prose,
+  writeTree,
+  type TreeSpec
+} from '../../support/artifact/trees.ts'
 
 const small = fc.uint8Array({ maxLength: 60, max: 3 })
 
@@ -324,6 +332,35 @@ test('S34 a corrupt base tree is detected before use', async (t) => {
   } catch (error) {
     t.ok(isOtaError(error, 'HASH_MISMATCH'))
   }
+})
+
+test('S34 with a stored manifest, damage to any file of the base still fails the patch', async (t) => {
+  const [old, now] = [await createTree(t, oldSpec), await createTree(t, newSpec)]
+  const bytes = await createPatch(old, now)
+  const patch = {
+    size: bytes.length,
+    read: async (at: number, n: number) => bytes.slice(at, at + n)
+  }
+  const from = { ...old.artifact, folder: old.folder, manifestBytes: encodeManifest(old.manifest) }
+  const apply = async () => {
+    const into = join(await t.tmp(), 'into')
+    await unpackPatch(disk, { artifact: now.artifact, patch, from, into })
+    t.is(await codeOf(verifyTree(disk, into, now.artifact)), null)
+  }
+  await apply()
+  const kept = old.manifest.entries.filter((entry) => entry.tag === 'file' && entry.size > 0)
+  const codes = new Set<string | null>()
+  for (const { path } of kept) {
+    const content = (await disk.read(`${old.folder}/${path}`))!
+    await writeFile(
+      `${old.folder}/${path}`,
+      content.map((byte) => byte + 1)
+    )
+    codes.add(await codeOf(apply()))
+    await writeFile(`${old.folder}/${path}`, content)
+  }
+  codes.delete(null)
+  t.alike(codes, new Set(['PATCH_FAILED', 'HASH_MISMATCH']))
 })
 
 test('S34 a window with out-of-range copies, loops or trailing bytes is rejected', async (t) => {

@@ -131,3 +131,13 @@ test('a source bundle omits excluded paths', async (t) => {
   execFileSync('git', ['clone', file, clone], { stdio: 'ignore' })
   t.is(String(execFileSync('git', ['-C', clone, 'ls-files'])), 'main.js\nota.json\n')
 })
+
+test('a secret is found at every pack, also in a file that had none before', async (t) => {
+  const secret = '_authToken=abc'
+  const signers = await project(t, { 'a.txt': secret, 'b.txt': ' '.repeat(secret.length) })
+  const found = async (): Promise<readonly string[]> =>
+    (await signers.run('a', ...pack, '--no-patches')).stderr.match(/\b[ab]\.txt/g) ?? []
+  t.alike(await found(), ['a.txt'])
+  writeFileSync(signers.file('build/b.txt'), secret)
+  t.alike(await found(), ['a.txt', 'b.txt'])
+})
