@@ -1,16 +1,16 @@
 /** The relocatable archive, which also carries the C++ libraries. */
 import { existsSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
-import type { Architecture } from './elf.ts'
+import { strip, type Architecture } from './elf.ts'
 import { copy, repository, write } from './files.ts'
-import { run } from './tools.ts'
-import { nodeInTree, strip } from './tree.ts'
+import { nodeInTree } from './runtime.ts'
+import { condaFlags, run } from './tools.ts'
 
 /** Debian's libstdc++ needs a newer glibc than RHEL 9 has; that of conda-forge does not. */
 const gccVersion = '15.2.0'
 /** The patchelf of Debian 12 leaves a stale program header, and arm64 then refuses the file. */
 const patchelfVersion = '0.19.2'
-export const carriedLibraries = ['libstdc++.so.6', 'libatomic.so.1']
+const carriedLibraries = ['libstdc++.so.6', 'libatomic.so.1']
 
 /**
  * Adds the libraries and makes Node load them. `LD_LIBRARY_PATH` would be inherited by every other
@@ -19,7 +19,9 @@ export const carriedLibraries = ['libstdc++.so.6', 'libatomic.so.1']
 export function addLibraries(tree: string, arch: Architecture): void {
   const prefix = installFromConda(['libstdcxx', 'libgcc'], gccVersion, arch.conda)
   const folder = join(tree, 'runtime/lib')
-  for (const name of carriedLibraries) {
+  // A Node from conda-forge has brought the libstdc++ that it needs.
+  const missing = carriedLibraries.filter((name) => !existsSync(join(folder, name)))
+  for (const name of missing) {
     copy(join(prefix, 'lib', name), join(folder, name))
     strip(join(folder, name), arch)
   }
@@ -28,7 +30,7 @@ export function addLibraries(tree: string, arch: Architecture): void {
   copy('/usr/share/common-licenses/GPL-3', join(folder, 'COPYING3'))
   write(
     join(folder, 'README'),
-    `libstdc++ and libatomic of GCC ${gccVersion}, as built by conda-forge, without symbols.\n` +
+    `${missing.join(' and ')} of GCC ${gccVersion}, as built by conda-forge, without symbols.\n` +
       `Licence: COPYING3 with ${exception}.\n` +
       `Source: https://ftp.gnu.org/gnu/gcc/gcc-${gccVersion}/\n`
   )
@@ -43,7 +45,7 @@ function installFromConda(names: readonly string[], version: string, platform?: 
   const prefix = join(repository, 'build', `${names[0]}-${version}-${platform ?? 'native'}`)
   const done = join(prefix, 'installed')
   if (existsSync(done)) return prefix
-  const flags = ['--quiet', '--yes', '--override-channels', '--channel', 'conda-forge']
+  const flags = [...condaFlags]
   if (platform !== undefined) flags.push('--platform', platform)
   const packages = names.map((name) => `${name}=${version}`)
   run('micromamba', ['create', ...flags, '--prefix', prefix, ...packages])

@@ -1,11 +1,12 @@
 import { cpSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join, resolve } from 'node:path'
+import { basename, join, resolve } from 'node:path'
 import { VERSION } from '../../lib/base/package-version.ts'
-import { addLibraries, carriedLibraries, writeArchive } from './archive.ts'
+import { addLibraries, writeArchive } from './archive.ts'
 import { installFolder, writeDeb } from './deb.ts'
 import { architectureOf, unmetNeeds } from './elf.ts'
 import { listFiles } from './files.ts'
+import { versionOf } from './runtime.ts'
 import { PackageError } from './tools.ts'
 import { assembleTree } from './tree.ts'
 
@@ -27,12 +28,13 @@ export interface BuildOptions {
 export function buildPackages(options: BuildOptions): readonly string[] {
   const { node, out, level } = options
   const arch = architectureOf(node)
-  if (options.anyNode !== true) requirePortable(node, 'pass --node with a build from nodejs.org')
   const umask = process.umask(0o022)
   const work = mkdtempSync(join(tmpdir(), 'upswell-package-'))
   try {
     const tree = join(work, 'upswell')
     assembleTree(tree, { node, arch, scratch: join(work, 'npm') })
+    const nodeRemedy = 'pass --node with a build from nodejs.org'
+    if (options.anyNode !== true) requirePortableRuntime(tree, nodeRemedy)
     for (const name of listFiles(tree).filter((file) => file.endsWith('.node'))) {
       requirePortable(join(tree, name), 'pin an older version, or raise the documented minimum')
     }
@@ -41,15 +43,13 @@ export function buildPackages(options: BuildOptions): readonly string[] {
     if (options.formats.includes('deb')) {
       const file = resolve(out, `upswell_${VERSION}_${arch.debian}.deb`)
       cpSync(tree, join(work, 'deb', installFolder), { recursive: true })
-      writeDeb(join(work, 'deb'), { file, version: VERSION, arch, level })
+      writeDeb(join(work, 'deb'), { file, version: VERSION, arch, level, node: versionOf(node) })
       files.push(file)
     }
     if (options.formats.includes('archive')) {
       const file = resolve(out, `upswell-${VERSION}-linux-${arch.name}.tar.xz`)
       addLibraries(tree, arch)
-      for (const name of carriedLibraries) {
-        requirePortable(join(tree, 'runtime/lib', name), 'carry another build of GCC')
-      }
+      if (options.anyNode !== true) requirePortableRuntime(tree, 'carry another build of GCC')
       writeArchive(tree, file, level)
       files.push(file)
     }
@@ -60,8 +60,15 @@ export function buildPackages(options: BuildOptions): readonly string[] {
   }
 }
 
-function requirePortable(file: string, remedy: string): void {
-  const needs = unmetNeeds(file)
+function requirePortableRuntime(tree: string, remedy: string): void {
+  const runtime = join(tree, 'runtime')
+  const files = listFiles(runtime).filter((name) => /^bin\/|\.so(?:\.|$)/.test(name))
+  const carried = files.map((name) => basename(name))
+  for (const name of files) requirePortable(join(runtime, name), remedy, carried)
+}
+
+function requirePortable(file: string, remedy: string, carried: readonly string[] = []): void {
+  const needs = unmetNeeds(file, carried)
   if (needs.length === 0) return
   throw new PackageError(`${file} needs ${needs.join(', ')}, which some systems lack; ${remedy}`)
 }

@@ -2,6 +2,7 @@
 import { createHash } from 'node:crypto'
 import { mkdirSync, readFileSync, statSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
+import { gzipSync } from 'node:zlib'
 import { platformFloor } from '../../lib/host/system/host-errors.ts'
 import type { Architecture } from './elf.ts'
 import { listFiles, template, write } from './files.ts'
@@ -16,31 +17,36 @@ const depends = [
   'libstdc++6 (>= 12)',
   'libatomic1',
   'libgcc-s1',
-  'init-system-helpers',
   'iproute2',
   'mount',
-  'passwd',
-  'util-linux'
+  'passwd'
 ]
+
+/** The project has no address. Whoever distributes the package sets Debian's usual variables. */
+const { DEBFULLNAME = 'Upswell', DEBEMAIL = 'maintainer@upswell.invalid' } = process.env
+const maintainer = `${DEBFULLNAME} <${DEBEMAIL}>`
 
 interface DebOptions {
   readonly file: string
   readonly version: string
   readonly arch: Architecture
   readonly level: number
+  /** The version of the bundled Node. */
+  readonly node: string
 }
 
 /** Packs `root`, which holds the assembled tree in `installFolder`. */
-export function writeDeb(root: string, { file, version, arch, level }: DebOptions): void {
+export function writeDeb(root: string, { file, version, arch, level, node }: DebOptions): void {
   mkdirSync(join(root, 'usr/bin'))
   for (const name of commands)
     symlinkSync(`../lib/upswell/bin/${name}`, join(root, 'usr/bin', name))
-  const licences = ['THIRD-PARTY-LICENSES', 'LICENSE'].map((name) =>
-    readFileSync(join(root, installFolder, name), 'utf8')
-  )
-  const copyright = [`Paths are relative to /${installFolder}.\n`, ...licences].join('\n')
+  const copyright = `Licence: Apache-2.0, in /usr/share/common-licenses/Apache-2.0.
+Other paths are relative to /${installFolder}.
+
+${readFileSync(join(root, installFolder, 'THIRD-PARTY-LICENSES'), 'utf8')}`
   write(join(root, 'usr/share/doc/upswell/copyright'), copyright)
-  // Not declared as a conffile: `postinst` could then not tell a reinstall from an upgrade.
+  write(join(root, 'usr/share/doc/upswell/changelog.gz'), changelog(version, node))
+  write(join(root, 'usr/share/lintian/overrides/upswell'), template('debian/lintian-overrides'))
   write(join(root, 'etc/needrestart/conf.d/upswell.conf'), template('debian/needrestart.conf'))
 
   const files = listFiles(root)
@@ -58,11 +64,21 @@ export function writeDeb(root: string, { file, version, arch, level }: DebOption
   run('dpkg-deb', ['--root-owner-group', '-Zxz', `-z${level}`, '--build', root, file])
 }
 
+function changelog(version: string, node: string): Buffer {
+  const text = `upswell (${version.replace('-', '~')}) unstable; urgency=medium
+
+  * Includes Node ${node}. For changes, see /${installFolder}/CHANGELOG.md.
+
+ -- ${maintainer}  ${new Date().toUTCString().replace('GMT', '+0000')}
+`
+  return gzipSync(text, { level: 9 })
+}
+
 function controlFile(version: string, arch: Architecture, bytes: number): string {
   return `Package: upswell
 Version: ${version.replace('-', '~')}
 Architecture: ${arch.debian}
-Maintainer: Upswell
+Maintainer: ${maintainer}
 Installed-Size: ${Math.ceil(bytes / 1_024)}
 Depends: ${depends.join(', ')}
 Recommends: runc, slirp4netns

@@ -45,12 +45,22 @@ export function architectureOf(file: string): Architecture {
   return found
 }
 
-/** Why a file would not load on the oldest supported system; empty if it would. */
-export function unmetNeeds(file: string): readonly string[] {
-  const text = run('readelf', ['--wide', '--dynamic', '--version-info', file])
-  const libraries = [...text.matchAll(/Shared library: \[(.+)\]/g)].map(([, name = '']) => name)
+export function strip(file: string, { machine }: Architecture): void {
+  run(`${machine}-linux-gnu-strip`, ['--strip-unneeded', file])
+}
+
+export function neededLibraries(file: string): readonly string[] {
+  const text = run('readelf', ['--wide', '--dynamic', file])
+  return [...text.matchAll(/Shared library: \[(.+)\]/g)].map(([, name = '']) => name)
+}
+
+/** Why a file would not load on the oldest supported system, given the `carried` libraries. */
+export function unmetNeeds(file: string, carried: readonly string[]): readonly string[] {
+  const text = run('readelf', ['--wide', '--version-info', file])
+  const libraries = neededLibraries(file).filter((name) => !carried.includes(name))
   const needs = text.split('Version needs section')[1] ?? ''
   const tooNew = Object.entries(platformFloor).flatMap(([library, floor]) => {
+    if (library !== 'GLIBC' && carried.includes('libstdc++.so.6')) return []
     const versions = needs.match(new RegExp(`${library}_\\d[\\d.]*`, 'g')) ?? []
     const newest = versions.toSorted(compare).at(-1)
     return newest !== undefined && compare(newest, `${library}_${floor}`) > 0 ? [newest] : []

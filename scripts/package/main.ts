@@ -1,13 +1,14 @@
-// `npm run package`: builds the .deb and the archive for each given Node binary.
-import { spawnSync } from 'node:child_process'
+// `npm run package`: builds the .deb and the archive, with the LTS Node or for each given binary.
 import { createHash } from 'node:crypto'
-import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { buildPackages, formats, type Format } from './build.ts'
 import { architectureOf } from './elf.ts'
 import { repository } from './files.ts'
-import { PackageError } from './tools.ts'
+import { fetchNode, supportWarning, versionOf } from './runtime.ts'
+import { hasMicromamba, PackageError } from './tools.ts'
 
 const usage = 'npm run package -- [--node BINARY]... [--format deb|archive] [--out DIR] [--quick]'
 const maxBytes = 45_000_000
@@ -16,7 +17,7 @@ function parseFlags() {
   try {
     return parseArgs({
       options: {
-        node: { type: 'string', multiple: true, default: [process.execPath] },
+        node: { type: 'string', multiple: true },
         format: { type: 'string', multiple: true },
         out: { type: 'string', default: join(repository, 'build/packages') },
         quick: { type: 'boolean', default: false },
@@ -36,7 +37,7 @@ function parseFormat(name: string): Format {
 }
 
 function defaultFormats(): readonly Format[] {
-  if (spawnSync('micromamba', ['--version']).status === 0) return formats
+  if (hasMicromamba()) return formats
   process.stderr.write('warning: building only the .deb; the archive needs micromamba\n')
   return ['deb']
 }
@@ -51,31 +52,38 @@ function writeChecksums(out: string): void {
   writeFileSync(join(out, 'SHA256SUMS'), lines.join(''))
 }
 
-function main(): void {
-  const { node: nodes, format, out, quick, help } = parseFlags()
+async function main(folder: string): Promise<void> {
+  const { node: given, format, out, quick, help } = parseFlags()
   if (help) return void process.stdout.write(`usage: ${usage}\n`)
   const options = {
     formats: format?.map(parseFormat) ?? defaultFormats(),
     out,
     level: quick ? 0 : 6
   }
+  const nodes = given ?? [await fetchNode(join(folder, 'node'))]
   if (new Set(nodes.map(architectureOf)).size < nodes.length) {
     throw new PackageError('give one --node for each architecture')
   }
   for (const node of nodes) {
+    const version = versionOf(node)
+    const warning = supportWarning(version, Date.now())
+    if (warning !== null) process.stderr.write(`warning: ${warning}\n`)
     for (const file of buildPackages({ ...options, node })) {
       const { size } = statSync(file)
-      process.stdout.write(`${file}  ${(size / 1e6).toFixed(1)} MB\n`)
+      process.stdout.write(`${file}  ${(size / 1e6).toFixed(1)} MB, with Node ${version}\n`)
       if (size >= maxBytes && !quick) throw new PackageError(`the limit is ${maxBytes / 1e6} MB`)
     }
   }
   writeChecksums(out)
 }
 
+const scratch = mkdtempSync(join(tmpdir(), 'upswell-node-'))
 try {
-  main()
+  await main(scratch)
 } catch (error) {
   if (!(error instanceof PackageError)) throw error
   process.stderr.write(`error: ${error.message}\n`)
   process.exitCode = 1
+} finally {
+  rmSync(scratch, { recursive: true, force: true })
 }

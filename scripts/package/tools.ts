@@ -3,6 +3,12 @@ import { spawnSync } from 'node:child_process'
 /** A failure that is reported without a stack trace. */
 export class PackageError extends Error {}
 
+export const condaFlags = ['--quiet', '--yes', '--override-channels', '--channel', 'conda-forge']
+
+export function hasMicromamba(): boolean {
+  return spawnSync('micromamba', ['--version']).status === 0
+}
+
 /** Runs a program and returns its output. */
 export function run(program: string, args: readonly string[], cwd?: string): string {
   const env = { ...process.env, LC_ALL: 'C' }

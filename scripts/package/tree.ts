@@ -1,14 +1,13 @@
 /** Assembles the folder that both formats install. */
 import * as fs from 'node:fs'
-import { basename, dirname, join } from 'node:path'
+import { basename, join } from 'node:path'
 import { platformFloor } from '../../lib/host/system/host-errors.ts'
-import { bundledMarker } from '../../lib/host/sandbox/jail/app-node.ts'
 import type { Architecture } from './elf.ts'
 import { copy, listFiles, repository, template, write } from './files.ts'
-import { PackageError, run } from './tools.ts'
+import { addRuntime } from './runtime.ts'
+import { run } from './tools.ts'
 
 export const commands = ['ota-node', 'ota-publish']
-export const nodeInTree = 'runtime/bin/node'
 
 const licencePattern = /^(?:licen[sc]e|copying|notice)(?:[.-][\w.-]+)?$/i
 
@@ -43,23 +42,6 @@ export function commandScript({
     .replaceAll('@GLIBC_MINOR@', platformFloor.GLIBC.replace('2.', ''))
 }
 
-export function strip(file: string, { machine }: Architecture): void {
-  run(`${machine}-linux-gnu-strip`, ['--strip-unneeded', file])
-}
-
-function addRuntime(tree: string, node: string, arch: Architecture): void {
-  const prefix = dirname(dirname(fs.realpathSync(node)))
-  const places = ['LICENSE', 'share/doc/nodejs/LICENSE', 'share/doc/nodejs/copyright']
-  const licence = places.map((path) => join(prefix, path)).find((path) => fs.existsSync(path))
-  if (licence === undefined) {
-    throw new PackageError(`${prefix} has no LICENSE; use bin/node of an unpacked Node archive`)
-  }
-  copy(licence, join(tree, 'runtime/LICENSE'))
-  copy(node, join(tree, nodeInTree), 0o755)
-  strip(join(tree, nodeInTree), arch)
-  write(join(tree, 'runtime', bundledMarker), 'Apps use this Node only if the machine has none.\n')
-}
-
 /** Goes by the sources, because `dist` may hold the output of deleted ones. */
 function addProgram(tree: string): void {
   for (const folder of ['bin', 'lib']) {
@@ -80,7 +62,8 @@ function addProgram(tree: string): void {
   }
   // Messages refer to pages of the manual.
   const manual = listFiles(join(repository, 'docs')).filter((name) => name.endsWith('.md'))
-  const others = ['package.json', 'ota.schema.json', 'LICENSE', 'README.md', 'CHANGELOG.md']
+  const pages = ['README.md', 'CHANGELOG.md', 'SECURITY.md', 'CONTRIBUTING.md']
+  const others = ['package.json', 'ota.schema.json', 'LICENSE', ...pages]
   for (const name of [...others, ...manual.map((page) => join('docs', page))]) {
     copy(join(repository, name), join(tree, name))
   }

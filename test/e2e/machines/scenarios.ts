@@ -78,7 +78,7 @@ export async function debScenario(context: CaseContext, packages: Packages): Pro
 
     const upgrade = 'apt install --yes ./next.deb'
     log(`a package upgrade: ${await checkUpgrade(machine, 'ota-node status', upgrade)}`)
-    await machine.sh('cp /usr/lib/upswell/runtime/bin/node /usr/local/bin/node')
+    await machine.sh('cp -r /usr/lib/upswell/runtime/*/ /usr/local')
     assert.equal((await site.release(3)).node, '/usr/local/bin/node')
     log("the new daemon installs a release, which runs on the machine's Node once there is one")
 

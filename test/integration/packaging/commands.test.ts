@@ -1,11 +1,16 @@
 // What can be checked without building a package. `npm run test:packages` installs real ones.
 import test, { type TestContext } from 'brittle'
 import { execFileSync, spawnSync } from 'node:child_process'
+import { createHash } from 'node:crypto'
+import { once } from 'node:events'
 import { mkdirSync, symlinkSync } from 'node:fs'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { bundledMarker } from '../../../lib/host/sandbox/jail/app-node.ts'
 import { systemPath } from '../../../lib/host/sandbox/jail/system-mounts.ts'
 import { write } from '../../../scripts/package/files.ts'
+import { fetchNode, ltsMajor, supportWarning, versionOf } from '../../../scripts/package/runtime.ts'
 import { commandScript, isShipped } from '../../../scripts/package/tree.ts'
 import { distPath } from '../../support/paths.ts'
 
@@ -65,4 +70,30 @@ test("a bundled Node comes last on an app's search path, and any other first", a
   t.is(path(), `/own:${systemPath}`)
   write(join(prefix, bundledMarker), '')
   t.is(path(), `${systemPath}:/own`)
+})
+
+test('Node is downloaded only with the listed checksum, and an old one is named', async (t) => {
+  const root = await t.tmp()
+  write(join(root, 'node/bin/node'), `#!/bin/sh\necho v${ltsMajor}.1.2\n`, 0o755)
+  const archive = execFileSync('tar', ['-c', 'node'], { cwd: root })
+  const name = `node-v${ltsMajor}.1.2-linux-${process.arch}.tar.xz`
+  const files = new Map<string, string | Buffer>([
+    ['SHASUMS256.txt', `${createHash('sha256').update(archive).digest('hex')}  ${name}\n`],
+    [name, archive]
+  ])
+  const mirror = createServer(({ url = '' }, response) => {
+    const body = files.get(url.replace(`/latest-v${ltsMajor}.x/`, ''))
+    response.writeHead(body === undefined ? 404 : 200, { connection: 'close' }).end(body)
+  }).listen(0, '127.0.0.1')
+  t.teardown(() => void mirror.close())
+  await once(mirror, 'listening')
+  process.env['NODEJS_ORG_MIRROR'] = `http://127.0.0.1:${(mirror.address() as AddressInfo).port}`
+  t.is(versionOf(await fetchNode(join(root, 'good'))), `${ltsMajor}.1.2`)
+  files.set(name, 'something else')
+  await t.exception(fetchNode(join(root, 'bad')), /does not have the SHA-256/)
+  files.clear()
+  t.is(await fetchNode(join(root, 'none')), process.execPath)
+  const versions = ['20.20.2', '22.1.0', '24.0.0', '25.0.0']
+  const old = versions.filter((version) => supportWarning(version, Date.UTC(2_026, 11)) !== null)
+  t.alike(old, ['20.20.2', '25.0.0'])
 })
