@@ -33,7 +33,7 @@ interface Ambiguity {
 const variablesMax = 160
 const valueLengthMax = 64 * KIB
 const assignment = /^\s*(?:export\s+)?([A-Za-z_]\w*)\s*=/
-const quoted = /^\s*(?:'([^']*)'|"((?:[^"\\]|\\[^])*)")[^\S\n]*(?:#[^\n]*)?(?=\n|$)/
+const quoted = /^\s*(?:'([^']*)'|"((?:[^"\\]|\\[^])*)")[^\S\n]*(#[^\n]*)?(?=\n|$)/
 const escapes: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t' }
 
 export async function readEnvFile(path: string): Promise<EnvFile> {
@@ -107,12 +107,16 @@ function parseValue(text: string, following: readonly string[]): Value | string 
   }
   const found = quoted.exec([text, ...following].join('\n'))
   if (found === null) return 'has no closing quote, or text after it'
-  const [all, single, double = ''] = found
+  const [all, single, double = '', comment] = found
   const value =
     single ?? double.replaceAll(/\\([nrt"\\$])/g, (_, key: string) => escapes[key] ?? key)
-  return { value, extraLines: all.split('\n').length - 1, ambiguity: escapeAmbiguity(double) }
+  const ambiguity = escapeAmbiguity(double) ?? (comment === undefined ? null : commented)
+  return { value, extraLines: all.split('\n').length - 1, ambiguity }
 }
 
+const commented = {
+  text: 'is followed by a comment, which systemd adds to the value; give the comment its own line'
+}
 const continued =
   'continues after a backslash, which only systemd understands; write it on one line'
 

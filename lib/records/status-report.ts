@@ -8,6 +8,7 @@ import { statusBodyBytesMax } from './frames/status.ts'
 
 const labelsMax = 32
 const sharesFailuresTag = 129
+const versionTag = 131
 const hasInviteTag = 130
 
 /** The traffic that one version served. */
@@ -67,6 +68,8 @@ export interface StatusReport {
   } | null
   /** Whether it answers its signers' requests for its failures. */
   readonly sharesFailures?: boolean
+  /** The node's version of Upswell. Older nodes omit it. */
+  readonly version?: string
   /** Whether a reusable invite file is on its machine. Sent only where its name is. */
   readonly hasInvite?: boolean | undefined
 }
@@ -92,7 +95,7 @@ const rates = struct<VersionRates>({
   p95Us: opt(uint)
 })
 const report = struct<
-  Omit<StatusReport, 'sharesFailures' | 'hasInvite'> & { readonly ext: readonly Ext[] }
+  Omit<StatusReport, 'version' | 'sharesFailures' | 'hasInvite'> & { readonly ext: readonly Ext[] }
 >({
   name: clipped(64),
   labels: inOrder(labelsMax, struct<Label>({ name: clipped(32), value: clipped(64) })),
@@ -120,6 +123,7 @@ export function encodeStatusReport(value: StatusReport): Bytes {
   const flags = value.sharesFailures === true ? [{ tag: sharesFailuresTag, bytes: alloc(0) }] : []
   if (value.hasInvite !== undefined)
     flags.push({ tag: hasInviteTag, bytes: Uint8Array.of(value.hasInvite ? 1 : 0) })
+  if (value.version !== undefined) flags.push({ tag: versionTag, bytes: fromText(value.version) })
   for (;;) {
     const bytes = encodeWhole(report, { ...value, labels, ext: flags }, 'status')
     if (bytes.byteLength <= statusBodyBytesMax || labels.pop() === undefined) return bytes
@@ -132,8 +136,10 @@ export function decodeStatusReport(bytes: Bytes): StatusReport {
   const { ext: extensions, ...value } = decodeWhole(report, bytes, options)
   const isSharing = extensions.some(({ tag }) => tag === sharesFailuresTag)
   const invite = extensions.find(({ tag }) => tag === hasInviteTag)
+  const version = extensions.find(({ tag }) => tag === versionTag)
   return {
     ...value,
+    ...(version && { version: String.fromCodePoint(...version.bytes.subarray(0, 32)) }),
     ...(isSharing && { sharesFailures: true }),
     ...(invite && { hasInvite: invite.bytes[0] === 1 })
   }

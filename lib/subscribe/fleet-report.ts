@@ -1,3 +1,4 @@
+import { VERSION } from '../base/package-version.ts'
 import { equal } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import type { StatusReport } from '../records/status-report.ts'
@@ -46,6 +47,7 @@ function buildReport({
   const { release, phase } = decision.view
   return {
     kind: 'library',
+    version: VERSION,
     channel: input.self.channel,
     running: input.node.running,
     target: decision.about,

@@ -1,7 +1,8 @@
 /** Builds the publisher context and handles input paths, passphrases and output files. */
 import { resolve } from 'node:path'
 import { copy, equal, toText, type Bytes } from '../../base/bytes.ts'
-import { OtaError } from '../../base/errors.ts'
+import { encodeWhole, type Codec } from '../../records/codec/codec.ts'
+import { isOtaError, OtaError } from '../../base/errors.ts'
 import type { Disk } from '../../base/ports.ts'
 import { readDescriptor } from '../../host/system/read-descriptor.ts'
 import type { PublisherContext } from '../../publish/context.ts'
@@ -34,6 +35,15 @@ export function withReader(context: CommandContext, publisher: PublisherContext)
     ...publisher,
     openReader: async (trust) =>
       (await import('./open-reader.ts')).openReaderKey(context, publisher, trust)
+  }
+}
+
+/** Throws `USAGE` if a statement could not hold the text that the user gave. */
+export function checkText(flag: string, codec: Codec<string>, value: string | null): void {
+  try {
+    if (value !== null) encodeWhole(codec, value, flag)
+  } catch (cause) {
+    throw isOtaError(cause) ? new OtaError('USAGE', cause.message, { cause }) : cause
   }
 }
 

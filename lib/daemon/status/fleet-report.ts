@@ -30,6 +30,7 @@ export function buildFleetReport(input: FleetReportInput): StatusReport {
     name: input.name ?? '',
     labels: labels.map(([name, value]) => ({ name, value })),
     kind: 'daemon',
+    version: status.daemon,
     channel: status.channel,
     running: status.running && fromZ32(status.running.release),
     target: target === null ? null : fromZ32(target),

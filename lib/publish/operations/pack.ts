@@ -62,6 +62,8 @@ export async function scanFolder(
     readonly folder: string
     readonly platform: string | null
     readonly exclude: readonly string[]
+    /** The caller asks the nodes for their versions, and warns only of older ones. */
+    readonly checksNodes?: boolean
   }
 ): Promise<ScannedFolder> {
   const { out, signal } = operation
@@ -91,7 +93,7 @@ export async function scanFolder(
   }
   for (const warning of image?.warnings ?? []) out.warn(warning)
   const { required } = packed
-  if (required !== null) {
+  if (required !== null && input.checksNodes !== true) {
     const needs = needsUpswell(showHidden(required.feature), required.version)
     out.warn(`${needs}: older nodes will keep their current release`)
   }

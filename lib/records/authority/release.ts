@@ -81,6 +81,8 @@ const source: Codec<Source> = struct({
   toolchain: text(64)
 })
 
+export const releaseTexts = { label: text(64), notes: note(1_024) }
+
 const release: Codec<Release> = refine(
   struct({
     head,
@@ -88,8 +90,7 @@ const release: Codec<Release> = refine(
     epoch: within(uint, { min: 1 }),
     // Fixed width, so a seq above 2^32 − 1 cannot be encoded (S24).
     seq: within(u32, { min: 1 }),
-    label: text(64),
-    notes: note(1_024),
+    ...releaseTexts,
     kind: oneOf(['params', 'code', 'stateful']),
     supersedes: opt(id),
     fixes: opt(id),

@@ -39,8 +39,7 @@ test('values on which dotenv and systemd agree are accepted', (t) => {
     ['{"a": "b"}', '{"a": "b"}'],
     ['"p#ss \\d \'x\'"', "p#ss \\d 'x'"],
     ['\'p#ss \\n "x" `y`\'', 'p#ss \\n "x" `y`'],
-    ['"one\n# two"', 'one\n# two'],
-    ["'x' # note", 'x']
+    ['"one\n# two"', 'one\n# two']
   ]
   for (const [text, value] of values) {
     t.alike(parseEnvFile(Buffer.from(`A=${text}\n`)), {
@@ -62,6 +61,13 @@ test('values on which they differ get a warning with line and remedy', (t) => {
     t.is(first?.isMisread === true, misread.includes(text))
     t.ok(/single quotes|on one line/.test(first?.text ?? ''))
     t.absent(JSON.stringify(ambiguities).includes('hidden'))
+  }
+})
+
+test('a comment after a quoted value is left out, with a warning', (t) => {
+  for (const text of ['"x" # note', "'x'#note"]) {
+    const { env, ambiguities } = parseEnvFile(Buffer.from(`A=${text}\n`))
+    t.alike([env, ambiguities.map(({ line }) => line)], [{ A: 'x' }, [1]])
   }
 })
 

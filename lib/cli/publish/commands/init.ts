@@ -20,7 +20,15 @@ import { encodeDraftRequest, type Draft } from '../../../publish/drafts/request.
 import { signDraft } from '../../../publish/sign.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { refuseOtherNetwork, requireAuthority } from '../../../publish/trust-store.ts'
-import { createPublisherContext, keyMemory, newPassphrase, writeLine, wroteMessage } from '../io.ts'
+import { name as nameCodec } from '../../../records/codec/primitives.ts'
+import {
+  checkText,
+  createPublisherContext,
+  keyMemory,
+  newPassphrase,
+  writeLine,
+  wroteMessage
+} from '../io.ts'
 import { Passphrases, openKey } from '../open-key.ts'
 import {
   addressesForInvite,
@@ -44,6 +52,7 @@ const EXPIRES_MS = 365 * DAY
  */
 export async function init(context: CommandContext): Promise<CommandResult> {
   advertisedAddress(readAddressFlags(context))
+  checkText('--name', nameCodec, context.flags.text('name'))
   if (context.flags.has('private') && context.flags.has('open'))
     throw new OtaError('USAGE', '--open and --private are mutually exclusive')
   return context.flags.has('solo') ? await initSolo(context) : await initMultiSigner(context)

@@ -1,5 +1,10 @@
 import { OtaError } from '../../../base/errors.ts'
-import { formatParseError, decodeUserText } from '../../../base/user-text.ts'
+import {
+  formatParseError,
+  decodeUserText,
+  normalizeLine,
+  normalizeNote
+} from '../../../base/user-text.ts'
 import type { PublisherContext } from '../../../publish/context.ts'
 import { precedingRollout, type Proposal } from '../../../publish/drafts/release.ts'
 import { decodePackFile } from '../../../publish/pack.ts'
@@ -8,7 +13,9 @@ import { readSourceFile } from '../../../publish/source-cache.ts'
 import { minPlanDurationMs } from '../../../rollout/plan/duration.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { requireAuthority } from '../../../publish/trust-store.ts'
-import { createPublisherContext, writeLine, wroteMessage } from '../io.ts'
+import { name } from '../../../records/codec/primitives.ts'
+import { releaseTexts } from '../../../records/authority/release.ts'
+import { checkText, createPublisherContext, writeLine, wroteMessage } from '../io.ts'
 import { headLine } from '../review/head-line.ts'
 import { planSentence, planSummary } from '../output/plan.ts'
 import {
@@ -68,13 +75,18 @@ export async function readReleaseSettings(
   { flags }: CommandContext,
   publisher: PublisherContext
 ): Promise<ReleaseSettings> {
+  const [channel, label] = [flags.text('channel'), flags.text('label')]
+  const notes = await readNotes(publisher, flags.text('notes'))
+  checkText('--channel', name, channel)
+  checkText('--label', releaseTexts.label, label && normalizeLine(label))
+  checkText('--notes', releaseTexts.notes, normalizeNote(notes))
   return {
-    channel: flags.text('channel'),
+    channel,
     kind: flags.choice('kind', ['params', 'code', 'stateful']),
     plan: flags.text('plan'),
     nodes: flags.count('nodes', 1, 100_000_000),
-    label: flags.text('label'),
-    notes: await readNotes(publisher, flags.text('notes')),
+    label,
+    notes,
     supersedes: flags.text('supersedes'),
     fixes: flags.text('fixes'),
     floor: flags.text('floor'),

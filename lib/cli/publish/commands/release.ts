@@ -25,6 +25,7 @@ import {
   readRequest,
   type Draft
 } from '../../../publish/drafts/request.ts'
+import { warnOfOlderNodes } from '../../../publish/fleet/node-versions.ts'
 import type { PeerSession } from '../../../publish/network/peer-session.ts'
 import {
   finishPack,
@@ -72,6 +73,11 @@ export async function release(context: CommandContext): Promise<CommandResult> {
   const finish = async (session: PeerSession): Promise<ReleaseContent['packs']> => {
     const findTrees = baseTreeFinder(context, session)
     const packs = []
+    const needs = new Map(
+      all.flatMap(({ required }) => (required ? [[required.version, required]] : []))
+    )
+    for (const need of needs.values())
+      await warnOfOlderNodes(context, session, settings.channel, need)
     for (const tree of all) {
       const { file } = await finishPack(context, publisher, tree, { ...patches, findTrees })
       packs.push({ file, otaJson: tree.otaJson })
@@ -195,7 +201,12 @@ async function scanInput(
     .filter((path) => !path.startsWith('..') && !isAbsolute(path))
     .map((path) => `/${path.replaceAll(sep, '/')}`)
   const exclude = [...flags.list('exclude'), ...own]
-  const scanned = await scanFolder(context, publisher, { folder, platform, exclude })
+  const scanned = await scanFolder(context, publisher, {
+    folder,
+    platform,
+    exclude,
+    checksNodes: true
+  })
   noteExcluded(out, scanned.excluded)
   return scanned
 }

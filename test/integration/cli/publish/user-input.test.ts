@@ -9,6 +9,7 @@ import { realDisk } from '../../../../lib/host/system/disk.ts'
 import { readRequest } from '../../../../lib/publish/drafts/request.ts'
 import { readPolicyFile } from '../../../../lib/rollout/plan/read-policy-file.ts'
 import { InProcessSigners, useFastKeyDerivation } from '../../../support/cli/in-process-cli.ts'
+import { Signers } from '../../../support/cli/signers.ts'
 
 useFastKeyDerivation()
 const propose = ['propose', 'file:r.pack', '--kind', 'code', '-o', 'file:r.req']
@@ -149,4 +150,29 @@ test('custom stages get the default prefetch, and ranges use the units of the fi
   await t.exception(() => prefetch({ undoUpTo: 40 }, 500), /from 0% to 10%, not 40%/)
   await t.exception(() => prefetch({ gate: { alpha: 0.5 } }, 500), /from 0.001 to 0.05, not 0.5/)
   await t.exception(() => prefetch({ gate: { rho0: 4 } }, 500), /from 1 to 3, not 4/)
+})
+
+test('text that a statement cannot hold is a usage error', async (t) => {
+  const signers = new Signers(await t.tmp())
+  const long = 'x'.repeat(2_000)
+  t.is((await signers.run('a', 'init', '--solo', '--name', long)).exit, 2)
+  await signers.createSoloNetwork('a')
+  signers.writeBuild('build', '1.0.0')
+  await signers.must('a', 'pack', 'build', '-o', 'app.pack')
+  writeFileSync(signers.file('notes'), long)
+  const commands = [
+    ['propose', 'app.pack'],
+    ['release', 'build', '--alone'],
+    ['rollback', '--alone']
+  ]
+  for (const [flag, value] of Object.entries({
+    '--label': long,
+    '--channel': long,
+    '--notes': 'notes'
+  })) {
+    for (const command of commands) {
+      const { exit, stderr } = await signers.run('a', ...command, flag, value)
+      t.ok(exit === 2 && stderr.includes(flag), stderr)
+    }
+  }
 })
