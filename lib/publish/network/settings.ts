@@ -8,6 +8,9 @@ import {
 } from '../../gossip/discovery/peer-address.ts'
 import { openIdentity, type Identity } from '../../replica/identity.ts'
 import type { InviteAddresses } from '../../records/authority/invite-addresses.ts'
+import { equal } from '../../base/bytes.ts'
+import { decodeMembership } from '../../records/authority/membership.ts'
+import { findInviteError } from '../../trust/invites.ts'
 import { OtaError } from '../../base/errors.ts'
 import type { PublisherContext } from '../context.ts'
 import type { PublisherNetworkOptions } from './publisher-peer.ts'
@@ -120,7 +123,10 @@ export function formatBootstrap(bootstrap: PublisherNetworkOptions['bootstrap'])
     : bootstrap.map(({ host, port }) => `${host}:${port}`).join(',')
 }
 
-/** Claims a slot from `--invite` once and reuses it: two keys in a slot invalidate both (S103). */
+/**
+ * Claims a slot from `--invite` once and reuses it: two keys in a slot invalidate both (S103). A newer
+ * invite replaces it.
+ */
 async function loadIdentity(
   publisher: PublisherContext,
   path: string | null
@@ -131,6 +137,14 @@ async function loadIdentity(
   const invite = path === null ? null : await readInvite(disk, path)
   const ports = { disk, random, nowMs: clock.wallMs() }
   const slot = invite && publisherSlot(invite.invite.slots, random.next())
+  const identity = await openIdentity(ports, folder, { invite, slot })
+  if (invite === null || identity.membership === null) return identity
+  const own = decodeMembership(identity.membership).invite
+  const { network, issuedMs, notAfterMs } = invite.invite
+  const isNewer = equal(network, own.network) && issuedMs > own.issuedMs
+  const isValid = findInviteError(invite) === null && (notAfterMs === 0 || ports.nowMs < notAfterMs)
+  if (!isNewer || !isValid) return identity
+  await disk.remove(`${folder}/membership`)
   return await openIdentity(ports, folder, { invite, slot })
 }
 

@@ -64,7 +64,7 @@ function warnOfReading(operation: Out, trustState: TrustState, next: Trust, memb
     out.warn(
       rotated?.isPlanned === true
         ? `the old key "${label}" can read later releases through ${invites}: destroy every copy of it after the rekey`
-        : `the removed key "${label}" can read later releases until you replace ${invites}: ${replaceInviteSteps}`
+        : `the removed key "${label}" can read later releases until you replace ${invites}: ${replaceInviteSteps}${rotated === undefined ? '' : '; if it is not lost or stolen, rotate with --planned instead'}`
     )
   }
   const hasEarlier = roleMembers(next, 'enrol').some(({ key }) =>

@@ -13,6 +13,7 @@ import type { PublisherContext } from '../context.ts'
 import { currentTrust } from '../drafts/control.ts'
 import { listIssuedInvites } from '../drafts/invite.ts'
 import type { Operation } from '../operation.ts'
+import { isPrivateNetwork } from './usable-record.ts'
 
 type Out = Pick<Operation, 'out'>
 
@@ -33,6 +34,7 @@ export async function warnOfKeyRecord(
   publisher: PublisherContext,
   trustState: TrustState
 ): Promise<void> {
+  if (!isPrivateNetwork(trustState)) return
   const unlisted = await unlistedInvites(publisher, trustState)
   if (unlisted.length > 0) {
     operation.out.warn(

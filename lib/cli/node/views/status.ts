@@ -79,6 +79,8 @@ export function statusRows(view: NodeStatus, nowMs: number): (readonly [string, 
   rows.push(['peers', String(view.peers)])
   if (view.behind) rows.push(['behind', formatNewerRelease(view.behind)])
   if (view.slot !== null) rows.push(['slot', slotLine(view.slot)])
+  if (view.slot?.exposed === true)
+    rows.push(['warning', 'a removed signer can use its invite; see ota-node doctor'])
   if (view.address !== null) rows.push(['address', view.address])
   if (typeof view.relay === 'string') rows.push(['relay', view.relay])
   const expiry = expiryWarning(view.trust, nowMs)

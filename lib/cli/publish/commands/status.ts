@@ -3,6 +3,7 @@ import { escapeText, formatTable, pluralize } from '../../../base/format-text.ts
 import { takeSnapshot } from '../../../publish/fleet/snapshot.ts'
 import type { FleetSnapshot, RolloutSummary } from '../../../publish/fleet/types.ts'
 import { withObserver } from '../../../publish/fleet/with-observer.ts'
+import { warnOfKeyRecord } from '../../../publish/private/record-warnings.ts'
 import { requireAuthority } from '../../../publish/trust-store.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { stateName } from '../../shared/success-text.ts'
@@ -25,6 +26,7 @@ export async function status(context: CommandContext): Promise<CommandResult> {
   })
   context.signal.throwIfAborted()
   if (fleet.trust?.warning) out.warn(fleet.trust.warning)
+  await warnOfKeyRecord(context, publisher, authority.trustState)
   if (fleet.peers === 0) {
     throw new OtaError('NO_PEERS', 'the state of the fleet is unknown: no peer answered', {
       hint: 'check --peers and --bootstrap, or wait longer with --timeout'

@@ -16,6 +16,7 @@ import {
   encodeInvite
 } from '../../../../lib/records/authority/membership.ts'
 import type { InviteFile } from '../../../../lib/records/signer-exchange.ts'
+import { readSlotKeys } from '../../../../lib/replica/slot-keys.ts'
 import { SeededRandom } from '../../../../lib/sim/random.ts'
 import { claimSlot } from '../../../../lib/trust/invites.ts'
 import { verifyMembership } from '../../../../lib/trust/membership.ts'
@@ -104,6 +105,8 @@ test('without the old key, an invite file restores invite and releases', slow, a
   await team.must('a', 'invite', '--slots', '8', '-o', 'file:new.invite', '--alone')
   const exposed = toShortZ32((await inviteOf(team, 'first.invite')).invite.invite)
   t.ok((await said(team, 'trust', 'show')).includes(`replace invite ${exposed}:`))
+  const status = await team.run('a', 'status', '--timeout', '1s')
+  t.ok(status.stderr.includes(`replace invite ${exposed}:`), status.stderr)
   await team.must('a', 'revoke', exposed, '--alone')
   t.absent((await said(team, 'rekey', '--alone')).includes('warning'))
   t.is(await team.readAs('new.invite', 0, first), secretText('1'))
@@ -220,4 +223,21 @@ test('no error repeats an invite that is given in place of its file', slow, asyn
       t.alike([exit === 0, shown], [false, []], stderr.slice(0, 160))
     }
   }
+})
+
+test('a publisher moves to a newer invite, and never back', slow, async (t) => {
+  const team = await PrivateTeam.create(t)
+  await team.initSolo()
+  await team.must('a', 'invite', '-o', 'file:new.invite')
+  const used: string[] = []
+  for (const name of ['first.invite', 'new.invite', 'first.invite']) {
+    await team.run('a', 'nodes', '--invite', `file:${name}`, '--timeout', '1s')
+    const keys = await readSlotKeys(realDisk(), join(team.person('a').home, 'member'))
+    used.push(toShortZ32(keys!.invite))
+  }
+  const newer = toShortZ32((await inviteOf(team, 'new.invite')).invite.invite)
+  t.alike(
+    used.map((invite) => invite === newer),
+    [false, true, true]
+  )
 })
