@@ -99,6 +99,12 @@ export function shardOf<T extends { readonly lane: Lane }>(
 /** Sorts slow batches first, so that a run does not end with one on an idle machine. */
 export function longestFirst(batches: readonly Batch[], durations: Durations): Batch[] {
   const seconds = ({ files }: Batch): number =>
-    files.reduce((sum, file) => sum + (durations[file] ?? (file.includes('/e2e/') ? 30 : 2)), 0)
+    files.reduce((sum, file) => sum + (durations[file] ?? assumedSeconds(file)), 0)
   return batches.toSorted((a, b) => seconds(b) - seconds(a))
+}
+
+/** For a file that has never run. */
+function assumedSeconds(file: string): number {
+  if (/\/e2e\/(?:compat|fleet|package)\//.test(file)) return 60
+  return file.includes('/e2e/') ? 20 : 2
 }

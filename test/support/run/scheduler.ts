@@ -23,14 +23,16 @@ export async function runAll(
 ): Promise<void> {
   const waiting = new Set(jobs)
   const running = new Map<Job, Promise<void>>()
-  const hasRoom = (lane: Lane): boolean => {
-    const count = [...running.keys()].filter((job) => job.lane === lane).length
-    if (lane === 'fleet') return count < maxFleets
-    return count < (lane === 'service' || count === running.size ? cores + 1 : cores)
+  const count = (lane: Lane): number =>
+    [...running.keys()].filter((job) => job.lane === lane).length
+  const limits: Readonly<Record<Lane, () => number>> = {
+    fleet: () => maxFleets,
+    service: () => cores + ([...waiting, ...running.keys()].some(isCompute) ? 1 : 2),
+    compute: () => cores + (count('compute') === running.size ? 1 : 0)
   }
   while (waiting.size + running.size > 0) {
     for (const job of waiting) {
-      if (!hasRoom(job.lane)) continue
+      if (count(job.lane) >= limits[job.lane]()) continue
       waiting.delete(job)
       running.set(
         job,
@@ -39,4 +41,8 @@ export async function runAll(
     }
     await Promise.race(running.values())
   }
+}
+
+function isCompute({ lane }: Job): boolean {
+  return lane === 'compute'
 }
