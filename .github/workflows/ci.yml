@@ -16,7 +16,7 @@ concurrency:
 
 env:
   # The major version that the tests run on and that the packages bundle.
-  NODE_MAJOR: 22
+  NODE_MAJOR: 24
 
 jobs:
   test:

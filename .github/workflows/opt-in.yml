@@ -26,7 +26,7 @@ jobs:
           fetch-depth: 0
       - uses: actions/setup-node@v4
         with:
-          node-version: 22
+          node-version: 24
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none

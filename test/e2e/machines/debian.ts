@@ -131,5 +131,6 @@ export function arm64Debian(): string {
       run('dpkg-deb', ['--extract', deb, root])
     }
     fs.rmSync(apt, { recursive: true })
+    fs.symlinkSync('usr/lib', join(root, 'lib'))
   })
 }

@@ -23,7 +23,7 @@ export function saveDurations(durations: Durations): void {
 
 /** Saves the output of a failed file and returns the path of the log. */
 export function saveLog(file: string, output: string): string {
-  const path = `${logFolder}/${file.replaceAll(/[/ ]+/g, '-')}.log`
+  const path = `${logFolder}/${file.replaceAll(/[/ :]+/g, '-')}.log`
   write(path, output)
   return path
 }
