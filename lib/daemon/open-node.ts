@@ -40,6 +40,7 @@ import type { DeployerOptions } from '../deploy/deployer-options.ts'
 import type { TreeSource } from '../deploy/repair/tree-repair.ts'
 import type { GossipNetwork } from '../gossip/gossip-network.ts'
 import { findArtifact } from '../records/authority/platforms.ts'
+import { isPrivate } from '../records/authority/privacy.ts'
 import type { Artifact } from '../records/authority/release.ts'
 import { RepairSource } from './repair-source.ts'
 import { runners } from '../deploy/runners/registry.ts'
@@ -269,7 +270,7 @@ function releaseFacts(
   const found = findArtifact(known?.body.artifacts ?? [], platform)
   if (known === null || found === null) return null
   const { kind, policy } = known.body
-  return { ...found, kind, policy }
+  return { ...found, kind, policy, isPrivate: isPrivate(known.body) }
 }
 
 /** Local sources of trees: other homes, and building from source. */

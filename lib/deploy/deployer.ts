@@ -262,7 +262,7 @@ export class Deployer extends Resource {
     // A rehearsal does not survive its daemon.
     await this.#disk.remove(join(this.home.path, 'snapshots'))
     await this.services.start()
-    this.own(this.folders).open()
+    await this.own(this.folders).open()
     const early = this.#earlyEvents ?? []
     this.#earlyEvents = null
     for (const event of early) this.#onLauncherEvent(event)

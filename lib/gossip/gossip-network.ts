@@ -195,6 +195,10 @@ export class GossipNetwork extends Resource {
     return this.#swarm.address()
   }
 
+  reachesDht(): boolean | null {
+    return this.#swarm.reachesDht?.() ?? null
+  }
+
   relayAddress(): string | null {
     return this.#swarm.relayAddress?.() ?? null
   }

@@ -7,6 +7,7 @@ Daily commands
   setup INVITE             make this machine a node, or change its settings
   status                   show what runs here, and any problem
   logs [-f]                show the app's output
+  exec COMMAND             run a console or a script as the app runs
   why                      explain why a release is not installed
   rollback                 roll this node back to the previous version
   doctor                   check this machine for problems
@@ -39,6 +40,7 @@ Inspect
   check                    ask peers for updates now
   history                  show the upgrade history
   logs [-f]                show the app's output
+  exec COMMAND             run a console or a script as the app runs
   versions                 show the versions across the fleet
   metrics                  print Prometheus metrics
 

@@ -49,6 +49,8 @@ export interface CommandContext {
 export interface CommandResult {
   readonly data?: OutputValue
   readonly code?: Code
+  /** The exit code of another program, which this one passes on. */
+  readonly exit?: number
   readonly message?: string
 }
 
@@ -288,6 +290,7 @@ function wrapForStream({ columns }: OutputStream, text: string): string {
 function finish(out: Output, outcome: CommandResult): number {
   const code = outcome.code ?? null
   const exit = code === null ? 0 : EXIT[code]
+  if (outcome.exit !== undefined) return outcome.exit
   const message = outcome.message ?? (code === null ? 'done' : '')
   const data = outcome.data ?? {}
   out.end({ ok: code === null, code, exit, message, hint: null, data })

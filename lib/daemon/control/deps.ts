@@ -22,6 +22,7 @@ export interface ControlDeps {
     GossipNetwork,
     'peers' | 'search' | 'searchStep' | 'behind' | 'relayAddress'
   > & {
+    readonly reachesDht?: () => boolean | null
     readonly status?: { readonly hasClone: boolean }
   }
   readonly mirrors: Pick<MirrorSet, 'views'>

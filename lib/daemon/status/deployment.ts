@@ -80,7 +80,7 @@ export async function readDeploymentView(
   const phase = folders?.command.phase ?? null
   const warnings = [
     ...(running === null ? [] : (warningsOf?.(running) ?? [])),
-    ...(folders?.assets.warnings ?? [])
+    ...(folders?.warnings ?? [])
   ]
   return {
     ...added,

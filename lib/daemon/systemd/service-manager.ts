@@ -1,10 +1,13 @@
 /** The system's programs that `setup` runs: systemctl, journalctl and useradd. */
 import { existsSync } from 'node:fs'
+import { readdir } from 'node:fs/promises'
 import { isOtaError, OtaError } from '../../base/errors.ts'
 import { MINUTE } from '../../base/units.ts'
 import { findProgram, systemPath } from '../../host/sandbox/jail/system-mounts.ts'
 import { findUser } from '../../host/sandbox/privileges/app-user.ts'
 import { runBounded } from '../../host/system/run-bounded.ts'
+import { unitFolder } from './installed-services.ts'
+import { isUnitOf } from './unit-files.ts'
 
 /** A restart waits for the app's `stop.timeout`, which is at most an hour. */
 const commandMs = 65 * MINUTE
@@ -51,6 +54,11 @@ export async function systemctl(args: readonly string[], signal?: AbortSignal): 
   return await runTool(['systemctl', '--no-ask-password', ...args], signal)
 }
 
+/** A service and its sockets, which would start it again. */
+export async function unitsOf(name: string): Promise<readonly string[]> {
+  return (await readdir(unitFolder)).filter((file) => isUnitOf(file, name))
+}
+
 /** Whether the unit is running or starting. */
 export async function isActive(unit: string): Promise<boolean> {
   const state = await systemctl(['show', '--property=SubState', '--value', unit])
@@ -72,6 +80,6 @@ async function runTool(argv: readonly string[], signal?: AbortSignal): Promise<s
   if (end.exit === 0) return output.trim()
   const reason = output.trim().replaceAll(/\s*\n\s*/g, '; ') || `exit code ${end.exit}`
   throw new OtaError('HOST_UNSUPPORTED', `"${argv.join(' ')}" failed: ${reason}`, {
-    hint: 'remove the cause, then run the same setup command again'
+    hint: 'remove the cause, then run the same command again'
   })
 }

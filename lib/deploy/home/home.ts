@@ -1,4 +1,4 @@
-import { readdir, statfs } from 'node:fs/promises'
+import { lchown, readdir, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
 import { OtaError } from '../../base/errors.ts'
 import { diskMarginBytes } from '../../base/limits.ts'
@@ -36,6 +36,9 @@ export interface SpaceNeeded {
 
 /** Inodes reserved for the node's own files. */
 const spareInodes = 64
+
+/** Of `versions` in a home with private releases. */
+export const closedMode = 0o710
 
 /** Folder modes when the app runs as another user; the rest stay private. */
 const sharedModes = new Map([
@@ -140,13 +143,40 @@ export class Home {
     for (const name of ['', 'versions', 'state', 'config', 'tmp', 'tmp/app', 'run']) {
       const path = join(this.path, name)
       await this.#disk.makeFolder(path, 0o700)
+      const isClosed = name === 'versions' && (await this.#disk.stat(path))?.mode === closedMode
       // The app user must be able to traverse these folders.
-      if (user !== null && sharedModes.has(name))
+      if (isClosed) await this.closeVersions()
+      else if (user !== null && sharedModes.has(name))
         await this.#disk.chmod(path, sharedModes.get(name) ?? 0o711)
     }
     if (user !== null) await chownFolder(join(this.path, 'tmp/app'), user)
     await this.gens.check()
-    if (user !== null) this.#nodeFolder = await provideNode(this.path, user)
+    await this.provideNode()
+  }
+
+  /** Call it before `places`, unless `prepare` has run. */
+  async provideNode(): Promise<void> {
+    if (this.user !== null) this.#nodeFolder = await provideNode(this.path, this.user)
+  }
+
+  /** Closes the releases to all but the app's group and those whom an ACL admits, for good. */
+  async closeVersions(): Promise<void> {
+    const path = join(this.path, 'versions')
+    const { user } = this
+    if (user !== null) await onDisk('change the owner of', path, () => lchown(path, -1, user.gid))
+    await this.#disk.chmod(path, closedMode)
+  }
+
+  /** Points the link `release` at a release. A file of the operator with that name stays. */
+  async linkRelease(release: ReleaseName): Promise<void> {
+    const [disk, path, target] = [this.#disk, join(this.path, 'release'), `versions/${release}`]
+    const found = await disk.stat(path)
+    const current = found?.type === 'link' ? await disk.readLink(path) : ''
+    if (found !== null && (current === target || !current.startsWith('versions/'))) return
+    const temporary = join(this.path, 'tmp', 'release-link')
+    await disk.remove(temporary)
+    await disk.makeLink(temporary, target)
+    await disk.rename(temporary, path)
   }
 
   /**

@@ -41,6 +41,7 @@ export interface ReleaseFacts {
   /** Defaults to `code`. */
   readonly kind?: 'params' | 'code' | 'stateful'
   readonly policy?: Policy
+  readonly isPrivate?: boolean
   /** Time limits from the rollout plan, if known. */
   readonly deadlines?: Deadlines
 }
@@ -74,6 +75,8 @@ export class FileExecutor {
   readonly persistent: PersistentPaths
   /** Called after a release folder has been added or removed. */
   onTreesChanged: (() => Promise<void>) | null = null
+  /** Every user can read a private release. */
+  isExposed = false
   readonly #disk: Disk
   readonly #home: Home
   readonly #options: FileExecutorOptions
@@ -84,6 +87,13 @@ export class FileExecutor {
     this.trees = new InstalledTrees({ ...options, disk: options.treeDisk ?? disk, home })
     this.persistent = new PersistentPaths({ ...options, disk, home, trees: this.trees })
     this.#options = options
+  }
+
+  /** Brings a home of an earlier version up to date. */
+  async open(): Promise<void> {
+    await this.#protect(await this.trees.list())
+    const pointer = await this.#home.pointer()
+    if (pointer !== null) await this.#linkLive(pointer)
   }
 
   async perform(command: FileCommand): Promise<Event | null> {
@@ -190,6 +200,7 @@ export class FileExecutor {
         return { tag: 'verified', op }
       }
       case 'place':
+        await this.#protect([command.release])
         await this.#home.place(command.op, command.release)
         await this.onTreesChanged?.()
         return { tag: 'placed', op: command.op }
@@ -301,7 +312,7 @@ export class FileExecutor {
     }
   }
 
-  /** Replaces `current`, then updates the `state/live` link. */
+  /** Replaces `current`, then updates the links `state/live` and `release`. */
   async #flip(pointer: Pointer): Promise<Event> {
     const { seq } = pointer
     const current = await this.#home.pointer()
@@ -319,7 +330,7 @@ export class FileExecutor {
       if (isRollback && current.gen !== pointer.gen) await this.#home.gens.reject(current.gen)
       await this.#disk.writeDurable(`${this.#home.path}/current`, encodePointer(pointer))
     })
-    await this.#linkLive(pointer.gen)
+    await this.#linkLive(pointer)
     const isCommitted = pointer.phase === 'committed' && pointer.prev !== null && !isRollback
     if (isCommitted && current?.phase === 'trial') await this.#runHook('after', pointer)
     return { tag: 'flipped', seq }
@@ -336,9 +347,19 @@ export class FileExecutor {
     }
   }
 
-  /** Best effort: the next flip repairs the link. */
-  async #linkLive(gen: string): Promise<void> {
+  /** Data that other programs may be reading already stays open, and `status` warns of that. */
+  async #protect(releases: readonly string[]): Promise<void> {
+    if (!releases.some((release) => this.#options.release(release)?.isPrivate === true)) return
+    const hasData = (await this.#disk.stat(`${this.#home.path}/data`))?.type === 'link'
+    const { mode = 0 } = (await this.#disk.stat(`${this.#home.path}/versions`)) ?? {}
+    this.isExposed = hasData && (mode & 0o001) !== 0
+    if (!this.isExposed) await this.#home.closeVersions()
+  }
+
+  /** Best effort: the next flip repairs the links. */
+  async #linkLive({ release, gen }: Pair): Promise<void> {
     try {
+      await this.#home.linkRelease(release)
       await this.#home.gens.linkLive(gen)
     } catch (error) {
       if (journalReasonOf(error) === null) throw error

@@ -8,6 +8,7 @@ import {
   type ReleaseCommandDeps,
   type RunReleaseCommand
 } from './release-command.ts'
+import { releasesOfCommands } from '../home/running-commands.ts'
 import { WrittenFiles } from '../trees/written-files.ts'
 import { journalReasonOf } from '../diagnostics/journal-reason.ts'
 
@@ -34,7 +35,15 @@ export class ReleaseFolders {
     deps.files.onTreesChanged = async () => await this.assets.sync()
   }
 
-  open(): void {
+  get warnings(): readonly string[] {
+    const { files, home } = this.#deps
+    const remedy = `admit its readers as the setup guide shows, run chmod o-x ${home.path}/versions and reload`
+    const exposed = files.isExposed ? [`every user can read this private release; ${remedy}`] : []
+    return [...exposed, ...this.assets.warnings]
+  }
+
+  async open(): Promise<void> {
+    await this.#deps.files.open()
     this.written.watch(firstCheckMs)
     this.assets.sync().catch(inBackground)
   }
@@ -67,7 +76,8 @@ export class ReleaseFolders {
 
   async keepOnly(releases: readonly string[]): Promise<void> {
     const { running } = this.command
-    const keep = running === null ? releases : [...releases, running]
+    const used = [...releases, ...releasesOfCommands(this.#deps.home)]
+    const keep = running === null ? used : [...used, running]
     await this.#deps.files.perform({ tag: 'gc', keep })
     this.written.watch()
   }

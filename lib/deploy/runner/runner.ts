@@ -80,7 +80,10 @@ export interface RunningApp extends Installation {
   readonly ports: Readonly<Record<string, number>>
 }
 
-export interface CommandBounds extends Pick<RunBounds, 'timeMs' | 'outputBytesMax' | 'onSpawn'> {
+export interface CommandBounds extends Pick<
+  RunBounds,
+  'timeMs' | 'outputBytesMax' | 'onSpawn' | 'isAttached'
+> {
   /** Placeholders in the arguments stay as they are. */
   readonly isLiteral?: boolean
 }
@@ -94,7 +97,7 @@ export interface Program extends ShadowSandbox, HookSandbox {
   readonly spawnOrder: (app: Installation, order: SpawnOrder, slot: SlotName) => Promise<SpawnOrder>
   /** Runs a command beside the running app: a probe, or the responsibility command. */
   readonly exec: (app: RunningApp, argv: Argv, bounds: CommandBounds) => Promise<CommandResult>
-  /** Runs a command on its own, in the app's environment: the release command. */
+  /** Runs a command on its own, in the app's environment: the release command, or `exec`. */
   readonly run: (app: Installation, argv: Argv, bounds: CommandBounds) => Promise<CommandResult>
   /** The leader of the process group whose CPU time and memory count. Defaults to `app.pid`. */
   readonly measuredPid?: (app: RunningApp) => number | null

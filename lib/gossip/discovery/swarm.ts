@@ -91,6 +91,8 @@ export interface SwarmAdapter {
   address(): string | null
   /** `HOST:PORT#KEY` of the relay that this node runs, if any. */
   relayAddress?(): string | null
+  /** Null without a DHT, and while that is not known yet. */
+  reachesDht?(): boolean | null
   close(): Promise<void>
 }
 
@@ -243,6 +245,12 @@ export class OwnedSwarm implements SwarmAdapter {
     if (local === null) return null
     const host = this.#options.host ?? dht.host ?? local.host
     return formatPeer({ host, port: local.port, key: keyPair.key })
+  }
+
+  reachesDht(): boolean | null {
+    const { dht } = this.#instance
+    if (this.#options.bootstrap === 'none' || !dht.bootstrapped) return null
+    return dht.online && dht.toArray({ limit: 1 }).length > 0
   }
 
   relayAddress(): string | null {

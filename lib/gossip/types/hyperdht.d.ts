@@ -59,6 +59,11 @@ declare module 'hyperdht' {
       request: { readonly command: number; readonly target: Uint8Array },
       to: DhtAddress
     ): Promise<{ readonly error: number; readonly value: Uint8Array | null }>
+    readonly bootstrapped: boolean
+    /** False after a run of requests without any answer. */
+    readonly online: boolean
+    /** The nodes in the routing table. */
+    toArray(options: { readonly limit: number }): DhtAddress[]
     fullyBootstrapped(): Promise<void>
     createRawStream(options: object): object
     /** `firewall` returns true to refuse a connection. */

@@ -2,6 +2,7 @@ import { execFile, spawn, type ChildProcess } from 'node:child_process'
 import { join } from 'node:path'
 import type { Readable } from 'node:stream'
 import { openOutputPipes, outputFlushed, spawnWithOutput } from './output-pipes.ts'
+import { runAttached } from './run-attached.ts'
 import { signalGroup } from './signal-group.ts'
 import { windowsPrograms } from './user-folders.ts'
 
@@ -24,6 +25,8 @@ export interface RunBounds {
   readonly onSpawn?: (pid: number) => void
   /** What the program leaves running after its exit, such as a server, is not killed. */
   readonly keepsChildren?: boolean
+  /** Uses this process's streams and gets its signals; see `runAttached`. */
+  readonly isAttached?: boolean
 }
 
 /** How a child process ended. */
@@ -52,7 +55,11 @@ export async function runBounded(
   [program = '', ...args]: readonly string[],
   { timeMs, env, signal: abort, outputBytesMax = OUTPUT_BYTES, ...bounds }: RunBounds
 ): Promise<CommandResult> {
-  const { onSpawn, keepsChildren = false, ...options } = bounds
+  const { onSpawn, keepsChildren = false, isAttached = false, ...options } = bounds
+  if (isAttached) {
+    const end = await runAttached([program, ...args], { ...options, env, timeMs })
+    return { end: { ...end, overflowed: false, hasResult: null }, output: '' }
+  }
   const pipes = await openOutputPipes()
   const { child, streams } = spawnWithOutput(pipes, (stdio) =>
     spawn(program, args, {

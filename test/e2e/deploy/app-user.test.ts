@@ -53,6 +53,9 @@ test('state survives a shadow, a migration and changes of user', options, async 
   await fs.chmod(parent, 0o700)
   const home = join(parent, 'a b', 'home')
   await createHome(home)
+  // As in a private network.
+  await fs.mkdir(join(home, 'versions'))
+  await fs.chmod(join(home, 'versions'), 0o710)
   await runAs(home, first, async (node) => {
     t.is(await tryUpgrade(node, 'stateful1'), 'stateful1')
     t.is(await requestApp(node, '/a', 'one'), 'kept')
@@ -61,6 +64,8 @@ test('state survives a shadow, a migration and changes of user', options, async 
     t.is(await requestApp(node, '/b', 'two'), 'kept')
     t.is(await tryUpgrade(node, 'stateful2'), 'stateful2')
     t.is(await requestApp(node, '/c', 'three'), 'kept')
+    const { gid, mode } = await fs.stat(join(home, 'versions'))
+    t.alike([gid, mode & 0o777], [second.gid, 0o710], 'the first user has lost the releases')
   })
   await runAs(home, null, async (node) => {
     t.is(await requestApp(node, '/ids'), 'a b c')

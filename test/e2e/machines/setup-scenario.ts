@@ -97,7 +97,7 @@ ${site?.text}
       ota-publish init --private ${init} ${withKey}
       ota-publish release site --alone ${withKey}
       systemd-run --setenv HOME=/root ota-publish seed`)
-    await follow(machine, 'setup.md', '## Remove a service')
+    await follow(machine, 'setup.md', '## Remove a server')
     await checkRepeats(machine, folder)
     await follow(machine, 'setup.md', null)
     log('setup can be repeated, also without the invite, and the service can be removed')

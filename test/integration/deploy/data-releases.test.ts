@@ -127,7 +127,7 @@ test('other users can read the data and nothing else', slow, async (t) => {
   const mode = (name: string): number => statSync(join(node.home, name)).mode & 0o777
   t.alike(['', 'versions', 'data'].map(mode), [0o711, 0o711, 0o555])
   const exposed = readdirSync(node.home).filter((name) => (mode(name) & 0o077) !== 0)
-  t.alike(exposed, ['data', 'versions'])
+  t.alike(exposed, ['data', 'release', 'versions'])
   const view = { path: join(node.home, 'data'), release: a, closedFolder: null }
   t.alike(await readDataView(disk, node.home), view)
   await disk.chmod(join(node.home, '..'), 0o700)

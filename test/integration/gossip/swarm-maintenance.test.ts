@@ -62,3 +62,14 @@ test('statements reach all nodes after the fleet moves into shards', async (t) =
   await until('all nodes sync', () => nodes.every((node) => sameTrustState(node, nodes[0]!)))
   t.ok(nodes.every(({ authority }) => authority.trustState.trust?.body.version === 2))
 })
+
+test('a node knows whether it reaches the DHT', async (t) => {
+  const [up, down] = await Promise.all([createTestnet(3), createTestnet(1)])
+  t.teardown(() => up.destroy(), { order: 9 })
+  const choices = [{ bootstrap: up.bootstrap }, { bootstrap: down.bootstrap }, {}]
+  await down.destroy()
+  const nodes = await Promise.all(choices.map((options) => makeNode(t, makeNetwork(), options)))
+  const states = () => nodes.map(({ gossip }) => gossip.reachesDht())
+  await until('both have tried', () => !states().slice(0, 2).includes(null))
+  t.alike(states(), [true, false, null])
+})

@@ -65,6 +65,7 @@ export interface CustomRelease {
   readonly kind: 'params' | 'code'
   /** Minimum trial length, so that a slow machine has time to see a failure. */
   readonly trialMs?: number
+  readonly isPrivate?: boolean
 }
 
 /** Connects the cutover state machine to a real deployer. Fetches copy from `fixtures/apps`. */
@@ -110,9 +111,9 @@ export class TestDaemon {
     const root = resolve('.')
     const { laid = new Map<string, CustomRelease>(), log = () => undefined } = options
     const facts = new Map(await allFacts(root))
-    for (const [name, { folder, kind, trialMs = 0 }] of laid) {
+    for (const [name, { folder, kind, trialMs = 0, isPrivate = false }] of laid) {
       const deadlines = { startMs: 60_000, trialMs }
-      facts.set(name, { ...(await scanRelease(folder)), kind, deadlines })
+      facts.set(name, { ...(await scanRelease(folder)), kind, deadlines, isPrivate })
     }
     const deployer = new Deployer(realClock(), realDisk(), log, {
       home,

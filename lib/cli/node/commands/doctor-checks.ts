@@ -12,6 +12,7 @@ import { formatConfigError, validateConfig } from '../../../config/read-config.t
 import { resolveConfigFile, controlSocket, resolveHome } from '../paths.ts'
 import type { NodeStatus } from '../../../daemon/status/node-status.ts'
 import { readHomeAuthority } from '../../../offline/read-trust-state.ts'
+import { checkDht } from '../../../daemon/doctor/dht-check.ts'
 import { diagnoseNetwork } from '../../../daemon/doctor/network-checks.ts'
 import { withInviteSettings } from '../../../daemon/invite-settings.ts'
 import { finding, type Finding } from '../../../deploy/diagnostics/finding.ts'
@@ -65,7 +66,8 @@ export async function runChecks(context: CommandContext): Promise<readonly Findi
     ...(await envFileWarnings(file, config.app.envFile)),
     ...(loaded.warnings ?? []).map(formatConfigError)
   ].map((text) => finding('config', 'warn', text))
-  return [configOk, ...ignored, ...envFile, ...machine, ...jailed, ...builds, ...network]
+  const dht = [status && checkDht(status)].filter((found) => found !== null)
+  return [configOk, ...ignored, ...envFile, ...machine, ...jailed, ...builds, ...network, ...dht]
 }
 
 /** Checks that this machine can build from source, as `[policy] build` requires. */

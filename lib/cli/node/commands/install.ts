@@ -30,10 +30,10 @@ that starts it. For a new node, use setup.`,
   },
   {
     name: 'uninstall',
-    description: `Removes the units that install wrote for this home. The home, including its keys, state and
+    description: `Removes the units that setup or install wrote for this home. The home, including its keys, state and
 installed versions, is left unchanged.`,
-    flags: { name: nameFlag, root: rootFlag },
-    examples: ['--home /var/lib/upswell/demo'],
+    flags: { now: toggle('also stop the node and its app'), name: nameFlag, root: rootFlag },
+    examples: ['--now'],
     run: uninstall
   }
 ]
@@ -104,11 +104,14 @@ async function uninstall(context: CommandContext): Promise<CommandResult> {
   }
   const list = files.join(', ')
   if (context.dryRun) return { message: `would remove ${list}` }
+  const { systemctl } = await import('../../../daemon/systemd/service-manager.ts')
+  const stops = isLiveSystem && context.flags.has('now')
+  if (stops) await systemctl(['disable', '--now', ...files], context.signal)
   for (const file of files) await disk.remove(join(folder, file))
+  if (stops) await systemctl(['daemon-reload'])
   const data = { name, folder, files }
-  const nextSteps = isLiveSystem
-    ? [`stop it with: systemctl stop ota-node@${name}; then: systemctl daemon-reload`]
-    : []
+  const stop = `stop it with: systemctl stop ota-node@${name}; then: systemctl daemon-reload`
+  const nextSteps = isLiveSystem && !stops ? [stop] : []
   const homeNote = `the home ${resolveHome(context)} is unchanged`
   context.out.result('uninstall', data, [`removed ${list}; ${homeNote}`, ...nextSteps])
   return { data }

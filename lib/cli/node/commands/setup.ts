@@ -70,7 +70,7 @@ export async function run(given: CommandContext): Promise<CommandResult> {
     : await waitForApp(context, started)
   const result = { ...data, running: status.running?.release ?? null }
   out.result('setup', result, [`${name}: ${message}`, ...(await summary(name, plan, status))])
-  warnAboutIdentity(context, status)
+  printWarnings(context, status)
   return { data: result }
 }
 
@@ -193,7 +193,10 @@ async function summary(
   ])
 }
 
-function warnAboutIdentity({ out }: CommandContext, status: NodeStatus): void {
+function printWarnings({ out }: CommandContext, status: NodeStatus): void {
+  const closed = status.machine?.data?.closedFolder ?? null
+  if (closed !== null)
+    out.warn(`other users cannot read the data; admit one with: setfacl -m u:USER:x ${closed}`)
   const { state, text, next } = checkSlot(status)
   if (state === 'fail') out.warn(`${text}; ${next}`)
 }

@@ -97,16 +97,17 @@ it is accepted. You can change the vote until voting closes; ota-node why shows 
   daemonCommand('keep', {
     description: 'Resolves a stuck upgrade by keeping the running release.'
   }),
-  daemonCommand('quit', {
-    description: `Stops the app, daemon and launcher, like sending SIGTERM to ota-node run. Under
-systemd, stop the unit instead: systemd would kill the remaining processes and restart the launcher.`,
+  {
+    name: 'quit',
+    description: `Stops the app, daemon and launcher, like sending SIGTERM to ota-node run. A service
+stays stopped until systemctl starts it or the machine boots.`,
     flags: {
       'keep-app':
         toggle(`leave the app running unsupervised until the next ota-node run, and discard its
         output; needs an app that owns its sockets (level 1 or 2, or no proxy)`)
     },
-    args: ({ flags }) => optionalArg('keep-app', flags.has('keep-app') ? 'yes' : null)
-  }),
+    run: async (context) => (await import('../commands/quit.ts')).quit(context)
+  },
   daemonCommand('gc', {
     description: `Removes the previous version now. Normally it is kept until a day after the fleet
 completes the current release. State left behind by a rollback is never removed.`,

@@ -1,7 +1,7 @@
 import { option, toggle } from '../../shared/flag-spec.ts'
 import type { Command } from '../../shared/program.ts'
 
-/** Help and flags of the read-only commands. */
+/** Help and flags of the commands that look at a node without controlling it. */
 export const inspectCommands: readonly Command[] = [
   {
     name: 'quarantine ls',
@@ -30,6 +30,17 @@ hook, see ota-node why.`,
     },
     examples: ['-n 20'],
     run: async (context) => (await import('../commands/logs.ts')).logs(context)
+  },
+  {
+    name: 'exec',
+    synopsis: ['[--] COMMAND [ARG]...'],
+    description: `Runs a command with the installed release's user, folder and environment, or in a new container
+of its image, and exits with the command's code. It gets a terminal if there is one, and an upgrade
+does not interrupt it.`,
+    examples: ['sh', 'bin/rails console'],
+    args: { min: 0, max: Infinity, what: 'a command' },
+    rest: true,
+    run: async (context) => (await import('../commands/exec.ts')).exec(context)
   },
   {
     name: 'versions',

@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { isOtaError, OtaError } from '../../../base/errors.ts'
 import { MINUTE } from '../../../base/units.ts'
 import { callDaemon } from '../../../control/client.ts'
+import { checkDht } from '../../../daemon/doctor/dht-check.ts'
 import { printable } from '../../../daemon/status/failure-details.ts'
 import type { NodeStatus } from '../../../daemon/status/node-status.ts'
 import { queryStatus } from '../../../daemon/systemd/readiness.ts'
@@ -51,8 +52,12 @@ export async function waitForApp(
   const { out, signal, timeoutMs } = context
   const beginMs = performance.now()
   let last = { progress: '', atMs: beginMs }
+  let hasWarned = false
   for (; ; await sleep(pollMs, undefined, { signal })) {
     const status = await waitForDaemon(context, started)
+    const dht = checkDht(status)
+    if (dht?.state === 'warn' && !hasWarned) out.warn(`${dht.text}; ${dht.next}`)
+    hasWarned ||= dht?.state === 'warn'
     const why = await queryWhy(context)
     if (why === null) continue
     const state = judgeStart(status, why)

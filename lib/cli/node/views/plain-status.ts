@@ -68,9 +68,13 @@ function releaseText(view: ReleaseView | null): string {
   return view === null ? 'nothing' : `${escapeText(view.label)}  ${view.release.slice(0, 8)}`
 }
 
-function stateText({ state, hold, undo }: NodeStatus): string {
+function stateText({ state, hold, undo, next, machine }: NodeStatus): string {
   const idle = undo ? ['the running release is withdrawn'] : []
-  const step = state === 'idle' ? idle : [upgradeSteps[state] ?? state]
+  const settings = machine?.settings?.state
+  const isSettings =
+    settings === 'trial' || (settings === 'pending' && state === 'cutover' && !next)
+  const busy = isSettings ? 'handing over to new settings' : (upgradeSteps[state] ?? state)
+  const step = state === 'idle' ? idle : [busy]
   return [...step, ...(hold === null ? [] : [holdText(hold)])].join(', ')
 }
 

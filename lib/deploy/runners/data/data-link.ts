@@ -3,6 +3,7 @@ import { dirname, join } from 'node:path'
 import { OtaError } from '../../../base/errors.ts'
 import type { Disk } from '../../../base/ports.ts'
 import { isReleaseName, type ReleaseName } from '../../../records/current-pointer.ts'
+import { closedMode } from '../../home/home.ts'
 import { realpath } from 'node:fs/promises'
 
 const prefix = 'versions/'
@@ -62,7 +63,7 @@ async function allowReaders(disk: Disk, home: string): Promise<void> {
   for (const folder of [home, join(home, 'versions')]) {
     const { mode = passable } = (await disk.stat(folder)) ?? {}
     const added = passable & ~mode
-    if (added === 0) continue
+    if (added === 0 || (folder !== home && mode === closedMode)) continue
     for (const name of folder === home ? await disk.list(home) : []) {
       const found = await disk.stat(join(home, name))
       const exposed = (found?.mode ?? 0) & (added * 0o7)

@@ -1,4 +1,4 @@
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { isDataRelease } from '../../../records/ota-json/data-release.ts'
 import { finding, type Finding } from '../../diagnostics/finding.ts'
 import { appProgram, liveSuspects, programsOf } from '../../requirements/suspects.ts'
@@ -97,6 +97,10 @@ async function checkLink({ disk, home }: Site, release: string): Promise<Finding
   }
   const { path, closedFolder } = view
   if (closedFolder === null) return finding('data', 'ok', `every user can read ${path}`)
+  if (basename(closedFolder) === 'versions') {
+    const remedy = `admit a reader with: setfacl -m u:USER:x ${closedFolder}`
+    return finding('data', 'ok', `${path} is closed to other users; ${remedy}`)
+  }
   const text = `other users cannot read ${path}, because they may not enter ${closedFolder}`
   return finding('data', 'warn', text, `if they need it, run: chmod o+x ${closedFolder}`)
 }

@@ -1,0 +1,12 @@
+import { finding, type Finding } from '../../deploy/diagnostics/finding.ts'
+import type { NodeStatus } from '../status/node-status.ts'
+
+/** Null if the node uses no DHT, or does not know yet. */
+export function checkDht({ reachesDht }: NodeStatus): Finding | null {
+  if (reachesDht === undefined) return null
+  if (reachesDht) return finding('dht', 'ok', 'the DHT is reachable')
+  const text = 'the DHT is unreachable, so only peers with a known address can be found'
+  const remedy =
+    'allow outbound UDP and DNS, or check --bootstrap; on a closed network, pass --bootstrap none --peers HOST:PORT#KEY to setup'
+  return finding('dht', 'warn', text, remedy)
+}
