@@ -71,6 +71,8 @@ export interface ArtifactReview {
 }
 
 export interface ReleaseReview {
+  /** Set by a caller that has asked the nodes for their versions. */
+  readonly areNodesNewEnough?: boolean
   readonly release: Release
   /** The previous release used for comparison. */
   readonly last: KnownRelease | null

@@ -4,7 +4,7 @@ import { showHidden } from '../../base/user-text.ts'
 import { builds020, needsUpswell } from '../../base/package-version.ts'
 import { isAtLeast } from '../../base/parse.ts'
 import { sleep } from '../../base/sleep.ts'
-import { SECOND } from '../../base/units.ts'
+import { DAY, SECOND } from '../../base/units.ts'
 import { privacySince } from '../../records/authority/privacy.ts'
 import type { StatusReport } from '../../records/status-report.ts'
 import { findHeldRelease } from '../../trust/state/derive-state.ts'
@@ -37,28 +37,42 @@ export function isNewEnough(
   return bounds.some((bound) => bound !== undefined && covers(bound, version))
 }
 
+/** Counts the channel's nodes that may be older than `version`; null if the fleet is not known. */
+export async function countOlderNodes(
+  { signal }: Operation,
+  { publisher: { clock }, authority, peer, network }: PeerSession,
+  channel: string,
+  version: string
+): Promise<number | null> {
+  const { trustState } = authority
+  if (version === '' || (isPrivateNetwork(trustState) && covers(privacySince, version))) return 0
+  const poller = new NodePoller(clock, authority, peer)
+  const hasNoFleet = network !== null && trustState.releases.length === 0
+  for (;;) {
+    const { nodes: all, sample, peers } = poller.read()
+    // Peers list a server for a week after it is gone.
+    const nodes = all.filter((node) => (node.channel ?? channel) === channel && node.ageMs < DAY)
+    const reports = peer.gossip?.names.list() ?? []
+    const newer = reports.filter(({ report }) => isNewEnough(trustState, report, version))
+    const keys = new Set(newer.map(({ key }) => toZ32(key)))
+    const older = nodes.filter(({ key }) => !keys.has(key)).length
+    if (older === 0 && nodes.length > 0) return sample ? null : 0
+    if (peers === 0 || poller.isComplete || signal.aborted)
+      return older > 0 || hasNoFleet ? older : null
+    await sleep(clock, SECOND / 4, signal)
+  }
+}
+
 /** Warns unless every node of the channel is known to have the version that a release needs. */
 export async function warnOfOlderNodes(
-  { out, signal }: Operation,
-  { publisher: { clock }, authority, peer, network }: PeerSession,
+  operation: Operation,
+  session: PeerSession,
   channel: string,
   { feature, version }: { readonly feature: string; readonly version: string }
 ): Promise<void> {
-  const { trustState } = authority
-  if (isPrivateNetwork(trustState) && covers(privacySince, version)) return
-  const poller = new NodePoller(clock, authority, peer)
-  while (poller.read().peers > 0 && !poller.isComplete && !signal.aborted)
-    await sleep(clock, SECOND / 4, signal)
-  const { nodes: all, sample } = poller.read()
-  const nodes = all.filter((node) => (node.channel ?? channel) === channel)
-  const reports = peer.gossip?.names.list() ?? []
-  const newer = reports.filter(({ report }) => isNewEnough(trustState, report, version))
-  const keys = new Set(newer.map(({ key }) => toZ32(key)))
-  const older = nodes.filter(({ key }) => !keys.has(key))
-  const hasNoFleet = network !== null && trustState.releases.length === 0
-  if (older.length === 0 && !sample && (nodes.length > 0 || hasNoFleet)) return
-  const suspects =
-    older.length === 0 ? '' : `; that may apply to ${pluralize(older.length, 'node')}`
+  const older = await countOlderNodes(operation, session, channel, version)
+  if (older === 0) return
+  const suspects = older === null ? '' : `; that may apply to ${pluralize(older, 'node')}`
   const needs = needsUpswell(showHidden(feature), version)
-  out.warn(`${needs}: older nodes will keep their current release${suspects}`)
+  operation.out.warn(`${needs}: older nodes will keep their current release${suspects}`)
 }

@@ -36,7 +36,7 @@ export async function collectSignatures(
   context: CommandContext,
   publisher: PublisherContext,
   pending: PendingRelease,
-  keepsReaderKey: boolean
+  { keepsReaderKey, areNodesNewEnough }: { keepsReaderKey: boolean; areNodesNewEnough: boolean }
 ): Promise<Draft> {
   const loaded = await loadTrusts(publisher, pending.draft)
   if (loaded.trustState !== null) refuseTakenNumber(loaded.trustState, pending.draft)
@@ -49,7 +49,11 @@ export async function collectSignatures(
   const isNeeded = ({ key }: KeyInfo): boolean =>
     neededSigners(count()).some((member) => equal(member.key, key))
   const keys = (await localKeys(context, loaded)).filter(isNeeded)
-  const { sentence } = await showReview(context, { ...loaded, draft: signed() }, [])
+  const { sentence } = await showReview(
+    context,
+    { ...loaded, draft: signed(), areNodesNewEnough },
+    []
+  )
   if (context.dryRun) return signed()
   if (keys.length > 0 || neededSigners(count()).length === 0) {
     const question = `${keys.length > 0 ? 'sign and publish' : 'publish'} ${sentence}?`

@@ -37,6 +37,7 @@ import {
   type PendingRelease
 } from '../../../publish/release/pending.ts'
 import { likelyBlocking } from '../../../publish/release/queue.ts'
+import { countOlderNodes } from '../../../publish/fleet/node-versions.ts'
 import { restoreCores } from '../../../publish/release/restore-cores.ts'
 import { releaseName, treesKey } from '../../../publish/release/select.ts'
 import { syncFleet, countChannel } from '../../../publish/release/sync-fleet.ts'
@@ -106,7 +107,16 @@ export async function publishRelease(
     const published = authority.trustState.releases.find((known) => equal(known.id, id))
     const isNew = published === undefined
     const draft = isNew
-      ? await collectSignatures(context, publisher, pending, expectsFailureReports(session))
+      ? await collectSignatures(context, publisher, pending, {
+          keepsReaderKey: expectsFailureReports(session),
+          areNodesNewEnough:
+            (await countOlderNodes(
+              context,
+              session,
+              channel,
+              body.policy.targeting.requires.daemon
+            )) === 0
+        })
       : pending.draft
     const data = { release: id, channel, seq, label, published: isNew && !context.dryRun }
     if (context.dryRun) return { data: { ...data, dryRun: true } }

@@ -15,7 +15,7 @@ export function approvalRows(out: Output, review: ReleaseReview): readonly Row[]
   const organisations = pluralize(attest ?? policy.approvals.attest, 'organisation')
   const { daemon } = policy.targeting.requires
   const needs = [
-    ...(daemon === ''
+    ...(daemon === '' || (review.areNodesNewEnough === true && !out.options.long)
       ? []
       : [`Upswell ${escapeText(daemon)} or newer; older nodes keep their release`]),
     ...((attest ?? policy.approvals.attest) > 0 ? [`attestations from ${organisations}`] : []),

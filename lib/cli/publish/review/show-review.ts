@@ -32,6 +32,8 @@ export interface ReviewInput {
   readonly trustState: TrustState | null
   /** Null if the trust is unknown. */
   readonly trust: Trust | null
+  /** Whether every node is known to have the version that a release needs. */
+  readonly areNodesNewEnough?: boolean
 }
 
 interface RenderedReview {
@@ -80,7 +82,7 @@ function isFirstTrust({ body }: Draft): boolean {
 
 async function render(
   context: CommandContext,
-  { publisher, draft, trustState, trust }: ReviewInput,
+  { publisher, draft, trustState, trust, areNodesNewEnough = false }: ReviewInput,
   builds: readonly OwnBuild[]
 ): Promise<RenderedReview> {
   const { out } = context
@@ -96,7 +98,7 @@ async function render(
       const subject = `release ${out.id(draft.id)} of ${name}, ${pluralize(files, 'file')}`
       return {
         data: releaseData(draft, review),
-        lines: releaseLines(out, draft, review, publisher.clock.wallMs()),
+        lines: releaseLines(out, draft, { ...review, areNodesNewEnough }, publisher.clock.wallMs()),
         secrets: review.artifacts.flatMap(({ secrets }) => secrets ?? []),
         sentence: `${subject}, for everyone on "${release.channel}"`
       }

@@ -1,10 +1,25 @@
 // A publisher on a network without a DHT: its own address, and the peers that it remembers.
-import { cpSync } from 'node:fs'
+import { cpSync, readFileSync, writeFileSync } from 'node:fs'
 import test from 'brittle'
 import { Signers } from '../../../support/cli/signers.ts'
 
 const local = ['--bootstrap', 'none', '--host', '127.0.0.1']
 const signing = ['--passphrase-fd', '3', '--yes']
+
+test('a needed version is named only if there may be an older node', async (t) => {
+  const signers = new Signers(await t.tmp())
+  await signers.createSoloNetwork('a')
+  signers.writeBuild('build', '1.0.0')
+  const path = signers.file('build/ota.json')
+  writeFileSync(path, readFileSync(path, 'utf8').replace('{', '{"release":{"run":["true"]},'))
+  const output = async (...flags: readonly string[]): Promise<string> => {
+    const { stdout, stderr } = await signers.run('a', 'release', 'build', '--dry-run', ...flags)
+    return stdout + stderr
+  }
+  t.ok((await output('--alone')).includes('release needs Upswell 0.5.0'))
+  const online = await output(...local)
+  t.ok(online.includes('plan ') && !online.includes('0.5.0'), online)
+})
 
 test('a home keeps its address, and others remember it', { timeout: 240_000 }, async (t) => {
   const signers = new Signers(await t.tmp())
