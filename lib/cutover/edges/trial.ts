@@ -181,7 +181,11 @@ function onServing(step: StepBuilder): void {
   assert(op?.state === 'trial', 'expected a trial in progress')
   const slot = newSlot(step, op)
   if (step.state.slots[slot]?.status !== 'healthy') return
+  const endsPause = step.state.gap !== null
   step.set({ gap: null })
   step.route(slot)
-  if (op.deadline === null) commit(step, 17)
+  // An exclusive handover starts the process during the trial, whose time must not run meanwhile.
+  const endMs = step.nowMs + op.warmMs + (op.warm ? 0 : op.observeMs)
+  if (endsPause) step.set({ op: { ...op, deadline: Math.max(op.deadline ?? 0, endMs) } })
+  else if (op.deadline === null) commit(step, 17)
 }

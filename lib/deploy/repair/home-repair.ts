@@ -37,7 +37,7 @@ export class HomeRepair {
     }
     const hasDownload = async (op: number) => (await disk.stat(home.work(op))) !== null
     this.trees = new TreeRepair({ ...deps, source, isNeeded, files: this.#files })
-    this.guard = new StartGuard({ ...deps, repair: this.trees, hasDownload })
+    this.guard = new StartGuard({ ...deps, repair: this.trees, files: this.#files, hasDownload })
   }
 
   /** Repairs the files that recovery reads. The home must be locked. */

@@ -47,6 +47,11 @@ export class InstalledFiles {
     return found !== null && isComplete(found)
   }
 
+  /** Spares the next start of a release the hashing. Changes nothing in the tree. */
+  async hashAhead(release: string): Promise<void> {
+    await this.#inspect(release, 'changed')
+  }
+
   /** Makes the signed entries read-only again, after a copy that changed their modes. */
   async restoreModes(release: string): Promise<void> {
     const { disk, home } = this.#deps

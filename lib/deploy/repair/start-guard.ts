@@ -5,6 +5,7 @@ import type { Event } from '../../cutover/events.ts'
 import type { CutoverState, SlotName } from '../../cutover/state.ts'
 import { isUp, otherSlot } from '../../cutover/step-builder.ts'
 import type { TreeRepair } from './tree-repair.ts'
+import type { InstalledFiles } from './installed-files.ts'
 
 type Task = () => Promise<void>
 type Start = Extract<Command, { tag: 'start' }>
@@ -14,6 +15,7 @@ const upgradeWaitMs = 2 * MINUTE
 
 export interface StartGuardDeps {
   readonly repair: TreeRepair
+  readonly files: Pick<InstalledFiles, 'hashAhead'>
   readonly state: () => CutoverState
   /** Whether an op has a freshly downloaded tree. */
   readonly hasDownload: (op: number) => Promise<boolean>
@@ -39,6 +41,7 @@ export class StartGuard {
   async run(command: Command, task: Task): Promise<void> {
     if (command.tag === 'start') return await this.#start(command, task)
     if (command.tag === 'end') this.#postponed.delete(command.slot)
+    if (command.tag === 'route' && command.slot === null) await this.#beforePause()
     const usesStagedTree =
       command.tag === 'snapshot' ||
       command.tag === 'release-command' ||
@@ -52,6 +55,20 @@ export class StartGuard {
     const { pointer, op } = this.#deps.state()
     if (pointer?.phase !== 'committed' || op?.state === 'cutover' || op?.state === 'back') return
     this.#deps.repair.checkInBackground(pointer.release)
+  }
+
+  /** Hashes what may start during the pause, while the running version still serves. */
+  async #beforePause(): Promise<void> {
+    const { files, state } = this.#deps
+    const { op, slots, live } = state()
+    if (op?.handover !== 'exclusive' || op.from === null) return
+    if (op.state === 'cutover') await files.hashAhead(op.release)
+    // The wait counts against `maxPause`, and a standby needs no start.
+    const mayRollBack =
+      op.state === 'cutover'
+        ? op.maxPauseMs === null
+        : slots[otherSlot(live)]?.status !== 'released'
+    if (mayRollBack) await files.hashAhead(op.from.release)
   }
 
   async #start(command: Start, task: Task): Promise<void> {

@@ -34,10 +34,15 @@ export interface Baseline {
   readonly manifest: Manifest
   /** Files with a later modification time were written after the install. */
   readonly installedMs: number
+  /** The change time at which each file was last found intact. The comparison updates it. */
+  readonly intact?: Map<string, number>
 }
 
-/** `recent` hashes only the files that were written after the install. */
-export type Hashing = 'all' | 'recent'
+/**
+ * `recent` hashes only the files that were written after the install, and `changed` those that are
+ * not known to be `intact`. No program can set a change time.
+ */
+export type Hashing = 'all' | 'changed' | 'recent'
 
 const cacheFolder = /(?:^|\/)(?:__pycache__|node_modules\/\.cache|\.next\/cache|tmp\/cache)(?:\/|$)/
 /** Inside an unsigned folder, such as uploads, this name may be anyone's choice. */
@@ -59,6 +64,7 @@ class Comparison {
   readonly #folder: string
   readonly #installedMs: number
   readonly #hashing: Hashing
+  readonly #intact: Map<string, number>
   /** Signed entries that have not been found yet, including implied folders. */
   readonly #missing = new Map<string, TreeEntry>()
   readonly #changes: TreeChanges = {
@@ -73,7 +79,9 @@ class Comparison {
   #buffer: Bytes | null = null
   #visited = 0
 
-  constructor(disk: Disk, folder: string, { manifest, installedMs }: Baseline, hashing: Hashing) {
+  constructor(disk: Disk, folder: string, baseline: Baseline, hashing: Hashing) {
+    const { manifest, installedMs, intact = new Map<string, number>() } = baseline
+    this.#intact = intact
     this.#disk = disk
     this.#folder = folder
     this.#installedMs = installedMs
@@ -124,10 +132,16 @@ class Comparison {
     const file = `${this.#folder}/${path}`
     const stats = lstatSync(file)
     const isRecent = stats.mtimeMs >= this.#installedMs
+    const isKnown =
+      this.#hashing === 'changed'
+        ? this.#intact.get(path) === stats.ctimeMs
+        : this.#hashing === 'recent' && !isRecent
     const isSame =
       stats.size === size &&
-      ((!isRecent && this.#hashing === 'recent') ||
+      (isKnown ||
         equal(hash, await hashFile(this.#disk, file, size, (this.#buffer ??= alloc(MIB)))))
+    if (!isSame) this.#intact.delete(path)
+    else if (!isKnown) this.#intact.set(path, stats.ctimeMs)
     const { databases, modified, damaged } = this.#changes
     if (isSame) {
       if ((stats.mode & 0o6100) !== (exec ? 0o100 : 0)) damaged.push(path)

@@ -15,6 +15,7 @@ import { ManifestStore, type StoredManifest } from './manifests.ts'
 import { moveWithJournal, newRescuePath, removeEmptyFolders, whileWritable } from './rescue.ts'
 import { emptyCaches } from './runtime-caches.ts'
 import type { RunnerSet } from '../runner/runner-set.ts'
+import { HOUR } from '../../base/units.ts'
 
 export interface InstalledTreesDeps {
   readonly disk: Disk
@@ -34,6 +35,7 @@ export type Inspection = TreeChanges & StoredManifest
 export class InstalledTrees {
   readonly manifests: ManifestStore
   readonly #deps: InstalledTreesDeps
+  readonly #intact = new Map<string, Map<string, number>>()
 
   constructor(deps: InstalledTreesDeps) {
     this.#deps = deps
@@ -64,7 +66,16 @@ export class InstalledTrees {
     const { disk, home } = this.#deps
     const stored = await this.recordManifest(release)
     if (stored === null) return null
-    return { ...stored, ...(await compareTree(disk, home.tree(release), stored, hashing)) }
+    const baseline = { ...stored, intact: this.#intactFiles(release) }
+    return { ...stored, ...(await compareTree(disk, home.tree(release), baseline, hashing)) }
+  }
+
+  /** Kept for an hour, which covers a handover and its rollback. A disk can damage files silently. */
+  #intactFiles(release: string): Map<string, number> {
+    const files = this.#intact.get(release) ?? new Map<string, number>()
+    if (!this.#intact.has(release)) setTimeout(() => this.#intact.delete(release), HOUR).unref()
+    this.#intact.set(release, files)
+    return files
   }
 
   /**
@@ -74,7 +85,7 @@ export class InstalledTrees {
   async verify(release: string, startedMs = 0): Promise<void> {
     const { disk, home, log } = this.#deps
     const tree = home.tree(release)
-    const found = await this.inspect(release, 'all')
+    const found = await this.inspect(release, 'changed')
     if (found === null || !isComplete(found)) {
       throw new OtaError('HASH_MISMATCH', `"${tree}" does not have the signed tree digest`)
     }

@@ -91,6 +91,20 @@ test('a slow start is tolerated when rollback is impossible', (t) => {
   t.is(sim.routed, 'b')
 })
 
+test('the trial of an exclusive handover lasts its full time after a slow start', (t) => {
+  const plan = { handover: 'exclusive', warmMs: 2_000, observeMs: 8_000 } as const
+  for (const startMs of [4_000, 30_000]) {
+    const sim = installed(releaseA, { plan, start: { [releaseB]: 'silent' } })
+    upgrade(sim, releaseB)
+    sim.advance(startMs)
+    sim.dispatch({ tag: 'healthy', slot: 'b' })
+    sim.advance(9_999)
+    t.is(sim.pointer?.phase, 'trial')
+    sim.advance(1)
+    t.is(sim.pointer?.phase, 'committed')
+  }
+})
+
 test('S70 a version that never served is rolled back at its first exit', (t) => {
   const start = { [releaseB]: 'exit' } as const
   const sim = installed(releaseA, { plan: { handover: 'exclusive' }, start })
