@@ -4,8 +4,12 @@
 export const outboundSubnet = '10.213.236.0/25'
 /** Leads to the host's loopback interface. */
 export const hostAddress = '10.213.236.2'
+/** The names that Docker and Podman give it. */
+export const hostNames = ['host.docker.internal', 'host.containers.internal']
 /** Forwards to the host's name server. */
 export const nameServerAddress = '10.213.236.3'
+/** The addresses of containers. Link-local ones cannot hide a remote host, and clouds use others. */
+export const containerSubnet = '169.254.64.0/18'
 
 /**
  * The host's end of every link to a container. It is a private address, because web frameworks

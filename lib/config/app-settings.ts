@@ -20,6 +20,7 @@ export function localApp(
     env: app.env,
     ...(app.umask !== null && { umask: Number.parseInt(app.umask, 8) }),
     ...(app.allowActivate.length > 0 && { allowActivate: app.allowActivate }),
+    ...(app.hostPorts.length > 0 && { hostPorts: app.hostPorts }),
     listen: Object.fromEntries(listen),
     handover: app.handover,
     startTimeoutMs: app.startTimeout,

@@ -143,6 +143,8 @@ const ENV_KEYS: readonly (readonly [section: string | null, key: string, parse: 
   ['app', 'envFile', asText],
   ['app', 'listen', asList],
   ['app', 'addresses', asList],
+  ['app', 'allowContainer', asList],
+  ['app', 'hostPorts', (value) => value.match(/[^,\s]+/g)?.map(asNumber) ?? []],
   ['app', 'healthInterval', asText],
   ['app', 'handover', asText],
   ['app', 'startTimeout', asText],

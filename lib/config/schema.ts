@@ -57,6 +57,10 @@ const app = v.strictObject({
   user: orNull(trimmedString),
   // `activate` commands of data releases that run with the daemon's privileges, not the app user's.
   allowActivate: v.optional(v.array(trimmedString), []),
+  // The capabilities, devices and host folders that a container image may ask for.
+  allowContainer: v.optional(v.array(trimmedString), []),
+  // Ports of the host's loopback interface that an isolated container may reach.
+  hostPorts: v.optional(v.array(integer(1, 65_535)), []),
   umask: orNull(umask),
   env: v.optional(environment, {}),
   // NAME=value lines, merged into `env` when the configuration is read.

@@ -10,6 +10,8 @@ import type { Policy } from '../records/authority/policy.ts'
 import { isDataRelease } from '../records/ota-json/data-release.ts'
 import { imagesSince, isImageRelease } from '../records/ota-json/image-section.ts'
 import type { OtaJson } from '../records/ota-json/types.ts'
+import { isolationSince } from '../records/image/isolation.ts'
+import { isPlainEnv } from '../records/ota-json/commands.ts'
 
 interface Tree {
   readonly folder: string
@@ -28,6 +30,21 @@ interface NewerField {
 
 /** Newest version first. */
 const newerFields: readonly NewerField[] = [
+  {
+    version: isolationSince,
+    feature: 'image.isolated',
+    isUsed: ({ image }) => image?.isolation !== undefined
+  },
+  {
+    version: isolationSince,
+    feature: 'health.timeout',
+    isUsed: ({ health }) => 'timeoutMs' in health
+  },
+  {
+    version: isolationSince,
+    feature: 'a reserved or unusual name in env',
+    isUsed: ({ env }) => ![...env.keys()].every(isPlainEnv)
+  },
   { version: '0.8.0', feature: 'assets', isUsed: ({ assets }) => assets !== undefined },
   { version: imagesSince, feature: 'a container image', isUsed: isImageRelease },
   { version: '0.7.0', feature: 'activate', isUsed: ({ activate }) => activate !== undefined },

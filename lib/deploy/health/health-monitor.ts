@@ -1,12 +1,11 @@
 import type { Clock } from '../../base/ports.ts'
 import { inBackground } from '../../base/resource.ts'
-import { probeFailure, type ProbeTarget } from './health-probe.ts'
+import { probeFailure, type ProbeTarget, probeTimeoutMs } from './health-probe.ts'
 import type { RunSpec } from '../spec/runspec-format.ts'
 
 export type HealthChange = 'healthy' | 'unhealthy' | 'start-timeout'
 
 const startPollMs = 100
-const answerMsMax = 5_000
 const notReady = 'the app has not reported that it is ready'
 const notOwn = 'another program answered on its port'
 
@@ -82,7 +81,7 @@ export class HealthMonitor {
 
   async #poll(): Promise<void> {
     const { probes, intervalMs } = this.#spec
-    const timeoutMs = Math.min(answerMsMax, Math.max(1_000, intervalMs))
+    const timeoutMs = probeTimeoutMs(this.#spec)
     this.#polling = true
     const { isReady, isOpen } = this.#gate()
     const activeProbes = probes.filter(({ tag }) => isOpen || tag === 'alive' || tag === 'command')

@@ -25,6 +25,14 @@ const excerptMax = 200
 /** How long to wait for the body of an unexpected HTTP response. */
 const bodyWaitMs = 100
 
+/** How long a probe may take. */
+export function probeTimeoutMs(settings: {
+  readonly intervalMs: number
+  readonly timeoutMs?: number | undefined
+}): number {
+  return settings.timeoutMs ?? Math.min(5_000, Math.max(1_000, settings.intervalMs))
+}
+
 /** The status code of a possibly partial HTTP response, or null. */
 function parseStatus(response: string): number | null {
   const [, status] = /^HTTP\/1\.[01] (\d{3})[ \r]/.exec(response) ?? []

@@ -1,7 +1,12 @@
 import type { ChildProcess } from 'node:child_process'
 import type { Socket } from 'node:net'
 import { probeEnvironment } from '../spec/environment.ts'
-import { commandFailure, probeFailure, type ProbeTarget } from '../health/health-probe.ts'
+import {
+  commandFailure,
+  probeFailure,
+  type ProbeTarget,
+  probeTimeoutMs
+} from '../health/health-probe.ts'
 import type { ProcessExit } from '../../host/system/run-bounded.ts'
 import { openOutputPipes, type OutputPipes } from '../../host/system/output-pipes.ts'
 import { realClock } from '../../host/system/clock.ts'
@@ -14,7 +19,6 @@ import { interpretHookExit } from '../state/hook-verdict.ts'
 import type { AppIsolation } from './app-isolation.ts'
 import { ResourceMeter, overLimit } from './resource-meter.ts'
 import {
-  probeTimeoutMs,
   selfCheckMs,
   shadowProbeMs,
   type ObserverResult,
@@ -253,8 +257,8 @@ export class AppObserver {
   }
 
   async #probesPass(target: ProbeTarget): Promise<boolean> {
-    const { intervalMs, probes } = this.#job
-    const timeoutMs = probeTimeoutMs(intervalMs)
+    const { probes } = this.#job
+    const timeoutMs = probeTimeoutMs(this.#job)
     const refusedBefore = failedConnections()
     const failures = await Promise.all(
       probes.map(async (probe) => await probeFailure(this.#clock, probe, target, timeoutMs))

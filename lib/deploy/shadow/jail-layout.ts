@@ -158,6 +158,7 @@ export function observerJob(
     shadowProbe: spec.shadowProbe?.map(fill) ?? null,
     startTimeoutMs: spec.startTimeoutMs,
     intervalMs: spec.intervalMs,
+    timeoutMs: spec.timeoutMs,
     badForMs: spec.badForMs,
     windowMs: spec.shadow.windowMs,
     stop: { signal: spec.signal, graceMs: spec.stopTimeoutMs + spec.lingerMs + signalSlackMs },

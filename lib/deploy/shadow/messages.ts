@@ -5,6 +5,7 @@ import type { ObservedEgress } from '../../host/sandbox/egress/verdict.ts'
 import type { EgressMonitorOptions } from '../../host/sandbox/egress/monitor.ts'
 import type { PassOptions, SpawnOrder } from '../../host/launcher/types.ts'
 import type { Limits } from '../spec/runspec-format.ts'
+import { probeTimeoutMs } from '../health/health-probe.ts'
 
 /** Everything the observer needs to run a release. */
 export interface ShadowJob {
@@ -29,6 +30,7 @@ export interface ShadowJob {
   readonly shadowProbe: Argv | null
   readonly startTimeoutMs: number
   readonly intervalMs: number
+  readonly timeoutMs?: number | undefined
   readonly badForMs: number
   readonly windowMs: number
   /** The stop signal and grace period after the window. */
@@ -36,19 +38,14 @@ export interface ShadowJob {
   readonly limits: Limits
 }
 
-const answerMsMax = 5_000
 /** Timeouts of the self-check and the shadow probe. */
 export const selfCheckMs = 10_000
 export const shadowProbeMs = 60_000
 
-export function probeTimeoutMs(intervalMs: number): number {
-  return Math.min(answerMsMax, Math.max(1_000, intervalMs))
-}
-
 /** The sum of all timeouts of a shadow. */
 export function maxShadowMs(job: ShadowJob): number {
   const { startTimeoutMs, windowMs, badForMs, intervalMs, pass, shadowProbe, stop } = job
-  const probingMs = intervalMs + badForMs + 2 * probeTimeoutMs(intervalMs)
+  const probingMs = intervalMs + badForMs + 2 * probeTimeoutMs(job)
   const checksMs = (pass.level < 2 ? 0 : selfCheckMs) + (shadowProbe === null ? 0 : shadowProbeMs)
   return startTimeoutMs + windowMs + probingMs + checksMs + stop.graceMs
 }

@@ -54,6 +54,8 @@ export interface RunSpec {
   readonly passes: boolean
   readonly probes: readonly Probe[]
   readonly intervalMs: number
+  /** Set if the release chose one; see `probeTimeoutMs`. */
+  readonly timeoutMs?: number | undefined
   readonly badForMs: number
   /** 0: none. */
   readonly watchdogMs: number
@@ -155,6 +157,7 @@ const stored = json.object<Stored>({
   passes: ['passes', json.withDefault(json.boolean, false)],
   probes: ['probes', json.array(probe)],
   intervalMs: ['intervalMs', json.number],
+  timeoutMs: ['probeTimeoutMs', json.optional(json.number)],
   badForMs: ['badForMs', json.number],
   watchdogMs: ['watchdogMs', json.withDefault(json.number, 0)],
   handover: ['handover', json.oneOf('overlap', 'exclusive')],

@@ -30,6 +30,8 @@ export interface LocalApp {
   readonly umask?: number
   /** The `activate` commands that run with the daemon's privileges. */
   readonly allowActivate?: readonly string[]
+  /** Ports of the host's loopback interface that an isolated container may reach. */
+  readonly hostPorts?: readonly number[]
   /** `host:port` by listen name. */
   readonly listen: Readonly<Record<string, string>>
   readonly handover: 'auto' | 'overlap' | 'exclusive' | 'proxy'
@@ -133,6 +135,7 @@ export function mergeRunSpec(candidate: Candidate, local: LocalApp): RunSpec {
       .map((probe) => (probe.tag === 'http' ? withInheritedHeaders(probe, health.probe) : probe))
       .map((probe) => withProxyProtocol(probe, ota)),
     intervalMs: Math.min(health.intervalMs, local.healthIntervalMs ?? Infinity),
+    ...(health.timeoutMs !== undefined && { timeoutMs: health.timeoutMs }),
     badForMs: health.badForMs,
     watchdogMs: health.watchdogMs,
     ...handoverSettings(candidate, local),

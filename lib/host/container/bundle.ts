@@ -1,11 +1,16 @@
 /** Assembles a container's root file system and runc bundle, in the starter's mount namespace. */
 import * as fs from 'node:fs'
-import { hostname } from 'node:os'
 import { basename, join } from 'node:path'
 import { readLimit } from '../system/proc.ts'
 import { findInRoot, readInRoot } from './image-root.ts'
 import { withInit } from './init.ts'
-import { bundleFolder, containerId, containerPaths, writableFolder } from './job.ts'
+import {
+  bundleFolder,
+  containerId,
+  containerPaths,
+  writableFolder,
+  containerHostname
+} from './job.ts'
 import type { BindMount, ContainerJob } from './job.ts'
 import { useLayer } from './layer.ts'
 import { networkFiles } from './network-files.ts'
@@ -13,6 +18,8 @@ import { mountOverlay } from './overlay.ts'
 import { runtimeConfig } from './runtime-config.ts'
 import { resolveUser } from './user.ts'
 import { mountVolumes } from './volumes.ts'
+import { OtaError } from '../../base/errors.ts'
+import { deniedToContainer } from './permissions.ts'
 
 const defaultPath = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
 
@@ -21,16 +28,21 @@ export async function createBundle(
   job: ContainerJob,
   command: { readonly argv: readonly string[]; readonly env: Readonly<Record<string, string>> }
 ): Promise<boolean> {
+  const { isolation } = job.image
+  const denial = isolation && deniedToContainer(job.home, isolation)
+  if (denial) throw new OtaError('NO_PERMISSION', `${denial.text}; ${denial.remedy}`)
   const bundle = bundleFolder(job)
+  const hostname = containerHostname(job)
   const root = await mountRoot(job, join(bundle, 'root'))
   const user = resolveUser(job.image.user, {
     passwd: readInRoot(root, '/etc/passwd'),
     group: readInRoot(root, '/etc/group')
   })
   const mounts = [
-    ...networkMounts(bundle),
+    ...networkMounts(bundle, hostname),
     ...nodeMounts(job),
     ...(await mountVolumes(job, { bundle, root, user })),
+    ...(isolation?.mounts ?? []),
     ...(job.mounts ?? [])
   ]
   const { argv, env, hasShell } = withInit(command, (path) => findInRoot(root, path) !== null)
@@ -40,12 +52,13 @@ export async function createBundle(
     id: containerId(job),
     root,
     argv,
-    env: { PATH: defaultPath, HOSTNAME: hostname(), ...env },
+    env: { PATH: defaultPath, HOSTNAME: hostname, ...env },
     workdir: job.image.workdir,
     user: { ...user, groups: [...user.groups, job.configGroup ?? user.gid] },
     umask: job.umask,
     limits: { ...job.limits, nofile: nofile === null ? null : Math.min(nofile, nofileHard) },
-    hostname: hostname(),
+    hostname,
+    isolation,
     mounts
   })
   fs.writeFileSync(join(bundle, 'config.json'), JSON.stringify(config), { mode: 0o600 })
@@ -73,8 +86,8 @@ async function mountRoot({ home, name, release }: ContainerJob, root: string): P
   return root
 }
 
-function networkMounts(bundle: string): readonly BindMount[] {
-  return Object.entries(networkFiles(hostname())).map(([name, text]) => {
+function networkMounts(bundle: string, hostname: string): readonly BindMount[] {
+  return Object.entries(networkFiles(hostname)).map(([name, text]) => {
     const source = join(bundle, name)
     fs.writeFileSync(source, text, { mode: 0o644 })
     return { source, destination: `/etc/${name}`, isWritable: true }

@@ -43,11 +43,12 @@ export function appVariables(env: NodeJS.ProcessEnv): Environment {
 export async function runInContainer(
   job: ContainerJob,
   argv: readonly string[],
-  bounds: Omit<RunBounds, 'cwd' | 'uid' | 'gid'>
+  bounds: Omit<RunBounds, 'cwd' | 'uid' | 'gid'>,
+  prefix: readonly string[] = []
 ): Promise<CommandResult> {
   const command = containerCommand(job, argv, bounds.env)
   try {
-    return await runBounded(command.argv, { ...bounds, cwd: '/', env: command.env })
+    return await runBounded([...prefix, ...command.argv], { ...bounds, cwd: '/', env: command.env })
   } finally {
     await removeContainer(job)
   }

@@ -1,8 +1,10 @@
 /** What a container is started from, and where its files are kept. */
 import { createHash } from 'node:crypto'
 import { statSync } from 'node:fs'
+import { hostname } from 'node:os'
 import { join } from 'node:path'
 import type { Limits } from '../sandbox/privileges/limits.ts'
+import type { HostMount, Isolation } from '../../records/image/isolation.ts'
 
 /** At most one container of a home has a given name. */
 export interface ContainerName {
@@ -19,13 +21,10 @@ export interface ImageOptions {
   readonly volumes: readonly string[]
   /** What the container receives when its starter gets SIGTERM. */
   readonly stopSignal: string
+  readonly isolation?: Isolation | undefined
 }
 
-export interface BindMount {
-  readonly source: string
-  readonly destination: string
-  readonly isWritable: boolean
-}
+export type BindMount = HostMount
 
 export interface ContainerJob extends ContainerName {
   readonly release: string
@@ -85,6 +84,15 @@ export function bundleFolder({ home, name }: ContainerName): string {
 /** Unique on the host. It names the container for runc, and its cgroup. */
 export function containerId({ home, name }: ContainerName): string {
   return `upswell-${homeId(home)}-${name}`
+}
+
+/**
+ * Workers name themselves by host name and PID, so two isolated versions that overlap need different
+ * names. With volumes the name stays the same, since some programs file their data under it.
+ */
+export function containerHostname({ name, image }: ContainerJob): string {
+  if (image.isolation === undefined) return hostname()
+  return `${hostname().replace(/\..*/, '').slice(0, 47)}-${image.volumes.length > 0 ? 'app' : name}`
 }
 
 /** The same for every path to a home, and after the home is renamed. */

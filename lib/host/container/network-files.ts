@@ -1,29 +1,35 @@
 /** A container's name resolution, which follows the host's. */
 import { existsSync, readFileSync } from 'node:fs'
-import { containerLink, hostAddress, nameServerAddress } from '../../base/container-addresses.ts'
-import { readProc } from '../system/proc.ts'
+import { networkInterfaces } from 'node:os'
+import {
+  containerLink,
+  hostAddress,
+  nameServerAddress,
+  hostNames
+} from '../../base/container-addresses.ts'
 
-/** The names that Docker and Podman give the host. */
-const hostNames = 'host.docker.internal host.containers.internal'
 /** libc ignores any further ones. */
 const nameServersMax = 3
 
 export interface HostNetwork {
   readonly resolvConf: string
   readonly hosts: string
-  /** Whether the container has a namespace of its own, where the host's loopback is out of reach. */
-  readonly isSeparate: boolean
+  /** Where the proxy reaches a container that has a namespace of its own; otherwise null. */
+  readonly address: string | null
 }
 
 /** The text of a container's name resolution files, by their name in `/etc`. */
 export function networkFiles(
   hostname: string,
-  { resolvConf, hosts, isSeparate }: HostNetwork = readHostNetwork()
+  { resolvConf, hosts, address }: HostNetwork = readHostNetwork()
 ): Readonly<Record<string, string>> {
-  const own = `127.0.0.1 localhost\n::1 localhost\n127.0.1.1 ${hostname}\n`
+  const isSeparate = address !== null
+  const own = `127.0.0.1 localhost\n::1 localhost\n${address ?? '127.0.1.1'} ${hostname}\n`
+  // A server that listens on its own name must get that address alone.
+  const others = hosts.replaceAll(/\S+/g, (word) => (isSeparate && word === hostname ? '' : word))
   return {
     'resolv.conf': isSeparate ? forwardedResolvConf(resolvConf) : resolvConf,
-    hosts: `${hosts}\n${own}${isSeparate ? hostAddress : '127.0.0.1'} ${hostNames}\n`,
+    hosts: `${others}\n${own}${isSeparate ? hostAddress : '127.0.0.1'} ${hostNames.join(' ')}\n`,
     hostname: `${hostname}\n`
   }
 }
@@ -41,7 +47,8 @@ function readHostNetwork(): HostNetwork {
   return {
     resolvConf: `${readHostFile('/etc/resolv.conf')}\n`,
     hosts: readHostFile('/etc/hosts'),
-    isSeparate: readProc('net/dev').includes(`${containerLink}:`)
+    address:
+      networkInterfaces()[containerLink]?.find(({ family }) => family === 'IPv4')?.address ?? null
   }
 }
 

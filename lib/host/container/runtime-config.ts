@@ -1,9 +1,14 @@
 /** Builds the `config.json` that runc creates a container from. */
-import { existsSync } from 'node:fs'
+import { existsSync, statSync } from 'node:fs'
 import type { Limits } from '../sandbox/privileges/limits.ts'
 import type { BindMount } from './job.ts'
 import { seccompProfile } from './seccomp.ts'
 import type { ContainerUser } from './user.ts'
+import {
+  basicCapabilities,
+  dockerCapabilities,
+  type Isolation
+} from '../../records/image/isolation.ts'
 
 export interface RuntimeOptions {
   readonly id: string
@@ -16,27 +21,15 @@ export interface RuntimeOptions {
   readonly limits: Limits
   readonly hostname: string
   readonly mounts: readonly BindMount[]
+  readonly isolation?: Isolation | undefined
 }
-
-/** What an entrypoint needs to hand files to another user, become that user and signal it. */
-const capabilities = [
-  'CAP_CHOWN',
-  'CAP_DAC_OVERRIDE',
-  'CAP_FOWNER',
-  'CAP_KILL',
-  'CAP_NET_BIND_SERVICE',
-  'CAP_SETGID',
-  'CAP_SETPCAP',
-  'CAP_SETUID'
-]
 
 const systemMounts = [
   ['/proc', 'proc', 'nodev,noexec'],
   ['/sys', 'sysfs', 'nodev,noexec,ro'],
   ['/sys/fs/cgroup', 'cgroup', 'nodev,noexec,ro'],
-  ['/dev', 'tmpfs', 'mode=755,size=1m'],
-  ['/dev/pts', 'devpts', 'noexec,newinstance,ptmxmode=666,mode=620'],
-  // Its size is left to the memory limit, as for a process.
+  ['/dev', 'tmpfs', 'mode=755,size=64m'],
+  ['/dev/pts', 'devpts', 'noexec,newinstance,ptmxmode=666,mode=620,gid=5'],
   ['/dev/shm', 'tmpfs', 'nodev,noexec,mode=1777'],
   ['/dev/mqueue', 'mqueue', 'nodev,noexec']
 ] as const
@@ -51,25 +44,36 @@ const maskedPaths = [
 const readonlyPaths = inFolder('/proc', 'bus driver dynamic_debug fs irq mtrr sys sysrq-trigger')
 
 export function runtimeConfig(options: RuntimeOptions): object {
-  const { id, root, hostname, limits } = options
+  const { id, root, hostname, limits, isolation } = options
+  const capabilities = isolation
+    ? [...dockerCapabilities, ...isolation.capabilities]
+    : basicCapabilities
+  const devices = isolation?.devices.map(hostDevice) ?? []
+  const shmSize = isolation ? [`size=${isolation.shmBytes}`] : []
   return {
     ociVersion: '1.0.2',
     root: { path: root },
     hostname,
-    process: processConfig(options),
+    process: processConfig(
+      options,
+      capabilities.map((name) => `CAP_${name}`)
+    ),
     mounts: [
       ...systemMounts.map(([destination, type, flags]) => ({
         destination,
         type,
         source: type,
-        options: ['nosuid', ...flags.split(',')]
+        options: ['nosuid', ...flags.split(','), ...(destination === '/dev/shm' ? shmSize : [])]
       })),
-      ...options.mounts.map(({ source, destination, isWritable }) => ({
-        destination,
-        type: 'bind',
-        source,
-        options: ['bind', 'private', 'nosuid', 'nodev', isWritable ? 'rw' : 'ro']
-      }))
+      // A mount must follow any that contains it.
+      ...options.mounts
+        .toSorted((a, b) => a.destination.length - b.destination.length)
+        .map(({ source, destination, isWritable }) => ({
+          destination,
+          type: 'bind',
+          source,
+          options: ['bind', 'private', 'nosuid', 'nodev', isWritable ? 'rw' : 'ro']
+        }))
     ],
     linux: {
       namespaces: [
@@ -79,15 +83,19 @@ export function runtimeConfig(options: RuntimeOptions): object {
       ],
       // Relative, so that the container stays inside the node's systemd unit.
       cgroupsPath: id,
-      resources: resources(limits),
+      devices,
+      resources: resources(limits, devices),
       maskedPaths,
       readonlyPaths,
-      seccomp: seccompProfile()
+      seccomp: seccompProfile(capabilities)
     }
   }
 }
 
-function processConfig({ argv, env, workdir, user, umask, limits }: RuntimeOptions): object {
+function processConfig(
+  { argv, env, workdir, user, umask, limits }: RuntimeOptions,
+  capabilities: readonly string[]
+): object {
   const { uid, gid, groups, home } = user
   const held = uid === 0 ? capabilities : []
   const { nofile } = limits
@@ -105,11 +113,40 @@ function processConfig({ argv, env, workdir, user, umask, limits }: RuntimeOptio
   }
 }
 
-function resources({ memory, pids }: Limits): object {
+interface Device {
+  readonly type: string
+  readonly major: number
+  readonly minor: number
+}
+
+function hostDevice(path: string): Device & Record<string, unknown> {
+  const stats = statSync(path)
+  const { rdev, mode, uid, gid } = stats
+  const numbers = { major: (rdev >>> 8) & 0xfff, minor: (rdev & 0xff) | ((rdev >>> 12) & 0xfff00) }
+  return {
+    path,
+    type: stats.isBlockDevice() ? 'b' : 'c',
+    ...numbers,
+    fileMode: mode & 0o777,
+    uid,
+    gid
+  }
+}
+
+function resources({ memory, pids }: Limits, devices: readonly Device[]): object {
   const isUnified = existsSync('/sys/fs/cgroup/cgroup.controllers')
   return {
     // runc adds the harmless ones, such as `/dev/null`.
-    devices: [{ allow: false, access: 'rwm' }],
+    devices: [
+      { allow: false, access: 'rwm' },
+      ...devices.map(({ type, major, minor }) => ({
+        allow: true,
+        type,
+        major,
+        minor,
+        access: 'rwm'
+      }))
+    ],
     ...(memory !== null && { memory: { limit: memory } }),
     // An OOM kill takes down the whole app, not one of its processes.
     ...(memory !== null && isUnified && { unified: { 'memory.oom.group': '1' } }),

@@ -7,7 +7,7 @@ import { errnoOf } from '../system/system-errors.ts'
 const pollMs = 20
 const { SIGKILL, SIGTERM } = constants.signals
 /** `SIGRTMIN` as programs built with glibc see it. */
-const firstRealTime = 34
+const [firstRealTime, lastRealTime] = [34, 64]
 
 export interface InitProcess {
   /** On the host. */
@@ -18,8 +18,10 @@ export interface InitProcess {
 
 /** SIGTERM for an unknown name. */
 export function signalNumber(name: string): number {
-  const realTime = /^SIGRTMIN(?:\+(\d\d?))?$/.exec(name)
-  if (realTime !== null) return firstRealTime + Number(realTime[1] ?? 0)
+  const [, base, offset = 0] = /^SIG(RTMIN|RTMAX|(?=\d))([+-]?\d+)?$/.exec(name) ?? []
+  const number =
+    Number(offset) + (base === 'RTMIN' ? firstRealTime : base === 'RTMAX' ? lastRealTime : 0)
+  if (number >= 1 && number <= lastRealTime) return number
   return new Map<string, number>(Object.entries(constants.signals)).get(name) ?? SIGTERM
 }
 

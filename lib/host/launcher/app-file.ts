@@ -39,7 +39,8 @@ const containerNames: Names<ContainerOrder> = {
   user: 'user',
   workdir: 'workdir',
   volumes: 'volumes',
-  stopSignal: 'stopSignal'
+  stopSignal: 'stopSignal',
+  isolation: 'isolation'
 }
 const passNames: Names<PassOptions> = {
   level: 'level',

@@ -23,7 +23,7 @@ const lingerMs = 1_000
 
 /** Resolves with an errno on failure, and writes the cause to the app's `output`. */
 export async function openAppNetwork(
-  { ports: names, containerPorts, signal }: SpawnOrder,
+  { ports: names, containerPorts, container, signal }: SpawnOrder,
   output: (bytes: Uint8Array) => void
 ): Promise<AppNetwork | string> {
   if (containerPorts === undefined) {
@@ -32,11 +32,12 @@ export async function openAppNetwork(
     return { address: { ports }, enter: [], attach: noop, close: noop }
   }
   const report = (text: string): void => output(Buffer.from(`ota-node: ${text}\n`))
-  const namespace = await NetworkNamespace.create()
+  const namespace = await NetworkNamespace.create(container?.isolation)
   if (typeof namespace === 'string') {
     report(`cannot set up the container's network: ${namespace}`)
     return noNetworkErrno
   }
+  if (container?.isolation) await namespace.forward()
   // In case spawning throws.
   const unused = setTimeout(() => namespace.close(), lingerMs * 60).unref()
   return {

@@ -82,8 +82,7 @@ export class Confinement {
   ): Confine | string {
     if (!support.isRoot) return 'EPERM'
     const { release, gen, limits = noLimits, umask = defaultUmask } = order
-    const { user, workdir, volumes, stopSignal } = order.container
-    const image = { user, workdir, volumes, stopSignal }
+    const { argv: _, ...image } = order.container
     const home = this.#home
     const state = join(home, 'state', gen)
     const configGroup = this.#user?.gid ?? null

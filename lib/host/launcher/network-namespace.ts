@@ -1,18 +1,67 @@
 /**
- * A network namespace for one container. Proxies and probes reach it over a veth pair, and its own
- * connections leave through slirp4netns, so the host needs no forwarding and no firewall rule.
+ * A network namespace for one container. Proxies and probes reach it over a veth pair. Its own
+ * connections leave through slirp4netns, which needs nothing from the host's firewall, or for an
+ * isolated container over the veth pair while the host forwards them.
  */
 import { spawn, type ChildProcessWithoutNullStreams } from 'node:child_process'
 import { randomInt } from 'node:crypto'
-import { containerLink, outboundSubnet, proxyAddress } from '../../base/container-addresses.ts'
+import { setTimeout as sleep } from 'node:timers/promises'
+import {
+  containerLink,
+  outboundSubnet,
+  proxyAddress,
+  hostAddress,
+  nameServerAddress
+} from '../../base/container-addresses.ts'
 import { systemPath } from '../sandbox/jail/system-mounts.ts'
 import { signalGroup } from '../system/signal-group.ts'
+import { noop } from '../../base/noop.ts'
+import type { Isolation } from '../../records/image/isolation.ts'
+import { forwarding, succeeds } from './forwarding.ts'
 
-/** 169.254.64.0/18. Link-local addresses cannot hide a remote host, and cloud services use others. */
+/** The size of `containerSubnet`. */
 const addressCount = 64 * 256
 const addressTakenCode = 98
 const attemptsMax = 5
 const setupMs = 30_000
+const forwardingCheckMs = 10_000
+const [gatewayAddress, outboundAddress] = [100, 101].map((last) =>
+  hostAddress.replace(/\d+$/, `${last}`)
+)
+
+const slirp = `$host slirp4netns --configure --cidr=${outboundSubnet} --mtu=65520 --enable-sandbox \\
+  --enable-seccomp --exit-fd=3 --ready-fd=4 $$ eth0 3<&0 4>&1 >/dev/null`
+
+/**
+ * Runs in a namespace between an isolated container and slirp4netns, and passes on only the named
+ * ports of the host's loopback interface. Raw sockets could evade a filter inside the container.
+ */
+const gatewayScript = `
+set -eu
+container=$1 host=$2
+shift 2
+ip tuntap add eth0 mode tap
+# Linux reports the carrier at once only if both ends differ in their index.
+ip link add inner index 9 mtu 65520 type veth peer name eth0 mtu 65520 netns "$container"
+cd /proc/sys/net/ipv4
+echo 1 | tee ip_forward conf/eth0/proxy_arp >/dev/null
+echo 0 | tee icmp_ratelimit neigh/eth0/proxy_delay >/dev/null
+ip -batch - <<END
+address add ${gatewayAddress} peer ${outboundAddress} dev inner
+link set inner up
+rule add iif inner to ${outboundSubnet} prohibit priority 2
+rule add to ${nameServerAddress} dport 53 lookup main priority 1
+$(for port; do echo rule add to ${hostAddress} ipproto 6 dport $port lookup main priority 1; done)
+END
+nsenter --net=/proc/$container/ns/net ip -batch - <<END
+link set lo up
+address add ${outboundAddress} peer ${gatewayAddress} dev eth0
+link set eth0 up
+route add ${outboundSubnet} via ${gatewayAddress}
+route add default via ${gatewayAddress} metric 2
+END
+${slirp}
+`
 
 /**
  * Runs in the new namespace. The name of the link reserves its address. slirp4netns writes to
@@ -25,6 +74,7 @@ ip link add ${containerLink} type veth peer name "$link" netns "$3" ||
   { ! $host ip link show "$link" >/dev/null 2>&1 || exit ${addressTakenCode}; exit 1; }
 trap 'ip link delete ${containerLink}' EXIT
 echo 0 > /proc/sys/net/ipv4/ip_unprivileged_port_start
+echo 0 2147483647 > /proc/sys/net/ipv4/ping_group_range || :
 ip -batch - <<END
 address add $address peer ${proxyAddress} dev ${containerLink} scope link
 link set ${containerLink} up
@@ -33,9 +83,16 @@ $host ip -batch - <<END
 address add ${proxyAddress} peer $address dev $link scope link
 link set $link up
 END
-$host slirp4netns --configure --cidr=${outboundSubnet} --mtu=65520 --enable-sandbox \\
-  --enable-seccomp --exit-fd=3 --ready-fd=4 $$ eth0 3<&0 4>&1 >/dev/null
+# The sandbox of slirp4netns shows only these two folders.
+case $(realpath -m /etc/resolv.conf) in /etc/* | /run/*) ;; *)
+  servers=$(cat /etc/resolv.conf || :)
+  mount -n -t tmpfs upswell /etc
+  echo "$servers" > /etc/resolv.conf
+esac
+if [ -n "$4" ]; then unshare --net sh -c "$4" sh $$ "$host" $5; else ${slirp}; fi
 `
+
+type Isolated = Pick<Isolation, 'hostPorts'>
 
 export class NetworkNamespace {
   /** The container's address, as the host reaches it. */
@@ -44,7 +101,7 @@ export class NetworkNamespace {
   readonly ended: Promise<string>
   readonly #holder: ChildProcessWithoutNullStreams
 
-  private constructor(index: number) {
+  private constructor(index: number, isolation: Isolated | undefined) {
     this.host = `169.254.${64 + (index >> 8)}.${index & 0xff}`
     // Where /tmp is a shared mount, as under systemd, slirp4netns would mount over the host's.
     const namespaces = ['--net', '--mount', '--propagation', 'slave']
@@ -56,7 +113,8 @@ export class NetworkNamespace {
       'sh',
       `upswell${index}`,
       this.host,
-      `${process.pid}`
+      `${process.pid}`,
+      ...(isolation ? [gatewayScript, isolation.hostPorts.join(' ')] : [''])
     ]
     const holder = spawn('unshare', args, { detached: true, env: { PATH: systemPath } })
     this.#holder = holder
@@ -73,10 +131,11 @@ export class NetworkNamespace {
 
   /** Resolves with the reason if the host cannot provide one. */
   static async create(
+    isolation?: Isolated,
     pick = (): number => randomInt(addressCount)
   ): Promise<NetworkNamespace | string> {
     for (let attempt = 1; ; attempt++) {
-      const namespace = new NetworkNamespace(pick())
+      const namespace = new NetworkNamespace(pick(), isolation)
       const failure = await namespace.#setupFailure()
       if (failure === null) return namespace
       if (namespace.#holder.exitCode !== addressTakenCode || attempt === attemptsMax) return failure
@@ -88,10 +147,27 @@ export class NetworkNamespace {
     return ['nsenter', `--net=/proc/${this.#holder.pid}/ns/net`, '--']
   }
 
+  /** Routes outbound traffic through the host, until a change of its firewall prevents that. */
+  async forward(): Promise<void> {
+    const target = ['default', 'via', proxyAddress, 'src', this.host, 'metric', '1']
+    const route = async (action: string): Promise<boolean> =>
+      await succeeds([...this.enter, 'ip', 'route', action, ...target])
+    const watch = async (): Promise<void> => {
+      do await sleep(forwardingCheckMs, null, { ref: false })
+      while (this.#isOpen && (await forwarding('check')))
+      if (this.#isOpen) await route('delete')
+    }
+    if ((await forwarding('enable')) && this.#isOpen && (await route('add'))) watch().catch(noop)
+  }
+
+  get #isOpen(): boolean {
+    return this.#holder.exitCode === null && this.#holder.signalCode === null
+  }
+
   /** The kernel removes the link once the last process has left and its data is delivered. */
   close(): void {
-    const { pid, exitCode, signalCode } = this.#holder
-    if (pid !== undefined && exitCode === null && signalCode === null) signalGroup(pid, 'SIGKILL')
+    const { pid } = this.#holder
+    if (pid !== undefined && this.#isOpen) signalGroup(pid, 'SIGKILL')
   }
 
   async #setupFailure(): Promise<string | null> {

@@ -6,6 +6,7 @@ import { stopSignals } from './types.ts'
 import type { ContainerOrder, PassOptions, ServingMode, SpawnOrder } from './types.ts'
 import { defaultPassOptions } from './start-process.ts'
 import type { ShutdownOptions } from './slot.ts'
+import type { Isolation } from '../../records/image/isolation.ts'
 
 export type Request = Readonly<Record<string, unknown>>
 
@@ -94,7 +95,27 @@ function parseContainer(value: unknown): ContainerOrder {
     user: requireString(fields, 'user'),
     workdir: requireString(fields, 'workdir'),
     volumes: parseStrings(fields['volumes']),
-    stopSignal: requireString(fields, 'stopSignal')
+    stopSignal: requireString(fields, 'stopSignal'),
+    ...('isolation' in fields && { isolation: parseIsolation(fields['isolation']) })
+  }
+}
+
+/** The starter refuses whatever the operator has not allowed. */
+function parseIsolation(value: unknown): Isolation {
+  const { hostPorts, capabilities, devices, mounts, shmBytes } = fieldsOf(value, 'isolation')
+  return {
+    hostPorts: Object.values(parsePorts(hostPorts)),
+    capabilities: parseStrings(capabilities),
+    devices: parseStrings(devices),
+    mounts: Object.values(fieldsOf(mounts, 'mounts')).map((item) => {
+      const mount = fieldsOf(item, 'mount')
+      const [source, destination] = [
+        requireString(mount, 'source'),
+        requireString(mount, 'destination')
+      ]
+      return { source, destination, isWritable: mount['isWritable'] === true }
+    }),
+    shmBytes: Number(shmBytes)
   }
 }
 

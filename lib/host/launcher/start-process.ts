@@ -82,8 +82,11 @@ export function startProcess(options: StartOptions): Started {
   const command = (order.container ?? order).argv.map(fill)
   const needsPid = count > 0 && order.container === undefined
   const inner = needsPid ? ['/bin/sh', '-c', exportPid, 'sh', ...command] : command
+  const [own, portEnv] = [expandEnv(order.env, fill), portVariables(order.ports, ports)]
+  // As under Docker, an isolated container keeps a `PORT` of its own.
+  const withPorts = order.container?.isolation ? { ...portEnv, ...own } : { ...own, ...portEnv }
   const context = {
-    env: { ...expandEnv(order.env, fill), ...variables(options, count) },
+    env: { ...withPorts, ...variables(options, count) },
     descriptors: inherited(() => 0).length
   }
   const { argv, env = context.env, uid, gid, tag } = confine(inner, context)
@@ -145,7 +148,7 @@ function spareRounds(
 }
 
 function variables(
-  { order, ports, incarnation }: StartOptions,
+  { order, incarnation }: StartOptions,
   count: number
 ): Readonly<Record<string, string>> {
   const pass = order.pass ?? defaultPassOptions
@@ -153,7 +156,6 @@ function variables(
   const spares = spareRounds(pass, () => 0).map((_, index) => stream + 1 + index)
   const names = pass.sockets.map(({ name }) => name)
   return {
-    ...portVariables(order.ports, ports),
     OTA_INCARNATION: String(incarnation),
     ...(count === 0 ? {} : { LISTEN_FDS: String(count), LISTEN_FDNAMES: names.join(':') }),
     ...(pass.level === 2 ? { OTA_FD: String(stream) } : {}),

@@ -28,6 +28,8 @@ export interface LaunchConfig {
   readonly user?: AppUser | null
   /** Allowed `host:port` values; any by default. */
   readonly addresses?: readonly string[] | null
+  /** `[app] allowContainer`. A launcher that cannot isolate containers never has it. */
+  readonly allowContainer?: readonly string[]
   /** Time for the app to stop at shutdown; 55 s by default. */
   readonly stopMs?: number
   /** Enables self-update of the daemon. */

@@ -24,6 +24,7 @@ const digest = v.pipe(v.string(), v.regex(/^(?:sha256:[0-9a-f]{64}|sha512:[0-9a-
 /** Docker writes null for whatever is not set. */
 const text = v.nullish(v.pipe(v.string(), v.regex(/^[^\0]*$/)), '')
 const texts = v.nullish(v.array(text), [])
+const count = v.nullish(v.number(), 0)
 const keys = v.pipe(v.nullish(v.record(v.string(), v.unknown()), {}), v.transform(Object.keys))
 const platform = { os: text, architecture: text, variant: text }
 
@@ -59,7 +60,16 @@ export const configSchema = v.object({
       StopSignal: text,
       Volumes: keys,
       ExposedPorts: keys,
-      Healthcheck: v.nullish(v.object({ Test: texts, StartPeriod: v.nullish(v.number(), 0) }), {})
+      Healthcheck: v.nullish(
+        v.object({
+          Test: texts,
+          Interval: count,
+          Timeout: count,
+          StartPeriod: count,
+          Retries: count
+        }),
+        {}
+      )
     }),
     {}
   )

@@ -73,14 +73,21 @@ export async function stageImage(
     const { files, image } = await readingImage(input, () =>
       select(operation, publisher, { location, local, platform, work })
     )
-    const sidecars = (found ?? (await offerOtaJson(request, image, local))).files
+    const { files: sidecars, otaJson } = found ?? (await offerOtaJson(request, image, local))
+    const isIsolated = Boolean(otaJson.image?.isolation)
     if (found !== null) operation.out.detail(`using ${found.path}`)
     for (const text of image.skipped) operation.out.note(`left out of the release: ${text}`)
     const trees: ImageTree[] = []
     let lastLayer: string | undefined
     for (const [name, build] of image.builds) {
       const staged = await readingImage(input, () =>
-        stageBuild(operation, publisher, { files, build, sidecars, scratch: `${work}/new` })
+        stageBuild(operation, publisher, {
+          files,
+          build,
+          sidecars,
+          isIsolated,
+          scratch: `${work}/new`
+        })
       )
       lastLayer = staged.layers.at(-1)
       trees.push({

@@ -26,6 +26,7 @@ interface StageRequest {
   readonly build: Build
   /** `ota.json` and `params.json`. */
   readonly sidecars: ReadonlyMap<string, Bytes>
+  readonly isIsolated: boolean
   /** A path that does not exist, in the home. */
   readonly scratch: string
 }
@@ -46,7 +47,7 @@ export async function stageBuild(
   const { disk, paths } = publisher
   const { build, sidecars, scratch } = request
   const { root, layers } = await applyLayers(operation, publisher, request)
-  const plan = planTree(root.list())
+  const plan = planTree(root.list(), request.isIsolated)
   if (plan.entries.length > treeEntriesMax) throw tooManyEntries(plan.entries.length)
   const metadata = encodeImageMetadata({
     config: toImageConfig(build.config),

@@ -15,7 +15,7 @@ import { hash } from '../../trust/hash.ts'
 import { badImage, showPath } from './errors.ts'
 import type { FileNode } from './flatten.ts'
 
-const setIdBits = 0o6000
+const [setIdBits, setGroupBit] = [0o6000, 0o2000]
 const capabilities = 'security.capability'
 /** They describe the machine that built the image. */
 const hostAttribute = /^(?:security\.selinux|com\.apple\.|(?:trusted|user)\.(?:fuse)?overlay)/
@@ -30,8 +30,14 @@ export interface TreePlan {
   readonly losses: Losses
 }
 
-/** `nodes` are sorted. The result depends on nothing else, so that signers get the same tree. */
-export function planTree(nodes: readonly (readonly [string, FileNode])[]): TreePlan {
+/**
+ * `nodes` are sorted. The result depends only on the arguments, so that signers get the same tree.
+ * Nodes that cannot isolate containers reject a folder with the setgid bit.
+ */
+export function planTree(
+  nodes: readonly (readonly [string, FileNode])[],
+  isIsolated = false
+): TreePlan {
   const entries: ImageEntry[] = []
   const files = new Map<FileNode, string>()
   const firstPaths = new Map<FileNode, string>()
@@ -41,13 +47,14 @@ export function planTree(nodes: readonly (readonly [string, FileNode])[]): TreeP
   )
   for (const [name, node] of nodes) {
     const { type, target, uid, gid, size } = node.header
-    for (const loss of lossesOf(node)) losses[loss].push(name)
+    const modeBits = imageModeBits | (isIsolated && type === 'folder' ? setGroupBit : 0)
+    for (const loss of lossesOf(node, modeBits)) losses[loss].push(name)
     if (type === 'special') continue
     if ([uid, gid].some((id) => id < 0 || id > imageIdMax))
       throw badImage(`${showPath(name)} has an invalid owner`)
     const path = fromChars(name)
     const inode = { path, uid, gid, mtime: Math.min(Math.max(node.header.mtime, 0), imageTimeMax) }
-    const mode = node.header.mode & imageModeBits
+    const mode = node.header.mode & modeBits
     const first = firstPaths.get(node)
     if (type === 'folder') entries.push({ tag: 'folder', ...inode, mode })
     else if (type === 'symlink')
@@ -69,10 +76,13 @@ export function planTree(nodes: readonly (readonly [string, FileNode])[]): TreeP
   return { entries, files, losses }
 }
 
-function lossesOf({ header: { type, mode, attributes } }: FileNode): readonly (keyof Losses)[] {
+function lossesOf(
+  { header: { type, mode, attributes } }: FileNode,
+  modeBits: number
+): readonly (keyof Losses)[] {
   if (type === 'special') return ['devices']
   const found: (keyof Losses)[] = []
-  if (type !== 'symlink' && (mode & setIdBits) !== 0) found.push('setId')
+  if (type !== 'symlink' && (mode & setIdBits & ~modeBits) !== 0) found.push('setId')
   if (attributes.includes(capabilities)) found.push('capabilities')
   if (attributes.some((name) => name !== capabilities && !hostAttribute.test(name)))
     found.push('attributes')

@@ -9,6 +9,7 @@ import { toImageConfig, type ConfigDocument } from '../image/documents.ts'
 import type { SelectedImage } from '../image/select.ts'
 import { appName, formatOtaJson, type SuggestedOtaJson } from '../release/suggest-ota-json.ts'
 import { publicAssetsNote } from './assets.ts'
+import { escapeText } from '../../base/format-text.ts'
 
 const httpPorts = new Set([80, 3000, 4000, 4567, 5000, 8000, 8008, 8080, 8081, 8888, 9292])
 const tlsPorts = new Set([443, 8443])
@@ -36,7 +37,7 @@ export function suggestForImage(
   const fields = (health: object): object => ({
     ota: 1,
     name: appName(/([^/]+):[^/]*$/.exec(name)?.[1] ?? null, fileName, ''),
-    image: volumes.length === 0 ? {} : { volumes },
+    image: { isolated: true, ...(volumes.length > 0 && { volumes }) },
     ...(!hasCommand && { start: ['/PROGRAM'] }),
     // Two versions must not write to one volume at the same time.
     ...(ports.length > 0 && {
@@ -52,8 +53,15 @@ export function suggestForImage(
   })
   const health = healthFields(document, config, listen[0]?.name === 'http')
   const fits = isValid(formatOtaJson(fields(health)))
+  const otherPorts = document.config.ExposedPorts.filter((text) => !ports.includes(tcpPort(text)))
   const notes = [
     ...notesOf(config, ports),
+    'To let it reach a service on the node, such as a database at host.docker.internal:5432, list the port in "image.hostPorts".',
+    ...(otherPorts.length > 0
+      ? [
+          `Nodes publish only TCP ports, at most ${maxListen}: nothing reaches ${escapeText(otherPorts.join(', '))}.`
+        ]
+      : []),
     ...(hasAssets ? [publicAssetsNote] : []),
     ...(fits
       ? []
@@ -73,9 +81,13 @@ function isWeb(port: number): boolean {
   return httpPorts.has(port) || tlsPorts.has(port)
 }
 
+function tcpPort(text: string): number {
+  return Number(/^(\d+)(?:\/tcp)?$/i.exec(text)?.[1] ?? 0)
+}
+
 /** Plain HTTP first, since the first port is probed. */
 function tcpPorts({ config }: ConfigDocument): readonly number[] {
-  const ports = config.ExposedPorts.map((text) => Number(/^(\d+)(?:\/tcp)?$/i.exec(text)?.[1] ?? 0))
+  const ports = config.ExposedPorts.map(tcpPort)
   return [...new Set(ports)]
     .filter((port) => port > 0 && port <= 65_535)
     .toSorted((a, b) => Number(httpPorts.has(b)) - Number(httpPorts.has(a)) || a - b)
@@ -89,15 +101,34 @@ function healthFields(
 ): object {
   const [form, ...words] = Healthcheck.Test
   if (form === 'CMD' || form === 'CMD-SHELL') {
-    const startSeconds = Math.ceil(Healthcheck.StartPeriod / nanosecondsPerSecond)
-    return {
-      health: { probe: { command: form === 'CMD' ? words : ['/bin/sh', '-c', words.join(' ')] } },
-      ...(startSeconds > 0 && { startTimeout: Math.min(3_600, 60 + startSeconds) })
-    }
+    const probe = { command: form === 'CMD' ? words : ['/bin/sh', '-c', words.join(' ')] }
+    return withTiming(probe, Healthcheck)
   }
   // Its front server accepts connections before the app is ready, and may redirect to HTTPS.
   const probe = { http: 'http:/up', headers: { 'X-Forwarded-Proto': 'https' } }
   return isHttp && isRails(config) ? { health: { probe } } : {}
+}
+
+/** Docker's defaults apply, except that an image which sets no pace is probed as often as any app. */
+function withTiming(probe: object, check: ConfigDocument['config']['Healthcheck']): object {
+  const { Interval, Timeout, StartPeriod, Retries } = check
+  const [interval, timeout] = [Interval, Timeout].map(
+    (time) => time / nanosecondsPerSecond || 30
+  ) as [number, number]
+  const retries = Retries || 3
+  const hasPace = Interval > 0 || Retries > 0
+  const start =
+    StartPeriod / nanosecondsPerSecond +
+    Math.max(60, hasPace ? retries * (interval + timeout) : 2 * timeout)
+  const pace = { interval: withinLimits(interval), badFor: withinLimits((retries - 1) * interval) }
+  return {
+    health: { probe, timeout: withinLimits(timeout), ...(hasPace && pace) },
+    ...(start > 60 && { startTimeout: withinLimits(Math.ceil(start)) })
+  }
+}
+
+function withinLimits(seconds: number): number {
+  return Math.min(3_600, Math.max(0.1, seconds))
 }
 
 function isRails({ entrypoint, cmd }: ImageConfig): boolean {

@@ -35,12 +35,14 @@ const integer = (min: number, max: number): v.GenericSchema<unknown, number> =>
 const escaped = v.pipe(v.string(), v.regex(/^(?:[ -$&-~]|%(?!00)[0-9A-F]{2})*$/))
 const id = integer(0, imageIdMax)
 const mode = v.pipe(v.string(), v.regex(/^1?[0-7]{3}$/))
+/** May also have the set-group-ID bit. */
+const folderMode = v.pipe(v.string(), v.regex(/^[1-3]?[0-7]{3}$/))
 /** Relative to the previous row, so that a rebuild which moves all times changes few rows. */
 const timeStep = integer(-imageTimeMax, imageTimeMax)
 const storedName = v.pipe(v.string(), v.regex(/^%[\w.+-]{1,200}$/))
 const rowSchema = v.union([
   v.strictTuple([v.literal('f'), escaped, id, id, timeStep, mode, v.optional(storedName)]),
-  v.strictTuple([v.literal('d'), escaped, id, id, timeStep, mode]),
+  v.strictTuple([v.literal('d'), escaped, id, id, timeStep, folderMode]),
   v.strictTuple([v.literal('l'), escaped, id, id, timeStep, escaped]),
   v.strictTuple([v.literal('h'), escaped, escaped])
 ])

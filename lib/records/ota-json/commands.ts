@@ -17,6 +17,10 @@ const reserved = [
   'NOTIFY_SOCKET'
 ]
 const reservedPrefixes = ['LD_', 'DYLD_', 'OTA_', 'LISTEN_', 'PORT_']
+const plainName = /^[A-Za-z_][A-Za-z0-9_]{0,63}$/
+/** A container's variables affect only the container, so only the node's own are reserved. */
+const reservedInImage = /^(?:OTA_.*|LISTEN_(?:FDS|FDNAMES|PID)|WATCHDOG_USEC)$/
+const imageName = /^[^=\s\p{C}]{1,256}$/u
 
 /** Whether neither a release nor an operator may set this environment variable. */
 export function isReservedEnv(name: string): boolean {
@@ -24,12 +28,19 @@ export function isReservedEnv(name: string): boolean {
   return reserved.includes(upper) || reservedPrefixes.some((prefix) => upper.startsWith(prefix))
 }
 
+/** Whether the release of a process may set the variable. */
+export function isPlainEnv(name: string): boolean {
+  return plainName.test(name) && !isReservedEnv(name)
+}
+
 /** Reads environment variables, rejecting invalid and reserved names. */
-export function readEnv(field: Field): ReadonlyMap<string, string> {
+export function readEnv(field: Field, isImage = false): ReadonlyMap<string, string> {
   const env = new Map<string, string>()
   for (const [name, value] of field.entries(64)) {
-    if (!/^[A-Za-z_][A-Za-z0-9_]{0,63}$/.test(name)) value.fail('invalid variable name')
-    if (isReservedEnv(name)) value.fail('this variable is reserved, a release may not set it')
+    if (!(isImage ? imageName : plainName).test(name)) value.fail('invalid variable name')
+    if (isImage ? reservedInImage.test(name) : isReservedEnv(name)) {
+      value.fail('this variable is reserved, a release may not set it')
+    }
     env.set(name, value.text(4_096))
   }
   return env

@@ -1,5 +1,6 @@
 import type { Field } from './field.ts'
 import type { OtaJson } from './types.ts'
+import { portVariable } from './commands.ts'
 
 type Section =
   | 'state'
@@ -11,6 +12,7 @@ type Section =
   | 'health'
   | 'image'
   | 'listen'
+  | 'env'
   | 'persist'
 type GetField = (key: Section) => Field
 
@@ -24,7 +26,7 @@ export function checkCrossFieldRules(ota: OtaJson, get: GetField): void {
 }
 
 function checkImage(
-  { image, level, listen, handover, state, persist }: OtaJson,
+  { image, level, listen, handover, state, persist, env }: OtaJson,
   get: GetField
 ): void {
   const hasFixedPort = listen.some(({ containerPort }) => containerPort !== undefined)
@@ -34,6 +36,16 @@ function checkImage(
   }
   if (hasFixedPort && listen.some(({ containerPort }) => containerPort === undefined)) {
     get('listen').fail('containerPort is required on every entry if one has it')
+  }
+  const needsPort = listen.length > 0 && !hasFixedPort && (level === 0 || handover.proxy !== 'off')
+  if (image.isolation && needsPort) {
+    get('listen').fail(
+      'an isolated container needs containerPort',
+      'name the port that the app listens on'
+    )
+  }
+  if (!image.isolation && listen.some(({ name }, index) => env.has(portVariable(name, index)))) {
+    get('env').fail('PORT and PORT_NAME are set by the node, unless "image" has "isolated": true')
   }
   if (hasFixedPort && level > 0) get('level').fail('containerPort needs level 0')
   if (hasFixedPort && handover.proxy === 'off') {

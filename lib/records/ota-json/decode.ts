@@ -76,7 +76,7 @@ export function decodeOtaJson(bytes: Bytes): OtaJson {
     ...get('image').or({}, (field) => ({ image: readImage(field, signal) })),
     ...get('validate').or({}, (field) => ({ validate: readValidate(field) })),
     ...get('activate').or({}, (field) => ({ activate: readActivate(field) })),
-    env: get('env').or(new Map(), readEnv),
+    env: get('env').or(new Map(), (field) => readEnv(field, isImage)),
     startTimeoutMs: get('startTimeout').or(60_000, (field) => field.seconds(1, 3_600)),
     stop: { signal: signal ?? 'SIGTERM', timeoutMs },
     listen,

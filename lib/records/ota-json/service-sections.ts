@@ -45,10 +45,11 @@ interface Ports extends CommandScope {
 }
 
 export function readHealth(field: Field, known: Ports): OtaJson['health'] {
-  const get = orEmpty(field).object('probe', 'interval', 'badFor', 'watchdog')
+  const get = orEmpty(field).object('probe', 'interval', 'timeout', 'badFor', 'watchdog')
   return {
     probe: get('probe').or(defaultProbe(known.listen), (value) => readProbe(value, known)),
     intervalMs: get('interval').or(2_000, (value) => value.seconds(0.1, 3_600)),
+    ...get('timeout').or({}, (value) => ({ timeoutMs: value.seconds(0.1, 3_600) })),
     badForMs: get('badFor').or(10_000, (value) => value.seconds(0.1, 3_600)),
     watchdogMs: get('watchdog').or(0, (value) => value.seconds(0, 3_600))
   }

@@ -1,3 +1,4 @@
+import type { Isolation } from '../image/isolation.ts'
 /** The types of a parsed `ota.json`. */
 
 /** A program and its arguments, no shell; the program is a name on PATH or a path in the tree. */
@@ -48,6 +49,8 @@ export interface ImageSection {
   readonly stopSignal: string | null
   /** Folders to keep besides the image's own volumes. */
   readonly volumes: readonly string[]
+  /** Null for `"isolated": false`, and absent without that key, which older nodes reject. */
+  readonly isolation?: Isolation | null
 }
 
 /** Selects the Prometheus series of one name that match all the labels. */
@@ -197,6 +200,8 @@ export interface OtaJson {
   readonly health: {
     readonly probe: Probe
     readonly intervalMs: number
+    /** How long a probe may take; by default the interval, within 1 to 5 seconds. */
+    readonly timeoutMs?: number
     readonly badForMs: number
     /** 0 disables the watchdog. */
     readonly watchdogMs: number

@@ -47,6 +47,28 @@ test('a volume survives upgrades, a rollback, a crash and a restart', options, a
   )
 })
 
+test(
+  'an isolated image keeps its PORT, and waits for what the operator must allow',
+  options,
+  async (t) => {
+    const isolated = {
+      image: { isolated: true },
+      listen: [{ name: 'http', default: '127.0.0.1:0', containerPort: 80 }],
+      env: { PORT: '3000', HOME: '/data' },
+      release: { run: sh('ls /sys/class/net | xargs >> log') },
+      start: sh('echo $PORT $HOME >> log; exec httpd -f -p $(hostname -i):80 -h /data')
+    }
+    const node = await openNode(t, {
+      i: isolated,
+      j: { ...isolated, image: { isolated: true, capabilities: ['NET_ADMIN'] } }
+    })
+    t.is(await node.install('i'), 'installed')
+    t.is(await node.get('/log'), 'eth0 lo upswell-proxy\n3000 /data\n')
+    t.is(await node.install('j'), 'host denied')
+    t.ok(node.shown().includes('allowContainer = ["NET_ADMIN"]'))
+  }
+)
+
 test('an app gets its socket and control stream, and its limit', options, async (t) => {
   const check = '[ $LISTEN_PID = $$ ] && [ -S /proc/self/fd/3 ] && echo READY=1 >&$OTA_FD'
   const answer = 'read line <&$OTA_FD; echo OTA_STATE=primary >&$OTA_FD; read line <&$OTA_FD'

@@ -54,7 +54,10 @@ export async function openNode(t: TestContext, releases: Readonly<Record<string,
   fs.mkdirSync(join(home, 'config'))
   fs.writeFileSync(env.KEY_FILE, 'secret', { mode: 0o600 })
   const start = async () => {
-    const launcher = new Launcher({ home, user, daemon: ['sleep', '600'] }, () => undefined)
+    const launcher = new Launcher(
+      { home, user, allowContainer: [], daemon: ['sleep', '600'] },
+      () => undefined
+    )
     await launcher.start()
     return {
       launcher,

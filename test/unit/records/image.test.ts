@@ -11,6 +11,7 @@ import { imageSettings } from '../../../lib/records/image/settings.ts'
 import type { ImageConfig, ImageMetadata } from '../../../lib/records/image/types.ts'
 import { isDataRelease } from '../../../lib/records/ota-json/data-release.ts'
 import { decode, minimal } from '../../support/records/ota-json-samples.ts'
+import { missingPermissions } from '../../../lib/records/image/isolation.ts'
 
 const config: ImageConfig = {
   entrypoint: ['/entry'],
@@ -133,6 +134,29 @@ test('ota.json overrides the image', (t) => {
   t.is(settings({ env: { A: 'x' } }).env['A'], 'x')
 })
 
+test("an isolated image asks for what goes beyond Docker's defaults", (t) => {
+  const asked = {
+    capabilities: ['cap_net_admin', 'NET_RAW'],
+    devices: ['/dev/fuse'],
+    mounts: ['/srv/a/:/a', '/srv/b:/b:ro']
+  }
+  const isolation = decode({ ...image, image: { isolated: true, ...asked } }).image?.isolation
+  const missing = (...allowed: string[]) => isolation && missingPermissions(isolation, allowed)
+  t.alike(missing(), ['NET_ADMIN', '/dev/fuse', '/srv/a', '/srv/b:ro'])
+  t.alike(missing('NET_ADMIN', '/dev/fuse', '/srv', '/srv/a:ro', '/srv/b'), ['/srv/a'])
+})
+
+test('whatever older nodes would reject needs 0.10.0', (t) => {
+  const newer = [
+    ...[true, false].map((isolated) => ({ image: { isolated } })),
+    { health: { timeout: 20 } },
+    ...['NODE_OPTIONS', 'HOME', 'PORT', 'LISTEN_ADDR', 'discovery.type'].map((name) => ({
+      env: { [name]: '1' }
+    }))
+  ]
+  for (const fields of newer) t.is(newestField(decode({ ...image, ...fields }))?.version, '0.10.0')
+})
+
 test('settings that cannot work are refused', (t) => {
   const listen = [{ name: 'http', default: '0.0.0.0:80', containerPort: 80 }]
   t.is(decode({ ...image, listen }).handover.proxy, 'bytes')
@@ -144,6 +168,25 @@ test('settings that cannot work are refused', (t) => {
     [{ ...image, persist: {} }, /cannot be used with an image/],
     [{ ...image, image: 'nginx' }, /expected an object/],
     [{ ...image, image: { volumes: ['/a'] }, state: { class: 'none' } }, /class none/],
+    [{ ...image, image: { hostPorts: [5432] } }, /needs "isolated"/],
+    [
+      { ...image, image: { isolated: true }, listen: [{ name: 'a', default: '0.0.0.0:81' }] },
+      /needs containerPort/
+    ],
+    [{ ...image, listen, env: { PORT: '81' } }, /set by the node/],
+    [{ ...image, env: { OTA_MODE: '' } }, /reserved/],
+    [{ ...image, env: { 'a=b': '' } }, /invalid variable name/],
+    [{ ...minimal, env: { 'a.b': '' } }, /invalid variable name/],
+    ...Object.entries({
+      capabilities: ['ALL'],
+      devices: ['/etc/shadow', '/dev/../etc'],
+      mounts: ['/a', 'a:/a', '/a:/proc/1', '/a/..:/a', '/a:/a:z']
+    }).flatMap(([key, values]) =>
+      values.map((value): [object, RegExp] => [
+        { ...image, image: { isolated: true, [key]: [value] } },
+        new RegExp(key)
+      ])
+    ),
     ...['/', '/proc/1', 'data', '/a/../b', '/host:/data'].map((path): [object, RegExp] => [
       { ...image, image: { volumes: [path] } },
       /image\.volumes/

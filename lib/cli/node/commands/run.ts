@@ -82,7 +82,8 @@ export async function run(context: CommandContext): Promise<CommandResult> {
   const journal = logsToJournal(context)
     ? new (await import('../journal-output.ts')).JournalOutput(process.stderr)
     : null
-  const launch = { home, daemon: program, user, addresses, own: selfUpdate }
+  const { allowContainer } = config.app
+  const launch = { home, daemon: program, user, addresses, allowContainer, own: selfUpdate }
   const exit = await runLauncher(launch, log, (slot, bytes) => journal?.write(slot, bytes))
   journal?.flush()
   if (exit === 0) return {}

@@ -10,6 +10,7 @@ import { isDataRelease } from '../../../records/ota-json/data-release.ts'
 import type { OtaJson } from '../../../records/ota-json/types.ts'
 import { formatPolicyChange } from './policy.ts'
 import { changeText, detail, main, warning, type Row } from './rows.ts'
+import { missingPermissions } from '../../../records/image/isolation.ts'
 
 export function appRows(review: ArtifactReview, kind: Release['kind']): readonly Row[] {
   const { otaJson, image, changes, params, stateFaults, isComparedOtaJson } = review
@@ -25,7 +26,7 @@ export function appRows(review: ArtifactReview, kind: Release['kind']): readonly
     (ports === '' ? '' : `, serving ${ports}`)
   return [
     ...(isDataRelease(otaJson) ? dataRows(otaJson) : [main('runs', command)]),
-    ...(image === null ? [] : imageRows(image)),
+    ...(image === null ? [] : [...imageRows(image), ...exposureRows(otaJson)]),
     ...listHooks(otaJson).map((hook, i) => main(i === 0 ? 'hooks' : '', escapeText(hook))),
     ...list(
       'env',
@@ -60,6 +61,32 @@ function imageRows({ settings, changes }: ImageReview): readonly Row[] {
       ? []
       : [(changes === null ? main : detail)('', escapeText(variables.join(', ')))]),
     ...(changes ?? []).map((change) => main('', changeText(change)))
+  ]
+}
+
+function exposureRows({ image, listen }: OtaJson): readonly Row[] {
+  if (!image?.isolation) {
+    const exposure =
+      listen[0]?.containerPort === undefined
+        ? "shares the host's network: every port that it opens is open on the host, and it reaches"
+        : 'reaches'
+    const remedy =
+      'to prevent that, set "isolated": true in "image", and list what it needs in "hostPorts"'
+    return [
+      warning(
+        `the container ${exposure} every service on the host's loopback interface as a local client; ${remedy}`
+      )
+    ]
+  }
+  const { hostPorts } = image.isolation
+  const ports = hostPorts.length === 0 ? 'no port' : `port ${hostPorts.join(', ')}`
+  const needed = missingPermissions(image.isolation, [])
+  const line = `allowContainer = ${escapeText(JSON.stringify(needed))}`
+  return [
+    main('', `it has its own network, and reaches ${ports} of the host's loopback interface`),
+    ...(needed.length === 0
+      ? []
+      : [warning(`only nodes with ${line} under [app] run this container`)])
   ]
 }
 

@@ -1,30 +1,37 @@
 /** Checks that the host and the launcher can run containers. */
-import { readFile } from 'node:fs/promises'
-import { join } from 'node:path'
-import * as v from 'valibot'
 import { containerObstacle } from '../../../host/container/check.ts'
-import { nullIfMissing } from '../../../host/system/disk.ts'
+import { deniedToContainer, readLaunchFile } from '../../../host/container/permissions.ts'
+import { isolationSince } from '../../../records/image/isolation.ts'
+import * as json from '../../../records/json-format.ts'
+import { imagesSince } from '../../../records/ota-json/image-section.ts'
 import type { HostFault } from '../../requirements/requirement.ts'
+import { isolationFormat } from './container-spec.ts'
 
-const launchFile = v.pipe(
-  v.string(),
-  v.parseJson(),
-  v.object({ containers: v.optional(v.boolean()) })
-)
+type Fault = Omit<HostFault, 'requirement'>
 
-const oldLauncher = {
-  text: 'the running launcher is too old for container images',
-  remedy: 'update the package to 0.7.0 or later, and restart ota-node'
+export async function checkContainer(home: string): Promise<Fault | null> {
+  const obstacle = await containerObstacle(home)
+  if (obstacle !== null) return { reason: 'runtime', ...obstacle }
+  const launcher = readLaunchFile(home)
+  return launcher && launcher.containers !== true
+    ? oldLauncher('container images', imagesSince)
+    : null
 }
 
-export async function checkContainer(home: string): Promise<Omit<HostFault, 'requirement'> | null> {
-  const obstacle = (await containerObstacle(home)) ?? ((await isOld(home)) ? oldLauncher : null)
-  return obstacle && { reason: 'runtime', ...obstacle }
+/** `subject` is the container's isolation, as JSON. */
+export function checkIsolation(subject: string, home: string): Fault | null {
+  const launcher = readLaunchFile(home)
+  if (launcher && !launcher.allowContainer)
+    return oldLauncher('isolated containers', isolationSince)
+  const denial = deniedToContainer(home, json.parse(isolationFormat, subject, 'the isolation'))
+  return denial && { reason: 'denied', ...denial }
 }
 
 /** A self-update replaces only the daemon. */
-async function isOld(home: string): Promise<boolean> {
-  const text = await nullIfMissing(readFile(join(home, 'run', 'launch.json'), 'utf8'))
-  const parsed = v.safeParse(launchFile, text)
-  return parsed.success && parsed.output.containers !== true
+function oldLauncher(feature: string, version: string): Fault {
+  return {
+    reason: 'runtime',
+    text: `the running launcher is too old for ${feature}`,
+    remedy: `update the package to ${version} or later, and restart ota-node`
+  }
 }

@@ -10,19 +10,22 @@ const packages = { slirp4netns: 'slirp4netns', ip: 'iproute2', nsenter: 'util-li
 export async function missingForNetwork(): Promise<ContainerObstacle | null> {
   for (const [program, name] of Object.entries(packages)) {
     if ((await findProgram(program, systemPath)) !== null) continue
-    const text = `images with a containerPort need the program "${program}", which is not installed`
+    const text = `containers with a network of their own need the program "${program}", which is not installed`
     return { text, remedy: `install it: apt install ${name}` }
   }
   return null
 }
 
-export async function checkNetwork(): Promise<Omit<HostFault, 'requirement'> | null> {
-  const obstacle = (await missingForNetwork()) ?? (await tryNetwork())
+/** `subject` is `isolated` for such a container. */
+export async function checkNetwork(
+  subject: string
+): Promise<Omit<HostFault, 'requirement'> | null> {
+  const obstacle = (await missingForNetwork()) ?? (await tryNetwork(subject === 'isolated'))
   return obstacle && { reason: 'runtime', ...obstacle }
 }
 
-async function tryNetwork(): Promise<ContainerObstacle | null> {
-  const namespace = await NetworkNamespace.create()
+async function tryNetwork(isIsolated: boolean): Promise<ContainerObstacle | null> {
+  const namespace = await NetworkNamespace.create(isIsolated ? { hostPorts: [] } : undefined)
   if (typeof namespace === 'string') {
     const remedy = 'load the kernel modules veth and tun, and give the node CAP_NET_ADMIN'
     return { text: `a container's network cannot be set up: ${namespace}`, remedy }

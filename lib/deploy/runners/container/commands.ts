@@ -12,10 +12,10 @@ import { isWithin } from '../../requirements/requirement.ts'
 import type { CommandBounds, RunningApp } from '../../runner/runner.ts'
 import type { Installation } from '../../spec/installation.ts'
 import { expandPaths, settingsOf } from './container-spec.ts'
+import { NetworkNamespace } from '../../../host/launcher/network-namespace.ts'
 
 export function containerOrder(app: Installation, order: SpawnOrder): SpawnOrder {
-  const { argv, user, workdir, volumes, stopSignal, ports } = settingsOf(app.spec)
-  const container = { argv, user, workdir, volumes, stopSignal }
+  const { env: _, ports, ...container } = settingsOf(app.spec)
   return {
     ...order,
     env: containerEnvironment(app),
@@ -26,12 +26,12 @@ export function containerOrder(app: Installation, order: SpawnOrder): SpawnOrder
 
 /** A container with the app's user, volumes and limits. */
 export function containerJob({ home, spec, paths }: Installation, name: string): ContainerJob {
-  const { user, workdir, volumes, stopSignal } = settingsOf(spec)
+  const { user, workdir, volumes, stopSignal, isolation } = settingsOf(spec)
   return {
     home: home.path,
     name,
     release: spec.release,
-    image: { user, workdir, volumes, stopSignal },
+    image: { user, workdir, volumes, stopSignal, isolation },
     state: paths.state,
     limits: spec.limits,
     umask: spec.umask ?? defaultUmask,
@@ -77,7 +77,19 @@ export async function runOnItsOwn(
 ): Promise<CommandResult> {
   const job = { ...containerJob(app, 'release-command'), limits: noLimits }
   const command = isLiteral ? argv : argv.map(expandPaths)
-  return await runInContainer(job, command, { ...bounds, env: containerEnvironment(app) })
+  const options = { ...bounds, env: containerEnvironment(app) }
+  if (job.image.isolation === undefined) return await runInContainer(job, command, options)
+  const network = await NetworkNamespace.create(job.image.isolation)
+  if (typeof network === 'string') {
+    const end = { exit: 1, signal: null, timedOut: false, overflowed: false, hasResult: null }
+    return { end, output: `cannot start the container: ${network}` }
+  }
+  try {
+    await network.forward()
+    return await runInContainer(job, command, options, network.enter)
+  } finally {
+    network.close()
+  }
 }
 
 /** The container's first process leads a group of its own, which leaves out the starter. */

@@ -9,7 +9,7 @@ import { runContainerHook, runContainerSnapshot } from './hooks.ts'
 import { buildLayer, collectLayers } from './layers.ts'
 import { runContainerShadow } from './shadow.ts'
 import { containerRequirements, containerSuspects } from './suspects.ts'
-import { checkContainer } from './check-container.ts'
+import { checkContainer, checkIsolation } from './check-container.ts'
 import { volumesFolder } from '../../../host/container/job.ts'
 
 /** Container images, which run under runc. */
@@ -24,6 +24,7 @@ export const containerRunner: Runner = {
   requirements: containerRequirements,
   checks: {
     container: async (_subject, home) => await checkContainer(home.path),
+    'container-isolation': async (subject, home) => checkIsolation(subject, home.path),
     'container-network': checkNetwork
   },
   suspects: async (app, failure) => containerSuspects(app, failure),

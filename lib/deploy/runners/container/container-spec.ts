@@ -12,6 +12,9 @@ import { pathExpander } from '../../spec/environment.ts'
 import type { Site } from '../../spec/installation.ts'
 import type { RunSpec } from '../../spec/runspec-format.ts'
 import { mergeRunSpec, type Candidate, type LocalApp } from '../../spec/runspec.ts'
+import type { OtaJson } from '../../../records/ota-json/types.ts'
+import type { HostMount, Isolation } from '../../../records/image/isolation.ts'
+import { hostNames } from '../../../base/container-addresses.ts'
 
 export const runnerName = 'container'
 
@@ -23,6 +26,18 @@ interface ContainerSettings extends ContainerOrder {
 }
 
 const strings = json.array(json.string)
+const mountFormat = json.object<HostMount>({
+  source: ['source', json.string],
+  destination: ['destination', json.string],
+  isWritable: ['isWritable', json.boolean]
+})
+export const isolationFormat = json.object<Isolation>({
+  hostPorts: ['hostPorts', json.array(json.number)],
+  capabilities: ['capabilities', strings],
+  devices: ['devices', strings],
+  mounts: ['mounts', json.array(mountFormat)],
+  shmBytes: ['shmBytes', json.number]
+})
 const settingsFormat = json.object<ContainerSettings>({
   argv: ['argv', strings],
   env: ['env', json.record(json.string)],
@@ -30,7 +45,8 @@ const settingsFormat = json.object<ContainerSettings>({
   user: ['user', json.string],
   workdir: ['workdir', json.string],
   volumes: ['volumes', strings],
-  stopSignal: ['stopSignal', json.string]
+  stopSignal: ['stopSignal', json.string],
+  isolation: ['isolation', json.optional(isolationFormat)]
 })
 
 /** What an older daemon or launcher would try to run on the host. Its error shows the name. */
@@ -59,19 +75,34 @@ export async function createContainerSpec(
   }
   const reserved = volumes.find(isReservedMount)
   if (reserved !== undefined) throw new OtaError('BAD_TREE', `${reserved} cannot be a volume`)
-  const fixed = ota.listen.flatMap(({ name, containerPort }) =>
-    containerPort === undefined ? [] : [[name, containerPort] as const]
+  const image = { argv, env, user, workdir, volumes, stopSignal }
+  const settings: ContainerSettings = { ...image, ...networkSettings(ota, spec, local) }
+  const onHost = (settings.isolation?.hostPorts ?? []).flatMap((port) =>
+    hostNames.map((name) => `tcp:${name}:${port}`)
   )
-  const ports = fixed.length > 0 && { ports: Object.fromEntries(fixed) }
-  const settings: ContainerSettings = { argv, env, ...ports, user, workdir, volumes, stopSignal }
   return {
     ...spec,
     argv: placeholderArgv,
+    expect: [...new Set([...spec.expect, ...onHost])],
     // The starter translates it.
     signal: 'SIGTERM',
     runner: runnerName,
     runnerSettings: settingsFormat.toJson(settings)
   }
+}
+
+function networkSettings(
+  { listen, image }: OtaJson,
+  { proxy }: RunSpec,
+  { hostPorts = [] }: LocalApp
+): Pick<ContainerSettings, 'ports' | 'isolation'> {
+  const fixed = proxy
+    ? listen.map(({ name, port, containerPort = port }) => [name, containerPort] as const)
+    : []
+  const ports = Object.fromEntries(fixed)
+  if (!image?.isolation) return listen[0]?.containerPort === undefined ? {} : { ports }
+  const open = [...new Set([...image.isolation.hostPorts, ...hostPorts])]
+  return { ports, isolation: { ...image.isolation, hostPorts: open } }
 }
 
 export function settingsOf({ runnerSettings, release }: RunSpec): ContainerSettings {

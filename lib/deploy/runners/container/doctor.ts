@@ -5,6 +5,7 @@ import type { Site } from '../../spec/installation.ts'
 import type { RunSpec } from '../../spec/runspec-format.ts'
 import { checkNetwork, missingForNetwork } from './check-network.ts'
 import { settingsOf } from './container-spec.ts'
+import { deniedToContainer } from '../../../host/container/permissions.ts'
 
 export function describeIsolation(spec: RunSpec): string {
   return `a container, as its user ${settingsOf(spec).user || 'root'}`
@@ -23,8 +24,11 @@ export async function checkContainers(
         : `not in use: ${missing.text} (${missing.remedy})`
     return [finding('containers', 'ok', text)]
   }
+  const { ports, isolation } = settingsOf(installed)
   const fault =
-    (await checkContainer(home.path)) ?? (settingsOf(installed).ports ? await checkNetwork() : null)
+    (isolation && deniedToContainer(home.path, isolation)) ??
+    (await checkContainer(home.path)) ??
+    (ports ? await checkNetwork(isolation ? 'isolated' : '') : null)
   return [
     finding('isolation', 'ok', `the app runs in ${describeIsolation(installed)}`),
     finding('limits', 'ok', 'limits are enforced by a control group'),

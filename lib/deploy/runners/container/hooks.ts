@@ -103,7 +103,9 @@ async function runIsolated(
   bounds: Pick<RunBounds, 'env' | 'timeMs' | 'signal'>
 ): Promise<CommandResult> {
   const env = { ...settingsOf(spec).env, ...bounds.env }
-  const command = containerCommand({ ...job, withoutConfig: true }, argv, env)
+  // A hook gets no device or host folder, and only the basic capabilities.
+  const image = { ...job.image, isolation: undefined }
+  const command = containerCommand({ ...job, image, withoutConfig: true }, argv, env)
   try {
     return await runBounded(isolated(command.argv), { ...bounds, cwd: '/', env: command.env })
   } finally {

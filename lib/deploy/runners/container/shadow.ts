@@ -1,9 +1,8 @@
 /** Runs the shadow of an image in a container, on a copy of its volumes. */
 import { mkdir } from 'node:fs/promises'
-import { hostname } from 'node:os'
 import { fileURLToPath } from 'node:url'
 import { assert } from '../../../base/assert.ts'
-import type { ContainerJob } from '../../../host/container/job.ts'
+import { type ContainerJob, containerHostname } from '../../../host/container/job.ts'
 import type { Jail } from '../../../host/sandbox/jail/jail.ts'
 import { spawnSession } from '../../../host/sandbox/jail/session.ts'
 import { observerJob, systemFiles, type Staging } from '../../shadow/jail-layout.ts'
@@ -25,6 +24,7 @@ const networkScript = `
 set -eu
 ip link set lo up
 echo 0 > /proc/sys/net/ipv4/ip_unprivileged_port_start
+echo 0 2147483647 > /proc/sys/net/ipv4/ping_group_range || :
 if [ "$0" = full ]; then
   ip route add local 0.0.0.0/0 dev lo
   [ ! -d /proc/sys/net/ipv6 ] || ip -6 route add local ::/0 dev lo
@@ -57,11 +57,20 @@ async function shadowJob(staging: Staging): Promise<ContainerShadowJob> {
   const { argv, ports } = settingsOf(app.spec)
   const command = { argv, env: containerEnvironment(app), cwd: '/', fill: expandPaths }
   const job = observerJob(staging, command, [])
-  const files = await systemFiles(scratch, hostname())
+  const container = readingHostFolders(containerJob(app, 'shadow'))
+  const files = await systemFiles(scratch, containerHostname(container))
   const mounts = files.map(({ path, at }) => ({ source: path, destination: at, isWritable: false }))
   return {
     ...job,
     listen: job.listen.map((entry) => ({ ...entry, port: ports?.[entry.name] })),
-    container: { ...containerJob(app, 'shadow'), state: state.path, mounts }
+    container: { ...container, state: state.path, mounts }
   }
+}
+
+/** The live app uses those folders. */
+function readingHostFolders(job: ContainerJob): ContainerJob {
+  const { isolation } = job.image
+  if (isolation === undefined) return job
+  const mounts = isolation.mounts.map((mount) => ({ ...mount, isWritable: false }))
+  return { ...job, image: { ...job.image, isolation: { ...isolation, mounts } } }
 }

@@ -4,14 +4,20 @@ import { MIB } from '../../../base/units.ts'
 import type { Requirement } from '../../requirements/requirement.ts'
 import { hintOf, listenSuspects, type Symptoms } from '../../requirements/suspects.ts'
 import type { Installation } from '../../spec/installation.ts'
-import { settingsOf } from './container-spec.ts'
+import { settingsOf, isolationFormat } from './container-spec.ts'
+import * as json from '../../../records/json-format.ts'
 
 /** The programs that run before the image's own code, as they name themselves in errors. */
 const startError = /\b(?:cannot start the container|runc|unshare|koffi)\b/
 
 export function containerRequirements({ spec }: Installation): readonly Requirement[] {
-  const checks = ['container', ...(settingsOf(spec).ports ? ['container-network'] : [])]
-  return checks.map((check) => ({ kind: 'runner', check }))
+  const { ports, isolation } = settingsOf(spec)
+  const subject = isolation && json.stringify(isolationFormat, isolation)
+  return [
+    ...(subject ? [{ check: 'container-isolation', subject }] : []),
+    { check: 'container' },
+    ...(ports ? [{ check: 'container-network', ...(isolation && { subject: 'isolated' }) }] : [])
+  ].map((item) => ({ kind: 'runner', ...item }))
 }
 
 export function containerSuspects(app: Installation, failure: Symptoms): readonly Requirement[] {

@@ -289,12 +289,21 @@ test('ota.json is suggested from the image', slow, async (t) => {
   t.alike(redis, {
     ota: 1,
     name: 'shop',
-    image: { volumes: ['/data'] },
+    image: { isolated: true, volumes: ['/data'] },
     listen: [{ name: 'main', default: '127.0.0.1:6379', containerPort: 6379 }],
     handover: { class: 'exclusive', proxy: 'bytes' },
-    health: { probe: { command: ['/bin/sh', '-c', 'ping ${HOST}'] } },
+    health: { probe: { command: ['/bin/sh', '-c', 'ping ${HOST}'] }, timeout: 30 },
     state: { class: 'external' }
   })
+  const timing = { Interval: 10e9, Timeout: 20e9, StartPeriod: 15e9, Retries: 4 }
+  const slowCheck = await suggest({ Healthcheck: { Test: ['CMD', '/app'], ...timing } })
+  t.alike(slowCheck['health'], {
+    probe: { command: ['/app'] },
+    timeout: 20,
+    interval: 10,
+    badFor: 30
+  })
+  t.is(slowCheck['startTimeout'], 135)
   const rails = await suggest({
     Cmd: ['./bin/thrust', './bin/rails', 'server'],
     ExposedPorts: { '80/tcp': {} }

@@ -167,8 +167,8 @@ test('an app that loses its network restarts, and kill -9 leaves nothing', { ski
 test('an address in use is skipped, and a failure is explained', { skip }, async (t) => {
   const picks = [5, 5, 6]
   const created = [
-    await NetworkNamespace.create(() => Number(picks.shift())),
-    await NetworkNamespace.create(() => Number(picks.shift()))
+    await NetworkNamespace.create(undefined, () => Number(picks.shift())),
+    await NetworkNamespace.create(undefined, () => Number(picks.shift()))
   ]
   t.teardown(() => created.forEach((item) => typeof item === 'string' || item.close()))
   t.alike(

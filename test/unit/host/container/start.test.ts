@@ -70,8 +70,15 @@ test("the launcher starts only containers of the home's releases and state", (t)
   }
 })
 
+test('a stop signal may be a number or a real-time signal', (t) => {
+  const names = ['SIG37', 'SIGRTMIN+3', 'SIGRTMAX-27', 'SIGRTMAX', 'SIG6', 'SIG0', 'SIG65']
+  t.alike(names.map(signalNumber), [37, 37, 37, 64, 6, 15, 15])
+})
+
 test('the launcher remembers a container, to start it without a daemon', (t) => {
-  const container = { ...image, argv: ['app'] }
+  const mounts = [{ source: '/srv', destination: '/a', isWritable: false }]
+  const isolation = { hostPorts: [5432], capabilities: ['BPF'], devices: [], mounts, shmBytes: 1 }
+  const container = { ...image, argv: ['app'], isolation }
   const command = { argv: ['/none'], env: {}, cwd: '/h', ports: [], signal: 'SIGTERM' } as const
   const order = { ...command, release: 'r', gen: '0-1', container }
   const text = encodeAppFile({ order, listens: [], ending: { drain: null, graceMs: 1 } })
