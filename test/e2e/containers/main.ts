@@ -1,23 +1,40 @@
-// `npm run test:containers`: releases nginx and Redis images to three nodes under load, and upgrades
+// `npm run test:containers`: compares a node with podman, releases images under load, and upgrades
 // a systemd unit through `activate`.
 import { spawnSync } from 'node:child_process'
 import { readFlags } from '../../support/flags.ts'
 import { nginxPackages, redisPackages } from '../../support/images/images.ts'
 import { hasOwnNetwork, rerunInOwnNetwork } from '../../support/own-network.ts'
 import { distPath } from '../../support/paths.ts'
-import { matrixFlags, runMatrix, select, usageError, type CaseContext } from '../install/matrix.ts'
+import {
+  matrixFlags,
+  runMatrix,
+  select,
+  usageError,
+  type CaseContext,
+  type Case
+} from '../install/matrix.ts'
 import { run } from '../machines/debian.ts'
 import { ImageScenario } from './scenario.ts'
 import { nginx, redis } from './services.ts'
 import { withCluster } from './site.ts'
+import { runDifferential } from './differential.ts'
+import { isolateHost, preparePodman } from './podman.ts'
+import { runRealApp } from './real-apps.ts'
 
-const services = { nginx, redis }
-const cases = [...Object.keys(services), 'activate']
+const imageCases: Readonly<Record<string, Case['run']>> = {
+  differential: runDifferential,
+  next: (context) => runRealApp('next', context),
+  django: (context) => runRealApp('django', context),
+  worker: (context) => runRealApp('worker', context),
+  nginx: (context) => runImage(nginx, context),
+  redis: (context) => runImage(redis, context)
+}
+const cases = [...Object.keys(imageCases), 'activate']
 const { values: flags } = readFlags({
   options: { case: { type: 'string', default: cases.join() }, keep: matrixFlags.keep }
 })
 const names = select(flags.case, cases)
-const images = Object.entries(services).filter(([name]) => names.includes(name))
+const images = Object.entries(imageCases).filter(([name]) => names.includes(name))
 
 /** Does everything that needs the network. */
 function prepareImages(): void {
@@ -29,6 +46,8 @@ function prepareImages(): void {
   run('apt-get', ['update'])
   if (missing.length > 0)
     run('apt-get', ['install', '--yes', '--no-install-recommends', ...missing])
+  const built = names.filter((name) => !['nginx', 'redis', 'activate'].includes(name))
+  if (built.length > 0) preparePodman(built)
   if (names.includes('redis')) redisPackages()
   if (names.includes('nginx'))
     for (const libssl of ['previous', 'newest'] as const) nginxPackages(libssl)
@@ -54,9 +73,10 @@ async function runImage(create: typeof nginx, context: CaseContext): Promise<voi
 
 if (process.getuid?.() !== 0) usageError('this suite needs root')
 if (hasOwnNetwork) {
+  isolateHost()
   // Each case counts the links of the namespace.
   await runMatrix(
-    images.map(([name, create]) => ({ name, run: (context) => runImage(create, context) })),
+    images.map(([name, runCase]) => ({ name, run: runCase })),
     { concurrency: '1', keep: flags.keep }
   )
 } else {

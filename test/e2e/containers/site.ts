@@ -1,6 +1,7 @@
 /** A network of real nodes that release images, run from the working tree. */
 import assert from 'node:assert/strict'
-import { mkdirSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { writeFile } from 'node:fs/promises'
 import { networkInterfaces } from 'node:os'
 import { join } from 'node:path'
 import createTestnet from '@hyperswarm/testnet'
@@ -65,6 +66,26 @@ export function describeImage(layout: string, version: string, fields: ImageFiel
   writeFileSync(join(layout, 'ota.json'), JSON.stringify(otaJson))
 }
 
+/** Saves the `ota.json` that `release` suggests for an image, with nothing added but `hostPorts`. */
+export async function saveSuggestion(
+  { shell }: Cluster,
+  image: string,
+  hostPorts: readonly number[]
+): Promise<void> {
+  const printed = await shell.withKey('release', image, '--alone').then(() => '', String)
+  const line = /^.*"ota-json".*$/m.exec(printed)?.[0] ?? assert.fail(printed)
+  const { text } = (JSON.parse(line) as { data: { text: string } }).data
+  const added = hostPorts.length === 0 ? '' : `, "hostPorts": [${hostPorts.join()}]`
+  writeFileSync(join(shell.folder, 'ota.json'), text.replace('"isolated": true', `$&${added}`))
+}
+
+export async function writeFastPlan({ shell }: Cluster, fields: object = {}): Promise<void> {
+  await writeFile(
+    join(shell.folder, 'plan.json'),
+    JSON.stringify({ policy: 1, plan: 'fast', ...fields })
+  )
+}
+
 export interface ImageFields {
   readonly containerPort: number
   readonly health: object
@@ -78,6 +99,15 @@ export function allRun({ nodes }: Cluster, version: string): boolean {
     ({ status }) =>
       status?.running?.label === version && status.state === 'idle' && status.app?.health === 'well'
   )
+}
+
+/** Fails at once if the only node reports a failure. */
+export async function untilRunning(cluster: Cluster, version: string): Promise<void> {
+  await cluster.until(version, () => {
+    const log = readFileSync(join(cluster.shell.folder, 'n0.log'), 'utf8')
+    assert.equal(/.*"result":"(?:failed|dropped)".*/.exec(log)?.[0], undefined)
+    return allRun(cluster, version)
+  })
 }
 
 function writeCommands(bin: string): string {
