@@ -17,7 +17,6 @@ import { systemPath } from '../sandbox/jail/system-mounts.ts'
 import { signalGroup } from '../system/signal-group.ts'
 import { noop } from '../../base/noop.ts'
 import type { Isolation } from '../../records/image/isolation.ts'
-import { forwarding, succeeds } from './forwarding.ts'
 
 /** The size of `containerSubnet`. */
 const addressCount = 64 * 256
@@ -149,6 +148,7 @@ export class NetworkNamespace {
 
   /** Routes outbound traffic through the host, until a change of its firewall prevents that. */
   async forward(): Promise<void> {
+    const { forwarding, succeeds } = await import('./forwarding.ts')
     const target = ['default', 'via', proxyAddress, 'src', this.host, 'metric', '1']
     const route = async (action: string): Promise<boolean> =>
       await succeeds([...this.enter, 'ip', 'route', action, ...target])
