@@ -23,17 +23,17 @@ export async function runRealApp(
   { folder, signal, log }: CaseContext
 ): Promise<void> {
   const database = new Postgres({ folder, account: { uid: 1, gid: 1 } }, 5432)
-  await database.start()
-  await sql('CREATE TABLE jobs (done text)')
-  try {
-    await withCluster({ folder, signal, nodes: 1 }, async (cluster) => {
-      await pushImages(cluster, name)
-      log('pushed both versions')
+  await withCluster({ folder, signal, nodes: 1 }, async (cluster) => {
+    await pushImages(cluster, name)
+    log('pushed both versions')
+    try {
+      await database.start()
+      await sql('CREATE TABLE jobs (done text)')
       await withFarMachine(async () => await play(cluster, name, log))
-    })
-  } finally {
-    await database.stop()
-  }
+    } finally {
+      await database.stop()
+    }
+  })
 }
 
 async function play(cluster: Cluster, name: AppName, log: CaseContext['log']): Promise<void> {
