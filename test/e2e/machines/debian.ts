@@ -105,8 +105,8 @@ function debsIn(folder: string): readonly string[] {
  */
 export function downloads(): string {
   const base = minimalDebian()
-  // The last two are what the package recommends.
-  const wanted = ['iproute2', 'libatomic1', 'runc', 'slirp4netns']
+  // The last three are what the package recommends.
+  const wanted = ['iproute2', 'libatomic1', 'iptables', 'runc', 'slirp4netns']
   return cached(`downloads-${wanted.join('-')}`, (root) => {
     writeAptRoot(root, 'bookworm')
     fs.copyFileSync(join(base, 'var/lib/dpkg/status'), join(root, 'var/lib/dpkg/status'))
