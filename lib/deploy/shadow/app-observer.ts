@@ -26,6 +26,7 @@ import {
   type ShadowJob,
   type ObserverMessage
 } from './messages.ts'
+import { ServiceWait } from './service-wait.ts'
 import { failedConnections } from './failed-connections.ts'
 import { signalGroup } from '../../host/system/signal-group.ts'
 
@@ -183,6 +184,7 @@ export class AppObserver {
   async #observe(startedMs: number, channel: AppChannel | null): Promise<Outcome> {
     const { startTimeoutMs, intervalMs, windowMs, badForMs, pass } = this.#job
     const target = this.#probeTarget(startedMs)
+    const wait = this.#job.isOptional === true ? new ServiceWait() : null
     let isActivated = false
     for (;;) {
       const isReady = pass.level < 2 || channel?.report.ready === true
@@ -194,6 +196,8 @@ export class AppObserver {
       if (this.#clock.steadyMs() - startedMs >= startTimeoutMs) {
         return failed('start-timeout', `the app was not ready after ${startTimeoutMs} ms`)
       }
+      if (wait?.isHopeless(failedConnections() - this.#refusedProbes, this.#clock.steadyMs()))
+        return failed('start-timeout', 'the app was waiting for a connection')
       await this.#pause(pollMs)
     }
     this.#readyMs = Math.round(this.#clock.steadyMs() - startedMs)

@@ -64,6 +64,8 @@ export interface Staging {
   readonly scratch: string
   /** Null disables egress monitoring. */
   readonly watch: EgressMonitorOptions['how'] | null
+  /** Whether the upgrade goes on without a result. */
+  readonly isOptional?: boolean
 }
 
 export interface Staged {
@@ -131,7 +133,7 @@ function processJob(staging: Staging, path: string, decoys: readonly Decoy[]): S
 
 /** `fill` expands the paths in probe commands. */
 export function observerJob(
-  { spec, gen, watch }: Staging,
+  { spec, gen, watch, isOptional = false }: Staging,
   {
     argv,
     env,
@@ -157,6 +159,7 @@ export function observerJob(
     probes: spec.probes.map((probe) => filledProbe(probe, fill)),
     shadowProbe: spec.shadowProbe?.map(fill) ?? null,
     startTimeoutMs: spec.startTimeoutMs,
+    isOptional,
     intervalMs: spec.intervalMs,
     timeoutMs: spec.timeoutMs,
     badForMs: spec.badForMs,

@@ -29,6 +29,8 @@ export interface ShadowJob {
   readonly probes: readonly Probe[]
   readonly shadowProbe: Argv | null
   readonly startTimeoutMs: number
+  /** Whether to give up early on an app that waits for a service outside the jail. */
+  readonly isOptional?: boolean
   readonly intervalMs: number
   readonly timeoutMs?: number | undefined
   readonly badForMs: number

@@ -141,7 +141,7 @@ export class ShadowRunner {
     role: 'candidate' | 'baseline'
   ): Promise<JailRunResult> {
     const { disk, home, log, jail, watches, slackMs, onEvent } = this.#deps
-    const { op, from, phoneHome } = this.#command
+    const { op, from, shadow, phoneHome } = this.#command
     const sandbox = this.#deps.sandboxOf(spec)
     if (sandbox === undefined) return skippedShadow('it has no program')
     if (prepared === null) return skippedShadow('there is no copy of the state')
@@ -167,6 +167,7 @@ export class ShadowRunner {
       persist: await this.#persist(places.tree, folder),
       decoy,
       scratch: join(folder, 'stage'),
+      isOptional: shadow !== 'require' && phoneHome !== 'require',
       watch: phoneHome === 'off' ? null : await watches(found.jail)
     }
     const onReady = (): void => {

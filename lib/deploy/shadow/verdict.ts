@@ -36,6 +36,8 @@ export interface ShadowRules {
   readonly baseline?: JailRunResult
 }
 
+const needsService = 'the app tried to reach a service outside the jail'
+
 /**
  * Derives the shadow and phone-home verdicts. A write to the live state outranks undeclared
  * traffic, which outranks the app's own failure. An incomplete observation never passes.
@@ -47,9 +49,11 @@ export function evaluateShadow(end: JailRunResult, rules: ShadowRules): ShadowVe
   const inconclusiveReason = hasFailed ? whyInconclusive(end, rules) : null
   const outcome = inconclusiveReason === null ? (hasFailed ? 'fail' : end.answer) : 'unavailable'
   const shadow: ShadowAnswer = rules.shadow === 'off' ? 'off' : outcome
+  // The way in which an app gives up on its database would read like a fault of the release.
+  const isIsolated = inconclusiveReason === needsService && rules.shadow !== 'require'
   const why = [
     ...(isWritten ? [`the app wrote to the live state: ${end.written.join(', ')}`] : []),
-    ...(end.why === '' ? [] : [end.why]),
+    ...(end.why === '' || isIsolated ? [] : [end.why]),
     ...(inconclusiveReason === null ? [] : [inconclusiveReason]),
     ...(network.why === '' ? [] : [network.why])
   ]
@@ -79,7 +83,7 @@ function whyInconclusive(end: JailRunResult, rules: ShadowRules): string | null 
   }
   if (end.reason === 'over-limit') return null
   if (hidden !== null) return `the app needs ${hidden}, which the jail does not provide`
-  if (triedToConnect(end)) return 'the app tried to reach a service outside the jail'
+  if (triedToConnect(end)) return needsService
   if (lacking !== null) return lacking
   return readOnly === true ? 'the state was read-only and could not be copied' : null
 }

@@ -44,6 +44,19 @@ test('a failure that the jail may have caused is inconclusive', slow, async (t) 
   await Promise.all(done)
 })
 
+test(
+  'an app that waits for its database ends its shadow early, without a fault',
+  slow,
+  async (t) => {
+    const retries = `setInterval(() => ${database}.on('error', () => {}), 500)`
+    // The test would time out first.
+    const { fixture, from } = await install(await t.tmp(), retries, retries, { startTimeout: 600 })
+    const { report } = await fixture.shadow('next', { from })
+    t.is(report?.inconclusive, true)
+    t.is(report?.why[0], 'the app tried to reach a service outside the jail')
+  }
+)
+
 test('a broken release fails, even if it damages its copy of the state', slow, async (t) => {
   const old = `require('fs').readFileSync(${statePath}); ${serve}`
   const next = `require('fs').rmSync(${statePath}); process.exit(3)`
