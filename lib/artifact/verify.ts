@@ -34,7 +34,9 @@ export async function verifyTree(
       facts
     })
   }
-  if (!equal(treeDigest(encodeManifest(onDisk, expected.platform)), expected.treeDigest)) {
+  if (
+    !equal(treeDigest(encodeManifest(manifest ?? onDisk, expected.platform)), expected.treeDigest)
+  ) {
     throw new OtaError('HASH_MISMATCH', `"${folder}" does not have the signed tree digest`)
   }
   return onDisk

@@ -79,7 +79,7 @@ export class WantList {
     if (peer !== this.#awaited) return
     this.#awaited = null
     this.#timers.cancel('ask')
-    this.#timers.once('ask', askEveryMs, () => this.#requestNext())
+    this.#scheduleNext()
   }
 
   /** Records the ids a peer announced and schedules requests for the missing ones. */

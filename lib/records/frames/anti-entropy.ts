@@ -1,7 +1,7 @@
 /** Gossip frames that reconcile evidence sets: SUM, BUCKETS and IDS. */
 import type { Bytes } from '../../base/bytes.ts'
 import { frameBytesMax } from '../../base/limits.ts'
-import { decodeWhole, encodeWhole, struct } from '../codec/codec.ts'
+import { encodeWhole, readWhole, struct } from '../codec/codec.ts'
 import { inOrder, times } from '../codec/collections.ts'
 import { fixed, uint } from '../codec/primitives.ts'
 import { setRef, sid, type SetRef } from './set-ref.ts'
@@ -49,7 +49,7 @@ export function encodeSums(values: readonly Sum[]): Bytes {
 
 /** Throws `NOT_CANONICAL` or `OVER_LIMIT`, as the two below. */
 export function decodeSums(bytes: Bytes): readonly Sum[] {
-  return decodeWhole(sums, bytes, { what: 'sum', bytesMax: 4_096 })
+  return readWhole(sums, bytes, { what: 'sum', bytesMax: 4_096 })
 }
 
 export function encodeBuckets(value: Buckets): Bytes {
@@ -57,7 +57,7 @@ export function encodeBuckets(value: Buckets): Bytes {
 }
 
 export function decodeBuckets(bytes: Bytes): Buckets {
-  return decodeWhole(buckets, bytes, { what: 'buckets', bytesMax: 1_024 })
+  return readWhole(buckets, bytes, { what: 'buckets', bytesMax: 1_024 })
 }
 
 export function encodeIds(value: Ids): Bytes {
@@ -65,5 +65,5 @@ export function encodeIds(value: Ids): Bytes {
 }
 
 export function decodeIds(bytes: Bytes): Ids {
-  return decodeWhole(ids, bytes, { what: 'ids', bytesMax: frameBytesMax })
+  return readWhole(ids, bytes, { what: 'ids', bytesMax: frameBytesMax })
 }

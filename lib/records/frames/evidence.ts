@@ -1,7 +1,7 @@
 /** Gossip frames that broadcast evidence: PUSH, IHAVE and IWANT. */
 import type { Bytes } from '../../base/bytes.ts'
 import { evidenceBytesMax, frameBytesMax, frameStatementsMax } from '../../base/limits.ts'
-import { decodeWhole, encodeWhole, struct } from '../codec/codec.ts'
+import { encodeWhole, readWhole, struct } from '../codec/codec.ts'
 import { inOrder } from '../codec/collections.ts'
 import { blob } from '../codec/primitives.ts'
 import { setRef, sid, type SetRef } from './set-ref.ts'
@@ -26,7 +26,7 @@ export function encodePush(items: readonly Bytes[]): Bytes {
 
 /** Throws `NOT_CANONICAL` or `OVER_LIMIT`. Does not validate the items. */
 export function decodePush(bytes: Bytes): readonly Bytes[] {
-  return decodeWhole(push, bytes, { what: 'push', bytesMax: frameBytesMax })
+  return readWhole(push, bytes, { what: 'push', bytesMax: frameBytesMax })
 }
 
 export function encodeHave(value: Have): Bytes {
@@ -35,7 +35,7 @@ export function encodeHave(value: Have): Bytes {
 
 /** Throws `NOT_CANONICAL` or `OVER_LIMIT`. */
 export function decodeHave(bytes: Bytes): Have {
-  return decodeWhole(have, bytes, { what: 'ihave', bytesMax: 4_096 })
+  return readWhole(have, bytes, { what: 'ihave', bytesMax: 4_096 })
 }
 
 export function encodeWant(sids: readonly Bytes[]): Bytes {
@@ -44,5 +44,5 @@ export function encodeWant(sids: readonly Bytes[]): Bytes {
 
 /** Throws `NOT_CANONICAL` or `OVER_LIMIT`. */
 export function decodeWant(bytes: Bytes): readonly Bytes[] {
-  return decodeWhole(want, bytes, { what: 'iwant', bytesMax: 4_096 })
+  return readWhole(want, bytes, { what: 'iwant', bytesMax: 4_096 })
 }
