@@ -3,17 +3,21 @@
  *
  *   npm run bench:release [-- PROGRAM...] [--rows LIST] [--files N] [--bin DIR]
  *
- * A PROGRAM is one of the names below, `files` for a generated tree and its install on a node, or
+ * A PROGRAM is one of the names below, `files` for a generated tree and its install on a node,
+ * `image` for a generated image of 450 MB (needs umoci), or
  * two versions such as `deb:redis-tools@OLD..NEW` or `conda:etcd@OLD..NEW`. `--bin` measures the
  * commands of another build. `--rows` selects from `first`, `line`, `sizes`, `install` and `version`,
  * whose peer takes minutes. Needs Linux and zstd.
  */
+import { renameSync } from 'node:fs'
 import { mkdtemp } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { realDisk } from '../../lib/host/system/disk.ts'
 import { readFlags } from '../support/flags.ts'
+import { addLayer, configure, createLayout, writeFiles } from '../support/images/layout.ts'
+import { imageOtaJson } from '../support/images/synthetic.ts'
 import { downloadPair } from './delta/download.ts'
 import { pairsFor } from './delta/release-pairs.ts'
 import { table } from './delta/report.ts'
@@ -37,9 +41,18 @@ const programs: Readonly<Record<string, { readonly spec: string; readonly before
       before: { firstBytes: 8_353_644, updateBytes: 23_700 }
     }
   }
-const targets = { first: 4, line: 1.5, rebuilt: 0.5, update: 1.05, firstDownload: 1.2 }
+const targets = {
+  first: 3,
+  line: 1,
+  image: 0.3,
+  node: 2,
+  rebuilt: 0.5,
+  update: 1.05,
+  firstDownload: 1.2
+}
 const allRows = ['first', 'line', 'version', 'sizes', 'install']
 const tarZstd = 'tar -cf - site | zstd -q -9 --long=27 >/dev/null'
+const linkAndHash = 'cp -al site linked && find linked -type f -exec sha256sum {} + >/dev/null'
 
 const { values, positionals } = readFlags({
   allowPositionals: true,
@@ -56,7 +69,7 @@ if (unknown !== undefined) throw new Error(`--rows: "${unknown}" is none of ${al
 type Row = readonly string[]
 
 function show(value: number): string {
-  return value.toLocaleString('en', { maximumFractionDigits: 1 })
+  return value.toLocaleString('en', { maximumFractionDigits: 2 })
 }
 
 /** Compares CPU seconds or bytes. */
@@ -136,15 +149,47 @@ async function measureFiles(work: Workspace, folder: string): Promise<readonly R
   work.changeLine()
   await step('release of one line', () => work.release())
   const update = await step('update of one line', install)
-  return [...rows, ['node: first install', show(first)], ['node: update of one line', show(update)]]
+  const copy = await step('cp -al, sha256sum', () => work.cpuOf(linkAndHash))
+  return [
+    ...rows,
+    ['node: first install', show(first)],
+    row('node: one line / cp -al, sha256sum', update, copy, targets.node)
+  ]
 }
 
-for (const name of positionals.length > 0 ? positionals : [...Object.keys(programs), 'files']) {
+/** A base layer of 15,300 files, and a layer with the one that changes. */
+async function measureImage(work: Workspace, folder: string): Promise<readonly Row[]> {
+  const [site, layout] = [`${folder}/site`, `${folder}/image`]
+  process.stderr.write('writing an image\n')
+  await writeLargeTree(`${site}/usr/share`, { seed: '1', files: 15_300, version: 1 })
+  const zstd = await step('tar | zstd -9', () => work.cpuOf(tarZstd))
+  writeFiles(folder, { 'ota.json': JSON.stringify(imageOtaJson) })
+  createLayout(layout)
+  addLayer(layout, (root) => renameSync(`${site}/usr`, `${root}/usr`))
+  const release = (version: number): Promise<number> => {
+    addLayer(layout, (root) => writeFiles(root, { app: `#!/bin/sh\necho ${version}\n` }))
+    configure(layout, { cmd: '/app' })
+    return step(`release ${version}`, () => work.release('oci:image'))
+  }
+  return [
+    row('first / tar | zstd -9', await release(1), zstd, targets.first),
+    row('one file / tar | zstd -9', await release(2), zstd, targets.image)
+  ]
+}
+
+const generated: Readonly<Record<string, typeof measureFiles>> = {
+  files: measureFiles,
+  image: measureImage
+}
+
+for (const name of positionals.length > 0
+  ? positionals
+  : [...Object.keys(programs), 'files', 'image']) {
   const folder = await mkdtemp(join(tmpdir(), 'upswell-bench-release-'))
   const work = new Workspace(folder, resolve(values.bin))
   try {
     await work.init()
-    const rows = await (name === 'files' ? measureFiles(work, folder) : measureProgram(work, name))
+    const rows = await (generated[name]?.(work, folder) ?? measureProgram(work, name))
     const head = [`${name}, in CPU seconds or bytes`, 'upswell', 'peer', 'ratio', 'target']
     process.stdout.write(`${table(head, rows)}\n\n`)
   } finally {

@@ -71,8 +71,10 @@ export class Workspace {
     return (cpuTicks(process.pid).reaped - before) / 100
   }
 
-  async release(): Promise<number> {
-    return await this.cpuOf(this.#publish(`release site --plan fast --nodes 1 --alone ${signing}`))
+  async release(input = 'site'): Promise<number> {
+    return await this.cpuOf(
+      this.#publish(`release ${input} --plan fast --nodes 1 --alone ${signing}`)
+    )
   }
 
   /** Packs the released folder again, which reports its download sizes. */
