@@ -66,12 +66,19 @@ function autoPolicy(nodes: number): Policy {
   // Either way the first stage's turns take under four minutes, in which a crash holds the rest.
   const jitter = preset === 'short' ? 60 : 10
   const spread = plan.small ? {} : { jitter, prefetchMs: plan.prefetchMs / 6 }
-  return { ...base, plan: { ...plan, ...spread }, ext: withPace(base.ext) }
+  return { ...base, plan: { ...plan, ...spread }, halt: pacedHalt(nodes), ext: withPace(base.ext) }
+}
+
+/** Rollbacks are spread so that few nodes restart at once, which takes a small fleet little time. */
+function pacedHalt(nodes: number): Policy['halt'] {
+  const { halt } = defaultPolicy
+  return { ...halt, undoSpreadMs: Math.min(halt.undoSpreadMs, nodes * 10 * SECOND) }
 }
 
 function urgentPolicy(nodes: number): Policy {
   const { mode, gate, ext } = defaultPolicy
-  const base = { ...defaultPolicy, mode: { ...mode, urgent: true }, ext: withPace(ext) }
+  const halt = pacedHalt(nodes)
+  const base = { ...defaultPolicy, mode: { ...mode, urgent: true }, halt, ext: withPace(ext) }
   if (nodes <= smallNodesMax) {
     const checkpointsMs = gate.checkpointsMs.with(1, urgentBakeMs)
     return smallPolicy(nodes, { ...base, gate: { ...gate, checkpointsMs } })

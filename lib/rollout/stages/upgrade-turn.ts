@@ -73,7 +73,7 @@ function smallTurn(context: RolloutContext, run: Run): Turn {
     const isOver = context.wakeup.reached(run.failedMs + checkpointMs(context, 0))
     return {
       ...base,
-      isAdmitted: isOver && run.phase === 'filling',
+      isAdmitted: isOver && run.phase === 'filling' && !hasOtherCanary(context, run),
       text: () => 'waiting to retry'
     }
   }
@@ -84,6 +84,8 @@ function smallTurn(context: RolloutContext, run: Run): Turn {
   if (enrolment !== undefined && !hasWithdrawn) {
     // A second attempt exposes no further node, and its result may be what a hold waits for.
     const isAdmitted = run.phase === 'filling' || (run.phase === 'hold' && hasRunRelease)
+    if (isAdmitted && hasOtherCanary(context, run))
+      return { ...base, isAdmitted: false, text: () => 'waiting for the result of another canary' }
     return { ...base, isAdmitted, text: () => "it is this node's turn" }
   }
   if (run.phase === 'waiting')
@@ -105,6 +107,16 @@ function smallTurn(context: RolloutContext, run: Run): Turn {
     return withAwaited(context, run, `${index} ahead in the queue, ${counts}`)
   }
   return { ...base, isAdmitted: isSmallPlanTurn(context, run), text }
+}
+
+/** A canary that was away has been replaced. Until one has passed, the two take turns. */
+function hasOtherCanary(context: RolloutContext, run: Run): boolean {
+  const { input, facts } = context
+  const { good, inFlight } = smallPlanProgress(context, run)
+  const ownKey = toHex(input.self.nodeKey)
+  const runsIt = (hex: string): boolean =>
+    facts.hex.startsWith(input.pool.presence.get(hex)?.running ?? '-')
+  return good.length === 0 && inFlight.some(({ hex }) => hex !== ownKey && runsIt(hex))
 }
 
 function withAwaited(context: RolloutContext, run: Run, text: string): string {

@@ -94,6 +94,16 @@ test('no server stays on an unproven release whose successor fails', { timeout }
   t.is(starts.map((text) => text[0]).join(''), ' 12321')
 })
 
+test('a canary that returns takes turns with its replacement', { timeout }, async (t) => {
+  const restart = { tag: 'restart', isOrderly: false, downMs: 10 * MINUTE, canary: true } as const
+  const events = await eventsOf(2, [
+    release('errors'),
+    { ...restart, pick: 0, afterMs: 2 * MINUTE },
+    { tag: 'heal', afterMs: 60 * MINUTE }
+  ])
+  t.ok(events.includes('2 halted'))
+})
+
 test('a rollback reaches the server of the bad release first', { timeout }, async (t) => {
   const events = await eventsOf(5, [
     release('good'),

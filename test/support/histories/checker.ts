@@ -135,7 +135,11 @@ export class Checker {
       sources.some(({ trees }) => trees.has(treeOf(current)))
     if (!installed && isObtainable) this.fail('exposure', `${text} as its first release, unproven`)
     const others = this.#peersSince(server, MINUTE).filter(
-      (peer) => peer instanceof Server && peer.runs === name && !release.lost.has(peer)
+      (peer) =>
+        peer instanceof Server &&
+        peer.runs === name &&
+        !release.lost.has(peer) &&
+        peer.app.state.op?.state !== 'back'
     )
     if (installed && !release.isStaged && others.length > 0)
       this.fail('exposure', `${text}, unproven, beside ${others.map((peer) => peer.name).join()}`)

@@ -41,7 +41,7 @@ export class Publisher extends Seeder {
   wait(id: Bytes, onResult: (result: RolloutResult) => void): void {
     const process = this.process!
     const { clock, authority } = process
-    const observer = observerOf(process)
+    const observer = observerOf(process, this.disk)
     const poll = (): void => {
       const release = findHeldRelease(authority.trustState, id)!
       const status = observer.poll().find(({ channel }) => channel === release.body.channel)
@@ -54,7 +54,7 @@ export class Publisher extends Seeder {
 }
 
 /** Status records are for display and are not simulated, so nodes are listed from the census. */
-function observerOf(process: Process): RolloutObserver {
+function observerOf(process: Process, disk: PublisherContext['disk']): RolloutObserver {
   const { pool, clock, authority } = process
   const table = { size: 0, isSample: false, estimatedNodes: 0, list: () => [], holdOf: () => null }
   const gossip = {
@@ -71,6 +71,6 @@ function observerOf(process: Process): RolloutObserver {
     isSettled: (sinceMs: number) => process.settled(sinceMs, { anyPeer: true }),
     census: () => pool.census(clock.wallMs()).nodes
   }
-  const context = { clock } as PublisherContext
+  const context = { clock, disk, paths: { home: 'home' } } as PublisherContext
   return new RolloutObserver(context, authority, peer as unknown as PublisherPeer)
 }
