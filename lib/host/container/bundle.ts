@@ -59,6 +59,7 @@ export async function createBundle(
     limits: { ...job.limits, nofile: nofile === null ? null : Math.min(nofile, nofileHard) },
     hostname,
     isolation,
+    terminal: job.input === 'terminal',
     mounts
   })
   fs.writeFileSync(join(bundle, 'config.json'), JSON.stringify(config), { mode: 0o600 })

@@ -42,6 +42,8 @@ export interface ContainerJob extends ContainerName {
   /** Leaves out the operator's configuration files. */
   readonly withoutConfig?: true
   readonly mounts?: readonly BindMount[]
+  /** The starter's standard input reaches the command, as a stream or through a new terminal. */
+  readonly input?: 'stream' | 'terminal'
 }
 
 /** Paths inside a container. */

@@ -22,6 +22,7 @@ export interface RuntimeOptions {
   readonly hostname: string
   readonly mounts: readonly BindMount[]
   readonly isolation?: Isolation | undefined
+  readonly terminal?: boolean
 }
 
 const systemMounts = [
@@ -93,13 +94,14 @@ export function runtimeConfig(options: RuntimeOptions): object {
 }
 
 function processConfig(
-  { argv, env, workdir, user, umask, limits }: RuntimeOptions,
+  { argv, env, workdir, user, umask, limits, terminal = false }: RuntimeOptions,
   capabilities: readonly string[]
 ): object {
   const { uid, gid, groups, home } = user
   const held = uid === 0 ? capabilities : []
   const { nofile } = limits
   return {
+    terminal,
     args: argv,
     env: Object.entries({ HOME: home, ...env }).map(([name, value]) => `${name}=${value}`),
     cwd: workdir,

@@ -32,7 +32,7 @@ await runHelper('cannot start the container: ', async () => {
   await removeLocked(job)
   const isShell = await createBundle(job, { argv, env: appVariables(process.env) })
   const started = start(job).then((pid): InitProcess => ({ pid, isShell }))
-  for (const name of forwarded) {
+  for (const name of job.input === 'terminal' ? [] : forwarded) {
     const signal = signalNumber(name === 'SIGTERM' ? job.image.stopSignal : name)
     process.on(name, () => void started.then(async (init) => await signalContainer(init, signal)))
   }
@@ -46,16 +46,18 @@ async function start(job: ContainerJob): Promise<number> {
   const passed = Array.from({ length: job.descriptors }, (_, index) => 3 + index)
   const [program = '', ...args] = runcArgv(job, 'run', [
     // Attached, runc would replace the output pipes with ones that only the first user can reopen.
-    '--detach',
+    // Only then does it connect a terminal, though, and it exits when the container does.
+    ...(job.input === 'terminal' ? [] : ['--detach']),
     `--bundle=${bundle}`,
     `--pid-file=${pidFile}`,
     `--preserve-fds=${passed.length}`,
     containerId(job)
   ])
   adoptOrphans()
-  const runc = spawn(program, args, { env: helperEnv, stdio: ['ignore', 1, 2, ...passed] })
+  const input = job.input === undefined ? 'ignore' : 0
+  const runc = spawn(program, args, { env: helperEnv, stdio: [input, 1, 2, ...passed] })
   await once(runc, 'exit')
-  if (runc.exitCode !== 0) process.exit(runc.exitCode ?? 1)
+  if (runc.exitCode !== 0 || job.input === 'terminal') process.exit(runc.exitCode ?? 1)
   // A socket must close when the app closes it.
   for (const fd of passed) closeSync(fd)
   return Number(readFileSync(pidFile, 'utf8'))

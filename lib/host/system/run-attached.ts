@@ -7,7 +7,7 @@ import { signalGroup } from './signal-group.ts'
 const forwarded = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGWINCH'] as const
 const script = '/usr/bin/script'
 
-function hasTerminal(): boolean {
+export function hasTerminal(): boolean {
   return [0, 1, 2].every((fd) => isatty(fd))
 }
 

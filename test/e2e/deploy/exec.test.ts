@@ -7,16 +7,26 @@ import { text } from 'node:stream/consumers'
 import test, { type TestContext } from 'brittle'
 import { Launcher } from '../../../lib/host/launcher/launcher.ts'
 import { createHome, outputAs } from '../../../lib/host/sandbox/privileges/home-access.ts'
+import { openNode } from '../../support/host/container-node.ts'
+import { cannotRunContainers } from '../../support/host/image-tree.ts'
 import { makeTree } from '../../support/host/launcher-rig.ts'
 import { local } from '../../support/host/live-app.ts'
 import { TestDaemon } from '../../support/host/test-daemon.ts'
+import { enterOwnNetwork } from '../../support/own-network.ts'
 import { binPath } from '../../support/paths.ts'
 
 const isRoot = process.getuid?.() === 0
 const slow = { timeout: 180_000 }
+const containers = { ...slow, skip: cannotRunContainers || !enterOwnNetwork(['mount']) }
 const app = isRoot ? { name: '4711:4712', uid: 4711, gid: 4712 } : null
 const stranger = { name: 'stranger', uid: 4713, gid: 4714 }
 const id = (letter: string): string => letter.repeat(52)
+
+/** Prints the name of a new terminal, and runs Node there. */
+function inTerminal(args: readonly string[]) {
+  const line = `tty; ${[process.execPath, ...args].map((word) => `'${word}'`).join(' ')}`
+  return spawnSync('/usr/bin/script', ['-qec', line, '/dev/null'], { stdio: ['ignore', 'pipe'] })
+}
 
 /** `open` starts a daemon, which knows the releases `x`, `y` and `z`. */
 async function createNode(t: TestContext, data = false) {
@@ -68,11 +78,7 @@ test('a command runs as the app does, and outlives upgrades', slow, async (t) =>
   t.is(run('', 'no-such-program'), '127 ')
   t.is(run('', '--timeout', '1s', 'sleep', '600'), '75 ')
 
-  const words = [process.execPath, ...node.argv('sh', '-c', 'tty; : </dev/tty; exit 3')]
-  const line = `tty; ${words.map((word) => `'${word}'`).join(' ')}`
-  const shown = spawnSync('/usr/bin/script', ['-qec', line, '/dev/null'], {
-    stdio: ['ignore', 'pipe']
-  })
+  const shown = inTerminal(node.argv('sh', '-c', 'tty; : </dev/tty; exit 3'))
   const terminals = new Set(String(shown.stdout).match(/\/dev\/pts\/\d+/g))
   t.alike([shown.status, terminals.size], [3, 2], "it has a terminal, and not the operator's")
 
@@ -125,4 +131,19 @@ test('private data is closed, unless it was open before', { ...slow, skip: !isRo
   await node.install('y')
   t.ok(await canRead())
   t.ok(deployer.folders.warnings[0]?.includes('every user can read'))
+})
+
+test('a command of an image runs in a container that outlives the app', containers, async (t) => {
+  const node = await openNode(t, { x: {}, y: {} })
+  t.is(await node.install('x'), 'installed')
+  const exec = ['--', binPath('ota-node'), 'exec', '--home', node.home, 'sh', '-c']
+  const script = 'echo started; read line; echo "$line $(id -u) $PWD $COLOUR" $(cat log); exit 7'
+  const child = spawn(process.execPath, [...exec, script, '--env-file=none'])
+  t.teardown(() => void child.kill('SIGTERM'))
+  await once(child.stdout, 'readable')
+  t.is(await node.install('y'), 'installed')
+  child.stdin.end('in\n')
+  const [output, exit] = await Promise.all([text(child.stdout), once(child, 'exit')])
+  t.alike([output, exit[0]], ['started\nin 1234 /data blue x y\n', 7])
+  t.is(inTerminal([...exec, ': </dev/tty && exit 3']).status, 3)
 })

@@ -20,6 +20,7 @@ const containerPrograms = {
 const packagePrograms = {
   'aarch64-linux-gnu-strip': 'binutils-aarch64-linux-gnu',
   'qemu-aarch64-static': 'qemu-user-static',
+  lintian: 'lintian',
   readelf: 'binutils',
   xz: 'xz-utils'
 }
@@ -118,6 +119,27 @@ export function downloads(): string {
       fs.rmSync(deb)
     }
   })
+}
+
+/** The packages that `dailyScenario` installs, to be used in place of `downloads`. */
+export function dailyDownloads(): string {
+  const base = minimalDebian()
+  return cached('downloads-daily', (root) => {
+    writeAptRoot(root, 'bookworm')
+    fs.copyFileSync(join(base, 'var/lib/dpkg/status'), join(root, 'var/lib/dpkg/status'))
+    aptAt(root, 'amd64', ['update'])
+    const wanted = ['acl', 'caddy', 'git', 'iproute2', 'libatomic1', 'postgresql']
+    aptAt(root, 'amd64', ['install', '--download-only', '--no-install-recommends', ...wanted])
+  })
+}
+
+/** The path of conda-forge's Gitea. */
+export function giteaProgram(): string {
+  const flags = ['--quiet', '--yes', '--override-channels', '--channel', 'conda-forge', '--no-deps']
+  const folder = cached('gitea', (root) => {
+    run('micromamba', ['create', ...flags, '--prefix', join(root, 'env'), 'gitea'])
+  })
+  return join(folder, 'env/bin/gitea')
 }
 
 /** Node for arm64 with its libraries, unpacked. It is Debian 13's, because Debian 12 has Node 18. */

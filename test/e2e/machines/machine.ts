@@ -55,29 +55,39 @@ export class Container extends Machine {
   readonly root: string
   #nspawn: ChildProcess | null = null
   #cgroups: string[] = []
+  readonly #name: string
   readonly #mounts: Readonly<Record<string, string>>
 
-  /** `mounts`: paths of this machine, by the path at which the container can read them. */
-  constructor(context: CaseContext, mounts: Readonly<Record<string, string>> = {}) {
+  /**
+   * `mounts`: paths of this machine, by the path at which the container can read them. `name` is the
+   * host name, if a case has several.
+   */
+  constructor(context: CaseContext, mounts: Readonly<Record<string, string>> = {}, name = '') {
     super(context)
+    this.#name = name
     this.#mounts = mounts
-    this.root = `${context.folder}.root`
+    this.root = `${context.folder}${name}.root`
     run('cp', ['-a', minimalDebian(), this.root])
+    if (name !== '') fs.writeFileSync(join(this.root, 'etc/hostname'), `${name}\n`)
+    this.addDownloads(downloads())
+  }
+
+  addDownloads(folder: string): void {
     for (const path of ['etc/apt', 'var/lib/apt', 'var/cache/apt']) {
-      run('cp', ['-aT', join(downloads(), path), join(this.root, path)])
+      run('cp', ['-aT', join(folder, path), join(this.root, path)])
     }
   }
 
   async boot(): Promise<void> {
     const { folder, root } = this.context
     const hasSystemd = fs.existsSync('/run/systemd/system')
-    this.#cgroups = hasSystemd ? [] : makeCgroups(basename(root))
+    this.#cgroups = hasSystemd ? [] : makeCgroups(basename(root) + this.#name)
     const flags = [
       ...'--boot --register=no --console=read-only --resolv-conf=off --link-journal=no'.split(' '),
       // Jails configure their own loopback interface.
       '--capability=CAP_NET_ADMIN',
       ...(hasSystemd ? [] : ['--keep-unit']),
-      `--machine=${basename(root)}`,
+      `--machine=${basename(root)}${this.#name}`,
       `--directory=${this.root}`,
       `--bind=${folder}:/mnt`,
       ...Object.entries(this.#mounts).map(([inside, path]) => `--bind-ro=${path}:${inside}`)
@@ -113,11 +123,15 @@ export class Container extends Machine {
       await this.boot()
       await scenario()
     } finally {
-      await this.shutDown()
-      const args = ['--directory', join(this.root, 'var/log/journal')]
-      const { stdout } = spawnSync('journalctl', args, { maxBuffer: 1 << 28 })
-      fs.writeFileSync(join(this.context.folder, 'journal.log'), stdout ?? '')
+      await this.close()
     }
+  }
+
+  async close(): Promise<void> {
+    await this.shutDown()
+    const args = ['--directory', join(this.root, 'var/log/journal')]
+    const { stdout } = spawnSync('journalctl', args, { maxBuffer: 1 << 28 })
+    fs.writeFileSync(join(this.context.folder, `journal${this.#name}.log`), stdout ?? '')
   }
 }
 

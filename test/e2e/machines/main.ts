@@ -10,7 +10,15 @@ import { readFlags } from '../../support/flags.ts'
 import { distPath, repoRoot } from '../../support/paths.ts'
 import { matrixFlags, runMatrix, select, usageError } from '../install/matrix.ts'
 import { activateScenario } from './activate-scenario.ts'
-import { arm64Debian, installPrograms, prepareContainers, run } from './debian.ts'
+import { dailyScenario } from './daily-scenario.ts'
+import {
+  arm64Debian,
+  dailyDownloads,
+  giteaProgram,
+  installPrograms,
+  prepareContainers,
+  run
+} from './debian.ts'
 import { archiveScenario, arm64Scenario, debScenario } from './scenarios.ts'
 import { setupScenario } from './setup-scenario.ts'
 
@@ -19,7 +27,8 @@ const scenarios = {
   setup: setupScenario,
   archive: archiveScenario,
   arm64: arm64Scenario,
-  activate: activateScenario
+  activate: activateScenario,
+  daily: dailyScenario
 }
 const { values: flags } = readFlags({
   options: {
@@ -46,6 +55,7 @@ function prepare(): void {
   // This case runs the working tree.
   if (names.every((name) => name === 'activate')) return
   installPrograms()
+  if (names.includes('daily')) for (const fetch of [dailyDownloads, giteaProgram]) fetch()
   rmSync(work, { recursive: true, force: true })
   run('mkdir', ['-p', work])
   if (flags.packages === '') {
@@ -60,6 +70,7 @@ function prepare(): void {
     })
   }
   run('sha256sum', ['--check', 'SHA256SUMS'], folder)
+  if (names.includes('deb')) run('lintian', ['--fail-on=error', packages.deb])
   run('tar', ['-xf', packages.archive, '-C', work])
   if (!names.includes('arm64')) return
   const node = join(arm64Debian(), 'usr/bin/node')

@@ -48,6 +48,8 @@ export async function damageEachFile(t: TestContext, count = Infinity): Promise<
     .filter(
       (name) => !lstatSync(join(original.home, name)).isDirectory() && !name.endsWith('/data')
     )
+    // The link leads to files that are listed under `versions` too.
+    .filter((name) => !name.startsWith('release/'))
     .flatMap((name) => kinds.map((kind) => ({ name, kind, title: `${kind} ${name}` })))
     .toSorted((a, b) => rank(a.title) - rank(b.title))
     .slice(0, count)

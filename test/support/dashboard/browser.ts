@@ -10,7 +10,7 @@ export const chromiumPath = (process.env['PATH'] ?? '')
   .find((path) => existsSync(path))
 
 /** Opens `url`. `problems` collects exceptions, console errors and requests to other origins. */
-export async function openPage(t: TestContext, url: string) {
+export async function openPage(t: Pick<TestContext, 'teardown'>, url: string) {
   const browser = await chromium.launch({
     executablePath: chromiumPath!,
     // Playwright already disables background networking, component updates and sync.

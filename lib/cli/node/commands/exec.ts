@@ -20,8 +20,6 @@ export async function exec(context: CommandContext): Promise<CommandResult> {
   }
   const installed = await findInstallation(context)
   const { home, spec, gen, paths } = installed
-  if (spec.runner !== undefined)
-    throw new OtaError('UNSUPPORTED', 'exec cannot run in an image yet')
   if (context.dryRun) return { message: `would run ${argv.join(' ')} in ${paths.tree}` }
   markInUse(home, spec.release)
   const { TERM } = context.terminal.env

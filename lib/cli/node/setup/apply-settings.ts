@@ -27,6 +27,7 @@ const launchFile = v.pipe(
   v.object({
     user: v.nullish(v.object({ name: v.string() })),
     addresses: v.nullish(v.array(v.string())),
+    allowContainer: v.nullish(v.array(v.string()), []),
     own: v.unknown()
   })
 )
@@ -69,9 +70,15 @@ async function changesLauncher({ home, file }: HomePlan): Promise<boolean> {
   const text = await readFile(join(home, 'run', 'launch.json'), 'utf8').catch(() => null)
   const parsed = v.safeParse(launchFile, text)
   if (!parsed.success) return true
-  const { user, addresses, own } = parsed.output
-  const wanted = [config.app.user, config.app.addresses, hasSelfUpdate(config)]
-  return JSON.stringify([user?.name, addresses, Boolean(own)]) !== JSON.stringify(wanted)
+  const { user, addresses, allowContainer, own } = parsed.output
+  const found = [user?.name, addresses, allowContainer, Boolean(own)]
+  const wanted = [
+    config.app.user,
+    config.app.addresses,
+    config.app.allowContainer,
+    hasSelfUpdate(config)
+  ]
+  return JSON.stringify(found) !== JSON.stringify(wanted)
 }
 
 /** As `systemctl reload` does, which a unit from an earlier version may not support. */

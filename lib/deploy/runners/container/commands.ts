@@ -6,6 +6,7 @@ import type { SpawnOrder } from '../../../host/launcher/types.ts'
 import { defaultUmask } from '../../../host/sandbox/privileges/drop.ts'
 import { noLimits } from '../../../host/sandbox/privileges/limits.ts'
 import { readChildren, readStat } from '../../../host/system/proc.ts'
+import { hasTerminal } from '../../../host/system/run-attached.ts'
 import type { CommandResult } from '../../../host/system/run-bounded.ts'
 import type { Argv } from '../../../records/ota-json/types.ts'
 import { isWithin } from '../../requirements/requirement.ts'
@@ -69,13 +70,21 @@ export async function execInApp(
   return await execInContainer({ home: home.path, name: slot }, command, { timeMs })
 }
 
+/** Several can run at once, and SIGTERM means SIGTERM to them. */
+function attachedJob(app: Installation): ContainerJob {
+  const job = containerJob(app, `exec-${process.pid}`)
+  const image = { ...job.image, stopSignal: 'SIGTERM' }
+  return { ...job, image, input: hasTerminal() ? 'terminal' : 'stream' }
+}
+
 /** As for a process, the app's limits do not apply. The image's entrypoint is not used. */
 export async function runOnItsOwn(
   app: Installation,
   argv: Argv,
   { isLiteral = false, ...bounds }: CommandBounds
 ): Promise<CommandResult> {
-  const job = { ...containerJob(app, 'release-command'), limits: noLimits }
+  const attached = bounds.isAttached === true && attachedJob(app)
+  const job = { ...(attached || containerJob(app, 'release-command')), limits: noLimits }
   const command = isLiteral ? argv : argv.map(expandPaths)
   const options = { ...bounds, env: containerEnvironment(app) }
   if (job.image.isolation === undefined) return await runInContainer(job, command, options)
