@@ -25,9 +25,9 @@ const [otaJson = '', caddyfile = ''] = readExamples(join(repoRoot, 'docs/guides/
 const secrets = (user: string, password: string): string =>
   `printf 'DB_USER=${user}\\nDB_PASSWORD=${password}\\n' |`
 
-/** Repeats `check` until it passes, for up to ten minutes. */
+/** Repeats `check` until it passes, for longer than the ten minutes that a rollback may take. */
 async function eventually<T>(check: () => Promise<T>, log: CaseContext['log'] = noop): Promise<T> {
-  const endMs = performance.now() + 600_000
+  const endMs = performance.now() + 900_000
   for (; performance.now() < endMs; await delay(2_000)) {
     const [result] = await Promise.allSettled([check()])
     if (result.status === 'fulfilled') return result.value
@@ -205,7 +205,8 @@ export async function dailyScenario(context: CaseContext, { deb }: { deb: string
     await gateway.sh(`ota-publish release gitea-2 ${withKey}`)
     assert.equal(await survivor, '1')
     await fleet.agree('rollout', ['1.0.0', '2.0.0'], /2\.0\.0 is rolling out/)
-    await gateway.sh(`ota-publish abort ${withKey}`)
+    const [rollout] = (await statusOf<FleetSnapshot>(gateway, 'ota-publish')).rollouts
+    await gateway.sh(`ota-publish abort ${rollout?.release} ${withKey}`)
     await fleet.agree('aborted', onFirst, /2\.0\.0 was aborted/)
     log(`a console outlived an upgrade, which was then aborted: ${clients.check()}`)
 
