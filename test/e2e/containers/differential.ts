@@ -29,6 +29,8 @@ const explained: Readonly<Record<string, RegExp>> = {
   'Node files': /^(?:mount \/upswell\S*: none -> |groups: (.*) -> (?:0 1|1 \1)$)/,
   Privileges:
     /^(?:status NoNewPrivs: 0 -> 1|mount \/(?:etc\/\S+)?: rw -> nosuid nodev|mode \/set-id: 104755 0:0 -> 100755 0:0)$/,
+  'Other users':
+    /^(?:status Cap(?:Prm|Eff|Amb): 0+28002000 -> 0+|socket (?:raw|packet): works -> fails)$/,
   'Masked paths': /^mount \/(?:proc|sys)\/\S+: none -> /,
   'Refused calls':
     /^(?:call (?:clone3?|modify_ldt|pivot_root|u?mount2?|keyctl|unshare|fanotify_mark|setns|open_tree|fsconfig|fsmount|pidfd_getfd|mount_setattr): allowed -> refused|32-bit keyctl: False -> True)$/,
