@@ -32,6 +32,7 @@ import { createMirrorReceiver } from './mirror-receiver.ts'
 import { readDeploymentView, type DeploymentReleases } from './status/deployment.ts'
 import { createNodeStore, createNodeNetwork, type DaemonContext } from './context.ts'
 import type { SelfUpdateView } from './self-update/status.ts'
+import { findInviteCopies } from './identity/invite-copies.ts'
 import { publishStatus } from './status/publish-status.ts'
 import { previewParamsChange } from './status/app-params.ts'
 import { explainIncompatibility } from './status/incompatibility.ts'
@@ -107,8 +108,9 @@ export async function openNode(context: DaemonContext, options: OpenNodeOptions)
   const params: ControlDeps['params'] = async (release, current) =>
     await previewParamsChange(disk, deployer.home, { release, running: current })
   const quit: ControlDeps['quit'] = async (quitOptions) => await deployer.quit(quitOptions)
-  const callbacks = { machine: readDeployment, params, self, quit, traffic: deployer.traffic }
-  const controlDeps = { clock, identity, authority, pool, store, gossip, mirrors, ...callbacks }
+  const inviteFiles = async () => await findInviteCopies(context)
+  const callbacks = { machine: readDeployment, params, self, quit, inviteFiles }
+  const controlDeps = { ...context, store, gossip, traffic: deployer.traffic, ...callbacks }
   const control: ControlApi = createControlHandlers(node, controlDeps, bundles)
   const server = new ControlServer(control, socketPath(join(home, 'run'), 'ctl.sock'))
   await own(server).ready()

@@ -13,6 +13,7 @@ import {
   unitFolder,
   type InstalledService
 } from '../../../daemon/systemd/installed-services.ts'
+import { queryStatus } from '../../../daemon/systemd/readiness.ts'
 import {
   isActive,
   requireServiceManager,
@@ -21,7 +22,9 @@ import {
 import { isOutdatedUnit, serviceUnit, type UnitFile } from '../../../daemon/systemd/unit-files.ts'
 import { ownProgram, readUnit, writeUnit } from '../../../daemon/systemd/write-units.ts'
 import { runningPid } from '../../../host/launcher/pid-files.ts'
+import { realClock } from '../../../host/system/clock.ts'
 import { realDisk } from '../../../host/system/disk.ts'
+import { realRandom } from '../../../host/system/random.ts'
 import { parseLabels, updateLabels } from '../../../node/operator/labels.ts'
 import { readHomeNetwork } from '../../../offline/read-trust-state.ts'
 import { parseJoin } from '../../../trust/join-string.ts'
@@ -30,6 +33,7 @@ import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { readJoinRequest, type JoinRequest } from '../join-request.ts'
 import { controlSocket, resolveHome } from '../paths.ts'
 import { applySettings, type SettingsChange } from '../setup/apply-settings.ts'
+import { leaveTakenSlot } from '../setup/leave-taken-slot.ts'
 import { chooseService, userName, type ExistingService } from '../setup/choose-service.ts'
 import {
   isLastingFile,
@@ -60,14 +64,18 @@ export async function run(given: CommandContext): Promise<CommandResult> {
     return { data, message: `would set up ${unit.file}` }
   }
   if (isNew) requireStopped(plan.home)
+  const sinceMs = Date.now()
   const revert = await prepareHome(disk, plan)
   const started = await startService(context, disk, unit, { plan, revert })
   const first = await waitForDaemon(context, started)
   const setLabels = { method: 'POST', path: '/command/label', args: { labels } } as const
   if (labels !== '') await callDaemon(await controlSocket(context), setLabels)
-  const { status, message } = flags.has('no-wait')
+  const { status: last, message } = flags.has('no-wait')
     ? { status: first, message: 'the node is running' }
     : await waitForApp(context, started)
+  const readSlot = async () => (await queryStatus(plan.home))?.slot ?? null
+  const ports = { clock: realClock(), disk, random: realRandom(), signal: given.signal, readSlot }
+  const status = { ...last, slot: await leaveTakenSlot(ports, plan, { slot: last.slot, sinceMs }) }
   const result = { ...data, running: status.running?.release ?? null }
   out.result('setup', result, [`${name}: ${message}`, ...(await summary(name, plan, status))])
   printWarnings(context, status)
