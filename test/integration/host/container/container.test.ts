@@ -135,6 +135,9 @@ test('a container has few privileges and no host files', { skip }, async (t) => 
     '00000000000005eb 1 2 bin dev etc proc sys tmp upswell hidden 0  --no-such-option ' +
       'refused refused refused 1234'
   )
+  const programs = (await sh(job, 'cat /proc/[0-9]*/comm')).split('\n')
+  const host = fs.readFileSync('/proc/self/comm', 'utf8').trim()
+  t.ok(programs.length < 5 && !programs.includes(host), `no host process: ${programs.join(' ')}`)
   t.is(await containerObstacle(job.home), null)
 })
 
