@@ -108,10 +108,9 @@ export async function openNode(context: DaemonContext, options: OpenNodeOptions)
   const params: ControlDeps['params'] = async (release, current) =>
     await previewParamsChange(disk, deployer.home, { release, running: current })
   const quit: ControlDeps['quit'] = async (quitOptions) => await deployer.quit(quitOptions)
-  const inviteFiles = async () => await findInviteCopies(context)
-  const callbacks = { machine: readDeployment, params, self, quit, inviteFiles }
-  const controlDeps = { ...context, store, gossip, traffic: deployer.traffic, ...callbacks }
-  const control: ControlApi = createControlHandlers(node, controlDeps, bundles)
+  const callbacks = { machine: readDeployment, params, self, quit, traffic: deployer.traffic }
+  const controlDeps = { ...context, store, gossip, inviteFiles: () => findInviteCopies(context) }
+  const control: ControlApi = createControlHandlers(node, { ...controlDeps, ...callbacks }, bundles)
   const server = new ControlServer(control, socketPath(join(home, 'run'), 'ctl.sock'))
   await own(server).ready()
   await own(store).ready()

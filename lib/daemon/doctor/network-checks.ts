@@ -150,7 +150,7 @@ function checkFiles({ alarms }: NodeStatus): readonly Finding[] {
   return [finding('files', 'fail', 'an installed release is damaged', remedy)]
 }
 
-export function checkInvite({ slot }: NodeStatus): readonly Finding[] {
+function checkInvite({ slot }: NodeStatus): readonly Finding[] {
   const copies = (slot?.inviteFiles ?? []).map((path) => {
     const text = `an invite file is still in ${path}, so revoking this node would not keep it out`
     const remedy = path.startsWith('/var/lib/cloud/')
