@@ -87,7 +87,11 @@ export class SettingsHandover {
     const { files, state } = this.#deps
     if (this.#rejected !== null && state().pointer?.release === release) {
       const wanted = await files.currentSpec(release).catch(ignoreFault)
-      if (wanted !== null && processSettings(wanted) === this.#rejected.settings) return
+      if (
+        wanted !== null &&
+        processSettings(wanted, this.#deps.runners) === this.#rejected.settings
+      )
+        return
     }
     await files.reapplyConfig(release)
     this.#settledSeq = null
@@ -115,7 +119,10 @@ export class SettingsHandover {
     const spec = await files.currentSpec(release)
     // So that a full disk causes no second handover.
     const fault = 'the run spec cannot be written'
-    this.#rejected = { settings: processSettings(spec), view: { state: 'failed', fault } }
+    this.#rejected = {
+      settings: processSettings(spec, this.#deps.runners),
+      view: { state: 'failed', fault }
+    }
     await writeRunSpec(disk, this.#backup, await readRunSpec(disk, home.runSpec(release)))
     await writeRunSpec(disk, home.runSpec(release), spec)
     this.#rejected = null
@@ -135,7 +142,7 @@ export class SettingsHandover {
     failures.clear(release)
     const fault = `the app failed with the new settings: ${failure?.message ?? 'it did not take over'}`
     const view = { state: 'failed', fault, ...(failure && { failure }) } as const
-    this.#rejected = { settings: processSettings(tried), view }
+    this.#rejected = { settings: processSettings(tried, this.#deps.runners), view }
     log('config-not-in-force', { release, message: fault })
   }
 
@@ -160,11 +167,14 @@ export class SettingsHandover {
     const wanted = await files.currentSpec(pointer.release)
     const isOwn = op !== null && isSettingsHandover(op)
     if (movesListener(running, wanted)) return needsRestart
-    if (processSettings(wanted) === processSettings(running)) {
+    if (
+      processSettings(wanted, this.#deps.runners) === processSettings(running, this.#deps.runners)
+    ) {
       if (!isOwn) return applied
       return { state: op.state === 'trial' && state.routed === op.slot ? 'trial' : 'pending' }
     }
-    if (!isOwn && this.#rejected?.settings === processSettings(wanted)) return this.#rejected.view
+    if (!isOwn && this.#rejected?.settings === processSettings(wanted, this.#deps.runners))
+      return this.#rejected.view
     if (fault !== null || op?.state === 'stuck') return needsRestart
     if (mayApplySettings(state, clock.wallMs())) {
       const { handover, warmMs, level, split, maxPauseMs } = wanted
@@ -179,10 +189,10 @@ export class SettingsHandover {
  * The operator's settings that a process is started or checked with. The rest of a run spec is left
  * out, because another version of the daemon may derive it differently.
  */
-function processSettings(spec: RunSpec): string {
-  const { env, overridden, argv, runnerSettings, umask, limits, probes } = spec
-  const command = overridden && [argv, runnerSettings]
-  return JSON.stringify([env, command, umask, limits, probes.slice(1)], sortKeys)
+function processSettings(spec: RunSpec, runners: RunnerSet): string {
+  const { env, overridden, argv, umask, limits, probes } = spec
+  const own = runners.find(spec)?.localSettings?.(spec)
+  return JSON.stringify([env, overridden && argv, own, umask, limits, probes.slice(1)], sortKeys)
 }
 
 function sortKeys(_key: string, value: unknown): unknown {

@@ -35,6 +35,8 @@ export interface Runner {
   readonly stateFolder?: string
   /** Called once the tree is in place, and again before a restart. Build on `mergeRunSpec`. */
   readonly createSpec: (candidate: Candidate, local: LocalApp, site: Site) => Promise<RunSpec>
+  /** What the operator can change in `runnerSettings`. A difference causes a handover. */
+  readonly localSettings?: (spec: RunSpec) => unknown
   /** Throws an `OtaError` to refuse a spec before it is stored. */
   readonly checkSpec?: (app: Installation) => Promise<void>
   /** Prepares a new release. Recovery can repeat it. An `OtaError` refuses the release. */

@@ -3,7 +3,7 @@ import { isImageRelease } from '../../../records/ota-json/image-section.ts'
 import type { Runner } from '../../runner/runner.ts'
 import { checkNetwork } from './check-network.ts'
 import { containerOrder, execInApp, firstProcess, runOnItsOwn } from './commands.ts'
-import { createContainerSpec, runnerName } from './container-spec.ts'
+import { createContainerSpec, runnerName, settingsOf } from './container-spec.ts'
 import { checkContainers, describeIsolation } from './doctor.ts'
 import { runContainerHook, runContainerSnapshot } from './hooks.ts'
 import { buildLayer, collectLayers } from './layers.ts'
@@ -19,6 +19,10 @@ export const containerRunner: Runner = {
   writesToTree: false,
   stateFolder: volumesFolder,
   createSpec: createContainerSpec,
+  localSettings(spec) {
+    const { argv, isolation } = settingsOf(spec)
+    return [spec.overridden && argv, isolation?.hostPorts]
+  },
   install: buildLayer,
   collect: collectLayers,
   requirements: containerRequirements,
