@@ -143,12 +143,18 @@ export function giteaProgram(): string {
 }
 
 /** Node for arm64 with its libraries, unpacked. It is Debian 13's, because Debian 12 has Node 18. */
-export function arm64Debian(): string {
-  return cached('trixie-arm64', (root) => {
+export function arm64Debian(...extras: readonly string[]): string {
+  return cached(['trixie-arm64', ...extras].join('-'), (root) => {
     const apt = join(root, 'apt')
     writeAptRoot(apt, 'trixie')
     aptAt(apt, 'arm64', ['update'])
-    aptAt(apt, 'arm64', ['install', '--download-only', '--no-install-recommends', 'nodejs'])
+    aptAt(apt, 'arm64', [
+      'install',
+      '--download-only',
+      '--no-install-recommends',
+      'nodejs',
+      ...extras
+    ])
     for (const deb of debsIn(join(apt, 'var/cache/apt/archives'))) {
       run('dpkg-deb', ['--extract', deb, root])
     }

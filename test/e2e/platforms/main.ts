@@ -35,8 +35,12 @@ function nodeBinary(flag: 'windows-node' | 'arm64-node'): string {
   return path
 }
 
+function debianRoot(): string {
+  return arm64Debian('libatomic1')
+}
+
 function debianNode(): string {
-  return join(arm64Debian(), 'usr/bin/node')
+  return join(debianRoot(), 'usr/bin/node')
 }
 
 function condaNode(): string {
@@ -160,7 +164,7 @@ function toCase(name: string): Case {
   const command = [
     program('qemu'),
     '-L',
-    flags.sysroot || arm64Debian(),
+    flags.sysroot || debianRoot(),
     nodeBinary('arm64-node')
   ] as const
   return foreignCase(name, () => ({ command, env: {}, path: (path) => path }), arm64)
