@@ -116,8 +116,10 @@ test('the CI guide works as documented', { timeout: 400_000 }, async (t) => {
     '--wait',
     '-y'
   ]
-  t.is((await runner.run(...release, ...loopback)).exit, 75, 'it does not publish without peers')
-  const halted = await runner.run(...release, ...network, '--timeout', '2m')
+  const absent = ['--peers', `127.0.0.1:${await reservePort()}#${toZ32(key)}`, ...loopback]
+  t.is((await runner.run(...release, ...absent)).exit, 75, 'it does not publish without peers')
+  // This run has only the peers that `join` saved.
+  const halted = await runner.run(...release, ...loopback, '--timeout', '2m')
   t.is(halted.exit, 17)
   t.ok(/failed on .*exit status 7/.test(halted.stdout), halted.stdout)
   t.is(await served(), '2')
