@@ -47,6 +47,16 @@ export function fromText(text: string): Bytes {
   return plain(b4a.from(text, 'utf8'))
 }
 
+/** The length of `text` in UTF-8. */
+export function textBytes(text: string): number {
+  return b4a.byteLength(text)
+}
+
+/** Returns the number of bytes written. Unlike `fromText`, it allocates none. */
+export function writeText(into: Bytes, text: string, offset: number): number {
+  return b4a.write(into, text, offset)
+}
+
 export function toText(bytes: Bytes): string {
   return b4a.toString(bytes, 'utf8')
 }

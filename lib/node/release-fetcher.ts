@@ -1,4 +1,4 @@
-import { equal, type Bytes } from '../base/bytes.ts'
+import { equal } from '../base/bytes.ts'
 import { isOtaError, OtaError, type Facts } from '../base/errors.ts'
 import { SECOND } from '../base/units.ts'
 import type { Clock, Disk, Log } from '../base/ports.ts'
@@ -8,7 +8,6 @@ import type { DownloadProgress } from '../feed/download/progress.ts'
 import type { ReleaseStore } from '../feed/release-store.ts'
 import type { LocalTree } from '../artifact/unpack-patch.ts'
 import type { Deployer } from '../deploy/deployer.ts'
-import { ManifestStore } from '../deploy/trees/manifests.ts'
 import type { SourceBuilder } from '../builder/source-builder.ts'
 import type { Artifact, CoreRef } from '../records/authority/release.ts'
 import { isReleaseName } from '../records/current-pointer.ts'
@@ -141,11 +140,11 @@ export class ReleaseFetcher {
     this.#work = this.#work.then(async () => {
       if (this.#stop.signal.aborted) return
       try {
-        const tree = this.#deps.deployer.home.tree(release)
+        const { home } = this.#deps.deployer
         const result = await this.#deps.store.rebuild(
           artifact,
-          tree,
-          await this.#manifestOf(release)
+          home.tree(release),
+          await home.manifestBytes(release)
         )
         this.#deps.log('seeding', { release, result })
       } catch (error) {
@@ -343,20 +342,16 @@ export class ReleaseFetcher {
 
   /** Local trees to reuse: known releases serve as patch bases, others only supply chunks. */
   async #localTrees(versions: readonly string[]): Promise<{ bases: LocalTree[]; reuse: string[] }> {
+    const { home } = this.#deps.deployer
     const bases: LocalTree[] = []
     const reuse: string[] = []
     for (const name of versions) {
-      const folder = this.#deps.deployer.home.tree(name)
+      const folder = home.tree(name)
       const treeDigest = this.#deps.find(name)?.artifact.treeDigest
       if (treeDigest === undefined) reuse.push(folder)
-      else bases.push({ folder, treeDigest, manifestBytes: await this.#manifestOf(name) })
+      else bases.push({ folder, treeDigest, manifestBytes: await home.manifestBytes(name) })
     }
     return { bases, reuse }
-  }
-
-  async #manifestOf(release: string): Promise<Bytes | null> {
-    const { disk, deployer } = this.#deps
-    return await new ManifestStore(disk, deployer.home.path).read(release)
   }
 
   #progressReporter(release: string): (progress: DownloadProgress) => void {

@@ -1,11 +1,10 @@
-import b4a from 'b4a'
 import { assert } from '../../base/assert.ts'
-import { plain, type Bytes } from '../../base/bytes.ts'
+import { alloc, textBytes, writeText, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 
 /** A growable buffer for streams that are written a few bytes at a time. */
 export class ByteSink {
-  #bytes = b4a.alloc(1_024)
+  #bytes: Bytes = alloc(1_024)
   #size = 0
 
   get size(): number {
@@ -25,10 +24,10 @@ export class ByteSink {
 
   /** UTF-8 after its length. */
   text(value: string): void {
-    const size = b4a.byteLength(value)
+    const size = textBytes(value)
     this.varint(size)
     this.#reserve(size)
-    this.#size += b4a.write(this.#bytes, value, this.#size)
+    this.#size += writeText(this.#bytes, value, this.#size)
   }
 
   /** Unsigned LEB128, shortest form. */
@@ -49,13 +48,13 @@ export class ByteSink {
 
   /** Returns a view of the bytes written. */
   toBytes(): Bytes {
-    return plain(this.#bytes).subarray(0, this.#size)
+    return this.#bytes.subarray(0, this.#size)
   }
 
   #reserve(extraBytes: number): void {
     const required = this.#size + extraBytes
     if (required <= this.#bytes.byteLength) return
-    const grown = b4a.alloc(Math.max(required, this.#bytes.byteLength * 2))
+    const grown = alloc(Math.max(required, this.#bytes.byteLength * 2))
     grown.set(this.#bytes.subarray(0, this.#size))
     this.#bytes = grown
   }

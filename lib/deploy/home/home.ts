@@ -13,6 +13,9 @@ import { Generations } from './generations.ts'
 import { measureState } from './walk.ts'
 import { AppCommandRunner } from '../../host/sandbox/privileges/app-command-runner.ts'
 
+/** Ends the name of a manifest until its release first runs. */
+export const stagedSuffix = '.staged'
+
 /** The paths that placeholders in a start command can refer to. */
 export interface AppPaths {
   readonly tree: string
@@ -206,6 +209,13 @@ export class Home {
 
   async stateSize(gen: string): Promise<NonNullable<SpaceNeeded['state']>> {
     return await measureState(this.gens.path(gen))
+  }
+
+  /** The stored manifest of an installed release, unchecked; null if missing or unreadable. */
+  async manifestBytes(release: ReleaseName): Promise<Uint8Array | null> {
+    const path = join(this.path, 'manifests', release)
+    const read = (file: string) => this.#disk.read(file).catch(() => null)
+    return (await read(`${path}${stagedSuffix}`)) ?? (await read(path))
   }
 
   /** The content of `current`; null if missing or unreadable. */

@@ -7,18 +7,17 @@ import {
   type Manifest
 } from '../../artifact/manifest.ts'
 import type { ExpectedTree } from '../../artifact/verify.ts'
-import { equal, type Bytes } from '../../base/bytes.ts'
+import { equal } from '../../base/bytes.ts'
 import { isOtaError } from '../../base/errors.ts'
 import type { Disk } from '../../base/ports.ts'
 import { onDisk } from '../../host/system/system-errors.ts'
+import { stagedSuffix } from '../home/home.ts'
 import type { Baseline } from './compare.ts'
 
 export interface StoredManifest extends Baseline {
   /** Whether the release has run here, and so may have written into its folder. */
   readonly hasRun: boolean
 }
-
-const stagedSuffix = '.staged'
 
 /**
  * The signed manifests of installed releases, in `manifests/`. They tell a release's own files from
@@ -60,16 +59,6 @@ export class ManifestStore {
     const manifest = tryDecode(bytes)
     const { mtimeMs } = await onDisk('stat', path, async () => await fs.lstat(path))
     return manifest === null ? null : { manifest, hasRun, installedMs: mtimeMs }
-  }
-
-  /** The encoded manifest, unchecked. Null if it cannot be read. */
-  async read(release: string): Promise<Bytes | null> {
-    try {
-      return await this.#disk.read(this.#path(release, await this.hasRun(release)))
-    } catch (error) {
-      if (isOtaError(error)) return null
-      throw error
-    }
   }
 
   /** True as well for a release without a manifest, which an older version installed. */
