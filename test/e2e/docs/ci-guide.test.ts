@@ -116,7 +116,14 @@ test('the CI guide works as documented', { timeout: 400_000 }, async (t) => {
     '--wait',
     '-y'
   ]
-  const absent = ['--peers', `127.0.0.1:${await reservePort()}#${toZ32(key)}`, ...loopback]
+  // The node would dial the home's usual address.
+  const absent = [
+    '--port',
+    `${await reservePort()}`,
+    '--peers',
+    `127.0.0.1:${await reservePort()}#${toZ32(key)}`,
+    ...loopback
+  ]
   t.is((await runner.run(...release, ...absent)).exit, 75, 'it does not publish without peers')
   // This run has only the peers that `join` saved.
   const halted = await runner.run(...release, ...loopback, '--timeout', '2m')
