@@ -113,6 +113,8 @@ test('two machines that drew one slot both count once one has moved', options, a
   for (const node of nodes) await node.serves('1.0.0 has ')
   t.ok(nodes.some((node) => node.logged('membership-renewed')))
 
+  t.ok((await nodes[0].command('doctor')).stdout.includes('an invite file is still in'))
+
   const started = nodes[0].events.filter(({ event }) => event === 'slot-started').length
   const other = site.publisher.signers.file('other.invite')
   await site.publisher.signers.must('a', 'invite', '-o', other)
