@@ -195,8 +195,8 @@ export class GossipNetwork extends Resource {
     return this.#swarm.address()
   }
 
-  reachesDht(): boolean | null {
-    return this.#swarm.reachesDht?.() ?? null
+  reachesDht(): boolean | null | undefined {
+    return this.#swarm.reachesDht?.()
   }
 
   relayAddress(): string | null {

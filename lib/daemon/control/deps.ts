@@ -22,7 +22,7 @@ export interface ControlDeps {
     GossipNetwork,
     'peers' | 'search' | 'searchStep' | 'behind' | 'relayAddress'
   > & {
-    readonly reachesDht?: () => boolean | null
+    readonly reachesDht?: () => boolean | null | undefined
     readonly status?: { readonly hasClone: boolean }
   }
   readonly mirrors: Pick<MirrorSet, 'views'>

@@ -38,7 +38,7 @@ export function createControlHandlers(
         cloned: deps.gossip.status?.hasClone === true,
         mirrors,
         relay,
-        reachesDht: deps.gossip.reachesDht?.() ?? undefined,
+        reachesDht: deps.gossip.reachesDht?.(),
         behind,
         machine,
         self,

@@ -3,7 +3,7 @@ import type { NodeStatus } from '../status/node-status.ts'
 
 /** Null if the node uses no DHT, or does not know yet. */
 export function checkDht({ reachesDht }: NodeStatus): Finding | null {
-  if (reachesDht === undefined) return null
+  if (typeof reachesDht !== 'boolean') return null
   if (reachesDht) return finding('dht', 'ok', 'the DHT is reachable')
   const text = 'the DHT is unreachable, so only peers with a known address can be found'
   const remedy =

@@ -13,8 +13,8 @@ export interface NodeStatus extends StatusView {
   readonly slot: SlotView | null
   /** The address for `--relay-through`, if this node is a relay. */
   readonly relay?: string | null
-  /** Absent without a DHT, and until the first attempt to reach it has ended. */
-  readonly reachesDht?: boolean | undefined
+  /** Absent without a DHT, and null until the first attempt to reach it has ended. */
+  readonly reachesDht?: boolean | null | undefined
   /** Another machine uses this node's key. Older daemons omit it. */
   readonly cloned?: boolean
   /** The configured mirrors, if any. */

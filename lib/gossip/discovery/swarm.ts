@@ -91,8 +91,8 @@ export interface SwarmAdapter {
   address(): string | null
   /** `HOST:PORT#KEY` of the relay that this node runs, if any. */
   relayAddress?(): string | null
-  /** Null without a DHT, and while that is not known yet. */
-  reachesDht?(): boolean | null
+  /** Null while that is not known yet, and undefined without a DHT. */
+  reachesDht?(): boolean | null | undefined
   close(): Promise<void>
 }
 
@@ -247,9 +247,10 @@ export class OwnedSwarm implements SwarmAdapter {
     return formatPeer({ host, port: local.port, key: keyPair.key })
   }
 
-  reachesDht(): boolean | null {
+  reachesDht(): boolean | null | undefined {
     const { dht } = this.#instance
-    if (this.#options.bootstrap === 'none' || !dht.bootstrapped) return null
+    if (this.#options.bootstrap === 'none') return undefined
+    if (!dht.bootstrapped) return null
     return dht.online && dht.toArray({ limit: 1 }).length > 0
   }
 

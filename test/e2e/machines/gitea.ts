@@ -44,7 +44,11 @@ exec ./gitea --config "$settings" "$@"
 `
 
 /** `extra` is the part of `ota.json` that the guide prescribes. */
-export async function writeGitea(folder: string, version: number, extra: object): Promise<void> {
+export async function writeGitea(
+  folder: string,
+  version: number,
+  extra: { readonly handover?: object }
+): Promise<void> {
   const ota = {
     ota: 1,
     name: 'gitea',
@@ -53,7 +57,8 @@ export async function writeGitea(folder: string, version: number, extra: object)
     startTimeout: 300,
     health: { probe: { http: 'http:/api/healthz' } },
     state: { class: 'external' },
-    ...extra
+    ...extra,
+    handover: { class: 'overlap', ...extra.handover }
   }
   const tree = await writeTree(join(folder, `gitea-${version}`), { 'gitea.sh': script })
   writeFileSync(join(tree, 'ota.json'), JSON.stringify(ota))

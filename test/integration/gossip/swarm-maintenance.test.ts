@@ -71,5 +71,5 @@ test('a node knows whether it reaches the DHT', async (t) => {
   const nodes = await Promise.all(choices.map((options) => makeNode(t, makeNetwork(), options)))
   const states = () => nodes.map(({ gossip }) => gossip.reachesDht())
   await until('both have tried', () => !states().slice(0, 2).includes(null))
-  t.alike(states(), [true, false, null])
+  t.alike(states(), [true, false, undefined])
 })

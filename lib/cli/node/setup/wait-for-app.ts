@@ -15,6 +15,8 @@ import { formatWhy, type NodeWhy } from '../views/why.ts'
 import { judgeStart, type StartState } from './judge-start.ts'
 
 const pollMs = 500
+/** How long a result waits for the first attempt to reach the DHT. */
+const dhtMs = MINUTE / 3
 const daemonStartMs = MINUTE
 const withoutProgressMs = 5 * MINUTE
 
@@ -69,6 +71,8 @@ export async function waitForApp(
       out.progress(state.phase, status.fetch ? formatDownloadProgress(status.fetch) : '')
       continue
     }
+    const isDhtUnknown = status.reachesDht === null && nowMs - beginMs < dhtMs
+    if (isDhtUnknown && !isExpired) continue
     if (state.code === null) return { status, message: state.message }
     const causes = { ...why, failures: status.failures ?? [] }
     const lines = why.release === null ? [] : formatWhy(causes, { long: false })
