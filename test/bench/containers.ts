@@ -68,7 +68,8 @@ async function nodePauses(cluster: Cluster): Promise<readonly number[]> {
     await podman('save', '--output', archive, `localhost/large:${version}`)
     if (version === versions[0]) await saveSuggestion(cluster, archive, [])
     const install = async (): Promise<void> => {
-      await cluster.release(archive)
+      // A node need not keep a full copy of an image of this size.
+      await cluster.release(archive, '--wait')
       await untilRunning(cluster, version)
     }
     pauses.push(await pauseOf(version, install))

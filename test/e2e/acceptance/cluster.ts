@@ -82,8 +82,7 @@ export class Cluster {
       'plan.json',
       '--nodes',
       `${this.nodes.length}`,
-      '--seeds',
-      '1',
+      ...(flags.includes('--wait') ? [] : ['--seeds', '1']),
       ...this.#packFlags
     ]
     const lines = await this.shell.withKey('release', tree, ...options, ...flags, ...this.#network)
