@@ -120,8 +120,10 @@ function isInstalling({ state, target }: NodeRow, release: string): boolean {
   return target === release && ['upgrading', 'trial'].includes(state)
 }
 
+/** A node known only from the census may have been revoked and replaced since. */
 function lacksMembers({ isFirst, nodes }: ObservedRollout): boolean {
-  return !isFirst && nodes.length > 0 && !nodes.some(({ member }) => member)
+  const hasReports = nodes.some(({ state }) => state !== 'unknown')
+  return !isFirst && hasReports && !nodes.some(({ member }) => member)
 }
 
 /** Conditions that neither time nor the node's turn will change. */

@@ -135,8 +135,8 @@ function outcomeToAdopt(
   }
   if (outcome === null) {
     // A revocation needs only an enrol key, which must not be able to widen a rollout.
-    const isOver = namedOutcome(facts, input.trustState.releases) === 'completed'
-    return isOver || (run !== null && isInstalledEverywhere(context, run)) ? 'completed' : null
+    const named = namedOutcome(facts, input.trustState.releases)
+    return named ?? (run !== null && isInstalledEverywhere(context, run) ? 'completed' : null)
   }
   if (outcome === 'halted' && bands.small) return outcome
   const voters = input.pool.finalVerdicts(facts.hex)[outcome]

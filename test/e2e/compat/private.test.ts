@@ -44,7 +44,11 @@ test(
     await w.node(current, 'import @2.bundle --home @new')
     await w.settled('new', { 'running.label': 'site-2', 'slot.state': 'held', 'trust.version': 3 })
     t.is(w.read('new/data/index.html'), 'site-2')
-    await w.settled('old', { 'trust.version': 3, 'slot.state': 'refused' })
+    // It may have downloaded the release by then, and is not idle.
+    await w.until('the old node refuses its own slot', async () => {
+      const status = await w.control('old', '/status')
+      return at(status, 'trust.version') === 3 && at(status, 'slot.state') === 'refused'
+    })
     t.ok(w.read('old/data/index.html').startsWith('site-'), 'an old node keeps its app')
 
     await w.node(current, 'import @2.bundle --home @revoked')

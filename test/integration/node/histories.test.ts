@@ -104,6 +104,12 @@ test('a canary that returns takes turns with its replacement', { timeout }, asyn
   t.ok(events.includes('2 halted'))
 })
 
+test('seeds that once failed pass', { timeout }, async (t) => {
+  // A halt whose voters were all revoked, and a revoked fleet that --wait took for a stall.
+  for (const seed of [146, 1145])
+    t.is((await play(drawHistory(seed))).violation?.message, undefined, `seed ${seed}`)
+})
+
 test('a rollback reaches the server of the bad release first', { timeout }, async (t) => {
   const events = await eventsOf(5, [
     release('good'),
