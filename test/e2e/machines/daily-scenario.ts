@@ -202,7 +202,7 @@ export async function dailyScenario(context: CaseContext, { deb }: { deb: string
     const waits = 'while [ "$(cat ../../release/version)" = 1 ]; do sleep 1; done; cat version'
     const consoles = [first, second].map((server) => server.sh(`ota-node exec sh -c '${waits}'`))
     const survivor = Promise.any(consoles)
-    await gateway.sh(`ota-publish release gitea-2 ${withKey}`)
+    await gateway.sh(`ota-publish release gitea-2 --alone ${withKey}`)
     assert.equal(await survivor, '1')
     await fleet.agree('rollout', ['1.0.0', '2.0.0'], /2\.0\.0 is rolling out/)
     const [rollout] = (await statusOf<FleetSnapshot>(gateway, 'ota-publish')).rollouts
