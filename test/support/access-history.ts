@@ -231,7 +231,12 @@ export class AccessHistory {
   }
 
   async #rekey(): Promise<void> {
-    await this.#run('rekey', '--key', this.#pick(this.#enrollers)!, '--alone')
+    const rekey = (label: string) => this.#run('rekey', '--key', label, '--alone')
+    // A key that has the invites only from a removed enroller must not believe them, and says so.
+    await rekey(this.#pick(this.#enrollers)!).catch(async (error: unknown) => {
+      if (!String(error).includes('an earlier enroller runs')) throw error
+      await rekey(this.#enrollers[0]!)
+    })
     for (const label of this.#rotated.splice(0)) this.#deleteKey(label)
     this.#isStale = false
   }
