@@ -199,11 +199,15 @@ export async function dailyScenario(context: CaseContext, { deb }: { deb: string
     await fleet.agree('secret', onFirst, /1\.0\.0 .* 2 of 2 nodes/)
     log(`a wrong secret was refused, and the right one is in use: ${clients.check()}`)
 
-    const waits = 'while [ "$(cat ../../release/version)" = 1 ]; do sleep 1; done; cat version'
+    const waits =
+      'while [ "$(cat ../../release/version)" = 1 ] && [ ! -e /run/done ]; do sleep 1; done; cat version'
     const consoles = [first, second].map((server) => server.sh(`ota-node exec sh -c '${waits}'`))
     const survivor = Promise.any(consoles)
     await gateway.sh(`ota-publish release gitea-2 --alone ${withKey}`)
     assert.equal(await survivor, '1')
+    // A command that still runs would block the machine's shutdown.
+    for (const server of [first, second]) await server.sh('touch /run/done')
+    await Promise.all(consoles)
     await fleet.agree('rollout', ['1.0.0', '2.0.0'], /2\.0\.0 is rolling out/)
     const [rollout] = (await statusOf<FleetSnapshot>(gateway, 'ota-publish')).rollouts
     await gateway.sh(`ota-publish abort ${rollout?.release} ${withKey}`)
