@@ -52,7 +52,9 @@ test('an upgrade completes without disturbing the app if the daemon is killed at
     const crashMarkers = (await listFolder(join(path, 'run'))).filter((name) =>
       name.startsWith('crashed-')
     )
-    if (isOver && crashMarkers.length === edges.length) break
+    // The last kill can precede the switch of traffic, which the next daemon then makes.
+    const isRouted = view?.routed && view.slots[view.routed]?.release === releases.better
+    if (isOver && crashMarkers.length === edges.length && isRouted) break
   }
   t.ok(pids.size <= 1, 'the active version kept its process through every kill')
   const { slots, routed } = (await queryLauncher(path)) ?? {
