@@ -6,7 +6,7 @@ import { basename, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { OtaError } from '../../base/errors.ts'
-import { removeCgroup } from '../sandbox/privileges/cgroup.ts'
+import { readCgroupFile, removeCgroup } from '../sandbox/privileges/cgroup.ts'
 import { tryLockFile } from '../system/file-lock.ts'
 import { readStat } from '../system/proc.ts'
 import { signalEach } from '../system/process-tag.ts'
@@ -81,7 +81,7 @@ async function kill(state: RuncState | null): Promise<void> {
 export async function hasHitMemoryLimit(container: ContainerName): Promise<boolean> {
   const state = await readState(container)
   for (const folder of cgroupsOf(container, state)) {
-    const read = async (name: string): Promise<string> => await readText(join(folder, name))
+    const read = async (name: string): Promise<string> => await readCgroupFile(folder, name)
     // The first file of each pair is that of cgroup v2.
     const events = (await read('memory.events')) || (await read('memory.oom_control'))
     const limit = (await read('memory.max')) || (await read('memory.limit_in_bytes'))

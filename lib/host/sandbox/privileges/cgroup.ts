@@ -25,7 +25,7 @@ export async function findDelegatedCgroup(root = mount, pid: Pid = 'self'): Prom
 
 /** Enables controllers for child groups; null if that is not permitted. */
 export async function prepareCgroup(group: string): Promise<string | null> {
-  const offered = (await read(join(group, 'cgroup.controllers'))).trim().split(' ')
+  const offered = (await readCgroupFile(group, 'cgroup.controllers')).trim().split(' ')
   if (!controllers.every((name) => offered.includes(name))) return null
   const on = controllers.map((name) => `+${name}`).join(' ')
   const isDone = await attempt(async () => {
@@ -68,7 +68,7 @@ export function machineOomKills(): number {
 
 /** The group's OOM kill count. */
 export async function oomKills(folder: string): Promise<number> {
-  const text = await read(join(folder, 'memory.events'))
+  const text = await readCgroupFile(folder, 'memory.events')
   return Number(/^oom_kill (\d+)$/m.exec(text)?.[1] ?? 0)
 }
 
@@ -86,8 +86,9 @@ function formatLimit(value: number | null): string {
   return value === null ? 'max' : String(value)
 }
 
-async function read(path: string): Promise<string> {
-  return await readFile(path, 'utf8').catch(() => '')
+/** Empty if unreadable: a group can be removed at any moment, also while its file is open. */
+export async function readCgroupFile(folder: string, name: string): Promise<string> {
+  return await readFile(join(folder, name), 'utf8').catch(() => '')
 }
 
 /** Returns false on a system error and throws any other. */

@@ -12,7 +12,12 @@ import {
   execInContainer,
   runInContainer
 } from '../../../../lib/host/container/command.ts'
-import { runtimeFolder, type ContainerJob } from '../../../../lib/host/container/job.ts'
+import {
+  bundleFolder,
+  containerId,
+  runtimeFolder,
+  type ContainerJob
+} from '../../../../lib/host/container/job.ts'
 import { useLayer } from '../../../../lib/host/container/layer.ts'
 import {
   hasHitMemoryLimit,
@@ -208,5 +213,27 @@ test('limits apply to the whole container', { skip }, async (t) => {
   t.alike(await exited, [null, 'SIGKILL'])
   t.ok(await hasHitMemoryLimit(job))
   await removeContainer(job)
+  t.absent(await hasHitMemoryLimit(job))
+})
+
+test('a cgroup that is removed while it is read shows no memory limit hit', { skip }, async (t) => {
+  const job = { ...createJob(t), limits: { ...noLimits, memory: 32 * MIB } }
+  const { exited } = await start(job, 'exec dd if=/dev/zero of=/dev/null bs=2000M count=1')
+  await exited
+  const runc = join(bundleFolder(job), 'runc', containerId(job))
+  const state = JSON.parse(fs.readFileSync(join(runc, 'state.json'), 'utf8'))
+  const group = state.cgroup_paths.memory ?? state.cgroup_paths['']
+  const file = fs.openSync(join(group, 'cgroup.procs'), 'r')
+  t.teardown(() => fs.closeSync(file))
+  await removeContainer(job)
+
+  // The descriptor of a removed cgroup's file answers with ENODEV, not ENOENT.
+  const removed = join(job.home, containerId(job))
+  for (const folder of [removed, runc]) fs.mkdirSync(folder, { recursive: true })
+  fs.symlinkSync(`/proc/self/fd/${file}`, join(removed, 'memory.events'))
+  fs.writeFileSync(
+    join(runc, 'state.json'),
+    JSON.stringify({ ...state, cgroup_paths: { removed } })
+  )
   t.absent(await hasHitMemoryLimit(job))
 })
