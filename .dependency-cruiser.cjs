@@ -1,54 +1,54 @@
 // Import rules, checked on the compiled code by `npm run lint`. lib/README.md describes the modules.
 
-/** Lowest layer first. A module may import from lower layers only. */
-const layers = [
-  ['base'],
-  ['records'],
-  ['trust'],
-  ['evidence'],
-  ['rollout', 'cutover', 'authority', 'artifact'],
-  ['feed', 'gossip', 'control'],
-  ['host/system'],
-  ['host/sandbox'],
-  ['host/container'],
-  ['host/workers', 'host/launcher'],
-  ['builder'],
-  ['deploy'],
-  ['config'],
-  ['replica'],
-  ['node', 'subscribe'],
-  ['sim', 'offline', 'updater'],
-  ['publish'],
-  ['daemon', 'dashboard'],
-  ['cli/shared'],
-  ['cli/node', 'cli/publish']
-]
+/** Lowest first. A layer imports only from those on earlier lines. */
+const layers = [['core'], ['net', 'host'], ['daemon', 'publisher', 'library'], ['cli']]
 
-/** The parts of `deploy`, lowest first. The files at its top assemble all but `runners`. */
-const deployLayers = [
-  ['home'],
-  ['spec'],
-  ['requirements', 'health', 'snapshot'],
-  ['diagnostics'],
-  ['state'],
-  ['shadow'],
-  ['runner'],
-  ['trees', 'supervisor'],
-  ['install'],
-  ['measure', 'host-faults', 'repair'],
-  ['runners']
-].map((layer) => layer.map((part) => `deploy/${part}`))
+/** The same rule for the modules inside a layer. The files at a layer's top may import them all. */
+const modules = {
+  core: [
+    ['base'],
+    ['records'],
+    ['trust'],
+    ['evidence'],
+    ['rollout', 'cutover', 'authority', 'artifact']
+  ],
+  net: [['feed', 'gossip', 'control'], ['replica'], ['offline']],
+  host: [
+    ['system'],
+    ['sandbox'],
+    ['container'],
+    ['workers', 'launcher'],
+    ['builder'],
+    ['deploy'],
+    ['config']
+  ],
+  'host/deploy': [
+    ['home'],
+    ['spec'],
+    ['requirements', 'health', 'snapshot'],
+    ['diagnostics'],
+    ['state'],
+    ['shadow'],
+    ['runner'],
+    ['trees', 'supervisor'],
+    ['install'],
+    ['measure', 'host-faults', 'repair'],
+    ['runners']
+  ],
+  library: [['subscribe', 'app'], ['updater']],
+  cli: [['shared'], ['node', 'publish']]
+}
 
 /** Packages that only one module may import, so that an upgrade of them affects one place. */
 const packageOwners = {
-  base: ['b4a', 'ready-resource', 'safety-catch'],
-  records: ['compact-encoding'],
-  trust: ['sodium-native', 'z32'],
-  feed: ['hypercore', 'corestore'],
-  gossip: ['hyperswarm', 'hyperdht', 'protomux', '@hyperswarm/secret-stream']
+  'core/base': ['b4a', 'ready-resource', 'safety-catch'],
+  'core/records': ['compact-encoding'],
+  'core/trust': ['sodium-native', 'z32'],
+  'net/feed': ['hypercore', 'corestore'],
+  'net/gossip': ['hyperswarm', 'hyperdht', 'protomux', '@hyperswarm/secret-stream']
 }
 
-const inModules = (...modules) => `^dist/lib/(${modules.join('|')})/`
+const inModules = (...names) => `^dist/lib/(${names.join('|')})/`
 const forbid = (name, from, to) => ({ name, severity: 'error', from, to })
 
 /** Within `scope`, each module may import only from itself and from lower layers. */
@@ -67,31 +67,34 @@ module.exports = {
   forbidden: [
     forbid('no-cycles', {}, { circular: true }),
     ...layerRules(layers, '^dist/'),
-    ...layerRules(deployLayers, inModules('deploy')),
+    forbid('has-a-layer', { path: '^dist/lib/.+/', pathNot: inModules(...layers.flat()) }, {}),
+    ...Object.entries(modules).flatMap(([parent, names]) => {
+      const ordered = names.map((line) => line.map((name) => `${parent}/${name}`))
+      const unlisted = { path: inModules(`${parent}/.+`), pathNot: inModules(...ordered.flat()) }
+      return [
+        ...layerRules(ordered, inModules(parent)),
+        forbid(`listed-in-${parent}`, unlisted, {})
+      ]
+    }),
     forbid(
-      'deploy-part-has-a-layer',
-      { path: '^dist/lib/deploy/.+/', pathNot: inModules(...deployLayers.flat()) },
-      {}
+      'dashboard-is-on-top',
+      { path: inModules('publisher'), pathNot: inModules('publisher/dashboard') },
+      { path: inModules('publisher/dashboard') }
     ),
     forbid(
       'deploy-knows-no-runner',
-      { path: inModules('deploy'), pathNot: inModules('deploy/runners') },
-      { path: inModules('deploy/runners', 'host/container') }
+      { path: inModules('host/deploy'), pathNot: inModules('host/deploy/runners') },
+      { path: inModules('host/deploy/runners', 'host/container') }
     ),
     forbid(
       'runners-are-reached-through-the-registry',
-      { pathNot: inModules('deploy/runners') },
-      { path: inModules('deploy/runners/[^/]+') }
+      { pathNot: inModules('host/deploy/runners') },
+      { path: inModules('host/deploy/runners/[^/]+') }
     ),
     forbid(
       'runners-are-independent',
-      { path: '^dist/lib/deploy/runners/([^/]+)/' },
-      { path: inModules('deploy/runners'), pathNot: inModules('deploy/runners/$1') }
-    ),
-    forbid(
-      'module-has-a-layer',
-      { path: '^dist/lib/.+/', pathNot: inModules('app', 'cli', ...layers.flat()) },
-      {}
+      { path: '^dist/lib/host/deploy/runners/([^/]+)/' },
+      { path: inModules('host/deploy/runners'), pathNot: inModules('host/deploy/runners/$1') }
     ),
     ...Object.entries(packageOwners).map(([owner, packages]) =>
       forbid(
@@ -102,20 +105,20 @@ module.exports = {
     ),
     forbid(
       'decision-logic-has-no-io',
-      { path: inModules('node', 'sim') },
-      { path: inModules('feed', 'gossip', 'control', 'host', 'builder', 'deploy', 'config') }
+      { path: '^dist/lib/(daemon/node|publisher/sim)/' },
+      { path: '^dist/lib/', pathNot: inModules('core', 'net/replica', '$1') }
     ),
     forbid(
       'app-is-standalone',
-      { path: inModules('app') },
-      { pathNot: inModules('app'), dependencyTypesNot: ['core'] }
+      { path: inModules('library/app') },
+      { pathNot: inModules('library/app'), dependencyTypesNot: ['core'] }
     ),
     // The launcher outlives daemons, so it must stay small.
     forbid(
       'launcher-stays-small',
       { path: inModules('host/launcher') },
       {
-        pathNot: [inModules('base', 'records', 'cutover', 'host'), 'fs-native-extensions'],
+        pathNot: [inModules('core/(base|records|cutover)', 'host'), 'fs-native-extensions'],
         dependencyTypesNot: ['core']
       }
     ),
@@ -123,20 +126,23 @@ module.exports = {
     forbid(
       'jail-scripts-load-no-packages',
       {
-        path: ['dist/lib/deploy/shadow/jail-main.js', 'dist/lib/host/sandbox/egress/probe-main.js']
+        path: [
+          'dist/lib/host/deploy/shadow/jail-main.js',
+          'dist/lib/host/sandbox/egress/probe-main.js'
+        ]
       },
       { path: '^node_modules/', pathNot: '^node_modules/koffi/', reachable: true }
     ),
     forbid(
       'page-runs-in-a-browser',
-      { path: inModules('dashboard/page') },
-      { pathNot: [inModules('dashboard/page'), '^node_modules/(preact|uplot)/'] }
+      { path: inModules('publisher/dashboard/page') },
+      { pathNot: [inModules('publisher/dashboard/page'), '^node_modules/(preact|uplot)/'] }
     ),
     forbid('bin-imports-only-cli', { path: '^dist/bin/' }, { pathNot: inModules('cli') })
   ],
   options: {
     doNotFollow: { path: 'node_modules' },
-    exclude: '\\.(d\\.ts|bundle\\.mjs)$',
+    exclude: '\\.(d\\.ts|bundle\\.mjs)$|^dist/lib/app/',
     skipAnalysisNotInRules: true,
     enhancedResolveOptions: {
       exportsFields: ['exports'],

@@ -1,1 +1,1 @@
-module.exports = require('../dist/lib/app/index.js')
+module.exports = require('../dist/lib/library/app/index.js')

@@ -1,1 +1,1 @@
-module.exports = require('../dist/lib/publish/api/index.js')
+module.exports = require('../dist/lib/publisher/api/index.js')

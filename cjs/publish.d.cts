@@ -1,2 +1,2 @@
 // @ts-ignore Node can require an ES module, which TypeScript's `node16` setting does not know.
-export * from '../dist/lib/publish/api/index.js'
+export * from '../dist/lib/publisher/api/index.js'

@@ -1,15 +1,15 @@
 /** The package's public API. */
-export { EXIT, type Code } from './base/error-codes.ts'
-export { isOtaError, OtaError, type Facts } from './base/errors.ts'
-export { connect } from './subscribe/connect.ts'
-export { subscribe } from './subscribe/subscribe.ts'
+export { EXIT, type Code } from './core/base/error-codes.ts'
+export { isOtaError, OtaError, type Facts } from './core/base/errors.ts'
+export { connect } from './library/subscribe/connect.ts'
+export { subscribe } from './library/subscribe/subscribe.ts'
 export type {
   ConnectOptions,
   NodeEvent,
   NodeLink,
   NodeStatus,
   NodeWhy
-} from './subscribe/connect-types.ts'
+} from './library/subscribe/connect-types.ts'
 export type {
   EraInfo,
   FailureCause,
@@ -24,4 +24,4 @@ export type {
   SubscriptionEvent,
   SubscriptionEventOf,
   SubscriptionEventTag
-} from './subscribe/subscribe-types.ts'
+} from './library/subscribe/subscribe-types.ts'

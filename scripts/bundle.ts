@@ -2,7 +2,7 @@
  * Bundles each program from `dist/lib`, for `lib/cli/load-program.ts`. A bundle is one file rather
  * than chunks, so that a running program cannot load part of a newer version after an upgrade.
  */
-import { readFileSync, renameSync, writeFileSync } from 'node:fs'
+import { cpSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { build, type Plugin } from 'esbuild'
 
@@ -71,3 +71,9 @@ for (const { path, contents } of outputFiles) {
   writeFileSync(`${path}.${process.pid}`, contents)
   renameSync(`${path}.${process.pid}`, path)
 }
+
+// Apps without a package manager copy the standalone client from where it was released.
+cpSync(join(dist, 'lib/library/app'), join(dist, 'lib/app'), {
+  recursive: true,
+  filter: (path) => !path.endsWith('.map')
+})

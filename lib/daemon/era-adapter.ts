@@ -1,14 +1,14 @@
 /** Connects the node's era logic to installed releases and the running app. */
 import { join } from 'node:path'
-import { fromText } from '../base/bytes.ts'
-import { isOtaError } from '../base/errors.ts'
-import type { Disk } from '../base/ports.ts'
-import { readOtaJson } from '../deploy/spec/runspec.ts'
-import type { Deployer } from '../deploy/deployer.ts'
-import type { EraPorts } from '../node/eras/ports.ts'
-import { parkedAtStart } from '../node/eras/startup-check.ts'
+import { fromText } from '../core/base/bytes.ts'
+import { isOtaError } from '../core/base/errors.ts'
+import type { Disk } from '../core/base/ports.ts'
+import { readOtaJson } from '../host/deploy/spec/runspec.ts'
+import type { Deployer } from '../host/deploy/deployer.ts'
+import type { EraPorts } from './node/eras/ports.ts'
+import { parkedAtStart } from './node/eras/startup-check.ts'
 import type { DaemonContext } from './context.ts'
-import type { DeployerOptions } from '../deploy/deployer-options.ts'
+import type { DeployerOptions } from '../host/deploy/deployer-options.ts'
 
 /** Maps the states in the `eras` file to control stream messages. */
 const messageNames: Readonly<Record<string, string>> = {

@@ -1,8 +1,8 @@
 /** Lets the nodes of a new fleet run the release command one at a time, by their status reports. */
-import { compare, type Bytes } from '../base/bytes.ts'
-import type { CommandPhase } from '../deploy/install/release-command.ts'
-import type { KnownStatus } from '../gossip/status/status-table.ts'
-import type { StatusReport } from '../records/status-report.ts'
+import { compare, type Bytes } from '../core/base/bytes.ts'
+import type { CommandPhase } from '../host/deploy/install/release-command.ts'
+import type { KnownStatus } from '../net/gossip/status/status-table.ts'
+import type { StatusReport } from '../core/records/status-report.ts'
 
 const code = 'release-command'
 const phases = {

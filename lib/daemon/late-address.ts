@@ -1,8 +1,8 @@
 import { createSocket } from 'node:dgram'
 import { isIP } from 'node:net'
-import type { Clock, Log } from '../base/ports.ts'
-import { sleep } from '../base/sleep.ts'
-import { SECOND } from '../base/units.ts'
+import type { Clock, Log } from '../core/base/ports.ts'
+import { sleep } from '../core/base/sleep.ts'
+import { SECOND } from '../core/base/units.ts'
 import { errnoOf } from '../host/system/system-errors.ts'
 
 /** Waits until the machine has the address `host`, which a VPN may assign long after the boot. */

@@ -1,8 +1,8 @@
-import { isPeerFault } from '../authority/peer-fault.ts'
-import { equal, toHex, type Bytes } from '../base/bytes.ts'
-import type { OfferResult } from '../evidence/gossip-interface.ts'
-import type { MirrorConsumer } from '../feed/mirror/mirror-set.ts'
-import type { GossipNetwork } from '../gossip/gossip-network.ts'
+import { isPeerFault } from '../core/authority/peer-fault.ts'
+import { equal, toHex, type Bytes } from '../core/base/bytes.ts'
+import type { OfferResult } from '../core/evidence/gossip-interface.ts'
+import type { MirrorConsumer } from '../net/feed/mirror/mirror-set.ts'
+import type { GossipNetwork } from '../net/gossip/gossip-network.ts'
 import type { DaemonContext } from './context.ts'
 
 /** The set of ignored evidence is cleared at this size, which only costs repeat requests. */

@@ -1,11 +1,11 @@
 import { join } from 'node:path'
-import { Authority } from '../authority/authority.ts'
-import { restoreStatements } from '../authority/statement-backup.ts'
-import { isOtaError } from '../base/errors.ts'
-import type { Clock, Disk, Log } from '../base/ports.ts'
-import { setAside } from '../deploy/repair/set-aside.ts'
-import type { Join } from '../trust/join-string.ts'
-import { toZ32 } from '../trust/z32.ts'
+import { Authority } from '../core/authority/authority.ts'
+import { restoreStatements } from '../core/authority/statement-backup.ts'
+import { isOtaError } from '../core/base/errors.ts'
+import type { Clock, Disk, Log } from '../core/base/ports.ts'
+import { setAside } from '../host/deploy/repair/set-aside.ts'
+import type { Join } from '../core/trust/join-string.ts'
+import { toZ32 } from '../core/trust/z32.ts'
 
 export function statementBackupPath(home: string): string {
   return join(home, 'daemon', 'statements')

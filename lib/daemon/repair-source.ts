@@ -1,11 +1,11 @@
 import { dirname } from 'node:path'
-import { OtaError } from '../base/errors.ts'
-import type { TreeSource } from '../deploy/repair/tree-repair.ts'
-import type { ReleaseStore } from '../feed/release-store.ts'
-import type { Artifact } from '../records/authority/release.ts'
-import { isReleaseName } from '../records/current-pointer.ts'
+import { OtaError } from '../core/base/errors.ts'
+import type { TreeSource } from '../host/deploy/repair/tree-repair.ts'
+import type { ReleaseStore } from '../net/feed/release-store.ts'
+import type { Artifact } from '../core/records/authority/release.ts'
+import { isReleaseName } from '../core/records/current-pointer.ts'
 import type { DaemonContext } from './context.ts'
-import { noop } from '../base/noop.ts'
+import { noop } from '../core/base/noop.ts'
 
 /**
  * Fetches a tree from the store, peers or mirrors, reusing every intact local chunk. The release is

@@ -1,13 +1,13 @@
 import { join as within, resolve } from 'node:path'
-import { equal } from '../base/bytes.ts'
-import { isOtaError, OtaError } from '../base/errors.ts'
-import type { Disk } from '../base/ports.ts'
-import type { InviteFile } from '../records/signer-exchange.ts'
-import { checkInvite } from '../trust/invites.ts'
-import { parseJoin, type Join } from '../trust/join-string.ts'
-import type { NodeConfig } from '../config/schema.ts'
-import { joinOfInvite, readInvite } from '../publish/read-invite.ts'
-import { readHomeNetwork } from '../offline/read-trust-state.ts'
+import { equal } from '../core/base/bytes.ts'
+import { isOtaError, OtaError } from '../core/base/errors.ts'
+import type { Disk } from '../core/base/ports.ts'
+import type { InviteFile } from '../core/records/signer-exchange.ts'
+import { checkInvite } from '../core/trust/invites.ts'
+import { parseJoin, type Join } from '../core/trust/join-string.ts'
+import type { NodeConfig } from '../host/config/schema.ts'
+import { joinOfInvite, readInvite } from '../core/trust/read-invite.ts'
+import { readHomeNetwork } from '../net/offline/read-trust-state.ts'
 
 type NetworkSettings = Pick<NodeConfig, 'network' | 'invite' | 'slot'>
 

@@ -1,14 +1,14 @@
 import { join } from 'node:path'
-import { isOtaError } from '../base/errors.ts'
-import type { Log } from '../base/ports.ts'
-import { inBackground } from '../base/resource.ts'
-import { SerialQueue } from '../base/queue.ts'
-import type { ReleaseStore } from '../feed/release-store.ts'
-import type { Artifact } from '../records/authority/release.ts'
-import { EvidenceStore } from '../replica/evidence-store.ts'
-import { Replication, trackAuthority } from '../replica/replication.ts'
-import { toZ32 } from '../trust/z32.ts'
-import type { NodeConfig } from '../config/schema.ts'
+import { isOtaError } from '../core/base/errors.ts'
+import type { Log } from '../core/base/ports.ts'
+import { inBackground } from '../core/base/resource.ts'
+import { SerialQueue } from '../core/base/queue.ts'
+import type { ReleaseStore } from '../net/feed/release-store.ts'
+import type { Artifact } from '../core/records/authority/release.ts'
+import { EvidenceStore } from '../net/replica/evidence-store.ts'
+import { Replication, trackAuthority } from '../net/replica/replication.ts'
+import { toZ32 } from '../core/trust/z32.ts'
+import type { NodeConfig } from '../host/config/schema.ts'
 import { waitForAbort } from './run-daemon.ts'
 import { createMirrorReceiver } from './mirror-receiver.ts'
 import {
@@ -18,8 +18,8 @@ import {
   createNodeNetwork,
   type DaemonContext
 } from './context.ts'
-import { privateReleaseOf } from '../trust/private/release-keys.ts'
-import { releasesToSeed } from '../rollout/decide/in-service.ts'
+import { privateReleaseOf } from '../core/trust/private/release-keys.ts'
+import { releasesToSeed } from '../core/rollout/decide/in-service.ts'
 
 /** Number of releases per channel that a seeder stores in full, besides the one in service. */
 const releasesPerChannel = 3

@@ -1,7 +1,7 @@
-import type { Clock } from '../base/ports.ts'
-import { inBackground, type Closable } from '../base/resource.ts'
-import { SECOND } from '../base/units.ts'
-import type { LocalApp } from '../deploy/spec/runspec.ts'
+import type { Clock } from '../core/base/ports.ts'
+import { inBackground, type Closable } from '../core/base/resource.ts'
+import { SECOND } from '../core/base/units.ts'
+import type { LocalApp } from '../host/deploy/spec/runspec.ts'
 
 const intervalMs = 10 * SECOND
 

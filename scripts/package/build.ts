@@ -1,7 +1,7 @@
 import { cpSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, join, resolve } from 'node:path'
-import { VERSION } from '../../lib/base/package-version.ts'
+import { VERSION } from '../../lib/core/base/package-version.ts'
 import { addLibraries, writeArchive } from './archive.ts'
 import { installFolder, writeDeb } from './deb.ts'
 import { architectureOf, unmetNeeds } from './elf.ts'

@@ -1,6 +1,6 @@
 import { appendFileSync, existsSync, readFileSync } from 'node:fs'
 import { isDeepStrictEqual } from 'node:util'
-import { isOtaError } from '../../lib/base/errors.ts'
+import { isOtaError } from '../../lib/core/base/errors.ts'
 import { cacheFolder } from './delta/download.ts'
 import { pairsFor, type Pair } from './delta/release-pairs.ts'
 import {

@@ -27,7 +27,7 @@ import {
 } from './gate/traffic-table.ts'
 import type { TrafficRun } from './gate/traffic.ts'
 import { verdictMs } from './gate/verdict-time.ts'
-import { defaultRequestRate } from '../../lib/sim/traffic-model.ts'
+import { defaultRequestRate } from '../../lib/publisher/sim/traffic-model.ts'
 import { readFlags } from '../support/flags.ts'
 
 const { values } = readFlags({

@@ -1,9 +1,9 @@
-import type { AnalysisView } from '../../lib/rollout/analysis/types.ts'
+import type { AnalysisView } from '../../lib/core/rollout/analysis/types.ts'
 import { readFile, mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { ChildProcess } from 'node:child_process'
-import { callDaemon } from '../../lib/control/client.ts'
-import { isOtaError } from '../../lib/base/errors.ts'
+import { callDaemon } from '../../lib/net/control/client.ts'
+import { isOtaError } from '../../lib/core/base/errors.ts'
 import { start, stop } from './processes.ts'
 import { reservePort } from '../support/ports.ts'
 

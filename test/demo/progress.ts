@@ -1,5 +1,5 @@
 /** Turns the nodes' status into one line per event. */
-import type { VersionRates } from '../../lib/rollout/analysis/types.ts'
+import type { VersionRates } from '../../lib/core/rollout/analysis/types.ts'
 import type { Member } from './fleet.ts'
 
 export const nodeName = (index: number): string => `web-${index + 1}`

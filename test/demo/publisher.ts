@@ -2,7 +2,7 @@
 import type { ChildProcess } from 'node:child_process'
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
-import type { FleetSnapshot, RolloutSummary } from '../../lib/publish/fleet/types.ts'
+import type { FleetSnapshot, RolloutSummary } from '../../lib/publisher/fleet/types.ts'
 import { reservePort } from '../support/ports.ts'
 import type { Ceremony } from './ceremony.ts'
 import { environment, publish, start, tryPublish, type DemoSigner } from './processes.ts'

@@ -52,11 +52,9 @@ function subfolders(parent: string): readonly string[] {
   return entries.filter((entry) => entry.isDirectory()).map(({ name }) => `${parent}/${name}`)
 }
 
-test('lib/README.md lists exactly the modules', (t) => {
+test('lib/README.md lists exactly the layers', (t) => {
   const rows = readFileSync('lib/README.md', 'utf8').matchAll(/^\| `([^`]+)`/gm)
-  const modules = subfolders('lib').flatMap((path) =>
-    path === 'lib/host' ? subfolders(path) : [path]
-  )
+  const modules = subfolders('lib')
   t.alike([...rows].map((row) => `lib/${row[1]}`).toSorted(), modules.toSorted())
 })
 

@@ -1,7 +1,7 @@
 /** Checks that every error code is raised, tested and documented. */
 import { readdirSync, readFileSync } from 'node:fs'
 import test from 'brittle'
-import { EXIT } from '../../lib/base/error-codes.ts'
+import { EXIT } from '../../lib/core/base/error-codes.ts'
 import { readCode, stripComments } from '../support/sources.ts'
 
 const codes: readonly string[] = Object.keys(EXIT)
@@ -32,7 +32,7 @@ function codeRows(readme: string): readonly (readonly [string, number])[] {
 }
 
 test('every code is raised somewhere', (t) => {
-  const raised = codesIn('lib', 'lib/base/error-codes.ts')
+  const raised = codesIn('lib', 'lib/core/base/error-codes.ts')
   const missing = codes.filter((code) => !raised.has(code))
   t.comment(`checked ${codes.length} codes; never raised: ${missing.join(' ') || 'none'}`)
   t.alike(missing, [])

@@ -1,7 +1,7 @@
 /** Checks the package's exports and type declarations. */
 import { readFileSync } from 'node:fs'
 import test from 'brittle'
-import { VERSION } from '../../lib/base/package-version.ts'
+import { VERSION } from '../../lib/core/base/package-version.ts'
 import * as surface from '../../lib/index.ts'
 import { readCode } from '../support/sources.ts'
 import { compile, install } from '../support/types/consumer.ts'

@@ -3,7 +3,7 @@
  * after its removal. `--seed N` plays other histories, and `TEST_HISTORIES` sets their number.
  */
 import test from 'brittle'
-import { errorMessage } from '../../lib/base/errors.ts'
+import { errorMessage } from '../../lib/core/base/errors.ts'
 import { AccessHistory } from '../support/access-history.ts'
 import { useFastKeyDerivation } from '../support/cli/in-process-cli.ts'
 import { PrivateTeam } from '../support/cli/private-team.ts'

@@ -1,9 +1,9 @@
 /** Counting build attestations and resolving disputes. */
 import test from 'brittle'
-import { toHex } from '../../lib/base/bytes.ts'
-import { DAY, HOUR } from '../../lib/base/units.ts'
-import { Pool } from '../../lib/evidence/pool.ts'
-import type { Evidence } from '../../lib/records/evidence/types.ts'
+import { toHex } from '../../lib/core/base/bytes.ts'
+import { DAY, HOUR } from '../../lib/core/base/units.ts'
+import { Pool } from '../../lib/core/evidence/pool.ts'
+import type { Evidence } from '../../lib/core/records/evidence/types.ts'
 import { attest, trustStateWith, forged, applyStatement } from '../support/role-evidence.ts'
 import {
   foundNetwork,

@@ -1,10 +1,10 @@
 /** Beacons: freshness, replay protection and detection of withheld statements. */
 import test from 'brittle'
-import { toHex } from '../../lib/base/bytes.ts'
-import { DAY, HOUR, MINUTE } from '../../lib/base/units.ts'
-import { Pool } from '../../lib/evidence/pool.ts'
-import type { Evidence } from '../../lib/records/evidence/types.ts'
-import { authorityDigest } from '../../lib/trust/queries/state-digest.ts'
+import { toHex } from '../../lib/core/base/bytes.ts'
+import { DAY, HOUR, MINUTE } from '../../lib/core/base/units.ts'
+import { Pool } from '../../lib/core/evidence/pool.ts'
+import type { Evidence } from '../../lib/core/records/evidence/types.ts'
+import { authorityDigest } from '../../lib/core/trust/queries/state-digest.ts'
 import { beacon, trustStateWith, forged, applyStatement } from '../support/role-evidence.ts'
 import {
   foundNetwork,

@@ -1,10 +1,10 @@
 /** Brakes: authorization, expiry, replay and rate limits. */
 import test from 'brittle'
-import { toHex } from '../../lib/base/bytes.ts'
-import { DAY, HOUR, MINUTE } from '../../lib/base/units.ts'
-import { Pool } from '../../lib/evidence/pool.ts'
-import type { Statement } from '../../lib/records/authority/statement.ts'
-import type { Evidence } from '../../lib/records/evidence/types.ts'
+import { toHex } from '../../lib/core/base/bytes.ts'
+import { DAY, HOUR, MINUTE } from '../../lib/core/base/units.ts'
+import { Pool } from '../../lib/core/evidence/pool.ts'
+import type { Statement } from '../../lib/core/records/authority/statement.ts'
+import type { Evidence } from '../../lib/core/records/evidence/types.ts'
 import { trustStateWith, brake, forged, applyStatement } from '../support/role-evidence.ts'
 import {
   foundNetwork,

@@ -1,10 +1,10 @@
 // Failures, halts and quarantine in the cutover state machine, in simulated time.
 import test from 'brittle'
-import { DAY, HOUR, MINUTE } from '../../lib/base/units.ts'
-import type { Event } from '../../lib/cutover/events.ts'
-import { isQuarantined } from '../../lib/cutover/quarantine.ts'
-import { reasonCode } from '../../lib/cutover/failure-reasons.ts'
-import { Home } from '../../lib/deploy/home/home.ts'
+import { DAY, HOUR, MINUTE } from '../../lib/core/base/units.ts'
+import type { Event } from '../../lib/core/cutover/events.ts'
+import { isQuarantined } from '../../lib/core/cutover/quarantine.ts'
+import { reasonCode } from '../../lib/core/cutover/failure-reasons.ts'
+import { Home } from '../../lib/host/deploy/home/home.ts'
 import { realDisk } from '../../lib/host/system/disk.ts'
 import { installed, upgrade } from '../support/cutover/upgrades.ts'
 import {

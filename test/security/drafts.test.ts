@@ -1,8 +1,8 @@
 // Storage limits for statements that lack a quorum.
 import test from 'brittle'
-import { alloc, concat, toHex, type Bytes } from '../../lib/base/bytes.ts'
-import type { Statement } from '../../lib/records/authority/statement.ts'
-import { admit } from '../../lib/trust/intake/admit.ts'
+import { alloc, concat, toHex, type Bytes } from '../../lib/core/base/bytes.ts'
+import type { Statement } from '../../lib/core/records/authority/statement.ts'
+import { admit } from '../../lib/core/trust/intake/admit.ts'
 import { nodeOf, verdictText } from '../support/authority.ts'
 import {
   entryOf,

@@ -2,21 +2,21 @@
 // on signed statements, and activation is permanent.
 import test from 'brittle'
 import { assert, asyncProperty, shuffledSubarray } from 'fast-check'
-import { isOtaError } from '../../lib/base/errors.ts'
-import { DAY, HOUR, PPM } from '../../lib/base/units.ts'
+import { isOtaError } from '../../lib/core/base/errors.ts'
+import { DAY, HOUR, PPM } from '../../lib/core/base/units.ts'
 import {
   draftAnnounce,
   draftCancel,
   draftDate,
   defaultEraTerms
-} from '../../lib/publish/drafts/era.ts'
-import { lapsingEras } from '../../lib/publish/drafts/orphaned-releases.ts'
-import type { Era } from '../../lib/records/authority/era.ts'
-import type { Statement } from '../../lib/records/authority/statement.ts'
-import { eraReadiness, type EraReport } from '../../lib/rollout/eras/fleet-support.ts'
-import type { Backing } from '../../lib/rollout/eras/lock-in.ts'
-import { noEras, stepEras, type EraPhase } from '../../lib/rollout/eras/state-machine.ts'
-import { eraPlans, type EraPlan } from '../../lib/rollout/eras/plans.ts'
+} from '../../lib/publisher/drafts/era.ts'
+import { lapsingEras } from '../../lib/publisher/drafts/orphaned-releases.ts'
+import type { Era } from '../../lib/core/records/authority/era.ts'
+import type { Statement } from '../../lib/core/records/authority/statement.ts'
+import { eraReadiness, type EraReport } from '../../lib/core/rollout/eras/fleet-support.ts'
+import type { Backing } from '../../lib/core/rollout/eras/lock-in.ts'
+import { noEras, stepEras, type EraPhase } from '../../lib/core/rollout/eras/state-machine.ts'
+import { eraPlans, type EraPlan } from '../../lib/core/rollout/eras/plans.ts'
 import { nodeOf } from '../support/authority.ts'
 import {
   foundNetwork,
@@ -26,7 +26,7 @@ import {
   signEra,
   testNowMs
 } from '../support/statements.ts'
-import type { EraMemory } from '../../lib/rollout/eras/memory.ts'
+import type { EraMemory } from '../../lib/core/rollout/eras/memory.ts'
 
 const network = foundNetwork()
 const atMs = testNowMs + 8 * DAY

@@ -1,14 +1,14 @@
 /** Store behaviour with forked, junk-filled, incomplete and dead feeds. */
 import test, { type TestContext } from 'brittle'
-import { feedKey } from '../../lib/feed/core-manager.ts'
-import type { FeedAlarm } from '../../lib/feed/signer-feeds/feed-reader.ts'
-import { fromText, toHex, toText, type Bytes } from '../../lib/base/bytes.ts'
-import { feedJunkBlocksMax } from '../../lib/base/limits.ts'
-import type { Clock } from '../../lib/base/ports.ts'
-import { MIB } from '../../lib/base/units.ts'
+import { feedKey } from '../../lib/net/feed/core-manager.ts'
+import type { FeedAlarm } from '../../lib/net/feed/signer-feeds/feed-reader.ts'
+import { fromText, toHex, toText, type Bytes } from '../../lib/core/base/bytes.ts'
+import { feedJunkBlocksMax } from '../../lib/core/base/limits.ts'
+import type { Clock } from '../../lib/core/base/ports.ts'
+import { MIB } from '../../lib/core/base/units.ts'
 import { drivenClock } from '../support/feed/manual-clock.ts'
 import { rogue, type Rogue } from '../support/feed/rogue-feed.ts'
-import { toZ32 } from '../../lib/trust/z32.ts'
+import { toZ32 } from '../../lib/core/trust/z32.ts'
 import { link, openStore, signer, until, type TestStore } from '../support/feed/stores.ts'
 
 interface Reader extends TestStore {

@@ -1,12 +1,12 @@
 /** Incompatible, malformed and abusive gossip peers. */
 import Protomux from 'protomux'
 import test from 'brittle'
-import { alloc, toHex, type Bytes } from '../../lib/base/bytes.ts'
-import { encodePush } from '../../lib/records/frames/evidence.ts'
-import { encodeHello } from '../../lib/records/frames/hello.ts'
-import { FRAME } from '../../lib/records/frames/frame-numbers.ts'
-import { BYE } from '../../lib/records/frames/connection.ts'
-import type { KeyPair } from '../../lib/trust/keys.ts'
+import { alloc, toHex, type Bytes } from '../../lib/core/base/bytes.ts'
+import { encodePush } from '../../lib/core/records/frames/evidence.ts'
+import { encodeHello } from '../../lib/core/records/frames/hello.ts'
+import { FRAME } from '../../lib/core/records/frames/frame-numbers.ts'
+import { BYE } from '../../lib/core/records/frames/connection.ts'
+import type { KeyPair } from '../../lib/core/trust/keys.ts'
 import {
   byes,
   dialAsRogue,

@@ -1,38 +1,38 @@
 // Malformed records and signatures: type confusion, truncation, bit flips and invalid keys.
 import test from 'brittle'
 import sodium from 'sodium-native'
-import { alloc, concat, copy, fromHex, fromText, type Bytes } from '../../lib/base/bytes.ts'
-import { isOtaError } from '../../lib/base/errors.ts'
-import { pathsInHome, type PublisherContext } from '../../lib/publish/context.ts'
-import { readInvite } from '../../lib/publish/drafts/invite.ts'
-import { readCard } from '../../lib/publish/keys/card.ts'
-import { toLine } from '../../lib/publish/z32-file.ts'
-import { readAnswers, readRequest, draftFromStatement } from '../../lib/publish/drafts/request.ts'
+import { alloc, concat, copy, fromHex, fromText, type Bytes } from '../../lib/core/base/bytes.ts'
+import { isOtaError } from '../../lib/core/base/errors.ts'
+import { pathsInHome, type PublisherContext } from '../../lib/publisher/context.ts'
+import { readInvite } from '../../lib/publisher/drafts/invite.ts'
+import { readCard } from '../../lib/publisher/keys/card.ts'
+import { toLine } from '../../lib/core/trust/z32-file.ts'
+import { readAnswers, readRequest, draftFromStatement } from '../../lib/publisher/drafts/request.ts'
 import {
   decodeInvite,
   encodeInvite,
   encodeMembership
-} from '../../lib/records/authority/membership.ts'
-import { decodeStatement, type Entry } from '../../lib/records/authority/statement.ts'
-import { Writer } from '../../lib/records/codec/writer.ts'
-import { encodeEvidence, sealEvidence } from '../../lib/records/evidence/envelope.ts'
+} from '../../lib/core/records/authority/membership.ts'
+import { decodeStatement, type Entry } from '../../lib/core/records/authority/statement.ts'
+import { Writer } from '../../lib/core/records/codec/writer.ts'
+import { encodeEvidence, sealEvidence } from '../../lib/core/records/evidence/envelope.ts'
 import {
   cardCanonical,
   encodeAnswer,
   encodeCard,
   encodeInviteFile,
   encodeRequest
-} from '../../lib/records/signer-exchange.ts'
-import { readPolicyFile } from '../../lib/rollout/plan/read-policy-file.ts'
-import type { TrustState } from '../../lib/trust/state/trust-state.ts'
-import { emptyTrustState } from '../../lib/trust/state/derive-state.ts'
-import { admit, type AdmissionVerdict } from '../../lib/trust/intake/admit.ts'
-import { sign, type KeyPair } from '../../lib/trust/keys.ts'
-import { verifyMembership } from '../../lib/trust/membership.ts'
-import { verifyEvidence } from '../../lib/trust/sign.ts'
+} from '../../lib/core/records/signer-exchange.ts'
+import { readPolicyFile } from '../../lib/core/rollout/plan/read-policy-file.ts'
+import type { TrustState } from '../../lib/core/trust/state/trust-state.ts'
+import { emptyTrustState } from '../../lib/core/trust/state/derive-state.ts'
+import { admit, type AdmissionVerdict } from '../../lib/core/trust/intake/admit.ts'
+import { sign, type KeyPair } from '../../lib/core/trust/keys.ts'
+import { verifyMembership } from '../../lib/core/trust/membership.ts'
+import { verifyEvidence } from '../../lib/core/trust/sign.ts'
 import { evidence, tsS } from '../support/records/evidence-samples.ts'
 import { refusals } from '../support/records/invalid-vectors.ts'
-import { decodeBody } from '../../lib/records/authority/statement-body.ts'
+import { decodeBody } from '../../lib/core/records/authority/statement-body.ts'
 import { network, samples, startStates, signBytes } from './fuzz/corpus.ts'
 import { MemoryDisk } from '../support/memory-disk.ts'
 import { otherOrder } from '../support/malleable.ts'

@@ -1,8 +1,8 @@
 /** Private networks (static peers or a private DHT) whose nodes have wrong clocks. */
 import test from 'brittle'
-import { HOUR } from '../../lib/base/units.ts'
-import { Pool } from '../../lib/evidence/pool.ts'
-import { formatPeer } from '../../lib/gossip/discovery/peer-address.ts'
+import { HOUR } from '../../lib/core/base/units.ts'
+import { Pool } from '../../lib/core/evidence/pool.ts'
+import { formatPeer } from '../../lib/net/gossip/discovery/peer-address.ts'
 import {
   makeNetwork,
   makeNode,

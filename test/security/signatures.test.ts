@@ -1,19 +1,19 @@
 /** Attacks on statement signatures and thresholds. */
 import test from 'brittle'
-import { alloc, copy, fromHex, type Bytes } from '../../lib/base/bytes.ts'
-import { OtaError } from '../../lib/base/errors.ts'
-import { statementBytesMax } from '../../lib/base/limits.ts'
-import { decodeEntry } from '../../lib/records/authority/signature-entries.ts'
-import { ROLE } from '../../lib/records/authority/roles.ts'
+import { alloc, copy, fromHex, type Bytes } from '../../lib/core/base/bytes.ts'
+import { OtaError } from '../../lib/core/base/errors.ts'
+import { statementBytesMax } from '../../lib/core/base/limits.ts'
+import { decodeEntry } from '../../lib/core/records/authority/signature-entries.ts'
+import { ROLE } from '../../lib/core/records/authority/roles.ts'
 import {
   encodeCanonical,
   encodeStatement,
   type Entry,
   type Statement
-} from '../../lib/records/authority/statement.ts'
-import { encodeTrust, type Trust } from '../../lib/records/authority/trust.ts'
-import { verify } from '../../lib/trust/keys.ts'
-import { permission } from '../../lib/trust/queries/release-permission.ts'
+} from '../../lib/core/records/authority/statement.ts'
+import { encodeTrust, type Trust } from '../../lib/core/records/authority/trust.ts'
+import { verify } from '../../lib/core/trust/keys.ts'
+import { permission } from '../../lib/core/trust/queries/release-permission.ts'
 import { nodeOf, verdictText } from '../support/authority.ts'
 import { otherSignature, plusOrder } from '../support/malleable.ts'
 import {

@@ -1,23 +1,23 @@
 /** How statements combine: merged signatures, conflicts, controls, draws and slots. */
 import test from 'brittle'
-import { equal, toHex } from '../../lib/base/bytes.ts'
-import { DAY } from '../../lib/base/units.ts'
-import type { Release } from '../../lib/records/authority/release.ts'
-import type { Statement } from '../../lib/records/authority/statement.ts'
-import { releaseSeed } from '../../lib/trust/state/release-draw.ts'
-import { compareOrder, conflictingReleases } from '../../lib/trust/state/release-order.ts'
-import { buildAnchor } from '../../lib/trust/draw.ts'
-import { verifyMembership } from '../../lib/trust/membership.ts'
-import { SlotRegistry } from '../../lib/trust/slot-registry.ts'
-import { authorityDigest } from '../../lib/trust/queries/state-digest.ts'
+import { equal, toHex } from '../../lib/core/base/bytes.ts'
+import { DAY } from '../../lib/core/base/units.ts'
+import type { Release } from '../../lib/core/records/authority/release.ts'
+import type { Statement } from '../../lib/core/records/authority/statement.ts'
+import { releaseSeed } from '../../lib/core/trust/state/release-draw.ts'
+import { compareOrder, conflictingReleases } from '../../lib/core/trust/state/release-order.ts'
+import { buildAnchor } from '../../lib/core/trust/draw.ts'
+import { verifyMembership } from '../../lib/core/trust/membership.ts'
+import { SlotRegistry } from '../../lib/core/trust/slot-registry.ts'
+import { authorityDigest } from '../../lib/core/trust/queries/state-digest.ts'
 import {
   excludedKeys,
   isLifted,
   refusals,
   resumeNumber,
   widenedTo
-} from '../../lib/trust/queries/release-permission.ts'
-import { signedDateMs } from '../../lib/trust/queries/signed-date.ts'
+} from '../../lib/core/trust/queries/release-permission.ts'
+import { signedDateMs } from '../../lib/core/trust/queries/signed-date.ts'
 import { nodeOf, verdictText, type TestNode } from '../support/authority.ts'
 import {
   drawEntry,

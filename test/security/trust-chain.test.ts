@@ -1,14 +1,14 @@
 /** Attacks on the trust chain: rotation, forks, epochs and checkpoints. */
 import test from 'brittle'
-import { copy, equal, toHex, type Bytes } from '../../lib/base/bytes.ts'
-import { isOtaError } from '../../lib/base/errors.ts'
-import { encodeBody } from '../../lib/records/authority/statement-body.ts'
-import { encodeControl } from '../../lib/records/authority/control.ts'
-import { encodeRelease } from '../../lib/records/authority/release.ts'
-import { encodeCanonical, type Statement } from '../../lib/records/authority/statement.ts'
-import type { Trust } from '../../lib/records/authority/trust.ts'
-import { isTrustExpired, isBelowCheckpoint } from '../../lib/trust/state/derive-state.ts'
-import { toZ32 } from '../../lib/trust/z32.ts'
+import { copy, equal, toHex, type Bytes } from '../../lib/core/base/bytes.ts'
+import { isOtaError } from '../../lib/core/base/errors.ts'
+import { encodeBody } from '../../lib/core/records/authority/statement-body.ts'
+import { encodeControl } from '../../lib/core/records/authority/control.ts'
+import { encodeRelease } from '../../lib/core/records/authority/release.ts'
+import { encodeCanonical, type Statement } from '../../lib/core/records/authority/statement.ts'
+import type { Trust } from '../../lib/core/records/authority/trust.ts'
+import { isTrustExpired, isBelowCheckpoint } from '../../lib/core/trust/state/derive-state.ts'
+import { toZ32 } from '../../lib/core/trust/z32.ts'
 import { bareNode, nodeOf, verdictText, type TestNode } from '../support/authority.ts'
 import {
   entryOf,

@@ -2,11 +2,11 @@
 import { readFileSync } from 'node:fs'
 import test from 'brittle'
 import * as fc from 'fast-check'
-import { fromText, type Bytes } from '../../lib/base/bytes.ts'
-import { escapeText } from '../../lib/base/format-text.ts'
-import { hasVersion } from '../../lib/builder/toolchain.ts'
-import { decodeWhole, encodeWhole } from '../../lib/records/codec/codec.ts'
-import { blob, note, text } from '../../lib/records/codec/primitives.ts'
+import { fromText, type Bytes } from '../../lib/core/base/bytes.ts'
+import { escapeText } from '../../lib/core/base/format-text.ts'
+import { hasVersion } from '../../lib/host/builder/toolchain.ts'
+import { decodeWhole, encodeWhole } from '../../lib/core/records/codec/codec.ts'
+import { blob, note, text } from '../../lib/core/records/codec/primitives.ts'
 import { sourceFiles } from '../support/sources.ts'
 import { refusalOf } from '../support/error-code.ts'
 
@@ -56,16 +56,16 @@ test('S88 an untrusted version or label is never used as a pattern', (t) => {
     'lib/cli/shared/command-hints.ts',
     'lib/daemon/doctor/inspect-machine.ts',
     'lib/host/launcher/http/simple-message.ts',
-    'lib/publish/suggest/django.ts',
-    'lib/publish/image/locate.ts',
-    'lib/publish/image/tree-paths.ts',
-    'lib/artifact/path-rules.ts',
+    'lib/publisher/suggest/django.ts',
+    'lib/publisher/image/locate.ts',
+    'lib/publisher/image/tree-paths.ts',
+    'lib/core/artifact/path-rules.ts',
     'lib/host/launcher/hold/forwarding.ts',
     'lib/host/launcher/hold/headers.ts',
     'lib/host/launcher/hold/send-asset.ts',
     'lib/host/launcher/port-guard.ts',
     'lib/host/system/proc.ts',
-    'lib/records/ota-json/editor-forms.ts'
+    'lib/core/records/ota-json/editor-forms.ts'
   ]
   const built = sourceFiles('lib').filter((path) =>
     readFileSync(path, 'utf8').includes('new RegExp(')

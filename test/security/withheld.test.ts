@@ -1,10 +1,10 @@
 /** Detecting and recovering from peers that withhold statements. */
 import test, { type TestContext } from 'brittle'
-import type { Authority } from '../../lib/authority/authority.ts'
-import { equal } from '../../lib/base/bytes.ts'
-import type { GossipAuthority } from '../../lib/gossip/authority-source.ts'
-import { authorityDigest } from '../../lib/trust/queries/state-digest.ts'
-import { refusals } from '../../lib/trust/queries/release-permission.ts'
+import type { Authority } from '../../lib/core/authority/authority.ts'
+import { equal } from '../../lib/core/base/bytes.ts'
+import type { GossipAuthority } from '../../lib/net/gossip/authority-source.ts'
+import { authorityDigest } from '../../lib/core/trust/queries/state-digest.ts'
+import { refusals } from '../../lib/core/trust/queries/release-permission.ts'
 import {
   actNetwork,
   actNode,

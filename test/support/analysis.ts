@@ -1,23 +1,30 @@
 /** Drives one node's canary analysis with chosen windows. */
-import { assert } from '../../lib/base/assert.ts'
-import { SECOND } from '../../lib/base/units.ts'
-import { withPace } from '../../lib/records/authority/pace-extension.ts'
-import * as json from '../../lib/records/json-format.ts'
-import { latencyBucket, type RouteCounts } from '../../lib/records/measurement.ts'
-import { noPrecedent, type Analysis, type Precedent } from '../../lib/rollout/analysis/analysis.ts'
-import * as driver from '../../lib/rollout/analysis/driver.ts'
-import { canaryFormat } from '../../lib/rollout/analysis/format.ts'
-import type { Usage } from '../../lib/rollout/analysis/resources.ts'
+import { assert } from '../../lib/core/base/assert.ts'
+import { SECOND } from '../../lib/core/base/units.ts'
+import { withPace } from '../../lib/core/records/authority/pace-extension.ts'
+import * as json from '../../lib/core/records/json-format.ts'
+import { latencyBucket, type RouteCounts } from '../../lib/core/records/measurement.ts'
+import {
+  noPrecedent,
+  type Analysis,
+  type Precedent
+} from '../../lib/core/rollout/analysis/analysis.ts'
+import * as driver from '../../lib/core/rollout/analysis/driver.ts'
+import { canaryFormat } from '../../lib/core/rollout/analysis/format.ts'
+import type { Usage } from '../../lib/core/rollout/analysis/resources.ts'
 import {
   emptyRoute,
   emptySample,
   sampleBetween,
   type Sample
-} from '../../lib/rollout/analysis/sample.ts'
-import { analysisSettings, type AnalysisSettings } from '../../lib/rollout/analysis/settings.ts'
-import type { AnalysisView } from '../../lib/rollout/analysis/types.ts'
-import { analysisView } from '../../lib/rollout/analysis/view.ts'
-import { readPolicyFile } from '../../lib/rollout/plan/read-policy-file.ts'
+} from '../../lib/core/rollout/analysis/sample.ts'
+import {
+  analysisSettings,
+  type AnalysisSettings
+} from '../../lib/core/rollout/analysis/settings.ts'
+import type { AnalysisView } from '../../lib/core/rollout/analysis/types.ts'
+import { analysisView } from '../../lib/core/rollout/analysis/view.ts'
+import { readPolicyFile } from '../../lib/core/rollout/plan/read-policy-file.ts'
 
 export const daemonFormat = canaryFormat({ attempt: 'record', id: 'handovers' })
 

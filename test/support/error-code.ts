@@ -1,5 +1,5 @@
-import type { Code } from '../../lib/base/error-codes.ts'
-import { isOtaError } from '../../lib/base/errors.ts'
+import type { Code } from '../../lib/core/base/error-codes.ts'
+import { isOtaError } from '../../lib/core/base/errors.ts'
 
 /** The code of the `OtaError` that `run` throws, or null. Other errors are rethrown. */
 export function refusalOf(run: () => unknown): Code | null {

@@ -1,8 +1,8 @@
 /** Builds alternative Ed25519 signatures for malleability tests. */
 import { createHash } from 'node:crypto'
-import { alloc, copy, type Bytes } from '../../lib/base/bytes.ts'
-import { decodeEntry, encodeEntry } from '../../lib/records/authority/signature-entries.ts'
-import type { Entry, Statement } from '../../lib/records/authority/statement.ts'
+import { alloc, copy, type Bytes } from '../../lib/core/base/bytes.ts'
+import { decodeEntry, encodeEntry } from '../../lib/core/records/authority/signature-entries.ts'
+import type { Entry, Statement } from '../../lib/core/records/authority/statement.ts'
 import { nodePair, person } from './statements.ts'
 
 /** L, the order of the main subgroup. */

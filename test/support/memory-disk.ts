@@ -1,6 +1,6 @@
-import { copy, type Bytes } from '../../lib/base/bytes.ts'
-import { OtaError } from '../../lib/base/errors.ts'
-import type { Disk, Stat } from '../../lib/base/ports.ts'
+import { copy, type Bytes } from '../../lib/core/base/bytes.ts'
+import { OtaError } from '../../lib/core/base/errors.ts'
+import type { Disk, Stat } from '../../lib/core/base/ports.ts'
 
 interface Node {
   readonly type: 'file' | 'folder' | 'link'

@@ -1,5 +1,5 @@
-import { DAY, HOUR, MINUTE, SECOND } from '../../lib/base/units.ts'
-import type { Policy, Stage } from '../../lib/records/authority/policy.ts'
+import { DAY, HOUR, MINUTE, SECOND } from '../../lib/core/base/units.ts'
+import type { Policy, Stage } from '../../lib/core/records/authority/policy.ts'
 
 /** A shortened `standard` plan: four stages with ten-minute bakes. */
 const testStages: readonly Stage[] = [50_000, 250_000, 500_000, 1_000_000].map((sharePpm) => ({

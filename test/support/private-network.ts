@@ -1,14 +1,14 @@
 /** Builders for the key records and releases of a private network. */
-import { alloc, type Bytes } from '../../lib/base/bytes.ts'
-import { envelopeExtension, privacyExtension } from '../../lib/records/authority/privacy.ts'
-import type { Release } from '../../lib/records/authority/release.ts'
-import type { Statement } from '../../lib/records/authority/statement.ts'
-import type { InviteFile } from '../../lib/records/signer-exchange.ts'
-import { SeededRandom } from '../../lib/sim/random.ts'
-import { boxPairOf } from '../../lib/trust/private/box.ts'
-import { nextRecord, type RecordChange } from '../../lib/trust/private/next-record.ts'
-import { sealEnvelope } from '../../lib/trust/private/release-keys.ts'
-import type { TrustState } from '../../lib/trust/state/trust-state.ts'
+import { alloc, type Bytes } from '../../lib/core/base/bytes.ts'
+import { envelopeExtension, privacyExtension } from '../../lib/core/records/authority/privacy.ts'
+import type { Release } from '../../lib/core/records/authority/release.ts'
+import type { Statement } from '../../lib/core/records/authority/statement.ts'
+import type { InviteFile } from '../../lib/core/records/signer-exchange.ts'
+import { SeededRandom } from '../../lib/publisher/sim/random.ts'
+import { boxPairOf } from '../../lib/core/trust/private/box.ts'
+import { nextRecord, type RecordChange } from '../../lib/core/trust/private/next-record.ts'
+import { sealEnvelope } from '../../lib/core/trust/private/release-keys.ts'
+import type { TrustState } from '../../lib/core/trust/state/trust-state.ts'
 import {
   foundNetwork,
   idOf,

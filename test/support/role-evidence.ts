@@ -1,12 +1,17 @@
-import { alloc, type Bytes } from '../../lib/base/bytes.ts'
-import { HOUR } from '../../lib/base/units.ts'
-import type { Beacon, Brake, Evidence, EvidenceDraft } from '../../lib/records/evidence/types.ts'
-import type { TrustState } from '../../lib/trust/state/trust-state.ts'
-import { emptyTrustState } from '../../lib/trust/state/derive-state.ts'
-import { admit } from '../../lib/trust/intake/admit.ts'
-import { signEvidence } from '../../lib/trust/sign.ts'
-import { authorityDigest } from '../../lib/trust/queries/state-digest.ts'
-import type { Statement } from '../../lib/records/authority/statement.ts'
+import { alloc, type Bytes } from '../../lib/core/base/bytes.ts'
+import { HOUR } from '../../lib/core/base/units.ts'
+import type {
+  Beacon,
+  Brake,
+  Evidence,
+  EvidenceDraft
+} from '../../lib/core/records/evidence/types.ts'
+import type { TrustState } from '../../lib/core/trust/state/trust-state.ts'
+import { emptyTrustState } from '../../lib/core/trust/state/derive-state.ts'
+import { admit } from '../../lib/core/trust/intake/admit.ts'
+import { signEvidence } from '../../lib/core/trust/sign.ts'
+import { authorityDigest } from '../../lib/core/trust/queries/state-digest.ts'
+import type { Statement } from '../../lib/core/records/authority/statement.ts'
 import { idOf, person, testNowMs, type TestNetwork } from './statements.ts'
 
 /** Builders for brakes, attestations and beacons. */

@@ -1,8 +1,8 @@
-import { equal, type Bytes } from '../../lib/base/bytes.ts'
-import { DAY } from '../../lib/base/units.ts'
-import { encodeBody, type KnownBody } from '../../lib/records/authority/statement-body.ts'
-import type { Control } from '../../lib/records/authority/control.ts'
-import type { Era } from '../../lib/records/authority/era.ts'
+import { equal, type Bytes } from '../../lib/core/base/bytes.ts'
+import { DAY } from '../../lib/core/base/units.ts'
+import { encodeBody, type KnownBody } from '../../lib/core/records/authority/statement-body.ts'
+import type { Control } from '../../lib/core/records/authority/control.ts'
+import type { Era } from '../../lib/core/records/authority/era.ts'
 import {
   encodeCertificate,
   encodeInvite,
@@ -10,23 +10,28 @@ import {
   type CertificateFields,
   type InviteFields,
   type Membership
-} from '../../lib/records/authority/membership.ts'
-import type { Artifact, Release } from '../../lib/records/authority/release.ts'
-import type { Revoke } from '../../lib/records/authority/revoke.ts'
-import { ROLE, type Member, type Role, type RoleName } from '../../lib/records/authority/roles.ts'
+} from '../../lib/core/records/authority/membership.ts'
+import type { Artifact, Release } from '../../lib/core/records/authority/release.ts'
+import type { Revoke } from '../../lib/core/records/authority/revoke.ts'
+import {
+  ROLE,
+  type Member,
+  type Role,
+  type RoleName
+} from '../../lib/core/records/authority/roles.ts'
 import {
   encodeCanonical,
   encodeStatement,
   type Entry,
   type Statement
-} from '../../lib/records/authority/statement.ts'
-import type { Trust } from '../../lib/records/authority/trust.ts'
+} from '../../lib/core/records/authority/statement.ts'
+import type { Trust } from '../../lib/core/records/authority/trust.ts'
 import { testPolicy } from './policy.ts'
-import { buildAnchor, proofAt, type DrawAnchor } from '../../lib/trust/draw.ts'
-import { hash } from '../../lib/trust/hash.ts'
-import { zeroNetworkId, statementId } from '../../lib/trust/ids.ts'
-import { keyPairFromSeed, sign, type KeyPair } from '../../lib/trust/keys.ts'
-import { signStatement } from '../../lib/trust/sign.ts'
+import { buildAnchor, proofAt, type DrawAnchor } from '../../lib/core/trust/draw.ts'
+import { hash } from '../../lib/core/trust/hash.ts'
+import { zeroNetworkId, statementId } from '../../lib/core/trust/ids.ts'
+import { keyPairFromSeed, sign, type KeyPair } from '../../lib/core/trust/keys.ts'
+import { signStatement } from '../../lib/core/trust/sign.ts'
 
 /**
  * Deterministic builders for keys, trusts and statements. Signers and nodes are identified by

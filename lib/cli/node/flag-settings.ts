@@ -1,5 +1,5 @@
 import { resolve } from 'node:path'
-import type { ConfigLayer } from '../../config/layers.ts'
+import type { ConfigLayer } from '../../host/config/layers.ts'
 import type { Flags } from '../shared/flags.ts'
 
 /** The settings that the flags of `run` give. Those of absent flags are undefined. */

@@ -1,5 +1,5 @@
 /** Passes the app's output on to the systemd journal. */
-import { SECOND, KIB, MIB } from '../../base/units.ts'
+import { SECOND, KIB, MIB } from '../../core/base/units.ts'
 
 const newline = 0x0a
 /** The journal splits longer lines itself. */

@@ -1,7 +1,7 @@
 /** Chooses the format and destination of a node's events. */
 import { join } from 'node:path'
-import { fromText } from '../../base/bytes.ts'
-import type { Log } from '../../base/ports.ts'
+import { fromText } from '../../core/base/bytes.ts'
+import type { Log } from '../../core/base/ports.ts'
 import type { OutputLog } from '../../host/launcher/output-log.ts'
 import type { CommandContext } from '../shared/program.ts'
 import { resolveHome } from './paths.ts'

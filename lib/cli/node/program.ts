@@ -1,5 +1,5 @@
 import { versionCommand, type Command, type Program } from '../shared/program.ts'
-import { VERSION } from '../../base/package-version.ts'
+import { VERSION } from '../../core/base/package-version.ts'
 import { requireLinux } from '../../host/system/linux-only.ts'
 import { bundleCommands } from './definitions/import-export.ts'
 import { configCommands } from './definitions/config.ts'

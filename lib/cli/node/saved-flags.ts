@@ -1,17 +1,17 @@
 /** Saves the flags of `run --invite`, so that a plain `run` starts the same node. */
 import { dirname, join } from 'node:path'
-import { equal, fromText, toText } from '../../base/bytes.ts'
-import { isOtaError } from '../../base/errors.ts'
-import type { Disk, Log } from '../../base/ports.ts'
-import { editToml } from '../../config/edit-toml.ts'
-import { isTable, type ConfigLayer } from '../../config/layers.ts'
-import { readConfig } from '../../config/read-config.ts'
+import { equal, fromText, toText } from '../../core/base/bytes.ts'
+import { isOtaError } from '../../core/base/errors.ts'
+import type { Disk, Log } from '../../core/base/ports.ts'
+import { editToml } from '../../host/config/edit-toml.ts'
+import { isTable, type ConfigLayer } from '../../host/config/layers.ts'
+import { readConfig } from '../../host/config/read-config.ts'
 import { readMembership } from '../../daemon/identity/key-backup.ts'
 import { realDisk } from '../../host/system/disk.ts'
-import { readHomeNetwork } from '../../offline/read-trust-state.ts'
-import { joinOfInvite, readInvite } from '../../publish/read-invite.ts'
-import { crc32 } from '../../records/crc.ts'
-import { formatJoin } from '../../trust/join-string.ts'
+import { readHomeNetwork } from '../../net/offline/read-trust-state.ts'
+import { joinOfInvite, readInvite } from '../../core/trust/read-invite.ts'
+import { crc32 } from '../../core/records/crc.ts'
+import { formatJoin } from '../../core/trust/join-string.ts'
 
 interface Invocation {
   readonly flags: ConfigLayer

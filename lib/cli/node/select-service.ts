@@ -1,8 +1,8 @@
 /** Lets commands use the home of an installed service, without `--home`. */
 import { accessSync, constants, existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { errorCode, isOtaError, OtaError } from '../../base/errors.ts'
-import { formatTable } from '../../base/format-text.ts'
+import { errorCode, isOtaError, OtaError } from '../../core/base/errors.ts'
+import { formatTable } from '../../core/base/format-text.ts'
 import type { InstalledService } from '../../daemon/systemd/installed-services.ts'
 import type { Command, CommandContext } from '../shared/program.ts'
 import { resolveConfigFile, resolveHome } from './paths.ts'

@@ -1,23 +1,23 @@
 import { dirname, join } from 'node:path'
-import { isZero } from '../../base/bytes.ts'
-import { isOtaError, type OtaError } from '../../base/errors.ts'
-import { SECOND } from '../../base/units.ts'
-import { sleep } from '../../base/sleep.ts'
-import type { PublisherContext } from '../../publish/context.ts'
-import { requireRelease } from '../../publish/drafts/release.ts'
+import { isZero } from '../../core/base/bytes.ts'
+import { isOtaError, type OtaError } from '../../core/base/errors.ts'
+import { SECOND } from '../../core/base/units.ts'
+import { sleep } from '../../core/base/sleep.ts'
+import type { PublisherContext } from '../../publisher/context.ts'
+import { requireRelease } from '../../publisher/drafts/release.ts'
 import {
   draftFromStatement,
   draftName,
   encodeDraftRequest,
   type Draft
-} from '../../publish/drafts/request.ts'
-import { requireAuthority } from '../../publish/trust-store.ts'
-import { fromZ32, toShortZ32 } from '../../trust/z32.ts'
+} from '../../publisher/drafts/request.ts'
+import { requireAuthority } from '../../publisher/trust-store.ts'
+import { fromZ32, toShortZ32 } from '../../core/trust/z32.ts'
 import { writeLine, wroteMessage } from './io.ts'
-import { tally } from '../../publish/tally.ts'
-import { formatJoin } from '../../trust/join-string.ts'
+import { tally } from '../../publisher/tally.ts'
+import { formatJoin } from '../../core/trust/join-string.ts'
 import type { CommandContext, CommandResult } from '../shared/program.ts'
-import { pluralize } from '../../base/format-text.ts'
+import { pluralize } from '../../core/base/format-text.ts'
 import { tallyData } from './output/tally.ts'
 import { readNetworkOptions } from './network-options.ts'
 import {
@@ -25,12 +25,12 @@ import {
   verifyCommit,
   type Commit,
   type Committed
-} from '../../publish/operations/commit.ts'
-import { loadTrusts } from '../../publish/operations/sign.ts'
-import { isPrivate } from '../../records/authority/privacy.ts'
-import { currentGroup } from '../../trust/private/current-group.ts'
-import { heldRecords } from '../../trust/private/held-records.ts'
-import type { TrustState } from '../../trust/state/trust-state.ts'
+} from '../../publisher/operations/commit.ts'
+import { loadTrusts } from '../../publisher/operations/sign.ts'
+import { isPrivate } from '../../core/records/authority/privacy.ts'
+import { currentGroup } from '../../core/trust/private/current-group.ts'
+import { heldRecords } from '../../core/trust/private/held-records.ts'
+import type { TrustState } from '../../core/trust/state/trust-state.ts'
 
 const COUNTDOWN_MS = 10 * SECOND
 

@@ -1,9 +1,9 @@
 /** Resolves the folder, archive, program or image that a command names to the folders to pack. */
 import { resolve } from 'node:path'
-import { escapeText } from '../../base/format-text.ts'
-import { unpackFiles, unpackInput } from '../../builder/unpack-input.ts'
-import type { PublisherContext } from '../../publish/context.ts'
-import { stageImage, type ImageRequest, type ImageTree } from '../../publish/image/input.ts'
+import { escapeText } from '../../core/base/format-text.ts'
+import { unpackFiles, unpackInput } from '../../host/builder/unpack-input.ts'
+import type { PublisherContext } from '../../publisher/context.ts'
+import { stageImage, type ImageRequest, type ImageTree } from '../../publisher/image/input.ts'
 import type { CommandContext } from '../shared/program.ts'
 
 export interface InputTree extends Omit<ImageTree, 'platform'> {
@@ -43,7 +43,7 @@ async function resolveFolder(
   const tree = await unpackInput(disk, resolve(path), paths.laid)
   const signatures = flags.text('signatures')
   if (signatures === null) return tree
-  const { addSignatures } = await import('../../builder/signatures.ts')
+  const { addSignatures } = await import('../../host/builder/signatures.ts')
   const stages = { tree, signatures: await unpackFiles(disk, resolve(signatures), paths.laid) }
   const { folder, added } = await addSignatures(disk, stages, paths.laid)
   out.note(`added signature files: ${added.map(escapeText).join(', ')}`)

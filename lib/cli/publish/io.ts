@@ -1,18 +1,18 @@
 /** Builds the publisher context and handles input paths, passphrases and output files. */
 import { resolve } from 'node:path'
-import { copy, equal, toText, type Bytes } from '../../base/bytes.ts'
-import { encodeWhole, type Codec } from '../../records/codec/codec.ts'
-import { isOtaError, OtaError } from '../../base/errors.ts'
-import type { Disk } from '../../base/ports.ts'
+import { copy, equal, toText, type Bytes } from '../../core/base/bytes.ts'
+import { encodeWhole, type Codec } from '../../core/records/codec/codec.ts'
+import { isOtaError, OtaError } from '../../core/base/errors.ts'
+import type { Disk } from '../../core/base/ports.ts'
 import { readDescriptor } from '../../host/system/read-descriptor.ts'
-import type { PublisherContext } from '../../publish/context.ts'
-import { toLine } from '../../publish/z32-file.ts'
-import { boxCostMax, boxMemoryMin } from '../../trust/secretbox.ts'
+import type { PublisherContext } from '../../publisher/context.ts'
+import { toLine } from '../../core/trust/z32-file.ts'
+import { boxCostMax, boxMemoryMin } from '../../core/trust/secretbox.ts'
 import type { CommandContext } from '../shared/program.ts'
 import { firstLine } from '../shared/prompt.ts'
-import { parseSize } from '../../base/quantities.ts'
-import { openContext } from '../../publish/open-context.ts'
-import { detectEncoding, stripBom } from '../../base/user-text.ts'
+import { parseSize } from '../../core/base/quantities.ts'
+import { openContext } from '../../publisher/open-context.ts'
+import { detectEncoding, stripBom } from '../../core/base/user-text.ts'
 
 const PASSPHRASE_BYTES_MAX = 4_096
 const STDIN_BYTES_MAX = 256 * 1024

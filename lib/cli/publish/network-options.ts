@@ -1,8 +1,8 @@
 import type { CommandContext } from '../shared/program.ts'
-import type { PublisherContext } from '../../publish/context.ts'
-import type { PublisherNetworkOptions } from '../../publish/network/publisher-peer.ts'
-import { readReachedPeers } from '../../publish/network/home-address.ts'
-import { readSeederRecord } from '../../publish/network/seeder-record.ts'
+import type { PublisherContext } from '../../publisher/context.ts'
+import type { PublisherNetworkOptions } from '../../publisher/network/publisher-peer.ts'
+import { readReachedPeers } from '../../publisher/network/home-address.ts'
+import { readSeederRecord } from '../../publisher/network/seeder-record.ts'
 import {
   advertisedAddress,
   resolveSettings,
@@ -10,7 +10,7 @@ import {
   settingsPath,
   toNetworkOptions,
   type SwarmConfig
-} from '../../publish/network/settings.ts'
+} from '../../publisher/network/settings.ts'
 
 /** Reads network options from flags, `--config` and the home. Defaults to the public DHT. */
 export async function readNetworkOptions(

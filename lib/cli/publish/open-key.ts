@@ -1,24 +1,24 @@
 /** Opens signing keys with a passphrase or an external signer. */
-import { copy, toText, type Bytes } from '../../base/bytes.ts'
-import { OtaError } from '../../base/errors.ts'
-import { detectEncoding, stripBom } from '../../base/user-text.ts'
-import { MINUTE } from '../../base/units.ts'
+import { copy, toText, type Bytes } from '../../core/base/bytes.ts'
+import { OtaError } from '../../core/base/errors.ts'
+import { detectEncoding, stripBom } from '../../core/base/user-text.ts'
+import { MINUTE } from '../../core/base/units.ts'
 import { readDescriptor } from '../../host/system/read-descriptor.ts'
-import { signWithAgent } from '../../publish/signer/ssh-agent.ts'
-import { splitCommand } from '../../publish/signer/split-command.ts'
-import { signWithCommand } from '../../publish/signer/command.ts'
-import { readSshPublicKey } from '../../publish/signer/ssh-public-key.ts'
-import type { PublisherContext } from '../../publish/context.ts'
-import type { KeyInfo } from '../../publish/keys/key-codec.ts'
+import { signWithAgent } from '../../publisher/signer/ssh-agent.ts'
+import { splitCommand } from '../../publisher/signer/split-command.ts'
+import { signWithCommand } from '../../publisher/signer/command.ts'
+import { readSshPublicKey } from '../../publisher/signer/ssh-public-key.ts'
+import type { PublisherContext } from '../../publisher/context.ts'
+import type { KeyInfo } from '../../publisher/keys/key-codec.ts'
 import {
   openExternalKey,
   unlockKey,
   type ExternalSigner,
   type SigningKey
-} from '../../publish/keys/key-store.ts'
-import { fromZ32 } from '../../trust/z32.ts'
+} from '../../publisher/keys/key-store.ts'
+import { fromZ32 } from '../../core/trust/z32.ts'
 import type { CommandContext } from '../shared/program.ts'
-import { userFileBytesMax } from '../../base/limits.ts'
+import { userFileBytesMax } from '../../core/base/limits.ts'
 
 /** Allows time to find a hardware token, enter a PIN and touch it. */
 const SIGN_TIMEOUT_MS = 2 * MINUTE

@@ -1,4 +1,4 @@
-import { VERSION } from '../../base/package-version.ts'
+import { VERSION } from '../../core/base/package-version.ts'
 import { versionCommand, type Program } from '../shared/program.ts'
 import { fleetCommands } from './definitions/fleet.ts'
 import { releaseCommands } from './definitions/release.ts'

@@ -1,11 +1,11 @@
-import type { Authority } from '../../authority/authority.ts'
-import type { Pool } from '../../evidence/pool.ts'
-import type { PublisherContext } from '../../publish/context.ts'
+import type { Authority } from '../../core/authority/authority.ts'
+import type { Pool } from '../../core/evidence/pool.ts'
+import type { PublisherContext } from '../../publisher/context.ts'
 import type { CommandContext } from '../shared/program.ts'
-import { withPeer } from '../../publish/network/with-peer.ts'
+import { withPeer } from '../../publisher/network/with-peer.ts'
 import { readNetworkOptions } from './network-options.ts'
-import { loadStoredEvidence } from '../../publish/stored-evidence.ts'
-import { waitForInitialSync, syncUntilStable } from '../../publish/network/evidence-sync.ts'
+import { loadStoredEvidence } from '../../publisher/stored-evidence.ts'
+import { waitForInitialSync, syncUntilStable } from '../../publisher/network/evidence-sync.ts'
 
 /**
  * Loads evidence, querying peers only if network options were given, so offline signers never wait.

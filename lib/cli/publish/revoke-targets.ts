@@ -1,11 +1,11 @@
 /** Resolves the arguments of `revoke`: nodes, invites and slots. */
-import type { Authority } from '../../authority/authority.ts'
-import { equal, type Bytes } from '../../base/bytes.ts'
-import { isOtaError, OtaError } from '../../base/errors.ts'
-import { escapeText } from '../../base/format-text.ts'
-import type { PublisherContext } from '../../publish/context.ts'
-import { listIssuedInvites, readInvite } from '../../publish/drafts/invite.ts'
-import type { RevokeTarget } from '../../publish/drafts/revoke.ts'
+import type { Authority } from '../../core/authority/authority.ts'
+import { equal, type Bytes } from '../../core/base/bytes.ts'
+import { isOtaError, OtaError } from '../../core/base/errors.ts'
+import { escapeText } from '../../core/base/format-text.ts'
+import type { PublisherContext } from '../../publisher/context.ts'
+import { listIssuedInvites, readInvite } from '../../publisher/drafts/invite.ts'
+import type { RevokeTarget } from '../../publisher/drafts/revoke.ts'
 import {
   findNode,
   isFullKey,
@@ -13,16 +13,16 @@ import {
   nodeLabel,
   slotsToRevoke,
   type NodeSlots
-} from '../../publish/fleet/find-node.ts'
-import { readKnownNodes, type KnownNode } from '../../publish/fleet/known-nodes.ts'
-import { withObserver } from '../../publish/fleet/with-observer.ts'
-import { readSeederRecord } from '../../publish/network/seeder-record.ts'
-import { isPrivateNetwork } from '../../publish/private/usable-record.ts'
-import type { SlotClaim } from '../../records/authority/revoked-claims.ts'
-import { findByIdPrefix } from '../../trust/find-by-id-prefix.ts'
-import { listedInvites } from '../../trust/private/current-group.ts'
-import type { TrustState } from '../../trust/state/trust-state.ts'
-import { fromZ32, toZ32 } from '../../trust/z32.ts'
+} from '../../publisher/fleet/find-node.ts'
+import { readKnownNodes, type KnownNode } from '../../publisher/fleet/known-nodes.ts'
+import { withObserver } from '../../publisher/fleet/with-observer.ts'
+import { readSeederRecord } from '../../publisher/network/seeder-record.ts'
+import { isPrivateNetwork } from '../../publisher/private/usable-record.ts'
+import type { SlotClaim } from '../../core/records/authority/revoked-claims.ts'
+import { findByIdPrefix } from '../../core/trust/find-by-id-prefix.ts'
+import { listedInvites } from '../../core/trust/private/current-group.ts'
+import type { TrustState } from '../../core/trust/state/trust-state.ts'
+import { fromZ32, toZ32 } from '../../core/trust/z32.ts'
 import type { CommandContext } from '../shared/program.ts'
 import { readNetworkOptions } from './network-options.ts'
 

@@ -1,11 +1,11 @@
 /** Key selection, confirmation and wait flags shared by commands that sign. */
-import { OtaError } from '../../base/errors.ts'
-import { selectKeyForRole } from '../../publish/keys/select-key.ts'
-import type { PublisherContext } from '../../publish/context.ts'
-import type { KeyInfo } from '../../publish/keys/key-codec.ts'
-import type { SigningKey } from '../../publish/keys/key-store.ts'
-import type { RoleName } from '../../records/authority/roles.ts'
-import type { Trust } from '../../records/authority/trust.ts'
+import { OtaError } from '../../core/base/errors.ts'
+import { selectKeyForRole } from '../../publisher/keys/select-key.ts'
+import type { PublisherContext } from '../../publisher/context.ts'
+import type { KeyInfo } from '../../publisher/keys/key-codec.ts'
+import type { SigningKey } from '../../publisher/keys/key-store.ts'
+import type { RoleName } from '../../core/records/authority/roles.ts'
+import type { Trust } from '../../core/records/authority/trust.ts'
 import type { CommandContext } from '../shared/program.ts'
 import { Passphrases, openKey } from './open-key.ts'
 

@@ -1,6 +1,6 @@
-import type { Authority } from '../../authority/authority.ts'
-import type { PublisherContext } from '../../publish/context.ts'
-import { isUnsynced, recoverRestoredHome } from '../../publish/restored-home.ts'
+import type { Authority } from '../../core/authority/authority.ts'
+import type { PublisherContext } from '../../publisher/context.ts'
+import { isUnsynced, recoverRestoredHome } from '../../publisher/restored-home.ts'
 import type { CommandContext } from '../shared/program.ts'
 
 /**
@@ -16,10 +16,10 @@ export async function syncIfConfigured(
   await recoverRestoredHome(publisher)
   const isGiven = ['peers', 'bootstrap', 'port', 'config'].some((name) => flags.has(name))
   if (!isGiven && !(await isUnsynced(publisher, 'statements'))) return
-  const { settingsPath } = await import('../../publish/network/settings.ts')
+  const { settingsPath } = await import('../../publisher/network/settings.ts')
   if (isGiven || (await publisher.disk.stat(settingsPath(publisher))) !== null) {
     const { readNetworkOptions } = await import('./network-options.ts')
-    const { syncHome } = await import('../../publish/network/sync.ts')
+    const { syncHome } = await import('../../publisher/network/sync.ts')
     const network = await readNetworkOptions(context, publisher)
     if (await syncHome(context, publisher, { authority, network })) return
     out.warn('no peer answered, so this home may not know the newest release')

@@ -1,5 +1,5 @@
 import { resolve } from 'node:path'
-import { OtaError } from '../../base/errors.ts'
+import { OtaError } from '../../core/base/errors.ts'
 
 /** Resolves the `-o` path of a bundle. Throws `USAGE` if it is missing or `-` (stdout). */
 export function resolveBundleOutput(path: string | null): string {

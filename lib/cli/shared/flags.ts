@@ -1,9 +1,9 @@
 /** Flag parsing on top of `util.parseArgs`, with typed accessors and usage errors. */
 import { parseArgs, type ParseArgsConfig } from 'node:util'
-import { assert } from '../../base/assert.ts'
-import { OtaError } from '../../base/errors.ts'
-import { suggest } from '../../base/suggest.ts'
-import { parseCount, parseDuration, parseShare } from '../../base/quantities.ts'
+import { assert } from '../../core/base/assert.ts'
+import { OtaError } from '../../core/base/errors.ts'
+import { suggest } from '../../core/base/suggest.ts'
+import { parseCount, parseDuration, parseShare } from '../../core/base/quantities.ts'
 import { COMMON_FLAGS, type FlagTable } from './flag-spec.ts'
 
 type Values = Readonly<Record<string, unknown>>

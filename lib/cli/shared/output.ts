@@ -1,5 +1,5 @@
-import type { Bytes } from '../../base/bytes.ts'
-import { toZ32, toShortZ32 } from '../../trust/z32.ts'
+import type { Bytes } from '../../core/base/bytes.ts'
+import { toZ32, toShortZ32 } from '../../core/trust/z32.ts'
 import { LiveLines, type Screen } from './live-lines.ts'
 
 /** The `data` of an NDJSON line. Bytes are written as z-base-32. */

@@ -1,7 +1,7 @@
 /** Command dispatch for both programs: finds the command, runs it and reports the result. */
 import { setImmediate } from 'node:timers/promises'
-import { EXIT, type Code } from '../../base/error-codes.ts'
-import { errorStack, errorMessage, OtaError, isOtaError } from '../../base/errors.ts'
+import { EXIT, type Code } from '../../core/base/error-codes.ts'
+import { errorStack, errorMessage, OtaError, isOtaError } from '../../core/base/errors.ts'
 import { COMMON_FLAGS, type FlagTable } from './flag-spec.ts'
 import { parseFlags, type Flags } from './flags.ts'
 import { commandPage, overviewPage, type CommandHelp } from './help.ts'
@@ -9,7 +9,7 @@ import { createHintCompleter } from './command-hints.ts'
 import { wrapHelp } from './wrap-help.ts'
 import { Output, type FinalResult, type OutputStream, type OutputValue } from './output.ts'
 import { askSecret, askConfirmation, type InputStream } from './prompt.ts'
-import { suggest } from '../../base/suggest.ts'
+import { suggest } from '../../core/base/suggest.ts'
 
 /** The process environment of a program. Tests supply their own. */
 export interface Terminal {

@@ -1,6 +1,6 @@
 /** Interactive prompts for confirmations, answers and passphrases. */
-import { alloc, concat, toText, type Bytes } from '../../base/bytes.ts'
-import { OtaError } from '../../base/errors.ts'
+import { alloc, concat, toText, type Bytes } from '../../core/base/bytes.ts'
+import { OtaError } from '../../core/base/errors.ts'
 import type { OutputStream } from './output.ts'
 
 /** The part of stdin that prompts use. */

@@ -1,8 +1,8 @@
-import { OtaError } from '../../base/errors.ts'
-import type { ExportSummary } from '../../offline/export-bundle.ts'
-import type { ImportSummary } from '../../offline/import-bundle.ts'
-import type { MirrorSummary } from '../../offline/export-mirror.ts'
-import type { BundleStorage } from '../../offline/bundle-storage.ts'
+import { OtaError } from '../../core/base/errors.ts'
+import type { ExportSummary } from '../../net/offline/export-bundle.ts'
+import type { ImportSummary } from '../../net/offline/import-bundle.ts'
+import type { MirrorSummary } from '../../net/offline/export-mirror.ts'
+import type { BundleStorage } from '../../net/offline/bundle-storage.ts'
 import { platform } from './home-storage.ts'
 
 type Args = Readonly<Record<string, string>>
@@ -41,7 +41,7 @@ export class BundleService {
   async importBundle(args: Args): Promise<ImportSummary> {
     const file = requireAbsolute(args['file'])
     return await this.#enqueue(async () => {
-      const { importBundle } = await import('../../offline/import-bundle.ts')
+      const { importBundle } = await import('../../net/offline/import-bundle.ts')
       const options = { file, platform: args['all'] === 'true' ? null : platform }
       const importing = importBundle(this.#storage, options)
       this.#options.onImport?.(importing)
@@ -55,12 +55,13 @@ export class BundleService {
     const isMirror = args['mirror'] === 'true'
     const file = requireAbsolute(args['file'])
     return await this.#enqueue(async () => {
-      const { exportBundle, selectExportRelease } = await import('../../offline/export-bundle.ts')
+      const { exportBundle, selectExportRelease } =
+        await import('../../net/offline/export-bundle.ts')
       const release = selectExportRelease(this.#storage.authority.trustState, args['release'] ?? '')
       const { channel } = this.#options
       if (isMirror) {
         const { exportMirror, selectMirrorReleases } =
-          await import('../../offline/export-mirror.ts')
+          await import('../../net/offline/export-mirror.ts')
         const { trustState } = this.#storage.authority
         const options = selectMirrorReleases(trustState, { folder: file, release, channel })
         return await exportMirror(this.#storage, options)

@@ -1,11 +1,11 @@
 import { join } from 'node:path'
-import { noop } from '../../base/noop.ts'
-import { takeLock } from '../../deploy/home/lock.ts'
-import { EvidenceStore } from '../../replica/evidence-store.ts'
-import { trackAuthority } from '../../replica/replication.ts'
-import type { NodeConfig } from '../../config/schema.ts'
+import { noop } from '../../core/base/noop.ts'
+import { takeLock } from '../../host/deploy/home/lock.ts'
+import { EvidenceStore } from '../../net/replica/evidence-store.ts'
+import { trackAuthority } from '../../net/replica/replication.ts'
+import type { NodeConfig } from '../../host/config/schema.ts'
 import { ResourceGroup, openDaemonContext, createNodeStore } from '../context.ts'
-import type { BundleStorage } from '../../offline/bundle-storage.ts'
+import type { BundleStorage } from '../../net/offline/bundle-storage.ts'
 import { createHomeStorage } from './home-storage.ts'
 
 /**

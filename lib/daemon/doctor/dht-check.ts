@@ -1,4 +1,4 @@
-import { finding, type Finding } from '../../deploy/diagnostics/finding.ts'
+import { finding, type Finding } from '../../host/deploy/diagnostics/finding.ts'
 import type { NodeStatus } from '../status/node-status.ts'
 
 /** Null if the node uses no DHT, or does not know yet. */

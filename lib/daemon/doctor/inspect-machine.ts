@@ -1,19 +1,19 @@
 /** Gathers the facts about a machine and home that the `doctor` checks evaluate. */
 import * as fs from 'node:fs/promises'
 import { join } from 'node:path'
-import { tryDecodePointer, type Pair } from '../../records/current-pointer.ts'
-import { isOtaError } from '../../base/errors.ts'
-import { diskMarginBytes } from '../../base/limits.ts'
-import type { Disk } from '../../base/ports.ts'
-import { Home } from '../../deploy/home/home.ts'
-import { probeCapabilities, type Capabilities } from '../../deploy/host-capabilities.ts'
+import { tryDecodePointer, type Pair } from '../../core/records/current-pointer.ts'
+import { isOtaError } from '../../core/base/errors.ts'
+import { diskMarginBytes } from '../../core/base/limits.ts'
+import type { Disk } from '../../core/base/ports.ts'
+import { Home } from '../../host/deploy/home/home.ts'
+import { probeCapabilities, type Capabilities } from '../../host/deploy/host-capabilities.ts'
 import { runningPid } from '../../host/launcher/pid-files.ts'
 import { detectConfinement } from '../../host/sandbox/privileges/drop.ts'
 import type { ConfinementSupport } from '../../host/sandbox/privileges/limits.ts'
 import { readCgroup, readLimit } from '../../host/system/proc.ts'
-import { runners } from '../../deploy/runners/registry.ts'
-import { readInstallation, type Site } from '../../deploy/spec/installation.ts'
-import type { Finding } from '../../deploy/diagnostics/finding.ts'
+import { runners } from '../../host/deploy/runners/registry.ts'
+import { readInstallation, type Site } from '../../host/deploy/spec/installation.ts'
+import type { Finding } from '../../host/deploy/diagnostics/finding.ts'
 
 /** The permissions of a path that must be protected from other users. */
 export interface PathPermissions {

@@ -1,7 +1,7 @@
 /** The `doctor` checks of the machine and home, as pure functions of the gathered facts. */
 import { relative } from 'node:path'
 import type { MachineFacts, PathPermissions } from './inspect-machine.ts'
-import { finding, type Finding } from '../../deploy/diagnostics/finding.ts'
+import { finding, type Finding } from '../../host/deploy/diagnostics/finding.ts'
 
 /** The operator's policy. A missing capability fails the check if it is set to `require`. */
 export interface DoctorPolicy {

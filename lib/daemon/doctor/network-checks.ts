@@ -1,15 +1,15 @@
 /** The `doctor` checks of daemon, clock, trust, feeds, peers, mirrors and slot. */
-import { HOUR, MINUTE } from '../../base/units.ts'
-import { maxClockSkewMs as aheadMsMax } from '../../evidence/offer-results.ts'
-import type { TrustState } from '../../trust/state/trust-state.ts'
-import { signedDateMs } from '../../trust/queries/signed-date.ts'
+import { HOUR, MINUTE } from '../../core/base/units.ts'
+import { maxClockSkewMs as aheadMsMax } from '../../core/evidence/offer-results.ts'
+import type { TrustState } from '../../core/trust/state/trust-state.ts'
+import { signedDateMs } from '../../core/trust/queries/signed-date.ts'
 import { formatTime } from '../../host/system/date-time.ts'
-import { formatDuration } from '../../base/quantities.ts'
-import { VERSION } from '../../base/package-version.ts'
-import type { NodeConfig } from '../../config/schema.ts'
+import { formatDuration } from '../../core/base/quantities.ts'
+import { VERSION } from '../../core/base/package-version.ts'
+import type { NodeConfig } from '../../host/config/schema.ts'
 import type { NodeStatus } from '../status/node-status.ts'
-import { renewalPeriodMs } from '../../trust/queries/expiry.ts'
-import { finding, type Finding } from '../../deploy/diagnostics/finding.ts'
+import { renewalPeriodMs } from '../../core/trust/queries/expiry.ts'
+import { finding, type Finding } from '../../host/deploy/diagnostics/finding.ts'
 
 /** Gathered from the daemon, or from the home's files if none is running. */
 export interface NetworkFacts {

@@ -4,7 +4,7 @@ import { existsSync, readFileSync, realpathSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { diagnoseAddon } from '../../host/system/host-errors.ts'
-import { finding, type Finding } from '../../deploy/diagnostics/finding.ts'
+import { finding, type Finding } from '../../host/deploy/diagnostics/finding.ts'
 
 /** Every native addon that Upswell loads. It can run without the optional ones. */
 export const addons: Readonly<Record<string, 'required' | 'optional'>> = {

@@ -1,10 +1,10 @@
-import { toText } from '../../base/bytes.ts'
-import { isOtaError } from '../../base/errors.ts'
-import { MIB, SECOND } from '../../base/units.ts'
+import { toText } from '../../core/base/bytes.ts'
+import { isOtaError } from '../../core/base/errors.ts'
+import { MIB, SECOND } from '../../core/base/units.ts'
 import { runJailed, type Jail } from '../../host/sandbox/jail/jail.ts'
 import { nodeMounts } from '../../host/sandbox/jail/node-mounts.ts'
 import type { DoctorPolicy } from './machine-checks.ts'
-import { finding, type Finding } from '../../deploy/diagnostics/finding.ts'
+import { finding, type Finding } from '../../host/deploy/diagnostics/finding.ts'
 
 const limits = {
   timeMs: 30 * SECOND,

@@ -1,13 +1,13 @@
 /** Finds invite files on this machine, with which a revoked node could join again. */
 import { resolve } from 'node:path'
-import { equal } from '../../base/bytes.ts'
-import { isOtaError } from '../../base/errors.ts'
-import type { Disk } from '../../base/ports.ts'
-import { decodeLossy } from '../../base/user-text.ts'
-import { decodeMembership, type Invite } from '../../records/authority/membership.ts'
-import { decodeInviteFile } from '../../records/signer-exchange.ts'
-import { isInviteOf, revokedSlotsOf } from '../../trust/revocations.ts'
-import { tryDecodeZ32 } from '../../trust/z32.ts'
+import { equal } from '../../core/base/bytes.ts'
+import { isOtaError } from '../../core/base/errors.ts'
+import type { Disk } from '../../core/base/ports.ts'
+import { decodeLossy } from '../../core/base/user-text.ts'
+import { decodeMembership, type Invite } from '../../core/records/authority/membership.ts'
+import { decodeInviteFile } from '../../core/records/signer-exchange.ts'
+import { isInviteOf, revokedSlotsOf } from '../../core/trust/revocations.ts'
+import { tryDecodeZ32 } from '../../core/trust/z32.ts'
 import type { DaemonContext } from '../context.ts'
 
 /** cloud-init keeps it after the first boot. */

@@ -1,14 +1,14 @@
 /** A checksummed second copy of the files in `daemon/keys`, which no peer can replace. */
 import { join } from 'node:path'
-import { alloc, equal, fromText, toText, type Bytes } from '../../base/bytes.ts'
-import { isOtaError } from '../../base/errors.ts'
-import type { Disk, Log } from '../../base/ports.ts'
-import { setAside } from '../../deploy/repair/set-aside.ts'
-import { decodeMembership, type Membership } from '../../records/authority/membership.ts'
-import { crc32 } from '../../records/crc.ts'
-import { keyPairFromSeed, verify } from '../../trust/keys.ts'
-import { tryDecodeZ32 } from '../../trust/z32.ts'
-import { parseSlotKeys } from '../../replica/slot-keys.ts'
+import { alloc, equal, fromText, toText, type Bytes } from '../../core/base/bytes.ts'
+import { isOtaError } from '../../core/base/errors.ts'
+import type { Disk, Log } from '../../core/base/ports.ts'
+import { setAside } from '../../host/deploy/repair/set-aside.ts'
+import { decodeMembership, type Membership } from '../../core/records/authority/membership.ts'
+import { crc32 } from '../../core/records/crc.ts'
+import { keyPairFromSeed, verify } from '../../core/trust/keys.ts'
+import { tryDecodeZ32 } from '../../core/trust/z32.ts'
+import { parseSlotKeys } from '../../net/replica/slot-keys.ts'
 
 const names = ['node', 'membership', 'swarm', 'slot-keys'] as const
 type Name = (typeof names)[number]

@@ -1,6 +1,6 @@
 import { join, resolve } from 'node:path'
-import { noLocalApp, type LocalApp } from '../../deploy/spec/runspec.ts'
-import type { NodeConfig } from '../../config/schema.ts'
+import { noLocalApp, type LocalApp } from '../../host/deploy/spec/runspec.ts'
+import type { NodeConfig } from '../../host/config/schema.ts'
 
 /**
  * Derives the self-update network's configuration from `[self]` and the machine-wide settings.

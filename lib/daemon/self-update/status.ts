@@ -1,4 +1,4 @@
-import type { ReleaseView, StatusView } from '../../node/status/views.ts'
+import type { ReleaseView, StatusView } from '../node/status/views.ts'
 
 /** The `self` field of the status response. */
 export interface SelfUpdateView {

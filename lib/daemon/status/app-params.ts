@@ -1,11 +1,11 @@
 /** Reports the app's active parameters and how a release would change them. */
-import { isOtaError } from '../../base/errors.ts'
-import type { Disk } from '../../base/ports.ts'
-import { resolveParams, paramsOf } from '../../deploy/spec/params.ts'
-import { readOtaJson } from '../../deploy/spec/runspec.ts'
-import type { Home } from '../../deploy/home/home.ts'
-import { changedParams, showParam } from '../../records/ota-json/params.ts'
-import type { ParamValue, ParamValues } from '../../records/ota-json/types.ts'
+import { isOtaError } from '../../core/base/errors.ts'
+import type { Disk } from '../../core/base/ports.ts'
+import { resolveParams, paramsOf } from '../../host/deploy/spec/params.ts'
+import { readOtaJson } from '../../host/deploy/spec/runspec.ts'
+import type { Home } from '../../host/deploy/home/home.ts'
+import { changedParams, showParam } from '../../core/records/ota-json/params.ts'
+import type { ParamValue, ParamValues } from '../../core/records/ota-json/types.ts'
 
 /** Parameters of the app by name. */
 export type ActiveParams = Readonly<Record<string, ParamValue>>

@@ -1,7 +1,7 @@
 /** Makes the output of a failed app, hook or probe safe to display. */
 import { stripVTControlCharacters } from 'node:util'
-import type { Failure } from '../../deploy/diagnostics/failure-store.ts'
-import { escapeText } from '../../base/format-text.ts'
+import type { Failure } from '../../host/deploy/diagnostics/failure-store.ts'
+import { escapeText } from '../../core/base/format-text.ts'
 
 /** Enough for an error message followed by its stack trace. */
 const outputLinesMax = 30

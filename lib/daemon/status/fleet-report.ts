@@ -1,11 +1,15 @@
 /** Reduces a node's status to what may be gossiped. App output and probe responses stay local. */
-import { describeFailureReason } from '../../cutover/failure-descriptions.ts'
-import type { Failure } from '../../deploy/diagnostics/failure-store.ts'
-import type { StatusView, WhyView } from '../../node/status/views.ts'
-import { analysisCodes, type StatusReason, type StatusReport } from '../../records/status-report.ts'
-import { reportedRates } from '../../replica/reported-rates.ts'
-import { plainReason, waitingState, type ReportedState } from '../../replica/wait-reason.ts'
-import { fromZ32 } from '../../trust/z32.ts'
+import { describeFailureReason } from '../../core/cutover/failure-descriptions.ts'
+import type { Failure } from '../../host/deploy/diagnostics/failure-store.ts'
+import type { StatusView, WhyView } from '../node/status/views.ts'
+import {
+  analysisCodes,
+  type StatusReason,
+  type StatusReport
+} from '../../core/records/status-report.ts'
+import { reportedRates } from '../../net/replica/reported-rates.ts'
+import { plainReason, waitingState, type ReportedState } from '../../net/replica/wait-reason.ts'
+import { fromZ32 } from '../../core/trust/z32.ts'
 
 export interface FleetReportInput {
   readonly status: StatusView

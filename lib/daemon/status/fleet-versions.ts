@@ -1,9 +1,9 @@
 /** Builds the census summary for `ota-node versions`. */
-import { toHex } from '../../base/bytes.ts'
-import type { FleetSummary, FleetGroup, Share } from '../../evidence/census/fleet-summary.ts'
-import { censusPlatforms } from '../../rollout/reporting/census.ts'
-import type { TrustState } from '../../trust/state/trust-state.ts'
-import { toZ32 } from '../../trust/z32.ts'
+import { toHex } from '../../core/base/bytes.ts'
+import type { FleetSummary, FleetGroup, Share } from '../../core/evidence/census/fleet-summary.ts'
+import { censusPlatforms } from '../../core/rollout/reporting/census.ts'
+import type { TrustState } from '../../core/trust/state/trust-state.ts'
+import { toZ32 } from '../../core/trust/z32.ts'
 import type { ControlDeps } from '../control/deps.ts'
 
 /** A labelled share of the fleet. Shares and their 95 % margins of error are in ppm. */

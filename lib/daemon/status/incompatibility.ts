@@ -1,14 +1,14 @@
-import { isOtaError } from '../../base/errors.ts'
-import type { Disk } from '../../base/ports.ts'
-import { resolveParams } from '../../deploy/spec/params.ts'
+import { isOtaError } from '../../core/base/errors.ts'
+import type { Disk } from '../../core/base/ports.ts'
+import { resolveParams } from '../../host/deploy/spec/params.ts'
 import {
   checkEligibility,
   readOtaJson,
   type HostFacts,
   type LocalApp
-} from '../../deploy/spec/runspec.ts'
-import type { Home } from '../../deploy/home/home.ts'
-import { runners } from '../../deploy/runners/registry.ts'
+} from '../../host/deploy/spec/runspec.ts'
+import type { Home } from '../../host/deploy/home/home.ts'
+import { runners } from '../../host/deploy/runners/registry.ts'
 
 export interface IncompatibilityDeps {
   readonly disk: Disk

@@ -1,11 +1,11 @@
-import { equal } from '../../base/bytes.ts'
-import type { Pool } from '../../evidence/pool.ts'
-import { decodeMembership } from '../../records/authority/membership.ts'
-import type { Identity } from '../../replica/identity.ts'
-import type { TrustState } from '../../trust/state/trust-state.ts'
-import { verifyMembership } from '../../trust/membership.ts'
-import { exposedInvites } from '../../trust/private/exposed-invites.ts'
-import { toZ32 } from '../../trust/z32.ts'
+import { equal } from '../../core/base/bytes.ts'
+import type { Pool } from '../../core/evidence/pool.ts'
+import { decodeMembership } from '../../core/records/authority/membership.ts'
+import type { Identity } from '../../net/replica/identity.ts'
+import type { TrustState } from '../../core/trust/state/trust-state.ts'
+import { verifyMembership } from '../../core/trust/membership.ts'
+import { exposedInvites } from '../../core/trust/private/exposed-invites.ts'
+import { toZ32 } from '../../core/trust/z32.ts'
 
 /** The invite slot named in this node's certificate. */
 export interface SlotView {

@@ -1,5 +1,5 @@
-import { findHeldRelease } from '../../trust/state/derive-state.ts'
-import { toZ32 } from '../../trust/z32.ts'
+import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
+import { toZ32 } from '../../core/trust/z32.ts'
 import type { ControlDeps } from '../control/deps.ts'
 
 /** A newer release that, according to peers, the fleet has finished rolling out. */

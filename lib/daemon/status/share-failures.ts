@@ -1,13 +1,13 @@
 /** Answers the signers' requests for this node's failures. It reads records and runs nothing. */
-import type { NodeConfig } from '../../config/schema.ts'
-import type { Failure, FailureStore } from '../../deploy/diagnostics/failure-store.ts'
-import type { GossipNetwork } from '../../gossip/gossip-network.ts'
-import { readLastRegression } from '../../node/analysis/last-regression.ts'
-import { isPrivate } from '../../records/authority/privacy.ts'
-import type { Trust } from '../../records/authority/trust.ts'
-import { encodeFailureReport, type ReportedFailure } from '../../records/failure-report.ts'
-import { sealToSigners } from '../../trust/private/signer-box.ts'
-import { fromZ32 } from '../../trust/z32.ts'
+import type { NodeConfig } from '../../host/config/schema.ts'
+import type { Failure, FailureStore } from '../../host/deploy/diagnostics/failure-store.ts'
+import type { GossipNetwork } from '../../net/gossip/gossip-network.ts'
+import { readLastRegression } from '../node/analysis/last-regression.ts'
+import { isPrivate } from '../../core/records/authority/privacy.ts'
+import type { Trust } from '../../core/records/authority/trust.ts'
+import { encodeFailureReport, type ReportedFailure } from '../../core/records/failure-report.ts'
+import { sealToSigners } from '../../core/trust/private/signer-box.ts'
+import { fromZ32 } from '../../core/trust/z32.ts'
 import type { DaemonContext } from '../context.ts'
 
 export function shareFailures(

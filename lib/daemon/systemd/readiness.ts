@@ -1,9 +1,9 @@
 /** Tells systemd when a node of `Type=notify` has started. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { isOtaError } from '../../base/errors.ts'
-import type { Log } from '../../base/ports.ts'
-import { MINUTE } from '../../base/units.ts'
-import { callDaemon } from '../../control/client.ts'
+import { isOtaError } from '../../core/base/errors.ts'
+import type { Log } from '../../core/base/ports.ts'
+import { MINUTE } from '../../core/base/units.ts'
+import { callDaemon } from '../../net/control/client.ts'
 import { socketPath } from '../../host/launcher/socket-path.ts'
 import { systemPath } from '../../host/sandbox/jail/system-mounts.ts'
 import { runBounded } from '../../host/system/run-bounded.ts'

@@ -1,8 +1,8 @@
 /** The system's programs that `setup` runs: systemctl, journalctl and useradd. */
 import { existsSync } from 'node:fs'
 import { readdir } from 'node:fs/promises'
-import { isOtaError, OtaError } from '../../base/errors.ts'
-import { MINUTE } from '../../base/units.ts'
+import { isOtaError, OtaError } from '../../core/base/errors.ts'
+import { MINUTE } from '../../core/base/units.ts'
 import { findProgram, systemPath } from '../../host/sandbox/jail/system-mounts.ts'
 import { findUser } from '../../host/sandbox/privileges/app-user.ts'
 import { runBounded } from '../../host/system/run-bounded.ts'

@@ -1,5 +1,5 @@
 import { lookup } from 'node:dns/promises'
-import { OtaError } from '../../base/errors.ts'
+import { OtaError } from '../../core/base/errors.ts'
 import { splitAddress } from '../../host/launcher/listening-sockets.ts'
 
 type Resolver = (host: string) => Promise<{ readonly address: string }>

@@ -3,7 +3,7 @@
  * change to it, even to a comment line, must be listed in `versionLines`.
  */
 import { isIPv4, isIPv6 } from 'node:net'
-import { OtaError } from '../../base/errors.ts'
+import { OtaError } from '../../core/base/errors.ts'
 
 export interface UnitOptions {
   /** The instance name in `ota-node@NAME.service`. */

@@ -1,8 +1,8 @@
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { fromText, toText } from '../../base/bytes.ts'
-import { isOtaError, OtaError } from '../../base/errors.ts'
-import type { Disk } from '../../base/ports.ts'
+import { fromText, toText } from '../../core/base/bytes.ts'
+import { isOtaError, OtaError } from '../../core/base/errors.ts'
+import type { Disk } from '../../core/base/ports.ts'
 import type { UnitFile } from './unit-files.ts'
 
 /** The command that runs this installation's `ota-node`. */

@@ -1,8 +1,8 @@
 /** The sections of the trust dump that come from beacons, brakes and attestations. */
-import { toHex } from '../../base/bytes.ts'
-import { ROLE } from '../../records/authority/roles.ts'
-import type { TrustState } from '../../trust/state/trust-state.ts'
-import { toZ32 } from '../../trust/z32.ts'
+import { toHex } from '../../core/base/bytes.ts'
+import { ROLE } from '../../core/records/authority/roles.ts'
+import type { TrustState } from '../../core/trust/state/trust-state.ts'
+import { toZ32 } from '../../core/trust/z32.ts'
 import type { DumpInput } from './input.ts'
 import type { AttestationState, BrakeState, ClaimState, FreshnessState } from './types.ts'
 

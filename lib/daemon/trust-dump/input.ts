@@ -1,7 +1,7 @@
 /** The data a trust dump is built from, supplied by the daemon or read from a home. */
-import type { Bytes } from '../../base/bytes.ts'
-import type { Pool } from '../../evidence/pool.ts'
-import type { TrustState } from '../../trust/state/trust-state.ts'
+import type { Bytes } from '../../core/base/bytes.ts'
+import type { Pool } from '../../core/evidence/pool.ts'
+import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import type { TrustDump } from './types.ts'
 
 /** A feed's state in the daemon's store. */

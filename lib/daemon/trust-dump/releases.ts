@@ -1,17 +1,17 @@
 /** The release, control and floor sections of the trust dump. */
-import { equal, toHex, type Bytes } from '../../base/bytes.ts'
-import type { TrustState } from '../../trust/state/trust-state.ts'
-import type { KnownControl, KnownRelease } from '../../trust/state/known-statement.ts'
-import { conflictingReleases } from '../../trust/state/release-order.ts'
-import { toZ32 } from '../../trust/z32.ts'
-import { liveIds } from '../../trust/queries/state-digest.ts'
+import { equal, toHex, type Bytes } from '../../core/base/bytes.ts'
+import type { TrustState } from '../../core/trust/state/trust-state.ts'
+import type { KnownControl, KnownRelease } from '../../core/trust/state/known-statement.ts'
+import { conflictingReleases } from '../../core/trust/state/release-order.ts'
+import { toZ32 } from '../../core/trust/z32.ts'
+import { liveIds } from '../../core/trust/queries/state-digest.ts'
 import {
   isLifted,
   permission,
   refusals,
   resumeNumber,
   widenedTo
-} from '../../trust/queries/release-permission.ts'
+} from '../../core/trust/queries/release-permission.ts'
 import type { ControlState, ReleaseState, TrustDump } from './types.ts'
 
 /** Lists admitted releases by channel, newest first, with anything that blocks them. */

@@ -18,7 +18,7 @@ import { mountOverlay } from './overlay.ts'
 import { runtimeConfig } from './runtime-config.ts'
 import { resolveUser } from './user.ts'
 import { mountVolumes } from './volumes.ts'
-import { OtaError } from '../../base/errors.ts'
+import { OtaError } from '../../core/base/errors.ts'
 import { deniedToContainer } from './permissions.ts'
 
 const defaultPath = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'

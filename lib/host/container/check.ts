@@ -1,6 +1,6 @@
 /** Finds out whether this host can run containers. */
-import { EXIT } from '../../base/error-codes.ts'
-import { MINUTE } from '../../base/units.ts'
+import { EXIT } from '../../core/base/error-codes.ts'
+import { MINUTE } from '../../core/base/units.ts'
 import { findProgram, systemPath } from '../sandbox/jail/system-mounts.ts'
 import { runBounded } from '../system/run-bounded.ts'
 import { helperArgv, helperEnv } from './helper.ts'

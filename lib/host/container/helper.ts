@@ -1,8 +1,8 @@
 /** Runs the programs of this folder, each as root in a mount namespace of its own. */
 import { existsSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
-import { EXIT } from '../../base/error-codes.ts'
-import { isOtaError } from '../../base/errors.ts'
+import { EXIT } from '../../core/base/error-codes.ts'
+import { isOtaError } from '../../core/base/errors.ts'
 import { systemPath } from '../sandbox/jail/system-mounts.ts'
 import { errnoOf } from '../system/system-errors.ts'
 

@@ -1,7 +1,7 @@
 /** Reads an image's mounted root from outside, before any of its code runs. */
 import { lstatSync, readFileSync, readlinkSync, type Stats } from 'node:fs'
 import { join } from 'node:path'
-import { MIB } from '../../base/units.ts'
+import { MIB } from '../../core/base/units.ts'
 
 /** As in Linux. */
 const linksMax = 40

@@ -4,7 +4,7 @@ import { statSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { join } from 'node:path'
 import type { Limits } from '../sandbox/privileges/limits.ts'
-import type { HostMount, Isolation } from '../../records/image/isolation.ts'
+import type { HostMount, Isolation } from '../../core/records/image/isolation.ts'
 
 /** At most one container of a home has a given name. */
 export interface ContainerName {

@@ -1,12 +1,12 @@
 /** Usage: `layer-main.js TREE FOLDER`. Builds the metadata layer of an image in `FOLDER/layer`. */
 import { lstatSync, mkdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { OtaError } from '../../base/errors.ts'
+import { OtaError } from '../../core/base/errors.ts'
 import {
   decodeImageMetadata,
   imageMetadataFile,
   imageRootFolder
-} from '../../records/image/metadata.ts'
+} from '../../core/records/image/metadata.ts'
 import { runHelper } from './helper.ts'
 import { writeLayer } from './write-layer.ts'
 

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { OtaError } from '../../base/errors.ts'
+import { OtaError } from '../../core/base/errors.ts'
 import { tryLockFile, type FileLock } from '../system/file-lock.ts'
 
 const pollMs = 20

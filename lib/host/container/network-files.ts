@@ -6,7 +6,7 @@ import {
   hostAddress,
   nameServerAddress,
   hostNames
-} from '../../base/container-addresses.ts'
+} from '../../core/base/container-addresses.ts'
 
 /** libc ignores any further ones. */
 const nameServersMax = 3

@@ -1,6 +1,6 @@
 import { closeSync, constants, mkdirSync, openSync } from 'node:fs'
 import { join } from 'node:path'
-import { OtaError } from '../../base/errors.ts'
+import { OtaError } from '../../core/base/errors.ts'
 import { errnoOf } from '../system/system-errors.ts'
 import { mountOverlayFs } from './syscalls.ts'
 

@@ -1,7 +1,7 @@
 /** Checks a container against the settings that the running launcher was started with. */
 import { existsSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import { missingPermissions, type Isolation } from '../../records/image/isolation.ts'
+import { missingPermissions, type Isolation } from '../../core/records/image/isolation.ts'
 import type { LaunchConfig } from '../launcher/types.ts'
 import type { ContainerObstacle } from './check.ts'
 

@@ -8,7 +8,7 @@ import {
   basicCapabilities,
   dockerCapabilities,
   type Isolation
-} from '../../records/image/isolation.ts'
+} from '../../core/records/image/isolation.ts'
 
 export interface RuntimeOptions {
   readonly id: string

@@ -1,4 +1,4 @@
-import { OtaError } from '../../base/errors.ts'
+import { OtaError } from '../../core/base/errors.ts'
 
 export interface ContainerUser {
   readonly uid: number

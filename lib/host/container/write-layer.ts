@@ -4,9 +4,9 @@
  */
 import { execFileSync } from 'node:child_process'
 import * as fs from 'node:fs'
-import { toChars } from '../../base/bytes.ts'
-import { OtaError } from '../../base/errors.ts'
-import type { ImageEntry, Inode } from '../../records/image/types.ts'
+import { toChars } from '../../core/base/bytes.ts'
+import { OtaError } from '../../core/base/errors.ts'
+import type { ImageEntry, Inode } from '../../core/records/image/types.ts'
 import { setAttribute } from './syscalls.ts'
 
 type FileEntry = Extract<ImageEntry, { tag: 'file' }>

@@ -1,5 +1,5 @@
 /** Parses control stream lines and folds them into the app's reported state. */
-import { unreachable } from '../../base/assert.ts'
+import { unreachable } from '../../core/base/assert.ts'
 import type { ControlLine } from './control-lines.ts'
 
 /** The lifecycle state of a level 2 app. */

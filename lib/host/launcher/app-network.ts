@@ -1,6 +1,6 @@
 /** Where an app process listens: on free loopback ports, or on fixed ports in its own namespace. */
 import type { ChildProcess } from 'node:child_process'
-import { noop } from '../../base/noop.ts'
+import { noop } from '../../core/base/noop.ts'
 import { NetworkNamespace } from './network-namespace.ts'
 import { freePort } from './ports.ts'
 import type { SpawnOrder } from './types.ts'

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
-import { isOtaError } from '../../base/errors.ts'
-import type { Log } from '../../base/ports.ts'
+import { isOtaError } from '../../core/base/errors.ts'
+import type { Log } from '../../core/base/ports.ts'
 import { containerCommand } from '../container/command.ts'
 import { hasHitMemoryLimit, removeAbandoned, removeContainer } from '../container/remove.ts'
 import {

@@ -1,6 +1,6 @@
 import { chmodSync, rmSync } from 'node:fs'
 import { createServer, type Server, type Socket } from 'node:net'
-import { errorCode } from '../../base/errors.ts'
+import { errorCode } from '../../core/base/errors.ts'
 import type { LauncherEvent, LauncherEventDraft } from './types.ts'
 import { onLines, sendLine } from './json-lines.ts'
 

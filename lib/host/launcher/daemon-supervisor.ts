@@ -1,5 +1,5 @@
 import { spawn, type ChildProcess } from 'node:child_process'
-import { backoffMs, recordExit, defaultBackoff } from '../../cutover/restart-backoff.ts'
+import { backoffMs, recordExit, defaultBackoff } from '../../core/cutover/restart-backoff.ts'
 import type { LaunchConfig } from './types.ts'
 import { runningNode } from './running-node.ts'
 import type { DaemonSelector } from './self-update/daemon-selector.ts'

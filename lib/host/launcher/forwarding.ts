@@ -2,7 +2,7 @@
  * Lets the kernel forward and masquerade the outbound traffic of containers, as Docker does. That is
  * faster than slirp4netns and passes TCP keepalives on, but depends on the host's firewall.
  */
-import { containerSubnet } from '../../base/container-addresses.ts'
+import { containerSubnet } from '../../core/base/container-addresses.ts'
 import { systemPath } from '../sandbox/jail/system-mounts.ts'
 import { runBounded } from '../system/run-bounded.ts'
 

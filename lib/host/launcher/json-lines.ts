@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net'
-import { socketLineBytesMax } from '../../base/limits.ts'
+import { socketLineBytesMax } from '../../core/base/limits.ts'
 
 /** Reads JSON lines of up to 64 KiB. An overlong or invalid line closes the connection. */
 export function onLines(socket: Socket, onValue: (value: Record<string, unknown>) => void): void {

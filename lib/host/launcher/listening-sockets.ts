@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { getSystemErrorName } from 'node:util'
-import { OtaError } from '../../base/errors.ts'
+import { OtaError } from '../../core/base/errors.ts'
 import { runningNode } from './running-node.ts'
 import { addressOf, bindRaw, canBind, isRaw, rawOf, type RawSocket } from './raw-socket.ts'
 

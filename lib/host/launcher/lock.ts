@@ -1,7 +1,7 @@
 import { closeSync, mkdirSync, openSync } from 'node:fs'
 import { join } from 'node:path'
 import locks from 'fs-native-extensions'
-import { OtaError } from '../../base/errors.ts'
+import { OtaError } from '../../core/base/errors.ts'
 import { runningPid, writePidFile } from './pid-files.ts'
 import { bestEffort } from '../system/system-errors.ts'
 

@@ -12,11 +12,11 @@ import {
   proxyAddress,
   hostAddress,
   nameServerAddress
-} from '../../base/container-addresses.ts'
+} from '../../core/base/container-addresses.ts'
 import { systemPath } from '../sandbox/jail/system-mounts.ts'
 import { signalGroup } from '../system/signal-group.ts'
-import { noop } from '../../base/noop.ts'
-import type { Isolation } from '../../records/image/isolation.ts'
+import { noop } from '../../core/base/noop.ts'
+import type { Isolation } from '../../core/records/image/isolation.ts'
 
 /** The size of `containerSubnet`. */
 const addressCount = 64 * 256

@@ -1,6 +1,6 @@
 import { closeSync, fstatSync, mkdirSync, openSync, renameSync, statSync, writeSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { errorCode } from '../../base/errors.ts'
+import { errorCode } from '../../core/base/errors.ts'
 import { bestEffort } from '../system/system-errors.ts'
 
 const fileBytesMax = 4 * 1_048_576

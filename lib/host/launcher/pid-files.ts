@@ -2,7 +2,7 @@
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
-import { errorCode } from '../../base/errors.ts'
+import { errorCode } from '../../core/base/errors.ts'
 import { readProc, readStat } from '../system/proc.ts'
 import { isProcessTag } from '../system/process-tag.ts'
 import { bestEffort } from '../system/system-errors.ts'

@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net'
-import type { ProxyProtocol } from '../../records/ota-json/types.ts'
+import type { ProxyProtocol } from '../../core/records/ota-json/types.ts'
 import { ConnectionObserver } from './measure/connection-observer.ts'
 import type { Activity } from './measure/protocol-observer.ts'
 import type { RequestMeter } from './measure/request-meter.ts'

@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net'
-import type { TrafficSplit } from '../../records/measurement.ts'
+import type { TrafficSplit } from '../../core/records/measurement.ts'
 import type { RelayTarget } from './relay-connection.ts'
 import type { AppSlot } from './slot.ts'
 import { pickSide, type Split } from './split.ts'

@@ -1,4 +1,4 @@
-import type { Log } from '../../base/ports.ts'
+import type { Log } from '../../core/base/ports.ts'
 import type { LaunchConfig, OutputListener } from './types.ts'
 import { Launcher } from './launcher.ts'
 

@@ -2,7 +2,7 @@
 import { spawn, type ChildProcess } from 'node:child_process'
 import { Socket } from 'node:net'
 import type { Readable } from 'node:stream'
-import { noop } from '../../base/noop.ts'
+import { noop } from '../../core/base/noop.ts'
 import { outputFlushed, spawnWithOutput, type OutputPipes } from '../system/output-pipes.ts'
 import type { PassOptions, SpawnOrder } from './types.ts'
 import { portExpander, portVariables } from './ports.ts'

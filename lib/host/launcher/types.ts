@@ -1,13 +1,13 @@
 /** The launcher's configuration and the types of its protocol with the daemon. */
-import type { Backoff } from '../../cutover/restart-backoff.ts'
+import type { Backoff } from '../../core/cutover/restart-backoff.ts'
 import type {
   OutcomeTotals,
   OutputCounts,
   RequestCounts,
   TrafficSplit,
   UnmeasuredReason
-} from '../../records/measurement.ts'
-import type { ProxyProtocol } from '../../records/ota-json/types.ts'
+} from '../../core/records/measurement.ts'
+import type { ProxyProtocol } from '../../core/records/ota-json/types.ts'
 import type { ImageOptions } from '../container/job.ts'
 import type { Limits } from '../sandbox/privileges/limits.ts'
 import type { AppUser } from '../sandbox/privileges/app-user.ts'

@@ -12,9 +12,9 @@ import {
   type Stats
 } from 'node:fs'
 import { setImmediate as yieldToLoop } from 'node:timers/promises'
-import { alloc, type Bytes } from '../../base/bytes.ts'
-import type { Disk, Stat } from '../../base/ports.ts'
-import { MIB, SECOND } from '../../base/units.ts'
+import { alloc, type Bytes } from '../../core/base/bytes.ts'
+import type { Disk, Stat } from '../../core/base/ports.ts'
+import { MIB, SECOND } from '../../core/base/units.ts'
 import { FileCloner, type LinkCalls } from './file-cloner.ts'
 import { sortBytewise, unadaptedDisk, openForReading, toStat } from './disk.ts'
 import { bestEffort, diskError, errnoOf, onDisk } from './system-errors.ts'

@@ -1,5 +1,5 @@
 import { performance } from 'node:perf_hooks'
-import type { Clock } from '../../base/ports.ts'
+import type { Clock } from '../../core/base/ports.ts'
 
 /** setTimeout takes 31 bits of milliseconds and fires at once above that. */
 const delayMsMax = 0x7fff_ffff

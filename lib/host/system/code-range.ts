@@ -1,4 +1,4 @@
-import { MIB } from '../../base/units.ts'
+import { MIB } from '../../core/base/units.ts'
 import { readProc, type Pid } from './proc.ts'
 
 /** Less than this is code in use, not a reservation. */

@@ -1,6 +1,6 @@
 /** Parses and formats dates and times in the machine's time zone. */
-import { OtaError } from '../../base/errors.ts'
-import { durationMs } from '../../base/parse.ts'
+import { OtaError } from '../../core/base/errors.ts'
+import { durationMs } from '../../core/base/parse.ts'
 
 const dateTimePattern =
   /^(\d{4}-\d\d-\d\d)(?:[T ]\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?: ?(?:Z|UTC|[-+]\d\d:?\d\d))?)?$/

@@ -1,9 +1,9 @@
 import * as fs from 'node:fs'
-import type { WorkCache } from '../../artifact/work-cache.ts'
-import { equal, fromText, plain, toHex, type Bytes } from '../../base/bytes.ts'
-import { VERSION } from '../../base/package-version.ts'
-import { DAY, MIB, SECOND } from '../../base/units.ts'
-import { hash } from '../../trust/hash.ts'
+import type { WorkCache } from '../../core/artifact/work-cache.ts'
+import { equal, fromText, plain, toHex, type Bytes } from '../../core/base/bytes.ts'
+import { VERSION } from '../../core/base/package-version.ts'
+import { DAY, MIB, SECOND } from '../../core/base/units.ts'
+import { hash } from '../../core/trust/hash.ts'
 import { errnoOf } from './system-errors.ts'
 
 const checksumBytes = 32

@@ -4,7 +4,7 @@
  */
 import { lstatSync, lutimesSync, readdirSync, readlinkSync, statSync, type Stats } from 'node:fs'
 import { setImmediate as yieldToLoop } from 'node:timers/promises'
-import { SECOND } from '../../base/units.ts'
+import { SECOND } from '../../core/base/units.ts'
 import { isSystemError } from './system-errors.ts'
 
 /** Blocking calls cost a fraction of the CPU time of asynchronous ones. */

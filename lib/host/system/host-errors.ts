@@ -1,7 +1,7 @@
 /** Recognises errors that come from the machine, and names their cause and remedy. */
 import { accessSync, constants, existsSync, lstatSync, readlinkSync } from 'node:fs'
 import { dirname } from 'node:path'
-import { errorCode, errorMessage, OtaError } from '../../base/errors.ts'
+import { errorCode, errorMessage, OtaError } from '../../core/base/errors.ts'
 import { errnoCode, describeErrno, isSystemError } from './system-errors.ts'
 
 /** The newest symbol versions that the prebuilt addons link against. */

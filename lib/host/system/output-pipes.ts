@@ -10,7 +10,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Readable } from 'node:stream'
 import { promisify } from 'node:util'
-import { noop } from '../../base/noop.ts'
+import { noop } from '../../core/base/noop.ts'
 
 /** Time allowed for remaining output after an exit. */
 const flushMs = 1_000

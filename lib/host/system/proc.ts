@@ -4,7 +4,7 @@
  */
 import { closeSync, openSync, readdirSync, readFileSync, readlinkSync, readSync } from 'node:fs'
 import { endianness } from 'node:os'
-import { KIB } from '../../base/units.ts'
+import { KIB } from '../../core/base/units.ts'
 import { errnoOf } from './system-errors.ts'
 
 export type Pid = number | 'self'

@@ -1,6 +1,6 @@
 import { randomFillSync } from 'node:crypto'
-import { alloc } from '../../base/bytes.ts'
-import type { Random } from '../../base/ports.ts'
+import { alloc } from '../../core/base/bytes.ts'
+import type { Random } from '../../core/base/ports.ts'
 
 /** The operating system's random source; `next` has 48 random bits. */
 export function realRandom(): Random {

@@ -2,9 +2,9 @@
 import { constants } from 'node:fs'
 import { open, type FileHandle } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { alloc, copy, type Bytes } from '../../base/bytes.ts'
-import { OtaError } from '../../base/errors.ts'
-import { KIB, MIB, SECOND } from '../../base/units.ts'
+import { alloc, copy, type Bytes } from '../../core/base/bytes.ts'
+import { OtaError } from '../../core/base/errors.ts'
+import { KIB, MIB, SECOND } from '../../core/base/units.ts'
 import { errnoOf } from './system-errors.ts'
 
 const retryMs = 20

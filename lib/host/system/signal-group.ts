@@ -1,4 +1,4 @@
-import { errorCode } from '../../base/errors.ts'
+import { errorCode } from '../../core/base/errors.ts'
 
 /** Signals a process group. Returns false if it is gone or now belongs to another user. */
 export function signalGroup(pid: number, signal: NodeJS.Signals | 0): boolean {

@@ -1,6 +1,6 @@
 /** Maps system call errors to `OtaError`. */
-import type { Code } from '../../base/error-codes.ts'
-import { OtaError } from '../../base/errors.ts'
+import type { Code } from '../../core/base/error-codes.ts'
+import { OtaError } from '../../core/base/errors.ts'
 
 const codes: Readonly<Record<string, Code>> = {
   ENOSPC: 'NO_SPACE',

@@ -1,8 +1,8 @@
 /** Adapts a `Disk` to the ways in which Windows differs from POSIX. */
 import { win32 } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { OtaError } from '../../base/errors.ts'
-import type { Disk, Stat } from '../../base/ports.ts'
+import { OtaError } from '../../core/base/errors.ts'
+import type { Disk, Stat } from '../../core/base/ports.ts'
 
 /**
  * What Windows reports while another process, often a virus scanner, has a file open. A deleted file

@@ -1,10 +1,10 @@
 import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
 import { Worker } from 'node:worker_threads'
-import { compressOnThisThread, type Compressed } from '../../artifact/compression.ts'
-import { copy, type Bytes } from '../../base/bytes.ts'
-import { OtaError } from '../../base/errors.ts'
-import { MIB } from '../../base/units.ts'
+import { compressOnThisThread, type Compressed } from '../../core/artifact/compression.ts'
+import { copy, type Bytes } from '../../core/base/bytes.ts'
+import { OtaError } from '../../core/base/errors.ts'
+import { MIB } from '../../core/base/units.ts'
 
 /** Starting a thread costs as much as compressing this many bytes. */
 const bytesPerThread = 2 * MIB

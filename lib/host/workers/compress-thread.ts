@@ -1,9 +1,9 @@
 /** Entry point of a thread of `CompressPool`. */
 import { on } from 'node:events'
 import { parentPort } from 'node:worker_threads'
-import { compressOnThisThread } from '../../artifact/compression.ts'
-import { assert } from '../../base/assert.ts'
-import type { Bytes } from '../../base/bytes.ts'
+import { compressOnThisThread } from '../../core/artifact/compression.ts'
+import { assert } from '../../core/base/assert.ts'
+import type { Bytes } from '../../core/base/bytes.ts'
 
 assert(parentPort !== null, 'running in a worker thread')
 for await (const [raw] of on(parentPort, 'message') as AsyncIterable<[Bytes]>) {

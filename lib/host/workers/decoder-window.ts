@@ -1,5 +1,5 @@
 import { totalmem } from 'node:os'
-import { GIB } from '../../base/units.ts'
+import { GIB } from '../../core/base/units.ts'
 
 /** Window sizes in bits: 16 MiB is always allowed, 128 MiB is the maximum. */
 const defaultBits = 24

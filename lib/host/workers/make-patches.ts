@@ -3,22 +3,22 @@ import { setMaxListeners } from 'node:events'
 import { availableParallelism, setPriority } from 'node:os'
 import { join } from 'node:path'
 import pLimit from 'p-limit'
-import { EXIT, type Code } from '../../base/error-codes.ts'
-import { OtaError } from '../../base/errors.ts'
-import { GIB, KIB, MIB } from '../../base/units.ts'
-import type { Disk } from '../../base/ports.ts'
+import { EXIT, type Code } from '../../core/base/error-codes.ts'
+import { OtaError } from '../../core/base/errors.ts'
+import { GIB, KIB, MIB } from '../../core/base/units.ts'
+import type { Disk } from '../../core/base/ports.ts'
 import {
   encodeWindow,
   type WindowEncoder,
   type WindowJob,
   type WindowStreams
-} from '../../artifact/patch/encode-window.ts'
-import { inTurn } from '../../artifact/patch/make-patch.ts'
+} from '../../core/artifact/patch/encode-window.ts'
+import { inTurn } from '../../core/artifact/patch/make-patch.ts'
 import {
   packPatches,
   type PatchPack,
   type PatchPackOptions
-} from '../../artifact/patch/pack-patches.ts'
+} from '../../core/artifact/patch/pack-patches.ts'
 import { availableMemory } from './decoder-window.ts'
 import type { PatchProcessMessage } from './patch-messages.ts'
 

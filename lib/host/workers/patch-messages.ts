@@ -1,5 +1,5 @@
 /** Messages from a patch process. It receives one `WindowJob`. */
-import type { WindowStreams } from '../../artifact/patch/encode-window.ts'
+import type { WindowStreams } from '../../core/artifact/patch/encode-window.ts'
 
 export type PatchProcessMessage =
   | { readonly tag: 'ready' }

@@ -2,9 +2,9 @@
  * Entry point of a process that encodes one window of a patch. Diffing and brotli use a core and
  * much memory, with the best compression for minutes; killing the process frees both at once.
  */
-import { encodeWindow, type WindowJob } from '../../artifact/patch/encode-window.ts'
-import { withPlainOtaJson } from '../../artifact/plain-ota-json.ts'
-import { errorStack, isOtaError } from '../../base/errors.ts'
+import { encodeWindow, type WindowJob } from '../../core/artifact/patch/encode-window.ts'
+import { withPlainOtaJson } from '../../core/artifact/plain-ota-json.ts'
+import { errorStack, isOtaError } from '../../core/base/errors.ts'
 import { blockingDisk } from '../system/blocking-disk.ts'
 import type { PatchProcessMessage } from './patch-messages.ts'
 

@@ -1,6 +1,6 @@
 import { parentPort, Worker, workerData } from 'node:worker_threads'
-import { assert } from '../../base/assert.ts'
-import { OtaError } from '../../base/errors.ts'
+import { assert } from '../../core/base/assert.ts'
+import { OtaError } from '../../core/base/errors.ts'
 
 /** A thread sends any number of progress messages and one result. */
 type Message<W, T> =

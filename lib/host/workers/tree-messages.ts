@@ -1,12 +1,12 @@
 /** Messages between the main thread and a tree worker. */
-import type { Bytes } from '../../base/bytes.ts'
-import type { Code } from '../../base/error-codes.ts'
-import type { Facts } from '../../base/errors.ts'
-import type { Pack } from '../../artifact/pack.ts'
-import type { TreeToPack } from '../../artifact/repack.ts'
-import type { Artifact } from '../../records/authority/release.ts'
-import type { UnpackPatchOptions } from '../../artifact/unpack-patch.ts'
-import type { UnpackOptions } from '../../artifact/unpack.ts'
+import type { Bytes } from '../../core/base/bytes.ts'
+import type { Code } from '../../core/base/error-codes.ts'
+import type { Facts } from '../../core/base/errors.ts'
+import type { Pack } from '../../core/artifact/pack.ts'
+import type { TreeToPack } from '../../core/artifact/repack.ts'
+import type { Artifact } from '../../core/records/authority/release.ts'
+import type { UnpackPatchOptions } from '../../core/artifact/unpack-patch.ts'
+import type { UnpackOptions } from '../../core/artifact/unpack.ts'
 
 export type TreeJob =
   | ({ readonly do: 'tree' } & Pick<UnpackOptions, 'artifact' | 'into' | 'reuse'>)

@@ -1,14 +1,14 @@
 import { join } from 'node:path'
 import { Worker, type ResourceLimits } from 'node:worker_threads'
-import { assert } from '../../base/assert.ts'
-import { copy, type Bytes } from '../../base/bytes.ts'
-import { errorCode, isOtaError, OtaError } from '../../base/errors.ts'
-import { treeEntriesMax } from '../../base/limits.ts'
-import type { Disk } from '../../base/ports.ts'
-import { KIB, MIB } from '../../base/units.ts'
-import type { Pack } from '../../artifact/pack.ts'
-import type { TreeToPack } from '../../artifact/repack.ts'
-import { inlineTreeWorker, type TreeWorker } from '../../artifact/tree-worker.ts'
+import { assert } from '../../core/base/assert.ts'
+import { copy, type Bytes } from '../../core/base/bytes.ts'
+import { errorCode, isOtaError, OtaError } from '../../core/base/errors.ts'
+import { treeEntriesMax } from '../../core/base/limits.ts'
+import type { Disk } from '../../core/base/ports.ts'
+import { KIB, MIB } from '../../core/base/units.ts'
+import type { Pack } from '../../core/artifact/pack.ts'
+import type { TreeToPack } from '../../core/artifact/repack.ts'
+import { inlineTreeWorker, type TreeWorker } from '../../core/artifact/tree-worker.ts'
 import type {
   WorkerRequest,
   WorkerError,

@@ -1,20 +1,20 @@
 import { readFile } from 'node:fs/promises'
-import { unpackPatch } from '../../../lib/artifact/unpack-patch.ts'
+import { unpackPatch } from '../../../lib/core/artifact/unpack-patch.ts'
 import {
   totalFileBytes,
   encodeManifest,
   treeDigest,
   type Manifest
-} from '../../../lib/artifact/manifest.ts'
-import { applyWindow } from '../../../lib/artifact/patch/apply-window.ts'
-import { bufferedLiterals } from '../../../lib/artifact/patch/literals.ts'
-import { encodeDelta } from '../../../lib/artifact/patch/tree-delta.ts'
-import type { StreamDescriptor } from '../../../lib/artifact/patch/stream-descriptor.ts'
-import { decodePatchHeader } from '../../../lib/artifact/patch/format.ts'
-import { ConcatenatedFiles } from '../../../lib/artifact/patch/concatenated-files.ts'
-import { unpackStream } from '../../../lib/artifact/patch/stream-compression.ts'
+} from '../../../lib/core/artifact/manifest.ts'
+import { applyWindow } from '../../../lib/core/artifact/patch/apply-window.ts'
+import { bufferedLiterals } from '../../../lib/core/artifact/patch/literals.ts'
+import { encodeDelta } from '../../../lib/core/artifact/patch/tree-delta.ts'
+import type { StreamDescriptor } from '../../../lib/core/artifact/patch/stream-descriptor.ts'
+import { decodePatchHeader } from '../../../lib/core/artifact/patch/format.ts'
+import { ConcatenatedFiles } from '../../../lib/core/artifact/patch/concatenated-files.ts'
+import { unpackStream } from '../../../lib/core/artifact/patch/stream-compression.ts'
 import { blockingDisk } from '../../../lib/host/system/blocking-disk.ts'
-import type { Artifact } from '../../../lib/records/authority/release.ts'
+import type { Artifact } from '../../../lib/core/records/authority/release.ts'
 import { cpuSeconds, peakRss } from './resource-usage.ts'
 import { manifestOf } from './measure-make.ts'
 

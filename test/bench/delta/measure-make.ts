@@ -1,10 +1,14 @@
 import { writeFile } from 'node:fs/promises'
-import { makePatch } from '../../../lib/artifact/patch/make-patch.ts'
-import { scanTree } from '../../../lib/artifact/scan.ts'
-import { decodeManifest, encodeManifest, type Manifest } from '../../../lib/artifact/manifest.ts'
-import { encodeDelta } from '../../../lib/artifact/patch/tree-delta.ts'
-import { decodePatchHeader } from '../../../lib/artifact/patch/format.ts'
-import { ConcatenatedFiles } from '../../../lib/artifact/patch/concatenated-files.ts'
+import { makePatch } from '../../../lib/core/artifact/patch/make-patch.ts'
+import { scanTree } from '../../../lib/core/artifact/scan.ts'
+import {
+  decodeManifest,
+  encodeManifest,
+  type Manifest
+} from '../../../lib/core/artifact/manifest.ts'
+import { encodeDelta } from '../../../lib/core/artifact/patch/tree-delta.ts'
+import { decodePatchHeader } from '../../../lib/core/artifact/patch/format.ts'
+import { ConcatenatedFiles } from '../../../lib/core/artifact/patch/concatenated-files.ts'
 import { blockingDisk } from '../../../lib/host/system/blocking-disk.ts'
 import { cpuSeconds, peakRss } from './resource-usage.ts'
 import { measureSpeeds, type Speeds } from './throughput.ts'

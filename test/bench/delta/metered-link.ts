@@ -1,5 +1,5 @@
 import Hypercore from 'hypercore'
-import type { ReleaseStore } from '../../../lib/feed/release-store.ts'
+import type { ReleaseStore } from '../../../lib/net/feed/release-store.ts'
 
 /** The part of hypercore's protocol stream used here. */
 interface Stream {

@@ -1,4 +1,4 @@
-import { OtaError } from '../../../lib/base/errors.ts'
+import { OtaError } from '../../../lib/core/base/errors.ts'
 
 /** Two consecutive releases of a third-party package. */
 export interface Pair {

@@ -1,19 +1,19 @@
 /** Measures scanning and compression throughput. */
 import { brotliCompressSync, constants } from 'node:zlib'
-import { compressOnThisThread } from '../../../lib/artifact/compression.ts'
-import { scanTree } from '../../../lib/artifact/scan.ts'
-import { decodeManifest, encodeManifest } from '../../../lib/artifact/manifest.ts'
-import type { ConcatenatedFiles } from '../../../lib/artifact/patch/concatenated-files.ts'
-import { packStream } from '../../../lib/artifact/patch/stream-compression.ts'
+import { compressOnThisThread } from '../../../lib/core/artifact/compression.ts'
+import { scanTree } from '../../../lib/core/artifact/scan.ts'
+import { decodeManifest, encodeManifest } from '../../../lib/core/artifact/manifest.ts'
+import type { ConcatenatedFiles } from '../../../lib/core/artifact/patch/concatenated-files.ts'
+import { packStream } from '../../../lib/core/artifact/patch/stream-compression.ts'
 import {
   chunkTree,
   buildContentSequence,
   type ContentSequence
-} from '../../../lib/artifact/content-sequence.ts'
-import type { Bytes } from '../../../lib/base/bytes.ts'
-import { MIB } from '../../../lib/base/units.ts'
+} from '../../../lib/core/artifact/content-sequence.ts'
+import type { Bytes } from '../../../lib/core/base/bytes.ts'
+import { MIB } from '../../../lib/core/base/units.ts'
 import { blockingDisk } from '../../../lib/host/system/blocking-disk.ts'
-import { hash } from '../../../lib/trust/hash.ts'
+import { hash } from '../../../lib/core/trust/hash.ts'
 import { cpuSeconds } from './resource-usage.ts'
 
 /** MB per CPU second for Upswell and for a baseline on the same input. */

@@ -1,16 +1,16 @@
 /** The canary analyses that the gate benchmark compares. */
-import type { Band } from '../../../lib/evidence/stage-bands.ts'
-import { log2q, meanq, thresholdq, type Lg } from '../../../lib/evidence/fixed-point.ts'
-import type { Policy } from '../../../lib/records/authority/policy.ts'
-import { minEvidence, combine, crashWeight } from '../../../lib/rollout/gate/combine.ts'
+import type { Band } from '../../../lib/core/evidence/stage-bands.ts'
+import { log2q, meanq, thresholdq, type Lg } from '../../../lib/core/evidence/fixed-point.ts'
+import type { Policy } from '../../../lib/core/records/authority/policy.ts'
+import { minEvidence, combine, crashWeight } from '../../../lib/core/rollout/gate/combine.ts'
 import {
   absolute,
   liarBudget,
   relativeLgs,
   share,
   type Block
-} from '../../../lib/rollout/gate/e-process.ts'
-import { isSafe, riskPpb } from '../../../lib/rollout/gate/step-safety.ts'
+} from '../../../lib/core/rollout/gate/e-process.ts'
+import { isSafe, riskPpb } from '../../../lib/core/rollout/gate/step-safety.ts'
 import type { CanaryAnalysis, ReportBatch } from './model.ts'
 
 type Gate = Policy['gate']

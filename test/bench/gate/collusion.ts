@@ -1,10 +1,10 @@
-import { computeBands } from '../../../lib/evidence/stage-bands.ts'
-import { thresholdq } from '../../../lib/evidence/fixed-point.ts'
-import { operatorCaps } from '../../../lib/evidence/reports/operator-caps.ts'
-import { combine, minEvidence, crashWeight } from '../../../lib/rollout/gate/combine.ts'
-import { absolute, liarBudget, relative, share } from '../../../lib/rollout/gate/e-process.ts'
-import { compilePlan } from '../../../lib/rollout/plan/presets.ts'
-import { SeededRandom } from '../../../lib/sim/random.ts'
+import { computeBands } from '../../../lib/core/evidence/stage-bands.ts'
+import { thresholdq } from '../../../lib/core/evidence/fixed-point.ts'
+import { operatorCaps } from '../../../lib/core/evidence/reports/operator-caps.ts'
+import { combine, minEvidence, crashWeight } from '../../../lib/core/rollout/gate/combine.ts'
+import { absolute, liarBudget, relative, share } from '../../../lib/core/rollout/gate/e-process.ts'
+import { compilePlan } from '../../../lib/core/rollout/plan/presets.ts'
+import { SeededRandom } from '../../../lib/publisher/sim/random.ts'
 
 /** A good release for which the treated nodes of colluding operators report failure. */
 export interface Collusion {

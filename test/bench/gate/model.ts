@@ -1,7 +1,7 @@
 /** A statistical model of a staged rollout. */
-import { computeBands, type Band } from '../../../lib/evidence/stage-bands.ts'
-import type { Policy } from '../../../lib/records/authority/policy.ts'
-import type { SeededRandom } from '../../../lib/sim/random.ts'
+import { computeBands, type Band } from '../../../lib/core/evidence/stage-bands.ts'
+import type { Policy } from '../../../lib/core/records/authority/policy.ts'
+import type { SeededRandom } from '../../../lib/publisher/sim/random.ts'
 
 /** Failure rates of controls (`base`) and of nodes on the new release (`fresh`). */
 export interface Rates {

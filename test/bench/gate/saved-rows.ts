@@ -52,7 +52,7 @@ function emptyIfMissing(error: unknown): string {
   throw error
 }
 
-const measured = ['lib/evidence', 'lib/rollout', 'lib/sim', 'test/bench/gate']
+const measured = ['lib/core/evidence', 'lib/core/rollout', 'lib/publisher/sim', 'test/bench/gate']
 
 async function codeDigest(): Promise<string> {
   const hash = createHash('sha256')

@@ -1,6 +1,6 @@
-import { compilePlan } from '../../../lib/rollout/plan/presets.ts'
-import { SeededRandom } from '../../../lib/sim/random.ts'
-import type { Policy } from '../../../lib/records/authority/policy.ts'
+import { compilePlan } from '../../../lib/core/rollout/plan/presets.ts'
+import { SeededRandom } from '../../../lib/publisher/sim/random.ts'
+import type { Policy } from '../../../lib/core/records/authority/policy.ts'
 import { FixedThreshold, MannWhitney, RepeatedZ, Upswell } from './analyses.ts'
 import { simulateRollout, type CanaryAnalysis, type RolloutResult, type Rates } from './model.ts'
 

@@ -1,10 +1,14 @@
 /** Runs good and bad releases under modelled traffic and checks their targets. */
-import { MINUTE } from '../../../lib/base/units.ts'
-import { compilePlan } from '../../../lib/rollout/plan/presets.ts'
-import { workloadOf, type Effect } from '../../../lib/sim/failure-model.ts'
-import { Simulation } from '../../../lib/sim/simulation.ts'
-import { defaultRequestRate } from '../../../lib/sim/traffic-model.ts'
-import { badWorkloads, goodWorkloads, isWorkloadName } from '../../../lib/sim/workloads.ts'
+import { MINUTE } from '../../../lib/core/base/units.ts'
+import { compilePlan } from '../../../lib/core/rollout/plan/presets.ts'
+import { workloadOf, type Effect } from '../../../lib/publisher/sim/failure-model.ts'
+import { Simulation } from '../../../lib/publisher/sim/simulation.ts'
+import { defaultRequestRate } from '../../../lib/publisher/sim/traffic-model.ts'
+import {
+  badWorkloads,
+  goodWorkloads,
+  isWorkloadName
+} from '../../../lib/publisher/sim/workloads.ts'
 import { modelRollout, type TrafficRun } from './traffic.ts'
 
 export interface TrafficRow {

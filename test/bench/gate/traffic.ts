@@ -2,16 +2,19 @@
  * A fast model of a rollout under modelled traffic. Every node runs the production analysis, and
  * takes its turn as the plan says, but without the decisions, gossip and crashes of `rehearse`.
  */
-import { DAY, MINUTE, PPM, SECOND } from '../../../lib/base/units.ts'
-import { computeBands } from '../../../lib/evidence/stage-bands.ts'
-import type { Policy } from '../../../lib/records/authority/policy.ts'
-import type { Precedent } from '../../../lib/rollout/analysis/analysis.ts'
-import { analysisSettings } from '../../../lib/rollout/analysis/settings.ts'
-import { smallSteps } from '../../../lib/rollout/plan/small-steps.ts'
-import { SeededRandom } from '../../../lib/sim/random.ts'
-import { SimulatedAnalysis, type AnalysisEvent } from '../../../lib/sim/simulated-analysis.ts'
-import { defaultRequestRate, TrafficModel } from '../../../lib/sim/traffic-model.ts'
-import type { Workload } from '../../../lib/sim/workloads.ts'
+import { DAY, MINUTE, PPM, SECOND } from '../../../lib/core/base/units.ts'
+import { computeBands } from '../../../lib/core/evidence/stage-bands.ts'
+import type { Policy } from '../../../lib/core/records/authority/policy.ts'
+import type { Precedent } from '../../../lib/core/rollout/analysis/analysis.ts'
+import { analysisSettings } from '../../../lib/core/rollout/analysis/settings.ts'
+import { smallSteps } from '../../../lib/core/rollout/plan/small-steps.ts'
+import { SeededRandom } from '../../../lib/publisher/sim/random.ts'
+import {
+  SimulatedAnalysis,
+  type AnalysisEvent
+} from '../../../lib/publisher/sim/simulated-analysis.ts'
+import { defaultRequestRate, TrafficModel } from '../../../lib/publisher/sim/traffic-model.ts'
+import type { Workload } from '../../../lib/publisher/sim/workloads.ts'
 
 export interface TrafficRun {
   readonly ending: string

@@ -1,7 +1,7 @@
-import { computeBands } from '../../../lib/evidence/stage-bands.ts'
-import { compilePlan } from '../../../lib/rollout/plan/presets.ts'
-import { relative, share } from '../../../lib/rollout/gate/e-process.ts'
-import { SeededRandom } from '../../../lib/sim/random.ts'
+import { computeBands } from '../../../lib/core/evidence/stage-bands.ts'
+import { compilePlan } from '../../../lib/core/rollout/plan/presets.ts'
+import { relative, share } from '../../../lib/core/rollout/gate/e-process.ts'
+import { SeededRandom } from '../../../lib/publisher/sim/random.ts'
 
 /** Median time of one verdict over 136 blocks of which one is new, in ms. */
 export function verdictMs(): number {

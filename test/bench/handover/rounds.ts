@@ -1,7 +1,7 @@
 /** Runs repeated handovers against a real launcher. */
 import { readdirSync, readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
-import type { SlotName } from '../../../lib/cutover/state.ts'
+import type { SlotName } from '../../../lib/core/cutover/state.ts'
 import { later, LauncherRig, type OtaOverrides } from '../../support/host/launcher-rig.ts'
 import { sendRequest, OpenLoop, type Sample } from './load.ts'
 

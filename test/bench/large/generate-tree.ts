@@ -1,6 +1,6 @@
 import { chmod, mkdir, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { concat, fromText, type Bytes } from '../../../lib/base/bytes.ts'
+import { concat, fromText, type Bytes } from '../../../lib/core/base/bytes.ts'
 import { FuzzRandom } from '../../security/fuzz/random.ts'
 
 /** File kinds, with their share of the tree and size range in bytes. */

@@ -5,7 +5,7 @@ import { appendFileSync, mkdirSync, readFileSync, readdirSync, writeFileSync } f
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import * as v from 'valibot'
-import { errorCode } from '../../../lib/base/errors.ts'
+import { errorCode } from '../../../lib/core/base/errors.ts'
 import { reservePort } from '../../support/ports.ts'
 import { run } from '../delta/run-command.ts'
 

@@ -1,5 +1,5 @@
-import type { Random } from '../../../lib/base/ports.ts'
-import { peersInMax, peersOutMax } from '../../../lib/base/limits.ts'
+import type { Random } from '../../../lib/core/base/ports.ts'
+import { peersInMax, peersOutMax } from '../../../lib/core/base/limits.ts'
 
 /** The connection graph: neighbours of node i are `links[starts[i] .. starts[i + 1])`. */
 export interface Graph {

@@ -1,18 +1,18 @@
-import { alloc, toHex, type Bytes } from '../../../lib/base/bytes.ts'
-import type { Clock, Random } from '../../../lib/base/ports.ts'
+import { alloc, toHex, type Bytes } from '../../../lib/core/base/bytes.ts'
+import type { Clock, Random } from '../../../lib/core/base/ports.ts'
 import type {
   EvidencePool,
   OfferResult,
   SetRef,
   SetView
-} from '../../../lib/evidence/gossip-interface.ts'
-import { dispatchFrame, type FrameHandlers } from '../../../lib/gossip/frame-dispatch.ts'
-import type { Peer } from '../../../lib/gossip/peer.ts'
-import type { GossipContext } from '../../../lib/gossip/context.ts'
-import { Broadcast } from '../../../lib/gossip/evidence/broadcast.ts'
-import { AntiEntropy } from '../../../lib/gossip/evidence/anti-entropy.ts'
-import { FRAME, type FrameNumber } from '../../../lib/records/frames/frame-numbers.ts'
-import { hash128 } from '../../../lib/trust/hash.ts'
+} from '../../../lib/core/evidence/gossip-interface.ts'
+import { dispatchFrame, type FrameHandlers } from '../../../lib/net/gossip/frame-dispatch.ts'
+import type { Peer } from '../../../lib/net/gossip/peer.ts'
+import type { GossipContext } from '../../../lib/net/gossip/context.ts'
+import { Broadcast } from '../../../lib/net/gossip/evidence/broadcast.ts'
+import { AntiEntropy } from '../../../lib/net/gossip/evidence/anti-entropy.ts'
+import { FRAME, type FrameNumber } from '../../../lib/core/records/frames/frame-numbers.ts'
+import { hash128 } from '../../../lib/core/trust/hash.ts'
 import { EventQueue } from './event-queue.ts'
 import type { Graph } from './graph.ts'
 import { hopMs, type Outcome } from './outcome.ts'

@@ -1,8 +1,8 @@
-import { alloc, toHex, type Bytes } from '../../../lib/base/bytes.ts'
-import { peersInMax } from '../../../lib/base/limits.ts'
-import type { Random } from '../../../lib/base/ports.ts'
-import { topicsForNode } from '../../../lib/gossip/discovery/topic-shards.ts'
-import { hash } from '../../../lib/trust/hash.ts'
+import { alloc, toHex, type Bytes } from '../../../lib/core/base/bytes.ts'
+import { peersInMax } from '../../../lib/core/base/limits.ts'
+import type { Random } from '../../../lib/core/base/ports.ts'
+import { topicsForNode } from '../../../lib/net/gossip/discovery/topic-shards.ts'
+import { hash } from '../../../lib/core/trust/hash.ts'
 import { dialled, graphOf, type Graph } from './graph.ts'
 
 const network = alloc(32).fill(3)

@@ -1,6 +1,6 @@
 /** Minimal BitTorrent metainfo and tracker encoding. */
 import { createHash } from 'node:crypto'
-import { concat, fromText, type Bytes } from '../../../lib/base/bytes.ts'
+import { concat, fromText, type Bytes } from '../../../lib/core/base/bytes.ts'
 
 const pieceBytes = 262_144
 /** Seconds after which a client asks the tracker again. */

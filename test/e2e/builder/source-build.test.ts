@@ -15,23 +15,23 @@ import { createServer, type AddressInfo } from 'node:net'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
 import test from 'brittle'
-import { equal, toHex } from '../../../lib/base/bytes.ts'
-import { isOtaError, OtaError } from '../../../lib/base/errors.ts'
+import { equal, toHex } from '../../../lib/core/base/bytes.ts'
+import { isOtaError, OtaError } from '../../../lib/core/base/errors.ts'
 import { realDisk } from '../../../lib/host/system/disk.ts'
 import {
   buildSource,
   openSource,
   packBuilt,
   type VerifiedSource
-} from '../../../lib/builder/build.ts'
-import { makeBundle, type GitBundleSource } from '../../../lib/builder/git.ts'
+} from '../../../lib/host/builder/build.ts'
+import { makeBundle, type GitBundleSource } from '../../../lib/host/builder/git.ts'
 import {
   buildMountPoint,
   removeWorkspace,
   type BuildWorkspace
-} from '../../../lib/builder/workspace.ts'
-import { recipeFile } from '../../../lib/records/build-recipe.ts'
-import { checkToolchain, findTools, hasVersion } from '../../../lib/builder/toolchain.ts'
+} from '../../../lib/host/builder/workspace.ts'
+import { recipeFile } from '../../../lib/core/records/build-recipe.ts'
+import { checkToolchain, findTools, hasVersion } from '../../../lib/host/builder/toolchain.ts'
 import {
   buildScript,
   git,

@@ -1,5 +1,5 @@
 /** The histories that are replayed on real daemons. */
-import { MINUTE, SECOND } from '../../../lib/base/units.ts'
+import { MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import { drawHistory, type History, type Quality } from '../../support/histories/history.ts'
 
 /** These have at most four servers at first, and together every kind of action. */

@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process'
 import { cpSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { EXIT } from '../../../lib/base/error-codes.ts'
+import { EXIT } from '../../../lib/core/base/error-codes.ts'
 import { repoRoot } from '../../support/paths.ts'
 import { CommandError } from '../install/shell.ts'
 import type { Machine } from './machine.ts'

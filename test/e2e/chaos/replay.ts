@@ -1,5 +1,5 @@
 /** Plays a history on real daemons, then ends all faults and checks where the fleet ends up. */
-import { SECOND } from '../../../lib/base/units.ts'
+import { SECOND } from '../../../lib/core/base/units.ts'
 import {
   serversMax,
   type Action,

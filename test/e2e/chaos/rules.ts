@@ -1,6 +1,6 @@
 /** The rules of a history, judged from the servers' event logs and the results of `--wait`. */
-import { EXIT } from '../../../lib/base/error-codes.ts'
-import { SECOND } from '../../../lib/base/units.ts'
+import { EXIT } from '../../../lib/core/base/error-codes.ts'
+import { SECOND } from '../../../lib/core/base/units.ts'
 import type { Quality } from '../../support/histories/history.ts'
 import { Violation } from './invariants.ts'
 

@@ -72,9 +72,16 @@ export const current: Build = {
   run: runProgram
 }
 
-/** Imports a module of a build by its path below `lib`, without the extension. */
+/** Where a build keeps a module, given its path below `lib` in the released builds. */
+export function modulePath(root: string, path: string): string {
+  const layered = ['core', 'net', 'host', 'library'].map((layer) => `${layer}/${path}`)
+  const candidates = [...layered, path.replace(/^publish\//, 'publisher/')]
+  return candidates.find((moved) => existsSync(join(root, 'lib', `${moved}.ts`))) ?? path
+}
+
+/** Imports a module of a build by its released path below `lib`, without the extension. */
 export async function load<T>({ root }: Pick<Build, 'root'>, path: string): Promise<T> {
-  return (await import(join(root, 'dist', 'lib', `${path}.js`))) as T
+  return (await import(join(root, 'dist', 'lib', `${modulePath(root, path)}.js`))) as T
 }
 
 /** Compiles the release from git history on first use. It runs on today's dependencies. */

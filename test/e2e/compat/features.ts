@@ -1,8 +1,8 @@
 /** What b684761 added: `release`, canary analysis, data releases, the updater and the publish API. */
 import * as fs from 'node:fs'
 import { join } from 'node:path'
-import type * as PublishApi from '../../../lib/publish/api/index.ts'
-import type * as UpdaterApi from '../../../lib/updater/index.ts'
+import type * as PublishApi from '../../../lib/publisher/api/index.ts'
+import type * as UpdaterApi from '../../../lib/library/updater/index.ts'
 import { Observations, type Contract } from '../../support/compat/contract.ts'
 import { load, repository, type Build, type Release } from './builds.ts'
 import type { Archive } from './homes.ts'

@@ -1,11 +1,11 @@
 // Released nodes apply the patches and solid streams that today's default settings make.
 import test from 'brittle'
-import { packTree } from '../../../lib/artifact/pack.ts'
-import { decodePatchHeader } from '../../../lib/artifact/patch/format.ts'
-import { makePatch } from '../../../lib/artifact/patch/make-patch.ts'
-import type { unpackPatch } from '../../../lib/artifact/unpack-patch.ts'
-import { concat } from '../../../lib/base/bytes.ts'
-import { MIB } from '../../../lib/base/units.ts'
+import { packTree } from '../../../lib/core/artifact/pack.ts'
+import { decodePatchHeader } from '../../../lib/core/artifact/patch/format.ts'
+import { makePatch } from '../../../lib/core/artifact/patch/make-patch.ts'
+import type { unpackPatch } from '../../../lib/core/artifact/unpack-patch.ts'
+import { concat } from '../../../lib/core/base/bytes.ts'
+import { MIB } from '../../../lib/core/base/units.ts'
 import { artifactOf, disk, noise, prose, writeTree } from '../../support/artifact/trees.ts'
 import { load, released, releases } from './builds.ts'
 

@@ -1,6 +1,6 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Build } from './builds.ts'
+import { load, modulePath, type Build } from './builds.ts'
 import { Observations, type Contract } from '../../support/compat/contract.ts'
 
 /** Public methods and accessors of an object, including inherited ones. */
@@ -14,15 +14,16 @@ export function methodsOf(value: unknown): string[] {
 export async function exportsOf({ root, library }: Build): Promise<Contract> {
   const seen = new Observations()
   for (const entry of ['index', 'app/index', 'updater/index', 'publish/api/index']) {
-    if (!existsSync(join(root, 'lib', `${entry}.ts`))) continue
-    const module = (await import(join(root, 'dist', 'lib', `${entry}.js`))) as object
+    const file = join(root, 'lib', `${modulePath(root, entry)}.ts`)
+    if (!existsSync(file)) continue
+    const module = await load<object>({ root }, entry)
     for (const [name, value] of Object.entries(module) as [string, unknown][]) {
       const members = methodsOf(typeof value === 'function' ? value.prototype : value)
       if (name === 'ota')
         members.push(...methodsOf((value as (...args: object[]) => object)({}, {})))
       seen.addNames(`${entry} ${name}`, [`:${typeof value}`, ...members])
     }
-    const source = readFileSync(join(root, 'lib', `${entry}.ts`), 'utf8')
+    const source = readFileSync(file, 'utf8')
     for (const [list] of source.matchAll(/^export (?:type )?\{[^}]*\}/gm)) {
       seen.addNames(entry, list.match(/\w+(?=\s*[,}])/g) ?? [])
     }

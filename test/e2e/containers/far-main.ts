@@ -2,7 +2,7 @@
 import { execFileSync } from 'node:child_process'
 import { createSocket } from 'node:dgram'
 import { createServer } from 'node:net'
-import { noop } from '../../../lib/base/noop.ts'
+import { noop } from '../../../lib/core/base/noop.ts'
 import { encodeDnsAnswer, parseDnsQuestion } from '../../../lib/host/sandbox/egress/dns.ts'
 
 const resolver = createSocket('udp4').bind(53)

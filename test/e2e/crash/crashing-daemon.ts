@@ -1,8 +1,8 @@
 import { appendFileSync, existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { mayRestart } from '../../../lib/cutover/edges/control-restart.ts'
-import { isQuarantined } from '../../../lib/cutover/quarantine.ts'
-import { noLocalApp } from '../../../lib/deploy/spec/runspec.ts'
+import { mayRestart } from '../../../lib/core/cutover/edges/control-restart.ts'
+import { isQuarantined } from '../../../lib/core/cutover/quarantine.ts'
+import { noLocalApp } from '../../../lib/host/deploy/spec/runspec.ts'
 import { TestDaemon, releases, type AppName } from '../../support/host/test-daemon.ts'
 
 // Daemon for crash tests: installs FROM, then upgrades until TO runs or is quarantined. Usage:

@@ -2,10 +2,10 @@
 import test from 'brittle'
 import { existsSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { DAY } from '../../../lib/base/units.ts'
+import { DAY } from '../../../lib/core/base/units.ts'
 import { realDisk } from '../../../lib/host/system/disk.ts'
-import { readInvite } from '../../../lib/publish/read-invite.ts'
-import { toZ32 } from '../../../lib/trust/z32.ts'
+import { readInvite } from '../../../lib/core/trust/read-invite.ts'
+import { toZ32 } from '../../../lib/core/trust/z32.ts'
 import { Site, type SiteNode } from '../../support/damage/site.ts'
 import { reservePort } from '../../support/ports.ts'
 

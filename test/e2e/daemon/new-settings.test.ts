@@ -1,7 +1,7 @@
 import { appendFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'brittle'
-import { FailureStore } from '../../../lib/deploy/diagnostics/failure-store.ts'
+import { FailureStore } from '../../../lib/host/deploy/diagnostics/failure-store.ts'
 import { realClock } from '../../../lib/host/system/clock.ts'
 import { realDisk } from '../../../lib/host/system/disk.ts'
 import { Site } from '../../support/damage/site.ts'

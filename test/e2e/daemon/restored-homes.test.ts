@@ -3,7 +3,7 @@ import test from 'brittle'
 import { execFileSync } from 'node:child_process'
 import { statSync } from 'node:fs'
 import { join } from 'node:path'
-import { isOtaError } from '../../../lib/base/errors.ts'
+import { isOtaError } from '../../../lib/core/base/errors.ts'
 import { upgrade } from '../../support/damage/each-file.ts'
 import { Site, type SiteNode } from '../../support/damage/site.ts'
 

@@ -1,5 +1,5 @@
 import test from 'brittle'
-import { serveDashboard } from '../../../lib/dashboard/server.ts'
+import { serveDashboard } from '../../../lib/publisher/dashboard/server.ts'
 import { chromiumPath, openPage, screenshot } from '../../support/dashboard/browser.ts'
 import { makeFleet, makeRow } from '../../support/dashboard/samples.ts'
 import { reservePort } from '../../support/ports.ts'

@@ -6,8 +6,8 @@ import { promisify } from 'node:util'
 import test from 'brittle'
 import { launchedUser } from '../../../lib/daemon/launched-user.ts'
 import { realDisk } from '../../../lib/host/system/disk.ts'
-import { Home } from '../../../lib/deploy/home/home.ts'
-import { applyOwnership } from '../../../lib/deploy/home/ownership.ts'
+import { Home } from '../../../lib/host/deploy/home/home.ts'
+import { applyOwnership } from '../../../lib/host/deploy/home/ownership.ts'
 import { Launcher } from '../../../lib/host/launcher/launcher.ts'
 import {
   createHome,
@@ -108,9 +108,9 @@ test('a home that cannot be used is refused with the reason', options, async (t)
 
 test('the app gets a copy of a Node that its user cannot reach', options, async (t) => {
   const script = `
-    import { environment } from '${import.meta.resolve('../../../lib/deploy/spec/environment.js')}'
+    import { environment } from '${import.meta.resolve('../../../lib/host/deploy/spec/environment.js')}'
     import { realDisk } from '${import.meta.resolve('../../../lib/host/system/disk.js')}'
-    import { Home } from '${import.meta.resolve('../../../lib/deploy/home/home.js')}'
+    import { Home } from '${import.meta.resolve('../../../lib/host/deploy/home/home.js')}'
     process.umask(0o077)
     const home = new Home(realDisk(), process.argv[1], ${JSON.stringify(first)})
     await home.prepare()

@@ -1,8 +1,8 @@
 /** Rolling state back after a migration. */
 import { existsSync } from 'node:fs'
 import test, { type TestContext } from 'brittle'
-import type { Event } from '../../../lib/cutover/events.ts'
-import type { Pair } from '../../../lib/records/current-pointer.ts'
+import type { Event } from '../../../lib/core/cutover/events.ts'
+import type { Pair } from '../../../lib/core/records/current-pointer.ts'
 import { StateFixture, release1, skip, release2 } from '../../support/host/state-fixture.ts'
 
 interface OnTrial {

@@ -1,9 +1,9 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
-import { noLocalApp, type LocalApp } from '../../../lib/deploy/spec/runspec.ts'
+import { noLocalApp, type LocalApp } from '../../../lib/host/deploy/spec/runspec.ts'
 import { findJail } from '../../../lib/host/sandbox/jail/jail.ts'
-import type { Reason } from '../../../lib/cutover/failure-reasons.ts'
+import type { Reason } from '../../../lib/core/cutover/failure-reasons.ts'
 import { TestDaemon, releases, type AppName } from '../../support/host/test-daemon.ts'
 import { requestApp, home, tryUpgrade } from '../../support/host/live-app.ts'
 

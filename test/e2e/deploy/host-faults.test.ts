@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
-import { noLocalApp } from '../../../lib/deploy/spec/runspec.ts'
+import { noLocalApp } from '../../../lib/host/deploy/spec/runspec.ts'
 import {
   aliveFor,
   attemptUpgrade,

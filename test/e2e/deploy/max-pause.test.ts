@@ -1,7 +1,7 @@
 /** `handover.maxPause` with a real shadow run. */
 import { join } from 'node:path'
 import test from 'brittle'
-import { noLocalApp } from '../../../lib/deploy/spec/runspec.ts'
+import { noLocalApp } from '../../../lib/host/deploy/spec/runspec.ts'
 import { findJail } from '../../../lib/host/sandbox/jail/jail.ts'
 import { TestDaemon, releases, type CustomRelease } from '../../support/host/test-daemon.ts'
 import { makeTree } from '../../support/host/launcher-rig.ts'

@@ -1,6 +1,6 @@
 /** Failed migrations and rollbacks of a running app. */
 import test from 'brittle'
-import { isQuarantined } from '../../../lib/cutover/quarantine.ts'
+import { isQuarantined } from '../../../lib/core/cutover/quarantine.ts'
 import { releases } from '../../support/host/test-daemon.ts'
 import { skip } from '../../support/host/state-fixture.ts'
 import { requestApp, daemon, home, tryUpgrade } from '../../support/host/live-app.ts'

@@ -2,7 +2,7 @@
 import { mkdir, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
-import { isQuarantined } from '../../../lib/cutover/quarantine.ts'
+import { isQuarantined } from '../../../lib/core/cutover/quarantine.ts'
 import { Launcher } from '../../../lib/host/launcher/launcher.ts'
 import { TestDaemon, type CustomRelease } from '../../support/host/test-daemon.ts'
 import { httpGet } from '../../support/host/http-load.ts'

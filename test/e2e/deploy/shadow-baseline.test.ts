@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'brittle'
-import { readShadowReport, formatShadowReport } from '../../../lib/deploy/shadow/report.ts'
+import { readShadowReport, formatShadowReport } from '../../../lib/host/deploy/shadow/report.ts'
 import { inlineOtaJson, serve, ShadowFixture, skip } from '../../support/host/shadow-fixture.ts'
 
 const slow = { skip, timeout: 180_000 }

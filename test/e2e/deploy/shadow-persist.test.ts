@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'brittle'
-import { persistTarget } from '../../../lib/artifact/symlink-rules.ts'
+import { persistTarget } from '../../../lib/core/artifact/symlink-rules.ts'
 import { writeTree } from '../../support/artifact/trees.ts'
 import { inlineOtaJson, serve, ShadowFixture, skip } from '../../support/host/shadow-fixture.ts'
 

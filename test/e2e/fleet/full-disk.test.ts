@@ -4,7 +4,7 @@ import test, { type TestContext } from 'brittle'
 import { execFileSync } from 'node:child_process'
 import { readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { MIB, MINUTE } from '../../../lib/base/units.ts'
+import { MIB, MINUTE } from '../../../lib/core/base/units.ts'
 import { realDisk } from '../../../lib/host/system/disk.ts'
 import type { Member } from '../../demo/fleet.ts'
 import {

@@ -2,7 +2,7 @@
 import { cp, mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
-import { isQuarantined } from '../../../lib/cutover/quarantine.ts'
+import { isQuarantined } from '../../../lib/core/cutover/quarantine.ts'
 import { findJail } from '../../../lib/host/sandbox/jail/jail.ts'
 import { Launcher } from '../../../lib/host/launcher/launcher.ts'
 import { TestDaemon, releases } from '../../support/host/test-daemon.ts'

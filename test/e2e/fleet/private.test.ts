@@ -2,10 +2,10 @@
 import test from 'brittle'
 import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { createPublisher } from '../../../lib/publish/api/publisher.ts'
-import { decodeInviteFile } from '../../../lib/records/signer-exchange.ts'
-import { treeSeedOf } from '../../../lib/trust/private/key-tree.ts'
-import { toZ32, tryDecodeZ32 } from '../../../lib/trust/z32.ts'
+import { createPublisher } from '../../../lib/publisher/api/publisher.ts'
+import { decodeInviteFile } from '../../../lib/core/records/signer-exchange.ts'
+import { treeSeedOf } from '../../../lib/core/trust/private/key-tree.ts'
+import { toZ32, tryDecodeZ32 } from '../../../lib/core/trust/z32.ts'
 import { useFastKeyDerivation } from '../../support/cli/in-process-cli.ts'
 import {
   filesWith,

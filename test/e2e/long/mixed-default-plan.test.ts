@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs'
 import test from 'brittle'
-import { createPublisher } from '../../../lib/publish/api/index.ts'
+import { createPublisher } from '../../../lib/publisher/api/index.ts'
 import { current, released, releases } from '../compat/builds.ts'
 import { sendRequests, writeWebApp } from '../compat/features.ts'
 import { at, Workspace } from '../compat/workspace.ts'

@@ -1,10 +1,10 @@
 // The simulator is deterministic, and skipping idle nodes does not change its results.
 import test from 'brittle'
-import { alloc, toHex } from '../../../lib/base/bytes.ts'
-import type { Policy } from '../../../lib/records/authority/policy.ts'
-import { SimClock } from '../../../lib/sim/clock.ts'
-import { randomFor, SeededRandom } from '../../../lib/sim/random.ts'
-import { summariseRuns } from '../../../lib/sim/summary.ts'
+import { alloc, toHex } from '../../../lib/core/base/bytes.ts'
+import type { Policy } from '../../../lib/core/records/authority/policy.ts'
+import { SimClock } from '../../../lib/publisher/sim/clock.ts'
+import { randomFor, SeededRandom } from '../../../lib/publisher/sim/random.ts'
+import { summariseRuns } from '../../../lib/publisher/sim/summary.ts'
 import {
   crash,
   longTimeout,

@@ -1,6 +1,6 @@
 /** A smaller version of `npm run test:swarm` for the regular suite. */
 import test from 'brittle'
-import { peersInMax, peersOutMax } from '../../../lib/base/limits.ts'
+import { peersInMax, peersOutMax } from '../../../lib/core/base/limits.ts'
 import { isConnected, range, ProcessSwarm } from '../swarm/process-swarm.ts'
 
 /** More than one node can dial, so that the peer limit applies. */

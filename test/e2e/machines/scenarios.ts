@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import * as fs from 'node:fs'
 import { join } from 'node:path'
-import { VERSION } from '../../../lib/base/package-version.ts'
+import { VERSION } from '../../../lib/core/base/package-version.ts'
 import type { NodeStatus } from '../../../lib/daemon/status/node-status.ts'
 import { stop } from '../../demo/processes.ts'
 import type { CaseContext } from '../install/matrix.ts'
@@ -25,7 +25,7 @@ const isNew = (now: NodeStatus): boolean => now.daemon === nextVersion && isIdle
 /** Turns an unpacked package into one of another version. */
 function setVersion(tree: string, version: string): void {
   const bundles = ['bin/ota-node.bundle.mjs', 'bin/ota-publish.bundle.mjs']
-  for (const name of ['lib/base/package-version.js', ...bundles]) {
+  for (const name of ['lib/core/base/package-version.js', ...bundles]) {
     const file = join(tree, 'dist', name)
     const code = fs.readFileSync(file, 'utf8')
     fs.writeFileSync(file, code.replace(new RegExp(`(?<=\\bVERSION = .)${VERSION}`), version))

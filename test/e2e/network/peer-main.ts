@@ -1,5 +1,5 @@
 /** A gossip node driven over IPC, for tests that place it in a network namespace. */
-import { toHex } from '../../../lib/base/bytes.ts'
+import { toHex } from '../../../lib/core/base/bytes.ts'
 import {
   makeNetwork,
   makeNode,

@@ -1,8 +1,8 @@
 // Compares the download sizes that `pack` predicts with the bytes a node transfers.
 import test, { type TestContext } from 'brittle'
 import { readdirSync, writeFileSync } from 'node:fs'
-import { readRequest } from '../../../lib/publish/drafts/request.ts'
-import type { Artifact } from '../../../lib/records/authority/release.ts'
+import { readRequest } from '../../../lib/publisher/drafts/request.ts'
+import type { Artifact } from '../../../lib/core/records/authority/release.ts'
 import { disk, prose } from '../../support/artifact/trees.ts'
 import { link as connect, openStore, type TestStore } from '../../support/feed/stores.ts'
 import {

@@ -1,9 +1,9 @@
 // Tests multi-platform releases, patch bases and the publisher's core retention.
 import test from 'brittle'
 import { readdirSync, rmSync, writeFileSync } from 'node:fs'
-import { toHex } from '../../../lib/base/bytes.ts'
-import { readRequest } from '../../../lib/publish/drafts/request.ts'
-import type { Artifact } from '../../../lib/records/authority/release.ts'
+import { toHex } from '../../../lib/core/base/bytes.ts'
+import { readRequest } from '../../../lib/publisher/drafts/request.ts'
+import type { Artifact } from '../../../lib/core/records/authority/release.ts'
 import { disk, prose } from '../../support/artifact/trees.ts'
 import { link, openStore } from '../../support/feed/stores.ts'
 import {

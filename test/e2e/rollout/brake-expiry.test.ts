@@ -1,9 +1,9 @@
 // One signer brakes a rollout and the brake expires unattended. What happens next depends only on
 // the evidence the fleet has collected.
 import test from 'brittle'
-import { toHex, type Bytes } from '../../../lib/base/bytes.ts'
-import { DAY, HOUR, MINUTE } from '../../../lib/base/units.ts'
-import type { Policy } from '../../../lib/records/authority/policy.ts'
+import { toHex, type Bytes } from '../../../lib/core/base/bytes.ts'
+import { DAY, HOUR, MINUTE } from '../../../lib/core/base/units.ts'
+import type { Policy } from '../../../lib/core/records/authority/policy.ts'
 import { quickPlan, stagesOf } from '../../support/rollout/quick-plan.ts'
 import { TestFleet, type TestFleetNode } from '../../support/rollout/test-fleet.ts'
 

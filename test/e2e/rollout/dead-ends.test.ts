@@ -1,11 +1,11 @@
 /** Retired nodes and failed releases must not block the next release. */
 import test from 'brittle'
-import { toHex, type Bytes } from '../../../lib/base/bytes.ts'
-import { HOUR, MINUTE } from '../../../lib/base/units.ts'
-import type { Decision } from '../../../lib/rollout/decide/decision.ts'
-import { readPolicyFile } from '../../../lib/rollout/plan/read-policy-file.ts'
-import { assignedNodes } from '../../../lib/rollout/stages/stage-size.ts'
-import { toShortZ32 } from '../../../lib/trust/z32.ts'
+import { toHex, type Bytes } from '../../../lib/core/base/bytes.ts'
+import { HOUR, MINUTE } from '../../../lib/core/base/units.ts'
+import type { Decision } from '../../../lib/core/rollout/decide/decision.ts'
+import { readPolicyFile } from '../../../lib/core/rollout/plan/read-policy-file.ts'
+import { assignedNodes } from '../../../lib/core/rollout/stages/stage-size.ts'
+import { toShortZ32 } from '../../../lib/core/trust/z32.ts'
 import {
   TestFleet,
   type TestFleetNode,

@@ -1,13 +1,13 @@
 // Tests manual upgrades, operator maintenance windows and barrier releases in a fleet.
 import test from 'brittle'
-import { equal, toHex, type Bytes } from '../../../lib/base/bytes.ts'
-import { DAY, HOUR, MINUTE } from '../../../lib/base/units.ts'
-import type { Policy, Window } from '../../../lib/records/authority/policy.ts'
-import { findOperatorBlock } from '../../../lib/rollout/decide/operator-conditions.ts'
-import { readPolicyFile } from '../../../lib/rollout/plan/read-policy-file.ts'
+import { equal, toHex, type Bytes } from '../../../lib/core/base/bytes.ts'
+import { DAY, HOUR, MINUTE } from '../../../lib/core/base/units.ts'
+import type { Policy, Window } from '../../../lib/core/records/authority/policy.ts'
+import { findOperatorBlock } from '../../../lib/core/rollout/decide/operator-conditions.ts'
+import { readPolicyFile } from '../../../lib/core/rollout/plan/read-policy-file.ts'
 import { quickPlan } from '../../support/rollout/quick-plan.ts'
 import { TestFleet, type TestFleetNode } from '../../support/rollout/test-fleet.ts'
-import type { OperatorPolicy } from '../../../lib/rollout/decide/input.ts'
+import type { OperatorPolicy } from '../../../lib/core/rollout/decide/input.ts'
 
 function plan(nodes: number, overrides: object = {}): Policy {
   return quickPlan(nodes, { fillWithin: '30m', ...overrides })

@@ -1,8 +1,8 @@
 // A node returning from a long absence does not report at first. Short downtime is exempt.
 import test from 'brittle'
-import { toHex, type Bytes } from '../../../lib/base/bytes.ts'
-import { DAY, HOUR, MINUTE } from '../../../lib/base/units.ts'
-import { readPolicyFile } from '../../../lib/rollout/plan/read-policy-file.ts'
+import { toHex, type Bytes } from '../../../lib/core/base/bytes.ts'
+import { DAY, HOUR, MINUTE } from '../../../lib/core/base/units.ts'
+import { readPolicyFile } from '../../../lib/core/rollout/plan/read-policy-file.ts'
 import { longTimeout } from '../../support/sim/simulation.ts'
 import { fiveMinutePlan } from '../../support/rollout/five-minute-plan.ts'
 import { TestFleet, type TestFleetNode } from '../../support/rollout/test-fleet.ts'

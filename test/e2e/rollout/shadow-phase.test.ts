@@ -1,9 +1,9 @@
 // Tests the shadow phase, in which a few nodes try a release in a sandbox before any cutover.
 import test from 'brittle'
-import { toHex, type Bytes } from '../../../lib/base/bytes.ts'
-import { HOUR, MINUTE } from '../../../lib/base/units.ts'
-import type { Policy } from '../../../lib/records/authority/policy.ts'
-import { readPolicyFile } from '../../../lib/rollout/plan/read-policy-file.ts'
+import { toHex, type Bytes } from '../../../lib/core/base/bytes.ts'
+import { HOUR, MINUTE } from '../../../lib/core/base/units.ts'
+import type { Policy } from '../../../lib/core/records/authority/policy.ts'
+import { readPolicyFile } from '../../../lib/core/rollout/plan/read-policy-file.ts'
 import {
   TestFleet,
   type TestFleetNode,

@@ -1,6 +1,6 @@
 /** Tests that a sharp drop in the census holds a rollout. */
 import test from 'brittle'
-import { HOUR, MINUTE } from '../../../lib/base/units.ts'
+import { HOUR, MINUTE } from '../../../lib/core/base/units.ts'
 import { quickPlan, stagesOf } from '../../support/rollout/quick-plan.ts'
 import { TestFleet } from '../../support/rollout/test-fleet.ts'
 

@@ -1,9 +1,9 @@
 // The small plan starts with exactly one node, even with slow downloads or an outdated census.
 import test from 'brittle'
-import type { Bytes } from '../../../lib/base/bytes.ts'
-import { MINUTE, SECOND } from '../../../lib/base/units.ts'
-import type { Policy } from '../../../lib/records/authority/policy.ts'
-import { readPolicyFile } from '../../../lib/rollout/plan/read-policy-file.ts'
+import type { Bytes } from '../../../lib/core/base/bytes.ts'
+import { MINUTE, SECOND } from '../../../lib/core/base/units.ts'
+import type { Policy } from '../../../lib/core/records/authority/policy.ts'
+import { readPolicyFile } from '../../../lib/core/rollout/plan/read-policy-file.ts'
 import { TestFleet } from '../../support/rollout/test-fleet.ts'
 
 /** The small plan with minutes shortened to seconds. */

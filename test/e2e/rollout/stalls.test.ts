@@ -1,9 +1,9 @@
 /** Every rollout reaches a verdict, and none that cannot finish blocks the next release. */
 import test from 'brittle'
-import { toHex, type Bytes } from '../../../lib/base/bytes.ts'
-import { DAY, HOUR, MINUTE, SECOND } from '../../../lib/base/units.ts'
-import type { Decision } from '../../../lib/rollout/decide/decision.ts'
-import { assignedNodes } from '../../../lib/rollout/stages/stage-size.ts'
+import { toHex, type Bytes } from '../../../lib/core/base/bytes.ts'
+import { DAY, HOUR, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
+import type { Decision } from '../../../lib/core/rollout/decide/decision.ts'
+import { assignedNodes } from '../../../lib/core/rollout/stages/stage-size.ts'
 import { quickPlan, stagesOf } from '../../support/rollout/quick-plan.ts'
 import {
   TestFleet,

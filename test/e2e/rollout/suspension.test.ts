@@ -1,10 +1,10 @@
 // Tests rollouts suspended by brakes, missing beacons or clock skew. Measurement continues but
 // stages do not advance; afterwards the bake either restarts or resumes.
 import test from 'brittle'
-import { toHex, type Bytes } from '../../../lib/base/bytes.ts'
-import { DAY, HOUR, MINUTE, SECOND } from '../../../lib/base/units.ts'
-import type { Policy } from '../../../lib/records/authority/policy.ts'
-import type { Decision } from '../../../lib/rollout/decide/decision.ts'
+import { toHex, type Bytes } from '../../../lib/core/base/bytes.ts'
+import { DAY, HOUR, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
+import type { Policy } from '../../../lib/core/records/authority/policy.ts'
+import type { Decision } from '../../../lib/core/rollout/decide/decision.ts'
 import { quickPlan } from '../../support/rollout/quick-plan.ts'
 import { idOf } from '../../support/statements.ts'
 import {

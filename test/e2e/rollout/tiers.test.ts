@@ -1,10 +1,10 @@
 // Higher tiers upgrade later. A fleet with few or no leaf nodes must still complete.
 import test from 'brittle'
-import { toHex } from '../../../lib/base/bytes.ts'
-import { DAY, MINUTE } from '../../../lib/base/units.ts'
-import { armShares, computeBands, noTiers } from '../../../lib/evidence/stage-bands.ts'
+import { toHex } from '../../../lib/core/base/bytes.ts'
+import { DAY, MINUTE } from '../../../lib/core/base/units.ts'
+import { armShares, computeBands, noTiers } from '../../../lib/core/evidence/stage-bands.ts'
 import { quickPlan, stagesOf } from '../../support/rollout/quick-plan.ts'
-import { compilePlan } from '../../../lib/rollout/plan/presets.ts'
+import { compilePlan } from '../../../lib/core/rollout/plan/presets.ts'
 import { TestFleet } from '../../support/rollout/test-fleet.ts'
 
 function plan(overrides: object = {}) {

@@ -2,7 +2,7 @@
 import { existsSync, lstatSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'brittle'
-import { reasonCode, quarantineKind } from '../../../lib/cutover/failure-reasons.ts'
+import { reasonCode, quarantineKind } from '../../../lib/core/cutover/failure-reasons.ts'
 import { skip, release2 } from '../../support/host/state-fixture.ts'
 import { failed, runMigration, prepareMigration } from '../../support/host/migration-setup.ts'
 

@@ -1,12 +1,12 @@
 // Observers that receive a rollout's evidence reordered, duplicated or delayed reach identical
 // counts and the same verdict.
 import test from 'brittle'
-import { toHex } from '../../../lib/base/bytes.ts'
-import { Pool } from '../../../lib/evidence/pool.ts'
-import type { Aggregate } from '../../../lib/evidence/reports/aggregator.ts'
-import type { Evidence } from '../../../lib/records/evidence/types.ts'
-import { SeededRandom } from '../../../lib/sim/random.ts'
-import { simEpochMs } from '../../../lib/sim/network.ts'
+import { toHex } from '../../../lib/core/base/bytes.ts'
+import { Pool } from '../../../lib/core/evidence/pool.ts'
+import type { Aggregate } from '../../../lib/core/evidence/reports/aggregator.ts'
+import type { Evidence } from '../../../lib/core/records/evidence/types.ts'
+import { SeededRandom } from '../../../lib/publisher/sim/random.ts'
+import { simEpochMs } from '../../../lib/publisher/sim/network.ts'
 import {
   crash,
   longTimeout,

@@ -1,7 +1,7 @@
 // Simulates a fleet that finds a new release after a month offline.
 import test from 'brittle'
-import { HOUR, PPM } from '../../../lib/base/units.ts'
-import { simEpochMs } from '../../../lib/sim/network.ts'
+import { HOUR, PPM } from '../../../lib/core/base/units.ts'
+import { simEpochMs } from '../../../lib/publisher/sim/network.ts'
 import { longTimeout, replay, seedFor, createSimulation } from '../../support/sim/simulation.ts'
 
 test('S45 a fleet that was offline for a month reports after two censuses', longTimeout, (t) => {

@@ -1,4 +1,4 @@
-import { peersInMax, peersOutMax } from '../../../lib/base/limits.ts'
+import { peersInMax, peersOutMax } from '../../../lib/core/base/limits.ts'
 import { isConnected, range, ProcessSwarm } from './process-swarm.ts'
 import { readFlags, untimedFlag } from '../../support/flags.ts'
 

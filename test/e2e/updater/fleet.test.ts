@@ -1,8 +1,8 @@
 // Fleets of short-lived programs, which are never online together.
 import test from 'brittle'
-import { withGateExtensions } from '../../../lib/rollout/plan/gate-extensions.ts'
-import { compilePlan } from '../../../lib/rollout/plan/presets.ts'
-import { check } from '../../../lib/updater/open.ts'
+import { withGateExtensions } from '../../../lib/core/rollout/plan/gate-extensions.ts'
+import { compilePlan } from '../../../lib/core/rollout/plan/presets.ts'
+import { check } from '../../../lib/library/updater/open.ts'
 import { LoopbackPublisher } from '../../support/subscribe/loopback-publisher.ts'
 import { socketTimeout } from '../../support/subscribe/subscription-helpers.ts'
 import {

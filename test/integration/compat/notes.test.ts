@@ -6,7 +6,7 @@ import {
   overridesNote,
   readPersistedState,
   rolloutNote
-} from '../../../lib/node/journal-notes.ts'
+} from '../../../lib/daemon/node/journal-notes.ts'
 import { fixturePath, missing, Observations, type Contract } from '../../support/compat/contract.ts'
 
 function valuesOf(notes: Iterable<readonly [string, string]>): Contract {

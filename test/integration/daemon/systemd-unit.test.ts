@@ -5,7 +5,7 @@ import { chmod, mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import test from 'brittle'
-import { isOtaError } from '../../../lib/base/errors.ts'
+import { isOtaError } from '../../../lib/core/base/errors.ts'
 import { numericAddress } from '../../../lib/daemon/systemd/socket-address.ts'
 import {
   isOutdatedUnit,

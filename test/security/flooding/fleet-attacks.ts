@@ -1,6 +1,6 @@
-import { alloc, concat } from '../../../lib/base/bytes.ts'
-import { MINUTE, SECOND } from '../../../lib/base/units.ts'
-import { SeededRandom } from '../../../lib/sim/random.ts'
+import { alloc, concat } from '../../../lib/core/base/bytes.ts'
+import { MINUTE, SECOND } from '../../../lib/core/base/units.ts'
+import { SeededRandom } from '../../../lib/publisher/sim/random.ts'
 import { growGraph, type Graph } from '../../bench/scale/graph.ts'
 import { runRealGossip } from '../../bench/scale/real-gossip.ts'
 

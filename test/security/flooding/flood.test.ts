@@ -1,6 +1,6 @@
 import test from 'brittle'
-import { encodePush } from '../../../lib/records/frames/evidence.ts'
-import { FRAME } from '../../../lib/records/frames/frame-numbers.ts'
+import { encodePush } from '../../../lib/core/records/frames/evidence.ts'
+import { FRAME } from '../../../lib/core/records/frames/frame-numbers.ts'
 import { actNetwork, actNode, brakeBy, liveBrakes } from '../../support/net/signer-evidence.ts'
 import { dialAsRogue, greeted, rejects } from '../../support/net/rogue-peer.ts'
 import { until } from '../../support/net/test-network.ts'

@@ -2,13 +2,13 @@
 import createTestnet from '@hyperswarm/testnet'
 import test from 'brittle'
 import HyperDHT from 'hyperdht'
-import { toHex, type Bytes } from '../../../lib/base/bytes.ts'
-import { DAY, HOUR, MINUTE } from '../../../lib/base/units.ts'
-import { Pool } from '../../../lib/evidence/pool.ts'
-import type { OfferResult } from '../../../lib/evidence/gossip-interface.ts'
-import { discoveryTopic } from '../../../lib/gossip/discovery/topic-shards.ts'
+import { toHex, type Bytes } from '../../../lib/core/base/bytes.ts'
+import { DAY, HOUR, MINUTE } from '../../../lib/core/base/units.ts'
+import { Pool } from '../../../lib/core/evidence/pool.ts'
+import type { OfferResult } from '../../../lib/core/evidence/gossip-interface.ts'
+import { discoveryTopic } from '../../../lib/net/gossip/discovery/topic-shards.ts'
 import { realClock } from '../../../lib/host/system/clock.ts'
-import { refusals } from '../../../lib/trust/queries/release-permission.ts'
+import { refusals } from '../../../lib/core/trust/queries/release-permission.ts'
 import {
   actNetwork,
   actNode,

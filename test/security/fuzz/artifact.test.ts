@@ -1,6 +1,6 @@
 /** Fuzzes the artifact decoders. */
 import test from 'brittle'
-import { EXIT } from '../../../lib/base/error-codes.ts'
+import { EXIT } from '../../../lib/core/base/error-codes.ts'
 import { artifactTargets, fuzz } from './run.ts'
 
 /** A short run for the regular suite; `npm run test:artifact -- --seed X` runs 100,000. */

@@ -1,17 +1,17 @@
 /** Valid statements and trust states that the fuzzer starts from. */
-import { alloc, toHex, type Bytes } from '../../../lib/base/bytes.ts'
-import { DAY } from '../../../lib/base/units.ts'
-import type { KnownBody } from '../../../lib/records/authority/statement-body.ts'
-import type { Release } from '../../../lib/records/authority/release.ts'
+import { alloc, toHex, type Bytes } from '../../../lib/core/base/bytes.ts'
+import { DAY } from '../../../lib/core/base/units.ts'
+import type { KnownBody } from '../../../lib/core/records/authority/statement-body.ts'
+import type { Release } from '../../../lib/core/records/authority/release.ts'
 import {
   encodeCanonical,
   type Body,
   type Statement
-} from '../../../lib/records/authority/statement.ts'
-import type { Trust } from '../../../lib/records/authority/trust.ts'
-import type { TrustState } from '../../../lib/trust/state/trust-state.ts'
-import { emptyTrustState } from '../../../lib/trust/state/derive-state.ts'
-import { admit } from '../../../lib/trust/intake/admit.ts'
+} from '../../../lib/core/records/authority/statement.ts'
+import type { Trust } from '../../../lib/core/records/authority/trust.ts'
+import type { TrustState } from '../../../lib/core/trust/state/trust-state.ts'
+import { emptyTrustState } from '../../../lib/core/trust/state/derive-state.ts'
+import { admit } from '../../../lib/core/trust/intake/admit.ts'
 import {
   drawEntry,
   entryOf,

@@ -1,22 +1,22 @@
 import sodium from 'sodium-native'
-import { alloc, concat, fromText, toHex, type Bytes } from '../../../lib/base/bytes.ts'
-import { HOUR } from '../../../lib/base/units.ts'
-import { armOf } from '../../../lib/evidence/stage-bands.ts'
-import { drawPosition } from '../../../lib/evidence/draws.ts'
-import { Pool } from '../../../lib/evidence/pool.ts'
-import { rolloutsOf } from '../../../lib/evidence/rollouts.ts'
-import { censusInterval } from '../../../lib/evidence/census/census-set.ts'
+import { alloc, concat, fromText, toHex, type Bytes } from '../../../lib/core/base/bytes.ts'
+import { HOUR } from '../../../lib/core/base/units.ts'
+import { armOf } from '../../../lib/core/evidence/stage-bands.ts'
+import { drawPosition } from '../../../lib/core/evidence/draws.ts'
+import { Pool } from '../../../lib/core/evidence/pool.ts'
+import { rolloutsOf } from '../../../lib/core/evidence/rollouts.ts'
+import { censusInterval } from '../../../lib/core/evidence/census/census-set.ts'
 import {
   decodeEvidence,
   encodeEvidence,
   sealEvidence
-} from '../../../lib/records/evidence/envelope.ts'
+} from '../../../lib/core/records/evidence/envelope.ts'
 import {
   type EvidenceBody,
   type EvidenceDraft,
   EVIDENCE
-} from '../../../lib/records/evidence/types.ts'
-import { sign, type KeyPair } from '../../../lib/trust/keys.ts'
+} from '../../../lib/core/records/evidence/types.ts'
+import { sign, type KeyPair } from '../../../lib/core/trust/keys.ts'
 import {
   idOfStatement,
   makeMembership,

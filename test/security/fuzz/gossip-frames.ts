@@ -1,9 +1,9 @@
 import { cpuUsage, memoryUsage } from 'node:process'
-import type { Bytes } from '../../../lib/base/bytes.ts'
-import type { Clock } from '../../../lib/base/ports.ts'
-import { MINUTE } from '../../../lib/base/units.ts'
+import type { Bytes } from '../../../lib/core/base/bytes.ts'
+import type { Clock } from '../../../lib/core/base/ports.ts'
+import { MINUTE } from '../../../lib/core/base/units.ts'
 import { realClock } from '../../../lib/host/system/clock.ts'
-import { FRAME } from '../../../lib/records/frames/frame-numbers.ts'
+import { FRAME } from '../../../lib/core/records/frames/frame-numbers.ts'
 import { samples } from '../../support/gossip/frame-vectors.ts'
 import {
   dialAsRogue,

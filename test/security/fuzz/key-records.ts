@@ -1,34 +1,34 @@
 /** Fuzzes the decoders and boxes of private releases, also behind a valid enrol signature. */
-import { alloc, concat, equal, fromText, type Bytes } from '../../../lib/base/bytes.ts'
+import { alloc, concat, equal, fromText, type Bytes } from '../../../lib/core/base/bytes.ts'
 import {
   decodeKeyPart,
   decodeKeyRecord,
   encodeKeyPart,
   encodeKeyRecord
-} from '../../../lib/records/authority/key-record.ts'
+} from '../../../lib/core/records/authority/key-record.ts'
 import {
   envelopeExtension,
   envelopeOf,
   externalReadersOf,
   privacyExtension
-} from '../../../lib/records/authority/privacy.ts'
-import { encodeCanonical, type Statement } from '../../../lib/records/authority/statement.ts'
-import { decodeCard, encodeCard } from '../../../lib/records/signer-exchange.ts'
-import { SeededRandom } from '../../../lib/sim/random.ts'
-import { hash } from '../../../lib/trust/hash.ts'
-import { admit } from '../../../lib/trust/intake/admit.ts'
-import { boxPairOf } from '../../../lib/trust/private/box.ts'
-import { currentGroup } from '../../../lib/trust/private/current-group.ts'
+} from '../../../lib/core/records/authority/privacy.ts'
+import { encodeCanonical, type Statement } from '../../../lib/core/records/authority/statement.ts'
+import { decodeCard, encodeCard } from '../../../lib/core/records/signer-exchange.ts'
+import { SeededRandom } from '../../../lib/publisher/sim/random.ts'
+import { hash } from '../../../lib/core/trust/hash.ts'
+import { admit } from '../../../lib/core/trust/intake/admit.ts'
+import { boxPairOf } from '../../../lib/core/trust/private/box.ts'
+import { currentGroup } from '../../../lib/core/trust/private/current-group.ts'
 import {
   decodeSlotKeys,
   deriveSlotKeys,
   encodeSlotKeys
-} from '../../../lib/trust/private/key-tree.ts'
-import { Keyring } from '../../../lib/trust/private/keyring.ts'
-import { openRelease } from '../../../lib/trust/private/release-keys.ts'
-import { openSealed, sealToSigners } from '../../../lib/trust/private/signer-box.ts'
-import { emptyTrustState } from '../../../lib/trust/state/derive-state.ts'
-import type { TrustState } from '../../../lib/trust/state/trust-state.ts'
+} from '../../../lib/core/trust/private/key-tree.ts'
+import { Keyring } from '../../../lib/core/trust/private/keyring.ts'
+import { openRelease } from '../../../lib/core/trust/private/release-keys.ts'
+import { openSealed, sealToSigners } from '../../../lib/core/trust/private/signer-box.ts'
+import { emptyTrustState } from '../../../lib/core/trust/state/derive-state.ts'
+import type { TrustState } from '../../../lib/core/trust/state/trust-state.ts'
 import { inviteFile, privateNetwork, privateRelease, rekey } from '../../support/private-network.ts'
 import { idOf, keyOf, person, signed, testNowMs } from '../../support/statements.ts'
 import { mutateBytes, mutateValue } from './mutate.ts'

@@ -1,6 +1,6 @@
 import sodium from 'sodium-native'
-import { alloc, concat, equal, type Bytes } from '../../../lib/base/bytes.ts'
-import { DAY, MINUTE } from '../../../lib/base/units.ts'
+import { alloc, concat, equal, type Bytes } from '../../../lib/core/base/bytes.ts'
+import { DAY, MINUTE } from '../../../lib/core/base/units.ts'
 import {
   decodeCertificate,
   decodeInvite,
@@ -10,9 +10,9 @@ import {
   type CertificateFields,
   type InviteFields,
   type Membership
-} from '../../../lib/records/authority/membership.ts'
-import { sign, type KeyPair } from '../../../lib/trust/keys.ts'
-import { SlotRegistry, type SlotClaimResult } from '../../../lib/trust/slot-registry.ts'
+} from '../../../lib/core/records/authority/membership.ts'
+import { sign, type KeyPair } from '../../../lib/core/trust/keys.ts'
+import { SlotRegistry, type SlotClaimResult } from '../../../lib/core/trust/slot-registry.ts'
 import { keyOf, makeMembership, nodePair, person, testNowMs } from '../../support/statements.ts'
 import type { FuzzRandom } from './random.ts'
 import { mutateBytes, mutateValue, splice } from './mutate.ts'

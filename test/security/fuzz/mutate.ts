@@ -1,5 +1,5 @@
 /** Byte-level and structural mutators. */
-import { alloc, concat, copy, fromHex, type Bytes } from '../../../lib/base/bytes.ts'
+import { alloc, concat, copy, fromHex, type Bytes } from '../../../lib/core/base/bytes.ts'
 import type { FuzzRandom } from './random.ts'
 
 /** Boundary values and non-canonical encodings. */

@@ -1,12 +1,12 @@
-import { equal, type Bytes } from '../../../lib/base/bytes.ts'
-import { KIB, MIB } from '../../../lib/base/units.ts'
+import { equal, type Bytes } from '../../../lib/core/base/bytes.ts'
+import { KIB, MIB } from '../../../lib/core/base/units.ts'
 import {
   decodePatchIndex,
   encodePatchIndex,
   type PatchIndexItem
-} from '../../../lib/artifact/patch/core-index.ts'
-import { rankRoutes } from '../../../lib/artifact/download-routes.ts'
-import type { Artifact } from '../../../lib/records/authority/release.ts'
+} from '../../../lib/core/artifact/patch/core-index.ts'
+import { rankRoutes } from '../../../lib/core/artifact/download-routes.ts'
+import type { Artifact } from '../../../lib/core/records/authority/release.ts'
 import type { FuzzRandom } from './random.ts'
 import { mutateBytes, mutateValue } from './mutate.ts'
 import {

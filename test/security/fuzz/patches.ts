@@ -1,22 +1,22 @@
-import { concat, copy, equal, fromText, type Bytes } from '../../../lib/base/bytes.ts'
+import { concat, copy, equal, fromText, type Bytes } from '../../../lib/core/base/bytes.ts'
 import {
   decodeManifest,
   encodeManifest,
   treeDigest,
   type Manifest
-} from '../../../lib/artifact/manifest.ts'
-import { packTree } from '../../../lib/artifact/pack.ts'
-import { makePatch } from '../../../lib/artifact/patch/make-patch.ts'
-import { scanTree } from '../../../lib/artifact/scan.ts'
-import { unpackPatch } from '../../../lib/artifact/unpack-patch.ts'
-import { unpackTree } from '../../../lib/artifact/unpack.ts'
-import { decodePatchHeader, encodePatch } from '../../../lib/artifact/patch/format.ts'
-import { packStream, unpackStream } from '../../../lib/artifact/patch/stream-compression.ts'
+} from '../../../lib/core/artifact/manifest.ts'
+import { packTree } from '../../../lib/core/artifact/pack.ts'
+import { makePatch } from '../../../lib/core/artifact/patch/make-patch.ts'
+import { scanTree } from '../../../lib/core/artifact/scan.ts'
+import { unpackPatch } from '../../../lib/core/artifact/unpack-patch.ts'
+import { unpackTree } from '../../../lib/core/artifact/unpack.ts'
+import { decodePatchHeader, encodePatch } from '../../../lib/core/artifact/patch/format.ts'
+import { packStream, unpackStream } from '../../../lib/core/artifact/patch/stream-compression.ts'
 import type {
   StreamDescriptor,
   PackedStream
-} from '../../../lib/artifact/patch/stream-descriptor.ts'
-import type { Artifact } from '../../../lib/records/authority/release.ts'
+} from '../../../lib/core/artifact/patch/stream-descriptor.ts'
+import type { Artifact } from '../../../lib/core/records/authority/release.ts'
 import { MemoryDisk } from '../../support/memory-disk.ts'
 import { FuzzRandom } from './random.ts'
 import { mutateBytes, mutateValue, splice } from './mutate.ts'

@@ -1,5 +1,5 @@
-import { alloc, copy, fromText, type Bytes } from '../../../lib/base/bytes.ts'
-import { hash } from '../../../lib/trust/hash.ts'
+import { alloc, copy, fromText, type Bytes } from '../../../lib/core/base/bytes.ts'
+import { hash } from '../../../lib/core/trust/hash.ts'
 
 /** Deterministic generator (sfc32), seeded per run so that any run can be replayed alone. */
 export class FuzzRandom {

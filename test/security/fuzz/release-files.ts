@@ -1,17 +1,25 @@
 /** Fuzz targets for `ota.json`, policies and manifests. */
 import { readFileSync } from 'node:fs'
-import { equal, fromText, toText, type Bytes } from '../../../lib/base/bytes.ts'
-import { decodeManifest, encodeManifest, type TreeEntry } from '../../../lib/artifact/manifest.ts'
-import { packTree } from '../../../lib/artifact/pack.ts'
-import { unpackTree } from '../../../lib/artifact/unpack.ts'
-import { decodePolicy, encodePolicy, type Policy } from '../../../lib/records/authority/policy.ts'
-import type { Artifact } from '../../../lib/records/authority/release.ts'
-import { decodeOtaJson } from '../../../lib/records/ota-json/decode.ts'
-import type { OtaJson } from '../../../lib/records/ota-json/types.ts'
-import { readPolicyFile } from '../../../lib/rollout/plan/read-policy-file.ts'
-import { checkPolicy } from '../../../lib/rollout/plan/validate-policy.ts'
-import { compilePlan } from '../../../lib/rollout/plan/presets.ts'
-import { hash } from '../../../lib/trust/hash.ts'
+import { equal, fromText, toText, type Bytes } from '../../../lib/core/base/bytes.ts'
+import {
+  decodeManifest,
+  encodeManifest,
+  type TreeEntry
+} from '../../../lib/core/artifact/manifest.ts'
+import { packTree } from '../../../lib/core/artifact/pack.ts'
+import { unpackTree } from '../../../lib/core/artifact/unpack.ts'
+import {
+  decodePolicy,
+  encodePolicy,
+  type Policy
+} from '../../../lib/core/records/authority/policy.ts'
+import type { Artifact } from '../../../lib/core/records/authority/release.ts'
+import { decodeOtaJson } from '../../../lib/core/records/ota-json/decode.ts'
+import type { OtaJson } from '../../../lib/core/records/ota-json/types.ts'
+import { readPolicyFile } from '../../../lib/core/rollout/plan/read-policy-file.ts'
+import { checkPolicy } from '../../../lib/core/rollout/plan/validate-policy.ts'
+import { compilePlan } from '../../../lib/core/rollout/plan/presets.ts'
+import { hash } from '../../../lib/core/trust/hash.ts'
 import { MemoryDisk } from '../../support/memory-disk.ts'
 import type { FuzzRandom } from './random.ts'
 import { mutateBytes, mutateValue, splice } from './mutate.ts'

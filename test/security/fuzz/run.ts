@@ -1,8 +1,8 @@
 /** The fuzz loop and its report. */
-import { alloc, toHex, fromText } from '../../../lib/base/bytes.ts'
-import { EXIT, type Code } from '../../../lib/base/error-codes.ts'
-import { isOtaError } from '../../../lib/base/errors.ts'
-import { Hasher } from '../../../lib/trust/hash.ts'
+import { alloc, toHex, fromText } from '../../../lib/core/base/bytes.ts'
+import { EXIT, type Code } from '../../../lib/core/base/error-codes.ts'
+import { isOtaError } from '../../../lib/core/base/errors.ts'
+import { Hasher } from '../../../lib/core/trust/hash.ts'
 import { FuzzRandom } from './random.ts'
 import type { FuzzInput, Outcome, Target } from './target.ts'
 import { evidence } from './evidence.ts'

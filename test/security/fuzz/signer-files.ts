@@ -1,6 +1,6 @@
 import sodium from 'sodium-native'
-import { alloc, equal, fromText, toText, type Bytes } from '../../../lib/base/bytes.ts'
-import { decodeInvite } from '../../../lib/records/authority/membership.ts'
+import { alloc, equal, fromText, toText, type Bytes } from '../../../lib/core/base/bytes.ts'
+import { decodeInvite } from '../../../lib/core/records/authority/membership.ts'
 import {
   cardCanonical,
   decodeInviteFile,
@@ -8,18 +8,18 @@ import {
   encodeCard,
   encodeInviteFile,
   encodeRequest
-} from '../../../lib/records/signer-exchange.ts'
-import { pathsInHome, type PublisherContext } from '../../../lib/publish/context.ts'
-import { readCard } from '../../../lib/publish/keys/card.ts'
-import { fromLine, toLine } from '../../../lib/publish/z32-file.ts'
+} from '../../../lib/core/records/signer-exchange.ts'
+import { pathsInHome, type PublisherContext } from '../../../lib/publisher/context.ts'
+import { readCard } from '../../../lib/publisher/keys/card.ts'
+import { fromLine, toLine } from '../../../lib/core/trust/z32-file.ts'
 import {
   draftFromStatement,
   readAnswers,
   readRequest
-} from '../../../lib/publish/drafts/request.ts'
-import { formatJoin, parseJoin } from '../../../lib/trust/join-string.ts'
-import { sign } from '../../../lib/trust/keys.ts'
-import { toZ32 } from '../../../lib/trust/z32.ts'
+} from '../../../lib/publisher/drafts/request.ts'
+import { formatJoin, parseJoin } from '../../../lib/core/trust/join-string.ts'
+import { sign } from '../../../lib/core/trust/keys.ts'
+import { toZ32 } from '../../../lib/core/trust/z32.ts'
 import { MemoryDisk } from '../../support/memory-disk.ts'
 import {
   entryOf,

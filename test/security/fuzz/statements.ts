@@ -1,16 +1,16 @@
-import { fromText, type Bytes } from '../../../lib/base/bytes.ts'
-import type { Code } from '../../../lib/base/error-codes.ts'
-import { isOtaError } from '../../../lib/base/errors.ts'
-import { encodeBody, type KnownBody } from '../../../lib/records/authority/statement-body.ts'
+import { fromText, type Bytes } from '../../../lib/core/base/bytes.ts'
+import type { Code } from '../../../lib/core/base/error-codes.ts'
+import { isOtaError } from '../../../lib/core/base/errors.ts'
+import { encodeBody, type KnownBody } from '../../../lib/core/records/authority/statement-body.ts'
 import {
   decodeStatement,
   type Entry,
   type Statement
-} from '../../../lib/records/authority/statement.ts'
-import { Writer } from '../../../lib/records/codec/writer.ts'
-import type { TrustState } from '../../../lib/trust/state/trust-state.ts'
-import { emptyTrustState } from '../../../lib/trust/state/derive-state.ts'
-import { admit, type AdmissionVerdict } from '../../../lib/trust/intake/admit.ts'
+} from '../../../lib/core/records/authority/statement.ts'
+import { Writer } from '../../../lib/core/records/codec/writer.ts'
+import type { TrustState } from '../../../lib/core/trust/state/trust-state.ts'
+import { emptyTrustState } from '../../../lib/core/trust/state/derive-state.ts'
+import { admit, type AdmissionVerdict } from '../../../lib/core/trust/intake/admit.ts'
 import { laxTrust } from '../../support/records/unchecked-encoder.ts'
 import { otherSignature, plusOrder } from '../../support/malleable.ts'
 import { foundNetwork, testNowMs, wire } from '../../support/statements.ts'

@@ -1,13 +1,17 @@
-import { Authority } from '../../../lib/authority/authority.ts'
-import { alloc, concat, fromText, toHex, type Bytes } from '../../../lib/base/bytes.ts'
-import { crc32 } from '../../../lib/records/crc.ts'
-import type { JournalDraft } from '../../../lib/records/journal-line.ts'
-import { decodeJournal, encodeJournalLine } from '../../../lib/records/journal.ts'
-import { decodePointer, encodePointer, type Pointer } from '../../../lib/records/current-pointer.ts'
-import type { TrustState } from '../../../lib/trust/state/trust-state.ts'
-import { emptyTrustState } from '../../../lib/trust/state/derive-state.ts'
-import { formatJoin } from '../../../lib/trust/join-string.ts'
-import { toZ32 } from '../../../lib/trust/z32.ts'
+import { Authority } from '../../../lib/core/authority/authority.ts'
+import { alloc, concat, fromText, toHex, type Bytes } from '../../../lib/core/base/bytes.ts'
+import { crc32 } from '../../../lib/core/records/crc.ts'
+import type { JournalDraft } from '../../../lib/core/records/journal-line.ts'
+import { decodeJournal, encodeJournalLine } from '../../../lib/core/records/journal.ts'
+import {
+  decodePointer,
+  encodePointer,
+  type Pointer
+} from '../../../lib/core/records/current-pointer.ts'
+import type { TrustState } from '../../../lib/core/trust/state/trust-state.ts'
+import { emptyTrustState } from '../../../lib/core/trust/state/derive-state.ts'
+import { formatJoin } from '../../../lib/core/trust/join-string.ts'
+import { toZ32 } from '../../../lib/core/trust/z32.ts'
 import { bareNode } from '../../support/authority.ts'
 import type { MemoryDisk } from '../../support/memory-disk.ts'
 import { idOf, idOfStatement, testNowMs, wire } from '../../support/statements.ts'

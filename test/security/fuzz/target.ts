@@ -1,7 +1,7 @@
 /** The fuzz target interface and helpers for reporting outcomes. */
-import type { Bytes } from '../../../lib/base/bytes.ts'
-import type { Code } from '../../../lib/base/error-codes.ts'
-import { isOtaError } from '../../../lib/base/errors.ts'
+import type { Bytes } from '../../../lib/core/base/bytes.ts'
+import type { Code } from '../../../lib/core/base/error-codes.ts'
+import { isOtaError } from '../../../lib/core/base/errors.ts'
 import type { FuzzRandom } from './random.ts'
 
 /** The result of one run. */

@@ -1,10 +1,10 @@
 import test from 'brittle'
-import { EXIT } from '../../../lib/base/error-codes.ts'
-import type { TrustState } from '../../../lib/trust/state/trust-state.ts'
+import { EXIT } from '../../../lib/core/base/error-codes.ts'
+import type { TrustState } from '../../../lib/core/trust/state/trust-state.ts'
 import { fuzz, targets } from './run.ts'
 import { findAdmissionViolation } from './oracle.ts'
 import { network, samples, startStates } from './corpus.ts'
-import { emptyTrustState } from '../../../lib/trust/state/derive-state.ts'
+import { emptyTrustState } from '../../../lib/core/trust/state/derive-state.ts'
 
 /** A short run. `npm run test:trust -- --seed X` does 100,000. */
 const runs = 3_000

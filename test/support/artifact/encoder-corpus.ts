@@ -2,11 +2,11 @@
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { compress } from '../../../lib/artifact/compression.ts'
-import { packTree } from '../../../lib/artifact/pack.ts'
-import { fromText, toHex, type Bytes } from '../../../lib/base/bytes.ts'
+import { compress } from '../../../lib/core/artifact/compression.ts'
+import { packTree } from '../../../lib/core/artifact/pack.ts'
+import { fromText, toHex, type Bytes } from '../../../lib/core/base/bytes.ts'
 import { realDisk } from '../../../lib/host/system/disk.ts'
-import { Hasher } from '../../../lib/trust/hash.ts'
+import { Hasher } from '../../../lib/core/trust/hash.ts'
 
 /** Fingerprint of the corpus under encoder 1. */
 export interface Encoded {

@@ -1,11 +1,11 @@
 /** Helpers that create and pack file trees for tests. */
 import { chmod, mkdir, symlink, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { packTree, type Pack } from '../../../lib/artifact/pack.ts'
-import type { Bytes } from '../../../lib/base/bytes.ts'
-import type { Disk } from '../../../lib/base/ports.ts'
+import { packTree, type Pack } from '../../../lib/core/artifact/pack.ts'
+import type { Bytes } from '../../../lib/core/base/bytes.ts'
+import type { Disk } from '../../../lib/core/base/ports.ts'
 import { realDisk } from '../../../lib/host/system/disk.ts'
-import type { Artifact } from '../../../lib/records/authority/release.ts'
+import type { Artifact } from '../../../lib/core/records/authority/release.ts'
 
 /** Maps each path to file content, an executable, a symlink or null (an empty folder). */
 export type TreeSpec = Readonly<

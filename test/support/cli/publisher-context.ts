@@ -1,9 +1,9 @@
 /** In-memory fixtures for publisher unit tests. */
-import { isOtaError } from '../../../lib/base/errors.ts'
-import { pathsInHome, type PublisherContext } from '../../../lib/publish/context.ts'
-import type { SigningKey } from '../../../lib/publish/keys/key-store.ts'
-import { SimClock } from '../../../lib/sim/clock.ts'
-import { sign } from '../../../lib/trust/keys.ts'
+import { isOtaError } from '../../../lib/core/base/errors.ts'
+import { pathsInHome, type PublisherContext } from '../../../lib/publisher/context.ts'
+import type { SigningKey } from '../../../lib/publisher/keys/key-store.ts'
+import { SimClock } from '../../../lib/publisher/sim/clock.ts'
+import { sign } from '../../../lib/core/trust/keys.ts'
 import type { MemoryDisk } from '../memory-disk.ts'
 import { person, testNowMs } from '../statements.ts'
 

@@ -1,6 +1,6 @@
 import { copyFileSync, mkdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { splitCommand } from '../../../lib/publish/signer/split-command.ts'
+import { splitCommand } from '../../../lib/publisher/signer/split-command.ts'
 import { InProcessCli, type PublishCliResult } from './in-process-cli.ts'
 
 /** How many leading and trailing lines of long output the transcript keeps. */

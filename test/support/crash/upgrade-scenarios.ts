@@ -1,5 +1,5 @@
 /** Upgrade scenarios for the simulated host, with their expected outcomes. */
-import { isQuarantined } from '../../../lib/cutover/quarantine.ts'
+import { isQuarantined } from '../../../lib/core/cutover/quarantine.ts'
 import { upgrade } from '../cutover/upgrades.ts'
 import { releaseA, releaseB, type SimulatedHost } from '../cutover/simulated-host.ts'
 import type { HostBehavior } from '../cutover/host-behavior.ts'

@@ -1,5 +1,5 @@
-import type { Reason } from '../../../lib/cutover/failure-reasons.ts'
-import type { HandoverPlan, Verdict } from '../../../lib/cutover/state.ts'
+import type { Reason } from '../../../lib/core/cutover/failure-reasons.ts'
+import type { HandoverPlan, Verdict } from '../../../lib/core/cutover/state.ts'
 
 /** Scripted behaviour of the simulated host and its releases. Omitted steps succeed. */
 export interface HostBehavior {

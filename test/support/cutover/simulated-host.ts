@@ -1,21 +1,21 @@
-import { nextDeadlineMs } from '../../../lib/cutover/edges/deadlines.ts'
-import { emptyState } from '../../../lib/cutover/journal-replay.ts'
-import { recover, type RecoveryInput } from '../../../lib/cutover/recover.ts'
+import { nextDeadlineMs } from '../../../lib/core/cutover/edges/deadlines.ts'
+import { emptyState } from '../../../lib/core/cutover/journal-replay.ts'
+import { recover, type RecoveryInput } from '../../../lib/core/cutover/recover.ts'
 import {
   defaultHandoverPlan,
   type Slot,
   type CutoverState,
   type HandoverPlan,
   type SlotName
-} from '../../../lib/cutover/state.ts'
-import { step } from '../../../lib/cutover/state-machine.ts'
-import type { Command } from '../../../lib/cutover/commands.ts'
-import type { Event } from '../../../lib/cutover/events.ts'
-import { decodeJournal, encodeJournalLine } from '../../../lib/records/journal.ts'
-import type { JournalDraft } from '../../../lib/records/journal-line.ts'
-import type { Pair, Pointer } from '../../../lib/records/current-pointer.ts'
-import { unreachable } from '../../../lib/base/assert.ts'
-import { concat, type Bytes } from '../../../lib/base/bytes.ts'
+} from '../../../lib/core/cutover/state.ts'
+import { step } from '../../../lib/core/cutover/state-machine.ts'
+import type { Command } from '../../../lib/core/cutover/commands.ts'
+import type { Event } from '../../../lib/core/cutover/events.ts'
+import { decodeJournal, encodeJournalLine } from '../../../lib/core/records/journal.ts'
+import type { JournalDraft } from '../../../lib/core/records/journal-line.ts'
+import type { Pair, Pointer } from '../../../lib/core/records/current-pointer.ts'
+import { unreachable } from '../../../lib/core/base/assert.ts'
+import { concat, type Bytes } from '../../../lib/core/base/bytes.ts'
 import type { HostBehavior } from './host-behavior.ts'
 import { slotOf, type Proc } from './simulated-process.ts'
 

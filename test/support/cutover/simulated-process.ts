@@ -1,4 +1,4 @@
-import type { Slot } from '../../../lib/cutover/state.ts'
+import type { Slot } from '../../../lib/core/cutover/state.ts'
 
 /** An app process. It outlives the daemon, and the launcher remembers its exit. */
 export interface Proc {

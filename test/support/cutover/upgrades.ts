@@ -1,7 +1,7 @@
 // Helpers to install, upgrade and replay the journal on a simulated host.
-import { applyLine, emptyState } from '../../../lib/cutover/journal-replay.ts'
-import type { CutoverState } from '../../../lib/cutover/state.ts'
-import { decodeJournal } from '../../../lib/records/journal.ts'
+import { applyLine, emptyState } from '../../../lib/core/cutover/journal-replay.ts'
+import type { CutoverState } from '../../../lib/core/cutover/state.ts'
+import { decodeJournal } from '../../../lib/core/records/journal.ts'
 import type { HostBehavior } from './host-behavior.ts'
 import { SimulatedHost } from './simulated-host.ts'
 

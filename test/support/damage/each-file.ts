@@ -3,7 +3,7 @@ import type { TestContext } from 'brittle'
 import { createHash } from 'node:crypto'
 import { chmodSync, lstatSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { errorMessage, isOtaError } from '../../../lib/base/errors.ts'
+import { errorMessage, isOtaError } from '../../../lib/core/base/errors.ts'
 import { Site, type SiteNode } from './site.ts'
 
 const kinds = ['delete', 'empty', 'corrupt'] as const

@@ -1,10 +1,10 @@
-import { alloc, type Bytes } from '../../../lib/base/bytes.ts'
-import { DAY } from '../../../lib/base/units.ts'
-import type { DashboardData, NodeRow } from '../../../lib/publish/fleet/types.ts'
-import { statusSigningInput, type StatusRecord } from '../../../lib/records/frames/status.ts'
-import { encodeStatusReport, type StatusReport } from '../../../lib/records/status-report.ts'
-import { hash } from '../../../lib/trust/hash.ts'
-import { keyPairFromSeed, sign } from '../../../lib/trust/keys.ts'
+import { alloc, type Bytes } from '../../../lib/core/base/bytes.ts'
+import { DAY } from '../../../lib/core/base/units.ts'
+import type { DashboardData, NodeRow } from '../../../lib/publisher/fleet/types.ts'
+import { statusSigningInput, type StatusRecord } from '../../../lib/core/records/frames/status.ts'
+import { encodeStatusReport, type StatusReport } from '../../../lib/core/records/status-report.ts'
+import { hash } from '../../../lib/core/trust/hash.ts'
+import { keyPairFromSeed, sign } from '../../../lib/core/trust/keys.ts'
 
 const atMs = 1_760_000_000_000
 

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { json } from 'node:stream/consumers'
-import type { FleetEvent } from '../../../lib/dashboard/events.ts'
+import type { FleetEvent } from '../../../lib/publisher/dashboard/events.ts'
 
 /** Records webhook requests. */
 export async function receiveWebhooks(t: TestContext) {

@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import type { Clock } from '../../../lib/base/ports.ts'
+import type { Clock } from '../../../lib/core/base/ports.ts'
 
 export interface DrivenClock extends Clock {
   /** Advances time and fires due timers. */

@@ -1,8 +1,8 @@
 /** Builds and publishes test releases. */
-import { packTree, type Pack } from '../../../lib/artifact/pack.ts'
-import { packPatches } from '../../../lib/artifact/patch/pack-patches.ts'
-import type { Bytes } from '../../../lib/base/bytes.ts'
-import type { Artifact } from '../../../lib/records/authority/release.ts'
+import { packTree, type Pack } from '../../../lib/core/artifact/pack.ts'
+import { packPatches } from '../../../lib/core/artifact/patch/pack-patches.ts'
+import type { Bytes } from '../../../lib/core/base/bytes.ts'
+import type { Artifact } from '../../../lib/core/records/authority/release.ts'
 import { artifactOf, disk, prose, writeTree, type TreeSpec } from '../artifact/trees.ts'
 import type { TestStore } from './stores.ts'
 

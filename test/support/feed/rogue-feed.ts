@@ -1,7 +1,7 @@
 import type { TestContext } from 'brittle'
 import Corestore from 'corestore'
 import Hypercore from 'hypercore'
-import { MIB } from '../../../lib/base/units.ts'
+import { MIB } from '../../../lib/core/base/units.ts'
 import { signer } from './stores.ts'
 
 /** A raw hypercore writer that bypasses the store's checks. */

@@ -2,13 +2,13 @@
 import { Transform } from 'node:stream'
 import type { TestContext } from 'brittle'
 import Hypercore from 'hypercore'
-import type { StoreOptions } from '../../../lib/feed/store-session.ts'
-import { ReleaseStore } from '../../../lib/feed/release-store.ts'
-import type { Facts } from '../../../lib/base/errors.ts'
-import type { Clock } from '../../../lib/base/ports.ts'
+import type { StoreOptions } from '../../../lib/net/feed/store-session.ts'
+import { ReleaseStore } from '../../../lib/net/feed/release-store.ts'
+import type { Facts } from '../../../lib/core/base/errors.ts'
+import type { Clock } from '../../../lib/core/base/ports.ts'
 import { realClock } from '../../../lib/host/system/clock.ts'
 import { realRandom } from '../../../lib/host/system/random.ts'
-import { keyPairFromSeed, type KeyPair } from '../../../lib/trust/keys.ts'
+import { keyPairFromSeed, type KeyPair } from '../../../lib/core/trust/keys.ts'
 import { disk } from '../artifact/trees.ts'
 
 /** The machine's clock, with timers that keep the test alive. */

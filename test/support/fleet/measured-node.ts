@@ -3,7 +3,7 @@ import type { TestContext } from 'brittle'
 import { cp } from 'node:fs/promises'
 import { Agent, get } from 'node:http'
 import { join } from 'node:path'
-import { assert } from '../../../lib/base/assert.ts'
+import { assert } from '../../../lib/core/base/assert.ts'
 import { repoRoot } from '../paths.ts'
 import {
   createTestFleet,

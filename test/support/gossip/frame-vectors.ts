@@ -1,14 +1,17 @@
 /** Test vectors for every gossip frame type. */
-import { decodeAddresses, encodeAddresses } from '../../../lib/records/frames/addresses.ts'
+import { decodeAddresses, encodeAddresses } from '../../../lib/core/records/frames/addresses.ts'
 import {
   statusFrame,
   statusHaveFrame,
   statusPollFrame,
   statusWantFrame
-} from '../../../lib/records/frames/status.ts'
-import { failureAnswerFrame, failureRequestFrame } from '../../../lib/records/frames/failures.ts'
-import { signerFrame } from '../../../lib/records/frames/signer.ts'
-import { alloc, toHex, type Bytes } from '../../../lib/base/bytes.ts'
+} from '../../../lib/core/records/frames/status.ts'
+import {
+  failureAnswerFrame,
+  failureRequestFrame
+} from '../../../lib/core/records/frames/failures.ts'
+import { signerFrame } from '../../../lib/core/records/frames/signer.ts'
+import { alloc, toHex, type Bytes } from '../../../lib/core/base/bytes.ts'
 import {
   decodeAuthIds,
   decodeAuthWant,
@@ -16,7 +19,7 @@ import {
   encodeAuthIds,
   encodeAuthWant,
   encodeHeads
-} from '../../../lib/records/frames/authority.ts'
+} from '../../../lib/core/records/frames/authority.ts'
 import {
   decodeHave,
   decodePush,
@@ -24,8 +27,8 @@ import {
   encodeHave,
   encodePush,
   encodeWant
-} from '../../../lib/records/frames/evidence.ts'
-import { decodeHello, encodeHello } from '../../../lib/records/frames/hello.ts'
+} from '../../../lib/core/records/frames/evidence.ts'
+import { decodeHello, encodeHello } from '../../../lib/core/records/frames/hello.ts'
 import {
   decodeBye,
   decodeData,
@@ -35,13 +38,13 @@ import {
   encodeData,
   encodeExchange,
   encodeProof
-} from '../../../lib/records/frames/connection.ts'
+} from '../../../lib/core/records/frames/connection.ts'
 import {
   decodeBehind,
   decodeRuns,
   encodeBehind,
   encodeRuns
-} from '../../../lib/records/frames/version-exchange.ts'
+} from '../../../lib/core/records/frames/version-exchange.ts'
 import {
   decodeBuckets,
   decodeIds,
@@ -49,7 +52,7 @@ import {
   encodeBuckets,
   encodeIds,
   encodeSums
-} from '../../../lib/records/frames/anti-entropy.ts'
+} from '../../../lib/core/records/frames/anti-entropy.ts'
 
 const fill = (size: number, byte: number): Bytes => alloc(size).fill(byte)
 export const set = { type: 32, subject: fill(8, 2), a: 0, b: 3, c: 300 }

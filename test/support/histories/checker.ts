@@ -2,9 +2,9 @@
  * The rules that must hold in every history. They are judged from what the servers really run and
  * from who could have told whom, and use none of the rollout code.
  */
-import { MINUTE, SECOND } from '../../../lib/base/units.ts'
-import type { RolloutResult } from '../../../lib/publish/release/rollout-result.ts'
-import { toShortZ32 } from '../../../lib/trust/z32.ts'
+import { MINUTE, SECOND } from '../../../lib/core/base/units.ts'
+import type { RolloutResult } from '../../../lib/publisher/release/rollout-result.ts'
+import { toShortZ32 } from '../../../lib/core/trust/z32.ts'
 import type { Host, Network } from './network.ts'
 import { Server, type Build } from './server.ts'
 

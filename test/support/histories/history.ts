@@ -1,6 +1,6 @@
 /** What can happen to a fleet, drawn from a seed, and how a failing history is made shorter. */
-import { DAY, MINUTE, SECOND } from '../../../lib/base/units.ts'
-import { SeededRandom } from '../../../lib/sim/random.ts'
+import { DAY, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
+import { SeededRandom } from '../../../lib/publisher/sim/random.ts'
 
 /** `crash` exits at start. `errors` passes its health check and fails a third of its requests. */
 export type Quality = 'good' | 'crash' | 'errors'

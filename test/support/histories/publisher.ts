@@ -1,16 +1,19 @@
 /** Seeders and publishers: they store and relay, and follow rollouts with the real observer. */
-import { toHex, type Bytes } from '../../../lib/base/bytes.ts'
-import { noop } from '../../../lib/base/noop.ts'
-import { SECOND } from '../../../lib/base/units.ts'
-import type { PublisherContext } from '../../../lib/publish/context.ts'
-import type { PublisherPeer } from '../../../lib/publish/network/publisher-peer.ts'
-import { RolloutObserver } from '../../../lib/publish/network/rollout-observer.ts'
-import { rolloutVerdict, type RolloutResult } from '../../../lib/publish/release/rollout-result.ts'
-import { EvidenceStore } from '../../../lib/replica/evidence-store.ts'
-import { trackAuthority } from '../../../lib/replica/replication.ts'
-import { findHeldRelease } from '../../../lib/trust/state/derive-state.ts'
+import { toHex, type Bytes } from '../../../lib/core/base/bytes.ts'
+import { noop } from '../../../lib/core/base/noop.ts'
+import { SECOND } from '../../../lib/core/base/units.ts'
+import type { PublisherContext } from '../../../lib/publisher/context.ts'
+import type { PublisherPeer } from '../../../lib/publisher/network/publisher-peer.ts'
+import { RolloutObserver } from '../../../lib/publisher/network/rollout-observer.ts'
+import {
+  rolloutVerdict,
+  type RolloutResult
+} from '../../../lib/publisher/release/rollout-result.ts'
+import { EvidenceStore } from '../../../lib/net/replica/evidence-store.ts'
+import { trackAuthority } from '../../../lib/net/replica/replication.ts'
+import { findHeldRelease } from '../../../lib/core/trust/state/derive-state.ts'
 import { Host, type Process } from './network.ts'
-import { releasesToSeed } from '../../../lib/rollout/decide/in-service.ts'
+import { releasesToSeed } from '../../../lib/core/rollout/decide/in-service.ts'
 
 const pollMs = 40 * SECOND
 

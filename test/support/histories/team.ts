@@ -1,26 +1,26 @@
 /** The people and jobs that publish: releases, promotions, rollbacks, aborts and revocations. */
-import { type Bytes } from '../../../lib/base/bytes.ts'
-import { isOtaError } from '../../../lib/base/errors.ts'
-import { HOUR, MINUTE, SECOND } from '../../../lib/base/units.ts'
+import { type Bytes } from '../../../lib/core/base/bytes.ts'
+import { isOtaError } from '../../../lib/core/base/errors.ts'
+import { HOUR, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import {
   selectPromotion,
   selectRollback,
   fleetHistory
-} from '../../../lib/publish/release/select.ts'
-import { withPace } from '../../../lib/records/authority/pace-extension.ts'
-import type { Policy } from '../../../lib/records/authority/policy.ts'
-import type { Release } from '../../../lib/records/authority/release.ts'
-import type { Statement } from '../../../lib/records/authority/statement.ts'
-import { compilePlan, withQuotas, type Preset } from '../../../lib/rollout/plan/presets.ts'
-import { fromZ32, toZ32 } from '../../../lib/trust/z32.ts'
+} from '../../../lib/publisher/release/select.ts'
+import { withPace } from '../../../lib/core/records/authority/pace-extension.ts'
+import type { Policy } from '../../../lib/core/records/authority/policy.ts'
+import type { Release } from '../../../lib/core/records/authority/release.ts'
+import type { Statement } from '../../../lib/core/records/authority/statement.ts'
+import { compilePlan, withQuotas, type Preset } from '../../../lib/core/rollout/plan/presets.ts'
+import { fromZ32, toZ32 } from '../../../lib/core/trust/z32.ts'
 import * as build from '../statements.ts'
 import { treeOf, type Checker, type Published } from './checker.ts'
 import type { Action } from './history.ts'
 import { founded, type Network } from './network.ts'
 import { Publisher } from './publisher.ts'
 import type { Build, Server } from './server.ts'
-import { outcomesToName, type FleetKnowledge } from '../../../lib/rollout/decide/in-service.ts'
-import { inServiceExtension } from '../../../lib/records/authority/in-service-extension.ts'
+import { outcomesToName, type FleetKnowledge } from '../../../lib/core/rollout/decide/in-service.ts'
+import { inServiceExtension } from '../../../lib/core/records/authority/in-service-extension.ts'
 
 interface TeamWorld {
   readonly network: Network

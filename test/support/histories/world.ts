@@ -1,6 +1,6 @@
 /** Plays a history, then ends all faults and checks where the fleet ends up. */
-import { HOUR, MINUTE, SECOND } from '../../../lib/base/units.ts'
-import { fromZ32 } from '../../../lib/trust/z32.ts'
+import { HOUR, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
+import { fromZ32 } from '../../../lib/core/trust/z32.ts'
 import { Checker, looksGood, waitLimitsMs, type Published, type Violation } from './checker.ts'
 import { serversMax, type Action, type History, type Target } from './history.ts'
 import { Network } from './network.ts'

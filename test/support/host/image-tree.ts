@@ -3,8 +3,8 @@ import { spawnSync } from 'node:child_process'
 import * as fs from 'node:fs'
 import { dirname, join } from 'node:path'
 import { missingForContainers } from '../../../lib/host/container/check.ts'
-import { encodeImageMetadata } from '../../../lib/records/image/metadata.ts'
-import type { ImageConfig, ImageEntry } from '../../../lib/records/image/types.ts'
+import { encodeImageMetadata } from '../../../lib/core/records/image/metadata.ts'
+import type { ImageConfig, ImageEntry } from '../../../lib/core/records/image/types.ts'
 
 /** A path is given as Latin-1, so that it can hold any byte. */
 export type ImageFiles = Readonly<

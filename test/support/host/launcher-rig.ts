@@ -4,15 +4,15 @@ import { once } from 'node:events'
 import { chmod, cp, mkdir, readFile, realpath, rm, writeFile } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import type { Clock } from '../../../lib/base/ports.ts'
-import type { Event } from '../../../lib/cutover/events.ts'
-import type { SlotName } from '../../../lib/cutover/state.ts'
+import type { Clock } from '../../../lib/core/base/ports.ts'
+import type { Event } from '../../../lib/core/cutover/events.ts'
+import type { SlotName } from '../../../lib/core/cutover/state.ts'
 import {
   noLocalApp,
   makeRunSpec,
   readOtaJson,
   writeRunSpec
-} from '../../../lib/deploy/spec/runspec.ts'
+} from '../../../lib/host/deploy/spec/runspec.ts'
 import { realClock } from '../../../lib/host/system/clock.ts'
 import { realDisk } from '../../../lib/host/system/disk.ts'
 import type { LauncherView } from '../../../lib/host/launcher/types.ts'
@@ -21,10 +21,10 @@ import {
   ProcessExecutor,
   type MetricListener,
   type ProcessCommand
-} from '../../../lib/deploy/supervisor/process-executor.ts'
-import { Home } from '../../../lib/deploy/home/home.ts'
+} from '../../../lib/host/deploy/supervisor/process-executor.ts'
+import { Home } from '../../../lib/host/deploy/home/home.ts'
 import { distPath } from '../paths.ts'
-import { runners } from '../../../lib/deploy/runners/registry.ts'
+import { runners } from '../../../lib/host/deploy/runners/registry.ts'
 
 const machine = { platform: 'linux', arch: 'x64', node: '20.20.2', daemon: '0.1.0' }
 const idle = ['-e', 'setInterval(() => {}, 60000)']
@@ -232,7 +232,7 @@ export async function makeTree(
 /** Copies the app library into the tree, as `npm install` would. */
 async function vendor(tree: string): Promise<void> {
   const folder = join(tree, 'node_modules', 'upswell')
-  const from = distPath('lib/app')
+  const from = distPath('lib/library/app')
   await mkdir(folder, { recursive: true })
   await cp(from, join(folder, 'app'), { recursive: true, filter: (path) => !path.endsWith('.ts') })
   const exports = { './app': './app/index.js' }

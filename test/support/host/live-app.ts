@@ -3,7 +3,7 @@ import { mkdir } from 'node:fs/promises'
 import { request } from 'node:http'
 import { join } from 'node:path'
 import type { TestContext } from 'brittle'
-import { noLocalApp } from '../../../lib/deploy/spec/runspec.ts'
+import { noLocalApp } from '../../../lib/host/deploy/spec/runspec.ts'
 import { Launcher } from '../../../lib/host/launcher/launcher.ts'
 import { TestDaemon, releases, type AppName } from './test-daemon.ts'
 

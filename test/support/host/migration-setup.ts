@@ -2,8 +2,8 @@
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import type { TestContext } from 'brittle'
-import type { Event } from '../../../lib/cutover/events.ts'
-import type { Pair } from '../../../lib/records/current-pointer.ts'
+import type { Event } from '../../../lib/core/cutover/events.ts'
+import type { Pair } from '../../../lib/core/records/current-pointer.ts'
 import { StateFixture, release2 } from './state-fixture.ts'
 
 const users = { ada: 'Ada', bob: 'Bob', eve: 'Eve' }

@@ -1,25 +1,25 @@
 /** Helpers for running shadows without a daemon. */
 import { chmod, cp, mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import type { Facts as LogFacts } from '../../../lib/base/errors.ts'
+import type { Facts as LogFacts } from '../../../lib/core/base/errors.ts'
 import {
   noLocalApp,
   type LocalApp,
   makeRunSpec,
   readOtaJson,
   writeRunSpec
-} from '../../../lib/deploy/spec/runspec.ts'
+} from '../../../lib/host/deploy/spec/runspec.ts'
 import { realClock } from '../../../lib/host/system/clock.ts'
 import { realDisk } from '../../../lib/host/system/disk.ts'
 import { findJail, type JailLookup } from '../../../lib/host/sandbox/jail/jail.ts'
-import { Rehearsal, type RehearsalCommand } from '../../../lib/deploy/shadow/rehearsal.ts'
-import { readShadowReport, type ShadowReport } from '../../../lib/deploy/shadow/report.ts'
-import { Home } from '../../../lib/deploy/home/home.ts'
-import { writeParams } from '../../../lib/deploy/spec/params.ts'
-import type { Event } from '../../../lib/cutover/events.ts'
-import type { Pair } from '../../../lib/records/current-pointer.ts'
-import type { RehearsalOptions } from '../../../lib/deploy/shadow/options.ts'
-import { runners } from '../../../lib/deploy/runners/registry.ts'
+import { Rehearsal, type RehearsalCommand } from '../../../lib/host/deploy/shadow/rehearsal.ts'
+import { readShadowReport, type ShadowReport } from '../../../lib/host/deploy/shadow/report.ts'
+import { Home } from '../../../lib/host/deploy/home/home.ts'
+import { writeParams } from '../../../lib/host/deploy/spec/params.ts'
+import type { Event } from '../../../lib/core/cutover/events.ts'
+import type { Pair } from '../../../lib/core/records/current-pointer.ts'
+import type { RehearsalOptions } from '../../../lib/host/deploy/shadow/options.ts'
+import { runners } from '../../../lib/host/deploy/runners/registry.ts'
 
 export const jail = await findJail({ kinds: ['unshare'] })
 /** Containers and hardened kernels may not allow namespaces. */

@@ -2,10 +2,10 @@
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { fromText, toHex } from '../../../lib/base/bytes.ts'
+import { fromText, toHex } from '../../../lib/core/base/bytes.ts'
 import { findJail, type Jail } from '../../../lib/host/sandbox/jail/jail.ts'
-import { recipeFile } from '../../../lib/records/build-recipe.ts'
-import { hash } from '../../../lib/trust/hash.ts'
+import { recipeFile } from '../../../lib/core/records/build-recipe.ts'
+import { hash } from '../../../lib/core/trust/hash.ts'
 
 /** The jail of this machine; null in containers and on kernels that permit no namespaces. */
 export const jail: Jail | null = await findJail().then((found) =>

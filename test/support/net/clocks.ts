@@ -1,5 +1,5 @@
 /** Clocks for network tests. */
-import type { Clock } from '../../../lib/base/ports.ts'
+import type { Clock } from '../../../lib/core/base/ports.ts'
 import { realClock } from '../../../lib/host/system/clock.ts'
 
 /** Long enough for pending loopback I/O to finish. */

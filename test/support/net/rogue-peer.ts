@@ -1,10 +1,10 @@
 import HyperDHT from 'hyperdht'
-import { alloc, copy, type Bytes } from '../../../lib/base/bytes.ts'
-import { GossipChannel } from '../../../lib/gossip/channel.ts'
-import { parsePeer } from '../../../lib/gossip/discovery/peer-address.ts'
-import { decodeHello, encodeHello, type Hello } from '../../../lib/records/frames/hello.ts'
-import { FRAME, type FrameNumber } from '../../../lib/records/frames/frame-numbers.ts'
-import { decodeBye } from '../../../lib/records/frames/connection.ts'
+import { alloc, copy, type Bytes } from '../../../lib/core/base/bytes.ts'
+import { GossipChannel } from '../../../lib/net/gossip/channel.ts'
+import { parsePeer } from '../../../lib/net/gossip/discovery/peer-address.ts'
+import { decodeHello, encodeHello, type Hello } from '../../../lib/core/records/frames/hello.ts'
+import { FRAME, type FrameNumber } from '../../../lib/core/records/frames/frame-numbers.ts'
+import { decodeBye } from '../../../lib/core/records/frames/connection.ts'
 import { nowMs, until, type TestNetwork } from './test-network.ts'
 
 interface Stream {

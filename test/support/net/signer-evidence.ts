@@ -1,14 +1,14 @@
 /** Helpers for gossip tests of brakes, attestations and beacons. */
 import type { TestContext } from 'brittle'
-import { alloc, toHex, type Bytes } from '../../../lib/base/bytes.ts'
-import { Pool } from '../../../lib/evidence/pool.ts'
-import type { OfferResult } from '../../../lib/evidence/gossip-interface.ts'
-import type { GossipAuthority } from '../../../lib/gossip/authority-source.ts'
-import type { Evidence } from '../../../lib/records/evidence/types.ts'
-import type { KeyPair } from '../../../lib/trust/keys.ts'
-import { signEvidence, verifyEvidence } from '../../../lib/trust/sign.ts'
-import { authorityDigest } from '../../../lib/trust/queries/state-digest.ts'
-import type { Authority } from '../../../lib/authority/authority.ts'
+import { alloc, toHex, type Bytes } from '../../../lib/core/base/bytes.ts'
+import { Pool } from '../../../lib/core/evidence/pool.ts'
+import type { OfferResult } from '../../../lib/core/evidence/gossip-interface.ts'
+import type { GossipAuthority } from '../../../lib/net/gossip/authority-source.ts'
+import type { Evidence } from '../../../lib/core/records/evidence/types.ts'
+import type { KeyPair } from '../../../lib/core/trust/keys.ts'
+import { signEvidence, verifyEvidence } from '../../../lib/core/trust/sign.ts'
+import { authorityDigest } from '../../../lib/core/trust/queries/state-digest.ts'
+import type { Authority } from '../../../lib/core/authority/authority.ts'
 import {
   foundNetwork,
   idOfStatement,

@@ -1,38 +1,46 @@
 /** Creates small signed networks and loopback gossip nodes for tests. */
-import { Authority } from '../../../lib/authority/authority.ts'
-import { alloc, concat, copy, equal, fromText, toHex, type Bytes } from '../../../lib/base/bytes.ts'
-import type { Clock, Log } from '../../../lib/base/ports.ts'
-import { DAY } from '../../../lib/base/units.ts'
+import { Authority } from '../../../lib/core/authority/authority.ts'
+import {
+  alloc,
+  concat,
+  copy,
+  equal,
+  fromText,
+  toHex,
+  type Bytes
+} from '../../../lib/core/base/bytes.ts'
+import type { Clock, Log } from '../../../lib/core/base/ports.ts'
+import { DAY } from '../../../lib/core/base/units.ts'
 import type {
   EvidencePool,
   OfferResult,
   SetRef,
   SetView
-} from '../../../lib/evidence/gossip-interface.ts'
-import type { GossipOptions } from '../../../lib/gossip/options.ts'
-import { GossipNetwork } from '../../../lib/gossip/gossip-network.ts'
-import type { GossipAuthority } from '../../../lib/gossip/authority-source.ts'
+} from '../../../lib/core/evidence/gossip-interface.ts'
+import type { GossipOptions } from '../../../lib/net/gossip/options.ts'
+import { GossipNetwork } from '../../../lib/net/gossip/gossip-network.ts'
+import type { GossipAuthority } from '../../../lib/net/gossip/authority-source.ts'
 import { realClock } from '../../../lib/host/system/clock.ts'
 import { realRandom } from '../../../lib/host/system/random.ts'
-import { encodeBody, type KnownBody } from '../../../lib/records/authority/statement-body.ts'
+import { encodeBody, type KnownBody } from '../../../lib/core/records/authority/statement-body.ts'
 import {
   encodeCertificate,
   encodeInvite,
   encodeMembership,
   type InviteFields
-} from '../../../lib/records/authority/membership.ts'
-import { ROLE, type Role } from '../../../lib/records/authority/roles.ts'
+} from '../../../lib/core/records/authority/membership.ts'
+import { ROLE, type Role } from '../../../lib/core/records/authority/roles.ts'
 import {
   decodeStatement,
   encodeCanonical,
   encodeStatement
-} from '../../../lib/records/authority/statement.ts'
-import type { Trust } from '../../../lib/records/authority/trust.ts'
-import { setKey } from '../../../lib/records/frames/set-ref.ts'
-import { hash } from '../../../lib/trust/hash.ts'
-import { networkIdOf, zeroNetworkId } from '../../../lib/trust/ids.ts'
-import { keyPairFromSeed, sign, type KeyPair } from '../../../lib/trust/keys.ts'
-import { signStatement } from '../../../lib/trust/sign.ts'
+} from '../../../lib/core/records/authority/statement.ts'
+import type { Trust } from '../../../lib/core/records/authority/trust.ts'
+import { setKey } from '../../../lib/core/records/frames/set-ref.ts'
+import { hash } from '../../../lib/core/trust/hash.ts'
+import { networkIdOf, zeroNetworkId } from '../../../lib/core/trust/ids.ts'
+import { keyPairFromSeed, sign, type KeyPair } from '../../../lib/core/trust/keys.ts'
+import { signStatement } from '../../../lib/core/trust/sign.ts'
 
 import { MemoryDisk } from '../memory-disk.ts'
 

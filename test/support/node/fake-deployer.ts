@@ -1,20 +1,20 @@
-import { unreachable } from '../../../lib/base/assert.ts'
-import type { Command } from '../../../lib/cutover/commands.ts'
-import type { Step } from '../../../lib/cutover/step-builder.ts'
-import type { Event } from '../../../lib/cutover/events.ts'
-import { applyLine, emptyState } from '../../../lib/cutover/journal-replay.ts'
-import { recover, type RecoveryInput } from '../../../lib/cutover/recover.ts'
+import { unreachable } from '../../../lib/core/base/assert.ts'
+import type { Command } from '../../../lib/core/cutover/commands.ts'
+import type { Step } from '../../../lib/core/cutover/step-builder.ts'
+import type { Event } from '../../../lib/core/cutover/events.ts'
+import { applyLine, emptyState } from '../../../lib/core/cutover/journal-replay.ts'
+import { recover, type RecoveryInput } from '../../../lib/core/cutover/recover.ts'
 import {
   type SlotName,
   type CutoverState,
   defaultHandoverPlan,
   type HandoverPlan
-} from '../../../lib/cutover/state.ts'
-import { Home } from '../../../lib/deploy/home/home.ts'
+} from '../../../lib/core/cutover/state.ts'
+import { Home } from '../../../lib/host/deploy/home/home.ts'
 import type { LauncherView } from '../../../lib/host/launcher/types.ts'
-import type { NodeDeps } from '../../../lib/node/dependencies.ts'
-import type { JournalDraft } from '../../../lib/records/journal-line.ts'
-import type { Pointer } from '../../../lib/records/current-pointer.ts'
+import type { NodeDeps } from '../../../lib/daemon/node/dependencies.ts'
+import type { JournalDraft } from '../../../lib/core/records/journal-line.ts'
+import type { Pointer } from '../../../lib/core/records/current-pointer.ts'
 import type { MemoryDisk } from '../memory-disk.ts'
 import { testNowMs } from '../statements.ts'
 

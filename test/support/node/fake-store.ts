@@ -1,5 +1,5 @@
-import { equal, type Bytes } from '../../../lib/base/bytes.ts'
-import type { NodeDeps } from '../../../lib/node/dependencies.ts'
+import { equal, type Bytes } from '../../../lib/core/base/bytes.ts'
+import type { NodeDeps } from '../../../lib/daemon/node/dependencies.ts'
 
 type Store = NodeDeps['store']
 

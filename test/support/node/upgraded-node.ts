@@ -1,10 +1,10 @@
 /** Signed releases of an open network, and a node in memory that has installed some of them. */
 import type { TestContext } from 'brittle'
-import { noop } from '../../../lib/base/noop.ts'
-import { HOUR, MINUTE } from '../../../lib/base/units.ts'
-import type { Statement } from '../../../lib/records/authority/statement.ts'
-import { readPolicyFile } from '../../../lib/rollout/plan/read-policy-file.ts'
-import { toZ32 } from '../../../lib/trust/z32.ts'
+import { noop } from '../../../lib/core/base/noop.ts'
+import { HOUR, MINUTE } from '../../../lib/core/base/units.ts'
+import type { Statement } from '../../../lib/core/records/authority/statement.ts'
+import { readPolicyFile } from '../../../lib/core/rollout/plan/read-policy-file.ts'
+import { toZ32 } from '../../../lib/core/trust/z32.ts'
 import {
   foundNetwork,
   idOfStatement,

@@ -1,4 +1,4 @@
-import { concat, fromHex, toHex, type Bytes } from '../../../lib/base/bytes.ts'
+import { concat, fromHex, toHex, type Bytes } from '../../../lib/core/base/bytes.ts'
 
 /** Replaces `remove` bytes at offset `at`. */
 export function splice(bytes: Bytes, at: number, remove: number, insert: Bytes | string): Bytes {

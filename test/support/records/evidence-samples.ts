@@ -1,6 +1,9 @@
-import { alloc } from '../../../lib/base/bytes.ts'
-import type { CertificateFields, InviteFields } from '../../../lib/records/authority/membership.ts'
-import type { EvidenceBody, EvidenceDraft } from '../../../lib/records/evidence/types.ts'
+import { alloc } from '../../../lib/core/base/bytes.ts'
+import type {
+  CertificateFields,
+  InviteFields
+} from '../../../lib/core/records/authority/membership.ts'
+import type { EvidenceBody, EvidenceDraft } from '../../../lib/core/records/evidence/types.ts'
 import { filled, network } from './samples.ts'
 
 const draft = (body: EvidenceBody, place: Partial<EvidenceDraft> = {}): EvidenceDraft => ({

@@ -1,5 +1,5 @@
-import { alloc } from '../../../lib/base/bytes.ts'
-import type { ReportedFailure } from '../../../lib/records/failure-report.ts'
+import { alloc } from '../../../lib/core/base/bytes.ts'
+import type { ReportedFailure } from '../../../lib/core/records/failure-report.ts'
 
 export const sampleFailure: ReportedFailure = {
   release: alloc(32).fill(2),

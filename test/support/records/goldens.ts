@@ -1,32 +1,32 @@
 /** Reads and generates golden vectors. */
 import { readFileSync } from 'node:fs'
-import { unreachable } from '../../../lib/base/assert.ts'
-import { concat, toHex, type Bytes } from '../../../lib/base/bytes.ts'
-import { encodeBody } from '../../../lib/records/authority/statement-body.ts'
-import { encodeEntry } from '../../../lib/records/authority/signature-entries.ts'
+import { unreachable } from '../../../lib/core/base/assert.ts'
+import { concat, toHex, type Bytes } from '../../../lib/core/base/bytes.ts'
+import { encodeBody } from '../../../lib/core/records/authority/statement-body.ts'
+import { encodeEntry } from '../../../lib/core/records/authority/signature-entries.ts'
 import {
   encodeCertificate,
   encodeInvite,
   encodeMembership,
   decodeInvite
-} from '../../../lib/records/authority/membership.ts'
+} from '../../../lib/core/records/authority/membership.ts'
 import {
   encodeCanonical,
   encodeStatement,
   type Entry
-} from '../../../lib/records/authority/statement.ts'
+} from '../../../lib/core/records/authority/statement.ts'
 import {
   encodeEvidence,
   sealEvidence,
   shortenEvidence
-} from '../../../lib/records/evidence/envelope.ts'
+} from '../../../lib/core/records/evidence/envelope.ts'
 import {
   encodeAnswer,
   encodeCard,
   encodeInviteFile,
   encodeRequest
-} from '../../../lib/records/signer-exchange.ts'
-import { hash } from '../../../lib/trust/hash.ts'
+} from '../../../lib/core/records/signer-exchange.ts'
+import { hash } from '../../../lib/core/trust/hash.ts'
 import { certificate, evidence, invite, tsS } from './evidence-samples.ts'
 import { bodies, filled, network, noNetwork } from './samples.ts'
 

@@ -1,11 +1,18 @@
-import { alloc, concat, fromHex, fromText, toHex, type Bytes } from '../../../lib/base/bytes.ts'
-import type { Code } from '../../../lib/base/error-codes.ts'
-import { encodeBody, type KnownBody } from '../../../lib/records/authority/statement-body.ts'
-import type { Control } from '../../../lib/records/authority/control.ts'
-import type { Era } from '../../../lib/records/authority/era.ts'
-import { encodePolicy, type Policy } from '../../../lib/records/authority/policy.ts'
-import { encodeCanonical, STATEMENT } from '../../../lib/records/authority/statement.ts'
-import type { Trust } from '../../../lib/records/authority/trust.ts'
+import {
+  alloc,
+  concat,
+  fromHex,
+  fromText,
+  toHex,
+  type Bytes
+} from '../../../lib/core/base/bytes.ts'
+import type { Code } from '../../../lib/core/base/error-codes.ts'
+import { encodeBody, type KnownBody } from '../../../lib/core/records/authority/statement-body.ts'
+import type { Control } from '../../../lib/core/records/authority/control.ts'
+import type { Era } from '../../../lib/core/records/authority/era.ts'
+import { encodePolicy, type Policy } from '../../../lib/core/records/authority/policy.ts'
+import { encodeCanonical, STATEMENT } from '../../../lib/core/records/authority/statement.ts'
+import type { Trust } from '../../../lib/core/records/authority/trust.ts'
 import { place, splice } from './bytes.ts'
 import { laterCheckpoint, laxTrust, lessUndo, otherDays } from './unchecked-encoder.ts'
 import { refusedEvidence, refusedMembership } from './invalid-evidence-vectors.ts'

@@ -1,7 +1,7 @@
 /** Sample `ota.json` files, and helpers that decode them. */
-import { fromText } from '../../../lib/base/bytes.ts'
-import { isOtaError } from '../../../lib/base/errors.ts'
-import { decodeOtaJson } from '../../../lib/records/ota-json/decode.ts'
+import { fromText } from '../../../lib/core/base/bytes.ts'
+import { isOtaError } from '../../../lib/core/base/errors.ts'
+import { decodeOtaJson } from '../../../lib/core/records/ota-json/decode.ts'
 
 export type Loose = Readonly<Record<string, unknown>>
 

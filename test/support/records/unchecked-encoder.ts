@@ -1,7 +1,7 @@
-import { fromText, type Bytes } from '../../../lib/base/bytes.ts'
-import type { Policy } from '../../../lib/records/authority/policy.ts'
-import type { Trust } from '../../../lib/records/authority/trust.ts'
-import { Writer } from '../../../lib/records/codec/writer.ts'
+import { fromText, type Bytes } from '../../../lib/core/base/bytes.ts'
+import type { Policy } from '../../../lib/core/records/authority/policy.ts'
+import type { Trust } from '../../../lib/core/records/authority/trust.ts'
+import { Writer } from '../../../lib/core/records/codec/writer.ts'
 import { policy } from './samples.ts'
 
 /** Encodes a trust without validation or sorting. */

@@ -1,5 +1,5 @@
-import type { Policy } from '../../../lib/records/authority/policy.ts'
-import { readPolicyFile } from '../../../lib/rollout/plan/read-policy-file.ts'
+import type { Policy } from '../../../lib/core/records/authority/policy.ts'
+import { readPolicyFile } from '../../../lib/core/rollout/plan/read-policy-file.ts'
 
 /** A three-stage plan with five-minute bakes and up to a week to fill each stage. */
 export function fiveMinutePlan(nodes: number, overrides: object = {}): Policy {

@@ -1,8 +1,8 @@
-import { toHex, type Bytes } from '../../../lib/base/bytes.ts'
-import { DAY, MINUTE, SECOND } from '../../../lib/base/units.ts'
-import type { Policy } from '../../../lib/records/authority/policy.ts'
-import type { DecideInput } from '../../../lib/rollout/decide/input.ts'
-import { compilePlan } from '../../../lib/rollout/plan/presets.ts'
+import { toHex, type Bytes } from '../../../lib/core/base/bytes.ts'
+import { DAY, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
+import type { Policy } from '../../../lib/core/records/authority/policy.ts'
+import type { DecideInput } from '../../../lib/core/rollout/decide/input.ts'
+import { compilePlan } from '../../../lib/core/rollout/plan/presets.ts'
 import { TestFleet, type TestFleetNode, type TestFleetOptions } from './test-fleet.ts'
 
 type Finding = Omit<NonNullable<DecideInput['node']['analysis']>, 'release'>

@@ -1,5 +1,5 @@
-import type { Policy } from '../../../lib/records/authority/policy.ts'
-import { readPolicyFile } from '../../../lib/rollout/plan/read-policy-file.ts'
+import type { Policy } from '../../../lib/core/records/authority/policy.ts'
+import { readPolicyFile } from '../../../lib/core/rollout/plan/read-policy-file.ts'
 
 /** The stages of a plan file. */
 export function stagesOf(shares: readonly number[], bake: string, firstBake = bake) {

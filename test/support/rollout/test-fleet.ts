@@ -1,27 +1,27 @@
-import { alloc, equal, toHex, type Bytes } from '../../../lib/base/bytes.ts'
-import { DAY, HOUR } from '../../../lib/base/units.ts'
-import { Pool } from '../../../lib/evidence/pool.ts'
-import type { PoolSeat } from '../../../lib/evidence/membership/pool-seat.ts'
-import type { Control } from '../../../lib/records/authority/control.ts'
-import type { Policy } from '../../../lib/records/authority/policy.ts'
-import type { Release } from '../../../lib/records/authority/release.ts'
-import { encodeEvidence, sealEvidence } from '../../../lib/records/evidence/envelope.ts'
-import type { Beacon, Evidence, EvidenceDraft } from '../../../lib/records/evidence/types.ts'
-import { decide } from '../../../lib/rollout/decide/decide.ts'
-import type { Decision } from '../../../lib/rollout/decide/decision.ts'
+import { alloc, equal, toHex, type Bytes } from '../../../lib/core/base/bytes.ts'
+import { DAY, HOUR } from '../../../lib/core/base/units.ts'
+import { Pool } from '../../../lib/core/evidence/pool.ts'
+import type { PoolSeat } from '../../../lib/core/evidence/membership/pool-seat.ts'
+import type { Control } from '../../../lib/core/records/authority/control.ts'
+import type { Policy } from '../../../lib/core/records/authority/policy.ts'
+import type { Release } from '../../../lib/core/records/authority/release.ts'
+import { encodeEvidence, sealEvidence } from '../../../lib/core/records/evidence/envelope.ts'
+import type { Beacon, Evidence, EvidenceDraft } from '../../../lib/core/records/evidence/types.ts'
+import { decide } from '../../../lib/core/rollout/decide/decide.ts'
+import type { Decision } from '../../../lib/core/rollout/decide/decision.ts'
 import type {
   DecideInput,
   Health,
   ControlRestart,
   SelfFacts,
   Treatment
-} from '../../../lib/rollout/decide/input.ts'
-import { emptyMemory, type RolloutMemory } from '../../../lib/rollout/decide/memory.ts'
-import { absentFor } from '../../../lib/rollout/reporting/absence.ts'
-import type { TrustState } from '../../../lib/trust/state/trust-state.ts'
-import { emptyTrustState } from '../../../lib/trust/state/derive-state.ts'
-import { hash } from '../../../lib/trust/hash.ts'
-import { admit } from '../../../lib/trust/intake/admit.ts'
+} from '../../../lib/core/rollout/decide/input.ts'
+import { emptyMemory, type RolloutMemory } from '../../../lib/core/rollout/decide/memory.ts'
+import { absentFor } from '../../../lib/core/rollout/reporting/absence.ts'
+import type { TrustState } from '../../../lib/core/trust/state/trust-state.ts'
+import { emptyTrustState } from '../../../lib/core/trust/state/derive-state.ts'
+import { hash } from '../../../lib/core/trust/hash.ts'
+import { admit } from '../../../lib/core/trust/intake/admit.ts'
 import { beacon, brake } from '../role-evidence.ts'
 import {
   foundNetwork,

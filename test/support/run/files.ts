@@ -20,7 +20,7 @@ export const endToEndSample: readonly string[] = [
   'test/e2e/fleet/fast-plan.test.ts',
   'test/e2e/fleet/peer-seeding.test.ts',
   'test/integration/cli/publish/release.test.ts',
-  'test/integration/node/histories.test.ts'
+  'test/integration/daemon/node/histories.test.ts'
 ]
 /** Files in these folders take minutes each, and run only when selected by path. */
 const optIn = /\/(?:long|acceptance)\//
@@ -65,7 +65,10 @@ export function batchesOf(files: readonly string[]): Batch[] {
 }
 
 function moduleOf(file: string): string {
-  return dirname(file).split('/').slice(0, 3).join('/')
+  return dirname(file)
+    .split('/')
+    .slice(0, file.startsWith('test/unit/core/') ? 4 : 3)
+    .join('/')
 }
 
 function laneOf(file: string): Lane {

@@ -1,10 +1,10 @@
 /** Helpers for tests that run the fleet simulator. */
 import process from 'node:process'
-import type { Policy } from '../../../lib/records/authority/policy.ts'
-import { compilePlan, presetFor } from '../../../lib/rollout/plan/presets.ts'
-import type { Effect } from '../../../lib/sim/failure-model.ts'
-import type { SimulationOptions } from '../../../lib/sim/options.ts'
-import { Simulation } from '../../../lib/sim/simulation.ts'
+import type { Policy } from '../../../lib/core/records/authority/policy.ts'
+import { compilePlan, presetFor } from '../../../lib/core/rollout/plan/presets.ts'
+import type { Effect } from '../../../lib/publisher/sim/failure-model.ts'
+import type { SimulationOptions } from '../../../lib/publisher/sim/options.ts'
+import { Simulation } from '../../../lib/publisher/sim/simulation.ts'
 
 /** The test's default seed, unless overridden as in `OTA_SEED=7 npm test`. */
 export function seedFor(defaultSeed: number): number {

@@ -1,6 +1,6 @@
 /** Helpers for creating subscriptions and awaiting their events. */
 import type { TestContext } from 'brittle'
-import { isOtaError } from '../../../lib/base/errors.ts'
+import { isOtaError } from '../../../lib/core/base/errors.ts'
 import {
   subscribe,
   type SubscribeOptions,

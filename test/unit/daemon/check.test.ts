@@ -1,13 +1,13 @@
 // Tests `ota-node check`, which queries all peers for new statements.
 import test from 'brittle'
-import type { Clock } from '../../../lib/base/ports.ts'
-import { Pool } from '../../../lib/evidence/pool.ts'
+import type { Clock } from '../../../lib/core/base/ports.ts'
+import { Pool } from '../../../lib/core/evidence/pool.ts'
 import { checkForUpdates } from '../../../lib/daemon/control/check-for-updates.ts'
-import type { PeerView } from '../../../lib/gossip/options.ts'
-import type { StatusView } from '../../../lib/node/status/views.ts'
-import type { Statement } from '../../../lib/records/authority/statement.ts'
-import { toZ32 } from '../../../lib/trust/z32.ts'
-import { authorityDigest } from '../../../lib/trust/queries/state-digest.ts'
+import type { PeerView } from '../../../lib/net/gossip/options.ts'
+import type { StatusView } from '../../../lib/daemon/node/status/views.ts'
+import type { Statement } from '../../../lib/core/records/authority/statement.ts'
+import { toZ32 } from '../../../lib/core/trust/z32.ts'
+import { authorityDigest } from '../../../lib/core/trust/queries/state-digest.ts'
 import { nodeOf } from '../../support/authority.ts'
 import {
   foundNetwork,

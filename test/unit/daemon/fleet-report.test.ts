@@ -1,13 +1,13 @@
 // What a node says about itself, in `status` and to the fleet.
 import test, { type TestContext } from 'brittle'
 import * as v from 'valibot'
-import { HOUR, MINUTE, SECOND } from '../../../lib/base/units.ts'
+import { HOUR, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import { formatStatus } from '../../../lib/cli/node/views/status.ts'
-import { schema } from '../../../lib/config/schema.ts'
+import { schema } from '../../../lib/host/config/schema.ts'
 import { buildFleetReport } from '../../../lib/daemon/status/fleet-report.ts'
 import { publicName } from '../../../lib/daemon/status/publish-status.ts'
-import { readPolicyFile } from '../../../lib/rollout/plan/read-policy-file.ts'
-import { toZ32 } from '../../../lib/trust/z32.ts'
+import { readPolicyFile } from '../../../lib/core/rollout/plan/read-policy-file.ts'
+import { toZ32 } from '../../../lib/core/trust/z32.ts'
 import { NodeHarness } from '../../support/node/node-harness.ts'
 import {
   foundNetwork,

@@ -1,8 +1,8 @@
 import { readFileSync, rmSync } from 'node:fs'
 import test from 'brittle'
-import { readConfig } from '../../../lib/config/read-config.ts'
+import { readConfig } from '../../../lib/host/config/read-config.ts'
 import { withInviteSettings } from '../../../lib/daemon/invite-settings.ts'
-import { addressesInInvite } from '../../../lib/replica/invite-addresses.ts'
+import { addressesInInvite } from '../../../lib/net/replica/invite-addresses.ts'
 import { InProcessSigners, useFastKeyDerivation } from '../../support/cli/in-process-cli.ts'
 
 useFastKeyDerivation()

@@ -1,9 +1,9 @@
 /** Tests the file of known peer addresses. */
 import test from 'brittle'
-import { alloc, fromText, toText } from '../../../lib/base/bytes.ts'
-import { OtaError } from '../../../lib/base/errors.ts'
-import type { Log } from '../../../lib/base/ports.ts'
-import { openPeerCache } from '../../../lib/replica/peer-cache.ts'
+import { alloc, fromText, toText } from '../../../lib/core/base/bytes.ts'
+import { OtaError } from '../../../lib/core/base/errors.ts'
+import type { Log } from '../../../lib/core/base/ports.ts'
+import { openPeerCache } from '../../../lib/net/replica/peer-cache.ts'
 import { MemoryDisk } from '../../support/memory-disk.ts'
 
 const path = 'daemon/peers'

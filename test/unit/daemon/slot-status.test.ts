@@ -1,11 +1,11 @@
 // Tests the reported state of a node's invite slot: waiting, held, doubled or refused.
 import test from 'brittle'
-import { Pool } from '../../../lib/evidence/pool.ts'
+import { Pool } from '../../../lib/core/evidence/pool.ts'
 import { inviteSlotStatus } from '../../../lib/daemon/status/invite-slot.ts'
-import type { TrustState } from '../../../lib/trust/state/trust-state.ts'
-import { emptyTrustState } from '../../../lib/trust/state/derive-state.ts'
-import { admit } from '../../../lib/trust/intake/admit.ts'
-import { toZ32 } from '../../../lib/trust/z32.ts'
+import type { TrustState } from '../../../lib/core/trust/state/trust-state.ts'
+import { emptyTrustState } from '../../../lib/core/trust/state/derive-state.ts'
+import { admit } from '../../../lib/core/trust/intake/admit.ts'
+import { toZ32 } from '../../../lib/core/trust/z32.ts'
 import {
   foundNetwork,
   makeMembership,

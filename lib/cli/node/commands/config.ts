@@ -1,18 +1,18 @@
 /** `ota-node config show` and `config check`. */
-import { withoutLogin } from '../../../records/mirror-location.ts'
-import { formatDuration } from '../../../base/quantities.ts'
+import { withoutLogin } from '../../../core/records/mirror-location.ts'
+import { formatDuration } from '../../../core/base/quantities.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { resolveConfigFile } from '../paths.ts'
-import { envFileWarnings } from '../../../config/env-file.ts'
-import { dropInWarnings, type ConfigError } from '../../../config/layers.ts'
+import { envFileWarnings } from '../../../host/config/env-file.ts'
+import { dropInWarnings, type ConfigError } from '../../../host/config/layers.ts'
 import {
   formatConfigError,
   validateConfig,
   originOf,
   readConfig
-} from '../../../config/read-config.ts'
-import type { NodeConfig } from '../../../config/schema.ts'
-import { windowText } from '../../../config/value-schemas.ts'
+} from '../../../host/config/read-config.ts'
+import type { NodeConfig } from '../../../host/config/schema.ts'
+import { windowText } from '../../../host/config/value-schemas.ts'
 
 export async function show(context: CommandContext): Promise<CommandResult> {
   const { file, named } = resolveConfigFile(context)

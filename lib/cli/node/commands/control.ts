@@ -1,8 +1,8 @@
 /** Commands that call the daemon over its control socket. */
-import { callDaemon } from '../../../control/client.ts'
+import { callDaemon } from '../../../net/control/client.ts'
 import type { OutputValue } from '../../shared/output.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
-import { escapeText } from '../../../base/format-text.ts'
+import { escapeText } from '../../../core/base/format-text.ts'
 import { describeAlarm } from '../views/alarms.ts'
 import { controlSocket } from '../paths.ts'
 import { formatPlainStatus } from '../views/plain-status.ts'

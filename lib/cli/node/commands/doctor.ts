@@ -1,7 +1,7 @@
 import { checkPackages } from '../../../daemon/doctor/package-checks.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
-import { escapeText } from '../../../base/format-text.ts'
-import type { Finding } from '../../../deploy/diagnostics/finding.ts'
+import { escapeText } from '../../../core/base/format-text.ts'
+import type { Finding } from '../../../host/deploy/diagnostics/finding.ts'
 
 /** `ota-node doctor`: prints the findings, and fails with `FAULTS_FOUND` if any check failed. */
 export async function run(context: CommandContext): Promise<CommandResult> {

@@ -1,17 +1,17 @@
 /** `ota-node import` and `export`. Both go through the daemon if one is running. */
 import { realpath, stat } from 'node:fs/promises'
 import { resolve } from 'node:path'
-import { isOtaError, OtaError } from '../../../base/errors.ts'
-import { HOUR } from '../../../base/units.ts'
-import { callDaemon } from '../../../control/client.ts'
+import { isOtaError, OtaError } from '../../../core/base/errors.ts'
+import { HOUR } from '../../../core/base/units.ts'
+import { callDaemon } from '../../../net/control/client.ts'
 import type { OutputValue } from '../../shared/output.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
-import { readConfig } from '../../../config/read-config.ts'
-import type { NodeConfig } from '../../../config/schema.ts'
+import { readConfig } from '../../../host/config/read-config.ts'
+import type { NodeConfig } from '../../../host/config/schema.ts'
 import { resolveConfigFile, controlSocket, resolveHome } from '../paths.ts'
-import type { ExportSummary } from '../../../offline/export-bundle.ts'
-import type { ImportSummary } from '../../../offline/import-bundle.ts'
-import type { MirrorSummary } from '../../../offline/export-mirror.ts'
+import type { ExportSummary } from '../../../net/offline/export-bundle.ts'
+import type { ImportSummary } from '../../../net/offline/import-bundle.ts'
+import type { MirrorSummary } from '../../../net/offline/export-mirror.ts'
 import { resolveBundleOutput } from '../../shared/bundle-path.ts'
 
 /** Generous, because a bundle can be several gigabytes. */
@@ -31,7 +31,7 @@ export async function importFile(context: CommandContext): Promise<CommandResult
     async () => {
       isOffline = true
       const { withLockedHome } = await import('../../../daemon/bundles/without-daemon.ts')
-      const { importBundle } = await import('../../../offline/import-bundle.ts')
+      const { importBundle } = await import('../../../net/offline/import-bundle.ts')
       const { platform } = await import('../../../daemon/bundles/home-storage.ts')
       return await withLockedHome(resolveHome(context), config, async (storage) => {
         const options = { file, platform: all ? null : platform, signal: context.signal }
@@ -39,7 +39,7 @@ export async function importFile(context: CommandContext): Promise<CommandResult
       })
     }
   )
-  const { formatRejections } = await import('../../../offline/import-bundle.ts')
+  const { formatRejections } = await import('../../../net/offline/import-bundle.ts')
   for (const line of formatRejections(view)) out.note(line)
   const data = view as unknown as OutputValue // The view is plain JSON.
   out.result('import', data, view.message)
@@ -58,8 +58,8 @@ async function dryRunImport(
   config: NodeConfig
 ): Promise<CommandResult> {
   const { realDisk } = await import('../../../host/system/disk.ts')
-  const { readBundle } = await import('../../../feed/bundle/read.ts')
-  const { parseJoin } = await import('../../../trust/join-string.ts')
+  const { readBundle } = await import('../../../net/feed/bundle/read.ts')
+  const { parseJoin } = await import('../../../core/trust/join-string.ts')
   const network = config.network === null ? null : parseJoin(config.network).network
   const bundle = await readBundle(realDisk(), file, { network })
   const data = {
@@ -91,14 +91,14 @@ export async function exportFile(context: CommandContext): Promise<CommandResult
     async () => {
       const { withLockedHome } = await import('../../../daemon/bundles/without-daemon.ts')
       const { exportBundle, selectExportRelease } =
-        await import('../../../offline/export-bundle.ts')
+        await import('../../../net/offline/export-bundle.ts')
       const { platform } = await import('../../../daemon/bundles/home-storage.ts')
       const { channel } = config
       return await withLockedHome(resolveHome(context), config, async (storage) => {
         const selected = selectExportRelease(storage.authority.trustState, release)
         if (mirror !== null) {
           const { exportMirror, selectMirrorReleases } =
-            await import('../../../offline/export-mirror.ts')
+            await import('../../../net/offline/export-mirror.ts')
           const { trustState } = storage.authority
           const all = selectMirrorReleases(trustState, { folder: file, release: selected, channel })
           return await exportMirror(storage, { ...all, signal: context.signal })

@@ -1,12 +1,12 @@
 /** Read-only commands: `quarantine ls`, `versions`, `history` and `metrics`. */
 import { join } from 'node:path'
-import { isOtaError, OtaError } from '../../../base/errors.ts'
-import { callDaemon } from '../../../control/client.ts'
+import { isOtaError, OtaError } from '../../../core/base/errors.ts'
+import { callDaemon } from '../../../net/control/client.ts'
 import { realDisk } from '../../../host/system/disk.ts'
-import { readShadowReports } from '../../../deploy/shadow/report.ts'
+import { readShadowReports } from '../../../host/deploy/shadow/report.ts'
 import type { OutputValue } from '../../shared/output.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
-import { escapeText, formatTable } from '../../../base/format-text.ts'
+import { escapeText, formatTable } from '../../../core/base/format-text.ts'
 import { formatTime } from '../../../host/system/date-time.ts'
 import { formatFleet } from '../views/fleet-versions.ts'
 import type { FleetView } from '../../../daemon/status/fleet-versions.ts'
@@ -14,7 +14,7 @@ import { parseHistory } from '../views/history.ts'
 import { controlSocket, resolveHome } from '../paths.ts'
 import { formatMetrics } from '../views/metrics.ts'
 import type { NodeStatus } from '../../../daemon/status/node-status.ts'
-import { describeFailureReason } from '../../../cutover/failure-descriptions.ts'
+import { describeFailureReason } from '../../../core/cutover/failure-descriptions.ts'
 
 async function fetchStatus(context: CommandContext): Promise<NodeStatus> {
   const view = await callDaemon(await controlSocket(context), { method: 'GET', path: '/status' })
@@ -74,9 +74,9 @@ export async function history(context: CommandContext): Promise<CommandResult> {
 
 /** Returns a lookup from release id to label, which gives "" for unknown releases. */
 async function loadLabels(home: string): Promise<(release: string | null) => string> {
-  const { readHomeAuthority } = await import('../../../offline/read-trust-state.ts')
-  const { fromZ32 } = await import('../../../trust/z32.ts')
-  const { findHeldRelease } = await import('../../../trust/state/derive-state.ts')
+  const { readHomeAuthority } = await import('../../../net/offline/read-trust-state.ts')
+  const { fromZ32 } = await import('../../../core/trust/z32.ts')
+  const { findHeldRelease } = await import('../../../core/trust/state/derive-state.ts')
   const trustState = await readHomeAuthority(realDisk(), home).then(
     (authority) => authority?.trustState ?? null,
     (error: unknown) => {

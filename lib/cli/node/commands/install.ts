@@ -1,10 +1,10 @@
 import { basename, join, resolve } from 'node:path'
-import { OtaError } from '../../../base/errors.ts'
-import type { Disk } from '../../../base/ports.ts'
+import { OtaError } from '../../../core/base/errors.ts'
+import type { Disk } from '../../../core/base/ports.ts'
 import type { UnitFile, UnitOptions } from '../../../daemon/systemd/unit-files.ts'
 import { option, toggle } from '../../shared/flag-spec.ts'
 import type { Command, CommandContext, CommandResult } from '../../shared/program.ts'
-import type { NodeConfig } from '../../../config/schema.ts'
+import type { NodeConfig } from '../../../host/config/schema.ts'
 import { resolveConfigFile, resolveHome } from '../paths.ts'
 
 const nameFlag = option('NAME', "the name of the service; default the home's folder name")
@@ -119,7 +119,7 @@ async function uninstall(context: CommandContext): Promise<CommandResult> {
 
 /** Validates the configuration, to avoid installing a service that exits immediately. */
 async function requireValidConfig(context: CommandContext): Promise<NodeConfig> {
-  const { formatConfigError, validateConfig } = await import('../../../config/read-config.ts')
+  const { formatConfigError, validateConfig } = await import('../../../host/config/read-config.ts')
   const { file, named } = resolveConfigFile(context)
   const { loaded, errors } = await validateConfig({ file, named, env: {}, flags: {} })
   if (loaded === null) {

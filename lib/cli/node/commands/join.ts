@@ -1,17 +1,17 @@
 /** `ota-node join`: writes a home's initial configuration from a join string or an invite. */
 import { resolve } from 'node:path'
-import { equal, fromText } from '../../../base/bytes.ts'
-import { OtaError } from '../../../base/errors.ts'
+import { equal, fromText } from '../../../core/base/bytes.ts'
+import { OtaError } from '../../../core/base/errors.ts'
 import { createHome } from '../../../host/sandbox/privileges/home-access.ts'
-import { checkInvite } from '../../../trust/invites.ts'
-import { formatJoin, parseJoin, type Join } from '../../../trust/join-string.ts'
-import { toShortZ32 } from '../../../trust/z32.ts'
+import { checkInvite } from '../../../core/trust/invites.ts'
+import { formatJoin, parseJoin, type Join } from '../../../core/trust/join-string.ts'
+import { toShortZ32 } from '../../../core/trust/z32.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
-import type { NodeConfig } from '../../../config/schema.ts'
+import type { NodeConfig } from '../../../host/config/schema.ts'
 import { checkHomeAccepts, readJoinRequest, type JoinRequest } from '../join-request.ts'
 import { resolveConfigFile, resolveHome } from '../paths.ts'
 import { realDisk } from '../../../host/system/disk.ts'
-import { readConfig } from '../../../config/read-config.ts'
+import { readConfig } from '../../../host/config/read-config.ts'
 
 export async function run(context: CommandContext): Promise<CommandResult> {
   const disk = realDisk()

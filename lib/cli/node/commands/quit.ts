@@ -1,7 +1,7 @@
 /** `ota-node quit`, which must not be undone by systemd. */
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { OtaError } from '../../../base/errors.ts'
+import { OtaError } from '../../../core/base/errors.ts'
 import { installedServices } from '../../../daemon/systemd/installed-services.ts'
 import { systemctl, unitsOf } from '../../../daemon/systemd/service-manager.ts'
 import { runningPid } from '../../../host/launcher/pid-files.ts'

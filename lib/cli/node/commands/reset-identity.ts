@@ -1,14 +1,14 @@
 /** `ota-node reset-identity`. */
 import { statSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { OtaError } from '../../../base/errors.ts'
-import { readConfig } from '../../../config/read-config.ts'
+import { OtaError } from '../../../core/base/errors.ts'
+import { readConfig } from '../../../host/config/read-config.ts'
 import { resetIdentity } from '../../../daemon/identity/reset-identity.ts'
 import { saveInviteAddresses } from '../../../daemon/invite-settings.ts'
 import { realClock } from '../../../host/system/clock.ts'
 import { realDisk } from '../../../host/system/disk.ts'
 import { realRandom } from '../../../host/system/random.ts'
-import { readInvite } from '../../../publish/read-invite.ts'
+import { readInvite } from '../../../core/trust/read-invite.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { resolveConfigFile, resolveHome } from '../paths.ts'
 

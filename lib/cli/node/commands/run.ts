@@ -3,25 +3,25 @@ import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
-import { EXIT } from '../../../base/error-codes.ts'
-import { isOtaError, OtaError } from '../../../base/errors.ts'
-import type { Log } from '../../../base/ports.ts'
+import { EXIT } from '../../../core/base/error-codes.ts'
+import { isOtaError, OtaError } from '../../../core/base/errors.ts'
+import type { Log } from '../../../core/base/ports.ts'
 import { withoutFlags } from '../../shared/command-hints.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
-import { hasSelfUpdate } from '../../../config/self-update.ts'
+import { hasSelfUpdate } from '../../../host/config/self-update.ts'
 import {
   formatConfigError,
   requireValid,
   validateConfig,
   type ConfigInputs,
   type LoadedConfig
-} from '../../../config/read-config.ts'
-import { VERSION } from '../../../base/package-version.ts'
+} from '../../../host/config/read-config.ts'
+import { VERSION } from '../../../core/base/package-version.ts'
 import { resolveConfigFile, resolveHome } from '../paths.ts'
 import { createLog, logsToJournal } from '../node-log.ts'
 import { flagsToLayer } from '../flag-settings.ts'
-import { dropInWarnings } from '../../../config/layers.ts'
-import type { NodeConfig } from '../../../config/schema.ts'
+import { dropInWarnings } from '../../../host/config/layers.ts'
+import type { NodeConfig } from '../../../host/config/schema.ts'
 import type { LaunchConfig } from '../../../host/launcher/types.ts'
 
 const envFilePollMs = 500

@@ -1,24 +1,27 @@
 import { resolve } from 'node:path'
-import { OtaError } from '../../../base/errors.ts'
-import type { Disk } from '../../../base/ports.ts'
-import { formatSize } from '../../../base/units.ts'
-import type { TrustState } from '../../../trust/state/trust-state.ts'
-import { emptyTrustState } from '../../../trust/state/derive-state.ts'
-import { formatJoin, parseJoin } from '../../../trust/join-string.ts'
+import { OtaError } from '../../../core/base/errors.ts'
+import type { Disk } from '../../../core/base/ports.ts'
+import { formatSize } from '../../../core/base/units.ts'
+import type { TrustState } from '../../../core/trust/state/trust-state.ts'
+import { emptyTrustState } from '../../../core/trust/state/derive-state.ts'
+import { formatJoin, parseJoin } from '../../../core/trust/join-string.ts'
 import type { Output, OutputValue } from '../../shared/output.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
-import { pluralize, escapeText, formatTable } from '../../../base/format-text.ts'
+import { pluralize, escapeText, formatTable } from '../../../core/base/format-text.ts'
 import { formatTime } from '../../../host/system/date-time.ts'
 import { resolveHome } from '../paths.ts'
-import { readHomeAuthority } from '../../../offline/read-trust-state.ts'
+import { readHomeAuthority } from '../../../net/offline/read-trust-state.ts'
 import {
   findIncludedArtifacts,
   type IncludedArtifact
-} from '../../../offline/verify/included-artifacts.ts'
-import { verifyRecords, type VerificationReport } from '../../../offline/verify/verify-records.ts'
-import { readRecords } from '../../../offline/verify/read-records.ts'
-import type { VerificationRow } from '../../../offline/verify/result-row.ts'
-import { isVersionFolder, verifyVersionFolder } from '../../../offline/verify/version-folder.ts'
+} from '../../../net/offline/verify/included-artifacts.ts'
+import {
+  verifyRecords,
+  type VerificationReport
+} from '../../../net/offline/verify/verify-records.ts'
+import { readRecords } from '../../../net/offline/verify/read-records.ts'
+import type { VerificationRow } from '../../../net/offline/verify/result-row.ts'
+import { isVersionFolder, verifyVersionFolder } from '../../../net/offline/verify/version-folder.ts'
 
 /**
  * `ota-node verify`: verifies files offline and writes nothing. Fails with the code of the first

@@ -1,5 +1,5 @@
 import { option, toggle, type FlagTable } from '../../shared/flag-spec.ts'
-import { OtaError } from '../../../base/errors.ts'
+import { OtaError } from '../../../core/base/errors.ts'
 import type { Command, CommandContext, CommandResult } from '../../shared/program.ts'
 import { parseDateTime } from '../../../host/system/date-time.ts'
 import { inspectCommands } from './inspect.ts'

@@ -1,7 +1,7 @@
 /** Decides which service a `setup` command is about. */
 import { createHash } from 'node:crypto'
 import { basename, extname, join } from 'node:path'
-import { OtaError } from '../../../base/errors.ts'
+import { OtaError } from '../../../core/base/errors.ts'
 import type { InstalledService } from '../../../daemon/systemd/installed-services.ts'
 import { serviceName } from '../../../daemon/systemd/unit-files.ts'
 

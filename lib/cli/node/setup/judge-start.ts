@@ -1,10 +1,10 @@
 /** Decides from a node's status whether `setup` is finished. */
-import type { Code } from '../../../base/error-codes.ts'
-import { escapeText } from '../../../base/format-text.ts'
-import { SECOND } from '../../../base/units.ts'
+import type { Code } from '../../../core/base/error-codes.ts'
+import { escapeText } from '../../../core/base/format-text.ts'
+import { SECOND } from '../../../core/base/units.ts'
 import { isServing } from '../../../daemon/status/app-state.ts'
 import type { NodeStatus } from '../../../daemon/status/node-status.ts'
-import type { WhyView } from '../../../node/status/views.ts'
+import type { WhyView } from '../../../daemon/node/status/views.ts'
 import { describeAlarm } from '../views/alarms.ts'
 
 /** The state of a starting node. It becomes the result once it has lasted for `finalAfterMs`. */

@@ -1,6 +1,6 @@
 /** Moves a new node to another slot while `setup` still has the invite. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { MINUTE } from '../../../base/units.ts'
+import { MINUTE } from '../../../core/base/units.ts'
 import { readMembership } from '../../../daemon/identity/key-backup.ts'
 import { resetIdentity } from '../../../daemon/identity/reset-identity.ts'
 import type { SlotView } from '../../../daemon/status/invite-slot.ts'

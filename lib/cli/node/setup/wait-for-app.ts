@@ -1,8 +1,8 @@
 /** Follows a started service until its app serves, or the reason why it does not is known. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { isOtaError, OtaError } from '../../../base/errors.ts'
-import { MINUTE } from '../../../base/units.ts'
-import { callDaemon } from '../../../control/client.ts'
+import { isOtaError, OtaError } from '../../../core/base/errors.ts'
+import { MINUTE } from '../../../core/base/units.ts'
+import { callDaemon } from '../../../net/control/client.ts'
 import { checkDht } from '../../../daemon/doctor/dht-check.ts'
 import { printable } from '../../../daemon/status/failure-details.ts'
 import type { NodeStatus } from '../../../daemon/status/node-status.ts'

@@ -1,4 +1,4 @@
-import type { Code } from '../../../base/error-codes.ts'
+import type { Code } from '../../../core/base/error-codes.ts'
 
 /** The meaning and remedy of each alarm code, as shown by `status`. */
 const descriptions: Partial<Readonly<Record<Code, string>>> = {

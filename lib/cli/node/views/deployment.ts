@@ -1,7 +1,7 @@
 import type { EnforcedLimit, LimitsView } from '../../../host/sandbox/privileges/limits.ts'
-import { showParam } from '../../../records/ota-json/params.ts'
-import { formatSize } from '../../../base/units.ts'
-import { escapeText } from '../../../base/format-text.ts'
+import { showParam } from '../../../core/records/ota-json/params.ts'
+import { formatSize } from '../../../core/base/units.ts'
+import { escapeText } from '../../../core/base/format-text.ts'
 import type { DeploymentView } from '../../../daemon/status/deployment.ts'
 import type { ParamsChange, ActiveParams } from '../../../daemon/status/app-params.ts'
 

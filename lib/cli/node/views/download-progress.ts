@@ -1,7 +1,7 @@
-import { SECOND, formatSize } from '../../../base/units.ts'
-import type { FetchView } from '../../../node/status/views.ts'
-import { pluralize, escapeText } from '../../../base/format-text.ts'
-import { formatDuration } from '../../../base/quantities.ts'
+import { SECOND, formatSize } from '../../../core/base/units.ts'
+import type { FetchView } from '../../../daemon/node/status/views.ts'
+import { pluralize, escapeText } from '../../../core/base/format-text.ts'
+import { formatDuration } from '../../../core/base/quantities.ts'
 
 /** Formats progress as `4.5 MB of 12.3 MB by patch, 1.2 MB/s from 3 peers, 7 s left`. */
 export function formatDownloadProgress(view: FetchView): string {

@@ -1,7 +1,7 @@
-import type { EraView } from '../../../node/status/views.ts'
-import { pluralize, escapeText } from '../../../base/format-text.ts'
+import type { EraView } from '../../../daemon/node/status/views.ts'
+import { pluralize, escapeText } from '../../../core/base/format-text.ts'
 import { formatTime } from '../../../host/system/date-time.ts'
-import { formatAge, formatDuration, formatShare } from '../../../base/quantities.ts'
+import { formatAge, formatDuration, formatShare } from '../../../core/base/quantities.ts'
 
 /** Formats an era for `status`: its phase, and local and fleet support. */
 export function formatEra(view: EraView, nowMs: number): string {

@@ -1,4 +1,4 @@
-import type { Failure } from '../../../deploy/diagnostics/failure-store.ts'
+import type { Failure } from '../../../host/deploy/diagnostics/failure-store.ts'
 import { formatTime } from '../../../host/system/date-time.ts'
 import { detailLines, printable } from '../../../daemon/status/failure-details.ts'
 

@@ -1,6 +1,6 @@
-import type { Share } from '../../../evidence/census/fleet-summary.ts'
-import { pluralize, escapeText, formatTable } from '../../../base/format-text.ts'
-import { formatAge } from '../../../base/quantities.ts'
+import type { Share } from '../../../core/evidence/census/fleet-summary.ts'
+import { pluralize, escapeText, formatTable } from '../../../core/base/format-text.ts'
+import { formatAge } from '../../../core/base/quantities.ts'
 import type { FleetView, LabelledShare } from '../../../daemon/status/fleet-versions.ts'
 
 /** Formats the output of `ota-node versions`. */

@@ -1,12 +1,12 @@
 /** Turns journal lines into the entries of `ota-node history`. */
-import { unreachable } from '../../../base/assert.ts'
-import type { Bytes } from '../../../base/bytes.ts'
-import type { Code } from '../../../base/error-codes.ts'
-import { EDGES } from '../../../cutover/edges/edge-numbers.ts'
-import { shadowOutcome, type ShadowReport } from '../../../deploy/shadow/report.ts'
-import type { JournalLine } from '../../../records/journal-line.ts'
-import { decodeJournal } from '../../../records/journal.ts'
-import { describeFailureReason } from '../../../cutover/failure-descriptions.ts'
+import { unreachable } from '../../../core/base/assert.ts'
+import type { Bytes } from '../../../core/base/bytes.ts'
+import type { Code } from '../../../core/base/error-codes.ts'
+import { EDGES } from '../../../core/cutover/edges/edge-numbers.ts'
+import { shadowOutcome, type ShadowReport } from '../../../host/deploy/shadow/report.ts'
+import type { JournalLine } from '../../../core/records/journal-line.ts'
+import { decodeJournal } from '../../../core/records/journal.ts'
+import { describeFailureReason } from '../../../core/cutover/failure-descriptions.ts'
 
 export interface HistoryEntry {
   readonly atMs: number

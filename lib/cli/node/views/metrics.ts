@@ -5,7 +5,7 @@ import {
   sample,
   type Labels,
   type Metric
-} from '../../../base/prometheus.ts'
+} from '../../../core/base/prometheus.ts'
 import type { NodeStatus } from '../../../daemon/status/node-status.ts'
 import {
   latencyBoundMs,
@@ -13,7 +13,7 @@ import {
   type AppMeasurement,
   type Measurements,
   type RequestCounts
-} from '../../../records/measurement.ts'
+} from '../../../core/records/measurement.ts'
 
 /** Formats a status as Prometheus text (0.0.4). Metric names and labels are a stable API. */
 export function formatMetrics(status: NodeStatus): string {

@@ -1,4 +1,4 @@
-import { pluralize, escapeText } from '../../../base/format-text.ts'
+import { pluralize, escapeText } from '../../../core/base/format-text.ts'
 import { formatTime } from '../../../host/system/date-time.ts'
 import type { BehindView } from '../../../daemon/status/newer-release.ts'
 

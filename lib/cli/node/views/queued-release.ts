@@ -1,5 +1,5 @@
-import type { QueuedView } from '../../../node/status/views.ts'
-import { escapeText } from '../../../base/format-text.ts'
+import type { QueuedView } from '../../../daemon/node/status/views.ts'
+import { escapeText } from '../../../core/base/format-text.ts'
 
 /** Formats a release that is waiting for another rollout to finish. */
 export function formatQueuedRelease({ release, label, text, behind }: QueuedView): string {

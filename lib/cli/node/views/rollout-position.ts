@@ -1,12 +1,12 @@
 /** Verifies and formats a node's position in the rollout order, for `why --long`. */
-import { concat, equal, fromHex, toHex } from '../../../base/bytes.ts'
-import { isOtaError } from '../../../base/errors.ts'
-import { drawPosition } from '../../../evidence/draws.ts'
-import type { DrawView, PositionView, WhyView } from '../../../node/status/views.ts'
-import { checkProof, deriveSeed } from '../../../trust/draw.ts'
-import { fromZ32 } from '../../../trust/z32.ts'
-import { escapeText } from '../../../base/format-text.ts'
-import { formatShare } from '../../../base/quantities.ts'
+import { concat, equal, fromHex, toHex } from '../../../core/base/bytes.ts'
+import { isOtaError } from '../../../core/base/errors.ts'
+import { drawPosition } from '../../../core/evidence/draws.ts'
+import type { DrawView, PositionView, WhyView } from '../../../daemon/node/status/views.ts'
+import { checkProof, deriveSeed } from '../../../core/trust/draw.ts'
+import { fromZ32 } from '../../../core/trust/z32.ts'
+import { escapeText } from '../../../core/base/format-text.ts'
+import { formatShare } from '../../../core/base/quantities.ts'
 
 /** The result of recomputing a position from the daemon's response alone. */
 export interface PositionCheck {

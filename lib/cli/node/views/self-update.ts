@@ -1,5 +1,5 @@
-import type { ReleaseView } from '../../../node/status/views.ts'
-import { escapeText } from '../../../base/format-text.ts'
+import type { ReleaseView } from '../../../daemon/node/status/views.ts'
+import { escapeText } from '../../../core/base/format-text.ts'
 import type { SelfUpdateView } from '../../../daemon/self-update/status.ts'
 
 /** Formats the self-update rows of `status`. */

@@ -1,13 +1,9 @@
-import { DAY } from '../../../base/units.ts'
-import type {
-  ApprovalsView,
-  ReleaseView,
-  StatusView,
-  UndoView
-} from '../../../node/status/views.ts'
-import { pluralize, escapeText, formatTable } from '../../../base/format-text.ts'
+import { DAY } from '../../../core/base/units.ts'
+import type { ApprovalsView } from '../../../core/rollout/approval/summary.ts'
+import type { ReleaseView, StatusView, UndoView } from '../../../daemon/node/status/views.ts'
+import { pluralize, escapeText, formatTable } from '../../../core/base/format-text.ts'
 import { formatTime } from '../../../host/system/date-time.ts'
-import { formatDuration } from '../../../base/quantities.ts'
+import { formatDuration } from '../../../core/base/quantities.ts'
 import { successText } from '../../shared/success-text.ts'
 import { failureRows } from './failures.ts'
 import { formatDownloadProgress } from './download-progress.ts'
@@ -19,8 +15,8 @@ import { deploymentRows } from './deployment.ts'
 import { selfUpdateRows } from './self-update.ts'
 import type { NodeStatus } from '../../../daemon/status/node-status.ts'
 import type { SlotView } from '../../../daemon/status/invite-slot.ts'
-import { describeFailureReason } from '../../../cutover/failure-descriptions.ts'
-import { expiryWarning } from '../../../trust/queries/expiry.ts'
+import { describeFailureReason } from '../../../core/cutover/failure-descriptions.ts'
+import { expiryWarning } from '../../../core/trust/queries/expiry.ts'
 
 /** Formats the output of `ota-node status --long`, one fact per line. */
 export function formatStatus(view: NodeStatus, nowMs: number): readonly string[] {

@@ -1,8 +1,8 @@
-import type { Facts } from '../../../base/errors.ts'
-import type { Log } from '../../../base/ports.ts'
-import { shadowOutcome } from '../../../deploy/shadow/report.ts'
+import type { Facts } from '../../../core/base/errors.ts'
+import type { Log } from '../../../core/base/ports.ts'
+import { shadowOutcome } from '../../../host/deploy/shadow/report.ts'
 import type { OutputStream } from '../../shared/output.ts'
-import { escapeText } from '../../../base/format-text.ts'
+import { escapeText } from '../../../core/base/format-text.ts'
 import { describeEdge } from './history.ts'
 
 /** Formatters for the readable events. Other events appear only in the JSON log. */

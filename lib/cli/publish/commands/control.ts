@@ -1,29 +1,29 @@
 /** The `pause`, `abort`, `widen` and `resume` commands. */
-import { fromText, type Bytes } from '../../../base/bytes.ts'
-import { OtaError } from '../../../base/errors.ts'
-import type { KnownRelease } from '../../../trust/state/known-statement.ts'
-import { fromZ32 } from '../../../trust/z32.ts'
-import type { PublisherContext } from '../../../publish/context.ts'
+import { fromText, type Bytes } from '../../../core/base/bytes.ts'
+import { OtaError } from '../../../core/base/errors.ts'
+import type { KnownRelease } from '../../../core/trust/state/known-statement.ts'
+import { fromZ32 } from '../../../core/trust/z32.ts'
+import type { PublisherContext } from '../../../publisher/context.ts'
 import {
   draftControl,
   activeBlockers,
   type ControlOptions,
   type ReleaseBlocker
-} from '../../../publish/drafts/control.ts'
-import { requireRelease } from '../../../publish/drafts/release.ts'
-import { highestSigned } from '../../../publish/keys/signing-journal.ts'
-import { draftName, encodeDraftRequest } from '../../../publish/drafts/request.ts'
-import type { Authority } from '../../../authority/authority.ts'
+} from '../../../publisher/drafts/control.ts'
+import { requireRelease } from '../../../publisher/drafts/release.ts'
+import { highestSigned } from '../../../publisher/keys/signing-journal.ts'
+import { draftName, encodeDraftRequest } from '../../../publisher/drafts/request.ts'
+import type { Authority } from '../../../core/authority/authority.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
-import { escapeText } from '../../../base/format-text.ts'
-import { findByIdPrefix } from '../../../trust/find-by-id-prefix.ts'
-import { formatDuration } from '../../../base/quantities.ts'
-import { requireAuthority, resolveRelease } from '../../../publish/trust-store.ts'
+import { escapeText } from '../../../core/base/format-text.ts'
+import { findByIdPrefix } from '../../../core/trust/find-by-id-prefix.ts'
+import { formatDuration } from '../../../core/base/quantities.ts'
+import { requireAuthority, resolveRelease } from '../../../publisher/trust-store.ts'
 import { createPublisherContext, writeLine } from '../io.ts'
 import { publishDraft } from '../publish-draft.ts'
-import { releaseName } from '../../../publish/release/select.ts'
-import { parseFloor } from '../../../publish/operations/propose.ts'
-import { normalizeNote } from '../../../base/user-text.ts'
+import { releaseName } from '../../../publisher/release/select.ts'
+import { parseFloor } from '../../../publisher/operations/propose.ts'
+import { normalizeNote } from '../../../core/base/user-text.ts'
 
 /** Maximum number of stages in a plan. */
 const STAGES_MAX = 64
@@ -136,7 +136,7 @@ async function loadBlockers(
   authority: Authority,
   release: KnownRelease
 ): Promise<readonly ReleaseBlocker[]> {
-  const { releaseObjections } = await import('../../../publish/network/evidence-sync.ts')
+  const { releaseObjections } = await import('../../../publisher/network/evidence-sync.ts')
   const { loadEvidence } = await import('../query-evidence.ts')
   const pool = await loadEvidence(context, publisher, authority)
   const objections = releaseObjections(pool, release, publisher.clock.wallMs())

@@ -1,26 +1,26 @@
-import { OtaError } from '../../../base/errors.ts'
-import { MINUTE } from '../../../base/units.ts'
-import type { PublisherContext } from '../../../publish/context.ts'
+import { OtaError } from '../../../core/base/errors.ts'
+import { MINUTE } from '../../../core/base/units.ts'
+import type { PublisherContext } from '../../../publisher/context.ts'
 import {
   draftAnnounce,
   draftCancel,
   draftDate,
   defaultEraTerms
-} from '../../../publish/drafts/era.ts'
-import { highestSigned } from '../../../publish/keys/signing-journal.ts'
-import { draftName, encodeDraftRequest, type Draft } from '../../../publish/drafts/request.ts'
-import type { Authority } from '../../../authority/authority.ts'
+} from '../../../publisher/drafts/era.ts'
+import { highestSigned } from '../../../publisher/keys/signing-journal.ts'
+import { draftName, encodeDraftRequest, type Draft } from '../../../publisher/drafts/request.ts'
+import type { Authority } from '../../../core/authority/authority.ts'
 import {
   collectEraReports,
   eraReadiness,
   type EraReports
-} from '../../../rollout/eras/fleet-support.ts'
-import { eraPlans, type EraDate } from '../../../rollout/eras/plans.ts'
+} from '../../../core/rollout/eras/fleet-support.ts'
+import { eraPlans, type EraDate } from '../../../core/rollout/eras/plans.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
-import { escapeText, formatTable } from '../../../base/format-text.ts'
-import { formatAge, parseDuration, parseShare } from '../../../base/quantities.ts'
+import { escapeText, formatTable } from '../../../core/base/format-text.ts'
+import { formatAge, parseDuration, parseShare } from '../../../core/base/quantities.ts'
 import { parseDateTime } from '../../../host/system/date-time.ts'
-import { requireAuthority } from '../../../publish/trust-store.ts'
+import { requireAuthority } from '../../../publisher/trust-store.ts'
 import { createPublisherContext, writeLine } from '../io.ts'
 import { publishDraft } from '../publish-draft.ts'
 import { eraData, eraRow } from '../review/era.ts'

@@ -1,23 +1,23 @@
-import { checkOutputPath } from '../../../offline/check-output-path.ts'
+import { checkOutputPath } from '../../../net/offline/check-output-path.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
-import { exportBundle, selectExportRelease } from '../../../offline/export-bundle.ts'
+import { exportBundle, selectExportRelease } from '../../../net/offline/export-bundle.ts'
 import { resolveBundleOutput } from '../../shared/bundle-path.ts'
-import { exportMirror } from '../../../offline/export-mirror.ts'
-import { OtaError } from '../../../base/errors.ts'
-import type { PublisherContext } from '../../../publish/context.ts'
-import type { KnownRelease } from '../../../trust/state/known-statement.ts'
-import { requireAuthority } from '../../../publish/trust-store.ts'
+import { exportMirror } from '../../../net/offline/export-mirror.ts'
+import { OtaError } from '../../../core/base/errors.ts'
+import type { PublisherContext } from '../../../publisher/context.ts'
+import type { KnownRelease } from '../../../core/trust/state/known-statement.ts'
+import { requireAuthority } from '../../../publisher/trust-store.ts'
 import { absolute, createPublisherContext } from '../io.ts'
-import { withPeer } from '../../../publish/network/with-peer.ts'
+import { withPeer } from '../../../publisher/network/with-peer.ts'
 import {
   tryBuildTree,
   buildPatches,
   isTreeAvailable,
   servedReleases
-} from '../../../publish/network/release-cores.ts'
-import { createExportDeps } from '../../../publish/network/export-deps.ts'
-import type { PublisherPeer } from '../../../publish/network/publisher-peer.ts'
-import { warnOfExpiry } from '../../../publish/trust-expiry.ts'
+} from '../../../publisher/network/release-cores.ts'
+import { createExportDeps } from '../../../publisher/network/export-deps.ts'
+import type { PublisherPeer } from '../../../publisher/network/publisher-peer.ts'
+import { warnOfExpiry } from '../../../publisher/trust-expiry.ts'
 
 /** `export`: writes statements and release data to a bundle or mirror, for nodes without peers. */
 export async function exportRelease(context: CommandContext): Promise<CommandResult> {

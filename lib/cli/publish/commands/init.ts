@@ -1,26 +1,26 @@
-import { OtaError } from '../../../base/errors.ts'
-import { DAY } from '../../../base/units.ts'
-import type { Card } from '../../../records/signer-exchange.ts'
-import type { PublisherContext } from '../../../publish/context.ts'
+import { OtaError } from '../../../core/base/errors.ts'
+import { DAY } from '../../../core/base/units.ts'
+import type { Card } from '../../../core/records/signer-exchange.ts'
+import type { PublisherContext } from '../../../publisher/context.ts'
 import {
   explainTrust,
   draftInitialTrust,
   trustWarnings,
   type Builder
-} from '../../../publish/drafts/initial-trust.ts'
-import { readCard } from '../../../publish/keys/card.ts'
+} from '../../../publisher/drafts/initial-trust.ts'
+import { readCard } from '../../../publisher/keys/card.ts'
 import {
   createKey,
   listKeys,
   unlockKey,
   wipeKey,
   type SigningKey
-} from '../../../publish/keys/key-store.ts'
-import { encodeDraftRequest, type Draft } from '../../../publish/drafts/request.ts'
-import { signDraft } from '../../../publish/sign.ts'
+} from '../../../publisher/keys/key-store.ts'
+import { encodeDraftRequest, type Draft } from '../../../publisher/drafts/request.ts'
+import { signDraft } from '../../../publisher/sign.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
-import { refuseOtherNetwork, requireAuthority } from '../../../publish/trust-store.ts'
-import { name as nameCodec } from '../../../records/codec/primitives.ts'
+import { refuseOtherNetwork, requireAuthority } from '../../../publisher/trust-store.ts'
+import { name as nameCodec } from '../../../core/records/codec/primitives.ts'
 import {
   checkText,
   createPublisherContext,
@@ -36,10 +36,10 @@ import {
   resolveSettings,
   saveSettings,
   settingsPath
-} from '../../../publish/network/settings.ts'
+} from '../../../publisher/network/settings.ts'
 import { readAddressFlags } from '../network-options.ts'
 import { issueInvites } from './invite.ts'
-import { externalReaderKey } from '../../../publish/keys/reader-key.ts'
+import { externalReaderKey } from '../../../publisher/keys/reader-key.ts'
 
 const MEMBERS_MAX = 64
 /** Flags that cannot be combined with `--solo`. */
@@ -130,7 +130,7 @@ async function initSolo(context: CommandContext): Promise<CommandResult> {
     out.note(`back up ${publisher.paths.keys} and the passphrase: nothing can replace this key`)
     if (invite !== null) await writeFirstInvite(context, publisher, key, invite)
     else if (flags.has('private')) {
-      const { writeKeyRecord } = await import('../../../publish/private/key-record.ts')
+      const { writeKeyRecord } = await import('../../../publisher/private/key-record.ts')
       await writeKeyRecord(publisher, await requireAuthority(publisher), key, {})
     }
     return result
@@ -214,7 +214,7 @@ async function newSoloKey(
   if (context.dryRun) throw new OtaError('USAGE', `--dry-run cannot create key "${label}"`)
   const passphrase = await newPassphrase(context, label)
   try {
-    const { feedKey } = await import('../../../feed/core-manager.ts')
+    const { feedKey } = await import('../../../net/feed/core-manager.ts')
     await createKey(publisher, {
       label,
       passphrase,

@@ -1,6 +1,6 @@
 import { extname } from 'node:path'
-import type { Bytes } from '../../../base/bytes.ts'
-import { currentTrust } from '../../../publish/drafts/control.ts'
+import type { Bytes } from '../../../core/base/bytes.ts'
+import { currentTrust } from '../../../publisher/drafts/control.ts'
 import {
   makeInvite,
   parseLabel,
@@ -8,26 +8,29 @@ import {
   refuseExisting,
   writeInvite,
   type InviteOptions
-} from '../../../publish/drafts/invite.ts'
-import { warnOfRecordSize } from '../../../publish/private/record-warnings.ts'
-import type { PublisherContext } from '../../../publish/context.ts'
-import { addressesOf, type InviteAddresses } from '../../../records/authority/invite-addresses.ts'
+} from '../../../publisher/drafts/invite.ts'
+import { warnOfRecordSize } from '../../../publisher/private/record-warnings.ts'
+import type { PublisherContext } from '../../../publisher/context.ts'
+import {
+  addressesOf,
+  type InviteAddresses
+} from '../../../core/records/authority/invite-addresses.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
-import { pluralize } from '../../../base/format-text.ts'
+import { pluralize } from '../../../core/base/format-text.ts'
 import { withEnrolKey, type EnrolKey } from '../enrol-key.ts'
 import { selectRoleKey } from '../signing-helpers.ts'
-import { requireAuthority } from '../../../publish/trust-store.ts'
+import { requireAuthority } from '../../../publisher/trust-store.ts'
 import { createPublisherContext, wroteMessage } from '../io.ts'
 import {
   addressesForInvite,
   resolveSettings,
   toNetworkOptions
-} from '../../../publish/network/settings.ts'
+} from '../../../publisher/network/settings.ts'
 import { readAddressFlags } from '../network-options.ts'
-import type { Authority } from '../../../authority/authority.ts'
-import { readSeederRecord } from '../../../publish/network/seeder-record.ts'
-import { isPrivateNetwork } from '../../../publish/private/usable-record.ts'
-import { decodeInviteFile } from '../../../records/signer-exchange.ts'
+import type { Authority } from '../../../core/authority/authority.ts'
+import { readSeederRecord } from '../../../publisher/network/seeder-record.ts'
+import { isPrivateNetwork } from '../../../publisher/private/usable-record.ts'
+import { decodeInviteFile } from '../../../core/records/signer-exchange.ts'
 
 /** `invite`: writes an invite signed by one enrol key. The file is a secret. */
 export async function invite(context: CommandContext): Promise<CommandResult> {
@@ -91,7 +94,7 @@ export async function issueInvites(
   }
   // The record comes first: without it the invite's nodes could not read any release.
   if (isPrivateNetwork(authority.trustState)) {
-    const { writeKeyRecord } = await import('../../../publish/private/key-record.ts')
+    const { writeKeyRecord } = await import('../../../publisher/private/key-record.ts')
     const added = [...files.values()].map((file) => decodeInviteFile(file))
     await writeKeyRecord(publisher, authority, key, { added, formerReaders })
     warnOfRecordSize(context, authority.trustState)

@@ -1,25 +1,25 @@
-import type { Bytes } from '../../../base/bytes.ts'
-import { OtaError } from '../../../base/errors.ts'
-import { SECOND } from '../../../base/units.ts'
-import type { Authority } from '../../../authority/authority.ts'
-import { sleep } from '../../../base/sleep.ts'
-import { formatJoin, parseJoin } from '../../../trust/join-string.ts'
-import type { PublisherContext } from '../../../publish/context.ts'
+import type { Bytes } from '../../../core/base/bytes.ts'
+import { OtaError } from '../../../core/base/errors.ts'
+import { SECOND } from '../../../core/base/units.ts'
+import type { Authority } from '../../../core/authority/authority.ts'
+import { sleep } from '../../../core/base/sleep.ts'
+import { formatJoin, parseJoin } from '../../../core/trust/join-string.ts'
+import type { PublisherContext } from '../../../publisher/context.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
-import { pluralize } from '../../../base/format-text.ts'
-import { parseSize } from '../../../base/quantities.ts'
+import { pluralize } from '../../../core/base/format-text.ts'
+import { parseSize } from '../../../core/base/quantities.ts'
 import {
   requireAuthority,
   openAuthorityFor,
   readJoin,
   writeJoin
-} from '../../../publish/trust-store.ts'
+} from '../../../publisher/trust-store.ts'
 import { createPublisherContext } from '../io.ts'
 import { readNetworkOptions, savePeerFlags } from '../network-options.ts'
-import { warnOfExpiry } from '../../../publish/trust-expiry.ts'
-import { syncHome } from '../../../publish/network/sync.ts'
+import { warnOfExpiry } from '../../../publisher/trust-expiry.ts'
+import { syncHome } from '../../../publisher/network/sync.ts'
 import { syncIfConfigured } from '../sync-option.ts'
-import { openSeeder, uploadBytesPerSecondMin } from '../../../publish/api/seeder.ts'
+import { openSeeder, uploadBytesPerSecondMin } from '../../../publisher/api/seeder.ts'
 
 /** How long `join` looks for a peer that has the trust. */
 const JOIN_MS = 10 * SECOND

@@ -1,7 +1,7 @@
 /** The `keys` commands. */
-import { OtaError } from '../../../base/errors.ts'
-import type { PublisherContext } from '../../../publish/context.ts'
-import type { KeyInfo } from '../../../publish/keys/key-codec.ts'
+import { OtaError } from '../../../core/base/errors.ts'
+import type { PublisherContext } from '../../../publisher/context.ts'
+import type { KeyInfo } from '../../../publisher/keys/key-codec.ts'
 import {
   createKey,
   exportKey,
@@ -9,15 +9,15 @@ import {
   listKeys,
   wipeKey,
   type NewKey
-} from '../../../publish/keys/key-store.ts'
-import { toLine } from '../../../publish/z32-file.ts'
+} from '../../../publisher/keys/key-store.ts'
+import { toLine } from '../../../core/trust/z32-file.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
-import { formatTable } from '../../../base/format-text.ts'
+import { formatTable } from '../../../core/base/format-text.ts'
 import { createPublisherContext, keyMemory, newPassphrase, writeLine, wroteMessage } from '../io.ts'
 import { externalSignerFor, readPublicKey } from '../open-key.ts'
-import { userFileBytesMax } from '../../../base/limits.ts'
-import { createCard } from '../../../publish/keys/card.ts'
-import { externalReaderKey } from '../../../publish/keys/reader-key.ts'
+import { userFileBytesMax } from '../../../core/base/limits.ts'
+import { createCard } from '../../../publisher/keys/card.ts'
+import { externalReaderKey } from '../../../publisher/keys/reader-key.ts'
 import { openRoleKey } from '../signing-helpers.ts'
 
 /**
@@ -34,7 +34,7 @@ export async function keysNew(context: CommandContext): Promise<CommandResult> {
   const memory = keyMemory(context)
   const external = await readExternalKey(context, publisher)
   if (context.dryRun) return { data: { label, card: path } }
-  const { feedKey } = await import('../../../feed/core-manager.ts')
+  const { feedKey } = await import('../../../net/feed/core-manager.ts')
   const passphrase = await newPassphrase(context, label)
   try {
     const request = { label, passphrase, memory, feedKeyOf: feedKey, external }

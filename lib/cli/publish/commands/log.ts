@@ -1,27 +1,27 @@
-import { unreachable } from '../../../base/assert.ts'
-import { OtaError } from '../../../base/errors.ts'
-import type { TrustState, HeldStatement } from '../../../trust/state/trust-state.ts'
-import type { ParsedStatement } from '../../../trust/state/known-statement.ts'
-import { refusals } from '../../../trust/queries/release-permission.ts'
+import { unreachable } from '../../../core/base/assert.ts'
+import { OtaError } from '../../../core/base/errors.ts'
+import type { TrustState, HeldStatement } from '../../../core/trust/state/trust-state.ts'
+import type { ParsedStatement } from '../../../core/trust/state/known-statement.ts'
+import { refusals } from '../../../core/trust/queries/release-permission.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
-import { pluralize, escapeText, formatTable } from '../../../base/format-text.ts'
-import { findByIdPrefix } from '../../../trust/find-by-id-prefix.ts'
+import { pluralize, escapeText, formatTable } from '../../../core/base/format-text.ts'
+import { findByIdPrefix } from '../../../core/trust/find-by-id-prefix.ts'
 import { formatTime } from '../../../host/system/date-time.ts'
-import type { Authority } from '../../../authority/authority.ts'
-import type { PublisherContext } from '../../../publish/context.ts'
-import { signerLabels } from '../../../publish/drafts/control.ts'
-import { draftFromStatement, encodeDraftRequest } from '../../../publish/drafts/request.ts'
-import { requireAuthority } from '../../../publish/trust-store.ts'
+import type { Authority } from '../../../core/authority/authority.ts'
+import type { PublisherContext } from '../../../publisher/context.ts'
+import { signerLabels } from '../../../publisher/drafts/control.ts'
+import { draftFromStatement, encodeDraftRequest } from '../../../publisher/drafts/request.ts'
+import { requireAuthority } from '../../../publisher/trust-store.ts'
 import { createPublisherContext, writeLine, wroteMessage } from '../io.ts'
 import { evidenceViews, type EvidenceView } from '../output/evidence.ts'
-import { keyPartOf } from '../../../trust/private/held-records.ts'
+import { keyPartOf } from '../../../core/trust/private/held-records.ts'
 
 /** Loads the evidence, which no other offline command needs. */
 async function storedEvidence(
   publisher: PublisherContext,
   authority: Authority
 ): Promise<readonly EvidenceView[]> {
-  const { loadStoredEvidence } = await import('../../../publish/stored-evidence.ts')
+  const { loadStoredEvidence } = await import('../../../publisher/stored-evidence.ts')
   const pool = await loadStoredEvidence(publisher, authority)
   return evidenceViews(authority.trustState, pool.kept(), publisher.clock.wallMs())
 }

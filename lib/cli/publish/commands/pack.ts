@@ -1,16 +1,16 @@
-import { assert } from '../../../base/assert.ts'
-import { OtaError } from '../../../base/errors.ts'
+import { assert } from '../../../core/base/assert.ts'
+import { OtaError } from '../../../core/base/errors.ts'
 import { checkPatchMemory } from '../../../host/workers/make-patches.ts'
-import { findLint, type Lint } from '../../../publish/size-lint.ts'
-import { encodePackFile } from '../../../publish/pack.ts'
-import { checkOutputPath } from '../../../offline/check-output-path.ts'
+import { findLint, type Lint } from '../../../publisher/size-lint.ts'
+import { encodePackFile } from '../../../publisher/pack.ts'
+import { checkOutputPath } from '../../../net/offline/check-output-path.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
-import { parseSize } from '../../../base/quantities.ts'
+import { parseSize } from '../../../core/base/quantities.ts'
 import { absolute, createPublisherContext, writeOutputFile, wroteMessage } from '../io.ts'
 import { resolveTrees } from '../input-trees.ts'
 import { lintText, packData, packLines } from '../output/pack.ts'
 import { noteExcluded, warnOfSecrets } from '../output/secret-warnings.ts'
-import { finishPack, scanFolder, type PatchSettings } from '../../../publish/operations/pack.ts'
+import { finishPack, scanFolder, type PatchSettings } from '../../../publisher/operations/pack.ts'
 
 /**
  * `pack`: computes a folder's digest, core keys and patches from earlier releases, and reports the

@@ -1,11 +1,11 @@
 /** `promote` and `rollback`: new releases with the files of published ones. */
-import { isFastPlan } from '../../../rollout/plan/presets.ts'
+import { isFastPlan } from '../../../core/rollout/plan/presets.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
-import type { KnownRelease } from '../../../trust/state/known-statement.ts'
-import { OtaError } from '../../../base/errors.ts'
-import type { OtaJson } from '../../../records/ota-json/types.ts'
-import type { PeerSession } from '../../../publish/network/peer-session.ts'
-import type { ReleaseContent } from '../../../publish/operations/propose.ts'
+import type { KnownRelease } from '../../../core/trust/state/known-statement.ts'
+import { OtaError } from '../../../core/base/errors.ts'
+import type { OtaJson } from '../../../core/records/ota-json/types.ts'
+import type { PeerSession } from '../../../publisher/network/peer-session.ts'
+import type { ReleaseContent } from '../../../publisher/operations/propose.ts'
 import {
   findObjection,
   releaseName,
@@ -13,24 +13,24 @@ import {
   selectRollback,
   type ReleaseHistory,
   fleetHistory
-} from '../../../publish/release/select.ts'
+} from '../../../publisher/release/select.ts'
 import {
   asPending,
   beginRelease,
   draftCandidate,
   publishRelease
 } from '../release/publish-release.ts'
-import { checkChannel, replacedOtaJson } from '../../../publish/release/channel-defaults.ts'
-import { countChannel } from '../../../publish/release/sync-fleet.ts'
-import { draftFromStatement } from '../../../publish/drafts/request.ts'
-import { publishedContent } from '../../../publish/release/published-trees.ts'
-import { stateIncompatibilities } from '../../../records/ota-json/state-compatibility.ts'
-import { formatAge } from '../../../base/quantities.ts'
-import { readFailure, recordFailures } from '../../../publish/guards/failed-releases.ts'
-import { refuseForeignBinary } from '../../../publish/guards/foreign-binary.ts'
-import { RolloutObserver } from '../../../publish/network/rollout-observer.ts'
-import { toHex } from '../../../base/bytes.ts'
-import { toShortZ32, toZ32 } from '../../../trust/z32.ts'
+import { checkChannel, replacedOtaJson } from '../../../publisher/release/channel-defaults.ts'
+import { countChannel } from '../../../publisher/release/sync-fleet.ts'
+import { draftFromStatement } from '../../../publisher/drafts/request.ts'
+import { publishedContent } from '../../../publisher/release/published-trees.ts'
+import { stateIncompatibilities } from '../../../core/records/ota-json/state-compatibility.ts'
+import { formatAge } from '../../../core/base/quantities.ts'
+import { readFailure, recordFailures } from '../../../publisher/guards/failed-releases.ts'
+import { refuseForeignBinary } from '../../../publisher/guards/foreign-binary.ts'
+import { RolloutObserver } from '../../../publisher/network/rollout-observer.ts'
+import { toHex } from '../../../core/base/bytes.ts'
+import { toShortZ32, toZ32 } from '../../../core/trust/z32.ts'
 
 export async function promote(context: CommandContext): Promise<CommandResult> {
   const { flags, args } = context

@@ -1,20 +1,20 @@
-import { OtaError } from '../../../base/errors.ts'
+import { OtaError } from '../../../core/base/errors.ts'
 import {
   formatParseError,
   decodeUserText,
   normalizeLine,
   normalizeNote
-} from '../../../base/user-text.ts'
-import type { PublisherContext } from '../../../publish/context.ts'
-import { precedingRollout, type Proposal } from '../../../publish/drafts/release.ts'
-import { decodePackFile } from '../../../publish/pack.ts'
-import { encodeDraftRequest } from '../../../publish/drafts/request.ts'
-import { readSourceFile } from '../../../publish/source-cache.ts'
-import { minPlanDurationMs } from '../../../rollout/plan/duration.ts'
+} from '../../../core/base/user-text.ts'
+import type { PublisherContext } from '../../../publisher/context.ts'
+import { precedingRollout, type Proposal } from '../../../publisher/drafts/release.ts'
+import { decodePackFile } from '../../../publisher/pack.ts'
+import { encodeDraftRequest } from '../../../publisher/drafts/request.ts'
+import { readSourceFile } from '../../../publisher/source-cache.ts'
+import { minPlanDurationMs } from '../../../core/rollout/plan/duration.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
-import { requireAuthority } from '../../../publish/trust-store.ts'
-import { name } from '../../../records/codec/primitives.ts'
-import { releaseTexts } from '../../../records/authority/release.ts'
+import { requireAuthority } from '../../../publisher/trust-store.ts'
+import { name } from '../../../core/records/codec/primitives.ts'
+import { releaseTexts } from '../../../core/records/authority/release.ts'
 import { checkText, createPublisherContext, writeLine, wroteMessage } from '../io.ts'
 import { headLine } from '../review/head-line.ts'
 import { planSentence, planSummary } from '../output/plan.ts'
@@ -23,9 +23,9 @@ import {
   withOtaJson,
   type ReleaseContent,
   type ReleaseSettings
-} from '../../../publish/operations/propose.ts'
+} from '../../../publisher/operations/propose.ts'
 import { syncIfConfigured } from '../sync-option.ts'
-import { userFileBytesMax } from '../../../base/limits.ts'
+import { userFileBytesMax } from '../../../core/base/limits.ts'
 
 /** A sequence number is a u32. */
 const SEQ_MAX = 0xffff_ffff

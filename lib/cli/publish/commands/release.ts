@@ -1,7 +1,7 @@
 import { isAbsolute, relative, resolve, sep } from 'node:path'
-import { equal } from '../../../base/bytes.ts'
-import { OtaError, isOtaError } from '../../../base/errors.ts'
-import { MIB } from '../../../base/units.ts'
+import { equal } from '../../../core/base/bytes.ts'
+import { OtaError, isOtaError } from '../../../core/base/errors.ts'
+import { MIB } from '../../../core/base/units.ts'
 import { readPatchSettings } from './pack.ts'
 import { readPacks } from './propose.ts'
 import { resolveTrees, type InputTree } from '../input-trees.ts'
@@ -16,7 +16,7 @@ import {
   publishRelease
 } from '../release/publish-release.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
-import type { PublisherContext } from '../../../publish/context.ts'
+import type { PublisherContext } from '../../../publisher/context.ts'
 import {
   checkFileKind,
   draftFromStatement,
@@ -24,27 +24,31 @@ import {
   readAnswers,
   readRequest,
   type Draft
-} from '../../../publish/drafts/request.ts'
-import { warnOfOlderNodes } from '../../../publish/fleet/node-versions.ts'
-import type { PeerSession } from '../../../publish/network/peer-session.ts'
+} from '../../../publisher/drafts/request.ts'
+import { warnOfOlderNodes } from '../../../publisher/fleet/node-versions.ts'
+import type { PeerSession } from '../../../publisher/network/peer-session.ts'
 import {
   finishPack,
   refuseSecrets,
   scanFolder,
   type ScannedFolder
-} from '../../../publish/operations/pack.ts'
+} from '../../../publisher/operations/pack.ts'
 import {
   releaseOf,
   type ReleaseContent,
   type ReleaseSettings
-} from '../../../publish/operations/propose.ts'
-import { findPending, withEntries, type PendingRelease } from '../../../publish/release/pending.ts'
-import { baseTreeFinder } from '../../../publish/release/published-trees.ts'
-import { AppFolder } from '../../../publish/suggest/app-folder.ts'
-import { requireAuthority } from '../../../publish/trust-store.ts'
-import { readLineFile } from '../../../publish/z32-file.ts'
-import { decodeAnswer } from '../../../records/signer-exchange.ts'
-import { toShortZ32 } from '../../../trust/z32.ts'
+} from '../../../publisher/operations/propose.ts'
+import {
+  findPending,
+  withEntries,
+  type PendingRelease
+} from '../../../publisher/release/pending.ts'
+import { baseTreeFinder } from '../../../publisher/release/published-trees.ts'
+import { AppFolder } from '../../../publisher/suggest/app-folder.ts'
+import { requireAuthority } from '../../../publisher/trust-store.ts'
+import { readLineFile } from '../../../core/trust/z32-file.ts'
+import { decodeAnswer } from '../../../core/records/signer-exchange.ts'
+import { toShortZ32 } from '../../../core/trust/z32.ts'
 
 /** `release`: takes a folder or image, or a request that awaited signatures, all the way to the nodes. */
 export async function release(context: CommandContext): Promise<CommandResult> {

@@ -1,33 +1,33 @@
 /** The `review`, `sign`, `verify` and `commit` commands. */
-import { toHex, type Bytes } from '../../../base/bytes.ts'
-import { OtaError } from '../../../base/errors.ts'
-import type { Entry } from '../../../records/authority/statement.ts'
-import { encodeAnswer } from '../../../records/signer-exchange.ts'
-import type { PublisherContext } from '../../../publish/context.ts'
-import type { KeyInfo } from '../../../publish/keys/key-codec.ts'
+import { toHex, type Bytes } from '../../../core/base/bytes.ts'
+import { OtaError } from '../../../core/base/errors.ts'
+import type { Entry } from '../../../core/records/authority/statement.ts'
+import { encodeAnswer } from '../../../core/records/signer-exchange.ts'
+import type { PublisherContext } from '../../../publisher/context.ts'
+import type { KeyInfo } from '../../../publisher/keys/key-codec.ts'
 import {
   draftName,
   readAnswers,
   type Answers,
   type Draft
-} from '../../../publish/drafts/request.ts'
-import { isEligibleSigner, selectSigningKeys } from '../../../publish/sign.ts'
-import { quorumOfSigner, requireQuorum, tally } from '../../../publish/tally.ts'
-import type { TrustState } from '../../../trust/state/trust-state.ts'
-import type { KnownRelease } from '../../../trust/state/known-statement.ts'
-import { findHeldRelease } from '../../../trust/state/derive-state.ts'
+} from '../../../publisher/drafts/request.ts'
+import { isEligibleSigner, selectSigningKeys } from '../../../publisher/sign.ts'
+import { quorumOfSigner, requireQuorum, tally } from '../../../publisher/tally.ts'
+import type { TrustState } from '../../../core/trust/state/trust-state.ts'
+import type { KnownRelease } from '../../../core/trust/state/known-statement.ts'
+import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
 import { shellJoin } from '../../shared/command-hints.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
-import { pluralize } from '../../../base/format-text.ts'
+import { pluralize } from '../../../core/base/format-text.ts'
 import { confirmSigning, readSeedCount } from '../signing-helpers.ts'
-import { openAuthority, readDraft, resolveRelease } from '../../../publish/trust-store.ts'
+import { openAuthority, readDraft, resolveRelease } from '../../../publisher/trust-store.ts'
 import { createPublisherContext, writeLine, wroteMessage } from '../io.ts'
 import { showReview } from '../review/show-review.ts'
 import { Passphrases, openKey } from '../open-key.ts'
 import { tallyData } from '../output/tally.ts'
-import { loadTrusts, signWithKey, type LoadedDraft } from '../../../publish/operations/sign.ts'
-import { warnOfExpiry } from '../../../publish/trust-expiry.ts'
-import { isPrivate, listedReaderKey } from '../../../records/authority/privacy.ts'
+import { loadTrusts, signWithKey, type LoadedDraft } from '../../../publisher/operations/sign.ts'
+import { warnOfExpiry } from '../../../publisher/trust-expiry.ts'
+import { isPrivate, listedReaderKey } from '../../../core/records/authority/privacy.ts'
 
 /** `review`: prints a request, decoded from the bytes that will be signed. */
 export async function review(context: CommandContext): Promise<CommandResult> {
@@ -197,7 +197,7 @@ async function appendToLocalFeeds(
   draft: Draft,
   entries: readonly Entry[]
 ): Promise<void> {
-  const { appendAnswer } = await import('../../../publish/network/local-feeds.ts')
+  const { appendAnswer } = await import('../../../publisher/network/local-feeds.ts')
   const feeds = await appendAnswer(context, publisher, draft, entries)
   context.out.note(`appended to ${pluralize(feeds, 'local feed')}: keep ota-publish seed running`)
 }

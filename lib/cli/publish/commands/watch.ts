@@ -1,29 +1,29 @@
-import { equal, toHex } from '../../../base/bytes.ts'
-import { OtaError, isOtaError } from '../../../base/errors.ts'
-import { SECOND } from '../../../base/units.ts'
-import type { Authority } from '../../../authority/authority.ts'
-import { sleep } from '../../../base/sleep.ts'
-import type { PublisherContext } from '../../../publish/context.ts'
-import { draftControl } from '../../../publish/drafts/control.ts'
+import { equal, toHex } from '../../../core/base/bytes.ts'
+import { OtaError, isOtaError } from '../../../core/base/errors.ts'
+import { SECOND } from '../../../core/base/units.ts'
+import type { Authority } from '../../../core/authority/authority.ts'
+import { sleep } from '../../../core/base/sleep.ts'
+import type { PublisherContext } from '../../../publisher/context.ts'
+import { draftControl } from '../../../publisher/drafts/control.ts'
 import {
   draftName,
   readAnswers,
   encodeDraftRequest,
   type Draft
-} from '../../../publish/drafts/request.ts'
-import { weakestQuorum, tally } from '../../../publish/tally.ts'
+} from '../../../publisher/drafts/request.ts'
+import { weakestQuorum, tally } from '../../../publisher/tally.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
-import { escapeText } from '../../../base/format-text.ts'
-import { requireAuthority, resolveRelease } from '../../../publish/trust-store.ts'
+import { escapeText } from '../../../core/base/format-text.ts'
+import { requireAuthority, resolveRelease } from '../../../publisher/trust-store.ts'
 import { createPublisherContext, writeLine, wroteMessage } from '../io.ts'
-import { releaseState } from '../../../publish/fleet/snapshot.ts'
-import type { NodeList } from '../../../publish/fleet/types.ts'
-import { withObserver } from '../../../publish/fleet/with-observer.ts'
-import { recordFailures } from '../../../publish/guards/failed-releases.ts'
+import { releaseState } from '../../../publisher/fleet/snapshot.ts'
+import type { NodeList } from '../../../publisher/fleet/types.ts'
+import { withObserver } from '../../../publisher/fleet/with-observer.ts'
+import { recordFailures } from '../../../publisher/guards/failed-releases.ts'
 import { ChangeFilter } from '../output/change-filter.ts'
 import { coverageLine } from '../output/nodes.ts'
 import { readNetworkOptions } from '../network-options.ts'
-import type { RolloutObserver, ChannelStatus } from '../../../publish/network/rollout-observer.ts'
+import type { RolloutObserver, ChannelStatus } from '../../../publisher/network/rollout-observer.ts'
 import {
   abortCommand,
   rolloutData,

@@ -1,4 +1,4 @@
-import type { ChannelStatus } from '../../../publish/network/rollout-observer.ts'
+import type { ChannelStatus } from '../../../publisher/network/rollout-observer.ts'
 
 /** Keeps a log from repeating a rollout's status when only countdowns and counters have changed. */
 export class ChangeFilter {

@@ -1,12 +1,16 @@
 /** Formats the failures that a node reports. Everything in them is untrusted text. */
-import { escapeText, formatTable } from '../../../base/format-text.ts'
-import { formatAge } from '../../../base/quantities.ts'
+import { escapeText, formatTable } from '../../../core/base/format-text.ts'
+import { formatAge } from '../../../core/base/quantities.ts'
 import { detailLines, printable } from '../../../daemon/status/failure-details.ts'
-import { releaseName } from '../../../publish/release/select.ts'
-import type { FailingRoute, ReportedFailure, RouteResult } from '../../../records/failure-report.ts'
-import { findHeldRelease } from '../../../trust/state/derive-state.ts'
-import type { TrustState } from '../../../trust/state/trust-state.ts'
-import { toShortZ32 } from '../../../trust/z32.ts'
+import { releaseName } from '../../../publisher/release/select.ts'
+import type {
+  FailingRoute,
+  ReportedFailure,
+  RouteResult
+} from '../../../core/records/failure-report.ts'
+import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
+import type { TrustState } from '../../../core/trust/state/trust-state.ts'
+import { toShortZ32 } from '../../../core/trust/z32.ts'
 
 export function failureLines(
   failure: ReportedFailure,

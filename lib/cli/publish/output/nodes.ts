@@ -1,8 +1,8 @@
 /** Formats node lists, and the line that says how current a view is. */
-import { escapeText, formatTable, pluralize } from '../../../base/format-text.ts'
-import { formatAge } from '../../../base/quantities.ts'
+import { escapeText, formatTable, pluralize } from '../../../core/base/format-text.ts'
+import { formatAge } from '../../../core/base/quantities.ts'
 import { formatTime } from '../../../host/system/date-time.ts'
-import type { Coverage, NodeList, NodeRow } from '../../../publish/fleet/types.ts'
+import type { Coverage, NodeList, NodeRow } from '../../../publisher/fleet/types.ts'
 
 export function coverageLine({ atMs, peers, ageMs }: Coverage): string {
   const source = peers === 0 ? 'no peer answered' : pluralize(peers, 'peer')

@@ -1,12 +1,12 @@
 /** Formats pack results, download sizes and size warnings. */
-import { PPM, formatSize } from '../../../base/units.ts'
-import type { Artifact } from '../../../records/authority/release.ts'
-import type { Lint } from '../../../publish/size-lint.ts'
-import type { Download, Downloads } from '../../../publish/patches/download-sizes.ts'
-import type { PatchCoreResult } from '../../../publish/patches/build-core.ts'
-import type { MissingTree } from '../../../publish/patches/base-trees.ts'
+import { PPM, formatSize } from '../../../core/base/units.ts'
+import type { Artifact } from '../../../core/records/authority/release.ts'
+import type { Lint } from '../../../publisher/size-lint.ts'
+import type { Download, Downloads } from '../../../publisher/patches/download-sizes.ts'
+import type { PatchCoreResult } from '../../../publisher/patches/build-core.ts'
+import type { MissingTree } from '../../../publisher/patches/base-trees.ts'
 import type { Output, OutputValue } from '../../shared/output.ts'
-import { pluralize, escapeText } from '../../../base/format-text.ts'
+import { pluralize, escapeText } from '../../../core/base/format-text.ts'
 
 /** A first install uses the smaller of the solid stream and the tree core. */
 function firstInstall({ tree }: Artifact, solidBytes: number | null) {

@@ -1,9 +1,9 @@
-import { pluralize } from '../../../base/format-text.ts'
-import { formatDuration } from '../../../base/quantities.ts'
-import { MINUTE, SECOND } from '../../../base/units.ts'
-import type { RolloutSummary } from '../../../publish/fleet/types.ts'
-import type { Policy } from '../../../records/authority/policy.ts'
-import { expectedDuration } from '../../../rollout/plan/duration.ts'
+import { pluralize } from '../../../core/base/format-text.ts'
+import { formatDuration } from '../../../core/base/quantities.ts'
+import { MINUTE, SECOND } from '../../../core/base/units.ts'
+import type { RolloutSummary } from '../../../publisher/fleet/types.ts'
+import type { Policy } from '../../../core/records/authority/policy.ts'
+import { expectedDuration } from '../../../core/rollout/plan/duration.ts'
 
 /** Says how a plan proceeds and how long it is expected to take. */
 export function planSentence(policy: Policy): string {

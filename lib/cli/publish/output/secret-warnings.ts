@@ -1,6 +1,6 @@
-import type { SuspectedSecret } from '../../../publish/secrets.ts'
+import type { SuspectedSecret } from '../../../publisher/secrets.ts'
 import type { Output } from '../../shared/output.ts'
-import { escapeText } from '../../../base/format-text.ts'
+import { escapeText } from '../../../core/base/format-text.ts'
 
 const shownMax = 20
 

@@ -1,5 +1,5 @@
-import type { Draft } from '../../../publish/drafts/request.ts'
-import { weakestQuorum, type Tally } from '../../../publish/tally.ts'
+import type { Draft } from '../../../publisher/drafts/request.ts'
+import { weakestQuorum, type Tally } from '../../../publisher/tally.ts'
 
 /** Signature counts for `--json`. */
 export function tallyData(draft: Draft, count: Tally) {

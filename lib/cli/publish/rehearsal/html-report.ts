@@ -1,7 +1,7 @@
-import type { SimulationEnding, SimulationResult } from '../../../sim/result.ts'
-import type { SimulationSummary } from '../../../sim/summary.ts'
-import { pluralize } from '../../../base/format-text.ts'
-import { formatDuration, formatShare } from '../../../base/quantities.ts'
+import type { SimulationEnding, SimulationResult } from '../../../publisher/sim/result.ts'
+import type { SimulationSummary } from '../../../publisher/sim/summary.ts'
+import { pluralize } from '../../../core/base/format-text.ts'
+import { formatDuration, formatShare } from '../../../core/base/quantities.ts'
 import { curvesPlot, exposurePlot, maxPlotLines, timesPlot } from './svg-plots.ts'
 import { style } from './style.ts'
 import {

@@ -1,13 +1,13 @@
-import { unreachable } from '../../../base/assert.ts'
-import { OtaError } from '../../../base/errors.ts'
-import { PPM } from '../../../base/units.ts'
-import type { Tiers } from '../../../evidence/stage-bands.ts'
-import type { Effect, ShadowFaults } from '../../../sim/failure-model.ts'
-import type { Misreporting } from '../../../sim/false-reports.ts'
-import type { Partition } from '../../../sim/options.ts'
-import { isWorkloadName, workloads } from '../../../sim/workloads.ts'
+import { unreachable } from '../../../core/base/assert.ts'
+import { OtaError } from '../../../core/base/errors.ts'
+import { PPM } from '../../../core/base/units.ts'
+import type { Tiers } from '../../../core/evidence/stage-bands.ts'
+import type { Effect, ShadowFaults } from '../../../publisher/sim/failure-model.ts'
+import type { Misreporting } from '../../../publisher/sim/false-reports.ts'
+import type { Partition } from '../../../publisher/sim/options.ts'
+import { isWorkloadName, workloads } from '../../../publisher/sim/workloads.ts'
 import type { Flags } from '../../shared/flags.ts'
-import { formatShare, parseDuration, parseShare } from '../../../base/quantities.ts'
+import { formatShare, parseDuration, parseShare } from '../../../core/base/quantities.ts'
 
 /** Faults injected into a simulated fleet. */
 export interface InjectedFaults {

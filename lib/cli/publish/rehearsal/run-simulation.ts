@@ -1,8 +1,8 @@
 import { join } from 'node:path'
 import { runInThread } from '../../../host/workers/run-in-thread.ts'
-import type { SimulationOptions } from '../../../sim/options.ts'
-import type { SimulationResult } from '../../../sim/result.ts'
-import { Simulation } from '../../../sim/simulation.ts'
+import type { SimulationOptions } from '../../../publisher/sim/options.ts'
+import type { SimulationResult } from '../../../publisher/sim/result.ts'
+import { Simulation } from '../../../publisher/sim/simulation.ts'
 
 /** Fleets of this size run in a worker thread. */
 const largeNodes = 100_000

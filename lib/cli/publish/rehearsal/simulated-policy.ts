@@ -1,11 +1,11 @@
-import { alloc } from '../../../base/bytes.ts'
+import { alloc } from '../../../core/base/bytes.ts'
 import {
   endorserOf,
   withApprovalExtensions
-} from '../../../records/authority/approval-extensions.ts'
-import type { Policy } from '../../../records/authority/policy.ts'
-import type { FindRelease } from '../../../rollout/plan/read-targeting.ts'
-import { compilePlan } from '../../../rollout/plan/presets.ts'
+} from '../../../core/records/authority/approval-extensions.ts'
+import type { Policy } from '../../../core/records/authority/policy.ts'
+import type { FindRelease } from '../../../core/rollout/plan/read-targeting.ts'
+import { compilePlan } from '../../../core/rollout/plan/presets.ts'
 
 export interface SimulatedPolicy {
   readonly policy: Policy

@@ -1,6 +1,6 @@
 /** SVG plots for the rehearsal report. */
-import { DAY, HOUR, MINUTE } from '../../../base/units.ts'
-import type { SimulationResult } from '../../../sim/result.ts'
+import { DAY, HOUR, MINUTE } from '../../../core/base/units.ts'
+import type { SimulationResult } from '../../../publisher/sim/result.ts'
 import { binned } from './bins.ts'
 import { roundAbove } from './text-charts.ts'
 

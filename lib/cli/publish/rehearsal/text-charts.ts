@@ -1,7 +1,7 @@
 /** Terminal charts of rehearsal results. */
-import { PPM } from '../../../base/units.ts'
-import type { CurvePoint, SimulationResult } from '../../../sim/result.ts'
-import { formatDuration } from '../../../base/quantities.ts'
+import { PPM } from '../../../core/base/units.ts'
+import type { CurvePoint, SimulationResult } from '../../../publisher/sim/result.ts'
+import { formatDuration } from '../../../core/base/quantities.ts'
 import { binned } from './bins.ts'
 
 const columns = 60

@@ -1,11 +1,11 @@
 /** Formats rehearsal results as text. */
-import { PPM } from '../../../base/units.ts'
-import type { Effect } from '../../../sim/failure-model.ts'
-import { goodWorkloads } from '../../../sim/workloads.ts'
-import type { PhaseSnapshot, SimulationResult } from '../../../sim/result.ts'
-import type { SimulationSummary } from '../../../sim/summary.ts'
-import { pluralize } from '../../../base/format-text.ts'
-import { formatDuration, formatShare } from '../../../base/quantities.ts'
+import { PPM } from '../../../core/base/units.ts'
+import type { Effect } from '../../../publisher/sim/failure-model.ts'
+import { goodWorkloads } from '../../../publisher/sim/workloads.ts'
+import type { PhaseSnapshot, SimulationResult } from '../../../publisher/sim/result.ts'
+import type { SimulationSummary } from '../../../publisher/sim/summary.ts'
+import { pluralize } from '../../../core/base/format-text.ts'
+import { formatDuration, formatShare } from '../../../core/base/quantities.ts'
 
 /** Describes how a run ended: `halted in stage 1 of 18 after 4.1 h`. */
 export function formatEnding({ ending, stage, stages, endedMs }: SimulationResult): string {

@@ -1,7 +1,7 @@
 import { workerContext } from '../../../host/workers/run-in-thread.ts'
-import type { SimulationOptions } from '../../../sim/options.ts'
-import type { SimulationResult } from '../../../sim/result.ts'
-import { Simulation } from '../../../sim/simulation.ts'
+import type { SimulationOptions } from '../../../publisher/sim/options.ts'
+import type { SimulationResult } from '../../../publisher/sim/result.ts'
+import { Simulation } from '../../../publisher/sim/simulation.ts'
 
 /** Worker that simulates a large fleet and reports progress each simulated hour. */
 const { input, progress, end } = workerContext()

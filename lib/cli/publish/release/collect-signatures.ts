@@ -1,7 +1,7 @@
 import { basename, dirname, join, relative, resolve } from 'node:path'
-import { equal } from '../../../base/bytes.ts'
-import { OtaError, isOtaError } from '../../../base/errors.ts'
-import { escapeText } from '../../../base/format-text.ts'
+import { equal } from '../../../core/base/bytes.ts'
+import { OtaError, isOtaError } from '../../../core/base/errors.ts'
+import { escapeText } from '../../../core/base/format-text.ts'
 import { writeLine } from '../io.ts'
 import { Passphrases, openKey } from '../open-key.ts'
 import { keepReaderKey } from '../open-reader.ts'
@@ -9,24 +9,28 @@ import { tallyData } from '../output/tally.ts'
 import { showReview } from '../review/show-review.ts'
 import { shellJoin } from '../../shared/command-hints.ts'
 import type { CommandContext } from '../../shared/program.ts'
-import type { PublisherContext } from '../../../publish/context.ts'
+import type { PublisherContext } from '../../../publisher/context.ts'
 import {
   draftName,
   encodeDraftRequest,
   readAnswers,
   type Draft
-} from '../../../publish/drafts/request.ts'
-import { refuseTakenNumber } from '../../../publish/drafts/taken-number.ts'
-import type { KeyInfo } from '../../../publish/keys/key-codec.ts'
-import { listKeys, type SigningKey } from '../../../publish/keys/key-store.ts'
-import { releaseOf } from '../../../publish/operations/propose.ts'
-import { loadTrusts, signWithKey, type LoadedDraft } from '../../../publish/operations/sign.ts'
-import { savePending, withEntries, type PendingRelease } from '../../../publish/release/pending.ts'
-import { selectSigningKeys } from '../../../publish/sign.ts'
-import { tally, type Tally } from '../../../publish/tally.ts'
-import type { Member } from '../../../records/authority/roles.ts'
-import type { Entry } from '../../../records/authority/statement.ts'
-import { toZ32 } from '../../../trust/z32.ts'
+} from '../../../publisher/drafts/request.ts'
+import { refuseTakenNumber } from '../../../publisher/drafts/taken-number.ts'
+import type { KeyInfo } from '../../../publisher/keys/key-codec.ts'
+import { listKeys, type SigningKey } from '../../../publisher/keys/key-store.ts'
+import { releaseOf } from '../../../publisher/operations/propose.ts'
+import { loadTrusts, signWithKey, type LoadedDraft } from '../../../publisher/operations/sign.ts'
+import {
+  savePending,
+  withEntries,
+  type PendingRelease
+} from '../../../publisher/release/pending.ts'
+import { selectSigningKeys } from '../../../publisher/sign.ts'
+import { tally, type Tally } from '../../../publisher/tally.ts'
+import type { Member } from '../../../core/records/authority/roles.ts'
+import type { Entry } from '../../../core/records/authority/statement.ts'
+import { toZ32 } from '../../../core/trust/z32.ts'
 
 /**
  * Shows the review and returns the draft with its quorum, using as few local keys as possible. If

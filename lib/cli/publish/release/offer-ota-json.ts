@@ -1,11 +1,14 @@
 /** Offers an `ota.json` for a folder, archive, program or image that has none. */
 import { basename, dirname, join } from 'node:path'
-import { fromText } from '../../../base/bytes.ts'
-import { OtaError } from '../../../base/errors.ts'
-import { showHidden } from '../../../base/user-text.ts'
-import { unpackFiles } from '../../../builder/unpack-input.ts'
-import type { PublisherContext } from '../../../publish/context.ts'
-import { suggestOtaJson, type SuggestedOtaJson } from '../../../publish/release/suggest-ota-json.ts'
+import { fromText } from '../../../core/base/bytes.ts'
+import { OtaError } from '../../../core/base/errors.ts'
+import { showHidden } from '../../../core/base/user-text.ts'
+import { unpackFiles } from '../../../host/builder/unpack-input.ts'
+import type { PublisherContext } from '../../../publisher/context.ts'
+import {
+  suggestOtaJson,
+  type SuggestedOtaJson
+} from '../../../publisher/release/suggest-ota-json.ts'
 import type { CommandContext } from '../../shared/program.ts'
 import { askLine } from '../../shared/prompt.ts'
 import { writeOutputFile } from '../io.ts'

@@ -1,7 +1,7 @@
-import { isOtaError } from '../../../base/errors.ts'
-import type { PeerSession } from '../../../publish/network/peer-session.ts'
-import { ownsFeed } from '../../../publish/network/local-feeds.ts'
-import { isPrivate } from '../../../records/authority/privacy.ts'
+import { isOtaError } from '../../../core/base/errors.ts'
+import type { PeerSession } from '../../../publisher/network/peer-session.ts'
+import { ownsFeed } from '../../../publisher/network/local-feeds.ts'
+import { isPrivate } from '../../../core/records/authority/privacy.ts'
 import type { CommandContext } from '../../shared/program.ts'
 import { openReaderKey } from '../open-reader.ts'
 

@@ -1,7 +1,7 @@
 /** The steps that `release`, `promote` and `rollback` share. */
-import { equal, type Bytes } from '../../../base/bytes.ts'
-import { OtaError } from '../../../base/errors.ts'
-import type { Disk } from '../../../base/ports.ts'
+import { equal, type Bytes } from '../../../core/base/bytes.ts'
+import { OtaError } from '../../../core/base/errors.ts'
+import type { Disk } from '../../../core/base/ports.ts'
 import { readReleaseSettings } from '../commands/propose.ts'
 import { createPublisherContext, withReader } from '../io.ts'
 import { readNetworkOptions } from '../network-options.ts'
@@ -12,22 +12,22 @@ import { proveSigner } from './prove-signer.ts'
 import { skipQueueHint, type ReleaseOrigin } from './skip-queue.ts'
 import { readSeedCount } from '../signing-helpers.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
-import type { PublisherContext } from '../../../publish/context.ts'
-import { draftFromStatement, draftName, type Draft } from '../../../publish/drafts/request.ts'
-import { withSession, type PeerSession } from '../../../publish/network/peer-session.ts'
-import { commitWithPeer, verifySigned } from '../../../publish/operations/commit.ts'
+import type { PublisherContext } from '../../../publisher/context.ts'
+import { draftFromStatement, draftName, type Draft } from '../../../publisher/drafts/request.ts'
+import { withSession, type PeerSession } from '../../../publisher/network/peer-session.ts'
+import { commitWithPeer, verifySigned } from '../../../publisher/operations/commit.ts'
 import {
   draftRelease,
   releaseOf,
   type ReleaseContent,
   type ReleaseSettings
-} from '../../../publish/operations/propose.ts'
-import { startSeeding } from '../../../publish/operations/seed.ts'
+} from '../../../publisher/operations/propose.ts'
+import { startSeeding } from '../../../publisher/operations/seed.ts'
 import {
   fetchReplaced,
   withChannel,
   type ChannelSettings
-} from '../../../publish/release/channel-defaults.ts'
+} from '../../../publisher/release/channel-defaults.ts'
 import {
   findPending,
   findReusable,
@@ -35,19 +35,23 @@ import {
   removePending,
   savePending,
   type PendingRelease
-} from '../../../publish/release/pending.ts'
-import { likelyBlocking } from '../../../publish/release/queue.ts'
-import { countOlderNodes } from '../../../publish/fleet/node-versions.ts'
-import { restoreCores } from '../../../publish/release/restore-cores.ts'
-import { releaseName, treesKey } from '../../../publish/release/select.ts'
-import { syncFleet, countChannel } from '../../../publish/release/sync-fleet.ts'
-import { reloadStatements, requireAuthority, resolveRelease } from '../../../publish/trust-store.ts'
-import type { Artifact } from '../../../records/authority/release.ts'
-import { findHeldRelease } from '../../../trust/state/derive-state.ts'
-import type { KnownRelease } from '../../../trust/state/known-statement.ts'
-import { admittedReleases } from '../../../trust/state/release-order.ts'
-import type { TrustState } from '../../../trust/state/trust-state.ts'
-import { isPrivateNetwork, requireUsableRecord } from '../../../publish/private/usable-record.ts'
+} from '../../../publisher/release/pending.ts'
+import { likelyBlocking } from '../../../publisher/release/queue.ts'
+import { countOlderNodes } from '../../../publisher/fleet/node-versions.ts'
+import { restoreCores } from '../../../publisher/release/restore-cores.ts'
+import { releaseName, treesKey } from '../../../publisher/release/select.ts'
+import { syncFleet, countChannel } from '../../../publisher/release/sync-fleet.ts'
+import {
+  reloadStatements,
+  requireAuthority,
+  resolveRelease
+} from '../../../publisher/trust-store.ts'
+import type { Artifact } from '../../../core/records/authority/release.ts'
+import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
+import type { KnownRelease } from '../../../core/trust/state/known-statement.ts'
+import { admittedReleases } from '../../../core/trust/state/release-order.ts'
+import type { TrustState } from '../../../core/trust/state/trust-state.ts'
+import { isPrivateNetwork, requireUsableRecord } from '../../../publisher/private/usable-record.ts'
 
 /** What a command wants to publish. */
 export interface Candidate {

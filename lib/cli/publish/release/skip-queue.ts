@@ -1,5 +1,5 @@
-import type { KnownRelease } from '../../../trust/state/known-statement.ts'
-import { toShortZ32 } from '../../../trust/z32.ts'
+import type { KnownRelease } from '../../../core/trust/state/known-statement.ts'
+import { toShortZ32 } from '../../../core/trust/z32.ts'
 
 /** What a release was made from, which decides how it can be made again. */
 export type ReleaseOrigin = 'files' | 'request' | 'rollback'

@@ -1,16 +1,16 @@
 /** What a release will run, according to its `ota.json` and parameters. */
-import { escapeText } from '../../../base/format-text.ts'
-import type { Difference } from '../../../publish/diff.ts'
-import type { ImageReview } from '../../../publish/image/review.ts'
-import type { ParamsReview } from '../../../publish/params-review.ts'
-import { listHooks, type ArtifactReview } from '../../../publish/review.ts'
-import type { Release } from '../../../records/authority/release.ts'
-import { activateText, allowActivateFlag } from '../../../records/ota-json/activate-section.ts'
-import { isDataRelease } from '../../../records/ota-json/data-release.ts'
-import type { OtaJson } from '../../../records/ota-json/types.ts'
+import { escapeText } from '../../../core/base/format-text.ts'
+import type { Difference } from '../../../publisher/diff.ts'
+import type { ImageReview } from '../../../publisher/image/review.ts'
+import type { ParamsReview } from '../../../publisher/params-review.ts'
+import { listHooks, type ArtifactReview } from '../../../publisher/review.ts'
+import type { Release } from '../../../core/records/authority/release.ts'
+import { activateText, allowActivateFlag } from '../../../core/records/ota-json/activate-section.ts'
+import { isDataRelease } from '../../../core/records/ota-json/data-release.ts'
+import type { OtaJson } from '../../../core/records/ota-json/types.ts'
 import { formatPolicyChange } from './policy.ts'
 import { changeText, detail, main, warning, type Row } from './rows.ts'
-import { missingPermissions } from '../../../records/image/isolation.ts'
+import { missingPermissions } from '../../../core/records/image/isolation.ts'
 
 export function appRows(review: ArtifactReview, kind: Release['kind']): readonly Row[] {
   const { otaJson, image, changes, params, stateFaults, isComparedOtaJson } = review

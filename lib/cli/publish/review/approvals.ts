@@ -1,12 +1,12 @@
-import { PPM } from '../../../base/units.ts'
-import { ballotOf, endorserOf } from '../../../records/authority/approval-extensions.ts'
-import type { Release } from '../../../records/authority/release.ts'
-import type { ReleaseReview } from '../../../publish/review.ts'
+import { PPM } from '../../../core/base/units.ts'
+import { ballotOf, endorserOf } from '../../../core/records/authority/approval-extensions.ts'
+import type { Release } from '../../../core/records/authority/release.ts'
+import type { ReleaseReview } from '../../../publisher/review.ts'
 import { detail, main, warning, type Row } from './rows.ts'
 import type { Output } from '../../shared/output.ts'
-import { pluralize, escapeText } from '../../../base/format-text.ts'
+import { pluralize, escapeText } from '../../../core/base/format-text.ts'
 import { formatTime } from '../../../host/system/date-time.ts'
-import { formatDuration } from '../../../base/quantities.ts'
+import { formatDuration } from '../../../core/base/quantities.ts'
 
 /** Describes the shadow runs, attestations, votes, endorsement and draw a release requires. */
 export function approvalRows(out: Output, review: ReleaseReview): readonly Row[] {

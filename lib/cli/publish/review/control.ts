@@ -1,15 +1,18 @@
-import { toHex, type Bytes } from '../../../base/bytes.ts'
-import type { Control } from '../../../records/authority/control.ts'
-import type { Revoke } from '../../../records/authority/revoke.ts'
-import type { TrustState } from '../../../trust/state/trust-state.ts'
-import { findHeldRelease } from '../../../trust/state/derive-state.ts'
+import { toHex, type Bytes } from '../../../core/base/bytes.ts'
+import type { Control } from '../../../core/records/authority/control.ts'
+import type { Revoke } from '../../../core/records/authority/revoke.ts'
+import type { TrustState } from '../../../core/trust/state/trust-state.ts'
+import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
 import type { Output } from '../../shared/output.ts'
-import { pluralize, escapeText } from '../../../base/format-text.ts'
+import { pluralize, escapeText } from '../../../core/base/format-text.ts'
 import { formatTime } from '../../../host/system/date-time.ts'
-import { formatShare } from '../../../base/quantities.ts'
+import { formatShare } from '../../../core/base/quantities.ts'
 import { extLines } from './trust.ts'
-import { revokedClaimsOf, revokedClaimsTag } from '../../../records/authority/revoked-claims.ts'
-import { inServiceTag } from '../../../records/authority/in-service-extension.ts'
+import {
+  revokedClaimsOf,
+  revokedClaimsTag
+} from '../../../core/records/authority/revoked-claims.ts'
+import { inServiceTag } from '../../../core/records/authority/in-service-extension.ts'
 
 const EFFECTS: Readonly<Record<Control['action'], string>> = {
   pause: 'no node starts it and no stage advances until a quorum resumes it',

@@ -1,10 +1,10 @@
-import { OtaError } from '../../../base/errors.ts'
-import type { Era } from '../../../records/authority/era.ts'
-import type { Readiness } from '../../../rollout/eras/fleet-support.ts'
-import { isTooSoon, type EraPlan } from '../../../rollout/eras/plans.ts'
-import { pluralize, escapeText } from '../../../base/format-text.ts'
+import { OtaError } from '../../../core/base/errors.ts'
+import type { Era } from '../../../core/records/authority/era.ts'
+import type { Readiness } from '../../../core/rollout/eras/fleet-support.ts'
+import { isTooSoon, type EraPlan } from '../../../core/rollout/eras/plans.ts'
+import { pluralize, escapeText } from '../../../core/base/format-text.ts'
 import { formatTime } from '../../../host/system/date-time.ts'
-import { formatDuration, formatShare } from '../../../base/quantities.ts'
+import { formatDuration, formatShare } from '../../../core/base/quantities.ts'
 import { extLines } from './trust.ts'
 
 /** Formats an era statement for review. Throws `ERA_TOO_SOON` for a date nodes would reject. */

@@ -1,9 +1,9 @@
 /** The file changes in a release review. */
-import { escapeText, pluralize } from '../../../base/format-text.ts'
-import { formatSize } from '../../../base/units.ts'
-import type { FileChanges, FileLine } from '../../../publish/diff.ts'
-import { isInstalledPath } from '../../../publish/image/tree-paths.ts'
-import type { ArtifactReview } from '../../../publish/review.ts'
+import { escapeText, pluralize } from '../../../core/base/format-text.ts'
+import { formatSize } from '../../../core/base/units.ts'
+import type { FileChanges, FileLine } from '../../../publisher/diff.ts'
+import { isInstalledPath } from '../../../publisher/image/tree-paths.ts'
+import type { ArtifactReview } from '../../../publisher/review.ts'
 import { main, warning, type Row } from './rows.ts'
 
 const FILES_SHOWN = 6

@@ -1,6 +1,6 @@
-import type { Bytes } from '../../../base/bytes.ts'
-import { escapeText } from '../../../base/format-text.ts'
-import type { Release } from '../../../records/authority/release.ts'
+import type { Bytes } from '../../../core/base/bytes.ts'
+import { escapeText } from '../../../core/base/format-text.ts'
+import type { Release } from '../../../core/records/authority/release.ts'
 import type { Output } from '../../shared/output.ts'
 
 /** Identifies a release in one line. */

@@ -1,5 +1,5 @@
-import { DAY, HOUR, MINUTE, SECOND } from '../../../base/units.ts'
-import type { Difference } from '../../../publish/diff.ts'
+import { DAY, HOUR, MINUTE, SECOND } from '../../../core/base/units.ts'
+import type { Difference } from '../../../publisher/diff.ts'
 import { formatTime } from '../../../host/system/date-time.ts'
 
 const units: readonly (readonly [number, string])[] = [

@@ -1,8 +1,8 @@
 /** A release review for `--json`. */
-import type { FileLine } from '../../../publish/diff.ts'
-import type { Draft } from '../../../publish/drafts/request.ts'
-import type { ImageReview } from '../../../publish/image/review.ts'
-import { listHooks, type ReleaseReview } from '../../../publish/review.ts'
+import type { FileLine } from '../../../publisher/diff.ts'
+import type { Draft } from '../../../publisher/drafts/request.ts'
+import type { ImageReview } from '../../../publisher/image/review.ts'
+import { listHooks, type ReleaseReview } from '../../../publisher/review.ts'
 import { downloadData } from '../output/pack.ts'
 import { recipeData, sourceData } from './source.ts'
 

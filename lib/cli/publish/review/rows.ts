@@ -1,6 +1,6 @@
 /** The rows of a release review. Warnings come last, next to the prompt. */
-import { escapeText } from '../../../base/format-text.ts'
-import type { Difference } from '../../../publish/diff.ts'
+import { escapeText } from '../../../core/base/format-text.ts'
+import type { Difference } from '../../../publisher/diff.ts'
 
 export interface Row {
   /** A `detail` is shown only with `--long`. */

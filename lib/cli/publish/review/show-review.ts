@@ -1,22 +1,22 @@
-import { unreachable } from '../../../base/assert.ts'
-import { OtaError } from '../../../base/errors.ts'
-import type { Trust } from '../../../records/authority/trust.ts'
-import type { PublisherContext } from '../../../publish/context.ts'
-import { explainTrust } from '../../../publish/drafts/initial-trust.ts'
-import { draftName, type Draft } from '../../../publish/drafts/request.ts'
-import { reviewRelease, type OwnBuild } from '../../../publish/review.ts'
-import type { TrustState } from '../../../trust/state/trust-state.ts'
+import { unreachable } from '../../../core/base/assert.ts'
+import { OtaError } from '../../../core/base/errors.ts'
+import type { Trust } from '../../../core/records/authority/trust.ts'
+import type { PublisherContext } from '../../../publisher/context.ts'
+import { explainTrust } from '../../../publisher/drafts/initial-trust.ts'
+import { draftName, type Draft } from '../../../publisher/drafts/request.ts'
+import { reviewRelease, type OwnBuild } from '../../../publisher/review.ts'
+import type { TrustState } from '../../../core/trust/state/trust-state.ts'
 import type { OutputValue } from '../../shared/output.ts'
 import type { CommandContext } from '../../shared/program.ts'
-import { pluralize, escapeText } from '../../../base/format-text.ts'
+import { pluralize, escapeText } from '../../../core/base/format-text.ts'
 import { createPublisherContext } from '../io.ts'
-import { thisPlatform } from '../../../publish/platform.ts'
+import { thisPlatform } from '../../../publisher/platform.ts'
 import { controlLines, revokeLines } from './control.ts'
 import { eraLines } from './era.ts'
 import { releaseData } from './release-data.ts'
 import { releaseLines } from './release.ts'
 import { trustChanges, trustLines } from './trust.ts'
-import type { SuspectedSecret } from '../../../publish/secrets.ts'
+import type { SuspectedSecret } from '../../../publisher/secrets.ts'
 import { warnOfSecrets } from '../output/secret-warnings.ts'
 
 export interface ReviewResult {
@@ -69,7 +69,7 @@ export async function showReview(
   }
   warnOfSecrets(out, secrets)
   if (draft.body.tag === 'trust' && input.trustState !== null) {
-    const { warnOfEnrolChanges } = await import('../../../publish/operations/enrol-warnings.ts')
+    const { warnOfEnrolChanges } = await import('../../../publisher/operations/enrol-warnings.ts')
     warnOfEnrolChanges(context, input.trustState, draft.body.trust)
   }
   return { data, sentence }
@@ -142,7 +142,7 @@ async function showTrust(
   before: Trust | null
 ): Promise<RenderedReview> {
   // Imported on demand: most reviews are of releases.
-  const { diffRoleMembers } = await import('../../../publish/drafts/trust-rotation.ts')
+  const { diffRoleMembers } = await import('../../../publisher/drafts/trust-rotation.ts')
   const memberDiff = before === null ? {} : diffRoleMembers(before, next)
   const { version, epoch, expiresMs } = next
   const changes =

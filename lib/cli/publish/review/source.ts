@@ -1,9 +1,9 @@
 /** Formats a release's source and build recipe as text and JSON. */
-import { toHex } from '../../../base/bytes.ts'
-import type { Source } from '../../../records/authority/release.ts'
-import type { Recipe } from '../../../records/build-recipe.ts'
+import { toHex } from '../../../core/base/bytes.ts'
+import type { Source } from '../../../core/records/authority/release.ts'
+import type { Recipe } from '../../../core/records/build-recipe.ts'
 import type { Output } from '../../shared/output.ts'
-import { pluralize, escapeText } from '../../../base/format-text.ts'
+import { pluralize, escapeText } from '../../../core/base/format-text.ts'
 
 const DEPENDENCIES_SHOWN = 24
 

@@ -1,18 +1,18 @@
 /** Formats a trust and its changes for review. */
-import { equal, toHex } from '../../../base/bytes.ts'
-import { ROLE, type Member, type Role } from '../../../records/authority/roles.ts'
-import { keptInvitesTags, rotatedKeysOf } from '../../../records/authority/kept-invites.ts'
-import type { Trust } from '../../../records/authority/trust.ts'
-import type { Ext } from '../../../records/codec/collections.ts'
+import { equal, toHex } from '../../../core/base/bytes.ts'
+import { ROLE, type Member, type Role } from '../../../core/records/authority/roles.ts'
+import { keptInvitesTags, rotatedKeysOf } from '../../../core/records/authority/kept-invites.ts'
+import type { Trust } from '../../../core/records/authority/trust.ts'
+import type { Ext } from '../../../core/records/codec/collections.ts'
 import type { Output } from '../../shared/output.ts'
-import { escapeText, formatTable } from '../../../base/format-text.ts'
+import { escapeText, formatTable } from '../../../core/base/format-text.ts'
 import { formatTime } from '../../../host/system/date-time.ts'
 import {
   externalReadersOf,
   isPrivate,
   privacySince,
   privacyTag
-} from '../../../records/authority/privacy.ts'
+} from '../../../core/records/authority/privacy.ts'
 
 /** Returns the name for a role's wire number, or `role 9` if it is unknown. */
 export function roleName(role: number): string {

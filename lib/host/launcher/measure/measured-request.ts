@@ -1,4 +1,4 @@
-import { latencyBucket } from '../../../records/measurement.ts'
+import { latencyBucket } from '../../../core/records/measurement.ts'
 import { outcomeOfGrpcStatus, outcomeOfStatus, outcomes, type RequestOutcome } from './outcomes.ts'
 import { requestKey } from './path-segments.ts'
 import { PendingOutcome, stallMs } from './pending-outcome.ts'

@@ -1,4 +1,4 @@
-import { unansweredAfterMs } from '../../../records/measurement.ts'
+import { unansweredAfterMs } from '../../../core/records/measurement.ts'
 import { outcomes, type RequestOutcome } from './outcomes.ts'
 import type { OpenRequest, RequestMeter } from './request-meter.ts'
 

@@ -3,7 +3,7 @@ import {
   latencyBuckets,
   type RequestCounts,
   type UnmeasuredReason
-} from '../../../records/measurement.ts'
+} from '../../../core/records/measurement.ts'
 import { ActiveList, type Listed } from '../active-list.ts'
 import type { OutcomeSink } from './outcomes.ts'
 

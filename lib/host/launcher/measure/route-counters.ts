@@ -2,7 +2,7 @@ import {
   unmatchedRoute,
   type OutcomeTotals,
   type RouteCounts
-} from '../../../records/measurement.ts'
+} from '../../../core/records/measurement.ts'
 import { outcomes, type OutcomeSink, type RequestOutcome } from './outcomes.ts'
 import { isFingerprinted } from './path-segments.ts'
 import type { RouteMemory } from './route-memory.ts'

@@ -1,4 +1,4 @@
-import { maxRoutes } from '../../../records/measurement.ts'
+import { maxRoutes } from '../../../core/records/measurement.ts'
 import { placeholderOf } from './path-segments.ts'
 
 export interface Route {

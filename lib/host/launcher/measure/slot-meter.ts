@@ -1,4 +1,4 @@
-import type { RequestCounts } from '../../../records/measurement.ts'
+import type { RequestCounts } from '../../../core/records/measurement.ts'
 import type { ServingMode, SlotRequests } from '../types.ts'
 import { ErrorOutput } from './error-output.ts'
 import { replay, type OutcomeBatch } from './outcomes.ts'

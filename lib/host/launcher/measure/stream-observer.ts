@@ -1,4 +1,4 @@
-import { latencyBucket } from '../../../records/measurement.ts'
+import { latencyBucket } from '../../../core/records/measurement.ts'
 import { outcomes } from './outcomes.ts'
 import { PendingOutcome } from './pending-outcome.ts'
 import type { ProtocolObserver } from './protocol-observer.ts'

@@ -1,4 +1,4 @@
-import { latencyBucket } from '../../../records/measurement.ts'
+import { latencyBucket } from '../../../core/records/measurement.ts'
 import { FrameReader } from '../http/frame-reader.ts'
 import { outcomes } from './outcomes.ts'
 import { PendingOutcome } from './pending-outcome.ts'

@@ -1,6 +1,6 @@
 import { lstatSync, readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { decodeLossy } from '../../../base/user-text.ts'
+import { decodeLossy } from '../../../core/base/user-text.ts'
 
 /**
  * The script in a tree's `["node", SCRIPT]` start command; null for any other command or a file

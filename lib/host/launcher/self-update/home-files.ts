@@ -9,8 +9,8 @@ import {
   writeSync
 } from 'node:fs'
 import { join } from 'node:path'
-import { errorCode } from '../../../base/errors.ts'
-import { tryDecodePointer, type Pointer } from '../../../records/current-pointer.ts'
+import { errorCode } from '../../../core/base/errors.ts'
+import { tryDecodePointer, type Pointer } from '../../../core/records/current-pointer.ts'
 
 /** Null if `current` is missing or unreadable. */
 export function readPointer(home: string): Pointer | null {

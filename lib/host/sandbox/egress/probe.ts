@@ -1,7 +1,7 @@
 import * as fs from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { isOtaError } from '../../../base/errors.ts'
+import { isOtaError } from '../../../core/base/errors.ts'
 import type { Jail } from '../jail/jail.ts'
 import { nodeMounts } from '../jail/node-mounts.ts'
 import { packageMounts, pathInJail } from '../jail/package-mounts.ts'

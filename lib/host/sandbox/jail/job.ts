@@ -1,5 +1,5 @@
 /** Types that describe a jailed program: mounts, limits and result. */
-import type { Bytes } from '../../../base/bytes.ts'
+import type { Bytes } from '../../../core/base/bytes.ts'
 
 /** The UID and GID of `nobody`, which jailed programs run as. */
 export const jailUser = '65534'

@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process'
 import * as fs from 'node:fs/promises'
 import { constants } from 'node:os'
 import { promisify } from 'node:util'
-import { concat, type Bytes } from '../../../base/bytes.ts'
+import { concat, type Bytes } from '../../../core/base/bytes.ts'
 import {
   allClosed,
   openOutputPipes,

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
-import { OtaError } from '../../../base/errors.ts'
+import { OtaError } from '../../../core/base/errors.ts'
 
 /** The user that an app runs as. */
 export interface AppUser {

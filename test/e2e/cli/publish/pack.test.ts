@@ -13,7 +13,7 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
-import { KIB, MIB } from '../../../../lib/base/units.ts'
+import { KIB, MIB } from '../../../../lib/core/base/units.ts'
 import { noise, prose } from '../../../support/artifact/trees.ts'
 import { InProcessSigners, useFastKeyDerivation } from '../../../support/cli/in-process-cli.ts'
 import { errorOf, hintOf } from '../../../support/cli/signers.ts'

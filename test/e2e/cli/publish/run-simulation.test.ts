@@ -1,6 +1,6 @@
 // Tests running a large simulation in a worker thread.
 import test from 'brittle'
-import { isOtaError } from '../../../../lib/base/errors.ts'
+import { isOtaError } from '../../../../lib/core/base/errors.ts'
 import { runSimulation } from '../../../../lib/cli/publish/rehearsal/run-simulation.ts'
 import { crash, longTimeout, planFor } from '../../../support/sim/simulation.ts'
 

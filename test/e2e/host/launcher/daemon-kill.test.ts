@@ -10,7 +10,7 @@ import { realDisk } from '../../../../lib/host/system/disk.ts'
 import { socketPath } from '../../../../lib/host/launcher/socket-path.ts'
 import type { LauncherView } from '../../../../lib/host/launcher/types.ts'
 import { onLines, sendLine } from '../../../../lib/host/launcher/json-lines.ts'
-import { decodePointer } from '../../../../lib/records/current-pointer.ts'
+import { decodePointer } from '../../../../lib/core/records/current-pointer.ts'
 import { releases } from '../../../support/host/test-daemon.ts'
 
 /** The edges of a successful upgrade. */

@@ -1,14 +1,14 @@
 // Checks the gate's statistics against published values and the e-value property.
 import test from 'brittle'
-import { log2q } from '../../../../lib/evidence/fixed-point.ts'
+import { log2q } from '../../../../lib/core/evidence/fixed-point.ts'
 import {
   metricEvidenceLg,
   lnBuckets,
   marginBuckets,
   countAtQuantiles
-} from '../../../../lib/rollout/gate/quantile-test.ts'
-import { combine } from '../../../../lib/rollout/gate/combine.ts'
-import { SeededRandom } from '../../../../lib/sim/random.ts'
+} from '../../../../lib/core/rollout/gate/quantile-test.ts'
+import { combine } from '../../../../lib/core/rollout/gate/combine.ts'
+import { SeededRandom } from '../../../../lib/publisher/sim/random.ts'
 import { bestRho, betaBinomialMixture, mixtureBound } from '../../../support/gate/confseq.ts'
 import { maxSprt } from '../../../support/gate/maxsprt.ts'
 

@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'brittle'
-import { EXIT } from '../../../../lib/base/error-codes.ts'
+import { EXIT } from '../../../../lib/core/base/error-codes.ts'
 import { terminalLog } from '../../../../lib/cli/node/views/terminal-log.ts'
 import { runNodeCli } from '../../../support/cli/node-cli.ts'
 

@@ -1,6 +1,6 @@
 // Tests pause, resume and abort with a single signer who has every role.
 import test from 'brittle'
-import { EXIT } from '../../../../lib/base/error-codes.ts'
+import { EXIT } from '../../../../lib/core/base/error-codes.ts'
 import { InProcessSigners } from '../../../support/cli/in-process-cli.ts'
 import { Signers } from '../../../support/cli/signers.ts'
 

@@ -1,12 +1,12 @@
 // Packing and drafting releases that have no start command.
 import { writeFileSync } from 'node:fs'
 import test, { type TestContext } from 'brittle'
-import { createPublisher } from '../../../../lib/publish/api/index.ts'
-import { openContext } from '../../../../lib/publish/open-context.ts'
-import { thisPlatform } from '../../../../lib/publish/platform.ts'
-import { suggestOtaJson } from '../../../../lib/publish/release/suggest-ota-json.ts'
-import { requireAuthority } from '../../../../lib/publish/trust-store.ts'
-import { admittedReleases } from '../../../../lib/trust/state/release-order.ts'
+import { createPublisher } from '../../../../lib/publisher/api/index.ts'
+import { openContext } from '../../../../lib/publisher/open-context.ts'
+import { thisPlatform } from '../../../../lib/publisher/platform.ts'
+import { suggestOtaJson } from '../../../../lib/publisher/release/suggest-ota-json.ts'
+import { requireAuthority } from '../../../../lib/publisher/trust-store.ts'
+import { admittedReleases } from '../../../../lib/core/trust/state/release-order.ts'
 import { disk, writeTree, type TreeSpec } from '../../../support/artifact/trees.ts'
 import { InProcessSigners, useFastKeyDerivation } from '../../../support/cli/in-process-cli.ts'
 

@@ -6,7 +6,7 @@ import { generateKeyPairSync, type KeyObject } from 'node:crypto'
 import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
-import { toZ32 } from '../../../../lib/trust/z32.ts'
+import { toZ32 } from '../../../../lib/core/trust/z32.ts'
 import { InProcessSigners, useFastKeyDerivation } from '../../../support/cli/in-process-cli.ts'
 import { errorOf, hintOf } from '../../../support/cli/signers.ts'
 

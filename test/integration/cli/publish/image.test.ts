@@ -5,10 +5,10 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { gzipSync } from 'node:zlib'
 import test, { type TestContext } from 'brittle'
-import { viewInput } from '../../../../lib/artifact/input-view.ts'
-import { scanTree } from '../../../../lib/artifact/scan.ts'
+import { viewInput } from '../../../../lib/core/artifact/input-view.ts'
+import { scanTree } from '../../../../lib/core/artifact/scan.ts'
 import { realDisk } from '../../../../lib/host/system/disk.ts'
-import { createPublisher } from '../../../../lib/publish/api/publisher.ts'
+import { createPublisher } from '../../../../lib/publisher/api/publisher.ts'
 import { InProcessSigners, useFastKeyDerivation } from '../../../support/cli/in-process-cli.ts'
 import {
   app,

@@ -2,11 +2,11 @@
 import { execFileSync } from 'node:child_process'
 import { chmodSync, cpSync, existsSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import test, { type TestContext } from 'brittle'
-import { findNormalisedPath } from '../../../../lib/builder/older-builders.ts'
-import { packBuilt } from '../../../../lib/builder/build.ts'
-import { openContext } from '../../../../lib/publish/open-context.ts'
-import { requireAuthority } from '../../../../lib/publish/trust-store.ts'
-import { admittedReleases } from '../../../../lib/trust/state/release-order.ts'
+import { findNormalisedPath } from '../../../../lib/host/builder/older-builders.ts'
+import { packBuilt } from '../../../../lib/host/builder/build.ts'
+import { openContext } from '../../../../lib/publisher/open-context.ts'
+import { requireAuthority } from '../../../../lib/publisher/trust-store.ts'
+import { admittedReleases } from '../../../../lib/core/trust/state/release-order.ts'
 import { disk, noise, writeTree } from '../../../support/artifact/trees.ts'
 import {
   InProcessCli,

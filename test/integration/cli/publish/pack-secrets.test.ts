@@ -4,7 +4,7 @@ import { cpSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { execFileSync } from 'node:child_process'
 import { dirname } from 'node:path'
 import test, { type TestContext } from 'brittle'
-import { makeBundle } from '../../../../lib/builder/git.ts'
+import { makeBundle } from '../../../../lib/host/builder/git.ts'
 import { InProcessSigners, useFastKeyDerivation } from '../../../support/cli/in-process-cli.ts'
 import { errorOf } from '../../../support/cli/signers.ts'
 

@@ -1,11 +1,11 @@
 // `release`, `promote` and `rollback` without nodes.
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import test, { type TestContext } from 'brittle'
-import { createPublisher } from '../../../../lib/publish/api/index.ts'
-import { openContext } from '../../../../lib/publish/open-context.ts'
-import { treesKey } from '../../../../lib/publish/release/select.ts'
-import { requireAuthority } from '../../../../lib/publish/trust-store.ts'
-import { admittedReleases } from '../../../../lib/trust/state/release-order.ts'
+import { createPublisher } from '../../../../lib/publisher/api/index.ts'
+import { openContext } from '../../../../lib/publisher/open-context.ts'
+import { treesKey } from '../../../../lib/publisher/release/select.ts'
+import { requireAuthority } from '../../../../lib/publisher/trust-store.ts'
+import { admittedReleases } from '../../../../lib/core/trust/state/release-order.ts'
 import {
   InProcessCli,
   InProcessSigners,

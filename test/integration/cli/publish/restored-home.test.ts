@@ -1,13 +1,13 @@
 // Restored and empty homes catch up with a peer before they publish.
 import test, { type TestContext } from 'brittle'
 import { cpSync, rmSync } from 'node:fs'
-import { noop } from '../../../../lib/base/noop.ts'
+import { noop } from '../../../../lib/core/base/noop.ts'
 import { realClock } from '../../../../lib/host/system/clock.ts'
 import { realDisk } from '../../../../lib/host/system/disk.ts'
 import { realRandom } from '../../../../lib/host/system/random.ts'
-import { pathsInHome } from '../../../../lib/publish/context.ts'
-import { PublisherPeer } from '../../../../lib/publish/network/publisher-peer.ts'
-import { requireAuthority } from '../../../../lib/publish/trust-store.ts'
+import { pathsInHome } from '../../../../lib/publisher/context.ts'
+import { PublisherPeer } from '../../../../lib/publisher/network/publisher-peer.ts'
+import { requireAuthority } from '../../../../lib/publisher/trust-store.ts'
 import { InProcessSigners, useFastKeyDerivation } from '../../../support/cli/in-process-cli.ts'
 import { until } from '../../../support/net/test-network.ts'
 

@@ -1,7 +1,7 @@
 // `commit` takes its blocks from the home's cache, and never publishes other bytes than were signed.
 import { appendFileSync, existsSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import test, { type TestContext } from 'brittle'
-import { KIB } from '../../../../lib/base/units.ts'
+import { KIB } from '../../../../lib/core/base/units.ts'
 import { noise } from '../../../support/artifact/trees.ts'
 import { InProcessSigners, useFastKeyDerivation } from '../../../support/cli/in-process-cli.ts'
 

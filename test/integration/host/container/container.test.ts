@@ -5,7 +5,7 @@ import * as fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
-import { MIB } from '../../../../lib/base/units.ts'
+import { MIB } from '../../../../lib/core/base/units.ts'
 import { containerObstacle } from '../../../../lib/host/container/check.ts'
 import {
   containerCommand,

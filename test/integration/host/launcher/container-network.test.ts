@@ -12,8 +12,8 @@ import {
   hostAddress,
   nameServerAddress,
   proxyAddress
-} from '../../../../lib/base/container-addresses.ts'
-import { DirectDialDht } from '../../../../lib/gossip/discovery/dht-node.ts'
+} from '../../../../lib/core/base/container-addresses.ts'
+import { DirectDialDht } from '../../../../lib/net/gossip/discovery/dht-node.ts'
 import { NetworkNamespace } from '../../../../lib/host/launcher/network-namespace.ts'
 import { encodeDnsAnswer, parseDnsQuestion } from '../../../../lib/host/sandbox/egress/dns.ts'
 import { listPids, readProc } from '../../../../lib/host/system/proc.ts'

@@ -4,7 +4,7 @@ import { createServer, type ServerResponse } from 'node:http'
 import * as net from 'node:net'
 import * as tls from 'node:tls'
 import test, { type TestContext } from 'brittle'
-import { unansweredAfterMs } from '../../../../lib/records/measurement.ts'
+import { unansweredAfterMs } from '../../../../lib/core/records/measurement.ts'
 import { holdFor, RawClient, relayFor, until } from '../../../support/host/proxies.ts'
 
 const hour = 3_600_000

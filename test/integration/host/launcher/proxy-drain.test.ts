@@ -5,7 +5,7 @@ import { setImmediate } from 'node:timers/promises'
 import test from 'brittle'
 import { defaultHoldBounds } from '../../../../lib/host/launcher/hold/proxy.ts'
 import { drainLeftMs } from '../../../../lib/host/launcher/stall-limits.ts'
-import { decodeOtaJson } from '../../../../lib/records/ota-json/decode.ts'
+import { decodeOtaJson } from '../../../../lib/core/records/ota-json/decode.ts'
 import {
   holdFor,
   listen,

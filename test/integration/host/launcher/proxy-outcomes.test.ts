@@ -8,7 +8,7 @@ import * as tls from 'node:tls'
 import test from 'brittle'
 import { RouteMemory } from '../../../../lib/host/launcher/measure/route-memory.ts'
 import { SlotMeter } from '../../../../lib/host/launcher/measure/slot-meter.ts'
-import { unansweredAfterMs } from '../../../../lib/records/measurement.ts'
+import { unansweredAfterMs } from '../../../../lib/core/records/measurement.ts'
 import { holdFor, RawClient, relayFor, until } from '../../../support/host/proxies.ts'
 
 /** Successes, failures, refusals, unanswered and late, by route. */

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import test from 'brittle'
 import { array, assert, constantFrom, property } from 'fast-check'
-import { isOtaError } from '../../../../lib/base/errors.ts'
+import { isOtaError } from '../../../../lib/core/base/errors.ts'
 import {
   listenViolation,
   spawnViolation,

@@ -1,7 +1,7 @@
 /** Tests which recorded failures `status` and `why` display. */
 import test from 'brittle'
-import type { Failure } from '../../../../lib/deploy/diagnostics/failure-store.ts'
-import { toZ32 } from '../../../../lib/trust/z32.ts'
+import type { Failure } from '../../../../lib/host/deploy/diagnostics/failure-store.ts'
+import { toZ32 } from '../../../../lib/core/trust/z32.ts'
 import { idOfStatement } from '../../../support/statements.ts'
 import { runNodeCli } from '../../../support/cli/node-cli.ts'
 import { second, serveNode } from '../../../support/cli/served-node.ts'

@@ -2,21 +2,21 @@
 import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
-import { concat } from '../../../../lib/base/bytes.ts'
-import { readConfig } from '../../../../lib/config/read-config.ts'
+import { concat } from '../../../../lib/core/base/bytes.ts'
+import { readConfig } from '../../../../lib/host/config/read-config.ts'
 import { saveFlags } from '../../../../lib/cli/node/saved-flags.ts'
 import { withoutReplacedInvite } from '../../../../lib/daemon/invite-settings.ts'
-import { toLine } from '../../../../lib/publish/z32-file.ts'
+import { toLine } from '../../../../lib/core/trust/z32-file.ts'
 import {
   decodeInvite,
   encodeInvite,
   type InviteFields
-} from '../../../../lib/records/authority/membership.ts'
-import { encodeInviteFile } from '../../../../lib/records/signer-exchange.ts'
-import { hash } from '../../../../lib/trust/hash.ts'
-import { formatJoin } from '../../../../lib/trust/join-string.ts'
-import { sign } from '../../../../lib/trust/keys.ts'
-import { toZ32 } from '../../../../lib/trust/z32.ts'
+} from '../../../../lib/core/records/authority/membership.ts'
+import { encodeInviteFile } from '../../../../lib/core/records/signer-exchange.ts'
+import { hash } from '../../../../lib/core/trust/hash.ts'
+import { formatJoin } from '../../../../lib/core/trust/join-string.ts'
+import { sign } from '../../../../lib/core/trust/keys.ts'
+import { toZ32 } from '../../../../lib/core/trust/z32.ts'
 import { runNodeCli } from '../../../support/cli/node-cli.ts'
 import {
   foundNetwork,

@@ -1,6 +1,6 @@
 // What a service writes to the systemd journal.
 import test from 'brittle'
-import { fromText, toText } from '../../../../lib/base/bytes.ts'
+import { fromText, toText } from '../../../../lib/core/base/bytes.ts'
 import { JournalOutput } from '../../../../lib/cli/node/journal-output.ts'
 import { journalLog } from '../../../../lib/cli/node/views/terminal-log.ts'
 

@@ -5,11 +5,11 @@ import { leaveTakenSlot } from '../../../../lib/cli/node/setup/leave-taken-slot.
 import { readMembership } from '../../../../lib/daemon/identity/key-backup.ts'
 import { openHomeIdentity } from '../../../../lib/daemon/identity/open-identity.ts'
 import type { SlotView } from '../../../../lib/daemon/status/invite-slot.ts'
-import { takeLock } from '../../../../lib/deploy/home/lock.ts'
+import { takeLock } from '../../../../lib/host/deploy/home/lock.ts'
 import { realClock } from '../../../../lib/host/system/clock.ts'
 import { realDisk } from '../../../../lib/host/system/disk.ts'
-import { readSlotKeys } from '../../../../lib/replica/slot-keys.ts'
-import { SeededRandom } from '../../../../lib/sim/random.ts'
+import { readSlotKeys } from '../../../../lib/net/replica/slot-keys.ts'
+import { SeededRandom } from '../../../../lib/publisher/sim/random.ts'
 import { inviteFile } from '../../../support/private-network.ts'
 
 const doubled: SlotView = { slot: 7, invite: '', state: 'doubled', reason: 'two nodes claim it' }

@@ -1,14 +1,14 @@
 // A node's position in the rollout order can be recomputed, which exposes tampering.
 import test from 'brittle'
-import { equal, toHex } from '../../../../lib/base/bytes.ts'
+import { equal, toHex } from '../../../../lib/core/base/bytes.ts'
 import { verifyPosition, formatPosition } from '../../../../lib/cli/node/views/rollout-position.ts'
-import { drawPosition } from '../../../../lib/evidence/draws.ts'
-import type { PositionView, WhyView } from '../../../../lib/node/status/views.ts'
-import { releaseSeed } from '../../../../lib/trust/state/release-draw.ts'
-import { emptyTrustState, findHeldRelease } from '../../../../lib/trust/state/derive-state.ts'
-import { admit } from '../../../../lib/trust/intake/admit.ts'
-import { toZ32 } from '../../../../lib/trust/z32.ts'
-import { drawProof } from '../../../../lib/trust/queries/draw-proof.ts'
+import { drawPosition } from '../../../../lib/core/evidence/draws.ts'
+import type { PositionView, WhyView } from '../../../../lib/daemon/node/status/views.ts'
+import { releaseSeed } from '../../../../lib/core/trust/state/release-draw.ts'
+import { emptyTrustState, findHeldRelease } from '../../../../lib/core/trust/state/derive-state.ts'
+import { admit } from '../../../../lib/core/trust/intake/admit.ts'
+import { toZ32 } from '../../../../lib/core/trust/z32.ts'
+import { drawProof } from '../../../../lib/core/trust/queries/draw-proof.ts'
 import {
   drawEntry,
   foundNetwork,

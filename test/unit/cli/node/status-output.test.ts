@@ -1,12 +1,12 @@
 // Tests the text output of `status` and `why`.
 import test from 'brittle'
-import { DAY, MINUTE } from '../../../../lib/base/units.ts'
+import { DAY, MINUTE } from '../../../../lib/core/base/units.ts'
 import { describeAlarm } from '../../../../lib/cli/node/views/alarms.ts'
 import { formatPlainStatus } from '../../../../lib/cli/node/views/plain-status.ts'
 import { formatStatus as linesAt } from '../../../../lib/cli/node/views/status.ts'
 import type { NodeStatus } from '../../../../lib/daemon/status/node-status.ts'
 import { formatWhy } from '../../../../lib/cli/node/views/why.ts'
-import type { StatusView, WhyView } from '../../../../lib/node/status/views.ts'
+import type { StatusView, WhyView } from '../../../../lib/daemon/node/status/views.ts'
 
 const nowMs = 1_760_000_000_000
 const statusLines = (view: NodeStatus): readonly string[] => linesAt(view, nowMs)

@@ -2,19 +2,23 @@
 import { cp, mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
-import { encodeManifest, treeDigest, totalFileBytes } from '../../../../lib/artifact/manifest.ts'
-import { scanTree } from '../../../../lib/artifact/scan.ts'
-import { concat, fromText, toText } from '../../../../lib/base/bytes.ts'
+import {
+  encodeManifest,
+  treeDigest,
+  totalFileBytes
+} from '../../../../lib/core/artifact/manifest.ts'
+import { scanTree } from '../../../../lib/core/artifact/scan.ts'
+import { concat, fromText, toText } from '../../../../lib/core/base/bytes.ts'
 import { realDisk } from '../../../../lib/host/system/disk.ts'
-import { toLine } from '../../../../lib/publish/z32-file.ts'
-import { decodeInvite, encodeInvite } from '../../../../lib/records/authority/membership.ts'
-import type { Statement } from '../../../../lib/records/authority/statement.ts'
-import type { EvidenceDraft } from '../../../../lib/records/evidence/types.ts'
-import { encodeCard, encodeInviteFile } from '../../../../lib/records/signer-exchange.ts'
-import { hash } from '../../../../lib/trust/hash.ts'
-import { sign } from '../../../../lib/trust/keys.ts'
-import { toZ32 } from '../../../../lib/trust/z32.ts'
-import { signEvidence } from '../../../../lib/trust/sign.ts'
+import { toLine } from '../../../../lib/core/trust/z32-file.ts'
+import { decodeInvite, encodeInvite } from '../../../../lib/core/records/authority/membership.ts'
+import type { Statement } from '../../../../lib/core/records/authority/statement.ts'
+import type { EvidenceDraft } from '../../../../lib/core/records/evidence/types.ts'
+import { encodeCard, encodeInviteFile } from '../../../../lib/core/records/signer-exchange.ts'
+import { hash } from '../../../../lib/core/trust/hash.ts'
+import { sign } from '../../../../lib/core/trust/keys.ts'
+import { toZ32 } from '../../../../lib/core/trust/z32.ts'
+import { signEvidence } from '../../../../lib/core/trust/sign.ts'
 import { runNodeCli, type NodeCliResult } from '../../../support/cli/node-cli.ts'
 import {
   foundNetwork,

@@ -1,8 +1,8 @@
 // Tests drawers: signers whose one-time value randomizes the rollout order.
 import test from 'brittle'
-import { decodeEntry } from '../../../../lib/records/authority/signature-entries.ts'
-import { decodeAnswer } from '../../../../lib/records/signer-exchange.ts'
-import { readLineFile } from '../../../../lib/publish/z32-file.ts'
+import { decodeEntry } from '../../../../lib/core/records/authority/signature-entries.ts'
+import { decodeAnswer } from '../../../../lib/core/records/signer-exchange.ts'
+import { readLineFile } from '../../../../lib/core/trust/z32-file.ts'
 import { realDisk } from '../../../../lib/host/system/disk.ts'
 import { InProcessSigners, useFastKeyDerivation } from '../../../support/cli/in-process-cli.ts'
 import { errorOf, hintOf } from '../../../support/cli/signers.ts'

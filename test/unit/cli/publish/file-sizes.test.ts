@@ -1,8 +1,8 @@
 // Files that signers exchange are single alphanumeric lines, small enough for email.
 import test from 'brittle'
 import { readFileSync } from 'node:fs'
-import { releaseBytesMax, statementBytesMax } from '../../../../lib/base/limits.ts'
-import { KIB } from '../../../../lib/base/units.ts'
+import { releaseBytesMax, statementBytesMax } from '../../../../lib/core/base/limits.ts'
+import { KIB } from '../../../../lib/core/base/units.ts'
 import { InProcessSigners, useFastKeyDerivation } from '../../../support/cli/in-process-cli.ts'
 
 useFastKeyDerivation()

@@ -1,25 +1,25 @@
 // Tests brakes, attestations, beacons and control drafts with an in-memory disk and a simulated
 // clock.
 import test from 'brittle'
-import { alloc, equal, toText } from '../../../../lib/base/bytes.ts'
-import { DAY, HOUR, MINUTE } from '../../../../lib/base/units.ts'
-import { requireBeaconRole, runBeacon } from '../../../../lib/publish/network/beacon-loop.ts'
-import { Pool } from '../../../../lib/evidence/pool.ts'
-import { readEvidenceJournal } from '../../../../lib/publish/evidence/journal.ts'
-import { compareBuild, checkAttestIntent } from '../../../../lib/publish/evidence/attest.ts'
-import { checkBrakeTime, parseReason } from '../../../../lib/publish/evidence/brake.ts'
+import { alloc, equal, toText } from '../../../../lib/core/base/bytes.ts'
+import { DAY, HOUR, MINUTE } from '../../../../lib/core/base/units.ts'
+import { requireBeaconRole, runBeacon } from '../../../../lib/publisher/network/beacon-loop.ts'
+import { Pool } from '../../../../lib/core/evidence/pool.ts'
+import { readEvidenceJournal } from '../../../../lib/publisher/evidence/journal.ts'
+import { compareBuild, checkAttestIntent } from '../../../../lib/publisher/evidence/attest.ts'
+import { checkBrakeTime, parseReason } from '../../../../lib/publisher/evidence/brake.ts'
 import {
   highestSeq,
   signAttest,
   signBeacon,
   signBrake
-} from '../../../../lib/publish/evidence/sign.ts'
-import { draftControl, activeBlockers } from '../../../../lib/publish/drafts/control.ts'
-import { requireRelease } from '../../../../lib/publish/drafts/release.ts'
-import type { Evidence } from '../../../../lib/records/evidence/types.ts'
-import { SimClock } from '../../../../lib/sim/clock.ts'
-import { sign } from '../../../../lib/trust/keys.ts'
-import { verifyEvidence } from '../../../../lib/trust/sign.ts'
+} from '../../../../lib/publisher/evidence/sign.ts'
+import { draftControl, activeBlockers } from '../../../../lib/publisher/drafts/control.ts'
+import { requireRelease } from '../../../../lib/publisher/drafts/release.ts'
+import type { Evidence } from '../../../../lib/core/records/evidence/types.ts'
+import { SimClock } from '../../../../lib/publisher/sim/clock.ts'
+import { sign } from '../../../../lib/core/trust/keys.ts'
+import { verifyEvidence } from '../../../../lib/core/trust/sign.ts'
 import { trustStateWith, brake as brakeOf } from '../../../support/role-evidence.ts'
 import { MemoryDisk } from '../../../support/memory-disk.ts'
 import {

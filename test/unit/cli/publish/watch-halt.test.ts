@@ -2,13 +2,13 @@
 import test from 'brittle'
 import { existsSync, writeFileSync } from 'node:fs'
 import { runProgram, type CommandContext } from '../../../../lib/cli/shared/program.ts'
-import { requireAuthority } from '../../../../lib/publish/trust-store.ts'
+import { requireAuthority } from '../../../../lib/publisher/trust-store.ts'
 import { createPublisherContext } from '../../../../lib/cli/publish/io.ts'
 import { publishProgram } from '../../../../lib/cli/publish/program.ts'
 import type { HaltedRollout } from '../../../../lib/cli/publish/output/rollout.ts'
 import { offerAbort } from '../../../../lib/cli/publish/commands/watch.ts'
-import { requireRelease } from '../../../../lib/publish/drafts/release.ts'
-import { fromZ32 } from '../../../../lib/trust/z32.ts'
+import { requireRelease } from '../../../../lib/publisher/drafts/release.ts'
+import { fromZ32 } from '../../../../lib/core/trust/z32.ts'
 import { InProcessSigners, useFastKeyDerivation } from '../../../support/cli/in-process-cli.ts'
 
 useFastKeyDerivation()

@@ -2,7 +2,7 @@
 import test from 'brittle'
 import { createHintCompleter } from '../../../../lib/cli/shared/command-hints.ts'
 import { option, outputFlag, repeatable } from '../../../../lib/cli/shared/flag-spec.ts'
-import { OtaError } from '../../../../lib/base/errors.ts'
+import { OtaError } from '../../../../lib/core/base/errors.ts'
 import { runProgram, type Command, type Program } from '../../../../lib/cli/shared/program.ts'
 
 const commands: readonly Command[] = [

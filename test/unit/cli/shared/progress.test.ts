@@ -1,5 +1,5 @@
 import test from 'brittle'
-import { formatProgress } from '../../../../lib/base/format-progress.ts'
+import { formatProgress } from '../../../../lib/core/base/format-progress.ts'
 import { Output } from '../../../../lib/cli/shared/output.ts'
 
 const options = { program: 'p', json: false, long: false, quiet: false, verbose: false }

@@ -1,10 +1,10 @@
 // Tests parsing and formatting of durations, shares, sizes, ids and untrusted text.
 import test from 'brittle'
-import type { Bytes } from '../../../../lib/base/bytes.ts'
-import { isOtaError } from '../../../../lib/base/errors.ts'
-import { formatSize } from '../../../../lib/base/units.ts'
-import { pluralize, escapeText, formatTable } from '../../../../lib/base/format-text.ts'
-import { findByIdPrefix } from '../../../../lib/trust/find-by-id-prefix.ts'
+import type { Bytes } from '../../../../lib/core/base/bytes.ts'
+import { isOtaError } from '../../../../lib/core/base/errors.ts'
+import { formatSize } from '../../../../lib/core/base/units.ts'
+import { pluralize, escapeText, formatTable } from '../../../../lib/core/base/format-text.ts'
+import { findByIdPrefix } from '../../../../lib/core/trust/find-by-id-prefix.ts'
 import {
   formatDuration,
   formatShare,
@@ -12,9 +12,9 @@ import {
   parseDuration,
   parseShare,
   parseSize
-} from '../../../../lib/base/quantities.ts'
-import { suggest } from '../../../../lib/base/suggest.ts'
-import { toZ32 } from '../../../../lib/trust/z32.ts'
+} from '../../../../lib/core/base/quantities.ts'
+import { suggest } from '../../../../lib/core/base/suggest.ts'
+import { toZ32 } from '../../../../lib/core/trust/z32.ts'
 
 function usageError(fn: () => unknown): string {
   try {

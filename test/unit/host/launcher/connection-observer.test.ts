@@ -3,7 +3,7 @@ import test from 'brittle'
 import { ConnectionObserver } from '../../../../lib/host/launcher/measure/connection-observer.ts'
 import { OutcomeBuffer } from '../../../../lib/host/launcher/measure/outcomes.ts'
 import { RequestMeter } from '../../../../lib/host/launcher/measure/request-meter.ts'
-import { latencyBoundMs, latencyBucket } from '../../../../lib/records/measurement.ts'
+import { latencyBoundMs, latencyBucket } from '../../../../lib/core/records/measurement.ts'
 
 /** `>` starts bytes of the client and `<` bytes of the app. A number advances the time. */
 type Step =

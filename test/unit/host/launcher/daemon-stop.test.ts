@@ -1,7 +1,7 @@
 import test from 'brittle'
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { noop } from '../../../../lib/base/noop.ts'
+import { noop } from '../../../../lib/core/base/noop.ts'
 import { DaemonSupervisor } from '../../../../lib/host/launcher/daemon-supervisor.ts'
 import { startTime } from '../../../../lib/host/launcher/pid-files.ts'
 import { until } from '../../../support/net/test-network.ts'

@@ -1,11 +1,11 @@
 /** PROXY protocol headers and their configuration. */
 import test from 'brittle'
-import { Listeners } from '../../../../lib/deploy/supervisor/listeners.ts'
-import { mergeRunSpec, noLocalApp } from '../../../../lib/deploy/spec/runspec.ts'
+import { Listeners } from '../../../../lib/host/deploy/supervisor/listeners.ts'
+import { mergeRunSpec, noLocalApp } from '../../../../lib/host/deploy/spec/runspec.ts'
 import { proxyHeader } from '../../../../lib/host/launcher/proxy-protocol.ts'
-import { decodeOtaJson } from '../../../../lib/records/ota-json/decode.ts'
-import type { ProxyProtocol } from '../../../../lib/records/ota-json/types.ts'
-import type { RunSpec } from '../../../../lib/deploy/spec/runspec-format.ts'
+import { decodeOtaJson } from '../../../../lib/core/records/ota-json/decode.ts'
+import type { ProxyProtocol } from '../../../../lib/core/records/ota-json/types.ts'
+import type { RunSpec } from '../../../../lib/host/deploy/spec/runspec-format.ts'
 
 function header(version: ProxyProtocol, from: string | undefined, to: string): string | undefined {
   const bytes = proxyHeader(version, { address: from, port: 258 }, { address: to, port: 80 })

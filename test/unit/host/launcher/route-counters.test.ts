@@ -8,7 +8,7 @@ import { hashedName, requestKey } from '../../../../lib/host/launcher/measure/pa
 import { RouteCounters } from '../../../../lib/host/launcher/measure/route-counters.ts'
 import { RouteMemory } from '../../../../lib/host/launcher/measure/route-memory.ts'
 import { hashOf } from '../../../../lib/host/launcher/measure/route-table.ts'
-import { maxRoutes, type RouteCounts } from '../../../../lib/records/measurement.ts'
+import { maxRoutes, type RouteCounts } from '../../../../lib/core/records/measurement.ts'
 
 /** One version. Each request takes 50 ms of the clock that it shares with `previous`. */
 class Version {

@@ -1,7 +1,7 @@
 import * as fs from 'node:fs'
 import test, { type TestContext } from 'brittle'
-import { alloc, fromText } from '../../../../lib/base/bytes.ts'
-import { DAY, HOUR } from '../../../../lib/base/units.ts'
+import { alloc, fromText } from '../../../../lib/core/base/bytes.ts'
+import { DAY, HOUR } from '../../../../lib/core/base/units.ts'
 import { FileCache, type FileCacheOptions } from '../../../../lib/host/system/file-cache.ts'
 
 const [a, b, c] = [fromText('a'), fromText('b'), fromText('c')]

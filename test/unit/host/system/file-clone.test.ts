@@ -1,8 +1,8 @@
 /** Reuse of verified files through hard links, reflinks or copies. */
 import { chmod, readFile, stat, writeFile } from 'node:fs/promises'
 import test from 'brittle'
-import { packTree } from '../../../../lib/artifact/pack.ts'
-import { unpackTree } from '../../../../lib/artifact/unpack.ts'
+import { packTree } from '../../../../lib/core/artifact/pack.ts'
+import { unpackTree } from '../../../../lib/core/artifact/unpack.ts'
 import { realDisk } from '../../../../lib/host/system/disk.ts'
 import { codeOf, packFolder, writeTree } from '../../../support/artifact/trees.ts'
 

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { createServer, type AddressInfo } from 'node:net'
 import test from 'brittle'
-import { KIB } from '../../../../lib/base/units.ts'
+import { KIB } from '../../../../lib/core/base/units.ts'
 import {
   listPids,
   parseStat,

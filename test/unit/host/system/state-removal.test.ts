@@ -11,7 +11,7 @@ import {
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test from 'brittle'
-import { removeState } from '../../../../lib/deploy/home/walk.ts'
+import { removeState } from '../../../../lib/host/deploy/home/walk.ts'
 
 const rounds = 40
 const filesEach = 40

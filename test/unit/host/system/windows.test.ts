@@ -1,16 +1,16 @@
 // The behaviour of other platforms, selected by injection.
 import { PassThrough } from 'node:stream'
 import test from 'brittle'
-import { fromText } from '../../../../lib/base/bytes.ts'
-import { OtaError } from '../../../../lib/base/errors.ts'
+import { fromText } from '../../../../lib/core/base/bytes.ts'
+import { OtaError } from '../../../../lib/core/base/errors.ts'
 import { nodeProgram } from '../../../../lib/cli/node/program.ts'
 import { shellJoin } from '../../../../lib/cli/shared/command-hints.ts'
 import { runProgram } from '../../../../lib/cli/shared/program.ts'
 import { realDisk } from '../../../../lib/host/system/disk.ts'
 import { userFolders } from '../../../../lib/host/system/user-folders.ts'
 import { windowsDisk } from '../../../../lib/host/system/windows-disk.ts'
-import { splitCommand } from '../../../../lib/publish/signer/split-command.ts'
-import { VersionStore } from '../../../../lib/updater/version-store.ts'
+import { splitCommand } from '../../../../lib/publisher/signer/split-command.ts'
+import { VersionStore } from '../../../../lib/library/updater/version-store.ts'
 import { MemoryDisk } from '../../../support/memory-disk.ts'
 
 const text = fromText('text')

@@ -1,0 +1,30 @@
+import type { Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import type { TrustState } from '../state/trust-state.ts'
+import { toShortZ32, toZ32 } from '../z32.ts'
+
+/** Shortest accepted id prefix. */
+const minPrefixLength = 6
+
+/**
+ * Resolves an id prefix or an admitted release's label. Throws `USAGE` unless exactly one matches.
+ */
+export function resolveRelease(trustState: TrustState, text: string): Bytes {
+  const known = [...trustState.held.values()].flatMap(({ parsed }) =>
+    parsed.tag === 'release' ? [parsed.known] : []
+  )
+  const byId = known.filter(
+    ({ id }) => text.length >= minPrefixLength && toZ32(id).startsWith(text)
+  )
+  // Match labels only among admitted releases, whose text a quorum signed.
+  const byLabel = trustState.releases.filter(({ body }) => text !== '' && body.label === text)
+  const matches = byId.length > 0 ? byId : byLabel
+  const [match, ...others] = matches
+  if (match !== undefined && others.length === 0) return match.id
+  const hint = `use its label, or at least ${minPrefixLength} characters of its id`
+  if (match === undefined) {
+    throw new OtaError('USAGE', `unknown release "${text}"`, { hint })
+  }
+  const ids = matches.map(({ id }) => toShortZ32(id)).join(', ')
+  throw new OtaError('USAGE', `"${text}" matches several releases: ${ids}`, { hint })
+}

@@ -1,0 +1,32 @@
+/** Encodes files that signers exchange as one line of z-base-32. */
+import { fromText, type Bytes } from '../base/bytes.ts'
+import { OtaError } from '../base/errors.ts'
+import type { Disk } from '../base/ports.ts'
+import { tryDecodeZ32, toZ32 } from './z32.ts'
+import { decodeLossy } from '../base/user-text.ts'
+
+/** Fits an encoded request with a 60 KiB trust. */
+const LINE_BYTES_MAX = 128 * 1024
+
+export function toLine(bytes: Bytes): Bytes {
+  return fromText(`${toZ32(bytes)}\n`)
+}
+
+/** Throws `NOT_CANONICAL` for invalid text. */
+export function fromLine(line: Bytes, fileName: string): Bytes {
+  if (line.byteLength > LINE_BYTES_MAX) {
+    throw new OtaError('OVER_LIMIT', `${fileName} is larger than ${LINE_BYTES_MAX} bytes`)
+  }
+  const bytes = tryDecodeZ32(decodeLossy(line))
+  if (bytes !== null) return bytes
+  throw new OtaError('NOT_CANONICAL', `${fileName} is not a line of z-base-32`, {
+    hint: 'it was truncated or modified in transit, or is another kind of file'
+  })
+}
+
+/** The bytes in a file that holds one line of z32. Throws `USAGE` if there is no such file. */
+export async function readLineFile(disk: Disk, path: string): Promise<Bytes> {
+  const line = await disk.read(path, LINE_BYTES_MAX)
+  if (line === null) throw new OtaError('USAGE', `there is no file ${path}`)
+  return fromLine(line, path)
+}

@@ -1,0 +1,296 @@
+import { toHex } from '../../../core/base/bytes.ts'
+import type { Code } from '../../../core/base/error-codes.ts'
+import { MINUTE, PPM, SECOND } from '../../../core/base/units.ts'
+import { canRollBackRegression } from '../../../core/cutover/edges/analysis.ts'
+import { isTrafficExcused } from '../../../core/cutover/edges/late-failure.ts'
+import { isBefore } from '../../../core/cutover/edges/operation.ts'
+import type { TrafficPort } from '../../../core/records/measurement.ts'
+import { isUndecided, usesSplit } from '../../../core/rollout/analysis/analysis.ts'
+import { baselineOf } from '../../../core/rollout/analysis/baseline.ts'
+import {
+  followInstallation,
+  nextWindowMs,
+  observeTraffic,
+  withoutSplit,
+  type Attempt,
+  type Installation
+} from '../../../core/rollout/analysis/driver.ts'
+import { isMeasurable } from '../../../core/rollout/analysis/measuring.ts'
+import { analysisSettings, type AnalysisSettings } from '../../../core/rollout/analysis/settings.ts'
+import type { AnalysisView } from '../../../core/rollout/analysis/types.ts'
+import { analysisView } from '../../../core/rollout/analysis/view.ts'
+import type { NodeFacts } from '../../../core/rollout/decide/input.ts'
+import { precedentOf } from '../../../core/rollout/stages/pace.ts'
+import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
+import { fromZ32 } from '../../../core/trust/z32.ts'
+import type { CutoverExecutor } from '../cutover-executor.ts'
+import type { NodeDeps, NodePorts } from '../dependencies.ts'
+import type { EventPublisher } from '../event-publisher.ts'
+import type { FailStopQueue } from '../fail-stop-queue.ts'
+import { failingRoutes } from '../../../core/rollout/analysis/failing-routes.ts'
+import { saveLastRegression } from './last-regression.ts'
+import { AnalysisStore } from './analysis-store.ts'
+import { TrafficSampler } from './traffic-sampler.ts'
+
+/** How often the baseline is sampled and saved while no analysis runs. */
+const idleSampleMs = 30 * SECOND
+const idleSaveMs = 5 * MINUTE
+
+const noTraffic: TrafficPort = {
+  read: () => Promise.resolve({ apps: [], split: null }),
+  split: () => Promise.resolve(false)
+}
+
+interface AnalysisControllerDeps {
+  readonly ports: NodePorts
+  readonly services: Pick<
+    NodeDeps,
+    'authority' | 'deployer' | 'pool' | 'traffic' | 'canMigrateDown'
+  >
+  readonly queue: FailStopQueue
+  readonly executor: CutoverExecutor
+  readonly events: EventPublisher
+  readonly isCompleted: (release: string) => boolean
+  /** Requests a new rollout decision. */
+  readonly onChange: () => void
+}
+
+/** Feeds measurements to the canary analysis and carries out its results. */
+export class AnalysisController {
+  readonly #deps: AnalysisControllerDeps
+  readonly #traffic: TrafficPort
+  readonly #store: AnalysisStore
+  readonly #sampler: TrafficSampler
+  #isOpen = false
+  #cancelTimer: () => void = () => undefined
+
+  constructor(deps: AnalysisControllerDeps) {
+    const { ports, services } = deps
+    this.#deps = deps
+    this.#traffic = services.traffic ?? noTraffic
+    this.#store = new AnalysisStore(ports, `${services.deployer.home.path}/daemon/analysis`)
+    this.#sampler = new TrafficSampler(ports.clock, this.#traffic, this.#store)
+  }
+
+  get view(): AnalysisView | null {
+    const { attempt } = this.#store.canary
+    return attempt && analysisView(attempt.release, attempt.analysis, this.#sampler.unmeasured)
+  }
+
+  /** An alarm while the node keeps serving a release that regressed. */
+  get codes(): readonly Code[] {
+    const { attempt } = this.#store.canary
+    const { pointer, op } = this.#deps.executor.state
+    if (attempt === null || attempt.release !== pointer?.release || op?.state === 'back') return []
+    return ['regressed', 'failed'].includes(attempt.analysis.state) ? ['HEALTH_FAILED'] : []
+  }
+
+  get facts(): Pick<NodeFacts, 'analysis' | 'hasBaseline'> {
+    const { attempt, history } = this.#store.canary
+    const running = this.#deps.executor.state.pointer?.release ?? ''
+    const analysis = attempt && {
+      release: fromZ32(attempt.release),
+      state: attempt.analysis.state,
+      hold: holdOf(attempt)
+    }
+    return {
+      analysis,
+      hasBaseline: (policy) => isMeasurable(baselineOf(history, running), analysisSettings(policy))
+    }
+  }
+
+  async open(): Promise<void> {
+    if (this.#traffic === noTraffic) return
+    await this.#store.load()
+    await this.#sampler.read()
+    this.#isOpen = true
+    this.#armTimer()
+  }
+
+  async close(): Promise<void> {
+    this.#isOpen = false
+    this.#cancelTimer()
+    await this.#store.save()
+  }
+
+  /** Follows upgrades and rollbacks. Must run on the queue, before each rollout decision. */
+  async reconcile(): Promise<void> {
+    const { executor } = this.#deps
+    if (!this.#isOpen || executor.state.op?.state === 'back') return
+    await this.#updateBaseline()
+    await this.#followInstallation()
+    const { attempt } = this.#store.canary
+    if (attempt?.analysis.state !== 'regressed') return
+    const { release } = attempt
+    if (executor.state.pointer?.release === release && (await this.#canRollBack())) {
+      await executor.step({ tag: 'analysis', release, action: 'roll-back' })
+    }
+  }
+
+  /**
+   * Resource use counts from a version's first reading, and an exclusive handover stops the old
+   * version, whose counters are lost with it.
+   */
+  async #updateBaseline(): Promise<void> {
+    const { op, pointer, slots, live } = this.#deps.executor.state
+    const { attempt } = this.#store.canary
+    if (attempt !== null && isUndecided(attempt.analysis)) return
+    const isServing = pointer !== null && slots[live]?.status === 'healthy'
+    const isNew = isServing && !this.#sampler.hasSeen(pointer.release)
+    const isEnding = op?.handover === 'exclusive' && isBefore(op.state, 'cutover')
+    if ((isNew || isEnding) && this.#sampler.ageMs >= SECOND) await this.#sampler.read()
+  }
+
+  /** A regression never justifies losing writes, even if the release sets `lossOk`. */
+  async #canRollBack(): Promise<boolean> {
+    const { executor, services } = this.#deps
+    const { pointer } = executor.state
+    if (pointer === null || !canRollBackRegression(executor.state)) return false
+    return pointer.prev?.back === 'code' || (await services.canMigrateDown?.(pointer)) === true
+  }
+
+  async #followInstallation(): Promise<void> {
+    const store = this.#store
+    if (followInstallation(store.canary, this.#installation()) === store.canary.attempt) return
+    // Requests up to the switch belong to the baseline, and must not count against either version.
+    await this.#sampler.read()
+    const attempt = followInstallation(store.canary, this.#installation())
+    await this.#update(
+      attempt && usesSplit(attempt.analysis) ? await this.#split(attempt) : attempt
+    )
+    this.#armTimer()
+  }
+
+  #installation(): Installation {
+    const { executor, services } = this.#deps
+    const { treatment, attempts } = executor.persisted
+    const release = executor.state.pointer?.release ?? null
+    const previous = executor.state.pointer?.prev?.release
+    const isTreated = treatment?.state === 'running' && treatment.release === release
+    const settings = isTreated ? this.#settings(release) : null
+    const isUpgrade = release !== null && previous !== undefined && settings !== null
+    return {
+      running: release,
+      upgrade: isUpgrade ? { release, previous, id: attempts[release] ?? 0, settings } : null,
+      precedent: (id) => precedentOf(services.pool, toHex(fromZ32(id)))
+    }
+  }
+
+  /** Splits the traffic, or falls back to the baseline if the versions cannot serve together. */
+  async #split(attempt: Attempt): Promise<Attempt> {
+    const { executor } = this.#deps
+    const { op, live, routed } = executor.state
+    const { release, analysis } = attempt
+    const settings = this.#settings(release)
+    const overlaps = op?.state === 'trial' && op.warm && op.handover === 'overlap'
+    if (settings === null || (overlaps && routed !== live)) return attempt
+    const split = { slot: live, share: settings.splitPpm / PPM, sticky: settings.sticky }
+    if (!overlaps || !(await this.#traffic.split(split))) return withoutSplit(attempt, settings)
+    // The trial lasts as long as the split, so a longer measurement goes on against the baseline.
+    const leftMs = Math.max(0, (settings.periodMs * 4) / 3 - analysis.elapsedMs)
+    const forMs = leftMs + 3 * settings.windowMs
+    await executor.step({ tag: 'analysis', release, action: 'keep-warm', forMs })
+    return attempt
+  }
+
+  async #sample(): Promise<void> {
+    await this.reconcile()
+    const window = await this.#sampler.read()
+    const { attempt } = this.#store.canary
+    const settings = attempt && this.#settings(attempt.release)
+    const { executor, ports } = this.#deps
+    // The check of the old version after a rollback blames nothing on it, and the rollout waits for it.
+    const isJudged = attempt?.release === executor.state.pointer?.release
+    const isExcused = isJudged && isTrafficExcused(executor.state, ports.clock.wallMs())
+    const isIgnored = executor.state.op?.state === 'back' || isExcused
+    if (attempt === null || settings === null || isIgnored || this.#windowMs() === null) {
+      await this.#store.save(idleSaveMs)
+    } else {
+      const lacksSplit = usesSplit(attempt.analysis) && !window.isSplit
+      const next = lacksSplit
+        ? await this.#split(attempt)
+        : observeTraffic(attempt, window, settings)
+      // After a regression the rollback ends the split, without sending more traffic to the release.
+      if (window.isSplit && !usesSplit(next.analysis) && next.analysis.state !== 'regressed')
+        await this.#traffic.split(null)
+      await this.#update(next)
+      await this.#store.save(isUndecided(next.analysis) ? 10 * SECOND : idleSaveMs)
+    }
+    this.#armTimer()
+  }
+
+  async #update(next: Attempt | null): Promise<void> {
+    const { executor, events, onChange } = this.#deps
+    const before = this.#store.canary.attempt
+    const hasChanged = milestoneOf(before) !== milestoneOf(next)
+    const state = next?.analysis.state
+    // The journal comes first: after a crash in between, the analysis only repeats its last step.
+    if (next !== null && hasChanged && (state === 'failed' || state === 'inconclusive')) {
+      const { release } = next
+      const reason = state === 'failed' ? 'regression' : 'inconclusive'
+      const isCompleted = this.#deps.isCompleted(release)
+      if (executor.state.pointer?.release !== release)
+        await executor.step({ tag: 'analysis', release, action: 'quarantine', reason, isCompleted })
+    }
+    this.#store.canary = { ...this.#store.canary, attempt: next }
+    if (!hasChanged) return
+    await this.#store.save()
+    const { view } = this
+    if (view === null) return
+    if (next !== null) await this.#recordRegression(next, view.finding ?? view.text)
+    const { release, attempt, text } = view
+    events.publish('analysis', { release, state: view.state, attempt, text })
+    onChange()
+  }
+
+  /** Runs before the rollback, which discards the output. A retry that passes removes the record. */
+  async #recordRegression({ release, analysis }: Attempt, message: string): Promise<void> {
+    const { ports, services } = this.#deps
+    const isRetracted = analysis.state === 'passed' && analysis.attempt > 1
+    if (analysis.state !== 'regressed' && !isRetracted) return
+    const failure = isRetracted
+      ? null
+      : {
+          release: fromZ32(release),
+          atMs: Math.floor(ports.clock.wallMs()),
+          source: 'traffic',
+          message,
+          probe: null,
+          fault: null,
+          routes: failingRoutes(analysis),
+          output: (await this.#traffic.lastOutput?.(release)) ?? ''
+        }
+    const code = await saveLastRegression(ports.disk, services.deployer.home.path, failure)
+    if (code !== null) ports.log('analysis-not-saved', { code })
+  }
+
+  #windowMs(): number | null {
+    const { attempt } = this.#store.canary
+    const settings = attempt && this.#settings(attempt.release)
+    return attempt && settings && nextWindowMs(attempt.analysis, settings)
+  }
+
+  #armTimer(): void {
+    const { ports, queue } = this.#deps
+    this.#cancelTimer()
+    if (!this.#isOpen) return
+    this.#cancelTimer = ports.clock.after(this.#windowMs() ?? idleSampleMs, () => {
+      queue.push(async () => await this.#sample())
+    })
+  }
+
+  #settings(release: string): AnalysisSettings | null {
+    const known = findHeldRelease(this.#deps.services.authority.trustState, fromZ32(release))
+    return known && analysisSettings(known.body.policy)
+  }
+}
+
+function holdOf({ analysis }: Attempt): string | null {
+  return analysis.resources?.hold ?? null
+}
+
+/** Differs whenever a change must be saved, logged and acted on. */
+function milestoneOf(attempt: Attempt | null): string {
+  if (attempt === null) return ''
+  return [attempt.release, attempt.id, attempt.analysis.state, holdOf(attempt) !== null].join()
+}

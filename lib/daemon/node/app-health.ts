@@ -1,0 +1,76 @@
+/** Derives what the fleet and the operator are told about the installed release's health. */
+import type { Code } from '../../core/base/error-codes.ts'
+import { isCompleted } from '../../core/cutover/edges/late-failure.ts'
+import { isBefore } from '../../core/cutover/edges/operation.ts'
+import { sharedOutageMs } from '../../core/cutover/edges/rollback.ts'
+import { quarantineKind } from '../../core/cutover/failure-reasons.ts'
+import type { CutoverState, LateFailure } from '../../core/cutover/state.ts'
+import type { Health } from '../../core/rollout/decide/input.ts'
+
+/**
+ * The app's health. In a handover or trial, whose result applies instead, it is null unless the app
+ * is starting or has restarted. A daemon cannot see its own exits, so it passes its start as `daemonStartMs`.
+ */
+export function appHealth(
+  state: CutoverState,
+  nowMs: number,
+  daemonStartMs: number | null = null
+): Health | null {
+  const health = supervisedHealth(state, nowMs)
+  const exitMs = state.op?.state === 'trial' ? state.slots[state.live]?.exits.at(-1) : undefined
+  const restartedMs = daemonStartMs ?? exitMs
+  if (restartedMs === undefined) return health
+  return { loopedMs: null, isBad: false, ...health, restartedMs }
+}
+
+function supervisedHealth(state: CutoverState, nowMs: number): Health | null {
+  const { op, pointer, slots, live, lateFailure } = state
+  const slot = slots[live]
+  // After an exclusive handover, the trial begins before the first passed probe.
+  const isStarting = op?.state === 'trial' && slot?.status !== 'healthy'
+  if (isStarting || op?.state === 'back' || op?.state === 'stuck') {
+    return { loopedMs: null, isBad: false, isUndecided: true }
+  }
+  const isSwitching = op !== null && !isBefore(op.state, 'cutover')
+  if (isSwitching || slot === null || slot.release !== pointer?.release) return null
+  const isBad = slot.status === 'bad'
+  if (lateFailure === null) return { loopedMs: null, isBad }
+  const { isCrashLoop, phase, sinceMs, reason } = lateFailure
+  return {
+    loopedMs: isCrashLoop ? (slot.exits.at(-1) ?? null) : null,
+    isBad,
+    isUndecided: phase !== 'kept' && nowMs < sinceMs + sharedOutageMs,
+    // A completed release is blamed only by its rollback, however long an outage lasts.
+    isHostFault: quarantineKind(reason) === 'host' || (isCompleted(state) && phase !== 'kept')
+  }
+}
+
+const excuses: Readonly<Record<NonNullable<LateFailure['excuse']>, string>> = {
+  restart: 'it worked before the node restarted, so something that it needs may be late',
+  dependency: 'it cannot reach a service that it needs',
+  host: 'the fault is on this machine',
+  shared: 'the previous version fails too',
+  untestable: 'the previous version cannot be tested on the migrated state'
+}
+
+/** The alarm for a late failure that a rollback cannot end, or null. */
+export function lateFailureAlarm({
+  lateFailure,
+  pointer
+}: CutoverState): { readonly code: Code; readonly text: string } | null {
+  if (lateFailure === null) return null
+  const { phase, sharedFailures, isCrashLoop, excuse } = lateFailure
+  const code = isCrashLoop ? 'CRASH_LOOP' : 'HEALTH_FAILED'
+  const alarm = (why: string) =>
+    ({ code, text: `the app is failing and was not rolled back: ${why}` }) as const
+  if (excuse !== null) {
+    const mayRollBack = Boolean(pointer?.prev) && excuse !== 'shared' && excuse !== 'host'
+    const remedy = mayRollBack ? '; if the release is at fault, run: ota-node rollback' : ''
+    return alarm(`${excuses[excuse]}${remedy}`)
+  }
+  if (phase !== 'kept') return sharedFailures > 0 ? alarm('the previous version fails too') : null
+  if (!pointer?.prev) return alarm('no previous version is kept')
+  return pointer.prev.back === 'none'
+    ? alarm('data would be lost; see ota-node rollback --accept-loss')
+    : alarm('the previous version is no longer allowed to run')
+}

@@ -1,0 +1,219 @@
+import { equal } from '../../core/base/bytes.ts'
+import { mayRestart } from '../../core/cutover/edges/control-restart.ts'
+import { isControlRestart } from '../../core/cutover/edges/operation.ts'
+import { isHealthyTrial } from '../../core/cutover/edges/rollback-requests.ts'
+import { isFastPlan } from '../../core/rollout/plan/presets.ts'
+import { isPaced } from '../../core/records/authority/pace-extension.ts'
+import type { Event } from '../../core/cutover/events.ts'
+import type { CutoverState } from '../../core/cutover/state.ts'
+import type { RolloutAction, Decision } from '../../core/rollout/decide/decision.ts'
+import type { TrustState } from '../../core/trust/state/trust-state.ts'
+import { compareOrder } from '../../core/trust/state/release-order.ts'
+import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
+import { fromZ32, toZ32 } from '../../core/trust/z32.ts'
+import { refusals } from '../../core/trust/queries/release-permission.ts'
+
+/**
+ * Translates a rollout decision into ordered events for the cutover state machine. Events that
+ * would have no effect are omitted, since each would be logged at every reconcile.
+ */
+export function cutoverEvents(
+  decision: Decision,
+  state: CutoverState,
+  trustState: TrustState
+): readonly Event[] {
+  // Nothing can be appended to an unusable journal.
+  if (state.fault !== null) return floorEvents(state, trustState)
+  return [
+    ...floorEvents(state, trustState),
+    ...haltEvents(decision, state, trustState),
+    ...completionEvents(decision, state, trustState),
+    ...trialEvents(decision, state, trustState),
+    ...actionEvents(decision.act, state, trustState)
+  ]
+}
+
+/** Bars the previous version as a rollback target if it is now below a floor (S102). */
+function floorEvents(state: CutoverState, trustState: TrustState): readonly Event[] {
+  const prev = state.pointer?.prev?.release
+  const restrictions = prev === undefined ? null : refusals(trustState, fromZ32(prev))
+  // A parked release would be stopped immediately.
+  const isParked = prev !== undefined && state.parked.includes(prev)
+  const isBelow = restrictions !== null && restrictions.floor !== null
+  const noRollbackTo = prev !== undefined && (isBelow || isParked) ? [prev] : []
+  // A parked or also aborted release is excluded even if the current one keeps crashing.
+  const isDead = isParked || (restrictions !== null && restrictions.aborted.length > 0)
+  const dead = isDead ? noRollbackTo : []
+  const isKnown =
+    noRollbackTo.join() === state.noRollbackTo.join() && dead.join() === state.dead.join()
+  return isKnown ? [] : [{ tag: 'floor', noRollbackTo, dead }]
+}
+
+function haltEvents(
+  { halted }: Decision,
+  state: CutoverState,
+  trustState: TrustState
+): readonly Event[] {
+  const events: Event[] = []
+  const names = halted.map((id) => toZ32(id))
+  for (const id of halted) {
+    const release = toZ32(id)
+    const why = refusals(trustState, id).aborted.length > 0 ? 'aborted' : 'halted'
+    const isOp = state.op?.release === release && !isControlRestart(state.op)
+    const isQuarantined = state.quarantine.some(
+      (entry) => entry.active && entry.why === 'fleet' && entry.release === release
+    )
+    const hasEffect = isOp
+      ? isStoppable(state)
+      : !isQuarantined && state.pointer?.release !== release
+    if (hasEffect) {
+      events.push({ tag: 'halted', release, why })
+    }
+  }
+  for (const { release, why, active } of state.quarantine) {
+    // A quorum's resume lifts only the fleet quarantine, not local ones (S78).
+    const isLifted = active && why === 'fleet' && !names.includes(release)
+    if (isLifted) events.push({ tag: 'resume', release, by: 'quorum' })
+  }
+  const { undo } = state
+  if (undo !== null && undo.why !== 'operator' && !names.includes(undo.release)) {
+    events.push({ tag: 'resume', release: undo.release, by: 'quorum' })
+  }
+  return events
+}
+
+function completionEvents(
+  { completed, about }: Decision,
+  state: CutoverState,
+  trustState: TrustState
+): readonly Event[] {
+  const events: Event[] = []
+  for (const id of completed) {
+    const release = toZ32(id)
+    const isRunning = state.pointer?.release === release && state.lastGood !== release
+    const mayRetry = state.quarantine.some(
+      (entry) =>
+        entry.active &&
+        entry.why === 'own' &&
+        entry.release === release &&
+        entry.code !== 'operator' &&
+        entry.nextMs === null &&
+        entry.tries < 2
+    )
+    if (isRunning || mayRetry) events.push({ tag: 'completed', release })
+  }
+  for (const release of supersededReleases(trustState)) {
+    // A superseded release can be the one in service, which a new server installs.
+    const isWanted = about && toZ32(about) === release
+    const isOp =
+      !isWanted &&
+      state.op?.release === release &&
+      isBeforeHandover(state) &&
+      !isControlRestart(state.op)
+    const isPrevious = state.pointer?.release === release && state.pointer.prev !== null
+    if (isOp || (isPrevious && state.gcAt === null)) events.push({ tag: 'superseded', release })
+  }
+  return events
+}
+
+/**
+ * No release waits for the trial of a first install, which has no version to return to. One with
+ * plan `fast` or a paced plan does not wait for the trial of a release whose rollout is over either.
+ */
+function trialEvents(
+  { about, completed, halted }: Decision,
+  state: CutoverState,
+  trustState: TrustState
+): readonly Event[] {
+  // A node in a trial is busy, so its action is to wait.
+  if (!about || state.pointer === null || !isHealthyTrial(state)) return []
+  const running = state.pointer.release
+  const [next, current] = [about, fromZ32(running)].map((id) => findHeldRelease(trustState, id))
+  if (!next || !current || compareOrder(next.body, current.body) <= 0) return []
+  if (halted.some((id) => equal(id, about))) return []
+  if (state.op?.from === null) return [{ tag: 'keep' }]
+  const { policy } = next.body
+  if (!isFastPlan(policy) && !isPaced(policy)) return []
+  const isOver =
+    completed.some((id) => toZ32(id) === running) || supersededReleases(trustState).has(running)
+  return isOver ? [{ tag: 'keep' }] : []
+}
+
+/** Releases that a newer one supersedes or fixes, each once. */
+function supersededReleases(trustState: TrustState): ReadonlySet<string> {
+  const names = new Set<string>()
+  for (const { body } of trustState.releases) {
+    const ended = body.supersedes ?? body.fixes
+    const known = ended === null ? null : findHeldRelease(trustState, ended)
+    if (known !== null && compareOrder(body, known.body) > 0) names.add(toZ32(known.id))
+  }
+  return names
+}
+
+function actionEvents(
+  action: RolloutAction,
+  state: CutoverState,
+  trustState: TrustState
+): readonly Event[] {
+  switch (action.tag) {
+    case 'wait':
+      return []
+    case 'fetch':
+      return fetchEvents(toZ32(action.release), state, trustState)
+    case 'shadow':
+    case 'upgrade': {
+      const release = toZ32(action.release)
+      const { op } = state
+      const isReady = op?.release === release && op.state === 'waiting' && op.turn === 'no'
+      // Blocked until the op's own deadline.
+      if (isReady && op.deadline !== null) return []
+      return isReady
+        ? [{ tag: action.tag === 'shadow' ? 'shadow' : 'upgrade', release }]
+        : fetchEvents(release, state, trustState)
+    }
+    case 'restart':
+      return mayRestart(state) ? [{ tag: 'restart' }] : []
+    case 'undo': {
+      const release = toZ32(action.release)
+      const isKnown = state.undo?.release === release || state.pointer?.release !== release
+      const isRollingBack = state.op?.state === 'back' || state.op?.state === 'stuck'
+      return isKnown || isRollingBack
+        ? []
+        : [{ tag: 'undo', release, atMs: action.atMs, why: action.why }]
+    }
+    default:
+      return []
+  }
+}
+
+function fetchEvents(
+  release: string,
+  state: CutoverState,
+  trustState: TrustState
+): readonly Event[] {
+  const { op, pointer, quarantine } = state
+  if (pointer?.release === release || op?.release === release) return []
+  if (op !== null && op.state !== 'stuck' && !isBeforeHandover(state)) return []
+  const known = findHeldRelease(trustState, fromZ32(release))
+  if (known === null) return []
+  const events: Event[] = []
+  // The plan grants one retry after a first failure.
+  const isOwn = quarantine.some(
+    (entry) => entry.active && entry.why === 'own' && entry.release === release
+  )
+  if (isOwn) events.push({ tag: 'retry', release })
+  // Drop an older release that was staged but never installed.
+  if (op !== null && op.state !== 'stuck') events.push({ tag: 'superseded', release: op.release })
+  return [...events, { tag: 'set-target', release, kind: known.body.kind }]
+}
+
+/** Whether the current op has not yet proposed a pointer. */
+function isStoppable(state: CutoverState): boolean {
+  return isBeforeHandover(state) || (state.op?.state === 'cutover' && state.op.next === null)
+}
+
+/** Whether the current op has not yet begun its handover. */
+function isBeforeHandover({ op }: CutoverState): boolean {
+  const later = ['cutover', 'trial', 'committed', 'back', 'stuck']
+  return op !== null && !later.includes(op.state)
+}

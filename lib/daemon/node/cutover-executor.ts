@@ -1,0 +1,244 @@
+import type { Bytes } from '../../core/base/bytes.ts'
+import type { Facts } from '../../core/base/errors.ts'
+import type { Command } from '../../core/cutover/commands.ts'
+import { isControlRestart } from '../../core/cutover/edges/operation.ts'
+import type { Step } from '../../core/cutover/step-builder.ts'
+import { loggedTag, type Event } from '../../core/cutover/events.ts'
+import type { CutoverState } from '../../core/cutover/state.ts'
+import { step } from '../../core/cutover/state-machine.ts'
+import type { Artifact } from '../../core/records/authority/release.ts'
+import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
+import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
+import { fromZ32 } from '../../core/trust/z32.ts'
+import { resumeNumber } from '../../core/trust/queries/release-permission.ts'
+import { alarmCode } from './rollout-events.ts'
+import { unknownReleaseResult, type GuardResult } from './release-guards.ts'
+import type { NodeOptions, NodeDeps, NodePorts } from './dependencies.ts'
+import type { FailStopQueue } from './fail-stop-queue.ts'
+import { changedNotes, readPersistedState } from './journal-notes.ts'
+import { afterStep, type PersistedState } from './persisted-state.ts'
+import type { EventPublisher } from './event-publisher.ts'
+import { ReleaseFetcher, type DownloadState } from './release-fetcher.ts'
+import { mapTimes, type TimeMap } from '../../core/base/map-times.ts'
+import { shiftCutoverTimes } from '../../core/cutover/shift-times.ts'
+import { findArtifact } from '../../core/records/authority/platforms.ts'
+
+export interface CutoverExecutorDeps {
+  readonly ports: NodePorts
+  readonly services: Pick<
+    NodeDeps,
+    'authority' | 'deployer' | 'store' | 'builder' | 'homes' | 'isMemoryLow' | 'needsReleaseCommand'
+  >
+  readonly options: Pick<NodeOptions, 'platform'>
+  readonly queue: FailStopQueue
+  readonly events: EventPublisher
+  readonly nowMs: () => number
+  /** Evaluates whether a release may proceed. */
+  readonly checkRelease: (known: KnownRelease) => GuardResult
+  /** Evaluates whether a control restart may proceed. */
+  readonly checkRestart: () => GuardResult
+  /** Whether downtime may exceed the release's limit. */
+  readonly mayPause: (release: Bytes) => boolean
+  /** Called after each step, to trigger a new rollout decision. */
+  readonly onChange: () => void
+}
+
+/**
+ * Drives the cutover state machine: journals each step, then dispatches its commands to the
+ * deployer or the release fetcher. After a crash the journal is replayed.
+ */
+export class CutoverExecutor {
+  readonly #deps: CutoverExecutorDeps
+  readonly #fetcher: ReleaseFetcher
+  #state: CutoverState
+  #persisted: PersistedState
+
+  constructor(deps: CutoverExecutorDeps) {
+    this.#deps = deps
+    const { ports, services } = deps
+    this.#state = services.deployer.recovered.state
+    this.#persisted = readPersistedState(services.deployer.notes)
+    this.#fetcher = new ReleaseFetcher({
+      clock: ports.clock,
+      disk: ports.disk,
+      log: ports.log,
+      store: services.store,
+      builder: services.builder ?? null,
+      deployer: services.deployer,
+      homes: services.homes ?? [],
+      emit: (event) => this.push(event),
+      publish: (event, facts) => deps.events.publish(event, facts),
+      knownArtifacts: () => this.#knownArtifacts(),
+      isFetching: (op) => this.#state.op?.op === op && this.#state.op.state === 'admitted',
+      find: (name) => this.#find(name),
+      checkRelease: (name) => this.#checkRelease(name)
+    })
+  }
+
+  get state(): CutoverState {
+    return this.#state
+  }
+
+  get persisted(): PersistedState {
+    return this.#persisted
+  }
+
+  get download(): DownloadState {
+    return this.#fetcher.download
+  }
+
+  /** Executes the recovery step, then handles host events, including any buffered meanwhile. */
+  async recover(): Promise<void> {
+    const { queue, services, nowMs } = this.#deps
+    const { deployer } = services
+    await queue.add(async () => await this.#execute(deployer.recovered, nowMs()))
+    deployer.onEvent((event) => this.push(event))
+  }
+
+  /** Starts fetching and seeding. Call it once the store is open. */
+  open(): void {
+    this.#fetcher.open()
+    const { pointer } = this.#state
+    if (pointer !== null) this.#fetcher.seed(pointer.release)
+  }
+
+  async close(): Promise<void> {
+    await this.#fetcher.close()
+  }
+
+  push(event: Event): void {
+    this.#deps.queue.push(async () => {
+      await this.step(event)
+    })
+  }
+
+  /** Queues an event and waits for it. Returns false if the state machine ignored it. */
+  async dispatch(event: Event): Promise<boolean> {
+    return await this.#deps.queue.add(async () => await this.step(event))
+  }
+
+  /** Must run on the queue. */
+  async step(event: Event): Promise<boolean> {
+    const nowMs = this.#deps.nowMs()
+    const next = step(this.#state, event, nowMs)
+    if (next.ignored) {
+      const state = this.#state.op?.state ?? 'idle'
+      this.#deps.ports.log('ignored', { event: loggedTag(event), state })
+      return false
+    }
+    await this.#execute(next, nowMs)
+    return true
+  }
+
+  /** Persists state as journal notes. Must run on the queue. */
+  async persist(after: PersistedState): Promise<void> {
+    for (const [key, text] of changedNotes(this.#persisted, after)) {
+      await this.#deps.services.deployer.note(key, text)
+    }
+    this.#persisted = after
+  }
+
+  /** Shifts all stored times and journals them together with `note`. Must run on the queue. */
+  async shiftTimes(shift: TimeMap, note: readonly [key: string, text: string]): Promise<void> {
+    const { state, lines } = shiftCutoverTimes(this.#state, shift)
+    const before = this.#persisted
+    this.#state = state
+    this.#persisted = {
+      ...before,
+      treatment: mapTimes(before.treatment, shift, ['startedMs']),
+      restarted: mapTimes(before.restarted, shift, ['atMs'])
+    }
+    if (state.fault !== null) return
+    const notes = [...changedNotes(before, this.#persisted), note]
+    await this.#deps.services.deployer.append(lines, state, notes)
+  }
+
+  /** Journals a step, then executes its idempotent commands. */
+  async #execute(next: Step, nowMs: number): Promise<void> {
+    const { services, events, onChange } = this.#deps
+    const { deployer, authority } = services
+    const { trustState } = authority
+    const resumeOf = (release: string) => resumeNumber(trustState, fromZ32(release))
+    const after = afterStep(this.#persisted, next, { ms: nowMs, resumeOf })
+    // A single write: a crash between the two would leave a treated node that never reports.
+    await deployer.append(next.lines, next.state, changedNotes(this.#persisted, after))
+    this.#state = next.state
+    this.#persisted = after
+    for (const line of next.lines) {
+      if (line.tag === 'edge') {
+        events.publish('edge', { edge: line.edge, state: line.state, release: line.release })
+      }
+    }
+    for (const command of next.commands) {
+      if (!deployer.perform(command)) this.#perform(command)
+      if (command.tag === 'prepare') this.#fetcher.seed(command.release)
+      if (command.tag === 'gc') await this.#pruneCores(command.keep)
+    }
+    onChange()
+  }
+
+  /** Executes the commands that the deployer does not handle. */
+  #perform(command: Command): void {
+    const { events } = this.#deps
+    const { tag } = command
+    if (tag === 'fetch') this.#fetcher.fetch(command.op, command.release)
+    else if (tag === 'confirm') this.#confirm(command)
+    else if (tag === 'report') {
+      const { release, result, why, reason, again } = command
+      const facts: Facts = { release, result, why, reason }
+      events.publish(again ? 'restarted' : 'report', facts)
+    } else if (tag === 'alarm') events.alarm(alarmCode(command), command.what)
+  }
+
+  #confirm({ op, release }: Extract<Command, { tag: 'confirm' }>): void {
+    const { op: current } = this.#state
+    const isRestart = current !== null && isControlRestart(current)
+    const result = isRestart ? this.#deps.checkRestart() : this.#checkRelease(release)
+    if (result.tag === 'confirmed') {
+      const mayPause = this.#deps.mayPause(fromZ32(release))
+      this.#deps.queue.push(async () => {
+        const { services } = this.#deps
+        const isMemoryLow = (await services.isMemoryLow?.()) === true
+        const needsReleaseCommand = (await services.needsReleaseCommand?.(op, release)) === true
+        await this.step({ tag: 'confirmed', op, mayPause, isMemoryLow, needsReleaseCommand })
+      })
+    } else if (result.tag === 'withhold') this.push({ tag: 'withhold', release })
+    else this.push({ tag: 'halted', release, why: result.why })
+  }
+
+  #checkRelease(release: string): GuardResult {
+    const known = findHeldRelease(this.#deps.services.authority.trustState, fromZ32(release))
+    const result = known === null ? unknownReleaseResult : this.#deps.checkRelease(known)
+    const why = 'why' in result ? result.why : ''
+    this.#deps.events.publish('guards', { release, verdict: result.tag, why })
+    return result
+  }
+
+  /** Frees the cores of all releases except `keep`. */
+  async #pruneCores(keep: readonly string[]): Promise<void> {
+    const { cores } = this.#persisted
+    const removed = cores.filter((release) => !keep.includes(release))
+    const remaining = [...new Set([...cores.filter((release) => keep.includes(release)), ...keep])]
+    if (remaining.join() !== cores.join())
+      await this.persist({ ...this.#persisted, cores: remaining })
+    this.#fetcher.drop(removed, keep)
+  }
+
+  #find(name: string) {
+    const known = findHeldRelease(this.#deps.services.authority.trustState, fromZ32(name))
+    const artifact = known === null ? null : this.#platformArtifact(known)
+    return known === null || artifact === null ? null : { known, artifact }
+  }
+
+  #platformArtifact({ body }: KnownRelease): Artifact | null {
+    return findArtifact(body.artifacts, this.#deps.options.platform)
+  }
+
+  #knownArtifacts(): readonly Artifact[] {
+    const { held } = this.#deps.services.authority.trustState
+    return [...held.values()].flatMap(({ parsed }) => {
+      const artifact = parsed.tag === 'release' ? this.#platformArtifact(parsed.known) : null
+      return artifact === null ? [] : [artifact]
+    })
+  }
+}

@@ -1,0 +1,171 @@
+import { equal, type Bytes } from '../../core/base/bytes.ts'
+import { isControlRestart, isBefore } from '../../core/cutover/edges/operation.ts'
+import type { CutoverState } from '../../core/cutover/state.ts'
+import { metricsOf } from '../../core/rollout/plan/gate-extensions.ts'
+import { absentFor } from '../../core/rollout/reporting/absence.ts'
+import type {
+  DecideInput,
+  EraFacts,
+  MetricMeasurements,
+  NodeFacts
+} from '../../core/rollout/decide/input.ts'
+import type { RolloutMemory } from '../../core/rollout/decide/memory.ts'
+import { authorityDigest } from '../../core/trust/queries/state-digest.ts'
+import type { TrustState } from '../../core/trust/state/trust-state.ts'
+import { admittedReleases } from '../../core/trust/state/release-order.ts'
+import { fromZ32 } from '../../core/trust/z32.ts'
+import type { NodeOptions, NodeDeps } from './dependencies.ts'
+import { measuredSinceMs } from '../../net/replica/metric-history.ts'
+import type { PersistedState } from './persisted-state.ts'
+import {
+  decodeIds,
+  buildOperatorPolicy,
+  type IneligibleRelease,
+  type OperatorOverrides
+} from './operator/overrides.ts'
+import { appHealth } from './app-health.ts'
+
+/** Thresholds on the responsibility scale of 0 to 100. */
+const [tier1Threshold, tier2Threshold] = [34, 67]
+
+/** The node state that a rollout decision reads. */
+export interface DecisionState extends Pick<NodeFacts, 'sources' | 'highest'> {
+  readonly trustState: TrustState
+  readonly state: CutoverState
+  readonly memory: RolloutMemory
+  readonly persisted: PersistedState
+  readonly trustSettled: boolean
+  readonly overrides: OperatorOverrides
+  readonly unfit: readonly IneligibleRelease[]
+  readonly eras: EraFacts
+  readonly analysis?: Pick<NodeFacts, 'analysis' | 'hasBaseline'>
+}
+
+/** Builds the input for a rollout decision. */
+export function buildDecisionInput(
+  services: Pick<NodeDeps, 'pool' | 'gossip' | 'readings' | 'responsibility'>,
+  options: NodeOptions,
+  current: DecisionState,
+  time: { readonly nowMs: number; readonly steadyMs: number }
+): DecideInput {
+  const { state, persisted, trustState, memory, overrides } = current
+  const { op, pointer } = state
+  const { treatment, shadowed, restarted } = persisted
+  // A parked node is not serving, so it takes the next release as a first install.
+  const isParked = pointer !== null && state.parked.includes(pointer.release)
+  const { selfStartedMs = null } = options
+  const daemonStartMs = selfStartedMs === null ? null : time.nowMs - (time.steadyMs - selfStartedMs)
+  return {
+    nowMs: time.nowMs,
+    trustState,
+    pool: services.pool,
+    memory,
+    self: {
+      nodeKey: options.pair.key,
+      member: services.pool.seatOf(options.pair.key) !== null,
+      platform: options.platform,
+      channel: options.channel,
+      tier: effectiveTier(options.tier, services.responsibility?.() ?? 0),
+      level: options.level,
+      hold: state.held,
+      pinned: toId(overrides.pinned ?? undefined),
+      skipped: decodeIds(overrides.skipped),
+      applied: decodeIds(persisted.applied),
+      appliedNow: decodeIds(overrides.now),
+      operatorPolicy: buildOperatorPolicy(options, overrides, current.unfit),
+      canRestore: selfStartedMs === null,
+      labels: overrides.labels,
+      daemon: options.daemon,
+      keyring: options.keyring,
+      attest: options.attest ?? 0,
+      eras: current.eras,
+      absentFor: absentFor(memory, time.nowMs),
+      refusesRestart: options.refusesRestart ?? false
+    },
+    node: {
+      running: isParked ? null : toId(pointer?.release),
+      previous: toId(pointer?.prev?.release),
+      schema: pointer === null ? null : Number(pointer.gen.split('-')[0]),
+      quarantine: quarantineFacts(state, time.nowMs),
+      staged: op?.state === 'waiting' && op.turn === 'no' ? toId(op.release) : null,
+      busy: isBusy(state) ? toId(op?.release) : null,
+      treatment: treatment && { ...treatment, release: fromZ32(treatment.release) },
+      shadowed: shadowed && { ...shadowed, release: fromZ32(shadowed.release) },
+      restarted,
+      sources: current.sources,
+      highest: current.highest,
+      ...current.analysis,
+      health: appHealth(state, time.nowMs, daemonStartMs),
+      // Computed lazily: needed only at enrolment and at the end of a bake.
+      get metrics() {
+        return localMetrics(services.readings, options.channel, current)
+      }
+    },
+    network: networkFacts(services.gossip, current, time)
+  }
+}
+
+function networkFacts(
+  gossip: NodeDeps['gossip'],
+  { trustSettled, trustState }: DecisionState,
+  time: { readonly nowMs: number; readonly steadyMs: number }
+): DecideInput['network'] {
+  return {
+    peers: gossip.peers().length,
+    nameOf: (key) => gossip.status?.table.nameOf(key) ?? null,
+    holdOf: (key) => gossip.status?.table.holdOf(key) ?? null,
+    settledSince: (sinceMs, peers) => gossip.settled(time.steadyMs - (time.nowMs - sinceMs), peers),
+    coverage: (release, resume) => gossip.coverage(release, resume),
+    lacksStatements() {
+      const own = authorityDigest(trustState)
+      const digests = gossip.peers().flatMap(({ digest }) => digest ?? [])
+      return digests.length > 0 && !digests.some((digest) => equal(digest, own))
+    },
+    clockSkewMs: gossip.clockSkewMs(),
+    trustSettled
+  }
+}
+
+function quarantineFacts(state: CutoverState, nowMs: number): NodeFacts['quarantine'] {
+  return state.quarantine
+    .filter(({ active, why, by }) => active || (why === 'host' && by === 'retry'))
+    .map(({ release, why, code, nextMs, active, tries }) => ({
+      release: fromZ32(release),
+      why,
+      // The retry is due; the release's plan decides whether it is allowed.
+      retryAtMs: active ? nextMs : nowMs,
+      tries,
+      cannotBuild: code === 'cannot-build'
+    }))
+}
+
+/** Local measurements of the metrics that the channel's newest release lists. */
+function localMetrics(
+  readings: NodeDeps['readings'],
+  channel: string,
+  { trustState, memory, state }: DecisionState
+): MetricMeasurements | null {
+  const [newest] = admittedReleases(trustState, channel)
+  const running = state.pointer?.release
+  if (readings === undefined || newest === undefined || running === undefined) return null
+  const specs = metricsOf(newest.body.policy) ?? []
+  return readings.measure(specs, { running, sinceMs: measuredSinceMs(memory) })
+}
+
+/** Raises the configured tier to at least 1 from responsibility 34, and to 2 from 67. */
+export function effectiveTier(tier: 0 | 1 | 2, responsibility: number): 0 | 1 | 2 {
+  if (tier === 2 || responsibility >= tier2Threshold) return 2
+  return tier === 1 || responsibility >= tier1Threshold ? 1 : 0
+}
+
+function toId(name: string | undefined): Bytes | null {
+  return name === undefined ? null : fromZ32(name)
+}
+
+/** Whether an upgrade is past the waiting state and must not be requested again. */
+function isBusy({ op }: CutoverState): boolean {
+  if (op === null) return false
+  if (isControlRestart(op)) return true
+  if (op.state === 'stuck') return false
+  return !isBefore(op.state, 'snapshot') || (op.state === 'waiting' && op.turn !== 'no')
+}

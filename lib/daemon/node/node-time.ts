@@ -1,0 +1,59 @@
+import type { Code } from '../../core/base/error-codes.ts'
+import type { TimeMap } from '../../core/base/map-times.ts'
+import { maxClockSkewMs } from '../../core/evidence/offer-results.ts'
+import { BoundedClock } from '../../net/replica/bounded-clock.ts'
+import { Timeline } from '../../net/replica/timeline.ts'
+import type { NodeDeps, NodePorts } from './dependencies.ts'
+import type { FailStopQueue } from './fail-stop-queue.ts'
+
+interface NodeTimeDeps {
+  readonly services: Pick<NodeDeps, 'authority' | 'deployer' | 'gossip'>
+  readonly queue: FailStopQueue
+  /** Durably shifts every stored time. Runs on the queue. */
+  readonly onJump: (shift: TimeMap) => Promise<void>
+}
+
+/** A node's time: follows the clock's jumps between two steps, and reports a wrong clock. */
+export class NodeTime {
+  /** For comparisons with signed dates. */
+  readonly calendar: BoundedClock
+  readonly #log: NodePorts['log']
+  readonly #deps: NodeTimeDeps
+  readonly #timeline: Timeline
+  #maySchedule = false
+
+  constructor({ clock, log }: NodePorts, deps: NodeTimeDeps) {
+    const { authority, deployer } = deps.services
+    this.#log = log
+    this.#deps = deps
+    this.calendar =
+      clock instanceof BoundedClock ? clock : new BoundedClock(clock).follow(authority)
+    this.#timeline = new Timeline(this.calendar, deployer.recoveredMs)
+  }
+
+  /** `CLOCK_SKEW` if a signed date, or every one of several peers, contradicts the clock. */
+  get codes(): readonly Code[] {
+    const skews = this.#deps.services.gossip.peers().map(({ skewMs }) => skewMs)
+    const leastMs = Math.max(Math.min(...skews), -Math.max(...skews))
+    const offMs = Math.max(this.calendar.behindMs, skews.length < 2 ? 0 : leastMs)
+    return offMs > maxClockSkewMs ? ['CLOCK_SKEW'] : []
+  }
+
+  /** For stored timestamps and deadlines. */
+  nowMs(): number {
+    if (this.#maySchedule && this.#timeline.jumpMs() !== 0) {
+      this.#maySchedule = false
+      this.#deps.queue.push(async () => await this.sync())
+    }
+    return this.#timeline.nowMs()
+  }
+
+  /** Follows a pending jump. Must run on the queue, and not before the recovery step. */
+  async sync(): Promise<void> {
+    this.#maySchedule = true
+    const jumpMs = this.#timeline.jumpMs()
+    if (jumpMs === 0) return
+    this.#log('clock-jumped', { jumpMs })
+    await this.#deps.onJump(this.#timeline.accept(jumpMs))
+  }
+}

@@ -1,0 +1,396 @@
+import type { Bytes } from '../../core/base/bytes.ts'
+import type { Code } from '../../core/base/error-codes.ts'
+import { OtaError, type Facts } from '../../core/base/errors.ts'
+import { Resource } from '../../core/base/resource.ts'
+import { awaitsNewSettings } from '../../core/cutover/edges/new-settings.ts'
+import { EvidenceStore } from '../../net/replica/evidence-store.ts'
+import { Replication, trackAuthority } from '../../net/replica/replication.ts'
+import type { VoteChoice } from '../../core/rollout/approval/draft-vote.ts'
+import type { AuthorityCheckInput } from '../../core/rollout/decide/authority-checks.ts'
+import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
+import { fromZ32, toZ32 } from '../../core/trust/z32.ts'
+import { EraController } from './eras/era-controller.ts'
+import type {
+  ApplyResult,
+  ApplyOptions,
+  ChangeResult,
+  HoldOptions,
+  RollbackOptions,
+  RollbackResult
+} from './operator/command-types.ts'
+import {
+  clearQuarantine,
+  removePrevious,
+  rollBack,
+  keepStuckRelease
+} from './operator/cutover-commands.ts'
+import { evaluateGuards, type GuardResult } from './release-guards.ts'
+import { CutoverExecutor } from './cutover-executor.ts'
+import { scheduleIntegrityCheck } from './integrity-check.ts'
+import { RolloutController } from './rollout-controller.ts'
+import { OperatorSettings } from './operator/operator-settings.ts'
+import { AlarmMonitor } from './alarm-monitor.ts'
+import type { NodeOptions, NodeDeps, NodePorts } from './dependencies.ts'
+import { FailStopQueue } from './fail-stop-queue.ts'
+import { NodeTime } from './node-time.ts'
+import { applyRelease } from './operator/apply-release.ts'
+import type { NodeSnapshot } from './status/snapshot.ts'
+import { buildStatus } from './status/status.ts'
+import { EventPublisher } from './event-publisher.ts'
+import type { StatusView, WhyView } from './status/views.ts'
+import { explainRelease } from './status/why.ts'
+import { resolveRelease } from '../../core/trust/queries/resolve-release.ts'
+
+/**
+ * Connects the rollout controller to the cutover executor, and routes network input and operator
+ * commands to them.
+ */
+export class Node extends Resource {
+  readonly #ports: NodePorts
+  readonly #services: NodeDeps
+  readonly #options: NodeOptions
+  readonly #queue: FailStopQueue
+  readonly #events: EventPublisher
+  readonly #alarms: AlarmMonitor
+  readonly #executor: CutoverExecutor
+  readonly #controller: RolloutController
+  readonly #operator: OperatorSettings
+  readonly #eras: EraController
+  readonly #time: NodeTime
+  #evidence: EvidenceStore | null = null
+
+  /** `onFatal` receives errors that require the process to exit. The next start recovers. */
+  constructor(
+    ports: NodePorts,
+    parts: NodeDeps,
+    options: NodeOptions,
+    onFatal: (error: unknown) => void
+  ) {
+    super()
+    this.#ports = ports
+    this.#services = parts
+    this.#options = options
+    const queue = (this.#queue = new FailStopQueue(onFatal))
+    const events = (this.#events = new EventPublisher(ports.log))
+    const { pool, gossip } = parts
+    const { platform } = options
+    const time = (this.#time = new NodeTime(ports, {
+      services: parts,
+      queue,
+      onJump: async (shift) => await this.#controller.shiftTimes(shift)
+    }))
+    const nowMs = () => time.nowMs()
+    this.#alarms = new AlarmMonitor({ pool, gossip, events, platform })
+    const executor = (this.#executor = new CutoverExecutor({
+      ports,
+      services: parts,
+      options,
+      queue,
+      events,
+      nowMs,
+      checkRelease: (known) => this.#checkRelease(known),
+      checkRestart: () => this.#controller.checkRestart(),
+      mayPause: (release) => this.#controller.mayPause(release),
+      onChange: () => this.#controller.scheduleReconcile()
+    }))
+    const { deployer, explainIneligible = noText } = parts
+    const changed = () => this.#controller.scheduleReconcile()
+    const operator = new OperatorSettings({
+      deployer,
+      queue,
+      executor,
+      events,
+      explainIneligible,
+      onChange: changed
+    })
+    this.#operator = operator
+    this.#eras = new EraController({
+      clock: ports.clock,
+      services: parts,
+      queue,
+      executor,
+      events,
+      nowMs: () => this.#dateMs(),
+      onChange: changed
+    })
+    const saveEvidence = async () => await this.#evidence?.write()
+    this.#controller = new RolloutController({
+      ports,
+      services: parts,
+      options,
+      queue,
+      executor,
+      events,
+      alarms: this.#alarms,
+      operator,
+      eras: this.#eras,
+      time,
+      saveEvidence
+    })
+  }
+
+  /** Recovers and starts the app, without using the network. */
+  protected async start(): Promise<void> {
+    const { disk, log } = this.#ports
+    const { authority, deployer, pool } = this.#services
+    this.own({
+      close: async () => {
+        this.#controller.close()
+        this.#eras.close()
+        await this.#queue.close()
+        await this.#controller.analysis.close()
+        await this.#executor.close()
+      }
+    })
+    // Load brakes first, because recovery may resume a handover that they should block.
+    const path = `${deployer.home.path}/evidence`
+    this.#evidence = await EvidenceStore.open(disk, log, { path, pool, nowMs: this.#dateMs() })
+    authority.protect(() => this.#inUse())
+    this.own(trackAuthority(pool, authority))
+    await this.#executor.recover()
+    await this.#queue.add(async () => await this.#time.sync())
+    await this.#controller.analysis.open()
+    // An era may have begun while the daemon was down.
+    await this.#queue.add(async () => await this.#eras.reconcile())
+  }
+
+  /** Joins the network. The store and the gossip network must be open. */
+  async attach(): Promise<void> {
+    const { authority, pool, store, gossip } = this.#services
+    this.own({ close: store.onAlarm(({ code, text }) => this.#events.alarm(code, text)) })
+    const replication = new Replication(
+      { clock: this.#ports.clock, authority, pool, store, gossip },
+      {
+        onChange: () => this.#controller.scheduleReconcile(),
+        onFeedStatement: (feed, id) => this.#controller.onFeedStatement(feed, id),
+        onFeedEvidence: ({ answer, code }) => {
+          if (code !== undefined) this.#events.publish('evidence', { answer, code })
+        },
+        schedule: (task) => this.#queue.push(task)
+      }
+    )
+    this.own(replication)
+    this.#controller.open()
+    await this.#queue.add(() => replication.ready())
+    this.#controller.scheduleReconcile()
+    this.#executor.open()
+    const alarm = (code: Code, text: string): void => this.#events.alarm(code, text)
+    const checkDeps = { verify: this.#services.verify, runs: () => this.runs(), alarm }
+    this.own({ close: scheduleIntegrityCheck(this.#ports.clock, checkDeps) })
+  }
+
+  /** Call it before the network closes, so that no rollout waits for this node. */
+  async leave(): Promise<void> {
+    await this.#controller.leave()
+  }
+
+  async status(): Promise<StatusView> {
+    const snapshot = await this.#snapshot()
+    const gen = snapshot.state.pointer?.gen
+    const { gens } = this.#services.deployer.home
+    return buildStatus({
+      ...snapshot,
+      stateDigest: gen === undefined ? null : await gens.digestOf(gen)
+    })
+  }
+
+  /** Explains why a release is not installed. An id prefix of six characters is enough. */
+  async why(release: string | null): Promise<WhyView> {
+    const id = release === null ? null : this.#resolveRelease(release)
+    return explainRelease(await this.#snapshot(), id)
+  }
+
+  /** The current, previous and incoming releases, whose statements must not be evicted. */
+  #inUse(): readonly Bytes[] {
+    const { op, pointer } = this.#executor.state
+    const names = [pointer?.release, pointer?.prev?.release, op?.release]
+    return names.filter((name) => name !== undefined).map((name) => fromZ32(name))
+  }
+
+  /** The id of the installed release, or null. */
+  runs(): string | null {
+    return this.#executor.state.pointer?.release ?? null
+  }
+
+  /** Whether the app cannot run, and would be tried again with other settings. */
+  awaitsNewSettings(): boolean {
+    return awaitsNewSettings(this.#executor.state)
+  }
+
+  /** Subscribes to events. Returns a function that unsubscribes. */
+  onEvent(listener: (event: string, facts: Facts) => void): () => void {
+    return this.#events.onEvent(listener)
+  }
+
+  /**
+   * Blocks upgrades until `untilMs` or `unhold`. Returns whether anything changed. Throws `USAGE`
+   * for a time in the past.
+   */
+  async hold({ untilMs = null, reason = '' }: Partial<HoldOptions> = {}): Promise<boolean> {
+    if (untilMs !== null && untilMs <= this.#dateMs()) {
+      throw new OtaError('USAGE', 'the end of a hold must be in the future')
+    }
+    return await this.#operator.hold({ untilMs, reason })
+  }
+
+  async unhold(): Promise<boolean> {
+    return await this.#operator.unhold()
+  }
+
+  /** Allows only this release to be installed; null removes the pin. */
+  async pin(release: string | null): Promise<ChangeResult> {
+    const name = release === null ? null : toZ32(this.#resolveRelease(release))
+    return { release: name, changed: await this.#operator.pin(name) }
+  }
+
+  /** Adds a release to the skip list, or removes it. */
+  async skip(release: string, on: boolean): Promise<ChangeResult> {
+    const name = toZ32(this.#resolveRelease(release))
+    return { release: name, changed: await this.#operator.skip(name, on) }
+  }
+
+  /** Votes for this node's slot; a later vote replaces an earlier one. Throws as `draftVote`. */
+  async vote(release: string, choice: VoteChoice, reason: string): Promise<ChangeResult> {
+    const id = this.#resolveRelease(release)
+    const changed = await this.#controller.vote({ release: id, choice, reason })
+    return { release: toZ32(id), changed }
+  }
+
+  /** Sets labels and returns all of them. An empty value removes a label. */
+  async label(labels: Readonly<Record<string, string>>): Promise<Readonly<Record<string, string>>> {
+    return await this.#operator.label(labels)
+  }
+
+  /**
+   * Rolls back to the previous version. Throws `ROLLBACK_REFUSED` if there is none, it does not
+   * match `to`, it is below a floor, or data would be lost without `acceptLoss`.
+   */
+  async rollback(options: RollbackOptions = {}): Promise<RollbackResult> {
+    return await rollBack(this.#executor, options)
+  }
+
+  /**
+   * Resolves a stuck upgrade by keeping the installed release. Throws `NOTHING_TO_DO` otherwise.
+   */
+  async keep(): Promise<string> {
+    return await keepStuckRelease(this.#executor)
+  }
+
+  /** Removes the previous version early and returns its id. Throws `NOTHING_TO_DO` or `HELD`. */
+  async forget(): Promise<string> {
+    return await removePrevious(this.#executor)
+  }
+
+  /** Lifts every quarantine of a release. Throws `NOTHING_TO_DO`. */
+  async clear(release: string): Promise<string> {
+    const name = await clearQuarantine(this.#executor, release)
+    this.#controller.scheduleReconcile()
+    return name
+  }
+
+  /**
+   * Approves a release, so that it installs in its turn even at level `stage` or when it requires
+   * consent. `now` skips the turn and `skipWindow` the maintenance window. An empty `release` means
+   * the next one. Throws `USAGE`, `NOTHING_TO_DO`, or the code of a blocking condition.
+   */
+  async apply(release: string, options: ApplyOptions = defaultApplyOptions): Promise<ApplyResult> {
+    // Take a preceding command such as `unhold` into account.
+    await this.#controller.flush()
+    const id =
+      release === '' ? (this.#controller.decision?.about ?? null) : this.#resolveRelease(release)
+    if (id === null) throw new OtaError('NOTHING_TO_DO', 'there is no release to apply')
+    const parts = { queue: this.#queue, executor: this.#executor, operator: this.#operator }
+    const result = await applyRelease({ ...parts, snapshot: () => this.#snapshot() }, id, options)
+    this.#controller.scheduleReconcile()
+    return result
+  }
+
+  /**
+   * Call after importing these releases (z32 ids) from a file. Cancels any download backoff for
+   * them and reconciles before returning.
+   */
+  async onImported(releases: readonly string[]): Promise<void> {
+    const { op } = this.#executor.state
+    const isWaiting = op?.state === 'admitted' && op.tries > 0 && releases.includes(op.release)
+    if (isWaiting) await this.#executor.dispatch({ tag: 'superseded', release: op.release })
+    this.#controller.onImported()
+    await this.#controller.flush()
+  }
+
+  #resolveRelease(text: string): Bytes {
+    return resolveRelease(this.#services.authority.trustState, text)
+  }
+
+  #dateMs(): number {
+    return this.#time.calendar.wallMs()
+  }
+
+  #authorityInput(): AuthorityCheckInput {
+    const { authority, pool, gossip } = this.#services
+    return {
+      trustState: authority.trustState,
+      pool,
+      nowMs: this.#dateMs(),
+      clockSkewMs: gossip.clockSkewMs(),
+      platform: this.#options.platform,
+      attest: this.#options.attest ?? 0
+    }
+  }
+
+  #guardContext(release: Bytes): { readonly first: boolean; readonly halted: boolean } {
+    return {
+      first: this.#executor.state.pointer === null,
+      halted: this.#controller.isHalted(release)
+    }
+  }
+
+  /** Checks eras and release guards and, just before a handover, the operator's policy. */
+  #checkRelease(known: KnownRelease): GuardResult {
+    const era = this.#eras.checkRelease(toZ32(known.id))
+    const result =
+      era ?? evaluateGuards(this.#authorityInput(), known, this.#guardContext(known.id))
+    const { op } = this.#executor.state
+    const isHandoverNext = op?.turn === 'upgrade' && op.release === toZ32(known.id)
+    const blocker =
+      isHandoverNext && result.tag === 'confirmed' ? this.#controller.policyBlocker(known.id) : null
+    if (blocker === null) return result
+    return { tag: 'withhold', why: blocker.text, code: 'HELD' }
+  }
+
+  async #snapshot(): Promise<NodeSnapshot> {
+    const { deployer, gossip, pool } = this.#services
+    const { state, persisted } = this.#executor
+    return {
+      options: this.#options,
+      authorityInput: this.#authorityInput(),
+      state,
+      persisted,
+      overrides: this.#operator.overrides,
+      unfit: [...this.#operator.unfit, ...this.#eras.unfit],
+      eras: this.#eras.view,
+      analysis: this.#controller.analysis.view,
+      decision: this.#controller.decision,
+      launcher: await deployer.view(),
+      download: this.#executor.download,
+      shortfalls: this.#controller.shortfalls,
+      gossip,
+      member: pool.seatOf(this.#options.pair.key) !== null,
+      slotClashes: pool.doubledSlots(),
+      reporters: (hex) => pool.reporters(hex),
+      alarms: [
+        ...this.#events.alarms,
+        ...this.#alarms.codes,
+        ...this.#time.codes,
+        ...(this.#services.alarms?.() ?? []),
+        ...this.#eras.codes,
+        ...this.#controller.analysis.codes
+      ]
+    }
+  }
+}
+
+const defaultApplyOptions: ApplyOptions = { now: false, skipWindow: false }
+
+async function noText(): Promise<string> {
+  return await Promise.resolve('')
+}

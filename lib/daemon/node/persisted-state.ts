@@ -1,0 +1,220 @@
+/** The upgrade results that a node persists, and how each cutover step updates them. */
+import { isControlRestart, isSettingsHandover } from '../../core/cutover/edges/operation.ts'
+import { quarantineKind, type Reason } from '../../core/cutover/failure-reasons.ts'
+import type { Report } from '../../core/cutover/commands.ts'
+import type { Step } from '../../core/cutover/step-builder.ts'
+import type { Verdicts } from '../../core/cutover/state.ts'
+import type { Cause } from '../../core/records/evidence/types.ts'
+import type { ControlRestart } from '../../core/rollout/decide/input.ts'
+
+/** This node's result as a treated node in a rollout. */
+export interface TreatmentRecord {
+  /** The z32 release id. */
+  readonly release: string
+  readonly resume: number
+  /** When the new version became active, or failed before that. */
+  readonly startedMs: number
+  readonly state: 'running' | 'failed'
+  readonly cause: Cause
+  /** Failed attempts, excluding those caused by the host. */
+  readonly tries: number
+}
+
+/** State beyond the cutover state machine's own. Each field is stored as a journal note. */
+export interface PersistedState {
+  readonly treatment: TreatmentRecord | null
+  /** Number of handovers for each of the last eight releases. */
+  readonly attempts: Readonly<Record<string, number>>
+  /** Releases whose cores are in the local store. */
+  readonly cores: readonly string[]
+  /** Releases approved with `apply`. */
+  readonly applied: readonly string[]
+  /** Results of the last finished rehearsal. */
+  readonly checks: RehearsalRecord | null
+  /** Result of the last shadow-only turn. */
+  readonly shadowed: ShadowRecord | null
+  /** The last control restart. */
+  readonly restarted: RestartRecord | null
+}
+
+/** A control restart, identified by its op number. */
+export interface RestartRecord extends ControlRestart {
+  readonly op: number
+}
+
+/** A shadow result to be published as evidence. */
+export interface ShadowRecord {
+  /** The z32 release id. */
+  readonly release: string
+  readonly resume: number
+  readonly result: 'ok' | 'fail' | 'unable'
+  readonly cause: Cause
+}
+
+/** Rehearsal results. `unavailable` means that the check could not run; it is not a pass. */
+export interface RehearsalRecord extends Verdicts {
+  /** The z32 release id. */
+  readonly release: string
+}
+
+/** Edge numbers of the cutover state machine. */
+const CUTOVER = 13
+const TRIAL = 15
+const attemptsKept = 8
+
+/**
+ * Applies a cutover step: a handover counts as an attempt, a trial begins the treatment, and a
+ * report records its result.
+ */
+export function afterStep(
+  before: PersistedState,
+  { lines, commands, state }: Step,
+  now: { readonly ms: number; readonly resumeOf: (release: string) => number }
+): PersistedState {
+  let after = before
+  for (const line of lines) {
+    if (line.tag !== 'edge' || line.release === null || isSettingsHandover(line)) continue
+    const { release, from } = line
+    if (isControlRestart({ release, from })) {
+      const running = { op: line.op, atMs: now.ms, state: 'running', cause: 'none' } as const
+      if (line.edge === TRIAL) after = { ...after, restarted: running }
+      continue
+    }
+    if (line.edge === CUTOVER) {
+      after = { ...after, attempts: countAttempt(after.attempts, release) }
+    }
+    // A first install is not a treatment, since it has no baseline.
+    if (line.edge === TRIAL && from !== null) {
+      const tries = failedTries(after, release)
+      const resume = now.resumeOf(release)
+      const running = {
+        release,
+        resume,
+        startedMs: now.ms,
+        state: 'running',
+        cause: 'none'
+      } as const
+      after = { ...after, treatment: { ...running, tries } }
+    }
+  }
+  for (const command of commands) {
+    if (command.tag === 'report' && command.again) {
+      after = afterRestart(after, command, now.ms)
+      continue
+    }
+    if (command.tag === 'report') after = afterRehearsal(after, command)
+    if (command.tag === 'report') after = afterShadow(after, command, now.resumeOf)
+    if (command.tag === 'report') after = afterReport(after, command, now)
+  }
+  const applied = after.applied.filter((release) => release !== state.pointer?.release)
+  return applied.length === after.applied.length ? after : { ...after, applied }
+}
+
+/** Records an uncommitted control restart: `failed` if the app was at fault, otherwise `kept`. */
+function afterRestart(
+  before: PersistedState,
+  { op, result, reason }: Report,
+  nowMs: number
+): PersistedState {
+  if (result === 'committed') return before
+  const existing = before.restarted?.op === op ? before.restarted : null
+  const hasFailed = result === 'failed' && reason !== null && quarantineKind(reason) === 'own'
+  const atMs = existing?.atMs ?? nowMs
+  if (hasFailed) {
+    return { ...before, restarted: { op, atMs, state: 'failed', cause: evidenceCause(reason) } }
+  }
+  return { ...before, restarted: { op, atMs, state: 'kept', cause: 'none' } }
+}
+
+function afterReport(
+  before: PersistedState,
+  { release, result, reason }: Report,
+  now: { readonly ms: number; readonly resumeOf: (release: string) => number }
+): PersistedState {
+  // A commit leaves the treatment running, and a shadow or block is not a treatment.
+  if (result === 'committed' || result === 'shadowed' || result === 'blocked') return before
+  const isOwn = result === 'failed' && reason !== null && quarantineKind(reason) === 'own'
+  const existing = before.treatment?.release === release ? before.treatment : null
+  if (!isOwn) {
+    if (existing === null) return before
+    const keepsFailure = result !== 'undone' && existing.tries > 0
+    return { ...before, treatment: keepsFailure ? restoreFailure(existing, reason) : null }
+  }
+  return {
+    ...before,
+    treatment: {
+      release,
+      resume: existing?.resume ?? now.resumeOf(release),
+      startedMs: existing?.startedMs ?? now.ms,
+      state: 'failed',
+      cause: evidenceCause(reason),
+      // A regression is reported only after it has occurred twice.
+      tries: failedTries(before, release) + (reason === 'regression' ? 2 : 1)
+    }
+  }
+}
+
+function afterRehearsal(before: PersistedState, { release, verdicts }: Report): PersistedState {
+  return verdicts === null ? before : { ...before, checks: { release, ...verdicts } }
+}
+
+/** Records a shadow as passed, failed or unable to run. A cancelled one has no result. */
+function afterShadow(
+  before: PersistedState,
+  { release, result, reason, verdicts }: Report,
+  resumeOf: (release: string) => number
+): PersistedState {
+  if (result !== 'shadowed' && result !== 'blocked') return before
+  const kind = reason === null ? null : quarantineKind(reason)
+  if (reason !== null && kind !== 'own' && kind !== 'host') return before
+  const hasPassed = reason === null && result === 'shadowed' && verdicts?.shadow === 'pass'
+  const outcome = kind === 'own' ? 'fail' : hasPassed ? 'ok' : 'unable'
+  const cause = reason !== null && kind === 'own' ? evidenceCause(reason) : 'none'
+  return { ...before, shadowed: { release, resume: resumeOf(release), result: outcome, cause } }
+}
+
+/** Restores the earlier failure when a retry ends through no fault of the release. */
+function restoreFailure(existing: TreatmentRecord, reason: Report['reason']): TreatmentRecord {
+  if (existing.state === 'failed') return existing
+  return {
+    ...existing,
+    state: 'failed',
+    cause: reason === null ? 'taken-back' : evidenceCause(reason)
+  }
+}
+
+function failedTries({ treatment }: PersistedState, release: string): number {
+  return treatment?.release === release ? treatment.tries : 0
+}
+
+function countAttempt(
+  attempts: PersistedState['attempts'],
+  release: string
+): PersistedState['attempts'] {
+  const count = (attempts[release] ?? 0) + 1
+  const others = Object.entries(attempts).filter(([name]) => name !== release)
+  return Object.fromEntries([...others, [release, count] as const].slice(-attemptsKept))
+}
+
+const CRASHES: readonly Reason[] = ['exit', 'crash-loop', 'rehearsal-loop']
+const HEALTH_FAILURES: readonly Reason[] = [
+  'health',
+  'regression',
+  'activate',
+  'start-timeout',
+  'stop-timeout',
+  'watchdog',
+  'params',
+  'over-limit',
+  'pause'
+]
+const MIGRATIONS: readonly Reason[] = ['migrate', 'check', 'kind-lost', 'release-command']
+
+/** Maps a cutover failure reason to the cause published in evidence. */
+function evidenceCause(reason: Reason): Cause {
+  if (CRASHES.includes(reason)) return 'crash-loop'
+  if (MIGRATIONS.includes(reason)) return 'migration'
+  if (reason === 'phone-home') return 'egress'
+  if (reason === 'shadow-write') return 'shadow'
+  return HEALTH_FAILURES.includes(reason) ? 'health' : 'taken-back'
+}

@@ -1,0 +1,40 @@
+import type { Code } from '../../core/base/error-codes.ts'
+import {
+  firstFailedCheck,
+  runAuthorityChecks,
+  type AuthorityCheckInput
+} from '../../core/rollout/decide/authority-checks.ts'
+import { releaseAuthorization } from '../../core/rollout/decide/release-facts.ts'
+import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
+
+/** The result of the checks repeated before a release is unpacked and before it is activated. */
+export type GuardResult =
+  | { readonly tag: 'confirmed' }
+  | { readonly tag: 'withhold'; readonly why: string; readonly code: Code }
+  | { readonly tag: 'halted'; readonly why: 'halted' | 'aborted' }
+
+/**
+ * Re-evaluates a release under the current trust (S6, S19): signatures, brakes, attestations,
+ * freshness, abort and pause. The rollout decision applies the same checks, so it will not request
+ * a withheld release again. Rollbacks are not guarded.
+ */
+export function evaluateGuards(
+  input: AuthorityCheckInput,
+  release: KnownRelease,
+  context: { readonly first: boolean; readonly halted: boolean }
+): GuardResult {
+  const status = releaseAuthorization(input.trustState, release)
+  if (status.aborted) return { tag: 'halted', why: 'aborted' }
+  if (context.halted) return { tag: 'halted', why: 'halted' }
+  const blocker = firstFailedCheck(runAuthorityChecks(input, status, context))
+  if (blocker === null) return { tag: 'confirmed' }
+  const { text, code = 'NOT_ELIGIBLE' } = blocker
+  return { tag: 'withhold', why: text, code }
+}
+
+/** The result for a release whose statement is no longer known. */
+export const unknownReleaseResult: GuardResult = {
+  tag: 'withhold',
+  why: 'the release is unknown to this node',
+  code: 'NOT_ELIGIBLE'
+}

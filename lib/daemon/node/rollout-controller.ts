@@ -1,0 +1,345 @@
+import type { Bytes } from '../../core/base/bytes.ts'
+import { isOtaError } from '../../core/base/errors.ts'
+import type { TimeMap } from '../../core/base/map-times.ts'
+import { nextDeadlineMs } from '../../core/cutover/edges/deadlines.ts'
+import { FirstInstallCheck } from '../../net/replica/first-install.ts'
+import { FirstInstallSources } from '../../net/replica/first-install-sources.ts'
+import { Participant } from '../../net/replica/participant.ts'
+import type { VoteRequest } from '../../core/rollout/approval/draft-vote.ts'
+import type { Condition, Decision } from '../../core/rollout/decide/decision.ts'
+import type { DecideInput } from '../../core/rollout/decide/input.ts'
+import type { RolloutMemory } from '../../core/rollout/decide/memory.ts'
+import { mapRolloutTimes } from '../../core/rollout/decide/memory-times.ts'
+import {
+  mayExceedMaxPause,
+  findOperatorBlock
+} from '../../core/rollout/decide/operator-conditions.ts'
+import { findRestartBlock } from '../../core/rollout/stages/control-restart.ts'
+import { admittedReleases } from '../../core/trust/state/release-order.ts'
+import type { TrustState } from '../../core/trust/state/trust-state.ts'
+import { fromZ32, toZ32 } from '../../core/trust/z32.ts'
+import { AnalysisController } from './analysis/analysis-controller.ts'
+import { decisionEvents } from './rollout-events.ts'
+import type { EraController } from './eras/era-controller.ts'
+import type { GuardResult } from './release-guards.ts'
+import type { CutoverExecutor } from './cutover-executor.ts'
+import { buildDecisionInput, type DecisionState } from './decision-input.ts'
+import { cutoverEvents } from './cutover-events.ts'
+import type { AlarmMonitor } from './alarm-monitor.ts'
+import type { NodeOptions, NodeDeps, NodePorts } from './dependencies.ts'
+import type { FailStopQueue } from './fail-stop-queue.ts'
+import { countEnrolments } from '../../net/replica/metric-history.ts'
+import { DiskSpaceMonitor } from './disk-space-monitor.ts'
+import type { EventPublisher } from './event-publisher.ts'
+import type { OperatorSettings } from './operator/operator-settings.ts'
+import { rolloutNote } from './journal-notes.ts'
+import type { NodeTime } from './node-time.ts'
+import { lateFailureAlarm } from './app-health.ts'
+import { PresenceReporter } from './presence-reporter.ts'
+import { sleep } from '../../core/base/sleep.ts'
+
+/** Delay that coalesces a burst of events into one reconcile. */
+const debounceMs = 20
+/** Longest time between reconciles. */
+const maxIntervalMs = 60_000
+/** Time for the last record to leave the socket. */
+const farewellMs = 100
+
+export interface RolloutControllerDeps {
+  readonly ports: NodePorts
+  readonly services: NodeDeps
+  readonly options: NodeOptions
+  readonly queue: FailStopQueue
+  readonly executor: CutoverExecutor
+  readonly events: EventPublisher
+  readonly alarms: AlarmMonitor
+  readonly operator: OperatorSettings
+  readonly eras: EraController
+  readonly time: NodeTime
+  /** Saves the evidence that must survive a restart. */
+  readonly saveEvidence: () => Promise<unknown>
+}
+
+/**
+ * Decides this node's part in the rollout, after every event and at least once a minute. Each
+ * decision is persisted, its evidence is published, and only then is it executed.
+ */
+export class RolloutController {
+  readonly analysis: AnalysisController
+  readonly #deps: RolloutControllerDeps
+  readonly #firstInstall = new FirstInstallCheck()
+  readonly #sources = new FirstInstallSources()
+  /** The trust state whose releases were last looked up in the store. */
+  #scanned: TrustState | null = null
+  #failedAttempt = ''
+  readonly #participant: Participant
+  readonly #presence: PresenceReporter
+  readonly #diskSpace: DiskSpaceMonitor
+  #memory: RolloutMemory
+  #decision: Decision | null = null
+  #isOpen = false
+  #isReconcileDue = false
+  #cancelTimer: () => void = () => undefined
+  #cancelReconcile: (() => void) | null = null
+
+  constructor(deps: RolloutControllerDeps) {
+    this.#deps = deps
+    const { executor, services } = deps
+    this.#participant = new Participant({
+      ...services,
+      nodeKey: deps.options.pair.key,
+      persist: (memory, nowMs) => this.#persist(memory, nowMs)
+    })
+    this.#presence = new PresenceReporter(deps.ports.clock, services, deps.options)
+    this.analysis = new AnalysisController({
+      ...deps,
+      isCompleted: (release) =>
+        this.#decision?.completed.some((id) => toZ32(id) === release) ?? false,
+      onChange: () => this.scheduleReconcile()
+    })
+    this.#diskSpace = new DiskSpaceMonitor({
+      executor,
+      describeShortfall: services.describeDiskShortfall ?? noShortfall
+    })
+    this.#memory = rolloutNote.read(deps.services.deployer.notes)
+  }
+
+  get decision(): Decision | null {
+    return this.#decision
+  }
+
+  /** Descriptions of disk space shortfalls, by release id. */
+  get shortfalls(): ReadonlyMap<string, string> {
+    return this.#diskSpace.shortfalls
+  }
+
+  /** Whether the latest decision found the release halted or aborted. */
+  isHalted(release: Bytes): boolean {
+    const name = toZ32(release)
+    return this.#decision?.halted.some((id) => toZ32(id) === name) ?? false
+  }
+
+  /** The operator policy condition that blocks a release, or null. */
+  policyBlocker(release: Bytes): Condition | null {
+    return findOperatorBlock(this.#input(), release)
+  }
+
+  /** The final check before a control restart. */
+  checkRestart(): GuardResult {
+    const reason = findRestartBlock(this.#input())
+    return reason === null ? { tag: 'confirmed' } : { tag: 'withhold', why: reason, code: 'HELD' }
+  }
+
+  /** Whether downtime may exceed the release's limit. */
+  mayPause(release: Bytes): boolean {
+    return mayExceedMaxPause(this.#input(), release)
+  }
+
+  /** Enables reconciling. Call it once the network is open. */
+  open(): void {
+    this.#participant.republish()
+    this.#isOpen = true
+  }
+
+  /** Tells the fleet that this node stops, and waits until that has been sent. */
+  async leave(): Promise<void> {
+    const { ports, services } = this.#deps
+    if (this.#presence.leave() && services.gossip.peers().length > 0)
+      await sleep(ports.clock, farewellMs)
+  }
+
+  close(): void {
+    this.#presence.close()
+    this.#cancelTimer()
+    this.#cancelReconcile?.()
+  }
+
+  /** Records that `feed` delivered the statement `id`. */
+  onFeedStatement(feed: Bytes, id: Bytes): void {
+    this.#firstInstall.fromFeed(feed, id)
+  }
+
+  /** Call it after content was added to the store. */
+  onImported(): void {
+    this.#scanned = null
+    this.scheduleReconcile()
+  }
+
+  /** Durably moves every stored time after a jump of the clock. Must run on the queue. */
+  async shiftTimes(shift: TimeMap): Promise<void> {
+    const { executor, services } = this.#deps
+    this.#memory = mapRolloutTimes(this.#memory, shift)
+    services.readings?.shiftTimes(shift)
+    await executor.shiftTimes(shift, [rolloutNote.key, rolloutNote.encode(this.#memory)])
+    this.scheduleReconcile()
+  }
+
+  /** Signs and publishes this node's vote; false if it repeats the current one. */
+  async vote(ballot: VoteRequest): Promise<boolean> {
+    const { queue, time } = this.#deps
+    // A refused vote is the caller's error. Thrown inside the queue, it would stop the daemon.
+    const [result] = await queue.add(() =>
+      Promise.allSettled([this.#participant.vote(ballot, time.calendar.wallMs())])
+    )
+    if (result.status === 'rejected') throw result.reason
+    if (result.value) this.scheduleReconcile()
+    return result.value
+  }
+
+  scheduleReconcile(): void {
+    const { ports, queue } = this.#deps
+    if (!this.#isOpen) return
+    this.#isReconcileDue = true
+    this.#cancelReconcile ??= ports.clock.after(debounceMs, () => {
+      this.#cancelReconcile = null
+      queue.push(async () => await this.#reconcileIfDue())
+    })
+  }
+
+  /** Runs a scheduled reconcile immediately, so that the caller sees an up-to-date decision. */
+  async flush(): Promise<void> {
+    await this.#deps.queue.add(async () => await this.#reconcileIfDue())
+  }
+
+  async #reconcileIfDue(): Promise<void> {
+    if (!this.#isReconcileDue) return
+    this.#isReconcileDue = false
+    this.#cancelReconcile?.()
+    this.#cancelReconcile = null
+    await this.#reconcile()
+  }
+
+  async #reconcile(): Promise<void> {
+    const { ports, services, options, executor, events, alarms, time } = this.#deps
+    await this.#updateSources()
+    await time.sync()
+    const { trustState } = services.authority
+    const steadyMs = ports.clock.steadyMs()
+    const nowMs = time.nowMs()
+    const leftMs = this.#settleMs(steadyMs)
+    const { pointer } = executor.state
+    const installed = {
+      running: pointer?.release ?? null,
+      previous: pointer?.prev?.release ?? null,
+      failure: lateFailureAlarm(executor.state)
+    }
+    if (executor.state.op?.state !== 'stuck') events.clearAlarm('TAKE_BACK_FAILED')
+    alarms.update(trustState, nowMs, installed)
+    await this.#deps.operator.reconcile(nowMs)
+    await this.#deps.eras.reconcile()
+    await this.analysis.reconcile()
+    await this.#diskSpace.poll(steadyMs)
+    await this.#deps.saveEvidence()
+    const input = buildDecisionInput(services, options, this.#decisionState(leftMs === 0), {
+      nowMs,
+      steadyMs
+    })
+    const { decision, published } = this.#participant.step(input)
+    const hasPublished = (await published) > 0
+    for (const { event, facts } of decisionEvents(this.#decision, decision))
+      events.publish(event, facts)
+    this.#decision = decision
+    const pending = cutoverEvents(decision, executor.state, trustState)
+    for (const event of pending) await executor.step(event)
+    const hasAnnounced = this.#presence.update(decision, input.node.running)
+    if (hasPublished || hasAnnounced) this.scheduleReconcile()
+    this.#armTimer(nowMs, leftMs)
+  }
+
+  /** Until the first install, finds out which releases the node can obtain. */
+  async #updateSources(): Promise<void> {
+    const { ports, services, options, executor } = this.#deps
+    const { trustState } = services.authority
+    const { pointer, op } = executor.state
+    if (pointer !== null) return
+    if (op?.state === 'admitted' && op.tries > 0) {
+      const attempt = `${op.op} ${op.tries}`
+      if (attempt !== this.#failedAttempt) this.#sources.recordFailure(fromZ32(op.release))
+      this.#failedAttempt = attempt
+    }
+    if (this.#scanned === trustState) return
+    this.#scanned = trustState
+    try {
+      const releases = admittedReleases(trustState, options.channel)
+      const unpacked = await ports.disk.list(`${services.deployer.home.path}/versions`)
+      await this.#sources.scan(releases, { ...options, store: services.store, unpacked })
+    } catch (error) {
+      if (!isOtaError(error)) throw error
+      ports.log('store-not-scanned', { code: error.code, message: error.message })
+    }
+  }
+
+  #input(): DecideInput {
+    const { ports, services, options } = this.#deps
+    const time = { nowMs: this.#deps.time.nowMs(), steadyMs: ports.clock.steadyMs() }
+    return buildDecisionInput(services, options, this.#decisionState(true), time)
+  }
+
+  async #persist(memory: RolloutMemory, nowMs: number): Promise<void> {
+    if (memory === this.#memory) return
+    const { services } = this.#deps
+    await services.deployer.note(rolloutNote.key, rolloutNote.encode(memory))
+    const isEnrolled = countEnrolments(memory) > countEnrolments(this.#memory)
+    this.#memory = memory
+    if (isEnrolled) await services.readings?.cut(nowMs)
+  }
+
+  #decisionState(trustSettled: boolean): DecisionState {
+    const { services, options, executor, operator, eras } = this.#deps
+    return {
+      trustState: services.authority.trustState,
+      state: executor.state,
+      memory: this.#memory,
+      persisted: executor.persisted,
+      trustSettled,
+      sources: this.#sources.observe(services.gossip.peers().length),
+      highest: services.authority.height(options.channel),
+      overrides: operator.overrides,
+      unfit: [...operator.unfit, ...eras.unfit],
+      analysis: this.analysis.facts,
+      eras: eras.facts
+    }
+  }
+
+  /** Time until the newest trust may be relied on: 0 if now, null if waiting is not enough. */
+  #settleMs(steadyMs: number): number | null {
+    const { services, executor } = this.#deps
+    const { trustState } = services.authority
+    const observed = {
+      peers: services.gossip.peers(),
+      isInstalled: executor.state.pointer !== null
+    }
+    return this.#firstInstall.leftMs(trustState, observed, steadyMs)
+  }
+
+  #armTimer(nowMs: number, settleMs: number | null): void {
+    const { ports, queue, executor } = this.#deps
+    this.#cancelTimer()
+    const due = nextDeadlineMs(executor.state, nowMs)
+    const until = this.#decision?.untilMs ?? null
+    // 0 means already settled, which needs no timer.
+    const settled = settleMs === null || settleMs === 0 ? null : nowMs + settleMs
+    const times = [due, until, settled, this.#deps.operator.holdEndMs]
+    const nextMs = Math.min(nowMs + maxIntervalMs, ...times.filter((ms) => ms !== null))
+    this.#cancelTimer = ports.clock.after(Math.max(1, nextMs - nowMs), () => {
+      queue.push(async () => await this.#wake())
+    })
+  }
+
+  async #wake(): Promise<void> {
+    const { executor, time } = this.#deps
+    const nowMs = (): number => time.nowMs()
+    for (let due = nextDeadlineMs(executor.state, nowMs()); due !== null && due <= nowMs();) {
+      await executor.step({ tag: 'tick' })
+      const next = nextDeadlineMs(executor.state, nowMs())
+      if (next === due) break
+      due = next
+    }
+    if (this.#isOpen) await this.#reconcile()
+    else this.#armTimer(nowMs(), null)
+  }
+}
+
+async function noShortfall(): Promise<string> {
+  return await Promise.resolve('')
+}

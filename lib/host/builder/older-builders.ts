@@ -1,0 +1,27 @@
+/** Nodes older than 0.4.0 pack their own build without normalising it. */
+import type { Manifest } from '../../core/artifact/manifest.ts'
+import { plainOtaJson } from '../../core/artifact/plain-ota-json.ts'
+import { otaJsonBytesMax, userFileBytesMax } from '../../core/base/limits.ts'
+import type { Disk } from '../../core/base/ports.ts'
+import { decodeLossy } from '../../core/base/user-text.ts'
+
+/** Returns a path that gives such a node another tree than `manifest`, or null. */
+export async function findNormalisedPath(
+  disk: Disk,
+  folder: string,
+  { entries }: Manifest
+): Promise<string | null> {
+  for (const entry of entries) {
+    const path = `${folder}/${entry.path}`
+    if (entry.tag === 'link' && (await disk.readLink(path)) !== entry.target) return entry.path
+    if (entry.tag !== 'file') continue
+    const name = entry.path.slice(entry.path.lastIndexOf('/') + 1)
+    const isOtaJson = name === 'ota.json' && entry.size <= otaJsonBytesMax
+    const isPatterns = /^\.ota(?:ignore|exec)$/.test(name) && entry.size <= userFileBytesMax
+    const bytes = isOtaJson || isPatterns ? await disk.read(path) : null
+    if (bytes === null) continue
+    const differs = isOtaJson ? plainOtaJson(bytes) !== bytes : /\[[!^:]/.test(decodeLossy(bytes))
+    if (differs) return entry.path
+  }
+  return null
+}

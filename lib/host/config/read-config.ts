@@ -1,0 +1,218 @@
+/** Loads and validates a node's configuration. */
+import { dirname, resolve } from 'node:path'
+import * as v from 'valibot'
+import { OtaError } from '../../core/base/errors.ts'
+import { showHidden } from '../../core/base/user-text.ts'
+import { suggest } from '../../core/base/suggest.ts'
+import { readEnvFile, type EnvFile } from './env-file.ts'
+import {
+  isTable,
+  mergeLayer,
+  readEnv,
+  readConfigFiles,
+  type ConfigLayer,
+  type ConfigSource,
+  type ConfigError
+} from './layers.ts'
+import { findKeyLine, indexKeyLines } from './key-lines.ts'
+import { knownKeys, schema, type NodeConfig } from './schema.ts'
+
+/** The configuration, and the origin of each explicitly set key. */
+export interface LoadedConfig {
+  readonly config: NodeConfig
+  readonly origins: ReadonlyMap<string, string>
+  readonly warnings?: readonly ConfigError[]
+}
+
+export interface ConfigInputs {
+  readonly file: string
+  /** The file was given with `--config`, so it must exist. */
+  readonly named: boolean
+  readonly env: Readonly<Record<string, string | undefined>>
+  readonly flags: ConfigLayer
+  /** Refuse the env file's values that are almost certainly misread. Otherwise they are warnings. */
+  readonly strict?: boolean
+}
+
+export interface ConfigValidation {
+  /** Null if there are errors. */
+  readonly loaded: LoadedConfig | null
+  readonly errors: readonly ConfigError[]
+  /** The only error is that the env file does not exist. */
+  readonly lacksEnvFile?: boolean
+}
+
+/**
+ * Reads a home's configuration. In order of precedence: flags, `OTA_NODE_<SECTION>_<KEY>`, drop-ins
+ * (`FILE.d/NN-*.toml`, highest number first), the file, defaults. Throws `CONFIG_INVALID` with the
+ * first error's key and origin, or if the `--config` file is missing.
+ */
+export async function readConfig(inputs: ConfigInputs): Promise<LoadedConfig> {
+  return requireValid(await validateConfig(inputs))
+}
+
+/** Throws `CONFIG_INVALID` for the first error. */
+export function requireValid({ loaded, errors }: ConfigValidation): LoadedConfig {
+  if (loaded !== null) return loaded
+  const more = errors.length === 1 ? '' : ` (and ${errors.length - 1} more)`
+  const [first] = errors
+  const text = first === undefined ? 'the configuration cannot be read' : formatConfigError(first)
+  throw new OtaError('CONFIG_INVALID', `${text}${more}`, {
+    hint:
+      errors.length === 1
+        ? 'see the keys with: ota-node config show'
+        : 'see all of them with: ota-node config check'
+  })
+}
+
+/** Like `readConfig`, but returns all validation errors instead of throwing. */
+export async function validateConfig(inputs: ConfigInputs): Promise<ConfigValidation> {
+  const { sources, broken } = await readConfigFiles(inputs.file, inputs.named)
+  const origins = new Map<string, string>()
+  const merged: Record<string, unknown> = {}
+  const all: readonly ConfigSource[] = [
+    ...sources,
+    { layer: readEnv(inputs.env), origin: 'environment', text: '' },
+    { layer: inputs.flags, origin: 'flag', text: '' }
+  ]
+  const errors: ConfigError[] = [...broken]
+  for (const source of all) {
+    errors.push(...findUnknownKeys(source))
+    mergeLayer(merged, dropUnknownKeys(source.layer), { origin: source.origin, origins, path: '' })
+  }
+  const result = v.safeParse(schema, merged)
+  if (!result.success) {
+    for (const issue of result.issues) errors.push(toConfigError(issue, { origins, sources: all }))
+  }
+  if (errors.length > 0 || !result.success) return { loaded: null, errors }
+  return await withEnvFile({ config: result.output, origins }, inputs)
+}
+
+/** Merges `app.envFile`, resolved against the folder of the main file, over `app.env`. */
+async function withEnvFile(loaded: LoadedConfig, inputs: ConfigInputs): Promise<ConfigValidation> {
+  const { app } = loaded.config
+  if (app.envFile === null) return { loaded, errors: [] }
+  const origin = resolve(dirname(inputs.file), app.envFile)
+  const { env, errors: malformed, ambiguities, isMissing = false } = await readEnvFile(origin)
+  const located = (found: EnvFile['errors']): readonly ConfigError[] =>
+    found.map(({ line, text }) => ({ key: 'app.envFile', origin, line, text }))
+  const refused = inputs.strict === true ? ambiguities.filter(({ isMisread }) => isMisread) : []
+  const errors = located([...refused, ...malformed])
+  if (errors.length > 0) return { loaded: null, errors, lacksEnvFile: isMissing }
+  const config = { ...loaded.config, app: { ...app, env: { ...app.env, ...env } } }
+  const inline = originOf('app.env', loaded.origins)
+  const origins = new Map(loaded.origins).set(
+    'app.env',
+    inline === null ? origin : `${inline}, ${origin}`
+  )
+  return { loaded: { config, origins, warnings: located(ambiguities) }, errors }
+}
+
+/** Formats as `swarm.port (/etc/x.toml:12): message`. */
+export function formatConfigError({ key, origin, line, text }: ConfigError): string {
+  const where = line === null ? origin : `${origin}:${line}`
+  return key === '' ? `${where} ${text}` : `${key} (${where}): ${text}`
+}
+
+function toConfigError(
+  issue: v.BaseIssue<unknown>,
+  context: {
+    readonly origins: ReadonlyMap<string, string>
+    readonly sources: readonly ConfigSource[]
+  }
+): ConfigError {
+  const key = v.getDotPath(issue) ?? ''
+  const origin = originOf(key, context.origins) ?? 'configuration'
+  const source = context.sources.findLast((item) => item.origin === origin)
+  const line = source === undefined ? null : findKeyLine(indexKeyLines(source.text), key)
+  const text = issueText(issue)
+  const isSecret = key === 'app.env' || key.startsWith('app.env.')
+  return { key, origin, line, text: isSecret ? text.replace(/, got .*/s, '') : text }
+}
+
+/** Readable names for valibot's types. */
+const expectedTypeNames: Readonly<Record<string, string>> = {
+  string: 'text in quotes',
+  number: 'a number',
+  boolean: 'true or false',
+  Array: 'a list',
+  Object: 'a table'
+}
+
+const receivedTypeNames: Readonly<Record<string, string>> = {
+  Array: 'a list',
+  Object: 'a table',
+  TomlDate: 'a time without quotes'
+}
+
+/** Describes the expected and actual value, using the schema's own message if it has one. */
+function issueText({ type, message, expected, received }: v.BaseIssue<unknown>): string {
+  if (!message.startsWith('Invalid ') || expected === null) {
+    // Only strings, numbers and booleans are quoted. Otherwise `received` is a type name or a
+    // length.
+    const isPlain = /^(?:"|[-\d]|true$|false$)/.test(received) && !type.endsWith('_length')
+    if (!isPlain || message.includes(received)) return message
+    const value = received.replace(/\/\/.*@/, '//') // Strip credentials from URLs.
+    return `${message}, got ${showHidden(value).slice(0, 80)}`
+  }
+  if (received === 'undefined') return 'is missing'
+  const kinds = expected.replace(/^\((.*)\)$/, '$1').split(' | ')
+  const names = kinds.map((item) => expectedTypeNames[item] ?? item)
+  const [last = '', ...first] = names.toReversed()
+  const all = first.length === 0 ? last : `${first.toReversed().join(', ')} or ${last}`
+  return `the value must be ${all}, got ${receivedTypeNames[received] ?? showHidden(received)}`
+}
+
+/** Returns the origin of a key, else of its nearest parent, else of a child. Null if unset. */
+export function originOf(key: string, origins: ReadonlyMap<string, string>): string | null {
+  for (
+    let prefix = key;
+    prefix !== '';
+    prefix = prefix.slice(0, Math.max(0, prefix.lastIndexOf('.')))
+  ) {
+    const origin = origins.get(prefix)
+    if (origin !== undefined) return origin
+  }
+  return [...origins].find(([name]) => name.startsWith(`${key}.`))?.[1] ?? null
+}
+
+function findUnknownKeys({ layer, origin, text }: ConfigSource): readonly ConfigError[] {
+  const lines = indexKeyLines(text)
+  const errors: ConfigError[] = []
+  const visit = (section: string, table: ConfigLayer): void => {
+    const known = knownKeys[section] ?? []
+    for (const [key, value] of Object.entries(table)) {
+      const path = section === '' ? key : `${section}.${key}`
+      if (value === undefined) continue
+      if (known.includes(key)) {
+        if (section === '' && isTable(value) && key in knownKeys) visit(key, value)
+        continue
+      }
+      const message = `unknown key${suggestKey(key, known)}`
+      errors.push({ key: path, origin, line: findKeyLine(lines, path), text: message })
+    }
+  }
+  visit('', layer)
+  return errors
+}
+
+/** Suggests the section that the key belongs in, or else a similarly spelled key. */
+function suggestKey(key: string, known: readonly string[]): string {
+  const owner = Object.keys(knownKeys).find((section) => knownKeys[section]?.includes(key) === true)
+  if (owner === '') return ' here: it belongs above the first [table]'
+  if (owner !== undefined) return ` here: it belongs to [${owner}]`
+  const suggestion = suggest(key, known)
+  return suggestion === null ? '' : `, did you mean "${suggestion}"?`
+}
+
+function dropUnknownKeys(layer: ConfigLayer): ConfigLayer {
+  const entries = Object.entries(layer).filter(([key]) => knownKeys['']?.includes(key) === true)
+  return Object.fromEntries(
+    entries.map(([key, value]) => {
+      const known = knownKeys[key]
+      if (known === undefined || !isTable(value)) return [key, value] as const
+      const inner = Object.entries(value).filter(([name]) => known.includes(name))
+      return [key, Object.fromEntries(inner)] as const
+    })
+  )
+}

@@ -1,0 +1,389 @@
+import { join } from 'node:path'
+import { unreachable } from '../../core/base/assert.ts'
+import { OtaError } from '../../core/base/errors.ts'
+import type { Clock, Disk, Log } from '../../core/base/ports.ts'
+import { inBackground, Resource } from '../../core/base/resource.ts'
+import type { Command } from '../../core/cutover/commands.ts'
+import { compactLines } from '../../core/cutover/journal-replay.ts'
+import type { Step } from '../../core/cutover/step-builder.ts'
+import type { Event } from '../../core/cutover/events.ts'
+import type { Reason } from '../../core/cutover/failure-reasons.ts'
+import type { CutoverState } from '../../core/cutover/state.ts'
+import type { JournalDraft } from '../../core/records/journal-line.ts'
+import { LauncherClient } from '../launcher/launcher-client.ts'
+import type { BackgroundJobs, BackgroundCommand } from './background-jobs.ts'
+import { FailureStore } from './diagnostics/failure-store.ts'
+import { CrashPoint } from './home/crash-point.ts'
+import { Home } from './home/home.ts'
+import { JournalFile, type Notes } from './home/journal-file.ts'
+import type { LauncherEvent, LauncherView } from '../launcher/types.ts'
+import { applyOwnership } from './home/ownership.ts'
+import { startedAt } from '../launcher/pid-files.ts'
+import { takeLock } from './home/lock.ts'
+import { AppMeasurements } from './measure/app-measurements.ts'
+import { Outbox } from './outbox.ts'
+import { FileExecutor } from './install/file-executor.ts'
+import { lacksMemory, residentBytes } from './requirements/memory-check.ts'
+import { ProcessExecutor, type ProcessCommand } from './supervisor/process-executor.ts'
+import type { DeployerOptions } from './deployer-options.ts'
+import { FileTimes } from './home/file-times.ts'
+import { HomeRepair } from './repair/home-repair.ts'
+import { ReleaseFolders } from './install/release-folders.ts'
+import { isLoaded } from './supervisor/control.ts'
+import { createJobs } from './create-jobs.ts'
+import { HostFaultMonitor } from './host-faults/host-fault-monitor.ts'
+import { RunnerServices } from './runner/runner-services.ts'
+import { SlotDispatcher } from './slot-dispatcher.ts'
+import { keepDefaultProxies } from './spec/default-proxies.ts'
+import { recoverHome } from './recover-home.ts'
+import { SettingsHandover } from './settings-handover.ts'
+
+/**
+ * Carries out cutover commands on this host. Owns the home's lock, journal, pointer and version
+ * folders, and controls processes through the launcher. Opening it runs recovery. Events are
+ * emitted in order.
+ */
+export class Deployer extends Resource {
+  readonly home: Home
+  readonly failures: FailureStore
+  /** The time that recovery assumed: never before the journal's last line. */
+  recoveredMs = 0
+  readonly traffic: AppMeasurements
+  readonly repair: HomeRepair
+  readonly folders: ReleaseFolders
+  readonly fileTimes: FileTimes
+  readonly services: RunnerServices
+  readonly settings: SettingsHandover
+  readonly #clock: Clock
+  readonly #disk: Disk
+  readonly #log: Log
+  readonly #options: DeployerOptions
+  readonly #files: FileExecutor
+  readonly #crash: CrashPoint
+  readonly #hostFaults: HostFaultMonitor
+  readonly #slots: SlotDispatcher
+  #journal: JournalFile | null = null
+  #client: LauncherClient | null = null
+  #renews = false
+  #processes: ProcessExecutor | null = null
+  #jobs: BackgroundJobs | null = null
+  /** As of the last step. */
+  #state: CutoverState | null = null
+  #recovered: Step | null = null
+  readonly #events = new Outbox<Event>()
+  /** Events received while opening; null afterwards. */
+  #earlyEvents: LauncherEvent[] | null = []
+  #queue: Promise<void> = Promise.resolve()
+
+  constructor(clock: Clock, disk: Disk, log: Log, options: DeployerOptions) {
+    super()
+    this.#clock = clock
+    this.#disk = disk
+    this.#log = log
+    this.#options = options
+    this.home = new Home(disk, options.home, options.user ?? null, options.runners.stateFolders)
+    const failures = new FailureStore(clock, disk, options.home)
+    this.failures = failures
+    const renews = (): boolean => this.#renews
+    this.#files = new FileExecutor(disk, this.home, { ...options, renews, log, failures })
+    const parts = this.#parts()
+    this.traffic = new AppMeasurements(clock, disk, log, {
+      ...parts,
+      measuredPid: (slot, view) => this.#processes?.measuredPid(slot, view) ?? null
+    })
+    this.repair = new HomeRepair(parts)
+    this.fileTimes = this.own(new FileTimes(parts))
+    this.folders = new ReleaseFolders(parts)
+    const checkTree = (release: string) =>
+      void this.repair.trees?.check(release).catch(inBackground)
+    const measure = this.traffic.addExternal
+    this.services = new RunnerServices(options.runners, { ...parts, checkTree, measure })
+    const supervise = async (command: ProcessCommand) => await this.#processes?.perform(command)
+    this.#slots = new SlotDispatcher({ ...parts, services: this.services, supervise })
+    this.#hostFaults = new HostFaultMonitor({ ...parts, emit: (event) => this.#events.emit(event) })
+    const isMemoryLow = async () => await this.isMemoryLow()
+    this.settings = this.own(new SettingsHandover({ ...parts, isMemoryLow }))
+    this.#crash = new CrashPoint(this.home.run, options.crashAfter)
+  }
+
+  /** The recovery step that the caller must journal and perform. Valid once open. */
+  get recovered(): Step {
+    if (this.#recovered === null) throw new Error('the deployer is not open')
+    return this.#recovered
+  }
+
+  /** The app's current responsibility, 0 to 100. */
+  get responsibility(): number {
+    const { live } = this.#state ?? this.recovered.state
+    return this.#processes?.responsibilityOf(live) ?? 0
+  }
+
+  /** The notes persisted by other modules. */
+  get notes(): ReadonlyMap<string, string> {
+    return this.#requireJournal().notes
+  }
+
+  warningsOf(release: string): readonly string[] {
+    return this.#processes?.listeners.warningsOf(release) ?? []
+  }
+
+  /** Sets the single listener and replays earlier events. */
+  onEvent(listener: (event: Event) => void): void {
+    this.#events.listen(listener)
+  }
+
+  /**
+   * Persists a step's lines and notes in one write, before its commands may run. On `NO_SPACE` or
+   * `NO_PERMISSION` the step must not be taken.
+   */
+  async append(
+    lines: readonly JournalDraft[],
+    state: CutoverState,
+    notes: Notes = []
+  ): Promise<void> {
+    const journal = this.#requireJournal()
+    await journal.append(lines, notes)
+    this.#state = state
+    this.#crash.passed(lines)
+    this.settings.onStep(lines, state)
+    await this.repair.journal.save(state, journal.notes)
+    if (journal.isLong && state.op === null) await journal.compact(compactLines(state))
+  }
+
+  /** Durably stores a note in the journal. */
+  async note(key: string, text: string): Promise<void> {
+    await this.#requireJournal().note(key, text)
+    await this.repair.journal.save(this.#state ?? this.recovered.state, this.notes)
+  }
+
+  /**
+   * Queues a command; its result arrives as an event. Returns false for commands handled elsewhere:
+   * `fetch`, `confirm`, `report` and `alarm`.
+   */
+  perform(command: Command): boolean {
+    const work = this.#taskFor(command)
+    if (work === null) return false
+    this.#hostFaults.onCommand(command)
+    this.#enqueue(async () => await (this.repair.guard?.run(command, work) ?? work()))
+    return true
+  }
+
+  /** Sends a line to every app that has a control stream. */
+  async notifyApps(line: string): Promise<void> {
+    for (const slot of ['a', 'b'] as const) await this.#processes?.control.sendLine(slot, line)
+  }
+
+  /** Resolves when all queued commands have run. */
+  async idle(): Promise<void> {
+    await this.#queue
+  }
+
+  /** Hashes an installed tree again. Returns the failure reason, or null. */
+  async verify(release: string): Promise<Reason | null> {
+    const { live } = this.#state ?? this.recovered.state
+    return await this.#files.verifyInstalled(release, startedAt(join(this.home.run, 'pids'), live))
+  }
+
+  /** Describes the disk space missing for a release; empty if none or unknown. */
+  async describeDiskShortfall(release: string): Promise<string> {
+    return await this.#files.describeDiskShortfall(release)
+  }
+
+  /** Whether two versions of the app at once would need more memory than there is. */
+  async isMemoryLow(): Promise<boolean> {
+    const { live, op } = this.#state ?? this.recovered.state
+    const next = op && (await this.#options.runners.lookUp(this.#parts(), op.release))
+    // A release without a program needs no memory, and must be started before the old one stops.
+    if (next !== null && next.runner.program === undefined) return false
+    const view = await this.#launcher().slot(live)
+    const pid = view && (this.#processes?.measuredPid(live, view) ?? null)
+    return pid !== null && lacksMemory(residentBytes(pid))
+  }
+
+  /**
+   * Stops the launcher and the daemon. With `keep` the app keeps running and its PID is returned;
+   * throws `HELD` if that is impossible.
+   */
+  async quit({ keep }: { readonly keep: boolean }): Promise<number | null> {
+    const app = keep ? 'keep' : 'stop'
+    const { pid, refused } = await this.#launcher().request('quit', { app })
+    if (typeof refused === 'string') throw new OtaError('HELD', refused)
+    return typeof pid === 'number' ? pid : null
+  }
+
+  /** Slots, ports, pids, traffic and lost requests, as the launcher knows them. */
+  async view(): Promise<LauncherView> {
+    const view = await this.#launcher().view()
+    return { ...view, slots: this.#slots.visibleSlots(view) }
+  }
+
+  protected async start(): Promise<void> {
+    await this.home.prepare()
+    this.own(await takeLock(join(this.home.path, 'lock')))
+    await this.own(this.failures).load([this.#options.local(), this.#options.user ?? null])
+    await keepDefaultProxies({ disk: this.#disk, home: this.home })
+    await this.own(this.repair).open()
+    const journal = await JournalFile.open(this.#disk, this.home.path, () => this.#clock.wallMs())
+    this.#journal = journal
+    const { client, view } = await LauncherClient.open(
+      this.home.run,
+      (event) => this.#onLauncherEvent(event),
+      this.#options.onLost
+    )
+    this.#client = this.own(client)
+    const isRunning = Object.values(view.slots).some(
+      (slot) => slot?.status === 'up' || slot?.status === 'ending'
+    )
+    const { path, user, runnerFolders } = this.home
+    if (!isRunning) await applyOwnership(path, user, this.#log, runnerFolders)
+    // An older launcher lacks `renew`.
+    this.#renews = view.renews === true
+    const processes = new ProcessExecutor(this.#clock, this.#disk, this.#log, {
+      ...this.#parts(),
+      client,
+      verify: async (release) =>
+        this.repair.guard?.verified === release ? null : await this.#files.verifyInstalled(release),
+      read: this.traffic.addMetric
+    })
+    this.#processes = this.own(processes)
+    this.#jobs = this.own(createJobs({ ...this.#parts(), control: processes.control }))
+    await processes.adopt(view)
+    this.own(this.traffic).startScraping()
+    this.own(this.services)
+    const recovery = await recoverHome({ ...this.#parts(), slots: this.#slots }, journal, view)
+    this.recoveredMs = recovery.atMs
+    this.#recovered = recovery.step
+    this.own(this.#hostFaults).watch()
+    const { op } = this.#recovered.state
+    // A staged release or an interrupted first install has a run spec with the earlier settings.
+    const isUnstarted = op?.state === 'waiting' || (op?.from === null && !isRunning)
+    if (isUnstarted && op.gen !== null) await this.#files.reapplyConfig(op.release)
+    await this.home.sweep(op?.op ?? null)
+    // A rehearsal does not survive its daemon.
+    await this.#disk.remove(join(this.home.path, 'snapshots'))
+    await this.services.start()
+    await this.own(this.folders).open()
+    const early = this.#earlyEvents ?? []
+    this.#earlyEvents = null
+    for (const event of early) this.#onLauncherEvent(event)
+    this.#hostFaults.checkSettings()
+  }
+
+  /** What the deployer's components share. */
+  #parts() {
+    const { home, failures } = this
+    const ports = { clock: this.#clock, disk: this.#disk, log: this.#log }
+    return {
+      ...this.#options,
+      ...ports,
+      home,
+      failures,
+      files: this.#files,
+      verify: async (release: string) => await this.#files.verifyInstalled(release),
+      reapplyConfig: async (release: string) => await this.settings.reapply(release),
+      launcher: () => this.#launcher(),
+      state: () => this.#state ?? this.recovered.state,
+      enqueue: (task: () => Promise<void>) => this.#enqueue(task),
+      emit: (event: Event) => this.#emit(event)
+    }
+  }
+
+  #enqueue(work: () => Promise<void>): void {
+    const before = this.#queue
+    const run = async (): Promise<void> => {
+      await before
+      await work()
+    }
+    this.#queue = run().catch((error: unknown) => {
+      if (this.closing !== null) return
+      // An internal error: crash, and let the next start recover.
+      throw error
+    })
+  }
+
+  #taskFor(command: Command): (() => Promise<void>) | null {
+    switch (command.tag) {
+      case 'preflight':
+      case 'verify':
+      case 'place':
+      case 'prepare':
+      case 'flip':
+        return async () => {
+          if (command.tag === 'flip') await this.fileTimes.beforeFlip(command.pointer)
+          const event = await this.#files.perform(command)
+          if (command.tag === 'flip' && event?.tag === 'flipped') {
+            await this.services.onFlipped(command.pointer)
+          }
+          if (event !== null) this.#emit(event)
+        }
+      case 'gc':
+        return async () =>
+          await this.folders.keepOnly([...command.keep, ...(await this.services.releasesInUse())])
+      case 'release-command':
+        return async () => {
+          if (!(await this.services.beginCheck(command))) this.folders.runCommand(command)
+        }
+      case 'start':
+      case 'keep':
+      case 'route':
+      case 'arm':
+      case 'disarm':
+      case 'end':
+      case 'release':
+      case 'takeover':
+      case 'resume':
+      case 'update-params':
+        return async () => {
+          if (command.tag === 'start' && !(await this.folders.prepareStart(command))) return
+          await this.#slots.perform(command)
+        }
+      case 'snapshot':
+      case 'rehearse':
+      case 'shadow':
+      case 'end-shadow':
+      case 'migrate':
+      case 'down':
+      case 'discard':
+        return async () => await Promise.resolve(this.#startJob(command))
+      case 'fetch':
+      case 'confirm':
+      case 'report':
+      case 'alarm':
+        return null
+      default:
+        return unreachable(command)
+    }
+  }
+
+  /** Starts in queue order without blocking later commands. */
+  #startJob(command: BackgroundCommand): void {
+    this.#jobs?.perform(command).catch((error: unknown) => {
+      if (this.closing === null) inBackground(error)
+    })
+  }
+
+  #onLauncherEvent(event: LauncherEvent): void {
+    if (this.#earlyEvents !== null || this.#processes === null) {
+      this.#earlyEvents?.push(event)
+      return
+    }
+    this.#processes.onLauncherEvent(event)
+    if (event.what === 'started') this.traffic.startScraping()
+    if (isLoaded(event)) this.#emit({ tag: 'loaded', slot: event.slot })
+  }
+
+  #emit(event: Event): void {
+    if (this.#recovered !== null) this.repair.guard?.onEvent(event)
+    this.#hostFaults.forward(event)
+  }
+
+  #launcher(): LauncherClient {
+    if (this.#client === null) throw new Error('the deployer is not open')
+    return this.#client
+  }
+
+  #requireJournal(): JournalFile {
+    if (this.#journal === null) throw new Error('the deployer is not open')
+    return this.#journal
+  }
+}

@@ -1,0 +1,125 @@
+import { dirname, join } from 'node:path'
+import * as v from 'valibot'
+import { fromText, toHex, toText } from '../../../core/base/bytes.ts'
+import { isOtaError } from '../../../core/base/errors.ts'
+import { inBackground } from '../../../core/base/resource.ts'
+import type { Clock, Disk } from '../../../core/base/ports.ts'
+import { hash } from '../../../core/trust/hash.ts'
+import { hostFaultSchema } from '../requirements/requirement.ts'
+
+const failuresMax = 32
+const outputMax = 4_096
+
+const failureSchema = v.object({
+  release: v.string(),
+  atMs: v.number(),
+  source: v.picklist(['app', 'shadow', 'hook', 'install']),
+  message: v.string(),
+  exitCode: v.nullish(v.number(), null),
+  signal: v.nullish(v.string(), null),
+  errno: v.nullish(v.string(), null),
+  /** The answer to the last health probe, if that probe failed. */
+  probe: v.nullish(v.string(), null),
+  /** The end of stdout and stderr. */
+  output: v.optional(v.string(), ''),
+  /** The fault of this host that explains the failure. */
+  fault: v.optional(hostFaultSchema)
+})
+const fileSchema = v.pipe(
+  v.string(),
+  v.parseJson(),
+  v.object({
+    v: v.literal(1),
+    failures: v.array(failureSchema),
+    /** A hash of the app's settings when the file was written. */
+    settings: v.optional(v.string())
+  })
+)
+
+export type Failure = v.InferOutput<typeof failureSchema>
+export type FailureInput = Omit<v.InferInput<typeof failureSchema>, 'atMs'>
+export type FailureRecorder = Pick<FailureStore, 'record' | 'recordLater' | 'clear'>
+
+/**
+ * The last failure per release and source, in `daemon/failures.json`. App output may contain
+ * secrets, so only the control socket reads this; it never reaches the journal or a peer.
+ */
+export class FailureStore {
+  /** Whether the failures that were loaded happened with other settings. */
+  haveSettingsChanged = false
+  readonly #clock: Clock
+  readonly #disk: Disk
+  readonly #path: string
+  #settings: string | undefined
+  #failures: readonly Failure[] = []
+  #saving: Promise<void> = Promise.resolve()
+  #recording: Promise<void> = Promise.resolve()
+
+  constructor(clock: Clock, disk: Disk, home: string) {
+    this.#clock = clock
+    this.#disk = disk
+    this.#path = join(home, 'daemon', 'failures.json')
+  }
+
+  /** Oldest first. */
+  get all(): readonly Failure[] {
+    return this.#failures
+  }
+
+  /** A missing or damaged file counts as empty. `settings` are those now in force for the app. */
+  async load(settings?: object): Promise<void> {
+    this.#settings = settings && toHex(hash([fromText(JSON.stringify(settings))]))
+    const bytes = await this.#disk.read(this.#path).catch(ignoreDiskError)
+    const parsed = v.safeParse(fileSchema, bytes === null ? '' : toText(bytes))
+    if (!parsed.success) return
+    this.#failures = parsed.output.failures
+    this.haveSettingsChanged =
+      this.#failures.length > 0 && parsed.output.settings !== this.#settings
+  }
+
+  record(input: FailureInput): void {
+    const output = input.output?.slice(-outputMax)
+    const failure = v.parse(failureSchema, { ...input, output, atMs: this.#clock.wallMs() })
+    const others = this.#failures.filter(
+      ({ release, source }) => release !== failure.release || source !== failure.source
+    )
+    this.#save([...others, failure].slice(-failuresMax))
+  }
+
+  /** Records a failure whose details are still being collected. */
+  recordLater(input: Promise<FailureInput>): void {
+    const record = async (): Promise<void> => this.record(await input)
+    this.#recording = this.#recording.then(record).catch(inBackground)
+  }
+
+  /** Waits until the failures passed to `recordLater` are recorded. */
+  async settled(): Promise<void> {
+    await this.#recording
+  }
+
+  clear(release: string): void {
+    const others = this.#failures.filter((failure) => failure.release !== release)
+    if (others.length < this.#failures.length) this.#save(others)
+  }
+
+  /** Waits for pending writes. */
+  async close(): Promise<void> {
+    await this.#saving
+  }
+
+  #save(failures: readonly Failure[]): void {
+    this.#failures = failures
+    const write = async (): Promise<void> => {
+      const bytes = fromText(`${JSON.stringify({ v: 1, failures, settings: this.#settings })}\n`)
+      await this.#disk.makeFolder(dirname(this.#path), 0o700).catch(ignoreDiskError)
+      await this.#disk.writeDurable(this.#path, bytes).catch(ignoreDiskError)
+    }
+    this.#saving = this.#saving.then(write).catch(inBackground)
+  }
+}
+
+/** Diagnostics must not stop a node; on a full disk they stay in memory. */
+function ignoreDiskError(error: unknown): null {
+  if (isOtaError(error)) return null
+  throw error
+}

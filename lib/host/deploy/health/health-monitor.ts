@@ -1,0 +1,140 @@
+import type { Clock } from '../../../core/base/ports.ts'
+import { inBackground } from '../../../core/base/resource.ts'
+import { probeFailure, type ProbeTarget, probeTimeoutMs } from './health-probe.ts'
+import type { RunSpec } from '../spec/runspec-format.ts'
+
+export type HealthChange = 'healthy' | 'unhealthy' | 'start-timeout'
+
+const startPollMs = 100
+const notReady = 'the app has not reported that it is ready'
+const notOwn = 'another program answered on its port'
+
+/** App-reported state that is combined with the probes on every poll. */
+export interface HealthGate {
+  /** The app has reported readiness, or does not use the control stream. */
+  readonly isReady: boolean
+  /** The app reports itself unhealthy. */
+  readonly isBad: boolean
+  /** The app accepts connections. Until then another process would answer its probes. */
+  readonly isOpen: boolean
+  /** Consecutive passes required; more than one when the socket is shared. */
+  readonly requiredPasses: number
+}
+
+const openGate: HealthGate = { isReady: true, isBad: false, isOpen: true, requiredPasses: 1 }
+
+/**
+ * Probes a process repeatedly and reports only changes: healthy, start timeout, or unhealthy for
+ * `badForMs` without a break.
+ */
+export class HealthMonitor {
+  readonly #clock: Clock
+  readonly #spec: RunSpec
+  readonly #target: ProbeTarget
+  readonly #onChange: (change: HealthChange) => void
+  #state: 'starting' | 'late' | 'healthy' | 'bad' = 'starting'
+  #badSinceMs: number | null = null
+  readonly #gate: () => HealthGate
+  #cancel: () => void = () => undefined
+  #polling = false
+  #passes = 0
+  #stopped = false
+  #failure: string | null = null
+
+  constructor(
+    clock: Clock,
+    spec: RunSpec,
+    target: ProbeTarget & { readonly gate?: () => HealthGate },
+    change: (change: HealthChange) => void
+  ) {
+    this.#clock = clock
+    this.#spec = spec
+    this.#target = target
+    this.#gate = target.gate ?? (() => openGate)
+    this.#onChange = change
+  }
+
+  get isHealthy(): boolean {
+    return this.#state === 'healthy'
+  }
+
+  /** The answer to the last probe, if it failed. */
+  get failure(): string | null {
+    return this.#failure
+  }
+
+  /** Probes now instead of at the next interval. */
+  probeNow(): void {
+    if (this.#polling || this.#stopped) return
+    this.#cancel()
+    this.start()
+  }
+
+  start(): void {
+    this.#poll().catch(inBackground)
+  }
+
+  stop(): void {
+    this.#stopped = true
+    this.#cancel()
+  }
+
+  async #poll(): Promise<void> {
+    const { probes, intervalMs } = this.#spec
+    const timeoutMs = probeTimeoutMs(this.#spec)
+    this.#polling = true
+    const { isReady, isOpen } = this.#gate()
+    const activeProbes = probes.filter(({ tag }) => isOpen || tag === 'alive' || tag === 'command')
+    const failures = await Promise.all(
+      activeProbes.map(async (probe) =>
+        isReady ? await probeFailure(this.#clock, probe, this.#target, timeoutMs) : notReady
+      )
+    )
+    const isFirstPass = this.#isStarting && !failures.some(Boolean)
+    if (isFirstPass && (await this.#target.isOwn?.()) === false) failures.push(notOwn)
+    this.#polling = false
+    if (this.#stopped) return
+    const gate = this.#gate()
+    this.#failure = gate.isReady ? (failures.find((failure) => failure !== null) ?? null) : notReady
+    const passed = !gate.isBad && this.#failure === null
+    this.#passes = passed ? this.#passes + 1 : 0
+    if (!passed || this.#state !== 'starting' || this.#passes >= gate.requiredPasses)
+      this.#update(passed)
+    // The listener may have stopped this monitor.
+    if (this.#isStopped()) return
+    this.#cancel = this.#clock.after(
+      this.#isStarting ? Math.min(startPollMs, intervalMs) : intervalMs,
+      () => this.start()
+    )
+  }
+
+  get #isStarting(): boolean {
+    return this.#state === 'starting' || this.#state === 'late'
+  }
+
+  #isStopped(): boolean {
+    return this.#stopped
+  }
+
+  #update(passed: boolean): void {
+    const nowMs = this.#clock.steadyMs()
+    if (passed) {
+      this.#badSinceMs = null
+      if (this.#state !== 'healthy') this.#transition('healthy', 'healthy')
+      return
+    }
+    if (this.#state === 'starting') {
+      const late = nowMs - this.#target.startedMs >= this.#spec.startTimeoutMs
+      if (late) this.#transition('late', 'start-timeout')
+      return
+    }
+    this.#badSinceMs ??= nowMs
+    const isBad = nowMs - this.#badSinceMs >= this.#spec.badForMs
+    if (this.#state === 'healthy' && isBad) this.#transition('bad', 'unhealthy')
+  }
+
+  #transition(state: 'late' | 'healthy' | 'bad', change: HealthChange): void {
+    this.#state = state
+    this.#onChange(change)
+  }
+}

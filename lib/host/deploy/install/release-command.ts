@@ -1,0 +1,228 @@
+import { join } from 'node:path'
+import { noop } from '../../../core/base/noop.ts'
+import type { Clock, Disk, Log } from '../../../core/base/ports.ts'
+import { SerialQueue } from '../../../core/base/queue.ts'
+import { sleep } from '../../../core/base/sleep.ts'
+import { MINUTE, SECOND } from '../../../core/base/units.ts'
+import type { Command } from '../../../core/cutover/commands.ts'
+import type { Event } from '../../../core/cutover/events.ts'
+import type { Reason } from '../../../core/cutover/failure-reasons.ts'
+import type { CutoverState } from '../../../core/cutover/state.ts'
+import { listPidFiles, removePidFile, startedAt, writePidFile } from '../../launcher/pid-files.ts'
+import type { ProcessExit } from '../../system/run-bounded.ts'
+import { signalGroup } from '../../system/signal-group.ts'
+import { runsReleaseCommand } from '../../../core/records/authority/pace-extension.ts'
+import type { Hook } from '../../../core/records/ota-json/types.ts'
+import { readOtaJson } from '../spec/runspec.ts'
+import type { FailureRecorder } from '../diagnostics/failure-store.ts'
+import type { FileExecutor, ReleaseFacts } from './file-executor.ts'
+import type { Home } from '../home/home.ts'
+import { journalReasonOf } from '../diagnostics/journal-reason.ts'
+import type { RunnerSet } from '../runner/runner-set.ts'
+import { readInstallation } from '../spec/installation.ts'
+
+export type RunReleaseCommand = Extract<Command, { tag: 'release-command' }>
+
+export interface ReleaseCommandDeps {
+  readonly clock: Clock
+  readonly disk: Disk
+  readonly log: Log
+  readonly home: Home
+  readonly files: Pick<FileExecutor, 'verifyInstalled' | 'reapplyConfig' | 'prepareToRun'>
+  readonly failures: FailureRecorder
+  readonly runners: RunnerSet
+  readonly state: () => CutoverState
+  readonly release: (name: string) => ReleaseFacts | null
+}
+
+export type CommandPhase = 'queued' | 'running'
+
+/** How this node and the others learn of each other's commands. */
+interface Fleet {
+  /** The number of nodes that precede this one in a first install. */
+  readonly nodesAhead: () => number
+  readonly onPhaseChange: () => void
+}
+
+const pidFile = 'pid'
+/** Time for status reports to travel in both directions. */
+const discoveryMs = 4 * SECOND
+/** A node ahead may have gone offline, so each is awaited only this long. */
+const turnMs = 2 * MINUTE
+/** New nodes that are not connected yet can still collide, and one of them then fails. */
+const firstInstallRetriesMs = [5 * SECOND, 15 * SECOND]
+
+/**
+ * Runs the `release` command of `ota.json`, one at a time. Only its timeout kills it: a halt or a
+ * new daemon lets it finish, because an interrupted migration can be hard to repair.
+ */
+export class ReleaseCommand {
+  readonly #deps: ReleaseCommandDeps
+  readonly #queue = new SerialQueue()
+  readonly #closing = new AbortController()
+  readonly #pids: string
+  /** Not journaled: a new daemon runs the command again. */
+  #succeededOp: number | null = null
+  #running: string | null = null
+  #phase: CommandPhase | null = null
+  #fleet: Fleet = { nodesAhead: () => 0, onPhaseChange: noop }
+
+  constructor(deps: ReleaseCommandDeps) {
+    this.#deps = deps
+    this.#pids = join(deps.home.run, 'release-command')
+  }
+
+  /** The release whose command is running, and whose folder is therefore in use. */
+  get running(): string | null {
+    return this.#running
+  }
+
+  get phase(): CommandPhase | null {
+    return this.#phase
+  }
+
+  connect(fleet: Fleet): void {
+    this.#fleet = fleet
+  }
+
+  /** Whether the op's release has a command that has yet to succeed. */
+  async isDue(op: number, release: string): Promise<boolean> {
+    if (op === this.#succeededOp) return false
+    const policy = this.#deps.release(release)?.policy
+    const isUpgrade = this.#deps.state().pointer !== null
+    if (isUpgrade && policy !== undefined && !runsReleaseCommand(policy)) return false
+    try {
+      return (await this.#read(release)) !== null
+    } catch (error) {
+      // Verification before the command reports or repairs the damage.
+      if (journalReasonOf(error) === null) throw error
+      return true
+    }
+  }
+
+  /** Returns null if the op no longer waits for the command. */
+  async perform(command: RunReleaseCommand): Promise<Event | null> {
+    return await this.#queue.run(async () => {
+      try {
+        return await this.#perform(command)
+      } finally {
+        this.#setPhase(null)
+      }
+    })
+  }
+
+  close(): void {
+    this.#closing.abort()
+  }
+
+  async #perform(command: RunReleaseCommand): Promise<Event | null> {
+    const { op } = command
+    const { signal } = this.#closing
+    await this.#awaitEarlierCommand()
+    const isFirstInstall = this.#deps.state().pointer === null
+    if (isFirstInstall) await this.#awaitTurn(op)
+    if (!this.#isAwaited(op)) return null
+    this.#setPhase('running')
+    let reason = op === this.#succeededOp ? null : await this.#attempt(command)
+    for (const delayMs of isFirstInstall ? firstInstallRetriesMs : []) {
+      if (reason !== 'release-command') break
+      await sleep(this.#deps.clock, delayMs, signal)
+      if (this.#isAwaited(op)) reason = await this.#attempt(command)
+    }
+    if (signal.aborted) return null
+    if (reason !== null) return { tag: 'failed', op, reason }
+    this.#succeededOp = op
+    return { tag: 'release-command-done', op }
+  }
+
+  #setPhase(phase: CommandPhase | null): void {
+    this.#phase = phase
+    if (!this.#closing.signal.aborted) this.#fleet.onPhaseChange()
+  }
+
+  #isAwaited(op: number): boolean {
+    const current = this.#deps.state().op
+    return !this.#closing.signal.aborted && current?.op === op && current.turn === 'upgrade'
+  }
+
+  /** A first install is outside the rollout plan, so the nodes of a new fleet take turns here. */
+  async #awaitTurn(op: number): Promise<void> {
+    const { clock, log } = this.#deps
+    const { nodesAhead } = this.#fleet
+    const startMs = clock.steadyMs()
+    this.#setPhase('queued')
+    await sleep(clock, discoveryMs, this.#closing.signal)
+    if (nodesAhead() > 0) log('release-command-queued', { ahead: nodesAhead() })
+    while (this.#isAwaited(op) && clock.steadyMs() - startMs < nodesAhead() * turnMs) {
+      await sleep(clock, SECOND, this.#closing.signal)
+    }
+  }
+
+  async #attempt(command: RunReleaseCommand): Promise<Reason | null> {
+    const { release } = command
+    this.#running = release
+    try {
+      return await this.#run(command)
+    } catch (error) {
+      const reason = journalReasonOf(error)
+      if (reason === null || !(error instanceof Error)) throw error
+      this.#deps.failures.record({ release, source: 'install', message: error.message })
+      return reason
+    } finally {
+      this.#running = null
+    }
+  }
+
+  async #run({ release, gen }: RunReleaseCommand): Promise<Reason | null> {
+    const { log, files, failures, runners } = this.#deps
+    const damage = await files.verifyInstalled(release)
+    const hook = damage === null ? await this.#read(release) : null
+    if (hook === null) return damage
+    await files.reapplyConfig(release)
+    await files.prepareToRun(release, { isUpgrade: true })
+    const app = await readInstallation(this.#deps, { release, gen })
+    const { timeoutMs } = hook
+    const stop = { signal: 'SIGTERM', graceMs: timeoutMs } as const
+    failures.clear(release)
+    log('release-command-started', { release, command: hook.run.join(' ') })
+    const { end, output } = await runners.programOf(app.spec).run(app, hook.run, {
+      timeMs: timeoutMs,
+      outputBytesMax: Infinity,
+      onSpawn: (pid) => writePidFile(this.#pids, pidFile, pid, stop)
+    })
+    removePidFile(this.#pids, pidFile)
+    if (end.exit === 0 && !end.timedOut) {
+      log('release-command-succeeded', { release })
+      return null
+    }
+    const message = `the release command ${describeEnd(end, timeoutMs)}`
+    log('release-command-failed', { release, message })
+    const { exit: exitCode, signal } = end
+    if (!this.#closing.signal.aborted)
+      failures.record({ release, source: 'hook', message, exitCode, signal, output })
+    return 'release-command'
+  }
+
+  /** A command that outlived its daemon gets the rest of its time. */
+  async #awaitEarlierCommand(): Promise<void> {
+    const { clock } = this.#deps
+    const { signal } = this.#closing
+    while (!signal.aborted) {
+      const { pid = null, stop = null } = listPidFiles(this.#pids)[0] ?? {}
+      if (pid === null) return
+      const ageMs = Math.abs(clock.wallMs() - startedAt(this.#pids, pidFile))
+      if (ageMs > (stop?.graceMs ?? 0)) signalGroup(pid, 'SIGKILL')
+      await sleep(clock, SECOND / 4, signal)
+    }
+  }
+
+  async #read(release: string): Promise<Hook | null> {
+    const { disk, home } = this.#deps
+    return (await readOtaJson(disk, home.tree(release))).release ?? null
+  }
+}
+
+function describeEnd({ exit, signal, timedOut }: ProcessExit, timeoutMs: number): string {
+  if (timedOut) return `did not finish within ${timeoutMs / SECOND} s`
+  return exit === null ? `was killed by ${signal}` : `exited with code ${exit}`
+}

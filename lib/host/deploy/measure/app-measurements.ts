@@ -1,0 +1,225 @@
+import { isOtaError } from '../../../core/base/errors.ts'
+import { inBackground } from '../../../core/base/resource.ts'
+import type { Clock, Disk, Log } from '../../../core/base/ports.ts'
+import type { RoutePage } from '../../launcher/measure/route-counters.ts'
+import type { LauncherView, SlotRequests, SlotView } from '../../launcher/types.ts'
+import type {
+  AppMeasurement,
+  Measurements,
+  MetricTotals,
+  RouteCounts,
+  RouteTotals,
+  TrafficPort,
+  TrafficSplit
+} from '../../../core/records/measurement.ts'
+import { LauncherRefusal, type LauncherClient } from '../../launcher/launcher-client.ts'
+import type { MetricListener } from '../supervisor/process-executor.ts'
+import { readOtaJson, readRunSpec } from '../spec/runspec.ts'
+import type { ExternalApp } from '../runner/runner.ts'
+import type { Home } from '../home/home.ts'
+import type { MetricScraper } from './metric-scraper.ts'
+import { withInheritedHeaders } from '../../../core/records/ota-json/probe-headers.ts'
+import type { MetricsEndpoint } from '../../../core/records/ota-json/types.ts'
+import { ResourceUsage } from './resource-usage.ts'
+
+type Launcher = Pick<LauncherClient, 'view' | 'request'>
+
+interface MeasurementSources {
+  readonly home: Home
+  readonly launcher: () => Launcher
+  /** The leader of the process group to measure; by default the slot's own process. */
+  readonly measuredPid?: (slot: 'a' | 'b', view: SlotView) => number | null
+  /** Receives every reading of a named metric. */
+  readonly onMetric?: MetricListener
+}
+
+const namesMax = 64
+const oldLauncher: SlotRequests = { generation: 0, http: null, unmeasured: 'old-launcher' }
+const unmeasuredApp = {
+  isRouted: true,
+  http: null,
+  unmeasured: 'no-proxy',
+  cpuMs: null,
+  memoryBytes: null,
+  metrics: {}
+} as const
+
+/** Combines the launcher's request counts with resource usage and the app's own metrics. */
+export class AppMeasurements implements TrafficPort {
+  readonly #clock: Clock
+  readonly #disk: Disk
+  readonly #log: Log
+  readonly #sources: MeasurementSources
+  /** Part of every series, because CPU and metric totals do not survive the daemon. */
+  readonly #startedMs: number
+  readonly #usage = new Map<'a' | 'b', { series: string; usage: ResourceUsage }>()
+  /** By release, then by name. */
+  readonly #metrics = new Map<string, Map<string, MetricTotals>>()
+  readonly #scrapers = new Map<'a' | 'b', { pid: number; scraper: MetricScraper }>()
+  readonly #external = new Set<AppMeasurement>()
+  #externalCount = 0
+  #isClosed = false
+
+  constructor(clock: Clock, disk: Disk, log: Log, sources: MeasurementSources) {
+    this.#clock = clock
+    this.#disk = disk
+    this.#log = log
+    this.#sources = sources
+    this.#startedMs = clock.wallMs()
+  }
+
+  readonly addMetric: MetricListener = ({ release, name, value }) => {
+    this.#sources.onMetric?.({ release, name, value })
+    const totals = this.#metrics.get(release) ?? new Map<string, MetricTotals>()
+    if (!totals.has(name) && totals.size >= namesMax) return
+    const { count = 0, sum = 0, sumOfSquares = 0 } = totals.get(name) ?? {}
+    const next = { count: count + 1, sum: sum + value, sumOfSquares: sumOfSquares + value ** 2 }
+    if (Number.isFinite(next.sumOfSquares)) this.#metrics.set(release, totals.set(name, next))
+  }
+
+  /** Lists a release that has no process here, and scrapes its metrics, until `signal` aborts. */
+  readonly addExternal = (app: ExternalApp, signal: AbortSignal): void => {
+    const { slot, release } = app
+    const series = [this.#startedMs, 'external', ++this.#externalCount, release].join(':')
+    const measurement = { slot, release, series, ...unmeasuredApp }
+    this.#metrics.delete(release)
+    this.#external.add(measurement)
+    signal.addEventListener('abort', () => this.#external.delete(measurement))
+    this.#scrapeExternal(app, signal).catch((error: unknown) => this.#onScrapeError(slot, error))
+  }
+
+  async read(): Promise<Measurements> {
+    const view = await this.#view()
+    if (view === null) return { apps: [], split: null }
+    const apps = (['a', 'b'] as const).flatMap((slot) => this.#measure(slot, view) ?? [])
+    for (const release of this.#metrics.keys()) {
+      if (!apps.some((app) => app.release === release)) this.#metrics.delete(release)
+    }
+    for (const [index, app] of apps.entries()) {
+      if (app.outcomes === undefined) continue
+      const routes = await this.#routes(app.slot, view.requests?.[app.slot].generation)
+      if (routes === null) return { apps: [], split: null }
+      apps[index] = { ...app, routes }
+    }
+    return { apps, split: view.split ?? null }
+  }
+
+  async split(split: TrafficSplit | null): Promise<boolean> {
+    const reply = await unlessRefused(this.#sources.launcher().request('split', { split }))
+    return reply?.['applied'] === true
+  }
+
+  async lastOutput(release: string): Promise<string> {
+    const slots = Object.values((await this.#view())?.slots ?? {})
+    return slots.find((slot) => slot?.release === release)?.output ?? ''
+  }
+
+  /** Starts to scrape each running process whose release declares a Prometheus endpoint. */
+  startScraping(): void {
+    for (const slot of ['a', 'b'] as const) {
+      this.#startScraper(slot).catch((error: unknown) => this.#onScrapeError(slot, error))
+    }
+  }
+
+  close(): void {
+    this.#isClosed = true
+    for (const { scraper } of this.#scrapers.values()) scraper.stop()
+  }
+
+  async #startScraper(slot: 'a' | 'b'): Promise<void> {
+    const { home } = this.#sources
+    const { release = '', pid = null } = (await this.#view())?.slots[slot] ?? {}
+    if (pid === null) return
+    const endpoint = await this.#endpointOf(release)
+    if (endpoint === null) return
+    const { listen } = await readRunSpec(this.#disk, home.runSpec(release))
+    const { MetricScraper, locateProcess } = await import('./metric-scraper.ts')
+    if (this.#isClosed || this.#scrapers.get(slot)?.pid === pid) return
+    this.#scrapers.get(slot)?.scraper.stop()
+    const entry = listen.find(({ name }) => name === endpoint.listen)
+    const locate = async () => locateProcess(await this.#view(), { slot, pid }, entry)
+    const options = { slot, endpoint, locate, onMetric: this.addMetric }
+    this.#scrapers.set(slot, { pid, scraper: new MetricScraper(this.#clock, this.#log, options) })
+  }
+
+  async #scrapeExternal({ slot, release, addresses }: ExternalApp, signal: AbortSignal) {
+    const endpoint = await this.#endpointOf(release)
+    const address = addresses[endpoint?.listen ?? '']
+    if (endpoint === null || address === undefined) return
+    const { MetricScraper } = await import('./metric-scraper.ts')
+    if (signal.aborted) return
+    const locate = async () => ({ release, address })
+    const options = { slot, endpoint, locate, onMetric: this.addMetric }
+    const scraper = new MetricScraper(this.#clock, this.#log, options)
+    signal.addEventListener('abort', () => scraper.stop())
+  }
+
+  async #endpointOf(release: string): Promise<MetricsEndpoint | null> {
+    const { metrics, health } = await readOtaJson(this.#disk, this.#sources.home.tree(release))
+    return metrics === undefined ? null : withInheritedHeaders(metrics, health.probe)
+  }
+
+  #onScrapeError(slot: 'a' | 'b', error: unknown): void {
+    if (isOtaError(error)) this.#log('metrics-not-read', { slot, message: error.message })
+    else inBackground(error)
+  }
+
+  async #view(): Promise<LauncherView | null> {
+    return await unlessRefused(this.#sources.launcher().view())
+  }
+
+  /** Null if the launcher does not answer. Empty if the slot has changed since the view. */
+  async #routes(slot: 'a' | 'b', generation: number | undefined): Promise<RouteTotals | null> {
+    const routes: (readonly [string, RouteCounts])[] = []
+    for (let after: number | null = 0; after !== null;) {
+      const reply = await unlessRefused(this.#sources.launcher().request('routes', { slot, after }))
+      if (reply === null) return null
+      if (reply['generation'] !== generation) return {}
+      // The launcher's responses are trusted.
+      const page = reply as unknown as RoutePage
+      routes.push(...page.routes)
+      after = page.next
+    }
+    return Object.fromEntries(routes)
+  }
+
+  #measure(slot: 'a' | 'b', view: LauncherView): AppMeasurement | null {
+    const external = [...this.#external].find((app) => app.slot === slot)
+    if (external !== undefined) return { ...external, metrics: this.#metricsOf(external.release) }
+    const running = view.slots[slot]
+    if (running === null) return null
+    const { release } = running
+    const { measuredPid } = this.#sources
+    const pid = measuredPid === undefined ? running.pid : measuredPid(slot, running)
+    const { generation, ...counts } = view.requests?.[slot] ?? oldLauncher
+    const series = [this.#startedMs, slot, generation, release].join(':')
+    const known = this.#usage.get(slot)
+    const usage = known?.series === series ? known.usage : new ResourceUsage()
+    this.#usage.set(slot, { series, usage })
+    const used = pid === null ? null : usage.read(pid, this.#clock.steadyMs())
+    return {
+      slot,
+      release,
+      series,
+      isRouted: view.routed === slot,
+      ...counts,
+      cpuMs: used?.cpuMs ?? null,
+      memoryBytes: used?.memoryBytes ?? null,
+      metrics: this.#metricsOf(release)
+    }
+  }
+
+  #metricsOf(release: string): AppMeasurement['metrics'] {
+    return Object.fromEntries(this.#metrics.get(release) ?? [])
+  }
+}
+
+/** Null if the launcher is gone, does not answer, or is too old for the request. */
+async function unlessRefused<T>(reply: Promise<T>): Promise<T | null> {
+  try {
+    return await reply
+  } catch (error) {
+    if (error instanceof LauncherRefusal || isOtaError(error, 'TIMEOUT')) return null
+    throw error
+  }
+}

@@ -1,0 +1,107 @@
+import { join } from 'node:path'
+import type { ExpectedTree } from '../../../core/artifact/verify.ts'
+import { isOtaError } from '../../../core/base/errors.ts'
+import type { Disk, Log } from '../../../core/base/ports.ts'
+import type { FileExecutor } from '../install/file-executor.ts'
+import type { Home } from '../home/home.ts'
+import type { Hashing } from '../trees/compare.ts'
+import { isComplete, type Inspection } from '../trees/installed-trees.ts'
+import { hasRunSpec, restoreParams } from './restore-settings.ts'
+import { restoreModes, restoreTree } from './restore-tree.ts'
+import { setAside } from './set-aside.ts'
+
+export interface InstalledFilesDeps {
+  readonly disk: Disk
+  readonly log: Log
+  readonly home: Home
+  readonly files: Pick<FileExecutor, 'verifyInstalled' | 'reapplyConfig' | 'trees'>
+  /** Null while the release's statement is missing; the tree then passes unchecked. */
+  readonly release: (name: string) => ExpectedTree | null
+}
+
+/** Checks of an installed release, and the repairs that need no second copy of it. */
+export class InstalledFiles {
+  readonly #deps: InstalledFilesDeps
+
+  constructor(deps: InstalledFilesDeps) {
+    this.#deps = deps
+  }
+
+  /** Whether the tree may run. Files added before its first run are not the app's, and move aside. */
+  async isStartable(release: string): Promise<boolean> {
+    const { disk, log, home, files } = this.#deps
+    if ((await files.verifyInstalled(release)) === null) return true
+    const found = await this.#inspect(release, 'all')
+    if (found === null || !isComplete(found) || found.hasRun) return false
+    const added = [...found.added, ...found.transient].map((path) => join(home.tree(release), path))
+    return await succeeds(async () => {
+      for (const path of added) await setAside(disk, home.path, path)
+      log('tree-repaired', { release, count: added.length, path: added[0] ?? null })
+    })
+  }
+
+  /** Whether every signed file is in place. Changes nothing in the tree. */
+  async isComplete(release: string): Promise<boolean> {
+    if (this.#deps.release(release) === null) return true
+    const found = await this.#inspect(release, 'all')
+    return found !== null && isComplete(found)
+  }
+
+  /** Spares the next start of a release the hashing. Changes nothing in the tree. */
+  async hashAhead(release: string): Promise<void> {
+    await this.#inspect(release, 'changed')
+  }
+
+  /** Makes the signed entries read-only again, after a copy that changed their modes. */
+  async restoreModes(release: string): Promise<void> {
+    const { disk, home } = this.#deps
+    const found = await this.#inspect(release, 'recent')
+    const tree = home.tree(release)
+    if (found !== null) await restoreModes(disk, tree, appPaths(tree, found))
+  }
+
+  /** Repairs a tree from the verified `copy`. Returns the paths that differed. */
+  async restore(release: string, copy: string): Promise<readonly string[]> {
+    const { disk, home, files } = this.#deps
+    const found = await files.trees.prepareRepair(release, copy)
+    const tree = home.tree(release)
+    const keepAdded = found?.hasRun ?? true
+    const keep = found === null ? new Set<string>() : appPaths(tree, found)
+    return await restoreTree(disk, copy, tree, { home: home.path, keepAdded, keep })
+  }
+
+  /** Rebuilds a damaged start specification or parameter file, if the tree allows it. */
+  async restoreSettings(release: string): Promise<void> {
+    const { disk, log, home, files } = this.#deps
+    await succeeds(async () => {
+      if (!(await hasRunSpec(disk, home, release))) await files.reapplyConfig(release)
+      await restoreParams(disk, log, home, release)
+    })
+  }
+
+  async #inspect(release: string, hashing: Hashing): Promise<Inspection | null> {
+    try {
+      return await this.#deps.files.trees.inspect(release, hashing)
+    } catch (error) {
+      if (!isOtaError(error)) throw error
+      return null
+    }
+  }
+}
+
+/** The paths in a tree that hold the app's data, or lead to it. */
+function appPaths(tree: string, found: Inspection): ReadonlySet<string> {
+  const { links, added, databases, damaged, hasRun } = found
+  const written = hasRun ? [...added.filter((path) => !damaged.includes(path)), ...databases] : []
+  return new Set([...links, ...written].map((path) => join(tree, path)))
+}
+
+async function succeeds(action: () => Promise<void>): Promise<boolean> {
+  try {
+    await action()
+    return true
+  } catch (error) {
+    if (!isOtaError(error)) throw error
+    return false
+  }
+}

@@ -1,0 +1,118 @@
+/** The run spec of an image release. */
+import { join } from 'node:path'
+import { OtaError } from '../../../../core/base/errors.ts'
+import { containerPaths } from '../../../container/job.ts'
+import type { ContainerOrder } from '../../../launcher/types.ts'
+import { decodeImageMetadata, imageMetadataFile } from '../../../../core/records/image/metadata.ts'
+import { imageSettings } from '../../../../core/records/image/settings.ts'
+import type { ImageConfig } from '../../../../core/records/image/types.ts'
+import * as json from '../../../../core/records/json-format.ts'
+import { isReservedMount } from '../../../../core/records/ota-json/image-section.ts'
+import { pathExpander } from '../../spec/environment.ts'
+import type { Site } from '../../spec/installation.ts'
+import type { RunSpec } from '../../spec/runspec-format.ts'
+import { mergeRunSpec, type Candidate, type LocalApp } from '../../spec/runspec.ts'
+import type { OtaJson } from '../../../../core/records/ota-json/types.ts'
+import type { HostMount, Isolation } from '../../../../core/records/image/isolation.ts'
+import { hostNames } from '../../../../core/base/container-addresses.ts'
+
+export const runnerName = 'container'
+
+interface ContainerSettings extends ContainerOrder {
+  /** The image's own variables, which those of the run spec override. */
+  readonly env: Readonly<Record<string, string>>
+  /** Fixed ports by listen name. With them, the container has a network of its own. */
+  readonly ports?: Readonly<Record<string, number>>
+}
+
+const strings = json.array(json.string)
+const mountFormat = json.object<HostMount>({
+  source: ['source', json.string],
+  destination: ['destination', json.string],
+  isWritable: ['isWritable', json.boolean]
+})
+export const isolationFormat = json.object<Isolation>({
+  hostPorts: ['hostPorts', json.array(json.number)],
+  capabilities: ['capabilities', strings],
+  devices: ['devices', strings],
+  mounts: ['mounts', json.array(mountFormat)],
+  shmBytes: ['shmBytes', json.number]
+})
+const settingsFormat = json.object<ContainerSettings>({
+  argv: ['argv', strings],
+  env: ['env', json.record(json.string)],
+  ports: ['ports', json.optional(json.record(json.number))],
+  user: ['user', json.string],
+  workdir: ['workdir', json.string],
+  volumes: ['volumes', strings],
+  stopSignal: ['stopSignal', json.string],
+  isolation: ['isolation', json.optional(isolationFormat)]
+})
+
+/** What an older daemon or launcher would try to run on the host. Its error shows the name. */
+const placeholderArgv = ['/container-images-need-upswell-0.7.0']
+
+/** Fills in placeholders such as `{state}` with paths inside the container. */
+export const expandPaths = pathExpander({
+  tree: containerPaths.tree,
+  state: containerPaths.state,
+  config: containerPaths.config,
+  tmp: containerPaths.tmp,
+  params: containerPaths.params
+})
+
+export async function createContainerSpec(
+  candidate: Candidate,
+  local: LocalApp,
+  site: Site
+): Promise<RunSpec> {
+  const spec = mergeRunSpec(candidate, local)
+  const config = await readImageConfig(site, candidate.release)
+  const ota = { ...candidate.ota, start: spec.argv.map(expandPaths) }
+  const { argv, env, user, workdir, volumes, stopSignal } = imageSettings(ota, config)
+  if (argv.length === 0) {
+    throw new OtaError('BAD_TREE', 'the image has no command, and ota.json has no "start"')
+  }
+  const reserved = volumes.find(isReservedMount)
+  if (reserved !== undefined) throw new OtaError('BAD_TREE', `${reserved} cannot be a volume`)
+  const image = { argv, env, user, workdir, volumes, stopSignal }
+  const settings: ContainerSettings = { ...image, ...networkSettings(ota, spec, local) }
+  const onHost = (settings.isolation?.hostPorts ?? []).flatMap((port) =>
+    hostNames.map((name) => `tcp:${name}:${port}`)
+  )
+  return {
+    ...spec,
+    argv: placeholderArgv,
+    expect: [...new Set([...spec.expect, ...onHost])],
+    // The starter translates it.
+    signal: 'SIGTERM',
+    runner: runnerName,
+    runnerSettings: settingsFormat.toJson(settings)
+  }
+}
+
+function networkSettings(
+  { listen, image }: OtaJson,
+  { proxy }: RunSpec,
+  { hostPorts = [] }: LocalApp
+): Pick<ContainerSettings, 'ports' | 'isolation'> {
+  const fixed = proxy
+    ? listen.map(({ name, port, containerPort = port }) => [name, containerPort] as const)
+    : []
+  const ports = Object.fromEntries(fixed)
+  if (!image?.isolation) return listen[0]?.containerPort === undefined ? {} : { ports }
+  const open = [...new Set([...image.isolation.hostPorts, ...hostPorts])]
+  return { ports, isolation: { ...image.isolation, hostPorts: open } }
+}
+
+export function settingsOf({ runnerSettings, release }: RunSpec): ContainerSettings {
+  const text = JSON.stringify(runnerSettings ?? null)
+  return json.parse(settingsFormat, text, `the run spec of ${release}`)
+}
+
+async function readImageConfig({ disk, home }: Site, release: string): Promise<ImageConfig> {
+  const path = join(home.tree(release), imageMetadataFile)
+  const bytes = (await disk.stat(path))?.type === 'file' ? await disk.read(path) : null
+  if (bytes === null) throw new OtaError('BAD_TREE', `the release has no ${imageMetadataFile}`)
+  return decodeImageMetadata(bytes).config
+}

@@ -1,0 +1,33 @@
+/** Observes the shadow of an image. It is process 1 of a namespace that holds the container. */
+import { readlinkSync } from 'node:fs'
+import { containerCommand, execInContainer } from '../../../container/command.ts'
+import { startProcess } from '../../../launcher/start-process.ts'
+import { errnoOf } from '../../../system/system-errors.ts'
+import { serveObserver } from '../../shadow/serve-observer.ts'
+import type { ContainerShadowJob } from './shadow.ts'
+
+const ownNamespace = pidNamespace('self')
+
+serveObserver(({ container }: ContainerShadowJob) => ({
+  missingProgram: () => null,
+  start: ({ order, ...options }) =>
+    startProcess({
+      ...options,
+      order: { ...order, container: { ...container.image, argv: order.argv } },
+      confine: (argv, { env, descriptors }) =>
+        containerCommand({ ...container, descriptors }, argv, env)
+    }),
+  run: async (argv, bounds) => await execInContainer(container, argv, bounds),
+  // The starter and runc are outside the container's namespace.
+  isApp: (pid) => ![ownNamespace, null].includes(pidNamespace(pid))
+}))
+
+/** Null if the process has exited. */
+function pidNamespace(pid: number | 'self'): string | null {
+  try {
+    return readlinkSync(`/proc/${pid}/ns/pid`)
+  } catch (error) {
+    if (errnoOf(error) === null) throw error
+    return null
+  }
+}

@@ -1,0 +1,212 @@
+import { join } from 'node:path'
+import { compareText } from '../../core/base/bytes.ts'
+import { isOtaError } from '../../core/base/errors.ts'
+import type { Clock, Log } from '../../core/base/ports.ts'
+import { SECOND } from '../../core/base/units.ts'
+import { mayApplySettings } from '../../core/cutover/edges/new-settings.ts'
+import { isSettingsHandover } from '../../core/cutover/edges/operation.ts'
+import type { Event } from '../../core/cutover/events.ts'
+import type { CutoverState } from '../../core/cutover/state.ts'
+import type { JournalDraft } from '../../core/records/journal-line.ts'
+import type { Failure, FailureStore } from './diagnostics/failure-store.ts'
+import type { FileExecutor } from './install/file-executor.ts'
+import type { RunnerSet } from './runner/runner-set.ts'
+import type { Site } from './spec/installation.ts'
+import type { RunSpec } from './spec/runspec-format.ts'
+import { readRunSpec, writeRunSpec } from './spec/runspec.ts'
+
+const pollMs = SECOND
+const beginEdge = 13
+const commitEdge = 18
+/** The edges by which a handover falls back, before and after traffic has moved. */
+const failureEdges = [30, 31]
+
+/** How the running app relates to the settings that the daemon started with. */
+export interface SettingsView {
+  /** `trial`: it has them, but can still fall back; `restart`: only a restart applies them. */
+  readonly state: 'unknown' | 'applied' | 'pending' | 'trial' | 'restart' | 'failed'
+  /** Why they are not in force, for the last two states. */
+  readonly fault?: string
+  readonly failure?: Failure
+}
+
+const applied: SettingsView = { state: 'applied' }
+const needsRestart: SettingsView = { state: 'restart', fault: 'the change needs a restart' }
+
+export interface SettingsHandoverDeps extends Site {
+  readonly clock: Clock
+  readonly log: Log
+  readonly files: Pick<FileExecutor, 'currentSpec' | 'reapplyConfig'>
+  readonly failures: FailureStore
+  readonly runners: RunnerSet
+  readonly state: () => CutoverState
+  readonly isMemoryLow: () => Promise<boolean>
+  readonly enqueue: (task: () => Promise<void>) => void
+  readonly emit: (event: Event) => void
+}
+
+/**
+ * Hands the running release over to a process with changed settings. The old run spec is kept until
+ * that has worked. Settings that have failed are tried again only by the next daemon.
+ */
+export class SettingsHandover {
+  view: SettingsView = { state: 'unknown' }
+  readonly #deps: SettingsHandoverDeps
+  readonly #backup: string
+  #rejected: { readonly settings: string; readonly view: SettingsView } | null = null
+  /** The pointer for which nothing is left to do. */
+  #settledSeq: number | null = null
+  #hasRecovered = false
+  #cancelPoll: (() => void) | null = null
+  #isClosed = false
+
+  constructor(deps: SettingsHandoverDeps) {
+    this.#deps = deps
+    this.#backup = join(deps.home.run, 'previous.run')
+  }
+
+  /** Call it for each step of the cutover, before the step's commands are queued. */
+  onStep(lines: readonly JournalDraft[], { op, pointer }: CutoverState): void {
+    const edges = lines.flatMap((line) =>
+      line.tag === 'edge' && isSettingsHandover(line) ? [line.edge] : []
+    )
+    const isInterrupted = !this.#hasRecovered && (op === null || !isSettingsHandover(op))
+    this.#hasRecovered = true
+    const hasFailed = edges.some((edge) => failureEdges.includes(edge))
+    if (!isInterrupted && edges.length === 0 && this.#settledSeq === (pointer?.seq ?? 0)) return
+    this.#run(async () => {
+      if (edges.includes(beginEdge) && pointer !== null) await this.#begin(pointer.release)
+      if (edges.includes(commitEdge)) await this.#deps.disk.remove(this.#backup)
+      else if (hasFailed || isInterrupted || op?.state === 'back') await this.#restore(hasFailed)
+      await this.#check()
+    })
+  }
+
+  /** Applies the settings to a release that is about to restart, unless they have just failed. */
+  async reapply(release: string): Promise<void> {
+    const { files, state } = this.#deps
+    if (this.#rejected !== null && state().pointer?.release === release) {
+      const wanted = await files.currentSpec(release).catch(ignoreFault)
+      if (
+        wanted !== null &&
+        processSettings(wanted, this.#deps.runners) === this.#rejected.settings
+      )
+        return
+    }
+    await files.reapplyConfig(release)
+    this.#settledSeq = null
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#cancelPoll?.()
+  }
+
+  #run(task: () => Promise<void>): void {
+    this.#deps.enqueue(async () => {
+      try {
+        await task()
+      } catch (error) {
+        if (!isOtaError(error)) throw error
+        const isInvalid = error.code === 'CONFIG_INVALID'
+        this.view = isInvalid ? { state: 'failed', fault: error.message } : { state: 'restart' }
+      }
+    })
+  }
+
+  async #begin(release: string): Promise<void> {
+    const { disk, home, files, log } = this.#deps
+    const spec = await files.currentSpec(release)
+    // So that a full disk causes no second handover.
+    const fault = 'the run spec cannot be written'
+    this.#rejected = {
+      settings: processSettings(spec, this.#deps.runners),
+      view: { state: 'failed', fault }
+    }
+    await writeRunSpec(disk, this.#backup, await readRunSpec(disk, home.runSpec(release)))
+    await writeRunSpec(disk, home.runSpec(release), spec)
+    this.#rejected = null
+    log('settings-changed', { text: 'handing over to a process with the new settings' })
+  }
+
+  async #restore(hasFailed: boolean): Promise<void> {
+    const { disk, home, failures, log } = this.#deps
+    if ((await disk.stat(this.#backup)) === null) return
+    const { release } = await readRunSpec(disk, this.#backup)
+    const tried = await readRunSpec(disk, home.runSpec(release)).catch(ignoreFault)
+    await disk.rename(this.#backup, home.runSpec(release))
+    if (!hasFailed || tried === null) return
+    await failures.settled()
+    const failure = failures.all.findLast((entry) => entry.release === release)
+    // The release is not at fault.
+    failures.clear(release)
+    const fault = `the app failed with the new settings: ${failure?.message ?? 'it did not take over'}`
+    const view = { state: 'failed', fault, ...(failure && { failure }) } as const
+    this.#rejected = { settings: processSettings(tried, this.#deps.runners), view }
+    log('config-not-in-force', { release, message: fault })
+  }
+
+  async #check(): Promise<void> {
+    const state = this.#deps.state()
+    this.view = await this.#advance(state)
+    const isSettled = this.view.state !== 'pending' && this.view.state !== 'trial'
+    this.#settledSeq = isSettled ? (state.pointer?.seq ?? 0) : null
+    this.#cancelPoll?.()
+    if (isSettled || this.#isClosed) return
+    const again = () => this.#run(async () => await this.#check())
+    this.#cancelPoll = this.#deps.clock.after(pollMs, again)
+  }
+
+  /** Requests a handover if one is due and possible. */
+  async #advance(state: CutoverState): Promise<SettingsView> {
+    const { disk, home, files, runners, clock, isMemoryLow, emit } = this.#deps
+    const { pointer, op, fault, parked, isDaemon } = state
+    if (pointer === null || isDaemon || parked.includes(pointer.release)) return applied
+    const running = await readRunSpec(disk, home.runSpec(pointer.release))
+    if (runners.find(running)?.program === undefined) return applied
+    const wanted = await files.currentSpec(pointer.release)
+    const isOwn = op !== null && isSettingsHandover(op)
+    if (movesListener(running, wanted)) return needsRestart
+    if (
+      processSettings(wanted, this.#deps.runners) === processSettings(running, this.#deps.runners)
+    ) {
+      if (!isOwn) return applied
+      return { state: op.state === 'trial' && state.routed === op.slot ? 'trial' : 'pending' }
+    }
+    if (!isOwn && this.#rejected?.settings === processSettings(wanted, this.#deps.runners))
+      return this.#rejected.view
+    if (fault !== null || op?.state === 'stuck') return needsRestart
+    if (mayApplySettings(state, clock.wallMs())) {
+      const { handover, warmMs, level, split, maxPauseMs } = wanted
+      const plan = { handover, warmMs, level, split, maxPauseMs }
+      emit({ tag: 'apply-settings', plan, isMemoryLow: await isMemoryLow() })
+    }
+    return { state: 'pending' }
+  }
+}
+
+/**
+ * The operator's settings that a process is started or checked with. The rest of a run spec is left
+ * out, because another version of the daemon may derive it differently.
+ */
+function processSettings(spec: RunSpec, runners: RunnerSet): string {
+  const { env, overridden, argv, umask, limits, probes } = spec
+  const own = runners.find(spec)?.localSettings?.(spec)
+  return JSON.stringify([env, overridden && argv, own, umask, limits, probes.slice(1)], sortKeys)
+}
+
+function sortKeys(_key: string, value: unknown): unknown {
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) return value
+  return Object.fromEntries(Object.entries(value).toSorted(([a], [b]) => compareText(a, b)))
+}
+
+/** A public socket cannot move while it is in use, nor move back after a failure. */
+function movesListener(running: RunSpec, wanted: RunSpec): boolean {
+  const isMoved = running.listen.some((old, index) => old.address !== wanted.listen[index]?.address)
+  return isMoved || running.proxy !== wanted.proxy
+}
+
+function ignoreFault(error: unknown): null {
+  if (isOtaError(error)) return null
+  throw error
+}

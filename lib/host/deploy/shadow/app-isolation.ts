@@ -1,0 +1,57 @@
+/** How the observer of a shadow starts the app and its probes. */
+import { accessSync, constants } from 'node:fs'
+import { resolve } from 'node:path'
+import { startProcess, type Started, type StartOptions } from '../../launcher/start-process.ts'
+import { runBounded, type CommandResult, type RunBounds } from '../../system/run-bounded.ts'
+import type { ShadowJob } from './messages.ts'
+import { behindWrappers, type Command } from '../../sandbox/privileges/app-environment.ts'
+
+export interface AppIsolation {
+  /** The program's name if it is missing, as an operator's command may be; otherwise null. */
+  readonly missingProgram: () => string | null
+  readonly start: (options: Omit<StartOptions, 'confine'>) => Started
+  /** Runs a command beside the app. */
+  readonly run: (argv: readonly string[], bounds: RunBounds) => Promise<CommandResult>
+  /** Whether a process in the observer's `/proc` belongs to the app. */
+  readonly isApp: (pid: number) => boolean
+}
+
+/** For an app that shares the observer's jail. */
+export function processIsolation({ argv, cwd, env, limits }: ShadowJob): AppIsolation {
+  return {
+    missingProgram() {
+      const [program = ''] = argv
+      const folders = program.includes('/') ? [cwd] : (env['PATH'] ?? '').split(':')
+      return folders.some((folder) => isProgram(resolve(folder, program))) ? null : program
+    },
+    start: (options) =>
+      startProcess({
+        ...options,
+        confine: (command, context) => confine({ argv: command, env: context.env }, limits)
+      }),
+    async run(command, bounds) {
+      const confined = confine({ argv: command, env: bounds.env }, limits)
+      return await runBounded(confined.argv, { ...bounds, env: confined.env })
+    },
+    isApp: (pid) => pid !== 1 && pid !== process.pid
+  }
+}
+
+/** Drops this process's capabilities, so that the app cannot use or inspect them. */
+function confine({ argv, env }: Command, { nofile }: ShadowJob['limits']): Command {
+  const limits = ['prlimit', '--core=0', ...(nofile === null ? [] : [`--nofile=${nofile}`])]
+  const drop =
+    process.getuid?.() === 0
+      ? ['unshare', '--user', '--map-user=65534', '--map-group=65534', 'setpriv']
+      : ['setpriv', '--inh-caps=-all', '--ambient-caps=-all']
+  return behindWrappers([...drop, '--no-new-privs'], { argv: [...limits, ...argv], env })
+}
+
+function isProgram(path: string): boolean {
+  try {
+    accessSync(path, constants.X_OK)
+    return true
+  } catch {
+    return false
+  }
+}

@@ -1,0 +1,326 @@
+import type { ChildProcess } from 'node:child_process'
+import type { Socket } from 'node:net'
+import { probeEnvironment } from '../spec/environment.ts'
+import {
+  commandFailure,
+  probeFailure,
+  type ProbeTarget,
+  probeTimeoutMs
+} from '../health/health-probe.ts'
+import type { ProcessExit } from '../../system/run-bounded.ts'
+import { openOutputPipes, type OutputPipes } from '../../system/output-pipes.ts'
+import { realClock } from '../../system/clock.ts'
+import { AppChannel } from '../../launcher/app-channel.ts'
+import { closeOutput, type Started } from '../../launcher/start-process.ts'
+import { portExpander, freePort } from '../../launcher/ports.ts'
+import { addressOf, bindRaw, isRaw, type RawSocket } from '../../launcher/raw-socket.ts'
+import { EgressMonitor } from '../../sandbox/egress/monitor.ts'
+import { interpretHookExit } from '../state/hook-verdict.ts'
+import type { AppIsolation } from './app-isolation.ts'
+import { ResourceMeter, overLimit } from './resource-meter.ts'
+import {
+  selfCheckMs,
+  shadowProbeMs,
+  type ObserverResult,
+  type ObserverReason,
+  type ShadowJob,
+  type ObserverMessage
+} from './messages.ts'
+import { ServiceWait } from './service-wait.ts'
+import { failedConnections } from './failed-connections.ts'
+import { signalGroup } from '../../system/signal-group.ts'
+
+const pollMs = 100
+const meterMs = 500
+const backlog = 128
+/** Lower than the incarnation number of any live process. */
+const shadowIncarnation = 0
+
+type Outcome = Pick<ObserverResult, 'answer' | 'reason' | 'why' | 'exitCode' | 'signal' | 'errno'>
+const passed: Outcome = { answer: 'pass', reason: null, why: '' }
+const failed = (reason: ObserverReason, why: string): Outcome => ({ answer: 'fail', reason, why })
+const unavailable = (why: string): Outcome => ({ answer: 'unavailable', reason: null, why })
+
+/** Runs inside the jail: starts the app, observes it for the window and reports the result. */
+export class AppObserver {
+  readonly #job: ShadowJob
+  readonly #app: AppIsolation
+  readonly #send: (message: ObserverMessage) => void
+  readonly #clock = realClock()
+  readonly #meter: ResourceMeter
+  #ports: Readonly<Record<string, number>> = {}
+  /** Bound addresses, with port 0 resolved. */
+  readonly #bound = new Map<string, string>()
+  #readyMs: number | null = null
+  #selfCheck: ObserverResult['selfCheck'] = 'silent'
+  #probe: string | null = null
+  /** Failed connections that were health probes, not the app's. */
+  #refusedProbes = 0
+  /** The first outcome that ended the shadow early. */
+  #earlyOutcome: Outcome | null = null
+  #wake: () => void = () => undefined
+
+  constructor(job: ShadowJob, app: AppIsolation, send: (message: ObserverMessage) => void) {
+    this.#job = job
+    this.#app = app
+    this.#meter = new ResourceMeter(app.isApp)
+    this.#send = send
+  }
+
+  /** Never rejects: an error that is not the app's fault gives `unavailable`. */
+  async run(): Promise<ObserverResult> {
+    const { watch: egress } = this.#job
+    let watch: EgressMonitor | null = null
+    let outcome: Outcome
+    let seen: ObserverResult['seen'] = null
+    try {
+      watch =
+        egress === null
+          ? null
+          : await EgressMonitor.start(egress, (destination) => {
+              this.#send({ tag: 'tried', destination })
+            })
+      outcome = await this.#runApp()
+      seen = watch === null ? null : await watch.seen()
+    } catch (error) {
+      outcome = unavailable(error instanceof Error ? error.message : 'internal error in the shadow')
+    }
+    watch?.close()
+    const [meters, readyMs, selfCheck] = [this.#meter.meters, this.#readyMs, this.#selfCheck]
+    const refused = failedConnections() - this.#refusedProbes
+    return { ...outcome, meters, seen, readyMs, selfCheck, refused, probe: this.#probe }
+  }
+
+  async #runApp(): Promise<Outcome> {
+    const missing = this.#app.missingProgram()
+    if (missing !== null) {
+      return { ...unavailable(`the jail has no program "${missing}"`), errno: 'ENOENT' }
+    }
+    const sockets = this.#bind()
+    await this.#choosePorts()
+    const { started, channel } = this.#start(sockets, await openOutputPipes())
+    const { child } = started
+    const startedMs = this.#clock.steadyMs()
+    const stop = this.#measure()
+    try {
+      const outcome = await this.#observe(startedMs, channel)
+      return outcome.answer === 'pass' ? await this.#checkStop(child, channel) : outcome
+    } finally {
+      stop()
+      channel?.close()
+      this.#earlyOutcome ??= passed
+      if (child.pid !== undefined) signalGroup(child.pid, 'SIGKILL')
+      await closeOutput(started)
+    }
+  }
+
+  #bind(): ReadonlyMap<string, RawSocket> {
+    const sockets = new Map<string, RawSocket>()
+    for (const { name, address, how } of this.#job.listen) {
+      if (how !== 'passed') continue
+      const { host, port } = splitAddress(address)
+      const socket = bindRaw(host, port)
+      if (!isRaw(socket)) throw new Error(`cannot bind ${address}: errno ${-socket}`)
+      sockets.set(name, socket)
+      this.#bound.set(name, addressOf(socket) ?? address)
+    }
+    return sockets
+  }
+
+  async #choosePorts(): Promise<void> {
+    const ports: Record<string, number> = {}
+    for (const { name, how, port } of this.#job.listen) {
+      if (how === 'port') ports[name] = port ?? (await freePort())
+    }
+    this.#ports = ports
+  }
+
+  #start(
+    sockets: ReadonlyMap<string, RawSocket>,
+    pipes: OutputPipes
+  ): {
+    readonly started: Started
+    readonly channel: AppChannel | null
+  } {
+    const { release, gen, argv, env, cwd, pass, listen } = this.#job
+    const ports = listen.flatMap(({ name, how }) => (how === 'port' ? [name] : []))
+    // Listen, pass on and close within one tick, so that this process accepts nothing.
+    for (const socket of sockets.values()) socket.listen(backlog)
+    const started = this.#app.start({
+      order: { release, gen, argv, env, cwd, ports, signal: 'SIGTERM', pass },
+      ports: this.#ports,
+      incarnation: shadowIncarnation,
+      socket: (name) => sockets.get(name)?.fd,
+      pipes,
+      output: (bytes) => void process.stderr.write(bytes)
+    })
+    const { child, stream } = started
+    for (const socket of sockets.values()) socket.close()
+    child.once('error', (error) =>
+      this.#end(unavailable(`the app could not be started: ${error.message}`))
+    )
+    child.once('exit', (code, signal) => {
+      const how = signal === null ? `exited with code ${code}` : `was killed by ${signal}`
+      const when = this.#readyMs === null ? 'before it was ready' : 'during observation'
+      this.#end({ ...failed('exit', `the app ${how} ${when}`), exitCode: code, signal })
+    })
+    return { started, channel: stream === null ? null : this.#listen(stream) }
+  }
+
+  #listen(stream: Socket): AppChannel {
+    return new AppChannel(stream, {
+      watchdogMs: this.#job.pass.watchdogMs,
+      onMessage: (message) => {
+        if (message.tag !== 'health') return
+        this.#selfCheck = message.reason === null ? 'ok' : 'bad'
+        if (message.reason !== null)
+          this.#end(failed('health', `the app reports: ${message.reason}`))
+      },
+      onWatchdog: () => this.#end(failed('watchdog', 'the app missed its watchdog deadline')),
+      onClosed: () => undefined
+    })
+  }
+
+  async #observe(startedMs: number, channel: AppChannel | null): Promise<Outcome> {
+    const { startTimeoutMs, intervalMs, windowMs, badForMs, pass } = this.#job
+    const target = this.#probeTarget(startedMs)
+    const wait = this.#job.isOptional === true ? new ServiceWait() : null
+    let isActivated = false
+    for (;;) {
+      const isReady = pass.level < 2 || channel?.report.ready === true
+      // A level 2 app accepts only after `takeover`, which is safe on the jail's sockets.
+      if (isReady && !isActivated)
+        isActivated = channel?.send(`OTA=takeover:${shadowIncarnation}`) === true
+      if (isReady && (await this.#probesPass(target))) break
+      if (this.#earlyOutcome !== null) return this.#earlyOutcome
+      if (this.#clock.steadyMs() - startedMs >= startTimeoutMs) {
+        return failed('start-timeout', `the app was not ready after ${startTimeoutMs} ms`)
+      }
+      if (wait?.isHopeless(failedConnections() - this.#refusedProbes, this.#clock.steadyMs()))
+        return failed('start-timeout', 'the app was waiting for a connection')
+      await this.#pause(pollMs)
+    }
+    this.#readyMs = Math.round(this.#clock.steadyMs() - startedMs)
+    this.#send({ tag: 'ready' })
+    const end = this.#clock.steadyMs() + windowMs
+    let healthyMs = this.#clock.steadyMs()
+    while (this.#earlyOutcome === null && this.#clock.steadyMs() < end) {
+      await this.#pause(Math.min(intervalMs, end - this.#clock.steadyMs()))
+      if (await this.#probesPass(target)) healthyMs = this.#clock.steadyMs()
+      else if (this.#clock.steadyMs() - healthyMs >= badForMs) {
+        return failed('health', `health probes failed for ${badForMs} ms`)
+      }
+    }
+    return this.#earlyOutcome ?? (await this.#finalChecks(target, channel))
+  }
+
+  /** Runs the app's self-check, then the release's shadow probe. */
+  async #finalChecks(target: ProbeTarget, channel: AppChannel | null): Promise<Outcome> {
+    if (channel !== null) {
+      this.#selfCheck = 'silent'
+      channel.send('OTA=shadow-check')
+      const until = this.#clock.steadyMs() + Math.min(selfCheckMs, this.#job.windowMs)
+      while (this.#isSilent() && this.#clock.steadyMs() < until) await this.#pause(pollMs)
+    }
+    if (this.#earlyOutcome !== null) return this.#earlyOutcome
+    const { shadowProbe } = this.#job
+    if (shadowProbe !== null) {
+      const verdict = interpretHookExit(await this.#hook(shadowProbe, target))
+      if (verdict.tag === 'retry')
+        return unavailable('the shadow probe cannot answer now (exit 75)')
+      if (verdict.tag === 'failed')
+        return failed('health', `the shadow probe failed: ${verdict.text}`)
+    }
+    return this.#earlyOutcome ?? passed
+  }
+
+  /** Fails a version that would have to be killed at every upgrade. */
+  async #checkStop(child: ChildProcess, channel: AppChannel | null): Promise<Outcome> {
+    const { signal, graceMs } = this.#job.stop
+    const { pid } = child
+    // From here on, an exit is expected.
+    this.#earlyOutcome ??= passed
+    if (this.#earlyOutcome !== passed || pid === undefined) return this.#earlyOutcome
+    const isGone = new Promise<boolean>((resolve) => {
+      child.once('exit', () => resolve(true))
+      setTimeout(() => resolve(false), graceMs).unref()
+    })
+    channel?.send('OTA=drain')
+    if (!signalGroup(pid, signal) || (await isGone)) return passed
+    return failed('stop-timeout', `the app did not exit within ${graceMs} ms of ${signal}`)
+  }
+
+  #isSilent(): boolean {
+    return this.#selfCheck === 'silent' && this.#earlyOutcome === null
+  }
+
+  async #hook(run: readonly string[], target: ProbeTarget): Promise<ProcessExit> {
+    const result = await target.run(run, shadowProbeMs)
+    this.#probe = commandFailure(result)
+    return result.end
+  }
+
+  async #probesPass(target: ProbeTarget): Promise<boolean> {
+    const { probes } = this.#job
+    const timeoutMs = probeTimeoutMs(this.#job)
+    const refusedBefore = failedConnections()
+    const failures = await Promise.all(
+      probes.map(async (probe) => await probeFailure(this.#clock, probe, target, timeoutMs))
+    )
+    // A command may connect any number of times, so all failures while it ran count as its own.
+    this.#refusedProbes += probes.some(({ tag }) => tag === 'command')
+      ? failedConnections() - refusedBefore
+      : failures.filter((failure) => failure?.endsWith(': connect ECONNREFUSED') === true).length
+    this.#probe = failures.find((failure) => failure !== null) ?? null
+    return this.#probe === null
+  }
+
+  #probeTarget(startedMs: number): ProbeTarget {
+    const { cwd, env, listen } = this.#job
+    const addresses = listen.map(({ name, address, how }) => {
+      const port = this.#ports[name]
+      const bound = this.#bound.get(name) ?? address
+      return [name, how === 'port' && port !== undefined ? `127.0.0.1:${port}` : bound]
+    })
+    const probeEnv = probeEnvironment(env, listen, this.#ports)
+    const fill = portExpander(Object.keys(this.#ports), this.#ports)
+    const run: ProbeTarget['run'] = async (argv, timeMs) =>
+      await this.#app.run(argv.map(fill), { cwd, env: probeEnv, timeMs })
+    return { run, addresses: Object.fromEntries(addresses), startedMs }
+  }
+
+  #measure(): () => void {
+    const sample = (): void => {
+      this.#meter.sample()
+      const exceeded = overLimit(this.#meter.meters, this.#job.limits)
+      if (exceeded !== null) this.#end(failed('over-limit', exceeded))
+    }
+    const timer = setInterval(sample, meterMs)
+    return () => {
+      clearInterval(timer)
+      sample()
+    }
+  }
+
+  #end(outcome: Outcome): void {
+    this.#earlyOutcome ??= outcome
+    this.#wake()
+  }
+
+  /** Sleeps, waking early if the shadow ends. */
+  async #pause(ms: number): Promise<void> {
+    if (this.#earlyOutcome !== null) return
+    await new Promise<void>((resolve) => {
+      const timer = setTimeout(resolve, Math.max(0, ms))
+      this.#wake = () => {
+        clearTimeout(timer)
+        resolve()
+      }
+    })
+  }
+}
+
+function splitAddress(address: string): { readonly host: string; readonly port: number } {
+  const [, host = '', port = ''] = /^(.*):(\d+)$/.exec(address) ?? []
+  return { host: host.replace(/^\[(.*)\]$/, '$1'), port: Number(port) }
+}

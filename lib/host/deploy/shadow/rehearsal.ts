@@ -1,0 +1,232 @@
+import { join } from 'node:path'
+import type { Clock, Disk, Log } from '../../../core/base/ports.ts'
+import { SerialQueue } from '../../../core/base/queue.ts'
+import type { Command } from '../../../core/cutover/commands.ts'
+import type { Event } from '../../../core/cutover/events.ts'
+import { readRunSpec } from '../spec/runspec.ts'
+import { evaluateShadow, type ShadowVerdict } from './verdict.ts'
+import {
+  pruneShadowReports,
+  saveShadowReport,
+  type ShadowAnswer,
+  type ShadowReport
+} from './report.ts'
+import { skippedShadow } from './jail-run.ts'
+import { ShadowRunner, type ShadowResult } from './runner.ts'
+import { prepareShadowState, type PreparedState } from './state.ts'
+import type { RehearsalOptions } from './options.ts'
+import { journalReasonOf } from '../diagnostics/journal-reason.ts'
+
+/** Commands that precede a hand-over. `from` is the running version, if any. */
+export type RehearsalCommand = Extract<
+  Command,
+  { tag: 'snapshot' | 'rehearse' | 'shadow' | 'end-shadow' }
+>
+type CommandOf<T extends RehearsalCommand['tag']> = Extract<RehearsalCommand, { tag: T }>
+
+interface RunningShadow {
+  readonly op: number
+  readonly controller: AbortController
+  readonly ended: Promise<unknown>
+}
+
+/**
+ * Tests a release without touching anything live: copies the state, rehearses the migration and
+ * runs the shadow. Every command can be repeated, and `end-shadow` cleans up.
+ */
+export class Rehearsal {
+  readonly #clock: Clock
+  readonly #disk: Disk
+  readonly #log: Log
+  readonly #options: RehearsalOptions
+  #snapshotState: (PreparedState & { readonly op: number }) | null = null
+  #shadowing: RunningShadow | null = null
+  readonly #queue = new SerialQueue()
+
+  constructor(clock: Clock, disk: Disk, log: Log, options: RehearsalOptions) {
+    this.#clock = clock
+    this.#disk = disk
+    this.#log = log
+    this.#options = options
+  }
+
+  /**
+   * Returns the result event; null for `end-shadow` and a cancelled shadow. Calls may overlap:
+   * copies are serialized, while a shadow runs outside the queue.
+   */
+  async perform(command: RehearsalCommand): Promise<Event | null> {
+    if (command.tag === 'shadow') {
+      await this.#queue.idle()
+      return await this.#execute(command)
+    }
+    return await this.#queue.run(async () => await this.#execute(command))
+  }
+
+  /** Stops an op's shadow and removes its copies; null means any op. */
+  async end(op: number | null): Promise<void> {
+    await this.#queue.run(async () => await this.#drop(op))
+  }
+
+  async #execute(command: RehearsalCommand): Promise<Event | null> {
+    try {
+      switch (command.tag) {
+        case 'snapshot':
+          return await this.#snapshot(command)
+        case 'rehearse':
+          return await this.#rehearse(command)
+        case 'shadow':
+          return await this.#shadow(command)
+        case 'end-shadow':
+          await this.#drop(command.op)
+          return null
+        default:
+          return null
+      }
+    } catch (error) {
+      const reason = journalReasonOf(error)
+      if (reason === null || command.tag === 'end-shadow') throw error
+      const message = error instanceof Error ? error.message : reason
+      this.#options.failures?.record({ release: command.release, source: 'shadow', message })
+      this.#log('rehearsal-failed', { op: command.op, what: command.tag, reason })
+      return { tag: 'failed', op: command.op, reason }
+    }
+  }
+
+  async #drop(op: number | null): Promise<void> {
+    await this.#stop(op)
+    if (op === null || this.#snapshotState?.op === op) this.#snapshotState = null
+    const { home } = this.#options
+    await this.#disk.remove(op === null ? join(home.path, 'snapshots') : home.snapshots(op))
+  }
+
+  async #stop(op: number | null): Promise<void> {
+    const shadowing = this.#shadowing
+    if (shadowing === null || (op !== null && shadowing.op !== op)) return
+    shadowing.controller.abort()
+    await shadowing.ended
+  }
+
+  async #snapshot({ op, release, from }: CommandOf<'snapshot'>): Promise<Event> {
+    if (this.#snapshotState?.op === op) return { tag: 'snapshot-taken', op }
+    // Remove the leftovers of other ops.
+    await this.#drop(null)
+    const folder = await this.#folder(op)
+    const { home, sandboxOf, app } = this.#options
+    const prepared = await prepareShadowState(
+      { clock: this.#clock, disk: this.#disk, home, sandboxOf, app: app() },
+      { release, from, folder, maxBytes: this.#options.copyMax, jail: this.#options.jail }
+    )
+    if (prepared.tag === 'unavailable') {
+      this.#log('snapshot-unavailable', { op, why: prepared.why })
+      await this.#drop(op)
+      await this.#saveSkipped({ op, release }, prepared.why)
+      return { tag: 'unavailable', op, what: 'snapshot' }
+    }
+    const { how, consistency, bytes, ms } = prepared.facts
+    this.#log('snapshot', { op, how, consistency: consistency ?? 'none', bytes, ms })
+    this.#snapshotState = { ...prepared, op }
+    return { tag: 'snapshot-taken', op }
+  }
+
+  async #rehearse({ op, release, from }: CommandOf<'rehearse'>): Promise<Event> {
+    const prepared = this.#stateFor(op)
+    if (prepared === null) return { tag: 'unavailable', op, what: 'rehearse' }
+    const { copy } = prepared
+    // State that is not copied is not migrated.
+    if (from === null || copy === null) return { tag: 'rehearsed', op }
+    const event = await this.#options.state.rehearse(op, release, from, copy)
+    const migrated = this.#options.home.rehearsed(op)
+    if ((await this.#disk.stat(migrated))?.type === 'folder') {
+      this.#snapshotState = { ...prepared, state: { tag: 'folder', path: migrated } }
+    }
+    return event
+  }
+
+  async #shadow(command: CommandOf<'shadow'>): Promise<Event | null> {
+    const { op, shadow, phoneHome } = command
+    // With the shadow off, it runs only if the phone-home check is required.
+    if (shadow === 'off' && phoneHome !== 'require') {
+      const network = phoneHome === 'off' ? 'off' : 'unavailable'
+      return { tag: 'shadowed', op, shadow: 'off', phoneHome: network }
+    }
+    // A repeated command starts over.
+    await this.#stop(null)
+    const controller = new AbortController()
+    const done = this.#runShadow(command, controller.signal)
+    this.#shadowing = { op, controller, ended: done.catch(() => undefined) }
+    try {
+      return await done
+    } finally {
+      this.#shadowing = null
+    }
+  }
+
+  async #runShadow(command: CommandOf<'shadow'>, signal: AbortSignal): Promise<Event | null> {
+    const { op, release } = command
+    const failure = await this.#options.verify(release)
+    if (failure !== null) return { tag: 'failed', op, reason: failure }
+    const deps = { ...this.#options, clock: this.#clock, disk: this.#disk, log: this.#log }
+    const prepared = this.#stateFor(op)
+    const result = await new ShadowRunner(deps, command, signal).evaluate(prepared)
+    if (signal.aborted) return null
+    await this.#saveReport(command, result)
+    return resultEvent(op, result.verdict, result.end.readyMs)
+  }
+
+  /** Records why no shadow ran. A full disk is a likely cause, so the write may fail too. */
+  async #saveSkipped(subject: Pick<ShadowReport, 'op' | 'release'>, why: string): Promise<void> {
+    try {
+      const spec = await readRunSpec(this.#disk, this.#options.home.runSpec(subject.release))
+      const end = skippedShadow(why)
+      const verdict = evaluateShadow(end, { ...spec, shadow: spec.shadow.policy, before: [] })
+      await this.#saveReport(subject, { end, verdict, prepared: null })
+    } catch (error) {
+      if (journalReasonOf(error) === null) throw error
+    }
+  }
+
+  /** Null after a daemon restart, when the rehearsal starts over. */
+  #stateFor(op: number): (PreparedState & { readonly op: number }) | null {
+    return this.#snapshotState?.op === op ? this.#snapshotState : null
+  }
+
+  async #saveReport(
+    { op, release }: Pick<ShadowReport, 'op' | 'release'>,
+    { end, verdict, prepared }: ShadowResult
+  ): Promise<void> {
+    const { meters, readyMs, selfCheck, written, seen, output } = end
+    const facts = { meters, readyMs, selfCheck, written, seen, output, probe: end.probe ?? null }
+    const header = { v: 1, release, op, atMs: this.#clock.wallMs() } as const
+    const report: ShadowReport = { ...header, ...verdict, ...facts, state: prepared?.facts ?? null }
+    if (written.length > 0) this.#log('shadow-write', { op, release, paths: written.join(' ') })
+    const { shadow, phoneHome, inconclusive, why } = verdict
+    this.#log('shadowed', { op, release, shadow, phoneHome, inconclusive, why: why.join('; ') })
+    if (verdict.reason !== null) {
+      this.#options.failures?.record({ ...end, release, source: 'shadow', message: why.join('; ') })
+    }
+    const home = this.#options.home.path
+    await saveShadowReport(this.#disk, home, report)
+    await pruneShadowReports(this.#disk, home, await this.#disk.list(join(home, 'versions')))
+  }
+
+  async #folder(op: number): Promise<string> {
+    const folder = this.#options.home.snapshots(op)
+    await this.#disk.makeFolder(folder, 0o700)
+    return folder
+  }
+}
+
+function resultEvent(
+  op: number,
+  { shadow, phoneHome, reason }: ShadowVerdict,
+  readyMs: number | null
+): Event {
+  if (reason !== null) return { tag: 'failed', op, reason }
+  const answers = { shadow: passable(shadow), phoneHome: passable(phoneHome) }
+  return { tag: 'shadowed', op, ...answers, ...(readyMs !== null && { readyMs }) }
+}
+
+/** A failure without a reason cannot be blamed on the release. */
+function passable(answer: ShadowAnswer): Exclude<ShadowAnswer, 'fail'> {
+  return answer === 'fail' ? 'unavailable' : answer
+}

@@ -1,0 +1,108 @@
+/** Stores, reads and formats shadow reports. */
+import { basename, join } from 'node:path'
+import * as v from 'valibot'
+import { fromText, toText } from '../../../core/base/bytes.ts'
+import type { Disk } from '../../../core/base/ports.ts'
+import { MIB } from '../../../core/base/units.ts'
+import { formatDestination } from '../../sandbox/egress/destination.ts'
+import { reportSchema } from './report-schema.ts'
+
+/** The result of a release's shadow, kept until that version is removed. */
+export type ShadowReport = Readonly<v.InferOutput<typeof reportSchema>>
+/** `off`: not wanted; `unavailable`: skipped or inconclusive. Neither is a pass. */
+export type ShadowAnswer = ShadowReport['shadow']
+/** How the state of a shadow was made. */
+export type ShadowStateInfo = NonNullable<ShadowReport['state']>
+
+const bytesMax = 512 * 1_024
+const outputMax = 4_096
+
+function reportPath(home: string, release: string): string {
+  return join(home, 'daemon', 'shadow', `${release}.json`)
+}
+
+/** Replaces the release's previous report. */
+export async function saveShadowReport(
+  disk: Disk,
+  home: string,
+  report: ShadowReport
+): Promise<void> {
+  await disk.makeFolder(join(home, 'daemon', 'shadow'), 0o700)
+  const short = v.parse(reportSchema, { ...report, output: report.output.slice(-outputMax) })
+  await disk.writeDurable(reportPath(home, report.release), fromText(`${JSON.stringify(short)}\n`))
+}
+
+/** A release's latest shadow report; null if missing or invalid. */
+export async function readShadowReport(
+  disk: Disk,
+  home: string,
+  release: string
+): Promise<ShadowReport | null> {
+  const path = reportPath(home, release)
+  const found = await disk.stat(path)
+  if (found?.type !== 'file' || found.size > bytesMax) return null
+  const bytes = await disk.read(path)
+  return bytes === null ? null : decode(toText(bytes))
+}
+
+/** All valid reports of a home. */
+export async function readShadowReports(disk: Disk, home: string): Promise<ShadowReport[]> {
+  const names = await disk.list(join(home, 'daemon', 'shadow'))
+  const reads = names.map(
+    async (name) => await readShadowReport(disk, home, basename(name, '.json'))
+  )
+  return (await Promise.all(reads)).filter((report) => report !== null)
+}
+
+/** Removes the reports of versions that are gone. */
+export async function pruneShadowReports(
+  disk: Disk,
+  home: string,
+  keep: readonly string[]
+): Promise<void> {
+  const folder = join(home, 'daemon', 'shadow')
+  for (const name of await disk.list(folder)) {
+    if (!keep.includes(name.replace(/\.json(?:\.tmp)?$/, ''))) await disk.remove(join(folder, name))
+  }
+}
+
+/** Reports are only a cache, so an invalid one counts as missing. */
+function decode(text: string): ShadowReport | null {
+  try {
+    const parsed = v.safeParse(reportSchema, JSON.parse(text))
+    return parsed.success ? parsed.output : null
+  } catch (error) {
+    if (error instanceof SyntaxError) return null
+    throw error
+  }
+}
+
+function mib(bytes: number): string {
+  return `${(bytes / MIB).toFixed(1)} MiB`
+}
+
+/** The result in one word: `pass`, `fail`, `inconclusive` or `skipped`. */
+export function shadowOutcome(answer: string, inconclusive: boolean): string {
+  if (answer === 'pass' || answer === 'fail') return answer
+  return inconclusive ? 'inconclusive' : 'skipped'
+}
+
+/** Formats a report as lines, the most important first. */
+export function formatShadowReport(report: ShadowReport): readonly string[] {
+  const { shadow, phoneHome, why, state, meters, readyMs, seen, unexpected } = report
+  const { rssBytes, cpuMs, pids, fds, writtenBytes } = meters
+  const used = `memory ${mib(rssBytes)}, cpu ${cpuMs} ms, ${pids} processes, ${fds} open files`
+  const outcome = shadowOutcome(shadow, report.inconclusive)
+  const lines = [`shadow ${outcome}, phone-home ${phoneHome}`, ...why]
+  if (state !== null) {
+    const how = state.consistency === null ? state.how : `${state.how} (${state.consistency})`
+    lines.push(`state: ${how}, ${mib(state.bytes)} in ${state.ms} ms`)
+    if (state.excluded.length > 0) lines.push(`state left out: ${state.excluded.join(', ')}`)
+  }
+  if (readyMs !== null)
+    lines.push(`ready after ${readyMs} ms; ${used}, ${mib(writtenBytes)} written`)
+  if (seen?.how === 'count') lines.push(`network: ${seen.packets} packets, not named (count only)`)
+  else if (seen !== null) lines.push(`network: ${seen.destinations.length} destinations tried`)
+  lines.push(...unexpected.map((destination) => `undeclared: ${formatDestination(destination)}`))
+  return lines
+}

@@ -1,0 +1,197 @@
+import * as fs from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
+import { isOtaError } from '../../../core/base/errors.ts'
+import type { Clock, Disk, Log } from '../../../core/base/ports.ts'
+import type { Command } from '../../../core/cutover/commands.ts'
+import { lacksMemory } from '../requirements/memory-check.ts'
+import { readOtaJson, readRunSpec } from '../spec/runspec.ts'
+import { onDisk } from '../../system/system-errors.ts'
+import { chownForJail } from '../../sandbox/jail/spawn.ts'
+import type { OtaJson } from '../../../core/records/ota-json/types.ts'
+import { createDecoyState } from './decoy-state.ts'
+import { evaluateShadow, type ShadowVerdict } from './verdict.ts'
+import { readShadowReport } from './report.ts'
+import { skippedShadow, type JailRunResult } from './jail-run.ts'
+import type { Staging } from './jail-layout.ts'
+import { prepareShadowState, type PreparedState } from './state.ts'
+import type { RunSpec } from '../spec/runspec-format.ts'
+import type { RehearsalOptions } from './options.ts'
+import { installationOf } from '../spec/installation.ts'
+
+export interface ShadowResult {
+  readonly end: JailRunResult
+  readonly verdict: ShadowVerdict
+  readonly prepared: PreparedState | null
+}
+
+type ShadowCommand = Extract<Command, { tag: 'shadow' }>
+type RunnerDeps = RehearsalOptions & {
+  readonly clock: Clock
+  readonly disk: Disk
+  readonly log: Log
+}
+
+/** Runs a release in the jail and, if it fails there, the running version as a baseline. */
+export class ShadowRunner {
+  readonly #deps: RunnerDeps
+  readonly #command: ShadowCommand
+  readonly #signal: AbortSignal
+
+  constructor(deps: RunnerDeps, command: ShadowCommand, signal: AbortSignal) {
+    this.#deps = deps
+    this.#command = command
+    this.#signal = signal
+  }
+
+  /** The result is meaningless if the signal was aborted. */
+  async evaluate(snapshot: PreparedState | null): Promise<ShadowResult> {
+    const { clock, disk, home, sandboxOf } = this.#deps
+    const { release, from, shadow, phoneHome } = this.#command
+    const spec = await readRunSpec(disk, home.runSpec(release))
+    const ota = await readOtaJson(disk, home.tree(release))
+    const before = from === null ? null : await readShadowReport(disk, home.path, from.release)
+    const startMs = clock.steadyMs()
+    let prepared = snapshot
+    let end = lacksMemory(before?.meters.rssBytes ?? 0)
+      ? skippedShadow('free memory is below 1.5 times what the previous version used')
+      : await this.#run(spec, prepared, 'candidate')
+    if (end.answer === 'fail' && end.written.length === 0 && prepared?.state.tag === 'live') {
+      const copy = await this.#freshState(release, true)
+      // An app cannot be tested on a copy that lacks its corestore.
+      if (copy?.facts.excluded.length === 0) {
+        prepared = copy
+        end = await this.#run(spec, copy, 'candidate')
+      }
+    }
+    const app = installationOf(this.#deps, spec, from?.gen)
+    const rules = {
+      shadow,
+      phoneHome,
+      expect: spec.expect,
+      struck: ota.network.expect.filter((destination) => !spec.expect.includes(destination)),
+      before: before?.seen?.destinations ?? [],
+      readOnly: prepared?.state.tag === 'live',
+      lacking: await this.#lacking(ota),
+      hidden: (await sandboxOf(spec)?.hiddenDependency?.(app, end)) ?? null
+    }
+    const verdict = evaluateShadow(end, rules)
+    if (verdict.reason === null || from === null) return { end, verdict, prepared }
+    const windowMs = Math.min(spec.shadow.windowMs, Math.ceil(2 * (clock.steadyMs() - startMs)))
+    const baseline = await this.#baseline(from.release, windowMs, !rules.readOnly)
+    return { end, verdict: evaluateShadow(end, { ...rules, baseline }), prepared }
+  }
+
+  async #lacking({ release, persist }: OtaJson): Promise<string | null> {
+    const { disk, home } = this.#deps
+    const { from } = this.#command
+    if (release !== undefined) return 'the release command does not run in the jail'
+    if (persist === undefined) return null
+    const before = from === null ? null : await readOtaJson(disk, home.tree(from.release))
+    return isDeepStrictEqual(persist, before?.persist)
+      ? null
+      : 'persistent paths are empty in the jail'
+  }
+
+  /** Empty stand-ins for the release's persistent paths; null if it has none. */
+  async #persist(tree: string, folder: string): Promise<string | null> {
+    const { disk } = this.#deps
+    const { persist } = await readOtaJson(disk, tree)
+    if (persist === undefined) return null
+    const root = join(folder, 'persist')
+    await disk.remove(root)
+    for (const path of ['.', ...persist.folders, ...persist.files.map(dirname)]) {
+      await disk.makeFolder(join(root, path))
+    }
+    return root
+  }
+
+  /** Observes the running version on its own state; the window must cover the candidate's run. */
+  async #baseline(release: string, windowMs: number, writable: boolean): Promise<JailRunResult> {
+    const { disk, home, log } = this.#deps
+    log('shadow-baseline', { op: this.#command.op, release })
+    try {
+      const spec = await readRunSpec(disk, home.runSpec(release))
+      const state = await this.#freshState(release, writable)
+      return await this.#run({ ...spec, shadow: { ...spec.shadow, windowMs } }, state, 'baseline')
+    } catch (error) {
+      if (!isOtaError(error)) throw error
+      return skippedShadow(error.message)
+    }
+  }
+
+  /** Replaces all copies of this operation, so that a second run needs no more disk space. */
+  async #freshState(release: string, writable: boolean): Promise<PreparedState | null> {
+    if (this.#signal.aborted) return null
+    const { clock, disk, home, app, jail, sandboxOf, copyMax: maxBytes } = this.#deps
+    const { op, from } = this.#command
+    const folder = home.snapshots(op)
+    await disk.remove(folder)
+    await disk.makeFolder(folder, 0o700)
+    const prepared = await prepareShadowState(
+      { clock, disk, home, sandboxOf, app: app() },
+      { release, from, folder, maxBytes, jail, writable }
+    )
+    return prepared.tag === 'shown' ? prepared : null
+  }
+
+  async #run(
+    spec: RunSpec,
+    prepared: PreparedState | null,
+    role: 'candidate' | 'baseline'
+  ): Promise<JailRunResult> {
+    const { disk, home, log, jail, watches, slackMs, onEvent } = this.#deps
+    const { op, from, shadow, phoneHome } = this.#command
+    const sandbox = this.#deps.sandboxOf(spec)
+    if (sandbox === undefined) return skippedShadow('it has no program')
+    if (prepared === null) return skippedShadow('there is no copy of the state')
+    const found = await jail()
+    if (found.tag === 'none') return skippedShadow(`there is no jail: ${found.why}`)
+    const folder = home.snapshots(op)
+    await disk.makeFolder(folder, 0o700)
+    const gen = from?.gen ?? `${spec.schema}-0`
+    const places = home.places(spec.release, gen)
+    const decoy = from === null ? null : { path: join(folder, 'bait'), at: places.state }
+    if (decoy !== null) {
+      await disk.remove(decoy.path)
+      await createDecoyState(places.state, decoy.path)
+    }
+    const staging: Staging = {
+      app: installationOf(this.#deps, spec, gen),
+      spec,
+      gen,
+      tree: places.tree,
+      config: await this.#config(places.config, folder, found.jail.path),
+      params: spec.params ? places.params : null,
+      state: prepared.state,
+      persist: await this.#persist(places.tree, folder),
+      decoy,
+      scratch: join(folder, 'stage'),
+      isOptional: shadow !== 'require' && phoneHome !== 'require',
+      watch: phoneHome === 'off' ? null : await watches(found.jail)
+    }
+    const onReady = (): void => {
+      if (role === 'candidate') onEvent({ tag: 'shadow-ready', op })
+    }
+    return await sandbox.runShadow(found.jail, staging, {
+      log,
+      signal: this.#signal,
+      slackMs,
+      onReady
+    })
+  }
+
+  /** The jail's user is never root, so it gets a readable copy of root's configuration files. */
+  async #config(config: string, folder: string, path: string): Promise<string | null> {
+    const { disk } = this.#deps
+    if ((await disk.stat(config))?.type !== 'folder') return null
+    if (process.getuid?.() !== 0) return config
+    const copy = join(folder, 'config')
+    await onDisk('copy', config, async () => {
+      await disk.remove(copy)
+      await fs.cp(config, copy, { recursive: true, verbatimSymlinks: true, errorOnExist: true })
+    })
+    await chownForJail(copy, path)
+    return copy
+  }
+}

@@ -1,0 +1,207 @@
+import * as fs from 'node:fs/promises'
+import { join } from 'node:path'
+import type { Clock, Disk } from '../../../core/base/ports.ts'
+import { MIB } from '../../../core/base/units.ts'
+import type { OtaJson } from '../../../core/records/ota-json/types.ts'
+import type { Pair } from '../../../core/records/current-pointer.ts'
+import { readOtaJson } from '../spec/runspec.ts'
+import { onDisk } from '../../system/system-errors.ts'
+import type { AppPaths, Home } from '../home/home.ts'
+import type { CommandResult } from '../../system/run-bounded.ts'
+import { readInstallation } from '../spec/installation.ts'
+import type { RehearsalOptions, SnapshotHookJob } from './options.ts'
+import type { Jail, JailLookup } from '../../sandbox/jail/jail.ts'
+import { nodeMounts } from '../../sandbox/jail/node-mounts.ts'
+import { runJailSession } from '../../sandbox/jail/session.ts'
+import { planCopy } from '../snapshot/copy-plan.ts'
+import { chownCopyForJail } from '../snapshot/jail-owner.ts'
+import { takeSnapshot, type Freezer, type Snapshot } from '../snapshot/take-snapshot.ts'
+import { interpretHookExit } from '../state/hook-verdict.ts'
+import type { ShadowStateInfo } from './report.ts'
+import type { StateMount } from './jail-layout.ts'
+
+/** The state prepared for a shadow and a migration rehearsal. */
+export interface PreparedState {
+  readonly state: StateMount
+  /** The folder to rehearse on; null if the state is not migrated. */
+  readonly copy: string | null
+  readonly facts: ShadowStateInfo
+}
+
+export interface ShadowStateDeps extends Pick<RehearsalOptions, 'sandboxOf'> {
+  readonly clock: Clock
+  readonly disk: Disk
+  readonly home: Home
+  /** Null: the app does not run. */
+  readonly app: Freezer | null
+}
+
+export interface ShadowStateRequest {
+  readonly release: string
+  readonly from: Pair | null
+  /** The op's private folder. */
+  readonly folder: string
+  /** Copy append-only state too, instead of mounting it read-only. */
+  readonly writable?: boolean
+  readonly maxBytes?: number | undefined
+  readonly jail: () => Promise<JailLookup>
+}
+
+const hookMs = 600_000
+
+/** Prepares the state according to its class, or explains why that is impossible. */
+export async function prepareShadowState(
+  deps: ShadowStateDeps,
+  request: ShadowStateRequest
+): Promise<
+  | ({ readonly tag: 'shown' } & PreparedState)
+  | { readonly tag: 'unavailable'; readonly why: string }
+> {
+  const { disk, home } = deps
+  const { from, release } = request
+  const after = await readOtaJson(disk, home.tree(release))
+  if (from === null || after.state.class === 'none') return await emptyState(request.folder)
+  const live = home.places(from.release, from.gen).state
+  const { spec } = await readInstallation(deps, { release, gen: from.gen })
+  const needsCopy = deps.sandboxOf(spec)?.needsCopy === true
+  const isLive = after.state.class === 'append-only' && request.writable !== true && !needsCopy
+  if (isLive) return await mountLive(live)
+  const before = await readOtaJson(disk, home.tree(from.release))
+  const found = await snapshot(deps, request, { live, before, needsCopy })
+  if (found.tag === 'unavailable') return found
+  const { copy, consistency, ms } = found
+  const { how, bytes, excluded, path, layer } = copy
+  const facts = { how, consistency, bytes, ms, excluded }
+  if (layer !== null) {
+    const state = { tag: 'layer', layer: { lower: path, ...layer } } as const
+    // Migrations and checks only read this folder.
+    return { tag: 'shown', state, copy: path, facts }
+  }
+  // The jail user must own the copy, whatever the app user is.
+  if (process.getuid?.() === 0) await chownCopyForJail(path, home)
+  return { tag: 'shown', state: { tag: 'folder', path }, copy: path, facts }
+}
+
+/** A replicated store is mounted read-only, because a copy could fork it. */
+async function mountLive(
+  live: string
+): Promise<
+  | ({ readonly tag: 'shown' } & PreparedState)
+  | { readonly tag: 'unavailable'; readonly why: string }
+> {
+  const { uid, gid } = await onDisk('stat', live, async () => await fs.lstat(live))
+  if (uid === 0) {
+    return {
+      tag: 'unavailable',
+      why: 'the append-only state belongs to root and is unreadable in the jail; set [app] user'
+    }
+  }
+  const { bytes } = await planCopy(live)
+  const facts = { how: 'live', consistency: null, bytes, ms: 0, excluded: [] } as const
+  const state = { tag: 'live', path: live, owner: { uid, gid } } as const
+  return { tag: 'shown', state, copy: null, facts }
+}
+
+async function emptyState(folder: string): Promise<{ readonly tag: 'shown' } & PreparedState> {
+  const path = join(folder, 'empty')
+  await onDisk('make folder', path, async () => await fs.mkdir(path, { recursive: true }))
+  const facts = { how: 'none', consistency: null, bytes: 0, ms: 0, excluded: [] } as const
+  return { tag: 'shown', state: { tag: 'folder', path }, copy: null, facts }
+}
+
+interface SnapshotSource {
+  readonly live: string
+  /** The running version, which defines how its state is copied. */
+  readonly before: OtaJson
+  readonly needsCopy: boolean
+}
+
+async function snapshot(
+  deps: ShadowStateDeps,
+  request: ShadowStateRequest,
+  source: SnapshotSource
+): Promise<Snapshot> {
+  const { clock, app } = deps
+  const { live, before, needsCopy } = source
+  const into = join(request.folder, 'copy')
+  const mode = before.state.snapshot
+  if (typeof mode !== 'string') return await snapshotWithHook(deps, request, source)
+  return await takeSnapshot(clock, live, into, {
+    asked: mode,
+    ...(needsCopy && { methods: ['reflink', 'copy'] }),
+    app,
+    ...(request.maxBytes === undefined ? {} : { maxBytes: request.maxBytes })
+  })
+}
+
+/**
+ * Runs the running version's `state.snapshot` hook in a jail. It reads `OTA_STATE_DIR` and writes a
+ * copy to `OTA_STATE_COPY`.
+ */
+async function snapshotWithHook(
+  deps: ShadowStateDeps,
+  { from, folder, jail }: ShadowStateRequest,
+  { before }: SnapshotSource
+): Promise<Snapshot> {
+  const { clock } = deps
+  const start = clock.steadyMs()
+  const done = (): { consistency: 'crash'; ms: number } => ({
+    consistency: 'crash',
+    ms: Math.round(clock.steadyMs() - start)
+  })
+  const unavailable = (why: string): Snapshot => ({ tag: 'unavailable', why, ...done() })
+  const found = await jail()
+  const run = before.state.snapshot
+  if (found.tag === 'none') return unavailable(`there is no jail for the hook: ${found.why}`)
+  if (typeof run === 'string' || from === null) return unavailable('there is no hook')
+  const path = join(folder, 'copy', 'state')
+  await onDisk('make folder', path, async () => await fs.mkdir(path, { recursive: true }))
+  const app = await readInstallation(deps, from)
+  const hook = { run, into: path, timeMs: hookMs }
+  const running = deps.sandboxOf(app.spec)?.runSnapshotHook?.(app, hook)
+  const result = await (running ?? runJailedSnapshot(found.jail, app.paths, hook))
+  const verdict = interpretHookExit(result.end)
+  if (verdict.tag !== 'done') {
+    const output = result.output.trim().slice(-1_024)
+    const text = verdict.tag === 'failed' ? verdict.text : verdict.tag
+    return unavailable(`the snapshot hook failed: ${text} ${output}`.trim())
+  }
+  const { bytes, files, excluded, fault } = await planCopy(path)
+  if (fault !== null) return unavailable(`the snapshot hook left an invalid copy: ${fault}`)
+  const copy = { how: 'copy', bytes, files, excluded, path, layer: null } as const
+  return { tag: 'copied', copy, ...done() }
+}
+
+async function runJailedSnapshot(
+  jail: Jail,
+  { tree, state: live }: AppPaths,
+  { run, into }: SnapshotHookJob
+): Promise<CommandResult> {
+  const node = await nodeMounts()
+  const { uid, gid } = await onDisk('stat', live, async () => await fs.lstat(live))
+  const timeout = AbortSignal.timeout(hookMs)
+  const end = await runJailSession(
+    jail,
+    {
+      argv: run,
+      cwd: '/app',
+      readOnly: [{ path: tree, at: '/app' }, { path: live, at: '/state' }, ...node.places],
+      writable: [{ path: into, at: '/copy' }],
+      env: new Map([
+        ['PATH', node.path],
+        ['OTA_STATE_DIR', '/state'],
+        ['OTA_STATE_COPY', '/copy']
+      ]),
+      tmpBytes: 64 * MIB,
+      links: [],
+      overlays: [],
+      network: 'loopback',
+      signal: timeout,
+      // Only the state's owner can read it.
+      ...(uid === 0 ? {} : { user: { uid, gid } })
+    },
+    { onBegin: () => undefined, onLine: () => undefined }
+  )
+  const how = { signal: null, timedOut: timeout.aborted, overflowed: false, hasResult: null }
+  return { end: { ...how, exit: end.exit }, output: end.output }
+}

@@ -1,0 +1,122 @@
+import type { CheckRequirement } from '../../../core/cutover/state.ts'
+import type { Destination } from '../../sandbox/egress/destination.ts'
+import { destinationMatcher } from '../../sandbox/egress/declared-destinations.ts'
+import { evaluateEgress } from '../../sandbox/egress/verdict.ts'
+import type { ObserverReason } from './messages.ts'
+import type { ShadowAnswer } from './report.ts'
+import type { JailRunResult } from './jail-run.ts'
+
+export type ShadowReason = ObserverReason | 'phone-home' | 'shadow-write'
+
+export interface ShadowVerdict {
+  readonly shadow: ShadowAnswer
+  readonly phoneHome: ShadowAnswer
+  /** The release ran, but the result says nothing about it. */
+  readonly inconclusive: boolean
+  readonly reason: ShadowReason | null
+  readonly why: readonly string[]
+  readonly unexpected: readonly Destination[]
+}
+
+export interface ShadowRules {
+  readonly shadow: CheckRequirement
+  readonly phoneHome: CheckRequirement
+  readonly expect: readonly string[]
+  /** Destinations that the previous version used in its own shadow. */
+  readonly before: readonly Destination[]
+  /** Declared destinations that the operator struck; the baseline does not excuse them. */
+  readonly struck?: readonly string[]
+  /** The release had no writable state. */
+  readonly readOnly?: boolean
+  /** A file or program of the host that the app missed, because the jail hides it. */
+  readonly hidden?: string | null
+  /** What the release has on the host and the jail leaves out, unlike for the running version. */
+  readonly lacking?: string | null
+  /** The running version in the same jail, if it was tried. */
+  readonly baseline?: JailRunResult
+}
+
+const needsService = 'the app tried to reach a service outside the jail'
+
+/**
+ * Derives the shadow and phone-home verdicts. A write to the live state outranks undeclared
+ * traffic, which outranks the app's own failure. An incomplete observation never passes.
+ */
+export function evaluateShadow(end: JailRunResult, rules: ShadowRules): ShadowVerdict {
+  const network = evaluateNetwork(end, rules)
+  const isWritten = end.written.length > 0
+  const hasFailed = isWritten || end.answer === 'fail'
+  const inconclusiveReason = hasFailed ? whyInconclusive(end, rules) : null
+  const outcome = inconclusiveReason === null ? (hasFailed ? 'fail' : end.answer) : 'unavailable'
+  const shadow: ShadowAnswer = rules.shadow === 'off' ? 'off' : outcome
+  // The way in which an app gives up on its database would read like a fault of the release.
+  const isIsolated = inconclusiveReason === needsService && rules.shadow !== 'require'
+  const why = [
+    ...(isWritten ? [`the app wrote to the live state: ${end.written.join(', ')}`] : []),
+    ...(end.why === '' || isIsolated ? [] : [end.why]),
+    ...(inconclusiveReason === null ? [] : [inconclusiveReason]),
+    ...(network.why === '' ? [] : [network.why])
+  ]
+  const reasons: readonly (ShadowReason | null)[] = [
+    isWritten && inconclusiveReason === null ? 'shadow-write' : null,
+    network.answer === 'fail' ? 'phone-home' : null,
+    shadow === 'fail' ? end.reason : null
+  ]
+  const reason = reasons.find((candidate) => candidate !== null) ?? null
+  const inconclusive = shadow === 'unavailable' && (hasFailed || end.readyMs !== null)
+  const { answer: phoneHome, unexpected } = network
+  return { shadow, phoneHome, inconclusive, reason, why, unexpected }
+}
+
+/** Why the jail, not the release, may have caused a failure; null if the release is to blame. */
+function whyInconclusive(end: JailRunResult, rules: ShadowRules): string | null {
+  const { baseline, readOnly, hidden = null, lacking = null } = rules
+  if (end.written.length > 0) {
+    const isUsual = baseline !== undefined && baseline.written.length > 0
+    return isUsual ? 'the running version writes to the live state path too' : null
+  }
+  if (baseline?.answer === 'fail') {
+    return `the running version fails in the same jail too: ${baseline.why}`
+  }
+  if (baseline?.answer === 'unavailable') {
+    return `the running version could not be tried for comparison: ${baseline.why}`
+  }
+  if (end.reason === 'over-limit') return null
+  if (hidden !== null) return `the app needs ${hidden}, which the jail does not provide`
+  if (triedToConnect(end)) return needsService
+  if (lacking !== null) return lacking
+  return readOnly === true ? 'the state was read-only and could not be copied' : null
+}
+
+function triedToConnect({ refused = 0, seen }: JailRunResult): boolean {
+  if (refused > 0 || (seen?.how === 'count' && seen.packets > 0)) return true
+  // libc looks up the host's own name and asks local daemons without the app needing either.
+  return seen?.destinations.some(({ proto }) => proto === 'tcp' || proto === 'udp') ?? false
+}
+
+function evaluateNetwork(
+  end: JailRunResult,
+  rules: ShadowRules
+): {
+  readonly answer: ShadowAnswer
+  readonly why: string
+  readonly unexpected: readonly Destination[]
+} {
+  if (rules.phoneHome === 'off') return { answer: 'off', why: '', unexpected: [] }
+  if (end.seen === null) {
+    return { answer: 'unavailable', why: 'the network was not watched', unexpected: [] }
+  }
+  const baseline = rules.baseline?.seen
+  const isStruck = destinationMatcher(rules.struck ?? [])
+  const known = baseline?.destinations.filter((destination) => !isStruck(destination)) ?? []
+  const verdict = evaluateEgress(end.seen, rules.expect, [...rules.before, ...known])
+  const isOnlyCounted = verdict.answer === 'fail' && verdict.unexpected.length === 0
+  if (isOnlyCounted && baseline?.how === 'count' && baseline.packets > 0) {
+    return { ...verdict, answer: 'unavailable' }
+  }
+  // An app that exited early may not have reached its network code.
+  const isIncomplete = verdict.answer === 'pass' && end.answer !== 'pass'
+  return isIncomplete
+    ? { ...verdict, answer: 'unavailable', why: 'the network check is incomplete' }
+    : verdict
+}

@@ -1,0 +1,196 @@
+/** Copies app state by reflink, overlay or full copy. */
+import { constants, type Stats } from 'node:fs'
+import * as fs from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import { isOtaError, OtaError } from '../../../core/base/errors.ts'
+import { formatSize } from '../../../core/base/units.ts'
+import { errnoOf, onDisk } from '../../system/system-errors.ts'
+import { jailUser } from '../../sandbox/jail/job.ts'
+import { walkState, type StateEntry } from '../home/walk.ts'
+import { canOverlay, canReflink } from './filesystem-support.ts'
+import { isExcluded, planCopy, type CopyPlan } from './copy-plan.ts'
+
+/** In the order in which they are tried. */
+const copyMethods = ['reflink', 'overlay', 'copy'] as const
+export type CopyMethod = (typeof copyMethods)[number]
+
+/** Free space required for a full copy, relative to its size. */
+const spaceFactor = 1.2
+const { COPYFILE_EXCL, COPYFILE_FICLONE_FORCE, O_NOFOLLOW, O_NONBLOCK, O_RDONLY } = constants
+
+export interface CopyOptions {
+  /** The source does not change. An overlay needs this: its behaviour is undefined otherwise. */
+  readonly isSourceStable: boolean
+  readonly methods?: readonly CopyMethod[]
+  /** Size limit for a full copy. */
+  readonly maxBytes?: number
+  /** Program search path. */
+  readonly path?: string
+}
+
+/** A writable copy that never affects its source. */
+export type StateCopy = {
+  readonly how: CopyMethod
+  readonly bytes: number
+  readonly files: number
+  /** Corestore folders that were left out. */
+  readonly excluded: readonly string[]
+  /** The folder with the copy; for `overlay` the source itself, which must only be read. */
+  readonly path: string
+  /** For `overlay`: what the jail needs to mount it. */
+  readonly layer: { readonly upper: string; readonly work: string } | null
+}
+
+export type CopyResult =
+  | { readonly tag: 'copied'; readonly copy: StateCopy }
+  /** No copy method works on this host. */
+  | { readonly tag: 'unavailable'; readonly why: string }
+
+/**
+ * Copies state into the new folder `into` with the first method that works. Symlinks are copied as
+ * links, hard links are refused and corestores left out. A partial copy is removed. A full disk
+ * gives `unavailable`; other disk errors are thrown.
+ */
+export async function copyState(
+  from: string,
+  into: string,
+  options: CopyOptions
+): Promise<CopyResult> {
+  const plan = await planCopy(from)
+  if (plan.fault !== null) return unavailable(`the state is not copied: ${plan.fault}`)
+  await onDisk('make folder', into, async () => await fs.mkdir(into, { mode: 0o700 }))
+  try {
+    const result = await tryMethods({ from, into, plan }, options)
+    if (result.tag === 'unavailable') await remove(into)
+    return result
+  } catch (error) {
+    await remove(into)
+    if (isOtaError(error, 'NO_SPACE')) return unavailable('the disk became full while copying')
+    throw error
+  }
+}
+
+interface Task {
+  readonly from: string
+  readonly into: string
+  readonly plan: CopyPlan
+}
+
+async function tryMethods(task: Task, options: CopyOptions): Promise<CopyResult> {
+  const reasons: string[] = []
+  for (const method of options.methods ?? copyMethods) {
+    const reason = await findObstacle(method, task, options)
+    if (reason !== null) {
+      reasons.push(`${method}: ${reason}`)
+      continue
+    }
+    const { bytes, files, excluded } = task.plan
+    const facts = { how: method, bytes, files, excluded }
+    if (method === 'overlay') {
+      const layer = { upper: join(task.into, 'upper'), work: join(task.into, 'work') }
+      for (const folder of Object.values(layer)) await fs.mkdir(folder, { mode: 0o700 })
+      return { tag: 'copied', copy: { ...facts, path: task.from, layer } }
+    }
+    const path = join(task.into, 'state')
+    await copyTree({ ...task, into: path }, method === 'reflink' ? COPYFILE_FICLONE_FORCE : 0)
+    return { tag: 'copied', copy: { ...facts, path, layer: null } }
+  }
+  return unavailable(`the state cannot be copied: ${reasons.join('; ')}`)
+}
+
+async function findObstacle(
+  method: CopyMethod,
+  task: Task,
+  options: CopyOptions
+): Promise<string | null> {
+  const { from, into, plan } = task
+  switch (method) {
+    case 'reflink':
+      return (await canReflink(from, into)) ? null : 'the file system does not support reflinks'
+    case 'overlay':
+      if (!options.isSourceStable) return 'the state is in use'
+      if (plan.excluded.length > 0) return 'parts of the state are left out'
+      if (!(await isOwnedByJailUser(from))) return 'the files do not belong to the jail user'
+      return (await canOverlay(into, options.path)) ? null : 'overlays cannot be mounted'
+    case 'copy': {
+      if (plan.bytes > (options.maxBytes ?? Infinity)) {
+        return `it has ${plan.bytes} bytes, at most ${options.maxBytes} are copied`
+      }
+      const { bavail, bsize } = await fs.statfs(into)
+      const need = Math.ceil(plan.bytes * spaceFactor)
+      if (bavail * bsize >= need) return null
+      const have = formatSize(bavail * bsize)
+      return `it needs ${formatSize(need)} of free disk, "${into}" has ${have}`
+    }
+    default:
+      return 'unknown copy method'
+  }
+}
+
+/** An overlay preserves ownership, so under root the jail user must own the source. */
+async function isOwnedByJailUser(folder: string): Promise<boolean> {
+  return process.getuid?.() !== 0 || (await fs.stat(folder)).uid === Number(jailUser)
+}
+
+async function copyTree({ from, into, plan }: Task, flags: number): Promise<void> {
+  await walkState(from, async (found) => {
+    if (isExcluded(found.path, plan.excluded) && found.path !== '') return
+    const to = found.path === '' ? into : join(into, found.path)
+    await onDisk('copy', to, async () => await copyEntry(found, to, flags))
+  })
+}
+
+/** Folders are visited after their contents. Sockets, pipes and devices are skipped. */
+async function copyEntry(
+  { path, at, stats }: StateEntry,
+  to: string,
+  flags: number
+): Promise<void> {
+  if (stats.isDirectory()) {
+    await fs.mkdir(to, { recursive: true, mode: 0o700 })
+    await copyAttributes(to, stats)
+    return
+  }
+  await fs.mkdir(dirname(to), { recursive: true, mode: 0o700 })
+  if (stats.isSymbolicLink()) {
+    const target = await unlessGone(fs.readlink(at))
+    if (target !== null) await fs.symlink(target, to)
+  } else if (stats.isFile()) {
+    const source = await unlessGone(fs.open(at, O_RDONLY | O_NOFOLLOW | O_NONBLOCK))
+    if (source === null) return
+    try {
+      const opened = await source.stat()
+      // The app may have replaced the file since the `lstat`.
+      if (opened.nlink > 1 || !opened.isFile() || opened.uid !== stats.uid) {
+        throw new OtaError('NO_PERMISSION', `state file "${path}" was replaced during the copy`)
+      }
+      await fs.copyFile(`/proc/self/fd/${source.fd}`, to, COPYFILE_EXCL | flags)
+      await copyAttributes(to, opened)
+    } finally {
+      await source.close()
+    }
+  }
+}
+
+/** Copies the mode, and the owner when running as root. */
+async function copyAttributes(to: string, { uid, gid, mode }: Stats): Promise<void> {
+  if (process.getuid?.() === 0) await fs.chown(to, uid, gid)
+  await fs.chmod(to, mode & 0o777)
+}
+
+async function unlessGone<T>(operation: Promise<T>): Promise<T | null> {
+  try {
+    return await operation
+  } catch (error) {
+    if (errnoOf(error) === 'ENOENT') return null
+    throw error
+  }
+}
+
+async function remove(folder: string): Promise<void> {
+  await fs.rm(folder, { recursive: true, force: true })
+}
+
+function unavailable(reason: string): CopyResult {
+  return { tag: 'unavailable', why: reason }
+}

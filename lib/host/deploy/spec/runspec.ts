@@ -1,0 +1,277 @@
+/** Merges a release's signed `ota.json` with local configuration into its run spec. */
+import { join } from 'node:path'
+import { fromText, toText } from '../../../core/base/bytes.ts'
+import { OtaError } from '../../../core/base/errors.ts'
+import { isAtLeast } from '../../../core/base/parse.ts'
+import type { Disk } from '../../../core/base/ports.ts'
+import { isReservedEnv } from '../../../core/records/ota-json/commands.ts'
+import { decodeOtaJson } from '../../../core/records/ota-json/decode.ts'
+import { withInheritedHeaders } from '../../../core/records/ota-json/probe-headers.ts'
+import type { Argv, OtaJson, Probe } from '../../../core/records/ota-json/types.ts'
+import type { CheckRequirement } from '../../../core/cutover/state.ts'
+import { stopSignals } from '../../launcher/types.ts'
+import * as json from '../../../core/records/json-format.ts'
+import { runSpecFormat, type Limits, type RunSpec } from './runspec-format.ts'
+
+/** Operator commands that run before and after a version change, outside the jail. */
+export interface LocalHooks {
+  /** How their exit codes are read. */
+  readonly dialect: 'upswell' | 'mender' | 'cosmovisor'
+  readonly before: Argv | null
+  readonly after: Argv | null
+  readonly timeoutMs: number
+}
+
+/** The operator's app settings, which survive every upgrade. */
+export interface LocalApp {
+  /** Replaces the entire `start` command. */
+  readonly command: readonly string[] | null
+  readonly env: Readonly<Record<string, string>>
+  readonly umask?: number
+  /** The `activate` commands that run with the daemon's privileges. */
+  readonly allowActivate?: readonly string[]
+  /** Ports of the host's loopback interface that an isolated container may reach. */
+  readonly hostPorts?: readonly number[]
+  /** `host:port` by listen name. */
+  readonly listen: Readonly<Record<string, string>>
+  readonly handover: 'auto' | 'overlap' | 'exclusive' | 'proxy'
+  readonly startTimeoutMs: number | null
+  readonly drainMaxMs: number | null
+  readonly lingerMs: number | null
+  /** In addition to the release's probe; all must pass. */
+  readonly probes: readonly Probe[]
+  /** Null: use the release's interval. */
+  readonly healthIntervalMs: number | null
+  readonly limits: Limits
+  /** Null: not set by the operator, so the release decides. */
+  readonly shadow: CheckRequirement | null
+  readonly phoneHome: CheckRequirement | null
+  /** Destinations to remove from the release's `expect`. */
+  readonly strike: readonly string[]
+  /** A migration is never replaced or left out: this node may only refuse the whole release. */
+  readonly migrations: 'run' | 'refuse'
+  readonly hooks: LocalHooks
+}
+
+const noLimits: Limits = { memory: null, pids: null, nofile: null, disk: null }
+
+export const noLocalApp: LocalApp = {
+  command: null,
+  env: {},
+  listen: {},
+  handover: 'auto',
+  startTimeoutMs: null,
+  drainMaxMs: null,
+  lingerMs: null,
+  probes: [],
+  healthIntervalMs: null,
+  limits: noLimits,
+  shadow: null,
+  phoneHome: null,
+  strike: [],
+  migrations: 'run',
+  hooks: { dialect: 'upswell', before: null, after: null, timeoutMs: 600_000 }
+}
+
+/** The host properties that a release's requirements are checked against. */
+export interface HostFacts {
+  readonly platform: string
+  readonly arch: string
+  readonly node: string
+  /** Version of this program. */
+  readonly daemon: string
+}
+
+/** Time limits from the rollout plan. */
+export interface Deadlines {
+  readonly startMs: number
+  readonly trialMs: number
+}
+
+export interface Candidate {
+  readonly release: string
+  readonly ota: OtaJson
+  readonly deadlines?: Deadlines | null
+}
+
+/** Throws `NOT_ELIGIBLE` if this node cannot or may not run the release. */
+export function checkEligibility(ota: OtaJson, local: LocalApp, facts: HostFacts): void {
+  checkRequirements(ota, facts)
+  if (local.migrations === 'refuse' && ota.migrate !== null) {
+    refuse('to migrate state', 'an operator who refuses it')
+  }
+}
+
+/** `mergeRunSpec` after `checkEligibility`. */
+export function makeRunSpec(candidate: Candidate, local: LocalApp, facts: HostFacts): RunSpec {
+  checkEligibility(candidate.ota, local, facts)
+  return mergeRunSpec(candidate, local)
+}
+
+/** Throws `CONFIG_INVALID` for a reserved environment variable. */
+export function mergeRunSpec(candidate: Candidate, local: LocalApp): RunSpec {
+  const { ota, release } = candidate
+  for (const name of Object.keys(local.env)) {
+    if (isReservedEnv(name)) {
+      throw new OtaError('CONFIG_INVALID', `[app] env may not set the reserved variable ${name}`)
+    }
+  }
+  const { health, network, shadow } = ota
+  return {
+    v: 1,
+    release,
+    name: ota.name,
+    version: ota.version,
+    level: ota.level,
+    argv: local.command ?? ota.start,
+    ...(ota.validate && { validate: ota.validate.run }),
+    env: { ...Object.fromEntries(ota.env), ...local.env },
+    overridden: local.command !== null,
+    ...(local.umask !== undefined && { umask: local.umask }),
+    signal: stopSignals.find((name) => name === ota.stop.signal) ?? 'SIGTERM',
+    stopTimeoutMs: ota.stop.timeoutMs,
+    ...listenSettings(ota, local),
+    probes: [health.probe, ...local.probes]
+      .map((probe) => (probe.tag === 'http' ? withInheritedHeaders(probe, health.probe) : probe))
+      .map((probe) => withProxyProtocol(probe, ota)),
+    intervalMs: Math.min(health.intervalMs, local.healthIntervalMs ?? Infinity),
+    ...(health.timeoutMs !== undefined && { timeoutMs: health.timeoutMs }),
+    badForMs: health.badForMs,
+    watchdogMs: health.watchdogMs,
+    ...handoverSettings(candidate, local),
+    schema: ota.state.schema,
+    stateClass: ota.state.class,
+    limits: smaller(ota.limits, local.limits),
+    shadow: { policy: stricter(shadow.policy, local.shadow), windowMs: shadow.windowMs },
+    shadowProbe: shadow.probe,
+    phoneHome: stricter(network.policy, local.phoneHome),
+    expect: network.expect.filter((destination) => !local.strike.includes(destination)),
+    params: ota.params.size > 0,
+    responsibility: responsibilityOf(ota)
+  }
+}
+
+/** A port that expects a PROXY protocol header also expects it from probes. */
+function withProxyProtocol(probe: Probe, { listen }: OtaJson): Probe {
+  if (probe.tag !== 'http' && probe.tag !== 'tcp') return probe
+  const proxyProtocol = listen.find(({ name }) => name === probe.listen)?.proxyProtocol
+  return proxyProtocol === undefined ? probe : { ...probe, proxyProtocol }
+}
+
+function responsibilityOf({ responsibility }: OtaJson): RunSpec['responsibility'] {
+  if (responsibility.tag === 'fixed') return responsibility.value
+  return responsibility.tag === 'app' ? 'app' : responsibility.run
+}
+
+function listenSettings(
+  { handover, level, listen }: OtaJson,
+  local: LocalApp
+): Pick<RunSpec, 'listen' | 'proxy' | 'hold' | 'trustedProxies' | 'passes'> {
+  const proxy = handover.proxy !== 'off' || local.handover === 'proxy'
+  return {
+    listen: listen.map(({ name, host, port, spares, proxyProtocol }) => ({
+      name,
+      address: local.listen[name] ?? `${host.includes(':') ? `[${host}]` : host}:${port}`,
+      spares,
+      ...(proxyProtocol !== undefined && { proxyProtocol })
+    })),
+    proxy,
+    hold: handover.proxy === 'hold',
+    ...(handover.trustedProxies && { trustedProxies: handover.trustedProxies }),
+    passes: !proxy && level > 0 && listen.length > 0
+  }
+}
+
+/** Never forces `overlap` on an exclusive release. The plan can only lengthen the trial. */
+function handoverSettings(
+  { ota, deadlines }: Candidate,
+  local: LocalApp
+): Pick<
+  RunSpec,
+  | 'startTimeoutMs'
+  | 'handover'
+  | 'split'
+  | 'warmMs'
+  | 'observeMs'
+  | 'lingerMs'
+  | 'drainMaxMs'
+  | 'stallMaxMs'
+  | 'maxPauseMs'
+> {
+  const { handover } = ota
+  const exclusive = handover.class === 'exclusive' || local.handover === 'exclusive'
+  const trialMs = deadlines?.trialMs ?? 0
+  const startMs = deadlines?.startMs ?? Infinity
+  return {
+    startTimeoutMs: Math.min(ota.startTimeoutMs, local.startTimeoutMs ?? Infinity, startMs),
+    handover: exclusive ? 'exclusive' : 'overlap',
+    split: handover.split,
+    warmMs: handover.warmMs,
+    observeMs: Math.max(handover.observeMs, trialMs - handover.warmMs),
+    lingerMs: local.lingerMs ?? handover.lingerMs,
+    drainMaxMs: local.drainMaxMs ?? handover.drainMaxMs,
+    stallMaxMs: local.drainMaxMs ?? handover.stallMaxMs,
+    maxPauseMs: handover.maxPauseMs
+  }
+}
+
+function smaller(signed: Limits, local: Limits): Limits {
+  const min = (key: keyof Limits): number | null => {
+    const both = [signed[key], local[key]].filter((limit) => limit !== null)
+    return both.length === 0 ? null : Math.min(...both)
+  }
+  return {
+    memory: min('memory'),
+    pids: min('pids'),
+    nofile: min('nofile'),
+    disk: min('disk')
+  }
+}
+
+function stricter(signed: CheckRequirement, local: CheckRequirement | null): CheckRequirement {
+  if (local === null) return signed
+  const ranks = ['off', 'prefer', 'require'] as const
+  return ranks[Math.max(ranks.indexOf(signed), ranks.indexOf(local))] ?? 'require'
+}
+
+/** Reads `ota.json` of a placed tree; `BAD_TREE` if it is missing or breaks a rule. */
+export async function readOtaJson(disk: Disk, tree: string): Promise<OtaJson> {
+  const path = join(tree, 'ota.json')
+  // Signers review the file of this name, so a symlink does not count.
+  const isFile = (await disk.stat(path))?.type === 'file'
+  const bytes = isFile ? await disk.read(path) : null
+  if (bytes === null) throw new OtaError('BAD_TREE', `"${tree}" has no ota.json`)
+  return decodeOtaJson(bytes)
+}
+
+/** Returns false if the file is already up to date. */
+export async function writeRunSpec(disk: Disk, path: string, spec: RunSpec): Promise<boolean> {
+  const text = json.stringify(runSpecFormat, spec) + '\n'
+  const stored = await disk.read(path)
+  if (stored !== null && toText(stored) === text) return false
+  await disk.writeDurable(path, fromText(text))
+  return true
+}
+
+/** The run spec of an installed release; `BAD_TREE` if it is not there. */
+export async function readRunSpec(disk: Disk, path: string): Promise<RunSpec> {
+  const bytes = await disk.read(path)
+  if (bytes === null) throw new OtaError('BAD_TREE', `there is no run spec "${path}"`)
+  const text = toText(bytes)
+  json.rejectNewer(text, `"${path}"`)
+  return json.parse(runSpecFormat, text, `"${path}"`)
+}
+
+function checkRequirements(ota: OtaJson, facts: HostFacts): void {
+  const { os, arch, node, daemon } = ota.requires
+  if (os.length > 0 && !os.includes(facts.platform)) refuse(os.join(' or '), facts.platform)
+  if (arch.length > 0 && !arch.includes(facts.arch)) refuse(arch.join(' or '), facts.arch)
+  if (node !== '' && !isAtLeast(facts.node, node)) refuse(`node ${node}`, facts.node)
+  if (daemon !== '' && !isAtLeast(facts.daemon, daemon)) {
+    refuse(`daemon ${daemon}`, facts.daemon)
+  }
+}
+
+function refuse(need: string, have: string): never {
+  throw new OtaError('NOT_ELIGIBLE', `the release needs ${need}, this node has ${have}`)
+}

@@ -1,0 +1,289 @@
+import { mkdir, rm } from 'node:fs/promises'
+import { dirname } from 'node:path'
+import { isOtaError } from '../../../core/base/errors.ts'
+import type { Clock, Disk, Log } from '../../../core/base/ports.ts'
+import type { Command } from '../../../core/cutover/commands.ts'
+import type { Event } from '../../../core/cutover/events.ts'
+import type { Reason } from '../../../core/cutover/failure-reasons.ts'
+import type { Pair } from '../../../core/records/current-pointer.ts'
+import { readOtaJson, type LocalApp } from '../spec/runspec.ts'
+import type { FailureRecorder } from '../diagnostics/failure-store.ts'
+import { onDisk } from '../../system/system-errors.ts'
+import type { Home } from '../home/home.ts'
+import type { Jail, JailLookup } from '../../sandbox/jail/jail.ts'
+import type { HookOutcome } from './jailed-hook.ts'
+import { hookFailure, runLocalHook } from './local-hook.ts'
+import {
+  runTransition,
+  type InstalledVersion,
+  type StateTransition,
+  type TransitionDeps,
+  type TransitionResult
+} from './transition.ts'
+import { firstDifference } from '../home/walk.ts'
+import { journalReasonOf } from '../diagnostics/journal-reason.ts'
+import { readInstallation } from '../spec/installation.ts'
+
+export type StateCommand = Extract<Command, { tag: 'migrate' | 'down' }>
+
+export interface MigratorDeps extends Pick<TransitionDeps, 'sandboxOf'> {
+  readonly home: Home
+  readonly failures?: FailureRecorder
+  readonly local: () => LocalApp
+  /** Called for each job, since a jail may become available later. */
+  readonly jail: () => Promise<JailLookup>
+  /** Hashes an installed tree again. Returns the failure reason, or null. */
+  readonly verify: (release: string) => Promise<Reason | null>
+}
+
+/**
+ * Creates new state generations by running a release's hooks in a jail, for real or as a rehearsal.
+ * It never modifies the generation that `current` names.
+ */
+export class Migrator {
+  readonly #clock: Clock
+  readonly #disk: Disk
+  readonly #log: Log
+  readonly #deps: MigratorDeps
+
+  constructor(clock: Clock, disk: Disk, log: Log, deps: MigratorDeps) {
+    this.#clock = clock
+    this.#disk = disk
+    this.#log = log
+    this.#deps = deps
+  }
+
+  /** The state must not be in use. A repeated command starts over. */
+  async perform(command: StateCommand): Promise<Event> {
+    const { op } = command
+    try {
+      const result = await (command.tag === 'migrate'
+        ? this.#migrate(command)
+        : this.#down(command))
+      if (result.tag === 'failed') await this.#deps.home.discardGens(op)
+      return result
+    } catch (error) {
+      const reason = this.#recordFailure(error, command.release)
+      await this.#deps.home.discardGens(op)
+      return { tag: 'failed', op, reason }
+    }
+  }
+
+  /**
+   * Runs the transition twice on a private copy. The results must be identical, or the rehearsal
+   * would not predict the real run (S73). Any output is left in `home.rehearsed(op)`.
+   */
+  async rehearse(op: number, release: string, from: Pair | null, copy: string): Promise<Event> {
+    if (from === null) return { tag: 'rehearsed', op }
+    try {
+      const result = await this.#rehearse({ op, release, from }, copy)
+      if (result.tag === 'retry') return { tag: 'retry-later', op }
+      return result.tag === 'failed' ? { tag: 'failed', op, reason: result.reason } : result.event
+    } catch (error) {
+      return { tag: 'failed', op, reason: this.#recordFailure(error, release) }
+    }
+  }
+
+  /** Records an expected failure and returns its reason; rethrows any other error. */
+  #recordFailure(error: unknown, release: string): Reason {
+    const reason = journalReasonOf(error)
+    if (reason === null) throw error
+    const message = isOtaError(error) ? error.message : ''
+    this.#log('state-not-moved', { reason, text: message })
+    this.#deps.failures?.record({ release, source: 'install', message })
+    return reason
+  }
+
+  async #rehearse(
+    { op, release, from }: MigrationRequest,
+    copy: string
+  ): Promise<
+    Exclude<TransitionResult, { tag: 'done' }> | { readonly tag: 'event'; readonly event: Event }
+  > {
+    const rehearsed = { tag: 'event', event: { tag: 'rehearsed', op } } as const
+    const [before, after] = [await this.#version(from.release), await this.#version(release)]
+    const migrates = needsMigration(before, after)
+    if (!migrates && after.ota.check === null) return rehearsed
+    const jail = await this.#jail()
+    if (jail === null) {
+      return { tag: 'event', event: { tag: 'unavailable', op, what: 'rehearse' } }
+    }
+    const damage = await this.#deps.verify(release)
+    if (damage !== null) return { tag: 'failed', reason: damage, text: 'the tree changed' }
+    const startMs = this.#clock.steadyMs()
+    const made = this.#deps.home.rehearsed(op)
+    const transition = {
+      down: false,
+      before,
+      after,
+      old: copy,
+      scratch: this.#deps.home.stateWork(op)
+    }
+    const result = await this.#runTransition(jail, release, {
+      ...transition,
+      made: migrates ? await recreateFolder(made) : null
+    })
+    if (result.tag !== 'done') return result
+    const pauseMs = Math.round(this.#clock.steadyMs() - startMs)
+    this.#log('rehearsed', { op, ms: pauseMs })
+    if (!migrates) return rehearsed
+    const secondOutput = `${made}.again`
+    try {
+      const second = await this.#runTransition(jail, release, {
+        ...transition,
+        made: await recreateFolder(secondOutput)
+      })
+      if (second.tag !== 'done') return second
+      const path = await firstDifference(made, secondOutput)
+      if (path === null) return { tag: 'event', event: { ...rehearsed.event, pauseMs } }
+      this.#log('state-not-moved', { reason: 'migrate', text: 'a second run differs', path })
+      const text = `a second run differs at "${path}"`
+      this.#deps.failures?.record({ release, source: 'hook', message: `migrate: ${text}` })
+      return { tag: 'failed', reason: 'migrate', text }
+    } finally {
+      await onDisk(
+        'remove',
+        secondOutput,
+        async () => await rm(secondOutput, { recursive: true, force: true })
+      )
+    }
+  }
+
+  async #migrate({ op, release, from }: StateCommand): Promise<Event> {
+    const { home, verify } = this.#deps
+    const failed = (reason: Reason): Event => ({ tag: 'failed', op, reason })
+    const [before, after] = [await this.#version(from.release), await this.#version(release)]
+    if (!needsMigration(before, after)) return { tag: 'sealed', op, gen: from.gen }
+    const jail = await this.#jail()
+    if (jail === null) return failed('unavailable')
+    await home.preflight({ bytes: 0, state: await home.stateSize(from.gen) })
+    const damage = await verify(release)
+    if (damage !== null) return failed(damage)
+    if (!(await this.#runBeforeHook({ op, release, from }))) return failed('hook')
+    return await this.#createGeneration(jail, {
+      op,
+      release,
+      from,
+      transition: { down: false, before, after }
+    })
+  }
+
+  /** Runs the down migration. If it fails and `lossOk` is set, uses the old generation. */
+  async #down(command: StateCommand & { tag: 'down' }): Promise<Event> {
+    const { op, from, to } = command
+    const [before, after] = [await this.#version(from.release), await this.#version(to.release)]
+    const { downTo, lossOk } = before.ota.state
+    if (from.gen === to.gen) return { tag: 'sealed', op, gen: to.gen }
+    const made = downTo.includes(after.ota.state.schema)
+      ? await this.#migrateDown(command, { down: true, before, after })
+      : ({ tag: 'failed', op, reason: 'migrate' } as const)
+    return made.tag === 'failed' && lossOk ? { tag: 'sealed', op, gen: to.gen } : made
+  }
+
+  async #migrateDown(
+    { op, from }: StateCommand & { tag: 'down' },
+    transition: Direction
+  ): Promise<Event> {
+    const jail = await this.#jail()
+    if (jail === null) return { tag: 'failed', op, reason: 'unavailable' }
+    const damage = await this.#deps.verify(from.release)
+    if (damage !== null) return { tag: 'failed', op, reason: damage }
+    return await this.#createGeneration(jail, { op, release: from.release, from, transition })
+  }
+
+  async #createGeneration(
+    jail: Jail,
+    { op, release, from, transition }: MigrationRequest & { readonly transition: Direction }
+  ): Promise<Event> {
+    const { home } = this.#deps
+    const { gens } = home
+    await gens.check(from.gen)
+    await home.discardGens(op)
+    const { schema, class: kind } = transition.after.ota.state
+    const gen = await gens.make({ schema, class: kind, from: from.gen, op })
+    const paths = { old: gens.path(from.gen), made: gens.path(gen), scratch: home.stateWork(op) }
+    const result = await this.#runTransition(jail, release, { ...transition, ...paths })
+    // The app is paused, so restore the old version instead of waiting to retry.
+    if (result.tag === 'retry') return { tag: 'failed', op, reason: 'migrate' }
+    if (result.tag === 'failed') return { tag: 'failed', op, reason: result.reason }
+    try {
+      await gens.seal(gen, result.digest)
+    } catch (error) {
+      if (!isOtaError(error, 'BAD_TREE')) throw error
+      this.#log('state-not-moved', { reason: 'migrate', text: error.message })
+      this.#deps.failures?.record({ release, source: 'hook', message: error.message })
+      return { tag: 'failed', op, reason: 'migrate' }
+    }
+    return { tag: 'sealed', op, gen }
+  }
+
+  async #runTransition(
+    jail: Jail,
+    release: string,
+    transition: StateTransition
+  ): Promise<TransitionResult> {
+    const hooks: HookOutcome[] = []
+    const onHook = (outcome: HookOutcome): void => void hooks.push(outcome)
+    const result = await runTransition(
+      { clock: this.#clock, log: this.#log, jail, sandboxOf: this.#deps.sandboxOf, onHook },
+      transition
+    )
+    if (result.tag === 'done') return result
+    const message = result.tag === 'retry' ? 'asked to be retried (exit code 75)' : result.text
+    const { exitCode, output } = hooks.at(-1) ?? {}
+    this.#deps.failures?.record({ release, source: 'hook', message, exitCode, output })
+    return result
+  }
+
+  async #version(release: string): Promise<InstalledVersion> {
+    const { home } = this.#deps
+    const ota = await readOtaJson(this.#disk, home.tree(release))
+    return { ota, app: await readInstallation({ disk: this.#disk, home }, { release, gen: '' }) }
+  }
+
+  async #jail(): Promise<Jail | null> {
+    const found = await this.#deps.jail()
+    if (found.tag === 'none') this.#log('no-jail', { why: found.why })
+    return found.tag === 'none' ? null : found.jail
+  }
+
+  /** Runs the operator's `before` hook and returns whether it succeeded. */
+  async #runBeforeHook({ op, release, from }: MigrationRequest): Promise<boolean> {
+    const { home, local } = this.#deps
+    const env = { OTA_OP: String(op), OTA_RELEASE: release, OTA_FROM_RELEASE: from.release }
+    const paths = home.places(release, from.gen)
+    const failure = await runLocalHook(local().hooks, 'before', {
+      ...env,
+      OTA_STATE_DIR: paths.state
+    })
+    if (failure === null) return true
+    this.#log('hook-failed', { when: 'before', ...failure })
+    this.#deps.failures?.record(hookFailure(release, 'before', failure))
+    return false
+  }
+}
+
+interface MigrationRequest {
+  readonly op: number
+  readonly release: string
+  readonly from: Pair
+}
+
+type Direction = Pick<StateTransition, 'down' | 'before' | 'after'>
+
+/** Only `snapshot` state is migrated, and only when the schema changes. */
+function needsMigration(
+  { ota: before }: InstalledVersion,
+  { ota: after }: InstalledVersion
+): boolean {
+  return after.state.class === 'snapshot' && before.state.schema !== after.state.schema
+}
+
+async function recreateFolder(path: string): Promise<string> {
+  await onDisk('make folder', path, async () => {
+    await mkdir(dirname(path), { recursive: true, mode: 0o700 })
+    await rm(path, { recursive: true, force: true })
+    await mkdir(path, { mode: 0o700 })
+  })
+  return path
+}

@@ -1,0 +1,84 @@
+import { join } from 'node:path'
+import { toText } from '../../../core/base/bytes.ts'
+import { isOtaError } from '../../../core/base/errors.ts'
+import type { Disk } from '../../../core/base/ports.ts'
+import type { SlotName } from '../../../core/cutover/state.ts'
+import { LauncherRefusal, type LauncherClient } from '../../launcher/launcher-client.ts'
+import type { HealthChange } from '../health/health-monitor.ts'
+import type { AppProcess } from './app-process.ts'
+import type { Home } from '../home/home.ts'
+import type { LauncherEvent } from '../../launcher/types.ts'
+import type { FailureInput, FailureRecorder } from '../diagnostics/failure-store.ts'
+
+const tailBytes = 2_048
+
+interface AppFailureDeps {
+  readonly home: Pick<Home, 'path'>
+  readonly client: Pick<LauncherClient, 'view'>
+  readonly failures?: FailureRecorder
+}
+
+/** Records why a live app process failed, with its last output. */
+export class AppFailures {
+  readonly #disk: Disk
+  readonly #deps: AppFailureDeps
+
+  constructor(disk: Disk, deps: AppFailureDeps) {
+    this.#disk = disk
+    this.#deps = deps
+  }
+
+  onLauncherEvent(event: LauncherEvent, running: AppProcess | null): void {
+    if (running === null) return
+    const { release, argv } = running.spec
+    if (event.what === 'spawn-failed') {
+      const { errno } = event
+      this.onStartError(release, { errno, message: `cannot start "${argv[0]}"` })
+    } else if (event.what === 'watchdog') {
+      this.#record(event.slot, { release, message: 'missed its watchdog deadline' })
+    } else if (event.what === 'exited') {
+      const { code: exitCode, signal, oom, output } = event
+      const how = signal === null ? `exited with code ${exitCode}` : `was killed by ${signal}`
+      const message = oom || running.memoryMonitor?.isFull ? `${how} (out of memory)` : how
+      this.#record(null, { release, message, exitCode, signal, output })
+    }
+  }
+
+  onStartError(release: string, { message, errno }: { message: string; errno: string }): void {
+    this.#deps.failures?.record({ source: 'app', release, message, errno })
+  }
+
+  /** Call before acting on the change: the launcher discards the output of a stopped process. */
+  onProbe(slot: SlotName, change: HealthChange, { spec, report, prober }: AppProcess): void {
+    if (change === 'healthy') return
+    const message =
+      change === 'unhealthy'
+        ? `unhealthy for ${spec.badForMs} ms`
+        : `not healthy within ${spec.startTimeoutMs} ms of its start`
+    const probe = report.bad === null ? prober?.failure : `the app reports: ${report.bad}`
+    this.#record(slot, { release: spec.release, message, probe })
+  }
+
+  /** `slot` is null after an exit: the event has all that the launcher knows. */
+  #record(slot: SlotName | null, failure: Omit<FailureInput, 'source'>): void {
+    const { failures } = this.#deps
+    const withOutput = (output: string): FailureInput => ({ ...failure, source: 'app', output })
+    if (failure.output === undefined) failures?.recordLater(this.#lastOutput(slot).then(withOutput))
+    else failures?.record(withOutput(failure.output))
+  }
+
+  async #lastOutput(slot: SlotName | null): Promise<string> {
+    try {
+      const output =
+        slot === null ? undefined : (await this.#deps.client.view()).slots[slot]?.output
+      if (output !== undefined) return output
+      // An older launcher has only the log that both versions share.
+      const path = join(this.#deps.home.path, 'log', 'app.log')
+      const size = (await this.#disk.stat(path))?.size ?? 0
+      return toText(await this.#disk.readAt(path, Math.max(0, size - tailBytes), tailBytes))
+    } catch (error) {
+      if (error instanceof LauncherRefusal || isOtaError(error)) return ''
+      throw error
+    }
+  }
+}

@@ -1,0 +1,136 @@
+/** The daemon's record of an app process, and the values derived from it. */
+import type { Slot } from '../../../core/cutover/state.ts'
+import type { SlotView } from '../../launcher/types.ts'
+import { emptyAppReport, type AppReport } from '../../launcher/app-messages.ts'
+import type { MemoryMonitor } from './memory-monitor.ts'
+import type { ResponsibilityProbe } from './responsibility-probe.ts'
+import type { Activatable } from './activator.ts'
+import type { HealthGate, HealthMonitor } from '../health/health-monitor.ts'
+import type { RunSpec } from '../spec/runspec-format.ts'
+
+const drainedGraceMs = 5_000
+/** Consecutive passes required on a socket that the old version also accepts on. */
+const sharedSocketPasses = 5
+const shutdownDrainMs = 45_000
+const unusedGraceMs = 2_000
+
+export interface AppProcess extends Activatable {
+  /** Replaced when a release is applied without a restart. */
+  spec: RunSpec
+  readonly gen: string
+  prober: HealthMonitor | null
+  /** Set if the process has a memory limit. */
+  memoryMonitor: MemoryMonitor | null
+  /** Set if a command reports the responsibility. */
+  responsibilityProbe: ResponsibilityProbe | null
+  /** The state reported over the control stream. */
+  report: AppReport
+  /** Whether it may serve. At level 2 the app must confirm this. */
+  isPrimary: boolean
+  /** Activation has not been requested yet. */
+  waits: boolean
+  /** Its probes have passed at least once, so it may hold data to save. */
+  wasHealthy?: boolean
+}
+
+/** For a process whose run spec is unknown. */
+export const defaultStopSettings = {
+  lingerMs: 1_500,
+  drainMaxMs: 30_000,
+  proxy: true,
+  passes: false,
+  level: 0,
+  stopTimeoutMs: 30_000
+} as const
+
+/** Time from the stop signal to SIGKILL; longer for an app that drains itself. */
+export function graceOf({
+  proxy,
+  passes,
+  level,
+  drainMaxMs,
+  stopTimeoutMs
+}: Pick<RunSpec, keyof typeof defaultStopSettings>): number {
+  if (proxy || level === 2) return Math.max(stopTimeoutMs, drainedGraceMs)
+  return (passes ? Math.max(stopTimeoutMs, drainMaxMs) : stopTimeoutMs) + drainedGraceMs
+}
+
+/** The grace period when the node stops, where a long drain is cut short. */
+export function shutdownGraceOf(spec: RunSpec): number {
+  return graceOf({ ...spec, drainMaxMs: Math.min(spec.drainMaxMs, shutdownDrainMs) })
+}
+
+/** The grace period in a rollback: a process that never served must not delay it. */
+export function rollbackGraceOf(running: AppProcess | null): number {
+  const hasServed = running?.wasHealthy === true && running.isPrimary
+  return Math.max(hasServed ? running.spec.stopTimeoutMs : 0, unusedGraceMs)
+}
+
+/** A process that is about to start, or that the launcher runs already. */
+export function createAppProcess(
+  spec: RunSpec,
+  gen: string,
+  { word: report = emptyAppReport, waits }: { readonly word?: AppReport; readonly waits: boolean }
+): AppProcess {
+  const app: AppProcess = {
+    spec,
+    gen,
+    report,
+    waits,
+    prober: null,
+    memoryMonitor: null,
+    responsibilityProbe: null,
+    isPrimary: isPrimary(spec, report),
+    onHealthy: null,
+    isHealthy: () => app.prober?.isHealthy === true
+  }
+  return app
+}
+
+/** A level 2 app accepts connections only once it is active. */
+export function isPrimary(spec: RunSpec, { state }: AppReport): boolean {
+  return spec.level < 2 || state === 'primary' || state === 'frozen'
+}
+
+export function gateOf(running: AppProcess): HealthGate {
+  const { spec, report, waits, isPrimary: isOpen } = running
+  const isLoading = report.state === null || report.state === 'idle' || report.state === 'synced'
+  // Activation has its own timeout and does not make a healthy process unhealthy.
+  const mayLoad = waits || running.isHealthy()
+  const isReady = spec.level < 2 || (report.ready && (mayLoad || !isLoading))
+  const passes = spec.passes && spec.level === 1 ? sharedSocketPasses : 1
+  return {
+    isReady,
+    isBad: report.bad !== null,
+    isOpen: isOpen || !spec.passes,
+    requiredPasses: passes
+  }
+}
+
+/** Replaces a wildcard host with loopback. */
+export function toLoopback(address: string): string {
+  return address.replace(/^(0\.0\.0\.0|\[::\]|):/, '127.0.0.1:')
+}
+
+/** Converts a launcher slot to a cutover slot. */
+function slotOf(view: SlotView | null): Slot | null {
+  if (view === null) return null
+  const { release, exits, tree } = view
+  switch (view.status) {
+    case 'up':
+    case 'waiting':
+      return { release, tree, exits, status: 'starting' }
+    case 'ending':
+    case 'down':
+      return { release, tree, exits, status: view.status }
+    default:
+      return null
+  }
+}
+
+/** A slot for recovery. A released process stays released across a daemon restart. */
+export function recoveredSlot(view: SlotView | null): Slot | null {
+  const slot = slotOf(view)
+  if (slot === null || slot.status !== 'starting') return slot
+  return view?.word?.state === 'released' ? { ...slot, status: 'released' } : slot
+}

@@ -1,0 +1,96 @@
+import { isOtaError } from '../../../core/base/errors.ts'
+import type { Log } from '../../../core/base/ports.ts'
+import type { SlotName } from '../../../core/cutover/state.ts'
+import { clientAddressWarning } from '../../../core/records/ota-json/client-address.ts'
+import type { ServingMode, SlotView } from '../../launcher/types.ts'
+import { LauncherRefusal, type LauncherClient } from '../../launcher/launcher-client.ts'
+import { toLoopback } from './app-process.ts'
+import { privatePortWarnings } from './private-ports.ts'
+import type { RunSpec } from '../spec/runspec-format.ts'
+
+/** Manages the addresses that the launcher listens on for the app. */
+export class Listeners {
+  readonly #client: Pick<LauncherClient, 'request'>
+  readonly #log: Log
+  /** Bound addresses by listen name, with port 0 resolved. */
+  readonly #addresses = new Map<string, string>()
+  readonly #warnings = new Map<string, readonly string[]>()
+
+  constructor(client: Pick<LauncherClient, 'request'>, log: Log) {
+    this.#client = client
+    this.#log = log
+  }
+
+  /** Records the launcher's existing listeners. */
+  adopt(listens: Readonly<Record<string, string>>): void {
+    for (const [name, address] of Object.entries(listens)) this.#addresses.set(name, address)
+  }
+
+  /** Has the launcher listen as the release asks. Throws `LauncherRefusal`. */
+  async open(spec: RunSpec): Promise<void> {
+    const how: ServingMode = spec.passes ? 'pass' : spec.hold ? 'hold' : 'relay'
+    if (!spec.proxy && !spec.passes) {
+      // The app binds these itself, so the launcher must release them.
+      for (const { name } of spec.listen) await this.#client.request('unlisten', { name })
+      return
+    }
+    if (spec.listen.some((entry) => entry.proxyProtocol !== undefined))
+      await this.#checkProxyProtocol()
+    for (const { name, address, proxyProtocol } of spec.listen) {
+      const request = { name, addr: address, how, waitMs: spec.maxPauseMs ?? 0 }
+      const answer = await this.#client.request('listen', request)
+      const bound = String(answer['addr'])
+      this.#addresses.set(name, bound)
+      this.#log('listening', { name, address: bound })
+      const host = bound.slice(0, bound.lastIndexOf(':'))
+      const text = how === 'relay' ? clientAddressWarning({ name, host, proxyProtocol }) : null
+      if (text !== null) this.#log('client-address-hidden', { name, text })
+    }
+  }
+
+  /** An older launcher sends no header: probes would pass, and clients could forge their own. */
+  async #checkProxyProtocol(): Promise<void> {
+    const view = await this.#client.request('list', {})
+    if (view['proxyProtocol'] === true) return
+    const message =
+      'the launcher is too old for proxyProtocol: update the package and restart ota-node'
+    throw new LauncherRefusal(message, 'ENOTSUP')
+  }
+
+  /** Whether no other program has taken a private port. An older launcher cannot tell. */
+  async isOwn(slot: SlotName): Promise<boolean> {
+    try {
+      return (await this.#client.request('confirm', { slot }))['isOwn'] !== false
+    } catch (error) {
+      if (error instanceof LauncherRefusal || isOtaError(error, 'TIMEOUT')) return true
+      throw error
+    }
+  }
+
+  /** To be called once a process listens on its private `ports`. */
+  checkPrivatePorts(release: string, { host, ports }: Pick<SlotView, 'host' | 'ports'>): void {
+    // Only this machine has a route to a process with an address of its own.
+    const warnings = host === undefined ? privatePortWarnings(ports) : []
+    for (const text of warnings) this.#log('private-port-exposed', { text })
+    if (warnings.length > 0) this.#warnings.set(release, warnings)
+    else this.#warnings.delete(release)
+  }
+
+  /** About the private ports of the latest process of a release. */
+  warningsOf(release: string): readonly string[] {
+    return this.#warnings.get(release) ?? []
+  }
+
+  /** The probe address of each listen entry, given the process's private `ports`. */
+  addressesOf(
+    { listen, passes }: RunSpec,
+    { host = '127.0.0.1', ports }: Pick<SlotView, 'host' | 'ports'>
+  ): Readonly<Record<string, string>> {
+    const addresses = listen.map(({ name, address }) => {
+      const port = ports[name]
+      const bound = passes ? (this.#addresses.get(name) ?? address) : address
+      return [name, port === undefined ? toLoopback(bound) : `${host}:${port}`] as const
+    })
+    return Object.fromEntries(addresses)
+  }
+}

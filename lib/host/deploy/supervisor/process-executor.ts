@@ -1,0 +1,381 @@
+import { unreachable } from '../../../core/base/assert.ts'
+import { isOtaError } from '../../../core/base/errors.ts'
+import type { Clock, Disk, Log } from '../../../core/base/ports.ts'
+import type { Command } from '../../../core/cutover/commands.ts'
+import type { Event } from '../../../core/cutover/events.ts'
+import type { Reason } from '../../../core/cutover/failure-reasons.ts'
+import type { SlotName } from '../../../core/cutover/state.ts'
+import { noNetworkErrno } from '../../launcher/app-network.ts'
+import { LauncherRefusal, type LauncherClient } from '../../launcher/launcher-client.ts'
+import { AppFailures } from './app-failures.ts'
+import type { FailureRecorder } from '../diagnostics/failure-store.ts'
+import type { Home } from '../home/home.ts'
+import type { LauncherEvent, LauncherView, SlotView, SpawnOrder } from '../../launcher/types.ts'
+import { applyAppMessage, emptyAppReport, type AppMessage } from '../../launcher/app-messages.ts'
+import { Activator } from './activator.ts'
+import { AppControl } from './control.ts'
+import { Listeners } from './listeners.ts'
+import {
+  graceOf,
+  isPrimary,
+  createAppProcess,
+  rollbackGraceOf,
+  shutdownGraceOf,
+  defaultStopSettings,
+  type AppProcess
+} from './app-process.ts'
+import { readRunSpec } from '../spec/runspec.ts'
+import { ParamsUpdater } from './params-updater.ts'
+import type { RunSpec } from '../spec/runspec-format.ts'
+import { journalReasonOf } from '../diagnostics/journal-reason.ts'
+import type { RunningApp, SlotCommand, StartCommand } from '../runner/runner.ts'
+import type { RunnerSet } from '../runner/runner-set.ts'
+import { everyPeer, everyPeerWarning, trustsEveryPeer } from '../spec/default-proxies.ts'
+import { installationOf } from '../spec/installation.ts'
+import { launchOrder } from './launch-order.ts'
+import { startMonitors, stopMonitors } from './monitors.ts'
+import { MemoryMonitor } from './memory-monitor.ts'
+
+export type ProcessCommand =
+  | SlotCommand
+  | Extract<Command, { tag: 'start' | 'route' | 'arm' | 'disarm' }>
+
+export interface ProcessExecutorDeps {
+  readonly home: Home
+  readonly runners: RunnerSet
+  readonly client: LauncherClient
+  readonly failures?: FailureRecorder
+  readonly emit: (event: Event) => void
+  readonly verify: (release: string) => Promise<Reason | null>
+  /** Applies the current configuration before a committed release restarts. */
+  readonly reapplyConfig?: (release: string) => Promise<void>
+  /** Receives every metric that the app reports. */
+  readonly read?: MetricListener | undefined
+}
+
+export type MetricListener = (reading: {
+  readonly release: string
+  readonly name: string
+  readonly value: number
+}) => void
+
+/** Executes the process commands of a cutover and turns process changes into events. */
+export class ProcessExecutor {
+  readonly #clock: Clock
+  readonly #disk: Disk
+  readonly #log: Log
+  readonly #deps: ProcessExecutorDeps
+  readonly #failures: AppFailures
+  readonly #activator: Activator
+  readonly #paramsUpdater: ParamsUpdater
+  readonly #running: Record<SlotName, AppProcess | null> = { a: null, b: null }
+  readonly listeners: Listeners
+  /** Talks with apps of level 2. */
+  readonly control: AppControl
+
+  constructor(clock: Clock, disk: Disk, log: Log, deps: ProcessExecutorDeps) {
+    this.#clock = clock
+    this.#disk = disk
+    this.#log = log
+    this.#deps = deps
+    this.#failures = new AppFailures(disk, deps)
+    this.control = new AppControl(clock, deps.client)
+    this.listeners = new Listeners(deps.client, log)
+    this.#activator = new Activator(clock, log, this.control, deps.emit)
+    this.#paramsUpdater = new ParamsUpdater(clock, disk, log, {
+      ...deps,
+      control: this.control,
+      running: (slot) => this.#running[slot],
+      orderOf: async (slot, spec, gen) => await this.#spawnOrder(spec, { slot, gen, mode: 'live' })
+    })
+  }
+
+  /** Adopts the processes that the launcher already runs. */
+  async adopt(view: LauncherView): Promise<void> {
+    this.listeners.adopt(view.listens)
+    for (const name of ['a', 'b'] as const) {
+      const slot = view.slots[name]
+      if (slot === null || slot.status === 'down') continue
+      this.#track(name, slot, await readRunSpec(this.#disk, this.#deps.home.runSpec(slot.release)))
+    }
+  }
+
+  /** Tracks a process started by an earlier daemon. */
+  #track(name: SlotName, slot: SlotView, spec: RunSpec): void {
+    const report = slot.word ?? emptyAppReport
+    this.#running[name] = createAppProcess(spec, slot.gen, { word: report, waits: !slot.live })
+    if (slot.status === 'up') this.#probe(name, slot)
+    if (slot.pid !== null) this.#monitorMemory(name, slot.pid)
+  }
+
+  async perform(command: ProcessCommand): Promise<void> {
+    const { client } = this.#deps
+    switch (command.tag) {
+      case 'start':
+        await this.#start(command)
+        break
+      case 'keep': {
+        const { slot, restart } = command
+        client.notify('keep', { slot, restart })
+        break
+      }
+      case 'route':
+        // Later commands rely on no request being in flight.
+        if (command.slot === null) await this.#hold()
+        else client.notify('route', { slot: command.slot })
+        break
+      case 'arm':
+        client.notify('arm', { on: command.on, to: command.to })
+        break
+      case 'disarm':
+        client.notify('disarm')
+        break
+      case 'end':
+        this.#end(command.slot, command.drain)
+        break
+      case 'takeover':
+      case 'resume':
+        this.#activate(command.slot, command.tag)
+        break
+      case 'release':
+        this.#activator.release(command.slot, this.#running[command.slot])
+        break
+      case 'update-params':
+        this.#paramsUpdater.update(command)
+        break
+      default:
+        unreachable(command)
+    }
+  }
+
+  /** The responsibility of a process, 0 to 100; 0 if unknown. */
+  responsibilityOf(slot: SlotName): number {
+    const running = this.#running[slot]
+    const source = running?.spec.responsibility ?? 0
+    if (typeof source === 'number') return source
+    return (source === 'app' ? running?.report.priority : running?.responsibilityProbe?.value) ?? 0
+  }
+
+  /** The leader of the process group whose CPU time and memory count for a slot. */
+  measuredPid(slot: SlotName, view: Pick<SlotView, 'pid' | 'ports'>): number | null {
+    const running = this.#running[slot]
+    const measuredPid = running && this.#deps.runners.find(running.spec)?.program?.measuredPid
+    if (!measuredPid || view.pid === null) return view.pid
+    return measuredPid(this.#runningApp(slot, running, view))
+  }
+
+  /** Translates a launcher event into cutover events. */
+  onLauncherEvent(event: LauncherEvent): void {
+    const { slot } = event
+    this.#failures.onLauncherEvent(event, this.#running[slot])
+    switch (event.what) {
+      case 'started':
+        this.#resetReport(slot)
+        this.#probe(slot, event)
+        this.#monitorMemory(slot, event.pid)
+        break
+      case 'spawn-failed':
+        this.#stopProbing(slot)
+        this.#deps.emit({ tag: 'start-failed', slot, reason: this.#spawnReason(slot, event.errno) })
+        break
+      case 'exited':
+        this.#exited(event)
+        break
+      case 'ended':
+        this.#stopProbing(slot)
+        this.control.lost(slot)
+        this.#running[slot] = null
+        this.#log('app-ended', { slot, lost: event.lost })
+        this.#deps.emit({ tag: 'ended', slot })
+        break
+      case 'took-back':
+        this.#log('took-back', { slot, to: event.to })
+        break
+      case 'said':
+        this.#onAppMessage(slot, event.said)
+        break
+      case 'watchdog':
+        this.#log('watchdog-missed', { slot })
+        this.#deps.emit({ tag: 'watchdog', slot })
+        break
+      case 'stream-closed':
+        this.#log('control-stream-closed', { slot })
+        this.control.lost(slot)
+        break
+      default:
+        unreachable(event)
+    }
+  }
+
+  close(): void {
+    this.#activator.close()
+    this.#paramsUpdater.close()
+    this.control.close()
+    this.#stopProbing('a')
+    this.#stopProbing('b')
+  }
+
+  #resetReport(slot: SlotName): void {
+    const running = this.#running[slot]
+    if (running === null) return
+    running.report = emptyAppReport
+    // After a restart the launcher reactivates a process that was active.
+    running.isPrimary = isPrimary(running.spec, emptyAppReport)
+  }
+
+  #exited(event: LauncherEvent & { what: 'exited' }): void {
+    const { slot, code, signal, restarting, oom } = event
+    const isFull = this.#running[slot]?.memoryMonitor?.isFull === true
+    this.#stopProbing(slot)
+    this.control.lost(slot)
+    this.#log('app-exited', { slot, code, signal, restarting, oom, isFull })
+    if (oom === 'own' || isFull) this.#deps.emit({ tag: 'over-limit', slot })
+    else if (oom === 'machine') this.#deps.emit({ tag: 'starved', slot })
+    this.#deps.emit({ tag: 'exited', slot, restarting })
+  }
+
+  #monitorMemory(slot: SlotName, pid: number): void {
+    const running = this.#running[slot]
+    const limit = running?.spec.limits.memory ?? null
+    if (running === null || limit === null) return
+    const { intervalMs } = running.spec
+    running.memoryMonitor = new MemoryMonitor(this.#clock, { pid, limit, intervalMs })
+  }
+
+  #onAppMessage(slot: SlotName, message: AppMessage): void {
+    const running = this.#running[slot]
+    if (running === null) return
+    running.report = applyAppMessage(running.report, message)
+    if (message.tag === 'metric') {
+      const { name, value } = message
+      this.#deps.read?.({ release: running.spec.release, name, value })
+      return
+    }
+    if (message.tag === 'state') running.isPrimary = isPrimary(running.spec, running.report)
+    this.control.onMessage(slot, message)
+    running.prober?.probeNow()
+  }
+
+  async #hold(): Promise<void> {
+    try {
+      await this.#deps.client.request('route', { slot: null })
+    } catch (error) {
+      // `onLost` reports a lost launcher; after a timeout the hand-over continues.
+      if (!(error instanceof LauncherRefusal) && !isOtaError(error, 'TIMEOUT')) throw error
+    }
+  }
+
+  #activate(slot: SlotName, command: 'takeover' | 'resume'): void {
+    const running = this.#running[slot]
+    if (running !== null) running.waits = false
+    this.#activator.activate(slot, command, running)
+  }
+
+  async #start(command: StartCommand): Promise<void> {
+    const { slot, release, gen, restart, mode } = command
+    const fail = (reason: Reason): void => this.#deps.emit({ tag: 'start-failed', slot, reason })
+    // Hashed again before the first start of a release on trial.
+    const failure = restart ? null : await this.#deps.verify(release)
+    if (failure !== null) {
+      fail(failure)
+      return
+    }
+    try {
+      if (restart) await this.#deps.reapplyConfig?.(release)
+      else this.#deps.failures?.clear(release)
+      const spec = await readRunSpec(this.#disk, this.#deps.home.runSpec(release))
+      this.#running[slot] = createAppProcess(spec, gen, { waits: mode === 'wait' })
+      const run = await this.#spawnOrder(spec, command)
+      await this.listeners.open(spec)
+      const { lingerMs, drainMaxMs } = spec
+      const graceMs = shutdownGraceOf(spec)
+      this.#deps.client.notify('manners', { drain: { lingerMs, drainMaxMs }, graceMs })
+      await this.#deps.client.request('spawn', { slot, run, restart })
+      if (this.#running[slot]?.prober !== null) return
+      // No `started` event: the process already ran, and an earlier daemon got the event.
+      const { slots } = await this.#deps.client.view()
+      if (slots[slot]?.status === 'up') this.#track(slot, slots[slot], spec)
+    } catch (error) {
+      const reason = journalReasonOf(error)
+      if (reason !== null) return fail(reason)
+      if (!(error instanceof LauncherRefusal)) throw error
+      // The launcher is gone and the daemon is about to exit; the release is not at fault.
+      if (error.errno === 'EPIPE') return
+      this.#failures.onStartError(release, error)
+      this.#log('start-refused', { slot, errno: error.errno, message: error.message })
+      const isPort = error.errno === 'EADDRINUSE' || error.errno === 'EADDRNOTAVAIL'
+      fail(isPort ? 'port' : error.errno === 'EACCES' ? 'denied' : 'unavailable')
+    }
+  }
+
+  async #spawnOrder(
+    spec: RunSpec,
+    { slot, gen, mode }: Pick<StartCommand, 'slot' | 'gen' | 'mode'>
+  ): Promise<SpawnOrder> {
+    const { home, runners, failures } = this.#deps
+    const app = installationOf({ disk: this.#disk, home }, spec, gen)
+    let order = launchOrder(app, mode)
+    if (await trustsEveryPeer(app, spec)) {
+      order = { ...order, trustedProxies: everyPeer }
+      const { text, next } = everyPeerWarning
+      this.#log('every-proxy-trusted', { text: `${text}; ${next}` })
+    }
+    try {
+      return await runners.programOf(spec).spawnOrder(app, order, slot)
+    } catch (error) {
+      if (isOtaError(error))
+        failures?.record({ release: spec.release, source: 'app', message: error.message })
+      throw error
+    }
+  }
+
+  #runningApp(
+    slot: SlotName,
+    { spec, gen }: AppProcess,
+    { pid, ports }: Pick<SlotView, 'pid' | 'ports'>
+  ): RunningApp {
+    const site = { disk: this.#disk, home: this.#deps.home }
+    return { ...installationOf(site, spec, gen), slot, pid, ports }
+  }
+
+  #end(slot: SlotName, drain: boolean): void {
+    const spec = this.#running[slot]?.spec
+    this.#stopProbing(slot)
+    const { lingerMs, drainMaxMs } = spec ?? defaultStopSettings
+    const graceMs = drain
+      ? graceOf(spec ?? defaultStopSettings)
+      : rollbackGraceOf(this.#running[slot])
+    const limits = { lingerMs, drainMaxMs, stallMaxMs: spec?.stallMaxMs }
+    this.#deps.client.notify('end', { slot, drain: drain ? limits : null, graceMs })
+  }
+
+  #probe(slot: SlotName, view: Pick<SlotView, 'pid' | 'host' | 'ports'>): void {
+    const running = this.#running[slot]
+    if (running === null) return
+    const { spec } = running
+    const app = this.#runningApp(slot, running, view)
+    startMonitors(this.#clock, running, {
+      addresses: this.listeners.addressesOf(spec, view),
+      isOwn: async () => await this.listeners.isOwn(slot),
+      exec: async (argv, bounds) =>
+        await this.#deps.runners.programOf(spec).exec(app, argv, bounds),
+      onChange: (tag) => {
+        this.#failures.onProbe(slot, tag, running)
+        if (tag === 'healthy') this.listeners.checkPrivatePorts(spec.release, view)
+        this.#deps.emit({ tag, slot })
+      }
+    })
+  }
+
+  #stopProbing(slot: SlotName): void {
+    stopMonitors(this.#running[slot])
+  }
+
+  /** Blames the release unless the host lacks something or the operator overrode the command. */
+  #spawnReason(slot: SlotName, errno: string): Reason {
+    if (errno === 'ENOMEM' || errno === 'EAGAIN') return 'memory'
+    if (errno === 'EADDRINUSE') return 'port'
+    if (errno === noNetworkErrno) return 'runtime'
+    return this.#running[slot]?.spec.overridden === true ? 'command' : 'exit'
+  }
+}

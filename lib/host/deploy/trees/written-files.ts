@@ -1,0 +1,92 @@
+import { join, relative } from 'node:path'
+import { isOtaError } from '../../../core/base/errors.ts'
+import { noop } from '../../../core/base/noop.ts'
+import type { Clock, Disk, Log } from '../../../core/base/ports.ts'
+import { SerialQueue } from '../../../core/base/queue.ts'
+import { inBackground } from '../../../core/base/resource.ts'
+import { SECOND } from '../../../core/base/units.ts'
+import type { Home } from '../home/home.ts'
+import { rescuedFolder } from './rescue.ts'
+import type { InstalledTrees } from './installed-trees.ts'
+import type { PersistentPaths } from './persistent-paths.ts'
+
+export interface WrittenFilesDeps {
+  readonly clock: Clock
+  readonly disk: Disk
+  readonly log: Log
+  readonly home: Home
+  readonly files: { readonly trees: InstalledTrees; readonly persistent: PersistentPaths }
+}
+
+const leastIntervalMs = 30 * SECOND
+/** A large tree is checked less often, so that checks take at most a thousandth of the time. */
+const idleFactor = 1_000
+const pathsMax = 16
+
+/** Watches for files that the app wrote into a release folder, which the next release will lack. */
+export class WrittenFiles {
+  readonly #deps: WrittenFilesDeps
+  readonly #queue = new SerialQueue()
+  #paths: readonly string[] = []
+  #cancelTimer = noop
+  #isClosed = false
+
+  constructor(deps: WrittenFilesDeps) {
+    this.#deps = deps
+  }
+
+  /** The first few, relative to the home. */
+  get paths(): readonly string[] {
+    return this.#paths
+  }
+
+  /** Checks after `delayMs`, and regularly from then on. */
+  watch(delayMs = 0): void {
+    this.#cancelTimer()
+    if (this.#isClosed) return
+    this.#cancelTimer = this.#deps.clock.after(delayMs, () => {
+      this.#queue.run(async () => await this.check()).catch(inBackground)
+    })
+  }
+
+  async check(): Promise<void> {
+    const { clock, log } = this.#deps
+    const startMs = clock.steadyMs()
+    try {
+      const paths = (await this.#find()).slice(0, pathsMax)
+      const path = paths.find((found) => !this.#paths.includes(found))
+      this.#paths = paths
+      if (path !== undefined) log('files-not-persisted', { path, count: paths.length })
+    } catch (error) {
+      // A folder may have been removed meanwhile.
+      if (!isOtaError(error)) throw error
+      log('files-not-checked', { message: error.message })
+    }
+    this.watch(Math.max(leastIntervalMs, idleFactor * (clock.steadyMs() - startMs)))
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true
+    this.#cancelTimer()
+    await this.#queue.idle()
+  }
+
+  async #find(): Promise<readonly string[]> {
+    const { disk, home, files } = this.#deps
+    const paths: (readonly string[])[] = []
+    for (const release of await files.trees.list()) {
+      if (!(await files.trees.manifests.hasRun(release))) continue
+      const found = await files.trees.inspect(release, 'recent')
+      const written = found === null ? [] : [...found.added, ...found.databases, ...found.modified]
+      // The next start moves these to `persist/`.
+      const declared = written.length === 0 ? [] : await files.persistent.declaredBy(release)
+      const tree = relative(home.path, home.tree(release))
+      paths.push(written.filter((path) => !declared.includes(path)).map((path) => join(tree, path)))
+    }
+    for (const name of await disk.list(join(home.path, rescuedFolder))) {
+      const folder = join(rescuedFolder, name)
+      paths.push((await disk.list(join(home.path, folder))).map((path) => join(folder, path)))
+    }
+    return paths.flat()
+  }
+}

@@ -1,0 +1,140 @@
+import { fromText, toText, type Bytes } from '../../core/base/bytes.ts'
+import { isOtaError } from '../../core/base/errors.ts'
+import type { Disk, Log } from '../../core/base/ports.ts'
+import { inBackground } from '../../core/base/resource.ts'
+import { SerialQueue } from '../../core/base/queue.ts'
+import type { PersistedRecord } from '../../core/evidence/roles/types.ts'
+import { emptyMemory, type RolloutMemory } from '../../core/rollout/decide/memory.ts'
+import { noEras } from '../../core/rollout/eras/state-machine.ts'
+import { fromZ32, toZ32 } from '../../core/trust/z32.ts'
+import type { ParamsByRelease } from './release-params.ts'
+import type { Receipts } from './report-receipts.ts'
+import * as json from '../../core/records/json-format.ts'
+import { rolloutMemoryFormat, treatmentFormat } from '../../core/rollout/decide/memory-format.ts'
+import { eraMemoryFormat } from '../../core/rollout/eras/memory-format.ts'
+import type { EraMemory } from '../../core/rollout/eras/memory.ts'
+import type { Treatment } from '../../core/rollout/decide/input.ts'
+
+/** The stored result of an upgrade. `release` is a z32 id. */
+export interface Trial extends Omit<Treatment, 'release'> {
+  readonly release: string
+}
+
+/** The subscription state that survives restarts. */
+export interface SubscriptionState {
+  /** The z32 ids of the running and previous releases. */
+  readonly running: string | null
+  readonly previous: string | null
+  /** The result of the app's latest upgrade; null before the first. */
+  readonly trial: Trial | null
+  /** The z32 ids of releases that failed here, newest last. They get no further `turn` event. */
+  readonly failed: readonly string[]
+  /** Parameters of the most recently fetched releases. */
+  readonly params: ParamsByRelease
+  /** Active and upcoming eras. */
+  readonly eras: EraMemory
+  /** State carried between rollout decisions. */
+  readonly rollout: RolloutMemory
+  /** Evidence stored here by earlier versions; moved to the `evidence` file at start. */
+  readonly kept: readonly PersistedRecord[]
+  /** The id of the last failure taken from the updater's state, so that none counts twice. */
+  readonly lastFailure?: string | undefined
+  readonly receipts?: Receipts | undefined
+}
+
+const emptyState: SubscriptionState = {
+  running: null,
+  previous: null,
+  trial: null,
+  failed: [],
+  params: {},
+  eras: noEras,
+  rollout: emptyMemory,
+  kept: []
+}
+
+/** `fromZ32` throws for an invalid id. */
+const release = json.converted(
+  json.string,
+  (name) => toZ32(fromZ32(name)),
+  (name) => name
+)
+const evidence = json.converted<[Bytes, number], PersistedRecord>(
+  json.tuple(json.hex, json.number),
+  ([wire, receivedMs]): PersistedRecord => ({ wire, receivedMs }),
+  ({ wire, receivedMs }) => [wire, receivedMs]
+)
+
+const fileFormat = json.object<SubscriptionState>(
+  {
+    running: ['running', json.nullable(release)],
+    previous: ['previous', json.nullable(release)],
+    trial: ['trial', json.withDefault(json.nullable(treatmentFormat), null)],
+    failed: ['failed', json.withDefault(json.array(release), [])],
+    params: ['params', json.withDefault(json.record(json.string), {})],
+    eras: ['eras', json.withDefault(eraMemoryFormat, noEras)],
+    rollout: ['rollout', rolloutMemoryFormat],
+    kept: ['kept', json.withDefault(json.array(evidence), [])],
+    lastFailure: ['lastFailure', json.optional(json.string)],
+    receipts: ['receipts', json.optional(json.record(json.number))]
+  },
+  { v: 1 }
+)
+
+/**
+ * Manages `memory.json`. Losing it repeats a stage's evaluation but never admits a wrong release.
+ */
+export class SubscriptionStateFile {
+  readonly #disk: Disk
+  readonly #path: string
+  #value: SubscriptionState
+  /** The file's content; null after a failed write. */
+  #text: string | null
+  readonly #queue = new SerialQueue()
+
+  private constructor(disk: Disk, path: string, value: SubscriptionState) {
+    this.#disk = disk
+    this.#path = path
+    this.#value = value
+    this.#text = json.stringify(fileFormat, value)
+  }
+
+  /** Loads the file. Invalid content is logged and replaced with the empty state. */
+  static async open(disk: Disk, log: Log, folder: string): Promise<SubscriptionStateFile> {
+    const path = `${folder}/memory.json`
+    const bytes = await disk.read(path)
+    if (bytes === null) return new SubscriptionStateFile(disk, path, emptyState)
+    try {
+      return new SubscriptionStateFile(disk, path, json.parse(fileFormat, toText(bytes), path))
+    } catch (error) {
+      if (!isOtaError(error)) throw error
+      log('subscribe.memory-lost', { file: path })
+      return new SubscriptionStateFile(disk, path, emptyState)
+    }
+  }
+
+  get value(): SubscriptionState {
+    return this.#value
+  }
+
+  /** Updates the state and saves it in the background. Writes are serialized. */
+  set(change: Partial<SubscriptionState>): void {
+    this.#value = { ...this.#value, ...change }
+    this.flush().catch(inBackground)
+  }
+
+  /** Resolves once the current value is on disk, retrying a failed write; rejects otherwise. */
+  async flush(): Promise<void> {
+    await this.#queue.run(async () => {
+      const text = json.stringify(fileFormat, this.#value)
+      if (text === this.#text) return
+      this.#text = null
+      await this.#disk.writeDurable(this.#path, fromText(text))
+      this.#text = text
+    })
+  }
+
+  async close(): Promise<void> {
+    await this.flush().catch(inBackground)
+  }
+}

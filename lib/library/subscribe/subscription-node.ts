@@ -1,0 +1,346 @@
+import type { Bytes } from '../../core/base/bytes.ts'
+import { errorMessage, isOtaError, OtaError } from '../../core/base/errors.ts'
+import { MINUTE } from '../../core/base/units.ts'
+import { inBackground, Resource } from '../../core/base/resource.ts'
+import { FirstInstallCheck } from '../../net/replica/first-install.ts'
+import { Replication } from '../../net/replica/replication.ts'
+import type { VoteChoice } from '../../core/rollout/approval/draft-vote.ts'
+import type { DecideInput, EraFacts } from '../../core/rollout/decide/input.ts'
+import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
+import { admittedReleases } from '../../core/trust/state/release-order.ts'
+import { toZ32, fromZ32 } from '../../core/trust/z32.ts'
+import { resumeNumber } from '../../core/trust/queries/release-permission.ts'
+import { BoundedClock } from '../../net/replica/bounded-clock.ts'
+import { subscriptionTime } from './subscription-time.ts'
+import { SubscriptionEras } from './subscription-eras.ts'
+import type { EventStream } from './event-stream.ts'
+import { createProgressReporter } from './progress-reporter.ts'
+import { toReleaseInfo, requireArtifact } from './release-info.ts'
+import { buildSubscriptionInput } from './decision-input.ts'
+import { currentFreshness, EvidenceEvents } from './evidence-events.ts'
+import { parseStoredParams, type ReleaseParams } from './release-params.ts'
+import { openComponents, type Components, type SubscriptionIo } from './components.ts'
+import { SubscriptionStatus } from './fleet-report.ts'
+import { peerInfo, PeerEvents } from './peer-events.ts'
+import { requirePermitted } from './fetch-permission.ts'
+import { CoalescingTimer } from './coalescing-timer.ts'
+import { DecisionEvents } from './decision-events.ts'
+import type { Decision } from '../../core/rollout/decide/decision.ts'
+import { lacksReporters, noReportersText } from './missing-reporters.ts'
+import { TreeFetcher, type TreeRequest } from './tree-fetcher.ts'
+import { afterFailed, afterRunning } from './trial-state.ts'
+import type {
+  EraInfo,
+  FailureCause,
+  Freshness,
+  PeerInfo,
+  ReleaseInfo,
+  SubscribeOptions
+} from './subscribe-types.ts'
+import { validateData } from './validate-data.ts'
+import { FirstInstallSources } from '../../net/replica/first-install-sources.ts'
+
+/** Delay that coalesces a burst of events into one reconcile. */
+const debounceMs = 200
+/** Longest time between reconciles, since time alone can change a decision. */
+const maxIntervalMs = MINUTE
+/** Delay before `turn` is emitted again after a failed fetch. */
+const fetchRetryMs = MINUTE
+
+/**
+ * The node behind a subscription. It replicates statements and evidence and makes the same rollout
+ * decisions as a daemon, but emits events instead of installing. It reports its results to the
+ * fleet only if it has an invite.
+ */
+export class SubscriptionNode extends Resource {
+  readonly #io: SubscriptionIo & { readonly clock: BoundedClock }
+  #nowMs = (): number => this.#io.clock.wallMs()
+  readonly #options: SubscribeOptions
+  readonly #platform: string
+  readonly #events: EventStream
+  readonly #firstInstall = new FirstInstallCheck()
+  readonly #sources = new FirstInstallSources()
+  readonly #decisionEvents: DecisionEvents
+  readonly #evidenceEvents: EvidenceEvents
+  readonly #peerEvents: PeerEvents
+  readonly #status: SubscriptionStatus
+  readonly #eras: SubscriptionEras
+  #components: Components | null = null
+  #staged: Bytes | null = null
+  #halted: readonly Bytes[] = []
+  readonly #fetcher: TreeFetcher
+  readonly #driver: SubscriptionDriver | undefined
+  #lacksReporters = false
+  readonly #timer: CoalescingTimer
+
+  constructor(io: SubscriptionIo, options: SubscribeOptions, deps: SubscriptionNodeDeps) {
+    super()
+    this.#io = { ...io, clock: new BoundedClock(io.clock) }
+    this.#options = options
+    this.#platform = deps.platform
+    this.#events = deps.events
+    this.#decisionEvents = new DecisionEvents(deps.events, deps.platform)
+    this.#evidenceEvents = new EvidenceEvents(deps.events, deps.platform)
+    this.#peerEvents = new PeerEvents(deps.events)
+    this.#status = new SubscriptionStatus(options)
+    this.#eras = new SubscriptionEras(deps.events, options.eras ?? [])
+    this.#fetcher = new TreeFetcher(io.disk)
+    this.#driver = deps.driver
+    this.#timer = new CoalescingTimer(io.clock, () => {
+      if (this.closing) return
+      if (this.#driver === undefined) this.reconcile()
+      else this.#driver.onDecisionDue()
+    })
+  }
+
+  protected override async start(): Promise<void> {
+    this.#components = await openComponents(this.#io, this.#options, (child) => this.own(child))
+    const { authority, memory } = this.#components
+    this.#nowMs = subscriptionTime(this.#io.clock.follow(authority), memory)
+    this.own(this.#timer)
+    await this.#connect(this.#components)
+    this.#scheduleReconcile(0)
+  }
+
+  async #connect({ authority, pool, store, gossip }: Components): Promise<void> {
+    const replication = new Replication(
+      { clock: this.#io.clock, authority, pool, store, gossip },
+      {
+        onChange: () => this.#scheduleReconcile(debounceMs),
+        sourceName: (feed) => `feed ${toZ32(feed)}`,
+        onFeedStatement: (feed, id) => this.#firstInstall.fromFeed(feed, id)
+      }
+    )
+    await this.own(replication).ready()
+    await gossip.ready()
+  }
+
+  /** Throws `USAGE` unless the node is open. */
+  get components(): Components {
+    return this.#requireOpen()
+  }
+
+  releases(): readonly ReleaseInfo[] {
+    if (this.#components === null) return []
+    return this.#admitted().map((known) => toReleaseInfo(known, this.#platform))
+  }
+
+  eras(): readonly EraInfo[] {
+    return this.#eras.list
+  }
+
+  count(counter: string, value: number): void {
+    this.#eras.count(counter, value)
+    this.#scheduleReconcile(0)
+  }
+
+  /** Returns false if it repeats the current vote. Throws as `draftVote`. */
+  async vote(release: string, choice: VoteChoice, reason: string): Promise<boolean> {
+    const { participant } = this.#requireOpen()
+    return await participant.vote({ release: fromZ32(release), choice, reason }, this.#nowMs())
+  }
+
+  runs(): string | null {
+    return this.#components?.memory.value.running ?? null
+  }
+
+  peers(): readonly PeerInfo[] {
+    return this.#components === null ? [] : this.#components.gossip.peers().map(peerInfo)
+  }
+
+  params(): ReleaseParams {
+    const state = this.#components?.memory.value
+    return parseStoredParams(state?.params[state.running ?? ''])
+  }
+
+  /** Suspends or resumes all network activity. */
+  async setSuspended(isSuspended: boolean): Promise<void> {
+    const { gossip } = this.#requireOpen()
+    await (isSuspended ? gossip.suspend() : gossip.resume())
+  }
+
+  freshness(): Freshness {
+    if (this.#components === null) return { state: 'none', ageMs: null, withheld: false }
+    return currentFreshness(this.#components.pool, this.#nowMs())
+  }
+
+  /** Records the running release. Throws `USAGE` for an invalid id. */
+  running(release: string | null, sinceMs?: number): void {
+    if (release !== null) fromZ32(release)
+    const { memory } = this.#requireOpen()
+    if (release === memory.value.running) return
+    const context = this.#trialContext(release)
+    memory.set(afterRunning(memory.value, release, { ...context, nowMs: sinceMs ?? context.nowMs }))
+    this.#decisionEvents.resetTurn(null)
+    this.#scheduleReconcile(0)
+  }
+
+  /** Records that a release failed. Throws `USAGE` for an invalid id. */
+  failed(release: string, cause: FailureCause): void {
+    const { memory } = this.#requireOpen()
+    const id = fromZ32(release)
+    const context = this.#trialContext(release)
+    memory.set(afterFailed(memory.value, { release, cause }, context))
+    this.#decisionEvents.resetTurn(id)
+    this.#scheduleReconcile(0)
+  }
+
+  #trialContext(release: string | null): { readonly nowMs: number; readonly resume: number } {
+    const { trustState } = this.#requireOpen().authority
+    const resume = release === null ? 0 : resumeNumber(trustState, fromZ32(release))
+    return { nowMs: this.#nowMs(), resume }
+  }
+
+  async fetch(
+    name: string,
+    folder: string,
+    options: Omit<TreeRequest, 'release' | 'artifact' | 'folder'>
+  ): Promise<void> {
+    const { authority, store, memory } = this.#requireOpen()
+    const { trustState } = authority
+    const context = { trustState, admitted: this.#admitted(), halted: this.#halted }
+    const known = requirePermitted(name, context)
+    const artifact = requireArtifact(known, this.#platform)
+    const release = toReleaseInfo(known, this.#platform)
+    const onProgress = createProgressReporter(this.#io.clock, this.#events, release)
+    const validate = async (tree: string): Promise<void> => {
+      // A release that has been in use passed before, and a rollback must not fail.
+      const isKnownGood = [memory.value.running, memory.value.previous].includes(name)
+      if (isKnownGood) return
+      const check = { release, artifact, signal: options.signal }
+      await validateData(this.#io.disk, tree, check, this.#options)
+    }
+    try {
+      const request = { ...options, release: name, artifact, folder, onProgress, validate }
+      await this.#fetcher.fetch(this.components, request)
+    } catch (error) {
+      if (isOtaError(error, 'NO_PEERS')) this.#sources.recordFailure(known.id)
+      this.#decisionEvents.resetTurn(known.id)
+      this.#scheduleReconcile(fetchRetryMs)
+      throw error
+    }
+    this.#events.emit({ tag: 'fetched', release, folder })
+    if (this.#driver?.seeds === false) return
+    // Start seeding from the fetched files in the background.
+    store.rebuild(artifact, folder).catch((error: unknown) => this.#seedingFailed(name, error))
+  }
+
+  #seedingFailed(release: string, error: unknown): void {
+    const text = errorMessage(error)
+    if (!this.closing) this.#io.log('subscribe.not-seeding', { release, text })
+    if (!isOtaError(error)) inBackground(error)
+  }
+
+  #writeFailed(error: unknown): void {
+    if (!isOtaError(error)) return inBackground(error)
+    this.#io.log('subscribe.write-failed', { code: error.code, text: error.message })
+  }
+
+  #admitted(): readonly KnownRelease[] {
+    const { authority } = this.#requireOpen()
+    return admittedReleases(authority.trustState, this.#channel)
+  }
+
+  get #channel(): string {
+    return this.#options.channel ?? 'stable'
+  }
+
+  #requireOpen(): Components {
+    if (this.#components === null || this.closing) {
+      throw new OtaError('USAGE', 'the subscription is not open', {
+        hint: 'await ready() first, and do not use the subscription after close()'
+      })
+    }
+    return this.#components
+  }
+
+  #scheduleReconcile(delayMs: number): void {
+    if (this.#components !== null && !this.closing) this.#timer.schedule(delayMs)
+  }
+
+  /** Decides now, publishes the resulting evidence and emits events. */
+  reconcile(): Reconciled {
+    const nowMs = this.#nowMs()
+    const { authority, memory, pool, gossip, participant, search } = this.#requireOpen()
+    const { trustState } = authority
+    const clockSkewMs = gossip.clockSkewMs()
+    const isSettled = gossip.settled(0)
+    const eras = this.#eras.update(memory, { trustState, pool, clockSkewMs, isSettled, nowMs })
+    const base = this.#input(nowMs, eras.facts)
+    const input = this.#driver?.prepareInput(base) ?? base
+    const { decision, published } = participant.step(input)
+    this.#warnOfMissingReporters(lacksReporters(input, decision))
+    // Events do not wait for the write: the app must learn of an abort even on a full disk.
+    published.catch((error: unknown) => this.#writeFailed(error))
+    this.#halted = decision.halted
+    this.#status.update(this.components, input, decision)
+    this.#evidenceEvents.update(pool, this.#admitted(), nowMs)
+    this.#peerEvents.update(gossip.peers())
+    search.update(nowMs)
+    const { previous } = memory.value
+    this.#decisionEvents.update(decision, this.#admitted(), { nowMs, previous })
+    const { act } = decision
+    if (act.tag === 'fetch') {
+      // The app fetches on `turn`, so treat the release as already staged.
+      this.#staged = act.release
+      this.#scheduleReconcile(0)
+    }
+    const actMs = act.tag === 'undo' ? act.atMs : (decision.untilMs ?? nowMs + maxIntervalMs)
+    const untilMs = Math.min(actMs, eras.untilMs ?? Infinity)
+    this.#scheduleReconcile(Math.min(maxIntervalMs, Math.max(debounceMs, untilMs - nowMs)))
+    return { input, decision, published }
+  }
+
+  #warnOfMissingReporters(isLacking: boolean): void {
+    if (isLacking && !this.#lacksReporters) {
+      this.#io.log('subscribe.no-reporters', { text: noReportersText })
+      if (this.#options.log === undefined) {
+        process.emitWarning(noReportersText, { code: 'UPSWELL_NO_REPORTERS' })
+      }
+    }
+    this.#lacksReporters = isLacking
+  }
+
+  #input(nowMs: number, eras: EraFacts): DecideInput {
+    const { identity, memory, authority, pool, gossip } = this.#requireOpen()
+    const { trustState } = authority
+    const steadyMs = this.#io.clock.steadyMs()
+    const observed = { peers: gossip.peers(), isInstalled: memory.value.running !== null }
+    const state = {
+      identity,
+      trustState,
+      pool,
+      gossip,
+      persisted: memory.value,
+      staged: this.#staged,
+      eras,
+      platform: this.#platform,
+      channel: this.#channel,
+      sources: this.#sources.observe(observed.peers.length),
+      highest: authority.height(this.#channel),
+      trustSettled: this.#firstInstall.leftMs(trustState, observed, steadyMs) === 0
+    }
+    return buildSubscriptionInput(state, { nowMs, steadyMs })
+  }
+}
+
+export interface SubscriptionNodeDeps {
+  readonly platform: string
+  readonly events: EventStream
+  readonly driver?: SubscriptionDriver
+}
+
+/** A caller that times the node's decisions itself. */
+interface SubscriptionDriver {
+  /** Whether fetched releases are prepared for seeding. */
+  readonly seeds: boolean
+  /** The driver should call `reconcile` soon. */
+  onDecisionDue(): void
+  prepareInput(input: DecideInput): DecideInput
+}
+
+export interface Reconciled {
+  readonly input: DecideInput
+  readonly decision: Decision
+  readonly published: Promise<number>
+}

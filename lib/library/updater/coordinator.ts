@@ -1,0 +1,201 @@
+import { setTimeout as delay } from 'node:timers/promises'
+import { errorMessage } from '../../core/base/errors.ts'
+import { SerialQueue } from '../../core/base/queue.ts'
+import { MINUTE, SECOND } from '../../core/base/units.ts'
+import { tryLockFile, type FileLock } from '../../host/system/file-lock.ts'
+import type { ReleaseInfo } from '../subscribe/subscribe-types.ts'
+import type { SessionDeps } from './dependencies.ts'
+import type { Session } from './session.ts'
+import { offline, statusFile, statusFormat } from './shared-status.ts'
+import type { UpdaterState } from './state.ts'
+import type { CheckResult, UpdateOptions } from './types.ts'
+
+const defaultTimeoutMs = 10 * SECOND
+/** Delay before background work is retried after an error. */
+const retryMs = MINUTE
+const pollMs = 100
+
+/**
+ * Lets one instance of the app be online at a time, since all share one identity. The others read
+ * its results, and take over when it ends.
+ */
+export class Coordinator {
+  readonly #deps: SessionDeps
+  readonly #closed = new AbortController()
+  /** Serializes going online and offline. */
+  readonly #queue = new SerialQueue()
+  readonly #calls = new Set<Promise<unknown>>()
+  #online: { readonly session: Session; readonly lock: FileLock } | null = null
+  /** Resolves to the error message, or null. */
+  #download: Promise<string | null> | null = null
+  #connectAtMs = 0
+  #downloadAtMs = 0
+
+  constructor(deps: SessionDeps) {
+    this.#deps = deps
+  }
+
+  async check(options: UpdateOptions): Promise<CheckResult> {
+    return await this.#call(() => this.#check(options))
+  }
+
+  async update(options: UpdateOptions): Promise<CheckResult> {
+    return await this.#call(async () => {
+      const first = await this.#check(options)
+      return await this.#withDeadline(options.downloadMs ?? Infinity, async (signal) => {
+        let result = first
+        while (result.status === 'available' && !(await this.#isInstalled(result.release))) {
+          if (signal.aborted) return { ...result, reason: 'the download has not finished' }
+          if (this.#online === null) {
+            await delay(pollMs)
+            result = await this.#check(options)
+          } else if (this.#download !== null) await delay(pollMs)
+          else {
+            const problem = await this.#startDownload(this.#online.session, result.release, signal)
+            if (problem !== null) return { ...result, reason: problem }
+            return (await this.#isInstalled(result.release)) ? result : await this.#check(options)
+          }
+        }
+        return result
+      })
+    })
+  }
+
+  /** One step of background work. A download continues after it returns. */
+  async poll(state: UpdaterState): Promise<void> {
+    if (performance.now() < this.#connectAtMs) return
+    try {
+      await this.#call(async () => {
+        const session = await this.#connect()
+        if (session === null) return
+        const result = await this.#withDeadline(MINUTE, (signal) => session.poll(state, signal))
+        if (result.status !== 'available' || (await this.#isInstalled(result.release))) return
+        if (this.#download !== null || performance.now() < this.#downloadAtMs) return
+        void this.#startDownload(session, result.release, this.#closed.signal)
+      })
+    } catch (error) {
+      this.#connectAtMs = performance.now() + retryMs
+      throw error
+    }
+  }
+
+  async close(): Promise<void> {
+    this.#closed.abort()
+    await Promise.allSettled(this.#calls)
+    await this.#download
+    await this.#disconnect()
+  }
+
+  /** Without background work, the last call to end goes offline. */
+  async #call<T>(task: () => Promise<T>): Promise<T> {
+    const call = task()
+    this.#calls.add(call)
+    try {
+      return await call
+    } finally {
+      this.#calls.delete(call)
+      if (this.#deps.options.background === false && this.#calls.size === 0)
+        await this.#disconnect()
+    }
+  }
+
+  async #check({ timeoutMs }: UpdateOptions): Promise<CheckResult> {
+    const { store, options } = this.#deps
+    const limitMs = timeoutMs ?? options.timeoutMs ?? defaultTimeoutMs
+    return await this.#withDeadline(limitMs, async (signal) => {
+      while (!signal.aborted) {
+        const session = await this.#connect()
+        if (session !== null) return await session.check(signal)
+        const shared = await store.locked(() => store.readFile(statusFile, statusFormat))
+        if (shared !== null && shared.status !== 'offline') return shared
+        await delay(pollMs)
+      }
+      return offline
+    })
+  }
+
+  async #startDownload(
+    session: Session,
+    release: ReleaseInfo,
+    signal: AbortSignal
+  ): Promise<string | null> {
+    const run = async (): Promise<string | null> => {
+      try {
+        await session.download(release, signal)
+        return null
+      } catch (error) {
+        if (signal.aborted) return 'the download has not finished'
+        this.#downloadAtMs = performance.now() + retryMs
+        this.#deps.emit({ tag: 'error', error: toError(error) })
+        return `the download failed: ${errorMessage(error)}`
+      } finally {
+        this.#download = null
+      }
+    }
+    this.#download = run()
+    return await this.#download
+  }
+
+  async #isInstalled({ id }: ReleaseInfo): Promise<boolean> {
+    const { store } = this.#deps
+    const { current, staged } = await store.locked(() => store.read())
+    return current?.id === id || staged?.id === id
+  }
+
+  /** Null if another instance is online. */
+  async #connect(): Promise<Session | null> {
+    const { store } = this.#deps
+    return await this.#queue.run(async () => {
+      if (this.#closed.signal.aborted) return null
+      if (this.#online !== null) return this.#online.session
+      const lock = await store.locked(async () => {
+        if (await store.isHeld('network')) return null
+        await store.disk.remove(store.path(statusFile))
+        return await tryLockFile(store.path('locks', 'network'))
+      })
+      if (lock === null) return null
+      try {
+        // The network stack is slow to load, and most starts do not wait for it.
+        const { Session } = await import('./session.ts')
+        const session = await Session.open(this.#deps)
+        this.#online = { session, lock }
+        return session
+      } catch (error) {
+        lock.close()
+        throw error
+      }
+    })
+  }
+
+  async #disconnect(): Promise<void> {
+    await this.#queue.run(async () => {
+      const online = this.#online
+      this.#online = null
+      try {
+        await online?.session.close()
+      } finally {
+        online?.lock.close()
+      }
+    })
+  }
+
+  /** The signal aborts after `limitMs` or at `close`. */
+  async #withDeadline<T>(limitMs: number, task: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    const controller = new AbortController()
+    const abort = (): void => controller.abort()
+    const timer = setTimeout(abort, Math.min(limitMs, 0x7fff_ffff))
+    const closed = this.#closed.signal
+    if (closed.aborted) abort()
+    closed.addEventListener('abort', abort)
+    try {
+      return await task(controller.signal)
+    } finally {
+      clearTimeout(timer)
+      closed.removeEventListener('abort', abort)
+    }
+  }
+}
+
+export function toError(error: unknown): Error {
+  return error instanceof Error ? error : new Error(errorMessage(error))
+}

@@ -1,0 +1,12 @@
+/** The public API of `upswell/updater`. */
+export { isOtaError, OtaError } from '../../core/base/errors.ts'
+export { check, openUpdater } from './open.ts'
+export type {
+  CheckOptions,
+  CheckResult,
+  UpdateOptions,
+  Updater,
+  UpdaterEvent,
+  UpdaterOptions,
+  Version
+} from './types.ts'

@@ -1,0 +1,178 @@
+import { randomUUID } from 'node:crypto'
+import { basename, dirname, join, resolve } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
+import { fromText, toText } from '../../core/base/bytes.ts'
+import { OtaError } from '../../core/base/errors.ts'
+import type { Disk, Log } from '../../core/base/ports.ts'
+import { SerialQueue } from '../../core/base/queue.ts'
+import { SECOND } from '../../core/base/units.ts'
+import { tryLockFile, type FileLock } from '../../host/system/file-lock.ts'
+import { isBusyError } from '../../host/system/windows-disk.ts'
+import * as json from '../../core/records/json-format.ts'
+import { emptyState, stateFormat, withoutMissing, type UpdaterState } from './state.ts'
+
+const lockTimeoutMs = 30 * SECOND
+/** The second file is a copy, used if the first is damaged. */
+const stateFiles = ['state.json', 'state.backup.json'] as const
+/** Matches a version's folder, staging folder or lock file. */
+const versionEntry = /^\.?([a-z0-9]{52})(?:\.|$)/
+
+/**
+ * The updater's folder. Replacing `state.json` is the only step that switches versions, so a kill
+ * leaves either the old or the new one. File locks show what live processes are using.
+ */
+export class VersionStore {
+  readonly disk: Disk
+  readonly log: Log
+  readonly #folder: string
+  readonly #network: string
+  readonly #queue = new SerialQueue()
+
+  constructor(disk: Disk, log: Log, folder: string, network: string) {
+    this.disk = disk
+    this.log = log
+    this.#folder = resolve(folder)
+    this.#network = network
+  }
+
+  /** Throws `WRONG_NETWORK` if the folder belongs to another network. */
+  async open(): Promise<void> {
+    await this.disk.makeFolder(this.path('versions'), 0o777)
+    await this.disk.makeFolder(this.path('locks'), 0o700)
+    const { network } = await this.locked(() => this.read())
+    if (network === this.#network) return
+    throw new OtaError('WRONG_NETWORK', `"${this.#folder}" belongs to network ${network}`, {
+      hint: 'give each app its own folder'
+    })
+  }
+
+  path(...names: readonly string[]): string {
+    return join(this.#folder, ...names)
+  }
+
+  /** Runs `task` exclusively among all instances. Not reentrant. */
+  async locked<T>(task: () => Promise<T>): Promise<T> {
+    return await this.#queue.run(async () => {
+      const lock = await this.#waitForLock('state', false)
+      try {
+        return await task()
+      } finally {
+        lock.close()
+      }
+    })
+  }
+
+  /** Changes the state atomically and returns the result. */
+  async change(
+    transition: (state: UpdaterState) => UpdaterState | Promise<UpdaterState>
+  ): Promise<UpdaterState> {
+    return await this.locked(async () => {
+      const before = await this.read()
+      const after = await transition(before)
+      await this.write(before, after)
+      return after
+    })
+  }
+
+  /** Call within `locked`. */
+  async read(): Promise<UpdaterState> {
+    for (const name of stateFiles) {
+      const state = await this.readFile(name, stateFormat)
+      if (state !== null) return withoutMissing(state, await this.disk.list(this.path('versions')))
+    }
+    return emptyState(this.#network)
+  }
+
+  /** Call within `locked`. */
+  async write(before: UpdaterState, after: UpdaterState): Promise<void> {
+    const differs = (state: UpdaterState): boolean =>
+      json.stringify(stateFormat, state) !== json.stringify(stateFormat, after)
+    // The copy goes first, so that an error means that nothing has changed.
+    if (differs({ ...before, starts: after.starts })) {
+      await this.writeFile(stateFiles[1], stateFormat, after)
+    }
+    if (differs(before)) await this.writeFile(stateFiles[0], stateFormat, after)
+  }
+
+  /** Null if the file is missing or damaged. Throws `JOURNAL_NEWER` for a later format. */
+  async readFile<T>(name: string, format: json.Format<T>): Promise<T | null> {
+    const file = this.path(name)
+    const bytes = await this.disk.read(file)
+    if (bytes === null) return null
+    const text = toText(bytes)
+    return json.parseOr(format, text, (problem) => {
+      json.rejectNewer(text, file)
+      this.log('updater.file-damaged', { file, problem })
+      return null
+    })
+  }
+
+  async writeFile<T>(name: string, format: json.Format<T>, value: T): Promise<void> {
+    await this.disk.writeDurable(this.path(name), fromText(json.stringify(format, value)))
+  }
+
+  /** Takes a shared lock; one named after a version protects its folder. Call within `locked`. */
+  async hold(name: string): Promise<FileLock> {
+    return await this.#waitForLock(name, true)
+  }
+
+  /** Call within `locked`. */
+  async isHeld(name: string): Promise<boolean> {
+    const lock = await tryLockFile(this.path('locks', name))
+    lock?.close()
+    return lock === null
+  }
+
+  /** Removes the versions and partial downloads that neither the state nor a process needs. */
+  async cleanUp(): Promise<void> {
+    const lock = await tryLockFile(this.path('locks', 'cleanup'))
+    if (lock === null) return
+    try {
+      await this.locked(() => this.#discardUnused())
+      await this.#unlessInUse(this.disk.remove(this.path('versions', '.trash')))
+    } finally {
+      lock.close()
+    }
+  }
+
+  /** Only renames, so that the lock is held briefly and no version is ever half removed. */
+  async #discardUnused(): Promise<void> {
+    const { current, previous, staged } = await this.read()
+    const link = this.path('current')
+    const linked =
+      (await this.disk.stat(link))?.type === 'link' ? await this.disk.readLink(link) : ''
+    const kept = [current?.id, previous?.id, staged?.id, basename(linked)]
+    for (const folder of ['versions', 'locks']) {
+      // In reverse, because testing for use creates the version's lock file.
+      for (const name of (await this.disk.list(this.path(folder))).toReversed()) {
+        const id = versionEntry.exec(name)?.[1]
+        if (id === undefined || kept.includes(name) || (await this.isHeld(id))) continue
+        const target = this.path('versions', '.trash', randomUUID())
+        await this.disk.makeFolder(dirname(target))
+        await this.#unlessInUse(this.disk.rename(this.path(folder, name), target))
+      }
+    }
+  }
+
+  /** Windows neither moves nor removes what a program has open. The next cleanup tries again. */
+  async #unlessInUse(operation: Promise<void>): Promise<void> {
+    try {
+      await operation
+    } catch (error) {
+      if (this.disk.isWindows !== true || !isBusyError(error)) throw error
+    }
+  }
+
+  async #waitForLock(name: string, shared: boolean): Promise<FileLock> {
+    const path = this.path('locks', name)
+    const untilMs = performance.now() + lockTimeoutMs
+    for (;;) {
+      const lock = await tryLockFile(path, { shared })
+      if (lock !== null) return lock
+      if (performance.now() > untilMs) {
+        throw new OtaError('LOCKED', `another instance has held "${path}" for 30 seconds`)
+      }
+      await delay(10)
+    }
+  }
+}

@@ -1,0 +1,393 @@
+import { equal, toHex, type Bytes } from '../../../core/base/bytes.ts'
+import { isOtaError, OtaError } from '../../../core/base/errors.ts'
+import type { Clock, Disk, Log } from '../../../core/base/ports.ts'
+import { SECOND } from '../../../core/base/units.ts'
+import { copyTree } from '../../../core/artifact/copy-tree.ts'
+import {
+  rankRoutes,
+  type DownloadRoute,
+  type ChainStep
+} from '../../../core/artifact/download-routes.ts'
+import type { PatchIndexItem } from '../../../core/artifact/patch/core-index.ts'
+import type { TreeWorker } from '../../../core/artifact/tree-worker.ts'
+import type { LocalTree } from '../../../core/artifact/unpack-patch.ts'
+import type { Artifact, CoreRef } from '../../../core/records/authority/release.ts'
+import { downloadBudget, overBudgetError } from './budget.ts'
+import type { CoreDownload } from './core-download.ts'
+import { PatchIndexLoader } from './patch-index-loader.ts'
+import { openRoute, type PatchLocation } from './patch-reader.ts'
+import type { ProgressTracker } from './progress.ts'
+import { storedBytes, remainingBytes } from './byte-accounting.ts'
+
+export interface TreeRequest {
+  readonly artifact: Artifact
+  readonly into: string
+  readonly bases: readonly LocalTree[]
+  readonly reuse: readonly string[]
+  readonly others: readonly Artifact[]
+  readonly lgwinMax: number
+  readonly signal: AbortSignal | undefined
+}
+
+/** Route failures for one tree. Kept across attempts so that a bad route is not retried. */
+export interface RouteFailures {
+  /** Routes that produced invalid data. */
+  readonly invalidRoutes: Set<string>
+  /** Cost of the largest failed route other than chunks. */
+  lostBytes: number
+}
+
+export interface TreeDownloaderDeps {
+  readonly clock: Clock
+  readonly disk: Disk
+  readonly log: Log
+  readonly work: TreeWorker
+  readonly progress: ProgressTracker
+  readonly failures: RouteFailures
+  /** Opens a core for this download. Repeated calls return the same object. */
+  readonly open: (ref: CoreRef) => Promise<CoreDownload>
+  /** Whether the first `blocks` blocks of a core are stored. */
+  readonly isStored: (ref: CoreRef, blocks: number) => Promise<boolean>
+  /** True without any connection, when switching routes would not help. */
+  readonly isAlone: () => boolean
+}
+
+/** After these errors the next route is tried. Other errors end the download. */
+const invalidDataCodes = [
+  'PATCH_FAILED',
+  'BAD_TREE',
+  'HASH_MISMATCH',
+  'LENGTH_EXCEEDED',
+  'UNSUPPORTED'
+] as const
+const unavailableCodes = ['NO_PEERS', 'TIMEOUT'] as const
+/** A connected peer that has the tree sends its first block within this time. */
+const firstBlockMs = 2 * SECOND
+
+/** Thrown when chunks turn out to cost more than the next route. */
+class CostExceeded extends Error {}
+/** Thrown during chunks when a patch core that no peer served starts to arrive after all. */
+class SourceReturned extends Error {}
+
+/**
+ * Downloads one tree by trying its routes in order of cost. Chunks are always among them. Every
+ * route verifies the result against the signed digest.
+ */
+export class TreeDownloader {
+  readonly #deps: TreeDownloaderDeps
+  readonly #request: TreeRequest
+  readonly #indices: PatchIndexLoader
+  /** Routes that no peer currently serves. */
+  readonly #unavailable = new Set<string>()
+  /** The patch core last waited for, and how many of its blocks had arrived when that ended. */
+  #missed: { readonly download: CoreDownload; readonly received: number } | null = null
+  #hasReturned = false
+
+  constructor(deps: TreeDownloaderDeps, request: TreeRequest) {
+    this.#deps = deps
+    this.#request = request
+    this.#indices = new PatchIndexLoader(deps, request)
+  }
+
+  /** Builds the tree and returns the route used. Throws the last route's error, or `HELD`. */
+  async download(): Promise<DownloadRoute['tag'] | 'copy'> {
+    const local = await this.#buildLocally()
+    if (local !== null) return local
+    try {
+      return await this.#tryRoutes()
+    } catch (error) {
+      if (!(error instanceof SourceReturned)) throw error
+      // Only once, so that a peer cannot delay the download by sending single blocks.
+      this.#hasReturned = true
+      await (await this.#deps.open(this.#request.artifact.tree)).request([], 0)
+      return await this.#tryRoutes()
+    }
+  }
+
+  async #tryRoutes(): Promise<DownloadRoute['tag']> {
+    const items = await this.#loadIndex()
+    const routes = this.#rank(items, await this.#indices.loadChainSteps(items))
+    let lastError: unknown = null
+    let remaining = this.#withoutFailed(await this.#ordered(routes, items))
+    for (let route = remaining.shift(); route !== undefined; route = remaining.shift()) {
+      const maxCost = this.#isCostUnknown(route, items)
+        ? (remaining[0]?.cost ?? Infinity)
+        : Infinity
+      if (!(await this.#fitsBudget(route, items, maxCost))) {
+        lastError = overBudgetError(this.#budget(items), await this.#storedBytes(items))
+        continue
+      }
+      try {
+        await this.#runRoute(route, remaining.length === 0, maxCost)
+        return route.tag
+      } catch (error) {
+        this.#request.signal?.throwIfAborted()
+        if (error instanceof CostExceeded) remaining.push(route)
+        else if (!this.#canFallBack(route, error)) throw error
+        else {
+          lastError = error
+          await this.#recordFailure(route, error)
+          // Try at most one patch or chain.
+          if (usesPatch(route)) remaining = remaining.filter((other) => !usesPatch(other))
+        }
+      }
+    }
+    throw lastError
+  }
+
+  /** Builds the tree from what this machine has, without asking a peer. Null if that is too little. */
+  async #buildLocally(): Promise<DownloadRoute['tag'] | 'copy' | null> {
+    const { open, isStored } = this.#deps
+    const { artifact, signal } = this.#request
+    const isWhole = await isStored(artifact.tree, artifact.tree.blocks)
+    if (!isWhole && (await this.#tryCopy())) return 'copy'
+    const items = await this.#indices.loadStored(artifact)
+    const steps = isWhole ? [] : await this.#indices.loadChainSteps(items, 'stored')
+    for (const route of this.#withoutFailed(this.#rank(items, steps))) {
+      const isLocal =
+        route.tag === 'chunks' ? isWhole : (await remainingBytes(open, artifact, route)) === 0
+      if (!isLocal) continue
+      try {
+        await this.#runRoute(route, true, Infinity)
+        return route.tag
+      } catch (error) {
+        signal?.throwIfAborted()
+        if (!this.#canFallBack(route, error)) throw error
+        if (route.tag === 'chunks') break
+        await this.#recordFailure(route, error)
+        if (usesPatch(route) && !isWhole) break
+      }
+    }
+    return null
+  }
+
+  /** A rollback or a repeated release has the files of an installed one. */
+  async #tryCopy(): Promise<boolean> {
+    const { artifact, bases, into } = this.#request
+    const same = bases.find(({ treeDigest }) => equal(treeDigest, artifact.treeDigest))
+    if (same === undefined) return false
+    try {
+      await copyTree(this.#deps.disk, same.folder, { artifact, into })
+      return true
+    } catch (error) {
+      if (!isOtaError(error) || error.code === 'NO_SPACE') throw error
+      this.#deps.log('way-failed', { route: 'copy', code: error.code, message: error.message })
+      return false
+    }
+  }
+
+  #rank(items: readonly PatchIndexItem[], others: readonly ChainStep[]): readonly DownloadRoute[] {
+    const { artifact, bases, lgwinMax } = this.#request
+    const local = bases.map(({ treeDigest }) => treeDigest)
+    return rankRoutes({ artifact, items, local, others, lgwinMax })
+  }
+
+  /**
+   * A missing index may only mean that the publisher is away, so that no route would work yet. The
+   * index is then requested again as soon as some peer has the tree.
+   */
+  async #loadIndex(): Promise<readonly PatchIndexItem[]> {
+    const { clock, open, progress } = this.#deps
+    const { artifact } = this.#request
+    const items = await this.#indices.load(artifact)
+    if (items !== null) return items
+    if (artifact.patch !== null)
+      this.#missed = { download: await open(artifact.patch), received: 0 }
+    const tree = await open(artifact.tree)
+    progress.setRoute('index', tree)
+    const sinceMs = clock.steadyMs()
+    await tree.waitForBlock(0)
+    if (clock.steadyMs() - sinceMs < firstBlockMs) return []
+    const late = await this.#indices.load(artifact)
+    if (late !== null) this.#missed = null
+    return late ?? []
+  }
+
+  /** Prefers chunks to solid if an unlisted local tree may have most. The head tells cheaply. */
+  async #ordered(
+    routes: readonly DownloadRoute[],
+    items: readonly PatchIndexItem[]
+  ): Promise<DownloadRoute[]> {
+    const [first, ...rest] = routes
+    const chunks = routes.find(({ tag }) => tag === 'chunks')
+    if (first?.tag !== 'solid' || chunks === undefined) return [...routes]
+    if (!this.#isCostUnknown(chunks, items)) return [...routes]
+    return [chunks, first, ...rest.filter((route) => route !== chunks)]
+  }
+
+  #isCostUnknown(route: DownloadRoute, items: readonly PatchIndexItem[]): boolean {
+    const { bases, reuse } = this.#request
+    if (route.tag !== 'chunks' || bases.length + reuse.length === 0) return false
+    const isKnown = (digest: Bytes): boolean =>
+      items.some((item) => item.kind !== 'solid' && equal(item.from, digest))
+    return !bases.some(({ treeDigest }) => isKnown(treeDigest))
+  }
+
+  #withoutFailed(routes: readonly DownloadRoute[]): DownloadRoute[] {
+    const { invalidRoutes } = this.#deps.failures
+    const hadPatch = routes.some((route) => usesPatch(route) && invalidRoutes.has(routeKey(route)))
+    const usable = routes.filter(
+      (route) => !invalidRoutes.has(routeKey(route)) && !(hadPatch && usesPatch(route))
+    )
+    // Chunks can fail because a local file changed, so they remain the last resort.
+    return usable.length > 0 ? usable : routes.filter(({ tag }) => tag === 'chunks')
+  }
+
+  #canFallBack(route: DownloadRoute, error: unknown): boolean {
+    if (invalidDataCodes.some((code) => isOtaError(error, code))) return true
+    // Only a chain needs extra space, for its intermediate trees.
+    if (isOtaError(error, 'NO_SPACE')) return route.tag === 'chain'
+    return unavailableCodes.some((code) => isOtaError(error, code)) && !this.#deps.isAlone()
+  }
+
+  async #recordFailure(route: DownloadRoute, error: unknown): Promise<void> {
+    if (!isOtaError(error)) return
+    const { failures, log } = this.#deps
+    const isInvalid = invalidDataCodes.some((code) => isOtaError(error, code))
+    if (isInvalid) failures.invalidRoutes.add(routeKey(route))
+    else this.#unavailable.add(routeKey(route))
+    if (route.tag !== 'chunks') failures.lostBytes = Math.max(failures.lostBytes, route.cost)
+    const core = toHex(this.#request.artifact.tree.key)
+    const facts = { core, route: route.tag, code: error.code, message: error.message }
+    log(isInvalid && route.tag !== 'chunks' ? 'PATCH_FAILED' : 'way-failed', facts)
+  }
+
+  /** Whether the stored bytes plus the rest of this route fit the download budget. */
+  async #fitsBudget(
+    route: DownloadRoute,
+    items: readonly PatchIndexItem[],
+    costMax: number
+  ): Promise<boolean> {
+    const { open, log } = this.#deps
+    const { artifact } = this.#request
+    const stored = await this.#storedBytes(items)
+    const bytesLeft = Math.min(costMax, await remainingBytes(open, artifact, route))
+    const limit = this.#budget(items)
+    if (bytesLeft === 0 || stored + bytesLeft <= limit) return true
+    log('fetch-budget', { route: route.tag, stored, toCome: bytesLeft, limit })
+    return false
+  }
+
+  async #storedBytes(items: readonly PatchIndexItem[]): Promise<number> {
+    return await storedBytes(this.#deps.open, this.#request.artifact, items)
+  }
+
+  #budget(items: readonly PatchIndexItem[]): number {
+    const { artifact, lgwinMax } = this.#request
+    const { invalidRoutes, lostBytes } = this.#deps.failures
+    const solid = items.find((item) => item.kind === 'solid' && item.place.lgwin <= lgwinMax)
+    // If the solid stream failed, the budget must allow for chunks instead.
+    const isUsable = !this.#unavailable.has('solid') && !invalidRoutes.has('solid')
+    const solidBytes = solid?.kind === 'solid' && isUsable ? solid.place.bytes : null
+    return downloadBudget({ treeBytes: artifact.tree.bytes, solidBytes, lostBytes })
+  }
+
+  async #runRoute(route: DownloadRoute, isLast: boolean, maxCost: number): Promise<void> {
+    const { artifact, into, bases } = this.#request
+    if (route.tag === 'chunks') await this.#fetchChunks(isLast, maxCost)
+    else if (route.tag === 'solid') {
+      await this.#applyPatch(artifact, {
+        place: route.place,
+        from: null,
+        into,
+        isLast,
+        tag: 'solid'
+      })
+    } else {
+      const from = bases.find(({ treeDigest }) => equal(treeDigest, route.from))
+      if (from === undefined) throw new OtaError('PATCH_FAILED', 'the base of the patch is gone')
+      if (route.tag === 'chain') await this.#applyChain(route.steps, from)
+      else {
+        await this.#applyPatch(artifact, { place: route.place, from, into, isLast, tag: 'patch' })
+      }
+    }
+  }
+
+  async #applyPatch(artifact: Artifact, step: PatchStep): Promise<void> {
+    const { work, open, progress } = this.#deps
+    if (artifact.patch === null) throw new OtaError('PATCH_FAILED', 'there is no patch core')
+    const download = await open(artifact.patch)
+    download.isLastRoute = step.isLast
+    progress.setRoute(step.tag, download)
+    const patch = await openRoute(download, step.place)
+    progress.report()
+    const { from, into } = step
+    try {
+      await work.unpackPatch({ artifact, patch, from, into, signal: this.#request.signal })
+    } catch (error) {
+      if (unavailableCodes.some((code) => isOtaError(error, code)))
+        this.#missed = { download, received: download.received }
+      throw error
+    }
+  }
+
+  /** Builds and verifies each intermediate tree next to `into`, and removes them afterwards. */
+  async #applyChain(steps: readonly ChainStep[], from: LocalTree): Promise<void> {
+    const { disk } = this.#deps
+    const { into } = this.#request
+    const scratch = `${into}.steps`
+    await disk.remove(scratch)
+    try {
+      let base = from
+      for (const [i, { artifact, items }] of steps.entries()) {
+        const item = items.find(
+          (other) => other.kind === 'patch' && equal(other.from, base.treeDigest)
+        )
+        if (item?.kind !== 'patch') {
+          throw new OtaError('PATCH_FAILED', 'a step of the chain has no patch')
+        }
+        const folder = i === steps.length - 1 ? into : `${scratch}/${i}`
+        const step = { place: item.place, from: base, into: folder, isLast: false }
+        await this.#applyPatch(artifact, { ...step, tag: 'chain' })
+        if (i > 0) await disk.remove(base.folder)
+        base = { folder, treeDigest: artifact.treeDigest }
+      }
+    } finally {
+      await disk.remove(scratch)
+    }
+  }
+
+  async #fetchChunks(isLast: boolean, maxCost: number): Promise<void> {
+    const { work, open, progress } = this.#deps
+    const { artifact, into, bases, reuse, signal } = this.#request
+    const { tree } = artifact
+    const download = await open(tree)
+    download.isLastRoute = isLast
+    progress.setRoute('chunks', download)
+    const average = tree.bytes / tree.blocks
+    await work.unpackTree({
+      artifact,
+      readBlock: async (index) => {
+        const block = await download.block(index)
+        const missed = this.#hasReturned ? null : this.#missed
+        if (missed !== null && missed.download.received > missed.received)
+          throw new SourceReturned()
+        return block
+      },
+      onNeed: async (needed) => {
+        if (needed.length * average > maxCost) throw new CostExceeded('the next route is cheaper')
+        await download.request(needed, average)
+        progress.report()
+      },
+      into,
+      reuse: [...bases.map(({ folder }) => folder), ...reuse],
+      signal
+    })
+  }
+}
+
+interface PatchStep {
+  readonly tag: 'patch' | 'chain' | 'solid'
+  readonly place: PatchLocation
+  readonly from: LocalTree | null
+  readonly into: string
+  readonly isLast: boolean
+}
+
+function usesPatch({ tag }: DownloadRoute): boolean {
+  return tag === 'patch' || tag === 'chain'
+}
+
+function routeKey(route: DownloadRoute): string {
+  return usesPatch(route) && 'from' in route ? `${route.tag} ${toHex(route.from)}` : route.tag
+}

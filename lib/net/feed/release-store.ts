@@ -1,0 +1,393 @@
+import { assert } from '../../core/base/assert.ts'
+import { errorMessage, OtaError } from '../../core/base/errors.ts'
+import { MIB, SECOND } from '../../core/base/units.ts'
+import type { Bytes } from '../../core/base/bytes.ts'
+import { noop } from '../../core/base/noop.ts'
+import type { Clock, Random, Log } from '../../core/base/ports.ts'
+import { inBackground, Resource } from '../../core/base/resource.ts'
+import type { Pack } from '../../core/artifact/pack.ts'
+import type { PatchPack } from '../../core/artifact/patch/pack-patches.ts'
+import type { Artifact, CoreRef } from '../../core/records/authority/release.ts'
+import type { KeyPair } from '../../core/trust/keys.ts'
+import { isStoreFull, StoreFault, translateStoreError } from './store-errors.ts'
+import type { BlockListener, FeedView } from './signer-feeds/feed-set.ts'
+import { StoreSession, type StoreOptions, type StoreSessionDeps } from './store-session.ts'
+import type { OwnFeed } from './signer-feeds/own-feed.ts'
+import type { FeedAlarm } from './signer-feeds/feed-reader.ts'
+import { redirectHypercoreLogs } from './hypercore-log-redirect.ts'
+import type { FetchCoreOptions } from './download/active-downloads.ts'
+import type { FetchTreeOptions, RebuildResult, StaticCores } from './static-cores.ts'
+import type { BlockUser } from './stored-blocks.ts'
+import { isHostFault, isStoreCorrupt } from './store-corruption.ts'
+import { cryptBlocks, type CoreCipher } from '../../core/trust/private/core-cipher.ts'
+
+const diskCheckIntervalMs = 30 * SECOND
+/** Below this much free space a write may have failed, after which the storage rejects all. */
+const fullBytes = 4 * MIB
+/** Free space required before the store is reopened. */
+const reopenFreeBytes = 32 * MIB
+
+/** Both close the storage and open it again. `recreate` deletes its files in between. */
+type Recovery = 'reopen' | 'recreate'
+
+type AlarmListener = (alarm: FeedAlarm) => void
+
+/** What replication needs to know about the peer on a stream. */
+interface StreamPeer {
+  /** The peer runs an old release and is served after the others. */
+  readonly isBehind: boolean
+  /** This stream is the peer's data connection. Defaults to false. */
+  readonly isData?: boolean
+  /** Returns the peer's data connection, or null. Starts one if possible. */
+  readonly data?: () => object | null
+}
+
+/** Unwraps a connection to its Noise stream, by which hypercore identifies it. */
+function unwrapNoise(stream: object): object {
+  const { noiseStream } = stream as { readonly noiseStream?: object }
+  return noiseStream ?? stream
+}
+
+interface ClosingStream {
+  once(event: 'close' | 'error', fn: (error?: unknown) => void): unknown
+}
+
+/** Null if the error is not the store's, or nothing is left to try. */
+function nextRecovery(error: unknown, tried: Recovery | null): Recovery | null {
+  if (tried === 'recreate') return null
+  if (isStoreCorrupt(error)) return 'recreate'
+  if (!(error instanceof StoreFault)) return null
+  if (tried === null) return 'reopen'
+  return isHostFault(error) ? null : 'recreate'
+}
+
+/**
+ * The facade over hypercore: signer feeds carry statements, and static cores carry release files.
+ * It opens no connections; the owner of the swarm passes each one to `replicate`.
+ */
+export class ReleaseStore extends Resource {
+  readonly #clock: Clock
+  readonly #random: Random
+  readonly #log: Log
+  readonly #options: StoreOptions
+  readonly #streams = new Set<object>()
+  readonly #peers = new WeakMap<object, StreamPeer>()
+  readonly #blockListeners = new Map<BlockListener, () => void>()
+  readonly #alarmListeners = new Map<AlarmListener, () => void>()
+  #session: StoreSession | null = null
+  #feedKeys: readonly Bytes[] = []
+  /** A write failed, or may have failed, because the disk was full. */
+  #wasFull = false
+  /** The session has been stopped, and its replacement is not open yet. */
+  #isDown = false
+  #reopening: Promise<void> | null = null
+  #cancelDiskCheck: () => void = () => undefined
+
+  constructor(clock: Clock, random: Random, log: Log, options: StoreOptions) {
+    super()
+    this.#clock = clock
+    this.#random = random
+    this.#log = log
+    this.#options = options
+  }
+
+  /**
+   * Throws `LOCKED` if another process has the store open, `STORE_MOVED` for a copied store that is
+   * not a cache, `NO_SPACE` or `INTERNAL`.
+   */
+  protected override async start(): Promise<void> {
+    const { disk, folder } = this.#options
+    const restore = redirectHypercoreLogs(this.#log)
+    this.own({ close: restore })
+    await disk.makeFolder(`${folder}/feeds`)
+    this.#session = await StoreSession.open(this.#sessionDeps(), this.#options)
+    this.own({
+      close: async () => {
+        this.#cancelDiskCheck()
+        await this.#reopening?.catch(inBackground)
+        await this.#session?.close()
+      }
+    })
+    if (this.#isCache) this.#scheduleDiskCheck()
+  }
+
+  get #isCache(): boolean {
+    return this.#options.cache === true && this.#options.corestore === undefined
+  }
+
+  #sessionDeps(): StoreSessionDeps {
+    return {
+      clock: this.#clock,
+      random: this.#random,
+      log: this.#log,
+      streams: () => [...this.#streams].filter((stream) => !this.#isData(stream)),
+      dataOf: (stream) => this.#peers.get(unwrapNoise(stream))?.data?.() ?? null,
+      isLast: (stream) => this.#peers.get(stream)?.isBehind === true,
+      onServeError: (error) => {
+        if (!this.#resetIfCorrupt(error)) this.#log('store-error', { text: errorMessage(error) })
+      }
+    }
+  }
+
+  #isData(stream: object): boolean {
+    return this.#peers.get(unwrapNoise(stream))?.isData === true
+  }
+
+  #scheduleDiskCheck(): void {
+    if (this.closing !== null) return
+    this.#cancelDiskCheck = this.#clock.after(diskCheckIntervalMs, () => {
+      this.#checkDisk()
+        .catch(inBackground)
+        .finally(() => this.#scheduleDiskCheck())
+        .catch(inBackground)
+    })
+  }
+
+  async #checkDisk(): Promise<void> {
+    const free = await this.#options.disk.freeBytes(this.#options.folder)
+    if (free < fullBytes && !this.#wasFull) {
+      this.#wasFull = true
+      this.#log('NO_SPACE', { folder: this.#options.folder, free })
+    }
+    if ((this.#wasFull || this.#isDown) && free >= reopenFreeBytes) await this.#recover('reopen')
+  }
+
+  /** After a failed write, for one, the storage rejects all others until it is reopened. */
+  async #recover(recovery: Recovery): Promise<void> {
+    this.#reopening ??= this.#reopen(recovery).finally(() => {
+      this.#reopening = null
+    })
+    await this.#reopening
+  }
+
+  async #reopen(recovery: Recovery): Promise<void> {
+    if (this.closing !== null) return
+    const previous = this.#requireSession()
+    this.#isDown = true
+    await previous.trees.stop(
+      this.#wasFull
+        ? new OtaError('NO_SPACE', 'the disk was full; reopening the store')
+        : new OtaError('INCOMPLETE', 'the store failed; reopening it')
+    )
+    // Closing may fail to flush. The lost data can be fetched from peers.
+    await previous.close().catch(noop)
+    if (recovery === 'recreate') await this.#options.disk.remove(`${this.#options.folder}/cores`)
+    this.#session = await StoreSession.open(this.#sessionDeps(), this.#options)
+    const { feedSet } = this.#session
+    this.#isDown = false
+    this.#wasFull = false
+    for (const fn of this.#blockListeners.keys()) {
+      this.#blockListeners.set(fn, feedSet.onBlock(fn))
+    }
+    for (const fn of this.#alarmListeners.keys()) {
+      this.#alarmListeners.set(fn, feedSet.onAlarm(fn))
+    }
+    for (const stream of this.#streams) this.#session.replicate(stream, this.#isData(stream))
+    await feedSet.openFeeds(this.#feedKeys)
+    this.#log('store-opened-anew', { folder: this.#options.folder })
+  }
+
+  /** Damage inside a table shows only when it is read. Returns whether the cache is recreated. */
+  #resetIfCorrupt(cause: unknown): boolean {
+    if (!this.#isCache || !isStoreCorrupt(cause)) return false
+    this.#startRecovery('recreate', cause)
+    return true
+  }
+
+  #startRecovery(recovery: Recovery, cause: unknown): void {
+    if (this.#reopening !== null) return
+    this.#log(recovery === 'recreate' ? 'store-reset' : 'store-error', {
+      text: errorMessage(cause)
+    })
+    this.#recover(recovery).catch(inBackground)
+  }
+
+  /**
+   * Runs `action` after any pending recovery, and records a full disk. If a cache fails, the action
+   * is repeated after reopening it, and then after recreating it.
+   */
+  async #withTrees<T>(
+    action: (trees: StaticCores) => Promise<T>,
+    tried: Recovery | null = null
+  ): Promise<T> {
+    if (this.#wasFull && this.#options.cache === true) await this.#checkDisk()
+    if (this.#isDown) await this.#recover('reopen')
+    await this.#reopening
+    const session = this.#requireSession()
+    try {
+      return await action(session.trees)
+    } catch (error) {
+      if (this.closing !== null) throw translateStoreError(error, 'the store is closing')
+      if (isStoreFull(error)) this.#wasFull = true
+      // A failed write can look like damage until the store is reopened.
+      if (this.#wasFull || !this.#isCache) throw error
+      // The recovery from another action's failure has interrupted this one.
+      if (this.#isDown || session !== this.#session) return await this.#withTrees(action, tried)
+      const recovery = nextRecovery(error, tried)
+      if (recovery === null) throw error
+      this.#startRecovery(recovery, error)
+      return await this.#withTrees(action, recovery)
+    }
+  }
+
+  /**
+   * Replicates over a connection until it closes. Idempotent per stream. `peer.isBehind` is read on
+   * each request to set its priority.
+   */
+  replicate(stream: object, peer?: StreamPeer): void {
+    if (this.#streams.has(stream) || this.closing !== null) return
+    if (peer !== undefined) this.#peers.set(unwrapNoise(stream), peer)
+    const session = this.#requireSession()
+    this.#streams.add(stream)
+    // Every swarm connection is a duplex with this event.
+    const closing = stream as ClosingStream
+    closing.once('close', () => this.#streams.delete(stream))
+    closing.once('error', (error) => void this.#resetIfCorrupt(error))
+    if (!this.#isDown) session.replicate(stream, this.#isData(stream))
+  }
+
+  /**
+   * Replaces the set of feeds being read. Throws `OVER_LIMIT` for more than four. Forked or junk
+   * feeds stay closed and raise an alarm after each start.
+   */
+  async openFeeds(keys: readonly Bytes[]): Promise<void> {
+    await this.#reopening
+    try {
+      await this.#requireSession().feedSet.openFeeds(keys)
+    } catch (error) {
+      if (!this.#resetIfCorrupt(error)) throw error
+    }
+    this.#feedKeys = keys
+  }
+
+  /** Subscribes to the blocks of all feeds. Each feed is replayed in order at every start. */
+  onBlock(listener: BlockListener): () => void {
+    this.#blockListeners.set(listener, this.#requireSession().feedSet.onBlock(listener))
+    return () => {
+      this.#blockListeners.get(listener)?.()
+      this.#blockListeners.delete(listener)
+    }
+  }
+
+  onAlarm(listener: AlarmListener): () => void {
+    this.#alarmListeners.set(listener, this.#requireSession().feedSet.onAlarm(listener))
+    return () => {
+      this.#alarmListeners.get(listener)?.()
+      this.#alarmListeners.delete(listener)
+    }
+  }
+
+  feeds(): readonly FeedView[] {
+    return this.#requireSession().feedSet.feeds()
+  }
+
+  /** Checks for truncated feeds now. This also runs every 30 seconds. */
+  checkForForks(): void {
+    this.#requireSession().feedSet.checkForForks()
+  }
+
+  /** The JSON proof stored for a denylisted feed, or null. */
+  async proofAgainst(feed: Bytes): Promise<string | null> {
+    return await this.#requireSession().feedSet.proofAgainst(feed)
+  }
+
+  /** Opens the feed that this key pair writes. Repeated calls return the same object. */
+  async ownFeed(pair: KeyPair): Promise<OwnFeed> {
+    return await this.#requireSession().feedSet.ownFeed(pair)
+  }
+
+  /** Stores the tree core of a packed folder for seeding. */
+  async buildTreeCore(pack: Pick<Pack, 'core' | 'blocks'>): Promise<void> {
+    await this.#withTrees(async (trees) => await trees.build(pack))
+  }
+
+  /** Stores a patch core for seeding. */
+  async buildPatchCore(pack: Pick<PatchPack, 'core' | 'blocks'>): Promise<void> {
+    await this.#withTrees(async (trees) => await trees.build(pack))
+  }
+
+  /**
+   * Downloads a tree into `into`, trying the cheapest route first: a patch, a chain of patches,
+   * chunks or the solid stream. No peer is asked if local data suffices.
+   * Received blocks are kept after an error. Throws `NO_PEERS`,
+   * `TIMEOUT`, `HELD` if the download budget is exhausted, `NO_KEY`, the errors of `unpackTree`, or
+   * the abort reason.
+   */
+  async fetchTree(artifact: Artifact, options: FetchTreeOptions): Promise<void> {
+    await this.#withTrees(async (trees) => await trees.fetch(artifact, options))
+  }
+
+  /**
+   * Downloads and announces a whole core without unpacking it, for seeders. Throws `NO_PEERS`,
+   * `TIMEOUT`, `NO_SPACE` or the abort reason. Received blocks are kept.
+   */
+  async fetchCore(core: CoreRef, options: FetchCoreOptions = {}): Promise<void> {
+    await this.#withTrees(async (trees) => await trees.fetchCore(core, options))
+  }
+
+  /**
+   * Rebuilds the complete tree core from installed files for seeding (S109). Returns `differs` if
+   * the local encoder produces different bytes, and `sparse` if the seeding policy or quota
+   * excludes the core; both leave the store unchanged. Throws `HASH_MISMATCH` if the folder is not
+   * the signed tree. Its encoded `manifest` saves reading the files twice.
+   */
+  async rebuild(
+    artifact: Artifact,
+    folder: string,
+    manifest: Bytes | null = null
+  ): Promise<RebuildResult> {
+    return await this.#withTrees(async (trees) => await trees.rebuild(artifact, folder, manifest))
+  }
+
+  async hasWhole(core: CoreRef): Promise<boolean> {
+    return await this.#withTrees(async (trees) => await trees.isComplete(core))
+  }
+
+  /**
+   * Number of connected peers with a complete copy of a core or feed. The first call starts
+   * watching and returns 0.
+   */
+  holders(core: Pick<CoreRef, 'key' | 'blocks'>): number {
+    return this.#reopening === null && !this.#isDown
+      ? this.#requireSession().trees.holders(core)
+      : 0
+  }
+
+  /**
+   * Returns when a peer offers a complete copy, at most once for each connection. It also returns
+   * when the local copy is replaced or deleted, or `signal` aborts.
+   */
+  async waitForHolder(core: CoreRef, signal: AbortSignal): Promise<void> {
+    await this.#withTrees(async (trees) => await trees.waitForHolder(core, signal))
+  }
+
+  /** Yields the stored blocks of a core in order. Throws `INCOMPLETE` if one is missing. */
+  blocks(core: CoreRef): AsyncIterable<Bytes> {
+    return this.#requireSession().trees.blocks(core)
+  }
+
+  /** Null for a public core. Throws `NO_KEY` if it is private and cannot be read here. */
+  async cipherOf(core: CoreRef): Promise<CoreCipher | null> {
+    return (await this.#options.cipherOf?.(core)) ?? null
+  }
+
+  /** Like `blocks`, but decrypts a private core. */
+  async *plainBlocks(core: CoreRef): AsyncGenerator<Bytes> {
+    yield* cryptBlocks(await this.cipherOf(core), this.blocks(core))
+  }
+
+  /** Like `blocks`, with random access during `use`. */
+  async withBlocks<T>(core: CoreRef, use: BlockUser<T>): Promise<T> {
+    return await this.#requireSession().trees.withBlocks(core, use)
+  }
+
+  /** Deletes a tree or patch core. The space may not be reclaimed until the next release. */
+  async drop(core: CoreRef): Promise<void> {
+    await this.#withTrees(async (trees) => await trees.drop(core))
+  }
+
+  #requireSession(): StoreSession {
+    assert(this.#session !== null, 'the store is open')
+    return this.#session
+  }
+}

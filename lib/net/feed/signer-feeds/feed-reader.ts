@@ -1,0 +1,218 @@
+import type Hypercore from 'hypercore'
+import type Corestore from 'corestore'
+import { copy, type Bytes } from '../../../core/base/bytes.ts'
+import { feedBlockBytesMax, feedJunkBlocksMax } from '../../../core/base/limits.ts'
+import type { Code } from '../../../core/base/error-codes.ts'
+import type { Clock } from '../../../core/base/ports.ts'
+import { inBackground } from '../../../core/base/resource.ts'
+import { noop } from '../../../core/base/noop.ts'
+import { translateStoreError } from '../store-errors.ts'
+
+export interface FeedAlarm {
+  readonly code: Extract<Code, 'FEED_FORK' | 'FEED_JUNK' | 'FEED_DEAD'>
+  readonly feed: Bytes
+  /** Human-readable description. `FeedSet` prefixes it with the feed's name. */
+  readonly text: string
+}
+
+type FatalAlarm = FeedAlarm & { readonly code: 'FEED_FORK' | 'FEED_JUNK' }
+
+export interface FeedReaderEvents {
+  /** Returns whether the block was useful. Too many useless blocks end the feed (S27). */
+  block(feed: Bytes, index: number, bytes: Bytes): Promise<boolean>
+  /** The feed was rejected permanently. `proof` should be stored. */
+  ended(alarm: FatalAlarm, proof: unknown): Promise<void>
+  /** Called on each poll. `hasResponded` is true if the feed is available from peers. */
+  polled(feed: Bytes, hasResponded: boolean): Promise<void>
+}
+
+export interface FeedReaderOptions {
+  readonly key: Bytes
+  /** Time after which an unavailable block is skipped (S30). Also the fork check interval. */
+  readonly withinMs: number
+}
+
+type State = 'reading' | 'forked' | 'junk' | 'closed'
+
+/**
+ * Reads one feed sequentially from its first block. Stops at a fork, an oversized block or 4,096
+ * useless blocks in a row; blocks already delivered remain valid. Forks are never followed, because
+ * hypercore would silently rewrite the local copy (S26).
+ */
+export class FeedReader {
+  readonly key: Bytes
+  readonly #clock: Clock
+  readonly #store: Corestore
+  readonly #events: FeedReaderEvents
+  readonly #timeoutMs: number
+  #core: Hypercore
+  #state: State = 'reading'
+  #nextIndex = 0
+  #useless = 0
+  #pumping: Promise<void> | null = null
+  #needsDrain = false
+  #cancelPoll: () => void = noop
+  #hasRead = false
+
+  constructor(clock: Clock, store: Corestore, events: FeedReaderEvents, feed: FeedReaderOptions) {
+    this.key = feed.key
+    this.#timeoutMs = feed.withinMs
+    this.#clock = clock
+    this.#store = store
+    this.#events = events
+    const { key } = feed
+    this.#core = store.get({ key, allowFork: false })
+  }
+
+  get state(): State {
+    return this.#state
+  }
+
+  get length(): number {
+    return this.#core.length
+  }
+
+  get peers(): number {
+    return this.#core.peers.length
+  }
+
+  async open(): Promise<void> {
+    this.#core.on('append', () => this.#pump())
+    this.#core.on('peer-add', () => this.#pump())
+    this.#core.on('conflict', (length, _fork, proof) => {
+      const text = `two signed branches exist at length ${length}`
+      this.#end('forked', { code: 'FEED_FORK', feed: this.key, text }, proof)
+    })
+    await this.#core.ready()
+    this.#poll()
+    this.#pump()
+  }
+
+  async close(): Promise<void> {
+    if (this.#state === 'reading') this.#state = 'closed'
+    this.#cancelPoll()
+    await this.#core.close()
+    await this.#pumping
+  }
+
+  /** Truncation emits no event, so the fork numbers of peers are polled (S26). */
+  #poll(): void {
+    if (this.#state !== 'reading') return
+    this.#cancelPoll = this.#clock.after(this.#timeoutMs, () => this.#poll())
+    this.checkForFork()
+    this.#pump()
+    // An advertised length is not enough: a block must have been readable (S35).
+    const isAdvertised = this.#core.peers.some(({ remoteLength }) => remoteLength > 0)
+    this.#events.polled(this.key, isAdvertised && this.#hasRead).catch(inBackground)
+  }
+
+  /** Ends the feed if a peer advertises a later fork. */
+  checkForFork(): void {
+    const forkedPeer = this.#core.peers.find((peer) => peer.remoteFork > this.#core.fork)
+    if (forkedPeer === undefined || this.#state !== 'reading') return
+    const text = `its owner truncated it and continued as fork ${forkedPeer.remoteFork}`
+    const proof = { remoteFork: forkedPeer.remoteFork, peer: forkedPeer.remotePublicKey }
+    this.#end('forked', { code: 'FEED_FORK', feed: this.key, text }, proof)
+  }
+
+  #pump(): void {
+    this.#needsDrain = true
+    if (this.#pumping !== null || this.#state !== 'reading') return
+    this.#pumping = this.#drain()
+      .catch(inBackground)
+      .finally(() => {
+        this.#pumping = null
+      })
+  }
+
+  async #drain(): Promise<void> {
+    while (this.#needsDrain && this.#state === 'reading') {
+      this.#needsDrain = false
+      while (this.#state === 'reading' && this.#nextIndex < this.#core.length) {
+        const index = this.#nextIndex
+        // Without peers, wait. With peers, a missing block must not hold up later ones.
+        if (this.#core.peers.length === 0 && !(await this.#core.has(index))) return
+        const block = await this.#get(index)
+        if (this.#core.closing !== null) return
+        this.#nextIndex = index + 1
+        await this.#deliver(index, block)
+      }
+    }
+  }
+
+  /**
+   * Returns a block, or null on timeout or if a fork closed the session. A timed-out request stays
+   * open, and its block is delivered if it arrives later (S30).
+   */
+  async #get(index: number): Promise<Bytes | null> {
+    const request = this.#request(index)
+    let cancel = noop
+    const timeout = new Promise<'late'>((resolve) => {
+      cancel = this.#clock.after(this.#timeoutMs, () => resolve('late'))
+    })
+    const result = await Promise.race([request, timeout])
+    cancel()
+    if (result !== 'late') return result
+    request
+      .then(async (block) => {
+        if (block !== null && this.#state === 'reading') await this.#deliver(index, block)
+      })
+      .catch(inBackground)
+    return null
+  }
+
+  async #request(index: number): Promise<Bytes | null> {
+    try {
+      const block = await this.#core.get(index)
+      return block === null ? null : copy(block)
+    } catch (error) {
+      if (this.#core.closing !== null) return null
+      throw translateStoreError(error, 'read feed')
+    }
+  }
+
+  /** Delivers a block to the listener. A missing block counts as useless. */
+  async #deliver(index: number, block: Bytes | null): Promise<void> {
+    if (block !== null && block.byteLength > feedBlockBytesMax) {
+      await this.#core.clear(index, index + 1)
+      const text = `block ${index} has ${block.byteLength} bytes, at most ${feedBlockBytesMax}`
+      this.#end('junk', { code: 'FEED_JUNK', feed: this.key, text }, { index })
+      return
+    }
+    if (block !== null) this.#hasRead = true
+    const useful = block !== null && (await this.#events.block(this.key, index, block))
+    this.#useless = useful ? 0 : this.#useless + 1
+    if (this.#useless < feedJunkBlocksMax) return
+    const text = `${this.#useless} consecutive blocks were unusable`
+    this.#end('junk', { code: 'FEED_JUNK', feed: this.key, text }, { index })
+  }
+
+  #end(state: 'forked' | 'junk', alarm: FatalAlarm, proof: unknown): void {
+    if (this.#state !== 'reading') return
+    this.#state = state
+    this.#cancelPoll()
+    this.#finish(state, alarm, proof).catch(inBackground)
+  }
+
+  async #finish(state: 'forked' | 'junk', alarm: FatalAlarm, proof: unknown): Promise<void> {
+    await this.#core.close()
+    if (state === 'forked') await this.#deliverStored()
+    await this.#events.ended(alarm, proof)
+  }
+
+  /** Delivers the blocks stored before the fork, whose statements remain valid (S26, S29). */
+  async #deliverStored(): Promise<void> {
+    const passiveStore = this.#store.session({ active: false })
+    const core = passiveStore.get({ key: this.key, allowFork: false, active: false })
+    try {
+      await core.ready()
+      for (; this.#nextIndex < core.length; this.#nextIndex += 1) {
+        const block = await core.get(this.#nextIndex, { wait: false })
+        if (block === null || block.byteLength > feedBlockBytesMax) continue
+        await this.#events.block(this.key, this.#nextIndex, copy(block))
+      }
+    } finally {
+      await core.close()
+    }
+  }
+}

@@ -1,0 +1,350 @@
+import pLimit from 'p-limit'
+import { equal, toHex, type Bytes } from '../../core/base/bytes.ts'
+import { errorMessage, OtaError } from '../../core/base/errors.ts'
+import { openCoresMax } from '../../core/base/limits.ts'
+import type { Clock, Random, Disk, Log } from '../../core/base/ports.ts'
+import type { Pack } from '../../core/artifact/pack.ts'
+import type { TreeToPack } from '../../core/artifact/repack.ts'
+import type { LocalTree } from '../../core/artifact/unpack-patch.ts'
+import type { TreeWorker } from '../../core/artifact/tree-worker.ts'
+import { KeyedMutex } from '../../core/base/queue.ts'
+import type { Artifact, CoreRef } from '../../core/records/authority/release.ts'
+import { storedBlocks, withStoredBlocks, type BlockUser } from './stored-blocks.ts'
+import { buildCore, cleanUpInterruptedBuild, type CoreBuilderDeps } from './static-core-builder.ts'
+import type { CoreManager } from './core-manager.ts'
+import { withStoreErrors } from './store-errors.ts'
+import type { CoreDownload } from './download/core-download.ts'
+import {
+  ActiveDownloads,
+  type AttemptOptions,
+  type FetchCoreOptions
+} from './download/active-downloads.ts'
+import type { MirrorSet } from './mirror/mirror-set.ts'
+import { CorePresence } from './core-presence.ts'
+import { ProgressTracker } from './download/progress.ts'
+import { shouldSeedFully, type SeedingPolicy } from './seeding-policy.ts'
+import { checkStoreSpace, DiskSpaceGuard } from './download/disk-space-guard.ts'
+import { TreeDownloader, type RouteFailures } from './download/tree-downloader.ts'
+import { cryptBlock, cryptBlocks, type CipherLookup } from '../../core/trust/private/core-cipher.ts'
+
+export interface FetchTreeOptions extends FetchCoreOptions {
+  /** Destination folder. Must not exist yet, and is removed on error. */
+  readonly into: string
+  /** Local trees that can be patch bases. Their files and chunks are also reused. */
+  readonly bases?: readonly LocalTree[]
+  /** Further local folders whose files and chunks are reused. */
+  readonly reuse?: readonly string[]
+  /** Other releases for this platform, as possible steps in a patch chain. */
+  readonly others?: readonly Artifact[]
+  /** Largest decoder window allowed, in bits. Defaults to the store's setting. */
+  readonly lgwinMax?: number
+}
+
+/** See `ReleaseStore.rebuild`. */
+export type RebuildResult = 'whole' | 'rebuilt' | 'differs' | 'sparse'
+
+interface Seeding {
+  readonly seed: SeedingPolicy
+  readonly ticket: Bytes | null
+  readonly bytesMax: number
+}
+
+export interface StaticCoresDeps {
+  readonly mirrors?: MirrorSet | undefined
+  readonly clock: Clock
+  readonly random: Random
+  readonly log: Log
+  readonly disk: Disk
+  readonly work: TreeWorker
+  readonly lgwinMax: number
+  readonly cipherOf: CipherLookup
+}
+
+/** Builds, downloads, rebuilds and deletes the tree and patch cores of a store. */
+export class StaticCores {
+  readonly #deps: StaticCoresDeps
+  readonly #cores: CoreManager
+  readonly #builderDeps: CoreBuilderDeps
+  readonly #streams: () => readonly object[]
+  readonly #folder: string
+  readonly #seeding: Seeding
+  readonly #presence: CorePresence
+  readonly #downloads: ActiveDownloads
+  /** Failed routes by tree core key. Cleared when the core is dropped. */
+  readonly #failures = new Map<string, RouteFailures>()
+  /** Orders the downloads of a core. Writes do not wait for them, but make them start again. */
+  readonly #downloadMutex = new KeyedMutex()
+  readonly #writeMutex = new KeyedMutex()
+  readonly #limit = pLimit(openCoresMax)
+  /** The next tree probably shares most blocks with it. */
+  #lastRebuilt: Artifact | null = null
+
+  constructor(
+    deps: StaticCoresDeps,
+    cores: CoreManager,
+    options: {
+      folder: string
+      seeding: Seeding
+      journal: string
+      streams: () => readonly object[]
+      dataOf: (stream: object) => object | null
+      stallMs: number
+    }
+  ) {
+    this.#deps = deps
+    this.#cores = cores
+    this.#builderDeps = { cores, random: deps.random, disk: deps.disk, journal: options.journal }
+    this.#folder = options.folder
+    this.#seeding = options.seeding
+    const { streams, dataOf, stallMs } = options
+    const { clock, random, log, mirrors } = deps
+    this.#streams = streams
+    this.#presence = new CorePresence({ clock, cores, streams })
+    const downloadDeps = { clock, random, log, cores, mirrors, streams, dataOf, stallMs }
+    this.#downloads = new ActiveDownloads(downloadDeps)
+  }
+
+  async open(): Promise<void> {
+    await withStoreErrors(
+      'clear a half-built core',
+      async () => await cleanUpInterruptedBuild(this.#builderDeps)
+    )
+  }
+
+  async close(): Promise<void> {
+    await this.#presence.close()
+  }
+
+  /** Fails all downloads with `error` and waits for pending operations. */
+  async stop(error: OtaError): Promise<void> {
+    this.#downloads.stop(error)
+    await this.#downloadMutex.idle()
+    await this.#writeMutex.idle()
+  }
+
+  async isComplete(ref: CoreRef): Promise<boolean> {
+    return await this.#cores.isComplete(ref.key, ref.blocks)
+  }
+
+  async build(pack: Pick<Pack, 'core' | 'blocks'>): Promise<void> {
+    await this.#writeMutex.run(toHex(pack.core.key), async () => await this.#storeComplete(pack))
+  }
+
+  async fetch(artifact: Artifact, options: FetchTreeOptions): Promise<void> {
+    await this.#download(artifact.tree, options, async (attempt) => {
+      await this.#downloadTree(artifact, { ...options, ...attempt })
+    })
+  }
+
+  /** Downloads and announces a whole core. */
+  async fetchCore(ref: CoreRef, options: FetchCoreOptions): Promise<void> {
+    await this.#download(ref, options, async (attempt) => await this.#downloadCore(ref, attempt))
+  }
+
+  /** Runs `task`, and again if a core that it uses is deleted or replaced meanwhile. */
+  async #download(
+    ref: CoreRef,
+    options: FetchCoreOptions,
+    task: (attempt: AttemptOptions) => Promise<void>
+  ): Promise<void> {
+    const run = async (): Promise<void> => {
+      const evicted = new AbortController()
+      const signal = AbortSignal.any([evicted.signal, ...(options.signal ? [options.signal] : [])])
+      try {
+        signal.throwIfAborted()
+        await task({ ...options, signal, onEvicted: () => evicted.abort() })
+      } catch (error) {
+        // The abort reason replaces any error that the abort caused.
+        options.signal?.throwIfAborted()
+        if (!evicted.signal.aborted) throw error
+        await run()
+      }
+    }
+    await this.#downloadMutex.run(toHex(ref.key), async () => await this.#limit(run))
+  }
+
+  async #downloadCore(ref: CoreRef, options: AttemptOptions): Promise<void> {
+    if (await this.isComplete(ref)) return
+    await checkStoreSpace(this.#deps.disk, this.#folder, ref.bytes)
+    const progress = new ProgressTracker(this.#deps.clock, options.onProgress)
+    const opening = this.#downloads.open(ref, progress, options)
+    let route: string | null = null
+    try {
+      const fetch = await opening
+      progress.setRoute('core', fetch)
+      const all = Array.from({ length: ref.blocks }, (_, index) => index)
+      await fetch.request(all, ref.bytes / ref.blocks)
+      for (const index of all) await fetch.waitForBlock(index)
+      route = 'core'
+    } finally {
+      await this.#finishDownload(ref, opening, route)
+    }
+  }
+
+  async rebuild(
+    artifact: Artifact,
+    folder: string,
+    manifest: Bytes | null
+  ): Promise<RebuildResult> {
+    return await this.#writeMutex.run(toHex(artifact.tree.key), async () => {
+      const earlier = this.#lastRebuilt
+      this.#lastRebuilt = artifact
+      if (await this.isComplete(artifact.tree)) return 'whole'
+      if (!(await this.#shouldSeed(artifact.tree))) return 'sparse'
+      const { platform, bytes, entries, treeDigest } = artifact
+      const expected = { treeDigest, manifestBytes: manifest }
+      const run = (more: Pick<TreeToPack, 'earlier'>): Promise<RebuildResult> =>
+        this.#deps.work.packed({ folder, platform, bytes, entries, expected, ...more }, (pack) =>
+          this.#rebuildFromPack(artifact, folder, pack)
+        )
+      if (earlier === null || !(await this.isComplete(earlier.tree))) return await run({})
+      return await this.withBlocks(earlier.tree, async (readStored) => {
+        const readBlock = async (index: number): Promise<Bytes> =>
+          cryptBlock(await this.#deps.cipherOf(earlier.tree), index, await readStored(index))
+        return await run({ earlier: { artifact: earlier, readBlock } })
+      })
+    })
+  }
+
+  async #rebuildFromPack(artifact: Artifact, folder: string, pack: Pack): Promise<RebuildResult> {
+    if (!equal(pack.treeDigest, artifact.treeDigest)) {
+      const message = `cannot rebuild the core: "${folder}" is not the signed tree`
+      throw new OtaError('HASH_MISMATCH', message, { facts: { folder } })
+    }
+    const cipher = await this.#deps.cipherOf(artifact.tree)
+    if (!equal(pack.core.key, (cipher?.plain ?? artifact.tree).key)) {
+      this.#deps.log('REBUILD_DIFFERS', { core: toHex(artifact.tree.key), folder })
+      return 'differs'
+    }
+    await this.#storeComplete({
+      core: artifact.tree,
+      blocks: () => cryptBlocks(cipher, pack.blocks())
+    })
+    return 'rebuilt'
+  }
+
+  /** Yields the stored blocks of a core. Throws `INCOMPLETE` if one is missing. */
+  blocks(ref: CoreRef): AsyncIterable<Bytes> {
+    return storedBlocks(this.#cores, ref)
+  }
+
+  async withBlocks<T>(ref: CoreRef, use: BlockUser<T>): Promise<T> {
+    return await withStoredBlocks(this.#cores, ref, use)
+  }
+
+  /** Number of distinct peers with a complete copy. The first call starts watching. */
+  holders(ref: Pick<CoreRef, 'key' | 'blocks'>): number {
+    return this.#presence.holders(ref)
+  }
+
+  async waitForHolder(ref: CoreRef, signal: AbortSignal): Promise<void> {
+    await this.#presence.waitForHolder(ref, signal)
+  }
+
+  async drop(ref: CoreRef): Promise<void> {
+    await this.#writeMutex.run(toHex(ref.key), async () => {
+      this.#failures.delete(toHex(ref.key))
+      await this.#cores.erase(ref.key)
+    })
+  }
+
+  async #shouldSeed(core: CoreRef): Promise<boolean> {
+    const { seed, ticket, bytesMax } = this.#seeding
+    if (!shouldSeedFully(seed, ticket, core)) return false
+    if (bytesMax === Infinity) return true
+    const stored = await this.#cores.storedBytes()
+    if (stored + core.bytes <= bytesMax) return true
+    this.#deps.log('seed-quota', { core: toHex(core.key), stored, need: core.bytes, bytesMax })
+    return false
+  }
+
+  async #storeComplete(pack: Pick<Pack, 'core' | 'blocks'>): Promise<void> {
+    if (await this.isComplete(pack.core)) return
+    await checkStoreSpace(this.#deps.disk, this.#folder, pack.core.bytes)
+    await buildCore(this.#builderDeps, pack.core, pack.blocks())
+    await this.#announce(pack.core.key)
+  }
+
+  async #downloadTree(
+    artifact: Artifact,
+    options: FetchTreeOptions & AttemptOptions
+  ): Promise<void> {
+    const { clock, disk, log, work, lgwinMax, cipherOf } = this.#deps
+    // Without the key, fail before anything is downloaded.
+    await cipherOf(artifact.tree)
+    const progress = new ProgressTracker(clock, options.onProgress)
+    const sessions = new Map<
+      string,
+      { readonly ref: CoreRef; readonly fetch: Promise<CoreDownload> }
+    >()
+    const open = async (ref: CoreRef): Promise<CoreDownload> => {
+      const name = toHex(ref.key)
+      const cipher = await cipherOf(ref)
+      const entry = sessions.get(name) ?? {
+        ref,
+        fetch: this.#downloads.open(ref, progress, options)
+      }
+      sessions.set(name, entry)
+      const download = await entry.fetch
+      download.cipher = cipher
+      return download
+    }
+    const space = new DiskSpaceGuard(
+      { clock, disk },
+      { artifact, into: options.into, store: this.#folder }
+    )
+    await space.check()
+    const isAlone = (): boolean => this.#streams().length === 0
+    const failures = this.#failuresFor(artifact)
+    const isStored = async (ref: CoreRef, blocks: number): Promise<boolean> =>
+      await this.#cores.isComplete(ref.key, blocks)
+    const downloader = new TreeDownloader(
+      { clock, disk, log, work, progress, failures, open, isStored, isAlone },
+      {
+        artifact,
+        into: options.into,
+        bases: options.bases ?? [],
+        reuse: options.reuse ?? [],
+        others: options.others ?? [],
+        lgwinMax: options.lgwinMax ?? lgwinMax,
+        signal: options.signal
+      }
+    )
+    space.watch((error) => this.#downloads.failRunning(error))
+    let route: string | null = null
+    try {
+      route = await downloader.download()
+      log('fetched', { core: toHex(artifact.tree.key), route, bytes: progress.bytes })
+    } finally {
+      space.close()
+      for (const { ref, fetch } of sessions.values()) await this.#finishDownload(ref, fetch, route)
+    }
+  }
+
+  /** Never throws: the other sessions must be closed too, and the download's result must stand. */
+  async #finishDownload(
+    ref: CoreRef,
+    opening: Promise<CoreDownload>,
+    route: string | null
+  ): Promise<void> {
+    try {
+      await this.#downloads.close(await opening)
+      if (await this.isComplete(ref)) await this.#announce(ref.key)
+      // Unload after a failure: a refused channel is not retried while the core is in memory.
+      else if (route === null) await this.#cores.unload(ref.key)
+    } catch (error) {
+      this.#deps.log('store-error', { text: errorMessage(error) })
+    }
+  }
+
+  #failuresFor({ tree }: Artifact): RouteFailures {
+    const name = toHex(tree.key)
+    const entry = this.#failures.get(name) ?? { invalidRoutes: new Set<string>(), lostBytes: 0 }
+    this.#failures.set(name, entry)
+    return entry
+  }
+
+  async #announce(key: Bytes): Promise<void> {
+    if (this.#seeding.seed !== 'off') await this.#presence.announce(key)
+  }
+}

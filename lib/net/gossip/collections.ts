@@ -1,0 +1,35 @@
+/** Random sampling and size limits for collections. */
+import type { Random } from '../../core/base/ports.ts'
+
+/** Samples up to `count` items without replacement. */
+export function sampleItems<T>(random: Random, items: readonly T[], count: number): T[] {
+  const remaining = [...items]
+  const picked: T[] = []
+  while (picked.length < count && remaining.length > 0) {
+    const [item] = remaining.splice(Math.floor(random.next() * remaining.length), 1)
+    if (item !== undefined) picked.push(item)
+  }
+  return picked
+}
+
+/**
+ * Samples `count` peers, reserving half for members where available. Non-member identities are free
+ * to create and could otherwise absorb most of a broadcast (S37).
+ */
+export function samplePeers<P extends { readonly member: unknown }>(
+  random: Random,
+  peers: readonly P[],
+  count: number
+): P[] {
+  const members = peers.filter(({ member }) => member !== null)
+  const pickedMembers = sampleItems(random, members, Math.ceil(count / 2))
+  const others = peers.filter((peer) => !pickedMembers.includes(peer))
+  return [...pickedMembers, ...sampleItems(random, others, count - pickedMembers.length)]
+}
+
+/** Evicts the oldest key if there are more than `max`. Bounds data supplied by peers. */
+export function evictOldest<K>(map: Map<K, unknown> | Set<K>, max: number): void {
+  if (map.size <= max) return
+  const [oldest] = map.keys()
+  if (oldest !== undefined) map.delete(oldest)
+}

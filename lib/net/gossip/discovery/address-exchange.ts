@@ -1,0 +1,229 @@
+import { equal, type Bytes } from '../../../core/base/bytes.ts'
+import { inBackground } from '../../../core/base/resource.ts'
+import { MINUTE, SECOND } from '../../../core/base/units.ts'
+import { encodeAddresses, type Addresses } from '../../../core/records/frames/addresses.ts'
+import { exchangeMax } from '../../../core/records/frames/connection.ts'
+import { FRAME } from '../../../core/records/frames/frame-numbers.ts'
+import { HELLO_FEATURE } from '../../../core/records/frames/hello.ts'
+import { sampleItems } from '../collections.ts'
+import type { GossipContext } from '../context.ts'
+import type { Peer } from '../peer.ts'
+import { TimerGroup } from '../timer-group.ts'
+import { TokenBucket } from '../token-bucket.ts'
+import { AddressBook, addressName, type AddressEntry } from './address-book.ts'
+import { hostToDial, isIpv4 } from './address-scope.ts'
+import { formatPeer, tryParsePeer, type StaticPeer } from './peer-address.ts'
+import type { PeerCacheStore } from './peer-cache.ts'
+import type { SwarmAdapter } from './swarm.ts'
+
+/** Outbound connections to keep, and the limit up to which urgent addresses are dialled. */
+const targetOutbound = 6
+const maxOutbound = 12
+const maxConcurrentDials = 4
+const dialTimeoutMs = 10 * SECOND
+/** The number of peers that are told of a new one. */
+const introductions = 3
+/** Gives a new peer time to dial first, since two dials at once cost a connection. */
+const introductionDelayMs = SECOND
+/** A connection that ends sooner, such as a refused one, counts as a failed dial. */
+const stableAfterMs = MINUTE
+const saveDelayMs = 200
+
+export interface AddressExchangeOptions {
+  readonly peers: () => readonly Peer[]
+  /** False with a DHT. The node then only passes addresses between peers that have none. */
+  readonly learns: boolean
+  readonly store: PeerCacheStore
+}
+
+type Dialler = Pick<SwarmAdapter, 'key' | 'port' | 'requestKey' | 'dialAddress' | 'forget'>
+
+/**
+ * Connects nodes that have no DHT to each other, so that none depends on its static peers. Peers
+ * pass on the addresses that they see packets come from, which also works for a wildcard host.
+ */
+export class AddressExchange {
+  readonly #context: Pick<GossipContext, 'clock' | 'random'>
+  readonly #swarm: Dialler
+  readonly #options: AddressExchangeOptions
+  readonly #timers: TimerGroup
+  readonly #book = new AddressBook()
+  /** The key being dialled, by address; null while it is being requested. */
+  readonly #dialling = new Map<string, Bytes | null>()
+  readonly #joinedMs = new WeakMap<Peer, number>()
+  readonly #buckets = new WeakMap<Peer, TokenBucket>()
+  #saved: string
+  #isRunning = false
+
+  constructor(
+    context: Pick<GossipContext, 'clock' | 'random'>,
+    swarm: Dialler,
+    options: AddressExchangeOptions
+  ) {
+    this.#context = context
+    this.#swarm = swarm
+    this.#options = options
+    this.#timers = new TimerGroup(context.clock)
+    this.#saved = options.store.saved.join()
+    for (const peer of options.learns ? options.store.saved.map(tryParsePeer) : []) {
+      if (peer !== null && isIpv4(peer.host)) this.#book.confirm(peer)
+    }
+  }
+
+  /** Starts or resumes dialling, with every address due. */
+  start(): void {
+    this.#isRunning = this.#options.learns
+    this.#book.retryAll()
+    this.#dialDue()
+  }
+
+  close(): void {
+    this.#isRunning = false
+    this.#timers.close()
+    for (const key of this.#dialling.values()) if (key !== null) this.#swarm.forget(key)
+    this.#dialling.clear()
+  }
+
+  joined(peer: Peer): void {
+    if (learnsAddresses(peer)) this.#sendAddresses(peer)
+    if (!this.#isShared(peer)) return
+    if (!peer.outbound) this.#timers.after(introductionDelayMs, () => this.#introduce(peer))
+    if (!this.#isRunning) return
+    this.#joinedMs.set(peer, this.#context.clock.steadyMs())
+    this.#book.confirm(addressOf(peer))
+    for (const [name, key] of this.#dialling) {
+      if (key !== null && equal(key, peer.key)) this.#endDial(name)
+    }
+    this.#timers.once('save', saveDelayMs, () => this.#save())
+    this.#dialDue()
+  }
+
+  left(peer: Peer): void {
+    const joinedMs = this.#joinedMs.get(peer)
+    if (joinedMs === undefined) return
+    const nowMs = this.#context.clock.steadyMs()
+    this.#book.fail(peer, nowMs, nowMs - joinedMs >= stableAfterMs)
+    this.#dialDue()
+  }
+
+  /** A refused peer may know nobody else. Older versions ignore the frame. */
+  refusing(peer: Peer): void {
+    this.#sendAddresses(peer)
+  }
+
+  #sendAddresses(to: Peer): void {
+    const others = this.#options.peers().filter((peer) => peer !== to && this.#isShared(peer))
+    const peers = sampleItems(this.#context.random, others, exchangeMax).map(addressOf)
+    if (peers.length > 0) to.send(FRAME.addresses, encodeAddresses({ cannotDial: false, peers }))
+  }
+
+  /** Handles ADDRS. Nothing in it is stored or passed on unless a connection confirms it. */
+  handleAddresses(sender: Peer, { cannotDial, peers }: Addresses): void {
+    if (!this.#isRunning) return
+    const { clock } = this.#context
+    const bucket =
+      this.#buckets.get(sender) ?? new TokenBucket(clock, { burst: 64, perSecond: () => 0.2 })
+    this.#buckets.set(sender, bucket)
+    for (const peer of peers.slice(0, bucket.takeSome(peers.length))) {
+      const host = hostToDial(peer.host, sender.host)
+      if (host === null || equal(peer.key, this.#swarm.key)) continue
+      this.#book.claim({ ...peer, host }, { dueMs: clock.steadyMs(), isUrgent: cannotDial })
+    }
+    this.#dialDue()
+  }
+
+  /** A node with a DHT reveals only peers that take part in the exchange. */
+  #isShared(peer: Peer): boolean {
+    const hasAddress = peer.ready && isIpv4(peer.host) && peer.port !== 0
+    return hasAddress && (this.#options.learns || learnsAddresses(peer))
+  }
+
+  /** Lets existing peers dial a new one, which may be too old or unable to reach them. */
+  #introduce(peer: Peer): void {
+    if (!peer.ready) return
+    const frame = encodeAddresses({ cannotDial: !learnsAddresses(peer), peers: [addressOf(peer)] })
+    const others = this.#options.peers().filter((p) => p !== peer && p.ready && learnsAddresses(p))
+    for (const other of sampleItems(this.#context.random, others, introductions))
+      other.send(FRAME.addresses, frame)
+  }
+
+  /** Dials what is wanted and due, and sets a timer for the rest. */
+  #dialDue(): void {
+    this.#timers.cancel('dial')
+    if (!this.#isRunning) return
+    const { clock, random } = this.#context
+    const nowMs = clock.steadyMs()
+    while (this.#dialling.size < maxConcurrentDials) {
+      const wanted = this.#wanted()
+      const due = wanted.filter(({ dueMs }) => dueMs <= nowMs)
+      const fewestFailures = Math.min(...due.map(({ failures }) => failures))
+      const best = due.filter(({ failures }) => failures === fewestFailures)
+      const [entry] = sampleItems(random, best, 1)
+      if (entry === undefined) {
+        const nextMs = Math.min(...wanted.map(({ dueMs }) => dueMs))
+        if (wanted.length > 0) this.#timers.once('dial', nextMs - nowMs, () => this.#dialDue())
+        return
+      }
+      this.#dial(entry).catch(inBackground)
+    }
+  }
+
+  #wanted(): readonly AddressEntry[] {
+    const peers = this.#options.peers().filter(({ ready }) => ready)
+    const outbound = peers.filter((peer) => peer.outbound).length + this.#dialling.size
+    const busy = new Set([...peers.map(addressName), ...this.#dialling.keys()])
+    return this.#book.entries.filter(
+      (entry) =>
+        outbound < (entry.isUrgent ? maxOutbound : targetOutbound) && !busy.has(addressName(entry))
+    )
+  }
+
+  /** Swarm keys change at every start, so the address is first asked for its current one. */
+  async #dial(entry: AddressEntry): Promise<void> {
+    const name = addressName(entry)
+    this.#dialling.set(name, null)
+    const key = await this.#swarm.requestKey(entry)
+    if (!this.#dialling.has(name)) return
+    if (key === null) return this.#giveUp(entry)
+    const connected = this.#options.peers().find((peer) => equal(peer.key, key))
+    if (equal(key, this.#swarm.key)) this.#book.remove(entry)
+    if (connected !== undefined || equal(key, this.#swarm.key)) return this.#giveUp(entry)
+    this.#dialling.set(name, key)
+    this.#swarm.dialAddress({ host: entry.host, port: entry.port, key })
+    this.#timers.once(`timeout ${name}`, dialTimeoutMs, () => this.#giveUp(entry))
+  }
+
+  #giveUp(entry: AddressEntry): void {
+    this.#endDial(addressName(entry))
+    this.#book.fail(entry, this.#context.clock.steadyMs())
+    this.#dialDue()
+  }
+
+  /** Stops the swarm's own redialling, and leaves an open connection alone. */
+  #endDial(name: string): void {
+    const key = this.#dialling.get(name) ?? null
+    if (key !== null) this.#swarm.forget(key)
+    this.#dialling.delete(name)
+    this.#timers.cancel(`timeout ${name}`)
+  }
+
+  #save(): void {
+    const lines = [`port ${this.#swarm.port()}`, ...this.#book.confirmed.map(formatPeer)]
+    if (lines.join() !== this.#saved) this.#options.store.keep(lines)
+    this.#saved = lines.join()
+  }
+}
+
+/** The port that peers last saw this node at. Binding it again keeps their entries valid. */
+export function savedPort({ saved }: PeerCacheStore): number | null {
+  const port = Number(/^port (\d{1,5})$/.exec(saved[0] ?? '')?.[1])
+  return port >= 1_024 && port <= 65_530 ? port : null
+}
+
+function learnsAddresses({ hello }: Peer): boolean {
+  return ((hello?.features ?? 0) & HELLO_FEATURE.addresses) !== 0
+}
+
+function addressOf({ host, port, key }: Peer): StaticPeer {
+  return { host, port, key }
+}

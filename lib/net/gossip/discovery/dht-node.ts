@@ -1,0 +1,143 @@
+/* oxlint-disable no-underscore-dangle -- names defined by dht-rpc */
+import HyperDHT, { type ConnectOptions, type DhtAddress, type DhtRequest } from 'hyperdht'
+import { copy, equal, toHex, type Bytes } from '../../../core/base/bytes.ts'
+import { proxyAddress } from '../../../core/base/container-addresses.ts'
+import { hash } from '../../../core/trust/hash.ts'
+import type { StaticPeer } from './peer-address.ts'
+
+/** Asks for a node's swarm key. Far above the command numbers that hyperdht uses. */
+const keyCommand = 4_096
+
+/** A DHT node that dials peers at known addresses directly. */
+export class DirectDialDht extends HyperDHT {
+  readonly #addresses = new Map<string, DhtAddress>()
+  #served: { readonly topic: Bytes; readonly key: Bytes } | null = null
+
+  /** Records a peer's address. Host names are resolved on every call, since they may change. */
+  async addAddress({ key, host, port }: StaticPeer): Promise<void> {
+    const isAddress = /^\d+\.\d+\.\d+\.\d+$/.test(host)
+    const resolved = isAddress ? { host } : await this.udx.lookup(host, { family: 4 })
+    this.#addresses.set(toHex(key), { host: resolved.host, port })
+  }
+
+  removeAddress(key: Bytes): void {
+    this.#addresses.delete(toHex(key))
+  }
+
+  /** Tells whoever knows `topic` the swarm key, as a DHT would. */
+  serveKey(topic: Bytes, key: Bytes): void {
+    this.#served = { topic, key }
+  }
+
+  /**
+   * The current swarm key at a peer's address, or null if nothing answers. A node that does not
+   * know the request may still have the key it was last seen with.
+   */
+  async requestKey(topic: Bytes, peer: StaticPeer): Promise<Bytes | null> {
+    // It rejects only on a timeout or once this node is suspended or closed.
+    const [reply] = await Promise.allSettled([
+      this.request({ command: keyCommand, target: topic }, peer)
+    ])
+    if (reply.status === 'rejected') return null
+    const { error, value } = reply.value
+    return error === 0 && value?.byteLength === peer.key.byteLength ? copy(value) : peer.key
+  }
+
+  protected override onrequest(request: DhtRequest): boolean {
+    if (request.command !== keyCommand) return super.onrequest(request)
+    const served = this.#served
+    if (served === null || request.target === null || !equal(request.target, served.topic))
+      return false
+    request.reply(served.key, { token: false, closerNodes: false })
+    return true
+  }
+
+  /**
+   * Tests whether the port is reachable. dht-rpc does so only if a probe returns before its first
+   * query ends, which never happens with one DHT node. Hole punching needs several too.
+   */
+  async detectOpenPort(): Promise<void> {
+    await this.fullyBootstrapped()
+    if (this.destroyed || !(await this._updateNetworkState(true))) return
+    for (const server of this.listening) server.refresh()
+  }
+
+  override connect(key: Uint8Array, options: ConnectOptions = {}): unknown {
+    const address = this.#addresses.get(toHex(key))
+    // Using the peer as its own relay makes it answer the handshake directly.
+    return super.connect(key, address ? { ...options, relayAddresses: [address] } : options)
+  }
+
+  /** Every host with a container has the proxy's address, so a peer would dial itself. */
+  override async validateLocalAddresses(addresses: readonly DhtAddress[]): Promise<DhtAddress[]> {
+    return await super.validateLocalAddresses(addresses.filter(({ host }) => host !== proxyAddress))
+  }
+
+  /** dht-rpc never binds again after a failure. This leaves it suspended, so that it can. */
+  override async resume(): Promise<void> {
+    try {
+      await super.resume()
+    } catch (error) {
+      this.io._binding = Promise.resolve()
+      await this.suspend()
+      throw error
+    }
+  }
+
+  /** After a failed bind dht-rpc leaves its interface watcher open, and the process cannot exit. */
+  override async destroy(options?: { readonly force?: boolean }): Promise<void> {
+    try {
+      await super.destroy(options)
+    } finally {
+      await this.io.networkInterfaces.destroy()
+    }
+  }
+}
+
+/** A DHT node that works as the only one. It relies on internals of the pinned dht-rpc version. */
+export class RendezvousDht extends DirectDialDht {
+  #requestId: Bytes | null = null
+
+  /**
+   * dht-rpc stores no announcements until other DHT nodes have told it its address. If none has,
+   * this uses the local address. The node also queries itself, so that it is announced too.
+   */
+  async becomePersistent(boundHost: string | null): Promise<void> {
+    await this.fullyBootstrapped()
+    const local = this.destroyed ? null : this.localAddress()
+    if (local === null || !this.ephemeral) return
+    const host = boundHost === null || boundHost === '0.0.0.0' ? local.host : boundHost
+    this._natAdd(host, local.port)
+    await this._updateNetworkState()
+    this.bootstrapNodes.push({ host, port: local.port })
+  }
+
+  override get id(): Bytes | null {
+    return this.#requestId ?? super.id
+  }
+
+  /**
+   * Clients ignore a node whose id is not the hash of the address they dialled. With several
+   * interfaces or a forwarded port that address varies, so each reply uses the matching id.
+   */
+  protected override _onrequest(request: DhtRequest, isExternal: boolean): void {
+    if (this.ephemeral) return super._onrequest(request, isExternal)
+    const { table } = this.io
+    const { target } = request
+    const route = target === null ? null : this._router.get(target)
+    const id = (this.#requestId = nodeId(request.to))
+    this.io.table = { id, closest: (key) => table.closest(key) }
+    try {
+      super._onrequest(request, isExternal)
+    } finally {
+      this.io.table = table
+      this.#requestId = null
+      // Unannouncing from itself, once closer nodes exist, would delete the route to its own server.
+      if (target !== null && route?.onpeerhandshake !== undefined) this._router.set(target, route)
+    }
+  }
+}
+
+function nodeId({ host, port }: DhtAddress): Bytes {
+  return hash([Uint8Array.of(...host.split('.').map(Number), port & 0xff, port >> 8)])
+}

@@ -1,0 +1,104 @@
+import type Hyperswarm from 'hyperswarm'
+import type { Connection } from 'hyperswarm'
+import { copy, type Bytes } from '../../../core/base/bytes.ts'
+import { noop } from '../../../core/base/noop.ts'
+import type { StaticPeer } from './peer-address.ts'
+import { discoveryTopic, type TopicSubscription } from './topic-shards.ts'
+import type { SwarmAdapter } from './swarm.ts'
+import { JoinedTopics } from './joined-topics.ts'
+
+/**
+ * Joins the network's topic on a hyperswarm owned by the embedding app. The app uses the same
+ * connections, so only the gossip channel is ever closed, never a connection.
+ */
+export class SharedSwarm implements SwarmAdapter {
+  readonly #swarm: Hyperswarm
+  readonly #onConnection: (stream: Connection) => void
+  readonly #topics: JoinedTopics
+  #subscriptions: readonly TopicSubscription[]
+  #isClosed = false
+
+  /** `swarm` is typed as `object` so that the public types do not depend on hyperswarm. */
+  constructor(network: Bytes, swarm: object, onConnection: (stream: Connection) => void) {
+    this.#subscriptions = [{ topic: discoveryTopic(network), announces: true }]
+    this.#swarm = swarm as Hyperswarm
+    this.#topics = new JoinedTopics(this.#swarm)
+    this.#onConnection = onConnection
+  }
+
+  /** The app's secret key is never used. */
+  readonly pair = null
+
+  /** The swarm key of the app. */
+  get key(): Bytes {
+    return copy(this.#swarm.keyPair.publicKey)
+  }
+
+  async open(onError: (error: unknown) => void): Promise<void> {
+    this.#swarm.on('connection', this.#onConnection)
+    for (const connection of this.#swarm.connections) this.#onConnection(connection)
+    this.#topics.update(this.#subscriptions, onError)
+  }
+
+  refresh(onError: (error: unknown) => void): void {
+    this.#topics.refresh(onError)
+  }
+
+  setTopics(subscriptions: readonly TopicSubscription[], onError: (error: unknown) => void): void {
+    this.#subscriptions = subscriptions
+    if (!this.#isClosed) this.#topics.update(subscriptions, onError)
+  }
+
+  /** Only leaves the topics. Suspending the swarm is up to the app. */
+  async suspend(): Promise<void> {
+    await this.#topics.leave()
+  }
+
+  async resume(): Promise<void> {
+    // If leaving fails, the topic is left when its records expire.
+    if (!this.#isClosed) this.#topics.update(this.#subscriptions, noop)
+  }
+
+  redialStaticPeers(): void {
+    // The app manages its own static peers.
+  }
+
+  /** Rejoins the topics. The key belongs to the app and cannot be rotated. */
+  async renew(onError: (error: unknown) => void): Promise<boolean> {
+    await this.#topics.leave().catch(onError)
+    if (!this.#isClosed) this.#topics.update(this.#subscriptions, onError)
+    return false
+  }
+
+  dial(key: Bytes): void {
+    this.#swarm.joinPeer(key)
+  }
+
+  dialAddress({ key }: StaticPeer): void {
+    this.#swarm.joinPeer(key)
+  }
+
+  /** An app's swarm dials by key alone. */
+  async requestKey(): Promise<null> {
+    return await Promise.resolve(null)
+  }
+
+  port(): number {
+    return 0
+  }
+
+  forget(key: Bytes): void {
+    this.#swarm.leavePeer(key)
+  }
+
+  /** The address is managed by the app. */
+  address(): null {
+    return null
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true
+    this.#swarm.off('connection', this.#onConnection)
+    await this.#topics.leave()
+  }
+}

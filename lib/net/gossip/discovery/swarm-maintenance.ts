@@ -1,0 +1,115 @@
+import type { Bytes } from '../../../core/base/bytes.ts'
+import { HOUR, MINUTE } from '../../../core/base/units.ts'
+import { TimerGroup } from '../timer-group.ts'
+import type { GossipContext } from '../context.ts'
+import { topicsForNode, shardBitsFor } from './topic-shards.ts'
+import type { SwarmAdapter } from './swarm.ts'
+
+/** Interval for rereading the fleet size and rotating to another shard. */
+const reshardIntervalMs = HOUR
+/** Long enough for the first census to arrive after startup. */
+const firstReshardMs = 2 * MINUTE
+const sleepCheckIntervalMs = MINUTE / 2
+/** Interval for considering whether to replace an outbound peer. */
+const rotationIntervalMs = 5 * MINUTE
+const rotationsPerHour = HOUR / rotationIntervalMs
+/** If wall time gains this much on monotonic time, the machine was suspended. */
+const sleepThresholdMs = 2 * MINUTE
+
+export interface SwarmMaintenanceOptions {
+  readonly network: Bytes
+  /** Fleet size from the census, or 0 if unknown. */
+  readonly fleetSize: () => number
+  readonly report: (error: unknown) => void
+  /** May replace one outbound peer. `isDue` is true once an hour. */
+  readonly rotatePeer: (isDue: boolean) => void
+}
+
+/**
+ * Periodic swarm upkeep: adjusts sharding to the fleet size, rotates peers, and reconnects after a
+ * system suspend, which kills connections silently.
+ */
+export class SwarmMaintenance {
+  readonly #context: Pick<GossipContext, 'clock' | 'random' | 'log'>
+  readonly #swarm: Pick<SwarmAdapter, 'key' | 'setTopics' | 'refresh' | 'redialStaticPeers'>
+  readonly #options: SwarmMaintenanceOptions
+  readonly #timers: TimerGroup
+  #bits = 0
+  #turn: number
+  #lastCheck: { readonly wallMs: number; readonly steadyMs: number }
+
+  constructor(
+    context: Pick<GossipContext, 'clock' | 'random' | 'log'>,
+    swarm: Pick<SwarmAdapter, 'key' | 'setTopics' | 'refresh' | 'redialStaticPeers'>,
+    options: SwarmMaintenanceOptions
+  ) {
+    this.#context = context
+    this.#swarm = swarm
+    this.#options = options
+    this.#timers = new TimerGroup(context.clock)
+    this.#turn = Math.floor(context.random.next() * 65_536)
+    this.#lastCheck = this.#now()
+  }
+
+  /** Log2 of the shard count, by this node's estimate. */
+  get shardBits(): number {
+    return this.#bits
+  }
+
+  start(): void {
+    this.#timers.once('reshard', firstReshardMs, () => this.#reshard())
+    this.#timers.once('sleep-check', sleepCheckIntervalMs, () => this.#checkForSleep())
+    this.#scheduleRotation(1)
+  }
+
+  close(): void {
+    this.#timers.close()
+  }
+
+  /** Redials static peers and repeats the topic lookups now. */
+  reconnect(): void {
+    this.#swarm.redialStaticPeers(this.#options.report)
+    this.#swarm.refresh(this.#options.report)
+  }
+
+  #scheduleRotation(count: number): void {
+    this.#timers.once('rotation', rotationIntervalMs, () => {
+      this.#options.rotatePeer(count % rotationsPerHour === 0)
+      this.#scheduleRotation(count + 1)
+    })
+  }
+
+  #reshard(): void {
+    const nodes = this.#options.fleetSize()
+    const previousBits = this.#bits
+    // Ignore an empty census, or after an outage the whole fleet would join a single topic.
+    if (nodes > 0) this.#bits = shardBitsFor(nodes, previousBits)
+    this.#turn += 1
+    if (this.#bits !== previousBits)
+      this.#context.log('gossip-shards', { nodes, shards: 2 ** this.#bits })
+    if (this.#bits > 0 || previousBits > 0) {
+      const sharding = { bits: this.#bits, turn: this.#turn }
+      this.#swarm.setTopics(
+        topicsForNode(this.#options.network, this.#swarm.key, sharding),
+        this.#options.report
+      )
+    }
+    this.#timers.once('reshard', reshardIntervalMs, () => this.#reshard())
+  }
+
+  #checkForSleep(): void {
+    const now = this.#now()
+    const gapMs = now.wallMs - this.#lastCheck.wallMs - (now.steadyMs - this.#lastCheck.steadyMs)
+    this.#lastCheck = now
+    if (gapMs > sleepThresholdMs) {
+      this.#context.log('gossip-awake', { sleptMs: gapMs })
+      this.reconnect()
+    }
+    this.#timers.once('sleep-check', sleepCheckIntervalMs, () => this.#checkForSleep())
+  }
+
+  #now(): { readonly wallMs: number; readonly steadyMs: number } {
+    const { clock } = this.#context
+    return { wallMs: clock.wallMs(), steadyMs: clock.steadyMs() }
+  }
+}

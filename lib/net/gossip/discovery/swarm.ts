@@ -1,0 +1,385 @@
+import Hyperswarm, { type Connection } from 'hyperswarm'
+import { equal, fromText, type Bytes } from '../../../core/base/bytes.ts'
+import { OtaError } from '../../../core/base/errors.ts'
+import { peersOutMax } from '../../../core/base/limits.ts'
+import { noop } from '../../../core/base/noop.ts'
+import type { Clock } from '../../../core/base/ports.ts'
+import { SECOND } from '../../../core/base/units.ts'
+import { keyPairFromSeed, type KeyPair } from '../../../core/trust/keys.ts'
+import { parsePeer, formatPeer, type HostPort, type StaticPeer } from './peer-address.ts'
+import { discoveryTopic, type TopicSubscription } from './topic-shards.ts'
+import { JoinedTopics } from './joined-topics.ts'
+import { fallbackKeepAliveMs, KeepAlive } from './keep-alive.ts'
+import { DirectDialDht, RendezvousDht } from './dht-node.ts'
+import { hash } from '../../../core/trust/hash.ts'
+
+/**
+ * Hyperswarm counts inbound connections against `maxPeers`, up to fourfold with explicit peers, but
+ * enforces it only on outbound dials. It must exceed 4 × 48, or inbound peers could stop this node
+ * from dialling (S86).
+ */
+const maxPeers = 256
+/**
+ * Limit on dials from topic lookups. Four slots are reserved for explicit peers, which hyperswarm
+ * does not count: 32 nodes starting together reached up to 18 connections (test:swarm).
+ */
+const maxLookupConnections = peersOutMax - 4
+/** Redial delays. Static peers repeat the last one indefinitely. */
+const backoffs = [SECOND, 2 * SECOND, 5 * SECOND, 10 * SECOND]
+/** Retry interval for a failed DNS lookup. */
+const dnsRetryMs = 30 * SECOND
+/** Time allowed for unannouncing at shutdown. */
+const unannounceTimeoutMs = 1_500
+
+export interface SwarmOptions {
+  readonly network: Bytes
+  /** A persistent swarm key, or null to generate one at start and on each `renew`. */
+  readonly keyPair: KeyPair | null
+  readonly freshPair: () => KeyPair
+  /** Address to bind, or null for all. With a loopback address no traffic leaves the machine. */
+  readonly host: string | null
+  /** Port to bind, or null for any. */
+  readonly port: number | null
+  readonly peers: readonly StaticPeer[]
+  readonly bootstrap: readonly HostPort[] | 'public' | 'none'
+  readonly rendezvous: boolean
+  readonly relay?: boolean
+  readonly relayThrough?: readonly string[]
+  /** Whether peers find this node by its address, in place of a DHT. */
+  readonly isFoundByAddress: boolean
+  /** Without `port`, the one to try first. */
+  readonly preferredPort: number | null
+}
+
+/** A DHT node and its swarm, for one key pair. */
+interface SwarmInstance {
+  readonly keyPair: KeyPair
+  readonly dht: DirectDialDht
+  readonly swarm: Hyperswarm
+  readonly topics: JoinedTopics
+}
+
+/** The swarm operations that gossip needs, on either its own swarm or an app's. */
+export interface SwarmAdapter {
+  /** The swarm key in use. */
+  readonly key: Bytes
+  /** Null if the key pair belongs to an app. */
+  readonly pair: KeyPair | null
+  open(onError: (error: unknown) => void): Promise<void>
+  refresh(onError: (error: unknown) => void): void
+  /** Replaces the set of joined topics. */
+  setTopics(subscriptions: readonly TopicSubscription[], onError: (error: unknown) => void): void
+  /** Closes all connections and stops dialling and listening until `resume`. */
+  suspend(): Promise<void>
+  resume(): Promise<void>
+  /** Resolves and dials the static peers again. */
+  redialStaticPeers(onError: (error: unknown) => void): void
+  /**
+   * Rejoins the network, with a new key and port unless either is fixed. Returns whether they
+   * changed. `onLeaving` is called before the old swarm is closed.
+   */
+  renew(onError: (error: unknown) => void, onLeaving: () => void): Promise<boolean>
+  dial(key: Bytes): void
+  /** Dials a peer at its last known address, without a DHT lookup. */
+  dialAddress(peer: StaticPeer): void
+  /** Asks an address for its current swarm key. Null if nothing answers. */
+  requestKey(peer: StaticPeer): Promise<Bytes | null>
+  /** Stops redialling a key, unless it belongs to a static peer. */
+  forget(key: Bytes): void
+  /** The bound UDP port, or 0 if it is unknown. */
+  port(): number
+  address(): string | null
+  /** `HOST:PORT#KEY` of the relay that this node runs, if any. */
+  relayAddress?(): string | null
+  /** Null while that is not known yet, and undefined without a DHT. */
+  reachesDht?(): boolean | null | undefined
+  close(): Promise<void>
+}
+
+/** The node's own hyperswarm. Accepts connections and keeps redialling static peers. */
+export class OwnedSwarm implements SwarmAdapter {
+  readonly #clock: Clock
+  readonly #options: SwarmOptions
+  readonly #onConnection: (stream: Connection) => void
+  readonly #relays: readonly StaticPeer[]
+  readonly #keepAlive: KeepAlive
+  #instance: SwarmInstance
+  #subscriptions: readonly TopicSubscription[]
+  #isClosed = false
+  #renewal: Promise<boolean> | null = null
+
+  constructor(clock: Clock, options: SwarmOptions, onConnection: (stream: Connection) => void) {
+    this.#clock = clock
+    this.#options = options
+    this.#onConnection = onConnection
+    this.#relays = (options.relayThrough ?? []).map(parsePeer)
+    this.#subscriptions = [{ topic: discoveryTopic(options.network), announces: true }]
+    this.#instance = this.#createInstance(options.keyPair ?? options.freshPair())
+    this.#keepAlive = new KeepAlive(clock, () => this.#instance.swarm.connections)
+  }
+
+  get key(): Bytes {
+    return this.#instance.keyPair.key
+  }
+
+  get pair(): KeyPair {
+    return this.#instance.keyPair
+  }
+
+  /** Binds and begins to listen and to dial; throws `CONFIG_INVALID` if the port is taken. */
+  async open(onError: (error: unknown) => void): Promise<void> {
+    await this.#open(this.#instance, onError)
+    if (!this.#isClosed) this.#keepAlive.start()
+  }
+
+  /** Repeats the topic lookup. */
+  refresh(onError: (error: unknown) => void): void {
+    this.#instance.topics.refresh(onError)
+    this.#detectOpenPort(this.#instance, onError)
+  }
+
+  #detectOpenPort({ dht }: SwarmInstance, onError: (error: unknown) => void): void {
+    if (Array.isArray(this.#options.bootstrap)) dht.detectOpenPort().catch(onError)
+  }
+
+  setTopics(subscriptions: readonly TopicSubscription[], onError: (error: unknown) => void): void {
+    this.#subscriptions = subscriptions
+    this.#join(this.#instance, onError)
+  }
+
+  async suspend(): Promise<void> {
+    this.#keepAlive.close()
+    await this.#instance.swarm.suspend()
+  }
+
+  async resume(): Promise<void> {
+    await this.#instance.swarm.resume().catch((cause: unknown) => {
+      throw this.#bindError(cause)
+    })
+    if (!this.#isClosed) this.#keepAlive.start()
+  }
+
+  redialStaticPeers(onError: (error: unknown) => void): void {
+    for (const peer of this.#options.peers) this.#dialStaticPeer(this.#instance, peer, onError)
+  }
+
+  /**
+   * An eclipse attack targets a node's key and its DHT position, which derives from address and
+   * port, so both are rotated. A persistent key or fixed port may be configured on other nodes; in
+   * that case the topics are only rejoined.
+   */
+  async renew(onError: (error: unknown) => void, onLeaving: () => void): Promise<boolean> {
+    if (this.#isClosed || this.#renewal !== null) return false
+    this.#renewal = this.#renew(onError, onLeaving)
+    try {
+      return await this.#renewal
+    } catch (error) {
+      onError(error)
+      return false
+    } finally {
+      this.#renewal = null
+    }
+  }
+
+  async #renew(onError: (error: unknown) => void, onLeaving: () => void): Promise<boolean> {
+    const { keyPair, port, freshPair } = this.#options
+    const old = this.#instance
+    if (keyPair !== null || port !== null) {
+      await old.topics.leave()
+      this.#join(old, onError)
+      return false
+    }
+    const fresh = this.#createInstance(freshPair())
+    try {
+      await this.#open(fresh, onError)
+    } catch (error) {
+      await this.#destroy(fresh).catch(noop)
+      throw error
+    }
+    if (this.#isClosed) {
+      await this.#destroy(fresh)
+      return false
+    }
+    this.#instance = fresh
+    onLeaving()
+    await this.#destroy(old)
+    return true
+  }
+
+  /** Dials a key learned from a peer. It stays an explicit peer until `forget`. */
+  dial(key: Bytes): void {
+    this.#instance.swarm.joinPeer(key)
+  }
+
+  dialAddress(peer: StaticPeer): void {
+    // What a peer claims must not replace a configured address.
+    if (this.#isStatic(peer.key)) return
+    const { dht, swarm } = this.#instance
+    // Cached hosts are IP addresses, so there is no DNS lookup that could fail.
+    const dial = (): void => void (this.#isClosed || swarm.destroyed || swarm.joinPeer(peer.key))
+    dht.addAddress(peer).then(dial, noop)
+  }
+
+  async requestKey(peer: StaticPeer): Promise<Bytes | null> {
+    return await this.#instance.dht.requestKey(discoveryTopic(this.#options.network), peer)
+  }
+
+  forget(key: Bytes): void {
+    if (this.#isStatic(key)) return
+    this.#instance.swarm.leavePeer(key)
+    this.#instance.dht.removeAddress(key)
+  }
+
+  #isStatic(key: Bytes): boolean {
+    return [...this.#options.peers, ...this.#relays].some((peer) => equal(peer.key, key))
+  }
+
+  port(): number {
+    return this.#instance.dht.localAddress()?.port ?? 0
+  }
+
+  /** The best known `HOST:PORT#KEY` for this node. Null before `open`. */
+  address(): string | null {
+    const { dht, keyPair } = this.#instance
+    const local = dht.localAddress()
+    if (local === null) return null
+    const host = this.#options.host ?? dht.host ?? local.host
+    return formatPeer({ host, port: local.port, key: keyPair.key })
+  }
+
+  reachesDht(): boolean | null | undefined {
+    const { dht } = this.#instance
+    if (this.#options.bootstrap === 'none') return undefined
+    if (!dht.bootstrapped) return null
+    return dht.online && dht.toArray({ limit: 1 }).length > 0
+  }
+
+  relayAddress(): string | null {
+    const address = this.#options.relay === true ? this.address() : null
+    return address === null
+      ? null
+      : formatPeer({ ...parsePeer(address), key: relayPair(this.pair).key })
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true
+    this.#keepAlive.close()
+    await this.#renewal?.catch(noop)
+    await this.#destroy(this.#instance)
+  }
+
+  #createInstance(keyPair: KeyPair): SwarmInstance {
+    const { host, port, bootstrap, rendezvous, relay = false } = this.#options
+    const { network, isFoundByAddress, preferredPort } = this.#options
+    const relayKeys = this.#relays.map(({ key }) => key)
+    const Dht = rendezvous ? RendezvousDht : DirectDialDht
+    const dht = new Dht({
+      connectionKeepAlive: fallbackKeepAliveMs,
+      ...(bootstrap === 'public' ? {} : { bootstrap: bootstrap === 'none' ? [] : bootstrap }),
+      ...(host === null ? {} : { host }),
+      ...(preferredPort === null ? {} : { port: preferredPort }),
+      ...(port === null ? {} : { port, anyPort: false }),
+      ...(rendezvous ? { ephemeral: false } : {}),
+      // Skips NAT detection and dials from the listening port, so that peers see where to dial.
+      ...(rendezvous || relay || isFoundByAddress || isLoopback(host) ? { firewalled: false } : {})
+    })
+    if (isFoundByAddress) dht.serveKey(discoveryTopic(network), keyPair.key)
+    const swarm = new Hyperswarm({
+      dht,
+      keyPair: { publicKey: keyPair.key, secretKey: keyPair.secret },
+      maxPeers,
+      maxClientConnections: maxLookupConnections,
+      backoffs,
+      // Always offered, because a small DHT has too few nodes to detect a symmetric NAT.
+      ...(relayKeys.length > 0 ? { relayThrough: () => relayKeys } : {})
+    })
+    swarm.on('connection', this.#onConnection)
+    return { keyPair, dht, swarm, topics: new JoinedTopics(swarm) }
+  }
+
+  async #open(instance: SwarmInstance, onError: (error: unknown) => void): Promise<void> {
+    try {
+      await instance.dht.bind()
+    } catch (cause) {
+      throw this.#bindError(cause)
+    }
+    // Not awaited: announcing can be slow, and direct connections already work.
+    instance.swarm.listen().catch(onError)
+    for (const peer of this.#options.peers) this.#dialStaticPeer(instance, peer, onError)
+    this.#join(instance, onError)
+    for (const relay of this.#relays) instance.dht.addAddress(relay).catch(onError)
+    this.#detectOpenPort(instance, onError)
+    this.#startServices(instance, onError).catch(onError)
+  }
+
+  #bindError(cause: unknown): OtaError {
+    const { host, port } = this.#options
+    return new OtaError('CONFIG_INVALID', `cannot listen on ${host ?? '*'}:${port ?? 0} (UDP)`, {
+      hint: 'use an address of this machine, and a port that no other program uses',
+      cause
+    })
+  }
+
+  /** Starts the rendezvous and relay roles, if configured. */
+  async #startServices(
+    { dht, topics, keyPair }: SwarmInstance,
+    onError: (error: unknown) => void
+  ): Promise<void> {
+    if (dht instanceof RendezvousDht) {
+      await dht.becomePersistent(this.#options.host)
+      if (!this.#isClosed) topics.refresh(onError)
+    }
+    if (this.#options.relay !== true) return
+    const { serveRelay } = await import('./relay-server.ts')
+    if (!this.#isClosed) await serveRelay(dht, relayPair(keyPair))
+  }
+
+  #join({ topics }: SwarmInstance, onError: (error: unknown) => void): void {
+    const { bootstrap, rendezvous } = this.#options
+    if (this.#isClosed || (bootstrap === 'none' && !rendezvous)) return
+    topics.update(this.#subscriptions, onError)
+  }
+
+  /** Adds a static peer, retrying until its host name resolves. */
+  #dialStaticPeer(
+    instance: SwarmInstance,
+    peer: StaticPeer,
+    onError: (error: unknown) => void
+  ): void {
+    const isClosed = (): boolean => this.#isClosed || instance.swarm.destroyed
+    if (isClosed()) return
+    instance.dht.addAddress(peer).then(
+      () => {
+        if (!isClosed()) instance.swarm.joinPeer(peer.key)
+      },
+      (error: unknown) => {
+        onError(error)
+        this.#clock.after(dnsRetryMs, () => this.#dialStaticPeer(instance, peer, onError))
+      }
+    )
+  }
+
+  async #destroy({ swarm }: SwarmInstance): Promise<void> {
+    const graceful = swarm.destroy().then(
+      () => true,
+      () => false
+    )
+    const timer = { cancel: noop }
+    const timeout = new Promise<false>((resolve) => {
+      timer.cancel = this.#clock.after(unannounceTimeoutMs, () => resolve(false))
+    })
+    // Unannouncing can hang on dead DHT nodes and must not keep the sockets open.
+    const isDestroyed = await Promise.race([graceful, timeout])
+    timer.cancel()
+    if (!isDestroyed) await swarm.destroy({ force: true })
+  }
+}
+
+/** The relay needs its own key, because hyperswarm allows one connection per peer on the node's. */
+function relayPair({ secret }: KeyPair): KeyPair {
+  return keyPairFromSeed(hash([fromText('upswell/relay/1'), secret]))
+}
+
+function isLoopback(host: string | null): boolean {
+  return host !== null && host.startsWith('127.')
+}

@@ -1,0 +1,315 @@
+import { alloc, equal, fromHex, toHex, type Bytes } from '../../../core/base/bytes.ts'
+import { verifyPerPeerPerSecondMax } from '../../../core/base/limits.ts'
+import { SECOND } from '../../../core/base/units.ts'
+import type { SetView } from '../../../core/evidence/gossip-interface.ts'
+import { FRAME } from '../../../core/records/frames/frame-numbers.ts'
+import { isSameSet, setKey, type SetRef } from '../../../core/records/frames/set-ref.ts'
+import {
+  bucketCount,
+  encodeBuckets,
+  encodeIds,
+  encodeSums,
+  idsMax,
+  sumMax,
+  type Buckets,
+  type Ids,
+  type Sum
+} from '../../../core/records/frames/anti-entropy.ts'
+import { TokenBucket } from '../token-bucket.ts'
+import { TimerGroup } from '../timer-group.ts'
+import { type Peer, storesEvidence } from '../peer.ts'
+import { sampleItems, samplePeers } from '../collections.ts'
+import type { GossipContext } from '../context.ts'
+import type { Broadcast } from './broadcast.ts'
+import {
+  bucketIndex,
+  emptySet,
+  bucketFingerprints,
+  isBucketMarked,
+  markBucket,
+  summarizeSet
+} from './set-fingerprints.ts'
+
+const roundIntervalMs = 30 * SECOND
+const roundJitterMs = 20 * SECOND
+/** Under a short plan, the interval grows by this factor with every round until there is activity. */
+const backoffFactor = 1.5
+const maxSlowdown = 100
+/**
+ * The multiple of the shortest interval that new evidence asks for. Pushes deliver most of it, and a
+ * round repeats what is still in transit.
+ */
+const activeSlowdown = 10
+/** SUM frames sent on connect; more sets come with later rounds. */
+const firstFrames = 8
+/** Time allowed for pushes to arrive after the last frame of a round. */
+const pushGraceMs = 5 * SECOND
+const maxRounds = 64
+/** Short ids per IDS frame. Frames are paced to the peer's signature verification rate. */
+const maxIdsPerFrame = 1_024
+const listEveryMs = (maxIdsPerFrame / verifyPerPeerPerSecondMax) * SECOND
+
+interface State {
+  readonly sums: TokenBucket
+  readonly steps: TokenBucket
+  /** Whether the initial round has started. */
+  hasBegun: boolean
+  /** Index of the first set in the next SUM, when the sets exceed one frame. */
+  offset: number
+  /** When the pending SUM was sent, or null if none is pending. */
+  startedMs: number | null
+  differs: boolean
+}
+
+/** A completed SUM exchange. */
+export interface SyncRound {
+  readonly peer: string
+  readonly startedMs: number
+  /** The time by which the round's pushes should have arrived. */
+  readonly doneMs: number
+  readonly counted: boolean
+}
+
+/**
+ * Reconciles evidence sets with peers in both directions: SUM, BUCKETS, IDS, then the missing
+ * items. Equal sets cost only a SUM and the HEADS that ends every reply.
+ */
+export class AntiEntropy {
+  readonly #context: GossipContext
+  readonly #broadcast: Broadcast
+  readonly #scalesRounds: boolean
+  readonly #states = new Map<Peer, State>()
+  readonly #timers: TimerGroup
+  readonly #rounds: SyncRound[] = []
+  /** The multiple of the plan's shortest interval at which rounds run. */
+  #slowdown = 1
+  #nextRoundMs = 0
+
+  constructor(context: GossipContext, broadcast: Broadcast, scalesRounds = true) {
+    this.#context = context
+    this.#scalesRounds = scalesRounds
+    this.#broadcast = broadcast
+    this.#timers = new TimerGroup(context.clock)
+    this.#schedule()
+  }
+
+  close(): void {
+    this.#timers.close()
+    // Later activity then schedules nothing.
+    this.#nextRoundMs = 0
+    this.#states.clear()
+  }
+
+  /** Completed rounds, oldest first. */
+  get rounds(): readonly SyncRound[] {
+    return this.#rounds
+  }
+
+  /** A decision waits for rounds, so they run at the shortest interval again. */
+  hurry(): void {
+    this.#limitSlowdown(1)
+  }
+
+  /** Evidence is changing, so a lost push must be repaired soon. */
+  noteActivity(): void {
+    this.#limitSlowdown(activeSlowdown)
+  }
+
+  joined(peer: Peer): void {
+    this.noteActivity()
+    const scaledBucket = (burst: number, perTenSeconds: number): TokenBucket =>
+      new TokenBucket(this.#context.clock, {
+        burst,
+        perSecond: () => (perTenSeconds * SECOND) / this.#context.scaled(10 * SECOND)
+      })
+    const sums = scaledBucket(2 * firstFrames, 1)
+    const steps = scaledBucket(4 * firstFrames * sumMax, sumMax)
+    const initial = { hasBegun: false, offset: 0, startedMs: null, differs: false }
+    this.#states.set(peer, { sums, steps, ...initial })
+  }
+
+  left(peer: Peer): void {
+    this.#states.delete(peer)
+  }
+
+  /** Starts a round with every peer, so that an imminent verdict uses all available evidence. */
+  startAll(): void {
+    for (const peer of this.#states.keys()) this.start(peer)
+  }
+
+  /** Starts a round with `count` random peers. */
+  startSome(count: number): void {
+    for (const peer of sampleItems(this.#context.random, [...this.#states.keys()], count))
+      this.start(peer)
+  }
+
+  /** Starts the initial round with a peer, which covers more sets than later ones. Idempotent. */
+  startInitial(peer: Peer): void {
+    const state = this.#states.get(peer)
+    if (state === undefined || state.hasBegun || !peer.ready) return
+    state.hasBegun = true
+    this.start(peer, firstFrames)
+  }
+
+  /** Sends summaries of as many live sets as fit. Later rounds cover the rest. */
+  start(peer: Peer, frames = 1): void {
+    const state = this.#states.get(peer)
+    if (state === undefined) return
+    const views = this.#context.pool
+      .sets()
+      .filter(({ ref }) => storesEvidence(peer, ref.type))
+      .toSorted(byPriority)
+    state.startedMs = this.#context.clock.steadyMs()
+    state.differs = false
+    for (let frame = 0; frame < frames; frame++) {
+      if (state.offset >= views.length) state.offset = 0
+      const part = views.slice(state.offset, state.offset + sumMax)
+      state.offset += sumMax
+      peer.send(FRAME.sums, encodeSums(part.map((view) => summarizeSet(peer, view))))
+      if (state.offset >= views.length) return
+    }
+  }
+
+  /** Reconciles one set that is known to differ, skipping the SUM step. */
+  syncSet(peer: Peer, set: SetRef): void {
+    const local = bucketFingerprints(peer, this.#view(set))
+    peer.send(FRAME.buckets, encodeBuckets({ set, fingerprints: local }))
+  }
+
+  /** Handles SUM. Returns false if the frame was dropped by the rate limit. */
+  handleSums(peer: Peer, sums: readonly Sum[]): boolean {
+    const state = this.#states.get(peer)
+    if (state?.sums.take() !== true) return false
+    const views = new Map(this.#context.pool.sets().map((view) => [setKey(view.ref), view]))
+    for (const remote of sums) {
+      const view = views.get(setKey(remote.set)) ?? emptySet(remote.set)
+      const local = summarizeSet(peer, view)
+      if (local.count === remote.count && equal(local.fingerprint, remote.fingerprint)) continue
+      peer.send(
+        FRAME.buckets,
+        encodeBuckets({ set: remote.set, fingerprints: bucketFingerprints(peer, view) })
+      )
+    }
+    return true
+  }
+
+  /** Handles HEADS, which completes the pending round, if any. */
+  completeRound(peer: Peer): void {
+    const state = this.#states.get(peer)
+    if (state === undefined || state.startedMs === null) return
+    const nowMs = this.#context.clock.steadyMs()
+    const doneMs = state.differs ? nowMs + this.#context.scaled(pushGraceMs) : nowMs
+    const { startedMs } = state
+    state.startedMs = null
+    this.#rounds.push({ peer: toHex(peer.key), startedMs, doneMs, counted: peer.counted })
+    if (this.#rounds.length > maxRounds) this.#rounds.shift()
+  }
+
+  /** Handles BUCKETS by sending our short ids for the buckets that differ. */
+  handleBuckets(peer: Peer, { set, fingerprints: remote }: Buckets): void {
+    const state = this.#states.get(peer)
+    if (state?.steps.take() !== true) return
+    const local = bucketFingerprints(peer, this.#view(set))
+    const differing = remote.flatMap((fingerprint, bucket) =>
+      equal(fingerprint, local[bucket] ?? alloc(8)) ? [] : [bucket]
+    )
+    if (differing.length === 0) return
+    state.differs = true
+    this.noteActivity()
+    this.#sendIds(peer, set, differing)
+  }
+
+  /**
+   * Sends the short ids in these buckets, in paced batches of whole buckets. Pacing matters because
+   * a new node can lack thousands of memberships.
+   */
+  #sendIds(peer: Peer, set: SetRef, buckets: readonly number[]): void {
+    const byBucket = new Map<number, (readonly [Bytes, string, Bytes])[]>()
+    for (const [sid, id] of peer.sids(this.#view(set))) {
+      const bytes = fromHex(sid)
+      const bucket = bucketIndex(bytes)
+      byBucket.set(bucket, [...(byBucket.get(bucket) ?? []), [bytes, sid, id]])
+    }
+    const mask = alloc(bucketCount / 8)
+    const sids: Bytes[] = []
+    let taken = 0
+    for (const bucket of buckets) {
+      const members = byBucket.get(bucket) ?? []
+      if (taken > 0 && sids.length + members.length > maxIdsPerFrame) break
+      taken += 1
+      markBucket(mask, bucket)
+      for (const [bytes, sid, id] of members.slice(0, maxIdsPerFrame)) {
+        this.#broadcast.advertise(peer, sid, id)
+        sids.push(bytes)
+      }
+    }
+    this.#broadcast.grantCredit(peer, idsMax)
+    peer.send(FRAME.ids, encodeIds({ set, mask, sids }))
+    const remaining = buckets.slice(taken)
+    if (remaining.length === 0) return
+    this.#timers.once(`list ${peer.label} ${setKey(set)}`, listEveryMs, () => {
+      if (this.#states.has(peer)) this.#sendIds(peer, set, remaining)
+    })
+  }
+
+  /** Handles IDS: requests the items we lack and sends those the peer lacks. */
+  handleIds(peer: Peer, { set, mask, sids }: Ids): void {
+    const state = this.#states.get(peer)
+    if (state?.steps.take() !== true) return
+    const remote = new Set(sids.map(toHex))
+    this.#broadcast.wantList.addAnnounced(peer, set, [...remote])
+    for (const [sid, id] of peer.sids(this.#view(set))) {
+      if (remote.has(sid) || !isBucketMarked(mask, bucketIndex(fromHex(sid)))) continue
+      const item = this.#context.pool.get(id)
+      if (item !== null) this.#broadcast.send(peer, item)
+    }
+  }
+
+  /** Unknown sets are treated as empty. */
+  #view(set: SetRef): SetView {
+    const view = this.#context.pool.sets().find(({ ref }) => isSameSet(ref, set))
+    return view ?? emptySet(set)
+  }
+
+  #limitSlowdown(max: number): void {
+    this.#slowdown = Math.min(this.#slowdown, max)
+    const latestMs =
+      this.#context.clock.steadyMs() + this.#delayMs(roundIntervalMs + roundJitterMs / 2)
+    if (this.#nextRoundMs <= latestMs) return
+    this.#timers.cancel('sum')
+    this.#schedule()
+  }
+
+  #delayMs(everyMs: number): number {
+    if (!this.#scalesRounds) return everyMs
+    return Math.min(everyMs, this.#slowdown * this.#context.scaled(everyMs))
+  }
+
+  #schedule(): void {
+    const { clock, random } = this.#context
+    const delayMs = this.#delayMs(roundIntervalMs + (random.next() - 0.5) * roundJitterMs)
+    this.#nextRoundMs = clock.steadyMs() + delayMs
+    this.#timers.once('sum', delayMs, () => {
+      this.#slowdown = Math.min(maxSlowdown, this.#slowdown * backoffFactor)
+      const counted = [...this.#states.keys()].filter((peer) => peer.counted)
+      // Half of the rounds go to peers that count towards settling, preferring members.
+      const [peer] =
+        this.#context.random.next() < 0.5 ? samplePeers(this.#context.random, counted, 1) : []
+      if (peer === undefined) this.startSome(1)
+      else this.start(peer)
+      this.#schedule()
+    })
+  }
+}
+
+/** Memberships first (other evidence needs them), then rollout controls, then the newest sets. */
+function byPriority(x: SetView, y: SetView): number {
+  return priority(x.ref) - priority(y.ref) || y.ref.a - x.ref.a || y.ref.b - x.ref.b
+}
+
+function priority({ type }: SetRef): number {
+  if (type === 0) return 0
+  // Verdicts, presence and the records of roles are few and small, and can block a rollout step.
+  if (type >= 35) return 1
+  return type === 32 ? 2 : 3
+}

@@ -1,0 +1,112 @@
+import type { Bytes } from '../../core/base/bytes.ts'
+import { decodeAddresses } from '../../core/records/frames/addresses.ts'
+import { decodeAuthIds, decodeAuthWant, decodeHeads } from '../../core/records/frames/authority.ts'
+import { decodeHave, decodePush, decodeWant } from '../../core/records/frames/evidence.ts'
+import { FRAME, type FrameNumber } from '../../core/records/frames/frame-numbers.ts'
+import { decodeData, decodeExchange } from '../../core/records/frames/connection.ts'
+import { decodeBehind, decodeRuns } from '../../core/records/frames/version-exchange.ts'
+import { decodeBuckets, decodeIds, decodeSums } from '../../core/records/frames/anti-entropy.ts'
+import {
+  statusFrame,
+  statusHaveFrame,
+  statusPollFrame,
+  statusWantFrame
+} from '../../core/records/frames/status.ts'
+import { failureAnswerFrame, failureRequestFrame } from '../../core/records/frames/failures.ts'
+import { signerFrame } from '../../core/records/frames/signer.ts'
+import type { FailureExchange } from './status/failure-exchange.ts'
+import type { NameGossip } from './status/name-gossip.ts'
+import type { StatusGossip } from './status/status-gossip.ts'
+import type { DataConnections } from './data/data-connections.ts'
+import type { AddressExchange } from './discovery/address-exchange.ts'
+import type { PeerExchange } from './discovery/peer-exchange.ts'
+import type { Peer } from './peer.ts'
+import type { StatementSync } from './statements/statement-sync.ts'
+import type { Broadcast } from './evidence/broadcast.ts'
+import type { VersionExchange } from './versions/version-exchange.ts'
+import type { AntiEntropy } from './evidence/anti-entropy.ts'
+
+/** Ignored from peers whose evidence is not accepted. Statements are exchanged with all peers. */
+const evidenceFrames: ReadonlySet<number> = new Set([FRAME.push, FRAME.have, FRAME.sums, FRAME.ids])
+
+export interface FrameHandlers {
+  readonly statements: StatementSync
+  readonly broadcast: Broadcast
+  readonly antiEntropy: AntiEntropy
+  readonly exchange: PeerExchange
+  readonly addresses: AddressExchange
+  readonly versions: VersionExchange
+  readonly data: DataConnections
+  readonly status: StatusGossip
+  readonly names: NameGossip
+  readonly failures: FailureExchange
+}
+
+export interface Frame {
+  readonly number: FrameNumber
+  readonly bytes: Bytes
+}
+
+/** Decodes a frame from a ready peer and passes it to its handler. Throws decoding errors. */
+export function dispatchFrame(handlers: FrameHandlers, peer: Peer, { number, bytes }: Frame): void {
+  const { statements, broadcast, antiEntropy, exchange, versions, data, status } = handlers
+  if (!peer.acceptsEvidence && evidenceFrames.has(number)) return
+  switch (number) {
+    case FRAME.push:
+      return broadcast.handlePush(peer, decodePush(bytes))
+    case FRAME.have:
+      return broadcast.handleHave(peer, decodeHave(bytes))
+    case FRAME.want:
+      return broadcast.handleWant(peer, decodeWant(bytes))
+    case FRAME.sums:
+      if (antiEntropy.handleSums(peer, decodeSums(bytes))) statements.sendHeads(peer)
+      return
+    case FRAME.buckets:
+      return antiEntropy.handleBuckets(peer, decodeBuckets(bytes))
+    case FRAME.ids:
+      return antiEntropy.handleIds(peer, decodeIds(bytes))
+    case FRAME.exchange:
+      return exchange.handleKeys(peer, decodeExchange(bytes))
+    case FRAME.addresses:
+      return handlers.addresses.handleAddresses(peer, decodeAddresses(bytes))
+    case FRAME.auth:
+      return statements.handleStatement(peer, bytes)
+    case FRAME.heads:
+      statements.handleHeads(peer, decodeHeads(bytes))
+      return antiEntropy.completeRound(peer)
+    case FRAME.authIds:
+      return statements.handleIds(peer, decodeAuthIds(bytes))
+    case FRAME.authWant:
+      return statements.handleWant(peer, decodeAuthWant(bytes))
+    case FRAME.runs:
+      return versions.handleRuns(peer, decodeRuns(bytes))
+    case FRAME.behind:
+      return versions.handleBehind(peer, decodeBehind(bytes))
+    case FRAME.data:
+      return data.handlePort(peer, decodeData(bytes))
+    case FRAME.status:
+      return status.handleRecords(peer, statusFrame.decode(bytes))
+    case FRAME.statusHave:
+      return status.handleHave(peer, statusHaveFrame.decode(bytes))
+    case FRAME.statusWant:
+      return status.handleWant(peer, statusWantFrame.decode(bytes))
+    case FRAME.statusPoll:
+      return status.handlePoll(peer, statusPollFrame.decode(bytes))
+    case FRAME.failuresWant:
+      return handlers.failures.handleRequest(peer, failureRequestFrame.decode(bytes))
+    case FRAME.failures:
+      return handlers.failures.handleAnswer(failureAnswerFrame.decode(bytes))
+    case FRAME.names:
+      return handlers.names.records.handleRecords(peer, statusFrame.decode(bytes))
+    case FRAME.namesHave:
+      return handlers.names.records.handleHave(peer, statusHaveFrame.decode(bytes))
+    case FRAME.namesWant:
+      return handlers.names.records.handleWant(peer, statusWantFrame.decode(bytes))
+    case FRAME.signer:
+      return handlers.names.handleProof(peer, signerFrame.decode(bytes))
+    case FRAME.bye:
+    case FRAME.proof:
+      // Handled by `ConnectionManager`.
+      return
+  }
+}

@@ -1,0 +1,390 @@
+import type { Connection } from 'hyperswarm'
+import { alloc, type Bytes } from '../../core/base/bytes.ts'
+import { errorMessage, type Facts } from '../../core/base/errors.ts'
+import { peersInMax } from '../../core/base/limits.ts'
+import type { Clock, Random, Log } from '../../core/base/ports.ts'
+import { MINUTE, SECOND } from '../../core/base/units.ts'
+import { Resource } from '../../core/base/resource.ts'
+import type { OfferResult } from '../../core/evidence/gossip-interface.ts'
+import { wireVersions } from '../../core/records/frames/version-exchange.ts'
+import { keyPairFromSeed, type KeyPair } from '../../core/trust/keys.ts'
+import { parsePeer } from './discovery/peer-address.ts'
+import { ReplicationStreams, type StreamListener } from './data/replication-streams.ts'
+import { savedPort } from './discovery/address-exchange.ts'
+import { dispatchFrame, type FrameHandlers } from './frame-dispatch.ts'
+import { TimerGroup } from './timer-group.ts'
+import { ConnectionManager } from './connection-manager.ts'
+import { LookupRetry } from './discovery/lookup-retry.ts'
+import { noPeerStore, PeerCache } from './discovery/peer-cache.ts'
+import type { Peer } from './peer.ts'
+import type { GossipContext } from './context.ts'
+import { createHandlers } from './create-handlers.ts'
+import type { FailureExchange } from './status/failure-exchange.ts'
+import type { NameGossip } from './status/name-gossip.ts'
+import type { StatusGossip } from './status/status-gossip.ts'
+import { beaconSet, knowsNewerBeacon } from './search/newest-beacon.ts'
+import { createSearchSteps } from './search/steps.ts'
+import { StatementSearch } from './search/statement-search.ts'
+import { learnsAddresses, type PeerView, type GossipOptions, type GossipDeps } from './options.ts'
+import { createGossipContext } from './create-context.ts'
+import { buildHello } from './versions/hello.ts'
+import { evidenceCoverage, hasSettled, medianSkewMs } from './sync-metrics.ts'
+import { SharedSwarm } from './discovery/shared-swarm.ts'
+import { SwarmMaintenance } from './discovery/swarm-maintenance.ts'
+import { OwnedSwarm, type SwarmAdapter } from './discovery/swarm.ts'
+import type { TrafficCounters } from './traffic-counters.ts'
+import { toPeerView } from './peer-view.ts'
+
+const membershipDelayMs = 50
+/** Cached peers dialled at startup, in addition to the twelve found by lookup. */
+const cachedPeerDials = 4
+/** Reports, census and presence come from every node, and each notification costs a decision. */
+const frequentTypes: ReadonlySet<number> = new Set([32, 34, 37])
+
+export type GossipChange = 'peers' | 'evidence'
+
+/**
+ * The entry point of the gossip module. Connects to peers from the DHT and static addresses,
+ * synchronises authority statements, and broadcasts and reconciles evidence. `close` notifies peers
+ * and releases the sockets.
+ */
+export class GossipNetwork extends Resource {
+  readonly #context: GossipContext
+  readonly #options: GossipOptions
+  readonly #swarm: SwarmAdapter
+  readonly #connections: ConnectionManager
+  readonly #handlers: FrameHandlers
+  readonly #search: StatementSearch
+  readonly #peerCache: PeerCache
+  readonly #maintenance: SwarmMaintenance
+  readonly #lookups: LookupRetry
+  readonly #timers: TimerGroup
+  readonly #streams = new ReplicationStreams(() => ({
+    links: this.#connections,
+    data: this.#handlers.data
+  }))
+  readonly #listeners = new Set<(change: GossipChange) => void>()
+
+  /** Throws `USAGE` for an invalid peer address. */
+  constructor(
+    clock: Clock,
+    random: Random,
+    log: Log,
+    deps: GossipDeps & { options: GossipOptions }
+  ) {
+    super()
+    const { options } = deps
+    this.#options = options
+    this.#context = createGossipContext({ clock, random, log }, deps, {
+      searching: () => this.#search.isRunning,
+      changed: () => this.#emit('peers'),
+      accepted: (ref, revealsStatements) => {
+        // The caller decides whether to wait or search (S39, S40).
+        if (revealsStatements) this.#handlers.statements.requestAllIds()
+        this.#handlers.antiEntropy.noteActivity()
+        const emit = (): void => this.#emit('evidence')
+        if (ref === null || !frequentTypes.has(ref.type)) return emit()
+        this.#timers.throttle('evidence', Math.min(SECOND, this.#context.scaled(MINUTE)), emit)
+      }
+    })
+    const peers = options.peers.map(parsePeer)
+    const freshPair = (): KeyPair => keyPairFromSeed(random.fill(alloc(32)))
+    const accept = (stream: Connection): void => this.#connections.accept(stream)
+    const isFoundByAddress = learnsAddresses(options)
+    const store = options.passive ?? noPeerStore
+    const preferredPort = options.preferredPort ?? (isFoundByAddress ? savedPort(store) : null)
+    const own = { ...options, freshPair, peers, isFoundByAddress, preferredPort }
+    this.#swarm =
+      options.swarm === undefined
+        ? new OwnedSwarm(clock, own, accept)
+        : new SharedSwarm(options.network, options.swarm, accept)
+    this.#connections = this.#createConnectionManager()
+    this.#handlers = createHandlers(this.#context, options, {
+      swarm: this.#swarm,
+      connections: this.#connections,
+      onDataStream: (stream, peer) => this.#streams.opened(stream, peer, true)
+    })
+    this.#peerCache = new PeerCache(
+      this.#context,
+      isFoundByAddress ? noPeerStore : store,
+      this.#swarm
+    )
+    this.#search = this.#createSearch()
+    this.#maintenance = new SwarmMaintenance(this.#context, this.#swarm, {
+      network: options.network,
+      fleetSize: options.fleetSize ?? (() => 0),
+      report: this.#errorLogger('tending'),
+      rotatePeer: (isDue) => this.#connections.rotateOutbound(isDue)
+    })
+    this.#lookups = new LookupRetry(this.#context, {
+      lookUp: () => this.#swarm.refresh(this.#errorLogger('refresh')),
+      peerCount: () => this.#connections.peers.filter(({ ready }) => ready).length
+    })
+    this.#timers = new TimerGroup(clock)
+    this.own(this.#swarm)
+    this.own(this.#timers)
+    this.own(this.#peerCache)
+    this.own(this.#maintenance)
+    this.own(this.#lookups)
+    this.own(this.#search)
+    this.own(this.#connections)
+    for (const handler of Object.values(this.#handlers)) this.own(handler)
+  }
+
+  /** Binds the port and starts to listen and dial; throws `CONFIG_INVALID` if it is taken. */
+  protected override async start(): Promise<void> {
+    const unsubscribe = this.#context.authority.onChange(() => this.#onAuthorityChange())
+    this.own({ close: unsubscribe })
+    // Listen first, because the data port is sent to each peer as it connects.
+    await this.#handlers.data.listen()
+    await this.#swarm.open(this.#errorLogger('listen'))
+    this.#peerCache.dial(cachedPeerDials)
+    this.#handlers.addresses.start()
+    this.#maintenance.start()
+    this.#publishMembership()
+    this.#lookups.start()
+  }
+
+  /**
+   * Calls `fn` for every existing and future stream that may replicate: each peer's swarm
+   * connection and any data connection.
+   */
+  onStream(fn: StreamListener): () => void {
+    return this.#streams.on(fn)
+  }
+
+  /** Calls `fn` when peers change or evidence is accepted. */
+  onChange(fn: (change: GossipChange) => void): () => void {
+    this.#listeners.add(fn)
+    return () => this.#listeners.delete(fn)
+  }
+
+  /** Offers this node's own evidence to the pool and, if accepted, pushes it to eight peers. */
+  publish(wire: Bytes): OfferResult {
+    return this.#handlers.broadcast.publish(wire)
+  }
+
+  peers(): readonly PeerView[] {
+    return this.#connections.peers.filter(({ phase }) => phase !== 'closed').map(toPeerView)
+  }
+
+  /** Peers that were sent the current trust as it ended their access. */
+  get expelledWithTrust(): number {
+    return this.#connections.expelledWithTrust
+  }
+
+  get status(): StatusGossip {
+    return this.#handlers.status
+  }
+
+  get names(): NameGossip {
+    return this.#handlers.names
+  }
+
+  get failures(): FailureExchange {
+    return this.#handlers.failures
+  }
+
+  /** Gossip traffic since startup. */
+  get traffic(): Readonly<TrafficCounters> {
+    return { ...this.#context.traffic }
+  }
+
+  /** This node's `HOST:PORT#KEY`, or null before it is open. */
+  address(): string | null {
+    return this.#swarm.address()
+  }
+
+  reachesDht(): boolean | null | undefined {
+    return this.#swarm.reachesDht?.()
+  }
+
+  relayAddress(): string | null {
+    return this.#swarm.relayAddress?.() ?? null
+  }
+
+  /** The swarm key in use. */
+  get key(): Bytes {
+    return this.#swarm.key
+  }
+
+  /**
+   * Starts or stops the search for withheld statements. The search queries all peers immediately,
+   * then escalates every five minutes (S37, S39, S40).
+   */
+  search(on: boolean): void {
+    if (on && this.closing === null) this.#search.start()
+    else this.#search.stop()
+  }
+
+  /** The current search step, 1 to 6, or 0 if no search is running. */
+  get searchStep(): number {
+    return this.#search.step
+  }
+
+  /** Closes all connections and stays offline until `resume`, for example to save power. */
+  async suspend(): Promise<void> {
+    this.#handlers.data.close()
+    this.#handlers.addresses.close()
+    await this.#swarm.suspend()
+  }
+
+  /** Listens and dials again. Throws `CONFIG_INVALID` and stays suspended if the port is taken. */
+  async resume(): Promise<void> {
+    await this.#handlers.data.listen()
+    try {
+      await this.#swarm.resume()
+    } catch (error) {
+      this.#handlers.data.close()
+      throw error
+    }
+    this.#peerCache.dial(cachedPeerDials)
+    this.#handlers.addresses.start()
+    this.#maintenance.reconnect()
+  }
+
+  /** Runs anti-entropy with all peers now, so that an imminent halt uses all available evidence. */
+  startSyncRound(): void {
+    this.#handlers.antiEntropy.startAll()
+  }
+
+  /**
+   * Whether two anti-entropy rounds that began after `sinceSteadyMs` have completed with two
+   * different outbound or member peers. With only one such peer, both may be with that peer. With
+   * `anyPeer`, or in an open network, inbound peers count if there are no others.
+   */
+  settled(sinceSteadyMs: number, { anyPeer = false } = {}): boolean {
+    const nowMs = this.#context.clock.steadyMs()
+    const query = { sinceSteadyMs, nowMs, isOpen: anyPeer || this.#context.authority.isOpen() }
+    const { antiEntropy } = this.#handlers
+    const isSettled = hasSettled(this.#connections.peers, antiEntropy.rounds, query)
+    if (!isSettled) antiEntropy.hurry()
+    return isSettled
+  }
+
+  /**
+   * The lowest fraction held locally of any stage set of a release and resume number, in ppm. Items
+   * count as missing if at least three counted peers announced but did not deliver them.
+   */
+  coverage(release: Bytes, resume: number): number {
+    const sets = this.#context.pool.sets()
+    const peers = this.#connections.peers.filter(({ counted }) => counted)
+    return evidenceCoverage(sets, { release, resume }, (set) =>
+      peers.map((peer) => this.#handlers.broadcast.wantList.unanswered(peer, set))
+    )
+  }
+
+  /**
+   * The newer release that most peers claim the fleet has completed, with their count, or null. The
+   * claim is unverified until the signed release statement arrives.
+   */
+  behind(): { readonly release: Bytes; readonly by: number } | null {
+    return this.#handlers.versions.claimed()
+  }
+
+  /** Median of (their clock − ours) over at least 5 outbound peers, else null. */
+  clockSkewMs(): number | null {
+    return medianSkewMs(this.#connections.peers)
+  }
+
+  #createSearch(): StatementSearch {
+    const { statements, antiEntropy, exchange } = this.#handlers
+    const steps = createSearchSteps({
+      log: this.#context.log,
+      swarm: this.#swarm,
+      links: this.#connections,
+      exchange,
+      peerCache: this.#peerCache,
+      failed: (step) => this.#errorLogger(step)
+    })
+    return new StatementSearch(this.#context, steps, () => {
+      statements.requestAllIds()
+      antiEntropy.startAll()
+    })
+  }
+
+  #createConnectionManager(): ConnectionManager {
+    const { membership, nodePair, versions, inboundMax, swarm } = this.#options
+    const credential = membership && nodePair ? { membership, pair: nodePair } : null
+    return new ConnectionManager(
+      this.#context,
+      {
+        ...(versions ?? wireVersions),
+        inboundMax: inboundMax ?? peersInMax,
+        guest: swarm !== undefined,
+        hello: () => buildHello(this.#context, this.#options, this.#maintenance.shardBits),
+        credential
+      },
+      {
+        ready: (peer) => this.#onPeerReady(peer),
+        left: (peer) => this.#onPeerLeft(peer),
+        refusing: (peer) => this.#handlers.addresses.refusing(peer),
+        frame: (peer, number, bytes) => {
+          dispatchFrame(this.#handlers, peer, { number, bytes })
+          this.#startAntiEntropyIfInSync(peer)
+        },
+        member: (peer, membershipBytes) => {
+          this.#handlers.names.update(peer)
+          this.#handlers.broadcast.ingest(membershipBytes)
+          this.#emit('peers')
+        },
+        stream: (stream, peer) => this.#streams.opened(stream, peer, false)
+      }
+    )
+  }
+
+  #onPeerReady(peer: Peer): void {
+    const { data, versions, broadcast, antiEntropy, statements, ...rest } = this.#handlers
+    const inOrder = [data, versions, broadcast, antiEntropy, statements, ...Object.values(rest)]
+    for (const handler of [...inOrder, this.#peerCache]) handler.joined(peer)
+    if (knowsNewerBeacon(this.#context, peer.hello)) antiEntropy.syncSet(peer, beaconSet)
+    this.#startAntiEntropyIfInSync(peer)
+    // Statements sync first, but start anti-entropy after a delay even if the digests differ.
+    this.#timers.after(this.#context.scaled(2 * SECOND), () => antiEntropy.startInitial(peer))
+    this.#emit('peers')
+  }
+
+  #onPeerLeft(peer: Peer): void {
+    for (const handler of [...Object.values(this.#handlers), this.#peerCache]) handler.left(peer)
+    this.#lookups.peerLeft()
+    this.#emit('peers')
+  }
+
+  #startAntiEntropyIfInSync(peer: Peer): void {
+    const { statements, antiEntropy } = this.#handlers
+    if (statements.isInSync(peer)) antiEntropy.startInitial(peer)
+  }
+
+  /** A new trust state can end memberships and activate more evidence sets. */
+  #onAuthorityChange(): void {
+    this.#connections.reviewMemberships()
+    this.#handlers.names.review()
+    this.#publishMembership()
+    this.#handlers.broadcast.retryIgnored()
+    this.#handlers.antiEntropy.hurry()
+    this.#timers.once('resync', this.#context.scaled(2 * SECOND), () =>
+      this.#handlers.antiEntropy.startSome(2)
+    )
+  }
+
+  #publishMembership(): void {
+    const { membership } = this.#options
+    if (membership === null) return
+    // Delayed, because the pool learns of the new trust state from the same event.
+    this.#timers.once('membership', membershipDelayMs, () => {
+      if (this.#context.authority.heads().trustVersion > 0)
+        this.#handlers.broadcast.publish(membership)
+    })
+  }
+
+  #errorLogger(operation: string): (error: unknown) => void {
+    return (error) => {
+      const facts: Facts = { what: operation, error: errorMessage(error) }
+      if (!this.closing) this.#context.log('gossip-swarm', facts)
+    }
+  }
+
+  #emit(change: GossipChange): void {
+    for (const fn of this.#listeners) fn(change)
+  }
+}

@@ -1,0 +1,97 @@
+/** The dependencies, options and peer snapshot of `GossipNetwork`. */
+import type { Bytes } from '../../core/base/bytes.ts'
+import type { EvidencePool } from '../../core/evidence/gossip-interface.ts'
+import type { AuthId } from '../../core/records/frames/authority.ts'
+import type { Running } from '../../core/records/frames/hello.ts'
+import type { KeyPair } from '../../core/trust/keys.ts'
+import type { HostPort } from './discovery/peer-address.ts'
+import type { PeerCacheStore } from './discovery/peer-cache.ts'
+import type { GossipAuthority } from './authority-source.ts'
+import type { NewestRelease } from './versions/version-exchange.ts'
+import type { PeerVerdict } from './versions/peer-verdict.ts'
+
+export interface GossipDeps {
+  readonly authority: GossipAuthority
+  readonly pool: EvidencePool
+}
+
+export interface GossipOptions {
+  readonly network: Bytes
+  /** A persistent swarm key, or null for a new one on each boot. */
+  readonly keyPair: KeyPair | null
+  /** UDP port, or null for any. */
+  readonly port: number | null
+  /** Address to bind, or null for all interfaces. */
+  readonly host: string | null
+  /** Static peers as `HOST:PORT#KEY`, redialled indefinitely. */
+  readonly peers: readonly string[]
+  readonly bootstrap: readonly HostPort[] | 'public' | 'none'
+  /** Act as a persistent DHT node. Requires a fixed, reachable port. */
+  readonly rendezvous: boolean
+  /** Relay connections for peers that cannot reach each other. Requires a reachable port. */
+  readonly relay?: boolean
+  /** Relays as `HOST:PORT#KEY`, used until a direct connection succeeds. */
+  readonly relayThrough?: readonly string[]
+  /** The encoded invite and certificate. `nodePair` is the reporting key they certify. */
+  readonly membership: Bytes | null
+  readonly nodePair: KeyPair | null
+  /** Without a fixed port, the port to try first instead of the last or the default one. */
+  readonly preferredPort?: number
+  /** The feeds that this publisher can write. They identify it as a signer's in a private network. */
+  readonly feedPairs?: readonly KeyPair[]
+  /** The key of the feed that a public key writes. Without it, no such proof is accepted. */
+  readonly feedKeyOf?: (publicKey: Bytes) => Bytes
+  /** `settle` of the current rollout. Values below 60 s shorten the gossip intervals. */
+  readonly settleMs?: () => number
+  /** False keeps the default interval between periodic anti-entropy rounds. */
+  readonly scalesRounds?: boolean
+  /** The release this node runs. */
+  readonly running?: () => Running | null
+  /** The newest release the fleet has completed in a channel. Peers behind it are notified. */
+  readonly newest?: (channel: string) => NewestRelease | null
+  /** Fleet size from the census, or 0 if unknown. Above 2,048 the topic is sharded. */
+  readonly fleetSize?: () => number
+  /** Whether this node serves release data. Defaults to true. */
+  readonly servesBytes?: boolean
+  /** Overrides the supported protocol versions, for tests. */
+  readonly versions?: { readonly low: number; readonly high: number }
+  readonly inboundMax?: number
+  /** Whether to learn the addresses of further peers when there is no DHT. */
+  readonly exchangesAddresses?: boolean
+  /** Storage for the peer cache. Without it, peers are forgotten on restart. */
+  readonly passive?: PeerCacheStore
+  /**
+   * TCP port for data connections: a number, `any` (default) or `off`. Unused on an app's swarm.
+   */
+  readonly dataPort?: number | 'any' | 'off'
+  /** A hyperswarm shared with the app and left open. `port`, `host` and `peers` do not apply. */
+  readonly swarm?: object
+}
+
+/** Whether the node finds peers through the addresses that other peers pass on. */
+export function learnsAddresses(options: GossipOptions): boolean {
+  const { exchangesAddresses = false, bootstrap, rendezvous, swarm } = options
+  return exchangesAddresses && bootstrap === 'none' && !rendezvous && swarm === undefined
+}
+
+/** A snapshot of a peer for use outside this module. */
+export interface PeerView {
+  readonly key: Bytes
+  readonly outbound: boolean
+  readonly running: Running | null
+  /** Classification of `running`. It never blocks access to statements or release data. */
+  readonly verdict: PeerVerdict
+  readonly protoLow: number
+  readonly protoHigh: number
+  readonly trustVersion: number
+  /** The peer's authority digest, or null before HELLO. Equal digests mean equal trust states. */
+  readonly digest: Bytes | null
+  /** The statements the peer last listed, if any. */
+  readonly offers?: readonly AuthId[]
+  /** The peer's clock minus ours, as of its last frame. 0 before HELLO. */
+  readonly skewMs: number
+  /** The peer's verified reporting key. */
+  readonly member: Bytes | null
+  /** False if the handshake is incomplete or there is no common protocol version. */
+  readonly ready: boolean
+}

@@ -1,0 +1,260 @@
+import { alloc, toHex, type Bytes } from '../../../core/base/bytes.ts'
+import { OtaError } from '../../../core/base/errors.ts'
+import { SECOND } from '../../../core/base/units.ts'
+import { FRAME, type FrameNumber } from '../../../core/records/frames/frame-numbers.ts'
+import { HELLO_FEATURE } from '../../../core/records/frames/hello.ts'
+import {
+  statusBatchMax,
+  statusFrame,
+  statusHaveFrame,
+  statusPollFrame,
+  statusRecordsMax,
+  statusWantFrame,
+  type StatusOffer,
+  type StatusRecord
+} from '../../../core/records/frames/status.ts'
+import { evictOldest, sampleItems } from '../collections.ts'
+import type { GossipContext } from '../context.ts'
+import type { Peer } from '../peer.ts'
+import { TimerGroup } from '../timer-group.ts'
+import { TokenBucket } from '../token-bucket.ts'
+import { StatusReporter, type StatusSource } from './status-reporter.ts'
+import { StatusTable } from './status-table.ts'
+
+const offerIntervalMs = 30 * SECOND
+/** How long after a poll new records are forwarded to the peer that it came from. */
+const forwardForMs = 60 * SECOND
+const flushDelayMs = 100
+const requestTimeoutMs = 2 * SECOND
+/** Peers that receive a change of this node's status at once. */
+const fanout = 4
+/** Small fleets announce a new node to all peers, so that `why` can name it. */
+const announceNodesMax = 200
+const announceDelayMs = 2 * SECOND
+const knownPollsMax = 256
+
+/** The frames that carry a table's records, and the peers that get them. */
+interface RecordRouting {
+  readonly feature: number
+  readonly frames: Readonly<Record<'records' | 'have' | 'want', FrameNumber>>
+  readonly mayReceive: (peer: Peer) => boolean
+}
+
+const publicRouting: RecordRouting = {
+  feature: HELLO_FEATURE.status,
+  frames: { records: FRAME.status, have: FRAME.statusHave, want: FRAME.statusWant },
+  mayReceive: () => true
+}
+
+interface Link {
+  /** The table version up to which records were offered. */
+  offered: number
+  forwardUntilMs: number
+  /** The node whose record last came from this peer, usually the peer itself. */
+  lastId?: string
+  readonly outbox: Set<string>
+  /** Limits records received and requested. */
+  readonly records: TokenBucket
+  readonly polls: TokenBucket
+}
+
+/**
+ * Exchanges node status records. An idle node only offers its changes to one peer every 30 seconds.
+ * An observer floods a poll; each node then signs a new record, which travels back along the path of
+ * the poll, as do later changes.
+ */
+export class StatusGossip {
+  readonly table: StatusTable
+  readonly #context: GossipContext
+  readonly #routing: RecordRouting
+  readonly #timers: TimerGroup
+  readonly #links = new Map<Peer, Link>()
+  readonly #requested = new Map<string, number>()
+  readonly #knownPolls = new Set<string>()
+  readonly #pollLimit: TokenBucket
+  readonly #verifyLimit: TokenBucket
+  #lastPoll: { readonly id: Bytes; readonly untilMs: number } | null = null
+  #reporter: StatusReporter | null = null
+
+  constructor(context: GossipContext, routing = publicRouting) {
+    const { clock, network, pool } = context
+    this.#context = context
+    this.#routing = routing
+    this.#timers = new TimerGroup(clock)
+    this.#pollLimit = this.#bucket(32, 2)
+    this.#verifyLimit = this.#bucket(4 * statusRecordsMax, 500)
+    this.table = new StatusTable(clock, network, (key) => pool.seatOf?.(key) !== null)
+  }
+
+  /** Starts to publish this node's status. Call `refresh` whenever it may have changed. */
+  report(source: StatusSource): void {
+    this.#reporter = new StatusReporter(this.#context, source, (record, isChanged) => {
+      if (this.table.add(record) !== 'accepted') return
+      const id = this.table.idOf(record.key)
+      this.#forward(id, null)
+      if (!isChanged) return
+      for (const peer of this.#sample(fanout)) this.#enqueue(peer, id)
+    })
+    const earlier = this.table.get(this.table.idOf(source.pair.key))
+    if (earlier !== null) this.#reporter.observe(earlier)
+  }
+
+  /** Whether another machine uses this node's key. */
+  get hasClone(): boolean {
+    return this.#reporter?.hasClone === true
+  }
+
+  refresh(): void {
+    this.#reporter?.refresh()
+  }
+
+  /** Asks every reachable node for its current status, and for its changes in the next minute. */
+  poll(): void {
+    this.#relayPoll(this.#context.random.fill(alloc(8)), null)
+  }
+
+  joined(peer: Peer): void {
+    if (((peer.hello?.features ?? 0) & this.#routing.feature) === 0) return
+    this.#links.set(peer, {
+      offered: 0,
+      forwardUntilMs: -Infinity,
+      outbox: new Set(),
+      records: this.#bucket(3 * statusRecordsMax, 200),
+      polls: this.#bucket(16, 1)
+    })
+    this.offer(peer)
+    this.#scheduleOffer()
+    if (this.#lastPoll !== null && this.#context.clock.steadyMs() < this.#lastPoll.untilMs) {
+      peer.send(FRAME.statusPoll, statusPollFrame.encode(this.#lastPoll.id))
+    }
+  }
+
+  left(peer: Peer): void {
+    this.#links.delete(peer)
+  }
+
+  close(): void {
+    this.#reporter?.close()
+    this.#timers.close()
+    this.#links.clear()
+  }
+
+  /** Throws `BAD_SIGNATURE`, because relays verify what they send. */
+  handleRecords(peer: Peer, records: readonly StatusRecord[]): void {
+    if (this.#links.get(peer)?.records.take(records.length) !== true) return
+    const sizeBefore = this.table.size
+    for (const record of records) {
+      const id = this.table.idOf(record.key)
+      if (!this.table.wants(id, record.seq) || !this.#verifyLimit.take()) continue
+      const result = this.table.add(record)
+      if (result === 'rejected') throw new OtaError('BAD_SIGNATURE', 'invalid status signature')
+      if (result === 'ignored') continue
+      this.#reporter?.observe(record)
+      this.#forward(id, peer)
+    }
+    if (this.table.size === sizeBefore || this.table.size > announceNodesMax) return
+    this.#timers.once('announce', announceDelayMs, () => {
+      for (const other of this.#links.keys()) this.offer(other)
+    })
+  }
+
+  handleHave(peer: Peer, offers: readonly StatusOffer[]): void {
+    if (!this.#links.has(peer)) return
+    const wanted: Bytes[] = []
+    for (const { id, seq } of offers) {
+      const hex = toHex(id)
+      if (this.#requested.get(hex) === seq || !this.table.wants(hex, seq)) continue
+      this.#requested.set(hex, seq)
+      evictOldest(this.#requested, statusRecordsMax)
+      wanted.push(id)
+    }
+    if (wanted.length === 0) return
+    peer.send(this.#routing.frames.want, statusWantFrame.encode(wanted))
+    this.#timers.once('requests', requestTimeoutMs, () => this.#requested.clear())
+  }
+
+  handleWant(peer: Peer, ids: readonly Bytes[]): void {
+    if (this.#links.get(peer)?.records.take(ids.length) === true) this.#send(peer, ids.map(toHex))
+  }
+
+  handlePoll(peer: Peer, id: Bytes): void {
+    const link = this.#links.get(peer)
+    if (link === undefined || this.#knownPolls.has(toHex(id))) return
+    if (!link.polls.take() || !this.#pollLimit.take()) return
+    link.forwardUntilMs = this.#context.clock.steadyMs() + forwardForMs
+    this.#relayPoll(id, peer)
+    this.#reporter?.renew()
+  }
+
+  #relayPoll(id: Bytes, from: Peer | null): void {
+    this.#knownPolls.add(toHex(id))
+    evictOldest(this.#knownPolls, knownPollsMax)
+    this.#lastPoll = { id, untilMs: this.#context.clock.steadyMs() + forwardForMs }
+    const frame = statusPollFrame.encode(id)
+    for (const peer of this.#links.keys()) if (peer !== from) peer.send(FRAME.statusPoll, frame)
+  }
+
+  #forward(id: string, from: Peer | null): void {
+    const nowMs = this.#context.clock.steadyMs()
+    for (const [peer, link] of this.#links) {
+      if (peer === from) link.lastId = id
+      // Two peers that send records of one key may be clones, and so learn of each other.
+      else if (nowMs < link.forwardUntilMs || link.lastId === id) this.#enqueue(peer, id)
+    }
+  }
+
+  #enqueue(peer: Peer, id: string): void {
+    this.#links.get(peer)?.outbox.add(id)
+    this.#timers.once('flush', flushDelayMs, () => {
+      for (const [receiver, { outbox }] of this.#links) {
+        this.#send(receiver, [...outbox])
+        outbox.clear()
+      }
+    })
+  }
+
+  #send(peer: Peer, ids: readonly string[]): void {
+    if (!this.#routing.mayReceive(peer)) return
+    const records = ids.flatMap((id) => this.table.get(id) ?? [])
+    for (let start = 0; start < records.length; start += statusBatchMax) {
+      peer.send(
+        this.#routing.frames.records,
+        statusFrame.encode(records.slice(start, start + statusBatchMax))
+      )
+    }
+  }
+
+  /** Offers the records that have changed since the last offer to this peer. */
+  offer(peer: Peer): void {
+    const link = this.#links.get(peer)
+    if (link === undefined || link.offered === this.table.version) return
+    if (!this.#routing.mayReceive(peer)) return
+    peer.send(
+      this.#routing.frames.have,
+      statusHaveFrame.encode(this.table.changesSince(link.offered))
+    )
+    link.offered = this.table.version
+  }
+
+  #scheduleOffer(): void {
+    this.#timers.once('offer', offerIntervalMs, () => {
+      this.table.prune()
+      for (const peer of this.#sample(1)) {
+        this.offer(peer)
+      }
+      if (this.#links.size > 0) this.#scheduleOffer()
+    })
+  }
+
+  #bucket(burst: number, perSecond: number): TokenBucket {
+    return new TokenBucket(this.#context.clock, { burst, perSecond: () => perSecond })
+  }
+
+  #sample(count: number): readonly Peer[] {
+    return sampleItems(
+      this.#context.random,
+      [...this.#links.keys()].filter(this.#routing.mayReceive),
+      count
+    )
+  }
+}

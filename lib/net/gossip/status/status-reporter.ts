@@ -1,0 +1,122 @@
+import { equal, type Bytes } from '../../../core/base/bytes.ts'
+import { errorMessage } from '../../../core/base/errors.ts'
+import { MINUTE, SECOND } from '../../../core/base/units.ts'
+import { statusSigningInput, type StatusRecord } from '../../../core/records/frames/status.ts'
+import { encodeStatusReport, type StatusReport } from '../../../core/records/status-report.ts'
+import { sign, type KeyPair } from '../../../core/trust/keys.ts'
+import type { GossipContext } from '../context.ts'
+import { TimerGroup } from '../timer-group.ts'
+
+const heartbeatMs = 10 * MINUTE
+const minIntervalMs = SECOND
+const debounceMs = 100
+/** The age of a record leaves out its time in transit. */
+const transitMs = SECOND
+/** Delay of a second record, which a clone that has only just started cannot take for an old one. */
+const confirmMs = 3 * SECOND
+
+export interface StatusSource {
+  readonly pair: KeyPair
+  readonly read: () => StatusReport | Promise<StatusReport>
+}
+
+type ReporterContext = Pick<GossipContext, 'clock' | 'log' | 'network'>
+type Publish = (record: StatusRecord, isChanged: boolean) => void
+
+/** Signs this node's status when it changes, when it is polled, and every ten minutes. */
+export class StatusReporter {
+  readonly #context: ReporterContext
+  readonly #source: StatusSource
+  readonly #publish: Publish
+  readonly #timers: TimerGroup
+  readonly #startedMs: number
+  #cloneSeenMs = -Infinity
+  #seq = 0
+  #body: Bytes | null = null
+  #isDue = false
+  #isClosed = false
+  #readMs = -Infinity
+  #supersededMs = -Infinity
+  #mayRepeatConfirm = false
+
+  constructor(context: ReporterContext, source: StatusSource, publish: Publish) {
+    this.#context = context
+    this.#source = source
+    this.#publish = publish
+    this.#timers = new TimerGroup(context.clock)
+    this.#startedMs = context.clock.steadyMs()
+    this.renew()
+  }
+
+  /** Whether another process has signed with this key during the last few heartbeats. */
+  get hasClone(): boolean {
+    return this.#context.clock.steadyMs() - this.#cloneSeenMs < 3 * heartbeatMs
+  }
+
+  /** Publishes the status soon if it has changed. */
+  refresh(): void {
+    if (this.#isClosed) return
+    const { clock, log } = this.#context
+    const delayMs = Math.max(debounceMs, this.#readMs + minIntervalMs - clock.steadyMs())
+    this.#timers.once('read', delayMs, () => {
+      this.#readMs = clock.steadyMs()
+      this.#timers.once('heartbeat', heartbeatMs, () => this.renew())
+      this.#report().catch((error: unknown) => {
+        if (!this.#isClosed) log('status-failed', { error: errorMessage(error) })
+      })
+    })
+  }
+
+  /** Publishes the status soon, changed or not. */
+  renew(): void {
+    this.#isDue = true
+    this.refresh()
+  }
+
+  /** Supersedes a record that this key signed earlier, for example while its clock was ahead. */
+  observe({ key, seq, ageMs }: StatusRecord): void {
+    if (seq <= this.#seq || !equal(key, this.#source.pair.key)) return
+    this.#seq = seq
+    const nowMs = this.#context.clock.steadyMs()
+    // A record from before this start may come from the same home, since moved or restored.
+    if (nowMs - ageMs > this.#startedMs + transitMs) {
+      const text = 'another machine uses this node key: run ota-node reset-identity on the copy'
+      if (!this.hasClone) this.#context.log('alarm', { code: 'SLOT_CLASH', text })
+      this.#cloneSeenMs = nowMs
+      this.refresh()
+    }
+    // Two machines with the same key would otherwise answer each other without end.
+    if (nowMs - this.#supersededMs < MINUTE) {
+      // If their second records crossed, the clone has ignored this one for its lower number.
+      if (this.#mayRepeatConfirm) this.renew()
+      this.#mayRepeatConfirm = false
+      return
+    }
+    this.#supersededMs = nowMs
+    this.#body = null
+    this.refresh()
+    this.#timers.once('confirm', confirmMs, () => {
+      this.#mayRepeatConfirm = true
+      this.renew()
+    })
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#timers.close()
+  }
+
+  async #report(): Promise<void> {
+    const { clock, network } = this.#context
+    const { pair, read } = this.#source
+    const body = encodeStatusReport(await read())
+    const isChanged = this.#body === null || !equal(body, this.#body)
+    if (this.#isClosed || !(isChanged || this.#isDue)) return
+    this.#isDue = false
+    this.#body = body
+    this.#seq = Math.max(this.#seq + 1, Math.floor(clock.wallMs()))
+    const signed = { key: pair.key, seq: this.#seq, body }
+    const signature = sign(statusSigningInput(network, signed), pair)
+    this.#publish({ ...signed, signature, ageMs: 0 }, isChanged)
+  }
+}

@@ -1,0 +1,55 @@
+import { SECOND } from '../../../core/base/units.ts'
+import { HELLO_FEATURE, HELLO_ROLE, type Hello } from '../../../core/records/frames/hello.ts'
+import { wireVersions } from '../../../core/records/frames/version-exchange.ts'
+import { compareOrder } from '../../../core/trust/state/release-order.ts'
+import { learnsAddresses, type GossipOptions } from '../options.ts'
+import type { GossipContext } from '../context.ts'
+import { newestBeacon } from '../search/newest-beacon.ts'
+
+/** Builds the HELLO that this node sends when a channel opens. */
+export function buildHello(
+  context: GossipContext,
+  options: GossipOptions,
+  shardBits: number
+): Hello {
+  const { keyPair, membership, nodePair, servesBytes, running, versions } = options
+  const { trustVersion, digest } = context.authority.heads()
+  const roles =
+    (servesBytes === false ? 0 : HELLO_ROLE.servesBytes) |
+    (context.catchingUp() || isBehindFleet(options) ? HELLO_ROLE.catchingUp : 0) |
+    (membership !== null && nodePair !== null ? HELLO_ROLE.certified : 0) |
+    (keyPair === null ? 0 : HELLO_ROLE.keepsKey)
+  return {
+    ...(versions ?? wireVersions),
+    features:
+      HELLO_FEATURE.status |
+      HELLO_FEATURE.privacy |
+      HELLO_FEATURE.presence |
+      HELLO_FEATURE.longNonce |
+      (supportsDataConnections(options) ? HELLO_FEATURE.data : 0) |
+      (learnsAddresses(options) ? HELLO_FEATURE.addresses : 0),
+    roles,
+    shardBits,
+    clockS: clampSeconds(context.clock.wallMs()),
+    trustVersion,
+    digest,
+    running: running?.() ?? null,
+    ...newestBeacon(context)
+  }
+}
+
+/** Whether the fleet has completed a newer release than this node runs. */
+function isBehindFleet({ running, newest }: GossipOptions): boolean {
+  const local = running?.() ?? null
+  const completed = local === null ? null : (newest?.(local.channel) ?? null)
+  return local !== null && completed !== null && compareOrder(local, completed) < 0
+}
+
+/** Data connections are unavailable on an app's swarm. */
+function supportsDataConnections({ swarm, dataPort }: GossipOptions): boolean {
+  return swarm === undefined && dataPort !== 'off'
+}
+
+function clampSeconds(ms: number): number {
+  return Math.min(0xffffffff, Math.max(0, Math.floor(ms / SECOND)))
+}

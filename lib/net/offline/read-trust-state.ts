@@ -1,0 +1,66 @@
+import { Authority } from '../../core/authority/authority.ts'
+import { equal, isZero, toText, type Bytes } from '../../core/base/bytes.ts'
+import { isOtaError, OtaError } from '../../core/base/errors.ts'
+import { noop } from '../../core/base/noop.ts'
+import type { Disk } from '../../core/base/ports.ts'
+import { decodeStatement } from '../../core/records/authority/statement.ts'
+import { statementId } from '../../core/trust/ids.ts'
+import { parseJoin, type Join } from '../../core/trust/join-string.ts'
+import { readOnlyDisk } from './read-only-disk.ts'
+
+/**
+ * Reads a home's trust state from its files without writing. Returns null if it has no statements.
+ * Like `Authority.open`, throws for another network's files or a damaged first trust.
+ */
+export async function readHomeAuthority(
+  disk: Disk,
+  home: string,
+  expected: Join | null = null
+): Promise<Authority | null> {
+  const network = await readHomeNetwork(disk, home)
+  if (network === null) return null
+  if (expected !== null && !equal(expected.network, network)) {
+    throw new OtaError('WRONG_NETWORK', `"${home}" holds statements of another network`, {
+      hint: 'pass the --home of this network, or omit --network'
+    })
+  }
+  return await Authority.open(readOnlyDisk(disk), noop, {
+    folder: home,
+    join: expected ?? { network, checkpoint: null },
+    nowMs: () => 0
+  })
+}
+
+/** Returns the id of the network a home belongs to, or null if it has no statements. */
+export async function readHomeNetwork(disk: Disk, home: string): Promise<Bytes | null> {
+  const join = (await joinFromSeenFile(disk, home)) ?? (await joinFromFirstTrust(disk, home))
+  return join?.network ?? null
+}
+
+/** Reads the network id from the `seen` file. `Authority` reads the checkpoint there itself. */
+async function joinFromSeenFile(disk: Disk, home: string): Promise<Join | null> {
+  const bytes = await disk.read(`${home}/seen`)
+  if (bytes === null) return null
+  try {
+    const { network } = parseJoin(toText(bytes).split('\n')[0] ?? '')
+    return { network, checkpoint: null }
+  } catch (error) {
+    if (isOtaError(error, 'USAGE')) return null
+    throw error
+  }
+}
+
+/** Derives the network id from the first trust, in case `seen` is missing. */
+async function joinFromFirstTrust(disk: Disk, home: string): Promise<Join | null> {
+  for (const name of await disk.list(`${home}/trusted`)) {
+    const bytes = await disk.read(`${home}/trusted/${name}`)
+    if (bytes === null) continue
+    try {
+      const { network, canonical } = decodeStatement(bytes)
+      if (isZero(network)) return { network: statementId(canonical), checkpoint: null }
+    } catch (error) {
+      if (!isOtaError(error)) throw error
+    }
+  }
+  return null
+}

@@ -1,0 +1,73 @@
+/** Verifies an installed version's files against the signed releases. */
+import { encodeManifest, treeDigest } from '../../../core/artifact/manifest.ts'
+import { scanTree } from '../../../core/artifact/scan.ts'
+import { equal, type Bytes } from '../../../core/base/bytes.ts'
+import { OtaError } from '../../../core/base/errors.ts'
+import type { Disk } from '../../../core/base/ports.ts'
+import type { Artifact } from '../../../core/records/authority/release.ts'
+import type { TrustState } from '../../../core/trust/state/trust-state.ts'
+import type { KnownRelease } from '../../../core/trust/state/known-statement.ts'
+import { toShortZ32 } from '../../../core/trust/z32.ts'
+import { idInName } from './read-records.ts'
+
+/** A folder's tree digest and the releases that match it. */
+export interface VerifiedFolder {
+  readonly digest: Bytes
+  readonly entries: number
+  readonly releases: readonly { readonly known: KnownRelease; readonly platform: string }[]
+}
+
+/** A version folder is recognised by the `ota.json` at its top level. */
+export async function isVersionFolder(disk: Disk, folder: string): Promise<boolean> {
+  return (await disk.stat(`${folder}/ota.json`))?.type === 'file'
+}
+
+/**
+ * Hashes a version folder and finds the known releases with that tree. Throws `BAD_TREE` for
+ * forbidden content, and `HASH_MISMATCH` if none matches or the folder is named after a release
+ * that does not.
+ */
+export async function verifyVersionFolder(
+  disk: Disk,
+  folder: string,
+  trustState: TrustState
+): Promise<VerifiedFolder> {
+  const manifest = await scanTree(disk, folder)
+  const entries = manifest.entries.length
+  const digest = treeDigest(encodeManifest(manifest))
+  const artifacts = listArtifacts(trustState)
+  const releases = artifacts
+    .filter(({ artifact }) => equal(artifact.treeDigest, digest))
+    .map(({ known, artifact }) => ({ known, platform: artifact.platform }))
+  const expectedId = idInName(folder)
+  if (expectedId !== null && !releases.some(({ known }) => equal(known.id, expectedId))) {
+    throw mismatch(digest, `that of release ${toShortZ32(expectedId)}, for which it is named`)
+  }
+  if (releases.length === 0) {
+    throw mismatch(digest, `that of any of the ${artifacts.length} trees known here`)
+  }
+  return { digest, entries, releases }
+}
+
+interface ReleaseArtifact {
+  readonly known: KnownRelease
+  readonly artifact: Artifact
+}
+
+function listArtifacts({ held }: TrustState): readonly ReleaseArtifact[] {
+  return [...held.values()].flatMap(({ parsed }) => {
+    if (parsed.tag !== 'release') return []
+    const { known } = parsed
+    return known.body.artifacts.map((artifact) => ({ known, artifact }))
+  })
+}
+
+function mismatch(digest: Bytes, expected: string): OtaError {
+  return new OtaError(
+    'HASH_MISMATCH',
+    `the tree has digest ${toShortZ32(digest)}, not ${expected}`,
+    {
+      hint: 'list the known releases with: ota-node trust'
+    }
+  )
+}

@@ -1,0 +1,56 @@
+import type { Clock } from '../../core/base/ports.ts'
+import { signedDateMs } from '../../core/trust/queries/signed-date.ts'
+import type { TrustState } from '../../core/trust/state/trust-state.ts'
+
+/**
+ * The system clock, bounded below by the newest quorum-signed date (S47). While the system clock is
+ * before that date, time runs on from the date at the rate of the monotonic clock.
+ */
+export class BoundedClock implements Clock {
+  readonly #system: Clock
+  #authority: { readonly trustState: TrustState } | null = null
+  #trustState: TrustState | null = null
+  #signedMs = 0
+  /** The estimated time minus monotonic time. */
+  #offsetMs = -Infinity
+
+  constructor(system: Clock) {
+    this.#system = system
+  }
+
+  /** Sets the source of signed dates. Until then this is the system clock. */
+  follow(authority: { readonly trustState: TrustState }): this {
+    this.#authority = authority
+    return this
+  }
+
+  /** How far the system clock is known to be behind. */
+  get behindMs(): number {
+    return Math.max(0, this.wallMs() - this.#system.wallMs())
+  }
+
+  wallMs(): number {
+    this.#readSignedDate()
+    const systemMs = this.#system.wallMs()
+    return systemMs >= this.#signedMs ? systemMs : this.steadyMs() + this.#offsetMs
+  }
+
+  steadyMs(): number {
+    return this.#system.steadyMs()
+  }
+
+  after(delayMs: number, fn: () => void): () => void {
+    return this.#system.after(delayMs, fn)
+  }
+
+  #readSignedDate(): void {
+    const trustState = this.#authority?.trustState ?? null
+    if (trustState === null || trustState === this.#trustState) return
+    const signedMs = signedDateMs(trustState)
+    // The date falls when its signers are removed, and no estimate based on it may remain.
+    const keptMs = signedMs < this.#signedMs ? -Infinity : this.#offsetMs
+    this.#offsetMs = Math.max(keptMs, signedMs - this.steadyMs())
+    this.#signedMs = signedMs
+    this.#trustState = trustState
+  }
+}

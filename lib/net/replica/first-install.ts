@@ -1,0 +1,56 @@
+import { toHex, type Bytes } from '../../core/base/bytes.ts'
+import { MINUTE } from '../../core/base/units.ts'
+import type { TrustState } from '../../core/trust/state/trust-state.ts'
+
+const peersRequired = 4
+const feedsRequired = 2
+const agreementMs = MINUTE
+/** Time for a peer to deliver the newer trust it reports. Bounded, since the report is unsigned. */
+const disputedMs = 2 * MINUTE
+
+export interface Observation {
+  /** Connected peers, with the trust version each reports. */
+  readonly peers: readonly { readonly trustVersion: number }[]
+  readonly isInstalled: boolean
+}
+
+/**
+ * Decides whether a first install may rely on the newest known trust (S93), since retired root keys
+ * could show a new node a false chain. A checkpoint in the join string must be reached. Without
+ * one, four peers or two feeds must agree for a minute, or two if a peer reports a newer trust.
+ */
+export class FirstInstallCheck {
+  #agreed: { readonly trust: string; readonly sinceMs: number } | null = null
+  readonly #feeds = new Map<string, Set<string>>()
+
+  /** Records that `feed` delivered the statement `id`. */
+  fromFeed(feed: Bytes, id: Bytes): void {
+    const key = toHex(id)
+    const feeds = this.#feeds.get(key) ?? new Set<string>()
+    this.#feeds.set(key, feeds.add(toHex(feed)))
+  }
+
+  /** Time left until the check passes: 0 if it does now, null if waiting is not enough. */
+  leftMs(
+    trustState: TrustState,
+    { peers, isInstalled }: Observation,
+    steadyMs: number
+  ): number | null {
+    const { trust, checkpoint, fork } = trustState
+    if (trust === null || fork.length > 0) return null
+    if (isInstalled) return 0
+    const { version } = trust.body
+    if (checkpoint !== null) return version >= checkpoint.version ? 0 : null
+    const id = toHex(trust.id)
+    const hasPeers = peers.filter((peer) => peer.trustVersion === version).length >= peersRequired
+    const hasFeeds = (this.#feeds.get(id)?.size ?? 0) >= feedsRequired
+    if (!hasPeers && !hasFeeds) {
+      this.#agreed = null
+      return null
+    }
+    // Each new trust restarts the wait.
+    if (this.#agreed?.trust !== id) this.#agreed = { trust: id, sinceMs: steadyMs }
+    const waitMs = peers.some((peer) => peer.trustVersion > version) ? disputedMs : agreementMs
+    return Math.max(0, this.#agreed.sinceMs + waitMs - steadyMs)
+  }
+}

@@ -1,0 +1,58 @@
+import type { Authority } from '../../core/authority/authority.ts'
+import type { Clock, Random, Log } from '../../core/base/ports.ts'
+import { MINUTE } from '../../core/base/units.ts'
+import type { Pool } from '../../core/evidence/pool.ts'
+import { feedKey } from '../feed/core-manager.ts'
+import type { GossipOptions } from '../gossip/options.ts'
+import { GossipNetwork } from '../gossip/gossip-network.ts'
+import { newestCompleted } from '../../core/rollout/decide/completed-release.ts'
+import { admittedReleases } from '../../core/trust/state/release-order.ts'
+import type { TrustState } from '../../core/trust/state/trust-state.ts'
+import type { Identity } from './identity.ts'
+
+interface ReplicaState {
+  readonly authority: Authority
+  readonly pool: Pool
+  readonly identity: Identity | null
+  /** The channel whose newest release sets the gossip intervals; null for all channels. */
+  readonly channel: string | null
+}
+
+type Derived = 'network' | 'membership' | 'nodePair' | 'settleMs' | 'fleetSize' | 'newest'
+
+/** Creates the gossip endpoint of a daemon, seeder, publisher or subscription, not yet open. */
+export function createNetwork(
+  { clock, random, log }: { readonly clock: Clock; readonly random: Random; readonly log: Log },
+  { authority, pool, identity, channel }: ReplicaState,
+  options: Omit<GossipOptions, Derived>
+): GossipNetwork {
+  const member = identity?.membership === null ? null : identity
+  return new GossipNetwork(clock, random, log, {
+    authority,
+    pool,
+    options: {
+      ...options,
+      exchangesAddresses: true,
+      feedKeyOf: feedKey,
+      network: authority.trustState.network,
+      membership: member?.membership ?? null,
+      nodePair: member?.pair ?? null,
+      settleMs: () => gossipSettleMs(authority.trustState, channel),
+      // A publisher starts rounds when it needs them. Frequent ones would keep idle nodes busy.
+      scalesRounds: channel !== null,
+      fleetSize: () => pool.census(clock.wallMs()).nodes,
+      newest: (name) =>
+        newestCompleted({ trustState: authority.trustState, pool, nowMs: clock.wallMs() }, name)
+    }
+  })
+}
+
+/** A publisher may be its nodes' only peer, so its rate limits must suit the fastest channel. */
+export function gossipSettleMs(trustState: TrustState, channel: string | null): number {
+  const channels =
+    channel === null ? trustState.releases.map(({ body }) => body.channel) : [channel]
+  const times = [...new Set(channels)].map(
+    (name) => admittedReleases(trustState, name)[0]?.body.policy.gate.settleMs ?? MINUTE
+  )
+  return Math.min(MINUTE, ...times)
+}

@@ -1,0 +1,98 @@
+import type { Authority } from '../../core/authority/authority.ts'
+import type { Bytes } from '../../core/base/bytes.ts'
+import { inBackground, Resource, type Closable } from '../../core/base/resource.ts'
+import type { Clock } from '../../core/base/ports.ts'
+import type { Pool } from '../../core/evidence/pool.ts'
+import type { OfferResult } from '../../core/evidence/gossip-interface.ts'
+import type { ReleaseStore } from '../feed/release-store.ts'
+import type { GossipNetwork } from '../gossip/gossip-network.ts'
+
+/** First byte of a feed block that holds evidence instead of a statement. */
+const evidenceByte = 0x01
+
+interface ReplicationDeps {
+  readonly clock: Clock
+  readonly authority: Authority
+  readonly pool: Pool
+  /** Already open; null to take part in gossip only. */
+  readonly store: Pick<ReleaseStore, 'openFeeds' | 'onBlock' | 'replicate'> | null
+  /** Null when offline. */
+  readonly gossip: Pick<GossipNetwork, 'publish' | 'onStream' | 'onChange'> | null
+}
+
+interface ReplicationHooks {
+  /** Statements, evidence or peers changed. */
+  readonly onChange: () => void
+  /** A feed delivered a statement that was not refused, possibly a known one. */
+  readonly onFeedStatement?: (feed: Bytes, id: Bytes) => void
+  readonly onFeedEvidence?: (offer: OfferResult) => void
+  /** The `from` field of log events about a feed's statements. Default: `feed`. */
+  readonly sourceName?: (feed: Bytes) => string
+  /** Runs a feed update. By default it starts at once, and the next change retries a failure. */
+  readonly schedule?: (task: () => Promise<void>) => void
+}
+
+/** Keeps the pool validating evidence against the authority's current statements. */
+export function trackAuthority(pool: Pool, authority: Authority): Closable {
+  const hadDigest = (digest: Bytes): boolean => authority.hadDigest(digest)
+  pool.setContext({ trustState: authority.trustState, hadDigest })
+  return { close: authority.onChange((trustState) => pool.setContext({ trustState })) }
+}
+
+/**
+ * Replicates the store over peer connections, follows the feeds that the trust lists, and routes
+ * their blocks to the authority or the evidence pool.
+ */
+export class Replication extends Resource {
+  readonly #deps: ReplicationDeps
+  readonly #hooks: ReplicationHooks
+
+  constructor(deps: ReplicationDeps, hooks: ReplicationHooks) {
+    super()
+    this.#deps = deps
+    this.#hooks = hooks
+  }
+
+  protected override async start(): Promise<void> {
+    const { authority, store, gossip } = this.#deps
+    const { onChange, schedule = runNow } = this.#hooks
+    if (gossip !== null) this.own({ close: gossip.onChange(onChange) })
+    if (gossip !== null && store !== null) {
+      this.own({ close: gossip.onStream((stream, peer) => store.replicate(stream, peer)) })
+    }
+    if (store !== null) {
+      this.own({ close: store.onBlock((feed, _, bytes) => this.#receive(feed, bytes)) })
+    }
+    const unsubscribe = authority.onChange(() => {
+      schedule(() => this.#openFeeds())
+      onChange()
+    })
+    this.own({ close: unsubscribe })
+    await this.#openFeeds()
+  }
+
+  async #openFeeds(): Promise<void> {
+    const { authority, store } = this.#deps
+    if (this.closing === null) await store?.openFeeds(authority.trustState.trust?.body.feeds ?? [])
+  }
+
+  /** Whether the block was useful. Duplicates are, or a feed read again would count as junk. */
+  async #receive(feed: Bytes, bytes: Bytes): Promise<boolean> {
+    const { clock, authority, pool, gossip } = this.#deps
+    const { onChange, onFeedEvidence, onFeedStatement, sourceName } = this.#hooks
+    if (bytes[0] === evidenceByte) {
+      const offer = gossip?.publish(bytes) ?? pool.offer(bytes, clock.wallMs())
+      onFeedEvidence?.(offer)
+      if (offer.answer === 'accepted') onChange()
+      return offer.answer === 'accepted' || offer.answer === 'duplicate'
+    }
+    const { tag, id } = await authority.intake(bytes, sourceName?.(feed) ?? 'feed')
+    if (tag === 'refused') return false
+    if (id !== null) onFeedStatement?.(feed, id)
+    return true
+  }
+}
+
+function runNow(task: () => Promise<void>): void {
+  task().catch(inBackground)
+}

@@ -1,0 +1,47 @@
+/** Stores the keys with which a member reads private releases. */
+import { equal, fromText, type Bytes } from '../../core/base/bytes.ts'
+import type { Disk } from '../../core/base/ports.ts'
+import { decodeLossy } from '../../core/base/user-text.ts'
+import { decodeMembership } from '../../core/records/authority/membership.ts'
+import type { InviteFile } from '../../core/records/signer-exchange.ts'
+import { findInviteError } from '../../core/trust/invites.ts'
+import {
+  decodeSlotKeys,
+  deriveSlotKeys,
+  encodeSlotKeys,
+  type SlotKeys
+} from '../../core/trust/private/key-tree.ts'
+import { toZ32, tryDecodeZ32 } from '../../core/trust/z32.ts'
+
+/** Null if the text is damaged. */
+export function parseSlotKeys(text: string): SlotKeys | null {
+  const bytes = tryDecodeZ32(text)
+  return bytes === null ? null : decodeSlotKeys(bytes)
+}
+
+export async function readSlotKeys(disk: Disk, folder: string): Promise<SlotKeys | null> {
+  const stored = await disk.read(`${folder}/slot-keys`)
+  return stored === null ? null : parseSlotKeys(decodeLossy(stored))
+}
+
+/**
+ * Derives and stores the keys of the member's slot if they are missing and `file` is its invite.
+ * This is done in every network, which may become private after the invite file is gone.
+ */
+export async function openSlotKeys(
+  disk: Disk,
+  folder: string,
+  membership: Bytes,
+  file: InviteFile | null
+): Promise<SlotKeys | null> {
+  const { invite, slot } = decodeMembership(membership).certificate
+  const stored = await readSlotKeys(disk, folder)
+  if (stored?.slot === slot && equal(stored.invite, invite)) return stored
+  if (file === null || !equal(file.invite.invite, invite) || findInviteError(file) !== null)
+    return stored
+  const keys = deriveSlotKeys(file, slot)
+  const path = `${folder}/slot-keys`
+  await disk.remove(path)
+  await disk.create(path, fromText(`${toZ32(encodeSlotKeys(keys))}\n`), 0o600)
+  return keys
+}

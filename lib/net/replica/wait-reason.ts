@@ -1,0 +1,41 @@
+import type { NodeState, StatusReason } from '../../core/records/status-report.ts'
+
+/** Replacements for condition texts that may quote local paths, settings or the operator. */
+const publicTexts: Readonly<Record<string, string>> = {
+  hold: 'held or skipped by its operator',
+  quarantine: 'the release is quarantined',
+  requirements: 'the release is incompatible with this machine',
+  space: 'not enough disk space',
+  window: 'waiting for a maintenance window'
+}
+const finalConditions = new Set(['order', 'quarantine', 'abort', 'floor', 'channel', 'selector'])
+const operatorConditions = new Set(['level', 'hold', 'pin', 'consent'])
+
+export interface ReportedState {
+  readonly state: NodeState
+  readonly reason: StatusReason | null
+}
+
+export function plainReason(code: string, text: string): StatusReason {
+  return { code, text, exitCode: null, signal: null }
+}
+
+/** The state that a node publishes while it does not run a release, from its first unmet condition. */
+export function waitingState(
+  conditions: readonly {
+    readonly id: string
+    readonly ok: boolean | null
+    readonly text: string
+  }[],
+  isInstalled: boolean
+): ReportedState {
+  const unmet = conditions.find(({ ok }) => ok === false)
+  if (unmet === undefined) return { state: 'upgrading', reason: null }
+  const { id, text } = unmet
+  // There is nothing to wait for if the release was stopped or is not meant for this node.
+  if (isInstalled && finalConditions.has(id)) return { state: 'running', reason: null }
+  return {
+    state: operatorConditions.has(id) ? 'held' : 'waiting',
+    reason: plainReason(id, publicTexts[id] ?? text)
+  }
+}

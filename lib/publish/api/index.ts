@@ -1,4 +1,0 @@
-/** The public API of `upswell/publish`. */
-export { isOtaError, OtaError } from '../../base/errors.ts'
-export { createPublisher } from './publisher.ts'
-export type * from './types.ts'

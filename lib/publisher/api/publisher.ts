@@ -1,0 +1,305 @@
+/** Implements `upswell/publish` with the operations that `ota-publish` runs. */
+import { resolve } from 'node:path'
+import { noop } from '../../core/base/noop.ts'
+import type {
+  CommitOptions,
+  FileText,
+  NetworkOptions,
+  PackedTree,
+  PackOptions,
+  ProposeOptions,
+  Publication,
+  Publisher,
+  PublisherOptions,
+  ReleaseRequest,
+  RequestSignature,
+  SignOptions
+} from './types.ts'
+import { equal, fromText, toText, type Bytes } from '../../core/base/bytes.ts'
+import { HOUR } from '../../core/base/units.ts'
+import type { Operation } from '../operation.ts'
+import { OtaError } from '../../core/base/errors.ts'
+import { withSession } from '../network/peer-session.ts'
+import type { PublisherContext } from '../context.ts'
+import type { PublisherNetworkOptions } from '../network/publisher-peer.ts'
+import { likelyBlocking } from '../release/queue.ts'
+import { releaseName } from '../release/select.ts'
+import { baseTreeFinder } from '../release/published-trees.ts'
+import {
+  checkFileKind,
+  draftFromStatement,
+  draftName,
+  encodeDraftRequest
+} from '../drafts/request.ts'
+import { decodeAnswer, decodeRequest, encodeAnswer } from '../../core/records/signer-exchange.ts'
+import { decodePackFile, encodePackFile } from '../pack.ts'
+import { draftRelease, withOtaJson } from '../operations/propose.ts'
+import {
+  finishPack,
+  refuseSecrets,
+  scanFolder,
+  type PackResult,
+  type PatchSettings,
+  type ScannedFolder
+} from '../operations/pack.ts'
+import { fromLine, toLine } from '../../core/trust/z32-file.ts'
+import { loadTrusts, signWithKey } from '../operations/sign.ts'
+import { openContext } from '../open-context.ts'
+import { openKey, openReader } from './open-key.ts'
+import { parseCount } from '../../core/base/quantities.ts'
+import { publishCommit, verifySigned } from '../operations/commit.ts'
+import { readJoin } from '../trust-store.ts'
+import { fetchReplaced, withChannel } from '../release/channel-defaults.ts'
+import { readSeederRecord } from '../network/seeder-record.ts'
+import { resolveSettings, toNetworkOptions } from '../network/settings.ts'
+import { selectSigningKeys } from '../sign.ts'
+import { sessionOptions, type Home } from './home.ts'
+import { openSeeder } from './seeder.ts'
+import { waitForRollout } from './wait.ts'
+import { syncFleet, countChannel } from '../release/sync-fleet.ts'
+import { toShortZ32, toZ32 } from '../../core/trust/z32.ts'
+import { assert } from '../../core/base/assert.ts'
+import { stageImage } from '../image/input.ts'
+import { unpackInput } from '../../host/builder/unpack-input.ts'
+
+/** Opens nothing until a method is called. */
+export function createPublisher(options: PublisherOptions = {}): Publisher {
+  const { onEvent = noop, network = {}, signal = new AbortController().signal } = options
+  const out: Operation['out'] = {
+    progress: (activity, status) =>
+      onEvent({ tag: 'progress', text: `${activity} ${status}`.trim() }),
+    note: (text) => onEvent({ tag: 'note', text }),
+    warn: (text) => onEvent({ tag: 'warning', text }),
+    detail: noop,
+    id: (bytes) => toShortZ32(bytes)
+  }
+  const context = openContext(options.home ?? null, process.env)
+  const { decryptWith } = options
+  const publisher: PublisherContext =
+    decryptWith === undefined
+      ? context
+      : { ...context, openReader: (trust) => openReader(context, trust, decryptWith) }
+  const home: Home = {
+    operation: { signal, out, timeoutMs: null, dryRun: false },
+    publisher,
+    network: network === false ? null : () => resolveNetwork(publisher, network)
+  }
+  return {
+    pack: (path, settings = {}) => keepAlive(signal, () => pack(home, path, settings)),
+    propose: (packs, settings = {}) =>
+      keepAlive(signal, () => propose(home, [packs].flat(), settings)),
+    sign: (request, settings) => keepAlive(signal, () => sign(home, request, settings)),
+    commit: (request, signatures, settings = {}) =>
+      keepAlive(signal, () => commit(home, request, signatures, settings)),
+    wait: (release, settings = {}) =>
+      keepAlive(signal, () => waitForRollout(home, release, settings)),
+    seed: (settings = {}) => keepAlive(signal, () => openSeeder(home, settings))
+  }
+}
+
+async function pack(home: Home, path: string, options: PackOptions): Promise<PackedTree> {
+  const { operation, publisher } = home
+  const {
+    platform = null,
+    exclude = [],
+    allowSecrets = false,
+    patchFrom = [],
+    compression = 'fast'
+  } = options
+  const changes = exclude.length === 0 ? [] : ['exclude']
+  const trees = (await stageImage(operation, publisher, { input: path, platform, changes })) ?? [
+    { folder: await unpackInput(publisher.disk, resolve(path), publisher.paths.laid), platform }
+  ]
+  const scanned: ScannedFolder[] = []
+  for (const tree of trees)
+    scanned.push(await scanFolder(operation, publisher, { ...tree, exclude }))
+  for (const tree of scanned)
+    if (allowSecrets !== true) refuseSecrets(tree, allowSecrets || [], 'in allowSecrets')
+  const settings = {
+    enabled: patchFrom !== false,
+    from: patchFrom || [],
+    memoryBytes: null,
+    compression
+  }
+  const finish = async (
+    finder: Pick<PatchSettings, 'findTrees'>
+  ): Promise<readonly PackResult[]> => {
+    const results: PackResult[] = []
+    for (const tree of scanned)
+      results.push(await finishPack(operation, publisher, tree, { ...settings, ...finder }))
+    return results
+  }
+  const results =
+    settings.enabled && (await readJoin(publisher)) !== null
+      ? await withSession(operation, await sessionOptions(home), (session) =>
+          finish({ findTrees: baseTreeFinder(operation, session) })
+        )
+      : await finish({})
+  const [first, ...others] = results.map(describePack)
+  assert(first !== undefined, 'there is a tree')
+  const text = toText(encodePackFile(results.map(({ file }) => file)))
+  return { text, ...first, ...(others.length > 0 && { others }) }
+}
+
+function describePack({ file: { artifact }, patches }: PackResult): Omit<PackedTree, 'text'> {
+  return {
+    treeDigest: toZ32(artifact.treeDigest),
+    platform: artifact.platform,
+    files: artifact.entries,
+    bytes: artifact.bytes,
+    patches: patches.updates.flatMap(({ release, patchBytes }) =>
+      release === null || patchBytes === null
+        ? []
+        : [{ from: toZ32(release.id), bytes: patchBytes }]
+    )
+  }
+}
+
+async function propose(
+  home: Home,
+  packs: readonly FileText[],
+  options: ProposeOptions
+): Promise<ReleaseRequest> {
+  const { operation, publisher } = home
+  const { plan = null, nodes = null, label = null, notes = '' } = options
+  const { supersedes = null, fixes = null, floor = null, draw: drawers = [] } = options
+  if (nodes !== null) parseCount(String(nodes), 'nodes', { min: 1, max: 100_000_000 })
+  const { channel = null, kind = null } = options
+  const settings = await withChannel(publisher, {
+    channel,
+    kind,
+    plan,
+    nodes,
+    label,
+    notes,
+    supersedes,
+    fixes,
+    floor,
+    drawers,
+    seq: null,
+    force: options.force === true
+  })
+  const files = packs.flatMap((file) => decodePackFile(bytesOf(file, 'the pack'), 'the pack'))
+  const content = {
+    packs: await Promise.all(files.map((file) => withOtaJson(publisher, file))),
+    source: null
+  }
+  const session = await sessionOptions(home)
+  const { draft, release } = await withSession(operation, session, async (peers) => {
+    await peers.connect(null)
+    await syncFleet(operation, peers)
+    await fetchReplaced(operation, peers, settings.channel, content)
+    const request = {
+      ...settings,
+      ...content,
+      nodes: nodes ?? (await countChannel(operation, peers, settings.channel)),
+      defaultKind: 'code' as const
+    }
+    const { trustState } = peers.authority
+    const proposed = await draftRelease(operation, publisher, trustState, request)
+    for (const text of proposed.overrides) operation.out.note(text)
+    const earlier = likelyBlocking(trustState, { body: proposed.release }, publisher.clock.wallMs())
+    if (earlier !== null) {
+      const skip = `to skip the queue, set supersedes: '${toShortZ32(earlier.id)}'`
+      operation.out.note(
+        `if ${releaseName(earlier)} is still rolling out, this release waits for it; ${skip}`
+      )
+    }
+    return proposed
+  })
+  const text = toText(toLine(encodeDraftRequest(draft)))
+  return {
+    text,
+    id: toZ32(draft.id),
+    channel: release.channel,
+    seq: release.seq,
+    label: release.label
+  }
+}
+
+async function sign(
+  { publisher }: Home,
+  request: FileText,
+  options: SignOptions = {}
+): Promise<RequestSignature> {
+  const { key: label = null } = options
+  const loaded = await loadTrusts(
+    publisher,
+    draftFromStatement(decodeRequest(decodeFile(request, 'request')))
+  )
+  const [info, ...others] = await selectSigningKeys(publisher, loaded.draft, {
+    trust: loaded.trust,
+    label
+  })
+  if (info === undefined || others.length > 0) {
+    throw new OtaError('USAGE', 'several local keys are eligible', {
+      hint: 'select one with the key option'
+    })
+  }
+  const entry = await signWithKey(loaded, info, () => openKey(publisher, info.label, options))
+  return {
+    text: toText(toLine(encodeAnswer({ statement: loaded.draft.id, entry }))),
+    key: info.label
+  }
+}
+
+async function commit(
+  home: Home,
+  request: FileText,
+  signatures: readonly FileText[],
+  { seeds = 0, timeoutMs }: CommitOptions
+): Promise<Publication> {
+  const { publisher } = home
+  const operation = { ...home.operation, timeoutMs: timeoutMs ?? null }
+  parseCount(String(seeds), 'seeds', { min: 0, max: 64 })
+  if (seeds > 0 && home.network === null) throw new OtaError('USAGE', 'seeds needs a network')
+  const draft = draftFromStatement(decodeRequest(decodeFile(request, 'request')))
+  const answers = [signatures].flat().map((file) => decodeAnswer(decodeFile(file, 'answer')))
+  if (answers.some(({ statement }) => !equal(statement, draft.id))) {
+    throw new OtaError('BAD_SIGNATURE', `a signature is not for ${draftName(draft)}`)
+  }
+  const entries = [...draft.statement.entries, ...answers.map(({ entry }) => entry)]
+  const verified = await verifySigned(operation, publisher, draft, entries)
+  // A running seeder has kept the home in sync, and announces the statement.
+  const isSeeded = seeds === 0 && (await readSeederRecord(publisher)) !== null
+  const { copies } = await publishCommit(
+    operation,
+    publisher,
+    { ...verified, wait: seeds || 'alone' },
+    isSeeded ? null : ((await home.network?.()) ?? null)
+  )
+  return { id: toZ32(draft.id), copies: copies.whole }
+}
+
+async function resolveNetwork(
+  publisher: PublisherContext,
+  network: NetworkOptions
+): Promise<PublisherNetworkOptions> {
+  const bootstrap = network.bootstrap?.length === 0 ? 'none' : network.bootstrap?.join(',')
+  const seeder = await readSeederRecord(publisher)
+  const settings = await resolveSettings(publisher, { ...network, bootstrap }, null, seeder)
+  return await toNetworkOptions(publisher, settings, null)
+}
+
+function decodeFile(file: FileText, kind: 'request' | 'answer'): Bytes {
+  const name = kind === 'answer' ? 'the signature' : 'the request'
+  const bytes = fromLine(bytesOf(file, name), name)
+  checkFileKind(bytes, kind, name)
+  return bytes
+}
+
+function bytesOf(file: FileText | undefined, name: string): Bytes {
+  if (typeof file?.text === 'string') return fromText(file.text)
+  throw new OtaError('USAGE', `${name} must be an object with the file's content as "text"`)
+}
+
+/** The clock's timers do not keep a process alive while an operation only waits. */
+async function keepAlive<T>(signal: AbortSignal, work: () => Promise<T>): Promise<T> {
+  signal.throwIfAborted()
+  const timer = setInterval(noop, HOUR)
+  try {
+    return await work()
+  } finally {
+    clearInterval(timer)
+  }
+}

@@ -1,0 +1,99 @@
+import { h, render, type ComponentChild } from 'preact'
+import { useEffect, useState } from 'preact/hooks'
+import type { DashboardData } from '../../fleet/types.ts'
+import { adoptionCard } from './adoption-chart.ts'
+import { comparisonCard } from './comparison.ts'
+import { badge, el, placeholder } from './elements.ts'
+import { formatAge, formatCount, formatSpan } from './format.ts'
+import { releasesCard, trustCard } from './history.ts'
+import { NodeTable } from './node-table.ts'
+import { rolloutCard } from './rollout.ts'
+import { useFleet, type FleetState } from './use-fleet.ts'
+
+function App(): ComponentChild {
+  const state = useFleet()
+  const { fleet, lostForMs } = state
+  const title = [fleet?.name, 'Upswell'].filter(Boolean).join(' · ')
+  useEffect(() => {
+    document.title = title
+  }, [title])
+  const logo = h('img', { src: 'icon.svg', alt: '', width: 26, height: 26 })
+  return [
+    el(
+      'header',
+      'top',
+      logo,
+      el('strong', '', 'Upswell'),
+      el('h1', '', fleet?.name ?? fleet?.network.slice(0, 8)),
+      connection(state)
+    ),
+    el(
+      'main',
+      lostForMs === null ? '' : 'stale',
+      warnings(state).map((text) => h('p', { class: 'banner warn', role: 'alert' }, text)),
+      fleet && [
+        h(Channels, { fleet }),
+        h(NodeTable, { list: fleet, extraAgeMs: lostForMs ?? 0 }),
+        el('div', 'columns', releasesCard(fleet), trustCard(fleet))
+      ]
+    )
+  ]
+}
+
+function connection({ fleet, lostForMs }: FleetState): ComponentChild {
+  if (lostForMs !== null) return el('span', 'badge bad', 'Disconnected')
+  if (fleet === null) return el('span', 'badge idle', 'Loading')
+  if (fleet.peers === 0) return el('span', 'badge warn', 'No peers')
+  const age = fleet.ageMs === null ? '' : ` · last report ${formatAge(fleet.ageMs)}`
+  return [
+    el('span', 'muted', formatCount(fleet.peers, 'peer'), age),
+    el('span', 'badge good', 'Live')
+  ]
+}
+
+function warnings({ fleet, lostForMs }: FleetState): string[] {
+  const texts = fleet?.trust?.warning ? [`The signers' ${fleet.trust.warning}`] : []
+  if (lostForMs !== null) {
+    texts.unshift(
+      `The dashboard server is not answering. This page is ${formatSpan(lostForMs)} old and will reconnect by itself.`
+    )
+  } else if (fleet?.peers === 0) {
+    const age =
+      fleet.ageMs === null
+        ? ' If nodes are running, check --peers and --bootstrap.'
+        : ` The last report arrived ${formatAge(fleet.ageMs)}.`
+    texts.unshift(`No peer is connected, so the state of the fleet is unknown.${age}`)
+  }
+  return texts
+}
+
+function Channels({ fleet }: { readonly fleet: DashboardData }): ComponentChild {
+  const [chosen, choose] = useState<string | null>(null)
+  const { rollouts, releases } = fleet
+  const rollout =
+    rollouts.find(({ channel }) => channel === (chosen ?? releases[0]?.channel)) ?? rollouts[0]
+  if (rollout === undefined) {
+    const command = el('code', '', 'ota-publish release DIR')
+    return el(
+      'section',
+      'card',
+      placeholder('No release yet', 'Publish the first one with ', command)
+    )
+  }
+  const tabs = rollouts.map(({ channel, state }) =>
+    h(
+      'button',
+      { 'aria-pressed': channel === rollout.channel, onClick: () => choose(channel) },
+      channel,
+      ' ',
+      badge(state)
+    )
+  )
+  return [
+    tabs.length > 1 && h('nav', { class: 'buttons', 'aria-label': 'Channels' }, tabs),
+    rolloutCard(rollout),
+    el('div', 'columns', adoptionCard(fleet, rollout), comparisonCard(rollout))
+  ]
+}
+
+render(h(App, null), document.body)

@@ -1,0 +1,110 @@
+import { h, type ComponentChild } from 'preact'
+import { useState } from 'preact/hooks'
+import type { NodeList, NodeRow } from '../../fleet/types.ts'
+import { badge, card, el, placeholder, table, toneOf, tones } from './elements.ts'
+import { formatAge, formatCount } from './format.ts'
+
+const pageSize = 50
+const columns = ['Name', 'Labels', 'Version', 'State', 'Last seen', 'Reason']
+
+interface Props {
+  readonly list: NodeList
+  /** The age of the list itself. */
+  readonly extraAgeMs: number
+}
+
+/** Lists problems first. Search covers all nodes, but only one page is rendered. */
+export function NodeTable({ list, extraAgeMs }: Props): ComponentChild {
+  const [filter, setFilter] = useState({ query: '', state: '', page: 0 })
+  const { nodes, sample, total } = list
+  if (nodes.length === 0) {
+    const command = el('code', '', 'ota-node setup INVITE')
+    return card('Nodes', null, placeholder('No node has reported', 'Start one with ', command))
+  }
+  const sorted = nodes.toSorted((a, b) => urgency(a) - urgency(b))
+  const hasState = (state: string) => sorted.filter((node) => state === '' || node.state === state)
+  const words = filter.query.toLowerCase().split(/\s+/)
+  const found = hasState(filter.state).filter((node) => matches(node, words))
+  const page = Math.max(0, Math.min(filter.page, Math.ceil(found.length / pageSize) - 1))
+  const rows = found
+    .slice(page * pageSize, (page + 1) * pageSize)
+    .map((node) => row(node, extraAgeMs))
+  const search = h('input', {
+    type: 'search',
+    placeholder: 'Search name, label, version or reason',
+    'aria-label': 'Search nodes',
+    value: filter.query,
+    onInput: ({ target }: Event) =>
+      setFilter({ ...filter, query: (target as HTMLInputElement).value, page: 0 })
+  })
+  const buttons = [...new Set(['', ...sorted.map(({ state }) => state), filter.state])].map(
+    (state) =>
+      h(
+        'button',
+        {
+          key: state,
+          'aria-pressed': state === filter.state,
+          onClick: () => setFilter({ ...filter, state, page: 0 })
+        },
+        `${state || 'all'} `,
+        el('span', 'muted', hasState(state).length.toLocaleString())
+      )
+  )
+  const size = formatCount(total, 'node')
+  return card(
+    'Nodes',
+    sample ? `A random sample of ${nodes.length.toLocaleString()} of about ${size}` : size,
+    el('div', 'toolbar', search, el('div', 'buttons', buttons)),
+    rows.length === 0
+      ? placeholder('No node matches', 'Change the search or the state filter.')
+      : el('div', 'nodes', table(columns, rows)),
+    found.length > pageSize && pager(page, found.length, (to) => setFilter({ ...filter, page: to }))
+  )
+}
+
+function urgency({ state }: NodeRow): number {
+  return tones.indexOf(toneOf(state))
+}
+
+function labelsOf({ labels, kind, member, channel }: NodeRow): string[] {
+  return [
+    ...(member ? [] : ['no invite']),
+    ...(kind === 'library' ? [kind] : []),
+    ...(channel === null || channel === 'stable' ? [] : [`channel ${channel}`]),
+    ...Object.entries(labels).map(([name, value]) => `${name}=${value}`)
+  ]
+}
+
+function matches(node: NodeRow, words: readonly string[]): boolean {
+  const { name, version, channel, state, detail, key } = node
+  const text = [name, version, channel, state, detail, ...labelsOf(node)].join(' ').toLowerCase()
+  return words.every((word) => text.includes(word) || (word.length >= 6 && key.startsWith(word)))
+}
+
+function row(node: NodeRow, extraAgeMs: number): ComponentChild {
+  return h(
+    'tr',
+    { key: node.key },
+    h('td', { title: node.key }, el('strong', '', node.name)),
+    el(
+      'td',
+      '',
+      labelsOf(node).map((label) => el('span', 'label', label))
+    ),
+    el('td', '', node.version ?? '–'),
+    el('td', '', badge(node.state)),
+    el('td', 'muted nowrap', formatAge(node.ageMs + extraAgeMs)),
+    el('td', toneOf(node.state) === 'bad' ? '' : 'muted', node.detail)
+  )
+}
+
+function pager(page: number, count: number, go: (page: number) => void): ComponentChild {
+  const end = Math.min(count, (page + 1) * pageSize)
+  return el(
+    'footer',
+    'buttons',
+    el('span', 'muted', `${page * pageSize + 1}–${end} of ${count.toLocaleString()}`),
+    h('button', { disabled: page === 0, onClick: () => go(page - 1) }, 'Previous'),
+    h('button', { disabled: end === count, onClick: () => go(page + 1) }, 'Next')
+  )
+}

@@ -1,0 +1,230 @@
+/** Drafts a network's first trust, and validates and describes trust thresholds. */
+import { toHex, type Bytes } from '../../core/base/bytes.ts'
+import { OtaError } from '../../core/base/errors.ts'
+import { DAY } from '../../core/base/units.ts'
+import { ROLE, type Member, type Role } from '../../core/records/authority/roles.ts'
+import type { Trust } from '../../core/records/authority/trust.ts'
+import { wireVersions } from '../../core/records/frames/version-exchange.ts'
+import type { Card } from '../../core/records/signer-exchange.ts'
+import { createDraft, type Draft } from './request.ts'
+import { withPrivacy } from './privacy.ts'
+
+/** A party that builds from source and attests the result. */
+export interface Builder {
+  readonly organisation: string
+  readonly card: Card
+}
+
+/** Options of `init`. Null thresholds default to a majority, or 1 for brake. */
+export interface InitialTrustOptions {
+  readonly name: string
+  readonly cards: readonly Card[]
+  readonly root: number | null
+  readonly release: number | null
+  readonly brake: number | null
+  readonly enrollers: readonly Card[]
+  readonly drawers: readonly Card[]
+  /** Online keys that announce the latest state. */
+  readonly beacons: readonly Card[]
+  readonly builders: readonly Builder[]
+  /** Organisations that must attest a release; null: one, if there is any builder. */
+  readonly attest: number | null
+  readonly membership: 'open' | 'enrolled'
+  readonly access: 'any' | 'members'
+  readonly isPrivate?: boolean
+  readonly expiresMs: number
+  readonly allowSplit: boolean
+  readonly nowMs: number
+}
+
+const FEEDS_MAX = 4
+
+/**
+ * Drafts the first trust, which every listed key must sign. Throws `USAGE` for unreachable
+ * thresholds, `SPLIT_QUORUM` if disjoint groups can meet the root or release threshold (S95), and
+ * `BAD_TRUST` for a key with two labels (S3).
+ */
+export function draftInitialTrust(options: InitialTrustOptions): Draft {
+  const { cards, nowMs } = options
+  const members = cards.map(memberOf)
+  const majority = Math.floor(cards.length / 2) + 1
+  const roles: Role[] = [
+    { role: ROLE.root, threshold: options.root ?? majority, members },
+    { role: ROLE.release, threshold: options.release ?? majority, members },
+    { role: ROLE.brake, threshold: options.brake ?? 1, members }
+  ]
+  roles.push(...optionalRoles(options))
+  const trust: Trust = {
+    name: options.name,
+    version: 1,
+    epoch: 1,
+    issuedMs: nowMs,
+    expiresMs: nowMs + options.expiresMs,
+    roles,
+    membership: options.membership,
+    access: options.access,
+    feeds: feedsOf(cards),
+    protoLow: wireVersions.low,
+    protoHigh: wireVersions.high,
+    ext: []
+  }
+  checkThresholds(trust, options.allowSplit)
+  const readers = [...cards, ...options.enrollers, ...options.builders.map(({ card }) => card)]
+  return createDraft(null, {
+    tag: 'trust',
+    trust: withPrivacy(trust, options.isPrivate === true, readers)
+  })
+}
+
+/** Builds the optional roles that have members. */
+function optionalRoles(options: InitialTrustOptions): readonly Role[] {
+  const { beacons, drawers, builders, enrollers } = options
+  if (builders.length === 0 && options.attest !== null) {
+    throw new OtaError('USAGE', '--attest needs builders', {
+      hint: 'add them with --builder ORG=CARD'
+    })
+  }
+  const all: readonly Role[] = [
+    { role: ROLE.beacon, threshold: 1, members: beacons.map(memberOf) },
+    { role: ROLE.draw, threshold: 1, members: drawers.map(drawerOf) },
+    { role: ROLE.build, threshold: options.attest ?? 1, members: builders.map(builderOf) },
+    { role: ROLE.enrol, threshold: 1, members: enrollers.map(memberOf) }
+  ]
+  return all.filter(({ members }) => members.length > 0)
+}
+
+/**
+ * Rejects unreachable thresholds and those that disjoint groups can meet (S95). `flag` formats the
+ * option for hints: `--root 2` or `--need root=2`.
+ */
+export function checkThresholds(
+  trust: Trust,
+  allowSplit: boolean,
+  flag: (role: string) => string = (role) => `--${role} `
+): void {
+  checkUniqueLabels(trust)
+  for (const name of ['root', 'release', 'brake'] as const) {
+    const role = trust.roles.find((entry) => entry.role === ROLE[name])
+    const size = role?.members.length ?? 0
+    const need = role?.threshold ?? 0
+    if (need < 1 || need > size) {
+      throw new OtaError('USAGE', `role ${name} needs ${need} of ${size} keys`, {
+        hint:
+          size === 0 ? `role ${name} needs a key` : `use ${flag(name)}K with K from 1 to ${size}`
+      })
+    }
+    if (name === 'brake' || need * 2 > size || allowSplit) continue
+    throw new OtaError(
+      'SPLIT_QUORUM',
+      `role ${name} needs ${need} of ${size}: two groups without a common signer could sign twice`,
+      {
+        hint: `use at least ${Math.floor(size / 2) + 1}, or pass --allow-split`,
+        facts: { role: name, need, size }
+      }
+    )
+  }
+}
+
+/** Commands identify signers by label, so labels must be unique. */
+function checkUniqueLabels({ roles }: Trust): void {
+  const keys = new Map<string, string>()
+  for (const { key, label } of roles.flatMap(({ members }) => members)) {
+    const hex = toHex(key)
+    if ((keys.get(label) ?? hex) !== hex) {
+      throw new OtaError('USAGE', `two keys have the label "${label}"`, {
+        hint: 'recreate one of them with a unique label: ota-publish keys new --label L'
+      })
+    }
+    keys.set(label, hex)
+  }
+}
+
+/** Summarises permissions and tolerance of key loss for `init` and `trust show`. */
+export function explainTrust(trust: Trust): readonly string[] {
+  const quorum = (name: 'root' | 'release' | 'brake'): { k: number; n: number } => {
+    const role = trust.roles.find((entry) => entry.role === ROLE[name])
+    return { k: role?.threshold ?? 0, n: role?.members.length ?? 0 }
+  }
+  const [root, release, brake] = [quorum('root'), quorum('release'), quorum('brake')]
+  const days = Math.floor((trust.expiresMs - trust.issuedMs) / DAY)
+  const renewalDay = Math.max(0, days - 60)
+  const sentences = [
+    `any ${root.k} of ${root.n} may change keys`,
+    `any ${release.k} of ${release.n} may release`,
+    `any ${brake.k} of ${brake.n} may brake for a day`,
+    describeEnrolment(trust)
+  ]
+  return [
+    sentences.join(', '),
+    [describeKeyLoss(release, root), ...describeAttestation(trust), describeBeacons(trust)].join(
+      '; '
+    ),
+    `trust ${trust.version} expires in ${days} days, re-sign from day ${renewalDay}`
+  ]
+}
+
+/** Warns about roles that have one key or cannot survive losing one. */
+export function trustWarnings(trust: Trust): readonly string[] {
+  const warnings: string[] = []
+  for (const name of ['root', 'release'] as const) {
+    const role = trust.roles.find((entry) => entry.role === ROLE[name])
+    const [need, size] = [role?.threshold ?? 0, role?.members.length ?? 0]
+    if (size === 1) warnings.push(`role ${name} has a single key: its holder can sign alone`)
+    else if (need === size) {
+      warnings.push(`role ${name} needs all ${size} keys: losing one disables it permanently`)
+    }
+  }
+  return warnings
+}
+
+export function memberOf(card: Card): Member {
+  return { key: card.key, label: card.label, draw: null, organisation: null }
+}
+
+/** An organisation counts once, however many builder keys it has (S54). */
+export function builderOf({ organisation, card }: Builder): Member {
+  return { ...memberOf(card), organisation }
+}
+
+export function drawerOf(card: Card): Member {
+  if (card.draw === null) {
+    throw new OtaError('USAGE', `the card of "${card.label}" has no draw root`)
+  }
+  return { ...memberOf(card), draw: card.draw }
+}
+
+function describeEnrolment(trust: Trust): string {
+  if (trust.membership === 'open') return 'anyone may join'
+  const enrollers = trust.roles.find((entry) => entry.role === ROLE.enrol)?.members ?? []
+  const labels = enrollers.map(({ label }) => label).join(' or ')
+  return `${labels} ${enrollers.length === 1 ? 'invites' : 'invite'}`
+}
+
+function describeAttestation(trust: Trust): readonly string[] {
+  const build = trust.roles.find(({ role }) => role === ROLE.build)
+  if (build === undefined) return []
+  const all = new Set(build.members.map(({ organisation }) => organisation)).size
+  return [`${build.threshold} of ${all} organisation${all === 1 ? '' : 's'} must attest`]
+}
+
+function describeBeacons(trust: Trust): string {
+  const beacon = trust.roles.find(({ role }) => role === ROLE.beacon)
+  if (beacon === undefined) return 'no beacon: only trust expiry limits staleness'
+  const { threshold, members } = beacon
+  return `freshness needs ${threshold} of ${members.length} beacon${members.length === 1 ? '' : 's'}`
+}
+
+type Quorum = { readonly k: number; readonly n: number }
+
+function describeKeyLoss(release: Quorum, root: Quorum): string {
+  const signers = release.n - release.k
+  const roots = root.n - root.k
+  const text = `you may lose ${signers} signer${signers === 1 ? '' : 's'}`
+  return signers === roots ? text : `${text}, ${roots} of root`
+}
+
+/** Returns the first four distinct feeds; any one is enough to publish. */
+function feedsOf(cards: readonly Card[]): readonly Bytes[] {
+  const feeds = new Map(cards.map(({ feed }) => [toHex(feed), feed]))
+  return [...feeds.values()].slice(0, FEEDS_MAX)
+}

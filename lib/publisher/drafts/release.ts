@@ -1,0 +1,267 @@
+/** Validates a release proposal and turns it into a draft. */
+import { equal, toHex, type Bytes } from '../../core/base/bytes.ts'
+import { OtaError } from '../../core/base/errors.ts'
+import type { Floor } from '../../core/records/authority/common-fields.ts'
+import { withReleaseCommand } from '../../core/records/authority/pace-extension.ts'
+import type { Policy } from '../../core/records/authority/policy.ts'
+import type { Release, Source } from '../../core/records/authority/release.ts'
+import type { OtaJson } from '../../core/records/ota-json/types.ts'
+import type { TrustState } from '../../core/trust/state/trust-state.ts'
+import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
+import { admittedReleases } from '../../core/trust/state/release-order.ts'
+import { roleMembers } from '../../core/trust/state/quorum.ts'
+import { toShortZ32 } from '../../core/trust/z32.ts'
+import { selectArtifact } from '../../core/rollout/decide/select-artifact.ts'
+import { checkPolicy } from '../../core/rollout/plan/validate-policy.ts'
+import { currentTrust, statementHead } from './control.ts'
+import { withOldestVersion } from '../older-nodes.ts'
+import type { PackFile } from '../pack.ts'
+import { createDraft, type Draft } from './request.ts'
+import { normalizeLine, normalizeNote } from '../../core/base/user-text.ts'
+import { withAssetPrefetch } from '../asset-rollout.ts'
+import { isDataRelease } from '../../core/records/ota-json/data-release.ts'
+import {
+  inServiceExtension,
+  type NamedOutcomes
+} from '../../core/records/authority/in-service-extension.ts'
+
+export interface Proposal {
+  readonly packs: readonly { readonly file: PackFile; readonly otaJson: OtaJson }[]
+  /** Source of the packs; null if it is not published. */
+  readonly source: Source | null
+  readonly channel: string
+  readonly kind: Release['kind']
+  /** Version string; null uses the version in `ota.json`. */
+  readonly label: string | null
+  readonly notes: string
+  readonly policy: Policy
+  /** The release that this one rolls back, by returning to earlier packs. */
+  readonly rollsBack?: string
+  readonly supersedes: Bytes | null
+  readonly fixes: Bytes | null
+  readonly floor: Floor
+  readonly inService?: NamedOutcomes
+  /** Labels of role `draw`. */
+  readonly drawers: readonly string[]
+  /** Null selects the next number not seen or signed locally. */
+  readonly seq: number | null
+  /** Highest locally signed sequence number (0 if none) and draw number (-1 if none). */
+  readonly signed: { readonly seq: number; readonly draw: number }
+  readonly nowMs: number
+}
+
+/**
+ * Drafts a release in the current epoch. Throws `POLICY_INVALID` with the path of a bad field
+ * (S57), and `USAGE` for inconsistent input.
+ */
+export function proposeRelease(trustState: TrustState, proposal: Proposal): Draft {
+  const trust = currentTrust(trustState)
+  const { packs, channel } = proposal
+  const label = normalizeLine(proposal.label ?? packs[0]?.otaJson.version ?? '')
+  checkOnePackPerPlatform(packs, proposal.source !== null)
+  checkComponents(packs)
+  refusePreRelease(channel, label)
+  const policy = withOldestVersion(
+    withRequirements(
+      withAssetPrefetch(
+        planOf(proposal),
+        packs.map(({ otaJson }) => otaJson)
+      ),
+      packs.map(({ otaJson }) => otaJson)
+    ),
+    packs.flatMap(({ file }) => file.daemon ?? [])
+  )
+  checkPolicy(policy, proposal.kind)
+  const drawers = drawerKeys(trustState, proposal.drawers)
+  const { epoch } = trust.body
+  const release: Release = {
+    head: statementHead(trust, proposal.nowMs),
+    channel,
+    epoch,
+    seq: seqFor(trustState, { channel, epoch }, proposal),
+    label,
+    notes: normalizeNote(proposal.notes),
+    kind: proposal.kind,
+    supersedes: proposal.supersedes,
+    fixes: proposal.fixes,
+    floor: proposal.floor,
+    drawers,
+    drawNumber:
+      drawers.length === 0 ? null : Math.max(nextDraw(trustState), proposal.signed.draw + 1),
+    artifacts: packs.map(({ file }) => file.artifact),
+    source: proposal.source,
+    policy,
+    ext: inServiceExtension(proposal.inService)
+  }
+  return createDraft(trustState.network, { tag: 'release', release })
+}
+
+/** Returns the release whose rollout must end before this one starts. */
+export function precedingRollout(trustState: TrustState, release: Release): KnownRelease | null {
+  if (release.supersedes !== null || release.fixes !== null) return null
+  return admittedReleases(trustState, release.channel)[0] ?? null
+}
+
+/**
+ * Uses the requested number or the next unused one. A corrected draft needs a new number, because a
+ * key never signs one twice (S98).
+ */
+function seqFor(
+  trustState: TrustState,
+  { channel, epoch }: ChannelEpoch,
+  { seq, signed }: Proposal
+): number {
+  const seen = highestSeq(trustState, { channel, epoch })
+  if (seq === null) return Math.max(seen, signed.seq) + 1
+  if (seq > seen) return seq
+  throw new OtaError('USAGE', `--seq ${seq}: ${channel} already has a release with seq ${seen}`, {
+    hint: `use ${seen + 1}, or omit --seq`
+  })
+}
+
+interface ChannelEpoch {
+  readonly channel: string
+  readonly epoch: number
+}
+
+function highestSeq({ held }: TrustState, { channel, epoch }: ChannelEpoch): number {
+  let highest = 0
+  for (const { parsed } of held.values()) {
+    if (parsed.tag !== 'release') continue
+    const { body } = parsed.known
+    if (body.channel === channel && body.epoch === epoch) highest = Math.max(highest, body.seq)
+  }
+  return highest
+}
+
+/** Draw numbers are never reused in a network, even across channels (S100). */
+function nextDraw({ held }: TrustState): number {
+  let next = 0
+  for (const { parsed } of held.values()) {
+    if (parsed.tag !== 'release' || parsed.known.body.drawNumber === null) continue
+    next = Math.max(next, parsed.known.body.drawNumber + 1)
+  }
+  return next
+}
+
+function drawerKeys(trustState: TrustState, labels: readonly string[]): readonly Bytes[] {
+  const listed = roleMembers(currentTrust(trustState).body, 'draw')
+  return labels.map((label) => {
+    const member = listed.find((drawer) => drawer.label === label)
+    if (member !== undefined) return member.key
+    const known = listed.map((drawer) => drawer.label).join(', ')
+    throw new OtaError('USAGE', `the trust lists no drawer "${label}"`, {
+      hint: known === '' ? 'it lists none' : `it lists ${known}`
+    })
+  })
+}
+
+/** A rollback runs no release command: migration tools may refuse a database that is ahead. */
+function planOf({ policy, packs, rollsBack }: Proposal): Policy {
+  const hasCommand =
+    rollsBack === undefined && packs.some(({ otaJson }) => otaJson.release !== undefined)
+  return hasCommand ? { ...policy, ext: withReleaseCommand(policy.ext) } : policy
+}
+
+/** Copies requirements from `ota.json`, because nodes check them before downloading the tree. */
+function withRequirements(policy: Policy, all: readonly OtaJson[]): Policy {
+  const { requires } = policy.targeting
+  const daemon = all[0]?.requires.daemon ?? ''
+  const schemas = [...(all[0]?.state.from ?? [])]
+  for (const otaJson of all) {
+    if (otaJson.requires.daemon === daemon && sameNumbers(otaJson.state.from, schemas)) continue
+    throw new OtaError('USAGE', 'the packs require different daemon versions or state schemas', {
+      hint: 'use the same requires.daemon and state.from in every ota.json'
+    })
+  }
+  if (requires.daemon !== '' && requires.daemon !== daemon) {
+    const message = `requires.daemon: "${daemon}" in ota.json, "${requires.daemon}" in the policy`
+    throw new OtaError('POLICY_INVALID', message)
+  }
+  const targeting = { ...policy.targeting, requires: { ...requires, daemon, schemas } }
+  const approvals = all.every(isDataRelease) ? withoutShadows(policy.approvals) : policy.approvals
+  return { ...policy, targeting, approvals, time: extendTimeouts(policy.time, all) }
+}
+
+/** A rollout must not wait for the shadows of a release that has nothing to run. */
+function withoutShadows(approvals: Policy['approvals']): Policy['approvals'] {
+  if (approvals.shadow !== 'require') return { ...approvals, shadow: 'off' }
+  throw new OtaError(
+    'POLICY_INVALID',
+    'the plan requires shadow runs, but this is a data release',
+    {
+      hint: 'set shadow.policy to "off" in the plan, and check the files with "validate" in ota.json'
+    }
+  )
+}
+
+/** Extends the policy's timeouts to cover those in `ota.json`. */
+function extendTimeouts(time: Policy['time'], all: readonly OtaJson[]): Policy['time'] {
+  const longest = (min: number, select: (ota: OtaJson) => number) =>
+    Math.max(min, ...all.map(select))
+  return {
+    ...time,
+    migrateMs: longest(
+      time.migrateMs,
+      ({ migrate, release }) => (migrate?.timeoutMs ?? 0) + (release?.timeoutMs ?? 0)
+    ),
+    startMs: longest(time.startMs, ({ startTimeoutMs, validate, activate }) =>
+      activate === undefined
+        ? startTimeoutMs
+        : (validate?.timeoutMs ?? 0) + activate.timeoutMs + startTimeoutMs
+    ),
+    shadowMs: longest(time.shadowMs, ({ shadow }) =>
+      shadow.policy === 'off' ? 0 : shadow.windowMs
+    )
+  }
+}
+
+function sameNumbers(a: readonly number[], b: readonly number[]): boolean {
+  return a.length === b.length && a.every((number, index) => number === b[index])
+}
+
+function checkOnePackPerPlatform(packs: Proposal['packs'], hasSource: boolean): void {
+  if (packs.length === 0) {
+    // Without a signed tree digest, nodes could not verify a build.
+    throw new OtaError('USAGE', 'propose needs a pack file', {
+      hint: hasSource
+        ? 'a source file is not enough: also pass the pack file of its build'
+        : 'create one: ota-publish pack DIR -o FILE'
+    })
+  }
+  const seen = new Map<string, Bytes>()
+  for (const { file } of packs) {
+    const { component, platform, treeDigest } = file.artifact
+    const target = `${component} ${platform}`
+    const before = seen.get(target)
+    if (before !== undefined) {
+      const same = equal(before, treeDigest) ? 'the same tree twice' : 'two trees'
+      throw new OtaError('USAGE', `${same} for ${platform}`, { hint: 'pass one pack per platform' })
+    }
+    seen.set(target, treeDigest)
+  }
+}
+
+/** Nodes use all components of a release or none, so each platform must have them all (S51). */
+function checkComponents(packs: Proposal['packs']): void {
+  const artifacts = packs.map(({ file }) => file.artifact)
+  for (const { platform } of artifacts) {
+    const { artifact, text, code } = selectArtifact(artifacts, platform)
+    if (artifact === null && code !== null) throw new OtaError(code, text)
+  }
+}
+
+/** Guards against shipping a version such as `1.2.0-rc.1` to stable by mistake. */
+function refusePreRelease(channel: string, label: string): void {
+  if (channel !== 'stable' || !/^\d+\.\d+\.\d+-/.test(label)) return
+  throw new OtaError('USAGE', `"${label}" is a pre-release and not allowed on channel stable`, {
+    hint: 'propose it on another channel, or set a different --label'
+  })
+}
+
+/** Returns a stored release. Throws `USAGE` if it is unknown. */
+export function requireRelease(trustState: TrustState, id: Bytes): KnownRelease {
+  const parsed = trustState.held.get(toHex(id))?.parsed
+  if (parsed?.tag === 'release') return parsed.known
+  throw new OtaError('USAGE', `no release "${toShortZ32(id)}" is known`)
+}

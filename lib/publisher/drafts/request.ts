@@ -1,0 +1,176 @@
+/** Drafts, and the request and answer (signature) files exchanged to sign them. */
+import { unreachable } from '../../core/base/assert.ts'
+import { equal, fromText, type Bytes } from '../../core/base/bytes.ts'
+import { OtaError } from '../../core/base/errors.ts'
+import type { Disk } from '../../core/base/ports.ts'
+import {
+  decodeBody,
+  encodeBody,
+  type KnownBody
+} from '../../core/records/authority/statement-body.ts'
+import { decodeEntry } from '../../core/records/authority/signature-entries.ts'
+import { ROLE } from '../../core/records/authority/roles.ts'
+import {
+  encodeCanonical,
+  type Body,
+  type Entry,
+  type Statement
+} from '../../core/records/authority/statement.ts'
+import { decodeAnswer, decodeRequest, encodeRequest } from '../../core/records/signer-exchange.ts'
+import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
+import { zeroNetworkId, statementId } from '../../core/trust/ids.ts'
+import { verify } from '../../core/trust/keys.ts'
+import { toShortZ32 } from '../../core/trust/z32.ts'
+import type { PublisherContext } from '../context.ts'
+import type { ReleaseAnswer } from './orphaned-releases.ts'
+import { readLineFile } from '../../core/trust/z32-file.ts'
+
+/** A statement awaiting signatures. */
+export interface Draft {
+  readonly statement: Statement
+  readonly body: KnownBody
+  readonly id: Bytes
+  /** Network id; for the first trust, its own id. */
+  readonly network: Bytes
+}
+
+/** `network` is null for the first trust. Encoding errors propagate. */
+export function createDraft(network: Bytes | null, body: KnownBody): Draft {
+  const { type, bytes } = encodeBody(body)
+  const networkField = network ?? zeroNetworkId
+  const canonical = encodeCanonical(networkField, type, bytes)
+  const statement = { network: networkField, type, body: bytes, canonical, entries: [] }
+  const id = statementId(canonical)
+  return { statement, body, id, network: network ?? id }
+}
+
+/** Throws `UNSUPPORTED` for a statement type this version cannot sign. */
+export function draftFromStatement(statement: Statement): Draft {
+  const body: Body = decodeBody(statement)
+  const id = statementId(statement.canonical)
+  if (body.tag === 'unknown') {
+    throw new OtaError(
+      'UNSUPPORTED',
+      `statement ${toShortZ32(id)} has the unknown type ${body.type}`
+    )
+  }
+  const isFirst = body.tag === 'trust' && body.trust.version === 1
+  return { statement, body, id, network: isFirst ? id : statement.network }
+}
+
+/** Encodes a request file: the exact bytes to sign and the signatures collected so far. */
+export function encodeDraftRequest({ statement }: Draft): Bytes {
+  return encodeRequest(statement)
+}
+
+/** Reads a request file. Throws `WRONG_TYPE` for other files (S7). */
+export async function readRequest(disk: Disk, path: string): Promise<Draft> {
+  const bytes = await readLineFile(disk, path)
+  checkFileKind(bytes, 'request', path)
+  return draftFromStatement(decodeRequest(bytes))
+}
+
+export interface Answers {
+  /** Signatures on the draft. */
+  readonly own: readonly Entry[]
+  /** Verified signatures on known releases, submitted with a trust. */
+  readonly releases: readonly ReleaseAnswer[]
+}
+
+/**
+ * Reads answer files. A trust also accepts answers to known releases, so new signers can sign live
+ * ones. Throws `BAD_SIGNATURE` for an answer to any other statement (S7) or an invalid release
+ * signature.
+ */
+export async function readAnswers(
+  publisher: Pick<PublisherContext, 'disk'>,
+  paths: readonly string[],
+  draft: Draft,
+  knownReleases: readonly KnownRelease[]
+): Promise<Answers> {
+  const own: Entry[] = []
+  const releases: ReleaseAnswer[] = []
+  for (const path of paths) {
+    const bytes = await readLineFile(publisher.disk, path)
+    checkFileKind(bytes, 'answer', path)
+    const { statement, entry } = decodeAnswer(bytes)
+    if (equal(statement, draft.id)) {
+      own.push(entry)
+      continue
+    }
+    const release = knownReleases.find(({ id }) => equal(id, statement))
+    if (draft.body.tag !== 'trust' || release === undefined)
+      throw wrongStatementError(path, statement, draft)
+    verifyReleaseAnswer(path, release, entry)
+    releases.push({ release, entry })
+  }
+  return { own, releases }
+}
+
+function wrongStatementError(path: string, signed: Bytes, draft: Draft): OtaError {
+  const text = `${path} signs ${toShortZ32(signed)}, not ${toShortZ32(draft.id)}`
+  const isTrust = draft.body.tag === 'trust'
+  return new OtaError('BAD_SIGNATURE', text, {
+    hint: isTrust
+      ? 'answers must sign this trust or a known release: see ota-publish log'
+      : 'ask the signer to sign the request being committed'
+  })
+}
+
+function verifyReleaseAnswer(path: string, { id, statement }: KnownRelease, entry: Entry): void {
+  const signature = decodeEntry(entry)
+  const isValid =
+    signature !== null && verify(statement.canonical, signature.signature, signature.key)
+  if (isValid) return
+  throw new OtaError(
+    'BAD_SIGNATURE',
+    `${path} is not a valid signature of release ${toShortZ32(id)}`
+  )
+}
+
+/** File headers, used to report when the wrong kind of file is given (S7). */
+const KINDS: Readonly<Record<string, string>> = {
+  request: 'upswell/request/1',
+  answer: 'upswell/answer/1',
+  card: 'upswell/card/1',
+  invite: 'upswell/invite/1',
+  key: 'upswell/key/1'
+}
+
+/** Throws `WRONG_TYPE` for an Upswell file of a different kind. */
+export function checkFileKind(bytes: Bytes, want: string, path: string): void {
+  for (const [kind, head] of Object.entries(KINDS)) {
+    const tag = fromText(head)
+    if (kind === want || !equal(bytes.subarray(0, tag.byteLength), tag)) continue
+    throw new OtaError('WRONG_TYPE', `${path} is a ${kind} file, need a ${want} file`)
+  }
+}
+
+/** Returns a display name such as `trust 1` or `release cque4cxk`. */
+export function draftName(draft: Draft): string {
+  const short = toShortZ32(draft.id)
+  switch (draft.body.tag) {
+    case 'trust':
+      return `trust ${draft.body.trust.version}`
+    case 'release':
+      return `release ${short}`
+    case 'control':
+      return `${draft.body.control.action} ${short}`
+    case 'era':
+    case 'revoke':
+      return `${draft.body.tag} ${short}`
+    default:
+      return unreachable(draft.body)
+  }
+}
+
+/** The role whose quorum the draft needs. */
+function roleOf(draft: Draft): 'root' | 'release' | 'enrol' {
+  if (draft.body.tag === 'trust') return 'root'
+  return draft.body.tag === 'revoke' ? 'enrol' : 'release'
+}
+
+/** Wire number of the role that must sign the draft. */
+export function roleNumberOf(draft: Draft): number {
+  return ROLE[roleOf(draft)]
+}

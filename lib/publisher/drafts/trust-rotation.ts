@@ -1,0 +1,198 @@
+/** Drafts the next trust from changes to members, thresholds and feeds. */
+import { toHex, type Bytes } from '../../core/base/bytes.ts'
+import { OtaError } from '../../core/base/errors.ts'
+import { ROLE, type Member, type Role, type RoleName } from '../../core/records/authority/roles.ts'
+import type { Trust } from '../../core/records/authority/trust.ts'
+import { wireVersions } from '../../core/records/frames/version-exchange.ts'
+import type { Card } from '../../core/records/signer-exchange.ts'
+import type { TrustState } from '../../core/trust/state/trust-state.ts'
+import { currentTrust } from './control.ts'
+import { builderOf, checkThresholds, drawerOf, memberOf } from './initial-trust.ts'
+import { createDraft, type Draft } from './request.ts'
+import { listedReaderKey } from '../../core/records/authority/privacy.ts'
+import { keepInvites, type KeptInvites } from './keep-invites.ts'
+import { withPrivacy } from './privacy.ts'
+
+export interface NewRoleMember {
+  readonly role: RoleName
+  readonly card: Card
+  /** Role `build` only; null elsewhere. */
+  readonly organisation: string | null
+}
+
+export interface Rotation {
+  readonly add: readonly NewRoleMember[]
+  readonly drop: readonly { readonly role: RoleName; readonly label: string }[]
+  readonly need: readonly { readonly role: RoleName; readonly threshold: number }[]
+  /** Null keeps the current feeds. */
+  readonly feeds: readonly Bytes[] | null
+  /** Trust version; null selects the next one not seen or signed locally. */
+  readonly number: number | null
+  /** Highest locally signed version. */
+  readonly signed: number
+  readonly raiseEpoch: boolean
+  /** Minimum gossip protocol version; null keeps the current one. */
+  readonly protocol?: number | null
+  /** Makes the network private. It cannot be made public again. */
+  readonly isPrivate?: boolean
+  /** New cards of listed signers, for their reader keys. */
+  readonly cards?: readonly Card[]
+  /** Without it, the invites of a removed enrol key end. */
+  readonly keep?: KeptInvites
+  readonly expiresMs: number
+  readonly allowSplit: boolean
+  readonly nowMs: number
+}
+
+/**
+ * Drafts a trust for the old and new root keys to sign. Versions are not reused (S98). Throws
+ * `USAGE` for an unknown label and `SPLIT_QUORUM` like `init` (S95).
+ */
+export function proposeTrust(trustState: TrustState, rotation: Rotation): Draft {
+  const before = currentTrust(trustState).body
+  const roles = before.roles
+    .map((role) => applyRotation(role, rotation))
+    .filter(({ members }) => members.length > 0)
+  for (const { role } of rotation.add) {
+    if (!roles.some((entry) => entry.role === ROLE[role])) roles.push(newRole(role, rotation))
+  }
+  const trust: Trust = {
+    ...before,
+    version: versionFor(trustState, rotation),
+    epoch: before.epoch + (rotation.raiseEpoch ? 1 : 0),
+    issuedMs: rotation.nowMs,
+    expiresMs: rotation.nowMs + rotation.expiresMs,
+    roles,
+    feeds: rotation.feeds ?? before.feeds,
+    ...protocolRange(before, rotation.protocol ?? null)
+  }
+  checkThresholds(trust, rotation.allowSplit, (role) => `--need ${role}=`)
+  const cards = [...(rotation.cards ?? []), ...rotation.add.map(({ card }) => card)]
+  const next = withPrivacy(
+    keepInvites(trustState, trust, rotation.keep ?? null),
+    rotation.isPrivate === true,
+    cards
+  )
+  for (const { label, key } of rotation.cards ?? []) {
+    if (listedReaderKey(next, key) !== null) continue
+    throw new OtaError('USAGE', `the card of "${label}" adds no reader key`, {
+      hint: '--card takes what "keys card" writes for an external signer of a private network'
+    })
+  }
+  return createDraft(trustState.network, { tag: 'trust', trust: next })
+}
+
+/** Rejects a minimum this program does not support, which would lock the publisher out. */
+function protocolRange(before: Trust, low: number | null): Pick<Trust, 'protoLow' | 'protoHigh'> {
+  const { high } = wireVersions
+  if (low !== null && low > high) {
+    throw new OtaError('USAGE', `--protocol ${low}: this program supports gossip up to ${high}`, {
+      hint: 'use a newer ota-publish, once `ota-node versions` shows that nodes support it'
+    })
+  }
+  return { protoLow: low ?? before.protoLow, protoHigh: Math.max(before.protoHigh, high) }
+}
+
+function versionFor(trustState: TrustState, { number, signed }: Rotation): number {
+  const next = Math.max(highestVersion(trustState), signed) + 1
+  const minVersion = (trustState.trust?.body.version ?? 0) + 1
+  if (number === null || number >= minVersion) return number ?? next
+  throw new OtaError('USAGE', `--number ${number}: trust ${minVersion - 1} is already in force`, {
+    hint: `use ${next}, or omit --number`
+  })
+}
+
+/** Replaces `label` with `card` in every role. */
+export function replaceSigner(
+  trust: Trust,
+  label: string,
+  card: Card
+): Pick<Rotation, 'add' | 'drop'> {
+  const drop = dropEverywhere(trust, label)
+  const add = drop.map(({ role, organisation }) => ({ role, card, organisation }))
+  return { add, drop }
+}
+
+/** Lists the roles of `label`. Throws `USAGE` if it has none. */
+export function dropEverywhere(
+  trust: Trust,
+  label: string
+): readonly { role: RoleName; label: string; organisation: string | null }[] {
+  const assignments = trust.roles.flatMap(({ role, members }) => {
+    const name = nameOfRole(role)
+    const member = members.find((entry) => entry.label === label)
+    if (name === null || member === undefined) return []
+    return [{ role: name, label, organisation: member.organisation }]
+  })
+  if (assignments.length > 0) return assignments
+  const labels = new Set(trust.roles.flatMap(({ members }) => members.map((entry) => entry.label)))
+  throw new OtaError('USAGE', `trust ${trust.version} lists no "${label}"`, {
+    hint: `it lists ${[...labels].toSorted().join(', ')}`
+  })
+}
+
+function applyRotation(role: Role, { add, drop, need }: Rotation): Role {
+  const name = nameOfRole(role.role)
+  if (name === null) return role
+  const droppedLabels = drop.filter((entry) => entry.role === name).map(({ label }) => label)
+  for (const label of droppedLabels) {
+    if (role.members.some((member) => member.label === label)) continue
+    throw new OtaError('USAGE', `role ${name} has no "${label}"`, {
+      hint: `it has ${role.members.map((member) => member.label).join(', ')}`
+    })
+  }
+  const retained = role.members.filter(({ label }) => !droppedLabels.includes(label))
+  const added = add.filter((entry) => entry.role === name).map(asMember)
+  const threshold = need.find((entry) => entry.role === name)?.threshold ?? role.threshold
+  return { role: role.role, threshold, members: [...retained, ...added] }
+}
+
+function newRole(name: RoleName, { add, need }: Rotation): Role {
+  const members = add.filter((entry) => entry.role === name).map(asMember)
+  const threshold = need.find((entry) => entry.role === name)?.threshold ?? 1
+  return { role: ROLE[name], threshold, members }
+}
+
+function asMember({ role, card, organisation }: NewRoleMember): Member {
+  if (role === 'build') return builderOf({ card, organisation: organisation ?? '' })
+  return role === 'draw' ? drawerOf(card) : memberOf(card)
+}
+
+function nameOfRole(role: number): RoleName | null {
+  for (const [name, number] of Object.entries(ROLE)) {
+    // Cast: the keys of ROLE are the role names.
+    if (number === role) return name as RoleName
+  }
+  return null
+}
+
+function highestVersion({ trusts, held, trust }: TrustState): number {
+  const versions = trusts.map(({ body }) => body.version)
+  for (const { parsed } of held.values()) {
+    if (parsed.tag === 'trust') versions.push(parsed.known.body.version)
+  }
+  return Math.max(trust?.body.version ?? 0, ...versions)
+}
+
+/** Lists added and dropped role members. */
+export function diffRoleMembers(
+  before: Trust,
+  next: Trust
+): { added: string[]; dropped: string[] } {
+  const [old, now] = [roleAssignments(before), roleAssignments(next)]
+  return {
+    added: [...now].filter(([key]) => !old.has(key)).map(([, text]) => text),
+    dropped: [...old].filter(([key]) => !now.has(key)).map(([, text]) => text)
+  }
+}
+
+/** Maps each role and key pair to `role=label`. */
+function roleAssignments(trust: Trust): Map<string, string> {
+  const assignments = trust.roles.flatMap(({ role, members }) =>
+    members.map(({ key, label }) => {
+      const name = nameOfRole(role) ?? String(role)
+      return [`${role} ${toHex(key)}`, `${name}=${label}`] as const
+    })
+  )
+  return new Map(assignments)
+}

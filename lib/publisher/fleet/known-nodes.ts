@@ -1,0 +1,115 @@
+/** Remembers the names and slots of the nodes that this home has seen, in `nodes.json`. */
+import { fromText, toText, type Bytes } from '../../core/base/bytes.ts'
+import { DAY } from '../../core/base/units.ts'
+import type { KnownStatus } from '../../net/gossip/status/status-table.ts'
+import { decodeMembership } from '../../core/records/authority/membership.ts'
+import * as json from '../../core/records/json-format.ts'
+import { toZ32 } from '../../core/trust/z32.ts'
+import type { PublisherContext } from '../context.ts'
+import { shownName } from './node-rows.ts'
+
+const maxNodes = 8_192
+const maxNames = 8
+const maxSlots = 256
+/** How long former names, and nodes without an invite, are remembered. */
+const retentionMs = 7 * DAY
+
+export interface KnownSlot {
+  /** The invite's key, z32. */
+  readonly invite: string
+  readonly slot: number
+}
+
+interface KnownName {
+  readonly name: string
+  readonly seenMs: number
+}
+
+export interface KnownNode {
+  readonly key: string
+  /** Newest first. */
+  readonly names: readonly KnownName[]
+  /** Every slot that was certified for the key, revoked or not. */
+  readonly slots: readonly KnownSlot[]
+  /** Whether its last status said that its invite file is still on the machine. */
+  readonly hasInvite?: boolean | undefined
+  readonly seenMs: number
+}
+
+export interface Sighting {
+  readonly statuses: readonly Pick<KnownStatus, 'key' | 'ageMs' | 'report'>[]
+  /** Already verified. */
+  readonly memberships: readonly { readonly wire: Bytes }[]
+}
+
+const key = json.matching(/^[ybndrfg8ejkmcpqxot1uwisza345h769]{51}[yo]$/)
+const name = json.object<KnownName>({
+  name: ['name', json.string],
+  seenMs: ['seenMs', json.number]
+})
+const slot = json.object<KnownSlot>({ invite: ['invite', key], slot: ['slot', json.count] })
+const node = json.object<KnownNode>({
+  key: ['key', key],
+  names: ['names', json.array(name)],
+  slots: ['slots', json.array(slot)],
+  hasInvite: ['hasInvite', json.optional(json.boolean)],
+  seenMs: ['seenMs', json.number]
+})
+const file = json.object<{ nodes: readonly KnownNode[] }>(
+  { nodes: ['nodes', json.array(node)] },
+  { v: 1 }
+)
+
+const pathOf = ({ paths }: PublisherContext): string => `${paths.home}/nodes.json`
+
+/** A damaged file counts as empty, since peers supply most of it again. */
+export async function readKnownNodes(publisher: PublisherContext): Promise<readonly KnownNode[]> {
+  const bytes = await publisher.disk.read(pathOf(publisher))
+  return bytes === null ? [] : json.parseOr(file, toText(bytes), () => ({ nodes: [] })).nodes
+}
+
+export async function rememberNodes(publisher: PublisherContext, seen: Sighting): Promise<void> {
+  const nodes = mergeNodes(await readKnownNodes(publisher), seen, publisher.clock.wallMs())
+  const text = `${json.stringify(file, { nodes })}\n`
+  await publisher.disk.writeDurable(pathOf(publisher), fromText(text))
+}
+
+/** When there are too many, members are kept first, and then the most recently seen. */
+export function mergeNodes(
+  known: readonly KnownNode[],
+  { statuses, memberships }: Sighting,
+  nowMs: number
+): readonly KnownNode[] {
+  const nodes = new Map(known.map((entry) => [entry.key, entry]))
+  const entryOf = (id: string): KnownNode =>
+    nodes.get(id) ?? { key: id, names: [], slots: [], seenMs: 0 }
+  for (const { wire } of memberships) {
+    const { certificate } = decodeMembership(wire)
+    const entry = entryOf(toZ32(certificate.node))
+    const claim = { invite: toZ32(certificate.invite), slot: certificate.slot }
+    const slots = [claim, ...entry.slots.filter((other) => !isSameSlot(other, claim))]
+    nodes.set(entry.key, { ...entry, slots: slots.slice(0, maxSlots) })
+  }
+  for (const status of statuses) {
+    const entry = entryOf(toZ32(status.key))
+    const current = { name: shownName(status.report.name), seenMs: nowMs }
+    const former = entry.names.filter(
+      (other) => other.name !== current.name && nowMs - other.seenMs < retentionMs
+    )
+    // A private name may not have arrived yet.
+    const names = current.name === '' ? entry.names : [current, ...former].slice(0, maxNames)
+    const seenMs = Math.max(entry.seenMs, nowMs - status.ageMs)
+    const { hasInvite = entry.hasInvite } = status.report
+    nodes.set(entry.key, { ...entry, names, seenMs, ...(hasInvite !== undefined && { hasInvite }) })
+  }
+  return [...nodes.values()]
+    .filter(({ slots, seenMs }) => slots.length > 0 || nowMs - seenMs < retentionMs)
+    .toSorted(
+      (a, b) => Math.sign(b.slots.length) - Math.sign(a.slots.length) || b.seenMs - a.seenMs
+    )
+    .slice(0, maxNodes)
+}
+
+export function isSameSlot(a: KnownSlot, b: KnownSlot): boolean {
+  return a.invite === b.invite && a.slot === b.slot
+}

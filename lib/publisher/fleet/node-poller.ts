@@ -1,0 +1,82 @@
+import type { Authority } from '../../core/authority/authority.ts'
+import type { Clock } from '../../core/base/ports.ts'
+import { SECOND } from '../../core/base/units.ts'
+import { statusRecordsMax } from '../../core/records/frames/status.ts'
+import type { PublisherPeer } from '../network/publisher-peer.ts'
+import { buildNodeRows } from './node-rows.ts'
+import type { NodeList } from './types.ts'
+
+/** The time that nodes have to answer a poll. */
+const answerMs = 6 * SECOND
+
+/** Polls the fleet for node status for as long as `read` is called, about once a second. */
+export class NodePoller {
+  readonly #clock: Clock
+  readonly #authority: Authority
+  readonly #peer: PublisherPeer
+  #connectedMs: number | null = null
+  #gossip: PublisherPeer['gossip'] = null
+  #polledMs = -Infinity
+
+  constructor(clock: Clock, authority: Authority, peer: PublisherPeer) {
+    this.#clock = clock
+    this.#authority = authority
+    this.#peer = peer
+  }
+
+  /** For how long there has been a peer; 0 without one. */
+  get connectedForMs(): number {
+    return this.#connectedMs === null ? 0 : this.#clock.steadyMs() - this.#connectedMs
+  }
+
+  /** Whether every known node, and at least one, has answered or has had the time to. */
+  get isComplete(): boolean {
+    const { connectedForMs } = this
+    const statuses = this.#peer.gossip?.status.table.list() ?? []
+    if (connectedForMs >= answerMs) return true
+    return statuses.length > 0 && statuses.every(({ ageMs }) => ageMs <= connectedForMs)
+  }
+
+  read(): NodeList {
+    const { gossip, pool } = this.#peer
+    const table = gossip?.status.table
+    const peers = gossip?.peers().filter(({ ready }) => ready).length ?? 0
+    const intervalMs = (table?.size ?? 0) > 200 ? 30 * SECOND : 10 * SECOND
+    if (peers === 0 || gossip !== this.#gossip) this.#connectedMs = null
+    this.#gossip = gossip
+    const isDue =
+      this.#connectedMs === null || this.#clock.steadyMs() >= this.#polledMs + intervalMs
+    if (peers > 0 && isDue) {
+      this.#polledMs = this.#clock.steadyMs()
+      this.#connectedMs ??= this.#polledMs
+      gossip?.status.poll()
+    }
+    const nowMs = this.#clock.wallMs()
+    const sample = table?.isSample ?? false
+    const nodes = buildNodeRows({
+      statuses: gossip?.names.list() ?? [],
+      census: sample ? [] : pool.members(nowMs),
+      releases: this.#authority.trustState.releases,
+      pool,
+      nowMs,
+      ageMaxMs: peers === 0 ? null : this.#ageMaxMs(intervalMs)
+    })
+    const total = Math.max(nodes.length, this.#peer.census(), table?.estimatedNodes ?? 0)
+    return {
+      atMs: nowMs,
+      peers,
+      ageMs: nodes.length === 0 ? null : Math.min(...nodes.map(({ ageMs }) => ageMs)),
+      sample: sample || (total > nodes.length && total > statusRecordsMax),
+      total: total > statusRecordsMax ? total : nodes.length,
+      nodes
+    }
+  }
+
+  /** A node is offline if it missed the first poll, or the last two. */
+  #ageMaxMs(intervalMs: number): number {
+    const { connectedForMs } = this
+    return connectedForMs < answerMs
+      ? Infinity
+      : Math.min(connectedForMs, 2 * intervalMs + answerMs)
+  }
+}

@@ -1,0 +1,158 @@
+/** Joins status reports, memberships and the census into one row per node. */
+import { toHex, type Bytes } from '../../core/base/bytes.ts'
+import { HOUR } from '../../core/base/units.ts'
+import type { CensusMember } from '../../core/evidence/census/census-set.ts'
+import type { PoolView } from '../../core/evidence/pool-view.ts'
+import type { KnownStatus } from '../../net/gossip/status/status-table.ts'
+import type { VersionRates } from '../../core/records/status-report.ts'
+import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
+import { toShortZ32, toZ32 } from '../../core/trust/z32.ts'
+import type { Comparison, NodeRow, Rates } from './types.ts'
+
+export interface NodeRowInput {
+  readonly statuses: readonly KnownStatus[]
+  /** Nodes without a status are listed from their census record. */
+  readonly census: readonly CensusMember[]
+  readonly releases: readonly KnownRelease[]
+  readonly pool: Pick<PoolView, 'seatOf'>
+  readonly nowMs: number
+  /** Nodes with an older report are offline. Null if there is no peer to ask. */
+  readonly ageMaxMs: number | null
+}
+
+type Releases = ReadonlyMap<string, KnownRelease>
+
+export const inviteDetail = 'still has its invite file'
+
+const collator = new Intl.Collator('en', { numeric: true })
+const prefixOf = (id: Bytes): string => toHex(id.subarray(0, 8))
+
+/** Sorted by name. */
+export function buildNodeRows(input: NodeRowInput): readonly NodeRow[] {
+  const releases = new Map(input.releases.map((known) => [prefixOf(known.id), known]))
+  const censusAges = new Map(input.census.map(({ hex, signedMs }) => [hex, input.nowMs - signedMs]))
+  // A node with a much newer census has stopped sending its status, but is not offline.
+  const statuses = input.statuses.filter(
+    ({ key, ageMs }) => ageMs < HOUR + Math.max(0, censusAges.get(toHex(key)) ?? Infinity)
+  )
+  const reported = new Set(statuses.map(({ key }) => toHex(key)))
+  const others = input.census.filter(({ hex }) => !reported.has(hex))
+  return [
+    ...statuses.map((status) => statusRow(input, releases, status)),
+    ...others.map((member) => censusRow(input, releases, member))
+  ].toSorted((a, b) => collator.compare(a.name, b.name) || collator.compare(a.key, b.key))
+}
+
+function statusRow(input: NodeRowInput, releases: Releases, status: KnownStatus): NodeRow {
+  const { key, ageMs, report } = status
+  const { running, target, reason, rollout } = report
+  const labelOf = (id: Bytes): string => releases.get(prefixOf(id))?.body.label || toShortZ32(id)
+  const seat = input.pool.seatOf(key)
+  const ownLabels = Object.fromEntries(report.labels.map(({ name, value }) => [name, value]))
+  const isCurrent = input.ageMaxMs !== null && ageMs <= input.ageMaxMs
+  const rates = report.rates && {
+    release: toZ32(report.rates.release),
+    old: toRates(report.rates.old),
+    new: toRates(report.rates.new)
+  }
+  const subject = report.state === 'failed' && target !== null ? `${labelOf(target)}: ` : ''
+  const details = [
+    isCurrent ? '' : `last reported: ${report.state}`,
+    reason === null ? '' : subject + describeReason(reason),
+    report.hasInvite === true ? inviteDetail : '',
+    rates === null || report.state === 'running' ? '' : describeRates(rates)
+  ]
+  return {
+    key: toZ32(key),
+    name: shownName(report.name) || toShortZ32(key),
+    labels: { ...ownLabels, ...seat?.labels },
+    kind: report.kind,
+    member: seat !== null,
+    channel: report.channel,
+    release: running && toZ32(running),
+    version: running && labelOf(running),
+    target: target && toZ32(target),
+    state: isCurrent ? report.state : input.ageMaxMs === null ? 'unknown' : 'offline',
+    ageMs,
+    reason,
+    rates,
+    rollout: rollout && { release: toZ32(rollout.release), phase: rollout.phase },
+    detail: details.filter((text) => text !== '').join('; ')
+  }
+}
+
+/** Hides a name that contains a full key, which commands would take for that key. */
+export function shownName(name: string): string {
+  return /[a-z0-9]{52}/.test(name) ? '' : name
+}
+
+function censusRow(input: NodeRowInput, releases: Releases, member: CensusMember): NodeRow {
+  const running = releases.get(member.running) ?? null
+  const seat = input.pool.seatOf(member.key)
+  return {
+    key: toZ32(member.key),
+    name: toShortZ32(member.key),
+    labels: seat?.labels ?? {},
+    kind: null,
+    member: seat !== null,
+    channel: (running ?? releases.get(member.about))?.body.channel ?? null,
+    release: running && toZ32(running.id),
+    version: running && (running.body.label || toShortZ32(running.id)),
+    target: null,
+    state: 'unknown',
+    ageMs: Math.max(0, input.nowMs - member.signedMs),
+    reason: null,
+    rates: null,
+    rollout: null,
+    detail: 'no status received; listed from the hourly census'
+  }
+}
+
+function toRates({ requests, errors, p50Us, p95Us }: VersionRates): Rates {
+  return { requests, errors, p50Ms: p50Us && p50Us / 1_000, p95Ms: p95Us && p95Us / 1_000 }
+}
+
+export function describeReason({
+  code,
+  text,
+  exitCode,
+  signal
+}: NonNullable<NodeRow['reason']>): string {
+  // Condition ids are lower case and add nothing to their text.
+  const facts = code === code.toUpperCase() ? [code] : []
+  if (exitCode !== null) facts.push(`exit status ${exitCode}`)
+  if (signal !== null) facts.push(signal)
+  return facts.length === 0 ? text : `${text} (${facts.join(', ')})`
+}
+
+const errorShare = ({ errors, requests }: Rates): string =>
+  requests === 0 ? 'unknown' : `${((100 * errors) / requests).toFixed(1)} %`
+const latency = ({ p95Ms }: Rates): string =>
+  p95Ms === null ? 'unknown' : `${Number(p95Ms.toPrecision(3))} ms`
+
+export function describeRates(rates: Comparison): string {
+  const errors = `errors ${errorShare(rates.old)} → ${errorShare(rates.new)}`
+  return `${errors}, p95 ${latency(rates.old)} → ${latency(rates.new)}`
+}
+
+/** Pools the nodes' measurements of a release. Latencies are averaged, weighted by requests. */
+export function combineRates(nodes: readonly NodeRow[], release: string): Comparison | null {
+  const all = nodes.flatMap(({ rates }) => (rates?.release === release ? [rates] : []))
+  if (all.length === 0) return null
+  return { old: sumRates(all.map(({ old }) => old)), new: sumRates(all.map((rates) => rates.new)) }
+}
+
+function sumRates(all: readonly Rates[]): Rates {
+  const sum = (value: (rates: Rates) => number) =>
+    all.reduce((total, rates) => total + value(rates), 0)
+  const mean = (field: 'p50Ms' | 'p95Ms'): number | null => {
+    const weight = sum((rates) => (rates[field] === null ? 0 : rates.requests))
+    return weight === 0 ? null : sum((rates) => (rates[field] ?? 0) * rates.requests) / weight
+  }
+  return {
+    requests: sum(({ requests }) => requests),
+    errors: sum(({ errors }) => errors),
+    p50Ms: mean('p50Ms'),
+    p95Ms: mean('p95Ms')
+  }
+}

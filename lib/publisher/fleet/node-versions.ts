@@ -1,0 +1,78 @@
+/** Tells whether any node is too old for a release. */
+import { pluralize } from '../../core/base/format-text.ts'
+import { showHidden } from '../../core/base/user-text.ts'
+import { builds020, needsUpswell } from '../../core/base/package-version.ts'
+import { isAtLeast } from '../../core/base/parse.ts'
+import { sleep } from '../../core/base/sleep.ts'
+import { DAY, SECOND } from '../../core/base/units.ts'
+import { privacySince } from '../../core/records/authority/privacy.ts'
+import type { StatusReport } from '../../core/records/status-report.ts'
+import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
+import type { TrustState } from '../../core/trust/state/trust-state.ts'
+import { toZ32 } from '../../core/trust/z32.ts'
+import type { PeerSession } from '../network/peer-session.ts'
+import type { Operation } from '../operation.ts'
+import { isPrivateNetwork } from '../private/usable-record.ts'
+import { NodePoller } from './node-poller.ts'
+
+const sharesFailuresSince = '0.6.0'
+
+/** Only a later version is certain to include the second build of 0.2.0. */
+function covers(bound: string, version: string): boolean {
+  return isAtLeast(bound, version === builds020.second ? '0.3.0' : version)
+}
+
+/** Whether a report shows at least `version`. Older nodes reveal theirs only by what they can do. */
+export function isNewEnough(
+  trustState: TrustState,
+  report: StatusReport,
+  version: string
+): boolean {
+  const running = report.running && findHeldRelease(trustState, report.running)
+  const bounds = [
+    report.version,
+    report.sharesFailures === true ? sharesFailuresSince : undefined,
+    running?.body.policy.targeting.requires.daemon
+  ]
+  return bounds.some((bound) => bound !== undefined && covers(bound, version))
+}
+
+/** Counts the channel's nodes that may be older than `version`; null if the fleet is not known. */
+export async function countOlderNodes(
+  { signal }: Operation,
+  { publisher: { clock }, authority, peer, network }: PeerSession,
+  channel: string,
+  version: string
+): Promise<number | null> {
+  const { trustState } = authority
+  if (version === '' || (isPrivateNetwork(trustState) && covers(privacySince, version))) return 0
+  const poller = new NodePoller(clock, authority, peer)
+  const hasNoFleet = network !== null && trustState.releases.length === 0
+  for (;;) {
+    const { nodes: all, sample, peers } = poller.read()
+    // Peers list a server for a week after it is gone.
+    const nodes = all.filter((node) => (node.channel ?? channel) === channel && node.ageMs < DAY)
+    const reports = peer.gossip?.names.list() ?? []
+    const newer = reports.filter(({ report }) => isNewEnough(trustState, report, version))
+    const keys = new Set(newer.map(({ key }) => toZ32(key)))
+    const older = nodes.filter(({ key }) => !keys.has(key)).length
+    if (older === 0 && nodes.length > 0) return sample ? null : 0
+    if (peers === 0 || poller.isComplete || signal.aborted)
+      return older > 0 || hasNoFleet ? older : null
+    await sleep(clock, SECOND / 4, signal)
+  }
+}
+
+/** Warns unless every node of the channel is known to have the version that a release needs. */
+export async function warnOfOlderNodes(
+  operation: Operation,
+  session: PeerSession,
+  channel: string,
+  { feature, version }: { readonly feature: string; readonly version: string }
+): Promise<void> {
+  const older = await countOlderNodes(operation, session, channel, version)
+  if (older === 0) return
+  const suspects = older === null ? '' : `; that may apply to ${pluralize(older, 'node')}`
+  const needs = needsUpswell(showHidden(feature), version)
+  operation.out.warn(`${needs}: older nodes will keep their current release${suspects}`)
+}

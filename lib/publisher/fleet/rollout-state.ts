@@ -1,0 +1,261 @@
+/** Decides what an observer can truthfully say about a rollout. */
+import { pluralize } from '../../core/base/format-text.ts'
+import type { ApprovalsView } from '../../core/rollout/approval/summary.ts'
+import type { RolloutView } from '../../core/rollout/decide/decision.ts'
+import type { Phase } from '../../core/rollout/decide/memory.ts'
+import { analysisCodes } from '../../core/records/status-report.ts'
+import { describeRates, describeReason } from './node-rows.ts'
+import type { NodeList, NodeRow } from './types.ts'
+
+/**
+ * `installing` and `failed` apply to a channel's first release, which has no stages. A `failing`
+ * rollout has failures and no success, but is not halted yet.
+ */
+export type RolloutState =
+  | Phase
+  | 'unknown'
+  | 'aborted'
+  | 'rejected'
+  | 'installing'
+  | 'failed'
+  | 'failing'
+  | 'no rollout'
+
+export interface ObservedRollout {
+  readonly release: string
+  readonly label: string
+  readonly isFirst: boolean
+  readonly peers: number
+  /** The result according to statements and evidence. */
+  readonly outcome: 'aborted' | 'halted' | 'completed' | 'rejected' | null
+  readonly view: RolloutView
+  /** Whether a pause, a brake or a missing approval keeps nodes from starting it. */
+  readonly isSuspended?: boolean
+  readonly shadows: ApprovalsView['shadows']
+  /** Enrolled nodes, and the keys of those that withdrew. Absent before the first sync. */
+  readonly treated?: { readonly count: number; readonly withdrawn: ReadonlySet<string> } | undefined
+  /** The channel's nodes. */
+  readonly nodes: readonly NodeRow[]
+  /** How many nodes each one stands for; above 1 in a sample. */
+  readonly scale: number
+}
+
+/** The number of nodes, and of those that last reported running the release. */
+export function adoption({ nodes, release, scale }: ObservedRollout) {
+  const running = nodes.filter((node) => node.release === release).length
+  return { nodes: Math.round(nodes.length * scale), running: Math.round(running * scale) }
+}
+
+/** Anyone can report without an invite, so such nodes count only in a fleet without members. */
+export function countedNodes(nodes: readonly NodeRow[]): readonly NodeRow[] {
+  const members = nodes.filter(({ member }) => member)
+  return members.length > 0 ? members : nodes
+}
+
+/** Members are sampled last, so they are complete in a list that also has other nodes. */
+export function sampleScale({ sample, total, nodes }: NodeList): number {
+  const isSampled = sample && nodes.length > 0 && countedNodes(nodes).length === nodes.length
+  return isSampled ? total / nodes.length : 1
+}
+
+export function failedNodes({ nodes, release }: ObservedRollout): readonly NodeRow[] {
+  return nodes.filter(({ state, target }) => state === 'failed' && target === release)
+}
+
+export function rolloutState(rollout: ObservedRollout): RolloutState {
+  const state = reportedState(rollout)
+  if (state !== 'filling' && state !== 'baking') return state
+  const { view, release, isSuspended = false } = rollout
+  const failed = failedNodes(rollout)
+  const hasFailed =
+    failed.length === 0 ? view.failures > 0 : failed.some((node) => !isUnable(node, release))
+  if (hasFailed && view.good === 0) return 'failing'
+  return isSuspended || (state === 'filling' && heldNodes(rollout).length > 0) ? 'hold' : state
+}
+
+/** Conditions of a node that end at no planned time. */
+const openEndedConditions = new Set(['window', 'space', 'era', 'barrier'])
+
+const isHeld = ({ state, reason }: NodeRow): boolean =>
+  state === 'held' || (state === 'waiting' && openEndedConditions.has(reason?.code ?? ''))
+
+/** The nodes that the rollout still needs, if none of them can start and no other is being tested. */
+function heldNodes({ nodes, release, view }: ObservedRollout): readonly NodeRow[] {
+  const others = nodes.filter((node) => node.release !== release && node.state !== 'offline')
+  const isTesting = view.treated > view.good + view.failures
+  return !isTesting && others.every(isHeld) ? others : []
+}
+
+function reportedState(rollout: ObservedRollout): RolloutState {
+  const { outcome, view, release } = rollout
+  if (outcome === 'aborted') return outcome
+  if (rollout.peers === 0) return 'unknown'
+  const online = rollout.nodes.filter(({ state }) => state !== 'offline')
+  if (rollout.isFirst && outcome !== 'halted') return firstInstallState(rollout, online)
+  if (outcome !== null) return outcome
+  if (online.length === 0 && rollout.nodes.length > 0) return 'unknown'
+  if (isInstalledOutsidePlan(rollout, online)) return 'completed'
+  const isStalled = (node: NodeRow): boolean =>
+    node.rollout?.release === release && node.rollout.phase === 'stalled'
+  // A repaired node continues before its next report shows that.
+  const hasResumed = online.some((node) => isInstalling(node, release) && !isStalled(node))
+  if (hasResumed) return view.phase === 'stalled' || view.phase === 'none' ? 'filling' : view.phase
+  // A stall is a timeout, which an observer that joined late has not waited for.
+  if (2 * online.filter(isStalled).length > online.length) return 'stalled'
+  if (view.phase === 'none') return 'no rollout'
+  if (view.phase === 'pending-halt' || view.phase === 'halted') return view.phase
+  return lacksMembers(rollout) || blockingNodes(rollout).length > 0 ? 'stalled' : view.phase
+}
+
+/** After `apply --now` on every node, none is left to report. */
+function isInstalledOutsidePlan(
+  { treated, release }: ObservedRollout,
+  online: readonly NodeRow[]
+): boolean {
+  if (treated?.count !== 0 || online.length === 0) return false
+  return online.every((node) => node.release === release && node.state === 'running')
+}
+
+function isInstalling({ state, target }: NodeRow, release: string): boolean {
+  return target === release && ['upgrading', 'trial'].includes(state)
+}
+
+/** A node known only from the census may have been revoked and replaced since. */
+function lacksMembers({ isFirst, nodes }: ObservedRollout): boolean {
+  const hasReports = nodes.some(({ state }) => state !== 'unknown')
+  return !isFirst && hasReports && !nodes.some(({ member }) => member)
+}
+
+/** Conditions that neither time nor the node's turn will change. */
+const lastingConditions = new Set(['platform', 'requirements', 'dead-end', 'policy', 'selector'])
+
+function isUnable({ state, target, reason }: NodeRow, release: string): boolean {
+  if (target !== release) return false
+  // A node that the selector excludes has nothing to wait for.
+  if (state === 'running') return true
+  if (state === 'failed') return reason?.text.startsWith('host fault') === true
+  return state === 'waiting' && lastingConditions.has(reason?.code ?? '')
+}
+
+/**
+ * The nodes that cannot run the release, if the rollout needs one of them. Evidence does not show
+ * that for later stages, a first release, or nodes that are too old to withdraw.
+ */
+function blockingNodes(rollout: ObservedRollout): readonly NodeRow[] {
+  const { release, view, isFirst, treated } = rollout
+  const online = rollout.nodes.filter(({ state }) => state !== 'offline')
+  const others = online.filter((node) => node.release !== release)
+  const hasRun = others.length < online.length
+  if (hasRun && !view.small && !isFirst) return []
+  const needed = hasRun
+    ? others.filter(({ key, state }) => state !== 'held' && !treated?.withdrawn.has(key))
+    : others
+  return needed.every((node) => isUnable(node, release)) ? needed : []
+}
+
+function firstInstallState(rollout: ObservedRollout, online: readonly NodeRow[]): RolloutState {
+  if (online.length === 0) return rollout.nodes.length === 0 ? 'waiting' : 'unknown'
+  const installed = online.filter(({ release }) => release === rollout.release)
+  if (installed.length === 0 && failedNodes(rollout).length > 0) return 'failed'
+  // A node without status shows its install only in the next census.
+  const expected = online.filter(
+    ({ state, reason }) => state !== 'held' && state !== 'unknown' && reason?.code !== 'selector'
+  )
+  if (installed.length > 0 && expected.every(({ release }) => release === rollout.release))
+    return 'completed'
+  const isBlocked = failedNodes(rollout).length === 0 && blockingNodes(rollout).length > 0
+  return isBlocked ? 'stalled' : 'installing'
+}
+
+/** The evidence behind a halt. */
+export function haltEvidence(view: RolloutView, shadows: ApprovalsView['shadows']): string {
+  const controls = view.small ? '' : ` against ${view.controls} controls`
+  if (view.failures > 0) {
+    return `${pluralize(view.failures, 'failure')} in ${view.treated} treated${controls}`
+  }
+  if (shadows !== null && shadows.failed > 0) return pluralize(shadows.failed, 'failed shadow run')
+  if (view.treated > 0 && !view.small) return `worse metrics in ${view.treated} treated${controls}`
+  return 'by the verdict of the fleet; its reports have not been received'
+}
+
+/** The verdict in a sentence. It quotes nodes, so escape it for a terminal. */
+export function summarizeRollout(rollout: ObservedRollout, state: RolloutState): string {
+  const { label, nodes, view, scale } = rollout
+  const { running, nodes: total } = adoption(rollout)
+  const share = `${scale > 1 ? 'about ' : ''}${running} of ${pluralize(total, 'node')}`
+  const remaining = running === 0 ? '' : `; it still runs on ${share}`
+  const failure = describeFailures(rollout)
+  const caveats = describeCaveats(rollout)
+  if (state === 'unknown') {
+    return `The state of ${label} is unknown: no ${rollout.peers === 0 ? 'peer' : 'node'} answered.`
+  }
+  if (state === 'aborted') return `${label} was aborted by its signers${remaining}.`
+  if (state === 'halted') {
+    const cause =
+      failure === null ? `(${haltEvidence(view, rollout.shadows)})` : `after it ${failure}`
+    return `${label} was halted ${cause}${remaining}.`
+  }
+  if (state === 'completed') return `${label} is complete and runs on ${share}${caveats}.`
+  if (state === 'failed') return `${label} ${failure ?? 'failed'}.`
+  if (nodes.length === 0) return `${label} is published, but no node has reported yet.`
+  if (state === 'rejected')
+    return `${label} was rejected: ${view.reasons[0] ?? 'it lost its vote'}${remaining}.`
+  if (lacksMembers(rollout)) {
+    return `${label} cannot advance because no member can report: nodes need an invite.`
+  }
+  const cause =
+    failure === null ? describeNodes('it cannot run on', blockingNodes(rollout)) : `it ${failure}`
+  const held = state === 'hold' ? describeNodes('it waits for', heldNodes(rollout)) : null
+  const isExplained =
+    view.reasons.length > 0 && (rollout.isSuspended === true || state === 'failing')
+  const awaited = isExplained ? '' : (held ?? view.awaited ?? '')
+  const causes = cause === null ? [...view.reasons, awaited] : [cause]
+  const notes = causes.filter((text) => text !== '').map((text) => `; ${text}`)
+  return `${label} ${activities[state]} and runs on ${share}${notes.join('')}${caveats}.`
+}
+
+const activities = {
+  waiting: 'has not started',
+  shadow: 'is being tested in shadow runs',
+  filling: 'is rolling out',
+  baking: 'is under observation',
+  installing: 'is being installed',
+  hold: 'is on hold',
+  failing: 'is failing',
+  'pending-halt': 'is about to be halted',
+  stalled: 'has stalled',
+  ended: 'was replaced',
+  'no rollout': 'is not being rolled out'
+} as const
+
+/** The nodes that run the release without a clean measurement. */
+function describeCaveats({ nodes, release, view }: ObservedRollout): string {
+  const describe = (code: string): string => {
+    const affected = nodes.filter((node) => node.release === release && node.reason?.code === code)
+    const [first] = affected
+    const text = first?.reason?.text ?? ''
+    if (first === undefined || view.reasons.some((reason) => reason.includes(text))) return ''
+    const more = affected.length === 1 ? '' : ` and ${pluralize(affected.length - 1, 'other node')}`
+    return `; on ${first.name}${more}, ${text}`
+  }
+  return describe(analysisCodes.hold) + describe(analysisCodes.unmeasured)
+}
+
+function describeFailures(rollout: ObservedRollout): string | null {
+  const [first, ...others] = failedNodes(rollout)
+  if (first === undefined) return null
+  const more = others.length === 0 ? '' : ` and ${pluralize(others.length, 'other node')}`
+  const cause = first.reason === null ? '' : `: ${describeReason(first.reason)}`
+  // A version without a single success has no figures that explain its failure.
+  const isUnserved = first.rates?.new.p95Ms === null && first.rates.new.errors === 0
+  const rates = first.rates === null || isUnserved ? '' : `; ${describeRates(first.rates)}`
+  return `failed on ${first.name}${more}${cause}${rates}`
+}
+
+function describeNodes(lead: string, nodes: readonly NodeRow[]): string | null {
+  const first = nodes.find(({ reason }) => reason !== null) ?? nodes[0]
+  if (first === undefined) return null
+  const more = nodes.length === 1 ? '' : ` and ${pluralize(nodes.length - 1, 'other node')}`
+  const cause = first.reason === null ? '' : `: ${describeReason(first.reason)}`
+  return `${lead} ${first.name}${more}${cause}`
+}

@@ -1,0 +1,63 @@
+import { equal } from '../../core/base/bytes.ts'
+import { ROLE } from '../../core/records/authority/roles.ts'
+import { expiryWarning } from '../../core/trust/queries/expiry.ts'
+import { resumeNumber } from '../../core/trust/queries/release-permission.ts'
+import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
+import { compareOrder } from '../../core/trust/state/release-order.ts'
+import type { TrustState } from '../../core/trust/state/trust-state.ts'
+import { toShortZ32, toZ32 } from '../../core/trust/z32.ts'
+import { signerLabels } from '../drafts/control.ts'
+import type { ChannelStatus, RolloutObserver } from '../network/rollout-observer.ts'
+import type { FleetSnapshot, ReleaseRow, TrustSummary } from './types.ts'
+
+/** Polls the observer for everything that the dashboard shows. */
+export function takeSnapshot(observer: RolloutObserver, trustState: TrustState): FleetSnapshot {
+  const list = observer.nodes.read()
+  const rows = observer.poll(list)
+  const releases = trustState.releases.map((known): ReleaseRow => ({
+    release: toZ32(known.id),
+    label: known.body.label || toShortZ32(known.id),
+    channel: known.body.channel,
+    issuedMs: known.body.head.issuedMs,
+    signers: signerLabels(trustState, known.signers).toSorted(),
+    resume: resumeNumber(trustState, known.id),
+    state: releaseState(observer, rows, known)
+  }))
+  return {
+    ...list,
+    network: toZ32(trustState.network),
+    name: trustState.trust?.body.name ?? null,
+    trust: summarizeTrust(trustState, list.atMs),
+    rollouts: rows.map(({ progress }) => progress),
+    releases: releases.toSorted((a, b) => b.issuedMs - a.issuedMs)
+  }
+}
+
+export function releaseState(
+  observer: RolloutObserver,
+  rows: readonly ChannelStatus[],
+  known: KnownRelease
+): string {
+  const row = rows.find(({ channel }) => channel === known.body.channel)
+  if (row === undefined) return 'unknown'
+  if (equal(row.release.id, known.id)) return row.state
+  if (row.progress.inService?.release === toZ32(known.id)) return 'completed'
+  const isNewer = compareOrder(known.body, row.release.body) > 0
+  const outcome = observer.outcomeOf(known)
+  // Nodes treat a first release as completed even if it never ran.
+  if (outcome === 'completed' && observer.isFirst(known)) return 'replaced'
+  return outcome ?? (isNewer ? 'queued' : 'replaced')
+}
+
+function summarizeTrust({ trust }: TrustState, nowMs: number): TrustSummary | null {
+  if (trust === null) return null
+  const { version, expiresMs, roles } = trust.body
+  const signers = roles.find(({ role }) => role === ROLE.release)
+  return {
+    version,
+    expiresMs,
+    warning: expiryWarning(trust.body, nowMs),
+    threshold: signers?.threshold ?? 0,
+    signers: signers?.members.map(({ label }) => label).toSorted() ?? []
+  }
+}

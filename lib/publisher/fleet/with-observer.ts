@@ -1,0 +1,75 @@
+import type { Authority } from '../../core/authority/authority.ts'
+import { pluralize } from '../../core/base/format-text.ts'
+import { sleep } from '../../core/base/sleep.ts'
+import { SECOND } from '../../core/base/units.ts'
+import type { PublisherContext } from '../context.ts'
+import { tryHomeLock } from '../home-locks.ts'
+import type { PublisherNetworkOptions, PublisherPeer } from '../network/publisher-peer.ts'
+import { RolloutObserver } from '../network/rollout-observer.ts'
+import { withPeer } from '../network/with-peer.ts'
+import type { OperationOptions } from '../operation.ts'
+
+/** By default, allowed once for finding a peer and once more for the sync. */
+const timeoutMs = 10 * SECOND
+const quietMs = 2 * SECOND
+
+interface ObserverOptions {
+  readonly publisher: PublisherContext
+  readonly authority: Authority
+  readonly network: PublisherNetworkOptions
+  /** Lets a short command restore a lost evidence file from the feeds, if the store is free. */
+  readonly mayOpenStore?: boolean
+}
+
+export interface Observation {
+  readonly observer: RolloutObserver
+  readonly peer: PublisherPeer
+  /** Waits until the view is current. A timeout is not an error. */
+  readonly sync: (needs: 'nodes' | 'rollouts') => Promise<void>
+}
+
+/** Runs `work` with a read-only peer, which leaves the store to a `seed` in the same home. */
+export async function withObserver<T>(
+  context: OperationOptions,
+  options: ObserverOptions,
+  work: (observation: Observation) => Promise<T>
+): Promise<T> {
+  const { publisher, authority, network } = options
+  const feeds = options.mayOpenStore === true && (await canRestoreEvidence(publisher))
+  return await withPeer(context, { publisher, authority, network, feeds }, async (peer) => {
+    const observer = new RolloutObserver(publisher, authority, peer)
+    await observer.steps.load()
+    const sync: Observation['sync'] = (needs) =>
+      syncView(context, publisher, { peer, observer }, needs === 'rollouts')
+    return await work({ observer, peer, sync })
+  })
+}
+
+async function canRestoreEvidence(publisher: PublisherContext): Promise<boolean> {
+  if ((await publisher.disk.stat(`${publisher.paths.home}/evidence`)) !== null) return false
+  const lock = await tryHomeLock(publisher, 'store')
+  await lock?.close()
+  return lock !== null
+}
+
+async function syncView(
+  context: OperationOptions,
+  { clock }: PublisherContext,
+  { peer, observer }: { readonly peer: PublisherPeer; readonly observer: RolloutObserver },
+  needsEvidence: boolean
+): Promise<void> {
+  const startMs = clock.steadyMs()
+  let [count, changedMs] = [0, startMs]
+  for (let tick = 0; !context.signal.aborted; tick++) {
+    const { peers, nodes } = observer.nodes.read()
+    const nowMs = clock.steadyMs()
+    if (nowMs - startMs >= (context.timeoutMs ?? (peers === 0 ? 1 : 2) * timeoutMs)) return
+    if (peers === 0 || nodes.length !== count) [count, changedMs] = [nodes.length, nowMs]
+    const hasEvidence = !needsEvidence || peer.isSettled(startMs)
+    if (nowMs - changedMs >= quietMs && observer.nodes.isComplete && hasEvidence) return
+    // Evidence is accepted only after its memberships, which takes a second round.
+    if (tick % 4 === 0 && observer.nodes.connectedForMs < 3 * SECOND) peer.gossip?.startSyncRound()
+    context.out.progress('syncing with peers', pluralize(peers, 'peer'))
+    await sleep(clock, SECOND / 4, context.signal)
+  }
+}

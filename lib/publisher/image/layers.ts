@@ -1,0 +1,131 @@
+/** Unpacks each layer once, as numbered files and a list, so that no name from it reaches the disk. */
+import { createHash } from 'node:crypto'
+import { utimes } from 'node:fs/promises'
+import { alloc, concat, fromText, toHex, toText, type Bytes } from '../../core/base/bytes.ts'
+import { fileBytesMax, treeEntriesMax } from '../../core/base/limits.ts'
+import type { Disk } from '../../core/base/ports.ts'
+import { batchDisk } from '../../host/system/batch-disk.ts'
+import { onDisk } from '../../host/system/system-errors.ts'
+import * as json from '../../core/records/json-format.ts'
+import { hash, Hasher } from '../../core/trust/hash.ts'
+import type { PublisherContext } from '../context.ts'
+import type { Operation } from '../operation.ts'
+import { checkDigest, openBlob, type Blob } from './documents.ts'
+import { badImage } from './errors.ts'
+import type { ImageFiles } from './image-files.ts'
+import { decompress, StreamReader, tap, type FileRange } from './streams.ts'
+import { readTar, type TarHeader } from './tar-reader.ts'
+import { moveIntoPlace } from './move-into-place.ts'
+
+export interface Layer {
+  /** The content of a file is at `FOLDER/INDEX`, unless it is too large for a release. */
+  readonly folder: string
+  readonly entries: readonly TarHeader[]
+  /** The hash of each entry's content, 32 bytes each. */
+  readonly hashes: Bytes
+}
+
+export const hashBytes = 32
+
+const listFormat = json.object<Pick<Layer, 'entries'>>(
+  {
+    entries: [
+      'entries',
+      json.array(
+        json.object<TarHeader>({
+          type: ['type', json.oneOf('file', 'folder', 'symlink', 'hardlink', 'special')],
+          name: ['name', json.string],
+          target: ['target', json.string],
+          mode: ['mode', json.number],
+          uid: ['uid', json.number],
+          gid: ['gid', json.number],
+          mtime: ['mtime', json.number],
+          size: ['size', json.count],
+          attributes: ['attributes', json.array(json.string)]
+        })
+      )
+    ]
+  },
+  { v: 1 }
+)
+
+export function layersFolder({ paths }: PublisherContext): string {
+  return `${paths.home}/layers`
+}
+
+/**
+ * `diffId` is the digest of the tar, from the image's configuration. The blob is not read if a layer
+ * with the same digests and size was unpacked before. Throws `HASH_MISMATCH`.
+ */
+export async function loadLayer(
+  operation: Operation,
+  publisher: PublisherContext,
+  { files, blob }: { readonly files: ImageFiles; readonly blob: Blob },
+  { diffId, scratch }: { readonly diffId: string; readonly scratch: string }
+): Promise<Layer> {
+  const { disk } = publisher
+  const found = await files(blob.name)
+  const isNamed = found !== null && blob.digest !== null
+  const range = isNamed ? { ...found, digest: blob.digest } : await openBlob(files, blob)
+  const key = toHex(hash([fromText(`${range.digest} ${range.size} ${diffId}`)])).slice(0, 40)
+  const folder = `${layersFolder(publisher)}/${key}`
+  const stored = await disk.read(`${folder}/list.json`)
+  const list = stored && json.parseOr(listFormat, toText(stored), () => null)
+  const hashes = await disk.read(`${folder}/hashes`)
+  if (list !== null && hashes?.byteLength === hashBytes * list.entries.length) {
+    // Pruning keeps the layers that were used last.
+    await onDisk('mark', folder, () => utimes(folder, new Date(), new Date()))
+    return { folder, entries: list.entries, hashes }
+  }
+  if (isNamed) await openBlob(files, blob)
+  const layer = await unpack(operation, range, diffId, scratch)
+  if ((await disk.stat(folder)) !== null) await disk.remove(folder)
+  await moveIntoPlace(disk, scratch, folder)
+  return { folder, ...layer }
+}
+
+async function unpack(
+  { signal }: Operation,
+  blob: FileRange,
+  diffId: string,
+  into: string
+): Promise<Omit<Layer, 'folder'>> {
+  const disk = batchDisk()
+  const [algorithm = ''] = diffId.split(':')
+  const hasher = createHash(algorithm)
+  const reader = new StreamReader(tap(decompress(blob), (chunk) => hasher.update(chunk)))
+  const entries: TarHeader[] = []
+  const hashes: Bytes[] = []
+  await disk.makeFolder(into)
+  try {
+    for await (const { content, offset: _, ...header } of readTar(reader)) {
+      signal.throwIfAborted()
+      const path = `${into}/${entries.length}`
+      if (entries.push(header) > 2 * treeEntriesMax) throw badImage('it has too many entries')
+      const isStored = header.type === 'file' && header.size <= fileBytesMax
+      hashes.push(isStored ? await store(disk, path, content()) : alloc(hashBytes))
+    }
+    await reader.skipTo(Infinity)
+  } finally {
+    await reader.close()
+  }
+  checkDigest('its content', `${algorithm}:${hasher.digest('hex')}`, diffId)
+  await disk.create(`${into}/list.json`, fromText(json.stringify(listFormat, { entries })), 0o644)
+  const layer = { entries, hashes: concat(hashes) }
+  await disk.create(`${into}/hashes`, layer.hashes, 0o644)
+  await disk.flush()
+  return layer
+}
+
+/** Writes a file and returns its hash. */
+async function store(disk: Disk, path: string, parts: AsyncGenerator<Bytes>): Promise<Bytes> {
+  const next = await parts.next()
+  const first = next.done === true ? alloc(0) : next.value
+  const hasher = new Hasher().update(first)
+  await disk.create(path, first, 0o644)
+  for await (const part of parts) {
+    hasher.update(part)
+    await disk.append(path, part)
+  }
+  return hasher.final()
+}

@@ -1,0 +1,247 @@
+import type { Authority } from '../../core/authority/authority.ts'
+import { errorMessage } from '../../core/base/errors.ts'
+import type { Log } from '../../core/base/ports.ts'
+import { SerialQueue } from '../../core/base/queue.ts'
+import { inBackground } from '../../core/base/resource.ts'
+import { sleep } from '../../core/base/sleep.ts'
+import { SECOND } from '../../core/base/units.ts'
+import { formatPeer, parsePeer } from '../../net/gossip/discovery/peer-address.ts'
+import type { PublisherContext } from '../context.ts'
+import { isLockWanted, requestHomeLock, tryHomeLock, type HomeLock } from '../home-locks.ts'
+import { PublisherPeer, type PublisherNetworkOptions } from './publisher-peer.ts'
+import { readSeederRecord, writeSeederRecord } from './seeder-record.ts'
+import { homeEndpoint, saveReachedPeers, type HomeEndpoint } from './home-address.ts'
+import { formatBootstrap } from './settings.ts'
+import type { OperationOptions } from '../operation.ts'
+import { reloadStatements } from '../trust-store.ts'
+
+export interface SessionOptions {
+  readonly publisher: PublisherContext
+  readonly authority: Authority
+  /** Null stays offline. */
+  readonly network: PublisherNetworkOptions | null
+  /** Limit for trees and patches; unlimited by default. */
+  readonly uploadBytesPerSecond?: number
+}
+
+/** The work of a seeder each time it gets the store. */
+export interface SeedingTask {
+  prepare(): Promise<void>
+  /** Must stop using the store and resolve once `signal` aborts. */
+  run(signal: AbortSignal): Promise<void>
+}
+
+const CHECK_MS = 250
+
+/**
+ * A command's peer in a home that other commands may be using. Only one of them can have the store
+ * or a port open. The home's seeder keeps both while no other command asks for them. Other sessions
+ * observe: they gossip with the seeder, and have the home's address only while no other needs it.
+ */
+export class PeerSession {
+  readonly peer: PublisherPeer
+  readonly publisher: PublisherContext
+  readonly authority: Authority
+  readonly network: PublisherNetworkOptions | null
+  readonly #operation: OperationOptions
+  readonly #queue = new SerialQueue()
+  readonly #closing = new AbortController()
+  #monitor: Promise<void> | null = null
+  #task: SeedingTask | null = null
+  #stopTask: (() => Promise<void>) | null = null
+  #seederLock: HomeLock | null = null
+  #storeLock: HomeLock | null = null
+  #portLock: HomeLock | null = null
+  /** The local addresses that an observer dials; null while it is not connected. */
+  #observing: string | null = null
+  #endpoint: HomeEndpoint | null = null
+
+  constructor(
+    operation: OperationOptions,
+    { publisher, authority, network, ...limits }: SessionOptions
+  ) {
+    const log: Log = (event, facts) =>
+      operation.out.detail(facts === undefined ? event : `${event} ${JSON.stringify(facts)}`)
+    this.peer = new PublisherPeer(publisher, authority, { ...limits, log })
+    this.publisher = publisher
+    this.authority = authority
+    this.network = network
+    this.#operation = operation
+  }
+
+  get isSeeder(): boolean {
+    return this.#seederLock !== null
+  }
+
+  /** Whether the peer is online with the store open. */
+  get hasStore(): boolean {
+    return this.#storeLock !== null && this.peer.gossip !== null
+  }
+
+  /** Goes online. With a task, it becomes the home's seeder as soon as there is no other. */
+  async connect(task: SeedingTask | null): Promise<void> {
+    this.#task = task
+    await this.#update()
+    this.#monitor = this.#keepUpdated()
+  }
+
+  /** Runs `work` with the store open, pausing another command's seeding if necessary. */
+  async withStore<T>(mode: 'online' | 'offline', work: () => Promise<T>): Promise<T> {
+    return await this.#queue.run(async () => {
+      if (this.#storeLock !== null) return await work()
+      try {
+        await this.#disconnect()
+        this.#storeLock = await requestHomeLock(this.publisher, 'store', this.#operation.signal)
+        await this.#openStore(mode === 'online' ? this.network : null)
+        return await work()
+      } finally {
+        await this.#disconnect()
+      }
+    })
+  }
+
+  async close(): Promise<void> {
+    this.#closing.abort()
+    await this.#monitor
+    try {
+      await this.#disconnect()
+    } finally {
+      await this.#seederLock?.close()
+      await this.peer.close()
+    }
+  }
+
+  async #keepUpdated(): Promise<void> {
+    const { signal } = this.#closing
+    let lastError = ''
+    for (;;) {
+      await sleep(this.publisher.clock, lastError === '' ? CHECK_MS : 2 * SECOND, signal)
+      if (signal.aborted || this.#operation.signal.aborted) return
+      try {
+        await this.#update()
+        lastError = ''
+      } catch (error) {
+        const text = errorMessage(error)
+        if (text !== lastError && !this.#operation.signal.aborted)
+          this.#operation.out.warn(`offline, retrying: ${text}`)
+        lastError = text
+      }
+    }
+  }
+
+  async #update(): Promise<void> {
+    const { network } = this
+    const task = this.#task
+    if (network === null) return
+    await this.#queue.run(async () => {
+      try {
+        if (task !== null) this.#seederLock ??= await tryHomeLock(this.publisher, 'seeder')
+        if (task !== null && this.isSeeder) await this.#updateSeeder(network, task)
+        else await this.#updateObserver(network)
+      } catch (error) {
+        await this.#disconnect()
+        throw error
+      }
+    })
+  }
+
+  async #updateSeeder(network: PublisherNetworkOptions, task: SeedingTask): Promise<void> {
+    const { publisher } = this
+    const { out, signal } = this.#operation
+    const isStarting = this.#monitor === null
+    if (!isStarting && (await isLockWanted(publisher, 'store'))) return await this.#disconnect()
+    if (this.#storeLock !== null) return
+    await this.#disconnect()
+    this.#storeLock = isStarting
+      ? await requestHomeLock(publisher, 'store', signal)
+      : await tryHomeLock(publisher, 'store')
+    if (this.#storeLock === null) return
+    await this.#openStore(network)
+    const bound = parsePeer(this.peer.gossip?.address() ?? '')
+    await writeSeederRecord(publisher, {
+      ...network,
+      address: formatPeer({ ...bound, host: localHost(network) }),
+      bootstrap: formatBootstrap(network.bootstrap)
+    })
+    await task.prepare()
+    const stop = new AbortController()
+    const running = task.run(stop.signal).catch((error: unknown) => {
+      if (!stop.signal.aborted && !signal.aborted) out.warn(errorMessage(error))
+    })
+    this.#stopTask = async () => {
+      stop.abort()
+      await running
+    }
+  }
+
+  async #updateObserver(network: PublisherNetworkOptions): Promise<void> {
+    const { publisher } = this
+    const endpoint = await this.#homeEndpoint(network)
+    const { port, keyPair } = endpoint
+    const seeder = await readSeederRecord(publisher)
+    const local = seeder === null ? [] : [seeder.address]
+    const isSeeders = seeder !== null && seeder.port === network.port
+    const isFree = !isSeeders && !(await isLockWanted(publisher, `port-${port}`))
+    if (isFree) this.#portLock ??= await tryHomeLock(publisher, `port-${port}`)
+    else if (this.#portLock !== null) await this.#disconnect()
+    if (this.#portLock === null && !isSeeders)
+      local.push(formatPeer({ host: localHost(network), port, key: keyPair.key }))
+    if (this.#observing === local.join()) return
+    const own = { ...network, peers: [...network.peers, ...local] }
+    if (this.#portLock !== null) await this.peer.connect({ network: own, feeds: false, endpoint })
+    else await this.peer.connect({ network: { ...own, port: null }, feeds: false })
+    this.#observing = local.join()
+  }
+
+  async #homeEndpoint({ port }: PublisherNetworkOptions): Promise<HomeEndpoint> {
+    return (this.#endpoint ??= await homeEndpoint(this.publisher, port))
+  }
+
+  async #openStore(network: PublisherNetworkOptions | null): Promise<void> {
+    const { publisher } = this
+    const endpoint = network === null ? null : await this.#homeEndpoint(network)
+    if (endpoint !== null)
+      this.#portLock = await requestHomeLock(
+        publisher,
+        `port-${endpoint.port}`,
+        this.#operation.signal
+      )
+    await reloadStatements(publisher, this.authority)
+    await this.peer.connect({ network, feeds: true, endpoint })
+  }
+
+  async #disconnect(): Promise<void> {
+    try {
+      await this.#stopTask?.()
+      const connected = this.peer.gossip?.peers() ?? []
+      await this.peer.disconnect()
+      if (connected.length > 0)
+        await saveReachedPeers(this.publisher, this.network?.peers ?? [], connected).catch(
+          inBackground
+        )
+    } finally {
+      await this.#portLock?.close()
+      await this.#storeLock?.close()
+      this.#stopTask = this.#portLock = this.#storeLock = this.#observing = null
+    }
+  }
+}
+
+/** Runs `work` with a session that is not connected yet, and always closes it. */
+export async function withSession<T>(
+  operation: OperationOptions,
+  options: SessionOptions,
+  work: (session: PeerSession) => Promise<T>
+): Promise<T> {
+  const session = new PeerSession(operation, options)
+  try {
+    await session.peer.ready()
+    return await work(session)
+  } finally {
+    await session.close()
+  }
+}
+
+function localHost({ host }: PublisherNetworkOptions): string {
+  return host === null || host === '0.0.0.0' ? '127.0.0.1' : host
+}

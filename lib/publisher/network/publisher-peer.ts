@@ -1,0 +1,326 @@
+import { toHex, equal, alloc, type Bytes } from '../../core/base/bytes.ts'
+import { isOtaError, OtaError } from '../../core/base/errors.ts'
+import type { Log } from '../../core/base/ports.ts'
+import { Resource, inBackground, type Closable } from '../../core/base/resource.ts'
+import type { Authority } from '../../core/authority/authority.ts'
+import { SerialQueue } from '../../core/base/queue.ts'
+import type { PersistedRecord } from '../../core/evidence/roles/types.ts'
+import { sleep } from '../../core/base/sleep.ts'
+import { Pool } from '../../core/evidence/pool.ts'
+import type { OfferResult } from '../../core/evidence/gossip-interface.ts'
+import { ReleaseStore } from '../../net/feed/release-store.ts'
+import type { HostPort } from '../../net/gossip/discovery/peer-address.ts'
+import type { GossipNetwork } from '../../net/gossip/gossip-network.ts'
+import type { PublisherContext } from '../context.ts'
+import { feedPairs } from '../keys/key-store.ts'
+import type { Evidence } from '../../core/records/evidence/types.ts'
+import { openEvidenceStore } from '../stored-evidence.ts'
+import type { EvidenceStore } from '../../net/replica/evidence-store.ts'
+import type { Identity } from '../../net/replica/identity.ts'
+import { openPeerCache } from '../../net/replica/peer-cache.ts'
+import { noPeerStore } from '../../net/gossip/discovery/peer-cache.ts'
+import { createNetwork } from '../../net/replica/network.ts'
+import { Replication, trackAuthority } from '../../net/replica/replication.ts'
+import { isPrivate } from '../../core/records/authority/privacy.ts'
+import type { BoxPair } from '../../core/trust/private/box.ts'
+import { wipe } from '../../core/trust/secretbox.ts'
+import { authorityDigest } from '../../core/trust/queries/state-digest.ts'
+import { writeCensus } from '../fleet-size.ts'
+import { isUnsynced, markSynced, recoverRestoredHome } from '../restored-home.ts'
+import { temporaryPorts, type HomeEndpoint } from './home-address.ts'
+import { assert } from '../../core/base/assert.ts'
+import { publisherCiphers } from '../private/core-keys.ts'
+
+const STOP_SEED = 'this is usually "ota-publish seed": stop it, and restart it afterwards'
+
+/** How this command reaches its network. */
+export interface PublisherNetworkOptions {
+  /** `HOST:PORT#KEY` each. */
+  readonly peers: readonly string[]
+  readonly bootstrap: readonly HostPort[] | 'public' | 'none'
+  readonly host: string | null
+  readonly port: number | null
+  /** Membership identity, required in members-only networks. */
+  readonly identity: Identity | null
+  /** Whether to dial the nodes that earlier commands met, if there is no DHT. */
+  readonly dialsKnownNodes?: boolean
+}
+
+interface Connection {
+  /** Null stays offline. */
+  readonly network: PublisherNetworkOptions | null
+  /** Whether to open the store. */
+  readonly feeds: boolean
+  /** Set for the one command that has the home's address. */
+  readonly endpoint?: HomeEndpoint | null
+}
+
+export interface PublisherPeerOptions {
+  readonly log: Log
+  /** Total limit for trees and patches; unlimited by default. */
+  readonly uploadBytesPerSecond?: number
+}
+
+/**
+ * The publisher's store, feeds and optional gossip connection. It persists and relays brakes,
+ * attestations and beacons, but never installs or reports.
+ */
+export class PublisherPeer extends Resource {
+  readonly #publisher: PublisherContext
+  readonly #authority: Authority
+  readonly #log: Log
+  readonly #uploadBytesPerSecond: number
+  readonly #connected: Closable[] = []
+  readonly #saving = new SerialQueue()
+  #saved: readonly PersistedRecord[] | null = null
+  #loaded: Bytes = alloc(0)
+  readonly pool: Pool
+  #network: PublisherNetworkOptions | null = null
+  #store: ReleaseStore | null = null
+  #gossip: GossipNetwork | null = null
+  #evidence: EvidenceStore | null = null
+  #reader: BoxPair | null = null
+  #knowsNodes = false
+
+  constructor(publisher: PublisherContext, authority: Authority, options: PublisherPeerOptions) {
+    super()
+    this.#publisher = publisher
+    this.#authority = authority
+    this.#log = options.log
+    this.#uploadBytesPerSecond = options.uploadBytesPerSecond ?? Infinity
+    this.pool = new Pool(authority.trustState)
+  }
+
+  get store(): ReleaseStore {
+    assert(this.#store !== null, 'the store is open')
+    return this.#store
+  }
+
+  /** Null while offline. Each `connect` replaces it. */
+  get gossip(): GossipNetwork | null {
+    return this.#gossip
+  }
+
+  /** False if it dials nobody and has no fixed address at which others could dial it. */
+  get canHavePeers(): boolean {
+    if (this.#network === null) return false
+    const { bootstrap, peers, port } = this.#network
+    return bootstrap !== 'none' || peers.length > 0 || port !== null || this.#knowsNodes
+  }
+
+  protected override async start(): Promise<void> {
+    await recoverRestoredHome(this.#publisher)
+    this.own(trackAuthority(this.pool, this.#authority))
+    this.#evidence = this.own(await openEvidenceStore(this.#publisher, this.pool, this.#log))
+    this.own({ close: async () => await this.#saveEvidence() })
+    this.own({ close: async () => await this.disconnect() })
+  }
+
+  /** Replaces the store and the connections. Statements and evidence are kept. */
+  async connect({ network, feeds, endpoint = null }: Connection): Promise<void> {
+    await this.disconnect()
+    this.#network = network
+    if (feeds) await this.#startStore()
+    const gossip = network === null ? null : await this.#createGossip(network, endpoint)
+    if (gossip !== null) this.#connected.push(gossip)
+    const { clock } = this.#publisher
+    const deps = { clock, authority: this.#authority, pool: this.pool, store: this.#store, gossip }
+    const onChange = (): void => void this.#saveEvidence().catch(inBackground)
+    const replication = new Replication(deps, { onChange })
+    this.#connected.push(replication)
+    await replication.ready()
+    if (gossip === null) return
+    await gossip.ready()
+    this.#gossip = gossip
+    if (this.#reader !== null) gossip.names.proveReader(this.#reader)
+    this.#connected.push({ close: async () => await this.saveCensus() })
+    this.#connected.push({ close: async () => await this.#rememberNodes(gossip) })
+  }
+
+  /** Closes the connections, then the store, even if a step fails. */
+  async disconnect(): Promise<void> {
+    this.#gossip = this.#store = null
+    const last = this.#connected.pop()
+    if (last === undefined) return
+    try {
+      await last.close()
+    } finally {
+      await this.disconnect()
+    }
+  }
+
+  async #startStore(): Promise<void> {
+    const { clock, random, disk, paths } = this.#publisher
+    const options = { disk, folder: paths.store, uploadBytesPerSecond: this.#uploadBytesPerSecond }
+    const cipherOf = publisherCiphers(this.#publisher, this.#authority)
+    this.#store = new ReleaseStore(clock, random, this.#log, { ...options, cipherOf })
+    this.#connected.push(this.#store)
+    await this.store.ready().catch((cause: unknown) => {
+      if (isOtaError(cause, 'INTERNAL')) {
+        const hint = `if it is damaged, move ${this.#publisher.paths.store}/cores away: peers refill it`
+        throw new OtaError('INTERNAL', cause.message, { cause, hint })
+      }
+      if (!isOtaError(cause, 'LOCKED')) throw cause
+      const text = 'another ota-publish command has the core store of this home open'
+      throw new OtaError('LOCKED', text, { cause, hint: STOP_SEED })
+    })
+  }
+
+  async #createGossip(
+    network: PublisherNetworkOptions,
+    endpoint: HomeEndpoint | null
+  ): Promise<GossipNetwork> {
+    const { clock, random, disk, paths } = this.#publisher
+    const { identity, dialsKnownNodes = false, ...connection } = network
+    if (identity === null && this.#authority.trustState.trust?.body.access === 'members') {
+      throw new OtaError('USAGE', 'this network accepts connections from members only', {
+        hint: 'enrol once with --invite FILE, created by "ota-publish invite"'
+      })
+    }
+    const remembers = dialsKnownNodes && network.bootstrap === 'none'
+    const passive = remembers
+      ? await openPeerCache(disk, this.#log, `${paths.home}/addresses`)
+      : noPeerStore
+    this.#knowsNodes = passive.saved.length > 0
+    const trust = this.#authority.trustState.trust?.body
+    const pairs = trust !== undefined && isPrivate(trust) ? await feedPairs(this.#publisher) : []
+    for (const { secret } of pairs) this.#connected.push({ close: () => wipe(secret) })
+    return createNetwork(
+      { clock, random, log: this.#log },
+      { authority: this.#authority, pool: this.pool, identity, channel: null },
+      {
+        ...connection,
+        passive,
+        preferredPort:
+          endpoint?.port ?? temporaryPorts.first + Math.floor(random.next() * temporaryPorts.count),
+        keyPair: endpoint?.keyPair ?? null,
+        feedPairs: pairs,
+        rendezvous: false
+      }
+    )
+  }
+
+  /** Identifies this peer as a signer's in a private network, also after it reconnects. */
+  proveReader(pair: BoxPair): void {
+    this.#reader = pair
+    this.#gossip?.names.proveReader(pair)
+  }
+
+  /**
+   * Appends a statement to every active local feed that the trust lists, and returns their count.
+   * Skips a feed whose local copy may be outdated, since appending would fork it (S26). Gossip,
+   * bundles and mirrors still carry the statement.
+   */
+  async append(statement: Bytes, settleMs: number): Promise<number> {
+    const feeds = this.#authority.trustState.trust?.body.feeds ?? []
+    const inactive = this.store.feeds().filter(({ state }) => state !== 'reading')
+    const pairs = await feedPairs(this.#publisher)
+    try {
+      const isRestored = await isUnsynced(this.#publisher, 'feeds')
+      let appended = 0
+      let skipped = 0
+      for (const pair of pairs) {
+        const localFeed = await this.store.ownFeed(pair)
+        const isListed = feeds.some((feed) => equal(feed, localFeed.key))
+        if (!isListed || inactive.some(({ key }) => equal(key, localFeed.key))) continue
+        const answered =
+          this.#gossip === null ? 0 : await localFeed.settle({ peers: 2, withinMs: settleMs })
+        if ((isRestored && answered === 0) || !(await localFeed.isCurrent())) {
+          this.#log('feed-skipped', { feed: toHex(localFeed.key) })
+          skipped += 1
+          continue
+        }
+        await localFeed.append(statement)
+        appended += 1
+      }
+      if (isRestored && skipped === 0) await markSynced(this.#publisher, 'feeds')
+      return appended
+    } finally {
+      for (const { secret } of pairs) wipe(secret)
+    }
+  }
+
+  /** Adds evidence to the pool, persists it and sends it to peers. Returns the pool's result. */
+  async publish({ wire }: Evidence): Promise<OfferResult> {
+    const offer = this.#offer(wire)
+    await this.#saveEvidence()
+    return offer
+  }
+
+  /** Adopts and relays evidence that other commands have stored, such as an offline brake. */
+  async reloadEvidence(): Promise<void> {
+    const { disk, paths } = this.#publisher
+    const bytes = await disk.read(`${paths.home}/evidence`)
+    if (bytes === null || equal(bytes, this.#loaded)) return
+    this.#loaded = bytes
+    this.#saved = null
+    await this.#saveEvidence()
+  }
+
+  /** Other commands of the home write the same file, so their records are merged in first. */
+  async #saveEvidence(): Promise<void> {
+    await this.#saving.run(async () => {
+      if (this.pool.durable() === this.#saved) return
+      const stored = new Pool(this.#authority.trustState)
+      await openEvidenceStore(this.#publisher, stored, this.#log)
+      // One-byte records are the pool's own markers.
+      for (const { wire } of stored.kept()) if (wire.byteLength > 1) this.#offer(wire)
+      const outcomes = stored.durable().slice(stored.kept().length)
+      this.pool.restore(outcomes, this.#publisher.clock.wallMs())
+      this.#saved = this.pool.durable()
+      await this.#evidence?.write()
+    })
+  }
+
+  #offer(wire: Bytes): OfferResult {
+    return this.#gossip?.publish(wire) ?? this.pool.offer(wire, this.#publisher.clock.wallMs())
+  }
+
+  /** Whether evidence has been exchanged since then. Nodes that dial in count, unlike on a node. */
+  isSettled(sinceSteadyMs: number): boolean {
+    return this.#gossip?.settled(sinceSteadyMs, { anyPeer: true }) ?? false
+  }
+
+  /** Counts peers with the same authority digest. */
+  countSyncedPeers(): number {
+    const digest = authorityDigest(this.#authority.trustState)
+    const peers = this.#gossip?.peers() ?? []
+    return peers.filter((peer) => peer.digest !== null && equal(peer.digest, digest)).length
+  }
+
+  /** Estimates the fleet size from the census. */
+  census(): number {
+    return Math.round(this.pool.census(this.#publisher.clock.wallMs()).nodes)
+  }
+
+  async #rememberNodes({ status, names }: GossipNetwork): Promise<void> {
+    const memberships = this.pool.sets().find(({ ref }) => ref.type === 0)?.members ?? []
+    if (status.table.size === 0 && memberships.length === 0) return
+    const { rememberNodes } = await import('../fleet/known-nodes.ts')
+    await rememberNodes(this.#publisher, { statuses: names.list(), memberships })
+  }
+
+  /** Saves a non-zero census for `propose`. */
+  async saveCensus(): Promise<void> {
+    const nodes = this.census()
+    if (nodes > 0) await writeCensus(this.#publisher, nodes)
+  }
+}
+
+/** Polls `done` twice a second. Throws the error from `late` after `withinMs`. */
+export async function waitUntil(
+  publisher: PublisherContext,
+  done: () => boolean,
+  options: {
+    readonly withinMs: number
+    readonly signal: AbortSignal
+    readonly late: () => OtaError
+  }
+): Promise<void> {
+  const endMs = publisher.clock.steadyMs() + options.withinMs
+  while (!done()) {
+    options.signal.throwIfAborted()
+    if (publisher.clock.steadyMs() >= endMs) throw options.late()
+    await sleep(publisher.clock, 500, options.signal)
+  }
+}

@@ -1,0 +1,235 @@
+/** Builds, counts and prunes the hypercores that carry releases. */
+import { toHex, type Bytes } from '../../core/base/bytes.ts'
+import { isOtaError } from '../../core/base/errors.ts'
+import type { PublisherContext } from '../context.ts'
+import { removeCachedPack, packedFolder } from '../pack.ts'
+import { dropPatchFile, cachedPatches } from '../patches/cache.ts'
+import { sourceCore } from '../source-core.ts'
+import { removeCachedSource } from '../source-cache.ts'
+import type { Artifact, CoreRef, Release, Source } from '../../core/records/authority/release.ts'
+import type { TrustState } from '../../core/trust/state/trust-state.ts'
+import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
+import { compareOrder } from '../../core/trust/state/release-order.ts'
+import type { PublisherPeer } from './publisher-peer.ts'
+import { saveExcludePatterns } from '../exclusions.ts'
+import { cryptBlocks } from '../../core/trust/private/core-cipher.ts'
+import { withPackedBlocks } from '../packed-blocks.ts'
+import { cachedCipher, removeCipher } from '../private/cipher-cache.ts'
+import { releasesToSeed } from '../../core/rollout/decide/in-service.ts'
+
+/** Releases per channel whose cores are retained. */
+const KEPT_RELEASES = 10
+
+/** Builds a tree core from the cache or else its packed folder, unless it is already stored. */
+export async function buildTree(
+  publisher: PublisherContext,
+  peer: PublisherPeer,
+  artifact: Artifact
+): Promise<void> {
+  if (await peer.store.hasWhole(artifact.tree)) return
+  const cipher = await cachedCipher(publisher, artifact.tree)
+  const packed = { ...artifact, tree: cipher?.plain ?? artifact.tree }
+  await withPackedBlocks(publisher, packed, (blocks) =>
+    peer.store.buildTreeCore({ core: artifact.tree, blocks: () => cryptBlocks(cipher, blocks()) })
+  )
+}
+
+/** Like `buildTree`, but returns false if the packed folder has changed or is gone. */
+export async function tryBuildTree(
+  publisher: PublisherContext,
+  peer: PublisherPeer,
+  artifact: Artifact
+): Promise<boolean> {
+  try {
+    await buildTree(publisher, peer, artifact)
+    return true
+  } catch (error) {
+    const codes = ['INCOMPLETE', 'HASH_MISMATCH', 'BAD_TREE', 'NO_PERMISSION', 'USAGE']
+    if (isOtaError(error) && codes.includes(error.code)) return false
+    throw error
+  }
+}
+
+/** Builds a patch core from the cache if needed. Returns false if its blocks are unavailable. */
+export async function buildPatches(
+  publisher: PublisherContext,
+  peer: PublisherPeer,
+  { patch }: Artifact
+): Promise<boolean> {
+  if (patch === null) return true
+  if (!(await peer.store.hasWhole(patch))) {
+    const cipher = await cachedCipher(publisher, patch)
+    const stored = await cachedPatches(publisher, cipher?.plain ?? patch)
+    if (stored === null) return false
+    const blocks = (): AsyncIterable<Bytes> => cryptBlocks(cipher, stored.blocks())
+    await peer.store.buildPatchCore({ core: patch, blocks })
+  }
+  // The plaintext of a private core has another key and stays, for proposing the pack again.
+  await dropPatchFile(publisher, patch)
+  return true
+}
+
+/** Builds a source core from the cache if needed. Returns false if the bundle is unavailable. */
+export async function buildSourceCore(
+  publisher: PublisherContext,
+  peer: PublisherPeer,
+  source: Source | null
+): Promise<boolean> {
+  if (source === null || (await peer.store.hasWhole(source.core))) return true
+  const stored = await sourceCore(publisher, source)
+  if (stored === null) return false
+  const cipher = await cachedCipher(publisher, source.core)
+  const blocks = (): AsyncIterable<Bytes> => cryptBlocks(cipher, stored.blocks())
+  try {
+    await peer.store.buildTreeCore({ core: source.core, blocks })
+    return true
+  } catch (error) {
+    // The same bundle, encrypted by another home.
+    if (isOtaError(error, 'HASH_MISMATCH')) return false
+    throw error
+  }
+}
+
+/**
+ * Caches the keys of a published private release whose files were packed here but encrypted in
+ * another home. Without a key that opens it, its cores just cannot be built.
+ */
+export async function recoverKeys(
+  publisher: PublisherContext,
+  peer: PublisherPeer,
+  { artifacts }: Pick<Release, 'artifacts'>
+): Promise<void> {
+  for (const artifact of artifacts) {
+    if (await peer.store.hasWhole(artifact.tree)) continue
+    if ((await packedFolder(publisher, artifact.treeDigest)) === null) continue
+    try {
+      for (const core of coresOf(artifact)) await peer.store.cipherOf(core)
+    } catch (error) {
+      if (!isOtaError(error, 'NO_KEY')) throw error
+    }
+  }
+}
+
+/** Builds what it can of a published release from this home's packs. Returns what it lacks. */
+export async function buildPublished(
+  publisher: PublisherContext,
+  peer: PublisherPeer,
+  release: Release
+): Promise<readonly Artifact[]> {
+  await recoverKeys(publisher, peer, release)
+  await buildSourceCore(publisher, peer, release.source)
+  const missing: Artifact[] = []
+  for (const artifact of release.artifacts) {
+    // A node that finds the tree first may not wait for the patch.
+    await buildPatches(publisher, peer, artifact)
+    if (!(await tryBuildTree(publisher, peer, artifact))) missing.push(artifact)
+  }
+  return missing
+}
+
+/** Whether a tree core is stored or its packed folder is known. */
+export async function isTreeAvailable(
+  publisher: PublisherContext,
+  peer: PublisherPeer,
+  artifact: Artifact
+): Promise<boolean> {
+  if (await peer.store.hasWhole(artifact.tree)) return true
+  return (await packedFolder(publisher, artifact.treeDigest)) !== null
+}
+
+/**
+ * Returns the minimum peer count over tree cores and over patch cores (null if none), and the least
+ * replicated platform.
+ */
+export function countCoreCopies(
+  peer: PublisherPeer,
+  artifacts: readonly Artifact[]
+): {
+  readonly trees: number
+  readonly patches: number | null
+  readonly rarest: string | null
+} {
+  const holders = (core: CoreRef): number => peer.store.holders(core)
+  const trees = artifacts.map(({ tree }) => holders(tree))
+  const min = trees.length === 0 ? 0 : Math.min(...trees)
+  const patches = artifacts.flatMap(({ patch }) => (patch === null ? [] : [holders(patch)]))
+  return {
+    trees: min,
+    patches: patches.length === 0 ? null : Math.min(...patches),
+    rarest: artifacts[trees.indexOf(min)]?.platform ?? null
+  }
+}
+
+/** The releases whose cores are served. */
+export function servedReleases(trustState: TrustState): readonly KnownRelease[] {
+  return releasesToSeed(trustState, KEPT_RELEASES)
+}
+
+/**
+ * Deletes cores and cached metadata that no retained release uses. Returns the number of cores
+ * deleted.
+ */
+export async function pruneOldCores(
+  publisher: PublisherContext,
+  peer: PublisherPeer,
+  trustState: TrustState
+): Promise<number> {
+  const stored = keptReleases(trustState)
+  const keep = new Set(
+    stored.flatMap(({ body }) => [...body.artifacts, body.source].flatMap(contentIds))
+  )
+  const old = heldReleases(trustState).filter((release) => !stored.includes(release))
+  let dropped = 0
+  for (const artifact of old.flatMap(({ body }) => body.artifacts)) {
+    for (const core of coresOf(artifact)) {
+      if (keep.has(toHex(core.key)) || !(await peer.store.hasWhole(core))) continue
+      await peer.store.drop(core)
+      await removeCipher(publisher, core)
+      dropped += 1
+    }
+    if (!keep.has(toHex(artifact.treeDigest))) {
+      await removeCachedPack(publisher, artifact.treeDigest)
+      await saveExcludePatterns(publisher, artifact.treeDigest, [])
+    }
+  }
+  for (const { source } of old.map(({ body }) => body)) {
+    if (source === null || keep.has(toHex(source.core.key))) continue
+    if (await peer.store.hasWhole(source.core)) {
+      await peer.store.drop(source.core)
+      dropped += 1
+    }
+    await removeCipher(publisher, source.core)
+    if (!keep.has(toHex(source.bundleHash))) await removeCachedSource(publisher, source)
+  }
+  return dropped
+}
+
+/** Includes recent releases that lost their quorum, since they may regain it. */
+function keptReleases(trustState: TrustState): readonly KnownRelease[] {
+  const held = heldReleases(trustState)
+  const channels = [...new Set(held.map(({ body }) => body.channel))]
+  const newest = channels.flatMap((channel) =>
+    held
+      .filter(({ body }) => body.channel === channel)
+      .toSorted((a, b) => compareOrder(b.body, a.body))
+      .slice(0, KEPT_RELEASES)
+  )
+  return [...new Set([...servedReleases(trustState), ...newest])]
+}
+
+function heldReleases({ held }: TrustState): readonly KnownRelease[] {
+  return [...held.values()].flatMap(({ parsed }) =>
+    parsed.tag === 'release' ? [parsed.known] : []
+  )
+}
+
+function coresOf({ tree, patch }: Artifact): readonly CoreRef[] {
+  return patch === null ? [tree] : [tree, patch]
+}
+
+function contentIds(artifact: Artifact | Source | null): readonly string[] {
+  if (artifact === null) return []
+  if ('core' in artifact) return [artifact.core.key, artifact.bundleHash].map(toHex)
+  const keys: readonly Bytes[] = coresOf(artifact).map(({ key }) => key)
+  return [...keys, artifact.treeDigest].map(toHex)
+}

@@ -1,0 +1,333 @@
+import { alloc, equal, toHex } from '../../core/base/bytes.ts'
+import type { Authority } from '../../core/authority/authority.ts'
+import type {
+  Attestations,
+  Brakes,
+  WithholdingClaim,
+  Freshness
+} from '../../core/evidence/roles/types.ts'
+import { approvalsView, type ApprovalsView } from '../../core/rollout/approval/summary.ts'
+import type { PublisherContext } from '../context.ts'
+import { ROLE } from '../../core/records/authority/roles.ts'
+import { isRetrying, isWithdrawn } from '../../core/evidence/reports/reporter.ts'
+import { isVotedDown } from '../../core/rollout/approval/vote-result.ts'
+import { decide } from '../../core/rollout/decide/decide.ts'
+import type { Decision, RolloutView } from '../../core/rollout/decide/decision.ts'
+import type { DecideInput } from '../../core/rollout/decide/input.ts'
+import { emptyMemory, type RolloutMemory } from '../../core/rollout/decide/memory.ts'
+import type { TrustState } from '../../core/trust/state/trust-state.ts'
+import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
+import { SECOND } from '../../core/base/units.ts'
+import { channelReleases, type ReleaseFacts } from '../../core/rollout/decide/release-facts.ts'
+import { emptyView } from '../../core/rollout/decide/rollout-view.ts'
+import { toShortZ32, toZ32 } from '../../core/trust/z32.ts'
+import { followFleet } from '../fleet/follow-fleet.ts'
+import { NodePoller } from '../fleet/node-poller.ts'
+import { combineRates } from '../fleet/node-rows.ts'
+import {
+  adoption,
+  countedNodes,
+  failedNodes,
+  rolloutState,
+  sampleScale,
+  summarizeRollout,
+  type ObservedRollout,
+  type RolloutState
+} from '../fleet/rollout-state.ts'
+import { StepTimes } from '../fleet/step-times.ts'
+import { stageProgress } from '../fleet/stage-progress.ts'
+import { findInService } from '../fleet/in-service.ts'
+import { evictOldest } from '../../net/gossip/collections.ts'
+import { analysisCodes } from '../../core/records/status-report.ts'
+import type { Comparison, NodeList, NodeRow, RolloutSummary } from '../fleet/types.ts'
+import { refusals } from '../../core/trust/queries/release-permission.ts'
+import { thisPlatform } from '../platform.ts'
+import type { PublisherPeer } from './publisher-peer.ts'
+import { survivingOutcome } from '../../core/rollout/decide/in-service.ts'
+
+/** The highest rate of anti-entropy rounds that peers answer. */
+const syncIntervalMs = 10 * SECOND
+const measuredReleasesMax = 16
+
+interface EvaluatedRollout {
+  readonly facts: ReleaseFacts
+  readonly view: RolloutView
+  readonly elapsedMs: number
+}
+
+/** Beacon freshness and any statements beacons report that are missing locally. */
+export interface BeaconStatus {
+  readonly freshness: Freshness
+  readonly claim: WithholdingClaim | null
+}
+
+export interface ChannelStatus {
+  readonly channel: string
+  /** The release of the rollout, or the newest one. */
+  readonly release: KnownRelease
+  readonly view: RolloutView
+  readonly state: RolloutState
+  /** For how long this observer has seen the release in that state. */
+  readonly stateAgeMs: number
+  /** The verdict in a sentence. Escape it for a terminal. */
+  readonly summary: string
+  readonly progress: RolloutSummary
+  readonly nodeRows: readonly NodeRow[]
+  /** The channel's nodes, and those of them on this release. */
+  readonly nodes: number
+  readonly running: number
+  readonly halted: boolean
+  readonly completed: boolean
+  /** True if a quorum aborted the release. */
+  readonly aborted: boolean
+  readonly brakes: Brakes
+  /** Attestations per platform. */
+  readonly attested: readonly Attestations[]
+  readonly attestNeed: number
+  /** Shadow results, operator votes and the external endorsement. */
+  readonly approvals: ApprovalsView
+}
+
+/** Evaluates rollouts as a non-member, keeping decision state in memory between polls. */
+export class RolloutObserver {
+  readonly #publisher: PublisherContext
+  readonly #authority: Authority
+  readonly #peer: PublisherPeer
+  readonly #decisions = new Map<string, Decision>()
+  readonly #states = new Map<string, { readonly state: string; readonly sinceMs: number }>()
+  /** By release and node, the last row with rates. */
+  readonly #measured = new Map<string, Map<string, NodeRow>>()
+  #syncedMs = -Infinity
+  readonly nodes: NodePoller
+  readonly steps: StepTimes
+
+  constructor(publisher: PublisherContext, authority: Authority, peer: PublisherPeer) {
+    this.#publisher = publisher
+    this.#authority = authority
+    this.#peer = peer
+    this.nodes = new NodePoller(publisher.clock, authority, peer)
+    this.steps = new StepTimes(publisher)
+  }
+
+  freshness(): BeaconStatus {
+    const nowMs = this.#publisher.clock.wallMs()
+    const { pool } = this.#peer
+    return { freshness: pool.freshness(nowMs), claim: pool.claim(nowMs) }
+  }
+
+  poll(list: NodeList = this.nodes.read()): readonly ChannelStatus[] {
+    const { releases } = this.#authority.trustState
+    const channels = [...new Set(releases.map(({ body }) => body.channel))]
+    const rows = channels.flatMap((channel) => this.#pollChannel(channel, list))
+    const steadyMs = this.#publisher.clock.steadyMs()
+    const isOpen = rows.some(({ release }) => this.outcomeOf(release) === null)
+    if (isOpen && list.peers > 0 && steadyMs >= this.#syncedMs + syncIntervalMs) {
+      this.#syncedMs = steadyMs
+      this.#peer.gossip?.startSyncRound()
+    }
+    return rows
+  }
+
+  /** How a release's rollout ended, as of the last poll. */
+  outcomeOf({ id, body }: KnownRelease): ObservedRollout['outcome'] {
+    if (refusals(this.#authority.trustState, id).aborted.length > 0) return 'aborted'
+    const hex = toHex(id)
+    const { trustState } = this.#authority
+    const fleet = { trustState, pool: this.#peer.pool, nowMs: this.#publisher.clock.wallMs() }
+    const facts = channelReleases(trustState, body.channel).find((other) => other.hex === hex)
+    const outcome = facts === undefined ? null : survivingOutcome(fleet, facts)
+    if (outcome !== null) return outcome
+    const decision = this.#decisions.get(body.channel)
+    if (decision?.halted.some((other) => equal(other, id))) return 'halted'
+    if (decision?.completed.some((other) => equal(other, id))) return 'completed'
+    // The votes on older releases may have been dropped.
+    const isFollowed = decision?.memory.runs[hex] !== undefined && this.#peer.isSettled(0)
+    return isFollowed && isVotedDown(fleet, hex, body.policy) ? 'rejected' : null
+  }
+
+  isFirst({ id, body }: KnownRelease): boolean {
+    return channelReleases(this.#authority.trustState, body.channel).some(
+      (facts) => facts.first && equal(facts.id, id)
+    )
+  }
+
+  /** Evaluates the channel's open rollout, or else its newest release. */
+  #evaluate(channel: string, nowMs: number): EvaluatedRollout | null {
+    const { pool } = this.#peer
+    const releases = channelReleases(this.#authority.trustState, channel)
+    const before = this.#decisions.get(channel)?.memory ?? emptyMemory
+    const input = this.#input(channel, followFleet(before, releases, pool, nowMs), nowMs)
+    const decision = decide(input)
+    this.#decisions.set(channel, decision)
+    const { view, memory } = decision
+    const viewed = releases.find(({ id }) => view.release !== null && equal(id, view.release))
+    const facts = viewed && this.outcomeOf(viewed.known) === null ? viewed : releases.at(-1)
+    if (facts === undefined) return null
+    if (facts !== viewed) {
+      return { facts, view: { ...emptyView, members: view.members }, elapsedMs: 0 }
+    }
+    const treated = pool.reporters(facts.hex).filter(({ arm }) => arm === 'treated')
+    const failed = treated.filter((node) => node.live.result === 'fail' || isRetrying(node))
+    const sinceMs = view.small
+      ? Math.max(0, ...treated.map(({ receivedMs }) => receivedMs))
+      : memory.runs[facts.hex]?.bakeMs
+    const step = [facts.hex, view.resume, view.small ? treated.length : view.stage].join('/')
+    return {
+      facts,
+      view: { ...view, failures: Math.max(view.failures, failed.length) },
+      elapsedMs: sinceMs ? Math.max(0, nowMs - this.steps.startOf(step, sinceMs)) : 0
+    }
+  }
+
+  #pollChannel(channel: string, list: NodeList): readonly ChannelStatus[] {
+    const { atMs: nowMs } = list
+    const evaluated = this.#evaluate(channel, nowMs)
+    if (evaluated === null) return []
+    const { trustState } = this.#authority
+    const { pool } = this.#peer
+    const { facts, view } = evaluated
+    const { id, hex, known: release } = facts
+    const { artifacts, policy, label } = release.body
+    const approvals = approvalsView({ pool, trustState, nowMs }, id)
+    const nodeRows = list.nodes.filter((node) => (node.channel ?? channel) === channel)
+    const observed: ObservedRollout = {
+      release: toZ32(id),
+      label: label || toShortZ32(id),
+      isFirst: facts.first,
+      peers: list.peers,
+      outcome: this.outcomeOf(release),
+      view,
+      isSuspended: Boolean(this.#decisions.get(channel)?.memory.runs[hex]?.suspension),
+      shadows: approvals.shadows,
+      treated: this.#treated(hex),
+      nodes: countedNodes(nodeRows),
+      scale: sampleScale(list)
+    }
+    const state = rolloutState(observed)
+    const inService = findInService({ trustState, pool, nowMs }, facts, observed, state)
+    const progress = {
+      ...describeProgress(observed, evaluated, state, this.#ratesOf(observed)),
+      inService
+    }
+    return [
+      {
+        channel,
+        release,
+        view,
+        state,
+        stateAgeMs: this.#stateAgeMs(channel, `${hex} ${state}`),
+        summary: progress.summary,
+        progress,
+        nodeRows,
+        nodes: progress.nodes,
+        running: progress.running,
+        halted: state === 'halted' || state === 'aborted',
+        completed: state === 'completed',
+        aborted: state === 'aborted',
+        brakes: pool.brakes(hex, nowMs),
+        attested: artifacts.map((_, index) => pool.attestations(hex, index, nowMs)),
+        attestNeed: Math.max(attestNeeded(trustState), policy.approvals.attest),
+        approvals
+      }
+    ]
+  }
+
+  /** Nodes stop reporting a comparison when they retry, restart or hear of a newer release. */
+  #ratesOf({ nodes, release }: ObservedRollout): Comparison | null {
+    const known = this.#measured.get(release) ?? new Map<string, NodeRow>()
+    for (const node of nodes) if (node.rates?.release === release) known.set(node.key, node)
+    this.#measured.set(release, known)
+    evictOldest(this.#measured, measuredReleasesMax)
+    return combineRates([...known.values()], release)
+  }
+
+  #treated(hex: string): ObservedRollout['treated'] {
+    if (!this.#peer.isSettled(0)) return undefined
+    const treated = this.#peer.pool.reporters(hex).filter(({ arm }) => arm === 'treated')
+    const withdrawn = treated.filter(isWithdrawn).map(({ key }) => toZ32(key))
+    return { count: treated.length - withdrawn.length, withdrawn: new Set(withdrawn) }
+  }
+
+  #stateAgeMs(channel: string, state: string): number {
+    const nowMs = this.#publisher.clock.steadyMs()
+    const last = this.#states.get(channel)
+    if (last?.state === state) return nowMs - last.sinceMs
+    this.#states.set(channel, { state, sinceMs: nowMs })
+    return 0
+  }
+
+  #input(channel: string, memory: RolloutMemory, nowMs: number): DecideInput {
+    const { gossip, pool } = this.#peer
+    return {
+      nowMs,
+      trustState: this.#authority.trustState,
+      pool,
+      self: {
+        nodeKey: alloc(32),
+        member: false,
+        platform: thisPlatform(),
+        channel,
+        tier: 1,
+        level: 'notify',
+        hold: true,
+        pinned: null,
+        skipped: [],
+        applied: []
+      },
+      node: {
+        running: null,
+        previous: null,
+        quarantine: [],
+        staged: null,
+        busy: null,
+        treatment: null
+      },
+      network: {
+        peers: gossip?.peers().length ?? 0,
+        nameOf: (key) => gossip?.names.nameOf(key) ?? null,
+        holdOf: (key) => gossip?.status.table.holdOf(key) ?? null,
+        settledSince: () => this.#peer.isSettled(0),
+        coverage: (release, resume) => gossip?.coverage(release, resume) ?? 0,
+        clockSkewMs: gossip?.clockSkewMs() ?? null,
+        trustSettled: true
+      },
+      memory
+    }
+  }
+}
+
+function describeProgress(
+  observed: ObservedRollout,
+  { facts, view, elapsedMs }: EvaluatedRollout,
+  state: RolloutState,
+  rates: Comparison | null
+): RolloutSummary {
+  const { release, label } = observed
+  const { nodes, running } = adoption(observed)
+  const { rollout, first, known } = facts
+  const isUnmeasured =
+    (view.unmeasured ?? 0) > 0 ||
+    observed.nodes.some(
+      (node) => node.release === release && node.reason?.code === analysisCodes.unmeasured
+    )
+  const hasTraffic = isUnmeasured ? false : view.good > 0 || null
+  return {
+    channel: known.body.channel,
+    release,
+    label,
+    state,
+    summary: summarizeRollout(observed, state),
+    ...(first
+      ? { stages: [], leftMs: null }
+      : stageProgress({ rollout, view, state, nodes, elapsedMs, hasTraffic })),
+    nodes,
+    running,
+    failures: Math.max(view.failures, failedNodes(observed).length),
+    rates
+  }
+}
+
+/** Organisations that must attest before a node installs; 0 without the role. */
+function attestNeeded({ trust }: TrustState): number {
+  return trust?.body.roles.find(({ role }) => role === ROLE.build)?.threshold ?? 0
+}

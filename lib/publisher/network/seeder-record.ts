@@ -1,0 +1,59 @@
+/** Tells the other commands of a home where its running seeder listens. */
+import * as json from '../../core/records/json-format.ts'
+import { fromText, toText } from '../../core/base/bytes.ts'
+import { OtaError } from '../../core/base/errors.ts'
+import type { PublisherContext } from '../context.ts'
+import { tryHomeLock } from '../home-locks.ts'
+
+export interface SeederRecord {
+  /** `HOST:PORT#KEY`, reachable from this machine. */
+  readonly address: string
+  /** The settings it was started with. */
+  readonly peers: readonly string[]
+  readonly bootstrap: string
+  readonly host: string | null
+  readonly port: number | null
+}
+
+const format = json.object<SeederRecord>({
+  address: ['address', json.string],
+  peers: ['peers', json.array(json.string)],
+  bootstrap: ['bootstrap', json.string],
+  host: ['host', json.nullable(json.string)],
+  port: ['port', json.nullable(json.count)]
+})
+
+/** The caller must hold the `seeder` lock. */
+export async function writeSeederRecord(
+  { disk, paths }: PublisherContext,
+  record: SeederRecord
+): Promise<void> {
+  await disk.writeDurable(
+    `${paths.home}/locks/seeder.json`,
+    fromText(json.stringify(format, record))
+  )
+}
+
+/** Returns null unless a seeder is running. */
+export async function readSeederRecord(publisher: PublisherContext): Promise<SeederRecord | null> {
+  const path = `${publisher.paths.home}/locks/seeder.json`
+  const bytes = await publisher.disk.read(path)
+  if (bytes === null) return null
+  const lock = await tryHomeLock(publisher, 'seeder')
+  if (lock === null) return json.parseOr(format, toText(bytes), () => null)
+  try {
+    await publisher.disk.remove(path)
+  } finally {
+    await lock.close()
+  }
+  return null
+}
+
+/** Throws `LOCKED` if a seeder is running. For commands that would keep the store indefinitely. */
+export async function refuseRunningSeeder(publisher: PublisherContext): Promise<void> {
+  const record = await readSeederRecord(publisher)
+  if (record === null) return
+  throw new OtaError('LOCKED', `this home is already seeding at ${record.address}`, {
+    hint: 'this is "ota-publish release" or "ota-publish seed": stop it first'
+  })
+}

@@ -1,0 +1,220 @@
+/** Verifies and publishes a signed draft. */
+import type { Authority } from '../../core/authority/authority.ts'
+import { equal, isZero, type Bytes } from '../../core/base/bytes.ts'
+import { OtaError } from '../../core/base/errors.ts'
+import { escapeText, pluralize } from '../../core/base/format-text.ts'
+import { SECOND } from '../../core/base/units.ts'
+import type { PublisherContext } from '../context.ts'
+import {
+  checkNoOrphans,
+  countUnlistedAnswers,
+  endedByEpoch,
+  lapsingEras,
+  mergeReleaseSignatures,
+  type TrustCarryover
+} from '../drafts/orphaned-releases.ts'
+import { draftName, type Draft } from '../drafts/request.ts'
+import { warnOfEnrolChanges } from './enrol-warnings.ts'
+import type { PublisherNetworkOptions, PublisherPeer } from '../network/publisher-peer.ts'
+import { pruneOldCores } from '../network/release-cores.ts'
+import { buildCores, waitForCopies, type Copies } from '../network/seeding.ts'
+import { withPeer } from '../network/with-peer.ts'
+import type { Operation } from '../operation.ts'
+import { requireQuorum, tally, type Tally } from '../tally.ts'
+import { loadTrusts } from './sign.ts'
+import {
+  openAuthorityFor,
+  refuseOtherNetwork,
+  requireAuthority,
+  writeJoin
+} from '../trust-store.ts'
+import { normaliseEntries } from '../../core/records/authority/signature-entries.ts'
+import { encodeStatement, type Entry } from '../../core/records/authority/statement.ts'
+import type { Trust } from '../../core/records/authority/trust.ts'
+import { admit, type AdmissionVerdict } from '../../core/trust/intake/admit.ts'
+import type { TrustState } from '../../core/trust/state/trust-state.ts'
+import { prepareCommit } from '../network/sync.ts'
+import { refuseTakenNumber } from '../drafts/taken-number.ts'
+import { refuseStaleKey } from '../private/usable-record.ts'
+
+/** How long to wait for a longer copy of a local feed from peers before appending to it. */
+const SETTLE_MS = 2 * SECOND
+
+export interface Commit {
+  readonly draft: Draft
+  readonly entries: readonly Entry[]
+  /** How the request is named on the command line. */
+  readonly requestName: string
+  /** `alone`, or how many other peers must hold it. */
+  readonly wait: 'alone' | number
+  /** For a trust: releases to drop and extra release signatures. */
+  readonly carryover: TrustCarryover
+  /** True if the caller has synced with peers and is still connected. */
+  readonly isSynced?: boolean
+  /** True if the caller has called `warnOfTrustChange`. */
+  readonly isReviewed?: boolean
+}
+
+export interface Committed {
+  /** Local feeds that the statement was appended to. */
+  readonly feeds: number
+  readonly copies: Copies
+  readonly trustState: TrustState
+}
+
+/**
+ * Checks a draft as a node would, and returns the commit with only its eligible signatures. Writes
+ * nothing. Throws `THRESHOLD_NOT_MET`, `DRAW_INCOMPLETE` or the reason for a refusal.
+ */
+export async function verifyCommit(
+  operation: Operation,
+  publisher: PublisherContext,
+  commit: Commit,
+  count: Tally
+): Promise<Commit> {
+  const { draft } = commit
+  if (count.idle > 0) {
+    operation.out.warn(`${pluralize(count.idle, 'signature')} from ineligible keys ignored`)
+    if (draft.body.tag === 'release') {
+      operation.out.note('if the next trust adds this signer, pass the answer to its commit')
+    }
+  }
+  requireQuorum(draft, count, commit.requestName)
+  if (!isZero(draft.statement.network))
+    await validateCommit(operation, publisher, commit, count.entries)
+  return { ...commit, entries: count.entries }
+}
+
+/** Like `verifyCommit`, for a draft that carries nothing over and waits for no copies. */
+export async function verifySigned(
+  operation: Operation,
+  publisher: PublisherContext,
+  draft: Draft,
+  entries: readonly Entry[]
+): Promise<Commit> {
+  const carryover = { dropped: [], answers: [] }
+  const commit = { draft, entries, requestName: 'REQ', wait: 'alone', carryover } as const
+  const count = tally(draft, entries, await loadTrusts(publisher, draft))
+  return await verifyCommit(operation, publisher, commit, count)
+}
+
+/** Opens the home's store and publishes a verified commit. A null `network` stays offline. */
+export async function publishCommit(
+  operation: Operation,
+  publisher: PublisherContext,
+  commit: Commit,
+  network: PublisherNetworkOptions | null
+): Promise<Committed> {
+  const { draft } = commit
+  const authority = isZero(draft.statement.network)
+    ? await joinNewNetwork(publisher, draft)
+    : await requireAuthority(publisher)
+  return await withPeer(
+    operation,
+    { publisher, authority, network },
+    async (peer) => await commitWithPeer(operation, publisher, { peer, authority }, commit)
+  )
+}
+
+/** Builds the cores, stores the statement, appends it to the local feeds and waits for copies. */
+export async function commitWithPeer(
+  operation: Operation,
+  publisher: PublisherContext,
+  { peer, authority }: { readonly peer: PublisherPeer; readonly authority: Authority },
+  commit: Commit
+): Promise<Committed> {
+  const { draft, entries } = commit
+  const { network, type, body } = draft.statement
+  const bytes = encodeStatement({ network, type, body, entries: normaliseEntries(entries) })
+  await buildCores(operation, publisher, { peer, trustState: authority.trustState }, draft)
+  if (commit.isSynced === true) refuseTakenNumber(authority.trustState, draft)
+  else await prepareCommit(operation, publisher, { peer, authority }, draft)
+  refuseStaleKey(authority.trustState, draft)
+  requireAdmitted(draft, await authority.intake(bytes, 'commit'))
+  // Releases must follow the trust that authorises their new signers.
+  const updated = await addReleaseSignatures(operation, authority, commit)
+  const feeds = await peer.append(bytes, SETTLE_MS)
+  for (const release of updated) await peer.append(release, 0)
+  const copies = await waitForCopies(operation, publisher, peer, commit)
+  if (draft.body.tag === 'release') await pruneOldCores(publisher, peer, authority.trustState)
+  return { feeds, copies, trustState: authority.trustState }
+}
+
+/** Stores release signatures submitted with a trust; returns the statements to append. */
+async function addReleaseSignatures(
+  { out }: Operation,
+  authority: Authority,
+  { draft, carryover }: Commit
+): Promise<readonly Bytes[]> {
+  if (draft.body.tag !== 'trust') return []
+  const { answers } = carryover
+  const unlisted = countUnlistedAnswers(draft.body.trust, answers)
+  if (unlisted > 0)
+    out.warn(
+      `${pluralize(unlisted, 'release signature')} ignored: signer not in ${draftName(draft)}`
+    )
+  const updated = mergeReleaseSignatures(draft.body.trust, answers)
+  for (const bytes of updated) {
+    const verdict = await authority.intake(bytes, 'commit')
+    if (verdict.tag === 'refused') throw new OtaError(verdict.code, verdict.message)
+  }
+  if (updated.length > 0)
+    out.note(`added new signatures to ${pluralize(updated.length, 'release')}`)
+  return updated
+}
+
+/** Validates the statement as a node would, before anything is written. */
+async function validateCommit(
+  operation: Operation,
+  publisher: PublisherContext,
+  { draft, carryover, isReviewed }: Commit,
+  entries: readonly Entry[]
+): Promise<void> {
+  const { trustState } = await requireAuthority(publisher)
+  if (!equal(trustState.network, draft.network)) {
+    throw new OtaError('WRONG_NETWORK', `${draftName(draft)} is for another network`)
+  }
+  if (draft.body.tag === 'trust') {
+    checkNoOrphans(trustState, draft.body.trust, carryover)
+    if (isReviewed !== true) warnOfTrustChange(operation, trustState, draft.body.trust)
+  }
+  refuseTakenNumber(trustState, draft)
+  refuseStaleKey(trustState, draft)
+  const statement = { ...draft.statement, entries }
+  requireAdmitted(draft, admit(trustState, statement, publisher.clock.wallMs()))
+}
+
+/** Warns of what a new trust ends. Commands that sign call it first. */
+export function warnOfTrustChange(operation: Operation, trustState: TrustState, next: Trust): void {
+  warnEndedReleases(operation, trustState, next)
+  warnOfEnrolChanges(operation, trustState, next)
+  for (const { id, body } of lapsingEras(trustState, next)) {
+    const name = operation.out.id(id)
+    operation.out.warn(
+      `era "${escapeText(body.name)}" loses its quorum; write its request: ota-publish show ${name} -o ${name}.req; its new signers run: ota-publish sign ${name}.req`
+    )
+  }
+}
+
+/** Warns that releases of an older epoch keep running but can no longer be installed. */
+function warnEndedReleases({ out }: Operation, trustState: TrustState, next: Trust): void {
+  const ended = endedByEpoch(trustState, next)
+  if (ended.length === 0) return
+  const names = ended.map(({ id, body }) => `${out.id(id)} (${body.channel})`).join(', ')
+  out.warn(
+    `epoch ${next.epoch} ends ${names}: nodes keep running it; propose it again for new nodes`
+  )
+}
+
+function requireAdmitted(draft: Draft, verdict: AdmissionVerdict): void {
+  if (verdict.tag !== 'refused' && verdict.tag !== 'pending') return
+  throw new OtaError(verdict.code, `${draftName(draft)}: ${verdict.message}`)
+}
+
+/** Makes this home follow the network created by a first trust. */
+async function joinNewNetwork(publisher: PublisherContext, draft: Draft): Promise<Authority> {
+  await refuseOtherNetwork(publisher, draft.id)
+  const join = { network: draft.id, checkpoint: { version: 1, id: draft.id } }
+  await writeJoin(publisher, join)
+  return await openAuthorityFor(publisher, join)
+}

@@ -1,0 +1,225 @@
+/** Packs a folder in two steps, so that callers can inspect it before the slow one. */
+import { withPlainOtaJson } from '../../core/artifact/plain-ota-json.ts'
+import { isOtaError, OtaError } from '../../core/base/errors.ts'
+import { needsUpswell } from '../../core/base/package-version.ts'
+import { escapeText } from '../../core/base/format-text.ts'
+import type { PublisherContext } from '../context.ts'
+import { packIncluded, saveExcludePatterns } from '../exclusions.ts'
+import { foreignBinaryWarning } from '../guards/foreign-binary.ts'
+import { missingProgram } from '../missing-program.ts'
+import type { Operation } from '../operation.ts'
+import { withWorkCache } from '../pack-work.ts'
+import { cachePack, readOtaJson, type PackFile, type Packed } from '../pack.ts'
+import type { MissingTree } from '../patches/base-trees.ts'
+import {
+  defaultPatchBases,
+  namedBases,
+  type PatchBase,
+  type PatchBaseQuery
+} from '../patches/bases.ts'
+import {
+  makePatchCore,
+  type PatchCoreRequest,
+  type PatchCoreResult
+} from '../patches/build-core.ts'
+import { thisPlatform } from '../platform.ts'
+import { checkLineEndings, defaultPlatformWarning } from '../portability.ts'
+import { findSecrets, type SuspectedSecret } from '../secrets.ts'
+import { openAuthority, requireAuthority, resolveRelease } from '../trust-store.ts'
+import { clientAddressWarning } from '../../core/records/ota-json/client-address.ts'
+import { isDataRelease } from '../../core/records/ota-json/data-release.ts'
+import { anyPlatform } from '../../core/records/authority/platforms.ts'
+import { showHidden } from '../../core/base/user-text.ts'
+
+export interface ScannedFolder extends Packed {
+  /** The patterns given besides `.otaignore`, and the paths left out. */
+  readonly exclude: readonly string[]
+  readonly excluded: readonly string[]
+  readonly secrets: readonly SuspectedSecret[]
+}
+
+export interface PatchSettings {
+  readonly enabled: boolean
+  /** Labels or ids of base releases. Empty selects the last three of each channel. */
+  readonly from: readonly string[]
+  readonly memoryBytes: number | null
+  readonly compression: 'fast' | 'best'
+  /** Replaces the search for base trees in this home. */
+  readonly findTrees?: PatchCoreRequest['findTrees']
+}
+
+export interface PackResult {
+  readonly file: PackFile
+  readonly patches: PatchCoreResult
+  readonly missing: readonly MissingTree[]
+}
+
+/** Validates, hashes and compresses a folder. Stores nothing but cache entries. */
+export async function scanFolder(
+  operation: Operation,
+  publisher: PublisherContext,
+  input: {
+    readonly folder: string
+    readonly platform: string | null
+    readonly exclude: readonly string[]
+    /** The caller asks the nodes for their versions, and warns only of older ones. */
+    readonly checksNodes?: boolean
+  }
+): Promise<ScannedFolder> {
+  const { out, signal } = operation
+  const { folder, platform, exclude } = input
+  out.progress('packing', folder)
+  const target = platform ?? (await defaultPlatform(publisher, folder))
+  const packed = await packIncluded(publisher, { folder, platform: target }, exclude, operation)
+  signal.throwIfAborted()
+  const { start, validate } = packed.otaJson
+  const { image } = packed
+  const program = {
+    start: image === null ? (validate?.run ?? start) : [image.program ?? ''],
+    manifest: packed.pack.manifest
+  }
+  await checkLineEndings(publisher.disk, { folder, platform: target }, program)
+  const platformWarning = platform === null ? defaultPlatformWarning(target) : null
+  if (platformWarning !== null) out.warn(platformWarning)
+  const absentProgram = missingProgram(program, program.manifest)
+  if (absentProgram !== null)
+    out.warn(`ota.json starts ${escapeText(absentProgram)}, which is not in the tree`)
+  const tree = { folder, platform: target, manifest: program.manifest, otaJson: packed.otaJson }
+  const foreign = image === null ? await foreignBinaryWarning(publisher.disk, tree) : null
+  if (foreign !== null) out.warn(foreign)
+  const { handover, listen } = packed.otaJson
+  for (const warning of handover.proxy === 'bytes' ? listen.map(clientAddressWarning) : []) {
+    if (warning !== null) out.warn(warning)
+  }
+  for (const warning of image?.warnings ?? []) out.warn(warning)
+  const { required } = packed
+  if (required !== null && input.checksNodes !== true) {
+    const needs = needsUpswell(showHidden(required.feature), required.version)
+    out.warn(`${needs}: older nodes will keep their current release`)
+  }
+  const nested = packed.pack.manifest.entries.find(({ path }) => path.endsWith('/.otaignore'))
+  if (nested !== undefined && image === null) {
+    out.warn(`${escapeText(nested.path)} has no effect: only the top-level .otaignore is read`)
+  }
+  const secrets = await withWorkCache(publisher, operation, (cache) =>
+    findSecrets(withPlainOtaJson(publisher.disk, folder), folder, packed.pack.manifest, cache)
+  )
+  return { ...packed, exclude, secrets }
+}
+
+/** `any` for a data release, and otherwise this machine's platform. */
+async function defaultPlatform(publisher: PublisherContext, folder: string): Promise<string> {
+  try {
+    return isDataRelease(await readOtaJson(publisher, folder)) ? anyPlatform : thisPlatform()
+  } catch (error) {
+    // Packing reports the problem.
+    if (isOtaError(error)) return thisPlatform()
+    throw error
+  }
+}
+
+/** Throws `BAD_TREE` for likely secrets outside the `allowed` files and folders. */
+export function refuseSecrets(
+  { secrets, image }: ScannedFolder,
+  allowed: readonly string[],
+  remedy: string
+): void {
+  const prefixes = allowed.map((path) => `${path.replace(/^\.\//, '').replace(/\/$/, '')}/`)
+  const found = secrets.filter(
+    ({ path }) => !prefixes.some((prefix) => `${path}/`.startsWith(prefix))
+  )
+  if (found.length === 0) return
+  const shown = found.slice(0, 10).map(({ path, kind }) => `${escapeText(path)} (${kind})`)
+  const more = found.length > shown.length ? ` and ${found.length - shown.length} more` : ''
+  throw new OtaError('BAD_TREE', `refusing to publish likely secrets: ${shown.join(', ')}${more}`, {
+    hint: `every node could read them: list them in ${image === null ? '.otaignore' : '.dockerignore'}, or ${remedy}`,
+    facts: { secrets: found.length }
+  })
+}
+
+/** Makes the patches and caches what `commit` needs. */
+export async function finishPack(
+  operation: Operation,
+  publisher: PublisherContext,
+  scanned: ScannedFolder,
+  settings: PatchSettings
+): Promise<PackResult> {
+  const missing: MissingTree[] = []
+  const patches = await buildPatchCore(operation, publisher, scanned, { ...settings, missing })
+  const file = { ...scanned.file, artifact: { ...scanned.file.artifact, patch: patches.core } }
+  if (!operation.dryRun) {
+    await cachePack(publisher, file, scanned.pack)
+    await saveExcludePatterns(publisher, file.artifact.treeDigest, scanned.exclude)
+  }
+  for (const item of missing) reportMissing(operation, item)
+  return { file, patches, missing }
+}
+
+async function buildPatchCore(
+  operation: Operation,
+  publisher: PublisherContext,
+  { file, pack: target }: Packed,
+  settings: PatchSettings & { readonly missing: MissingTree[] }
+): Promise<PatchCoreResult> {
+  const { platform, treeDigest } = file.artifact
+  const { from: baseArgs, memoryBytes, compression, missing, findTrees } = settings
+  if (!settings.enabled) {
+    if (baseArgs.length === 0) return { core: null, updates: [], solidBytes: null, lint: [] }
+    throw new OtaError('USAGE', '--patch-from and --no-patches are mutually exclusive')
+  }
+  const bases = await selectPatchBases(publisher, baseArgs, { platform, treeDigest })
+  const request = {
+    folder: file.folder,
+    platform,
+    pack: target,
+    bases,
+    memoryBytes,
+    findTrees,
+    compression,
+    onMissing: (trees: readonly MissingTree[]) => {
+      const [first] = trees
+      if (baseArgs.length > 0 && first !== undefined) throw missingTreeError(operation, first)
+      missing.push(...trees)
+    }
+  }
+  return await makePatchCore(operation, publisher, request)
+}
+
+/** Uses `--patch-from`, or else the last three releases of each channel, if there is a network. */
+async function selectPatchBases(
+  publisher: PublisherContext,
+  baseArgs: readonly string[],
+  tree: Pick<PatchBaseQuery, 'platform' | 'treeDigest'>
+): Promise<readonly PatchBase[]> {
+  if (baseArgs.length > 0) {
+    const { trustState } = await requireAuthority(publisher)
+    const ids = baseArgs.map((arg) => resolveRelease(trustState, arg))
+    return namedBases({ trustState, ...tree }, ids)
+  }
+  const authority = await openAuthority(publisher)
+  return authority === null ? [] : defaultPatchBases({ trustState: authority.trustState, ...tree })
+}
+
+const STORE_BUSY = 'another command is using the store with the earlier trees; retry when it ends'
+const NO_KEY = 'it is private, and no key that can decrypt it was given'
+
+function missingTreeError({ out }: Operation, { base, why: reason }: MissingTree): OtaError {
+  const name = out.id(base.release.id)
+  if (reason === 'locked') {
+    const text = `the tree of ${name} is in a store locked by another command`
+    return new OtaError('LOCKED', text, { hint: STORE_BUSY })
+  }
+  if (reason === 'encrypted') return new OtaError('NO_KEY', `${name}: ${NO_KEY}`)
+  return new OtaError('INCOMPLETE', `the tree of release ${name} is not on this machine`, {
+    hint: 'leave it out of --patch-from, or pack where it was released'
+  })
+}
+
+function reportMissing({ out }: Operation, { base, why: reason }: MissingTree): void {
+  const text = `no patch from ${out.id(base.release.id)}: its tree is not on this machine`
+  if (reason === 'gone') out.note(text)
+  else
+    out.warn(
+      `no patch from ${out.id(base.release.id)}: ${reason === 'locked' ? STORE_BUSY : NO_KEY}`
+    )
+}

@@ -1,0 +1,255 @@
+/** Drafts a release from packs, a plan and the state of the home. */
+import type { Bytes } from '../../core/base/bytes.ts'
+import { OtaError } from '../../core/base/errors.ts'
+import { formatAge, formatDuration } from '../../core/base/quantities.ts'
+import { SECOND } from '../../core/base/units.ts'
+import type { PublisherContext } from '../context.ts'
+import { proposeRelease, type Proposal } from '../drafts/release.ts'
+import { createDraft, draftName, type Draft } from '../drafts/request.ts'
+import { estimateFleetSize, type FleetSize } from '../fleet-size.ts'
+import { refuseOtherApp } from '../guards/app-name.ts'
+import { refuseForeignBinary } from '../guards/foreign-binary.ts'
+import { highestSigned } from '../keys/signing-journal.ts'
+import type { Operation } from '../operation.ts'
+import { cachedOtaJson, packedFolder, readOtaJson, type PackFile } from '../pack.ts'
+import { checkParamsOnly } from '../params-review.ts'
+import { planOverrides } from '../plan-review.ts'
+import { readPlan } from '../read-plan.ts'
+import { inferKind } from '../release/infer-kind.ts'
+import { resolveRelease } from '../trust-store.ts'
+import type { Floor } from '../../core/records/authority/common-fields.ts'
+import type { Policy } from '../../core/records/authority/policy.ts'
+import type { Release } from '../../core/records/authority/release.ts'
+import { withFixes } from '../../core/rollout/plan/presets.ts'
+import { minPlanDurationMs } from '../../core/rollout/plan/duration.ts'
+import type { TrustState } from '../../core/trust/state/trust-state.ts'
+import { warnOfExpiry } from '../trust-expiry.ts'
+import { isDataRelease } from '../../core/records/ota-json/data-release.ts'
+import { matchingArtifact, previousRelease } from '../previous-release.ts'
+import { isPrivateNetwork } from '../private/usable-record.ts'
+
+/** Releases are named by label or id prefix. Null leaves a value to the plan or the default. */
+export interface ReleaseSettings {
+  readonly channel: string | null
+  readonly kind: Release['kind'] | null
+  /** A preset, or the path of a plan file. */
+  readonly plan: string | null
+  readonly nodes: number | null
+  readonly label: string | null
+  readonly notes: string
+  readonly supersedes: string | null
+  readonly fixes: string | null
+  /** The release that a rollback ends. It replaces `supersedes` and `fixes`. */
+  readonly rollsBack?: string
+  readonly floor: string | null
+  readonly drawers: readonly string[]
+  readonly seq: number | null
+  /** Skips the checks for another app and for foreign binaries. */
+  readonly force?: boolean
+}
+
+export type ReleaseContent = Pick<Proposal, 'packs' | 'source'>
+
+type DraftRequest = ReleaseSettings &
+  ReleaseContent & {
+    /** The kind if none is given and the previous release is unavailable. Default: fail. */
+    readonly defaultKind?: Release['kind']
+  }
+
+export interface ProposedRelease {
+  readonly draft: Draft
+  readonly release: Release
+  /** The fleet size that the plan was compiled for. */
+  readonly nodes: number
+  /** What the plan overrides in `ota.json`, in sentences. */
+  readonly overrides: readonly string[]
+}
+
+/** Works offline. Throws `USAGE`, `BAD_TREE`, `POLICY_INVALID` or `STALE_KEYS`. */
+export async function draftRelease(
+  operation: Operation,
+  publisher: PublisherContext,
+  trustState: TrustState,
+  request: DraftRequest
+): Promise<ProposedRelease> {
+  const {
+    nodes,
+    warning,
+    ageMs = 0
+  }: FleetSize = request.nodes === null
+    ? await estimateFleetSize(publisher, trustState)
+    : { nodes: request.nodes, warning: null }
+  const plain = proposeRelease(trustState, await toProposal(publisher, trustState, request, nodes))
+  const release = releaseOf(plain)
+  // A rollback returns to files that the channel has carried.
+  if (request.force !== true && request.rollsBack === undefined) {
+    await refuseOtherApp(operation, publisher, trustState, { ...request, channel: release.channel })
+    for (const pack of request.packs) await refuseForeignBinary(publisher, pack)
+  }
+  await validateParams(operation, publisher, trustState, release)
+  await warnOfChangedKind(operation, publisher, trustState, { release, packs: request.packs })
+  const { policy } = release
+  if (request.plan !== 'fast') warnShortBakes(operation, policy)
+  // A plan file may set its own fleet size.
+  if (warning !== null && policy.plan.nodes === nodes) operation.out.warn(warning)
+  if (ageMs > 0 && policy.plan.nodes === nodes)
+    operation.out.note(`the plan uses the fleet size as of ${formatAge(ageMs)}`)
+  warnEarlyEnd(operation, policy, publisher.clock.wallMs())
+  warnOfExpiry(operation, publisher, trustState)
+  const otaJsons = request.packs.map(({ otaJson }) => otaJson)
+  const draft = isPrivateNetwork(trustState)
+    ? await draftPrivate(operation, publisher, trustState, release)
+    : plain
+  return { draft, release: releaseOf(draft), nodes, overrides: planOverrides(policy, otaJsons) }
+}
+
+async function draftPrivate(
+  operation: Operation,
+  publisher: PublisherContext,
+  trustState: TrustState,
+  plain: Release
+): Promise<Draft> {
+  const { encryptRelease } = await import('../private/encrypt-release.ts')
+  const release = await encryptRelease(operation, publisher, trustState, plain)
+  return createDraft(trustState.network, { tag: 'release', release })
+}
+
+/** Throws `USAGE` for a draft of another type. */
+export function releaseOf(draft: Draft): Release {
+  if (draft.body.tag === 'release') return draft.body.release
+  throw new OtaError('USAGE', `${draftName(draft)} is not a release`, {
+    hint: 'publish it with: ota-publish commit REQ SIG...'
+  })
+}
+
+async function toProposal(
+  publisher: PublisherContext,
+  trustState: TrustState,
+  request: DraftRequest,
+  nodes: number
+): Promise<Proposal> {
+  const plan = await readPlan(publisher, request.plan, nodes)
+  const channel = request.channel ?? plan.channel ?? 'stable'
+  const kind =
+    request.kind ??
+    plan.kind ??
+    (await chooseKind(publisher, trustState, { ...request, channel, policy: plan.policy }))
+  // In a small plan, nodes on 0.2.0+253e776 never report on a release that fixes theirs.
+  const field = plan.policy.plan.small ? 'supersedes' : 'fixes'
+  const ended =
+    request.rollsBack === undefined ? request : { ...request, [field]: request.rollsBack }
+  const supersedes = resolveOptionalRelease(trustState, ended.supersedes ?? plan.supersedes)
+  const fixes = resolveOptionalRelease(trustState, ended.fixes ?? plan.fixes)
+  if (supersedes !== null && fixes !== null) {
+    throw new OtaError('USAGE', '--supersedes and --fixes are mutually exclusive', {
+      hint: '--fixes also ends the other rollout, and upgrades its nodes first'
+    })
+  }
+  const { storedInService } = await import('../stored-evidence.ts')
+  return {
+    ...request,
+    channel,
+    kind,
+    policy: fixes === null ? plan.policy : withFixes(plan.policy),
+    supersedes,
+    fixes,
+    inService: await storedInService(publisher, trustState, channel),
+    floor: parseFloor(trustState, request.floor ?? plan.floor),
+    signed: await signedNumbers(publisher, trustState, channel),
+    nowMs: publisher.clock.wallMs()
+  }
+}
+
+async function chooseKind(
+  publisher: PublisherContext,
+  trustState: TrustState,
+  request: DraftRequest & Pick<Proposal, 'channel' | 'policy'>
+): Promise<Release['kind']> {
+  const kind = (await inferKind(publisher, trustState, request)) ?? request.defaultKind
+  // A rollback migrates nothing.
+  if (kind === 'stateful' && request.rollsBack !== undefined) return 'code'
+  if (kind !== undefined) return kind
+  throw new OtaError('USAGE', '--kind is missing, and the previous release is not in this home', {
+    hint: 'params, code or stateful'
+  })
+}
+
+/** Pairs a pack with its `ota.json`, preferring the copy made when it was packed. */
+export async function withOtaJson(
+  publisher: PublisherContext,
+  file: PackFile
+): Promise<Proposal['packs'][number]> {
+  const digest = file.artifact.treeDigest
+  const folder = (await packedFolder(publisher, digest)) ?? file.folder
+  const otaJson = (await cachedOtaJson(publisher, digest)) ?? (await readOtaJson(publisher, folder))
+  return { file, otaJson }
+}
+
+/** Checks that a `params` release has the previous release's code. */
+async function validateParams(
+  { out }: Operation,
+  publisher: PublisherContext,
+  trustState: TrustState,
+  release: Release
+): Promise<void> {
+  if (release.kind === 'params' && !(await checkParamsOnly(publisher, trustState, release))) {
+    out.warn('cannot compare: the last release is not available; nodes restart if code differs')
+  }
+}
+
+/** Leaving `start` or `activate` out of `ota.json` by mistake would affect every node. */
+async function warnOfChangedKind(
+  { out }: Operation,
+  publisher: PublisherContext,
+  trustState: TrustState,
+  { release, packs }: Pick<Proposal, 'packs'> & { readonly release: Release }
+): Promise<void> {
+  const pack = packs.find(({ otaJson }) => isDataRelease(otaJson)) ?? packs[0]
+  if (pack === undefined) return
+  const last = await previousRelease(publisher, trustState, release)
+  const artifact = matchingArtifact(last, pack.file.artifact)
+  const before = artifact === null ? null : await cachedOtaJson(publisher, artifact.treeDigest)
+  if (before === null) return
+  if (isDataRelease(pack.otaJson) && !isDataRelease(before)) {
+    out.warn('ota.json has no "start": nodes will stop the program of the previous release')
+  } else if (before.activate !== undefined && pack.otaJson.activate === undefined) {
+    out.warn('ota.json has no "activate": nodes will no longer reload the service, nor stop it')
+  }
+}
+
+/** Returns the highest locally signed numbers, which must not be reused. */
+async function signedNumbers(
+  publisher: PublisherContext,
+  { network, trust }: TrustState,
+  channel: string
+): Promise<Proposal['signed']> {
+  const epoch = trust?.body.epoch ?? 1
+  return {
+    seq: (await highestSigned(publisher, network, { tag: 'release', channel, epoch })) ?? 0,
+    draw: (await highestSigned(publisher, network, { tag: 'draw' })) ?? -1
+  }
+}
+
+function resolveOptionalRelease(trustState: TrustState, arg: string | null): Bytes | null {
+  return arg === null ? null : resolveRelease(trustState, arg)
+}
+
+/** Parses `--floor`: `self`, or the id of the oldest release that nodes may run. */
+export function parseFloor(trustState: TrustState, arg: string | null): Floor {
+  if (arg === null) return { tag: 'none' }
+  if (arg === 'self') return { tag: 'self' }
+  return { tag: 'release', id: resolveRelease(trustState, arg) }
+}
+
+/** Warns if the plan ends before its last stage can open, leaving the fleet on two releases. */
+function warnEarlyEnd({ out }: Operation, policy: Policy, nowMs: number): void {
+  const { startAtMs, endAtMs } = policy.time
+  if (endAtMs === 0 || endAtMs >= Math.max(nowMs, startAtMs) + minPlanDurationMs(policy)) return
+  out.warn(`the plan ends too early: its stages take ${formatDuration(minPlanDurationMs(policy))}`)
+}
+
+function warnShortBakes({ out }: Operation, { plan }: Policy): void {
+  const shortest = Math.min(...plan.stages.map(({ bakeMs }) => bakeMs))
+  if (shortest >= 60 * SECOND) return
+  out.warn(`bakes as short as ${formatDuration(shortest)} are for tests and demos`)
+}

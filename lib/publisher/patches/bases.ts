@@ -1,0 +1,97 @@
+/** Selects the earlier releases to make patches from. */
+import { equal, toHex, type Bytes } from '../../core/base/bytes.ts'
+import { OtaError } from '../../core/base/errors.ts'
+import { maxPatchBases } from '../../core/artifact/patch/pack-patches.ts'
+import type { Artifact } from '../../core/records/authority/release.ts'
+import type { TrustState } from '../../core/trust/state/trust-state.ts'
+import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
+import { admittedReleases } from '../../core/trust/state/release-order.ts'
+import { toShortZ32 } from '../../core/trust/z32.ts'
+import { findArtifact } from '../../core/records/authority/platforms.ts'
+
+/** Patches from older releases are rarely used but just as costly to make. */
+const BASES_PER_CHANNEL = 3
+
+/** An earlier release and its tree for the platform that is packed. */
+export interface PatchBase {
+  readonly release: KnownRelease
+  readonly artifact: Artifact
+}
+
+export interface PatchBaseQuery {
+  readonly trustState: TrustState
+  readonly platform: string
+  /** Digest of the new tree, which is never its own base. */
+  readonly treeDigest: Bytes
+}
+
+/**
+ * Selects the releases that nodes most likely run: the last three of each channel for this
+ * platform. Returns at most eight distinct trees, newest first.
+ */
+export function defaultPatchBases({
+  trustState,
+  platform,
+  treeDigest
+}: PatchBaseQuery): readonly PatchBase[] {
+  const channels = [...new Set(trustState.releases.map(({ body }) => body.channel))]
+  const found = channels.flatMap((channel) =>
+    onPlatform(admittedReleases(trustState, channel), platform)
+      .filter(({ artifact }) => !equal(artifact.treeDigest, treeDigest))
+      .slice(0, BASES_PER_CHANNEL)
+  )
+  return distinct(newestFirst(found)).slice(0, maxPatchBases)
+}
+
+/** Resolves explicit bases. Throws `USAGE` if one lacks the platform or there are over eight. */
+export function namedBases(query: PatchBaseQuery, ids: readonly Bytes[]): readonly PatchBase[] {
+  const { trustState, platform, treeDigest } = query
+  const found = ids.map((id) => resolveBase(trustState, id, platform))
+  const same = found.find(({ artifact }) => equal(artifact.treeDigest, treeDigest))
+  if (same !== undefined) {
+    const name = toShortZ32(same.release.id)
+    throw new OtaError(
+      'USAGE',
+      `--patch-from ${name}: its tree is identical to the one being packed`
+    )
+  }
+  const bases = distinct(newestFirst(found))
+  if (bases.length <= maxPatchBases) return bases
+  throw new OtaError(
+    'USAGE',
+    `--patch-from names ${bases.length} releases, at most ${maxPatchBases}`
+  )
+}
+
+function resolveBase(trustState: TrustState, id: Bytes, platform: string): PatchBase {
+  const parsed = trustState.held.get(toHex(id))?.parsed
+  if (parsed?.tag !== 'release')
+    throw new OtaError('USAGE', `no release "${toShortZ32(id)}" is known`)
+  const [base] = onPlatform([parsed.known], platform)
+  if (base !== undefined) return base
+  const platforms = parsed.known.body.artifacts.map((artifact) => artifact.platform).join(', ')
+  const name = toShortZ32(id)
+  throw new OtaError('USAGE', `--patch-from ${name}: it has no build for ${platform}`, {
+    hint: platforms === '' ? 'it is a source release' : `it has ${platforms}`
+  })
+}
+
+function onPlatform(releases: readonly KnownRelease[], platform: string): readonly PatchBase[] {
+  return releases.flatMap((release) => {
+    const artifact = findArtifact(release.body.artifacts, platform)
+    return artifact === null ? [] : [{ release, artifact }]
+  })
+}
+
+function newestFirst(bases: readonly PatchBase[]): readonly PatchBase[] {
+  return bases.toSorted((a, b) => b.release.body.head.issuedMs - a.release.body.head.issuedMs)
+}
+
+/** Removes duplicate trees, which channels often share. */
+function distinct(bases: readonly PatchBase[]): readonly PatchBase[] {
+  return bases.filter(
+    ({ artifact }, index) =>
+      bases.findIndex((candidate) => equal(candidate.artifact.treeDigest, artifact.treeDigest)) ===
+      index
+  )
+}

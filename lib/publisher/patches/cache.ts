@@ -1,0 +1,94 @@
+/** Caches patch cores between `pack` and `commit`. */
+import { fromText, toText, type Bytes } from '../../core/base/bytes.ts'
+import { isOtaError } from '../../core/base/errors.ts'
+import { readBlockFile, type BlockFile } from '../../core/artifact/block-file.ts'
+import { decodePatchIndex, type PatchIndexItem } from '../../core/artifact/patch/core-index.ts'
+import type { CoreRef } from '../../core/records/authority/release.ts'
+import { toZ32 } from '../../core/trust/z32.ts'
+import type { PublisherContext } from '../context.ts'
+
+/** Cached patch cores per platform. */
+const CORES_KEPT = 10
+
+export function patchFile({ paths }: PublisherContext, key: Bytes): string {
+  return `${paths.packs}/${toZ32(key)}.patches`
+}
+
+/** Returns the cached blocks, or null if they are unavailable. */
+export async function cachedPatches(
+  publisher: PublisherContext,
+  core: CoreRef
+): Promise<BlockFile | null> {
+  try {
+    return await readBlockFile(publisher.disk, patchFile(publisher, core.key), core)
+  } catch (error) {
+    if (isOtaError(error, 'HASH_MISMATCH')) return null
+    throw error
+  }
+}
+
+/** Returns the cached index, or an empty list. */
+export async function cachedPatchIndex(
+  publisher: PublisherContext,
+  core: CoreRef
+): Promise<readonly PatchIndexItem[]> {
+  const bytes = await publisher.disk.read(indexFile(publisher, core.key))
+  return bytes === null ? [] : decodePatchIndex(bytes, core.blocks)
+}
+
+/** Registers a newly written patch core and evicts all but the platform's last ten. */
+export async function cachePatches(
+  publisher: PublisherContext,
+  core: CoreRef,
+  platform: string
+): Promise<void> {
+  const stored = await cachedPatches(publisher, core)
+  if (stored === null) return
+  await publisher.disk.writeDurable(indexFile(publisher, core.key), stored.first)
+  const added = { platform, name: toZ32(core.key) }
+  const before = (await readLedger(publisher)).filter(({ name }) => name !== added.name)
+  const all = [...before, added]
+  const old = all.filter((entry) => entry.platform === platform).slice(0, -CORES_KEPT)
+  for (const { name } of old) await removeFiles(publisher, name)
+  await writeLedger(
+    publisher,
+    all.filter((entry) => !old.includes(entry))
+  )
+}
+
+/** Removes the blocks once the store has them. The index stays. */
+export async function dropPatchFile(publisher: PublisherContext, core: CoreRef): Promise<void> {
+  await publisher.disk.remove(patchFile(publisher, core.key))
+}
+
+interface LedgerEntry {
+  readonly platform: string
+  readonly name: string
+}
+
+/** Lists cached cores, oldest first. */
+async function readLedger({ disk, paths }: PublisherContext): Promise<readonly LedgerEntry[]> {
+  const bytes = await disk.read(`${paths.packs}/patches`)
+  const lines = bytes === null ? [] : toText(bytes).split('\n')
+  return lines.flatMap((line) => {
+    const [platform, name] = line.split(' ')
+    return platform === undefined || name === undefined ? [] : [{ platform, name }]
+  })
+}
+
+async function writeLedger(
+  { disk, paths }: PublisherContext,
+  lines: readonly LedgerEntry[]
+): Promise<void> {
+  const text = lines.map(({ platform, name }) => `${platform} ${name}\n`).join('')
+  await disk.writeDurable(`${paths.packs}/patches`, fromText(text))
+}
+
+async function removeFiles({ disk, paths }: PublisherContext, name: string): Promise<void> {
+  await disk.remove(`${paths.packs}/${name}.patches`)
+  await disk.remove(`${paths.packs}/${name}.index`)
+}
+
+function indexFile({ paths }: PublisherContext, key: Bytes): string {
+  return `${paths.packs}/${toZ32(key)}.index`
+}

@@ -1,0 +1,67 @@
+/** Completes a release's settings, and fetches what it replaces. */
+import { OtaError } from '../../core/base/errors.ts'
+import { escapeText } from '../../core/base/format-text.ts'
+import type { OtaJson } from '../../core/records/ota-json/types.ts'
+import { admittedReleases } from '../../core/trust/state/release-order.ts'
+import type { PublisherContext } from '../context.ts'
+import { currentRelease } from '../guards/app-name.ts'
+import type { PeerSession } from '../network/peer-session.ts'
+import type { Operation } from '../operation.ts'
+import type { ReleaseContent, ReleaseSettings } from '../operations/propose.ts'
+import { matchingArtifact } from '../previous-release.ts'
+import { readPlanHead } from '../read-plan.ts'
+import { publishedOtaJson } from './published-trees.ts'
+
+export type ChannelSettings = ReleaseSettings & { readonly channel: string }
+
+/** Takes missing settings from the plan. The channel defaults to `stable`. */
+export async function withChannel(
+  publisher: PublisherContext,
+  settings: ReleaseSettings
+): Promise<ChannelSettings> {
+  const plan = await readPlanHead(publisher, settings.plan)
+  const channel = checkChannel(settings.channel ?? plan.channel ?? 'stable')
+  return {
+    ...settings,
+    channel,
+    kind: settings.kind ?? plan.kind,
+    supersedes: settings.supersedes ?? plan.supersedes,
+    fixes: settings.fixes ?? plan.fixes,
+    floor: settings.floor ?? plan.floor
+  }
+}
+
+export function checkChannel(name: string): string {
+  if (/^[a-z0-9][a-z0-9.-]{0,31}$/.test(name)) return name
+  throw new OtaError('USAGE', `"${escapeText(name)}" is not a valid channel`, {
+    hint: 'use up to 32 lower-case letters, digits, dots and dashes'
+  })
+}
+
+/** The `ota.json` of the release that `content` replaces, or null if it is unknown. */
+export async function replacedOtaJson(
+  operation: Operation,
+  session: PeerSession,
+  channel: string,
+  { packs: [first] }: ReleaseContent
+): Promise<OtaJson | null> {
+  const [newest = null] = admittedReleases(session.authority.trustState, channel)
+  const artifact = first === undefined ? null : matchingArtifact(newest, first.file.artifact)
+  return artifact === null ? null : await publishedOtaJson(operation, session, artifact)
+}
+
+/** Fetches the metadata of the releases that a draft is checked against, if this home lacks it. */
+export async function fetchReplaced(
+  operation: Operation,
+  session: PeerSession,
+  channel: string,
+  { packs }: ReleaseContent
+): Promise<void> {
+  const { trustState } = session.authority
+  const [newest = null] = admittedReleases(trustState, channel)
+  for (const release of new Set([newest, currentRelease(trustState, channel)])) {
+    const matching = packs.flatMap(({ file }) => matchingArtifact(release, file.artifact) ?? [])
+    const artifacts = matching.length > 0 ? matching : (release?.body.artifacts.slice(0, 1) ?? [])
+    for (const artifact of artifacts) await publishedOtaJson(operation, session, artifact)
+  }
+}

@@ -1,0 +1,58 @@
+/** Finds the rollout that a published release has to wait for. */
+import { equal } from '../../core/base/bytes.ts'
+import { channelReleases } from '../../core/rollout/decide/release-facts.ts'
+import { expectedDuration } from '../../core/rollout/plan/duration.ts'
+import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
+import { compareOrder } from '../../core/trust/state/release-order.ts'
+import type { TrustState } from '../../core/trust/state/trust-state.ts'
+import { toZ32 } from '../../core/trust/z32.ts'
+import { countedNodes } from '../fleet/rollout-state.ts'
+import type { ChannelStatus } from '../network/rollout-observer.ts'
+
+const endedPhases: ReadonlySet<string> = new Set(['completed', 'halted', 'ended'])
+
+/** The earlier releases of the channel that no statement has ended, newest first. */
+function mayBlock(
+  trustState: TrustState,
+  { body }: Pick<KnownRelease, 'body'>
+): readonly KnownRelease[] {
+  const ended = body.supersedes ?? body.fixes
+  return channelReleases(trustState, body.channel)
+    .filter(({ first, aborted, superseded }) => !first && !aborted && !superseded)
+    .map(({ known }) => known)
+    .filter((known) => compareOrder(known.body, body) < 0 && !(ended && equal(ended, known.id)))
+    .toReversed()
+}
+
+/** Guesses without peers: the previous release, unless it has had twice the time its plan needs. */
+export function likelyBlocking(
+  trustState: TrustState,
+  release: Pick<KnownRelease, 'body'>,
+  nowMs: number
+): KnownRelease | null {
+  const [previous] = mayBlock(trustState, release)
+  if (previous === undefined || (release.body.supersedes ?? release.body.fixes) !== null)
+    return null
+  const { head, policy } = previous.body
+  const startMs = Math.max(head.issuedMs, policy.time.startAtMs)
+  return nowMs < startMs + 2 * expectedDuration(policy).withoutTrafficMs ? previous : null
+}
+
+/** A rollout that has produced no evidence yet shows only in the status of its nodes. */
+export function blockingRelease(
+  trustState: TrustState,
+  release: KnownRelease,
+  status: Pick<ChannelStatus, 'release' | 'nodeRows'>
+): KnownRelease | null {
+  const open = new Set(
+    countedNodes(status.nodeRows).flatMap(({ state, rollout }) =>
+      rollout === null || state === 'offline' || endedPhases.has(rollout.phase)
+        ? []
+        : [rollout.release]
+    )
+  )
+  const earlier = mayBlock(trustState, release)
+  const observed = earlier.find(({ id }) => equal(id, status.release.id))
+  if (observed !== undefined || open.has(toZ32(release.id))) return observed ?? null
+  return earlier.find(({ id }) => open.has(toZ32(id))) ?? null
+}

@@ -1,0 +1,111 @@
+import { equal } from '../../core/base/bytes.ts'
+import type { Code } from '../../core/base/error-codes.ts'
+import { escapeText } from '../../core/base/format-text.ts'
+import { SECOND } from '../../core/base/units.ts'
+import { countedNodes, type ObservedRollout } from '../fleet/rollout-state.ts'
+import type { ChannelStatus } from '../network/rollout-observer.ts'
+import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
+import { compareOrder } from '../../core/trust/state/release-order.ts'
+import { toZ32 } from '../../core/trust/z32.ts'
+import { releaseName } from './select.ts'
+
+/**
+ * How a rollout ended. `failed` is a channel's first release, which has nothing to roll back to,
+ * and `announced` one of level `notify`, which nodes do not install. A `stalled` one may go on.
+ */
+export type RolloutResult =
+  | 'completed'
+  | 'announced'
+  | 'halted'
+  | 'aborted'
+  | 'replaced'
+  | 'failed'
+  | 'rejected'
+  | 'stalled'
+
+const resultCodes = {
+  completed: null,
+  announced: null,
+  halted: 'HALTED',
+  aborted: 'HALTED',
+  replaced: 'HALTED',
+  failed: 'HEALTH_FAILED',
+  rejected: 'VOTE_NOT_MET'
+} as const
+
+/** Longer than one round of polls, so that a stall never rests on outdated reports. */
+const stallConfirmMs = 12 * SECOND
+
+export interface RolloutVerdict {
+  readonly result: RolloutResult
+  /** Null for a success. */
+  readonly code: Code | null
+  /** The result in a few words, with the reason for a stall. Safe for a terminal. */
+  readonly message: string
+  /** The result and its reason in a sentence. It quotes nodes, so escape it for a terminal. */
+  readonly summary: string
+}
+
+type Status = Pick<
+  ChannelStatus,
+  | 'release'
+  | 'state'
+  | 'stateAgeMs'
+  | 'summary'
+  | 'nodeRows'
+  | 'approvals'
+  | 'attested'
+  | 'attestNeed'
+>
+
+/**
+ * Returns null while the release is queued or rolling out. `status` describes its channel, and
+ * `outcome` is the fleet's verdict on the release itself.
+ */
+export function rolloutVerdict(
+  release: KnownRelease,
+  status: Status | undefined,
+  outcome: ObservedRollout['outcome']
+): RolloutVerdict | null {
+  const result = status === undefined ? 'replaced' : rolloutResult(release, status, outcome)
+  if (result === null) return null
+  const brief = `release ${releaseName(release)} ${result === 'failed' ? 'failed to install' : `was ${result}`}`
+  const isShown = status !== undefined && equal(status.release.id, release.id)
+  const summary = isShown && result !== 'announced' ? status.summary : brief
+  if (result !== 'stalled') return { result, code: resultCodes[result], message: brief, summary }
+  return { result, code: stallCode(status), message: escapeText(summary), summary }
+}
+
+export function timeoutMessage(release: KnownRelease): string {
+  return `release ${releaseName(release)} is published, but its rollout has not ended`
+}
+
+function rolloutResult(
+  release: KnownRelease,
+  status: Status,
+  outcome: ObservedRollout['outcome']
+): RolloutResult | null {
+  const { state } = status
+  if (outcome === 'aborted') return outcome
+  if (!equal(status.release.id, release.id)) {
+    if (compareOrder(status.release.body, release.body) <= 0) return null
+    return outcome ?? (state === 'unknown' ? null : 'replaced')
+  }
+  if (state === 'completed' || state === 'halted' || state === 'failed' || state === 'rejected')
+    return state
+  if (state === 'ended') return 'replaced'
+  const target = toZ32(release.id)
+  const nodes = countedNodes(status.nodeRows).filter((node) => node.target === target)
+  if (release.body.policy.mode.level === 'notify') return nodes.length > 0 ? 'announced' : null
+  if (state === 'stalled') return status.stateAgeMs >= stallConfirmMs ? state : null
+  return state === 'installing' && nodes.some((node) => node.state === 'failed') ? 'failed' : null
+}
+
+function stallCode(status: Status | undefined): Code {
+  if (status === undefined) return 'STALLED'
+  const { approvals, attested, attestNeed } = status
+  if (attested.some(({ conflicts }) => conflicts.length > 0)) return 'ATTEST_CONFLICT'
+  if (attested.some(({ organisations }) => organisations.length < attestNeed))
+    return 'ATTEST_QUORUM_NOT_MET'
+  return approvals.endorsement?.given === false ? 'NOT_ENDORSED' : 'STALLED'
+}

@@ -1,0 +1,172 @@
+/** Chooses the published release that `promote` or `rollback` issues again. */
+import { equal, toHex, type Bytes } from '../../core/base/bytes.ts'
+import { OtaError } from '../../core/base/errors.ts'
+import { escapeText } from '../../core/base/format-text.ts'
+import { resolveRelease } from '../trust-store.ts'
+import type { Artifact } from '../../core/records/authority/release.ts'
+import { refusals } from '../../core/trust/queries/release-permission.ts'
+import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
+import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
+import { admittedReleases, compareOrder } from '../../core/trust/state/release-order.ts'
+import type { TrustState } from '../../core/trust/state/trust-state.ts'
+import { toShortZ32 } from '../../core/trust/z32.ts'
+import {
+  followersOf,
+  knownOutcome,
+  wasInService,
+  type FleetKnowledge
+} from '../../core/rollout/decide/in-service.ts'
+import { channelReleases } from '../../core/rollout/decide/release-facts.ts'
+
+export interface ReleaseHistory {
+  readonly trustState: TrustState
+  /** Says how the release is known to have failed in the fleet, or returns null. */
+  readonly failureOf: (release: KnownRelease) => string | null
+  /** Whether it was ever in service; null if that is unknown. */
+  readonly wasServed: (release: KnownRelease) => boolean | null
+  /** Whether nodes are rolling it out. */
+  readonly isLive: (release: KnownRelease) => boolean
+}
+
+/** What the fleet's evidence says. With `isSynced`, peers have supplied all that they have. */
+export function fleetHistory(fleet: FleetKnowledge, isSynced: boolean): ReleaseHistory {
+  const factsOf = ({ id, body }: KnownRelease) => {
+    const all = channelReleases(fleet.trustState, body.channel)
+    const index = all.findIndex((facts) => equal(facts.id, id))
+    return { facts: all[index], earlier: all.slice(0, index), later: all.slice(index + 1) }
+  }
+  return {
+    trustState: fleet.trustState,
+    failureOf(release) {
+      const { facts } = factsOf(release)
+      return facts && knownOutcome(fleet, facts) === 'halted' ? 'was halted' : null
+    },
+    wasServed(release) {
+      const { facts, earlier, later } = factsOf(release)
+      if (facts === undefined || wasInService(fleet, facts)) return facts !== undefined
+      if (facts.first) return null
+      // Where an earlier outcome has survived, this one would have too.
+      const wouldBeKnown = isSynced || later.some((other) => knownOutcome(fleet, other) !== null)
+      const isMissing = wouldBeKnown && earlier.some((other) => wasInService(fleet, other))
+      return facts.superseded || isMissing ? false : null
+    },
+    isLive(release) {
+      const { facts } = factsOf(release)
+      if (facts === undefined || facts.aborted || facts.superseded) return false
+      return knownOutcome(fleet, facts) === null && followersOf(fleet, facts).length > 0
+    }
+  }
+}
+
+/** Equal for two lists of artifacts exactly if they install the same files. */
+export function treesKey(artifacts: readonly Artifact[]): string {
+  return artifacts
+    .map(({ treeDigest }) => toHex(treeDigest))
+    .toSorted()
+    .join()
+}
+
+export function releaseName({ id, body }: Pick<KnownRelease, 'id' | 'body'>): string {
+  return body.label === '' ? toShortZ32(id) : `${toShortZ32(id)} "${escapeText(body.label)}"`
+}
+
+/** Says why a release should not be published again, or returns null. */
+export function findObjection(
+  { trustState, failureOf }: ReleaseHistory,
+  release: KnownRelease
+): string | null {
+  const { aborted, paused, floor } = refusals(trustState, release.id)
+  if (aborted.length > 0) return 'was aborted'
+  if (paused.length > 0) return 'is paused'
+  if (floor !== null) return `is below the floor of ${release.body.channel}`
+  const failure = failureOf(release)
+  if (failure !== null) return failure
+  const fix = trustState.releases.find((other) => {
+    const faulty = other.body.fixes ?? rolledBackBy(trustState, other)
+    return faulty !== null && equal(faulty, release.id)
+  })
+  return fix === undefined ? null : `was replaced as faulty by ${releaseName(fix)}`
+}
+
+/** `name` is a label, an id, or a channel for its newest release. */
+export function selectPromotion(trustState: TrustState, name: string, to: string): KnownRelease {
+  const others = trustState.releases.filter(({ body }) => body.channel !== to)
+  const release = admittedReleases(trustState, name)[0] ?? findNamed(trustState, others, name)
+  if (release.body.channel !== to) return release
+  throw new OtaError('USAGE', `release ${releaseName(release)} is already on ${to}`, {
+    hint: 'name another channel with --to, or return to it with: ota-publish rollback'
+  })
+}
+
+/**
+ * Without `name`, the target is the last release in service with other files. If the newest release
+ * is a rollback it is its own target, so that repeating the command does not go back further.
+ * `ended` is the release whose rollout must end, which the newest may be queued behind.
+ */
+export function selectRollback(
+  history: ReleaseHistory,
+  channel: string,
+  name: string | null
+): Readonly<Record<'current' | 'target' | 'ended', KnownRelease>> {
+  const { trustState } = history
+  const [current, ...earlier] = admittedReleases(trustState, channel)
+  if (current === undefined)
+    throw new OtaError('NOTHING_TO_DO', `channel ${channel} has no release`)
+  const isSame = ({ body }: KnownRelease): boolean =>
+    treesKey(body.artifacts) === treesKey(current.body.artifacts)
+  const isRollback = rolledBackBy(trustState, current) !== null
+  const ended = [current, ...earlier].find(history.isLive) ?? current
+  if (name === null) {
+    const good = earlier.filter(
+      (release) => !isSame(release) && findObjection(history, release) === null
+    )
+    const target = isRollback
+      ? current
+      : good.find((release) => history.wasServed(release) !== false)
+    if (target !== undefined) return { current, target, ended }
+    throw new OtaError('NOTHING_TO_DO', `channel ${channel} has no earlier good release`)
+  }
+  const target = findNamed(trustState, [current, ...earlier], name)
+  if (target.body.channel !== channel) {
+    throw new OtaError('USAGE', `release ${releaseName(target)} is not on ${channel}`, {
+      hint: `pass --channel ${target.body.channel}`
+    })
+  }
+  if (!isSame(target)) return { current, target, ended: ended === target ? current : ended }
+  if (isRollback) return { current, target: current, ended }
+  throw new OtaError('USAGE', `release ${releaseName(target)} is the current one of ${channel}`, {
+    hint: 'name the release to return to, or none for the previous one'
+  })
+}
+
+/** A rollback ends a release and returns to older files. Returns the id of the ended release. */
+function rolledBackBy(trustState: TrustState, { body }: KnownRelease): Bytes | null {
+  const ended = body.fixes ?? body.supersedes
+  if (ended === null) return null
+  const copies = admittedReleases(trustState, body.channel).filter(
+    (other) =>
+      compareOrder(other.body, body) < 0 &&
+      treesKey(other.body.artifacts) === treesKey(body.artifacts)
+  )
+  // A copy that is newer than the ended release was only queued behind it.
+  const endedBody = findHeldRelease(trustState, ended)?.body ?? body
+  const isReturn = copies.some((copy) => compareOrder(copy.body, endedBody) < 0)
+  return isReturn && !copies.some(({ id }) => equal(id, ended)) ? ended : null
+}
+
+/** A label may name several of the `preferred` releases if they have the same files. */
+function findNamed(
+  trustState: TrustState,
+  preferred: readonly KnownRelease[],
+  name: string
+): KnownRelease {
+  const labelled = preferred
+    .filter(({ body }) => body.label === name)
+    .toSorted((a, b) => b.body.head.issuedMs - a.body.head.issuedMs)
+  const trees = new Set(labelled.map(({ body }) => treesKey(body.artifacts)))
+  if (labelled[0] !== undefined && trees.size === 1) return labelled[0]
+  const wanted = resolveRelease(trustState, name)
+  const release = trustState.releases.find(({ id }) => equal(id, wanted))
+  if (release !== undefined) return release
+  throw new OtaError('THRESHOLD_NOT_MET', `release ${toShortZ32(wanted)} has no quorum`)
+}

@@ -1,0 +1,317 @@
+/** Collects the facts a signer reviews before signing a release. */
+import type { Manifest } from '../core/artifact/manifest.ts'
+import { viewInput } from '../core/artifact/input-view.ts'
+import type { Pack } from '../core/artifact/pack.ts'
+import { equal } from '../core/base/bytes.ts'
+import { OtaError } from '../core/base/errors.ts'
+import type { Policy } from '../core/records/authority/policy.ts'
+import type { Artifact, Release } from '../core/records/authority/release.ts'
+import { ROLE } from '../core/records/authority/roles.ts'
+import type { Trust } from '../core/records/authority/trust.ts'
+import { stateIncompatibilities } from '../core/records/ota-json/state-compatibility.ts'
+import { hookCommands } from '../core/records/ota-json/hook-commands.ts'
+import type { OtaJson } from '../core/records/ota-json/types.ts'
+import type { Recipe } from '../core/records/build-recipe.ts'
+import { imageMetadataFile } from '../core/records/image/metadata.ts'
+import { defaultPolicy } from '../core/rollout/plan/defaults.ts'
+import type { TrustState } from '../core/trust/state/trust-state.ts'
+import type { KnownRelease } from '../core/trust/state/known-statement.ts'
+import { roleMembers } from '../core/trust/state/quorum.ts'
+import { assetWarnings } from './asset-rollout.ts'
+import { compareManifests, diffDocuments, type Difference, type FileChanges } from './diff.ts'
+import type { PublisherContext } from './context.ts'
+import type { ImageContent, ImageReview } from './image/review.ts'
+import { saveExcludePatterns } from './exclusions.ts'
+import { matchingArtifact, previousRelease } from './previous-release.ts'
+import {
+  cachePack,
+  packedFolder,
+  cachedImageMetadata,
+  cachedManifest,
+  cachedOtaJson,
+  cachedParams,
+  matchBuild,
+  readOtaJson,
+  readParams
+} from './pack.ts'
+import { reviewParams, type TreeParams, type ParamsReview } from './params-review.ts'
+import { cachedRecipe } from './source-cache.ts'
+import { expandPolicy } from './expand-policy.ts'
+import { readDownloadSizes, type Downloads } from './patches/download-sizes.ts'
+import { findSecrets, type SuspectedSecret } from './secrets.ts'
+import { artifactsFor } from '../core/records/authority/platforms.ts'
+import { isPrivate } from '../core/records/authority/privacy.ts'
+
+/** Locally available information about one artifact. */
+export interface ArtifactReview {
+  readonly artifact: Artifact
+  /** Name of the signer's matching build, or null. */
+  readonly ownBuild: string | null
+  /** Null if the files are available from neither `--build` nor an earlier pack. */
+  readonly files: FileChanges | null
+  /** Suspected secrets in the whole tree. Null when `files` is null. */
+  readonly secrets: readonly SuspectedSecret[] | null
+  /** True if the previous release's files for this platform are unavailable. */
+  readonly isUncompared: boolean
+  /** Null when `files` is null. */
+  readonly otaJson: OtaJson | null
+  /** Null unless it is an image and its files are available. */
+  readonly image: ImageReview | null
+  /** Changes to `ota.json`, if both versions are available. */
+  readonly changes: readonly Difference[]
+  readonly isComparedOtaJson: boolean
+  /** Null where the app takes no parameters, or `otaJson` is null. */
+  readonly params: ParamsReview | null
+  /** State incompatibilities that prevent an upgrade from the previous release. */
+  readonly stateFaults: readonly string[]
+  /** Why visitors may lose scripts while two versions serve. */
+  readonly assetWarnings: readonly string[]
+  /** Download sizes; null unless patches were made locally. */
+  readonly downloads: Downloads | null
+}
+
+export interface ReleaseReview {
+  /** Set by a caller that has asked the nodes for their versions. */
+  readonly areNodesNewEnough?: boolean
+  readonly release: Release
+  /** The previous release used for comparison. */
+  readonly last: KnownRelease | null
+  /** Null if there is no source or its recipe is not cached. */
+  readonly recipe: Recipe | null
+  readonly artifacts: readonly ArtifactReview[]
+  /** Every value of the policy that differs from the last release, or from the defaults. */
+  readonly policy: readonly Difference[]
+  /** Number of organisations that must attest; null if the trust is unknown. */
+  readonly attest: number | null
+  /** True without drawers: the drafter could vary the body to choose the rollout order. */
+  readonly isSteerable: boolean
+  /** Whether the trust lists a drawer. */
+  readonly canDraw: boolean
+  /** Labels of the named drawers; `?` if the local trust does not list one. */
+  readonly drawers: readonly string[]
+}
+
+/** The signer's own build. A null `platform` selects the local platform, or the only one. */
+export interface OwnBuild {
+  /** Absolute path. */
+  readonly folder: string
+  /** The path as given on the command line. */
+  readonly name: string
+  readonly platform: string | null
+  /** Patterns of `--exclude`. */
+  readonly exclude?: readonly string[]
+}
+
+export interface ReviewOptions {
+  readonly trustState: TrustState | null
+  /** Null if the trust is unknown. */
+  readonly trust: Trust | null
+  readonly builds: readonly OwnBuild[]
+  /** The local platform, such as `linux-x64`. */
+  readonly localPlatform: string
+  /** Cache build metadata for comparison with the next release. */
+  readonly remember: boolean
+}
+
+/**
+ * Reviews the release decoded from the bytes to be signed. Throws `BUILD_MISMATCH` if a build has a
+ * different digest or core key, and `USAGE` if the release lacks its platform.
+ */
+export async function reviewRelease(
+  publisher: PublisherContext,
+  release: Release,
+  options: ReviewOptions
+): Promise<ReleaseReview> {
+  const { trustState, trust } = options
+  const last = trustState === null ? null : await previousRelease(publisher, trustState, release)
+  const builds = new Map<Artifact, OwnBuild>()
+  for (const build of options.builds) {
+    const artifact = artifactFor(release, build, options.localPlatform)
+    if (builds.has(artifact)) {
+      throw new OtaError('USAGE', `--build is given twice for ${artifact.platform}`)
+    }
+    builds.set(artifact, build)
+  }
+  const artifacts: ArtifactReview[] = []
+  for (const artifact of release.artifacts) {
+    const build = builds.get(artifact) ?? null
+    const { remember } = options
+    const isEncrypted = isPrivate(release)
+    artifacts.push(
+      await reviewArtifact(publisher, artifact, { last, build, remember, trustState, isEncrypted })
+    )
+  }
+  return {
+    release,
+    last,
+    recipe: release.source === null ? null : await cachedRecipe(publisher, release.source),
+    artifacts,
+    policy: diffDocuments(
+      expandPolicy(last?.body.policy ?? baselinePolicy(release.policy)),
+      expandPolicy(release.policy)
+    ),
+    attest: trust === null ? null : attestsNeeded(release, trust),
+    isSteerable: release.drawers.length === 0,
+    canDraw: trust !== null && roleMembers(trust, 'draw').length > 0,
+    drawers: drawersOf(release, trust)
+  }
+}
+
+/** Lists the hook commands that nodes will run. */
+export function listHooks(otaJson: OtaJson): readonly string[] {
+  return hookCommands(otaJson).map(({ name, run }) => `${name}: ${run.join(' ')}`)
+}
+
+/** Selects the artifact for a build: the given platform, the local one, or the only one. */
+function artifactFor(release: Release, { platform }: OwnBuild, localPlatform: string): Artifact {
+  const wanted = platform ?? localPlatform
+  const [match] = artifactsFor(release.artifacts, wanted)
+  const [only] = release.artifacts
+  if (match !== undefined) return match
+  if (only !== undefined && release.artifacts.length === 1 && platform === null) return only
+  const platforms = release.artifacts.map((artifact) => artifact.platform).join(', ')
+  throw new OtaError('USAGE', `the release has no build for ${wanted}`, {
+    hint: `it has ${platforms}: select the one you built, as in --build ${only?.platform ?? 'P'}=DIR`
+  })
+}
+
+/** The stricter of trust and policy. A node may require more. */
+function attestsNeeded({ policy }: Release, trust: Trust): number {
+  const build = trust.roles.find(({ role }) => role === ROLE.build)
+  return Math.max(build?.threshold ?? 0, policy.approvals.attest)
+}
+
+function drawersOf({ drawers }: Release, trust: Trust | null): readonly string[] {
+  const listed = trust === null ? [] : roleMembers(trust, 'draw')
+  return drawers.map((key) => {
+    const member = listed.find((drawer) => equal(drawer.key, key))
+    return member?.label ?? '?'
+  })
+}
+
+interface ArtifactReviewOptions {
+  readonly last: KnownRelease | null
+  readonly build: OwnBuild | null
+  readonly remember: boolean
+  readonly isEncrypted: boolean
+  readonly trustState: TrustState | null
+}
+
+async function reviewArtifact(
+  publisher: PublisherContext,
+  artifact: Artifact,
+  { last, build, remember, trustState, isEncrypted }: ArtifactReviewOptions
+): Promise<ArtifactReview> {
+  const pack =
+    build === null ? null : await packBuild(publisher, build, artifact, { remember, isEncrypted })
+  const manifest = pack?.manifest ?? (await cachedManifest(publisher, artifact.treeDigest))
+  const otaJson = await otaJsonIn(publisher, artifact, build)
+  const before = matchingArtifact(last, artifact)
+  const old = before === null ? null : await cachedManifest(publisher, before.treeDigest)
+  // Without the old manifest, every file appears to be new.
+  const isUncompared = manifest !== null && before !== null && old === null
+  const oldJson = before === null ? null : await cachedOtaJson(publisher, before.treeDigest)
+  const bytes = await (build === null
+    ? cachedParams(publisher, artifact.treeDigest)
+    : readParams(publisher, build.folder))
+  const oldBytes = before === null ? null : await cachedParams(publisher, before.treeDigest)
+  const lastParams: TreeParams | null = oldJson && { otaJson: oldJson, bytes: oldBytes }
+  const image = await reviewIfImage(
+    await imageIn(publisher, before, { manifest: old, otaJson: oldJson, build: null }),
+    await imageIn(publisher, artifact, { manifest, otaJson, build })
+  )
+  const files = image?.files ?? (manifest === null ? null : compareManifests(old, manifest))
+  return {
+    artifact,
+    image,
+    secrets: await secretsIn(publisher, artifact, manifest, build),
+    ownBuild: build?.name ?? null,
+    files,
+    isUncompared,
+    otaJson,
+    changes: otaJson === null || oldJson === null ? [] : diffDocuments(oldJson, otaJson),
+    isComparedOtaJson: otaJson !== null && oldJson !== null,
+    params: otaJson && reviewParams(lastParams, { otaJson, bytes }),
+    stateFaults: otaJson === null || oldJson === null ? [] : findStateErrors(oldJson, otaJson),
+    assetWarnings: otaJson && manifest && files ? assetWarnings(otaJson, manifest, files) : [],
+    downloads: await readDownloadSizes(publisher, artifact, trustState)
+  }
+}
+
+async function imageIn(
+  publisher: PublisherContext,
+  artifact: Artifact | null,
+  {
+    manifest,
+    otaJson,
+    build
+  }: Pick<ArtifactReviewOptions, 'build'> &
+    Pick<ArtifactReview, 'otaJson'> & { readonly manifest: Manifest | null }
+): Promise<ImageContent | null> {
+  if (artifact === null || manifest === null || otaJson?.image === undefined) return null
+  const metadata = await (build === null
+    ? cachedImageMetadata(publisher, artifact.treeDigest)
+    : publisher.disk.read(`${build.folder}/${imageMetadataFile}`))
+  return metadata && { manifest, otaJson, metadata }
+}
+
+async function reviewIfImage(
+  old: ImageContent | null,
+  now: ImageContent | null
+): Promise<ImageReview | null> {
+  return now && (await import('./image/review.ts')).reviewImage(old, now)
+}
+
+async function packBuild(
+  publisher: PublisherContext,
+  build: OwnBuild,
+  artifact: Artifact,
+  { remember, isEncrypted }: Pick<ArtifactReviewOptions, 'remember' | 'isEncrypted'>
+): Promise<Pack> {
+  const { disk } = await viewInput(publisher.disk, build.folder, build.exclude)
+  const signed = { ...artifact, tree: isEncrypted ? null : artifact.tree }
+  const pack = await matchBuild({ ...publisher, disk }, build, signed, { dryRun: !remember })
+  if (remember) {
+    await cachePack(publisher, { artifact, folder: build.folder }, pack)
+    await saveExcludePatterns(publisher, artifact.treeDigest, build.exclude)
+  }
+  return pack
+}
+
+async function secretsIn(
+  publisher: PublisherContext,
+  { treeDigest }: Artifact,
+  manifest: Manifest | null,
+  build: OwnBuild | null
+): Promise<ArtifactReview['secrets']> {
+  if (manifest === null) return null
+  const folder = build?.folder ?? (await packedFolder(publisher, treeDigest))
+  return await findSecrets(publisher.disk, folder, manifest)
+}
+
+function findStateErrors({ state }: OtaJson, next: OtaJson): readonly string[] {
+  return stateIncompatibilities({ schema: state.schema, rules: state }, next.state)
+}
+
+/** Prefers the local build, which may not be cached. */
+async function otaJsonIn(
+  publisher: PublisherContext,
+  artifact: Artifact,
+  build: OwnBuild | null
+): Promise<OtaJson | null> {
+  if (build === null) return await cachedOtaJson(publisher, artifact.treeDigest)
+  return await readOtaJson(publisher, build.folder)
+}
+
+/** The default policy with this policy's plan, which is displayed separately. */
+function baselinePolicy(policy: Policy): Policy {
+  const { riskPerStagePpm } = policy.gate
+  const { requires } = policy.targeting
+  const targeting = { ...defaultPolicy.targeting, requires }
+  return {
+    ...defaultPolicy,
+    plan: policy.plan,
+    gate: { ...defaultPolicy.gate, riskPerStagePpm },
+    targeting
+  }
+}

@@ -1,0 +1,117 @@
+import { toHex, type Bytes } from '../../core/base/bytes.ts'
+import type { Tiers } from '../../core/evidence/stage-bands.ts'
+import type { Pool } from '../../core/evidence/pool.ts'
+import type { Rollout } from '../../core/evidence/rollouts.ts'
+import type { Evidence } from '../../core/records/evidence/types.ts'
+import type { Decision, RolloutView } from '../../core/rollout/decide/decision.ts'
+import type { RolloutMemory } from '../../core/rollout/decide/memory.ts'
+import { Agent } from './agent.ts'
+import { WakePlanner } from './wake-planner.ts'
+import { simNodeKey, createSimPool, type SimFleet } from './fleet.ts'
+import type { SimNetwork } from './network.ts'
+import { CachedPoolView } from './cached-pool-view.ts'
+import type { SimulationEnding } from './result.ts'
+
+type Run = RolloutMemory['runs'][string]
+
+export interface PartitionSideDeps {
+  readonly fleet: SimFleet
+  readonly salt: Bytes
+  readonly tiers: Tiers
+}
+
+/** The nodes that share one view of the evidence: the whole fleet, or one side of a partition. */
+export class PartitionSide {
+  readonly pool: Pool
+  readonly shared: CachedPoolView
+  /** A passive agent that tracks the rollout's phase without upgrading or reporting. */
+  readonly watcher: Agent
+  readonly planner: WakePlanner
+  /** Agents that run `decide` on every event. */
+  readonly followers = new Set<Agent>()
+  /** Evidence to deliver on the next tick. */
+  outbox: Evidence[] = []
+  /** Evidence from the other side, to deliver when the partition heals. */
+  delayed: Evidence[] = []
+  view: RolloutView | null = null
+  readonly #rollout: Rollout
+  readonly #hex: string
+  /** The last stage opened, and its start time. */
+  #openedStage = 0
+  #openedMs = 0
+  /** Start time of the last shadow phase that was scheduled. */
+  #shadowsMs = 0
+  #fingerprint = ''
+
+  constructor(rollout: Rollout, network: SimNetwork, deps: PartitionSideDeps) {
+    const key = simNodeKey(deps.salt, deps.fleet.size)
+    this.watcher = new Agent(deps.fleet.size, key, network.old)
+    this.pool = createSimPool(network, { watcher: key, tiers: deps.tiers })
+    this.shared = new CachedPoolView(this.pool)
+    this.planner = new WakePlanner(rollout, network.id, deps)
+    this.#rollout = rollout
+    this.#hex = toHex(network.release)
+  }
+
+  /** Delivers the outbox to the pool. Returns whether any record was new. */
+  deliver(nowMs: number): boolean {
+    let hasNew = false
+    const records = this.outbox
+    this.outbox = []
+    for (const evidence of records) {
+      if (this.pool.add(evidence, nowMs).answer === 'accepted') hasNew = true
+    }
+    return hasNew
+  }
+
+  /** The rollout's state as seen on this side. */
+  get run(): Run | undefined {
+    return this.watcher.memory.runs[this.#hex]
+  }
+
+  /** The nodes that run a shadow, with their start times. Returned once per shadow phase. */
+  shadowTurns(): readonly { readonly index: number; readonly atMs: number }[] {
+    const { run } = this
+    if (run?.phase !== 'shadow' || this.#shadowsMs === run.startMs) return []
+    this.#shadowsMs = run.startMs
+    const { settleMs } = this.#rollout.policy.gate
+    return this.planner
+      .shadowCandidates()
+      .map(({ index, ticks }) => ({ index, atMs: run.startMs + ticks * settleMs }))
+  }
+
+  /** Returns the run once each time a stage opens or restarts, and null otherwise. */
+  takeOpenedStage(): Run | null {
+    const { run } = this
+    if (run === undefined || run.stage < 1) return null
+    if (run.stage === this.#openedStage && run.startMs === this.#openedMs) return null
+    this.#openedStage = run.stage
+    this.#openedMs = run.startMs
+    return run
+  }
+
+  get ending(): SimulationEnding | null {
+    // The view also shows stalls that end by themselves.
+    const phase = this.view?.phase === 'stalled' ? this.run?.phase : this.view?.phase
+    return phase === 'halted' || phase === 'completed' || phase === 'stalled' ? phase : null
+  }
+
+  /** Records the watcher's decision and returns whether the shared rollout state changed. */
+  recordDecision({ view, memory }: Decision): boolean {
+    const run = memory.runs[this.#hex]
+    const fingerprint = [
+      view.phase,
+      view.stage,
+      view.reading.tag,
+      run?.held,
+      run?.solo,
+      run?.bakeMs,
+      run?.startMs,
+      run?.reservesActive
+    ].join(' ')
+    const isSame = fingerprint === this.#fingerprint
+    this.#fingerprint = fingerprint
+    this.view = view
+    return !isSame
+  }
+}

@@ -1,0 +1,102 @@
+/** The result of a simulation: its outcome, phase changes and progress curve. */
+import { MINUTE } from '../../core/base/units.ts'
+import type { ShadowSummary } from '../../core/evidence/preflight/shadow-results.ts'
+import type { RolloutView } from '../../core/rollout/decide/decision.ts'
+import type { Phase } from '../../core/rollout/decide/memory.ts'
+
+/** How a rollout ended; `unfinished` if it reached the simulation's time limit. */
+export type SimulationEnding = 'halted' | 'completed' | 'stalled' | 'unfinished'
+
+/** A snapshot of the fleet at a change of phase or stage. */
+export interface PhaseSnapshot {
+  /** Since the release was issued, in ms. */
+  readonly atMs: number
+  readonly phase: Phase | 'none'
+  readonly stage: number
+  /** Nodes that ever started the new version, that run it, and on which it failed. */
+  readonly exposed: number
+  readonly upgraded: number
+  readonly failed: number
+  /** Reports the gate counts: treated and control, and the failures among them. */
+  readonly treated: number
+  readonly controls: number
+  readonly treatedFailed: number
+  readonly controlsFailed: number
+  /** The e-value for "worse than tolerated": 10 holds the rollout and 100 halts it. */
+  readonly e: number
+  readonly reasons: readonly string[]
+}
+
+/** The result of one simulation run. */
+export interface SimulationResult {
+  readonly seed: number
+  readonly nodes: number
+  readonly ending: SimulationEnding
+  /** Stage it ended in, and the number of stages. */
+  readonly stage: number
+  readonly stages: number
+  /** Counts at the time the rollout halted, stalled or completed. */
+  readonly exposed: number
+  readonly failed: number
+  readonly endedMs: number
+  /** When the wind-down ended, and how many nodes ran the new release then. */
+  readonly restedMs: number
+  readonly upgraded: number
+  /** Results of the shadow runs before the first cutover. */
+  readonly shadows: ShadowSummary
+  readonly moments: readonly PhaseSnapshot[]
+  readonly curve: readonly CurvePoint[]
+}
+
+/** The fleet's counts at a time, in ms since the release. */
+export interface CurvePoint extends FleetCounts {
+  readonly atMs: number
+}
+
+/** Above this many points, the curve's resolution is halved. */
+const pointsMax = 400
+
+/** The fleet's progress over time, downsampled for plotting. */
+export class ProgressCurve {
+  points: readonly CurvePoint[] = []
+  #stepMs = MINUTE
+  #lastMs = -Infinity
+
+  record(atMs: number, counts: FleetCounts): void {
+    const isDue = atMs >= this.#lastMs + this.#stepMs
+    // A canary can upgrade and roll back within one step.
+    const wasUnused = (this.points.at(-1)?.upgraded ?? 0) === 0
+    if (!isDue && wasUnused === (counts.upgraded === 0)) return
+    if (isDue) this.#lastMs = atMs
+    this.points = [...this.points, { atMs, ...counts }]
+    if (this.points.length <= pointsMax) return
+    this.points = this.points.filter((_, i) => i % 2 === 0)
+    this.#stepMs *= 2
+  }
+}
+
+/** The actual numbers of machines, as opposed to reported ones. */
+export interface FleetCounts {
+  readonly exposed: number
+  readonly upgraded: number
+  readonly failed: number
+}
+
+export function toPhaseSnapshot(
+  atMs: number,
+  view: RolloutView,
+  counts: FleetCounts
+): PhaseSnapshot {
+  return {
+    atMs,
+    phase: view.phase,
+    stage: view.stage,
+    ...counts,
+    treated: view.treated,
+    controls: view.controls,
+    treatedFailed: view.failures,
+    controlsFailed: view.controlsFailed,
+    e: view.e,
+    reasons: view.reasons
+  }
+}

@@ -1,0 +1,369 @@
+import { assert } from '../../core/base/assert.ts'
+import { alloc, equal, toHex } from '../../core/base/bytes.ts'
+import { DAY, HOUR, SECOND } from '../../core/base/units.ts'
+import { noTiers } from '../../core/evidence/stage-bands.ts'
+import { rollbackDelayMs } from '../../core/evidence/draws.ts'
+import type { Pool } from '../../core/evidence/pool.ts'
+import { rolloutsOf, type Rollout } from '../../core/evidence/rollouts.ts'
+import { censusInterval } from '../../core/evidence/census/census-set.ts'
+import { encodeEvidence, sealEvidence } from '../../core/records/evidence/envelope.ts'
+import type { EvidenceDraft } from '../../core/records/evidence/types.ts'
+import { decide } from '../../core/rollout/decide/decide.ts'
+import type { Decision } from '../../core/rollout/decide/decision.ts'
+import { precedentOf } from '../../core/rollout/stages/pace.ts'
+import type { Agent } from './agent.ts'
+import { catchUpMemory } from './wake-planner.ts'
+import { TickScheduler, type TickWork } from './tick-scheduler.ts'
+import { SeededRandom } from './random.ts'
+import { FailureModel } from './failure-model.ts'
+import { SimFleet } from './fleet.ts'
+import { buildDecideInput, type SimContext } from './decide-input.ts'
+import { ReportFalsifier } from './false-reports.ts'
+import type { SimulationOptions } from './options.ts'
+import { createSimNetwork, simEpochMs, type SimNetwork } from './network.ts'
+import { backdatePrefetch, skipCensus, windDownMs } from './catch-up.ts'
+import { PartitionSide } from './partition-side.ts'
+import { Topology } from './topology.ts'
+import { absentHours, offlineUntilMs } from './downtime.ts'
+import {
+  ProgressCurve,
+  toPhaseSnapshot,
+  type FleetCounts,
+  type PhaseSnapshot,
+  type SimulationResult
+} from './result.ts'
+
+/** Long enough for a stall, which takes a week to be declared. */
+const limitMsDefault = 60 * DAY
+/** Longer than any completed rollout can still be halted. */
+const lateHaltMs = 6 * HOUR
+/** Bounds on the tick length. Evidence published in one tick is delivered in the next. */
+const tickMsMax = 30 * SECOND
+const tickMsMin = 100
+/** A placeholder signature. Simulated evidence is neither signed nor verified. */
+const emptySignature = alloc(64)
+
+/**
+ * A discrete-event simulation of one rollout. Each node runs the production `decide` function at
+ * the times it requests and whenever the rollout's phase changes. Its evidence reaches the other
+ * nodes on its side of any partition one tick later.
+ */
+export class Simulation {
+  readonly network: SimNetwork
+  readonly #options: SimulationOptions
+  readonly #scheduler: TickScheduler
+  readonly #context: SimContext
+  readonly #failureModel: FailureModel
+  readonly #fleet: SimFleet
+  readonly #falsifier: ReportFalsifier
+  readonly #rollout: Rollout
+  readonly #hex: string
+  readonly #topology: Topology
+  /** Whether every node is evaluated, as a small plan requires because its nodes go by rank. */
+  readonly #wakesAll: boolean
+  readonly #snapshots: PhaseSnapshot[] = []
+  readonly #curve = new ProgressCurve()
+
+  constructor(options: SimulationOptions) {
+    const random = new SeededRandom(options.seed)
+    const { policy, nodes, seed } = options
+    this.#options = options
+    this.network = createSimNetwork(random, policy)
+    this.#hex = toHex(this.network.release)
+    const rollout = rolloutsOf(this.network.trustState).get(this.#hex)
+    assert(rollout !== undefined, 'the release that was signed has a rollout')
+    this.#rollout = rollout
+    const isCurrentStage = (stage: number) => this.#topology.main.view?.stage === stage
+    const precedent = () => precedentOf(this.pool, this.#hex)
+    this.#failureModel = new FailureModel(seed, rollout, {
+      ...options,
+      isCurrentStage,
+      precedent
+    })
+    this.#falsifier = new ReportFalsifier(seed, options.lie ?? null)
+    const salt = random.fill(alloc(32))
+    this.#fleet = new SimFleet(nodes, salt, this.network)
+    const sideDeps = { fleet: this.#fleet, salt, tiers: options.tiers ?? noTiers }
+    this.#topology = new Topology(options, () => new PartitionSide(rollout, this.network, sideDeps))
+    this.#wakesAll = options.asksAll === true || rollout.bands.small
+    const { settleMs, checkpointsMs } = policy.gate
+    const finest = Math.min(tickMsMax, settleMs / 2, (checkpointsMs[0] ?? tickMsMax) / 4)
+    const tickMs = Math.max(tickMsMin, Math.floor(finest))
+    this.#scheduler = new TickScheduler(tickMs, (due, nowMs) => this.#tick(due, nowMs))
+    this.#context = { network: this.network, options, tickMs, hasLabels: rollout.strata.length > 0 }
+  }
+
+  /** The evidence pool of the larger side. */
+  get pool(): Pool {
+    return this.#topology.main.pool
+  }
+
+  /** Runs the rollout to its end and through the wind-down. Call once per instance. */
+  run(): SimulationResult {
+    const steps = this.play()
+    for (;;) {
+      const next = steps.next()
+      if (next.done === true) return next.value
+    }
+  }
+
+  /** Like `run`, but yields the ms since the release after each simulated hour. */
+  *play(): Generator<number, SimulationResult> {
+    const limitMs = simEpochMs + (this.#options.limitMs ?? limitMsDefault)
+    const scheduler = this.#scheduler
+    const { main } = this.#topology
+    this.#scheduleStart()
+    let hourMs = simEpochMs
+    while (main.ending === null && scheduler.step(limitMs)) {
+      if (scheduler.nowMs < hourMs + HOUR) continue
+      hourMs = scheduler.nowMs
+      yield hourMs - simEpochMs
+    }
+    let end = this.#windDown()
+    if (end.ending === 'completed') {
+      // Nodes that still watch the release, or retry it, can halt the rollout after its completion.
+      const watchedMs = end.endedMs + lateHaltMs
+      while (main.ending === 'completed' && this.#fleet.isAnalysing && scheduler.step(watchedMs));
+      if (main.ending !== 'completed') end = this.#windDown()
+    }
+    const { ending, endedMs, restMs, exposed, failed } = end
+    return {
+      seed: this.#options.seed,
+      nodes: this.#fleet.size,
+      ending,
+      stage: main.view?.stage ?? 0,
+      stages: this.#rollout.bands.list.length,
+      exposed,
+      failed,
+      endedMs: endedMs - simEpochMs,
+      restedMs: restMs - simEpochMs,
+      upgraded: this.headcount().upgraded,
+      shadows: this.pool.shadows(this.#hex),
+      moments: this.#snapshots,
+      curve: this.#curve.points
+    }
+  }
+
+  /** Records how the rollout ended, and runs the rollbacks or last upgrades that follow. */
+  #windDown() {
+    const scheduler = this.#scheduler
+    const { main } = this.#topology
+    const ending = main.ending ?? 'unfinished'
+    const endedMs = scheduler.nowMs
+    const counts = this.headcount()
+    const restMs = endedMs + windDownMs(this.#rollout, ending, scheduler.tickMs)
+    const isHaltedLate = (): boolean => ending === 'completed' && main.ending === 'halted'
+    while (!isHaltedLate() && scheduler.step(restMs));
+    return { ending, endedMs, restMs, ...counts } as const
+  }
+
+  headcount(): FleetCounts {
+    return this.#fleet.headcount()
+  }
+
+  /** Delivers evidence, updates the watchers and runs the agents that are due. */
+  #tick(due: TickWork, nowMs: number): void {
+    const { tickMs } = this.#scheduler
+    const { all } = this.#topology
+    this.#topology.heal(nowMs)
+    for (const side of all) {
+      const hasNewEvidence = side.deliver(nowMs)
+      side.shared.invalidate()
+      this.#runWatcher(side, nowMs, hasNewEvidence)
+    }
+    if ((nowMs - simEpochMs) % HOUR < tickMs) this.#startCensus(nowMs)
+    const isShadowPhase = (index: number) => this.#topology.sideOf(index).view?.phase === 'shadow'
+    for (const index of [...due.shadows.filter(isShadowPhase), ...due.turns])
+      this.#wake(index, nowMs)
+    for (const agent of due.agents) if (agent.nextMs === nowMs) this.#step(agent, nowMs)
+    this.#curve.record(nowMs - simEpochMs, this.headcount())
+    if (all.some(({ outbox }) => outbox.length > 0)) this.#scheduler.at(nowMs + tickMs)
+  }
+
+  /** Wakes the nodes drawn for this hour's census. */
+  #startCensus(nowMs: number): void {
+    if (this.#wakesAll) return
+    for (const side of this.#topology.all) {
+      const drawn = side.planner.startCensus(censusInterval(nowMs))
+      if (side === this.#topology.main) for (const index of drawn) this.#wake(index, nowMs)
+    }
+    this.#scheduler.at(nowMs - ((nowMs - simEpochMs) % HOUR) + HOUR)
+  }
+
+  /** Runs a side's watcher if there is new evidence or it is due. */
+  #runWatcher(side: PartitionSide, nowMs: number, hasNewEvidence: boolean): void {
+    const { watcher } = side
+    if (!hasNewEvidence && watcher.nextMs > nowMs) return
+    const before = side.view
+    const hasChanged = side.recordDecision(this.#decide(watcher, side, nowMs))
+    const { view } = side
+    if (view === null) return
+    const isMain = side === this.#topology.main
+    if (isMain && (view.phase !== before?.phase || view.stage !== before.stage)) {
+      this.#snapshots.push(toPhaseSnapshot(nowMs - simEpochMs, view, this.headcount()))
+    }
+    if (this.#wakesAll) {
+      if (hasChanged || (hasNewEvidence && this.#rollout.bands.small)) this.#stepAll(nowMs)
+      return
+    }
+    if (!hasChanged) return
+    this.#scheduleStage(side, nowMs)
+    for (const agent of side.followers) this.#step(agent, nowMs)
+    if (side.ending !== null && side.ending !== 'stalled') this.#scheduleWindDown(side, nowMs)
+  }
+
+  #stepAll(nowMs: number): void {
+    for (let i = 0; i < this.#fleet.size; i++) this.#wake(i, nowMs)
+  }
+
+  /** Schedules the nodes that take part in a newly opened or restarted stage. */
+  #scheduleStage(side: PartitionSide, nowMs: number): void {
+    for (const { index, atMs } of side.shadowTurns()) {
+      if (this.#topology.sideOf(index) !== side) continue
+      if (atMs <= nowMs) this.#wake(index, nowMs)
+      else this.#scheduler.at(atMs).shadows.push(index)
+    }
+    const run = side.takeOpenedStage()
+    if (run === null) return
+    const { planner } = side
+    for (const index of planner.openStage(run.stage)) {
+      if (this.#topology.sideOf(index) !== side) continue
+      // In solo mode every node of the stage checks at once whether it goes first.
+      const atMs = run.solo ? nowMs : planner.turnMs(index, run.stage, run.startMs)
+      this.#scheduler.at(Math.max(atMs, nowMs + 1)).turns.push(index)
+    }
+  }
+
+  /** Schedules the remaining upgrades after completion, or the rollbacks after a halt. */
+  #scheduleWindDown(side: PartitionSide, nowMs: number): void {
+    const isHalt = side.ending === 'halted'
+    const list = isHalt ? this.#fleet.upgraded() : side.planner.remainingNodes()
+    const { id, policy } = this.#rollout
+    for (const index of list) {
+      if (this.#topology.sideOf(index) !== side) continue
+      // Each node has its own rollback delay and is idle until then.
+      const spreadMs = isHalt ? policy.halt.undoSpreadMs : 0
+      const atMs = nowMs + rollbackDelayMs(id, this.#fleet.key(index), spreadMs)
+      this.#scheduler.at(Math.max(atMs, nowMs + 1)).turns.push(index)
+    }
+  }
+
+  /** Wakes a node, instantiating it if necessary. */
+  #wake(index: number, nowMs: number): void {
+    const { agent, isNew } = this.#fleet.agent(index)
+    if (isNew) this.#catchUp(agent, nowMs)
+    this.#step(agent, nowMs)
+  }
+
+  /** Gives a newly instantiated agent the state it would have by now. */
+  #catchUp(agent: Agent, nowMs: number): void {
+    const side = this.#topology.sideOf(agent.index)
+    const { run } = side
+    if (run === undefined || this.#wakesAll) return
+    agent.sleeps = true
+    if (!side.planner.isCounted(agent.index) && absentHours(this.#options, agent) === 0) {
+      agent.memory = skipCensus(agent.memory, this.#rollout, nowMs)
+    }
+    const roundToTick = (atMs: number): number => this.#scheduler.tickAt(atMs)
+    backdatePrefetch(agent, {
+      rollout: this.#rollout,
+      model: this.#failureModel,
+      run,
+      roundToTick,
+      nowMs
+    })
+  }
+
+  #step(agent: Agent, nowMs: number): void {
+    const backMs = offlineUntilMs(this.#options, agent.index, nowMs)
+    if (backMs > nowMs) {
+      agent.nextMs = this.#scheduler.tickAt(backMs)
+      this.#scheduler.at(backMs).agents.push(agent)
+      return
+    }
+    const side = this.#topology.sideOf(agent.index)
+    if (!this.#wakesAll && side.ending === null && side.planner.isQuiet(agent)) {
+      this.#fleet.track(agent, () => agent.facts(nowMs, this.#failureModel))
+      side.followers.delete(agent)
+      agent.follows = false
+      agent.sleeps = true
+      this.#scheduleAgent(agent, agent.nextEventMs, nowMs)
+    } else {
+      const { evidence } = this.#decide(agent, side, nowMs)
+      for (const draft of evidence) this.#publish(agent, draft, nowMs)
+    }
+    const isDone = agent.nextMs === Infinity && !agent.follows
+    if (!isDone || this.#wakesAll || !equal(agent.running, this.network.release)) return
+    if (
+      agent.memory.runs[this.#hex]?.enrolments.every(
+        ({ isFinished, reserve }) => isFinished && reserve !== true
+      )
+    ) {
+      this.#fleet.free(agent)
+    }
+  }
+
+  #decide(agent: Agent, side: PartitionSide, nowMs: number): Decision {
+    if (agent.sleeps) agent.memory = catchUpMemory(agent, side.watcher, this.#hex)
+    const { trustState, pool, self, network, memory } = buildDecideInput(
+      this.#context,
+      agent,
+      side,
+      nowMs
+    )
+    const decision = this.#fleet.track(agent, () => {
+      // With a spread, V8 would give each input a hidden class of its own, which slows `decide`.
+      const node = agent.facts(nowMs, this.#failureModel)
+      const input = { nowMs, trustState, pool, self, network, memory, node }
+      const result = decide(input)
+      agent.applyDecision(result, input, this.#failureModel)
+      return result
+    })
+    const isWatcher = agent === side.watcher
+    // After rolling back from a halt, only voters have work left.
+    const { act } = decision
+    const hasRolledBack = side.ending === 'halted' && act.tag === 'undo' && act.atMs <= nowMs
+    const isDone = hasRolledBack && !this.#wakesAll && !side.planner.isVoter(agent.index)
+    agent.follows = isWatcher || (!isDone && this.#follows(agent, side, nowMs))
+    agent.sleeps = !agent.follows
+    if (!isWatcher && agent.follows) side.followers.add(agent)
+    else side.followers.delete(agent)
+    const { run, planner } = side
+    const isAsleep = agent.sleeps && run !== undefined
+    const atMs = isAsleep ? planner.sleepsUntilMs(agent, run) : agent.dueMs
+    this.#scheduleAgent(agent, hasRolledBack && !this.#wakesAll ? Infinity : atMs, nowMs)
+    return decision
+  }
+
+  #scheduleAgent(agent: Agent, atMs: number, nowMs: number): void {
+    agent.nextMs = this.#scheduler.tickAt(Math.max(atMs, nowMs + 1))
+    if (agent.nextMs < Infinity) this.#scheduler.at(agent.nextMs).agents.push(agent)
+  }
+
+  /** Whether an agent follows every event. All do once the rollout has ended. */
+  #follows(agent: Agent, side: PartitionSide, nowMs: number): boolean {
+    const { run } = side
+    if (this.#wakesAll || run === undefined || side.ending !== null) return true
+    return side.planner.isAwake(agent, run, nowMs)
+  }
+
+  #publish(agent: Agent, original: EvidenceDraft, nowMs: number): void {
+    const draft = this.#falsifier.apply(agent.index, original)
+    if (draft === null) return
+    const tsS = Math.floor(nowMs / 1_000)
+    const encoded = encodeEvidence(this.network.id, agent.key, tsS, draft)
+    const evidence = sealEvidence(encoded, emptySignature)
+    this.#options.onSaid?.(evidence)
+    this.#topology.broadcast(agent.index, evidence, nowMs)
+  }
+
+  #scheduleStart(): void {
+    const { agents, turns } = this.#scheduler.at(simEpochMs)
+    for (const { watcher } of this.#topology.all) {
+      watcher.nextMs = simEpochMs
+      agents.push(watcher)
+    }
+    if (this.#wakesAll) for (let i = 0; i < this.#fleet.size; i++) turns.push(i)
+    else turns.push(...this.#topology.main.planner.voters)
+  }
+}

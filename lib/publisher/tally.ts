@@ -1,0 +1,196 @@
+/** Counts a draft's signatures against the quorums it needs. */
+import { equal, toHex, type Bytes } from '../core/base/bytes.ts'
+import { OtaError } from '../core/base/errors.ts'
+import { decodeEntry, normaliseEntries } from '../core/records/authority/signature-entries.ts'
+import { ROLE, type Member } from '../core/records/authority/roles.ts'
+import type { Entry, Signature } from '../core/records/authority/statement.ts'
+import type { Trust } from '../core/records/authority/trust.ts'
+import { trustKeys } from '../core/trust/state/quorum.ts'
+import { checkProof } from '../core/trust/draw.ts'
+import { verify } from '../core/trust/keys.ts'
+import { draftName, roleNumberOf, type Draft } from './drafts/request.ts'
+
+export interface TallyOptions {
+  /** The newest known trust, which determines the signers. */
+  readonly trust: Trust | null
+  /** The trust the draft references, used to validate draws. Defaults to `trust`. */
+  readonly named?: Trust | null
+}
+
+/** Progress towards one required quorum. */
+export interface QuorumProgress {
+  /** Display qualifier such as "of its own root"; empty if there is one quorum. */
+  readonly of: string
+  readonly have: number
+  readonly need: number
+  readonly signers: readonly Member[]
+  readonly missing: readonly Member[]
+}
+
+export interface Tally {
+  /** All must be met. Empty if the trust is unknown. */
+  readonly quorums: readonly QuorumProgress[]
+  /** Valid entries of eligible keys, in canonical order. */
+  readonly entries: readonly Entry[]
+  /** Number of valid signatures from ineligible keys. */
+  readonly idle: number
+  /** Drawers whose value is missing. */
+  readonly drawers: readonly Member[]
+}
+
+/** Counts distinct eligible keys whose signature verifies over the draft (S2, S7). */
+export function tally(draft: Draft, entries: readonly Entry[], options: TallyOptions): Tally {
+  const { trust } = options
+  const valid = entries.filter((entry) => isValid(draft, entry))
+  const signatures = valid.map(decodeEntry).filter((item) => item !== null)
+  const sides = requiredQuorums(draft, trust).map(({ of, need, members }) => {
+    const signed = new Set(signatures.map(hexKey))
+    const sorted = members.toSorted(byLabel)
+    const signers = sorted.filter((member) => signed.has(hexKey(member)))
+    const missing = sorted.filter((member) => !signed.has(hexKey(member)))
+    return { of, need, have: signers.length, signers, missing }
+  })
+  const drawers = namedDrawers(draft, options.named ?? trust)
+  const eligible = new Set(
+    requiredQuorums(draft, trust).flatMap(({ members }) => members.map(hexKey))
+  )
+  for (const drawer of drawers) eligible.add(hexKey(drawer))
+  const counted =
+    trust === null && sides.length === 0 ? valid : valid.filter(isSignedByAny(eligible))
+  return {
+    quorums: sides,
+    entries: normaliseEntries(counted),
+    idle: valid.length - counted.length,
+    drawers: drawers.filter((drawer) => !hasValue(draft, drawer, signatures))
+  }
+}
+
+/** Returns the quorum furthest from its threshold; null if the trust is unknown. */
+export function weakestQuorum({ quorums }: Tally): QuorumProgress | null {
+  const open = quorums.toSorted((a, b) => a.have - a.need - (b.have - b.need))
+  return open[0] ?? null
+}
+
+/** Like `weakestQuorum`, among those that `key` has signed. A rotation has two sets of signers. */
+export function quorumOfSigner(count: Tally, key: Bytes): QuorumProgress | null {
+  const quorums = count.quorums.filter(({ signers }) => signers.some((one) => equal(one.key, key)))
+  return weakestQuorum(quorums.length > 0 ? { ...count, quorums } : count)
+}
+
+/**
+ * Throws `THRESHOLD_NOT_MET` or `DRAW_INCOMPLETE`, listing missing signers. `arg` is the request's
+ * command-line name.
+ */
+export function requireQuorum(draft: Draft, count: Tally, arg: string): void {
+  const quorum = weakestQuorum(count)
+  if (quorum === null) {
+    throw new OtaError('TRUST_GAP', `${draftName(draft)} refers to an unknown trust`, {
+      hint: 'join its network first: ota-publish join JOIN'
+    })
+  }
+  if (quorum.have < quorum.need) throw thresholdError(draft, quorum, arg)
+  const drawer = count.drawers[0]
+  if (drawer === undefined) return
+  throw new OtaError(
+    'DRAW_INCOMPLETE',
+    `${draftName(draft)} lacks the draw value of ${drawer.label}`,
+    {
+      hint: `ask ${drawer.label} to run: ota-publish sign ${arg}`
+    }
+  )
+}
+
+function thresholdError(draft: Draft, quorum: QuorumProgress, arg: string): OtaError {
+  const signedBy = quorum.signers.length === 0 ? '' : ` (${labels(quorum.signers, ', ')})`
+  const of = quorum.of === '' ? '' : ` ${quorum.of}`
+  const have = `${quorum.have} of ${quorum.need} signatures${of}`
+  return new OtaError('THRESHOLD_NOT_MET', `${draftName(draft)} has ${have}${signedBy}`, {
+    hint: `ask ${labels(quorum.missing, ' or ')} to run: ota-publish sign ${arg}`,
+    facts: { have: quorum.have, need: quorum.need }
+  })
+}
+
+/** Lists the members that may sign a draft. */
+export function eligibleSigners(draft: Draft, trust: Trust | null): readonly Member[] {
+  const members = requiredQuorums(draft, trust).flatMap((quorum) => quorum.members)
+  members.push(...namedDrawers(draft, trust))
+  return [...new Map(members.map((member) => [hexKey(member), member])).values()]
+}
+
+interface Group {
+  readonly of: string
+  readonly need: number
+  readonly members: readonly Member[]
+}
+
+function requiredQuorums(draft: Draft, trust: Trust | null): readonly Group[] {
+  const { body } = draft
+  if (body.tag === 'trust') return trustQuorums(body.trust, trust)
+  if (trust === null) return []
+  return [groupOf(trust, roleNumberOf(draft), '')]
+}
+
+/**
+ * The first trust needs every listed key (S94). Later ones need the old and new root quorums (S14).
+ */
+function trustQuorums(next: Trust, before: Trust | null): readonly Group[] {
+  if (next.version === 1) {
+    const keys = trustKeys(next)
+    const members = keys.map((key) => memberOf(next, key)).filter((item) => item !== null)
+    return [{ of: '', need: keys.length, members }]
+  }
+  const own = groupOf(next, ROLE.root, 'of its own root')
+  if (before === null) return []
+  return [groupOf(before, ROLE.root, `of the root of trust ${before.version}`), own]
+}
+
+function groupOf(trust: Trust, role: number, of: string): Group {
+  const found = trust.roles.find((item) => item.role === role)
+  return { of, need: Math.max(1, found?.threshold ?? 1), members: found?.members ?? [] }
+}
+
+function memberOf(trust: Trust, key: Bytes): Member | null {
+  const all = trust.roles.flatMap(({ members }) => members)
+  return all.find((member) => equal(member.key, key)) ?? null
+}
+
+function namedDrawers(draft: Draft, trust: Trust | null): readonly Member[] {
+  if (draft.body.tag !== 'release' || trust === null) return []
+  const { drawers } = draft.body.release
+  const listed = trust.roles.find(({ role }) => role === ROLE.draw)?.members ?? []
+  return listed.filter(({ key }) => drawers.some((named) => equal(named, key)))
+}
+
+/** A draw value counts only with the same key's valid signature on the release (S100). */
+function hasValue(draft: Draft, drawer: Member, signatures: readonly Signature[]): boolean {
+  if (draft.body.tag !== 'release' || drawer.draw === null) return false
+  const { drawNumber } = draft.body.release
+  const local = signatures.find(({ key }) => equal(key, drawer.key))
+  if (local === undefined || local.proof === null || drawNumber === null) return false
+  return checkProof(local.proof, { key: drawer.key, ...drawer.draw, drawNumber }) !== null
+}
+
+function isValid({ statement }: Draft, entry: Entry): boolean {
+  const signature = decodeEntry(entry)
+  if (signature === null) return false
+  return verify(statement.canonical, signature.signature, signature.key)
+}
+
+function isSignedByAny(eligible: ReadonlySet<string>): (entry: Entry) => boolean {
+  return (entry) => {
+    const signature = decodeEntry(entry)
+    return signature !== null && eligible.has(toHex(signature.key))
+  }
+}
+
+function hexKey({ key }: Pick<Member, 'key'>): string {
+  return toHex(key)
+}
+
+function byLabel(a: Member, b: Member): number {
+  return a.label < b.label ? -1 : Number(a.label > b.label)
+}
+
+function labels(members: readonly Member[], separator: string): string {
+  return members.map(({ label }) => label).join(separator)
+}

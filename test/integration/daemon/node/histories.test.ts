@@ -1,0 +1,131 @@
+/** A fixed sample of the random histories; `npm run test:histories` plays thousands. */
+import test from 'brittle'
+import { MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
+import { drawHistory, shrink, type Quality, type Step } from '../../../support/histories/history.ts'
+import { play } from '../../../support/histories/world.ts'
+
+const seeds = [5, 13, 15, 18, 23, 24, 34, 35, 40, 42, 56, 57, 59]
+const states = [
+  'a canary departs',
+  'abort',
+  'days of silence',
+  'first install with a release in service',
+  'fix after a failure',
+  'partition',
+  'replace-all',
+  'rollback published',
+  'rollout after a departure',
+  'staged plan',
+  '--wait: completed',
+  '--wait: halted'
+]
+const timeout = 5 * MINUTE
+
+test('the rules hold in a sample of histories', { timeout }, async (t) => {
+  const seen = new Set<string>()
+  for (const seed of seeds) {
+    const { violation, reached } = await play(drawHistory(seed))
+    t.is(violation?.message, undefined, `npm run test:histories -- --seed ${seed}`)
+    for (const state of reached.keys()) seen.add(state)
+  }
+  t.alike(
+    states.filter((state) => !seen.has(state)),
+    []
+  )
+})
+
+function release(quality: Quality, afterMs = 0): Step {
+  return { tag: 'release', quality, via: 'laptop', startMs: SECOND, afterMs }
+}
+
+function vanish(afterMs: number): Step {
+  return { tag: 'vanish', pick: 0, canary: true, afterMs }
+}
+
+/** The events of a history without a violation, in order. */
+async function eventsOf(servers: number, steps: readonly Step[]): Promise<string> {
+  const fleet = { seed: 1, servers, hasSeeder: true, traffic: 10, isStaged: false }
+  const { violation, trace } = await play({ ...fleet, steps })
+  if (violation !== null) throw violation
+  return trace.join('\n')
+}
+
+test('a vanished canary is replaced, and a second one halts', { timeout }, async (t) => {
+  const once = await eventsOf(4, [release('good'), vanish(3 * MINUTE)])
+  t.ok(once.includes('2 completed'))
+  const twice = await eventsOf(4, [release('good'), vanish(3 * MINUTE), vanish(4 * MINUTE)])
+  t.ok(twice.includes('2 halted'))
+  t.is(twice.match(/ starts 2$/gm)?.length, 2)
+})
+
+test('the release in service outlives all servers and their revocation', { timeout }, async (t) => {
+  const events = await eventsOf(2, [
+    release('good'),
+    release('crash', 30 * MINUTE),
+    { tag: 'replace-all', isOrderly: false, revokes: true, afterMs: 30 * MINUTE },
+    { tag: 'close-laptop', afterMs: 10 * MINUTE },
+    { tag: 'restart-seeder', afterMs: 5 * MINUTE },
+    { tag: 'replace-all', isOrderly: false, revokes: false, afterMs: 0 },
+    { tag: 'heal', afterMs: 5 * MINUTE }
+  ])
+  const replaced = events.slice(events.indexOf('replace-all'), events.indexOf('faults stop'))
+  t.alike(replaced.match(/(?<= starts )\d+/g), ['2', '2', '2', '2'], 'and never the halted one')
+})
+
+test('a server without a previous version leaves an aborted release', { timeout }, async (t) => {
+  const events = await eventsOf(1, [
+    release('good'),
+    { tag: 'replace-all', isOrderly: true, revokes: false, afterMs: 30 * MINUTE },
+    { tag: 'abort', afterMs: 5 * MINUTE },
+    { tag: 'heal', afterMs: 30 * MINUTE }
+  ])
+  const replaced = events.slice(events.indexOf('replace-all'), events.indexOf('faults stop'))
+  t.alike(replaced.match(/(?<= starts )\d+/g), ['2', '1'])
+})
+
+test('no server stays on an unproven release whose successor fails', { timeout }, async (t) => {
+  const events = await eventsOf(3, [
+    release('errors'),
+    { tag: 'release', quality: 'errors', via: 'supersede', startMs: SECOND, afterMs: 3 * MINUTE },
+    { tag: 'heal', afterMs: 60 * MINUTE }
+  ])
+  const canary = /(\S+) starts 2$/m.exec(events)![1]!
+  const starts = events.slice(0, events.indexOf('faults stop')).split(`${canary} starts `)
+  t.is(starts.map((text) => text[0]).join(''), ' 12321')
+})
+
+test('a canary that returns takes turns with its replacement', { timeout }, async (t) => {
+  const restart = { tag: 'restart', isOrderly: false, downMs: 10 * MINUTE, canary: true } as const
+  const events = await eventsOf(2, [
+    release('errors'),
+    { ...restart, pick: 0, afterMs: 2 * MINUTE },
+    { tag: 'heal', afterMs: 60 * MINUTE }
+  ])
+  t.ok(events.includes('2 halted'))
+})
+
+test('seeds that once failed pass', { timeout }, async (t) => {
+  // A halt whose voters were all revoked, and a revoked fleet that --wait took for a stall.
+  for (const seed of [146, 1145])
+    t.is((await play(drawHistory(seed))).violation?.message, undefined, `seed ${seed}`)
+})
+
+test('a rollback reaches the server of the bad release first', { timeout }, async (t) => {
+  const events = await eventsOf(5, [
+    release('good'),
+    release('good', 3 * MINUTE),
+    { tag: 'rollback', afterMs: 10 * SECOND }
+  ])
+  const first = (seq: number) => new RegExp(`(\\S+ ?\\d+) starts ${seq}$`, 'm').exec(events)?.[1]
+  t.ok(first(2))
+  t.is(first(3), undefined, 'the queued release never starts')
+  t.is(first(4), first(2))
+})
+
+test('a failing history shrinks to the steps that matter', async (t) => {
+  const steps: Step[] = [release('good'), { tag: 'abort', afterMs: 0 }, vanish(0)]
+  const short = await shrink({ ...drawHistory(1), servers: 5, steps }, async (history) =>
+    history.steps.some(({ tag }) => tag === 'abort')
+  )
+  t.alike([short.servers, short.steps.map(({ tag }) => tag)], [1, ['abort']])
+})

@@ -1,0 +1,157 @@
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import test, { type TestContext } from 'brittle'
+import { noop } from '../../../../lib/core/base/noop.ts'
+import type { Clock } from '../../../../lib/core/base/ports.ts'
+import { opDefaults } from '../../../../lib/core/cutover/edges/operation.ts'
+import { emptyState } from '../../../../lib/core/cutover/journal-replay.ts'
+import type { CutoverState } from '../../../../lib/core/cutover/state.ts'
+import { countNodesAhead, withCommandPhase } from '../../../../lib/daemon/first-install-order.ts'
+import { FailureStore } from '../../../../lib/host/deploy/diagnostics/failure-store.ts'
+import {
+  ReleaseCommand,
+  type CommandPhase
+} from '../../../../lib/host/deploy/install/release-command.ts'
+import { realClock } from '../../../../lib/host/system/clock.ts'
+import type { StatusReport } from '../../../../lib/core/records/status-report.ts'
+import { defaultPolicy } from '../../../../lib/core/rollout/plan/defaults.ts'
+import { disk } from '../../../support/artifact/trees.ts'
+import { a, b, TreeHome } from '../../../support/host/tree-home.ts'
+import { runners } from '../../../../lib/host/deploy/runners/registry.ts'
+
+const command = { tag: 'release-command', op: 2, release: b, gen: '0-1' } as const
+const done = { tag: 'release-command-done', op: 2 }
+const failed = { tag: 'failed', op: 2, reason: 'release-command' }
+/** Waits pass a hundred times faster, and keep the process alive. */
+const clock: Clock = {
+  ...realClock(),
+  after(delayMs, fn) {
+    const timer = setTimeout(fn, delayMs / 100)
+    return () => clearTimeout(timer)
+  }
+}
+
+function member(key: number, phase: CommandPhase | null, fields: Partial<StatusReport> = {}) {
+  const unset = { running: null, target: null, reason: null, rollout: null, rates: null }
+  const report = {
+    name: '',
+    labels: [],
+    kind: 'daemon',
+    channel: 'stable',
+    state: 'waiting'
+  } as const
+  return {
+    key: Uint8Array.of(key),
+    report: withCommandPhase({ ...report, ...unset, ...fields }, phase)
+  }
+}
+
+/** Stages a release whose command is `script`. Its file `log` persists. */
+async function setUp(
+  t: TestContext,
+  script: string,
+  { timeout = 60, isFirstInstall = false } = {}
+) {
+  const node = await TreeHome.create(t)
+  if (!isFirstInstall) await node.run(a)
+  const release = { run: ['sh', 'release.sh', '{tmp}'], timeout }
+  const fields = { release, env: { COLOUR: 'red' }, persist: { files: ['log'] } }
+  await node.stage(b, { 'release.sh': script }, fields)
+  const { home, files } = node
+  const op = {
+    ...opDefaults,
+    op: 2,
+    release: b,
+    from: null,
+    state: 'waiting',
+    turn: 'upgrade'
+  } as const
+  const state: CutoverState = { ...emptyState, op, pointer: await home.pointer() }
+  const failures = new FailureStore(clock, disk, home.path)
+  t.teardown(async () => await failures.close(), { order: -2 })
+  const facts = { state: () => state, release: (name: string) => node.facts.get(name) ?? null }
+  const open = () =>
+    new ReleaseCommand({ clock, disk, log: noop, home, files, failures, runners, ...facts })
+  return { node, open, failures, log: () => node.read(b, 'log') }
+}
+
+test("the command runs once, in the release folder with the app's environment", async (t) => {
+  const script = 'head -c 2000000 /dev/zero; echo "$COLOUR $(cat main.js) $1" >>log'
+  const { node, open, log } = await setUp(t, script)
+  const runner = open()
+  t.ok(await runner.isDue(2, b))
+  t.absent(await runner.isDue(2, a))
+  t.alike(await Promise.all([runner.perform(command), runner.perform(command)]), [done, done])
+  t.is(log(), `red code ${node.home.path}/tmp/app\n`)
+  t.absent(await runner.isDue(2, b))
+  t.ok(await runner.isDue(3, b), 'another attempt runs it again')
+  t.is(await runner.perform({ ...command, op: 3 }), null, 'not for an upgrade that has ended')
+})
+
+test('a failure or a timeout is recorded with the output', async (t) => {
+  const cases = [
+    ['echo no such table >&2; exit 3', 'the release command exited with code 3', 60],
+    ['echo no such table; sleep 60', 'the release command did not finish within 6 s', 6]
+  ] as const
+  for (const [script, message, timeout] of cases) {
+    const { open, failures } = await setUp(t, script, { timeout })
+    t.alike(await open().perform(command), failed)
+    t.alike(
+      failures.all.map((found) => [found.message, found.output]),
+      [[message, 'no such table\n']]
+    )
+  }
+})
+
+test('a new daemon lets the command finish before it runs it again', async (t) => {
+  const script =
+    'echo start >>log; until test -e $1/go; do sleep 0.1; done; sleep 0.5; echo end >>log'
+  const { node, open, log } = await setUp(t, script)
+  const earlier = open()
+  const interrupted = earlier.perform(command)
+  while (log() === null) await sleep(10)
+  earlier.close()
+  writeFileSync(join(node.home.path, 'tmp', 'app', 'go'), '')
+  t.alike(await Promise.all([interrupted, open().perform(command)]), [null, done])
+  t.is(log(), 'start\nend\nstart\nend\n')
+})
+
+test('a first install waits for the nodes ahead of it, and retries a collision', async (t) => {
+  const script = 'echo run >>log; test "$(wc -l <log)" -eq 2'
+  const { open, log, failures } = await setUp(t, script, { isFirstInstall: true })
+  let ahead = 1
+  const runner = open()
+  runner.connect({ nodesAhead: () => ahead, onPhaseChange: noop })
+  const result = runner.perform(command)
+  await sleep(300)
+  t.alike([log(), runner.phase], [null, 'queued'])
+  ahead = 0
+  t.alike([await result, log(), failures.all], [done, 'run\nrun\n', []])
+})
+
+test('a new node waits for those that run the command, or wait with a lower key', (t) => {
+  const own = { key: Uint8Array.of(5), channel: 'stable' }
+  const cases = [
+    [[member(4, 'queued'), member(6, 'running')], 2],
+    [[member(6, 'queued'), member(5, 'running'), member(4, null)], 0],
+    [[member(4, 'running', { channel: 'beta' })], 0],
+    [[member(4, 'running'), member(6, null, { running: Uint8Array.of(1) })], 0]
+  ] as const
+  for (const [members, ahead] of cases) t.is(countNodesAhead(own, members), ahead)
+})
+
+test('a plan without the command, as in a rollback, skips it except in a first install', async (t) => {
+  for (const isFirstInstall of [false, true]) {
+    const { node, open } = await setUp(t, '', { isFirstInstall })
+    const facts = node.facts.get(b)
+    if (facts !== undefined) node.facts.set(b, { ...facts, policy: defaultPolicy })
+    t.is(await open().isDue(2, b), isFirstInstall)
+  }
+})
+
+test('a changed release folder does not run its command', async (t) => {
+  const { node, open, log } = await setUp(t, 'echo signed >>log')
+  await node.write(b, { 'release.sh': 'echo changed >>log' })
+  t.alike([await open().perform(command), log()], [{ ...failed, reason: 'tree-rule' }, null])
+})

@@ -1,0 +1,129 @@
+/** Tests who learns node names and labels in a private network. */
+import test, { type TestContext } from 'brittle'
+import { fromHex, fromText, toHex, type Bytes } from '../../../../lib/core/base/bytes.ts'
+import { feedKey } from '../../../../lib/net/feed/core-manager.ts'
+import { linkKeyInput } from '../../../../lib/net/gossip/channel.ts'
+import { proveFeedKey } from '../../../../lib/net/gossip/signer-proof.ts'
+import { privacyExtension } from '../../../../lib/core/records/authority/privacy.ts'
+import { FRAME } from '../../../../lib/core/records/frames/frame-numbers.ts'
+import { encodeHello, HELLO_FEATURE } from '../../../../lib/core/records/frames/hello.ts'
+import { signerFrame } from '../../../../lib/core/records/frames/signer.ts'
+import { statusWantFrame } from '../../../../lib/core/records/frames/status.ts'
+import { hash } from '../../../../lib/core/trust/hash.ts'
+import { boxPairOf } from '../../../../lib/core/trust/private/box.ts'
+import { makeReport } from '../../../support/dashboard/samples.ts'
+import { dialAsRogue, hello, rejects } from '../../../support/net/rogue-peer.ts'
+import {
+  makeNetwork,
+  makeNode,
+  membershipOf,
+  pairOf,
+  revokeOf,
+  seal,
+  until,
+  type Node,
+  type NodeOptions
+} from '../../../support/net/test-network.ts'
+
+const feedPair = pairOf('feed')
+const privately = { feeds: [feedKey(feedPair.key)], ext: [privacyExtension([])] }
+const network = makeNetwork('any', privately)
+const web = pairOf('n0')
+const labels = [{ name: 'customer', value: 'secret-label' }]
+
+const join = (t: TestContext, via: Node | null, options: NodeOptions = {}, of = network) =>
+  makeNode(t, of, {
+    knows: [of.first],
+    feedKeyOf: feedKey,
+    peers: via === null ? [] : [via.gossip.address()!],
+    ...options
+  })
+
+function member(slot: number, of = network) {
+  const nodePair = pairOf(`n${slot}`)
+  return { nodePair, membership: membershipOf(of, slot, nodePair, { labels }) }
+}
+
+function report(node: Node, name = () => 'secret-name'): void {
+  node.gossip.names.report({ pair: web, read: () => makeReport({ name: name(), labels }) })
+}
+
+const nameAt = ({ gossip }: Node): string | null => gossip.names.nameOf(web.key)
+const hasStatus = ({ gossip }: Node): boolean => gossip.status.table.reportOf(web.key) !== null
+const mentions = (bytes: Bytes, text: string): boolean =>
+  toHex(bytes).includes(toHex(fromText(text)))
+
+test('members and signers learn names and labels, and other peers only the state', async (t) => {
+  const node = await join(t, null, member(0))
+  const greeting = encodeHello({ ...hello, features: HELLO_FEATURE.status | HELLO_FEATURE.privacy })
+  const rogue = await dialAsRogue(t, network, { address: node.gossip.address()!, greeting })
+  report(node)
+  // The publisher has no invite, and is the only link to the other peers.
+  const publisher = await join(t, node, { feedPairs: [feedPair] })
+  const other = await join(t, publisher, member(1))
+  const stranger = await join(t, publisher, { feedPairs: [pairOf('unlisted')] })
+  const ci = await join(t, other)
+  await until(
+    'the name',
+    () => nameAt(other) === 'secret-name' && hasStatus(stranger) && hasStatus(ci)
+  )
+  await until('the invite', () => other.pool.has(member(0).membership))
+  t.alike(publisher.gossip.names.list()[0]?.report.labels, labels)
+  t.is(other.gossip.status.table.nameOf(web.key), null, 'a member does not quote it in its status')
+  t.is(nameAt(ci), null)
+  ci.gossip.names.proveReader(boxPairOf(network.signer))
+  await until('the name for a signing key', () => nameAt(ci) === 'secret-name')
+
+  // Asking by id does not help, nor does a proof made for another connection.
+  const id = fromHex(node.gossip.names.records.table.idOf(web.key))
+  const link = { key: web.key, linkKey: hash([linkKeyInput(web.key)]), outbound: true }
+  rogue.channel.send(FRAME.signer, signerFrame.encode(proveFeedKey(link, feedPair)))
+  rogue.channel.send(FRAME.namesWant, statusWantFrame.encode([id]))
+  const statusId = fromHex(node.gossip.status.table.idOf(web.key))
+  const before = rogue.frames.filter(({ number }) => number === FRAME.status).length
+  rogue.channel.send(FRAME.statusWant, statusWantFrame.encode([statusId]))
+  await until(
+    'the status',
+    () => rogue.frames.filter(({ number }) => number === FRAME.status).length > before
+  )
+  await until('the proof is rejected', () => rejects(node.events) > 0)
+  t.is(rejects(node.events), 1)
+  t.absent(rogue.frames.some(({ bytes }) => mentions(bytes, 'secret-')))
+  t.alike(
+    stranger.gossip.names.list().map((status) => [status.report.name, status.report.labels]),
+    [['', []]]
+  )
+  t.is(stranger.pool.items.size, 0, 'nor the invites with labels')
+})
+
+test('a revoked node and a removed feed learn no further names', async (t) => {
+  const node = await join(t, null, member(0))
+  let name = 'first'
+  report(node, () => name)
+  const [kept, revoked] = [await join(t, node, member(1)), await join(t, node, member(2))]
+  const publisher = await join(t, node, { feedPairs: [feedPair] })
+  await until('the name', () =>
+    [kept, revoked, publisher].every((peer) => nameAt(peer) === 'first')
+  )
+  const trust = { ...network.trust, version: 2, feeds: [] }
+  await node.authority.intake(seal(network.id, { tag: 'trust', trust }, [network.signer]), 'test')
+  await node.authority.intake(revokeOf(network, [2]), 'test')
+  name = 'second'
+  node.gossip.status.refresh()
+  await until('the new name', () => nameAt(kept) === 'second')
+  t.alike([nameAt(revoked), nameAt(publisher)], ['first', 'first'])
+})
+
+test('a name is public only while the trust is known to be', async (t) => {
+  const open = makeNetwork()
+  const node = await join(t, null, { ...member(0, open), knows: [] }, open)
+  const stranger = await join(t, node, { knows: [] }, open)
+  report(node)
+  await until('a status before the first trust', () => hasStatus(stranger))
+  t.is(nameAt(stranger), null)
+  await node.authority.intake(open.first, 'test')
+  await until('the public name', () => nameAt(stranger) === 'secret-name')
+  const trust = { ...open.trust, version: 2, ...privately }
+  await node.authority.intake(seal(open.id, { tag: 'trust', trust }, [open.signer]), 'test')
+  await until('its withdrawal', () => nameAt(stranger) === null)
+})

@@ -1,0 +1,169 @@
+/** Tests that open connections end with the membership that opened them. */
+import createTestnet from '@hyperswarm/testnet'
+import test, { type TestContext } from 'brittle'
+import Hyperswarm from 'hyperswarm'
+import { concat, equal, fromText, type Bytes } from '../../../../lib/core/base/bytes.ts'
+import { DAY, KIB } from '../../../../lib/core/base/units.ts'
+import { ROLE } from '../../../../lib/core/records/authority/roles.ts'
+import type { Trust } from '../../../../lib/core/records/authority/trust.ts'
+import { FRAME } from '../../../../lib/core/records/frames/frame-numbers.ts'
+import { encodeHello, HELLO_ROLE } from '../../../../lib/core/records/frames/hello.ts'
+import { linkKeyInput } from '../../../../lib/net/gossip/channel.ts'
+import { encodeProof } from '../../../../lib/core/records/frames/connection.ts'
+import { hash } from '../../../../lib/core/trust/hash.ts'
+import { sign } from '../../../../lib/core/trust/keys.ts'
+import { codeOf } from '../../../support/error-code.ts'
+import { dialAsRogue, hello, type Rogue } from '../../../support/net/rogue-peer.ts'
+import {
+  makeNetwork,
+  makeNode,
+  membershipOf,
+  nowMs,
+  pairOf,
+  revokeOf,
+  seal,
+  until,
+  type Node,
+  type NodeOptions,
+  type TestNetwork
+} from '../../../support/net/test-network.ts'
+import { bytesOver, createStoreNode, publishNoise } from './store-node.ts'
+
+const network = makeNetwork('members')
+
+function member(slot: number, invite: Parameters<typeof membershipOf>[3] = {}, of = network) {
+  const nodePair = pairOf(`n${slot}`)
+  return { knows: [of.first], membership: membershipOf(of, slot, nodePair, invite), nodePair }
+}
+
+function nextTrust({ id, trust, signer }: TestNetwork, change: Partial<Trust>): Bytes {
+  return seal(id, { tag: 'trust', trust: { ...trust, version: 2, ...change } }, [signer])
+}
+
+const via = ({ gossip }: Node): NodeOptions => ({ peers: [gossip.address()!] })
+const readyPeers = ({ gossip }: Node) => gossip.peers().filter(({ ready }) => ready)
+const isLinked = (a: Node, b: Node): boolean =>
+  readyPeers(a).some(({ key }) => equal(key, b.gossip.key))
+
+async function dialAsMember(t: TestContext, server: Node, membership: Bytes): Promise<Rogue> {
+  const greeting = encodeHello({ ...hello, roles: HELLO_ROLE.certified })
+  const rogue = await dialAsRogue(t, network, { address: server.gossip.address()!, greeting })
+  const linkKey = hash([linkKeyInput(rogue.stream.handshakeHash)])
+  const input = concat([fromText('upswell/gossip/cert'), linkKey, Uint8Array.of(0)])
+  rogue.channel.send(FRAME.proof, encodeProof({ membership, signature: sign(input, pairOf('n1')) }))
+  await until('the proof', () => server.gossip.peers().some((peer) => peer.member !== null))
+  return rogue
+}
+
+test('a revoked slot loses its swarm and data connections, and others keep theirs', async (t) => {
+  const seed = await createStoreNode(t, network, member(0))
+  const revoked = await createStoreNode(
+    t,
+    network,
+    { ...member(1), ...via(seed) },
+    { stallMs: 500 }
+  )
+  const other = await createStoreNode(t, network, { ...member(2), ...via(seed) })
+  await Promise.all([revoked.dial(), other.dial()])
+  await seed.authority.intake(revokeOf(network, [1]), 'test')
+  t.absent(isLinked(seed, revoked), 'at once')
+  const artifact = await publishNoise(t, seed, 256 * KIB)
+  const fetching = codeOf(revoked.store.fetchTree(artifact, { into: `${revoked.folder}/into` }))
+  await other.store.fetchTree(artifact, { into: `${other.folder}/into` })
+  t.not(await fetching, null)
+  t.ok(bytesOver([...revoked.swarm, ...revoked.data]) < 16 * KIB)
+  t.is(other.swarm.length, 1)
+  await until('it has its revocation', () => revoked.authority.trustState.revokes.length === 1)
+})
+
+test('revoking an invite cuts off all its nodes, and its expiry none', async (t) => {
+  let wallMs = nowMs
+  const server = await makeNode(t, network, { ...member(0), wallMs: () => wallMs })
+  const join = (options: NodeOptions) => makeNode(t, network, { ...options, ...via(server) })
+  await join(member(1, { name: 'stolen' }))
+  await join(member(2, { name: 'stolen' }))
+  const enrolledInTime = await join(member(3, { name: 'expiring', notAfterMs: nowMs + 1 }))
+  await until('three members', () => readyPeers(server).length === 3)
+  wallMs += DAY
+  await server.authority.intake(revokeOf(network, [], 'stolen'), 'test')
+  t.is(readyPeers(server).length, 1)
+  t.ok(isLinked(server, enrolledInTime))
+})
+
+test('a trust that removes the enrol key reaches the peers that it cuts off', async (t) => {
+  const first = await makeNode(t, network, member(0))
+  const second = await makeNode(t, network, { ...member(1), ...via(first) })
+  const third = await makeNode(t, network, { ...member(2), ...via(second) })
+  await until('a line', () => readyPeers(second).length === 2 && isLinked(first, second))
+  const replacement = { key: pairOf('new').key, label: 'new', draw: null, organisation: null }
+  const roles = network.trust.roles.map((role) =>
+    role.role === ROLE.enrol ? { ...role, members: [replacement] } : role
+  )
+  await first.authority.intake(nextTrust(network, { roles }), 'test')
+  t.is(first.gossip.expelledWithTrust, 1)
+  await until('the trust', () => third.authority.trustState.trust?.body.version === 2)
+  t.alike(
+    [first, second, third].map((node) => readyPeers(node).length),
+    [0, 0, 0]
+  )
+})
+
+test('a switch to members-only access cuts off peers without a slot', async (t) => {
+  const open = makeNetwork('any')
+  const server = await makeNode(t, open, member(0, {}, open))
+  const kept = await makeNode(t, open, { ...member(1, {}, open), ...via(server) })
+  const revoked = await makeNode(t, open, { ...member(2, {}, open), ...via(server) })
+  await makeNode(t, open, { knows: [open.first], ...via(server) })
+  const proven = (): number => readyPeers(server).filter((peer) => peer.member !== null).length
+  await until('three peers', () => readyPeers(server).length === 3 && proven() === 2)
+  await server.authority.intake(revokeOf(open, [2]), 'test')
+  t.ok(isLinked(server, revoked), 'anyone may stay connected')
+  t.is(proven(), 1, 'but not as a member')
+  await server.authority.intake(nextTrust(open, { access: 'members' }), 'test')
+  t.is(readyPeers(server).length, 1)
+  t.ok(isLinked(server, kept))
+})
+
+test('a certificate accepted before the first trust is verified when it arrives', async (t) => {
+  const server = await makeNode(t, network, { ...member(0), knows: [] })
+  const forged = membershipOf({ ...network, enrol: pairOf('nobody') }, 1, pairOf('n1'), {
+    enrol: network.enrol.key
+  })
+  const rogue = await dialAsMember(t, server, forged)
+  await server.authority.intake(network.first, 'test')
+  await until('the cut', () => rogue.gone)
+  t.absent(rogue.frames.some(({ number }) => number === FRAME.auth))
+})
+
+test('closing the gossip channel does not keep replication open', async (t) => {
+  const server = await makeNode(t, network, member(0))
+  const rogue = await dialAsMember(t, server, member(1).membership)
+  rogue.channel.close()
+  await until('replication only', () => readyPeers(server).length === 0)
+  t.absent(rogue.stream.destroyed)
+  await server.authority.intake(revokeOf(network, [1]), 'test')
+  await until('the cut', () => rogue.stream.destroyed)
+})
+
+test("a revoked peer stops replicating on an app's own swarm", async (t) => {
+  const testnet = await createTestnet(3)
+  t.teardown(() => testnet.destroy(), { order: 9 })
+  const { key: publicKey, secret: secretKey } = pairOf('app')
+  const swarm = new Hyperswarm({
+    dht: testnet.createNode() as object,
+    keyPair: { publicKey, secretKey },
+    maxPeers: 8,
+    maxClientConnections: 8,
+    backoffs: [100, 100, 100, 100]
+  })
+  t.teardown(() => swarm.destroy(), { order: 1 })
+  const app = await makeNode(t, network, { ...member(0), swarm })
+  const streams: { readonly destroyed: boolean }[] = []
+  // Cast: the library's streams are untyped.
+  app.gossip.onStream((stream) => streams.push(stream as { readonly destroyed: boolean }))
+  await makeNode(t, network, { ...member(1), bootstrap: testnet.bootstrap })
+  await until('a member', () => readyPeers(app).length === 1)
+  await app.authority.intake(revokeOf(network, [1]), 'test')
+  t.is(readyPeers(app).length, 0)
+  await until('the cut', () => streams.every(({ destroyed }) => destroyed))
+})

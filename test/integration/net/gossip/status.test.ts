@@ -1,0 +1,61 @@
+import test from 'brittle'
+import { DAY, MINUTE } from '../../../../lib/core/base/units.ts'
+import { FRAME } from '../../../../lib/core/records/frames/frame-numbers.ts'
+import { makeRecord, makeReport } from '../../../support/dashboard/samples.ts'
+import { dialAsRogue } from '../../../support/net/rogue-peer.ts'
+import {
+  makeNetwork,
+  makeNode,
+  nowMs,
+  pairOf,
+  until,
+  type Node
+} from '../../../support/net/test-network.ts'
+
+const network = makeNetwork()
+const knows = [network.first]
+const pair = pairOf('web')
+const timeout = { timeout: 120_000 }
+const via = ({ gossip }: Node) => ({ knows, peers: [gossip.address()!] })
+const seenBy = ({ gossip }: Node) => gossip.status.table.list()[0]
+
+test('status reaches an observer through a relay, whatever the clocks', timeout, async (t) => {
+  const relay = await makeNode(t, network, { knows })
+  const older = await dialAsRogue(t, network, { address: relay.gossip.address()! })
+  const observer = await makeNode(t, network, via(relay))
+  const ahead = await makeNode(t, network, { ...via(relay), wallMs: () => nowMs + 400 * DAY })
+  let state = 'waiting'
+  const read = () => makeReport({ state })
+  ahead.gossip.status.report({ pair, read })
+  await until('the announcement', () => seenBy(observer)?.report.state === 'waiting')
+  state = 'upgrading'
+  observer.gossip.status.poll()
+  await until('the answer', () => seenBy(observer)?.report.state === 'upgrading')
+  t.ok(seenBy(observer)!.ageMs < MINUTE)
+  state = 'trial'
+  ahead.gossip.status.refresh()
+  await until('the change', () => seenBy(observer)?.report.state === 'trial')
+
+  await ahead.gossip.close()
+  state = 'running'
+  const reset = await makeNode(t, network, { ...via(relay), wallMs: () => 0 })
+  await until('its earlier record', () => seenBy(reset) !== undefined)
+  reset.gossip.status.report({ pair, read })
+  await until('a record after the clock reset', () => seenBy(observer)?.report.state === 'running')
+  t.is(observer.gossip.status.table.nameOf(pair.key), 'web')
+  t.ok(older.frames.length > 0 && !older.gone)
+  t.ok(
+    older.frames.every(({ number }) => number < FRAME.status),
+    'older peers get no new frames'
+  )
+})
+
+test('a new peer receives the records of 1,000 nodes with their ages', timeout, async (t) => {
+  const relay = await makeNode(t, network, { knows })
+  for (let index = 0; index < 1_000; index++) {
+    relay.gossip.status.table.add({ ...makeRecord(`web-${index}`, 1, network.id), ageMs: DAY })
+  }
+  const { table } = (await makeNode(t, network, via(relay))).gossip.status
+  await until('all records', () => table.size === 1_000)
+  t.ok(table.list().every(({ ageMs }) => ageMs >= DAY && ageMs < DAY + MINUTE))
+})

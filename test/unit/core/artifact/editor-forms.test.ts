@@ -1,0 +1,52 @@
+// `ota.json` may have comments, trailing commas and `$schema`, and is published without them.
+import test from 'brittle'
+import { plainOtaJson } from '../../../../lib/core/artifact/plain-ota-json.ts'
+import { fromText, toText } from '../../../../lib/core/base/bytes.ts'
+import { decodeOtaJson } from '../../../../lib/core/records/ota-json/decode.ts'
+
+const value = {
+  ota: 1,
+  name: 'a',
+  env: { URL: 'http://a.test/*b*/', LIST: '[1,]', QUOTE: '"// \\' },
+  'x-a': { $schema: 'kept', b: ['$schema'] }
+}
+const fields = JSON.stringify(value).slice(1, -1)
+const schema = '"$schema": "https://a.test/ota.schema.json"'
+
+test('each form is accepted and removed', (t) => {
+  const forms = [
+    `{${schema},${fields}}`,
+    `{${fields}, ${schema}}`,
+    `{${fields}, ${schema}, /* a */ }`,
+    `{"$schema" /* a */ :\n"a" // b\n,${fields}}`,
+    `// it's a "quote\r\n{${fields},\r\n}\r\n// the end`,
+    `// é\r{/**/${fields.replace('["$schema"]', '["$schema", // a\n]')}/* // \n **/}`
+  ]
+  for (const text of forms) {
+    const marked = `\ufeff${text}`
+    for (const bytes of [fromText(text), fromText(marked), Buffer.from(marked, 'utf16le')]) {
+      t.alike(decodeOtaJson(bytes), decodeOtaJson(fromText(`{${fields}}`)))
+      t.alike(JSON.parse(toText(plainOtaJson(bytes))), value, text)
+    }
+  }
+})
+
+test('a file without them keeps its bytes, and so its digest', (t) => {
+  for (const text of [`{${fields}}`, `\ufeff{ \r\n\r\n${fields}}  `]) {
+    const bytes = fromText(text)
+    t.is(plainOtaJson(bytes), bytes)
+  }
+})
+
+test('an error has its position in the original text', async (t) => {
+  const bytes = fromText(`/* a\n b */ {\n /* c */ oops }`)
+  t.is(plainOtaJson(bytes), bytes)
+  await t.exception(() => decodeOtaJson(bytes), /line 3, column 10/)
+  for (const text of [
+    '{,}',
+    `{${fields},,}`,
+    `{${fields}, "x-b": [,]}`,
+    `{${fields}, "x-b": 1/**/2}`
+  ])
+    await t.exception(() => decodeOtaJson(fromText(text)), /expected/, text)
+})

@@ -1,0 +1,53 @@
+// An app that does not support the current era is stopped until a release that does arrives.
+import test from 'brittle'
+import { installed, upgrade } from '../../../support/cutover/upgrades.ts'
+import { releaseA, releaseB, releaseC } from '../../../support/cutover/simulated-host.ts'
+
+test('a parked app exits, is not restarted, and is replaced by the next release', (t) => {
+  const sim = installed(releaseA)
+  sim.dispatch({ tag: 'park', releases: [releaseA] })
+  t.alike([sim.slots.a, sim.slots.b], [null, null], 'the app drained and exited')
+  const starts = sim.commands('start').length
+  sim.advance(600_000)
+  t.is(sim.commands('start').length, starts, 'no restart loop')
+  t.is(sim.pointer?.release, releaseA, 'nothing was rolled back')
+
+  sim.dispatch({ tag: 'floor', noRollbackTo: [releaseA], dead: [releaseA] })
+  upgrade(sim, releaseB)
+  t.is(sim.serving, releaseB)
+  sim.advance(661_000)
+  t.is(sim.state.op, null)
+  t.is(sim.pointer?.release, releaseB)
+})
+
+test('an unparked release is started again', (t) => {
+  const sim = installed(releaseA)
+  sim.dispatch({ tag: 'park', releases: [releaseA] })
+  sim.dispatch({ tag: 'park', releases: [] })
+  t.is(sim.serving, releaseA)
+  t.is(sim.commands('start').length, 1)
+})
+
+test('parking during a trial commits it and then stops the app', (t) => {
+  const sim = installed(releaseA)
+  upgrade(sim, releaseB)
+  t.is(sim.state.op?.state, 'trial')
+  sim.dispatch({ tag: 'park', releases: [releaseA, releaseB] })
+  t.is(sim.state.op, null, 'committed')
+  sim.dispatch({ tag: 'park', releases: [releaseA, releaseB] })
+  t.alike([sim.slots.a, sim.slots.b], [null, null])
+  sim.dispatch({ tag: 'park', releases: [releaseA, releaseB] })
+  t.is(sim.commands('end').length, 2, 'parking is idempotent')
+  upgrade(sim, releaseC)
+  t.is(sim.serving, releaseC)
+})
+
+test('nothing starts if a release fails while its predecessor is parked', (t) => {
+  const sim = installed(releaseA, { start: { [releaseB]: 'exit' } })
+  sim.dispatch({ tag: 'park', releases: [releaseA] })
+  upgrade(sim, releaseB)
+  t.is(sim.state.op, null)
+  t.alike(sim.state.slots, { a: null, b: null })
+  t.is(sim.serving, null)
+  t.is(sim.pointer?.release, releaseA)
+})

@@ -1,0 +1,61 @@
+/** Named metrics from a Prometheus endpoint: their declaration and their values. */
+import test from 'brittle'
+import { decodeOtaJson } from '../../../../lib/core/records/ota-json/decode.ts'
+import { readingOf, scrape } from '../../../../lib/core/records/prometheus-text.ts'
+
+function declare(metric: object, http = 'web:/metrics') {
+  const listen = [{ name: 'web', default: '127.0.0.1:80' }]
+  const ota = { ota: 1, name: 'a', start: ['a'], state: { class: 'none' }, listen }
+  const text = JSON.stringify({ ...ota, 'x-upswell-metrics': { http, read: { m: metric } } })
+  return decodeOtaJson(Buffer.from(text)).metrics!.read[0]!
+}
+
+/** The reading from two pages ten seconds apart. */
+function read(declared: object, before: string, now = before): number | null {
+  const metric = declare(declared)
+  return readingOf(
+    metric,
+    scrape(now.split('\n'), metric, 10_000),
+    scrape(before.split('\n'), metric, 0)
+  )
+}
+
+test('a gauge sums the matching series', (t) => {
+  const page = [
+    '# TYPE q gauge',
+    'q{code="500",path="a} \\"b\\", c"} 1 1700000000',
+    ' q { code = "503", }\t2e1\r',
+    'q{code="200"} 300 # {trace="x"} 1',
+    'q_max 9',
+    'q{code="501"} NaN',
+    'q{code="502"} +Inf',
+    'q{code="504"}',
+    'q{code="505" 7'
+  ].join('\n')
+  const selectors = ['q', 'q{code="5*"}', 'q{code!="200",path=""}', 'absent']
+  t.alike(
+    selectors.map((gauge) => read({ gauge }, page)),
+    [321, 21, 20, null]
+  )
+})
+
+test('counters give rates and ratios, and nothing after a reset', (t) => {
+  const ratio = { counter: 'n{ok="no"}', per: 'n' }
+  t.is(read({ counter: 'n' }, 'n 10', 'n 60'), 5)
+  t.is(read({ counter: 'n' }, 'n 60', 'n 10'), null)
+  t.is(read(ratio, 'n{ok="yes"} 1', 'n{ok="yes"} 4'), 0)
+  t.is(read(ratio, 'n{ok="yes"} 1', 'n{ok="yes"} 4\nn{ok="no"} 1'), 0.25)
+  t.is(read(ratio, 'n{ok="yes"} 1'), null)
+  t.is(read({ histogram: 'h' }, 'h_sum 1\nh_count 1', 'h_sum 7\nh_count 4'), 2)
+  t.is(read({ histogram: 'h', scale: 1_000 }, 'h_sum 1\nh_count 1', 'h_sum 2\nh_count 5'), 250)
+})
+
+test('mistakes in the declaration are named', async (t) => {
+  await t.exception(() => declare({ gauge: 'a' }, 'admin:/metrics'), /no listen entry "admin"/)
+  await t.exception(() => declare({ gauge: 'a' }, '/metrics'), /LISTEN:\/path/)
+  await t.exception(() => declare({ gauge: 'a' }, 'http://a.test/metrics'), /LISTEN:\/path/)
+  await t.exception(() => declare({ gauge: 'a', counter: 'b' }), /exactly one/)
+  await t.exception(() => declare({ gauge: 'a', per: 'b' }), /only valid for a counter/)
+  for (const gauge of ['rate(a[5m])', 'a{b=~"c"}', 'a{b="c"', ''])
+    await t.exception(() => declare({ gauge }), /read.m.gauge: expected NAME/)
+})

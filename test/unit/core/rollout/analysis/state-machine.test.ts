@@ -1,0 +1,191 @@
+import test from 'brittle'
+import * as json from '../../../../../lib/core/records/json-format.ts'
+import { latencyBucket } from '../../../../../lib/core/records/measurement.ts'
+import {
+  baselineOf,
+  blockMs,
+  recordSample,
+  type History
+} from '../../../../../lib/core/rollout/analysis/baseline.ts'
+import type { Analysis } from '../../../../../lib/core/rollout/analysis/analysis.ts'
+import { analysisFormat } from '../../../../../lib/core/rollout/analysis/format.ts'
+import { emptySample, type Sample } from '../../../../../lib/core/rollout/analysis/sample.ts'
+import {
+  initialEvidence,
+  updateEvidence
+} from '../../../../../lib/core/rollout/analysis/sequential-test.ts'
+import { analysisSettings } from '../../../../../lib/core/rollout/analysis/settings.ts'
+import {
+  afterRollback,
+  beginAnalysis,
+  observeWindow
+} from '../../../../../lib/core/rollout/analysis/state-machine.ts'
+import { readPolicyFile } from '../../../../../lib/core/rollout/plan/read-policy-file.ts'
+import { SeededRandom } from '../../../../../lib/publisher/sim/random.ts'
+import { binomial } from '../../../../../lib/publisher/sim/traffic-model.ts'
+
+function http(requests: number, errors: number, ms = 40): Sample {
+  const latency = [...Array.from({ length: latencyBucket(ms) }, () => 0), requests]
+  return { ...emptySample, requests, errors, latency }
+}
+
+function readings(count: number, value: number): Sample {
+  const totals = { count, sum: count * value, sumOfSquares: count * value ** 2 }
+  return { ...emptySample, metrics: new Map([['jobs', totals]]) }
+}
+
+const normal = http(100, 1)
+const failing = http(100, 50)
+
+/** Drives one analysis, which is stored and reloaded after each step. */
+function start(baseline = http(30_000, 300), plan: object = {}) {
+  const settings = analysisSettings(readPolicyFile({ plan: 'small', ...plan }, { nodes: 3 }).policy)
+  let analysis = beginAnalysis(null, baseline, settings)
+  const store = (next: Analysis) => {
+    analysis = json.parse(analysisFormat, json.stringify(analysisFormat, next), 'the analysis')
+    return analysis.state
+  }
+  /** Repeats a window until the state changes. */
+  const serve = (canary: Sample, old = emptySample, windows = 1_000) => {
+    let next = analysis
+    for (let i = 0; i < windows && next.state === analysis.state; i++) {
+      next = observeWindow(next, { durationMs: settings.windowMs, old, new: canary }, settings)
+    }
+    return store(next)
+  }
+  return {
+    serve,
+    serveOld: (old: Sample) => serve(emptySample, old),
+    rollBack: () => store(afterRollback(analysis)),
+    retry: () => store(beginAnalysis(analysis, baseline, settings))
+  }
+}
+
+test('at the limit, continuous monitoring raises false alarms in at most α of the runs', (t) => {
+  const random = new SeededRandom(1)
+  let alarms = 0
+  for (let run = 0; run < 2_000; run++) {
+    let evidence = initialEvidence
+    for (let i = 0; i < 200 && evidence < 20; i++) {
+      evidence = updateEvidence(
+        evidence,
+        { bad: binomial(20, 0.02, random), total: 20, limit: 0.02 },
+        2,
+        i
+      )
+    }
+    if (evidence >= 20) alarms++
+  }
+  t.ok(alarms > 0 && alarms <= 100, `${alarms} of 2,000 at α = 5 %`)
+})
+
+test('a regression must exceed both margins', (t) => {
+  t.is(start(http(1e6, 100)).serve(http(10_000, 30)), 'passed')
+  t.is(start(http(1e6, 1e5)).serve(http(10_000, 1_400)), 'passed')
+  t.is(start().serve(http(100, 5)), 'regressed')
+  t.is(start(http(1e4, 0, 1)).serve(http(100, 0, 8)), 'passed')
+  t.is(start(http(1e4, 0, 500)).serve(http(100, 0, 700)), 'passed')
+  t.is(start().serve(http(100, 1, 120)), 'regressed')
+})
+
+test('a burst or a slow start passes, but a late onset does not', (t) => {
+  const cases = [
+    [failing, 3, normal, 'passed'],
+    [http(100, 1, 900), 9, normal, 'passed'],
+    [normal, 88, failing, 'regressed']
+  ] as const
+  for (const [first, windows, then, expected] of cases) {
+    const node = start()
+    t.is(node.serve(first, emptySample, windows), 'measuring')
+    t.is(node.serve(then), expected)
+  }
+})
+
+test('the period does not run while connections stay on the old version', (t) => {
+  const node = start()
+  t.is(node.serveOld(normal), 'measuring')
+  t.is(node.serve(failing), 'regressed')
+})
+
+test('a release fails when the old version recovers twice', (t) => {
+  const node = start()
+  for (const expected of ['retrying', 'failed']) {
+    node.serve(failing)
+    node.rollBack()
+    t.is(node.serveOld(normal), expected)
+    node.retry()
+  }
+})
+
+test('outages never blame the release, and retries end', (t) => {
+  const node = start()
+  for (let attempt = 1; attempt <= 5; attempt++) {
+    node.serve(failing)
+    node.rollBack()
+    t.is(node.serveOld(failing), 'outage')
+    t.is(node.serveOld(normal), attempt < 5 ? 'retrying' : 'inconclusive')
+    node.retry()
+  }
+})
+
+test('a lasting change on both versions becomes the baseline', (t) => {
+  const node = start()
+  const worse = http(100, 10)
+  t.alike(
+    [
+      node.serve(worse),
+      node.rollBack(),
+      node.serveOld(worse),
+      node.serveOld(worse),
+      node.retry(),
+      node.serve(worse)
+    ],
+    ['regressed', 'verifying', 'outage', 'retrying', 'measuring', 'passed']
+  )
+})
+
+test('without a rollback, only a lasting regression fails', (t) => {
+  const node = start()
+  const states = [failing, normal, failing, failing].map((sample) => node.serve(sample))
+  t.alike(states, ['regressed', 'measuring', 'regressed', 'failed'])
+})
+
+test('too little data is not measured, unless the plan requires data', (t) => {
+  t.is(start(http(10, 0)).serve(failing), 'not-measured')
+  t.is(start().serve(emptySample), 'not-measured')
+  const node = start(undefined, { analysis: { policy: 'require' } })
+  t.is(node.serve(emptySample), 'measuring')
+  t.is(node.serve(normal), 'passed')
+})
+
+test('a split needs no baseline, ignores outages, and falls back without a control', (t) => {
+  const plan = { analysis: { split: 50 } }
+  t.is(start(emptySample, plan).serve(failing, normal), 'regressed')
+  t.is(start(emptySample, plan).serve(http(100, 1, 200), normal), 'regressed')
+  const node = start(undefined, plan)
+  node.serve(normal, normal, 30)
+  t.is(node.serve(http(100, 50, 900), http(100, 50, 900)), 'passed')
+  t.is(start(undefined, plan).serve(failing), 'regressed')
+})
+
+const result = (spec: object, before: number, after: number, metricMargins = {}) => {
+  const plan = { gate: { metrics: [{ name: 'jobs', ...spec }] }, analysis: { metricMargins } }
+  return start(readings(5_000, before), plan).serve(readings(20, after))
+}
+
+test('named metrics are compared in their direction, with both margins', (t) => {
+  t.is(result({}, 10, 20), 'regressed')
+  t.is(result({}, 10, 10.5), 'passed')
+  t.is(result({}, 10, 20, { jobs: 15 }), 'passed')
+  t.is(result({ bad: 'down' }, 10, 20), 'passed')
+  t.is(result({ bad: 'down' }, 10, 5), 'regressed')
+  t.is(result({ kind: 'rate' }, 0.01, 0.1), 'regressed')
+})
+
+test('the baseline is bounded and omits one incident', (t) => {
+  let history: History = []
+  for (let i = 0; i < 100; i++) {
+    history = recordSample(history, 'old', i === 80 || i === 81 ? failing : normal, i * blockMs)
+  }
+  t.alike(baselineOf(history, 'old'), http(2_800, 28))
+})

@@ -1,0 +1,105 @@
+/** Tests which failures halt a paced rollout, before and after its completion. */
+import test from 'brittle'
+import { toHex } from '../../../../lib/core/base/bytes.ts'
+import { HOUR, MINUTE } from '../../../../lib/core/base/units.ts'
+import { compilePlan } from '../../../../lib/core/rollout/plan/presets.ts'
+import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
+import { MeasuringFleet } from '../../../support/rollout/measuring-fleet.ts'
+
+test('a regression confirmed after completion rolls a small fleet back', (t) => {
+  const fleet = new MeasuringFleet({ nodes: 5 })
+  fleet.until('completed')
+  fleet.advance(40 * MINUTE)
+  fleet.fail(fleet.nodes[3], 2)
+  fleet.advance(15 * MINUTE)
+  t.is(fleet.phases, 'halted')
+  t.is(fleet.running(fleet.first), 5)
+  t.is(fleet.pool.verdicts(toHex(fleet.id)).tag, 'halted', 'the verdicts are replaced')
+  const joiner = fleet.addNode()
+  fleet.advance(MINUTE)
+  t.alike(joiner.running, fleet.first, 'a new node does not install it')
+  const fix = fleet.release(3, compilePlan('auto', { nodes: 6 }))
+  fleet.advance(30 * MINUTE)
+  t.is(fleet.running(fix), 6, 'the next release is not blocked')
+})
+
+test('a node keeps its last report for a late regression, even with short checkpoints', (t) => {
+  const gate = { checkpoints: ['1m', '5m', '6m', '7m', '8m'] }
+  const fleet = new MeasuringFleet({ nodes: 1 }, readPolicyFile({ gate }, { nodes: 1 }).policy)
+  fleet.until('completed')
+  fleet.advance(20 * MINUTE)
+  fleet.fail(fleet.nodes[0], 2)
+  fleet.advance(5 * MINUTE)
+  t.is(fleet.phases, 'halted')
+})
+
+test('in stages it takes two confirmed regressions, and then all nodes roll back', (t) => {
+  const fleet = new MeasuringFleet({ nodes: 60 })
+  fleet.until('completed')
+  const [one, two] = fleet.upgraded
+  fleet.fail(one, 2)
+  fleet.advance(5 * MINUTE)
+  t.is(fleet.phases, 'completed')
+  fleet.fail(two, 2)
+  fleet.advance(15 * MINUTE)
+  t.is(fleet.phases, 'halted')
+  t.is(fleet.running(fleet.first), 60)
+})
+
+test('single failures halt a completed rollout only if chance does not explain them', (t) => {
+  const fleet = new MeasuringFleet({ nodes: 20 })
+  fleet.until('completed')
+  fleet.fail(fleet.nodes[0], 1)
+  fleet.fail(fleet.nodes[1], 1)
+  fleet.advance(5 * MINUTE)
+  t.is(fleet.phases, 'completed')
+  fleet.fail(fleet.nodes[2], 1)
+  fleet.advance(5 * MINUTE)
+  t.is(fleet.phases, 'halted')
+})
+
+test('a completion is final after four hours, and at once in plan small', (t) => {
+  const old = new MeasuringFleet({ nodes: 3 })
+  const small = new MeasuringFleet({ nodes: 3 }, compilePlan('small', { nodes: 3 }))
+  for (const fleet of [old, small]) fleet.until('completed')
+  old.run(4 * HOUR)
+  for (const fleet of [old, small]) {
+    fleet.fail(fleet.nodes[0], 2)
+    fleet.advance(15 * MINUTE)
+    t.is(fleet.phases, 'completed')
+    t.is(fleet.running(fleet.id), 2)
+  }
+})
+
+test('two unrelated crashes among twenty nodes are retried and do not halt', (t) => {
+  const fleet: MeasuringFleet = new MeasuringFleet({
+    nodes: 20,
+    behaves: (_, __, tries) => {
+      const count = fleet.upgraded.length
+      const failures = fleet.nodes.filter(({ quarantine }) => quarantine.length > 0).length
+      const isDoomed = fleet.nodes.some(({ failsAtMs }) => failsAtMs < Infinity)
+      return tries === 0 && count > 6 && failures < 2 && !isDoomed ? 'crash' : 'good'
+    }
+  })
+  fleet.until('completed')
+  t.is(fleet.nodes.filter(({ attempts }) => attempts.length === 2).length, 2)
+  t.is(fleet.running(fleet.id), 20)
+})
+
+test('a release that always crashes reaches one node', (t) => {
+  const fleet = new MeasuringFleet({ nodes: 20, behaves: () => 'crash' })
+  fleet.until('halted')
+  t.is(fleet.upgraded.length, 1)
+})
+
+test('a crash after the first success waits for the nodes under way, then goes on', (t) => {
+  const fleet = new MeasuringFleet({ nodes: 20 })
+  fleet.advance(HOUR, () => fleet.upgraded.length === 1)
+  const [first] = fleet.upgraded
+  fleet.advance(HOUR, () => fleet.upgraded.length === 5)
+  fleet.fail(first, 1)
+  fleet.until('hold')
+  t.is(fleet.upgraded.length, 5)
+  fleet.until('completed')
+  t.is(fleet.upgraded.length, 20)
+})

@@ -1,0 +1,33 @@
+// Tests computing a stage's exact size from a complete census.
+import test from 'brittle'
+import { toHex } from '../../../../lib/core/base/bytes.ts'
+import { MINUTE } from '../../../../lib/core/base/units.ts'
+import { armOf } from '../../../../lib/core/evidence/stage-bands.ts'
+import { drawPosition } from '../../../../lib/core/evidence/draws.ts'
+import { compilePlan } from '../../../../lib/core/rollout/plan/presets.ts'
+import { countAssignedNodes } from '../../../../lib/core/rollout/stages/stage-size.ts'
+import { longTimeout } from '../../../support/sim/simulation.ts'
+import { TestFleet } from '../../../support/rollout/test-fleet.ts'
+
+test('the stage size is known unless the census misses too many nodes', longTimeout, (t) => {
+  const policy = compilePlan('short', { nodes: 100 })
+  const fleet = new TestFleet({ nodes: 100 })
+  fleet.installed(fleet.release(1, policy))
+  fleet.run(5 * MINUTE)
+  const rollout = fleet.pool.rollout(toHex(fleet.release(2, policy)))!
+  const { bands, lottery } = rollout
+  const at = { trustState: fleet.trustState, pool: fleet.pool, nowMs: fleet.nowMs }
+  const counts = bands.list.map(({ stage }) => countAssignedNodes(at, rollout, stage))
+  const expected = bands.list.map(
+    ({ stage }) =>
+      fleet.nodes.filter(
+        ({ key }) =>
+          armOf(bands, stage, { u: drawPosition(lottery.seed, key), population: 0, lag: 0 }) ===
+          'treated'
+      ).length
+  )
+  t.is(fleet.pool.members(fleet.nowMs).length, 100, 'the census is complete')
+  t.alike(counts, expected)
+  const larger = { ...rollout, bands: { ...bands, nodes: 112 } }
+  t.is(countAssignedNodes(at, larger, 1), null, 'a tenth of the fleet is missing')
+})

@@ -1,0 +1,99 @@
+import test, { type TestContext } from 'brittle'
+import { OtaError } from '../../../../lib/core/base/errors.ts'
+import { MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
+import type { PeerView } from '../../../../lib/net/gossip/options.ts'
+import type { NodeHarness } from '../../../support/node/node-harness.ts'
+import {
+  advance,
+  nameOf,
+  network,
+  openNode,
+  releaseOf
+} from '../../../support/node/upgraded-node.ts'
+import {
+  idOfStatement,
+  makeArtifact,
+  makeControl,
+  signControl
+} from '../../../support/statements.ts'
+
+const peer = { trustVersion: 1, skewMs: 0 } as PeerView
+
+/** An empty node that knows releases 1 to 3. A fetch fails after a minute unless it is offered. */
+async function emptyNode(t: TestContext, offered: number[]): Promise<NodeHarness> {
+  const harness = await openNode(t)
+  harness.store.whileFetching = async () => {
+    const wanted = harness.logged.findLast(({ event }) => event === 'edge')?.facts['release']
+    if (offered.some((seq) => nameOf(seq) === wanted)) return
+    await new Promise<void>((resolve) => harness.clock.after(MINUTE, resolve))
+    throw new OtaError('NO_PEERS', 'nobody has it')
+  }
+  await harness.deliver(network.first, ...[1, 2, 3].map(releaseOf))
+  return harness
+}
+
+function store(harness: NodeHarness, ...seqs: number[]): void {
+  harness.store.stored = seqs.map((seq) => makeArtifact(seq).tree.key)
+}
+
+async function installs(harness: NodeHarness, withinMs: number): Promise<string | null> {
+  for (let ms = 0; ms < withinMs && harness.node.runs() === null; ms += SECOND) {
+    await advance(harness, SECOND)
+  }
+  return harness.node.runs()
+}
+
+for (const peers of [[], [peer]]) {
+  test(`with ${peers.length} peers, the newest imported release is installed`, async (t) => {
+    const harness = await emptyNode(t, [1, 2])
+    harness.gossip.views = peers
+    store(harness, 1, 2)
+    await harness.node.attach()
+    t.is(await installs(harness, 5 * SECOND), nameOf(2))
+  })
+}
+
+test('an aborted release is not installed although it was imported', async (t) => {
+  const harness = await emptyNode(t, [2, 3])
+  const abort = makeControl(network.id, idOfStatement(releaseOf(3)), { action: 'abort' })
+  await harness.deliver(signControl(network.id, abort))
+  store(harness, 2, 3)
+  await harness.node.attach()
+  t.is(await installs(harness, 5 * SECOND), nameOf(2))
+})
+
+test('an import ends the wait for another release', async (t) => {
+  const offered: number[] = []
+  const harness = await emptyNode(t, offered)
+  await harness.node.attach()
+  t.is(await installs(harness, 10 * SECOND), null)
+  offered.push(2)
+  store(harness, 2)
+  await harness.node.onImported([nameOf(2)])
+  t.is(await installs(harness, 5 * SECOND), nameOf(2))
+})
+
+test('a completed release is preferred to one in its rollout', async (t) => {
+  const harness = await emptyNode(t, [1, 2, 3])
+  await harness.node.attach()
+  t.is(await installs(harness, 5 * SECOND), nameOf(1))
+})
+
+for (const offered of [[2, 3], [2]]) {
+  test(`if the sources have only ${offered.join(' and ')}, the newest is installed`, async (t) => {
+    const harness = await emptyNode(t, offered)
+    await harness.node.attach()
+    t.is(await installs(harness, 3 * MINUTE), nameOf(Math.max(...offered)))
+  })
+}
+
+test('failures during an outage do not count once a peer connects', async (t) => {
+  const offered: number[] = []
+  const harness = await emptyNode(t, offered)
+  await harness.node.attach()
+  t.is(await installs(harness, 90 * SECOND), null)
+  offered.push(1, 2, 3)
+  harness.gossip.views = [peer]
+  await harness.node.onImported([])
+  t.is(await installs(harness, 5 * SECOND), nameOf(1))
+})

@@ -1,0 +1,48 @@
+// Reporting of a release that is queued behind a rollout, before and after this node upgrades.
+import test from 'brittle'
+import { HOUR, MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
+import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
+import { toZ32 } from '../../../../lib/core/trust/z32.ts'
+import {
+  foundNetwork,
+  idOfStatement,
+  makeRelease,
+  signRelease
+} from '../../../support/statements.ts'
+import { NodeHarness } from '../../../support/node/node-harness.ts'
+
+const network = foundNetwork({ membership: 'open' })
+const { policy } = readPolicyFile({ plan: 'small' }, { nodes: 1 })
+const [first, second, third, fourth] = [1, 2, 3, 4].map((seq) =>
+  signRelease(network.id, makeRelease(network.id, { seq, label: `${seq}.0.0`, policy }))
+) as [never, never, never, never]
+
+test('S69 status and why show the release queued behind a rollout', async (t) => {
+  const harness = await NodeHarness.open(network)
+  t.teardown(() => harness.close())
+  await harness.deliver(network.first, first)
+  await harness.node.attach()
+  await harness.run(20 * MINUTE)
+  await harness.deliver(second)
+  await harness.run(SECOND)
+  t.is((await harness.node.status()).queued, null)
+  t.absent('queued' in (await harness.node.why(null)))
+
+  await harness.deliver(third, fourth)
+  await harness.run(SECOND)
+  const { queued } = await harness.node.status()
+  const release = toZ32(idOfStatement(fourth))
+  t.alike([queued?.release, queued?.label], [release, '4.0.0'], 'the third is skipped')
+  t.ok(/^queued behind 2\.0\.0 for at least .+$/.test(queued?.text ?? ''), queued?.text)
+  const why = await harness.node.why(null)
+  t.alike([why.label, why.queued], ['2.0.0', queued], 'shown with the active rollout')
+  t.absent('queued' in (await harness.node.why(release)), 'not repeated in its own view')
+
+  await harness.run(20 * MINUTE)
+  t.is(harness.node.runs(), toZ32(idOfStatement(second)))
+  t.is((await harness.node.why(null)).first, 'queue')
+  t.is((await harness.node.status()).queued?.release, release, 'still shown after upgrading')
+  await harness.run(4 * HOUR)
+  t.is(harness.node.runs(), release)
+  t.is((await harness.node.status()).queued, null)
+})

@@ -1,0 +1,18 @@
+import test from 'brittle'
+import { probeEnvironment } from '../../../../lib/host/deploy/spec/environment.ts'
+
+const listen = [{ name: 'http' }, { name: 'admin' }]
+
+test('a command probe gets every port, also inside other variables', (t) => {
+  const env = { URL: 'http://127.0.0.1:${PORT_ADMIN}', PORT: '3000' }
+  t.alike(probeEnvironment(env, listen, { admin: 4002, http: 4001 }), {
+    URL: 'http://127.0.0.1:4002',
+    PORT: '4001',
+    PORT_HTTP: '4001',
+    PORT_ADMIN: '4002'
+  })
+})
+
+test('without a proxy, a command probe keeps the configured PORT', (t) => {
+  t.alike(probeEnvironment({ PORT: '3000' }, listen, {}), { PORT: '3000' })
+})

@@ -1,0 +1,90 @@
+/** Tests anti-entropy between a node with a large evidence set and an empty peer. */
+import test from 'brittle'
+import { alloc, toHex, type Bytes } from '../../../../lib/core/base/bytes.ts'
+import { MINUTE } from '../../../../lib/core/base/units.ts'
+import type { Peer } from '../../../../lib/net/gossip/peer.ts'
+import type { GossipContext } from '../../../../lib/net/gossip/context.ts'
+import type { Broadcast } from '../../../../lib/net/gossip/evidence/broadcast.ts'
+import { AntiEntropy } from '../../../../lib/net/gossip/evidence/anti-entropy.ts'
+import { FRAME } from '../../../../lib/core/records/frames/frame-numbers.ts'
+import type { SetRef } from '../../../../lib/core/records/frames/set-ref.ts'
+import { decodeIds } from '../../../../lib/core/records/frames/anti-entropy.ts'
+import { SeededRandom } from '../../../../lib/publisher/sim/random.ts'
+import { hash } from '../../../../lib/core/trust/hash.ts'
+import { DrivenClock } from '../../../support/net/clocks.ts'
+
+const ref: SetRef = { type: 0, subject: alloc(8), a: 0, b: 0, c: 0 }
+const members = Array.from({ length: 4_096 }, (_, number) => {
+  const id = hash([Uint8Array.of(number & 255, number >> 8)])
+  return { id, wire: id }
+})
+const view = { ref, count: members.length, kthRank: alloc(8), members }
+const sids = new Map(members.map(({ id }) => [toHex(id.subarray(0, 8)), id]))
+
+test('a new peer receives every id of a large set in paced batches', async (t) => {
+  const clock = new DrivenClock()
+  const lists: Bytes[] = []
+  const send = (number: number, bytes: Bytes): void => {
+    if (number === FRAME.ids) lists.push(bytes)
+  }
+  // Casts: anti-entropy uses only these members.
+  const peer = { label: 'new', member: null, sids: () => sids, send } as unknown as Peer
+  const pool = { sets: () => [view] }
+  const hub = {
+    clock,
+    random: new SeededRandom(1),
+    pool,
+    scaled: (ms: number) => ms
+  } as unknown as GossipContext
+  const advertised = new Set<string>()
+  const broadcast = {
+    advertise: (_: Peer, sid: string) => advertised.add(sid),
+    grantCredit: () => undefined
+  } as unknown as Broadcast
+  const antiEntropy = new AntiEntropy(hub, broadcast)
+  t.teardown(() => antiEntropy.close())
+  antiEntropy.joined(peer)
+  antiEntropy.handleBuckets(peer, {
+    set: ref,
+    fingerprints: Array.from({ length: 64 }, () => alloc(8))
+  })
+  t.is(lists.length, 1)
+  await clock.drive(MINUTE)
+  const decoded = lists.map(decodeIds)
+  t.ok(decoded.every((list) => list.sids.length > 0 && list.sids.length <= 1_024))
+  t.is(new Set(decoded.flatMap((list) => list.sids.map(toHex))).size, members.length)
+  t.is(advertised.size, members.length, 'every id can be requested')
+  const marks = alloc(8)
+  for (const { mask } of decoded) {
+    mask.forEach((bits, at) => {
+      if ((bits & marks[at]!) !== 0) t.fail('a bucket was listed twice')
+      marks[at] = marks[at]! | bits
+    })
+  }
+  t.alike(marks, alloc(8).fill(255))
+})
+
+async function countRounds(scalesRounds: boolean): Promise<number> {
+  const clock = new DrivenClock()
+  let rounds = 0
+  const send = (number: number): void => {
+    if (number === FRAME.sums) rounds++
+  }
+  const hub = {
+    clock,
+    random: new SeededRandom(1),
+    pool: { sets: () => [] },
+    scaled: (ms: number) => ms / 30
+  } as unknown as GossipContext
+  const antiEntropy = new AntiEntropy(hub, {} as Broadcast, scalesRounds)
+  antiEntropy.joined({ label: 'node', member: null, send } as unknown as Peer)
+  await clock.drive(MINUTE)
+  antiEntropy.close()
+  return rounds
+}
+
+test('a short settle time makes nodes start more rounds, but not publishers', async (t) => {
+  t.ok((await countRounds(true)) >= 6)
+  const rounds = await countRounds(false)
+  t.ok(rounds >= 1 && rounds <= 3, `${rounds} rounds`)
+})

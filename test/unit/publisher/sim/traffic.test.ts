@@ -1,0 +1,58 @@
+import test from 'brittle'
+import { HOUR } from '../../../../lib/core/base/units.ts'
+import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
+import { createSimulation, longTimeout } from '../../../support/sim/simulation.ts'
+
+const base = { seed: 1, nodes: 5, basePpm: 0, requestRate: 10 }
+const errors = { tag: 'errors', times: 5 } as const
+const planWith = (analysis: object) => readPolicyFile({ analysis }, base).policy
+
+test('errors and latency halt at the first node or stage', longTimeout, (t) => {
+  for (const effect of [errors, { tag: 'latency', percent: 200 } as const]) {
+    const runs = Array.from({ length: 10 }, (_, i) =>
+      createSimulation({ ...base, seed: 1 + i, effect }).run()
+    )
+    t.ok(runs.every(({ ending, upgraded }) => ending === 'halted' && upgraded === 0))
+    t.ok(
+      runs.every(({ curve }) => curve.some(({ upgraded }) => upgraded > 0)),
+      'it is plotted'
+    )
+    // On about 2 % of nodes, errors are so rare that five times as many are near the margin.
+    t.ok(runs.filter(({ exposed }) => exposed === 1).length >= 9, 'the first node stops it')
+  }
+  const { ending, stage, upgraded } = createSimulation({
+    ...base,
+    nodes: 100,
+    effect: errors
+  }).run()
+  t.alike([ending, stage, upgraded], ['halted', 1, 0])
+})
+
+test('the analysis stops a bad release in every plan and at every size', longTimeout, (t) => {
+  const effect = { tag: 'errors', times: 50 } as const
+  const custom = { plan: 'custom', stages: [10, 100].map((share) => ({ share, bake: '1h' })) }
+  const plans = [
+    ...[1, 2, 3, 50].map((nodes) => ({ nodes, file: { plan: 'small' } })),
+    ...[1, 3, 60].flatMap((nodes) => ['urgent', 'fast'].map((plan) => ({ nodes, file: { plan } }))),
+    { nodes: 60, file: { plan: 'short' } },
+    { nodes: 60, file: custom },
+    { nodes: 200, file: { plan: 'standard' } }
+  ]
+  for (const { nodes, file } of plans) {
+    const { policy } = readPolicyFile(file, { nodes })
+    const run = createSimulation({ ...base, nodes, policy, effect }).run()
+    const name = `${file.plan}, ${nodes} nodes`
+    t.alike([run.ending, run.upgraded], ['halted', 0], name)
+    t.ok(run.exposed <= (policy.plan.small ? 1 : 0.15 * nodes), `${name}: ${run.exposed} exposed`)
+  }
+})
+
+test('a plan can require data or turn the analysis off', longTimeout, (t) => {
+  const policy = planWith({ policy: 'require' })
+  const exposedAt = (requestRate: number) =>
+    createSimulation({ ...base, policy, requestRate, limitMs: 3 * HOUR }).run().exposed
+  t.is(exposedAt(0), 0)
+  t.is(exposedAt(10), 5)
+  const off = { ...base, effect: errors, policy: planWith({ policy: 'off' }) }
+  t.is(createSimulation(off).run().ending, 'completed')
+})
