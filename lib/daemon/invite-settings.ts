@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { readInvite } from '../core/trust/read-invite.ts'
+import { readInvite } from '../core/trust/z32-file.ts'
 import { addressesOf, type InviteAddresses } from '../core/records/authority/invite-addresses.ts'
 import type { LoadedConfig } from '../host/config/read-config.ts'
 import type { NodeConfig } from '../host/config/schema.ts'

@@ -14,7 +14,7 @@ export function statementBackupPath(home: string): string {
 /**
  * Opens a home's statements, and restores lost ones from their second copy. A damaged first trust
  * or `seen` file is moved aside, provided that the home has a file named after the configured
- * network. The network id is the hash of the first trust, so no other can take its place (S25).
+ * network. The network id is the hash of the first trust, so no other can take its place.
  */
 export async function openHomeAuthority(
   { clock, disk, log }: { readonly clock: Clock; readonly disk: Disk; readonly log: Log },

@@ -1,10 +1,10 @@
 /** Wires a node together: deployer, store, network, control socket and mirrors. */
-import { join } from 'node:path'
-import { OtaError } from '../core/base/errors.ts'
+import { join, dirname } from 'node:path'
+import { OtaError, isOtaError } from '../core/base/errors.ts'
 import type { Disk } from '../core/base/ports.ts'
 import type { ControlApi } from '../net/control/api.ts'
 import { ControlServer } from '../net/control/server.ts'
-import type { LocalApp } from '../host/deploy/spec/runspec.ts'
+import { readOtaJson, type LocalApp } from '../host/deploy/spec/runspec.ts'
 import { blockingDisk } from '../host/system/blocking-disk.ts'
 import { appNodeVersion } from '../host/sandbox/jail/app-node.ts'
 import { socketPath } from '../host/launcher/socket-path.ts'
@@ -14,20 +14,31 @@ import type { ReleaseFacts } from '../host/deploy/install/file-executor.ts'
 import type { AppUser } from '../host/sandbox/privileges/app-user.ts'
 import { describeRunningRelease } from '../net/gossip/versions/running-release.ts'
 import { OwnEvidenceLog } from '../core/authority/own-evidence-log.ts'
-import { Node } from './node/node.ts'
-import type { NodeOptions, NodeDeps } from './node/dependencies.ts'
 import { MetricHistory } from '../net/replica/metric-history.ts'
 import { findHeldRelease } from '../core/trust/state/derive-state.ts'
 import { compareOrder } from '../core/trust/state/release-order.ts'
 import { inBackground } from '../core/base/resource.ts'
 import { fromZ32 } from '../core/trust/z32.ts'
 import { VERSION } from '../core/base/package-version.ts'
+import { zoneOffset } from '../host/config/time-zone.ts'
+import type { Code } from '../core/base/error-codes.ts'
+import type { DeployerOptions } from '../host/deploy/deployer-options.ts'
+import type { TreeSource } from '../host/deploy/repair/tree-repair.ts'
+import type { GossipNetwork } from '../net/gossip/gossip-network.ts'
+import { findArtifact } from '../core/records/authority/platforms.ts'
+import { isPrivate } from '../core/records/authority/privacy.ts'
+import type { Artifact } from '../core/records/authority/release.ts'
+import { runners } from '../host/deploy/runners/registry.ts'
+import { fromText } from '../core/base/bytes.ts'
+import type { ReleaseStore } from '../net/feed/release-store.ts'
+import { isReleaseName } from '../core/records/current-pointer.ts'
+import { noop } from '../core/base/noop.ts'
+import { Node } from './node/node.ts'
+import type { NodeOptions, NodeDeps } from './node/dependencies.ts'
 import { BundleService } from './bundles/bundle-service.ts'
 import { platform, createHomeStorage } from './bundles/home-storage.ts'
 import type { ControlDeps } from './control/deps.ts'
 import { createControlHandlers } from './control/handlers.ts'
-import { createEraAdapter, createEraStartupCheck } from './era-adapter.ts'
-import { zoneOffset } from '../host/config/time-zone.ts'
 import { createMirrorReceiver } from './mirror-receiver.ts'
 import { readDeploymentView, type DeploymentReleases } from './status/deployment.ts'
 import { createNodeStore, createNodeNetwork, type DaemonContext } from './context.ts'
@@ -36,15 +47,8 @@ import { findInviteCopies } from './identity/invite-copies.ts'
 import { publishStatus } from './status/publish-status.ts'
 import { previewParamsChange } from './status/app-params.ts'
 import { explainIncompatibility } from './status/incompatibility.ts'
-import type { Code } from '../core/base/error-codes.ts'
-import type { DeployerOptions } from '../host/deploy/deployer-options.ts'
-import type { TreeSource } from '../host/deploy/repair/tree-repair.ts'
-import type { GossipNetwork } from '../net/gossip/gossip-network.ts'
-import { findArtifact } from '../core/records/authority/platforms.ts'
-import { isPrivate } from '../core/records/authority/privacy.ts'
-import type { Artifact } from '../core/records/authority/release.ts'
-import { RepairSource } from './repair-source.ts'
-import { runners } from '../host/deploy/runners/registry.ts'
+import type { EraPorts } from './node/eras/ports.ts'
+import { parkedAtStart } from './node/eras/startup-check.ts'
 
 export interface OpenNodeOptions {
   readonly own: <T extends { close(): unknown }>(resource: T) => T
@@ -280,4 +284,93 @@ async function localSources(
   disk: DaemonContext['disk']
 ) {
   return { homes: mirrors.homes, builder: policy.build ? await loadSourceBuilder(disk) : null }
+}
+
+/** Maps the states in the `eras` file to control stream messages. */
+const messageNames: Readonly<Record<string, string>> = {
+  announced: 'era',
+  dated: 'era-date',
+  active: 'era-active',
+  off: 'era-off'
+}
+
+/**
+ * A release lists its supported eras in `ota.json`. Counters and changes travel on the control
+ * stream. The home's `eras` file has the full list, for apps that just started or use no stream.
+ */
+function createEraAdapter(disk: Disk, deployer: Deployer): EraPorts {
+  const { home } = deployer
+  const path = join(home.path, 'eras')
+  return {
+    supportedBy: async (release) => await readSupportedEras(disk, home.tree(release)),
+    counters: async () => {
+      const { slots, routed } = await deployer.view()
+      const [first, second] = routed === 'b' ? [slots.a, slots.b] : [slots.b, slots.a]
+      return { ...first?.word?.counters, ...second?.word?.counters }
+    },
+    notifyApp: async (list, changes) => {
+      await disk.writeDurable(`${path}.new`, fromText(list.map((line) => `${line}\n`).join('')))
+      // The app may run as another user, and era names are not secret.
+      await disk.chmod(`${path}.new`, 0o644)
+      await disk.rename(`${path}.new`, path)
+      for (const line of changes) {
+        const [state = '', ...rest] = line.split(' ')
+        await deployer.notifyApps(`OTA=${messageNames[state] ?? 'era'}:${rest.join(' ')}`)
+      }
+    }
+  }
+}
+
+/** Returns the eras a release supports, or null if its `ota.json` is unreadable. */
+async function readSupportedEras(disk: Disk, tree: string): Promise<readonly string[] | null> {
+  try {
+    return (await readOtaJson(disk, tree)).eras
+  } catch (error) {
+    if (isOtaError(error)) return null
+    throw error
+  }
+}
+
+/** Creates the startup check that keeps a release from running in an era it does not support. */
+function createEraStartupCheck({
+  authority,
+  clock,
+  disk,
+  home
+}: DaemonContext): NonNullable<DeployerOptions['parked']> {
+  const supportedBy = async (name: string) =>
+    await readSupportedEras(disk, join(home, 'versions', name))
+  return async (notes, releases) => {
+    const { trustState } = authority
+    return await parkedAtStart(notes, releases, { trustState, nowMs: clock.wallMs(), supportedBy })
+  }
+}
+
+/**
+ * Fetches a tree from the store, peers or mirrors, reusing every intact local chunk. The release is
+ * installed already, so no rollout condition applies.
+ */
+class RepairSource {
+  readonly fetch: TreeSource
+  /** Call it once the store, the network and the mirrors are open. */
+  open: () => void = noop
+
+  constructor(
+    { disk, home }: DaemonContext,
+    store: ReleaseStore,
+    artifactOf: (release: string) => Artifact | null
+  ) {
+    const opened = new Promise<void>((resolve) => {
+      this.open = resolve
+    })
+    this.fetch = async (release, into, signal) => {
+      await opened
+      const artifact = artifactOf(release)
+      if (artifact === null) throw new OtaError('INCOMPLETE', 'the release statement is missing')
+      const names = (await disk.list(`${home}/versions`)).filter(isReleaseName)
+      const reuse = names.map((name) => `${home}/versions/${name}`)
+      await disk.makeFolder(dirname(into))
+      await store.fetchTree(artifact, { into, reuse, signal })
+    }
+  }
 }

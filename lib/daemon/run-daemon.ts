@@ -1,16 +1,21 @@
+import { createSocket } from 'node:dgram'
+import { isIP } from 'node:net'
 import { backUpStatements } from '../core/authority/statement-backup.ts'
-import type { Log } from '../core/base/ports.ts'
-import { waitForAddress } from './late-address.ts'
-import { launchedUser } from './launched-user.ts'
+import type { Log, Clock } from '../core/base/ports.ts'
 import type { LoadedConfig } from '../host/config/read-config.ts'
 import type { NodeConfig } from '../host/config/schema.ts'
 import { localApp } from '../host/config/app-settings.ts'
+import { sleep } from '../core/base/sleep.ts'
+import { SECOND } from '../core/base/units.ts'
+import { errnoOf } from '../host/system/system-errors.ts'
+import { inBackground, type Closable } from '../core/base/resource.ts'
+import type { LocalApp } from '../host/deploy/spec/runspec.ts'
+import { launchedUser } from './launched-user.ts'
 import { ResourceGroup, openDaemonContext } from './context.ts'
 import { SelfUpdater } from './self-update/self-updater.ts'
 import { statementBackupPath } from './open-authority.ts'
 import { openNode } from './open-node.ts'
 import { monitorMembership } from './identity/membership-monitor.ts'
-import { monitorSettings } from './settings-monitor.ts'
 
 /**
  * Runs the daemon of one home. The app starts before the network is opened. Resolves when `signal`
@@ -89,4 +94,52 @@ export async function waitForAbort(signal: AbortSignal): Promise<void> {
   await new Promise<void>((resolve) => {
     signal.addEventListener('abort', () => resolve(), { once: true })
   })
+}
+
+/** Waits until the machine has the address `host`, which a VPN may assign long after the boot. */
+async function waitForAddress(
+  { clock, log }: { readonly clock: Clock; readonly log: Log },
+  host: string | null,
+  signal: AbortSignal
+): Promise<void> {
+  if (host === null || !(await isUnassigned(host))) return
+  log('address-not-found', { text: `waiting for this machine to get the address ${host}` })
+  while (!signal.aborted && (await isUnassigned(host))) await sleep(clock, SECOND, signal)
+}
+
+/** Any other error is left for the swarm to report. */
+async function isUnassigned(host: string): Promise<boolean> {
+  if (isIP(host) === 0) return false
+  const socket = createSocket(isIP(host) === 4 ? 'udp4' : 'udp6')
+  const error = await new Promise<unknown>((resolve) => {
+    socket.once('error', resolve).bind(0, host, () => resolve(null))
+  })
+  socket.close()
+  return errnoOf(error) === 'EADDRNOTAVAIL'
+}
+
+const intervalMs = 10 * SECOND
+
+interface SettingsMonitorDeps {
+  readonly clock: Clock
+  /** The settings that the daemon started with. */
+  readonly inForce: LocalApp
+  /** The settings as they are configured now; null while they are invalid. */
+  readonly read: () => Promise<LocalApp | null>
+  readonly isAppFailing: () => boolean
+  readonly onChange: () => void
+}
+
+/** Reports changed settings while the app cannot run. An app that works is never disturbed. */
+function monitorSettings(deps: SettingsMonitorDeps): Closable {
+  const { clock, inForce, read, isAppFailing, onChange } = deps
+  const check = async (): Promise<void> => {
+    cancel = schedule()
+    if (!isAppFailing()) return
+    const current = await read()
+    if (current !== null && JSON.stringify(current) !== JSON.stringify(inForce)) onChange()
+  }
+  const schedule = () => clock.after(intervalMs, () => void check().catch(inBackground))
+  let cancel = schedule()
+  return { close: () => cancel() }
 }

@@ -1,6 +1,6 @@
 /** Detects a moved or restored home, and records what it has yet to confirm with peers. */
 import { alloc } from '../core/base/bytes.ts'
-import { adoptCopiedStore, isCopiedStore } from './copied-store.ts'
+import type { Disk } from '../core/base/ports.ts'
 import type { PublisherContext } from './context.ts'
 
 /** Outdated statements would reuse a sequence number, and an outdated feed would fork. */
@@ -37,4 +37,20 @@ async function hasLostStore({ disk, paths }: PublisherContext): Promise<boolean>
   if ((await disk.stat(`${paths.store}/cores`)) !== null) return false
   const hasFeed = (await disk.list(paths.feeds)).length > 0
   return hasFeed && (await disk.list(`${paths.home}/trusted`)).length > 0
+}
+
+const deviceFile = (folder: string): string => `${folder}/cores/CORESTORE`
+
+/** Whether the store was copied or restored. Works while another process has it open. */
+async function isCopiedStore(disk: Disk, folder: string): Promise<boolean> {
+  // The file is empty while another process creates the store.
+  if (((await disk.stat(deviceFile(folder)))?.size ?? 0) === 0) return false
+  const { default: DeviceFile } = await import('device-file')
+  // An unreadable file is reported when the store is opened.
+  return !(await DeviceFile.validate(deviceFile(folder)).catch(() => true))
+}
+
+/** Lets a copy open in its new location. The caller must prevent appends to outdated feeds. */
+async function adoptCopiedStore(disk: Disk, folder: string): Promise<void> {
+  await disk.remove(deviceFile(folder))
 }

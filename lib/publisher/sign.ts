@@ -55,7 +55,7 @@ export function isNamedDrawer({ body }: Draft, key: Bytes): boolean {
 
 /**
  * Signs the draft, adding a draw value if required. The journal is written first, also for external
- * keys, so a crash cannot cause double signing (`EQUIVOCATION`, S98). `trust` is the one the draft
+ * keys, so a crash cannot cause double signing (`EQUIVOCATION`). `trust` is the one the draft
  * references, if known.
  */
 export async function signDraft(

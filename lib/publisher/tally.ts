@@ -38,7 +38,7 @@ export interface Tally {
   readonly drawers: readonly Member[]
 }
 
-/** Counts distinct eligible keys whose signature verifies over the draft (S2, S7). */
+/** Counts distinct eligible keys whose signature verifies over the draft. */
 export function tally(draft: Draft, entries: readonly Entry[], options: TallyOptions): Tally {
   const { trust } = options
   const valid = entries.filter((entry) => isValid(draft, entry))
@@ -131,7 +131,7 @@ function requiredQuorums(draft: Draft, trust: Trust | null): readonly Group[] {
 }
 
 /**
- * The first trust needs every listed key (S94). Later ones need the old and new root quorums (S14).
+ * The first trust needs every listed key. Later ones need the old and new root quorums.
  */
 function trustQuorums(next: Trust, before: Trust | null): readonly Group[] {
   if (next.version === 1) {
@@ -161,7 +161,7 @@ function namedDrawers(draft: Draft, trust: Trust | null): readonly Member[] {
   return listed.filter(({ key }) => drawers.some((named) => equal(named, key)))
 }
 
-/** A draw value counts only with the same key's valid signature on the release (S100). */
+/** A draw value counts only with the same key's valid signature on the release. */
 function hasValue(draft: Draft, drawer: Member, signatures: readonly Signature[]): boolean {
   if (draft.body.tag !== 'release' || drawer.draw === null) return false
   const { drawNumber } = draft.body.release

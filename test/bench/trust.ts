@@ -1,7 +1,7 @@
 import sodium from 'sodium-native'
 import { assert } from '../../lib/core/base/assert.ts'
 import { DeferredStatements } from '../../lib/core/authority/deferred-statements.ts'
-import { IntakeBatch } from '../../lib/core/authority/intake-batch.ts'
+import { IntakeBatch } from '../../lib/core/authority/authority.ts'
 import { StatementRequests } from '../../lib/core/authority/statement-exchange.ts'
 import { decodeStatement, type Statement } from '../../lib/core/records/authority/statement.ts'
 import type { TrustState } from '../../lib/core/trust/state/trust-state.ts'

@@ -23,28 +23,15 @@ test('the attack table lists exactly the test files that cover each scenario', (
 })
 
 /** Whether the cited scenario, page or numbered section exists. */
-function citationExists(
-  match: RegExpMatchArray,
-  page: ReadonlyMap<number, readonly string[]>
-): boolean {
-  const [, scenario, path = '', section] = match
-  if (scenario !== undefined) return page.has(Number(scenario))
-  if (!existsSync(path)) return false
-  return section === undefined || readFileSync(path, 'utf8').includes(`\n## ${section}. `)
-}
-
-test('scenarios and pages cited in the source exist', (t) => {
-  const page = rowsOf(readFileSync(attacksPage, 'utf8'))
-  const citation = /\bS(\d+)\b|\b(docs\/[\w./-]+\.md)\b(?:,? (?:§ ?)?(\d+))?/g
-  let cited = 0
-  for (const path of sourceFiles('lib')) {
-    for (const match of readFileSync(path, 'utf8').matchAll(citation)) {
-      cited += 1
-      if (!citationExists(match, page)) t.fail(`${path} cites ${match[0]}`)
-    }
-  }
-  t.comment(`checked ${cited} citations`)
-  t.ok(cited >= 20, `${cited} citations, at least 20`)
+test('the source cites only pages that exist, and no scenario by number', (t) => {
+  const citations = sourceFiles('lib').flatMap(
+    (path) => readFileSync(path, 'utf8').match(/\bS\d+\b|\b(?:docs|spec)\/[\w./-]+\.md\b/g) ?? []
+  )
+  t.ok(citations.length > 0)
+  t.alike(
+    citations.filter((cited) => !existsSync(cited)),
+    []
+  )
 })
 
 function subfolders(parent: string): readonly string[] {

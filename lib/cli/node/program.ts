@@ -1,18 +1,19 @@
-import { versionCommand, type Command, type Program } from '../shared/program.ts'
 import { VERSION } from '../../core/base/package-version.ts'
 import { requireLinux } from '../../host/system/linux-only.ts'
-import { bundleCommands } from './definitions/import-export.ts'
-import { configCommands } from './definitions/config.ts'
-import { doctorCommand } from './definitions/doctor.ts'
-import { serviceCommands } from './commands/install.ts'
-import { joinCommand } from './definitions/join.ts'
-import { offlineCommands } from './definitions/verify-trust.ts'
-import { longRunningCommands, setupCommand } from './definitions/run.ts'
+import { versionCommand, type Command, type Program } from '../shared/program.ts'
 import { option } from '../shared/flag-spec.ts'
+import { bundleCommands, offlineCommands } from './definitions/offline.ts'
+import {
+  configCommands,
+  longRunningCommands,
+  setupCommand,
+  joinCommand,
+  resetIdentityCommand,
+  doctorCommand
+} from './definitions/local.ts'
+import { serviceCommands } from './commands/install.ts'
 import { withService, type ServiceSource } from './select-service.ts'
-import { overview, summary } from './overview.ts'
 import { controlCommands } from './definitions/control.ts'
-import { resetIdentityCommand } from './definitions/reset-identity.ts'
 
 function linuxOnly(command: Command, platform: NodeJS.Platform): Command {
   const hint = 'use ota-publish to sign, or upswell/updater to let an app update itself'
@@ -55,3 +56,76 @@ export function nodeProgram(
     ]
   }
 }
+
+/** Printed by `ota-node help`. It must fit on one screen. */
+const summary = `Usage: ota-node COMMAND [FLAG]...
+
+Runs an app, keeps it up to date, and rolls back failed upgrades.
+
+Daily commands
+  setup INVITE             make this machine a node, or change its settings
+  status                   show what runs here, and any problem
+  logs [-f]                show the app's output
+  exec COMMAND             run a console or a script as the app runs
+  why                      explain why a release is not installed
+  rollback                 roll this node back to the previous version
+  doctor                   check this machine for problems
+
+More help
+  ota-node help COMMAND    a command's flags and examples
+  ota-node help --all      every command, and the flags that all of them take
+
+Example:
+  $ ota-node setup demo.invite --env-file demo.env
+`
+
+/** The list of commands printed by `ota-node help --all`. */
+const overview = `Usage: ota-node COMMAND [FLAG]...
+
+Runs an app, keeps it up to date, and rolls back failed upgrades.
+
+Set up
+  setup INVITE             make this machine a node, as a systemd service
+  run                      run a node in the foreground
+  join JOIN|INVITE         only configure a home
+  seed                     serve releases to peers without the app
+  install, uninstall       manage this home's systemd unit
+  reset-identity           give a copied home its own key and slot
+  doctor                   check this machine for problems
+
+Inspect
+  status                   show the running and the next release
+  why [RELEASE]            explain why a release is or is not installed
+  check                    ask peers for updates now
+  history                  show the upgrade history
+  logs [-f]                show the app's output
+  exec COMMAND             run a console or a script as the app runs
+  versions                 show the versions across the fleet
+  metrics                  print Prometheus metrics
+
+Control upgrades
+  hold, unhold             suspend or resume upgrades
+  pin, unpin RELEASE       accept only this release
+  skip, unskip RELEASE     skip one release
+  apply [RELEASE]          approve a release; --now: install immediately
+  vote RELEASE yes|no      vote on a release
+  rollback                 roll back to the previous version
+  keep                     keep the running release after a stuck upgrade
+  quarantine ls | clear    list or clear quarantined releases
+  gc                       remove the previous version
+  quit                     stop app and node; --keep-app: only the node
+
+Other
+  config show | check      print or validate the configuration
+  label NAME=VALUE         set this node's labels
+  verify FILE|DIR          verify statements, invites or installed files
+  trust                    print the trust state as JSON
+  import, export           transfer releases to offline nodes as files
+  version
+
+Each app has its own home. Commands use that of the installed service, unless you pass --home DIR
+or $XDG_STATE_HOME/upswell/node exists. For a command's flags and examples, run: ota-node help COMMAND
+
+Example:
+  $ ota-node setup demo.invite --env-file demo.env
+`

@@ -9,7 +9,7 @@ import { readConfig } from '../../host/config/read-config.ts'
 import { readMembership } from '../../daemon/identity/key-backup.ts'
 import { realDisk } from '../../host/system/disk.ts'
 import { readHomeNetwork } from '../../net/offline/read-trust-state.ts'
-import { joinOfInvite, readInvite } from '../../core/trust/read-invite.ts'
+import { joinOfInvite, readInvite } from '../../core/trust/z32-file.ts'
 import { crc32 } from '../../core/records/crc.ts'
 import { formatJoin } from '../../core/trust/join-string.ts'
 

@@ -5,7 +5,6 @@ import { releaseCommands } from './definitions/release.ts'
 import { rolloutCommands } from './definitions/rollout.ts'
 import { setupCommands } from './definitions/setup.ts'
 import { signingCommands } from './definitions/signing.ts'
-import { overview, summary } from './overview.ts'
 
 /** Defines `ota-publish`. Commands import their handlers when they run, to keep startup fast. */
 export function publishProgram(): Program {
@@ -31,3 +30,79 @@ export function publishProgram(): Program {
     }
   }
 }
+
+/** Printed by `ota-publish help`. It must fit on one screen. */
+const summary = `Usage: ota-publish COMMAND [FLAG]...
+
+Ships signed releases of a program to every machine that runs it.
+
+Daily commands
+  init                        once: create a network, with a key and an invite
+  release DIR                 pack, sign and publish a new version
+  status                      show what is in service and what is rolling out
+  nodes                       list the servers; dashboard: as a live web page
+  rollback                    publish the previous version again
+  abort RELEASE               end a rollout and roll its nodes back
+  revoke NODE                 remove a server
+
+More help
+  ota-publish help COMMAND    a command's flags and examples
+  ota-publish help --all      every command, and the flags that all of them take
+
+Example:
+  $ ota-publish init --name demo --solo --private --slots 65535
+  $ ota-publish release app
+`
+
+/** The list of commands printed by `ota-publish help --all`. */
+const overview = `Usage: ota-publish COMMAND [FLAG]...
+
+Ships new versions of a program, signed by k of n people, to every machine that runs it.
+
+Setup
+  keys new                 create a signing key; also keys list, card, export, import
+  init                     create a network; --solo for a single signer
+  join                     join a network, or print its join string
+  invite, revoke           grant or revoke node membership
+  rekey                    update who can read private releases
+  trust show               show roles and signers; also trust propose, rotate, revoke
+
+Release
+  release DIR              pack, sign, publish and seed in one step
+  promote RELEASE          publish the same files on another channel
+  rollback                 publish the files of the previous release again
+
+Single steps and progress
+  pack TREE                prepare a folder for release
+  propose PACK             draft a release and write its signing request
+  review REQ               show the contents of a request
+  sign REQ                 sign a request
+  verify REQ SIG...        list present and missing signatures
+  commit REQ SIG...        publish a request that has its quorum
+  seed                     serve releases until nodes have them
+  status                   show what is in service and what is rolling out
+  watch                    follow a rollout, with its evidence
+  nodes, dashboard         show every node, as a table or a live web page
+  why NODE                 show a node's last failures with their output
+
+Rollout control
+  brake RELEASE            hold a rollout for up to a day, with one key
+  pause, resume RELEASE    pause or resume a rollout
+  abort RELEASE            end a rollout permanently and roll nodes back
+  widen RELEASE            advance a rollout to a later stage
+
+Other
+  rehearse                 run a rollout on a simulated fleet
+  attest, endorse RELEASE  approve a release as a builder or auditor
+  era show                 list fleet-wide switchovers; also era announce,
+                           date, cancel
+  beacon run               let nodes detect withheld updates
+  export                   write releases to a bundle file or mirror folder
+  log, show ID, version    list statements, show one, or print the version
+
+REQ is a signing request and SIG a signature file; neither contains secrets. For a command's flags
+and examples, run: ota-publish help COMMAND
+
+Example:
+  $ ota-publish rehearse --nodes 5000 --effect crash=5x
+`

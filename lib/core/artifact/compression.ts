@@ -68,7 +68,7 @@ function chooseCodec(raw: Bytes, out: Bytes): Compressed {
 
 /**
  * Decompresses to exactly `rawSize` bytes or throws `LENGTH_EXCEEDED`. The output is capped in
- * advance, because 421 bytes can expand to 256 MiB (S32). `label` names the data in errors.
+ * advance, because 421 bytes can expand to 256 MiB. `label` names the data in errors.
  */
 export async function decompress(
   packed: Bytes,

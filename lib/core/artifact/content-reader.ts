@@ -31,7 +31,7 @@ export class ContentReader {
   readonly #spans: readonly ChunkSpan[]
   #lastChunk: { readonly index: number; readonly fromCore: boolean; readonly raw: Bytes } | null =
     null
-  /** Stored size of each block read. The sum must not exceed the signed total (S32). */
+  /** Stored size of each block read. The sum must not exceed the signed total. */
   readonly #sizes = new Map<number, number>()
   #storedBytes: number
 
@@ -125,7 +125,7 @@ function computeSpans(head: TreeHead): ChunkSpan[] {
   })
 }
 
-/** Throws `HASH_MISMATCH` unless `actual` is the hash in the signed manifest (S31, S43). */
+/** Throws `HASH_MISMATCH` unless `actual` is the hash in the signed manifest. */
 export function checkContentHash(content: FileContent, actual: Bytes): void {
   if (equal(content.hash, actual)) return
   const facts = { path: content.path, have: toHex(actual), need: toHex(content.hash) }

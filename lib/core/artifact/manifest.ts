@@ -115,7 +115,7 @@ export function typeCode(entry: TreeEntry): number {
 
 /**
  * Decodes a manifest, accepting only the canonical encoding. Throws `UNSUPPORTED` for an unknown
- * version or hash algorithm and `BAD_TREE` for any other problem (S33).
+ * version or hash algorithm and `BAD_TREE` for any other problem.
  */
 export function decodeManifest(bytes: Bytes, platform = ''): Manifest {
   for (const kept of platform.startsWith('win32') ? [] : lastDecoded) {

@@ -1,5 +1,5 @@
 /** Packs a folder into the blocks of a tree core. */
-import { concat, copy, equal, toHex, type Bytes } from '../base/bytes.ts'
+import { concat, copy, equal, toHex, fromText, toText, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import type { Disk } from '../base/ports.ts'
 import type { CoreRef } from '../records/authority/release.ts'
@@ -8,7 +8,6 @@ import { compress, type Compressed, type Compressor } from './compression.ts'
 import { encodeHead, headBlocks } from './tree-head.ts'
 import { totalFileBytes, encodeManifest, treeDigest, type Manifest } from './manifest.ts'
 import { scanTree, type KnownHashes } from './scan.ts'
-import { scanWithCache } from './stamp-index.ts'
 import {
   buildContentSequence,
   readSequence,
@@ -20,7 +19,9 @@ import {
 import type { Chunk } from './chunk-table.ts'
 import { PackCache, type ChunkId, type EncodedChunk } from './pack-cache.ts'
 import { TaskPool } from './task-pool.ts'
-import { noCache, type WorkCache } from './work-cache.ts'
+import { noCache, cacheKey, type WorkCache } from './work-cache.ts'
+import { ByteReader } from './byte-codec.ts'
+import { ByteSink } from './patch/byte-sink.ts'
 
 /** A packed folder: its digest, its core key and lazy access to its blocks. */
 export interface Pack {
@@ -215,4 +216,43 @@ async function* generateBlocks(
 ): AsyncGenerator<Bytes> {
   yield* headBlocks(head)
   for (const leaf of leaves) yield (await blockOf(source, leaf, null)).bytes
+}
+
+/** Like `scanTree`, but reads only the files whose stamp the last scan of the folder did not see. */
+export async function scanWithCache(
+  disk: Disk,
+  folder: string,
+  cache: WorkCache
+): Promise<Manifest> {
+  const key = cacheKey('stamps', [fromText(folder)])
+  const before = decode(await cache.get(key))
+  const now = new Map<string, Bytes>()
+  let hasNew = false
+  const manifest = await scanTree(disk, folder, {
+    get(_, { stamp }) {
+      const known = stamp === undefined ? undefined : before.get(stamp)
+      if (stamp !== undefined && known !== undefined) now.set(stamp, known)
+      return known ?? null
+    },
+    add(stamp, hash) {
+      now.set(stamp, hash)
+      hasNew = true
+    }
+  })
+  if (hasNew) await cache.put(key, encodeStampIndex(now))
+  return manifest
+}
+
+function encodeStampIndex(hashes: ReadonlyMap<string, Bytes>): Bytes {
+  const out = new ByteSink()
+  out.text([...hashes.keys()].join('\n'))
+  for (const hash of hashes.values()) out.bytes(hash)
+  return out.toBytes()
+}
+
+function decode(value: Bytes | null): ReadonlyMap<string, Bytes> {
+  if (value === null) return new Map()
+  const reader = new ByteReader(value, 'a cache entry')
+  const stamps = toText(reader.bytes(reader.varint())).split('\n')
+  return new Map(stamps.map((stamp) => [stamp, reader.bytes(32)]))
 }

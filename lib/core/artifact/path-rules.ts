@@ -51,7 +51,7 @@ export function pathFromBytes(bytes: Bytes): string {
 
 /**
  * Throws `BAD_TREE` unless the path is relative, in NFC, free of control characters and device
- * names, and within the length and depth limits (S33). `platform` is Node's `platform-arch`;
+ * names, and within the length and depth limits. `platform` is Node's `platform-arch`;
  * `win32-*` is stricter.
  */
 export function checkPath(path: string, platform: string): void {

@@ -39,7 +39,7 @@ export function hashesOfManifest({ entries }: Manifest): KnownHashes {
 
 /**
  * Returns the manifest of a folder. Throws `BAD_TREE` for a device, FIFO, socket, set-id file or
- * non-UTF-8 name, or if a tree limit is exceeded (S33). The error then also covers the path and
+ * non-UTF-8 name, or if a tree limit is exceeded. The error then also covers the path and
  * link rules, which are otherwise left to `encodeManifest`. Links to persistent paths are left out.
  */
 export async function scanTree(

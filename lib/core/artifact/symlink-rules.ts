@@ -47,7 +47,7 @@ export function linkTarget({ path, target }: Link): string {
 
 /**
  * Resolves a link to a path relative to the tree root. Throws `BAD_TREE` unless the target is the
- * root, or is plain and refers to an existing path below the root (S33; see tar-fs CVE-2024-12905
+ * root, or is plain and refers to an existing path below the root (see tar-fs CVE-2024-12905
  * and node-tar CVE-2026-24842).
  */
 function resolveLink({ path, target }: Link, pathTypes: PathTypes): string {

@@ -80,9 +80,9 @@ export function headBlocks(head: Bytes): Bytes[] {
 /**
  * Reads the head of a tree core and validates it against the signed artifact. Never requests a
  * block beyond the signed length. Throws:
- * - `LENGTH_EXCEEDED` if sizes differ from the signed ones (S32)
- * - `HASH_MISMATCH` if the tree digest differs (S31, S43)
- * - `BAD_TREE` if the head is malformed or breaks the tree rules (S33)
+ * - `LENGTH_EXCEEDED` if sizes differ from the signed ones
+ * - `HASH_MISMATCH` if the tree digest differs
+ * - `BAD_TREE` if the head is malformed or breaks the tree rules
  * - `UNSUPPORTED` for an unknown encoder
  */
 export async function readHead(
@@ -153,7 +153,7 @@ export async function decodeHead(bytes: Bytes, artifact: Artifact): Promise<Tree
   }
   const packed = bytes.subarray(prefix.size, prefix.size + prefix.manifestPacked)
   const manifestBytes = await unpackManifest(packed, prefix, artifact)
-  // The manifest matches the signed digest (S43). Now check the tree rules (S33).
+  // The manifest matches the signed digest. Now check the tree rules.
   const manifest = decodeManifest(manifestBytes, artifact.platform)
   checkTotals(manifest, artifact)
   const sequence = buildContentSequence(manifest)

@@ -56,7 +56,7 @@ export interface UnpackPatchOptions {
  * the signed digest. Memory is bounded by two windows. Removes `into` on error.
  *
  * Throws `PATCH_FAILED`, `BAD_TREE` or `HASH_MISMATCH` if the patch or base is invalid; the caller
- * should then try another route (S34). Throws `NO_SPACE` and `USAGE` like `unpackTree`.
+ * should then try another route. Throws `NO_SPACE` and `USAGE` like `unpackTree`.
  */
 export async function unpackPatch(disk: Disk, options: UnpackPatchOptions): Promise<Manifest> {
   const { artifact, into, from } = options
@@ -97,7 +97,7 @@ async function verifyBase(disk: Disk, from: UnpackPatchOptions['from']): Promise
   throw new OtaError('HASH_MISMATCH', `"${from.folder}" is not the base tree of the patch`)
 }
 
-/** Checks the signed sizes and counts before anything is written (S33). */
+/** Checks the signed sizes and counts before anything is written. */
 function checkTotals(
   { entries, sizes, sources }: NewTree,
   header: PatchHeader,

@@ -5,7 +5,7 @@ import type { AuthId } from '../records/frames/authority.ts'
 import type { TrustState, HeldStatement } from '../trust/state/trust-state.ts'
 import { advanceChain } from '../trust/state/derive-state.ts'
 import { statementId } from '../trust/ids.ts'
-import type { AdmissionResult } from '../trust/intake/admission.ts'
+import { Admission, type AdmissionResult } from '../trust/intake/admission.ts'
 import { toAdmissionVerdict, type AdmissionVerdict } from '../trust/intake/admit.ts'
 import {
   restoreTrustState,
@@ -14,6 +14,10 @@ import {
 } from '../trust/intake/restore.ts'
 import { parseJoin, type Join } from '../trust/join-string.ts'
 import { toZ32 } from '../trust/z32.ts'
+import { decodeStatement, type Statement } from '../records/authority/statement.ts'
+import { unlinkedAncestors } from '../trust/state/unlinked-ancestors.ts'
+import { compareOrder } from '../trust/state/release-order.ts'
+import { authorityDigest } from '../trust/queries/state-digest.ts'
 import {
   StatementStore,
   folderFor,
@@ -21,9 +25,7 @@ import {
   type StatementFile,
   type ChannelHeight
 } from './statement-store.ts'
-import { DeferredStatements } from './deferred-statements.ts'
-import { TrustStateHistory } from './state-history.ts'
-import { IntakeBatch, type IncomingStatement } from './intake-batch.ts'
+import { DeferredStatements, shouldDefer } from './deferred-statements.ts'
 import { offeredBytes, offeredIds, StatementRequests } from './statement-exchange.ts'
 
 export interface AuthorityOptions {
@@ -64,8 +66,8 @@ export class Authority {
 
   /**
    * Loads the trust state from disk. Throws `USAGE` for a bad join string, `BOOTSTRAP_MISMATCH` for
-   * another network's folder or a damaged first trust (S25), and `BELOW_CHECKPOINT` if the stored
-   * chain conflicts with the join string's checkpoint (S93). Disk errors propagate.
+   * another network's folder or a damaged first trust, and `BELOW_CHECKPOINT` if the stored
+   * chain conflicts with the join string's checkpoint. Disk errors propagate.
    */
   static async open(disk: Disk, log: Log, options: AuthorityOptions): Promise<Authority> {
     const { join: joinOption } = options
@@ -96,7 +98,7 @@ export class Authority {
 
   /**
    * Whether `digest` matches one of this node's last 64 trust states, across restarts. A beacon
-   * that reports such a digest is not ahead of this node (S40).
+   * that reports such a digest is not ahead of this node.
    */
   hadDigest(digest: Bytes): boolean {
     return this.#history.hadDigest(digest)
@@ -201,7 +203,7 @@ export class Authority {
     this.#trustState = after
     this.#logChanges(before, batch)
     for (const listener of this.#listeners) listener(after)
-    // A long chain advances 256 steps per cycle, each durable before the next (S20).
+    // A long chain advances 256 steps per cycle, each durable before the next.
     const next = after.trust === before.trust ? null : advanceChain(after)
     if (next !== null) await this.#commit(next, batch)
   }
@@ -245,7 +247,7 @@ export class Authority {
     await this.#history.recordDigest(this.#trustState)
   }
 
-  /** Logs one event for each statement that was admitted or lapsed, whatever caused it (S36). */
+  /** Logs one event for each statement that was admitted or lapsed, whatever caused it. */
   #logChanges(before: TrustState, batch: IntakeBatch): void {
     for (const [hex, { parsed, status }] of this.#trustState.held) {
       const previous = before.held.get(hex)?.status.tag
@@ -275,7 +277,7 @@ export class Authority {
     this.#log(`authority.${result.tag}`, { id, code: result.code, why: result.message, from })
   }
 
-  /** Records `key` and reports whether it is a repeat, so a refusal is logged once (S99). */
+  /** Records `key` and reports whether it is a repeat, so a refusal is logged once. */
   #wasLogged(key: string): boolean {
     if (this.#logged.has(key)) return true
     if (this.#logged.size >= maxLoggedRefusals) this.#logged.clear()
@@ -340,7 +342,7 @@ function sameAdopted({ adopted: a }: TrustState, { adopted: b }: TrustState): bo
   return a === b || (a !== null && b !== null && equal(a.id, b.id))
 }
 
-/** Throws if the stored chain is on a different branch than the join string's checkpoint (S93). */
+/** Throws if the stored chain is on a different branch than the join string's checkpoint. */
 function assertSameBranch({ trusts, adopted }: TrustState, { checkpoint }: Join): void {
   if (checkpoint === null || adopted === null || adopted.version < checkpoint.version) return
   const atVersion = trusts.filter(({ body }) => body.version === checkpoint.version)
@@ -352,4 +354,174 @@ function assertSameBranch({ trusts, adopted }: TrustState, { checkpoint }: Join)
   throw new OtaError('BELOW_CHECKPOINT', `stored trust ${checkpoint.version} has a different id`, {
     hint: 'the join string names another branch of this network; start with an empty home'
   })
+}
+
+/** An encoded statement, and its sender's name for the log. */
+interface IncomingStatement {
+  readonly bytes: Bytes
+  readonly from: string
+}
+
+interface BatchResult {
+  readonly result: AdmissionResult
+  readonly from: string
+}
+
+interface IntakeBatchOptions {
+  readonly start: TrustState
+  /** Releases exempt from eviction. */
+  readonly inUse: readonly Bytes[]
+  readonly deferred: DeferredStatements
+  readonly wants: StatementRequests
+  readonly nowMs: number
+}
+
+/**
+ * Validates a batch of statements in memory; the caller must persist the result before using it.
+ * Whenever the trust chain changes, deferred statements are retried, which may change it again.
+ */
+export class IntakeBatch {
+  readonly #admission: Admission
+  readonly #deferred: DeferredStatements
+  readonly #wants: StatementRequests
+  readonly #nowMs: number
+  readonly #results: BatchResult[] = []
+  /** The last sender of each statement, by hex id. */
+  readonly #senders = new Map<string, string>()
+
+  constructor({ start, inUse, deferred, wants, nowMs }: IntakeBatchOptions) {
+    this.#admission = new Admission(start, { inUse })
+    this.#deferred = deferred
+    this.#wants = wants
+    this.#nowMs = nowMs
+  }
+
+  /** All results in order, including those of retried statements. */
+  get results(): readonly BatchResult[] {
+    return this.#results
+  }
+
+  senderOf(hex: string): string | null {
+    return this.#senders.get(hex) ?? null
+  }
+
+  finish(): TrustState {
+    return this.#admission.finish()
+  }
+
+  take(arrival: IncomingStatement): AdmissionResult {
+    let { trusts } = this.#admission.view
+    let ancestors = this.#countAncestors()
+    const result = this.#takeOne(arrival)
+    // The list is immutable, so a new identity means that the chain changed.
+    while (trusts !== this.#admission.view.trusts || ancestors < this.#countAncestors()) {
+      trusts = this.#admission.view.trusts
+      ancestors = this.#countAncestors()
+      // More keys are eligible now, so a copy that was tried before may count.
+      if (ancestors > 0) this.#wants.clear()
+      for (const deferred of this.#deferred.takeAll()) this.#takeOne(deferred)
+    }
+    return result
+  }
+
+  #countAncestors(): number {
+    const { network, trusts, held } = this.#admission.view
+    return unlinkedAncestors(network, trusts, held).length
+  }
+
+  #takeOne({ bytes, from }: IncomingStatement): AdmissionResult {
+    let statement: Statement
+    try {
+      statement = decodeStatement(bytes)
+    } catch (error) {
+      if (!isOtaError(error)) throw error
+      const { code, message } = error
+      return this.#record({ tag: 'refused', code, message, id: null }, from)
+    }
+    const result = this.#admission.take(statement, this.#nowMs)
+    this.#record(result, from)
+    const { id } = result
+    if (id === null) return result
+    const hex = toHex(id)
+    const { view } = this.#admission
+    this.#wants.recordAttempt(view, hex, statement.entries.length)
+    this.#senders.set(hex, from)
+    const isNewlyPending = result.tag === 'pending' && result.isNew
+    const earlier = isNewlyPending ? this.#deferred.takeById(id) : []
+    if (shouldDefer({ hex, result }, statement, view)) this.#deferred.add({ id, bytes, from })
+    return this.#mergeDeferred(result, earlier)
+  }
+
+  /** Merges deferred copies into a newly pending statement and returns the best result. */
+  #mergeDeferred(
+    result: AdmissionResult,
+    earlier: ReturnType<DeferredStatements['takeById']>
+  ): AdmissionResult {
+    let best = result
+    for (const arrival of earlier) {
+      const next = this.#takeOne(arrival)
+      if (next.tag === 'admitted' || next.tag === 'kept') best = next
+    }
+    return best
+  }
+
+  #record(result: AdmissionResult, from: string): AdmissionResult {
+    this.#results.push({ result, from })
+    return result
+  }
+}
+
+/** Enough for a day of changes, which is the maximum age of a beacon. */
+const maxDigests = 64
+
+/** Durable history of the trust state: recent digests and the height of each channel. */
+class TrustStateHistory {
+  readonly #files: Pick<StatementStore, 'writeSeen' | 'writeDigests'>
+  #heights: ReadonlyMap<string, ChannelHeight>
+  /** Oldest first. */
+  #digests: readonly string[]
+
+  constructor(
+    files: Pick<StatementStore, 'writeSeen' | 'writeDigests'>,
+    heights: ReadonlyMap<string, ChannelHeight>,
+    digests: readonly string[]
+  ) {
+    this.#files = files
+    this.#heights = heights
+    this.#digests = digests
+  }
+
+  /** Whether `digest` matches one of the last 64 trust states. */
+  hadDigest(digest: Bytes): boolean {
+    return this.#digests.includes(toHex(digest))
+  }
+
+  /** The highest (epoch, seq) that was ever admitted in a channel. */
+  height(channel: string): ChannelHeight | null {
+    return this.#heights.get(channel) ?? null
+  }
+
+  /** Records the state's digest. A repeated digest moves to the end. */
+  async recordDigest(trustState: TrustState): Promise<void> {
+    const digest = toHex(authorityDigest(trustState))
+    if (this.#digests.at(-1) === digest) return
+    const others = this.#digests.filter((other) => other !== digest)
+    const digests = [...others, digest].slice(-maxDigests)
+    await this.#files.writeDigests(digests)
+    this.#digests = digests
+  }
+
+  /** Raises the heights. `adoptedChanged` forces a write, as the file also holds that trust. */
+  async recordHeights(trustState: TrustState, adoptedChanged: boolean): Promise<void> {
+    const heights = new Map(this.#heights)
+    for (const { body } of trustState.releases) {
+      const current = heights.get(body.channel)
+      if (current !== undefined && compareOrder(body, current) <= 0) continue
+      heights.set(body.channel, { epoch: body.epoch, seq: body.seq })
+    }
+    const hasRisen = [...heights].some(([channel, height]) => this.#heights.get(channel) !== height)
+    if (!hasRisen && !adoptedChanged) return
+    await this.#files.writeSeen(trustState, heights)
+    this.#heights = heights
+  }
 }

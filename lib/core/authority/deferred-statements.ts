@@ -41,7 +41,7 @@ export class DeferredStatements {
     return new DeferredStatements(this.#arrivals)
   }
 
-  /** When full, drops the busiest sender's oldest entry, so a flood evicts only itself (S99). */
+  /** When full, drops the busiest sender's oldest entry, so a flood evicts only itself. */
   add(arrival: Arrival): void {
     if (this.#arrivals.some((entry) => equal(entry.bytes, arrival.bytes))) return
     const all = [...this.#arrivals, arrival]

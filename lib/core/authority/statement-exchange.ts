@@ -14,7 +14,7 @@ const maxTried = 4_096
 /** Trust versions listed first for a lagging peer, leaving room in the frame for the rest. */
 const maxCatchUpTrusts = 128
 
-/** Only admitted and kept statements are offered, never pending ones (S99). */
+/** Only admitted and kept statements are offered, never pending ones. */
 function isOffered({ status }: HeldStatement): boolean {
   return status.tag === 'admitted' || status.tag === 'kept'
 }
@@ -22,7 +22,7 @@ function isOffered({ status }: HeldStatement): boolean {
 /**
  * The AUTH_IDS list, ordered so that truncation loses the least important entries:
  * 1. The current trust and trust 1.
- * 2. Trusts above the peer's version `peerTrust`, ascending, so that it can catch up (S20).
+ * 2. Trusts above the peer's version `peerTrust`, ascending, so that it can catch up.
  * 3. Other quorum statements, newest first.
  * 4. Revokes, of which one stolen enrol key could create a thousand.
  * 5. The remaining trusts.
@@ -49,8 +49,8 @@ export function offeredBytes({ held }: TrustState, id: Bytes): Bytes | null {
  * Selects the statements to request from a peer: unknown ones, and those for which it has more
  * signatures, as after a key rotation.
  *
- * The newest trust comes first, as it may follow directly (S16); then intermediate trusts in
- * ascending order, at most 256 (S20); then the rest, newest release first and old trusts last. A
+ * The newest trust comes first, as it may follow directly; then intermediate trusts in
+ * ascending order, at most 256; then the rest, newest release first and old trusts last. A
  * node with no trust requests only those it can verify by id: trust 1 and the checkpoint.
  */
 export class StatementRequests {

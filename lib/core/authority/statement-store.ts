@@ -48,7 +48,7 @@ export class StatementStore {
 
   /**
    * Reads all statements, keyed by hex id. Damaged files are moved aside, to be fetched from peers
-   * again. Throws `BOOTSTRAP_MISMATCH` if the first trust is damaged or another network's (S25).
+   * again. Throws `BOOTSTRAP_MISMATCH` if the first trust is damaged or another network's.
    */
   async read(): Promise<ReadonlyMap<string, StatementFile>> {
     const found = new Map<string, StatementFile>()
@@ -79,7 +79,7 @@ export class StatementStore {
     await this.#disk.remove(this.#path(place, id))
   }
 
-  /** Throws `BOOTSTRAP_MISMATCH` if the folder belongs to another network (S25). */
+  /** Throws `BOOTSTRAP_MISMATCH` if the folder belongs to another network. */
   async readSeen(): Promise<SeenFile> {
     const bytes = await this.#disk.read(`${this.#folder}/seen`)
     if (bytes === null) return { join: null, heights: new Map() }
@@ -150,7 +150,7 @@ export class StatementStore {
     this.#log('authority.damaged', { file: from, movedTo: to, code })
   }
 
-  /** Builds the startup error for an unusable file (S25). */
+  /** Builds the startup error for an unusable file. */
   mismatchError(file: string, reason: string, cause?: unknown): OtaError {
     return new OtaError('BOOTSTRAP_MISMATCH', `${this.#folder}/${file} ${reason}`, {
       hint: `move ${this.#folder} away and import a bundle, or correct the network id`,

@@ -12,9 +12,9 @@ export const authorityBytesMax = 12 * KIB
 export const statementBytesMax = 60 * KIB
 /** One signature entry: key, signature and draw proof are 512 bytes. */
 export const entryBytesMax = 600
-/** Signatures on a trust: two per member of 16 roles and of the previous root (S13). */
+/** Signatures on a trust: two per member of 16 roles and of the previous root. */
 export const trustEntriesMax = 2_176
-/** Signatures on other statements: two each for 64 role members and 16 drawers (S13). */
+/** Signatures on other statements: two each for 64 role members and 16 drawers. */
 export const statementEntriesMax = 160
 /** An evidence statement on the wire. */
 export const evidenceBytesMax = 1_024
@@ -24,7 +24,7 @@ export const evidenceBodyBytesMax = 256
 export const evidenceHeldBytesMax = 32 * MIB
 /** Invite and certificate together. */
 export const membershipBytesMax = 1_024
-/** Statements without a quorum, per signing key, so that drafts cannot fill disks (S99). */
+/** Statements without a quorum, per signing key, so that drafts cannot fill disks. */
 export const pendingPerKeyMax = 16
 /** Above this, obsolete statements are pruned. Refusals and trusts never are. */
 export const authoritySetMax = 256
@@ -38,15 +38,15 @@ export const channelsMax = 8
  * keys can exhaust only the quota of their own trust.
  */
 export const permanentStatementsMax = 1_024
-/** Conflicting documents stored per trust version. Two already prove a fork (S17). */
+/** Conflicting documents stored per trust version. Two already prove a fork. */
 export const trustForksMax = 16
-/** Steps along the trust chain in one cycle (S20). */
+/** Steps along the trust chain in one cycle. */
 export const trustStepsMax = 256
 /** Feeds of a network. */
 export const feedsMax = 4
 /** One block of a feed. */
 export const feedBlockBytesMax = 64 * KIB
-/** A feed is ignored after this many blocks without a useful statement (S27). */
+/** A feed is ignored after this many blocks without a useful statement. */
 export const feedJunkBlocksMax = 4_096
 /** A frame of the gossip channel. */
 export const frameBytesMax = 64 * KIB
@@ -59,7 +59,7 @@ export const pathBytesMax = 512
 export const pathPartBytesMax = 255
 export const pathDepthMax = 64
 export const fileBytesMax = GIB
-/** Head of a tree core, manifest and chunk table together (S32). */
+/** Head of a tree core, manifest and chunk table together. */
 export const headBytesMax = 64 * MIB
 export const chunkBytesMax = 256 * KIB
 /** A manifest before compression: 500,000 entries with paths of 230 bytes. */
@@ -74,7 +74,7 @@ export const dependenciesMax = 512
 export const openCoresMax = 3
 export const fetchPeersMax = 8
 
-/** Enforced by Upswell, because hyperswarm does not limit inbound connections (S86). */
+/** Enforced by Upswell, because hyperswarm does not limit inbound connections. */
 export const peersInMax = 32
 export const peersOutMax = 16
 /** Evidence signature checks per second, in total and per connection. */

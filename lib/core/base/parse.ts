@@ -12,7 +12,7 @@ export function durationMs(text: string): number | null {
 
 /**
  * Parses a percentage such as `5`, `"5"` or `"0.1%"` to parts per million. A value between 0 and 1
- * needs the percent sign, because 0.1 could also mean 10 % (S57).
+ * needs the percent sign, because 0.1 could also mean 10 %.
  */
 export function sharePpm(value: unknown): number | 'malformed' | 'ambiguous' | 'out-of-range' {
   const match = typeof value === 'string' ? /^(\d+(?:\.\d+)?)(%?)$/.exec(value) : null

@@ -121,7 +121,7 @@ export function isRepairable(reason: Reason | null): boolean {
   return reasons.includes(reason)
 }
 
-/** Whether the release cannot stay running, which permits a rollback even below a floor (S102). */
+/** Whether the release cannot stay running, which permits a rollback even below a floor. */
 export function isLivenessFailure(reason: Reason): boolean {
   const reasons: readonly Reason[] = ['start-timeout', 'exit', 'crash-loop', 'watchdog', 'activate']
   return reasons.includes(reason)

@@ -5,7 +5,7 @@ import type { ReleaseName } from '../records/current-pointer.ts'
 import type { Reason } from './failure-reasons.ts'
 import type { Quarantine, CutoverState } from './state.ts'
 
-/** Automatic retry delays for `host` failures. After the last, the operator must act (S78). */
+/** Automatic retry delays for `host` failures. After the last, the operator must act. */
 const hostRetriesMs = [30 * MINUTE, HOUR, 2 * HOUR]
 
 /** Attempts allowed for a release that fails by its own fault: the first and one retry. */
@@ -23,7 +23,7 @@ export function quarantineLine(
   nowMs: number
 ): QuarantineLine | null {
   const existing = find(state, release, cause.why)
-  // Repeated announcements must not grow the journal (S78).
+  // Repeated announcements must not grow the journal.
   if (existing?.active === true) return null
   const tries = (existing?.tries ?? 0) + 1
   // A completion that preceded the failure grants its one retry only after a delay.
@@ -45,7 +45,7 @@ export function retriesDue(state: CutoverState, nowMs: number): readonly Unquara
     .map(({ release, why }) => ({ tag: 'unquarantine', release, why, by: 'retry' }))
 }
 
-/** A resume lifts the `fleet` quarantine, never one from a local failure (S78). */
+/** A resume lifts the `fleet` quarantine, never one from a local failure. */
 export function liftedByResume(
   state: CutoverState,
   release: ReleaseName,

@@ -94,7 +94,7 @@ export interface Op extends Omit<HandoverPlan, 'gen' | 'handover'> {
   readonly deadline: number | null
   /**
    * The failure reason. Before a failure, `baseline-bad` means that the old version was already
-   * unhealthy, so the new one is not blamed (S76). While waiting, the op is blocked by
+   * unhealthy, so the new one is not blamed. While waiting, the op is blocked by
    * `unavailable` (a required check cannot run) or `pause` (too much downtime).
    */
   readonly reason: Reason | null

@@ -3,14 +3,14 @@ import { alloc, copy, equal, fromText, toBigInt, type Bytes } from '../base/byte
 import { PPM } from '../base/units.ts'
 import { draw64, batchDraw64 } from '../trust/draw.ts'
 import { hash, hash128 } from '../trust/hash.ts'
-import { BatchHasher } from '../trust/batch-hash/batch-hasher.ts'
+import { BatchHasher } from '../trust/batch-hasher.ts'
 
 /** A rank or position: the first eight bytes of a hash, big-endian. */
 export type U64 = bigint
 
 const rankSpace = 1n << 64n
 
-/** A node's position in the rollout order. No input can be varied freely to bias it (S59). */
+/** A node's position in the rollout order. No input can be varied freely to bias it. */
 export function drawPosition(seed: Bytes, nodeKey: Bytes): U64 {
   return draw64('cohort', [seed, nodeKey])
 }
@@ -61,7 +61,7 @@ export function jitterMs(input: JitterInput, windowMs: number): number {
   return scaleToWindow(jitterDraw(input), windowMs)
 }
 
-/** Delay in ms of a rollback ordered by the fleet or a quorum, within `spreadMs` (S106). */
+/** Delay in ms of a rollback ordered by the fleet or a quorum, within `spreadMs`. */
 export function rollbackDelayMs(release: Bytes, nodeKey: Bytes, spreadMs: number): number {
   return scaleToWindow(draw64('undo', [release, nodeKey]), spreadMs)
 }

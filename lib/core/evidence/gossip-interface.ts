@@ -28,7 +28,7 @@ export interface OfferResult {
   readonly ref: SetRef | null
   /** The record only repeats an earlier one in time, so no decision needs to be made again. */
   readonly isRoutine?: boolean
-  /** A condition to log: `CLOCK_SKEW` for a future-dated beacon (S48). */
+  /** A condition to log: `CLOCK_SKEW` for a future-dated beacon. */
   readonly code?: Code
 }
 

@@ -46,21 +46,21 @@ export interface PoolView {
   /** Whether a report of this rank would be among the k that count. */
   lacksReport(hex: string, position: ReportPosition): boolean
   lacksVerdict(hex: string, kind: VerdictKind, nodeKey: Bytes): boolean
-  /** Results of the shadow runs that precede the first cutover (S115). */
+  /** Results of the shadow runs that precede the first cutover. */
   shadows(hex: string): ShadowSummary
   /** Whether a shadow run by the node at this position is still needed. */
   lacksShadow(hex: string, position: U64): boolean
   /** The operators' votes, or null for an unknown release. */
   votes(hex: string): VoteTally | null
-  /** The effect of brakes on a release, timed from their receipt (S104). */
+  /** The effect of brakes on a release, timed from their receipt. */
   brakes(hex: string, nowMs: number): Brakes
-  /** The builders' results for one artifact (S54, S55, S56). */
+  /** The builders' results for one artifact. */
   attestations(hex: string, artifactIndex: number, nowMs: number): Attestations
   /** The decision of the endorser named in the release's policy. */
   endorsement(hex: string, nowMs: number): Endorsement
-  /** The age of the newest beacons (S37, S38). */
+  /** The age of the newest beacons. */
   freshness(nowMs: number): Freshness
-  /** A state that fresh beacons report and this node has never had (S39, S40). */
+  /** A state that fresh beacons report and this node has never had. */
   claim(nowMs: number): WithholdingClaim | null
 }
 

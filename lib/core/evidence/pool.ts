@@ -4,6 +4,7 @@ import { decodeEvidence } from '../records/evidence/envelope.ts'
 import type { Evidence } from '../records/evidence/types.ts'
 import type { TrustState } from '../trust/state/trust-state.ts'
 import { verifyEvidence } from '../trust/sign.ts'
+import { compareOrder } from '../trust/state/release-order.ts'
 import { RoleEvidence } from './roles/role-evidence.ts'
 import type { HadDigest } from './roles/withholding.ts'
 import type {
@@ -15,8 +16,12 @@ import type {
   PersistedRecord
 } from './roles/types.ts'
 import { ignored, rejected, maxClockSkewMs } from './offer-results.ts'
-import { measureEvidence } from './eviction-order.ts'
-import { EvidenceBudget, type EvidenceUsage } from './evidence-budget.ts'
+import {
+  EvidenceBudget,
+  OVERHEAD_BYTES,
+  type EvidenceUsage,
+  type Evictable
+} from './evidence-budget.ts'
 import {
   CensusStore,
   mergeEraCensus,
@@ -36,14 +41,14 @@ import type { ShadowSummary } from './preflight/shadow-results.ts'
 import type { VoteTally } from './preflight/votes.ts'
 import type { EvidencePool, OfferResult, SetView } from './gossip-interface.ts'
 import type { Reporter } from './reports/reporter.ts'
-import type { ReporterKey, ReportPosition } from './reports/rollout-evidence.ts'
+import type { ReporterKey, ReportPosition, RolloutEvidence } from './reports/rollout-evidence.ts'
 import { ReportStore } from './reports/report-store.ts'
 import type { Rollout } from './rollouts.ts'
 import { openSeat, type PoolSeat } from './membership/pool-seat.ts'
 import {
+  noFinalVerdicts,
   type MajorityVerdict,
   type VerdictKind,
-  noFinalVerdicts,
   type FinalVerdicts
 } from './reports/verdict-set.ts'
 import { heldByWeight, isHeavy, totalWeight, type SeatedNode } from './weight-delays.ts'
@@ -138,7 +143,7 @@ export class Pool implements EvidencePool, PoolView {
       return this.#rollouts.addReport(evidence, hex, seat, nowMs)
     }
     if (tag === 'census') return this.#addCensus(evidence, nowMs)
-    // Open membership has no slots to limit the number of voters, so ignore the rest (S60).
+    // Open membership has no slots to limit the number of voters, so ignore the rest.
     if (this.isOpen) return ignored
     if (tag === 'verdict') return this.#rollouts.addVerdict(evidence, hex)
     return this.#presence.offer(evidence, nowMs, (record) => this.#verify(record))
@@ -240,7 +245,7 @@ export class Pool implements EvidencePool, PoolView {
     return this.isOpen || seatOf !== undefined ? noMembers : this.#memberships.seated()
   }
 
-  /** Number of slots claimed by two keys. Neither key counts (S103). */
+  /** Number of slots claimed by two keys. Neither key counts. */
   doubledSlots(): number {
     return this.#memberships.contestedCount()
   }
@@ -379,4 +384,71 @@ export class Pool implements EvidencePool, PoolView {
     this.#preflight.dropUnseated()
     this.#presence.retain((node) => this.#isSeated(node))
   }
+}
+
+interface EvidenceStores {
+  readonly rollouts: readonly RolloutEvidence[]
+  readonly preflight: PreflightStore
+  readonly censuses: readonly CensusStore[]
+  /** Verdicts and role evidence. These are bounded by the number of keys and never evicted. */
+  readonly permanent: readonly SetView[]
+  /** The channel this node follows, or null to treat all channels alike. */
+  readonly channel: string | null
+}
+
+/**
+ * Measures the memory used by evidence and lists what may be evicted, in order: replaced records,
+ * evidence on releases whose successor has reports, finished censuses, and reports on other
+ * channels. Current evidence for this node's channel is never evicted.
+ */
+function measureEvidence({
+  rollouts,
+  preflight,
+  censuses,
+  permanent,
+  channel
+}: EvidenceStores): EvidenceUsage {
+  const ordered = rollouts.toSorted((a, b) => issuedMs(a) - issuedMs(b))
+  const superseded = ordered.filter((evidence) =>
+    ordered.some((other) => isSuperseded(evidence, other))
+  )
+  const otherChannels = ordered.filter(
+    (evidence) => channel !== null && channelOf(evidence) !== channel
+  )
+  const preflightOf = (subset: readonly RolloutEvidence[]): readonly Evictable[] =>
+    subset.flatMap(({ rollout }) => preflight.evictable(rollout.hex) ?? [])
+  const reports = ordered.map((evidence) => evidence.reports())
+  const all = [...reports, ...preflightOf(ordered), ...censuses]
+  const permanentBytes = permanent.reduce(
+    (sum, { count }) => sum + count * OVERHEAD_BYTES.rankedRecord,
+    0
+  )
+  return {
+    bytes: all.reduce((sum, { bytes }) => sum + bytes, permanentBytes),
+    evictable: lazily([
+      () => ordered.map((evidence) => evidence.replacedReports()),
+      () => [...superseded.map((evidence) => evidence.reports()), ...preflightOf(superseded)],
+      () => censuses.flatMap((store) => store.evictable()),
+      () => otherChannels.map((evidence) => evidence.reports())
+    ])
+  }
+}
+
+/** Measures each group only when it is reached, as earlier evictions may have shrunk it. */
+function* lazily(groups: readonly (() => readonly Evictable[])[]): Iterable<Evictable> {
+  for (const group of groups) yield* group()
+}
+
+/** A channel has one live rollout, so reports on a later release supersede this one. */
+function isSuperseded(evidence: RolloutEvidence, other: RolloutEvidence): boolean {
+  const [release, next] = [evidence.rollout.known.body, other.rollout.known.body]
+  return release.channel === next.channel && compareOrder(release, next) < 0 && other.isReported
+}
+
+function channelOf({ rollout }: RolloutEvidence): string {
+  return rollout.known.body.channel
+}
+
+function issuedMs({ rollout }: RolloutEvidence): number {
+  return rollout.known.body.head.issuedMs
 }

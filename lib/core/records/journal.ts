@@ -26,7 +26,7 @@ export function encodeJournalLine(draft: JournalDraft, seq: number, tsMs: number
 
 /**
  * Unreadable lines at the very end are a torn tail left by a power cut. An unreadable line
- * elsewhere, or a gap in `seq`, is damage (S67).
+ * elsewhere, or a gap in `seq`, is damage.
  */
 export function decodeJournal(bytes: Bytes): Journal {
   const lines: JournalLine[] = []

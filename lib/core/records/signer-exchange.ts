@@ -31,7 +31,7 @@ export function encodeRequest(statement: StatementParts): Bytes {
   return concat([fromText(REQUEST_TAG), encodeStatement(statement)])
 }
 
-/** Throws `NOT_CANONICAL` or `OVER_LIMIT` (S9). */
+/** Throws `NOT_CANONICAL` or `OVER_LIMIT`. */
 export function decodeRequest(bytes: Bytes): Statement {
   const bytesMax = statementBytesMax + REQUEST_TAG.length
   return decodeWhole(request, bytes, { what: 'request', bytesMax })
@@ -50,7 +50,7 @@ export function encodeAnswer(value: Answer): Bytes {
   return encodeWhole(answer, value, 'answer')
 }
 
-/** Throws `NOT_CANONICAL` or `OVER_LIMIT` (S9). */
+/** Throws `NOT_CANONICAL` or `OVER_LIMIT`. */
 export function decodeAnswer(bytes: Bytes): Answer {
   return decodeWhole(answer, bytes, { what: 'answer', bytesMax: 64 + entryBytesMax })
 }
@@ -102,7 +102,7 @@ export function encodeCard(fields: CardFields, sign: (canonical: Bytes) => Bytes
   return encodeWhole(card, { ...fields, signature: sign(cardCanonical(fields)) }, 'card')
 }
 
-/** Throws `NOT_CANONICAL` or `OVER_LIMIT` (S9). Does not verify the signature. */
+/** Throws `NOT_CANONICAL` or `OVER_LIMIT`. Does not verify the signature. */
 export function decodeCard(bytes: Bytes): Card {
   return decodeWhole(card, bytes, { what: 'card', bytesMax: 256 })
 }
@@ -125,7 +125,7 @@ export function encodeInviteFile(value: InviteFile): Bytes {
   return encodeWhole(inviteFile, value, 'invite file')
 }
 
-/** Throws `NOT_CANONICAL` or `OVER_LIMIT` (S9). */
+/** Throws `NOT_CANONICAL` or `OVER_LIMIT`. */
 export function decodeInviteFile(bytes: Bytes): InviteFile {
   const bytesMax = membershipBytesMax + 128
   return decodeWhole(inviteFile, bytes, { what: 'invite file', bytesMax })

@@ -5,7 +5,7 @@
 import { assert } from '../base/assert.ts'
 import { alloc, concat, equal, fromText, type Bytes } from '../base/bytes.ts'
 import { hash } from './hash.ts'
-import { BatchHasher } from './batch-hash/batch-hasher.ts'
+import { BatchHasher } from './batch-hasher.ts'
 import { wipe } from './secretbox.ts'
 
 /** Levels of an anchor's Merkle tree. */
@@ -100,7 +100,7 @@ export interface DrawAnchor {
 
 /**
  * Builds a drawer's anchor from 32 fresh secret bytes, in about 50 ms. An anchor must be replaced
- * when its key changes hands (S100). Derived values are wiped; the caller wipes `secret`.
+ * when its key changes hands. Derived values are wiped; the caller wipes `secret`.
  */
 export function buildAnchor(key: Bytes, secret: Bytes): DrawAnchor {
   assert(secret.byteLength === 32, 'the secret of an anchor has 32 bytes')
@@ -145,7 +145,7 @@ export interface DrawClaim {
   readonly drawNumber: number
 }
 
-/** The one-time value in `proof`, or null if its path does not lead to the root (S100). */
+/** The one-time value in `proof`, or null if its path does not lead to the root. */
 export function checkProof(proof: Bytes, claim: DrawClaim): Bytes | null {
   const index = claim.drawNumber - claim.first
   if (proof.byteLength !== drawProofBytes || index < 0 || index >= drawValues) return null
@@ -160,7 +160,7 @@ export function checkProof(proof: Bytes, claim: DrawClaim): Bytes | null {
 
 /**
  * The rollout seed: a hash of the release id and its drawers' values in key order. With no drawers
- * it depends on the id alone, which the release's author can influence (S59).
+ * it depends on the id alone, which the release's author can influence.
  */
 export function deriveSeed(releaseId: Bytes, values: readonly Bytes[]): Bytes {
   return drawHash('seed', [releaseId, ...values])

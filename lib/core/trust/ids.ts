@@ -14,7 +14,7 @@ export function statementId(canonical: Bytes): Bytes {
 
 /**
  * The network id defined by a first trust: the id of its body encoded with a zero network field,
- * whatever field the statement carries (S25, S94).
+ * whatever field the statement carries.
  */
 export function networkIdOf({ body }: Pick<Statement, 'body'>): Bytes {
   return statementId(encodeCanonical(zeroNetworkId, STATEMENT.trust, body))

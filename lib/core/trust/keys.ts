@@ -24,15 +24,14 @@ export function sign(message: Bytes, pair: KeyPair): Bytes {
 }
 
 /**
- * False for anything but a valid Ed25519 signature; sodium refuses S ≥ L and small-order keys
- * (S12).
+ * False for anything but a valid Ed25519 signature; sodium refuses S ≥ L and small-order keys.
  */
 export function verify(message: Bytes, signature: Bytes, key: Bytes): boolean {
   if (signature.byteLength !== 64 || key.byteLength !== 32) return false
   return sodium.crypto_sign_verify_detached(signature, message, key)
 }
 
-/** Whether `key` is a canonical point of the main subgroup; all zeros is not (S12). */
+/** Whether `key` is a canonical point of the main subgroup; all zeros is not. */
 export function isKey(key: Bytes): boolean {
   return key.byteLength === 32 && !isZero(key) && sodium.crypto_core_ed25519_is_valid_point(key)
 }

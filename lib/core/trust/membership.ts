@@ -32,7 +32,7 @@ export function certificateId({ canonical }: Pick<Certificate, 'canonical'>): By
 
 /**
  * Checks that the trust recognises the invite, that the invite key signed the certificate
- * within its slot range and validity period, and that neither is revoked (S103). Certificates do
+ * within its slot range and validity period, and that neither is revoked. Certificates do
  * not expire, but one dated more than five minutes after `nowMs` is not valid yet.
  */
 export function verifyMembership(
@@ -79,7 +79,7 @@ export function checkMembershipTerms(
   return refused('NOT_ELIGIBLE', `slot ${slot} of the invite is revoked`)
 }
 
-/** Identifies a slot. If two node keys claim the same slot, neither counts (S103). */
+/** Identifies a slot. If two node keys claim the same slot, neither counts. */
 export function slotIdOf({ invite, certificate }: Membership): string {
   return `${toHex(invite.invite)}:${certificate.slot}`
 }

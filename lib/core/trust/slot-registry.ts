@@ -9,7 +9,7 @@ import {
   type Seat
 } from './membership.ts'
 
-/** The result of adding a membership. A clash proves that two keys claim one slot (S103). */
+/** The result of adding a membership. A clash proves that two keys claim one slot. */
 export type SlotClaimResult =
   | { readonly tag: 'added'; readonly seat: Seat }
   | { readonly tag: 'known'; readonly seat: Seat }

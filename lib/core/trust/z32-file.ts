@@ -2,8 +2,10 @@
 import { fromText, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import type { Disk } from '../base/ports.ts'
-import { tryDecodeZ32, toZ32 } from './z32.ts'
 import { decodeLossy } from '../base/user-text.ts'
+import { decodeInviteFile, type InviteFile } from '../records/signer-exchange.ts'
+import { tryDecodeZ32, toZ32 } from './z32.ts'
+import type { Join } from './join-string.ts'
 
 /** Fits an encoded request with a 60 KiB trust. */
 const LINE_BYTES_MAX = 128 * 1024
@@ -29,4 +31,14 @@ export async function readLineFile(disk: Disk, path: string): Promise<Bytes> {
   const line = await disk.read(path, LINE_BYTES_MAX)
   if (line === null) throw new OtaError('USAGE', `there is no file ${path}`)
   return fromLine(line, path)
+}
+
+/** Reads an invite file. Throws `USAGE` if it is missing and `NOT_CANONICAL` if malformed. */
+export async function readInvite(disk: Disk, path: string): Promise<InviteFile> {
+  return decodeInviteFile(await readLineFile(disk, path))
+}
+
+/** Returns the network and checkpoint embedded in an invite. */
+export function joinOfInvite({ invite, join: { version, trustId } }: InviteFile): Join {
+  return { network: invite.network, checkpoint: { version, id: trustId } }
 }

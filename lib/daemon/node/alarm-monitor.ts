@@ -21,7 +21,7 @@ export interface AlarmMonitorDeps {
 /**
  * Raises and clears alarms for overdue beacons, withheld statements, conflicting attestations and
  * an aborted release that cannot be rolled back. Widens the peer search while information is
- * missing (S37, S39, S40, S55).
+ * missing.
  */
 export class AlarmMonitor {
   readonly #deps: AlarmMonitorDeps
@@ -85,7 +85,7 @@ interface InstalledReleases {
 
 const strandedText = 'the running release was aborted and there is no version to roll back to'
 
-/** Whether the running release was aborted but must keep running for lack of a fallback (S97). */
+/** Whether the running release was aborted but must keep running for lack of a fallback. */
 function isStranded(trustState: TrustState, { running, previous }: InstalledReleases): boolean {
   if (running === null || refusals(trustState, fromZ32(running)).aborted.length === 0) return false
   return previous === null || refusals(trustState, fromZ32(previous)).floor !== null

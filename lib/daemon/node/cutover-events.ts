@@ -33,7 +33,7 @@ export function cutoverEvents(
   ]
 }
 
-/** Bars the previous version as a rollback target if it is now below a floor (S102). */
+/** Bars the previous version as a rollback target if it is now below a floor. */
 function floorEvents(state: CutoverState, trustState: TrustState): readonly Event[] {
   const prev = state.pointer?.prev?.release
   const restrictions = prev === undefined ? null : refusals(trustState, fromZ32(prev))
@@ -71,7 +71,7 @@ function haltEvents(
     }
   }
   for (const { release, why, active } of state.quarantine) {
-    // A quorum's resume lifts only the fleet quarantine, not local ones (S78).
+    // A quorum's resume lifts only the fleet quarantine, not local ones.
     const isLifted = active && why === 'fleet' && !names.includes(release)
     if (isLifted) events.push({ tag: 'resume', release, by: 'quorum' })
   }

@@ -1,7 +1,7 @@
 import type { Bytes } from '../../core/base/bytes.ts'
 import type { Code } from '../../core/base/error-codes.ts'
 import { OtaError, type Facts } from '../../core/base/errors.ts'
-import { Resource } from '../../core/base/resource.ts'
+import { Resource, inBackground } from '../../core/base/resource.ts'
 import { awaitsNewSettings } from '../../core/cutover/edges/new-settings.ts'
 import { EvidenceStore } from '../../net/replica/evidence-store.ts'
 import { Replication, trackAuthority } from '../../net/replica/replication.ts'
@@ -9,6 +9,9 @@ import type { VoteChoice } from '../../core/rollout/approval/draft-vote.ts'
 import type { AuthorityCheckInput } from '../../core/rollout/decide/authority-checks.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { fromZ32, toZ32 } from '../../core/trust/z32.ts'
+import { resolveRelease } from '../../core/trust/queries/resolve-release.ts'
+import type { Clock } from '../../core/base/ports.ts'
+import { MINUTE } from '../../core/base/units.ts'
 import { EraController } from './eras/era-controller.ts'
 import type {
   ApplyResult,
@@ -22,24 +25,22 @@ import {
   clearQuarantine,
   removePrevious,
   rollBack,
-  keepStuckRelease
+  keepStuckRelease,
+  applyRelease
 } from './operator/cutover-commands.ts'
 import { evaluateGuards, type GuardResult } from './release-guards.ts'
 import { CutoverExecutor } from './cutover-executor.ts'
-import { scheduleIntegrityCheck } from './integrity-check.ts'
 import { RolloutController } from './rollout-controller.ts'
 import { OperatorSettings } from './operator/operator-settings.ts'
 import { AlarmMonitor } from './alarm-monitor.ts'
 import type { NodeOptions, NodeDeps, NodePorts } from './dependencies.ts'
 import { FailStopQueue } from './fail-stop-queue.ts'
 import { NodeTime } from './node-time.ts'
-import { applyRelease } from './operator/apply-release.ts'
 import type { NodeSnapshot } from './status/snapshot.ts'
 import { buildStatus } from './status/status.ts'
 import { EventPublisher } from './event-publisher.ts'
 import type { StatusView, WhyView } from './status/views.ts'
 import { explainRelease } from './status/why.ts'
-import { resolveRelease } from '../../core/trust/queries/resolve-release.ts'
 
 /**
  * Connects the rollout controller to the cutover executor, and routes network input and operator
@@ -393,4 +394,31 @@ const defaultApplyOptions: ApplyOptions = { now: false, skipWindow: false }
 
 async function noText(): Promise<string> {
   return await Promise.resolve('')
+}
+
+/** Delay that lets the app and the network start first. */
+const delayMs = MINUTE
+
+interface IntegrityCheckDeps {
+  readonly verify: NodeDeps['verify']
+  /** The id of the running release, or null. */
+  readonly runs: () => string | null
+  readonly alarm: (code: Code, text: string) => void
+}
+
+/**
+ * Checks once after startup that the running release's files still match the signed tree. Returns a
+ * function that cancels the check.
+ */
+function scheduleIntegrityCheck(
+  clock: Clock,
+  { verify, runs, alarm }: IntegrityCheckDeps
+): () => void {
+  const check = async (): Promise<void> => {
+    const release = runs()
+    const reason = release === null ? null : await verify?.(release)
+    if (release === null || reason !== 'tree-rule' || runs() !== release) return
+    alarm('HASH_MISMATCH', `files of release ${release.slice(0, 8)} are not what was signed`)
+  }
+  return clock.after(delayMs, () => void check().catch(inBackground))
 }

@@ -18,9 +18,9 @@ import type { FetchView } from './status/views.ts'
 import { inBackground } from '../../core/base/resource.ts'
 
 const progressIntervalMs = SECOND
-/** Build errors after which the prebuilt tree is downloaded instead (S52). */
+/** Build errors after which the prebuilt tree is downloaded instead. */
 const fallbackCodes = ['CANNOT_BUILD', 'NO_PEERS', 'TIMEOUT'] as const
-/** Errors meaning that the source or its output differs from what was signed (S43, S52, S53). */
+/** Errors meaning that the source or its output differs from what was signed. */
 const mismatchCodes = [
   'BUILD_MISMATCH',
   'HASH_MISMATCH',
@@ -205,7 +205,7 @@ export class ReleaseFetcher {
   async #fetch(op: number, release: string, signal: AbortSignal): Promise<void> {
     signal.throwIfAborted()
     const found = this.#deps.find(release)
-    // Recheck before unpacking (S19). The op is dropped without quarantine, so the release is
+    // Recheck before unpacking. The op is dropped without quarantine, so the release is
     // requested again once nothing blocks it.
     if (found === null || !mayDownload(this.#deps.checkRelease(release))) {
       this.#deps.emit({ tag: 'failed', op, reason: 'held' })
@@ -298,8 +298,8 @@ export class ReleaseFetcher {
   }
 
   /**
-   * Tries to build the tree from source. Returns false if building is disabled or impossible here
-   * (S52). Throws if the output differs from the signed tree.
+   * Tries to build the tree from source. Returns false if building is disabled or impossible here.
+   * Throws if the output differs from the signed tree.
    */
   async #tryBuild(
     op: number,

@@ -14,7 +14,7 @@ export type GuardResult =
   | { readonly tag: 'halted'; readonly why: 'halted' | 'aborted' }
 
 /**
- * Re-evaluates a release under the current trust (S6, S19): signatures, brakes, attestations,
+ * Re-evaluates a release under the current trust: signatures, brakes, attestations,
  * freshness, abort and pause. The rollout decision applies the same checks, so it will not request
  * a withheld release again. Rollbacks are not guarded.
  */

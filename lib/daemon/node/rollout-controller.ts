@@ -18,6 +18,9 @@ import { findRestartBlock } from '../../core/rollout/stages/control-restart.ts'
 import { admittedReleases } from '../../core/trust/state/release-order.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { fromZ32, toZ32 } from '../../core/trust/z32.ts'
+import { countEnrolments } from '../../net/replica/metric-history.ts'
+import { sleep } from '../../core/base/sleep.ts'
+import { SECOND } from '../../core/base/units.ts'
 import { AnalysisController } from './analysis/analysis-controller.ts'
 import { decisionEvents } from './rollout-events.ts'
 import type { EraController } from './eras/era-controller.ts'
@@ -28,15 +31,12 @@ import { cutoverEvents } from './cutover-events.ts'
 import type { AlarmMonitor } from './alarm-monitor.ts'
 import type { NodeOptions, NodeDeps, NodePorts } from './dependencies.ts'
 import type { FailStopQueue } from './fail-stop-queue.ts'
-import { countEnrolments } from '../../net/replica/metric-history.ts'
-import { DiskSpaceMonitor } from './disk-space-monitor.ts'
 import type { EventPublisher } from './event-publisher.ts'
 import type { OperatorSettings } from './operator/operator-settings.ts'
 import { rolloutNote } from './journal-notes.ts'
 import type { NodeTime } from './node-time.ts'
 import { lateFailureAlarm } from './app-health.ts'
 import { PresenceReporter } from './presence-reporter.ts'
-import { sleep } from '../../core/base/sleep.ts'
 
 /** Delay that coalesces a burst of events into one reconcile. */
 const debounceMs = 20
@@ -342,4 +342,52 @@ export class RolloutController {
 
 async function noShortfall(): Promise<string> {
   return await Promise.resolve('')
+}
+
+/** Polling is throttled because it measures the size of the app's state. */
+const pollIntervalMs = 30 * SECOND
+
+interface DiskSpaceMonitorDeps {
+  readonly executor: Pick<CutoverExecutor, 'state' | 'step'>
+  /** Describes the disk space shortfall for a release; empty if there is none. */
+  readonly describeShortfall: (release: string) => Promise<string>
+}
+
+/**
+ * Retries releases quarantined for lack of disk space as soon as space is freed, instead of after
+ * half an hour or more. A shortfall must have been observed first, so a release that fails despite
+ * free space keeps its normal backoff.
+ */
+export class DiskSpaceMonitor {
+  readonly #deps: DiskSpaceMonitorDeps
+  #shortfalls: ReadonlyMap<string, string> = new Map()
+  #lastPollMs = -Infinity
+
+  constructor(deps: DiskSpaceMonitorDeps) {
+    this.#deps = deps
+  }
+
+  /** Descriptions of the shortfalls, by release id. */
+  get shortfalls(): ReadonlyMap<string, string> {
+    return this.#shortfalls
+  }
+
+  /** Must run on the queue. */
+  async poll(steadyMs: number): Promise<void> {
+    const { executor, describeShortfall } = this.#deps
+    const waiting = executor.state.quarantine
+      .filter(({ active, why, code }) => active && why === 'host' && code === 'disk')
+      .map(({ release }) => release)
+    const isNew = waiting.some((release) => !this.#shortfalls.has(release))
+    if (!isNew && steadyMs - this.#lastPollMs < pollIntervalMs) return
+    this.#lastPollMs = steadyMs
+    const before = this.#shortfalls
+    const shortfalls = new Map<string, string>()
+    for (const release of waiting) {
+      const text = await describeShortfall(release)
+      if (text !== '') shortfalls.set(release, text)
+      else if (before.has(release)) await executor.step({ tag: 'retry', release, isRepaired: true })
+    }
+    this.#shortfalls = shortfalls
+  }
 }

@@ -1,15 +1,15 @@
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { toText } from '../../core/base/bytes.ts'
 import { errorMessage, isOtaError } from '../../core/base/errors.ts'
 import type { Log } from '../../core/base/ports.ts'
 import { realDisk } from '../../host/system/disk.ts'
 import { checkDaemon, prepareSelfUpdateHome } from '../../host/deploy/self-update-home.ts'
-import type { Node } from '../node/node.ts'
 import { hasSelfUpdate } from '../../host/config/self-update.ts'
 import type { NodeConfig } from '../../host/config/schema.ts'
+import { noLocalApp, type LocalApp } from '../../host/deploy/spec/runspec.ts'
+import type { Node } from '../node/node.ts'
 import { ResourceGroup, openDaemonContext } from '../context.ts'
 import { hostFacts, openNode } from '../open-node.ts'
-import { daemonAppSettings, selfUpdateConfig } from './config.ts'
 import { selfUpdateView, type SelfUpdateView } from './status.ts'
 
 const noJail = { tag: 'none', why: 'a daemon is not run in a jail' } as const
@@ -88,3 +88,48 @@ export class SelfUpdater {
 }
 
 const openingView = { network: null, running: null, state: 'opening', next: null, quarantine: [] }
+
+/**
+ * Derives the self-update network's configuration from `[self]` and the machine-wide settings.
+ * App-specific settings do not apply.
+ */
+function selfUpdateConfig(home: string, config: NodeConfig): NodeConfig {
+  const { self, swarm, mirrors, limits, app, hooks, policy } = config
+  // A fixed port is already in use by the app's network.
+  const dataPort = swarm.dataPort === 'off' ? 'off' : 'any'
+  // This network's publisher need not be the operator.
+  const status = policy.status === 'off' ? 'off' : 'anonymous'
+  return {
+    name: null,
+    network: self.network,
+    invite: self.invite === null ? null : resolve(home, self.invite),
+    slot: self.slot,
+    level: self.level,
+    channel: self.channel,
+    app: { ...app, user: null },
+    // Never restart the daemon just to serve as a control.
+    policy: {
+      ...policy,
+      attest: 0,
+      build: false,
+      tier: 0,
+      shamRestart: 'no',
+      status,
+      shareFailures: 'off'
+    },
+    swarm: { ...swarm, port: 0, dataPort, rendezvous: false, relay: false, peers: self.peers },
+    // Other homes also keep their self-update network in `self`.
+    mirrors: { urls: self.mirrors, homes: mirrors.homes.map((other) => join(other, 'self')) },
+    limits,
+    hooks,
+    self: { ...self, network: null, invite: null }
+  }
+}
+
+/** A daemon gets a trial but no shadow, because it needs the network and the launcher. */
+const daemonAppSettings: LocalApp = {
+  ...noLocalApp,
+  handover: 'exclusive',
+  shadow: 'off',
+  phoneHome: 'off'
+}

@@ -23,7 +23,7 @@ export interface SlotView {
 
 /**
  * Reports whether this node is counted in its slot. Two nodes that claim one slot, such as clones
- * of an image, are both excluded (S103), and neither can detect that locally.
+ * of an image, are both excluded, and neither can detect that locally.
  */
 export function inviteSlotStatus(
   { pair, membership }: Pick<Identity, 'pair' | 'membership'>,

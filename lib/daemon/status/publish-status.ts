@@ -4,16 +4,29 @@ import type { NodeConfig } from '../../host/config/schema.ts'
 import type { Deployer } from '../../host/deploy/deployer.ts'
 import type { RunnerStatus } from '../../host/deploy/runners/registry.ts'
 import type { GossipNetwork } from '../../net/gossip/gossip-network.ts'
-import type { Node } from '../node/node.ts'
 import { decodeMembership } from '../../core/records/authority/membership.ts'
-import { plainReason } from '../../net/replica/wait-reason.ts'
+import { plainReason, waitingState, type ReportedState } from '../../net/replica/wait-reason.ts'
 import { checkMembershipTerms } from '../../core/trust/membership.ts'
 import { isBelowCheckpoint } from '../../core/trust/state/derive-state.ts'
+import { describeFailureReason } from '../../core/cutover/failure-descriptions.ts'
+import type { Failure, FailureStore } from '../../host/deploy/diagnostics/failure-store.ts'
+import {
+  analysisCodes,
+  type StatusReason,
+  type StatusReport
+} from '../../core/records/status-report.ts'
+import { reportedRates } from '../../net/replica/reported-rates.ts'
+import { fromZ32 } from '../../core/trust/z32.ts'
+import { isPrivate } from '../../core/records/authority/privacy.ts'
+import type { Trust } from '../../core/records/authority/trust.ts'
+import { encodeFailureReport, type ReportedFailure } from '../../core/records/failure-report.ts'
+import { sealToSigners } from '../../core/trust/private/signer-box.ts'
+import type { Node } from '../node/node.ts'
 import type { DaemonContext } from '../context.ts'
 import { countNodesAhead, withCommandPhase } from '../first-install-order.ts'
 import { findInviteCopies } from '../identity/invite-copies.ts'
-import { buildFleetReport } from './fleet-report.ts'
-import { shareFailures, sharesFailures } from './share-failures.ts'
+import type { StatusView, WhyView } from '../node/status/views.ts'
+import { readLastRegression } from '../node/analysis/last-regression.ts'
 
 /** Gossips the node's status and serves its failures, as far as its policy allows. */
 export function publishStatus(
@@ -65,4 +78,160 @@ function hasEnded({ identity, authority: { trustState } }: DaemonContext): boole
 export function publicName({ name, policy }: NodeConfig, isEnrolled: boolean): string | null {
   if (policy.status !== 'on') return null
   return name ?? (isEnrolled ? hostname().replace(/\..*/, '') : null)
+}
+
+interface FleetReportInput {
+  readonly status: StatusView
+  readonly why: Pick<WhyView, 'release' | 'conditions'>
+  readonly failures: readonly Pick<Failure, 'release' | 'exitCode' | 'signal'>[]
+  /** A service that has its own manager, and so is not `status.app`, fails its probe. */
+  readonly isServiceFailing?: boolean
+  /** Null withholds the labels too. */
+  readonly name: string | null
+}
+
+const upgradeStates = new Set(['snapshot', 'migrated', 'shadow', 'checked', 'cutover'])
+
+/** Reduces a node's status to what may be gossiped. App output and probe responses stay local. */
+export function buildFleetReport(input: FleetReportInput): StatusReport {
+  const { status, why } = input
+  const { rollout, analysis = null } = status
+  const target = why.release ?? rollout?.release ?? null
+  const labels = input.name === null ? [] : Object.entries(status.labels)
+  const { state, reason } =
+    activeState(status) ?? faultState(input, target) ?? idleState(input, target)
+  return {
+    name: input.name ?? '',
+    labels: labels.map(([name, value]) => ({ name, value })),
+    kind: 'daemon',
+    version: status.daemon,
+    channel: status.channel,
+    running: status.running && fromZ32(status.running.release),
+    target: target === null ? null : fromZ32(target),
+    state,
+    reason: reason ?? analysisNote(status, state),
+    rollout: rollout && { release: fromZ32(rollout.release), phase: rollout.phase },
+    // A queued release is the target, while the rollout before it is still being measured.
+    rates:
+      reportedRates(analysis, target) ??
+      reportedRates(analysis, state === 'failed' ? null : (rollout?.release ?? null))
+  }
+}
+
+function activeState({ state, undo }: StatusView): ReportedState | null {
+  if (state === 'stuck') {
+    return { state: 'failed', reason: plainReason('TAKE_BACK_FAILED', 'the rollback failed') }
+  }
+  if (undo) {
+    const text = describeFailureReason(undo.why)
+    return undo.atMs === null
+      ? { state: 'failed', reason: plainReason('NOTHING_PERMITTED', `${text}; cannot roll back`) }
+      : { state: 'rolling-back', reason: plainReason(undo.why, text) }
+  }
+  if (state === 'back') return { state: 'rolling-back', reason: null }
+  if (state === 'trial') return { state: 'trial', reason: null }
+  return upgradeStates.has(state) ? { state: 'upgrading', reason: null } : null
+}
+
+function faultState(
+  { status, failures, isServiceFailing = false }: FleetReportInput,
+  target: string | null
+): ReportedState | null {
+  const reason = (release: string, code: string, text: string): StatusReason => {
+    const failure = failures.findLast((entry) => entry.release === release)
+    return { code, text, exitCode: failure?.exitCode ?? null, signal: failure?.signal ?? null }
+  }
+  const { running, app, worst } = status
+  if (running !== null && app?.health === 'failing') {
+    return { state: 'down', reason: reason(running.release, 'CRASH_LOOP', 'the app is crashing') }
+  }
+  if (running !== null && (worst === 'APP_DOWN' || worst === 'ERA_UNSUPPORTED')) {
+    return { state: 'down', reason: reason(running.release, worst, 'the app is not running') }
+  }
+  if (app?.health === 'unwell' || (running !== null && isServiceFailing)) {
+    return { state: 'unhealthy', reason: plainReason('HEALTH_FAILED', 'its probes are failing') }
+  }
+  const entry = status.quarantine.find(({ release, why }) => release === target && why !== 'fleet')
+  if (entry === undefined) return analysisState(status, target)
+  const { analysis } = status
+  const isRegression = entry.reason === 'regression' && analysis?.release === entry.release
+  const finding = isRegression && analysis.finding ? `: ${analysis.finding}` : ''
+  const text = describeFailureReason(entry.reason ?? entry.why) + finding
+  if (entry.reason === 'operator') return { state: 'held', reason: plainReason('operator', text) }
+  const cause = entry.why === 'host' ? `host fault: ${text}` : text
+  return { state: 'failed', reason: reason(entry.release, entry.code, cause) }
+}
+
+/** The comparison with the old version can outlast the trial, and cannot always roll back. */
+function analysisState(
+  { analysis, running }: StatusView,
+  target: string | null
+): ReportedState | null {
+  if (analysis?.release !== target || target !== running?.release) return null
+  if (analysis.state === 'measuring') return { state: 'trial', reason: null }
+  const reason = plainReason('HEALTH_FAILED', analysis.finding ?? 'regression in traffic')
+  if (analysis.state === 'regressed') return { state: 'unhealthy', reason }
+  return analysis.state === 'failed' ? { state: 'failed', reason } : null
+}
+
+/** Keeps a node that serves without a clean measurement from looking like one that has passed. */
+function analysisNote({ analysis, running }: StatusView, state: string): StatusReason | null {
+  if (!analysis || analysis.release !== running?.release) return null
+  if (state !== 'running' && state !== 'trial') return null
+  if (analysis.hold) return plainReason(analysisCodes.hold, analysis.hold)
+  const { unmeasured } = analysis
+  return unmeasured ? plainReason(analysisCodes.unmeasured, `not measured: ${unmeasured}`) : null
+}
+
+function idleState({ status, why }: FleetReportInput, target: string | null): ReportedState {
+  if (status.fetch) return { state: 'downloading', reason: null }
+  if (status.held) return waitingState([{ id: 'hold', ok: false, text: '' }], true)
+  if (why.release === null || target === status.running?.release) {
+    return status.running === null
+      ? { state: 'waiting', reason: plainReason('release', 'there is no release to install') }
+      : { state: 'running', reason: null }
+  }
+  return waitingState(why.conditions, status.running !== null)
+}
+
+/** Answers the signers' requests for this node's failures. It reads records and runs nothing. */
+function shareFailures(
+  { authority, config, disk, home, identity: { pair }, random }: DaemonContext,
+  gossip: Pick<GossipNetwork, 'failures'>,
+  store: Pick<FailureStore, 'all'>
+): void {
+  gossip.failures.serve({
+    pair,
+    async read() {
+      const trust = authority.trustState.trust?.body
+      if (trust === undefined || !sharesFailures(config.policy, trust)) return null
+      const regression = await readLastRegression(disk, home)
+      const failures = [...store.all.map(toReported), ...(regression === null ? [] : [regression])]
+      const newestFirst = failures.toSorted((a, b) => b.atMs - a.atMs)
+      const report = encodeFailureReport({ node: pair.key, failures: newestFirst })
+      return sealToSigners(trust, report, random)
+    }
+  })
+}
+
+/** A node that withholds its name or status does not share its output by default either. */
+export function sharesFailures(
+  { shareFailures: setting, status }: Pick<NodeConfig['policy'], 'shareFailures' | 'status'>,
+  trust: Trust
+): boolean {
+  return setting === 'auto' ? isPrivate(trust) && status === 'on' : setting === 'on'
+}
+
+function toReported(failure: Failure): ReportedFailure {
+  const { release, atMs, source, message, errno, probe, fault = null, output } = failure
+  return {
+    release: fromZ32(release),
+    atMs: Math.max(0, Math.floor(atMs)),
+    source,
+    message: errno === null || message.includes(errno) ? message : `${message} (${errno})`,
+    probe,
+    fault,
+    routes: [],
+    output
+  }
 }

@@ -1,23 +1,40 @@
-import { equal } from '../../core/base/bytes.ts'
+import { equal, toHex, type Bytes } from '../../core/base/bytes.ts'
 import { ROLE, type Role } from '../../core/records/authority/roles.ts'
 import type { Trust } from '../../core/records/authority/trust.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import type { Checkpoint } from '../../core/trust/state/chain.ts'
-import type { ParsedStatement, KnownTrust } from '../../core/trust/state/known-statement.ts'
+import type {
+  ParsedStatement,
+  KnownTrust,
+  KnownControl,
+  KnownRelease
+} from '../../core/trust/state/known-statement.ts'
 import { formatJoin } from '../../core/trust/join-string.ts'
 import { toZ32 } from '../../core/trust/z32.ts'
-import { authorityDigest } from '../../core/trust/queries/state-digest.ts'
+import { authorityDigest, liveIds } from '../../core/trust/queries/state-digest.ts'
 import { signedDateMs } from '../../core/trust/queries/signed-date.ts'
-import { dumpAttestations, dumpBrakes, dumpClaim, dumpFreshness } from './evidence.ts'
-import type { DumpInput } from './input.ts'
-import { dumpChannels, dumpControls, dumpFloors } from './releases.ts'
+import { conflictingReleases } from '../../core/trust/state/release-order.ts'
+import {
+  isLifted,
+  permission,
+  refusals,
+  resumeNumber,
+  widenedTo
+} from '../../core/trust/queries/release-permission.ts'
+import type { Pool } from '../../core/evidence/pool.ts'
 import type {
   FeedState,
   TrustValidity,
   TrustDump,
   TrustRef,
   DumpedTrust,
-  WaitingStatement
+  WaitingStatement,
+  ControlState,
+  ReleaseState,
+  AttestationState,
+  BrakeState,
+  ClaimState,
+  FreshnessState
 } from './types.ts'
 
 /** Converts a node's trust state to plain JSON. Performs no validation. */
@@ -133,4 +150,164 @@ function dumpFeeds({ trustState, feeds }: DumpInput): readonly FeedState[] {
     const state = feed.isDead === true && feed.state === 'reading' ? 'dead' : feed.state
     return { key: name, state, length: feed.length, peers: feed.peers }
   })
+}
+
+/** Lists admitted releases by channel, newest first, with anything that blocks them. */
+function dumpChannels(trustState: TrustState): TrustDump['channels'] {
+  const byChannel = new Map<string, ReleaseState[]>()
+  for (const known of trustState.releases) {
+    const { channel } = known.body
+    byChannel.set(channel, [...(byChannel.get(channel) ?? []), dumpRelease(trustState, known)])
+  }
+  return [...byChannel].map(([channel, releases]) => ({ channel, releases }))
+}
+
+function dumpRelease(trustState: TrustState, known: KnownRelease): ReleaseState {
+  const { id, body } = known
+  const { label, kind, epoch, seq, head, artifacts } = body
+  const { paused, aborted, floor } = refusals(trustState, id)
+  return {
+    release: toZ32(id),
+    label,
+    kind,
+    epoch,
+    seq,
+    ...permission(trustState, known),
+    trustVersion: head.trustVersion,
+    resume: resumeNumber(trustState, id),
+    widenedTo: widenedTo(trustState, id),
+    paused: paused.map(toZ32),
+    aborted: aborted.map(toZ32),
+    below: floor && toZ32(floor.release),
+    equals: conflictingReleases(trustState, known).map((other) => toZ32(other.id)),
+    artifacts: artifacts.map(({ component, platform, treeDigest, entries, bytes }) => {
+      return { component, platform, treeDigest: toZ32(treeDigest), entries, bytes }
+    })
+  }
+}
+
+/** Lists all admitted controls, including lifted ones. */
+function dumpControls(trustState: TrustState): readonly ControlState[] {
+  const live = liveIds(trustState)
+  return trustState.controls.map((control) => dumpControl(trustState, control, live))
+}
+
+function dumpControl(
+  trustState: TrustState,
+  { id, body }: KnownControl,
+  live: readonly Bytes[]
+): ControlState {
+  const { action, release, resume, stage, head, reason, lifts } = body
+  return {
+    id: toZ32(id),
+    action,
+    release: toZ32(release),
+    resume,
+    stage,
+    trustVersion: head.trustVersion,
+    issuedMs: head.issuedMs,
+    reason,
+    lifted: isLifted(trustState, id),
+    live: live.some((other) => equal(other, id)),
+    lifts: lifts.map(toZ32)
+  }
+}
+
+/** Lists the floors that exclude at least one known release. */
+function dumpFloors(trustState: TrustState): TrustDump['floors'] {
+  const floors = new Map<string, TrustDump['floors'][number]>()
+  for (const { parsed } of trustState.held.values()) {
+    if (parsed.tag !== 'release') continue
+    const { floor } = refusals(trustState, parsed.known.id)
+    if (floor === null) continue
+    const { by, release } = floor
+    floors.set(toHex(by), { by: toZ32(by), release: toZ32(release) })
+  }
+  return [...floors.values()]
+}
+
+type EvidenceInput = Pick<DumpInput, 'trustState' | 'pool' | 'nowMs'>
+
+/** The sections of the trust dump that come from beacons, brakes and attestations. */
+function dumpFreshness({ pool, nowMs }: EvidenceInput): FreshnessState {
+  const freshness = pool.freshness(nowMs)
+  if (freshness.state === 'none') return { state: 'none', ageMs: null }
+  return { state: freshness.state, ageMs: freshness.ageMs }
+}
+
+function dumpClaim({ pool, nowMs }: EvidenceInput): ClaimState | null {
+  const claim = pool.claim(nowMs)
+  if (claim === null) return null
+  const { code, by, majority, trustVersion, trustId, digest } = claim
+  return { code, by, majority, trustVersion, trustId: toZ32(trustId), digest: toZ32(digest) }
+}
+
+/** Brakes in force, by release. */
+function dumpBrakes({ trustState, pool, nowMs }: EvidenceInput): readonly BrakeState[] {
+  return trustState.releases.flatMap((release) => {
+    const { live, acts } = pool.brakes(toHex(release.id), nowMs)
+    return live.map(({ id, label, receivedMs, untilMs, reason, note }) => ({
+      id: toZ32(id),
+      release: toZ32(release.id),
+      label,
+      receivedMs,
+      untilMs,
+      reason,
+      note,
+      acts
+    }))
+  })
+}
+
+/** Lists artifacts that need or have attestations. `need` ignores this node's own policy. */
+function dumpAttestations({ trustState, pool, nowMs }: EvidenceInput): readonly AttestationState[] {
+  return trustState.releases.flatMap((release) =>
+    release.body.artifacts.flatMap(({ platform, component }, index) => {
+      const attestations = pool.attestations(toHex(release.id), index, nowMs)
+      const { organisations, builders, conflicts } = attestations
+      const need = Math.max(buildersNeeded(trustState), release.body.policy.approvals.attest)
+      if (need === 0 && builders.length === 0 && conflicts.length === 0) return []
+      return [
+        {
+          release: toZ32(release.id),
+          platform,
+          component,
+          have: organisations.length,
+          need,
+          organisations,
+          builders,
+          conflicts: conflicts.map(({ id, label, organisation, treeDigest }) => ({
+            id: toZ32(id),
+            label,
+            organisation,
+            treeDigest: toZ32(treeDigest)
+          }))
+        }
+      ]
+    })
+  )
+}
+
+function buildersNeeded({ trust }: TrustState): number {
+  return trust?.body.roles.find(({ role }) => role === ROLE.build)?.threshold ?? 0
+}
+
+/** A feed's state in the daemon's store. */
+interface FeedSnapshot {
+  readonly key: Bytes
+  readonly state: 'reading' | 'forked' | 'junk'
+  readonly isDead?: boolean
+  readonly length: number
+  readonly peers: number
+}
+
+interface DumpInput {
+  readonly source: TrustDump['source']
+  readonly trustState: TrustState
+  /** The highest release number this node has seen on a channel. */
+  readonly height: (channel: string) => { readonly epoch: number; readonly seq: number } | null
+  readonly pool: Pick<Pool, 'brakes' | 'attestations' | 'freshness' | 'claim'>
+  /** Null if no daemon is running. */
+  readonly feeds: readonly FeedSnapshot[] | null
+  readonly nowMs: number
 }

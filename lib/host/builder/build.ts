@@ -1,23 +1,34 @@
 /** Verifies a source bundle and builds it reproducibly in a jail. */
-import { equal, toHex, type Bytes } from '../../core/base/bytes.ts'
-import { OtaError } from '../../core/base/errors.ts'
+import { realpath } from 'node:fs/promises'
+import { homedir } from 'node:os'
+import { dirname } from 'node:path'
+import { equal, toHex, fromText, toText, type Bytes } from '../../core/base/bytes.ts'
+import { OtaError, isOtaError } from '../../core/base/errors.ts'
 import { bundleBytesMax } from '../../core/base/limits.ts'
 import type { Disk } from '../../core/base/ports.ts'
 import { GIB, MIB } from '../../core/base/units.ts'
 import { packTree, type Pack } from '../../core/artifact/pack.ts'
-import { hashFile } from '../../core/artifact/scan.ts'
+import { hashFile, scanTree } from '../../core/artifact/scan.ts'
 import { unpackTree } from '../../core/artifact/unpack.ts'
 import type { Artifact, Source } from '../../core/records/authority/release.ts'
 import {
   decodeRecipe,
   recipeFile,
   toolchainText,
+  isWithin,
   type Recipe
 } from '../../core/records/build-recipe.ts'
-import type { JailLimits } from '../sandbox/jail/job.ts'
-import { checkOut, type Checkout } from './checkout.ts'
-import { checkToolchain, findTools } from './toolchain.ts'
-import { checkDependencies, hashAt } from './vendored-dependencies.ts'
+import { viewInput } from '../../core/artifact/input-view.ts'
+import {
+  encodeManifest,
+  treeDigest,
+  type Manifest,
+  type TreeEntry
+} from '../../core/artifact/manifest.ts'
+import { withPlainLinks } from '../../core/artifact/plain-links.ts'
+import type { JailLimits, Mount } from '../sandbox/jail/job.ts'
+import { appNode } from '../sandbox/jail/app-node.ts'
+import { systemPath } from '../sandbox/jail/system-mounts.ts'
 import {
   removeWorkspace,
   buildCommandError,
@@ -26,7 +37,7 @@ import {
   type BuildCommand,
   type BuildWorkspace
 } from './workspace.ts'
-import { viewInput } from '../../core/artifact/input-view.ts'
+import { gitEnv, gitMissingError, plainAttributes } from './git.ts'
 
 /** A release's source description, without the core that carries the bundle. */
 export type SourceFacts = Omit<Source, 'core'>
@@ -40,7 +51,7 @@ export interface VerifiedSource {
 
 /**
  * Checks out and validates a bundle without running any of it. With `signed`, the bundle hash
- * (before git reads it), commit, files and recipe must match, else `HASH_MISMATCH` (S52). Throws
+ * (before git reads it), commit, files and recipe must match, else `HASH_MISMATCH`. Throws
  * `BAD_TREE` for a missing or invalid recipe, and like `checkOut` and `checkDependencies`.
  */
 export async function openSource(
@@ -120,7 +131,7 @@ export interface ReleaseBuild {
 
 /**
  * Builds the signed tree from the signed source and installs it through `unpackTree`, like a
- * fetched one. Any other result throws `BUILD_MISMATCH` and is discarded (S52). Also throws like
+ * fetched one. Any other result throws `BUILD_MISMATCH` and is discarded. Also throws like
  * `openSource` and `buildSource`. Always removes the workspace.
  */
 export async function buildRelease(workspace: BuildWorkspace, build: ReleaseBuild): Promise<void> {
@@ -225,4 +236,267 @@ function blockReader(pack: Pack): (index: number) => Promise<Bytes> {
     }
     throw new OtaError('INCOMPLETE', `the core has no block ${index}`)
   }
+}
+
+/** The checked-out files of a bundle's single ref. */
+interface Checkout {
+  readonly commit: string
+  /** Date of the commit, unix seconds. */
+  readonly dateS: number
+  /** The folder in the workspace. */
+  readonly tree: string
+  readonly manifest: Manifest
+  /** The tree digest, which identifies the files; git's hashes are not relied on. */
+  readonly listingHash: Uint8Array
+}
+
+const objectName = /^(?:[0-9a-f]{40}|[0-9a-f]{64})$/
+const submoduleMode = '160000'
+const multipleRefsExit = 93
+
+/**
+ * Arguments: the program, the folder for the files. Prints commit, date and listing. All objects
+ * are checked before the first file is written, and every file gets the date of the commit.
+ */
+const openScript = `
+set -eu
+git=$1 tree=$2
+"$git" init --quiet --template=
+refs=$("$git" bundle unbundle /bundle)
+[ "$(printf '%s\\n' "$refs" | wc -l)" = 1 ] || exit ${multipleRefsExit}
+"$git" fsck --full --strict --no-dangling --no-progress >&2
+commit=$("$git" rev-parse --verify "\${refs%% *}^{commit}")
+date=$("$git" show --no-patch --format=%ct "$commit")
+printf '%s\\n%s\\n' "$commit" "$date"
+"$git" ls-tree -r -z --full-tree "$commit"
+"$git" read-tree "$commit"
+"$git" checkout-index --all --force
+find "$tree" -exec touch -h -d "@$date" {} +
+`
+
+/**
+ * Checks out a hash-verified bundle with git in the jail, with hooks, filters, submodules and
+ * transports disabled. Throws `CANNOT_BUILD` without git or for a damaged, incomplete or multi-ref
+ * bundle, and `BAD_TREE` for files that a tree may not contain.
+ */
+async function checkOut(workspace: BuildWorkspace, bundle: string): Promise<Checkout> {
+  const { disk, folder, git = 'git' } = workspace
+  const [repository, tree] = [`${folder}/git`, `${folder}/tree`]
+  await disk.makeFolder(`${repository}/info`)
+  await disk.makeFolder(tree)
+  await disk.clone(`${folder}/bundle`, bundle, 0o444)
+  await disk.create(`${repository}/info/attributes`, fromText(plainAttributes), 0o644)
+  const env = new Map([...gitEnv('/tmp'), ['GIT_DIR', '/git'], ['GIT_WORK_TREE', buildMountPoint]])
+  const readOnly = [{ path: `${folder}/bundle`, at: '/bundle' }]
+  const writable = [
+    { path: repository, at: '/git' },
+    { path: tree, at: buildMountPoint }
+  ]
+  const argv = ['sh', '-c', openScript, 'sh', git, buildMountPoint]
+  const end = await runInWorkspace(workspace, { argv, env, readOnly, writable })
+  if (end.exit === 127) throw gitMissingError()
+  if (end.exit === multipleRefsExit) throw invalidBundle('it has more than one ref')
+  if (end.exit !== 0) throw buildCommandError('git on the bundle', end)
+  const [commit = '', date = '', ...listing] = toText(end.stdout).split('\n')
+  const dateS = Number(date)
+  if (!objectName.test(commit) || !/^\d{1,12}$/.test(date))
+    throw invalidBundle('its ref is not a commit')
+  refuseSubmodules(listing.join('\n'))
+  const manifest = await scanTree(withPlainLinks(disk, tree), tree)
+  await refuseFilters(workspace, tree, manifest)
+  const listingHash = treeDigest(encodeManifest(manifest))
+  return { commit, dateS, tree, manifest, listingHash }
+}
+
+/** A submodule's files are not in the bundle. */
+function refuseSubmodules(listing: string): void {
+  const entry = listing.split('\0').find((line) => line.startsWith(`${submoduleMode} `))
+  if (entry === undefined) return
+  throw invalidBundle(`"${entry.split('\t')[1] ?? ''}" is a submodule: vendor its files instead`)
+}
+
+/** Filtered files (LFS) are placeholders for content outside the bundle. */
+async function refuseFilters(
+  workspace: BuildWorkspace,
+  tree: string,
+  manifest: Manifest
+): Promise<void> {
+  for (const { tag, path } of manifest.entries) {
+    if (tag !== 'file' || path.split('/').at(-1) !== '.gitattributes') continue
+    const text = toText((await workspace.disk.read(`${tree}/${path}`)) ?? new Uint8Array(0))
+    const lines = text.split('\n').filter((line) => !line.trimStart().startsWith('#'))
+    if (lines.some((line) => /\sfilter=/.test(line))) {
+      throw invalidBundle(`"${path}" names a filter: commit the files themselves`)
+    }
+  }
+}
+
+function invalidBundle(reason: string): OtaError {
+  return new OtaError('CANNOT_BUILD', `invalid source bundle: ${reason}`)
+}
+
+/** Program folders that every jail mounts. */
+const mountedFolders = ['/usr', '/bin', '/nix/store']
+
+/** The search path and extra mounts for a build. */
+interface BuildToolPaths {
+  readonly path: string
+  readonly places: readonly Mount[]
+}
+
+/** Also mounts the prefix of the apps' Node, unless that would expose the user's home. */
+export async function findTools(program = appNode(), home = homedir()): Promise<BuildToolPaths> {
+  const bin = dirname(await realpath(program))
+  const prefix = dirname(bin)
+  if (systemPath.split(':').includes(bin)) return { path: systemPath, places: [] }
+  const path = `${bin}:${systemPath}`
+  if (mountedFolders.some((folder) => isWithin(prefix, folder))) return { path, places: [] }
+  if (prefix === '/' || isWithin(home, prefix)) return { path: systemPath, places: [] }
+  if (!isWithin(prefix, '/tmp')) return { path, places: [{ path: prefix, at: prefix }] }
+  // The jail's own /tmp would cover the mount.
+  return { path: `/node/bin:${systemPath}`, places: [{ path: prefix, at: '/node' }] }
+}
+
+/**
+ * Queries each tool's version in the jail. A mismatch is the host's problem, not the source's, and
+ * throws `CANNOT_BUILD`.
+ */
+export async function checkToolchain(
+  workspace: BuildWorkspace,
+  { toolchain }: Recipe,
+  base: Omit<BuildCommand, 'argv'>
+): Promise<void> {
+  // The recipe's timeout is for its steps: a short one must not cut off a version query.
+  const { limits } = base
+  const timeMs = Math.max(limits?.timeMs ?? 0, 30_000)
+  const query = limits === undefined ? base : { ...base, limits: { ...limits, timeMs } }
+  for (const [name, version] of toolchain) {
+    const ask = async (argument: string) => {
+      const { exit, output } = await runInWorkspace(workspace, { ...query, argv: [name, argument] })
+      return { exit, text: toText(output.slice(0, 4_096)) }
+    }
+    const { exit, text } = await ask('--version')
+    if (exit === 127) {
+      throw new OtaError('CANNOT_BUILD', `${name} is not installed, need ${version}`)
+    }
+    // Some tools support only the second form.
+    if (hasVersion(text, version) || hasVersion((await ask('version')).text, version)) continue
+    const have = text.trim().split('\n')[0]?.slice(0, 80) ?? ''
+    throw new OtaError('CANNOT_BUILD', `${name} here is "${have}", the recipe needs ${version}`, {
+      hint: 'another version may build other bytes: install that one, or use the prebuilt release',
+      facts: { tool: name, have, need: version }
+    })
+  }
+}
+
+/**
+ * Matches a whole version: 1.2 is not found in 1.20 or 1.2.1. The version is untrusted, so it is
+ * never used as a pattern.
+ */
+export function hasVersion(text: string, version: string): boolean {
+  if (version === '') return false
+  for (let index = text.indexOf(version); index !== -1; index = text.indexOf(version, index + 1)) {
+    const [before, after] = [text.slice(0, index), text.slice(index + version.length)]
+    if (!/[0-9.]$/.test(before) && !/^(?:[\w+-]|\.\w)/.test(after)) return true
+  }
+  return false
+}
+
+/** Folder names that hold third-party code. */
+const vendorNames = ['node_modules', 'vendor', 'bower_components', 'third_party']
+
+interface Drift {
+  readonly path: string
+  readonly reason: string
+  readonly have: Bytes | null
+  readonly need: Bytes | null
+}
+
+/**
+ * Compares vendored files with the recipe before anything runs. A missing, changed or unlisted
+ * dependency throws `DEPENDENCY_DRIFT` with its path and both hashes.
+ */
+export function checkDependencies(manifest: Manifest, recipe: Recipe): void {
+  const drifts = [...changed(manifest, recipe), ...unlisted(manifest, recipe)]
+  const [first] = drifts
+  if (first === undefined) return
+  const { path, reason, have, need } = first
+  const more = drifts.length === 1 ? '' : ` (and ${drifts.length - 1} more)`
+  const entry = have === null ? '' : JSON.stringify({ path, hash: toHex(have) })
+  throw new OtaError('DEPENDENCY_DRIFT', `dependency "${path}" ${reason}${more}`, {
+    hint:
+      entry === ''
+        ? `restore it, or remove it from ${recipeFile}`
+        : `if this is the one you reviewed, ${recipeFile} lists it as ${entry}`,
+    facts: {
+      path,
+      have: have === null ? null : toHex(have),
+      need: need === null ? null : toHex(need),
+      count: drifts.length
+    }
+  })
+}
+
+/** BLAKE2b-256 of a file or tree digest of a folder; null for a symlink or missing path. */
+export function hashAt({ entries }: Manifest, path: string): Bytes | null {
+  const exact = entries.find((entry) => entry.path === path)
+  if (exact !== undefined) return exact.tag === 'file' ? exact.hash : null
+  const below = entries.flatMap((entry): TreeEntry[] =>
+    entry.path.startsWith(`${path}/`) ? [{ ...entry, path: entry.path.slice(path.length + 1) }] : []
+  )
+  return below.length === 0 ? null : treeDigest(encodeManifest({ entries: below }))
+}
+
+function changed(manifest: Manifest, { dependencies }: Recipe): readonly Drift[] {
+  return dependencies.flatMap(({ path, hash: need }): Drift[] => {
+    const have = hashAt(manifest, path)
+    if (have === null) return [{ path, reason: 'is listed and not there', have, need }]
+    return equal(have, need) ? [] : [{ path, reason: 'is not the one that is listed', have, need }]
+  })
+}
+
+/** A wholly unlisted folder is reported once, since it can be listed as one entry. */
+function unlisted(manifest: Manifest, { vendor, dependencies }: Recipe): readonly Drift[] {
+  const drifts = new Map<string, Drift>()
+  const folderHashes = new Map<string, Bytes | null>()
+  for (const { path } of manifest.entries) {
+    if (dependencies.some((candidate) => isWithin(path, candidate.path))) continue
+    const above = vendorAbove(path, vendor)
+    if (above === null) continue
+    const folder = foldersBelow(above, path).find((candidate) => {
+      if (dependencies.some((listed) => isWithin(listed.path, candidate))) return false
+      if (!folderHashes.has(candidate)) folderHashes.set(candidate, treeAt(manifest, candidate))
+      return folderHashes.get(candidate) !== null
+    })
+    const named = folder ?? path
+    const have = folderHashes.get(named) ?? hashAt(manifest, named)
+    drifts.set(named, { path: named, reason: 'is not listed', have, need: null })
+  }
+  return [...drifts.values()]
+}
+
+/** Null if the folder is not a valid tree, because its symlinks lead outside. */
+function treeAt(manifest: Manifest, folder: string): Bytes | null {
+  try {
+    return hashAt(manifest, folder)
+  } catch (error) {
+    if (isOtaError(error, 'BAD_TREE')) return null
+    throw error
+  }
+}
+
+/** The folders between `above` and `path`, outermost first. */
+function foldersBelow(above: string, path: string): readonly string[] {
+  const parts = path.split('/')
+  const depth = above.split('/').length
+  return parts.slice(depth, -1).map((_, at) => parts.slice(0, depth + at + 1).join('/'))
+}
+
+/** The outermost vendor folder that contains `path`, if any. */
+function vendorAbove(path: string, vendor: readonly string[]): string | null {
+  const folders = path.split('/').slice(0, -1)
+  const named = folders.findIndex((part) => vendorNames.includes(part))
+  const all = vendor.filter((folder) => path !== folder && isWithin(path, folder))
+  if (named >= 0) all.push(folders.slice(0, named + 1).join('/'))
+  return all.toSorted((a, b) => a.length - b.length)[0] ?? null
 }

@@ -33,7 +33,7 @@ export class SourceBuilder {
     this.#options = options
   }
 
-  /** Throws `CANNOT_BUILD` without git or a jail; builds never run unjailed (S52). */
+  /** Throws `CANNOT_BUILD` without git or a jail; builds never run unjailed. */
   async check(): Promise<void> {
     await this.#jail()
     const { git = 'git', path = systemPath } = this.#options

@@ -1,19 +1,23 @@
 /** Turns a publisher's input, which may be an archive or a single file, into a folder. */
 import { realpath } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { createInterface } from 'node:readline'
 import { hashFile } from '../../core/artifact/scan.ts'
 import { fromText, toHex } from '../../core/base/bytes.ts'
 import { isOtaError, OtaError } from '../../core/base/errors.ts'
 import { otaJsonBytesMax } from '../../core/base/limits.ts'
 import type { Disk } from '../../core/base/ports.ts'
-import { nullIfMissing } from '../system/disk.ts'
-import { onDisk } from '../system/system-errors.ts'
 import { decodeOtaJson } from '../../core/records/ota-json/decode.ts'
 import { isDataRelease } from '../../core/records/ota-json/data-release.ts'
 import { hash } from '../../core/trust/hash.ts'
-import { detectArchive, tarName, type ArchiveFormat } from './archive/detect.ts'
-import { removeMacosTraces } from './archive/macos.ts'
-import { unpackTar } from './archive/tar.ts'
+import { badPath } from '../../core/artifact/path-rules.ts'
+import { showHidden } from '../../core/base/user-text.ts'
+import { nullIfMissing } from '../system/disk.ts'
+import { onDisk, errnoOf } from '../system/system-errors.ts'
+import { systemPath } from '../sandbox/jail/system-mounts.ts'
+import { windowsPrograms } from '../system/user-folders.ts'
 import { markStagedInput } from './staged-inputs.ts'
 
 /** Files that accompany a single file, or an archive without `ota.json`. */
@@ -159,7 +163,7 @@ async function unpack(
   into: string
 ): Promise<void> {
   if (format === 'tar') await unpackTar(file, into)
-  else if (format === 'zip') await (await import('./archive/zip.ts')).unpackZip(disk, file, into)
+  else if (format === 'zip') await (await import('./zip.ts')).unpackZip(disk, file, into)
   else {
     throw new OtaError('UNSUPPORTED', `"${file}" is a ${format} archive, not a zip or tar file`, {
       hint: 'unpack it yourself and name the folder'
@@ -186,4 +190,104 @@ async function treeRoot(disk: Disk, folder: string, words: readonly string[]): P
     word.replace(/^(?:\.|\{tree\})\//, '').startsWith(`${first}/`)
   )
   return isNamed ? folder : join(folder, first)
+}
+
+type ArchiveFormat = 'tar' | 'zip' | '7z' | 'rar'
+
+const tarName = /\.(?:tar(?:\.[a-z0-9]+)?|tgz|tbz2?|txz|tzst)$/i
+/** Zip files that a runtime starts as they are. */
+const programName = /\.(?:jar|war|ear|pyz|pex|phar)$/i
+/** Matched against the start of the file in hexadecimal. A compressed file is taken for a tar. */
+const signatures: readonly (readonly [RegExp, ArchiveFormat])[] = [
+  [/^504b(?:0304|0506)/, 'zip'],
+  [/^(?:1f8b08|fd377a585a00|28b52ffd|425a683[1-9]|.{514}7573746172)/, 'tar'],
+  [/^377abcaf271c/, '7z'],
+  [/^526172211a07/, 'rar']
+]
+
+/** Null for any other file. */
+async function detectArchive(disk: Disk, path: string): Promise<ArchiveFormat | null> {
+  if (programName.test(path)) return null
+  const start = toHex(await disk.readAt(path, 0, 262))
+  const format = signatures.find(([signature]) => signature.test(start))?.[1]
+  // By its name, a damaged archive gets the error of its format.
+  return format ?? (tarName.test(path) ? 'tar' : /\.zip$/i.test(path) ? 'zip' : null)
+}
+
+// Undoes what macOS adds to an archive, so that it gives the tree of its folder.
+
+const appleDoubleMagic = '00051607'
+
+/** Deletes extended attributes (`._NAME`, `__MACOSX`), and composes the accents in names. */
+async function removeMacosTraces(disk: Disk, folder: string): Promise<void> {
+  await disk.remove(join(folder, '__MACOSX'))
+  await visit(disk, folder)
+}
+
+async function visit(disk: Disk, folder: string): Promise<void> {
+  // An archive may hold read-only folders.
+  await disk.chmod(folder, 0o755)
+  const listed = await disk.list(folder)
+  const names = new Set(listed)
+  for (const name of listed) {
+    const path = join(folder, name)
+    const type = (await disk.stat(path))?.type
+    const isAttributes =
+      type === 'file' &&
+      name.startsWith('._') &&
+      toHex(await disk.readAt(path, 0, 4)) === appleDoubleMagic
+    if (isAttributes) {
+      await disk.remove(path)
+      continue
+    }
+    if (type === 'folder') await visit(disk, path)
+    if (type === 'link') await composeTarget(disk, path)
+    const composed = name.normalize('NFC')
+    if (composed === name || type === undefined) continue
+    if (names.has(composed)) {
+      throw badPath(composed, 'is in the archive in two Unicode forms', 'remove one of them')
+    }
+    names.add(composed)
+    await disk.rename(path, join(folder, composed))
+  }
+}
+
+async function composeTarget(disk: Disk, link: string): Promise<void> {
+  const target = await disk.readLink(link)
+  if (target === target.normalize('NFC')) return
+  await disk.remove(link)
+  await disk.makeLink(link, target.normalize('NFC'))
+}
+
+/** GNU tar prints the first for each extended attribute in an archive from macOS. */
+const harmless = /^$|Ignoring unknown extended header|Removing leading|time stamp/
+const hint = 'unpack the archive yourself and name the folder'
+
+/** `tar` refuses entries outside the folder, also through links. Throws `BAD_TREE`. */
+async function unpackTar(file: string, into: string): Promise<void> {
+  const env = {
+    // The tar of Git for Windows, which may come first in PATH, reads `C:` as a host name.
+    PATH: process.platform === 'win32' ? windowsPrograms() : systemPath,
+    // In the C locale, bsdtar cannot write names outside ASCII.
+    LC_ALL: process.platform === 'darwin' ? 'en_US.UTF-8' : 'C.UTF-8'
+  }
+  const args = ['-x', '-f', file, '-C', into, '--no-same-owner']
+  const child = spawn('tar', args, { env, stdio: ['ignore', 'ignore', 'pipe'] })
+  let reason = ''
+  createInterface({ input: child.stderr }).on('line', (line) => {
+    if (!harmless.test(line)) reason ||= showHidden(line)
+  })
+  try {
+    await once(child, 'close')
+  } catch (cause) {
+    if (errnoOf(cause) !== 'ENOENT') throw cause
+    throw new OtaError('UNSUPPORTED', 'tar is not installed', {
+      hint: `install it, or ${hint}`,
+      cause
+    })
+  }
+  if (child.exitCode === 0) return
+  throw new OtaError('BAD_TREE', `"${file}" cannot be unpacked: ${reason || 'unknown error'}`, {
+    hint: `create it again, or ${hint}`
+  })
 }

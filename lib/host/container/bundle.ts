@@ -1,24 +1,31 @@
 /** Assembles a container's root file system and runc bundle, in the starter's mount namespace. */
 import * as fs from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
+import { networkInterfaces } from 'node:os'
+import { OtaError } from '../../core/base/errors.ts'
+import {
+  containerLink,
+  hostAddress,
+  nameServerAddress,
+  hostNames
+} from '../../core/base/container-addresses.ts'
 import { readLimit } from '../system/proc.ts'
 import { findInRoot, readInRoot } from './image-root.ts'
-import { withInit } from './init.ts'
 import {
   bundleFolder,
   containerId,
   containerPaths,
   writableFolder,
-  containerHostname
+  containerHostname,
+  type BindMount,
+  type ContainerJob
 } from './job.ts'
-import type { BindMount, ContainerJob } from './job.ts'
 import { useLayer } from './layer.ts'
-import { networkFiles } from './network-files.ts'
 import { mountOverlay } from './overlay.ts'
 import { runtimeConfig } from './runtime-config.ts'
 import { resolveUser } from './user.ts'
 import { mountVolumes } from './volumes.ts'
-import { OtaError } from '../../core/base/errors.ts'
 import { deniedToContainer } from './permissions.ts'
 
 const defaultPath = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
@@ -117,4 +124,83 @@ function copyIfChanged(from: string, to: string): void {
   if (fs.existsSync(to) && fs.readFileSync(to).equals(bytes)) return
   fs.writeFileSync(`${to}.new`, bytes, { mode: 0o644 })
   fs.renameSync(`${to}.new`, to)
+}
+
+// Chooses a container's first process. Linux discards the signals that process 1 does not handle,
+// and makes it the parent of every orphan, which few programs expect.
+
+/** Waits for the command, and meanwhile for any orphan. `exit` keeps the shell from using `exec`. */
+const shellInit = ['/bin/sh', '-c', '"$@"; exit', 'init']
+const exportPid = ['/bin/sh', '-c', 'LISTEN_PID=$$; export LISTEN_PID; exec "$@"', 'init']
+
+const initPrograms = /^(?:(?:dumb-|my_)?init|tini(?:-static)?|catatonit|systemd|s6-svscan)$/
+/** s6-overlay refuses to run as any other process, even behind an entrypoint script. */
+const s6Overlay = '/package/admin/s6-overlay'
+
+interface Command {
+  readonly argv: readonly string[]
+  readonly env: Readonly<Record<string, string>>
+}
+
+/** Puts the image's own shell in front of a command, unless that would change how it runs. */
+export function withInit(
+  { argv, env }: Command,
+  imageHas: (path: string) => boolean
+): Command & { readonly hasShell: boolean } {
+  const hasSockets = 'LISTEN_FDS' in env
+  // Some shells drop other variables, such as `discovery.type`.
+  const areNamesPlain = Object.keys(env).every((name) => /^[A-Za-z_]\w*$/.test(name))
+  const hasInit = initPrograms.test(basename(argv[0] ?? '')) || imageHas(s6Overlay)
+  if (hasInit || !areNamesPlain || !imageHas('/bin/sh')) {
+    return { argv, env: { ...env, ...(hasSockets && { LISTEN_PID: '1' }) }, hasShell: false }
+  }
+  return { argv: [...shellInit, ...(hasSockets ? exportPid : []), ...argv], env, hasShell: true }
+}
+
+/** libc ignores any further ones. */
+const nameServersMax = 3
+
+interface HostNetwork {
+  readonly resolvConf: string
+  readonly hosts: string
+  /** Where the proxy reaches a container that has a namespace of its own; otherwise null. */
+  readonly address: string | null
+}
+
+/** The text of a container's name resolution files, by their name in `/etc`. */
+export function networkFiles(
+  hostname: string,
+  { resolvConf, hosts, address }: HostNetwork = readHostNetwork()
+): Readonly<Record<string, string>> {
+  const isSeparate = address !== null
+  const own = `127.0.0.1 localhost\n::1 localhost\n${address ?? '127.0.1.1'} ${hostname}\n`
+  // A server that listens on its own name must get that address alone.
+  const others = hosts.replaceAll(/\S+/g, (word) => (isSeparate && word === hostname ? '' : word))
+  return {
+    'resolv.conf': isSeparate ? forwardedResolvConf(resolvConf) : resolvConf,
+    hosts: `${others}\n${own}${isSeparate ? hostAddress : '127.0.0.1'} ${hostNames.join(' ')}\n`,
+    hostname: `${hostname}\n`
+  }
+}
+
+/** slirp4netns forwards to the host's first IPv4 name server, wherever that listens. */
+function forwardedResolvConf(text: string): string {
+  const servers = [...text.matchAll(/^nameserver\s+([\d.]+)\s/gm)].map(([, address]) => address)
+  const fallbacks = servers.slice(1).filter((address) => address?.startsWith('127.') === false)
+  const lines = [nameServerAddress, ...fallbacks].map((address) => `nameserver ${address}`)
+  const settings = text.match(/^(?:search|domain|options)\s.*/gm) ?? []
+  return [...lines.slice(0, nameServersMax), ...settings, ''].join('\n')
+}
+
+function readHostNetwork(): HostNetwork {
+  return {
+    resolvConf: `${readHostFile('/etc/resolv.conf')}\n`,
+    hosts: readHostFile('/etc/hosts'),
+    address:
+      networkInterfaces()[containerLink]?.find(({ family }) => family === 'IPv4')?.address ?? null
+  }
+}
+
+function readHostFile(path: string): string {
+  return existsSync(path) ? readFileSync(path, 'utf8') : ''
 }

@@ -10,18 +10,19 @@ import type { Event } from '../../core/cutover/events.ts'
 import type { Reason } from '../../core/cutover/failure-reasons.ts'
 import type { CutoverState } from '../../core/cutover/state.ts'
 import type { JournalDraft } from '../../core/records/journal-line.ts'
+import { SerialQueue } from '../../core/base/queue.ts'
 import { LauncherClient } from '../launcher/launcher-client.ts'
-import type { BackgroundJobs, BackgroundCommand } from './background-jobs.ts'
+import type { LauncherEvent, LauncherView } from '../launcher/types.ts'
+import { startedAt } from '../launcher/pid-files.ts'
+import { findJail, type JailLookup } from '../sandbox/jail/jail.ts'
+import { canMonitorEgress } from '../sandbox/egress/probe.ts'
 import { FailureStore } from './diagnostics/failure-store.ts'
 import { CrashPoint } from './home/crash-point.ts'
 import { Home } from './home/home.ts'
 import { JournalFile, type Notes } from './home/journal-file.ts'
-import type { LauncherEvent, LauncherView } from '../launcher/types.ts'
 import { applyOwnership } from './home/ownership.ts'
-import { startedAt } from '../launcher/pid-files.ts'
 import { takeLock } from './home/lock.ts'
 import { AppMeasurements } from './measure/app-measurements.ts'
-import { Outbox } from './outbox.ts'
 import { FileExecutor } from './install/file-executor.ts'
 import { lacksMemory, residentBytes } from './requirements/memory-check.ts'
 import { ProcessExecutor, type ProcessCommand } from './supervisor/process-executor.ts'
@@ -29,14 +30,18 @@ import type { DeployerOptions } from './deployer-options.ts'
 import { FileTimes } from './home/file-times.ts'
 import { HomeRepair } from './repair/home-repair.ts'
 import { ReleaseFolders } from './install/release-folders.ts'
-import { isLoaded } from './supervisor/control.ts'
-import { createJobs } from './create-jobs.ts'
+import { isLoaded, type AppControl } from './supervisor/control.ts'
 import { HostFaultMonitor } from './host-faults/host-fault-monitor.ts'
 import { RunnerServices } from './runner/runner-services.ts'
 import { SlotDispatcher } from './slot-dispatcher.ts'
 import { keepDefaultProxies } from './spec/default-proxies.ts'
 import { recoverHome } from './recover-home.ts'
 import { SettingsHandover } from './settings-handover.ts'
+import { Rehearsal, type RehearsalCommand } from './shadow/rehearsal.ts'
+import type { Freezer } from './snapshot/take-snapshot.ts'
+import { Migrator, type StateCommand } from './state/migrator.ts'
+import type { RunnerSet } from './runner/runner-set.ts'
+import type { RehearsalOptions } from './shadow/options.ts'
 
 /**
  * Carries out cutover commands on this host. Owns the home's lock, journal, pointer and version
@@ -385,5 +390,162 @@ export class Deployer extends Resource {
   #requireJournal(): JournalFile {
     if (this.#journal === null) throw new Error('the deployer is not open')
     return this.#journal
+  }
+}
+
+interface JobParts extends Pick<DeployerOptions, 'capabilities' | 'local'> {
+  readonly clock: Clock
+  readonly disk: Disk
+  readonly log: Log
+  readonly home: Home
+  readonly runners: RunnerSet
+  readonly files: FileExecutor
+  readonly failures: FailureStore
+  readonly control: AppControl
+  readonly state: () => CutoverState
+  readonly emit: (event: Event) => void
+}
+
+/** Assembles the rehearsals and migrations of a deployer. */
+function createJobs(parts: JobParts): BackgroundJobs {
+  const { clock, disk, log, home, runners, files, failures, local, emit } = parts
+  const { capabilities: sandbox = shadowCapabilities() } = parts
+  const verify = async (release: string) => await files.verifyInstalled(release)
+  const state = new Migrator(clock, disk, log, {
+    ...sandbox,
+    home,
+    local,
+    verify,
+    failures,
+    sandboxOf: (spec) => runners.programOf(spec)
+  })
+  const rehearsal = new Rehearsal(clock, disk, log, {
+    ...sandbox,
+    home,
+    state,
+    failures,
+    verify,
+    sandboxOf: (spec) => runners.find(spec)?.program,
+    app: () => freezerOf(parts),
+    onEvent: emit
+  })
+  const discard = async (op: number): Promise<void> => {
+    await files.perform({ tag: 'discard', op })
+  }
+  return new BackgroundJobs({ rehearsal, state, discard, emit })
+}
+
+/** Pauses the writes of the live process; null if none runs. */
+function freezerOf({ state, control }: JobParts): Freezer | null {
+  const { live, slots } = state()
+  const status = slots[live]?.status
+  if (status === undefined || status === 'down') return null
+  return {
+    freeze: async () => await control.freeze(live),
+    thaw: async () => await control.thaw(live)
+  }
+}
+
+/**
+ * Lazily detects and caches the jail and the egress monitoring mode. A failed jail lookup is
+ * retried, because its cause may have been fixed.
+ */
+export function shadowCapabilities(path?: string): Pick<RehearsalOptions, 'jail' | 'watches'> {
+  let jail: Promise<JailLookup> | null = null
+  let mode: ReturnType<RehearsalOptions['watches']> | null = null
+  return {
+    async jail() {
+      jail ??= findJail({ kinds: ['unshare'], ...(path === undefined ? {} : { path }) })
+      const found = await jail
+      if (found.tag === 'none') jail = null
+      return found
+    },
+    async watches(found) {
+      mode ??= canMonitorEgress(found, 'full').then(async (isFull) => {
+        if (isFull) return 'full'
+        return (await canMonitorEgress(found, 'count')) ? 'count' : null
+      })
+      return await mode
+    }
+  }
+}
+
+/** Delivers items in order, buffering them until there is a listener. */
+class Outbox<T> {
+  #listener: ((item: T) => void) | null = null
+  #buffer: T[] = []
+
+  emit(item: T): void {
+    if (this.#listener === null) this.#buffer.push(item)
+    else this.#listener(item)
+  }
+
+  /** Sets the single listener and flushes the buffer to it. */
+  listen(listener: (item: T) => void): void {
+    this.#listener = listener
+    const buffered = this.#buffer
+    this.#buffer = []
+    for (const item of buffered) listener(item)
+  }
+}
+
+type BackgroundCommand = RehearsalCommand | StateCommand | Extract<Command, { tag: 'discard' }>
+
+interface BackgroundJobsDeps {
+  readonly rehearsal: Pick<Rehearsal, 'perform' | 'end'>
+  readonly state: Pick<Migrator, 'perform'>
+  readonly discard: (op: number) => Promise<void>
+  readonly emit: (event: Event) => void
+}
+
+/**
+ * Runs rehearsals and migrations, which can take minutes and must not delay a start or a rollback.
+ * Migrations and discards share one queue.
+ */
+class BackgroundJobs {
+  readonly #deps: BackgroundJobsDeps
+  /** Incremented when a rehearsal ends, so that late results are dropped. */
+  #round = 0
+  readonly #queue = new SerialQueue()
+
+  constructor(deps: BackgroundJobsDeps) {
+    this.#deps = deps
+  }
+
+  /** Resolves when finished or cancelled. A release's failure is an event, not a rejection. */
+  async perform(command: BackgroundCommand): Promise<void> {
+    const { rehearsal, state, discard } = this.#deps
+    switch (command.tag) {
+      case 'migrate':
+      case 'down':
+        await this.#queue.run(async () => this.#deps.emit(await state.perform(command)))
+        break
+      case 'discard':
+        await this.#queue.run(async () => await discard(command.op))
+        break
+      case 'end-shadow':
+        this.#round++
+        await rehearsal.perform(command)
+        break
+      case 'snapshot':
+      case 'rehearse':
+      case 'shadow': {
+        const round = this.#round
+        const answer = await rehearsal.perform(command)
+        if (answer !== null) this.#emitIfCurrent(answer, round)
+        break
+      }
+      default:
+        unreachable(command)
+    }
+  }
+
+  async close(): Promise<void> {
+    this.#round++
+    await this.#deps.rehearsal.end(null)
+  }
+
+  #emitIfCurrent(event: Event, round: number): void {
+    if (round === this.#round) this.#deps.emit(event)
   }
 }

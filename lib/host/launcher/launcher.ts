@@ -1,15 +1,21 @@
-import { writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { writeFileSync, closeSync, mkdirSync, openSync, realpathSync } from 'node:fs'
+import { join, isAbsolute } from 'node:path'
+import locks from 'fs-native-extensions'
 import { OtaError } from '../../core/base/errors.ts'
 import { noop } from '../../core/base/noop.ts'
 import type { Log } from '../../core/base/ports.ts'
-import { RequestGuard } from './request-guard.ts'
+import { errnoOf, bestEffort } from '../system/system-errors.ts'
+import {
+  containerViolation,
+  listenViolation,
+  spawnViolation,
+  type LauncherPolicy
+} from '../sandbox/privileges/launcher-policy.ts'
 import { isSendable } from './app-channel.ts'
 import type { LaunchConfig, LauncherView, OutputListener, SpawnOrder } from './types.ts'
 import { DaemonSupervisor } from './daemon-supervisor.ts'
 import { Frontend } from './frontend.ts'
 import { Incarnation } from './incarnation.ts'
-import { lockHome, type LauncherLock } from './lock.ts'
 import {
   backlogOf,
   parseShutdownOptions,
@@ -24,15 +30,13 @@ import {
 import { RouteMemory } from './measure/route-memory.ts'
 import { OutputLog } from './output-log.ts'
 import { endStrays } from './process-group.ts'
-import { removePidFile } from './pid-files.ts'
-import { errnoOf, bestEffort } from '../system/system-errors.ts'
+import { removePidFile, runningPid, writePidFile } from './pid-files.ts'
 import { Confinement } from './confinement.ts'
 import { ControlServer } from './control-server.ts'
 import { AppSlot, type ShutdownOptions } from './slot.ts'
 import { socketPath } from './socket-path.ts'
 import { DaemonSelector } from './self-update/daemon-selector.ts'
 import { FallbackStarter } from './fallback-starter.ts'
-import { detachBlocker } from './detach-check.ts'
 import type { SavedApp } from './app-file.ts'
 
 const strayGraceMs = 1_000
@@ -396,4 +400,98 @@ export class Launcher {
       hold: this.#front.hold?.counts ?? null
     }
   }
+}
+
+/** The reason the app cannot keep running without the launcher; null if it can. */
+function detachBlocker(slots: readonly AppSlot[], pid: number | null): string | null {
+  if (slots.length > 1) return 'a hand-over is in progress'
+  if (pid === null) return 'no app is running'
+  const isProxied = slots.some(({ serving }) => serving === 'relay' || serving === 'hold')
+  return isProxied ? 'the app is served through the launcher and is unreachable without it' : null
+}
+
+/** The kernel releases the lock when the process exits. */
+interface LauncherLock {
+  release(): void
+}
+
+/** Locks the home and writes the launcher's PID file. Throws `LOCKED` if it is in use. */
+function lockHome(home: string): LauncherLock {
+  const run = join(home, 'run')
+  mkdirSync(run, { recursive: true, mode: 0o700 })
+  const lock = takeLauncherLock(run)
+  const running = runningPid(run, 'launcher.pid')
+  if (lock === null || (running !== null && running !== process.pid)) {
+    lock?.release()
+    const by = running === null ? 'another launcher' : `process ${running}`
+    throw new OtaError('LOCKED', `"${home}" is run by ${by}`, {
+      hint: 'stop it first, or give this app a home of its own',
+      facts: { pid: running }
+    })
+  }
+  writePidFile(run, 'launcher.pid', process.pid)
+  return lock
+}
+
+/**
+ * Returns null if another launcher holds the lock. If the lock file cannot be created,
+ * only the PID file guards it. Kept apart from the PID code, which must load without native
+ * packages.
+ */
+function takeLauncherLock(run: string): LauncherLock | null {
+  let lock: number | null = null
+  bestEffort(() => {
+    lock = openSync(join(run, 'launcher.lock'), 'a', 0o600)
+  })
+  if (lock === null) return { release: () => undefined }
+  const fd: number = lock
+  const release = (): void => closeSync(fd)
+  if (locks.tryLock(fd)) return { release }
+  release()
+  return null
+}
+
+/** The launcher settings that restrict requests. */
+interface Grants {
+  readonly home: string
+  readonly user?: LauncherPolicy['user']
+  readonly addresses?: LauncherPolicy['addresses']
+}
+
+/** Checks daemon requests against the launcher policy, resolving symlinks each time. */
+class RequestGuard {
+  readonly #grants: Grants
+
+  constructor(grants: Grants) {
+    this.#grants = grants
+  }
+
+  /**
+   * `NO_PERMISSION` for anything but a program in a version folder of this home, as its user, or a
+   * container of such a folder.
+   */
+  checkSpawn(order: Pick<SpawnOrder, 'argv' | 'cwd' | 'env'> & Partial<SpawnOrder>): void {
+    const { cwd, argv, env, container, release = '', gen = '' } = order
+    const { uid = null, gid = null } = this.#grants.user ?? {}
+    const real = isAbsolute(cwd) ? realpathSync(cwd) : cwd
+    refuse(
+      container === undefined
+        ? spawnViolation(this.#allowed(), { cwd: real, argv, env, uid, gid })
+        : containerViolation(this.#allowed(), { ...container, cwd: real, env, release, gen })
+    )
+  }
+
+  /** `NO_PERMISSION` for an address that the launcher was not told to hold. */
+  checkListen(address: string): void {
+    refuse(listenViolation(this.#allowed(), address))
+  }
+
+  #allowed(): LauncherPolicy {
+    const { home, user = null, addresses = null } = this.#grants
+    return { root: realpathSync(home), user, addresses }
+  }
+}
+
+function refuse(reason: string | null): void {
+  if (reason !== null) throw new OtaError('NO_PERMISSION', reason)
 }

@@ -3,21 +3,34 @@ import type { Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { errorCode } from '../../core/base/errors.ts'
 import { backoffMs, recordExit } from '../../core/cutover/restart-backoff.ts'
+import { openOutputPipes } from '../system/output-pipes.ts'
+import { signalGroup } from '../system/signal-group.ts'
 import { AppChannel } from './app-channel.ts'
 import { openAppNetwork } from './app-network.ts'
-import type { ServingMode, SlotRequests, SlotView, SpawnOrder, Traffic } from './types.ts'
+import type {
+  ServingMode,
+  SlotRequests,
+  SlotView,
+  SpawnOrder,
+  Traffic,
+  LauncherEventDraft
+} from './types.ts'
 import type { RelayTarget } from './relay-connection.ts'
 import { SlotMeter } from './measure/slot-meter.ts'
-import type { SlotOptions } from './slot-options.ts'
 import { OutputTail } from './output-log.ts'
 import { capTimeouts, type DrainTimeouts } from './drain-timeouts.ts'
 import { removePidFile, writePidFile } from './pid-files.ts'
 import { PortGuard } from './port-guard.ts'
 import { stopDescendants, stopGroup } from './process-group.ts'
-import { detachProcess, closeOutput, defaultPassOptions, startProcess } from './start-process.ts'
-import type { Started } from './start-process.ts'
-import { openOutputPipes } from '../system/output-pipes.ts'
-import { signalGroup } from '../system/signal-group.ts'
+import {
+  detachProcess,
+  closeOutput,
+  defaultPassOptions,
+  startProcess,
+  type Started,
+  type Confine
+} from './start-process.ts'
+import type { RouteMemory } from './measure/route-memory.ts'
 
 export interface ShutdownOptions {
   readonly drain: DrainTimeouts | null
@@ -393,4 +406,27 @@ export class AppSlot {
     this.#exitWaiters = []
     this.#exits = []
   }
+}
+
+/** What an `AppSlot` needs from the launcher. */
+export interface SlotOptions {
+  readonly name: 'a' | 'b'
+  readonly pids: string
+  readonly routes: RouteMemory
+  readonly output: (bytes: Uint8Array) => void
+  readonly emit: (emit: LauncherEventDraft) => void
+  readonly incarnation: { readonly raise: () => number; readonly last: () => number }
+  readonly socket: (name: string) => number | undefined
+  /** Returns a function that confines a command, or an errno if the program is missing. */
+  readonly confine: (order: SpawnOrder) => Promise<Confine | string>
+  /** Drains the proxies; resolves with the number of requests cut off. */
+  readonly drain: (target: RelayTarget, timeouts: DrainTimeouts) => Promise<number>
+  /** Tells the hold proxy which of the slot's ports must get no connection. */
+  readonly block?: (ports: readonly number[]) => void
+  /** Kills processes that left the process group. */
+  readonly sweep: () => Promise<void>
+  /** Detects an OOM kill and its source. */
+  readonly oom: (signal: string | null) => Promise<'own' | 'machine' | null>
+  /** Called right after an unexpected exit; true if another slot took over. */
+  readonly onExit: () => boolean
 }

@@ -105,7 +105,7 @@ export async function openComponents(
   return { identity, memory, authority, pool, store, gossip, participant, search }
 }
 
-/** Runs before any peer connects, so that a brake keeps its original receipt time (S104). */
+/** Runs before any peer connects, so that a brake keeps its original receipt time. */
 async function openEvidence(
   io: SubscriptionIo,
   folder: string,

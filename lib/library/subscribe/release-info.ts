@@ -23,8 +23,8 @@ export function toReleaseInfo({ id, body }: KnownRelease, platform: string): Rel
 }
 
 /**
- * The release's artifact for a platform. Throws `NOT_ELIGIBLE` if there is none (S49), or
- * `INCOMPLETE` if a component is missing for it (S51).
+ * The release's artifact for a platform. Throws `NOT_ELIGIBLE` if there is none, or
+ * `INCOMPLETE` if a component is missing for it.
  */
 export function requireArtifact({ id, body }: KnownRelease, platform: string): Artifact {
   const { artifact, code, text } = selectArtifact(body.artifacts, platform)

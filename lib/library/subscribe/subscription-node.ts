@@ -1,34 +1,49 @@
-import type { Bytes } from '../../core/base/bytes.ts'
+import { equal, type Bytes } from '../../core/base/bytes.ts'
 import { errorMessage, isOtaError, OtaError } from '../../core/base/errors.ts'
-import { MINUTE } from '../../core/base/units.ts'
+import { MINUTE, SECOND } from '../../core/base/units.ts'
 import { inBackground, Resource } from '../../core/base/resource.ts'
 import { FirstInstallCheck } from '../../net/replica/first-install.ts'
 import { Replication } from '../../net/replica/replication.ts'
 import type { VoteChoice } from '../../core/rollout/approval/draft-vote.ts'
-import type { DecideInput, EraFacts } from '../../core/rollout/decide/input.ts'
+import type {
+  DecideInput,
+  EraFacts,
+  NodeFacts,
+  Treatment
+} from '../../core/rollout/decide/input.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { admittedReleases } from '../../core/trust/state/release-order.ts'
 import { toZ32, fromZ32 } from '../../core/trust/z32.ts'
-import { resumeNumber } from '../../core/trust/queries/release-permission.ts'
+import { resumeNumber, permission, refusals } from '../../core/trust/queries/release-permission.ts'
 import { BoundedClock } from '../../net/replica/bounded-clock.ts'
-import { subscriptionTime } from './subscription-time.ts'
+import type { Decision } from '../../core/rollout/decide/decision.ts'
+import { FirstInstallSources } from '../../net/replica/first-install-sources.ts'
+import type { Clock } from '../../core/base/ports.ts'
+import { VERSION } from '../../core/base/package-version.ts'
+import type { Pool } from '../../core/evidence/pool.ts'
+import type { GossipNetwork } from '../../net/gossip/gossip-network.ts'
+import type { Identity } from '../../net/replica/identity.ts'
+import { absentFor } from '../../core/rollout/reporting/absence.ts'
+import type { TrustState } from '../../core/trust/state/trust-state.ts'
+import type { DownloadProgress } from '../../net/feed/download/progress.ts'
+import { mapTimes, type TimeMap } from '../../core/base/map-times.ts'
+import { Timeline } from '../../net/replica/timeline.ts'
+import { mapRolloutTimes } from '../../core/rollout/decide/memory-times.ts'
 import { SubscriptionEras } from './subscription-eras.ts'
 import type { EventStream } from './event-stream.ts'
-import { createProgressReporter } from './progress-reporter.ts'
 import { toReleaseInfo, requireArtifact } from './release-info.ts'
-import { buildSubscriptionInput } from './decision-input.ts'
-import { currentFreshness, EvidenceEvents } from './evidence-events.ts'
+import {
+  currentFreshness,
+  EvidenceEvents,
+  DecisionEvents,
+  peerInfo,
+  PeerEvents
+} from './decision-events.ts'
 import { parseStoredParams, type ReleaseParams } from './release-params.ts'
 import { openComponents, type Components, type SubscriptionIo } from './components.ts'
 import { SubscriptionStatus } from './fleet-report.ts'
-import { peerInfo, PeerEvents } from './peer-events.ts'
-import { requirePermitted } from './fetch-permission.ts'
-import { CoalescingTimer } from './coalescing-timer.ts'
-import { DecisionEvents } from './decision-events.ts'
-import type { Decision } from '../../core/rollout/decide/decision.ts'
 import { lacksReporters, noReportersText } from './missing-reporters.ts'
 import { TreeFetcher, type TreeRequest } from './tree-fetcher.ts'
-import { afterFailed, afterRunning } from './trial-state.ts'
 import type {
   EraInfo,
   FailureCause,
@@ -38,7 +53,7 @@ import type {
   SubscribeOptions
 } from './subscribe-types.ts'
 import { validateData } from './validate-data.ts'
-import { FirstInstallSources } from '../../net/replica/first-install-sources.ts'
+import type { SubscriptionState, SubscriptionStateFile } from './state-file.ts'
 
 /** Delay that coalesces a burst of events into one reconcile. */
 const debounceMs = 200
@@ -343,4 +358,229 @@ export interface Reconciled {
   readonly input: DecideInput
   readonly decision: Decision
   readonly published: Promise<number>
+}
+
+/** A timer that fires once, at the earliest of the times requested. */
+class CoalescingTimer {
+  readonly #clock: Clock
+  readonly #callback: () => void
+  #cancel: (() => void) | null = null
+  #atMs = 0
+
+  constructor(clock: Clock, callback: () => void) {
+    this.#clock = clock
+    this.#callback = callback
+  }
+
+  /** Fires after `delayMs`, unless already scheduled to fire sooner. */
+  schedule(delayMs: number): void {
+    const atMs = this.#clock.steadyMs() + delayMs
+    if (this.#cancel !== null && this.#atMs <= atMs) return
+    this.#cancel?.()
+    this.#atMs = atMs
+    this.#cancel = this.#clock.after(delayMs, () => {
+      this.#cancel = null
+      this.#callback()
+    })
+  }
+
+  close(): void {
+    this.#cancel?.()
+  }
+}
+
+interface DecisionState extends Pick<NodeFacts, 'sources' | 'highest'> {
+  readonly identity: Identity
+  readonly trustState: TrustState
+  readonly pool: Pool
+  readonly gossip: GossipNetwork
+  readonly persisted: SubscriptionState
+  readonly staged: Bytes | null
+  readonly eras: EraFacts
+  readonly platform: string
+  readonly channel: string
+  readonly trustSettled: boolean
+}
+
+/** Builds the input for a subscription's rollout decision. */
+function buildSubscriptionInput(
+  state: DecisionState,
+  { nowMs, steadyMs }: { readonly nowMs: number; readonly steadyMs: number }
+): DecideInput {
+  const { identity, trustState, pool, gossip, persisted, eras } = state
+  const { running, previous, failed, rollout } = persisted
+  const { key } = identity.pair
+  return {
+    nowMs,
+    trustState,
+    pool,
+    self: {
+      nodeKey: key,
+      // An app with no running release has nothing to report.
+      member: running !== null && pool.seatOf(key) !== null,
+      platform: state.platform,
+      channel: state.channel,
+      daemon: VERSION,
+      keyring: identity.keyring,
+      tier: 0,
+      level: 'auto',
+      hold: false,
+      pinned: null,
+      skipped: [],
+      applied: [],
+      absentFor: absentFor(rollout, nowMs),
+      eras
+    },
+    node: {
+      running: running === null ? null : fromZ32(running),
+      previous: previous === null ? null : fromZ32(previous),
+      quarantine: failed.map((name) => ({ release: fromZ32(name), why: 'own', retryAtMs: null })),
+      staged: state.staged,
+      busy: null,
+      sources: state.sources,
+      highest: state.highest,
+      treatment: toTreatment(persisted)
+    },
+    network: {
+      peers: gossip.peers().length,
+      settledSince: (sinceMs, peers) => gossip.settled(steadyMs - (nowMs - sinceMs), peers),
+      coverage: (release, resume) => gossip.coverage(release, resume),
+      clockSkewMs: gossip.clockSkewMs(),
+      trustSettled: state.trustSettled
+    },
+    memory: rollout
+  }
+}
+
+interface PermissionContext {
+  readonly trustState: TrustState
+  /** The channel's admitted releases. */
+  readonly admitted: readonly KnownRelease[]
+  /** Ids of halted releases. */
+  readonly halted: readonly Bytes[]
+}
+
+/**
+ * Returns the release if it may be fetched under the current trust. Throws
+ * `THRESHOLD_NOT_MET`, or `HALTED` if the fleet or a quorum stopped it.
+ */
+function requirePermitted(
+  name: string,
+  { trustState, admitted, halted }: PermissionContext
+): KnownRelease {
+  const id = fromZ32(name)
+  const known = admitted.find((candidate) => equal(candidate.id, id))
+  if (known === undefined) {
+    throw new OtaError('THRESHOLD_NOT_MET', `release ${name} is not admitted here`, {
+      hint: 'wait for its release event'
+    })
+  }
+  const { have, need } = permission(trustState, known)
+  if (have < need) {
+    const facts = { have, need }
+    const text = `release ${name} has ${have} of ${need} signatures of current keys`
+    throw new OtaError('THRESHOLD_NOT_MET', text, { facts })
+  }
+  const isHalted = halted.some((candidate) => equal(candidate, id))
+  if (isHalted || refusals(trustState, id).aborted.length > 0) {
+    throw new OtaError('HALTED', `release ${name} was halted and must not be started`)
+  }
+  return known
+}
+
+/** Returns a callback that emits `progress` at most once a second, and on completion. */
+function createProgressReporter(
+  clock: Clock,
+  events: EventStream,
+  release: ReleaseInfo
+): (progress: DownloadProgress) => void {
+  let lastReportMs = -Infinity
+  return ({ blocks, blocksNeeded, bytes, bytesNeeded, rate, peers, msLeft }) => {
+    const nowMs = clock.steadyMs()
+    const isComplete = blocksNeeded > 0 && blocks === blocksNeeded
+    if (nowMs - lastReportMs < SECOND && !isComplete) return
+    lastReportMs = nowMs
+    events.emit({ tag: 'progress', release, bytes, bytesNeeded, rate, peers, msLeft })
+  }
+}
+
+/**
+ * Returns a subscription's source of time. Reading it after a clock jump first shifts the stored
+ * timestamps, so call it before reading `memory`.
+ */
+export function subscriptionTime(
+  clock: Clock,
+  memory: Pick<SubscriptionStateFile, 'value' | 'set'>
+): () => number {
+  const timeline = new Timeline(clock)
+  const update = (map: TimeMap): void => {
+    const { rollout, trial } = memory.value
+    memory.set({
+      rollout: mapRolloutTimes(rollout, map),
+      trial: mapTimes(trial, map, ['startedMs'])
+    })
+  }
+  // The clock may have been set back while the program was not running.
+  update((ms) => Math.min(ms, timeline.nowMs()))
+  return () => {
+    const jumpMs = timeline.jumpMs()
+    if (jumpMs !== 0) update(timeline.accept(jumpMs))
+    return timeline.nowMs()
+  }
+}
+
+const maxFailedReleases = 8
+
+interface TrialContext {
+  readonly nowMs: number
+  /** The rollout's resume number. */
+  readonly resume: number
+}
+
+type Change = Partial<SubscriptionState>
+
+/** Records that `release` is running. A first install is not a trial, since it has no baseline. */
+export function afterRunning(
+  before: SubscriptionState,
+  release: string | null,
+  context: TrialContext
+): Change {
+  const { running, previous, trial } = before
+  const base = { running: release, previous: running ?? previous }
+  if (release === null) return base
+  // A rollback clears the trial, unless it records a failure.
+  if (running === null || release === previous) {
+    return { ...base, trial: trial?.state === 'failed' ? trial : null }
+  }
+  const tries = trial?.release === release ? trial.tries : 0
+  const { resume, nowMs: startedMs } = context
+  return { ...base, trial: { release, resume, startedMs, state: 'running', cause: 'none', tries } }
+}
+
+/** Records a failure. If `release` was running, the previous release takes its place. */
+export function afterFailed(
+  before: SubscriptionState,
+  { release, cause }: { readonly release: string; readonly cause: FailureCause },
+  context: TrialContext
+): Change {
+  const { running, previous, trial, failed } = before
+  const existing = trial?.release === release ? trial : null
+  const names = [...failed.filter((name) => name !== release), release].slice(-maxFailedReleases)
+  return {
+    failed: names,
+    trial: {
+      release,
+      resume: existing?.resume ?? context.resume,
+      startedMs: existing?.startedMs ?? context.nowMs,
+      state: 'failed',
+      cause: cause === 'crash' ? 'crash-loop' : cause,
+      tries: (existing?.tries ?? 0) + 1
+    },
+    ...(running === release ? { running: previous, previous: null } : {})
+  }
+}
+
+/** Converts the trial to the form that rollout decisions use. */
+function toTreatment({ trial }: SubscriptionState): Treatment | null {
+  return trial && { ...trial, release: fromZ32(trial.release) }
 }

@@ -1,24 +1,37 @@
-import { equal } from '../../core/base/bytes.ts'
+import { randomUUID } from 'node:crypto'
+import { setTimeout as delay } from 'node:timers/promises'
+import { equal, toHex } from '../../core/base/bytes.ts'
 import { Resource } from '../../core/base/resource.ts'
-import { MINUTE } from '../../core/base/units.ts'
+import { MINUTE, SECOND } from '../../core/base/units.ts'
 import * as json from '../../core/records/json-format.ts'
 import type { DecideInput } from '../../core/rollout/decide/input.ts'
 import type { ProgramFacts } from '../../core/rollout/decide/short-lived.ts'
 import { rolloutMemoryFormat } from '../../core/rollout/decide/memory-format.ts'
-import { createIo } from '../subscribe/components.ts'
+import { refusals, permission } from '../../core/trust/queries/release-permission.ts'
+import { fromZ32, toZ32 } from '../../core/trust/z32.ts'
+import { selectArtifact } from '../../core/rollout/decide/select-artifact.ts'
+import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
+import { admittedReleases, compareOrder } from '../../core/trust/state/release-order.ts'
+import { errorMessage, isOtaError, OtaError } from '../../core/base/errors.ts'
+import type { Artifact, CoreRef } from '../../core/records/authority/release.ts'
+import { authorityDigest } from '../../core/trust/queries/state-digest.ts'
+import { createIo, type Components } from '../subscribe/components.ts'
 import { EventStream } from '../subscribe/event-stream.ts'
 import { restoreReceipts } from '../subscribe/report-receipts.ts'
 import type { ReleaseInfo } from '../subscribe/subscribe-types.ts'
 import { SubscriptionNode, type Reconciled } from '../subscribe/subscription-node.ts'
-import { refusals } from '../../core/trust/queries/release-permission.ts'
-import { fromZ32 } from '../../core/trust/z32.ts'
-import { isBlocked, isWithdrawn, toCheckResult } from './check-result.ts'
-import { downloadVersion } from './download.ts'
+import { lacksReporters, noReportersText } from '../subscribe/missing-reporters.ts'
+import { toReleaseInfo } from '../subscribe/release-info.ts'
 import { applyVerdict } from './canary.ts'
 import { MetricMonitor } from './metric-monitor.ts'
-import { peerAgreement, syncWithPeers } from './peer-sync.ts'
 import { offline, statusFile, statusFormat } from './shared-status.ts'
-import { afterFailure, afterRollback, lastConfirmed, type UpdaterState } from './state.ts'
+import {
+  afterFailure,
+  afterRollback,
+  lastConfirmed,
+  type UpdaterState,
+  type Failure
+} from './state.ts'
 import type { CheckResult } from './types.ts'
 import type { SessionDeps } from './dependencies.ts'
 
@@ -212,4 +225,172 @@ export class Session extends Resource {
     this.#result = result
     return result
   }
+}
+
+/** Summarizes a rollout decision for an app. */
+function toCheckResult({ input, decision }: Reconciled): CheckResult {
+  const { trustState, self, node } = input
+  const { act, about, halted } = decision
+  const running = node.running && findHeldRelease(trustState, node.running)
+  const newer = admittedReleases(trustState, self.channel).filter(
+    ({ body }) => running === null || compareOrder(body, running.body) > 0
+  )
+  const due = act.tag === 'upgrade' ? newer.find(({ id }) => equal(id, act.release)) : undefined
+  if (due !== undefined) {
+    const release = toReleaseInfo(due, self.platform)
+    return { status: 'available', release, reason: 'the release may be installed now' }
+  }
+  const excluded = new Set([...halted, ...node.quarantine.map(({ release }) => release)].map(toHex))
+  const pending = newer.filter(
+    ({ id, body }) =>
+      !excluded.has(toHex(id)) && selectArtifact(body.artifacts, self.platform).artifact !== null
+  )
+  const evaluated = pending.find(({ id }) => about !== null && equal(id, about))
+  const awaited = evaluated ?? pending[0]
+  if (awaited === undefined) {
+    const reason =
+      running !== null && halted.some((id) => equal(id, running.id))
+        ? 'the installed release was halted, and there is no replacement yet'
+        : newer.length === 0
+          ? 'there is no newer release'
+          : `newer releases were halted, failed here or are not for ${self.platform}`
+    return { status: 'up-to-date', release: null, reason }
+  }
+  const unmet = evaluated && decision.conditions.find(({ ok }) => ok === false)?.text
+  const isFollower = input.pool.seatOf(self.nodeKey) === null && decision.view.small
+  const isUnplaced = decision.conditions.find(({ ok }) => ok === false)?.id === 'place'
+  const reason = lacksReporters(input, decision)
+    ? noReportersText
+    : isFollower && isUnplaced
+      ? 'installations without an invite wait until the members have completed the rollout'
+      : (unmet ?? 'an earlier rollout has not ended')
+  return { status: 'not-your-turn', release: toReleaseInfo(awaited, self.platform), reason }
+}
+
+/** Whether the fleet or the signers stopped a release, or its signatures are no longer valid. */
+function isWithdrawn({ input, decision }: Reconciled, release: string): boolean {
+  const id = fromZ32(release)
+  const known = findHeldRelease(input.trustState, id)
+  if (known === null) return true
+  const { have, need } = permission(input.trustState, known)
+  return have < need || decision.halted.some((other) => equal(other, id))
+}
+
+/** Whether a release that was due must now wait: paused, braked, below a floor or about to halt. */
+function isBlocked({ decision }: Reconciled, release: string): boolean {
+  const id = fromZ32(release)
+  if (decision.memory.runs[toHex(id)]?.phase === 'pending-halt') return true
+  if (decision.about === null || !equal(decision.about, id)) return false
+  const blocking = ['floor', 'pause', 'brake', 'attestations', 'equal']
+  return decision.conditions.some((entry) => entry.ok === false && blocking.includes(entry.id))
+}
+
+interface DownloadDeps extends SessionDeps {
+  readonly node: SubscriptionNode
+  readonly platform: string
+}
+
+/** Returns a failure if the app or the release's own command rejects it. Throws as `fetch`. */
+async function downloadVersion(
+  { store, options, emit, node, platform }: DownloadDeps,
+  { id, label, channel }: ReleaseInfo,
+  signal: AbortSignal
+): Promise<Failure | null> {
+  const artifacts = new Map<string, Artifact>()
+  for (const known of admittedReleases(node.components.authority.trustState, channel)) {
+    const { artifact } = selectArtifact(known.body.artifacts, platform)
+    if (artifact !== null) artifacts.set(toZ32(known.id), artifact)
+  }
+  const { current, staged } = await store.locked(() => store.read())
+  const local = [current, staged].flatMap((version) => version?.id ?? [])
+  const bases = local.flatMap((name) => {
+    const treeDigest = artifacts.get(name)?.treeDigest
+    return treeDigest === undefined ? [] : [{ folder: store.path('versions', name), treeDigest }]
+  })
+  const reuse = current === null && options.bundled !== undefined ? [options.bundled] : []
+  const others = [...artifacts].flatMap(([name, artifact]) => (name === id ? [] : [artifact]))
+  const path = store.path('versions', id)
+  const reject = (error: OtaError): Failure => {
+    emit({ tag: 'error', error })
+    return { id: randomUUID(), release: id, cause: 'health' }
+  }
+  try {
+    await node.fetch(id, path, { signal, bases, reuse, others, overwrite: true })
+  } catch (error) {
+    if (isOtaError(error, 'HEALTH_FAILED')) return reject(error)
+    throw error
+  }
+
+  const kept = [id, ...local].flatMap((name) => coresOf(artifacts.get(name)))
+  const keptKeys = new Set(kept.map(({ key }) => toHex(key)))
+  for (const core of others.flatMap(coresOf)) {
+    if (!keptKeys.has(toHex(core.key))) await node.components.store.drop(core)
+  }
+
+  try {
+    if ((await options.validate?.({ id, label, path })) !== false) return null
+    throw new Error('validate returned false')
+  } catch (cause) {
+    const text = `release "${label}" failed validation: ${errorMessage(cause)}`
+    return reject(new OtaError('HEALTH_FAILED', text, { cause }))
+  }
+}
+
+function coresOf(artifact: Artifact | undefined): readonly CoreRef[] {
+  if (artifact === undefined) return []
+  return artifact.patch === null ? [artifact.tree] : [artifact.tree, artifact.patch]
+}
+
+// Synchronises with peers on demand, because periodic rounds are too slow for a short run.
+
+const pollMs = 50
+/** Evidence arrives in bursts. A pause of this length suggests that the last one has ended. */
+const quietMs = 300
+/** Bounds each wait, since a peer may never agree and a busy network is never quiet. */
+const stepMsMax = 3 * SECOND
+/** Longer than the time that gossip allows a round's pushes to arrive. */
+const roundsMsMax = 6 * SECOND
+
+/** Polls `condition`. Returns false on abort or after `limitMs`. */
+async function waitUntil(
+  condition: () => boolean,
+  signal: AbortSignal,
+  limitMs = Infinity
+): Promise<boolean> {
+  const untilMs = performance.now() + limitMs
+  while (!signal.aborted && performance.now() < untilMs) {
+    if (condition()) return true
+    await delay(pollMs)
+  }
+  return false
+}
+
+/** For each connected peer, whether it has the same statements. Empty until a trust is known. */
+function peerAgreement({ authority: { trustState }, gossip }: Components): readonly boolean[] {
+  const peers = gossip.peers().filter(({ ready }) => ready)
+  if (trustState.trust === null || peers.length === 0) return []
+  const own = authorityDigest(trustState)
+  return peers.map(({ digest }) => digest !== null && equal(digest, own))
+}
+
+/** Exchanges statements and evidence in both directions. Returns false if `signal` aborts first. */
+async function syncWithPeers(components: Components, signal: AbortSignal): Promise<boolean> {
+  const { gossip } = components
+  if (!(await waitUntil(() => peerAgreement(components).includes(true), signal))) return false
+  let changedMs = performance.now()
+  const unsubscribe = gossip.onChange(() => {
+    changedMs = performance.now()
+  })
+  const isQuiet = (): boolean =>
+    performance.now() >= changedMs + quietMs && !peerAgreement(components).includes(false)
+  await waitUntil(isQuiet, signal, stepMsMax)
+  unsubscribe()
+  const sinceMs = Math.floor(performance.now())
+  // Peers limit the rate of rounds, so back off.
+  for (let waitMs = 200; !signal.aborted; waitMs *= 2) {
+    gossip.startSyncRound()
+    if (await waitUntil(() => gossip.settled(sinceMs), signal, waitMs)) return true
+    if (2 * waitMs > roundsMsMax) return !signal.aborted
+  }
+  return false
 }

@@ -1,16 +1,18 @@
 import { randomUUID } from 'node:crypto'
-import { join } from 'node:path'
+import { join, dirname, isAbsolute, resolve } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
+import { readlink, rename, symlink, unlink } from 'node:fs/promises'
 import { assert } from '../../core/base/assert.ts'
 import { errorMessage, isOtaError, OtaError } from '../../core/base/errors.ts'
 import { noop } from '../../core/base/noop.ts'
 import { MINUTE, SECOND } from '../../core/base/units.ts'
 import type { FileLock } from '../../host/system/file-lock.ts'
+import { nullIfMissing } from '../../host/system/disk.ts'
+import { advanceFileTimes } from '../../host/system/file-times.ts'
 import { EventStream } from '../subscribe/event-stream.ts'
 import type { FailureCause } from '../subscribe/subscribe-types.ts'
 import { Coordinator, toError } from './coordinator.ts'
-import { updateLink } from './current-link.ts'
 import { MetricRecorder } from './metric-recorder.ts'
 import { checkTimeouts } from './options.ts'
 import {
@@ -321,4 +323,23 @@ export class AppUpdater implements Updater {
   #requireOpen(): void {
     if (this.#closed.signal.aborted) throw new OtaError('USAGE', 'the updater is closed')
   }
+}
+
+/**
+ * Points `link` at `target`, for other programs; the updater never reads it. Windows gets a
+ * junction, which needs no privilege but cannot be replaced atomically. Throws a system error if
+ * links are unsupported or `link` is something else.
+ */
+export async function updateLink(link: string, target: string): Promise<void> {
+  const absolute = (path: string): string => resolve(dirname(link), path)
+  const existing = await nullIfMissing(readlink(link))
+  if (existing !== null && absolute(existing) === absolute(target)) return
+  const temporary = `${link}.tmp`
+  await nullIfMissing(unlink(temporary))
+  await symlink(target, temporary, 'junction')
+  if (process.platform === 'win32' && existing !== null) await unlink(link)
+  await rename(temporary, link)
+  // An absolute target is the app's own installation.
+  if (existing !== null && !isAbsolute(target))
+    await advanceFileTimes(absolute(target), absolute(existing))
 }

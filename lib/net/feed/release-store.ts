@@ -9,17 +9,16 @@ import type { Pack } from '../../core/artifact/pack.ts'
 import type { PatchPack } from '../../core/artifact/patch/pack-patches.ts'
 import type { Artifact, CoreRef } from '../../core/records/authority/release.ts'
 import type { KeyPair } from '../../core/trust/keys.ts'
+import { cryptBlocks, type CoreCipher } from '../../core/trust/private/core-cipher.ts'
 import { isStoreFull, StoreFault, translateStoreError } from './store-errors.ts'
 import type { BlockListener, FeedView } from './signer-feeds/feed-set.ts'
 import { StoreSession, type StoreOptions, type StoreSessionDeps } from './store-session.ts'
 import type { OwnFeed } from './signer-feeds/own-feed.ts'
 import type { FeedAlarm } from './signer-feeds/feed-reader.ts'
-import { redirectHypercoreLogs } from './hypercore-log-redirect.ts'
 import type { FetchCoreOptions } from './download/active-downloads.ts'
 import type { FetchTreeOptions, RebuildResult, StaticCores } from './static-cores.ts'
 import type { BlockUser } from './stored-blocks.ts'
 import { isHostFault, isStoreCorrupt } from './store-corruption.ts'
-import { cryptBlocks, type CoreCipher } from '../../core/trust/private/core-cipher.ts'
 
 const diskCheckIntervalMs = 30 * SECOND
 /** Below this much free space a write may have failed, after which the storage rejects all. */
@@ -326,7 +325,7 @@ export class ReleaseStore extends Resource {
   }
 
   /**
-   * Rebuilds the complete tree core from installed files for seeding (S109). Returns `differs` if
+   * Rebuilds the complete tree core from installed files for seeding. Returns `differs` if
    * the local encoder produces different bytes, and `sparse` if the seeding policy or quota
    * excludes the core; both leave the store unchanged. Throws `HASH_MISMATCH` if the folder is not
    * the signed tree. Its encoded `manifest` saves reading the files twice.
@@ -390,4 +389,38 @@ export class ReleaseStore extends Resource {
     assert(this.#session !== null, 'the store is open')
     return this.#session
   }
+}
+
+// Hypercore reports conflicts with `console.log`, which would corrupt JSON output. While a store is
+// open, its lines become log events. Other output passes through.
+
+const prefix = '[hypercore] '
+
+let activeCount = 0
+let original: typeof console.log | null = null
+const logs = new Set<Log>()
+
+/** Returns a function that ends the redirection. The last one to end restores the console. */
+function redirectHypercoreLogs(log: Log): () => void {
+  /* oxlint-disable no-console -- this file exists to keep others from it */
+  if (activeCount === 0) {
+    const print = console.log
+    original = print
+    console.log = (...parts: unknown[]) => {
+      const [first] = parts
+      if (typeof first !== 'string' || !first.startsWith(prefix)) return print(...parts)
+      for (const logger of logs) logger('hypercore', { text: first.slice(prefix.length) })
+    }
+  }
+  activeCount += 1
+  logs.add(log)
+  let ended = false
+  return () => {
+    if (ended) return
+    ended = true
+    activeCount -= 1
+    logs.delete(log)
+    if (activeCount === 0 && original !== null) console.log = original
+  }
+  /* oxlint-enable no-console */
 }

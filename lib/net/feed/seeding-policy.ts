@@ -16,7 +16,7 @@ const largeBytes = 256_000_000
 const seederRatio = 4
 
 /**
- * Whether this node rebuilds the complete core for seeding (S109). Hashing `ticket`, the node's
+ * Whether this node rebuilds the complete core for seeding. Hashing `ticket`, the node's
  * key, selects a stable quarter of the nodes per core. Without a ticket, `full` always seeds and
  * `sparse` never does.
  */

@@ -14,7 +14,7 @@ export function sampleItems<T>(random: Random, items: readonly T[], count: numbe
 
 /**
  * Samples `count` peers, reserving half for members where available. Non-member identities are free
- * to create and could otherwise absorb most of a broadcast (S37).
+ * to create and could otherwise absorb most of a broadcast.
  */
 export function samplePeers<P extends { readonly member: unknown }>(
   random: Random,

@@ -1,9 +1,10 @@
 import type { Connection } from 'hyperswarm'
+import ipaddr from 'ipaddr.js'
 import { copy, toHex, type Bytes } from '../../core/base/bytes.ts'
 import type { Code } from '../../core/base/error-codes.ts'
 import { isOtaError } from '../../core/base/errors.ts'
-import { frameBytesMax } from '../../core/base/limits.ts'
-import { HOUR, SECOND } from '../../core/base/units.ts'
+import { frameBytesMax, peersOutMax } from '../../core/base/limits.ts'
+import { HOUR, SECOND, MINUTE } from '../../core/base/units.ts'
 import { decodeHello, encodeHello, type Hello } from '../../core/records/frames/hello.ts'
 import { FRAME, type FrameNumber } from '../../core/records/frames/frame-numbers.ts'
 import {
@@ -12,10 +13,9 @@ import {
   encodeExchange,
   exchangeMax
 } from '../../core/records/frames/connection.ts'
-import { BanList } from './ban-list.ts'
+import type { Clock, Random } from '../../core/base/ports.ts'
 import { GossipChannel } from './channel.ts'
 import { TimerGroup } from './timer-group.ts'
-import { pickPeerToRotate } from './discovery/peer-rotation.ts'
 import { Peer } from './peer.ts'
 import { sampleItems } from './collections.ts'
 import type { GossipContext } from './context.ts'
@@ -27,7 +27,6 @@ import {
   sendMembershipProof,
   type Credential
 } from './membership-proof.ts'
-import { subnetOf } from './subnet.ts'
 
 /** Connection limit per public /24 or /48. */
 const perSubnetMax = 4
@@ -157,7 +156,7 @@ export class ConnectionManager {
 
   /**
    * Disconnects a random half of the inbound peers, rounded up, in case an eclipse attacker has
-   * filled those slots (S37).
+   * filled those slots.
    */
   shedInbound(): number {
     const inbound = this.peers.filter(({ outbound, phase }) => !outbound && phase !== 'closed')
@@ -203,7 +202,7 @@ export class ConnectionManager {
     }
   }
 
-  /** Records a rejection. The third in ten minutes bans the peer for an hour (S114). */
+  /** Records a rejection. The third in ten minutes bans the peer for an hour. */
   penalize(peer: Peer, reason: string): void {
     this.#context.log('gossip-reject', { peer: peer.label, why: reason })
     if (!this.#bans.reject(peer.key)) return
@@ -250,7 +249,7 @@ export class ConnectionManager {
     return this.peers.filter((peer) => subnetOf(peer.host) === subnet).length >= perSubnetMax
   }
 
-  /** Suggests other peers, reports that this node is full, and disconnects (S86). */
+  /** Suggests other peers, reports that this node is full, and disconnects. */
   #refuse(stream: Connection, peer: Peer): void {
     this.#refusing += 1
     stream.on('close', () => {
@@ -290,7 +289,7 @@ export class ConnectionManager {
     })
   }
 
-  /** Without a common version only the gossip channel closes; replication continues (S79). */
+  /** Without a common version only the gossip channel closes; replication continues. */
   #onVersionMismatch(peer: Peer, hello: Hello): void {
     const { low, high } = this.#options
     const { low: peerLow, high: peerHigh } = hello
@@ -336,7 +335,7 @@ export class ConnectionManager {
     if (this.#bans.has(result.key)) return this.#disconnect(peer, BYE.banned, HOUR / SECOND)
     peer.member = result.key
     peer.membership = result.membership
-    // Reveal our certificate only after the peer has presented one (S113).
+    // Reveal our certificate only after the peer has presented one.
     if (!peer.proofSent && bothCertified(peer, credential)) sendMembershipProof(peer, credential)
     if (peer.phase === 'proving' && peer.proofSent) this.#markReady(stream, peer)
     this.#events.member(peer, result.membership)
@@ -381,4 +380,103 @@ export class ConnectionManager {
       if (isExceeded()) this.#abort(peer, 'too many unpaired channels')
     })
   }
+}
+
+/** This many rejections within `windowMs` cause a ban. */
+const rejectsMax = 3
+const windowMs = 10 * MINUTE
+const banMs = HOUR
+/** The oldest key is evicted beyond this. An attacker can generate new keys anyway. */
+const keysMax = 4_096
+
+/**
+ * Bans a peer for an hour after three rejected messages in ten minutes. Bans apply to swarm
+ * keys and reporting keys and affect only connections, never relayed statements. Hyperswarm's
+ * `firewall` is not used because its bans are permanent.
+ */
+export class BanList {
+  readonly #clock: Clock
+  readonly #rejects = new Map<string, readonly number[]>()
+  readonly #bannedUntilMs = new Map<string, number>()
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  /** Records a rejection. Returns true if it caused a ban. */
+  reject(key: Bytes): boolean {
+    const hexKey = toHex(key)
+    const nowMs = this.#clock.steadyMs()
+    const recent = (this.#rejects.get(hexKey) ?? []).filter((atMs) => atMs > nowMs - windowMs)
+    setBounded(this.#rejects, hexKey, [...recent, nowMs])
+    if (recent.length + 1 < rejectsMax) return false
+    this.#rejects.delete(hexKey)
+    this.ban(key)
+    return true
+  }
+
+  ban(key: Bytes): void {
+    setBounded(this.#bannedUntilMs, toHex(key), this.#clock.steadyMs() + banMs)
+  }
+
+  has(key: Bytes): boolean {
+    const untilMs = this.#bannedUntilMs.get(toHex(key))
+    return untilMs !== undefined && untilMs > this.#clock.steadyMs()
+  }
+}
+
+function setBounded<T>(map: Map<string, T>, hexKey: string, value: T): void {
+  map.delete(hexKey)
+  map.set(hexKey, value)
+  const [oldest] = map.keys()
+  if (map.size > keysMax && oldest !== undefined) map.delete(oldest)
+}
+
+/** With this many outbound peers, hyperswarm stops dialling lookup results. */
+const outboundLimit = peersOutMax - 4
+
+interface Candidate {
+  readonly outbound: boolean
+  readonly ready: boolean
+  readonly member: unknown
+}
+
+/**
+ * Picks an outbound peer to disconnect, or null. Without rotation, an attacker who floods the topic
+ * once could keep all outbound connections forever, so one is dropped each hour (`isDue`). If
+ * this node is a member (`hasSlot`), each call drops a non-member until at least half of the
+ * outbound peers are members.
+ */
+export function pickPeerToRotate<P extends Candidate>(
+  random: Random,
+  peers: readonly P[],
+  { isDue, hasSlot }: { readonly isDue: boolean; readonly hasSlot: boolean }
+): P | null {
+  const dialled = peers.filter(({ outbound, ready }) => outbound && ready)
+  if (dialled.length < outboundLimit) return null
+  const nonMembers = dialled.filter(({ member }) => member === null)
+  const hasTooFewMembers = hasSlot && 2 * nonMembers.length > dialled.length
+  const [selected] = sampleItems(random, hasTooFewMembers ? nonMembers : isDue ? dialled : [], 1)
+  return selected ?? null
+}
+
+const localRanges: ReadonlySet<string> = new Set([
+  'unspecified',
+  'loopback',
+  'linkLocal',
+  'private',
+  'uniqueLocal',
+  'carrierGradeNat'
+])
+
+/**
+ * The /24 (IPv6: /48) of a public address, used to stop one address range from taking all
+ * connections. Null for local addresses, because one site may run many nodes.
+ */
+export function subnetOf(host: string): string | null {
+  if (!ipaddr.isValid(host)) return null
+  const address = ipaddr.process(host)
+  if (localRanges.has(address.range())) return null
+  const prefixBytes = address.kind() === 'ipv4' ? 3 : 6
+  return address.toByteArray().slice(0, prefixBytes).join('.')
 }

@@ -5,7 +5,6 @@ import { MINUTE } from '../../core/base/units.ts'
 import type { EvidencePool, SetRef } from '../../core/evidence/gossip-interface.ts'
 import type { AuthId, Heads } from '../../core/records/frames/authority.ts'
 import type { AdmissionVerdict } from '../../core/trust/intake/admit.ts'
-import type { TrafficCounters } from './traffic-counters.ts'
 
 const fullSettleMs = MINUTE
 const minIntervalMs = 500
@@ -69,3 +68,18 @@ export function scaleInterval(ms: number, settleMs = fullSettleMs): number {
   const share = Math.min(1, settleMs / fullSettleMs)
   return Math.min(ms, Math.max(minIntervalMs, ms * share))
 }
+
+/** Counts gossip frames and their bytes, excluding transport overhead. */
+export interface TrafficCounters {
+  framesIn: number
+  bytesIn: number
+  framesOut: number
+  bytesOut: number
+}
+
+export const createTrafficCounters = (): TrafficCounters => ({
+  framesIn: 0,
+  bytesIn: 0,
+  framesOut: 0,
+  bytesOut: 0
+})

@@ -8,32 +8,43 @@ import { Resource } from '../../core/base/resource.ts'
 import type { OfferResult } from '../../core/evidence/gossip-interface.ts'
 import { wireVersions } from '../../core/records/frames/version-exchange.ts'
 import { keyPairFromSeed, type KeyPair } from '../../core/trust/keys.ts'
+import type { SetRef } from '../../core/records/frames/set-ref.ts'
 import { parsePeer } from './discovery/peer-address.ts'
 import { ReplicationStreams, type StreamListener } from './data/replication-streams.ts'
-import { savedPort } from './discovery/address-exchange.ts'
+import { savedPort, AddressExchange } from './discovery/address-exchange.ts'
 import { dispatchFrame, type FrameHandlers } from './frame-dispatch.ts'
 import { TimerGroup } from './timer-group.ts'
 import { ConnectionManager } from './connection-manager.ts'
-import { LookupRetry } from './discovery/lookup-retry.ts'
+import { LookupRetry, SwarmMaintenance } from './discovery/swarm-maintenance.ts'
 import { noPeerStore, PeerCache } from './discovery/peer-cache.ts'
 import type { Peer } from './peer.ts'
-import type { GossipContext } from './context.ts'
-import { createHandlers } from './create-handlers.ts'
-import type { FailureExchange } from './status/failure-exchange.ts'
-import type { NameGossip } from './status/name-gossip.ts'
-import type { StatusGossip } from './status/status-gossip.ts'
+import {
+  scaleInterval,
+  createTrafficCounters,
+  type GossipContext,
+  type TrafficCounters
+} from './context.ts'
+import { FailureExchange } from './status/failure-exchange.ts'
+import { NameGossip } from './status/name-gossip.ts'
+import { StatusGossip } from './status/status-gossip.ts'
 import { beaconSet, knowsNewerBeacon } from './search/newest-beacon.ts'
-import { createSearchSteps } from './search/steps.ts'
-import { StatementSearch } from './search/statement-search.ts'
+import {
+  createSearchSteps,
+  StatementSearch,
+  BeaconDigestTracker
+} from './search/statement-search.ts'
 import { learnsAddresses, type PeerView, type GossipOptions, type GossipDeps } from './options.ts'
-import { createGossipContext } from './create-context.ts'
 import { buildHello } from './versions/hello.ts'
 import { evidenceCoverage, hasSettled, medianSkewMs } from './sync-metrics.ts'
 import { SharedSwarm } from './discovery/shared-swarm.ts'
-import { SwarmMaintenance } from './discovery/swarm-maintenance.ts'
 import { OwnedSwarm, type SwarmAdapter } from './discovery/swarm.ts'
-import type { TrafficCounters } from './traffic-counters.ts'
-import { toPeerView } from './peer-view.ts'
+import { createAuthoritySource } from './authority-source.ts'
+import { DataConnections, type DataConnectionsDeps } from './data/data-connections.ts'
+import { PeerExchange } from './discovery/peer-exchange.ts'
+import { AntiEntropy } from './evidence/anti-entropy.ts'
+import { Broadcast } from './evidence/broadcast.ts'
+import { StatementSync } from './statement-sync.ts'
+import { VersionExchange } from './versions/version-exchange.ts'
 
 const membershipDelayMs = 50
 /** Cached peers dialled at startup, in addition to the twelve found by lookup. */
@@ -79,7 +90,7 @@ export class GossipNetwork extends Resource {
       searching: () => this.#search.isRunning,
       changed: () => this.#emit('peers'),
       accepted: (ref, revealsStatements) => {
-        // The caller decides whether to wait or search (S39, S40).
+        // The caller decides whether to wait or search.
         if (revealsStatements) this.#handlers.statements.requestAllIds()
         this.#handlers.antiEntropy.noteActivity()
         const emit = (): void => this.#emit('evidence')
@@ -210,7 +221,7 @@ export class GossipNetwork extends Resource {
 
   /**
    * Starts or stops the search for withheld statements. The search queries all peers immediately,
-   * then escalates every five minutes (S37, S39, S40).
+   * then escalates every five minutes.
    */
   search(on: boolean): void {
     if (on && this.closing === null) this.#search.start()
@@ -386,5 +397,87 @@ export class GossipNetwork extends Resource {
 
   #emit(change: GossipChange): void {
     for (const fn of this.#listeners) fn(change)
+  }
+}
+
+interface ContextHooks extends Pick<GossipContext, 'searching' | 'changed'> {
+  /** Evidence was accepted. A beacon can reveal statements that this node lacks. */
+  readonly accepted: (ref: SetRef | null, revealsStatements: boolean) => void
+}
+
+function createGossipContext(
+  runtime: { readonly clock: Clock; readonly random: Random; readonly log: Log },
+  { pool, options, ...deps }: GossipDeps & { readonly options: GossipOptions },
+  hooks: ContextHooks
+): GossipContext {
+  const { network, settleMs } = options
+  const authority = createAuthoritySource(deps.authority)
+  const beaconDigests = new BeaconDigestTracker(network, authority)
+  return {
+    ...runtime,
+    ...hooks,
+    authority,
+    pool,
+    network,
+    traffic: createTrafficCounters(),
+    scaled: (ms) => scaleInterval(ms, settleMs?.()),
+    catchingUp: () => authority.heads().trustVersion === 0,
+    accepted: (item, ref) => hooks.accepted(ref, beaconDigests.isNew(item, ref))
+  }
+}
+
+interface HandlerDeps {
+  readonly swarm: SwarmAdapter
+  readonly connections: Pick<ConnectionManager, 'peers' | 'penalize'>
+  readonly onDataStream: DataConnectionsDeps['opened']
+}
+
+/** Creates the components that handle the frames of ready peers. */
+function createHandlers(
+  context: GossipContext,
+  options: GossipOptions,
+  { swarm, connections, onDataStream }: HandlerDeps
+): FrameHandlers {
+  const penalize = (peer: Peer, reason: string): void => connections.penalize(peer, reason)
+  const peers = (): readonly Peer[] => connections.peers
+  const broadcast = new Broadcast(context, penalize)
+  const status = new StatusGossip(context)
+  return {
+    statements: new StatementSync(context, penalize),
+    broadcast,
+    status,
+    names: new NameGossip(context, { status, options, swarmPair: () => swarm.pair }),
+    failures: new FailureExchange(context),
+    antiEntropy: new AntiEntropy(context, broadcast, options.scalesRounds),
+    versions: new VersionExchange(context, {
+      running: () => options.running?.() ?? null,
+      newest: (channel) => options.newest?.(channel) ?? null
+    }),
+    data: new DataConnections(context, options, { pair: () => swarm.pair, opened: onDataStream }),
+    exchange: new PeerExchange(context, swarm, { peers, dials: options.bootstrap !== 'none' }),
+    addresses: new AddressExchange(context, swarm, {
+      peers,
+      learns: learnsAddresses(options),
+      store: options.passive ?? noPeerStore
+    })
+  }
+}
+
+/** Takes a snapshot of a peer for use outside the gossip module. */
+function toPeerView(peer: Peer): PeerView {
+  const { key, outbound, hello, heads, skewMs, member, ready, running, verdict } = peer
+  return {
+    key,
+    outbound,
+    running,
+    verdict,
+    protoLow: hello?.low ?? 0,
+    protoHigh: hello?.high ?? 0,
+    trustVersion: heads?.trustVersion ?? 0,
+    digest: heads?.digest ?? null,
+    offers: peer.offers,
+    skewMs,
+    member,
+    ready
   }
 }

@@ -27,7 +27,7 @@ export function sendMembershipProof(peer: Peer, { membership, pair }: Credential
   peer.proofSent = true
 }
 
-/** Certificates are exchanged only if both sides claim to have one (S113). */
+/** Certificates are exchanged only if both sides claim to have one. */
 export function bothCertified(peer: Peer, own: Credential | null): own is Credential {
   return own !== null && ((peer.hello?.roles ?? 0) & HELLO_ROLE.certified) !== 0
 }

@@ -98,7 +98,7 @@ export class Peer {
 
   /**
    * Recomputes the skew on each frame, since our clock may have been set after HELLO. A suspend
-   * does not distort it, because the old connections deliver no more frames (S47).
+   * does not distort it, because the old connections deliver no more frames.
    */
   updateSkew(clock: Clock): void {
     if (this.#clockOffsetMs !== null)
@@ -111,7 +111,7 @@ export class Peer {
 
   /**
    * Whether the peer runs an old release or an outdated or incompatible protocol. Such peers get
-   * statements and release data last, but are never refused (S79).
+   * statements and release data last, but are never refused.
    */
   get isBehind(): boolean {
     return this.verdict === 'behind' || this.isOutdated || this.phase === 'apart'

@@ -110,7 +110,7 @@ interface SelectedCore {
   readonly release: KnownRelease
 }
 
-/** Content is accepted only for releases that have a quorum on this node (S31, S33). */
+/** Content is accepted only for releases that have a quorum on this node. */
 function selectCores(
   bundle: Bundle,
   { releases }: TrustState,
@@ -172,7 +172,7 @@ async function storeCores(storage: BundleStorage, all: readonly CoreSource[]): P
   return { stored, known: all.length - missing.length }
 }
 
-/** Requires twice the size of the blocks, for the temporary copy made while writing (S75). */
+/** Requires twice the size of the blocks, for the temporary copy made while writing. */
 async function checkSpace(
   { disk, home }: BundleStorage,
   missing: readonly CoreSource[]

@@ -6,7 +6,6 @@ import type { Disk } from '../../core/base/ports.ts'
 import { decodeStatement } from '../../core/records/authority/statement.ts'
 import { statementId } from '../../core/trust/ids.ts'
 import { parseJoin, type Join } from '../../core/trust/join-string.ts'
-import { readOnlyDisk } from './read-only-disk.ts'
 
 /**
  * Reads a home's trust state from its files without writing. Returns null if it has no statements.
@@ -63,4 +62,31 @@ async function joinFromFirstTrust(disk: Disk, home: string): Promise<Join | null
     }
   }
   return null
+}
+
+const discard = async (): Promise<void> => {
+  // Writes are discarded.
+}
+
+/** Wraps a disk so that writes report success but change nothing. */
+export function readOnlyDisk(disk: Disk): Disk {
+  return {
+    read: async (path, bytesMax) => await disk.read(path, bytesMax),
+    readAt: async (path, offset, size, into) => await disk.readAt(path, offset, size, into),
+    list: async (path) => await disk.list(path),
+    stat: async (path) => await disk.stat(path),
+    readLink: async (path) => await disk.readLink(path),
+    freeBytes: async (path) => await disk.freeBytes(path),
+    writeDurable: discard,
+    create: discard,
+    append: discard,
+    truncate: discard,
+    makeFolder: discard,
+    makeLink: discard,
+    clone: discard,
+    chmod: discard,
+    rename: discard,
+    remove: discard,
+    syncFolder: discard
+  }
 }

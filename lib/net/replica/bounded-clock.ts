@@ -3,7 +3,7 @@ import { signedDateMs } from '../../core/trust/queries/signed-date.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 
 /**
- * The system clock, bounded below by the newest quorum-signed date (S47). While the system clock is
+ * The system clock, bounded below by the newest quorum-signed date. While the system clock is
  * before that date, time runs on from the date at the rate of the monotonic clock.
  */
 export class BoundedClock implements Clock {

@@ -19,7 +19,7 @@ export interface EvidenceStoreOptions {
 
 /**
  * Stores the evidence that must survive a restart: brakes with their receipt times, attestations,
- * the newest beacons, whose numbers must never decrease (S38, S104), and the outcomes of rollouts.
+ * the newest beacons, whose numbers must never decrease, and the outcomes of rollouts.
  * The file is replaced atomically on every change.
  */
 export class EvidenceStore {

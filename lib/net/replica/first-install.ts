@@ -15,7 +15,7 @@ export interface Observation {
 }
 
 /**
- * Decides whether a first install may rely on the newest known trust (S93), since retired root keys
+ * Decides whether a first install may rely on the newest known trust, since retired root keys
  * could show a new node a false chain. A checkpoint in the join string must be reached. Without
  * one, four peers or two feeds must agree for a minute, or two if a peer reports a newer trust.
  */

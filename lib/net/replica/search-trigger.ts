@@ -3,7 +3,7 @@ import { HOUR, MINUTE } from '../../core/base/units.ts'
 import type { PoolView } from '../../core/evidence/pool-view.ts'
 import type { GossipNetwork } from '../gossip/gossip-network.ts'
 
-/** How long beacons may be missing before the alarm and the search start (S37). */
+/** How long beacons may be missing before the alarm and the search start. */
 const overdueMs = HOUR
 /** One full search: six steps of five minutes. */
 const searchMs = 30 * MINUTE
@@ -18,7 +18,7 @@ export function beaconAlarm(pool: Beacons, nowMs: number): 'STALE' | 'FROZEN' | 
   return nowMs - fresh.sinceMs >= overdueMs ? 'STALE' : null
 }
 
-/** Widens the peer search while beacons are overdue or name missing statements (S37, S39, S40). */
+/** Widens the peer search while beacons are overdue or name missing statements. */
 export class SearchTrigger {
   readonly #pool: Beacons
   readonly #gossip: Pick<GossipNetwork, 'search'>
@@ -36,7 +36,7 @@ export class SearchTrigger {
     this.#isSearching = shouldSearch
   }
 
-  /** A majority's claim is searched for as long as it lasts, a minority's only once (S40). */
+  /** A majority's claim is searched for as long as it lasts, a minority's only once. */
   #hasOpenClaim(nowMs: number): boolean {
     const claim = this.#pool.claim(nowMs)
     if (claim === null) return false

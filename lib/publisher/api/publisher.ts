@@ -1,24 +1,17 @@
 /** Implements `upswell/publish` with the operations that `ota-publish` runs. */
 import { resolve } from 'node:path'
 import { noop } from '../../core/base/noop.ts'
-import type {
-  CommitOptions,
-  FileText,
-  NetworkOptions,
-  PackedTree,
-  PackOptions,
-  ProposeOptions,
-  Publication,
-  Publisher,
-  PublisherOptions,
-  ReleaseRequest,
-  RequestSignature,
-  SignOptions
-} from './types.ts'
 import { equal, fromText, toText, type Bytes } from '../../core/base/bytes.ts'
-import { HOUR } from '../../core/base/units.ts'
-import type { Operation } from '../operation.ts'
+import { HOUR, SECOND } from '../../core/base/units.ts'
 import { OtaError } from '../../core/base/errors.ts'
+import { decodeAnswer, decodeRequest, encodeAnswer } from '../../core/records/signer-exchange.ts'
+import { fromLine, toLine } from '../../core/trust/z32-file.ts'
+import { parseCount } from '../../core/base/quantities.ts'
+import { toShortZ32, toZ32 } from '../../core/trust/z32.ts'
+import { assert } from '../../core/base/assert.ts'
+import { unpackInput } from '../../host/builder/unpack-input.ts'
+import { sleep } from '../../core/base/sleep.ts'
+import type { Operation } from '../operation.ts'
 import { withSession } from '../network/peer-session.ts'
 import type { PublisherContext } from '../context.ts'
 import type { PublisherNetworkOptions } from '../network/publisher-peer.ts'
@@ -31,7 +24,6 @@ import {
   draftName,
   encodeDraftRequest
 } from '../drafts/request.ts'
-import { decodeAnswer, decodeRequest, encodeAnswer } from '../../core/records/signer-exchange.ts'
 import { decodePackFile, encodePackFile } from '../pack.ts'
 import { draftRelease, withOtaJson } from '../operations/propose.ts'
 import {
@@ -42,25 +34,38 @@ import {
   type PatchSettings,
   type ScannedFolder
 } from '../operations/pack.ts'
-import { fromLine, toLine } from '../../core/trust/z32-file.ts'
 import { loadTrusts, signWithKey } from '../operations/sign.ts'
 import { openContext } from '../open-context.ts'
-import { openKey, openReader } from './open-key.ts'
-import { parseCount } from '../../core/base/quantities.ts'
 import { publishCommit, verifySigned } from '../operations/commit.ts'
-import { readJoin } from '../trust-store.ts'
+import { readJoin, requireAuthority, resolveRelease } from '../trust-store.ts'
 import { fetchReplaced, withChannel } from '../release/channel-defaults.ts'
 import { readSeederRecord } from '../network/seeder-record.ts'
 import { resolveSettings, toNetworkOptions } from '../network/settings.ts'
 import { selectSigningKeys } from '../sign.ts'
+import { syncFleet, countChannel } from '../release/sync-fleet.ts'
+import { stageImage } from '../image/input.ts'
+import { requireRelease } from '../drafts/release.ts'
+import { withObserver } from '../fleet/with-observer.ts'
+import { rolloutVerdict, timeoutMessage } from '../release/rollout-result.ts'
+import type {
+  CommitOptions,
+  FileText,
+  NetworkOptions,
+  PackedTree,
+  PackOptions,
+  ProposeOptions,
+  Publication,
+  Publisher,
+  PublisherOptions,
+  ReleaseRequest,
+  RequestSignature,
+  SignOptions,
+  FinishedRollout,
+  WaitOptions
+} from './types.ts'
+import { openKey, openReader } from './open-key.ts'
 import { sessionOptions, type Home } from './home.ts'
 import { openSeeder } from './seeder.ts'
-import { waitForRollout } from './wait.ts'
-import { syncFleet, countChannel } from '../release/sync-fleet.ts'
-import { toShortZ32, toZ32 } from '../../core/trust/z32.ts'
-import { assert } from '../../core/base/assert.ts'
-import { stageImage } from '../image/input.ts'
-import { unpackInput } from '../../host/builder/unpack-input.ts'
 
 /** Opens nothing until a method is called. */
 export function createPublisher(options: PublisherOptions = {}): Publisher {
@@ -302,4 +307,43 @@ async function keepAlive<T>(signal: AbortSignal, work: () => Promise<T>): Promis
   } finally {
     clearInterval(timer)
   }
+}
+
+/** Without the fleet's verdicts, a completed release that has a successor would seem replaced. */
+const syncMsMax = 30 * SECOND
+
+/** Implements `Publisher.wait`. */
+async function waitForRollout(
+  { operation, publisher, network }: Home,
+  name: string,
+  { timeoutMs = Infinity }: WaitOptions
+): Promise<FinishedRollout> {
+  if (network === null) throw new OtaError('USAGE', 'wait needs a network')
+  if (typeof name !== 'string') throw new OtaError('USAGE', "wait needs a release's label or id")
+  if (!(timeoutMs > 0)) throw new OtaError('USAGE', 'timeoutMs must be a positive number')
+  const { clock } = publisher
+  const endMs = clock.steadyMs() + timeoutMs
+  const authority = await requireAuthority(publisher)
+  const release = requireRelease(authority.trustState, resolveRelease(authority.trustState, name))
+  const options = { publisher, authority, network: await network() }
+  const limited = { ...operation, timeoutMs: Math.min(timeoutMs, syncMsMax) }
+  return await withObserver(limited, options, async ({ observer, sync }) => {
+    await sync('rollouts')
+    let shown = ''
+    while (clock.steadyMs() < endMs) {
+      const status = observer.poll().find(({ channel }) => channel === release.body.channel)
+      const verdict = rolloutVerdict(release, status, observer.outcomeOf(release))
+      if (verdict !== null) {
+        const { result, code, message, summary } = verdict
+        if (code === null) return { result, summary }
+        throw new OtaError(code, message, { facts: { result, summary } })
+      }
+      if (status !== undefined && status.summary !== shown)
+        operation.out.progress(status.summary, '')
+      shown = status?.summary ?? ''
+      await sleep(clock, SECOND / 2, operation.signal)
+      operation.signal.throwIfAborted()
+    }
+    throw new OtaError('TIMEOUT', timeoutMessage(release))
+  })
 }

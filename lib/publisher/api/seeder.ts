@@ -8,7 +8,7 @@ import { refuseRunningSeeder } from '../network/seeder-record.ts'
 import { startSeeding } from '../operations/seed.ts'
 import { resolveRelease } from '../trust-store.ts'
 import { sessionOptions, type Home } from './home.ts'
-import type { Seeder, SeedOptions } from './seeder-types.ts'
+import type { Seeder, SeedOptions } from './types.ts'
 
 /** As `limits.upload` on a node; at this rate a block takes about 15 seconds. */
 export const uploadBytesPerSecondMin = 16 * KIB

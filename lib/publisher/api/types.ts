@@ -1,7 +1,4 @@
 /** The types of `upswell/publish`. Ids are z-base-32 text. */
-import type { Seeder, SeedOptions } from './seeder-types.ts'
-
-export type { Seeder, SeedOptions }
 
 export interface PublisherOptions {
   /** A home prepared with `ota-publish init` or `join`. Default: that of `ota-publish`. */
@@ -142,4 +139,25 @@ export interface Publisher {
   wait(release: string, options?: WaitOptions): Promise<FinishedRollout>
   /** Serves the home's releases, and keeps the process alive, until it is closed. */
   seed(options?: SeedOptions): Promise<Seeder>
+}
+
+export interface SeedOptions {
+  /** Labels or ids. Default: the last ten releases of each channel. */
+  readonly releases?: readonly string[]
+  /** A mirror folder to keep up to date. */
+  readonly mirror?: string
+  /** At least 16 KiB. Default: unlimited. */
+  readonly uploadBytesPerSecond?: number
+}
+
+export interface Seeder {
+  /** `HOST:PORT#KEY`. */
+  readonly address: string
+  /** The number of trees that it served at the start. */
+  readonly trees: number
+  /** The number of connected peers. */
+  peers(): number
+  /** The size of the fleet, estimated from the census. */
+  nodes(): number
+  close(): Promise<void>
 }

@@ -59,7 +59,7 @@ export interface ReleaseObjections {
 /**
  * Drafts a control under the current trust, which determines the valid signers. A resume takes the
  * next resume number; other actions use the current one. Throws `CONTROL_OUT_OF_BOUNDS` for a stage
- * outside the signed plan (S66).
+ * outside the signed plan.
  */
 export function draftControl(
   trustState: TrustState,

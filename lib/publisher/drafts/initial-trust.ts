@@ -41,8 +41,8 @@ const FEEDS_MAX = 4
 
 /**
  * Drafts the first trust, which every listed key must sign. Throws `USAGE` for unreachable
- * thresholds, `SPLIT_QUORUM` if disjoint groups can meet the root or release threshold (S95), and
- * `BAD_TRUST` for a key with two labels (S3).
+ * thresholds, `SPLIT_QUORUM` if disjoint groups can meet the root or release threshold, and
+ * `BAD_TRUST` for a key with two labels.
  */
 export function draftInitialTrust(options: InitialTrustOptions): Draft {
   const { cards, nowMs } = options
@@ -94,7 +94,7 @@ function optionalRoles(options: InitialTrustOptions): readonly Role[] {
 }
 
 /**
- * Rejects unreachable thresholds and those that disjoint groups can meet (S95). `flag` formats the
+ * Rejects unreachable thresholds and those that disjoint groups can meet. `flag` formats the
  * option for hints: `--root 2` or `--need root=2`.
  */
 export function checkThresholds(
@@ -181,7 +181,7 @@ export function memberOf(card: Card): Member {
   return { key: card.key, label: card.label, draw: null, organisation: null }
 }
 
-/** An organisation counts once, however many builder keys it has (S54). */
+/** An organisation counts once, however many builder keys it has. */
 export function builderOf({ organisation, card }: Builder): Member {
   return { ...memberOf(card), organisation }
 }

@@ -37,7 +37,7 @@ export interface Orphan {
   readonly count: QuorumCount
 }
 
-/** Lists in-use releases invalidated by a raised epoch. They must be proposed again (S23). */
+/** Lists in-use releases invalidated by a raised epoch. They must be proposed again. */
 export function endedByEpoch(trustState: TrustState, next: Trust): readonly KnownRelease[] {
   const { epoch } = next
   return releasesInUse(trustState).filter(({ body }) => body.epoch < epoch)
@@ -54,7 +54,7 @@ export function lapsingEras(trustState: TrustState, next: Trust): readonly Known
 
 /**
  * Throws `ORPHANS_RELEASE` if an in-use release would lose its quorum despite the extra signatures
- * and is not dropped (S91). The error lists the required signers.
+ * and is not dropped. The error lists the required signers.
  */
 export function checkNoOrphans(
   trustState: TrustState,

@@ -51,8 +51,8 @@ export interface Proposal {
 }
 
 /**
- * Drafts a release in the current epoch. Throws `POLICY_INVALID` with the path of a bad field
- * (S57), and `USAGE` for inconsistent input.
+ * Drafts a release in the current epoch. Throws `POLICY_INVALID` with the path of a bad field,
+ * and `USAGE` for inconsistent input.
  */
 export function proposeRelease(trustState: TrustState, proposal: Proposal): Draft {
   const trust = currentTrust(trustState)
@@ -104,7 +104,7 @@ export function precedingRollout(trustState: TrustState, release: Release): Know
 
 /**
  * Uses the requested number or the next unused one. A corrected draft needs a new number, because a
- * key never signs one twice (S98).
+ * key never signs one twice.
  */
 function seqFor(
   trustState: TrustState,
@@ -134,7 +134,7 @@ function highestSeq({ held }: TrustState, { channel, epoch }: ChannelEpoch): num
   return highest
 }
 
-/** Draw numbers are never reused in a network, even across channels (S100). */
+/** Draw numbers are never reused in a network, even across channels. */
 function nextDraw({ held }: TrustState): number {
   let next = 0
   for (const { parsed } of held.values()) {
@@ -242,7 +242,7 @@ function checkOnePackPerPlatform(packs: Proposal['packs'], hasSource: boolean): 
   }
 }
 
-/** Nodes use all components of a release or none, so each platform must have them all (S51). */
+/** Nodes use all components of a release or none, so each platform must have them all. */
 function checkComponents(packs: Proposal['packs']): void {
   const artifacts = packs.map(({ file }) => file.artifact)
   for (const { platform } of artifacts) {

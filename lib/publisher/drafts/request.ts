@@ -63,7 +63,7 @@ export function encodeDraftRequest({ statement }: Draft): Bytes {
   return encodeRequest(statement)
 }
 
-/** Reads a request file. Throws `WRONG_TYPE` for other files (S7). */
+/** Reads a request file. Throws `WRONG_TYPE` for other files. */
 export async function readRequest(disk: Disk, path: string): Promise<Draft> {
   const bytes = await readLineFile(disk, path)
   checkFileKind(bytes, 'request', path)
@@ -79,7 +79,7 @@ export interface Answers {
 
 /**
  * Reads answer files. A trust also accepts answers to known releases, so new signers can sign live
- * ones. Throws `BAD_SIGNATURE` for an answer to any other statement (S7) or an invalid release
+ * ones. Throws `BAD_SIGNATURE` for an answer to any other statement or an invalid release
  * signature.
  */
 export async function readAnswers(
@@ -128,7 +128,7 @@ function verifyReleaseAnswer(path: string, { id, statement }: KnownRelease, entr
   )
 }
 
-/** File headers, used to report when the wrong kind of file is given (S7). */
+/** File headers, used to report when the wrong kind of file is given. */
 const KINDS: Readonly<Record<string, string>> = {
   request: 'upswell/request/1',
   answer: 'upswell/answer/1',

@@ -45,8 +45,8 @@ export interface Rotation {
 }
 
 /**
- * Drafts a trust for the old and new root keys to sign. Versions are not reused (S98). Throws
- * `USAGE` for an unknown label and `SPLIT_QUORUM` like `init` (S95).
+ * Drafts a trust for the old and new root keys to sign. Versions are not reused. Throws
+ * `USAGE` for an unknown label and `SPLIT_QUORUM` like `init`.
  */
 export function proposeTrust(trustState: TrustState, rotation: Rotation): Draft {
   const before = currentTrust(trustState).body

@@ -54,7 +54,7 @@ export async function compareBuild(
 }
 
 /**
- * Throws `BUILD_MISMATCH` if the builds differ and no dispute was requested (S55), and `USAGE` for
+ * Throws `BUILD_MISMATCH` if the builds differ and no dispute was requested, and `USAGE` for
  * a dispute of a matching build.
  */
 export function checkAttestIntent(

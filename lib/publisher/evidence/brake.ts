@@ -11,7 +11,7 @@ import type { EvidenceJournalEntry } from './journal.ts'
 import { normalizeNote } from '../../core/base/user-text.ts'
 
 const NOTE_BYTES_MAX = 96
-/** Maximum brakes per key and epoch (S104). */
+/** Maximum brakes per key and epoch. */
 const PER_EPOCH = 3
 
 export interface BrakeRequest {
@@ -48,7 +48,7 @@ export function checkBrakeTime(forMs: number): void {
 
 /**
  * Rejects brakes that nodes would ignore: a key's second active brake on a release, or its fourth
- * in the epoch (S104).
+ * in the epoch.
  */
 export function checkBrakeLimits(
   journal: readonly EvidenceJournalEntry[],

@@ -60,7 +60,7 @@ export function nextSeq(
 
 /**
  * Reserves a number above both the stored one and the highest seen on the network. It is persisted
- * first, so a restart never signs two beacons with one number (S38).
+ * first, so a restart never signs two beacons with one number.
  */
 export async function reserveBeaconSeq(
   publisher: PublisherContext,

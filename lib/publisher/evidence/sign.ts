@@ -1,20 +1,21 @@
 /** Signs brakes, attestations and beacons. */
-import { equal, type Bytes } from '../../core/base/bytes.ts'
-import { SECOND } from '../../core/base/units.ts'
+import { equal, alloc, type Bytes } from '../../core/base/bytes.ts'
+import { SECOND, DAY } from '../../core/base/units.ts'
 import {
   encodeEvidence,
   sealEvidence,
   type UnsignedEvidence
 } from '../../core/records/evidence/envelope.ts'
-import type { Evidence } from '../../core/records/evidence/types.ts'
+import type { Evidence, EvidenceDraft } from '../../core/records/evidence/types.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { evidenceId } from '../../core/trust/ids.ts'
+import { authorityDigest } from '../../core/trust/queries/state-digest.ts'
 import type { PublisherContext } from '../context.ts'
 import type { SigningKey } from '../keys/key-store.ts'
+import { currentTrust } from '../drafts/control.ts'
 import { nextSeq, appendEvidenceJournal, readEvidenceJournal, reserveBeaconSeq } from './journal.ts'
 import { draftAttest, type BuildComparison } from './attest.ts'
-import { draftBeacon } from './beacon.ts'
 import { draftBrake, checkBrakeLimits, type BrakeRequest } from './brake.ts'
 
 interface SignOptions {
@@ -100,4 +101,21 @@ async function seal(
 
 function inSeconds(ms: number): number {
   return Math.floor(ms / SECOND)
+}
+
+/**
+ * Drafts a beacon with the current trust version, trust id and authority digest. A beacon can only
+ * delay nodes. Throws `TRUST_GAP` if there is no trust.
+ */
+function draftBeacon(trustState: TrustState, seq: number): EvidenceDraft {
+  const { body, id } = currentTrust(trustState)
+  const digest = authorityDigest(trustState)
+  return {
+    subject: alloc(16),
+    stage: 0,
+    interval: 0,
+    seq,
+    ttlS: DAY / SECOND,
+    body: { tag: 'beacon', beacon: { trustVersion: body.version, trustId: id, digest } }
+  }
 }

@@ -1,19 +1,33 @@
 /** Turns an image that a user names into one folder for each platform. */
-import { basename, dirname, join } from 'node:path'
-import { OtaError } from '../../core/base/errors.ts'
+import { basename, dirname, join, resolve } from 'node:path'
+import { copyFileSync, linkSync } from 'node:fs'
+import { OtaError, isOtaError } from '../../core/base/errors.ts'
 import { markStagedInput } from '../../host/builder/staged-inputs.ts'
+import { fromText, toHex, type Bytes } from '../../core/base/bytes.ts'
+import { decodeOtaJson } from '../../core/records/ota-json/decode.ts'
+import type { OtaJson } from '../../core/records/ota-json/types.ts'
+import type { Disk } from '../../core/base/ports.ts'
+import { tooManyEntries } from '../../core/artifact/manifest.ts'
+import { treeEntriesMax } from '../../core/base/limits.ts'
+import { batchDisk } from '../../host/system/batch-disk.ts'
+import { errnoOf, onDisk } from '../../host/system/system-errors.ts'
+import { encodeImageMetadata, imageMetadataFile } from '../../core/records/image/metadata.ts'
+import { hash } from '../../core/trust/hash.ts'
 import type { PublisherContext } from '../context.ts'
 import type { Operation } from '../operation.ts'
 import type { SuggestedOtaJson } from '../release/suggest-ota-json.ts'
 import { withWorkFolder } from '../work-folder.ts'
-import { readingImage, showPath } from './errors.ts'
-import { findOtaJson, type FoundOtaJson, type LocalImage } from './find-ota-json.ts'
+import { paramsFile } from '../pack.ts'
+import { rememberHashes } from '../pack-work.ts'
+import { readingImage, showPath, badImage } from './errors.ts'
 import { archiveFiles, fileAt, folderFiles, type ImageFiles } from './image-files.ts'
-import { locateImage, referenceHint, type ImageLocation } from './locate.ts'
 import { pullImage } from './pull.ts'
-import { holdsImage, selectImage, type SelectedImage } from './select.ts'
-import { stageBuild, type StagedBuild } from './stage.ts'
-import type { Losses } from './tree-plan.ts'
+import { holdsImage, selectImage, type SelectedImage, type Build } from './select.ts'
+import { planTree, type Losses, type TreePlan } from './tree-plan.ts'
+import { readSmall, toImageConfig } from './documents.ts'
+import { RootFileSystem } from './flatten.ts'
+import { loadLayer } from './layers.ts'
+import { moveIntoPlace } from './move-into-place.ts'
 
 const maxShownPaths = 20
 const lossNames: Readonly<Record<keyof Losses, string>> = {
@@ -202,4 +216,239 @@ function reportLosses(
     )
   }
   return Object.fromEntries(dropped)
+}
+
+interface FoundOtaJson {
+  readonly path: string
+  readonly otaJson: OtaJson
+  /** It and `params.json`, by name. */
+  readonly files: ReadonlyMap<string, Bytes>
+  /** Whether it would also describe the input as ordinary files. */
+  readonly isOwn: boolean
+}
+
+interface LocalImage {
+  readonly path: string
+  readonly files: ImageFiles
+  readonly isArchive: boolean
+}
+
+/** Looks inside a layout or archive, then beside it, then in the current folder. */
+async function findOtaJson(image: LocalImage | null): Promise<FoundOtaJson | null> {
+  const places = [
+    ...(image === null
+      ? []
+      : [
+          { folder: image.path, files: image.files, isOwn: true },
+          inFolder(dirname(image.path), image.isArchive)
+        ]),
+    inFolder(process.cwd(), false)
+  ]
+  let other: FoundOtaJson | null = null
+  for (const { folder, files, isOwn } of places) {
+    const found = await readOtaJsonFrom(files, join(folder, 'ota.json'), isOwn)
+    if (found !== null && (isOwn || found.otaJson.image !== undefined)) return found
+    other ??= found
+  }
+  return other
+}
+
+function inFolder(
+  folder: string,
+  isOwn: boolean
+): { folder: string; files: ImageFiles; isOwn: boolean } {
+  return { folder, files: folderFiles(folder), isOwn }
+}
+
+async function readOtaJsonFrom(
+  from: ImageFiles,
+  path: string,
+  isOwn: boolean
+): Promise<FoundOtaJson | null> {
+  const range = await from('ota.json')
+  if (range === null) return null
+  const bytes = await readSmall(range, path)
+  const otaJson = decodeAt(bytes, path)
+  const files = new Map([['ota.json', bytes]])
+  const params = otaJson.params.size === 0 ? null : await from(paramsFile)
+  if (params !== null) files.set(paramsFile, await readSmall(params, paramsFile))
+  return { path, otaJson, files, isOwn }
+}
+
+/** The error says which file it was. */
+function decodeAt(bytes: Bytes, path: string): OtaJson {
+  try {
+    return decodeOtaJson(bytes)
+  } catch (cause) {
+    if (!isOtaError(cause)) throw cause
+    const { code, message, hint, facts } = cause
+    throw new OtaError(
+      code,
+      message.replace('ota.json', () => path),
+      { ...(hint !== null && { hint }), facts, cause }
+    )
+  }
+}
+
+type ImageLocation =
+  /** `isImage`: the spelling leaves no doubt, whereas a plain path may be any app. */
+  | {
+      readonly tag: 'path'
+      readonly path: string
+      readonly imageTag: string | null
+      readonly isImage: boolean
+    }
+  /** With skopeo's prefix. */
+  | { readonly tag: 'reference'; readonly reference: string }
+
+const localPrefix = /^(?:oci|oci-archive|docker-archive):/
+const remotePrefix = /^(?:docker:\/\/|docker-daemon:|containers-storage:)./
+/** A mistyped path must not be sent to a registry, so a host needs a port or the name a tag. */
+const host = String.raw`(?:localhost|[a-z0-9-]+(?:\.[a-z0-9-]+)+)`
+const version = String.raw`(?::[\w.-]+|(?::[\w.-]+)?@sha256:[0-9a-f]{64})`
+const withHost = new RegExp(String.raw`^${host}(?::\d+/[\w./-]+${version}?|/[\w./-]+${version})$`)
+const withoutHost = new RegExp(String.raw`^[a-z0-9][a-z0-9_./-]+${version}$`)
+
+/** Null if `input` is neither an existing path nor a reference. A file of that name comes first. */
+async function locateImage(disk: Disk, input: string): Promise<ImageLocation | null> {
+  const exists = async (path: string): Promise<boolean> =>
+    path !== '' && (await disk.stat(resolve(path))) !== null
+  if (await exists(input))
+    return { tag: 'path', path: resolve(input), imageTag: null, isImage: false }
+  if (remotePrefix.test(input)) return { tag: 'reference', reference: input }
+  const local = input.replace(localPrefix, '')
+  const colons = [...local.matchAll(/:/g)].map(({ index }) => index)
+  // Short of a prefix, `C:` is a drive, and the `localhost` of `localhost:5000/app` a host.
+  const ends =
+    local === input && withHost.test(input)
+      ? []
+      : [local.length, ...colons.filter((at) => at > 1 || disk.isWindows !== true)]
+  for (const end of ends) {
+    if (!(await exists(local.slice(0, end)))) continue
+    return {
+      tag: 'path',
+      path: resolve(local.slice(0, end)),
+      imageTag: local.slice(end + 1) || null,
+      isImage: true
+    }
+  }
+  if (local !== input) throw new OtaError('USAGE', `there is no folder or file ${local}`)
+  if (withHost.test(input)) return { tag: 'reference', reference: `docker://${input}` }
+  if (!withoutHost.test(input)) return null
+  throw new OtaError('USAGE', `there is no folder or file ${input.replace(/[:@].*/, '')}`, {
+    hint: referenceHint(input)
+  })
+}
+
+function referenceHint(name: string): string {
+  return `for an image, write docker-daemon:${name} if Docker has it here, or docker://${name} for Docker Hub`
+}
+
+interface StageRequest {
+  readonly files: ImageFiles
+  readonly build: Build
+  /** `ota.json` and `params.json`. */
+  readonly sidecars: ReadonlyMap<string, Bytes>
+  readonly isIsolated: boolean
+  /** A path that does not exist, in the home. */
+  readonly scratch: string
+}
+
+interface StagedBuild {
+  readonly folder: string
+  /** The folders of its layers. */
+  readonly layers: readonly string[]
+  readonly losses: Losses
+}
+
+/** The folder is named after its content, and shares its files with the unpacked layers. */
+async function stageBuild(
+  operation: Operation,
+  publisher: PublisherContext,
+  request: StageRequest
+): Promise<StagedBuild> {
+  const { disk, paths } = publisher
+  const { build, sidecars, scratch } = request
+  const { root, layers } = await applyLayers(operation, publisher, request)
+  const plan = planTree(root.list(), request.isIsolated)
+  if (plan.entries.length > treeEntriesMax) throw tooManyEntries(plan.entries.length)
+  const metadata = encodeImageMetadata({
+    config: toImageConfig(build.config),
+    entries: plan.entries
+  })
+  const generated = new Map([...sidecars, [imageMetadataFile, metadata]])
+  const parts = [...generated.values(), ...layers.map(fromText)].map((bytes) => hash([bytes]))
+  const folder = `${paths.laid}/${toHex(hash(parts)).slice(0, 40)}`
+  if ((await disk.stat(folder)) === null) {
+    await writeTree(operation, scratch, generated, plan)
+    await moveIntoPlace(disk, scratch, folder)
+  }
+  await markStagedInput(disk, folder)
+  const nodes = new Map([...plan.files].map(([node, path]) => [path, node]))
+  rememberHashes(publisher, folder, {
+    get(path, { size }) {
+      const node = nodes.get(path)
+      return node?.header.size === size ? node.hash : null
+    }
+  })
+  return { folder, layers, losses: plan.losses }
+}
+
+async function applyLayers(
+  operation: Operation,
+  publisher: PublisherContext,
+  { files, build, scratch }: StageRequest
+): Promise<{ readonly root: RootFileSystem; readonly layers: readonly string[] }> {
+  const diffIds = build.config.rootfs.diff_ids
+  if (diffIds.length !== build.layers.length) {
+    throw badImage(
+      `it has ${build.layers.length} layers, but its configuration lists ${diffIds.length}`
+    )
+  }
+  const root = new RootFileSystem()
+  const layers: string[] = []
+  for (const [index, blob] of build.layers.entries()) {
+    const name = `layer ${index + 1} of ${diffIds.length}`
+    operation.signal.throwIfAborted()
+    operation.out.progress('unpacking', name)
+    await readingImage(name, async () => {
+      const diffId = diffIds[index] ?? ''
+      const layer = await loadLayer(operation, publisher, { files, blob }, { diffId, scratch })
+      root.apply(layer)
+      layers.push(layer.folder)
+    })
+  }
+  return { root, layers }
+}
+
+async function writeTree(
+  { signal }: Operation,
+  into: string,
+  generated: ReadonlyMap<string, Bytes>,
+  { files }: TreePlan
+): Promise<void> {
+  const disk = batchDisk()
+  await disk.makeFolder(into)
+  for (const [name, bytes] of generated) await disk.create(`${into}/${name}`, bytes, 0o644)
+  for (const folder of new Set([...files.values()].map(dirname))) {
+    await disk.makeFolder(`${into}/${folder}`)
+    await disk.syncFolder(`${into}/${folder}`)
+  }
+  for (const [{ source }, path] of files) {
+    signal.throwIfAborted()
+    await onDisk('create', `${into}/${path}`, () =>
+      Promise.resolve(linkOrCopy(source, `${into}/${path}`))
+    )
+  }
+  await disk.flush()
+}
+
+function linkOrCopy(from: string, to: string): void {
+  try {
+    linkSync(from, to)
+  } catch (error) {
+    if (!['EXDEV', 'EPERM', 'ENOTSUP', 'EMLINK', 'EISDIR'].includes(errnoOf(error) ?? ''))
+      throw error
+    copyFileSync(from, to)
+  }
 }

@@ -53,7 +53,7 @@ export function signingSlots(network: Bytes, body: Body): readonly SigningSlot[]
 
 /**
  * Records a statement before it is signed. Throws `EQUIVOCATION` if the key signed a different
- * statement with the same number (S98). With concurrent writers, the first line in the file wins.
+ * statement with the same number. With concurrent writers, the first line in the file wins.
  */
 export async function journalSignature(
   publisher: PublisherContext,

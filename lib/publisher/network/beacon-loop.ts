@@ -33,7 +33,7 @@ export interface BeaconOptions {
 
 /**
  * Publishes the trust state periodically until aborted. Throws `BAD_KEY` once the trust stops
- * listing the key (S48).
+ * listing the key.
  */
 export async function runBeacon(
   publisher: PublisherContext,

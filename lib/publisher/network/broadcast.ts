@@ -63,7 +63,7 @@ export async function waitForPeers(
   return ready()
 }
 
-/** Nodes ignore evidence dated too far in the future (S48). */
+/** Nodes ignore evidence dated too far in the future. */
 function checkClockSkew(what: string, peers: readonly { readonly skewMs: number }[]): void {
   const behind = peers.map(({ skewMs }) => -skewMs).toSorted((a, b) => a - b)
   const aheadMs = behind[behind.length >> 1] ?? 0

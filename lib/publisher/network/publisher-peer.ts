@@ -208,7 +208,7 @@ export class PublisherPeer extends Resource {
 
   /**
    * Appends a statement to every active local feed that the trust lists, and returns their count.
-   * Skips a feed whose local copy may be outdated, since appending would fork it (S26). Gossip,
+   * Skips a feed whose local copy may be outdated, since appending would fork it. Gossip,
    * bundles and mirrors still carry the statement.
    */
   async append(statement: Bytes, settleMs: number): Promise<number> {

@@ -1,5 +1,5 @@
 /** Resolves, saves and advertises a publisher's network settings. */
-import { readInvite } from '../../core/trust/read-invite.ts'
+import { readInvite } from '../../core/trust/z32-file.ts'
 import {
   formatPeer,
   parseHostPort,
@@ -124,7 +124,7 @@ export function formatBootstrap(bootstrap: PublisherNetworkOptions['bootstrap'])
 }
 
 /**
- * Claims a slot from `--invite` once and reuses it: two keys in a slot invalidate both (S103). A newer
+ * Claims a slot from `--invite` once and reuses it: two keys in a slot invalidate both. A newer
  * invite replaces it.
  */
 async function loadIdentity(

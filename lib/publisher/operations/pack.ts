@@ -3,10 +3,15 @@ import { withPlainOtaJson } from '../../core/artifact/plain-ota-json.ts'
 import { isOtaError, OtaError } from '../../core/base/errors.ts'
 import { needsUpswell } from '../../core/base/package-version.ts'
 import { escapeText } from '../../core/base/format-text.ts'
+import { clientAddressWarning } from '../../core/records/ota-json/client-address.ts'
+import { isDataRelease } from '../../core/records/ota-json/data-release.ts'
+import { anyPlatform } from '../../core/records/authority/platforms.ts'
+import { showHidden } from '../../core/base/user-text.ts'
+import type { Manifest } from '../../core/artifact/manifest.ts'
+import type { OtaJson } from '../../core/records/ota-json/types.ts'
 import type { PublisherContext } from '../context.ts'
 import { packIncluded, saveExcludePatterns } from '../exclusions.ts'
 import { foreignBinaryWarning } from '../guards/foreign-binary.ts'
-import { missingProgram } from '../missing-program.ts'
 import type { Operation } from '../operation.ts'
 import { withWorkCache } from '../pack-work.ts'
 import { cachePack, readOtaJson, type PackFile, type Packed } from '../pack.ts'
@@ -26,10 +31,6 @@ import { thisPlatform } from '../platform.ts'
 import { checkLineEndings, defaultPlatformWarning } from '../portability.ts'
 import { findSecrets, type SuspectedSecret } from '../secrets.ts'
 import { openAuthority, requireAuthority, resolveRelease } from '../trust-store.ts'
-import { clientAddressWarning } from '../../core/records/ota-json/client-address.ts'
-import { isDataRelease } from '../../core/records/ota-json/data-release.ts'
-import { anyPlatform } from '../../core/records/authority/platforms.ts'
-import { showHidden } from '../../core/base/user-text.ts'
 
 export interface ScannedFolder extends Packed {
   /** The patterns given besides `.otaignore`, and the paths left out. */
@@ -222,4 +223,23 @@ function reportMissing({ out }: Operation, { base, why: reason }: MissingTree): 
     out.warn(
       `no patch from ${out.id(base.release.id)}: ${reason === 'locked' ? STORE_BUSY : NO_KEY}`
     )
+}
+
+/** Extensions that identify an argument as a script. */
+const scripts = /\.(c?js|mjs|py|sh|rb|pl|php|jar|wasm)$/
+
+/**
+ * Returns the program or script in `start` that is missing from the tree. Returns null if it exists
+ * or cannot be determined.
+ */
+export function missingProgram({ start }: Pick<OtaJson, 'start'>, tree: Manifest): string | null {
+  const [program = '', ...args] = start
+  const script = args.find((arg) => !arg.startsWith('-')) ?? ''
+  const named = program.includes('/') ? program : scripts.test(script) ? script : ''
+  const path = named.replace(/^(\.|\{tree\})\//, '')
+  if (path === '' || /^\/|\.\.|[{$]/.test(path)) return null
+  const isFound = tree.entries.some(
+    (entry) => entry.path === path || (entry.tag === 'link' && path.startsWith(`${entry.path}/`))
+  )
+  return isFound ? null : path
 }

@@ -1,36 +1,41 @@
 import { assert } from '../../core/base/assert.ts'
 import { alloc, equal, toHex } from '../../core/base/bytes.ts'
-import { DAY, HOUR, SECOND } from '../../core/base/units.ts'
+import { DAY, HOUR, SECOND, MINUTE, PPM } from '../../core/base/units.ts'
 import { noTiers } from '../../core/evidence/stage-bands.ts'
-import { rollbackDelayMs } from '../../core/evidence/draws.ts'
+import { rollbackDelayMs, prefetchMs } from '../../core/evidence/draws.ts'
 import type { Pool } from '../../core/evidence/pool.ts'
 import { rolloutsOf, type Rollout } from '../../core/evidence/rollouts.ts'
 import { censusInterval } from '../../core/evidence/census/census-set.ts'
 import { encodeEvidence, sealEvidence } from '../../core/records/evidence/envelope.ts'
-import type { EvidenceDraft } from '../../core/records/evidence/types.ts'
+import type { EvidenceDraft, Evidence } from '../../core/records/evidence/types.ts'
 import { decide } from '../../core/rollout/decide/decide.ts'
 import type { Decision } from '../../core/rollout/decide/decision.ts'
 import { precedentOf } from '../../core/rollout/stages/pace.ts'
+import type { RolloutMemory } from '../../core/rollout/decide/memory.ts'
+import type { DecideInput } from '../../core/rollout/decide/input.ts'
 import type { Agent } from './agent.ts'
 import { catchUpMemory } from './wake-planner.ts'
 import { TickScheduler, type TickWork } from './tick-scheduler.ts'
-import { SeededRandom } from './random.ts'
-import { FailureModel } from './failure-model.ts'
+import { SeededRandom, randomFor, randomStreams } from './random.ts'
+import { FailureModel, simulatedLabels } from './failure-model.ts'
 import { SimFleet } from './fleet.ts'
-import { buildDecideInput, type SimContext } from './decide-input.ts'
 import { ReportFalsifier } from './false-reports.ts'
 import type { SimulationOptions } from './options.ts'
-import { createSimNetwork, simEpochMs, type SimNetwork } from './network.ts'
-import { backdatePrefetch, skipCensus, windDownMs } from './catch-up.ts'
+import {
+  createSimNetwork,
+  simEpochMs,
+  simChannel,
+  simPlatform,
+  type SimNetwork
+} from './network.ts'
 import { PartitionSide } from './partition-side.ts'
-import { Topology } from './topology.ts'
-import { absentHours, offlineUntilMs } from './downtime.ts'
 import {
   ProgressCurve,
   toPhaseSnapshot,
   type FleetCounts,
   type PhaseSnapshot,
-  type SimulationResult
+  type SimulationResult,
+  type SimulationEnding
 } from './result.ts'
 
 /** Long enough for a stall, which takes a week to be declared. */
@@ -366,4 +371,160 @@ export class Simulation {
     if (this.#wakesAll) for (let i = 0; i < this.#fleet.size; i++) turns.push(i)
     else turns.push(...this.#topology.main.planner.voters)
   }
+}
+
+type Run = RolloutMemory['runs'][string]
+
+/** Marks this hour's census as done, for a node that was not drawn for it. */
+function skipCensus(memory: RolloutMemory, rollout: Rollout, nowMs: number): RolloutMemory {
+  const { hex } = rollout
+  const interval = censusInterval(nowMs)
+  const census = { anchor: hex, interval, dueMs: nowMs, isPublished: true, reportedAnchors: [hex] }
+  return { ...memory, census }
+}
+
+/**
+ * Time to simulate after the end, for rollbacks after a halt or the last upgrades on completion.
+ */
+function windDownMs({ bands, policy }: Rollout, ending: SimulationEnding, tickMs: number): number {
+  const lastBakeMs = bands.list[bands.list.length - 1]?.bakeMs ?? 0
+  if (ending === 'halted') return policy.halt.undoSpreadMs + 10 * tickMs
+  return ending === 'completed' ? (lastBakeMs * policy.plan.jitter) / 1_000 + 30 * MINUTE : 0
+}
+
+interface PrefetchContext {
+  readonly rollout: Rollout
+  readonly model: FailureModel
+  readonly run: Run
+  readonly roundToTick: (atMs: number) => number
+  readonly nowMs: number
+}
+
+/** Backdates the prefetch that the node would have started before it was instantiated. */
+function backdatePrefetch(
+  agent: Agent,
+  { rollout, model, run, roundToTick, nowMs }: PrefetchContext
+): void {
+  if (agent.starts > 0) return
+  const { policy, id } = rollout
+  const requestedMs = roundToTick(run.seenMs + prefetchMs(id, agent.key, policy.plan.prefetchMs))
+  if (requestedMs >= nowMs) return
+  agent.fetched(id, requestedMs + model.fetchMs(agent.index, 0))
+}
+
+/** Settings shared by all nodes for the whole simulation. */
+interface SimContext {
+  readonly network: SimNetwork
+  readonly options: SimulationOptions
+  readonly tickMs: number
+  /** Whether the plan stratifies by label, so nodes need labels. */
+  readonly hasLabels: boolean
+}
+
+/** Builds the input to `decide` for a simulated node, except for its machine's facts. */
+function buildDecideInput(
+  { network, options, tickMs, hasLabels }: SimContext,
+  agent: Agent,
+  side: PartitionSide,
+  nowMs: number
+): Omit<DecideInput, 'node'> {
+  const isWatcher = agent === side.watcher
+  return {
+    nowMs,
+    trustState: network.trustState,
+    pool: side.shared,
+    self: {
+      nodeKey: agent.key,
+      member: !isWatcher,
+      platform: simPlatform,
+      channel: simChannel,
+      tier: 0,
+      level: isWatcher ? 'notify' : 'auto',
+      hold: false,
+      pinned: null,
+      skipped: [],
+      applied: [],
+      absentFor: absentHours(options, agent),
+      ...(hasLabels ? { labels: simulatedLabels(options.seed, agent.index) } : {})
+    },
+    network: {
+      peers: options.nodes - 1,
+      settledSince: (sinceMs) => nowMs >= sinceMs + 2 * tickMs,
+      // A partitioned node cannot tell that evidence is missing.
+      coverage: () => PPM,
+      clockSkewMs: null,
+      trustSettled: true
+    },
+    memory: agent.memory
+  }
+}
+
+/** Routes evidence between simulated nodes, delaying it across a network partition. */
+class Topology {
+  /** The larger side. */
+  readonly main: PartitionSide
+  readonly all: readonly PartitionSide[]
+  readonly #other: PartitionSide | null
+  readonly #seed: number
+  readonly #sharePpm: number
+  readonly #fromMs: number
+  readonly #untilMs: number
+  #isHealed = false
+
+  constructor({ seed, partition }: SimulationOptions, createSide: () => PartitionSide) {
+    this.main = createSide()
+    this.#other = partition ? createSide() : null
+    this.all = this.#other === null ? [this.main] : [this.main, this.#other]
+    this.#seed = seed
+    this.#sharePpm = partition?.sharePpm ?? 0
+    this.#fromMs = simEpochMs + (partition?.fromMs ?? Infinity)
+    this.#untilMs = this.#fromMs + (partition?.forMs ?? 0)
+  }
+
+  /** A node's side, which is fixed. Outside the partition both sides receive the same evidence. */
+  sideOf(index: number): PartitionSide {
+    if (this.#other === null) return this.main
+    const isCutOff = randomFor(this.#seed, index, randomStreams.side, 0) * PPM < this.#sharePpm
+    return isCutOff ? this.#other : this.main
+  }
+
+  /** Queues evidence for the next tick or, across an active partition, until it heals. */
+  broadcast(index: number, evidence: Evidence, nowMs: number): void {
+    const origin = this.sideOf(index)
+    const isPartitioned = nowMs >= this.#fromMs && nowMs < this.#untilMs
+    for (const side of this.all) {
+      if (side === origin || !isPartitioned) side.outbox.push(evidence)
+      else side.delayed.push(evidence)
+    }
+  }
+
+  /** Releases the delayed evidence once the partition has ended. */
+  heal(nowMs: number): void {
+    if (this.#isHealed || nowMs < this.#untilMs) return
+    this.#isHealed = true
+    for (const side of this.all) {
+      side.outbox.push(...side.delayed)
+      side.delayed = []
+    }
+  }
+}
+
+/** When a machine is next online; `nowMs` if it is online now. */
+function offlineUntilMs(options: SimulationOptions, index: number, nowMs: number): number {
+  const { offlinePpm, seed, away } = options
+  const backMs = simEpochMs + (away?.backMs ?? 0)
+  if (nowMs < backMs && isAway(options, index)) return backMs
+  if (!offlinePpm || randomFor(seed, index, randomStreams.off, 0) * PPM >= offlinePpm) return nowMs
+  const offset = Math.floor(randomFor(seed, index, randomStreams.offAt, 0) * DAY)
+  const intoDay = (nowMs + offset) % DAY
+  return intoDay < DAY / 2 ? nowMs + DAY / 2 - intoDay : nowMs
+}
+
+function isAway({ away, seed }: SimulationOptions, index: number): boolean {
+  return away ? randomFor(seed, index, randomStreams.away, 0) * PPM < away.sharePpm : false
+}
+
+/** Hours of absence to report on a machine's first decision after returning, otherwise 0. */
+function absentHours(options: SimulationOptions, { index, memory }: Agent): number {
+  return memory.census === null && isAway(options, index) ? (30 * DAY) / HOUR : 0
 }

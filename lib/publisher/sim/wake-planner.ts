@@ -92,7 +92,7 @@ export class WakePlanner {
     return nodes
   }
 
-  /** The stage 1 nodes that may run a shadow, each with its delay in settle periods (S115). */
+  /** The stage 1 nodes that may run a shadow, each with its delay in settle periods. */
   shadowCandidates(): readonly { readonly index: number; readonly ticks: number }[] {
     const nodes: { readonly index: number; readonly ticks: number }[] = []
     for (let index = 0; index < this.#fleet.size; index++) {

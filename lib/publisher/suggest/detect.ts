@@ -1,10 +1,10 @@
 /** Finds the program in a folder. */
 import { basename } from 'node:path'
+import * as consumers from 'node:stream/consumers'
+import { KIB } from '../../core/base/units.ts'
+import { isReservedEnv } from '../../core/records/ota-json/commands.ts'
 import { filterAsync, type AppFolder } from './app-folder.ts'
-import { guessDjango } from './django.ts'
 import { guessOf, type Guess, type Port } from './guess.ts'
-import { guessJar } from './jar.ts'
-import { guessFromProcfile } from './procfile.ts'
 
 const entryFiles = ['server', 'app', 'main', 'index'].flatMap((name) =>
   ['js', 'mjs', 'cjs', 'py'].map((extension) => `${name}.${extension}`)
@@ -110,4 +110,241 @@ async function guessProgram(folder: AppFolder, all: readonly string[]): Promise<
     ? guessOf([`./${path}`])
     : await guessScript(folder, [`./${path}`])
   return { ...guess, isSingleFile: compiled.includes(path), notes }
+}
+
+const address = '127.0.0.1:${PORT}'
+const migrate = ['python3', 'manage.py', 'migrate', '--noinput']
+const mediaFolder = /^MEDIA_ROOT.*BASE_DIR\s*[/,]\s*['"](\w[\w-]*(?:\/\w[\w-]*)*)\/?['"]\)?\s*$/m
+const staticFolder = new RegExp(mediaFolder.source.replace('MEDIA', 'STATIC'), 'm')
+const staticUrl = /^STATIC_URL\s*=\s*['"]\/?([\w-]+(?:\/[\w-]+)*)\/?['"]/m
+const dependencyFiles = ['requirements.txt', 'pyproject.toml', 'Pipfile']
+/** Arguments of each server for the project's package, in order of preference. */
+const servers: Readonly<Record<string, (name: string) => readonly string[]>> = {
+  gunicorn: (name) => ['--bind', address, `${name}.wsgi`],
+  uvicorn: (name) => ['--port', '${PORT}', `${name}.asgi:application`],
+  daphne: (name) => ['--port', '${PORT}', `${name}.asgi:application`],
+  waitress: (name) => [`--listen=${address}`, `${name}.wsgi:application`]
+}
+
+/** Null for another kind of app. Keeps the command of the project's Procfile, if it has one. */
+async function guessDjango(folder: AppFolder, procfile: Guess | null): Promise<Guess | null> {
+  const manage = await folder.text('manage.py')
+  if (!/django/i.test(manage)) return null
+  const module = /DJANGO_SETTINGS_MODULE['"]\s*,\s*['"]([\w.]+)/.exec(manage)?.[1] ?? null
+  const [name = ''] = await filterAsync(
+    [...(module?.split('.').slice(0, 1) ?? []), ...(await folder.list())],
+    (path) => folder.isFile(`${path}/wsgi.py`)
+  )
+  const settings = await readSettings(folder, module)
+  const [vendor = null] = await filterAsync(await folder.list(), (path) =>
+    folder.isFile(`${path}/django/__init__.py`)
+  )
+  const base = procfile ?? (await guessServer(folder, name, vendor))
+  const [program = '', ...args] = base.start
+  const guess: Guess = {
+    ...base,
+    // The scripts of vendored packages are not on PATH.
+    start:
+      vendor !== null && Object.hasOwn(servers, program)
+        ? ['python3', '-m', program, ...args]
+        : base.start,
+    env: { ...(vendor !== null && { PYTHONPATH: `{tree}/${vendor}` }), ...base.env },
+    assets: staticFiles(settings),
+    notes: [...base.notes, ...projectNotes(settings, vendor)]
+  }
+  return withData(guess, settings)
+}
+
+/** Where `collectstatic` puts its files. */
+function staticFiles(settings: string): Readonly<Record<string, string>> {
+  const [url, folder] = [staticUrl, staticFolder].map((form) => form.exec(settings)?.[1])
+  return url === undefined || folder === undefined ? {} : { [`/${url}`]: folder }
+}
+
+/** The stock settings keep uploads and an SQLite database beside `manage.py`. */
+function withData(guess: Guess, settings: string): Guess {
+  const media = mediaFolder.exec(settings)?.[1]
+  const folders = media === undefined ? {} : { folders: [media] }
+  const notes =
+    media === undefined ? guess.notes : [...guess.notes, `Each node keeps its own ${media} folder.`]
+  const known = { ...guess, notes, ...(media !== undefined && { persist: folders }) }
+  const release = guess.release ?? migrate
+  if (/backends\.(?:postgres|mysql|oracle)|dj_database_url|DATABASE_URL|env\.db\(/.test(settings)) {
+    return { ...known, release, data: 'remote' }
+  }
+  const file = /BASE_DIR\s*[/,]\s*['"]([\w.-]+\.(?:sqlite3?|db))['"]/.exec(settings)?.[1]
+  if (file === undefined) return known
+  const persist = { ...folders, files: [file] }
+  const note = `Each node keeps its own ${file}.`
+  return { ...known, release, persist, data: 'folder', notes: [...notes, note] }
+}
+
+/** The settings module and its siblings, if the settings are a package. Without comments. */
+async function readSettings(folder: AppFolder, module: string | null): Promise<string> {
+  if (module === null) return ''
+  const path = module.replaceAll('.', '/')
+  const siblings = await folder.list(path.replace(/(?<=\/settings)\/\w+$/, ''))
+  const texts = await Promise.all([`${path}.py`, ...siblings].map((file) => folder.text(file)))
+  return texts.join('\n').replaceAll(/^\s*#.*$/gm, '')
+}
+
+async function guessServer(folder: AppFolder, name: string, vendor: string | null): Promise<Guess> {
+  const files = [...dependencyFiles, ...(await folder.list('requirements'))]
+  const texts = await Promise.all(files.map((file) => folder.text(file)))
+  const listed = [...texts, ...(vendor === null ? [] : await folder.list(vendor))]
+    .join('\n')
+    .replaceAll(/#.*/g, '')
+  const port = { tag: 'proxied', number: null, isHttp: true } as const
+  for (const [server, args] of Object.entries(servers)) {
+    if (name !== '' && new RegExp(`\\b${server}\\b`, 'i').test(listed)) {
+      return guessOf(['python3', '-m', server, ...args(name)], { port })
+    }
+  }
+  return guessOf(['python3', 'manage.py', 'runserver', '--noreload', address], {
+    port,
+    notes: ["This is Django's development server. Add gunicorn to requirements.txt for production."]
+  })
+}
+
+function projectNotes(settings: string, vendor: string | null): readonly string[] {
+  const notes = {
+    'Nodes install no packages. Install them on each node, or run "pip install --target vendor -r requirements.txt" and ask for this suggestion again.':
+      vendor === null,
+    'Add the names of your site to ALLOWED_HOSTS.': /^ALLOWED_HOSTS = \[\]/m.test(settings),
+    'The release folder is read-only: list the folder of MEDIA_ROOT under "persist".':
+      /^MEDIA_ROOT.*BASE_DIR/m.test(settings) && !mediaFolder.test(settings)
+  }
+  return Object.entries(notes).flatMap(([note, applies]) => (applies ? [note] : []))
+}
+
+/** The top of a release, and where Maven and Gradle put their output. */
+const jarFolders = ['', 'target', 'build/libs']
+const manifestBytesMax = 1_024 * KIB
+/** Frameworks by their trace in the manifest, with the property that sets their port. */
+const frameworks = [
+  [/^Spring-Boot-|org\.springframework\.boot/m, 'server.port'],
+  [/^Main-Class: io\.quarkus/m, 'quarkus.http.port']
+] as const
+
+/** Null unless there is one jar, or one with a main class. */
+async function guessJar(folder: AppFolder): Promise<Guess | null> {
+  const paths = (await Promise.all(jarFolders.map((name) => folder.list(name))))
+    .flat()
+    .filter((path) => /\.[jw]ar$/.test(path) && !/(?:^|\/)original-/.test(path))
+  const jars = await Promise.all(
+    paths.map(async (path) => ({ path, manifest: await readManifest(`${folder.path}/${path}`) }))
+  )
+  const runnable = jars.filter(({ manifest }) => /^Main-Class:/m.test(manifest))
+  const [jar, ...others] = runnable.length > 0 ? runnable : jars
+  if (jar === undefined || others.length > 0) return null
+  const notes = ['Each node needs "java" on its PATH.']
+  if (runnable.length === 0) notes.push(`${jar.path} names no Main-Class: start it with -cp.`)
+  const property = frameworks.find(([trace]) => trace.test(jar.manifest))?.[1]
+  const known = { notes, isSingleFile: true }
+  if (property === undefined) return guessOf(['java', '-jar', jar.path], known)
+  return guessOf(['java', `-D${property}=\${PORT}`, '-jar', jar.path], {
+    ...known,
+    port: { tag: 'proxied', number: null, isHttp: true }
+  })
+}
+
+/** Empty if the file is not a jar with a manifest. */
+async function readManifest(path: string): Promise<string> {
+  const { default: yauzl } = await import('yauzl')
+  try {
+    const zip = await yauzl.openPromise(path, { autoClose: false })
+    try {
+      for await (const entry of zip.eachEntry()) {
+        if (entry.fileName !== 'META-INF/MANIFEST.MF') continue
+        if (entry.uncompressedSize > manifestBytesMax) break
+        return await consumers.text(await zip.openReadStreamPromise(entry))
+      }
+      return ''
+    } finally {
+      zip.close()
+    }
+  } catch (error) {
+    // The suggestion then says that the jar has no main class.
+    if (error instanceof Error) return ''
+    throw error
+  }
+}
+
+/** A port written after an option that usually takes one. */
+const literalPort =
+  /(?<=(?:(?:^| )(?:--port|-p|-Dserver\.port|--server\.port|http\.server)[= ]|(?:^| )(?:-b|--bind|--listen|--addr|runserver)[= ](?:[\d.]*:|localhost:)?))\d{2,5}(?= |$)/
+const portVariable = /\$PORT\b|\$\{PORT(?::?-(\d+))?\}/g
+const word = /(?:[^\s"']|"[^"]*"|'[^']*')+/g
+
+/** Null if the file names no process. */
+function guessFromProcfile(text: string): Guess | null {
+  const processes = new Map(
+    [...text.matchAll(/^[ \t]*([\w-]+)[ \t]*:[ \t]*(\S.*)$/gm)].map(([, name = '', line = '']) => [
+      name,
+      line.replaceAll('\t', ' ').trim()
+    ])
+  )
+  const name = processes.has('web') ? 'web' : [...processes.keys()].find((key) => key !== 'release')
+  if (name === undefined) return null
+  const line = processes.get(name) ?? ''
+  const { command, port } = findPort(line, name === 'web')
+  const others = [...processes.keys()].filter((key) => key !== name && key !== 'release')
+  const notes = [
+    `Nodes run only the Procfile's "${name}" process, not ${others.map((key) => `"${key}"`).join(' or ')}.`
+  ].filter(() => others.length > 0)
+  const { start, env } = splitCommand(withPython3(command), 'START_COMMAND')
+  const release = releaseCommand(processes.get('release'))
+  return guessOf(start, { port, notes, ...release, env: { ...env, ...release.env } })
+}
+
+/** Stock servers have no `python`. */
+function withPython3(command: string): string {
+  return command.replaceAll(/(?<=^|&& |; |exec )python(?= )/g, 'python3')
+}
+
+/** The command shares the app's environment, so its own variables stay on its command line. */
+function releaseCommand(line: string | undefined): Partial<Pick<Guess, 'release' | 'env'>> {
+  if (line === undefined) return {}
+  const command = withPython3(line).replaceAll('${PORT}', '$PORT')
+  const { start, env } = splitCommand(command, 'RELEASE_COMMAND')
+  if ('RELEASE_COMMAND' in env) return { release: start, env }
+  return { release: Object.keys(env).length > 0 ? ['sh', '-c', command] : start }
+}
+
+/** By convention, the `web` process listens on `PORT`. */
+function findPort(line: string, isWeb: boolean): { command: string; port: Port } {
+  const [variable] = line.matchAll(portVariable)
+  const literal = variable === undefined && isWeb ? literalPort.exec(line)?.[0] : undefined
+  const number = Number(variable?.[1] ?? literal ?? 0) || null
+  const command = (literal === undefined ? line : line.replace(literalPort, '$PORT')).replaceAll(
+    portVariable,
+    '${PORT}'
+  )
+  const hasPort = isWeb || variable !== undefined
+  return { command, port: hasPort ? { tag: 'proxied', number, isHttp: isWeb } : { tag: 'none' } }
+}
+
+/** Uses a shell only for a command that needs one. */
+function splitCommand(command: string, variable: string): Pick<Guess, 'start' | 'env'> {
+  const rest = command.replaceAll('${PORT}', '')
+  // Nodes would take `${NAME}` and `{name}` in an argument for placeholders.
+  if (/\$\{|\{[A-Za-z_]+\}/.test(rest) || command.length > 1_024) {
+    return { start: ['sh', '-c', `eval "$${variable}"`], env: { [variable]: command } }
+  }
+  const words = (command.match(word) ?? []).map((text) =>
+    text.replaceAll(/"([^"]*)"|'([^']*)'/g, '$1$2')
+  )
+  const first = words.findIndex((text) => !/^[A-Za-z_]\w*=/.test(text))
+  const settings = words
+    .slice(0, first)
+    .map((text) => [text.slice(0, text.indexOf('=')), text.slice(text.indexOf('=') + 1)] as const)
+  const start = words.slice(words[first] === 'exec' ? first + 1 : first)
+  const needsShell =
+    first === -1 ||
+    /[$`\\|&;<>()*?[~#]/.test(rest) ||
+    /^\/|^$|\.\./.test(start[0] ?? '') ||
+    settings.some(([name]) => isReservedEnv(name))
+  return needsShell
+    ? { start: ['sh', '-c', command], env: {} }
+    : { start, env: Object.fromEntries(settings) }
 }

@@ -2,7 +2,13 @@
 import type { Band } from '../../../lib/core/evidence/stage-bands.ts'
 import { log2q, meanq, thresholdq, type Lg } from '../../../lib/core/evidence/fixed-point.ts'
 import type { Policy } from '../../../lib/core/records/authority/policy.ts'
-import { minEvidence, combine, crashWeight } from '../../../lib/core/rollout/gate/combine.ts'
+import {
+  minEvidence,
+  combine,
+  crashWeight,
+  isSafe,
+  riskPpb
+} from '../../../lib/core/rollout/gate/evaluate.ts'
 import {
   absolute,
   liarBudget,
@@ -10,7 +16,6 @@ import {
   share,
   type Block
 } from '../../../lib/core/rollout/gate/e-process.ts'
-import { isSafe, riskPpb } from '../../../lib/core/rollout/gate/step-safety.ts'
 import type { CanaryAnalysis, ReportBatch } from './model.ts'
 
 type Gate = Policy['gate']

@@ -22,6 +22,9 @@ import {
   buildSource,
   openSource,
   packBuilt,
+  checkToolchain,
+  findTools,
+  hasVersion,
   type VerifiedSource
 } from '../../../lib/host/builder/build.ts'
 import { makeBundle, type GitBundleSource } from '../../../lib/host/builder/git.ts'
@@ -31,7 +34,6 @@ import {
   type BuildWorkspace
 } from '../../../lib/host/builder/workspace.ts'
 import { recipeFile } from '../../../lib/core/records/build-recipe.ts'
-import { checkToolchain, findTools, hasVersion } from '../../../lib/host/builder/toolchain.ts'
 import {
   buildScript,
   git,

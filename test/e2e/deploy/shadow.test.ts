@@ -5,10 +5,10 @@ import { join } from 'node:path'
 import test from 'brittle'
 import { probeCapabilities } from '../../../lib/host/deploy/host-capabilities.ts'
 import { findJail } from '../../../lib/host/sandbox/jail/jail.ts'
-import { shadowCapabilities } from '../../../lib/host/deploy/shadow/capabilities.ts'
+import { shadowCapabilities } from '../../../lib/host/deploy/deployer.ts'
 import { formatShadowReport } from '../../../lib/host/deploy/shadow/report.ts'
 import { changedPaths } from '../../../lib/host/deploy/shadow/decoy-state.ts'
-import { overLimit } from '../../../lib/host/deploy/shadow/resource-meter.ts'
+import { overLimit } from '../../../lib/host/deploy/shadow/app-observer.ts'
 import { until } from '../../support/host/proxies.ts'
 import {
   inlineOtaJson,

@@ -2,7 +2,7 @@
 import test from 'brittle'
 import { alloc, toHex } from '../../../lib/core/base/bytes.ts'
 import type { Policy } from '../../../lib/core/records/authority/policy.ts'
-import { SimClock } from '../../../lib/publisher/sim/clock.ts'
+import { SimClock } from '../../../lib/publisher/sim/tick-scheduler.ts'
 import { randomFor, SeededRandom } from '../../../lib/publisher/sim/random.ts'
 import { summariseRuns } from '../../../lib/publisher/sim/summary.ts'
 import {

@@ -7,7 +7,7 @@ import { reasonCode } from '../../../lib/core/cutover/failure-reasons.ts'
 import { findJail } from '../../../lib/host/sandbox/jail/jail.ts'
 import { formatDestination } from '../../../lib/host/sandbox/egress/destination.ts'
 import { formatShadowReport } from '../../../lib/host/deploy/shadow/report.ts'
-import { loadSyscalls } from '../../../lib/host/sandbox/egress/syscalls.ts'
+import { loadSyscalls } from '../../../lib/host/sandbox/egress/monitor.ts'
 import { ShadowFixture, skip } from '../../support/host/shadow-fixture.ts'
 
 const slow = { skip, timeout: 180_000 }

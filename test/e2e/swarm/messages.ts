@@ -1,4 +1,4 @@
-import type { TrafficCounters } from '../../../lib/net/gossip/traffic-counters.ts'
+import type { TrafficCounters } from '../../../lib/net/gossip/context.ts'
 
 /** An IPC command from the parent to a swarm node. */
 export type SwarmCommand = 'look' | 'release' | 'brake' | 'end'

@@ -2,7 +2,7 @@
 import { isOtaError } from '../../../lib/core/base/errors.ts'
 import { pathsInHome, type PublisherContext } from '../../../lib/publisher/context.ts'
 import type { SigningKey } from '../../../lib/publisher/keys/key-store.ts'
-import { SimClock } from '../../../lib/publisher/sim/clock.ts'
+import { SimClock } from '../../../lib/publisher/sim/tick-scheduler.ts'
 import { sign } from '../../../lib/core/trust/keys.ts'
 import type { MemoryDisk } from '../memory-disk.ts'
 import { person, testNowMs } from '../statements.ts'

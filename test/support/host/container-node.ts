@@ -2,7 +2,7 @@
 import * as fs from 'node:fs'
 import { join } from 'node:path'
 import type { TestContext } from 'brittle'
-import { failureRows } from '../../../lib/cli/node/views/failures.ts'
+import { failureRows } from '../../../lib/cli/node/views/why.ts'
 import { runtimeFolder } from '../../../lib/host/container/job.ts'
 import { Launcher } from '../../../lib/host/launcher/launcher.ts'
 import { createHome, withHomeAccess } from '../../../lib/host/sandbox/privileges/home-access.ts'

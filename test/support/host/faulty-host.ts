@@ -2,7 +2,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import type { TestContext } from 'brittle'
-import { failureRows } from '../../../lib/cli/node/views/failures.ts'
+import { failureRows } from '../../../lib/cli/node/views/why.ts'
 import type { CutoverState } from '../../../lib/core/cutover/state.ts'
 import { noLocalApp, type LocalApp } from '../../../lib/host/deploy/spec/runspec.ts'
 import { home } from './live-app.ts'

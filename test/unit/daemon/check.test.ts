@@ -2,7 +2,7 @@
 import test from 'brittle'
 import type { Clock } from '../../../lib/core/base/ports.ts'
 import { Pool } from '../../../lib/core/evidence/pool.ts'
-import { checkForUpdates } from '../../../lib/daemon/control/check-for-updates.ts'
+import { checkForUpdates } from '../../../lib/daemon/control/handlers.ts'
 import type { PeerView } from '../../../lib/net/gossip/options.ts'
 import type { StatusView } from '../../../lib/daemon/node/status/views.ts'
 import type { Statement } from '../../../lib/core/records/authority/statement.ts'

@@ -1,5 +1,5 @@
 import test from 'brittle'
-import { networkFiles } from '../../../lib/host/container/network-files.ts'
+import { networkFiles } from '../../../lib/host/container/bundle.ts'
 
 const resolvConf = [
   '# generated',

@@ -3,12 +3,12 @@ import test from 'brittle'
 import { HELLO_FEATURE } from '../../../lib/core/records/frames/hello.ts'
 import { alloc, fromHex, fromText, toHex } from '../../../lib/core/base/bytes.ts'
 import { failureData, failureLines } from '../../../lib/cli/publish/output/failures.ts'
-import { sharesFailures } from '../../../lib/daemon/status/share-failures.ts'
+import { sharesFailures } from '../../../lib/daemon/status/publish-status.ts'
 import {
   proveFeedKey,
   proveReaderKey,
   verifySignerProof
-} from '../../../lib/net/gossip/signer-proof.ts'
+} from '../../../lib/net/gossip/status/name-gossip.ts'
 import { realRandom } from '../../../lib/host/system/random.ts'
 import { openFailures } from '../../../lib/publisher/fleet/fetch-failures.ts'
 import { privacyExtension } from '../../../lib/core/records/authority/privacy.ts'

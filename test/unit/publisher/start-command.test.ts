@@ -1,7 +1,7 @@
 // Tests the check that a release contains the program its start command names.
 import test from 'brittle'
 import type { TreeEntry } from '../../../lib/core/artifact/manifest.ts'
-import { missingProgram } from '../../../lib/publisher/missing-program.ts'
+import { missingProgram } from '../../../lib/publisher/operations/pack.ts'
 
 const file = (path: string): TreeEntry => {
   return { tag: 'file', path, exec: true, size: 1, hash: new Uint8Array(32) }

@@ -8,7 +8,7 @@ import { saveInviteAddresses } from '../../../daemon/invite-settings.ts'
 import { realClock } from '../../../host/system/clock.ts'
 import { realDisk } from '../../../host/system/disk.ts'
 import { realRandom } from '../../../host/system/random.ts'
-import { readInvite } from '../../../core/trust/read-invite.ts'
+import { readInvite } from '../../../core/trust/z32-file.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { resolveConfigFile, resolveHome } from '../paths.ts'
 

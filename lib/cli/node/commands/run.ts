@@ -6,8 +6,6 @@ import { fileURLToPath } from 'node:url'
 import { EXIT } from '../../../core/base/error-codes.ts'
 import { isOtaError, OtaError } from '../../../core/base/errors.ts'
 import type { Log } from '../../../core/base/ports.ts'
-import { withoutFlags } from '../../shared/command-hints.ts'
-import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { hasSelfUpdate } from '../../../host/config/self-update.ts'
 import {
   formatConfigError,
@@ -17,12 +15,15 @@ import {
   type LoadedConfig
 } from '../../../host/config/read-config.ts'
 import { VERSION } from '../../../core/base/package-version.ts'
-import { resolveConfigFile, resolveHome } from '../paths.ts'
-import { createLog, logsToJournal } from '../node-log.ts'
-import { flagsToLayer } from '../flag-settings.ts'
 import { dropInWarnings } from '../../../host/config/layers.ts'
 import type { NodeConfig } from '../../../host/config/schema.ts'
 import type { LaunchConfig } from '../../../host/launcher/types.ts'
+import { fromText } from '../../../core/base/bytes.ts'
+import type { OutputLog } from '../../../host/launcher/output-log.ts'
+import { withoutFlags } from '../../shared/command-hints.ts'
+import type { CommandContext, CommandResult } from '../../shared/program.ts'
+import { resolveConfigFile, resolveHome } from '../paths.ts'
+import { flagsToLayer } from '../flag-settings.ts'
 
 const envFilePollMs = 500
 
@@ -209,4 +210,41 @@ export async function seed(context: CommandContext): Promise<CommandResult> {
 async function logIgnoredDropIns(context: CommandContext, log: Log): Promise<void> {
   const warnings = await dropInWarnings(resolveConfigFile(context).file)
   for (const text of warnings) log('drop-in-ignored', { text })
+}
+
+/** Whether the unit asks for readable events and the app's output. */
+function logsToJournal({ terminal, out }: CommandContext): boolean {
+  return terminal.env['OTA_NODE_LOG'] === 'journal' && !out.options.json && !out.options.verbose
+}
+
+/**
+ * Logs to stderr: readable lines for a terminal or the journal, and JSON lines otherwise. With the
+ * journal, the JSON lines go to `log/events.log`.
+ */
+async function createLog(context: CommandContext): Promise<Log> {
+  const { terminal, out } = context
+  if (logsToJournal(context)) return await createJournalLog(context)
+  if (terminal.stderr.isTTY === true && !out.options.json && !out.options.verbose) {
+    const { terminalLog } = await import('../views/terminal-log.ts')
+    return terminalLog(terminal.stderr, Date.now)
+  }
+  return (event, facts) => void terminal.stderr.write(jsonLine(event, facts))
+}
+
+async function createJournalLog(context: CommandContext): Promise<Log> {
+  const { journalLog } = await import('../views/terminal-log.ts')
+  const files = await import('../../../host/launcher/output-log.ts')
+  const readable = journalLog(context.terminal.stderr)
+  const folder = join(resolveHome(context), 'log')
+  // Opened at the first event, when the home has been created with its own permissions.
+  let file: OutputLog | null = null
+  return (event, facts) => {
+    readable(event, facts)
+    file ??= new files.OutputLog(folder, 'events')
+    file.write(fromText(jsonLine(event, facts)))
+  }
+}
+
+function jsonLine(event: string, facts: object = {}): string {
+  return `${JSON.stringify({ ts: Date.now(), event, ...facts })}\n`
 }

@@ -17,10 +17,10 @@ import {
 } from '../../../net/offline/verify/included-artifacts.ts'
 import {
   verifyRecords,
-  type VerificationReport
+  type VerificationReport,
+  type VerificationRow
 } from '../../../net/offline/verify/verify-records.ts'
 import { readRecords } from '../../../net/offline/verify/read-records.ts'
-import type { VerificationRow } from '../../../net/offline/verify/result-row.ts'
 import { isVersionFolder, verifyVersionFolder } from '../../../net/offline/verify/version-folder.ts'
 
 /**

@@ -1,22 +1,25 @@
 import { DAY } from '../../../core/base/units.ts'
 import type { ApprovalsView } from '../../../core/rollout/approval/summary.ts'
-import type { ReleaseView, StatusView, UndoView } from '../../../daemon/node/status/views.ts'
+import type {
+  ReleaseView,
+  StatusView,
+  UndoView,
+  EraView
+} from '../../../daemon/node/status/views.ts'
 import { pluralize, escapeText, formatTable } from '../../../core/base/format-text.ts'
 import { formatTime } from '../../../host/system/date-time.ts'
-import { formatDuration } from '../../../core/base/quantities.ts'
-import { successText } from '../../shared/success-text.ts'
-import { failureRows } from './failures.ts'
-import { formatDownloadProgress } from './download-progress.ts'
-import { formatQueuedRelease } from './queued-release.ts'
-import { describeAlarm } from './alarms.ts'
-import { formatEra } from './era.ts'
-import { formatNewerRelease } from './newer-release.ts'
-import { deploymentRows } from './deployment.ts'
-import { selfUpdateRows } from './self-update.ts'
+import { formatDuration, formatAge, formatShare } from '../../../core/base/quantities.ts'
 import type { NodeStatus } from '../../../daemon/status/node-status.ts'
 import type { SlotView } from '../../../daemon/status/invite-slot.ts'
 import { describeFailureReason } from '../../../core/cutover/failure-descriptions.ts'
 import { expiryWarning } from '../../../core/trust/queries/expiry.ts'
+import type { BehindView } from '../../../daemon/status/newer-release.ts'
+import type { SelfUpdateView } from '../../../daemon/self-update/status.ts'
+import { successText } from '../../shared/success-text.ts'
+import { failureRows, formatQueuedRelease } from './why.ts'
+import { formatDownloadProgress } from './download-progress.ts'
+import { describeAlarm } from './alarms.ts'
+import { deploymentRows } from './deployment.ts'
 
 /** Formats the output of `ota-node status --long`, one fact per line. */
 export function formatStatus(view: NodeStatus, nowMs: number): readonly string[] {
@@ -204,4 +207,91 @@ function formatRelease(view: ReleaseView | null): string {
 
 function shortId(id: string): string {
   return id.slice(0, 8)
+}
+
+/** Formats an era for `status`: its phase, and local and fleet support. */
+function formatEra(view: EraView, nowMs: number): string {
+  const { name, phase, supported, sharePpm, voices, asOfMs } = view
+  const phaseText = formatPhase(view, nowMs)
+  if (phase === 'active') {
+    const next = 'the next release may drop the old behaviour'
+    return `${escapeText(name)} ${phaseText}; ${supported === false ? notSupported : next}`
+  }
+  if (inactivePhases.has(phase)) return `${escapeText(name)} ${phaseText}`
+  const localSupport =
+    supported === null ? 'no release is running' : supported ? 'supported' : notSupported
+  const age = asOfMs === undefined ? '' : `, as of ${formatAge(nowMs - asOfMs)}`
+  const fleet = `${formatShare(sharePpm)} of ${pluralize(voices, 'node')} support it${age}`
+  return `${escapeText(name)} ${phaseText}; ${localSupport}; ${fleet}`
+}
+
+const notSupported = 'NOT supported by the running release: the app stops when the era begins'
+const inactivePhases: ReadonlySet<EraView['phase']> = new Set([
+  'cancelled',
+  'failed',
+  'void',
+  'disputed'
+])
+
+function formatPhase({ phase, date, begunMs, waitsForClock }: EraView, nowMs: number): string {
+  if (waitsForClock) return 'is scheduled, but the local clock is too inaccurate'
+  switch (phase) {
+    case 'active':
+      return `in force since ${formatTime(begunMs ?? nowMs)}`
+    case 'void':
+      return 'is ignored: its date gives too little notice'
+    case 'disputed':
+      return 'has two statements with the same number: both are ignored'
+    case 'lapsed':
+      return 'will not begin: it lost its signers, or a newer statement about it'
+    case 'postponed':
+      return 'had too few nodes at its date: postponed'
+    case 'failed':
+      return 'had too few nodes at its date: abandoned'
+    case 'signalling':
+      return `waits for the fleet to confirm ${formatDate(date, nowMs)}`
+    case 'locked-in':
+    case 'dated':
+      return `begins ${formatDate(date, nowMs)}`
+    case 'announced':
+    case 'cancelled':
+    default:
+      return phase
+  }
+}
+
+function formatDate(date: EraView['date'], nowMs: number): string {
+  if (date === null) return 'at a date not yet set'
+  if (date.source === 'counter') return `at ${escapeText(date.counter)} ${date.at}`
+  return `${formatTime(date.atMs)}, in ${formatDuration(Math.max(0, date.atMs - nowMs))}`
+}
+
+/** Describes a newer release that the fleet runs, and how to install it. */
+function formatNewerRelease({ release, label, sinceMs, by }: BehindView): string {
+  const id = release.slice(0, 8)
+  const summary = `${escapeText(label)}  ${id} was released ${formatTime(sinceMs)}`
+  const hint = `see ota-node why ${id}, or install it: ota-node apply ${id}`
+  return `${summary}, reported by ${pluralize(by, 'peer')}; ${hint}`
+}
+
+/** Formats the self-update rows of `status`. */
+function selfUpdateRows(view: SelfUpdateView): readonly (readonly [string, string])[] {
+  const { home, network, running, state, next, quarantine, fault } = view
+  if (fault !== null) return [['daemon', `self-update is not working: ${escapeText(fault)}`]]
+  const from = network === null ? 'the self-update network' : `network ${escapeText(network)}`
+  const version = running === null ? 'as installed' : formatShortRelease(running)
+  const stateText = state === 'idle' ? '' : `, ${state}`
+  const nextText = next === null ? '' : `, next ${formatShortRelease(next)}`
+  const rows: (readonly [string, string])[] = [
+    ['daemon', `${version}, from ${from}${stateText}${nextText}`]
+  ]
+  for (const { release, why, code } of quarantine) {
+    rows.push(['', `quarantine ${release.slice(0, 8)} ${why}, ${code}`])
+  }
+  rows.push(['', `more: ota-node status --home ${escapeText(home)}`])
+  return rows
+}
+
+function formatShortRelease({ label, release }: ReleaseView): string {
+  return `${escapeText(label)} ${release.slice(0, 8)}`
 }

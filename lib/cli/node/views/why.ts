@@ -1,12 +1,21 @@
 import type { Failure } from '../../../host/deploy/diagnostics/failure-store.ts'
-import type { WhyView } from '../../../daemon/node/status/views.ts'
+import type {
+  WhyView,
+  DrawView,
+  PositionView,
+  QueuedView
+} from '../../../daemon/node/status/views.ts'
 import { escapeText, formatTable } from '../../../core/base/format-text.ts'
 import type { ParamsChange } from '../../../daemon/status/app-params.ts'
-import { failureRows } from './failures.ts'
-import { printable } from '../../../daemon/status/failure-details.ts'
+import { printable, detailLines } from '../../../daemon/status/failure-details.ts'
+import { concat, equal, fromHex, toHex } from '../../../core/base/bytes.ts'
+import { isOtaError } from '../../../core/base/errors.ts'
+import { drawPosition } from '../../../core/evidence/draws.ts'
+import { checkProof, deriveSeed } from '../../../core/trust/draw.ts'
+import { fromZ32 } from '../../../core/trust/z32.ts'
+import { formatShare } from '../../../core/base/quantities.ts'
+import { formatTime } from '../../../host/system/date-time.ts'
 import { formatParamChanges } from './deployment.ts'
-import { formatPosition } from './rollout-position.ts'
-import { formatQueuedRelease } from './queued-release.ts'
 
 /** The response to `GET /why` on the control socket. */
 export interface NodeWhy extends WhyView {
@@ -58,4 +67,90 @@ function formatConditions(conditions: WhyView['conditions']): readonly string[] 
     } else lines.push(`  ${(ok ? 'ok' : 'no').padEnd(3)} ${escapeText(text)}`)
   }
   return lines
+}
+
+/** The result of recomputing a position from the daemon's response alone. */
+interface PositionCheck {
+  /** Whether each drawer's value matches its root in the trust. */
+  readonly drawers: readonly { readonly label: string; readonly ok: boolean }[]
+  /** Whether the seed follows from the release id and the values. */
+  readonly seed: boolean
+  /** Whether the position follows from the seed and the node key. */
+  readonly place: boolean
+}
+
+/** Recomputes seed and position. Malformed input fails the checks. */
+export function verifyPosition(release: string, place: PositionView): PositionCheck {
+  const drawers = (place.proof ?? []).map((draw) => ({ label: draw.label, ok: isProven(draw) }))
+  try {
+    const values = (place.proof ?? []).map(({ value }) => fromHex(value))
+    const seed = deriveSeed(fromZ32(release), values)
+    const u = drawPosition(fromHex(place.seed), fromZ32(place.nodeKey))
+    return {
+      drawers,
+      seed: equal(seed, fromHex(place.seed)),
+      place: u.toString(16).padStart(16, '0') === place.u
+    }
+  } catch (error) {
+    if (!isOtaError(error)) throw error
+    return { drawers, seed: false, place: false }
+  }
+}
+
+function isProven({ key, value, index, path, root }: DrawView): boolean {
+  const proof = concat([value, ...path].map(fromHex))
+  const claim = { root: fromHex(root), first: 0, drawNumber: index }
+  try {
+    const found = checkProof(proof, { ...claim, key: fromZ32(key) })
+    return found !== null && toHex(found) === value
+  } catch (error) {
+    if (!isOtaError(error)) throw error
+    return false
+  }
+}
+
+function mark(ok: boolean): string {
+  return ok ? 'ok' : 'no'
+}
+
+/** Formats the position, its proof and the formula for reproducing it. */
+export function formatPosition({ release, place }: WhyView): readonly string[] {
+  if (release === null || place === null) return []
+  const check = verifyPosition(release, place)
+  const drawn =
+    place.proof === null
+      ? ['  no drawer is named: the order could be steered by the drafter']
+      : place.proof.map((draw, index) => {
+          const ok = mark(check.drawers[index]?.ok === true)
+          const value = `value ${draw.index} of anchor ${draw.root.slice(0, 16)}`
+          return `  ${ok.padEnd(3)} drawer ${escapeText(draw.label)}: ${value} is ${draw.value}`
+        })
+  return [
+    `place ${formatShare(place.ppm)} of the order`,
+    ...drawn,
+    `  ${mark(check.seed).padEnd(3)} seed  ${place.seed}`,
+    `  ${mark(check.place).padEnd(3)} place ${place.u}  of node ${place.nodeKey}`,
+    '  check: seed = H("seed", release id, values in key order)',
+    '         place = first 8 bytes of H("cohort", seed, node key)',
+    '         H(tag, f…) = BLAKE2b-256(lp("upswell/1/crowd/" + tag) lp(f)…), lp: u32le length first'
+  ]
+}
+
+/** Formats recent failures as table rows for `status` and `why`. */
+export function failureRows(failures: readonly Failure[] = []): (readonly [string, string])[] {
+  return failures.flatMap((failure) => {
+    const { release, atMs, source, message, errno } = failure
+    const cause = errno === null || message.includes(errno) ? message : `${message} (${errno})`
+    const head = `${release.slice(0, 8)} ${source} at ${formatTime(atMs)}: ${printable(cause)}`
+    return [['failure', head] as const, ...detailLines(failure).map((line) => ['', line] as const)]
+  })
+}
+
+/** Formats a release that is waiting for another rollout to finish. */
+export function formatQueuedRelease({ release, label, text, behind }: QueuedView): string {
+  const skip =
+    behind === undefined
+      ? ''
+      : `; publishers skip the queue with --supersedes ${behind.slice(0, 8)}`
+  return `${escapeText(label)}  ${release.slice(0, 8)}  ${escapeText(text)}${skip}`
 }

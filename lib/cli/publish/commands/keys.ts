@@ -133,7 +133,7 @@ export async function keysImport(context: CommandContext): Promise<CommandResult
   const id = context.out.id(info.key)
   const text = `imported ${info.label}  key ${id}; its feed stays on the original machine`
   context.out.result('key', keyData(info), text)
-  // The key file does not include the signing journal (S98).
+  // The key file does not include the signing journal.
   context.out.warn('sign with this key on one machine only: its signing history was not imported')
   return { data: keyData(info) }
 }

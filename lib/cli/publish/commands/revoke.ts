@@ -2,22 +2,39 @@ import { currentTrust } from '../../../publisher/drafts/control.ts'
 import { draftRevoke, type RevokeTarget } from '../../../publisher/drafts/revoke.ts'
 import type { Draft } from '../../../publisher/drafts/request.ts'
 import { signDraft } from '../../../publisher/sign.ts'
-import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { escapeText } from '../../../core/base/format-text.ts'
-import { nodeLabel } from '../../../publisher/fleet/find-node.ts'
-import { selectRoleKey, confirmSigning, readSeedCount } from '../signing-helpers.ts'
+import {
+  nodeLabel,
+  findNode,
+  isFullKey,
+  liveSlots,
+  slotsToRevoke,
+  type NodeSlots
+} from '../../../publisher/fleet/find-node.ts'
 import { requireAuthority } from '../../../publisher/trust-store.ts'
-import { createPublisherContext } from '../io.ts'
-import { withEnrolKey } from '../enrol-key.ts'
-import { commitDraft } from '../commit-draft.ts'
-import { resolveRevokeTargets } from '../revoke-targets.ts'
-import { isOtaError } from '../../../core/base/errors.ts'
+import { isOtaError, OtaError } from '../../../core/base/errors.ts'
 import { writeKeyRecord } from '../../../publisher/private/key-record.ts'
 import { warnOfExposure, warnOfRecordSize } from '../../../publisher/private/record-warnings.ts'
 import { listedInvites } from '../../../core/trust/private/current-group.ts'
-import { equal } from '../../../core/base/bytes.ts'
+import { equal, type Bytes } from '../../../core/base/bytes.ts'
 import { isPrivateNetwork } from '../../../publisher/private/usable-record.ts'
 import { storedInService } from '../../../publisher/stored-evidence.ts'
+import type { Authority } from '../../../core/authority/authority.ts'
+import type { PublisherContext } from '../../../publisher/context.ts'
+import { listIssuedInvites, readInvite } from '../../../publisher/drafts/invite.ts'
+import { readKnownNodes, type KnownNode } from '../../../publisher/fleet/known-nodes.ts'
+import { withObserver } from '../../../publisher/fleet/with-observer.ts'
+import { readSeederRecord } from '../../../publisher/network/seeder-record.ts'
+import type { SlotClaim } from '../../../core/records/authority/revoked-claims.ts'
+import { findByIdPrefix } from '../../../core/trust/find-by-id-prefix.ts'
+import type { TrustState } from '../../../core/trust/state/trust-state.ts'
+import { fromZ32, toZ32 } from '../../../core/trust/z32.ts'
+import type { CommandContext, CommandResult } from '../../shared/program.ts'
+import { selectRoleKey, confirmSigning, readSeedCount } from '../signing-helpers.ts'
+import { createPublisherContext } from '../io.ts'
+import { withEnrolKey } from '../enrol-key.ts'
+import { commitDraft } from '../commit-draft.ts'
+import { readNetworkOptions } from '../network-options.ts'
 
 /** `revoke`: revokes nodes, invites or single slots immediately, with one enrol key. */
 export async function revoke(context: CommandContext): Promise<CommandResult> {
@@ -88,4 +105,195 @@ export async function revoke(context: CommandContext): Promise<CommandResult> {
 function formatTarget({ out }: CommandContext, { invite, slots }: RevokeTarget): string {
   if (slots.length === 0) return `invite ${out.id(invite)}`
   return `slot ${slots.join(', ')} of invite ${out.id(invite)}`
+}
+
+const shownMax = 8
+
+interface Target {
+  /** The invite's key, z32. */
+  readonly invite: string
+  /** Null for the whole invite. */
+  readonly slot: number | null
+  readonly claims?: readonly SlotClaim[]
+}
+
+/** An argument that names no invite known here, and the error if it names no node either. */
+interface Unresolved {
+  readonly text: string
+  readonly error: OtaError | null
+}
+
+/** Resolves the arguments of `revoke`: nodes, invites and slots. */
+async function resolveRevokeTargets(
+  context: CommandContext,
+  publisher: PublisherContext,
+  authority: Authority
+): Promise<{ readonly targets: readonly RevokeTarget[]; readonly nodes: readonly KnownNode[] }> {
+  const targets: Target[] = []
+  const unresolved: Unresolved[] = []
+  let known = await readKnownNodes(publisher)
+  for (const text of context.args) {
+    const result = await resolveInviteArgument(publisher, authority.trustState, text)
+    if ('text' in result) unresolved.push(result)
+    else targets.push(requireUnambiguous(result, text, findNode(known, text, authority.trustState)))
+  }
+  // Nodes may have moved to another invite since this home last saw them.
+  const hasMembers = targets.some(({ invite, slot }) =>
+    known.some(({ slots }) => slot === null && slots.some((one) => one.invite === invite))
+  )
+  if (unresolved.length > 0 || hasMembers) known = await lookUpNodes(context, publisher, authority)
+  const { trustState } = authority
+  const nodes = new Set<KnownNode>()
+  for (const { text, error } of unresolved) {
+    const isInvite = known.some(({ slots }) => slots.some(({ invite }) => invite === text))
+    const node = isInvite ? null : findNode(known, text, trustState)
+    if (node !== null) nodes.add(node)
+    else if (error !== null) throw error
+    else {
+      if (!isInvite) context.out.warn(`no known node has the key ${text}: taking it for an invite`)
+      targets.push({ invite: toZ32(fromZ32(text)), slot: null })
+    }
+  }
+  const others = known.filter((node) => !nodes.has(node))
+  for (const node of nodes) {
+    const { slots, left } = slotsToRevoke(node, others, trustState)
+    const claims = left.map(({ invite, slot }) => ({
+      invite: fromZ32(invite),
+      slot,
+      node: fromZ32(node.key)
+    }))
+    targets.push(...slots.map((slot, index) => ({ ...slot, claims: index === 0 ? claims : [] })))
+    warnOfRemainingKeys(context, node, isPrivateNetwork(trustState) ? left : [])
+  }
+  warnOfMembers(context, targets, others, trustState)
+  return { targets: groupByInvite(targets), nodes: [...nodes] }
+}
+
+function warnOfRemainingKeys(
+  { out }: CommandContext,
+  node: KnownNode,
+  left: NodeSlots['left']
+): void {
+  for (const { invite, slot, holder } of left) {
+    out.warn(
+      `${nodeLabel(node)} once had the keys of slot ${slot}, which ${nodeLabel(holder)} keeps; if it may still have them, run "ota-node reset-identity --keep-key --invite FILE" on the latter, and revoke ${invite}:${slot}`
+    )
+  }
+  if (node.hasInvite !== true) return
+  out.warn(
+    `${nodeLabel(node)} still has its invite file, and can join again until you replace that invite`
+  )
+}
+
+/** Names the nodes that have not moved to another invite yet. */
+function warnOfMembers(
+  { out }: CommandContext,
+  targets: readonly Target[],
+  nodes: readonly KnownNode[],
+  trustState: TrustState
+): void {
+  const whole = new Set(targets.filter(({ slot }) => slot === null).map(({ invite }) => invite))
+  const members = nodes.filter((node) => {
+    const slots = liveSlots(node, trustState)
+    return slots.length > 0 && slots.every(({ invite }) => whole.has(invite))
+  })
+  if (members.length === 0) return
+  const names = members.slice(0, shownMax).map((node) => nodeLabel(node))
+  const more = members.length > shownMax ? ` and ${members.length - shownMax} more` : ''
+  out.warn(`no other invite is known for ${names.join(', ')}${more}`)
+}
+
+/** Asks the peers, which updates the known nodes. `--alone` does so only beside a running seeder. */
+async function lookUpNodes(
+  context: CommandContext,
+  publisher: PublisherContext,
+  authority: Authority
+): Promise<readonly KnownNode[]> {
+  if (!context.flags.has('alone') || (await readSeederRecord(publisher)) !== null) {
+    const network = await readNetworkOptions(context, publisher)
+    // `--timeout` is for the copies of the revocation.
+    const operation = { ...context, timeoutMs: null }
+    await withObserver(operation, { publisher, authority, network }, ({ sync }) => sync('rollouts'))
+    context.signal.throwIfAborted()
+  }
+  return await readKnownNodes(publisher)
+}
+
+/** A node must not get an invite revoked by taking its name. */
+function requireUnambiguous(target: Target, text: string, node: KnownNode | null): Target {
+  if (node === null || isFullKey(text)) return target
+  const invite = target.slot === null ? target.invite : `${target.invite}:${target.slot}`
+  throw new OtaError(
+    'USAGE',
+    `"${escapeText(text)}" is ambiguous: it names an invite and node ${nodeLabel(node)}`,
+    { hint: `give ${invite} for the invite, or ${node.key} for the node` }
+  )
+}
+
+/** Resolves `INVITE` or `INVITE:SLOT`. An existing file name is never split. */
+async function resolveInviteArgument(
+  publisher: PublisherContext,
+  trustState: TrustState,
+  text: string
+): Promise<Target | Unresolved> {
+  const isFile = async (path: string): Promise<boolean> =>
+    ((await publisher.disk.stat(path))?.type ?? 'folder') !== 'folder'
+  const match = (await isFile(text)) ? null : /^(.+):(\d{1,5})$/.exec(text)
+  const [name, slot] = match === null ? [text, null] : [match[1] ?? '', Number(match[2])]
+  const own = (await listIssuedInvites(publisher)).filter(({ network }) =>
+    equal(network, trustState.network)
+  )
+  const isOther = ({ invite }: { invite: Bytes }) => !own.some((one) => equal(one.invite, invite))
+  const issued = [...own, ...listedInvites(trustState).filter(isOther)]
+  if (await isFile(name)) {
+    const invite = await readInvite(publisher.disk, name)
+    if (equal(invite.network, trustState.network)) return toTarget(invite, slot)
+    throw new OtaError('WRONG_NETWORK', `${name} is an invite for another network`)
+  }
+  const matching = issued.filter(({ invite }) => toZ32(invite).startsWith(name))
+  if (isFullKey(name) && matching.length === 0) {
+    return slot === null
+      ? { text, error: null }
+      : toTarget({ invite: fromZ32(name), slots: 65_536 }, slot)
+  }
+  let key: Bytes
+  try {
+    if (/[./\\]/.test(name)) throw new OtaError('USAGE', `there is no file ${name}`)
+    const keys = issued.map(({ invite }) => invite)
+    key = findByIdPrefix(name, keys, 'locally issued invite')
+  } catch (cause) {
+    if (!isOtaError(cause)) throw cause
+    return { text, error: unknownTarget(text, cause) }
+  }
+  return toTarget(matching[0] ?? { invite: key, slots: 65_536 }, slot)
+}
+
+/** Keeps the error about the invite unless the argument looks like a name. */
+function unknownTarget(text: string, cause: OtaError): OtaError {
+  const isInviteLike = /[/\\]|\.invite\b|^[ybndrfg8ejkmcpqxot1uwisza345h769]{6,}(:\d+)?$/.test(text)
+  const message = isInviteLike ? cause.message : `no node or invite "${escapeText(text)}" is known`
+  const hint = 'give an invite, or a name or key that "ota-publish nodes" shows'
+  return new OtaError('USAGE', message, { hint, cause })
+}
+
+function toTarget(
+  { invite, slots }: { readonly invite: Bytes; readonly slots: number },
+  slot: number | null
+): Target {
+  if (slot !== null && slot > 65_535) throw new OtaError('USAGE', `invalid slot ${slot}`)
+  if (slot === null || slot < slots) return { invite: toZ32(invite), slot }
+  throw new OtaError('USAGE', `slot ${slot} is outside the invite, which has ${slots}`, {
+    hint: `slots are 0 to ${slots - 1}`
+  })
+}
+
+/** A whole invite overrides its slots. */
+function groupByInvite(targets: readonly Target[]): readonly RevokeTarget[] {
+  return [...new Set(targets.map(({ invite }) => invite))].map((invite) => {
+    const own = targets.filter((target) => target.invite === invite)
+    const given = own.map(({ slot }) => slot)
+    const claims = own.flatMap((target) => target.claims ?? [])
+    const slots = given.includes(null) ? [] : given.filter((slot) => slot !== null)
+    return { invite: fromZ32(invite), slots: [...new Set(slots)].toSorted((a, b) => a - b), claims }
+  })
 }

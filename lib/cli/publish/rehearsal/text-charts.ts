@@ -2,7 +2,6 @@
 import { PPM } from '../../../core/base/units.ts'
 import type { CurvePoint, SimulationResult } from '../../../publisher/sim/result.ts'
 import { formatDuration } from '../../../core/base/quantities.ts'
-import { binned } from './bins.ts'
 
 const columns = 60
 const rows = 10
@@ -62,4 +61,17 @@ export function roundAbove(share: number): number {
 
 function percent(share: number): string {
   return `${Math.round((share * PPM) / 100) / 100} %`
+}
+
+/** Number of histogram bins. */
+const BIN_COUNT = 40
+
+/** Counts values from 0 to 1 into equal-width bins. */
+export function binned(shares: readonly number[]): readonly number[] {
+  const counts = Array.from({ length: BIN_COUNT }, () => 0)
+  for (const share of shares) {
+    const index = Math.min(BIN_COUNT - 1, Math.floor(share * BIN_COUNT))
+    counts[index] = (counts[index] ?? 0) + 1
+  }
+  return counts
 }

@@ -4,20 +4,38 @@ import type { Trust } from '../../../core/records/authority/trust.ts'
 import type { PublisherContext } from '../../../publisher/context.ts'
 import { explainTrust } from '../../../publisher/drafts/initial-trust.ts'
 import { draftName, type Draft } from '../../../publisher/drafts/request.ts'
-import { reviewRelease, type OwnBuild } from '../../../publisher/review.ts'
+import {
+  reviewRelease,
+  listHooks,
+  type OwnBuild,
+  type ReleaseReview
+} from '../../../publisher/review.ts'
 import type { TrustState } from '../../../core/trust/state/trust-state.ts'
-import type { OutputValue } from '../../shared/output.ts'
-import type { CommandContext } from '../../shared/program.ts'
 import { pluralize, escapeText } from '../../../core/base/format-text.ts'
-import { createPublisherContext } from '../io.ts'
 import { thisPlatform } from '../../../publisher/platform.ts'
-import { controlLines, revokeLines } from './control.ts'
-import { eraLines } from './era.ts'
-import { releaseData } from './release-data.ts'
-import { releaseLines } from './release.ts'
-import { trustChanges, trustLines } from './trust.ts'
 import type { SuspectedSecret } from '../../../publisher/secrets.ts'
+import { toHex, type Bytes } from '../../../core/base/bytes.ts'
+import type { Control } from '../../../core/records/authority/control.ts'
+import type { Revoke } from '../../../core/records/authority/revoke.ts'
+import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
+import { formatTime } from '../../../host/system/date-time.ts'
+import { formatShare } from '../../../core/base/quantities.ts'
+import {
+  revokedClaimsOf,
+  revokedClaimsTag
+} from '../../../core/records/authority/revoked-claims.ts'
+import { inServiceTag } from '../../../core/records/authority/in-service-extension.ts'
+import type { FileLine } from '../../../publisher/diff.ts'
+import type { ImageReview } from '../../../publisher/image/review.ts'
+import type { OutputValue, Output } from '../../shared/output.ts'
+import type { CommandContext } from '../../shared/program.ts'
+import { createPublisherContext } from '../io.ts'
 import { warnOfSecrets } from '../output/secret-warnings.ts'
+import { downloadData } from '../output/pack.ts'
+import { eraLines } from './era.ts'
+import { releaseLines } from './release.ts'
+import { trustChanges, trustLines, extLines } from './trust.ts'
+import { recipeData, sourceData } from './source.ts'
 
 export interface ReviewResult {
   readonly data: { readonly [key: string]: OutputValue | undefined }
@@ -189,4 +207,178 @@ async function readBuilds(context: CommandContext, { body }: Draft): Promise<rea
     }
   }
   return builds
+}
+
+const EFFECTS: Readonly<Record<Control['action'], string>> = {
+  pause: 'no node starts it and no stage advances until a quorum resumes it',
+  abort: 'the rollout ends permanently and nodes roll back over ten minutes',
+  resume: 'the rollout continues; blocks are lifted permanently',
+  widen:
+    'waiting is skipped and a rise in resource use is accepted; the first bake, a halt and the signed plan are not'
+}
+
+/** Formats a control statement for review. */
+function controlLines(out: Output, control: Control, trustState: TrustState | null): string[] {
+  const { action, head, reason, exclude, lifts } = control
+  const lines = [
+    `${action} of ${releaseText(out, control.release, trustState)}`,
+    `  ${EFFECTS[action]}`,
+    `  issued ${formatTime(head.issuedMs)} under trust ${head.trustVersion}`,
+    `  resume number ${control.resume}${action === 'resume' ? ', a new one' : ', the one in force'}`
+  ]
+  lines.push(...floorLines(out, control, trustState))
+  if (action === 'widen') lines.push(`  to stage ${stageText(control, trustState)}`)
+  for (const id of lifts) lines.push(`  lifts ${liftedText(out, id, trustState)}`)
+  if (action === 'resume' && lifts.length === 0)
+    lines.push('  lifts nothing: continues after a halt')
+  if (exclude.length > 0) {
+    const keys = exclude.map((key) => out.id(key)).join(' ')
+    lines.push(`  ${pluralize(exclude.length, 'reporting key')} excluded: ${keys}`)
+  }
+  if (reason !== '') lines.push(`  reason "${escapeText(reason)}"`)
+  return [...lines, ...extLines(control.ext)]
+}
+
+/** Formats an invite revocation for review. */
+function revokeLines(out: Output, { invite, slots, head, ext }: Revoke): string[] {
+  const scope = slots.length === 0 ? 'all slots' : `slots ${slots.join(' ')}`
+  return [
+    `revoke of invite ${out.id(invite)}: ${scope}`,
+    '  its nodes count as absent, but can still download statements and releases',
+    `  issued ${formatTime(head.issuedMs)} under trust ${head.trustVersion}`,
+    ...revokedClaimsOf({ ext }).map(
+      ({ node, slot }) => `  also ends the claim of node ${out.id(node)} to slot ${slot}`
+    ),
+    ...extLines(ext, inServiceTag, revokedClaimsTag)
+  ]
+}
+
+/** For example, `release cque4cxk  stable epoch 1 seq 4 "1.2.0"`; only the id if unknown. */
+function releaseText(out: Output, id: Bytes, trustState: TrustState | null): string {
+  const known = trustState === null ? null : findHeldRelease(trustState, id)
+  if (known === null) return `release ${out.id(id)} (not stored locally)`
+  const { channel, epoch, seq, label } = known.body
+  return `release ${out.id(id)}  ${channel} epoch ${epoch} seq ${seq} "${escapeText(label)}"`
+}
+
+function floorLines(out: Output, { floor }: Control, trustState: TrustState | null): string[] {
+  if (floor.tag === 'self') return ['  floor: no node goes below the release it names']
+  if (floor.tag === 'none') return []
+  return [`  floor: no node goes below ${releaseText(out, floor.id, trustState)}`]
+}
+
+/** Stages are numbered from 1, both in the statement and in `watch`. */
+function stageText({ release, stage }: Control, trustState: TrustState | null): string {
+  const plan = (trustState === null ? null : findHeldRelease(trustState, release))?.body.policy.plan
+  const share = plan?.stages[stage - 1]?.sharePpm
+  if (plan === undefined || share === undefined) return `${stage} (plan not stored locally)`
+  return `${stage} of ${plan.stages.length}: ${formatShare(share)} of the fleet`
+}
+
+function liftedText(out: Output, id: Bytes, trustState: TrustState | null): string {
+  const statement = trustState?.held.get(toHex(id))?.parsed
+  if (statement?.tag === 'control') {
+    const { action, reason } = statement.known.body
+    return `${action} ${out.id(id)}${reason === '' ? '' : ` "${escapeText(reason)}"`}`
+  }
+  if (statement?.tag === 'release') return `the floor of release ${out.id(id)}`
+  return `${out.id(id)}: a brake, a dispute, or an unknown statement`
+}
+
+/** The names by which the JSON has always called these parts of a policy. */
+const releasedNames: readonly (readonly [RegExp, string])[] = [
+  [/^mode\./, 'how.'],
+  [/^targeting\./, 'who.'],
+  [/^approvals\.minShadows$/, 'others.first'],
+  [/^approvals\.shadowFailuresToHalt$/, 'others.failures'],
+  [/^approvals\.shadowWaitMs$/, 'others.waitMs'],
+  [/^approvals\./, 'others.'],
+  [/\.population$/, '.who'],
+  [/\.maxTreated$/, '.kT'],
+  [/\.maxControls$/, '.kC'],
+  [/\.minTreated$/, '.qT'],
+  [/\.minControls$/, '.qC']
+]
+
+/** A release review for `--json`. */
+function releaseData(draft: Draft, review: ReleaseReview) {
+  const { release, last } = review
+  const own = review.artifacts.find(({ ownBuild }) => ownBuild !== null)
+  return {
+    release: draft.id,
+    label: release.label,
+    channel: release.channel,
+    epoch: release.epoch,
+    seq: release.seq,
+    kind: release.kind,
+    source: release.source === null ? null : sourceData(release.source),
+    recipe: review.recipe === null ? null : recipeData(review.recipe),
+    last: last?.id ?? null,
+    steerable: review.isSteerable,
+    drawers: review.drawers,
+    attest: review.attest,
+    build: own?.artifact.treeDigest ?? null,
+    artifacts: review.artifacts.map(
+      ({
+        artifact,
+        downloads,
+        files,
+        ownBuild,
+        otaJson,
+        image,
+        changes,
+        params,
+        stateFaults,
+        secrets
+      }) => ({
+        platform: artifact.platform,
+        treeDigest: artifact.treeDigest,
+        core: artifact.tree.key,
+        entries: artifact.entries,
+        bytes: artifact.bytes,
+        patch: artifact.patch === null ? null : { ...artifact.patch },
+        ...(downloads === null ? {} : downloadData(artifact, downloads)),
+        built: ownBuild !== null,
+        files:
+          files === null
+            ? null
+            : {
+                added: files.added.map(fileData),
+                removed: files.removed.map(fileData),
+                changed: files.changed.map(({ was, now }) => ({
+                  ...fileData(now),
+                  was: fileData(was)
+                }))
+              },
+        hooks: otaJson === null ? null : listHooks(otaJson),
+        egress: otaJson?.network.expect ?? null,
+        otaJson: changes.map((change) => ({ ...change })),
+        params:
+          params === null
+            ? null
+            : {
+                named: params.named,
+                values: Object.fromEntries(params.values),
+                changes: params.changes.map((change) => ({ ...change })),
+                restart: params.restart
+              },
+        ...(image && { image: imageData(image) }),
+        stateFaults,
+        secrets: secrets?.map((secret) => ({ ...secret })) ?? null
+      })
+    ),
+    policy: review.policy.map((change) => ({ ...change, path: releasedPath(change.path) }))
+  }
+}
+
+function imageData({ settings, changes }: ImageReview) {
+  return { ...settings, changes: (changes ?? []).map((change) => ({ ...change })) }
+}
+
+function releasedPath(path: string): string {
+  return releasedNames.reduce((text, [pattern, name]) => text.replace(pattern, name), path)
+}
+
+function fileData({ path, bytes, note }: FileLine) {
+  return { path, bytes, note }
 }

@@ -1,8 +1,8 @@
 /** Applies one window of a patch to its source bytes. */
 import { equal, type Bytes } from '../../base/bytes.ts'
+import { KIB, MIB } from '../../base/units.ts'
 import { ByteReader } from '../byte-codec.ts'
 import type { Literals } from './literals.ts'
-import { PageCache, type ReadSource } from './page-cache.ts'
 import { badPatch, unzigzag } from './byte-sink.ts'
 
 /** The decompressed streams of a window. Their output is bounded by `targetSize`. */
@@ -20,7 +20,7 @@ const pieceBytes = 256 * 1_024
 /**
  * Yields the target bytes of one window in pieces that reuse a single buffer. Checks every length
  * and offset before use (missing checks caused overflows in C bspatch) and requires every stream to
- * be fully consumed. Throws `PATCH_FAILED` or `BAD_TREE` (S34).
+ * be fully consumed. Throws `PATCH_FAILED` or `BAD_TREE`.
  */
 export async function* applyWindow(
   streams: WindowStreams,
@@ -144,4 +144,54 @@ class DifferenceRuns {
 /** Compares a digest with its prefix in the patch header. Catches mix-ups, not tampering. */
 export function matchesDigestPrefix(prefix: Bytes, digest: Bytes | null): boolean {
   return equal(prefix, digest === null ? new Uint8Array(8) : digest.subarray(0, 8))
+}
+
+/** Reads `size` bytes at `offset` of a window's source. The range must be in bounds. */
+type ReadSource = (offset: number, size: number) => Promise<Bytes>
+
+const pageBytes = 128 * KIB
+/** Patches of binaries make many short reads, mostly close to recent ones. */
+const maxCacheBytes = 32 * MIB
+
+/** An LRU page cache over the source of a patch window. */
+class PageCache {
+  readonly #read: ReadSource
+  readonly #size: number
+  /** Pages by number, most recently used last. */
+  readonly #pages = new Map<number, Bytes>()
+  #currentNumber = -1
+  #currentPage: Bytes = new Uint8Array(0)
+
+  constructor(read: ReadSource, size: number) {
+    this.#read = read
+    this.#size = size
+  }
+
+  /** Returns a view of 1 to `size` bytes at `offset`, synchronously if the page is cached. */
+  next(offset: number, size: number): Bytes | Promise<Bytes> {
+    const number = Math.floor(offset / pageBytes)
+    if (number !== this.#currentNumber) {
+      const page = this.#pages.get(number)
+      if (page === undefined) return this.#load(number, offset, size)
+      this.#touch(number, page)
+    }
+    return this.#currentPage.subarray(offset % pageBytes, (offset % pageBytes) + size)
+  }
+
+  async #load(number: number, offset: number, size: number): Promise<Bytes> {
+    if (this.#pages.size * pageBytes >= maxCacheBytes) {
+      const [oldest = number] = this.#pages.keys()
+      this.#pages.delete(oldest)
+    }
+    const start = number * pageBytes
+    this.#touch(number, await this.#read(start, Math.min(pageBytes, this.#size - start)))
+    return this.#currentPage.subarray(offset - start, offset - start + size)
+  }
+
+  #touch(number: number, page: Bytes): void {
+    this.#pages.delete(number)
+    this.#pages.set(number, page)
+    this.#currentNumber = number
+    this.#currentPage = page
+  }
 }

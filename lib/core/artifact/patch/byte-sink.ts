@@ -65,7 +65,7 @@ export function unzigzag(value: number): number {
   return value % 2 === 0 ? value / 2 : -(value + 1) / 2
 }
 
-/** The error for an invalid patch. The downloader then tries another route (S34). */
+/** The error for an invalid patch. The downloader then tries another route. */
 export function badPatch(reason: string): OtaError {
   return new OtaError('PATCH_FAILED', `the patch ${reason}`)
 }

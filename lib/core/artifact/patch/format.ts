@@ -78,8 +78,8 @@ export function encodePatch(patch: PatchContents): Bytes {
 }
 
 /**
- * Decodes the header at the start of `bytes`. Checks every bound before any work depends on it
- * (S34). Throws `PATCH_FAILED` or `BAD_TREE`.
+ * Decodes the header at the start of `bytes`. Checks every bound before any work depends on it.
+ * Throws `PATCH_FAILED` or `BAD_TREE`.
  */
 export function decodePatchHeader(bytes: Bytes): PatchHeader {
   const reader = new ByteReader(bytes, 'the patch')

@@ -1,12 +1,14 @@
 /** Generates a binary patch between two trees. */
-import { concat, fromText, type Bytes } from '../../base/bytes.ts'
-import { OtaError } from '../../base/errors.ts'
+import { concat, fromText, equal, type Bytes } from '../../base/bytes.ts'
+import { OtaError, isOtaError } from '../../base/errors.ts'
 import { noop } from '../../base/noop.ts'
 import type { Disk } from '../../base/ports.ts'
-import { MIB } from '../../base/units.ts'
+import { MIB, KIB } from '../../base/units.ts'
+import { Hasher } from '../../trust/hash.ts'
 import { ByteReader } from '../byte-codec.ts'
 import { encodeManifest, treeDigest, type Manifest } from '../manifest.ts'
 import { cacheKey, noCache, type WorkCache } from '../work-cache.ts'
+import { hashFile } from '../scan.ts'
 import { ByteSink } from './byte-sink.ts'
 import { ConcatenatedFiles } from './concatenated-files.ts'
 import { encodeWindow, type WindowEncoder, type WindowStreams } from './encode-window.ts'
@@ -15,15 +17,18 @@ import {
   encodePatch,
   maxPatchHeaderBytes,
   windowBytesMax,
-  windowsMax
+  windowsMax,
+  decodePatchHeader,
+  payloadSize,
+  type PatchHeader
 } from './format.ts'
-import { isLargePair, splitAround } from './stable-windows.ts'
 import { packStream, requiredWindowBits, type Effort } from './stream-compression.ts'
 import { readStreamDescriptor, writeStreamDescriptor } from './stream-descriptor.ts'
 import { isTextAt, textBlockBytes } from './text-detection.ts'
-import { encodeDelta, type TreeDelta } from './tree-delta.ts'
-import { verifyPatch } from './verify-patch.ts'
-import { splitIntoWindows, type FilePair, type PatchWindow } from './windows.ts'
+import { encodeDelta, isSameEntry, type TreeDelta, type FileEntry } from './tree-delta.ts'
+import { splitIntoWindows, type FilePair, type PatchWindow, type ByteRange } from './windows.ts'
+import { readStream, readTargets, type PatchSource } from './read-patch.ts'
+import { completeManifest, decodeDelta } from './tree-delta-reader.ts'
 
 /** A tree and its manifest. The folder of a base needs only the files that the new tree lacks. */
 export interface TreeOnDisk {
@@ -220,4 +225,170 @@ function decodeCached(value: Bytes): WindowStreams {
   const [control, zeros, differences, extra] = [describe(), describe(), describe(), describe()]
   const read = (desc: typeof control) => ({ desc, bytes: reader.bytes(desc.packedSize) })
   return [read(control), read(zeros), read(differences), read(extra)]
+}
+
+// Chooses windows that stay the same while their files do, so that later releases reuse them.
+
+const largeFileBytes = 8 * MIB
+/** More new bytes than this may have moved from anywhere, and are compared with all old files. */
+const maxUnpairedBytes = 64 * KIB
+
+/** Whether a large file replaces one of a comparable size. */
+function isLargePair({ target, partner }: FilePair): boolean {
+  return partner !== null && Math.min(sizeOf(target), 2 * sizeOf(partner)) >= largeFileBytes
+}
+
+/**
+ * Like `splitIntoWindows`, but the `separate` files get windows of their own, so that a change to
+ * another file does not diff them again.
+ */
+export function splitAround(
+  pairs: readonly FilePair[],
+  separate: ReadonlySet<FilePair>,
+  sourceSize: number,
+  max: number
+): readonly PatchWindow[] {
+  const windows: PatchWindow[] = []
+  let group: FilePair[] = []
+  let gapStart = 0
+  const closeGroup = (gapEnd: number): void => {
+    const gap = { start: gapStart, end: Math.max(gapStart, gapEnd) }
+    const source = staysWithin(group, gap) ? gap : { start: 0, end: sourceSize }
+    windows.push(...splitIntoWindows(group, source, max))
+    group = []
+  }
+  for (const pair of pairs) {
+    const { partner } = pair
+    if (partner === null || !separate.has(pair)) {
+      group.push(pair)
+      continue
+    }
+    closeGroup(partner.start)
+    windows.push(...splitIntoWindows([pair], partner, max))
+    gapStart = partner.end
+  }
+  closeGroup(sourceSize)
+  return windows
+}
+
+function staysWithin(group: readonly FilePair[], gap: ByteRange): boolean {
+  let unpaired = 0
+  for (const { target, partner } of group) {
+    const isInside = partner !== null && partner.start >= gap.start && partner.end <= gap.end
+    if (!isInside) unpaired += sizeOf(target)
+  }
+  return unpaired <= maxUnpairedBytes
+}
+
+function sizeOf({ start, end }: ByteRange): number {
+  return end - start
+}
+
+// Applies a generated patch without writing files, so that a generator bug cannot break a release.
+
+interface Check {
+  readonly from: { readonly folder: string; readonly manifest: Manifest }
+  readonly to: Manifest
+  /** The new contents, and for each window whether an earlier check saw it produce its part. */
+  readonly verified?: {
+    readonly targets: readonly FileEntry[]
+    readonly windows: readonly boolean[]
+  }
+  readonly signal?: AbortSignal | undefined
+}
+
+/** Whether `bytes` turns one tree into the other. Reads only the old files that it replaces. */
+async function verifyPatch(disk: Disk, bytes: Bytes, check: Check): Promise<boolean> {
+  try {
+    return await reproducesTree(disk, bytes, check)
+  } catch (error) {
+    const codes = ['PATCH_FAILED', 'BAD_TREE', 'HASH_MISMATCH'] as const
+    if (codes.some((code) => isOtaError(error, code))) return false
+    throw error
+  }
+}
+
+async function reproducesTree(
+  disk: Disk,
+  bytes: Bytes,
+  { from, to, verified, signal }: Check
+): Promise<boolean> {
+  const patch: PatchSource = {
+    size: bytes.byteLength,
+    read: (offset, size) => Promise.resolve(bytes.subarray(offset, offset + size))
+  }
+  const header = decodePatchHeader(bytes)
+  if (header.size + payloadSize(header) !== patch.size) return false
+  const tree = decodeDelta(await readStream(patch, header.size, header.delta), from.manifest)
+  for (const { path, size, hash } of tree.sources) {
+    if (!equal(await hashFile(disk, `${from.folder}/${path}`, size), hash)) return false
+  }
+  const source = new ConcatenatedFiles(disk, from.folder, tree.sources)
+  if (source.size !== header.sourceSize) return false
+  const { skipped, known } = findVerified(header, verified)
+  if ([...known].some(([index, { size }]) => tree.sizes[index] !== size)) return false
+  const sizes = tree.sizes.filter((_, index) => !known.has(index))
+  const computed = await hashContents(readTargets(patch, header, source, skipped), sizes, signal)
+  if (computed?.length !== sizes.length) return false
+  const rest = computed.values()
+  const hashes = tree.sizes.flatMap((_, index) => known.get(index)?.hash ?? rest.next().value ?? [])
+  const { entries } = completeManifest(tree, hashes)
+  const matches = to.entries.every((entry, index) => {
+    const produced = entries[index]
+    return produced?.path === entry.path && isSameEntry(produced, entry)
+  })
+  return matches && entries.length === to.entries.length
+}
+
+/** The verified windows that hold only whole files, and those files by their index. */
+function findVerified(
+  header: PatchHeader,
+  { targets, windows }: Check['verified'] = { targets: [], windows: [] }
+): { readonly skipped: ReadonlySet<number>; readonly known: ReadonlyMap<number, FileEntry> } {
+  const [skipped, known] = [new Set<number>(), new Map<number, FileEntry>()]
+  let [next, filesEnd, windowEnd] = [0, 0, 0]
+  for (const [index, { targetSize }] of header.windows.entries()) {
+    const [first, startsWithFile] = [next, filesEnd === windowEnd]
+    windowEnd += targetSize
+    for (; filesEnd < windowEnd && next < targets.length; next += 1) {
+      filesEnd += targets[next]?.size ?? 0
+    }
+    if (windows[index] !== true || !startsWithFile || filesEnd !== windowEnd) continue
+    skipped.add(index)
+    for (const [offset, file] of targets.slice(first, next).entries())
+      known.set(first + offset, file)
+  }
+  return { skipped, known }
+}
+
+/** Hashes consecutive contents of the given sizes. Returns null if bytes are left over. */
+async function hashContents(
+  pieces: AsyncIterable<Bytes>,
+  sizes: readonly number[],
+  signal: AbortSignal | undefined
+): Promise<readonly Bytes[] | null> {
+  const hashes: Bytes[] = []
+  let hasher = new Hasher()
+  let hashed = 0
+  const finishComplete = (): void => {
+    while (hashed === sizes[hashes.length]) {
+      hashes.push(hasher.final())
+      hasher = new Hasher()
+      hashed = 0
+    }
+  }
+  finishComplete()
+  for await (const piece of pieces) {
+    signal?.throwIfAborted()
+    for (let at = 0; at < piece.byteLength;) {
+      const size = sizes[hashes.length]
+      if (size === undefined) return null
+      const part = piece.subarray(at, at + size - hashed)
+      hasher.update(part)
+      hashed += part.byteLength
+      at += part.byteLength
+      finishComplete()
+    }
+  }
+  return hashes
 }

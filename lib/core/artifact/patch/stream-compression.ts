@@ -6,7 +6,6 @@ import { noop } from '../../base/noop.ts'
 import { KIB, MIB } from '../../base/units.ts'
 import type { StreamDescriptor, PackedStream, StreamCodec } from './stream-descriptor.ts'
 import { badPatch } from './byte-sink.ts'
-import { DistantRepeats } from './distant-repeats.ts'
 import { isMostlyText } from './text-detection.ts'
 
 /** `high` is for patches so small that slow settings cost little time. */
@@ -102,7 +101,7 @@ function largeWindowBits({ desc, bytes }: PackedStream): number {
   return desc.codec === 2 ? (bytes[1] ?? 0) & 0x3f : 0
 }
 
-/** Returns exactly the declared size or throws `PATCH_FAILED`. Output is capped up front (S34). */
+/** Returns exactly the declared size or throws `PATCH_FAILED`. Output is capped up front. */
 export async function unpackStream(
   bytes: Bytes,
   { rawSize, codec }: StreamDescriptor
@@ -157,4 +156,56 @@ async function decompress(bytes: Bytes, options: BrotliOptions): Promise<Bytes> 
 
 function toPackedStream(bytes: Bytes, codec: StreamCodec, rawSize: number): PackedStream {
   return { desc: { rawSize, codec, packedSize: bytes.byteLength }, bytes }
+}
+
+/** About one position in 4,096 is an anchor. The content decides, so a copy has the same ones. */
+const anchorShift = 20
+const minGap = 256
+const fingerprintBytes = 32
+
+/** Estimates how much of some data repeats an earlier part, but none within the last MiB. */
+class DistantRepeats {
+  /** Offsets by fingerprint. */
+  readonly #lastSeen = new Map<number, number>()
+  #offset = 0
+  #anchors = 0
+  #repeats = 0
+
+  get share(): number {
+    return this.#anchors === 0 ? 0 : this.#repeats / this.#anchors
+  }
+
+  /** The share that repeats any earlier part, near or distant. */
+  get totalShare(): number {
+    return this.#anchors === 0 ? 0 : 1 - this.#lastSeen.size / this.#anchors
+  }
+
+  add(bytes: Bytes): this {
+    const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+    const end = bytes.byteLength - fingerprintBytes
+    for (let at = nextAnchor(view, 0, end); at < end; at = nextAnchor(view, at + minGap, end)) {
+      const fingerprint = fingerprintAt(view, at)
+      const offset = this.#offset + at
+      this.#anchors += 1
+      if (offset - (this.#lastSeen.get(fingerprint) ?? offset) > MIB) this.#repeats += 1
+      this.#lastSeen.set(fingerprint, offset)
+    }
+    this.#offset += bytes.byteLength
+    return this
+  }
+}
+
+function fingerprintAt(view: DataView, at: number): number {
+  let hash = 0
+  for (let i = 0; i < fingerprintBytes; i += 4) {
+    hash = Math.imul(hash ^ view.getInt32(at + i, true), 0x9e3779b1)
+    hash ^= hash >>> 15
+  }
+  return hash
+}
+
+function nextAnchor(view: DataView, from: number, end: number): number {
+  let at = from
+  while (at < end && Math.imul(view.getInt32(at, true), 0x85ebca6b) >>> anchorShift !== 1) at += 1
+  return at
 }

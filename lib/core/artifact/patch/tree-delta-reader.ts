@@ -28,7 +28,7 @@ export interface NewTree {
 /**
  * Decodes a delta against the old tree. All input must be consumed, paths must ascend and
  * references must resolve. Throws `PATCH_FAILED` or `BAD_TREE`. The path rules are checked later,
- * on the whole manifest (S33, S34).
+ * on the whole manifest.
  */
 export function decodeDelta(bytes: Bytes, from: Manifest): NewTree {
   return new DeltaReader(bytes, from).read()

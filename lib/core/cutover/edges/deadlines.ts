@@ -1,13 +1,13 @@
 /** Transitions triggered by time. */
-import { retriesDue } from '../quarantine.ts'
+import { DAY, HOUR, MINUTE, SECOND } from '../../base/units.ts'
+import { retriesDue, previousRetentionMs } from '../quarantine.ts'
+import type { Op, CutoverState } from '../state.ts'
+import { nextSeq, type StepBuilder } from '../step-builder.ts'
 import { releaseOldProcess } from './handover.ts'
 import { onRehearsalDeadline } from './rehearsal.ts'
 import { onGapDeadline, startOnTrial, onTrialDeadline } from './trial.ts'
 import { isControlRestart } from './operation.ts'
-import { clampDeadlines } from './clamp-deadlines.ts'
 import { undoNow } from './rollback-requests.ts'
-import type { Op, CutoverState } from '../state.ts'
-import { nextSeq, type StepBuilder } from '../step-builder.ts'
 import { lateFailureDeadlineMs, onLateFailureDeadline } from './late-failure.ts'
 import { stopTest } from './previous-version-test.ts'
 import { onOutageDeadline } from './rollback.ts'
@@ -112,4 +112,40 @@ export function dropPrevious(step: StepBuilder): boolean {
   step.set({ pending: next })
   step.flip(next)
   return true
+}
+
+/**
+ * Clamps each deadline to the latest value it could have if set now. Without this, correcting a
+ * fast clock could leave deadlines years away. Returns null if none needs clamping.
+ */
+function clampDeadlines(state: CutoverState, nowMs: number): CutoverState | null {
+  const { op, gap, undo, restartAt, gcAt, quarantine, lateFailure } = state
+  let isClamped = false
+  const clamp = (ms: number | null, maxMs: number): number | null => {
+    if (ms === null || ms <= nowMs + maxMs) return ms
+    isClamped = true
+    return nowMs + maxMs
+  }
+  const after: CutoverState = {
+    ...state,
+    op: op === null ? null : { ...op, deadline: clamp(op.deadline, maxWaitMs(op)) },
+    gap: gap === null ? null : { endMs: clamp(gap.endMs, op?.maxPauseMs ?? 0) },
+    undo: undo === null ? null : { ...undo, atMs: clamp(undo.atMs, DAY) },
+    lateFailure: lateFailure && {
+      ...lateFailure,
+      sinceMs: clamp(lateFailure.sinceMs, 0) ?? nowMs,
+      phaseMs: clamp(lateFailure.phaseMs, 0) ?? nowMs,
+      healthyMs: clamp(lateFailure.healthyMs, 0)
+    },
+    restartAt: clamp(restartAt, MINUTE),
+    gcAt: clamp(gcAt, previousRetentionMs),
+    quarantine: quarantine.map((entry) => ({ ...entry, nextMs: clamp(entry.nextMs, DAY) }))
+  }
+  return isClamped ? after : null
+}
+
+/** The longest an op can wait in its current state. */
+function maxWaitMs({ state, warm, warmMs, observeMs }: Op): number {
+  if (state !== 'trial') return 6 * HOUR
+  return (warm ? warmMs : warmMs + observeMs) + SECOND
 }

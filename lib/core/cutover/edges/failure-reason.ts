@@ -21,7 +21,7 @@ export function failureReason(event: SlotEvent): Reason | null {
     case 'over-limit':
       return 'over-limit'
     case 'starved':
-      // Memory pressure from other processes is not the release's fault (S75).
+      // Memory pressure from other processes is not the release's fault.
       return 'neighbour'
     case 'start-failed':
       return event.reason

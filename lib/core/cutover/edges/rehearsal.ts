@@ -11,7 +11,7 @@ import { otherSlot, type StepBuilder } from '../step-builder.ts'
 /** Delay before a blocked release is retried. */
 const blockedMs = HOUR
 
-/** Delays for a hook that asks to be retried. After the last, the host is blamed (S89). */
+/** Delays for a hook that asks to be retried. After the last, the host is blamed. */
 const hookRetriesMs = [MINUTE, 5 * MINUTE, 15 * MINUTE]
 
 /** Edge 7: the node's turn begins. The caller must enrol first, if required. */

@@ -25,7 +25,7 @@ export interface RollbackTarget {
   readonly how: 'code' | 'down' | 'loss'
 }
 
-/** Null if there is no usable previous version, for example because of a floor (S102). */
+/** Null if there is no usable previous version, for example because of a floor. */
 export function findRollbackTarget(
   step: StepBuilder,
   reason: Reason,
@@ -55,7 +55,7 @@ export function rollbackTargetForOp(
 
 /**
  * Edges 31, 32 and 35 to `back`, or to `stuck` if there is no target. Signatures are not checked:
- * the previous version stays runnable after its signer is revoked (S97).
+ * the previous version stays runnable after its signer is revoked.
  */
 export function beginRollback(step: StepBuilder, edge: 31 | 32 | 35, reason: Reason): void {
   const { op, pointer } = step.state

@@ -121,7 +121,7 @@ export function dropBeforeHandover(
   return true
 }
 
-/** Handles a halt: edge 25, or 30 before the flip. Otherwise only quarantines the release (S78). */
+/** Handles a halt: edge 25, or 30 before the flip. Otherwise only quarantines the release. */
 export function onHalted(
   step: StepBuilder,
   release: ReleaseName,

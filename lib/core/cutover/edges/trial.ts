@@ -145,7 +145,7 @@ function onExit(step: StepBuilder, fault?: Reason): void {
   const { op } = step.state
   assert(op?.state === 'trial', 'expected a trial in progress')
   const exits = step.state.slots[newSlot(step, op)]?.exits ?? []
-  // Retrying gains nothing while the old version is readily available (S70).
+  // Retrying gains nothing while the old version is readily available.
   if (shouldFailFast(step, op)) beginRollback(step, 31, fault ?? 'exit')
   else if (isCrashLoop(exits)) beginRollback(step, 31, fault ?? 'crash-loop')
   else if (fault !== undefined && op.boots >= bootsMax) beginRollback(step, 31, fault)

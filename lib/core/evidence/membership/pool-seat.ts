@@ -4,7 +4,7 @@ import type { Seat } from '../../trust/membership.ts'
 /** The attributes of a node's membership that determine how its evidence counts. */
 export interface PoolSeat {
   readonly issuedMs: number
-  /** The `operator` label. An invite without one counts as its own operator (S102). */
+  /** The `operator` label. An invite without one counts as its own operator. */
   readonly operator: string
   /** Stages of delay for the node's tier: 0 leaf, 1 normal, 2 critical. */
   readonly lag: 0 | 1 | 2

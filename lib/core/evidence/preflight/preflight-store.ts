@@ -2,14 +2,32 @@ import { toHex, type Bytes } from '../../base/bytes.ts'
 import type { Evidence } from '../../records/evidence/types.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
 import { evidenceId } from '../../trust/ids.ts'
+import { SECOND } from '../../base/units.ts'
 import { duplicate, ignored, rejected } from '../offer-results.ts'
-import type { OfferResult, SetView } from '../gossip-interface.ts'
-import { rolloutsOf } from '../rollouts.ts'
+import type { OfferResult, SetView, SetRef } from '../gossip-interface.ts'
+import { rolloutsOf, stageLag, type Rollout } from '../rollouts.ts'
 import type { Evictable } from '../evidence-budget.ts'
 import type { PoolSeat } from '../membership/pool-seat.ts'
-import { PreflightEvidence } from './preflight-evidence.ts'
-import { noShadows, type ShadowSummary } from './shadow-results.ts'
-import type { VoteTally } from './votes.ts'
+import { armOf, populationOf } from '../stage-bands.ts'
+import { drawPosition, verdictRank, type U64 } from '../draws.ts'
+import {
+  noShadows,
+  lacksShadow,
+  summariseShadows,
+  shadowsMax,
+  type ShadowSummary,
+  type ShadowPayload
+} from './shadow-results.ts'
+import {
+  countVotes,
+  votersMax,
+  votesEndMs,
+  votesPerSlotMax,
+  eligibleWeight,
+  type VoteTally,
+  type VotePayload
+} from './votes.ts'
+import { RankedRecords, type SignerRecords } from './ranked-records.ts'
 
 interface Signer {
   readonly hex: string
@@ -92,5 +110,127 @@ export class PreflightStore {
 
   views(): readonly SetView[] {
     return [...this.#byRelease.values()].flatMap((preflight) => preflight.views())
+  }
+}
+
+/** An eligible record that can be added once its signature is verified. */
+interface CandidateRecord {
+  readonly ref: SetRef
+  readonly has: (idHex: string) => boolean
+  readonly add: (id: Bytes) => boolean
+}
+
+/** The evidence gathered on one release before any cutover: shadow results and operator votes. */
+class PreflightEvidence {
+  rollout: Rollout
+  readonly #shadows = new RankedRecords<ShadowPayload>(shadowsMax)
+  readonly #votes = new RankedRecords<VotePayload>(votersMax)
+  readonly #refs: Readonly<Record<'shadow' | 'vote', SetRef>>
+  #isEvicted = false
+  #voteTerms = { of: 1, endMs: 0 }
+  #votesCache: { readonly version: number; readonly votes: VoteTally } | null = null
+  #shadowsCache: { readonly version: number; readonly shadows: ShadowSummary } | null = null
+
+  constructor(rollout: Rollout) {
+    this.rollout = rollout
+    const place = { subject: rollout.id.slice(0, 8), a: rollout.resume, c: 0 }
+    this.#refs = { shadow: { type: 32, ...place, b: 1 }, vote: { type: 49, ...place, b: 0 } }
+  }
+
+  /** Applies a new trust state. A second resume with the same number may extend the vote. */
+  setRollout(trustState: TrustState, rollout: Rollout): void {
+    this.rollout = rollout
+    this.#voteTerms = { of: eligibleWeight(rollout), endMs: votesEndMs(trustState, rollout) }
+    this.#votesCache = null
+  }
+
+  /** Returns null if the record is ineligible. Does not verify the signature. */
+  read(evidence: Evidence, seat: PoolSeat): CandidateRecord | null {
+    const { body } = evidence
+    if (this.#isEvicted || this.rollout.excluded.has(toHex(evidence.signer))) return null
+    if (body.tag === 'vote') return this.#readVote(evidence, seat)
+    return body.tag === 'outcome' ? this.#readShadow(evidence, seat) : null
+  }
+
+  shadows(): ShadowSummary {
+    const { version } = this.#shadows
+    if (this.#shadowsCache?.version !== version) {
+      const shadows = summariseShadows(this.#shadows.all, this.rollout.policy.approvals.minShadows)
+      this.#shadowsCache = { version, shadows }
+    }
+    return this.#shadowsCache.shadows
+  }
+
+  lacksShadow(rank: U64): boolean {
+    return lacksShadow(this.#shadows.all, { rank, first: this.rollout.policy.approvals.minShadows })
+  }
+
+  votes(): VoteTally {
+    const { version } = this.#votes
+    if (this.#votesCache?.version !== version) {
+      this.#votesCache = { version, votes: countVotes(this.#votes.all, this.#voteTerms) }
+    }
+    return this.#votesCache.votes
+  }
+
+  /** All records as one evictable unit. After eviction no more are accepted. */
+  evictable(): Evictable {
+    const drop = (): void => {
+      this.#isEvicted = true
+      this.#shadows.clear()
+      this.#votes.clear()
+    }
+    return { bytes: this.#shadows.bytes + this.#votes.bytes, drop }
+  }
+
+  retain(isSeated: (signer: Pick<SignerRecords<unknown>, 'hex' | 'key'>) => boolean): void {
+    this.#shadows.retain(isSeated)
+    this.#votes.retain(isSeated)
+  }
+
+  views(): readonly SetView[] {
+    return [this.#shadows.view(this.#refs.shadow), this.#votes.view(this.#refs.vote)]
+  }
+
+  /** Only shadow results from nodes drawn for the first stage count. */
+  #readShadow(evidence: Evidence, seat: PoolSeat): CandidateRecord | null {
+    const { body, signer } = evidence
+    const { lottery, bands } = this.rollout
+    if (body.tag !== 'outcome') return null
+    const { result, cause, stratum } = body.outcome
+    const rank = drawPosition(lottery.seed, signer)
+    const place = { u: rank, population: populationOf(stratum), lag: stageLag(this.rollout, seat) }
+    if (armOf(bands, 1, place) !== 'treated') return null
+    const payload = { result, cause, operator: seat.operator }
+    return toCandidate(this.#shadows, evidence, { ref: this.#refs.shadow, rank, payload })
+  }
+
+  /** A vote must be on time and come from a slot that may vote and predates the release. */
+  #readVote(evidence: Evidence, seat: PoolSeat): CandidateRecord | null {
+    const { body, signer, seq, tsS } = evidence
+    const { lottery, votersBeforeMs, policy } = this.rollout
+    if (body.tag !== 'vote' || policy.approvals.votesNeedPpm === 0) return null
+    if (seat.mayVote !== true || seat.issuedMs >= votersBeforeMs) return null
+    if (seq < 1 || seq > votesPerSlotMax || tsS * SECOND > this.#voteTerms.endMs) return null
+    const { weight = 1, operator } = seat
+    const { choice, reason } = body.vote
+    const rank = verdictRank(lottery, signer)
+    const payload = { choice, reason, weight, operator }
+    return toCandidate(this.#votes, evidence, { ref: this.#refs.vote, rank, payload })
+  }
+}
+
+function toCandidate<T>(
+  records: RankedRecords<T>,
+  evidence: Evidence,
+  details: { readonly ref: SetRef; readonly rank: U64; readonly payload: T }
+): CandidateRecord | null {
+  const hex = toHex(evidence.signer)
+  const { ref, rank, payload } = details
+  if (!records.canStore({ hex, rank, seq: evidence.seq })) return null
+  return {
+    ref,
+    has: (idHex) => records.has(hex, idHex),
+    add: (id) => records.add(evidence, { id, rank, payload })
   }
 }

@@ -30,7 +30,7 @@ export interface VoteTally {
 export const votersMax = 4_096
 /** Limits how often a slot may vote on one release, since each vote is sent to every node. */
 export const votesPerSlotMax = 16
-/** With at least this many operators, each is capped at a fifth of the total weight (S60). */
+/** With at least this many operators, each is capped at a fifth of the total weight. */
 const operatorsMin = 5
 const reasonsMax = 3
 

@@ -36,7 +36,7 @@ export class ReportStore {
     }
     for (const [hex, entry] of this.#byRelease) {
       // A new trust may arrive just before the release's signatures under it. Keep the evidence in
-      // the meantime (S91).
+      // the meantime.
       if (!byRelease.has(hex) && trustState.held.has(hex)) byRelease.set(hex, entry)
     }
     this.#byRelease = byRelease
@@ -74,7 +74,7 @@ export class ReportStore {
     if (entry === null || entry.rollout.excluded.has(hex)) return ignored
     const { body } = evidence
     if (body.tag !== 'enrol' && body.tag !== 'outcome') return ignored
-    // Recompute the arm, so that a node cannot report out of turn (S58).
+    // Recompute the arm, so that a node cannot report out of turn.
     const arm = entry.armOf(evidence, seat)
     const claimedArm = body.tag === 'enrol' ? body.enrol.arm : body.outcome.arm
     if (arm === null || arm !== claimedArm) return ignored
@@ -97,7 +97,7 @@ export class ReportStore {
     if (rollout.excluded.has(hex)) return ignored
     const { word } = evidence.body.verdict
     const rank = verdictRank(rollout.lottery, evidence.signer)
-    // The cutoff uses the signed fleet size, so nodes that join late compute the same one (S105).
+    // The cutoff uses the signed fleet size, so nodes that join late compute the same one.
     if (rank >= verdictCutoff(rollout.bands.nodes) || !verdicts.canStore(word, rank, hex)) {
       return ignored
     }

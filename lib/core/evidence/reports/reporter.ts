@@ -32,7 +32,7 @@ export interface Reporter {
   readonly rank: U64
   /** For a control, the stage in which it upgrades; Infinity if only on completion. */
   readonly ownStage: number
-  /** Operator whose failures are capped together (S102). */
+  /** Operator whose failures are capped together. */
   readonly operator: string
   /** When its enrolment was first received, in ms. Affects widening only, never a halt. */
   receivedMs: number

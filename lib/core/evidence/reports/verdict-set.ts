@@ -8,7 +8,7 @@ export type VerdictKind = 'widen-to' | 'halted' | 'completed'
 
 const verdictKinds: readonly VerdictKind[] = ['widen-to', 'halted', 'completed']
 
-/** Voters stored per kind, and the minimum whose majority a returning node follows (S105). */
+/** Voters stored per kind, and the minimum whose majority a returning node follows. */
 const verdictsMax = 64
 const votersMin = 16
 

@@ -22,7 +22,7 @@ type AttestationRecord = RoleRecord<AttestationPayload>
 
 /**
  * One builder's attestations of one artifact. A builder cannot withdraw a dispute, as the later
- * record might come from a stolen key; only a quorum can lift it (S55).
+ * record might come from a stolen key; only a quorum can lift it.
  */
 export interface AttestationSlot {
   readonly signer: string

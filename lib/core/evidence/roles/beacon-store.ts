@@ -23,7 +23,7 @@ interface Entry {
   readonly records: readonly BeaconRecord[]
 }
 
-/** The newest beacons of each key. Replaying an older sequence number has no effect (S38). */
+/** The newest beacons of each key. Replaying an older sequence number has no effect. */
 export class BeaconStore implements RoleStore<Beacon> {
   #context: RoleContext
   /** By key, the highest seq first. */

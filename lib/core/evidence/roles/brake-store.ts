@@ -36,7 +36,7 @@ export interface BrakeGroup {
 
 /** Maximum duration of a brake, measured from receipt. */
 const maxDurationMs = DAY
-/** Maximum brakes per key and epoch (S104). */
+/** Maximum brakes per key and epoch. */
 const maxPerEpoch = 3
 
 /**

@@ -9,7 +9,7 @@ const frozenMs = DAY
 
 /**
  * The trust state is as fresh as the k-th most recent beacon key, where k is the role's threshold.
- * With fewer keys heard it is never fresh, and its age counts from `waitingMs` (S37).
+ * With fewer keys heard it is never fresh, and its age counts from `waitingMs`.
  */
 export function evaluateFreshness(
   store: BeaconStore,

@@ -32,7 +32,7 @@ export function buildRoleContext(trustState: TrustState): RoleContext {
 
 /**
  * Releases that have ever reached their quorum, so that one awaiting signatures under a new trust
- * keeps its evidence (S91). Drafts are excluded.
+ * keeps its evidence. Drafts are excluded.
  */
 function settledReleases({ releases, held }: TrustState): readonly KnownRelease[] {
   const settled = [...held.values()].flatMap(({ parsed, settled: isSettled }) =>

@@ -1,20 +1,26 @@
-import { toHex, type Bytes } from '../../base/bytes.ts'
+import { toHex, equal, type Bytes } from '../../base/bytes.ts'
 import { isOtaError } from '../../base/errors.ts'
 import { decodeEvidence } from '../../records/evidence/envelope.ts'
 import type { Evidence } from '../../records/evidence/types.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
 import { authorityDigest } from '../../trust/queries/state-digest.ts'
+import { isLifted } from '../../trust/queries/release-permission.ts'
+import { SECOND } from '../../base/units.ts'
+import { endorserOf } from '../../records/authority/approval-extensions.ts'
 import { duplicate, ignored, rejected, maxClockSkewMs } from '../offer-results.ts'
 import type { OfferResult, SetRef, SetView } from '../gossip-interface.ts'
 import { maxRankBytes } from '../reports/stage-set.ts'
-import type { RoleRecord, RoleStore } from './role-record.ts'
-import { AttestationStore } from './attestation-store.ts'
-import { summariseAttestations, type ArtifactRef } from './attestations.ts'
+import {
+  toRoleRecord,
+  detach,
+  conflictProof,
+  type RoleRecord,
+  type RoleStore
+} from './role-record.ts'
+import { AttestationStore, slotRecords, type AttestationSlot } from './attestation-store.ts'
 import { BeaconStore } from './beacon-store.ts'
-import { BrakeStore } from './brake-store.ts'
-import { evaluateBrakes } from './brakes.ts'
+import { BrakeStore, type BrakeGroup } from './brake-store.ts'
 import { detectWithholding, type HadDigest } from './withholding.ts'
-import { EndorsementStore } from './endorsement-store.ts'
 import { evaluateFreshness } from './freshness.ts'
 import { buildRoleContext, type RoleContext } from './role-context.ts'
 import type {
@@ -23,7 +29,9 @@ import type {
   WithholdingClaim,
   Endorsement,
   Freshness,
-  PersistedRecord
+  PersistedRecord,
+  Dispute,
+  BrakeView
 } from './types.ts'
 
 export interface RoleEvidenceOptions {
@@ -56,7 +64,7 @@ export class RoleEvidence {
   #persistCache: { readonly version: number; readonly list: readonly PersistedRecord[] } | null =
     null
   #views: ViewCache | null = null
-  /** The last future-dated beacon id of each key, so that it is reported once (S48). */
+  /** The last future-dated beacon id of each key, so that it is reported once. */
   readonly #futureBeacons = new Map<string, string>()
 
   constructor({ trustState, verify }: RoleEvidenceOptions) {
@@ -169,7 +177,7 @@ export class RoleEvidence {
     return { ...base, answer: 'accepted', spread: 'eager' }
   }
 
-  /** Ignores a future-dated record. A validly signed beacon reports clock skew, once (S48). */
+  /** Ignores a future-dated record. A validly signed beacon reports clock skew, once. */
   #handleFutureDated(record: RoleRecord<unknown>, evidence: Evidence): OfferResult {
     if (evidence.body.tag !== 'beacon') return ignored
     if (this.#futureBeacons.get(record.signer) === record.idHex)
@@ -263,4 +271,242 @@ function readEvidence(wire: Bytes, network: Bytes): Evidence | null {
     if (isOtaError(error)) return null
     throw error
   }
+}
+
+const noAttestations: Attestations = { organisations: [], builders: [], conflicts: [] }
+
+interface ArtifactRef {
+  /** The release id, in hex. */
+  readonly hex: string
+  /** Index of the artifact in the release. */
+  readonly index: number
+}
+
+/** Lists the builders that reproduced an artifact and those that dispute it. */
+function summariseAttestations(
+  store: AttestationStore,
+  context: RoleContext,
+  { hex, index }: ArtifactRef,
+  nowMs: number
+): Attestations {
+  const slots = store.slotsOf(hex, index)
+  if (slots.length === 0) return noAttestations
+  const conflicts = slots.flatMap((slot) => openDisputes(slot, context, nowMs))
+  const agreeing = slots.filter((slot) => isAgreed(slot, context, nowMs))
+  const members = agreeing.flatMap(({ signer }) => context.builders.get(signer) ?? [])
+  const organisations = new Set(members.map(({ organisation, label }) => organisation ?? label))
+  return {
+    organisations: [...organisations].toSorted(),
+    builders: members.map(({ label }) => label).toSorted(),
+    conflicts: conflicts.toSorted((a, b) => (a.label < b.label ? -1 : 1))
+  }
+}
+
+function openDisputes(
+  slot: AttestationSlot,
+  context: RoleContext,
+  nowMs: number
+): readonly Dispute[] {
+  const member = context.builders.get(slot.signer)
+  if (member === undefined) return []
+  const { label, organisation } = member
+  return slotRecords(slot)
+    .filter(({ payload }) => !payload.agrees && nowMs < payload.untilMs)
+    .filter(({ id }) => !isLifted(context.trustState, id))
+    .map(({ id, payload }) => {
+      return { id, label, organisation: organisation ?? label, treeDigest: payload.treeDigest }
+    })
+}
+
+/** Whether the builder's newest record is a match. One that ties with a dispute does not count. */
+function isAgreed(slot: AttestationSlot, context: RoleContext, nowMs: number): boolean {
+  const { agree, dispute } = slot
+  if (agree === null || nowMs >= agree.payload.untilMs) return false
+  if (openDisputes(slot, context, nowMs).length > 0) return false
+  return dispute === null || nowMs >= dispute.payload.untilMs || agree.seq > dispute.seq
+}
+
+interface EndorsementPayload {
+  /** The first eight bytes of the release id; `hex` is the full id. */
+  readonly subject: Uint8Array
+  readonly hex: string
+  readonly given: boolean
+  /** Expiry in unix ms. `Infinity`: valid as long as its release. */
+  readonly untilMs: number
+}
+
+type EndorsementRecord = RoleRecord<EndorsementPayload>
+
+/**
+ * Stores the highest-numbered record from the endorser named in each release's policy. If two
+ * records share that number, neither counts.
+ */
+class EndorsementStore implements RoleStore<EndorsementPayload> {
+  #context: RoleContext
+  readonly #byRelease = new Map<string, readonly EndorsementRecord[]>()
+
+  constructor(context: RoleContext) {
+    this.#context = context
+  }
+
+  read(evidence: Evidence, nowMs: number): EndorsementRecord | null {
+    const { body, signer, subject, ttlS, tsS } = evidence
+    const release = this.#context.releases.get(toHex(subject))
+    if (body.tag !== 'endorse' || release === undefined) return null
+    const endorser = endorserOf(release.body.policy.ext)
+    if (typeof endorser === 'string' || !equal(endorser.key, signer)) return null
+    if (!equal(body.endorse.release, release.id)) return null
+    const ttlMs = ttlS === 0 ? Infinity : ttlS * SECOND
+    const payload = {
+      subject: detach(release.id.subarray(0, 8)),
+      hex: toHex(release.id),
+      given: body.endorse.given,
+      untilMs: tsS * SECOND + ttlMs
+    }
+    return toRoleRecord(evidence, { payload, ttlMs, receivedMs: nowMs })
+  }
+
+  refOf({ payload }: EndorsementRecord): SetRef {
+    return { type: 52, subject: payload.subject, a: 0, b: 0, c: 0 }
+  }
+
+  has({ payload, idHex }: EndorsementRecord): boolean {
+    return this.#recordsFor(payload.hex).some((record) => record.idHex === idHex)
+  }
+
+  canStore(record: EndorsementRecord): boolean {
+    return newest([...this.#recordsFor(record.payload.hex), record]).includes(record)
+  }
+
+  add(record: EndorsementRecord): 'fresh' {
+    this.#byRelease.set(
+      record.payload.hex,
+      newest([...this.#recordsFor(record.payload.hex), record])
+    )
+    return 'fresh'
+  }
+
+  setContext(context: RoleContext): void {
+    this.#context = context
+    const releaseIds = new Set([...context.releases.values()].map(({ id }) => toHex(id)))
+    for (const hex of this.#byRelease.keys()) if (!releaseIds.has(hex)) this.#byRelease.delete(hex)
+  }
+
+  advertised(nowMs: number): readonly EndorsementRecord[] {
+    return this.persistent().filter(({ endMs }) => nowMs <= endMs)
+  }
+
+  persistent(): readonly EndorsementRecord[] {
+    return [...this.#byRelease.values()].flat()
+  }
+
+  /** The endorsement status of a release at `nowMs`. */
+  endorsement(hex: string, nowMs: number): Endorsement {
+    const [record, other] = this.#recordsFor(hex)
+    if (record === undefined) return { state: 'missing', untilMs: null }
+    if (other !== undefined) return { state: 'contradicts', untilMs: null }
+    const { given, untilMs } = record.payload
+    const until = untilMs === Infinity ? null : untilMs
+    if (!given) return { state: 'taken-back', untilMs: null }
+    return { state: nowMs < untilMs ? 'given' : 'over', untilMs: until }
+  }
+
+  #recordsFor(hex: string): readonly EndorsementRecord[] {
+    return this.#byRelease.get(hex) ?? []
+  }
+}
+
+function newest(records: readonly EndorsementRecord[]): readonly EndorsementRecord[] {
+  const seq = Math.max(...records.map((record) => record.seq))
+  return conflictProof(records.filter((record) => record.seq === seq))
+}
+
+/** The half-open interval, starting at receipt, in which one key brakes a release. */
+interface Span {
+  readonly group: BrakeGroup
+  readonly startMs: number
+  readonly endMs: number
+}
+
+const noBrakes: Brakes = { live: [], acts: false, untilMs: null, lastEndMs: null }
+
+/** The combined effect of all brakes on one release at `nowMs`. */
+function evaluateBrakes(
+  store: BrakeStore,
+  context: RoleContext,
+  hex: string,
+  nowMs: number
+): Brakes {
+  const groups = store.groupsOf(hex)
+  if (groups.length === 0) return noBrakes
+  const keys = new Set(groups.map(({ signer }) => signer))
+  const spansByKey = [...keys].map((key) =>
+    spansOf(
+      store,
+      groups.filter(({ signer }) => signer === key)
+    )
+  )
+  const live = spansByKey.flatMap((spans) => spans.filter((span) => contains(span, nowMs)))
+  const need = context.brakesNeeded
+  const acts = live.length >= need
+  const ends = live.map(({ endMs }) => endMs).toSorted((a, b) => b - a)
+  return {
+    live: live.flatMap((span) => toBrakeView(span, context)).toSorted(byLabel),
+    acts,
+    untilMs: acts ? (ends[need - 1] ?? null) : null,
+    lastEndMs: findLastEnd(spansByKey, need, nowMs)
+  }
+}
+
+/** The spans of one key. A brake with a higher sequence number replaces the previous one. */
+function spansOf(store: BrakeStore, groups: readonly BrakeGroup[]): readonly Span[] {
+  const spans: Span[] = []
+  let highest = -1
+  const byReceipt = groups.toSorted((a, b) => a.receivedMs - b.receivedMs || b.seq - a.seq)
+  for (const group of byReceipt) {
+    if (group.seq <= highest) continue
+    highest = group.seq
+    const startMs = group.receivedMs
+    const previous = spans.pop()
+    if (previous !== undefined)
+      spans.push({ ...previous, endMs: Math.min(previous.endMs, startMs) })
+    if (store.isLifted(group)) continue
+    const lastsMs = Math.min(...group.records.map(({ payload }) => payload.lastsMs))
+    spans.push({ group, startMs, endMs: startMs + lastsMs })
+  }
+  return spans
+}
+
+/** The last time up to now at which the number of braking keys fell below the threshold. */
+function findLastEnd(
+  spansByKey: readonly (readonly Span[])[],
+  need: number,
+  nowMs: number
+): number | null {
+  const count = (isLive: (span: Span) => boolean) =>
+    spansByKey.filter((spans) => spans.some(isLive)).length
+  const ends = spansByKey
+    .flatMap((spans) => spans.map(({ endMs }) => endMs))
+    .filter((endMs) => endMs <= nowMs)
+    .filter((at) => count(({ startMs, endMs }) => startMs < at && at <= endMs) >= need)
+    .filter((at) => count((span) => contains(span, at)) < need)
+  return ends.length === 0 ? null : Math.max(...ends)
+}
+
+function contains({ startMs, endMs }: Span, atMs: number): boolean {
+  return startMs <= atMs && atMs < endMs
+}
+
+function toBrakeView({ group, endMs }: Span, { brakers }: RoleContext): readonly BrakeView[] {
+  const member = brakers.get(group.signer)
+  const [record] = group.records
+  if (member === undefined || record === undefined) return []
+  const { reason, note } = record.payload
+  const { key, label } = member
+  const { receivedMs } = group
+  return [{ id: record.id, key, label, receivedMs, untilMs: endMs, reason, note }]
+}
+
+function byLabel(a: BrakeView, b: BrakeView): number {
+  return a.label < b.label ? -1 : 1
 }

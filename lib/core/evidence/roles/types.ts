@@ -29,11 +29,11 @@ export interface Brakes {
 
 /** The builders' results for one artifact of a release. */
 export interface Attestations {
-  /** Distinct organisations that reproduced the signed tree, sorted (S54). */
+  /** Distinct organisations that reproduced the signed tree, sorted. */
   readonly organisations: readonly string[]
   /** Labels of their builders, sorted. */
   readonly builders: readonly string[]
-  /** Builds that produced a different tree and have not been lifted by a resume (S55). */
+  /** Builds that produced a different tree and have not been lifted by a resume. */
   readonly conflicts: readonly Dispute[]
 }
 
@@ -69,7 +69,7 @@ export interface WithholdingClaim {
   readonly code: 'TRUST_WITHHELD' | 'WITHHELD'
   /** Labels of the beacons, sorted. */
   readonly by: readonly string[]
-  /** More than half of the beacon keys report it. Only then does the node wait (S39, S40). */
+  /** More than half of the beacon keys report it. Only then does the node wait. */
   readonly majority: boolean
   /** At least one key has reported it twice in a row. */
   readonly alarm: boolean

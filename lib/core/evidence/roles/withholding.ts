@@ -20,7 +20,7 @@ interface Report {
 }
 
 /**
- * Finds a state that fresh beacons report and this node has never had (S39, S40). Uses the newest
+ * Finds a state that fresh beacons report and this node has never had. Uses the newest
  * beacon of each key and returns the most common claim.
  */
 export function detectWithholding(

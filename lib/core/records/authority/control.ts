@@ -61,7 +61,7 @@ export function encodeControl(value: Control): Bytes {
   return encodeWhole(control, value, 'control')
 }
 
-/** Throws `NOT_CANONICAL`, `OVER_LIMIT`, or `UNSUPPORTED` for an unlisted action or floor (S9). */
+/** Throws `NOT_CANONICAL`, `OVER_LIMIT`, or `UNSUPPORTED` for an unlisted action or floor. */
 export function decodeControl(body: Bytes): Control {
   return decodeWhole(control, body, { what: 'control', bytesMax: authorityBytesMax })
 }

@@ -63,7 +63,7 @@ export function encodeEra(value: Era): Bytes {
   return encodeWhole(era, value, 'era')
 }
 
-/** Throws `NOT_CANONICAL`, `OVER_LIMIT`, or `UNSUPPORTED` for an unlisted value (S9). */
+/** Throws `NOT_CANONICAL`, `OVER_LIMIT`, or `UNSUPPORTED` for an unlisted value. */
 export function decodeEra(body: Bytes): Era {
   return decodeWhole(era, body, { what: 'era', bytesMax: authorityBytesMax })
 }

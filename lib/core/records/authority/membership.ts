@@ -134,7 +134,7 @@ export function encodeInvite(fields: InviteFields): Bytes {
   return canonical
 }
 
-/** An invite and its signature, all of `bytes`. Throws `NOT_CANONICAL`, `OVER_LIMIT` (S9). */
+/** An invite and its signature, all of `bytes`. Throws `NOT_CANONICAL`, `OVER_LIMIT`. */
 export function decodeInvite(bytes: Bytes): Invite {
   return decodeWhole(signedInvite, bytes, { ...decodeOptions, what: 'invite' })
 }
@@ -144,7 +144,7 @@ export function encodeCertificate(fields: CertificateFields): Bytes {
   return encodeWhole(certificate, fields, 'certificate')
 }
 
-/** A certificate and its signature, all of `bytes`. Throws `NOT_CANONICAL`, `OVER_LIMIT` (S9). */
+/** A certificate and its signature, all of `bytes`. Throws `NOT_CANONICAL`, `OVER_LIMIT`. */
 export function decodeCertificate(bytes: Bytes): Certificate {
   return decodeWhole(signedCertificate, bytes, { ...decodeOptions, what: 'certificate' })
 }
@@ -165,7 +165,7 @@ export function encodeMembership(invitePart: Signed, certificatePart: Signed): M
 /**
  * Decodes invite ‖ signature ‖ certificate ‖ signature and checks that they match. Throws
  * `OVER_LIMIT`, `NOT_CANONICAL`, or `WRONG_NETWORK` if their networks differ from each other or
- * from `network` (S8). Does not verify the signatures.
+ * from `network`. Does not verify the signatures.
  */
 export function decodeMembership(bytes: Bytes, network?: Bytes): Membership {
   checkSize(bytes.byteLength, decodeOptions)

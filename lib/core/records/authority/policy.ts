@@ -317,7 +317,7 @@ export function encodePolicy(value: Policy): Bytes {
   return encodeWhole(policy, value, 'policy')
 }
 
-/** Throws `POLICY_INVALID` for a value outside its list, `NOT_CANONICAL`, `OVER_LIMIT` (S9). */
+/** Throws `POLICY_INVALID` for a value outside its list, `NOT_CANONICAL`, `OVER_LIMIT`. */
 export function decodePolicy(bytes: Bytes): Policy {
   return decodeWhole(policy, bytes, { what: 'policy', bytesMax: releaseBytesMax })
 }

@@ -88,7 +88,7 @@ const release: Codec<Release> = refine(
     head,
     channel: name,
     epoch: within(uint, { min: 1 }),
-    // Fixed width, so a seq above 2^32 − 1 cannot be encoded (S24).
+    // Fixed width, so a seq above 2^32 − 1 cannot be encoded.
     seq: within(u32, { min: 1 }),
     ...releaseTexts,
     kind: oneOf(['params', 'code', 'stateful']),
@@ -139,7 +139,7 @@ export function encodeRelease(value: Release): Bytes {
 
 /**
  * Throws `NOT_CANONICAL`, `OVER_LIMIT`, `UNSUPPORTED` for an unlisted value, and `POLICY_INVALID`
- * for one inside the policy (S9, S24).
+ * for one inside the policy.
  */
 export function decodeRelease(body: Bytes): Release {
   return decodeWhole(release, body, { what: 'release', bytesMax: releaseBytesMax })

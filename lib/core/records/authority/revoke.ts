@@ -21,7 +21,7 @@ export function encodeRevoke(value: Revoke): Bytes {
   return encodeWhole(revoke, value, 'revoke')
 }
 
-/** Throws `NOT_CANONICAL` or `OVER_LIMIT` (S9). */
+/** Throws `NOT_CANONICAL` or `OVER_LIMIT`. */
 export function decodeRevoke(body: Bytes): Revoke {
   return decodeWhole(revoke, body, { what: 'revoke', bytesMax: authorityBytesMax })
 }

@@ -11,7 +11,7 @@ const SIGNED_BYTES = 96
 const PROOF_BYTES = 416
 
 /**
- * Returns null for an unknown algorithm or length. Such entries are ignored, not errors (S5, S11).
+ * Returns null for an unknown algorithm or length. Such entries are ignored, not errors.
  */
 export function decodeEntry(entry: Entry): Signature | null {
   if (!isSupported(entry)) return null

@@ -37,8 +37,8 @@ export function encodeBody(body: KnownBody): { readonly type: number; readonly b
 }
 
 /**
- * Throws `UNSUPPORTED` for an unknown type below 128 (S10), `WRONG_NETWORK` if the network does not
- * match the body (S8), or the body decoder's error. An unknown critical extension does not throw,
+ * Throws `UNSUPPORTED` for an unknown type below 128, `WRONG_NETWORK` if the network does not
+ * match the body, or the body decoder's error. An unknown critical extension does not throw,
  * so that the statement is still stored and relayed: see `hasUnknownCritical`.
  */
 export function decodeBody({ network, type, body }: Statement): Body {
@@ -81,7 +81,7 @@ export function unknownInPolicy(ext: readonly Ext[]): readonly Ext[] {
   return ext.filter(({ tag }) => !known.includes(tag))
 }
 
-/** Whether the body has an unknown critical extension or role. Relay it, but do not act (S10). */
+/** Whether the body has an unknown critical extension or role. Relay it, but do not act. */
 export function hasUnknownCritical(body: Body): boolean {
   switch (body.tag) {
     case 'trust':

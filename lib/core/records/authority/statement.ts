@@ -82,7 +82,7 @@ const entryView: Codec<Entry> = {
     return { alg, bytes }
   }
 }
-// Upper bounds for any trust. The exact bound is checked once the trust is known (S13).
+// Upper bounds for any trust. The exact bound is checked once the trust is known.
 const statementEntries = inOrder(statementEntriesMax, entryView)
 const trustEntries = inOrder(trustEntriesMax, entryView)
 
@@ -146,7 +146,7 @@ export function encodeStatement(parts: StatementParts): Bytes {
 
 /**
  * Decodes the envelope of any type; use `decodeBody` for the content. Entries may be unordered,
- * repeated or of unknown algorithms. Throws `OVER_LIMIT` (S13) or `NOT_CANONICAL` (S9).
+ * repeated or of unknown algorithms. Throws `OVER_LIMIT` or `NOT_CANONICAL`.
  */
 export function decodeStatement(bytes: Bytes): Statement {
   const options = { what: 'statement', bytesMax: statementBytesMax }

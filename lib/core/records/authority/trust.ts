@@ -1,11 +1,91 @@
 /** The binary format of a trust document, which lists a network's roles, keys and thresholds. */
-import type { Bytes } from '../../base/bytes.ts'
+import { toHex, type Bytes } from '../../base/bytes.ts'
 import { trustBytesMax } from '../../base/limits.ts'
-import { decodeWhole, encodeWhole, refine, struct, type Codec } from '../codec/codec.ts'
+import { decodeWhole, encodeWhole, refine, struct, type Codec, type Fail } from '../codec/codec.ts'
 import { ext, list, type Ext } from '../codec/collections.ts'
 import { id, key, ms, name, oneOf, text, u32, u8, uint } from '../codec/primitives.ts'
 import { ROLE, type Member, type Role } from './roles.ts'
-import { checkTrust } from './validate-trust.ts'
+
+/** The fields of a trust document that have consistency rules. */
+interface CheckedFields {
+  readonly version: number
+  readonly epoch: number
+  readonly issuedMs: number
+  readonly expiresMs: number
+  readonly roles: readonly Role[]
+  readonly membership: 'open' | 'enrolled'
+  readonly protoLow: number
+  readonly protoHigh: number
+}
+
+/** Checks a trust document's internal consistency, not its signatures. Fails with `BAD_TRUST`. */
+function checkTrust(trust: CheckedFields, fail: Fail): void {
+  const reject = (reason: string): never => fail('BAD_TRUST', reason)
+  if (trust.version < 1 || trust.epoch < 1) reject('version and epoch must be at least 1')
+  if (trust.version === 1 && trust.epoch !== 1)
+    reject(`version 1 must have epoch 1, not ${trust.epoch}`)
+  if (trust.expiresMs <= trust.issuedMs) reject('expires before it is issued')
+  if (trust.protoLow < 1 || trust.protoLow > trust.protoHigh) reject('protocol range is empty')
+  checkRoles(trust, reject)
+  checkLabels(trust.roles, reject)
+  for (const role of trust.roles) checkThreshold(role, reject)
+}
+
+type Reject = (reason: string) => never
+
+function checkRoles({ roles, membership }: CheckedFields, reject: Reject): void {
+  const numbers = new Set(roles.map(({ role }) => role))
+  if (numbers.size < roles.length) reject('duplicate role')
+  for (const role of ['root', 'release', 'brake'] as const) {
+    if (!numbers.has(ROLE[role])) reject(`role ${role} is missing`)
+  }
+  if (membership === 'enrolled' && !numbers.has(ROLE.enrol)) {
+    reject('enrolled membership without role enrol')
+  }
+}
+
+/** Each key must have one label, or a single signer could appear to be two. */
+function checkLabels(roles: readonly Role[], reject: Reject): void {
+  const labels = new Map<string, string>()
+  for (const { role, members } of roles) {
+    const keys = new Set<string>()
+    for (const { key: publicKey, label } of members) {
+      const hex = toHex(publicKey)
+      if (keys.has(hex)) reject(`duplicate key in role ${role}`)
+      keys.add(hex)
+      if ((labels.get(hex) ?? label) !== label)
+        reject(`the key labelled "${label}" also has another label`)
+      labels.set(hex, label)
+    }
+  }
+}
+
+/** A threshold must be reachable and, except for `build`, positive. Unknown roles pass. */
+function checkThreshold(role: Role, reject: Reject): void {
+  const { min, max } = thresholdRange(role)
+  if (role.members.length === 0 && max !== null) reject(`role ${role.role} without members`)
+  if (role.threshold < min || role.threshold > (max ?? role.threshold)) {
+    reject(`threshold of role ${role.role}: need ${min} to ${max}, have ${role.threshold}`)
+  }
+}
+
+function thresholdRange({ role, members }: Role): { min: number; max: number | null } {
+  switch (role) {
+    case ROLE.root:
+    case ROLE.release:
+    case ROLE.brake:
+      return { min: 1, max: members.length }
+    case ROLE.beacon:
+      return { min: 1, max: Math.min(2, members.length) }
+    case ROLE.build:
+      return { min: 0, max: new Set(members.map(({ organisation }) => organisation)).size }
+    case ROLE.draw:
+    case ROLE.enrol:
+      return { min: 1, max: 1 }
+    default:
+      return { min: 0, max: null }
+  }
+}
 
 export interface Trust {
   readonly name: string
@@ -64,7 +144,7 @@ const role: Codec<Role> = {
   read(reader) {
     const number = reader.u8()
     const threshold = reader.uint()
-    // A duplicate key is `BAD_TRUST` rather than an encoding error (S3).
+    // A duplicate key is `BAD_TRUST` rather than an encoding error.
     const members = list(64, member(number), 'BAD_TRUST').read(reader)
     return { role: number, threshold, members }
   }
@@ -94,8 +174,8 @@ export function encodeTrust(value: Trust): Bytes {
 }
 
 /**
- * Throws `BAD_TRUST` for an inconsistent document (S3, S4), `NOT_CANONICAL`, `OVER_LIMIT`, or
- * `UNSUPPORTED` for an unknown value. The trust module checks that keys are curve points (S12).
+ * Throws `BAD_TRUST` for an inconsistent document, `NOT_CANONICAL`, `OVER_LIMIT`, or
+ * `UNSUPPORTED` for an unknown value. The trust module checks that keys are curve points.
  */
 export function decodeTrust(body: Bytes): Trust {
   return decodeWhole(trust, body, { what: 'trust', bytesMax: trustBytesMax })

@@ -40,7 +40,7 @@ interface DecodeOptions {
 
 /**
  * Decodes all of `bytes`. Throws `OVER_LIMIT` above `bytesMax`, `NOT_CANONICAL` if the value would
- * encode differently (S9), or a field's error.
+ * encode differently, or a field's error.
  */
 export function decodeWhole<T>(
   codec: Codec<T>,
@@ -107,7 +107,7 @@ export function struct<T extends object>(fields: {
 /**
  * Caches the last value read, since policies rarely change between releases. Encodings are
  * self-delimiting, so input that starts with the cached bytes has the same value. Only canonical
- * encodings are cached (S9). Values are shared and must not be mutated.
+ * encodings are cached. Values are shared and must not be mutated.
  */
 export function withReadCache<T extends object>(codec: Codec<T>): Codec<T> {
   let last: { readonly bytes: Bytes; readonly value: T } | null = null

@@ -140,7 +140,7 @@ export const ext: Codec<readonly Ext[]> = {
   }
 }
 
-/** Whether a reader that does not know these tags must not act on the record (S10). */
+/** Whether a reader that does not know these tags must not act on the record. */
 export function isCritical(extensionFields: readonly Ext[]): boolean {
   return extensionFields.some(({ tag }) => tag < 128)
 }

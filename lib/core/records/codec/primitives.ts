@@ -96,7 +96,7 @@ function plainText(max: number, forbidden: RegExp): Codec<string> {
   return refine(utf8(max), (value, fail) => {
     // Fast path: printable ASCII is always normalized and has no control characters.
     if (isPrintableAscii(value)) return
-    // An escape sequence in a label could alter what a signer sees in the terminal (S27).
+    // An escape sequence in a label could alter what a signer sees in the terminal.
     if (forbidden.test(value)) fail('NOT_CANONICAL', 'control character in text')
     if (value.normalize('NFC') !== value) fail('NOT_CANONICAL', 'text is not in NFC')
   })

@@ -8,7 +8,7 @@ const highMax = 0x200000
 
 /**
  * Reads untrusted bytes. Every failure is an `OtaError` that names the record, field and offset. It
- * never throws a RangeError, which would crash the daemon (S9).
+ * never throws a RangeError, which would crash the daemon.
  */
 export class Reader {
   readonly what: string
@@ -36,7 +36,7 @@ export class Reader {
     return this.#state.end - this.#state.start
   }
 
-  /** Shortest form only, at most 2^53 − 1 (`NOT_CANONICAL`, S9, S24). */
+  /** Shortest form only, at most 2^53 − 1 (`NOT_CANONICAL`). */
   uint(): number {
     const first = this.#require(1)
     const head = this.#bytes[first] ?? 0
@@ -127,7 +127,7 @@ export class Reader {
     this.fail('NOT_CANONICAL', `does not begin with "${text}"`)
   }
 
-  /** Throws `NOT_CANONICAL` if there are trailing bytes (S9). */
+  /** Throws `NOT_CANONICAL` if there are trailing bytes. */
   end(): void {
     if (this.remaining > 0)
       this.fail('NOT_CANONICAL', `unexpected trailing bytes: ${this.remaining}`)

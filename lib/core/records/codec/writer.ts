@@ -3,7 +3,7 @@ import { alloc, copy, type Bytes } from '../../base/bytes.ts'
 import type { Code } from '../../base/error-codes.ts'
 import { OtaError } from '../../base/errors.ts'
 
-/** The largest number a record may hold: 2^53 − 1 (S24). */
+/** The largest number a record may hold: 2^53 − 1. */
 const uintMax = Number.MAX_SAFE_INTEGER
 
 type State = ReturnType<typeof c.state>

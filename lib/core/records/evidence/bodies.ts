@@ -157,7 +157,7 @@ export function encodeEvidenceBody(body: EvidenceBody): Bytes {
   }
 }
 
-/** Throws `NOT_CANONICAL`, `OVER_LIMIT`, or `UNSUPPORTED` for an unlisted value (S9). */
+/** Throws `NOT_CANONICAL`, `OVER_LIMIT`, or `UNSUPPORTED` for an unlisted value. */
 export function decodeEvidenceBody(name: EvidenceName, bytes: Bytes): EvidenceBody {
   const options = { what: name, bytesMax: evidenceBodyBytesMax }
   switch (name) {

@@ -1,7 +1,6 @@
 import type { Bytes } from '../../base/bytes.ts'
 import { GIB, MIB } from '../../base/units.ts'
 import { readActivate } from './activate-section.ts'
-import { readAssets } from './assets-section.ts'
 import { portVariable, readEnv, readHook, readStart, type CommandScope } from './commands.ts'
 import { Field, namePattern, orEmpty } from './field.ts'
 import { readImage } from './image-section.ts'
@@ -9,10 +8,9 @@ import { blankComments } from './editor-forms.ts'
 import { parseJson } from './strict-json.ts'
 import { metricsKey, readMetrics } from './metrics-section.ts'
 import { readParams } from './params.ts'
-import { checkCrossFieldRules } from './cross-field-rules.ts'
 import { readHandover, readHealth, readListen } from './service-sections.ts'
 import { readCheck, readMigrate, readPersist, readRelease, readState } from './state-sections.ts'
-import type { OtaJson, Responsibility } from './types.ts'
+import type { OtaJson, Responsibility, AssetFolder, Listen } from './types.ts'
 import { checkDataFields, readValidate, withDataDefaults } from './data-release.ts'
 import { destinationPattern } from './destination.ts'
 
@@ -174,4 +172,183 @@ function readResponsibility(field: Field, isImage: boolean): Responsibility {
   if (tag === 'command') return { tag, run: readHook(get('run'), isImage) }
   get('run').or(null, (value) => value.fail('requires "from": "command"'))
   return { tag }
+}
+
+const example = 'for example: { "/assets": "dist/assets" }'
+const urlKey = /^(?:([^:/]+):)?((?:\/[\w.~@+-]+)*)\/?$/
+
+/** Reads the `assets` section of `ota.json`. Errors are `BAD_TREE`. */
+function readAssets(
+  field: Field,
+  entries: readonly Listen[],
+  isImage: boolean
+): readonly AssetFolder[] {
+  if (!field.isObject) field.fail('expected an object', example)
+  return field.entries(16).map(([key, value]) => {
+    const [match = '', name, url = ''] = urlKey.exec(key) ?? []
+    if (!match.includes('/') || hasDotSegment(url))
+      field.fail(`${JSON.stringify(key)} is not a URL path`, example)
+    const listen = entries.find((entry) => name === undefined || entry.name === name)?.name
+    if (listen === undefined)
+      return value.fail(name === undefined ? 'no listen entry' : `no listen entry "${name}"`)
+    return { listen, url, folder: readFolder(value, isImage) }
+  })
+}
+
+/** The top of the release is refused, since it holds the server's code. */
+function readFolder(field: Field, isImage: boolean): string {
+  const text = field.text(512)
+  const path = text.replace(/^\.\//, '').replace(/\/$/, '')
+  const form = isImage ? /^(?:\/[^/*?\\]+)+$/ : /^[^/*?\\]+(?:\/[^/*?\\]+)*$/
+  if (form.test(path) && !hasDotSegment(path)) return path
+  return isImage
+    ? field.fail(`"${text}" is not a folder of the image`, 'use a path such as "/app/dist/assets"')
+    : field.fail(`"${text}" is not a folder inside the release`, 'use a path such as "dist/assets"')
+}
+
+function hasDotSegment(path: string): boolean {
+  return /(?:^|\/)\.\.?(?:\/|$)/.test(path)
+}
+
+type Section =
+  | 'state'
+  | 'handover'
+  | 'migrate'
+  | 'check'
+  | 'level'
+  | 'params'
+  | 'health'
+  | 'image'
+  | 'listen'
+  | 'env'
+  | 'persist'
+type GetField = (key: Section) => Field
+
+/** Checks that the sections of `ota.json` agree. Throws `BAD_TREE` at the section to change. */
+function checkCrossFieldRules(ota: OtaJson, get: GetField): void {
+  checkHandover(ota, get)
+  checkState(ota, get)
+  checkLevel(ota, get)
+  checkParams(ota, get)
+  checkImage(ota, get)
+}
+
+function checkImage(
+  { image, level, listen, handover, state, persist, env }: OtaJson,
+  get: GetField
+): void {
+  const hasFixedPort = listen.some(({ containerPort }) => containerPort !== undefined)
+  if (image === undefined) {
+    if (hasFixedPort) get('listen').fail('containerPort needs "image"')
+    return
+  }
+  if (hasFixedPort && listen.some(({ containerPort }) => containerPort === undefined)) {
+    get('listen').fail('containerPort is required on every entry if one has it')
+  }
+  const needsPort = listen.length > 0 && !hasFixedPort && (level === 0 || handover.proxy !== 'off')
+  if (image.isolation && needsPort) {
+    get('listen').fail(
+      'an isolated container needs containerPort',
+      'name the port that the app listens on'
+    )
+  }
+  if (!image.isolation && listen.some(({ name }, index) => env.has(portVariable(name, index)))) {
+    get('env').fail('PORT and PORT_NAME are set by the node, unless "image" has "isolated": true')
+  }
+  if (hasFixedPort && level > 0) get('level').fail('containerPort needs level 0')
+  if (hasFixedPort && handover.proxy === 'off') {
+    get('handover').fail('containerPort needs a proxy', 'set handover.proxy to "bytes" or "hold"')
+  }
+  if (persist !== undefined) {
+    get('persist').fail('cannot be used with an image', 'list the folders in image.volumes')
+  }
+  if (image.volumes.length > 0 && state.class === 'none') {
+    get('image').fail('volumes cannot be used with state of class none', 'use class "external"')
+  }
+}
+
+function checkHandover({ handover, level, listen, state }: OtaJson, get: GetField): void {
+  const { class: kind, proxy } = handover
+  if (proxy !== 'off' && listen.length === 0) {
+    get('handover').fail('proxy requires a listen entry')
+  }
+  if (proxy !== 'bytes' && listen.some((item) => item.proxyProtocol !== undefined)) {
+    const hint = 'set handover.proxy to "bytes", or remove proxyProtocol from listen'
+    get('handover').fail('proxyProtocol needs proxy "bytes"', hint)
+  }
+  if (proxy !== 'hold' && handover.trustedProxies !== undefined) {
+    const hint = 'only "hold" changes headers: select it, or remove trustedProxies'
+    get('handover').fail('trustedProxies needs proxy "hold"', hint)
+  }
+  if (kind !== 'overlap') return
+  if (level === 0 && proxy === 'off') {
+    const hint = 'set handover.proxy to "bytes", or class to "exclusive"'
+    get('handover').fail('class overlap at level 0 needs a proxy', hint)
+  }
+  const hasNoLocalState = state.class === 'none' || state.class === 'external'
+  if (!hasNoLocalState && !state.shared) {
+    const hint = 'set state.shared if two versions may use it at once, or class to "exclusive"'
+    get('handover').fail(
+      `class overlap cannot be used with unshared state of class ${state.class}`,
+      hint
+    )
+  }
+}
+
+function checkState({ state, migrate, check }: OtaJson, get: GetField): void {
+  const isSnapshot = state.class === 'snapshot'
+  if (isSnapshot && check === null) get('check').fail('is required for state of class snapshot')
+  if (state.class === 'none' && migrate !== null)
+    get('migrate').fail('there is no state to migrate')
+  if (!isSnapshot && migrate !== null) {
+    get('migrate').fail(`requires state of class snapshot, not ${state.class}`)
+  }
+  const needsMigration = state.from.some((schema) => schema !== state.schema)
+  if (isSnapshot && needsMigration && migrate === null) {
+    get('migrate').fail('is required because state.from lists other schemas')
+  }
+  if (state.from.some((schema) => schema > state.schema)) {
+    get('state').fail('from must not list a schema above state.schema')
+  }
+  checkRollback(state, migrate, get)
+  const both = state.retired.find((name) => state.kinds.has(name))
+  if (both !== undefined) get('state').fail(`kind "${both}" is both kept and retired`)
+  if (state.class === 'none' && state.kinds.size > 0) {
+    get('state').fail('kinds cannot be used with class none')
+  }
+}
+
+/** Only class `snapshot` rolls back state; the other classes roll back code alone. */
+function checkRollback(state: OtaJson['state'], migrate: OtaJson['migrate'], get: GetField): void {
+  if (state.downTo.length > 0 && (migrate?.down ?? null) === null) {
+    get('migrate').fail('down is required because state.downTo is set')
+  }
+  if (state.downTo.some((schema) => schema >= state.schema)) {
+    get('state').fail('downTo must list only schemas below state.schema')
+  }
+  if (state.lossOk && state.class !== 'snapshot') {
+    get('state').fail('lossOk requires class snapshot')
+  }
+}
+
+/** Features that use the control stream require level 2. */
+function checkLevel({ level, health, responsibility, state }: OtaJson, get: GetField): void {
+  if (level === 2) return
+  if (health.watchdogMs > 0) get('health').fail('watchdog needs level 2')
+  if (state.snapshot === 'freeze') get('state').fail('snapshot freeze needs level 2')
+  if (responsibility.tag === 'app') get('level').fail('responsibility from the app needs level 2')
+}
+
+/** Changing a parameter without a full restart requires the control stream. */
+function checkParams({ level, params, parts, start }: OtaJson, get: GetField): void {
+  if (params.size === 0 && start.some((argument) => argument.includes('{params}'))) {
+    get('params').fail('is required because start uses {params}')
+  }
+  for (const [name, { restart }] of params) {
+    if (restart === 'all') continue
+    if (level < 2) get('params').fail(`${name}: restart other than "all" needs level 2`)
+    const unknown =
+      restart === 'nothing' ? undefined : restart.find((item) => !parts.includes(item))
+    if (unknown !== undefined) get('params').fail(`${name}: "${unknown}" is not listed in parts`)
+  }
 }

@@ -47,7 +47,7 @@ export function voteResult(votes: VoteTally, thresholds: VoteThresholds, nowMs: 
 /**
  * Whether the vote allows a release to start. With enrolled membership it must be accepted first.
  * In an open network anyone can create keys, so a vote can only delay a release, until at most
- * `openHold` after it closes (S60, S61).
+ * `openHold` after it closes.
  */
 export function checkVotes(
   { pool, nowMs }: VoteContext,

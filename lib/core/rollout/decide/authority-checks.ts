@@ -56,7 +56,7 @@ export interface AuthorityCheckOptions {
 }
 
 /**
- * Runs all checks. They run at the decision, before unpacking and just before cutover (S19). Using
+ * Runs all checks. They run at the decision, before unpacking and just before cutover. Using
  * the same checks each time means that an upgrade is never blocked for a reason the decision cannot
  * see.
  */
@@ -122,8 +122,8 @@ export function passesReleaseChecks(
 }
 
 /**
- * Checks that the trust state is usable: no fork, not expired, clock close to the peers' (S47), a
- * supported protocol, and fresh if the trust lists beacons (S37, S39, S40). Staleness blocks
+ * Checks that the trust state is usable: no fork, not expired, clock close to the peers', a
+ * supported protocol, and fresh if the trust lists beacons. Staleness blocks
  * upgrades. A freeze, or statements that most beacons show to be withheld, also blocks first
  * installs.
  */
@@ -157,7 +157,7 @@ export function checkTrustState(input: AuthorityCheckInput, first: boolean): Che
   return met(fresh.state === 'none' ? `trust ${version}` : `trust ${version}, ${fresh.state}`)
 }
 
-/** A clock more than an hour off the peers' median blocks all progress (S47). */
+/** A clock more than an hour off the peers' median blocks all progress. */
 export function isClockOff(skewMs: number | null): boolean {
   return skewMs !== null && Math.abs(skewMs) > HOUR
 }
@@ -176,7 +176,7 @@ function checkSignatures(
   return { ...(isShort ? unmet('THRESHOLD_NOT_MET', message) : met(message)), have, need }
 }
 
-/** A brake pauses a rollout for at most a day (S104). */
+/** A brake pauses a rollout for at most a day. */
 export function checkBrake(
   { pool, nowMs }: AuthorityCheckInput,
   { hex }: ReleaseAuthorization
@@ -192,8 +192,8 @@ export function checkBrake(
 
 /**
  * Checks that enough organisations reproduced this platform's signed tree. The highest of the
- * trust, policy and operator requirements applies (S54). A listed builder that got a different tree
- * blocks the release until a resume lifts the dispute (S55).
+ * trust, policy and operator requirements applies. A listed builder that got a different tree
+ * blocks the release until a resume lifts the dispute.
  */
 export function checkAttestations(
   input: AuthorityCheckInput,

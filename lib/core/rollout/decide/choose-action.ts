@@ -1,21 +1,35 @@
-import { equal } from '../../base/bytes.ts'
+import { equal, fromChars } from '../../base/bytes.ts'
 import { jitterMs, rollbackDelayMs } from '../../evidence/draws.ts'
-import { authorityCheckInput, haltRollsBack, type RolloutContext } from '../stages/context.ts'
+import { markOf } from '../../evidence/reports/analysis-mark.ts'
+import { decodeEvidence } from '../../records/evidence/envelope.ts'
+import {
+  authorityCheckInput,
+  haltRollsBack,
+  rolloutPosition,
+  type RolloutContext,
+  type RolloutPosition
+} from '../stages/context.ts'
 import { expectedDuration } from '../plan/duration.ts'
-import type { Turn } from '../stages/upgrade-turn.ts'
-import { passesReleaseChecks } from './authority-checks.ts'
+import { evaluateTurn, type Turn } from '../stages/upgrade-turn.ts'
+import { heartbeatMs, missedHeartbeats } from '../stages/liveness.ts'
+import { enrol } from '../reporting/own-evidence.ts'
+import { isInQuietPeriod, effectiveStartMs } from '../stages/returning-node.ts'
+import { isExcludedFromArms, mayRestartNow } from '../stages/control-restart.ts'
+import { isShadowTurn } from '../stages/shadow-phase.ts'
+import { mustWithdraw } from '../reporting/withdrawal.ts'
+import { passesReleaseChecks, isClockOff } from './authority-checks.ts'
 import { describeQueueWait } from './queue-wait.ts'
 import { evaluateConditions, listConditions, mayRollBackTo } from './conditions.ts'
-import type { RolloutAction } from './decision.ts'
+import type { RolloutAction, ConditionId } from './decision.ts'
 import { actionForRelease, type DecisionState, type ChosenAction } from './release-action.ts'
 import type { ReleaseFacts } from './release-facts.ts'
-import { chooseObtainable } from './first-release.ts'
-import { chooseLiveAction } from './live-action.ts'
-import type { Run } from './memory.ts'
+import type { Run, OwnEnrolment } from './memory.ts'
 import { once } from './once.ts'
 import { isCandidateRelease } from './operator-conditions.ts'
 import { isNewer, runsNewerRelease, rolloutStatus } from './release-queue.ts'
 import { wasInService } from './in-service.ts'
+import type { DecideInput } from './input.ts'
+import type { DecisionBuilder } from './decision-builder.ts'
 
 /**
  * Chooses the node's next action. In order of priority: rollback, first install, a manually applied
@@ -62,7 +76,7 @@ function chooseCatchUp(state: DecisionState): ChosenAction | null {
   const completed = releases.filter(
     (facts) => rolloutStatus(input, facts) === 'completed' && isNewer(input, facts)
   )
-  // Install a pending barrier first, and pass over releases excluded by a pin or skip (S50).
+  // Install a pending barrier first, and pass over releases excluded by a pin or skip.
   const late = completed.findLast((facts) => isCandidateRelease(input, facts)) ?? completed.at(-1)
   if (late === undefined || late === live) return null
   const turn = lateTurn({ input, facts: late, wakeup }, builder.getRun(late.hex))
@@ -176,7 +190,7 @@ function restoreTarget(state: DecisionState): ReleaseFacts | null {
 
 /**
  * Picks the release in service, or if none is known the newest that is not halted, using local checks
- * only. A braked, paused, disputed or below-floor release is skipped if there is another (S46).
+ * only. A braked, paused, disputed or below-floor release is skipped if there is another.
  */
 function chooseFirstInstall(state: DecisionState): ChosenAction {
   const { builder, releases } = state
@@ -271,3 +285,187 @@ function waitOnNewest(state: DecisionState): ChosenAction {
   )
   return { act, about: facts.id, conditions }
 }
+
+/**
+ * The release that an empty node should obtain next. `permitted` is ordered oldest first.
+ *
+ * An imported release wins, unless peers may have a newer `preferred` one. After a failed download
+ * the node tries the imported release, or else each newer one in turn: seeders and mirrors keep
+ * only recent releases.
+ */
+function chooseObtainable(
+  { node, network, pool, nowMs }: DecideInput,
+  preferred: ReleaseFacts,
+  permitted: readonly ReleaseFacts[]
+): ReleaseFacts {
+  const { stored = [], failed = [] } = node.sources ?? {}
+  const isStored = (facts: ReleaseFacts) => stored.some((id) => equal(id, facts.id))
+  const failureOrder = (facts: ReleaseFacts) => failed.findIndex((id) => equal(id, facts.id))
+  const newer = permitted.slice(permitted.indexOf(preferred) + 1)
+  const imported = permitted.findLast(isStored)
+  if (imported !== undefined) {
+    const mayDownload = network.peers > 0 && failureOrder(preferred) < 0
+    return mayDownload && !newer.includes(imported) ? preferred : imported
+  }
+  // A node that runs it can supply it.
+  const isServed = [...pool.presence.values()].some(
+    ({ running, state, heardMs }) =>
+      state !== 'left' &&
+      preferred.hex.startsWith(running) &&
+      nowMs < heardMs + missedHeartbeats * heartbeatMs
+  )
+  if (isServed && network.peers > 0) return preferred
+  return newer.reduceRight(
+    (best, facts) => (failureOrder(facts) < failureOrder(best) ? facts : best),
+    preferred
+  )
+}
+
+/** Chooses the action in a live rollout: upgrade when it is this node's turn, or be a control. */
+function chooseLiveAction(state: DecisionState, facts: ReleaseFacts): ChosenAction | null {
+  const { builder, wakeup } = state
+  const context = { input: builder.input, facts, wakeup }
+  const stored = builder.getRun(facts.hex)
+  const { running } = builder.input.node
+  if (stored === null) return null
+  const run = recoverEnrolment(context, stored)
+  if (run !== stored) builder.setRun(facts.hex, run)
+  const position = rolloutPosition(context)
+  if (running !== null && equal(running, facts.id)) {
+    enrolRunning(context, builder, { run, position })
+    return null
+  }
+  const turn = evaluateTurn(context, run, position)
+  if (isShadowTurn(context, run, position)) {
+    return actionForRelease(state, facts, { mode: 'live', turn, shadows: true })
+  }
+  const chosen = actionForRelease(state, facts, { mode: 'live', turn })
+  if (chosen.act.tag === 'upgrade' || enrolsWithoutUpgrade(context, run, turn)) {
+    const stage = position.stage ?? run.stage
+    const counted = turn.isCounted && !isTreated(run) && !isExcludedFromArms(context)
+    const enrolled = counted
+      ? enrol(context, run, { arm: 'treated', stage, position })
+      : { run: isTreated(run) ? run : enrolSilently(run, stage, builder.input.nowMs), evidence: [] }
+    builder.setRun(facts.hex, enrolled.run)
+    builder.addEvidence(enrolled.evidence)
+    return chosen
+  }
+  // A node that is ineligible for treatment must not be a control either.
+  const isEligible = () => {
+    const results = chosen.results()
+    return eligibilityConditions.every((id) => results[id]?.ok === true)
+  }
+  const isDue = isControlDue(context, run, position.stage)
+  let updated = run
+  if (isDue && !isClockOff(builder.input.network.clockSkewMs) && isEligible()) {
+    const enrolled = enrol(context, run, { arm: 'control', stage: run.stage, position })
+    updated = enrolled.run
+    builder.setRun(facts.hex, updated)
+    builder.addEvidence(enrolled.evidence)
+  }
+  // The host runs one operation at a time, and a pending download goes first.
+  const shouldRestart = chosen.act.tag === 'wait' && mayRestartNow(context, updated) && isEligible()
+  return shouldRestart ? { ...chosen, act: { tag: 'restart', release: facts.id } } : chosen
+}
+
+/**
+ * A node that will never start the upgrade still enrols, so that nobody waits for it: at once to
+ * withdraw, or in its turn to report that the release failed while it was being prepared.
+ */
+function enrolsWithoutUpgrade(context: RolloutContext, run: Run, turn: Turn): boolean {
+  const { input, facts } = context
+  if (!turn.isCounted || isTreated(run)) return false
+  const isOpen = facts.rollout.bands.small ? run.phase === 'filling' : turn.isAdmitted
+  if (!isOpen) return false
+  const { treatment } = input.node
+  if (treatment === null || !equal(treatment.release, facts.id)) return mustWithdraw(context)
+  const hasFailed = treatment.state === 'failed' && treatment.resume === run.resume
+  return hasFailed && turn.isAdmitted && turn.isSoloWaitOver && turn.isJitterOver
+}
+
+/**
+ * A restored home may not know that it had enrolled in a small plan. The queue has passed it and the
+ * fleet awaits its report, so it continues from its own reports in the pool.
+ */
+function recoverEnrolment({ input, facts }: RolloutContext, run: Run): Run {
+  if (!facts.rollout.bands.small || run.stage < 1 || isTreated(run)) return run
+  const own = input.pool
+    .reporters(facts.hex)
+    .find(({ key, stage }) => stage === run.stage && equal(key, input.self.nodeKey))
+  if (own === undefined || own.live.result === 'fail') return run
+  const { arm, stage, live, receivedMs: enrolMs } = own
+  const { body, seq } = decodeEvidence(fromChars(live.chars), input.trustState.network)
+  if (body.tag !== 'enrol' && body.tag !== 'outcome') return run
+  const { stratum } = body.tag === 'enrol' ? body.enrol : body.outcome
+  const enrolment = { arm, stage, stratum, enrolMs, isReporter: true, seq, isFinished: seq >= 5 }
+  return { ...run, enrolments: [...run.enrolments, { ...enrolment, mark: markOf(live) }] }
+}
+
+/** After a resume without rollback, nodes already on the release enrol as treated. */
+function enrolRunning(
+  context: RolloutContext,
+  builder: DecisionBuilder,
+  { run, position }: { readonly run: Run; readonly position: RolloutPosition }
+): void {
+  const { facts, input } = context
+  const { treatment } = input.node
+  const isResumed = treatment !== null && treatment.resume < run.resume
+  if (!isResumed || !equal(treatment.release, facts.id) || isTreated(run)) return
+  // A node that failed and could not roll back was unhealthy beforehand, so it joins no arm.
+  if (treatment.state !== 'running' || isExcludedFromArms(context)) return
+  if (run.phase !== 'filling' || run.stage < 1) return
+  const stage = facts.rollout.bands.small ? 1 : position.stage
+  if (stage === null || isInQuietPeriod(context, run)) return
+  const enrolled = enrol(context, run, { arm: 'treated', stage, position })
+  builder.setRun(facts.hex, enrolled.run)
+  builder.addEvidence(enrolled.evidence)
+}
+
+function isTreated(run: Run): boolean {
+  return run.enrolments.some(({ arm }) => arm === 'treated')
+}
+
+/** Records a late or out-of-turn upgrade locally, without publishing it. */
+function enrolSilently(run: Run, stage: number, nowMs: number): Run {
+  const enrolment: OwnEnrolment = {
+    arm: 'treated',
+    stage,
+    stratum: 0,
+    enrolMs: nowMs,
+    isReporter: false,
+    seq: 0,
+    isFinished: true
+  }
+  return { ...run, enrolments: [...run.enrolments, enrolment] }
+}
+
+/** Controls enrol after the same kind of jitter delay as treated nodes. */
+function isControlDue(context: RolloutContext, run: Run, stage: number | null): boolean {
+  const { facts, input, wakeup } = context
+  if (facts.rollout.bands.small || run.isCatchingUp || run.solo || isExcludedFromArms(context))
+    return false
+  if (run.phase !== 'filling' && run.phase !== 'baking' && run.phase !== 'hold') return false
+  if (run.stage < 1 || (stage !== null && stage <= run.stage)) return false
+  if (run.enrolments.some((enrolment) => enrolment.stage === run.stage)) return false
+  const band = facts.rollout.bands.list[run.stage - 1]
+  if (band === undefined) return false
+  const { lottery, policy } = facts.rollout
+  const windowMs = (band.bakeMs * policy.plan.jitter) / 1_000
+  const delay = jitterMs({ lottery, stage: run.stage, nodeKey: input.self.nodeKey }, windowMs)
+  return wakeup.reached(effectiveStartMs(context, run) + delay)
+}
+
+/** Conditions that make a node ineligible for the release regardless of its turn. */
+const eligibilityConditions: readonly ConditionId[] = [
+  'level',
+  'hold',
+  'pin',
+  'consent',
+  'requirements',
+  'platform',
+  'selector',
+  'barrier',
+  'dead-end',
+  'window',
+  'quarantine'
+]

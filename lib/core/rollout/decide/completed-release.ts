@@ -33,7 +33,7 @@ export interface CompletedRelease {
 }
 
 /**
- * Open networks have no verdicts: assume completion a week after the earliest end (S46), unless the
+ * Open networks have no verdicts: assume completion a week after the earliest end, unless the
  * only known results are failures.
  */
 export function isPresumedCompleted(

@@ -58,7 +58,7 @@ function requiredText({ targeting }: Policy, supportsProtocol: boolean): string 
 
 /**
  * A release waits until the eras it requires are active. A trial must not span the start of an era,
- * because a failure could then be caused by either (S82).
+ * because a failure could then be caused by either.
  */
 function eraCondition({ input, facts, wakeup }: RolloutContext): Omit<Condition, 'id'> {
   const { targeting, time } = facts.rollout.policy

@@ -5,7 +5,7 @@ import { minPlanDurationMs, stepDurationsMs } from '../plan/duration.ts'
 import { formatTimeSpan } from './authority-checks.ts'
 import type { RolloutMemory, Run } from './memory.ts'
 
-/** Describes the rollout that a newer release is queued behind, and the minimum wait (S69). */
+/** Describes the rollout that a newer release is queued behind, and the minimum wait. */
 export function describeQueueWait(
   { id, body }: KnownRelease,
   { runs }: RolloutMemory,

@@ -35,7 +35,7 @@ export interface ReleaseAuthorization {
 /** Facts about an admitted release. They are the same on every node of the channel. */
 export interface ReleaseFacts extends ReleaseAuthorization {
   readonly rollout: Rollout
-  /** The stage that a quorum widened to, or 0 (S66). */
+  /** The stage that a quorum widened to, or 0. */
   readonly widenTo: number
   /** A newer admitted release supersedes or fixes this one, which ends its rollout. */
   readonly superseded: boolean
@@ -43,7 +43,7 @@ export interface ReleaseFacts extends ReleaseAuthorization {
   readonly repairs: string | null
   /** The channel has no earlier release to compare with. */
   readonly first: boolean
-  /** Why the policy is invalid, or null. An invalid policy holds the release (S57). */
+  /** Why the policy is invalid, or null. An invalid policy holds the release. */
   readonly invalid: string | null
 }
 
@@ -87,7 +87,7 @@ function buildFacts(
   return {
     ...authorization,
     rollout,
-    // Ignore a widen beyond the signed stages (S66).
+    // Ignore a widen beyond the signed stages.
     widenTo: widened <= rollout.bands.list.length ? widened : 0,
     superseded: all.some(
       ({ body }) =>
@@ -100,7 +100,7 @@ function buildFacts(
   }
 }
 
-/** The current authorization of a release, even one that is no longer admitted (S6, S19). */
+/** The current authorization of a release, even one that is no longer admitted. */
 export function releaseAuthorization(
   trustState: TrustState,
   known: KnownRelease

@@ -55,7 +55,7 @@ function statusOfRun(run: Run, resume: number): RolloutStatus {
 
 /**
  * The channel's single live rollout, or null. Newer releases wait until it ends. The newest of them
- * then starts and the others are skipped permanently (S69).
+ * then starts and the others are skipped permanently.
  */
 export function findLiveRelease(
   input: DecideInput,
@@ -136,7 +136,7 @@ export function queuedBehind(
   )
 }
 
-/** Whether a release is newer than the running one. Upgrades never go backwards (S41). */
+/** Whether a release is newer than the running one. Upgrades never go backwards. */
 export function isNewer(input: DecideInput, facts: ReleaseFacts): boolean {
   return compareWithRunning(input, facts) > 0
 }

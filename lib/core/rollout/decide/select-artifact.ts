@@ -11,14 +11,14 @@ export interface ArtifactSelection {
 
 /**
  * Selects a release's artifact for a platform. If there is none, the text lists the available
- * platforms (S49). If one component is missing for the platform, none is used (S51).
+ * platforms. If one component is missing for the platform, none is used.
  */
 export function selectArtifact(
   artifacts: readonly Artifact[],
   platform: string
 ): ArtifactSelection {
   if (artifacts.length === 0) {
-    // There is no signed tree to verify a build against (S52).
+    // There is no signed tree to verify a build against.
     const reason = `${platform}, offered: source only, without a signed tree`
     return { artifact: null, text: reason, code: 'NOT_ELIGIBLE' }
   }

@@ -12,7 +12,7 @@ export interface UpgradeOrigin {
   readonly running: Bytes | null
 }
 
-/** The barrier release that must be installed first, or null (S50). */
+/** The barrier release that must be installed first, or null. */
 export function missedBarrier(
   { trustState, running }: UpgradeOrigin,
   { targeting }: Policy

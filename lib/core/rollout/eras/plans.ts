@@ -33,7 +33,7 @@ export interface EraPlan {
 
 /**
  * All signed eras in start order, with ties broken by name. Only the newest statement per name
- * matters, so every node gets the same list regardless of arrival order (S81).
+ * matters, so every node gets the same list regardless of arrival order.
  */
 export function eraPlans({ eras }: Pick<TrustState, 'eras'>): readonly EraPlan[] {
   const byName = new Map<string, KnownEra[]>()
@@ -66,7 +66,7 @@ function planStatus(era: Era): EraPlan['status'] {
   return isTooSoon(era) ? 'void' : 'dated'
 }
 
-/** Whether a time-based date falls within its own notice period (S82). */
+/** Whether a time-based date falls within its own notice period. */
 export function isTooSoon({ source, at, noticeMs, head }: Era): boolean {
   return source === 'time' && at < head.issuedMs + noticeMs
 }

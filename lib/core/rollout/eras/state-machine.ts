@@ -40,7 +40,7 @@ export interface EraState {
 }
 
 export interface EraInput {
-  /** Null if the statements are unreadable. The last valid plans then still apply (S84). */
+  /** Null if the statements are unreadable. The last valid plans then still apply. */
   readonly plans: readonly EraPlan[] | null
   readonly memory: EraMemory
   /** Unix ms, never earlier than the newest quorum-signed date. */

@@ -31,7 +31,7 @@ export function share(value: number, whole: number): Ratio {
 /**
  * The relative e-process per ρ over all blocks: "treated nodes fail ρ times as often" against "no
  * worse than the margin". `discounted` failures (the liar budget) are removed from the block with
- * the smallest treated share, where each weighs most (S102). Rounds down.
+ * the smallest treated share, where each weighs most. Rounds down.
  */
 export function relativeLgs(
   blocks: readonly Block[],
@@ -131,8 +131,8 @@ export function absolute(x: number, n: number, tolerance: Ratio): Lg {
 
 /**
  * The number of failures discounted as possibly false: the budget's share of n, at least 1 and at
- * most x. The operator cap is the same size, so one operator alone cannot raise the evidence
- * (S102). Rounding up would cost a first stage of 150 nodes an eighth of its sensitivity.
+ * most x. The operator cap is the same size, so one operator alone cannot raise the evidence.
+ * Rounding up would cost a first stage of 150 nodes an eighth of its sensitivity.
  */
 export function liarBudget(x: number, n: number, budgetPpm: number): number {
   if (budgetPpm === 0) return 0

@@ -1,26 +1,17 @@
 /** Evaluates a rollout's aggregated reports against the halt, hold and safety thresholds. */
 import type { Policy } from '../../records/authority/policy.ts'
-import { metricsOf } from '../plan/gate-extensions.ts'
-import { log2q, mixq, thresholdq, type Lg } from '../../evidence/fixed-point.ts'
+import { log2q, mixq, thresholdq, meanq, type Lg } from '../../evidence/fixed-point.ts'
 import type { Rollout } from '../../evidence/rollouts.ts'
 import type { Aggregate, OverdueCounts } from '../../evidence/reports/aggregator.ts'
-import {
-  minEvidence,
-  combine,
-  crashWeight,
-  crashWeightWithMetrics,
-  silenceWeight,
-  type Weighted
-} from './combine.ts'
+import { metricsOf } from '../plan/gate-extensions.ts'
 import { absolute, liarBudget, relative, share, type Block } from './e-process.ts'
 import { metricEvidenceLg } from './quantile-test.ts'
-import { isSafe, riskPpb } from './step-safety.ts'
 
 type Gate = Policy['gate']
 
 /** The gate's e-values. Nodes with the same evidence get the same result. */
 export interface GateEvaluation {
-  /** Logarithm of Ē without silent nodes. Silence cannot be proven, so it never halts (S62). */
+  /** Logarithm of Ē without silent nodes. Silence cannot be proven, so it never halts. */
   readonly haltLg: Lg
   readonly crashLg: Lg
   /** Crashes and the metrics of the policy, with their weights. */
@@ -97,7 +88,7 @@ function compareArms(
   { x, n }: { readonly x: number; readonly n: number },
   gate: Gate
 ): Lg {
-  // Discount possibly false reports. The operator cap has already been applied (S102).
+  // Discount possibly false reports. The operator cap has already been applied.
   const discounted = liarBudget(x, n, gate.liarBudgetPpm)
   const rel = relative(blocks, share(gate.rho0, 1_000), discounted)
   return minEvidence(rel, absolute(x - discounted, n, share(gate.epsilonPpm, 1_000_000)))
@@ -180,3 +171,99 @@ export function thresholds(rollout: Rollout): Thresholds {
 }
 
 const thresholdCache = new WeakMap<Rollout, Thresholds>()
+
+// Combines the e-values of several metrics into one. All values are logarithms.
+
+/** An e-process of one metric and its weight in thousandths. */
+interface Weighted {
+  readonly weight: bigint
+  readonly lg: Lg
+}
+
+/** Weight of crashes when the policy has no other metrics, in thousandths. */
+export const crashWeight = 900n
+/** Weight of crashes when it has. The metrics share the remainder. */
+const crashWeightWithMetrics = 500n
+const silenceWeight = 100n
+
+/** The weighted mean Ē. The divisor is fixed at 1000, so omitting a metric can only lower it. */
+export function combine(parts: readonly Weighted[]): Lg {
+  return mixq(
+    parts.map((part) => part.weight),
+    parts.map((part) => part.lg),
+    1_000n
+  )
+}
+
+/** The smaller e-value: harm must exceed both the relative margin and the absolute tolerance. */
+export function minEvidence(rel: Lg, abs: Lg): Lg {
+  return rel < abs ? rel : abs
+}
+
+/** Input of the test. Each node is counted once. */
+interface SafeInput {
+  /** Failed treated nodes, and treated nodes whose in-bake checkpoints are complete. */
+  readonly x: number
+  readonly n: number
+  /** Failed controls, out of `nC`. */
+  readonly y: number
+  readonly nC: number
+  /** Width of the next step. `riskPpb` is the share of the fleet it may break. */
+  readonly stepPpm: number
+  readonly riskPpb: number
+  readonly epsilonPpm: number
+  /** Margin in thousandths. */
+  readonly rho0: number
+}
+
+const billion = 1_000_000_000n
+
+/** Risk of one step: R = max(`riskPerStage`, 1/N, min(5 %, 10/N)), in parts per billion. */
+export function riskPpb(riskPerStagePpm: number, nodes: number): number {
+  const one = Math.floor(1_000_000_000 / nodes)
+  const ten = Math.floor(10_000_000_000 / nodes)
+  return Math.max(riskPerStagePpm * 1_000, one, Math.min(50_000_000, ten))
+}
+
+/**
+ * The highest acceptable failure rate of the next step, in parts per billion. Null if even a total
+ * failure stays within the risk budget.
+ */
+function safeBound(input: SafeInput): bigint | null {
+  const delta = (BigInt(input.riskPpb) * 1_000_000n) / BigInt(Math.max(1, input.stepPpm))
+  if (delta >= billion) return null
+  const epsilon = BigInt(input.epsilonPpm) * 1_000n
+  // ρ₀ · (Y + ½) / (n_C + 1), 0 without controls: a prior of ½ would make "no controls" easy
+  const control =
+    input.nC === 0
+      ? 0n
+      : (BigInt(input.rho0) * BigInt(2 * input.y + 1) * billion) /
+        (1_000n * 2n * BigInt(input.nC + 1))
+  const u = (control > epsilon ? control : epsilon) + delta
+  const max = 999_000_000n
+  return u > max ? max : u
+}
+
+/** Logarithm of the evidence that the next step is safe. */
+export function safeLg(x: number, n: number, u: bigint): Lg {
+  return meanq(
+    [2n, 10n, 25n, 50n].map(
+      (k) =>
+        BigInt(x) * log2q(k, 100n) +
+        BigInt(n - x) * log2q(100n * billion - k * u, 100n * (billion - u))
+    )
+  )
+}
+
+/** Whether the next step may be taken: "95 % sure" when `beta` is 5 %. */
+export function isSafe(input: SafeInput, threshold: Lg): boolean {
+  const u = safeBound(input)
+  if (u === null) return true
+  if (input.n === 0) return false
+  const { x, n } = input
+  if (last.x !== x || last.n !== n || last.u !== u) last = { x, n, u, lg: safeLg(x, n, u) }
+  return last.lg >= threshold
+}
+
+/** The last evidence computed, since a waiting node asks about the same counts in every decision. */
+let last = { x: 0, n: 0, u: 0n, lg: 0n }

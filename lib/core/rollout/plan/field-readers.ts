@@ -38,7 +38,7 @@ export class Section {
     return new Section(this.take(key) ?? {}, this.at(key))
   }
 
-  /** Rejects unknown keys (S57). */
+  /** Rejects unknown keys. */
   end(): void {
     for (const key of this.#unread) rejectField(this.at(key), 'unknown field')
   }
@@ -50,7 +50,7 @@ export function readDuration(value: unknown, path: string): number {
   return ms ?? rejectValue(value, path, 'a duration like "10m"')
 }
 
-/** A share in ppm: a number 0–100, or text like "0.1%". 0.1 alone could be meant as 10 % (S57). */
+/** A share in ppm: a number 0–100, or text like "0.1%". 0.1 alone could be meant as 10 %. */
 export function readShare(value: unknown, path: string): number {
   const ppm = sharePpm(value)
   if (typeof ppm === 'number') return ppm

@@ -160,7 +160,7 @@ export function reach(
 
 /**
  * Adds the stages of a release that `fixes` another: a quarter, then all of the nodes on the broken
- * release, using the plan's later bake time. The normal stages follow (S69).
+ * release, using the plan's later bake time. The normal stages follow.
  */
 export function withFixStages(drafts: readonly StageDraft[]): readonly StageDraft[] {
   const [first] = drafts

@@ -1,18 +1,35 @@
 /** Converts a parsed policy file into the policy that is signed with a release. */
 import type { Policy } from '../../records/authority/policy.ts'
-import { withAnalysisTerms } from '../../records/authority/analysis-extension.ts'
-import { withStrata } from '../../records/authority/strata-extension.ts'
+import {
+  withAnalysisTerms,
+  defaultAnalysisTerms,
+  type AnalysisTerms
+} from '../../records/authority/analysis-extension.ts'
+import { withStrata, strataMax, stratumBytesMax } from '../../records/authority/strata-extension.ts'
+import { MINUTE, PPM, DAY } from '../../base/units.ts'
 import { readApprovalTerms, withApprovalTerms } from '../approval/read-terms.ts'
 import { defaultPolicy } from './defaults.ts'
-import { withGateExtensions } from './gate-extensions.ts'
-import { readAnalysis } from './read-analysis.ts'
-import { readMetrics, readStops, readStrata } from './read-gate-extensions.ts'
-import { readPlan } from './read-stages.ts'
+import {
+  withGateExtensions,
+  isMetricName,
+  metricsMax,
+  type MetricSpec,
+  type ExtraStop
+} from './gate-extensions.ts'
 import { readTime, type TimeParser } from './read-timing.ts'
 import { rejectReleaseLookup, readTargeting } from './read-targeting.ts'
 import { checkPolicy } from './validate-policy.ts'
-import { withRateLimit, readRate } from './rate-limit.ts'
-import { compilePlan, presetFor, presets, type Preset } from './presets.ts'
+import {
+  compilePlan,
+  presetFor,
+  presets,
+  defaultPrefetchMs,
+  smallPolicy,
+  withFixStages,
+  withQuotas,
+  type Preset,
+  type StageDraft
+} from './presets.ts'
 import {
   oneOf,
   fixedValue,
@@ -27,8 +44,11 @@ import {
   rejectField,
   Section,
   rejectValue,
-  belongsInOtaJson
+  belongsInOtaJson,
+  rejectKeys,
+  readText
 } from './field-readers.ts'
+import { parseSelector } from './selector.ts'
 
 /** The policy, and the release fields that a policy file can also set. */
 export interface PolicyFile {
@@ -44,7 +64,7 @@ export interface PolicyFile {
 /**
  * Reads a parsed JSON or TOML policy. Missing fields come from the preset or the defaults. Throws
  * `POLICY_INVALID` with the field's path: an unknown name, a NaN or an ambiguous share must never
- * widen a rollout (S57).
+ * widen a rollout.
  */
 export function readPolicyFile(
   value: unknown,
@@ -264,4 +284,238 @@ function readEmptyList(value: unknown, path: string, hint = unsupported): readon
 function readSize(value: unknown, path: string): number {
   const nodes = readCount(value, path)
   return nodes > 0 ? nodes : rejectField(path, 'must be at least 1')
+}
+
+/** Reads a policy file's stages: its own list, or the preset's with the file's overrides. */
+function readPlan(
+  file: Section,
+  base: Policy,
+  options: { readonly nodes: number; readonly custom: boolean; readonly fixes: boolean }
+): Policy {
+  const { fixes } = options
+  const listed = file.get<readonly unknown[]>('stages', [], readList)
+  const custom = options.custom || listed.length > 0
+  const prefetchMs =
+    custom && !base.mode.urgent ? defaultPrefetchMs(options.nodes) : base.plan.prefetchMs
+  const plan = {
+    ...base.plan,
+    holdBackPpm: file.get('holdBack', base.plan.holdBackPpm, readShare),
+    jitter: file.get('jitter', base.plan.jitter, readJitter),
+    prefetchMs: file.get('prefetch', prefetchMs, readDuration),
+    fillWithinMs: file.get('fillWithin', base.plan.fillWithinMs, readDuration)
+  }
+  const bakes = file.get('bake', null, readBakes)
+  if (base.plan.small && !custom) {
+    if (bakes !== null) rejectField('bake', 'plan small has no bake time: set `gate.checkpoints`')
+    return smallPolicy(base.plan.members, { ...base, plan })
+  }
+  const reporters = new Section(file.take('gate') ?? {}, 'gate')
+  const maxTreated = reporters.get('treated', null, readCount)
+  const maxControls = reporters.get('controls', null, readCount)
+  const drafts: readonly StageDraft[] = custom
+    ? listed.map((entry, i) => readStage(new Section(entry, `stages[${i}]`), options.nodes))
+    : base.plan.stages
+  if (drafts[0]?.approve === 1) {
+    rejectField(
+      'stages[0].approve',
+      'signing the release approves its first stage: use `start` to delay it'
+    )
+  }
+  const counted = drafts.map((draft, i) => ({
+    ...draft,
+    maxTreated: maxTreated ?? draft.maxTreated,
+    maxControls: maxControls ?? draft.maxControls,
+    bakeMs: (custom ? null : bakes?.[Math.min(i, bakes.length - 1)]) ?? draft.bakeMs
+  }))
+  const nodes = Math.max(1, options.nodes)
+  const drafted =
+    fixes && !counted.some(({ population }) => population === 1) ? withFixStages(counted) : counted
+  const stages = withQuotas(drafted, nodes, plan.holdBackPpm)
+  return { ...base, plan: { ...plan, nodes, small: false, members: 0, stages } }
+}
+
+/** A stage is sized by share or by node count. A count is converted to a share for signing. */
+function readStage(entry: Section, nodes: number): StageDraft {
+  const share = entry.get<number | null>('share', null, readShare)
+  const count = entry.get<number | null>('count', null, readCount)
+  if (share !== null && count !== null)
+    rejectField(entry.path, 'needs exactly one of share and count')
+  if (count !== null && (count < 1 || count > nodes)) {
+    rejectField(entry.at('count'), `must be between 1 and the fleet size, ${nodes}`)
+  }
+  const stage = {
+    population: 0,
+    sharePpm: share ?? Math.ceil(((count ?? 0) * PPM) / nodes),
+    bakeMs: entry.get('bake', 60 * MINUTE, readDuration),
+    maxTreated: 200,
+    maxControls: 600,
+    approve: entry.get('approve', 0, readApprove)
+  }
+  rejectKeys(entry, {
+    labels: 'nodes are assigned to stages by hash: use `selector` to target the release',
+    rank: 'use plan `small` to upgrade in rank order',
+    perMinute: 'use `rate.perMinute`, which applies to all stages',
+    window: 'use `windows`, which applies to all stages'
+  })
+  entry.end()
+  return stage
+}
+
+/** Reads the approval a stage needs before it opens. The trust defines the quorum. */
+function readApprove(value: unknown, path: string): number {
+  return ['none', 'quorum', 'manual'].indexOf(oneOf(['none', 'quorum', 'manual'])(value, path))
+}
+
+/** "bake/4" or "bake", in thousandths of the bake. */
+function readJitter(value: unknown, path: string): number {
+  const match = typeof value === 'string' ? /^bake(?:\/([1-9]\d{0,2}))?$/.exec(value) : null
+  if (value === 0) return 0
+  if (match === null) return rejectField(path, 'must be 0 or like "bake/4"')
+  return Math.floor(1_000 / Number(match[1] ?? 1))
+}
+
+function readBakes(value: unknown, path: string): readonly number[] | null {
+  const bakes = readList(value, path).map((bake, i) => readDuration(bake, `${path}[${i}]`))
+  return bakes.length === 0 ? rejectField(path, 'must list at least one duration') : bakes
+}
+
+const perMinuteMax = 100_000
+const bakeMsMax = 14 * DAY
+
+/** Reads the maximum number of upgrades per minute; 0 means no limit. */
+function readRate(file: Section): number {
+  const rate = file.section('rate')
+  const perMinute = rate.get('perMinute', 0, (value, path) => {
+    const count = readCount(value, path)
+    return count <= perMinuteMax ? count : rejectField(path, `must be at most ${perMinuteMax}`)
+  })
+  const hint = 'is not supported, since stages already grow: use `perMinute`'
+  rejectKeys(rate, { base: hint, factor: hint, increaseOn: hint })
+  rate.end()
+  return perMinute
+}
+
+/**
+ * Spreads upgrades over each stage's whole bake, extending it if needed, so that on average at most
+ * `perMinute` nodes switch. The limit is part of the plan and needs no coordination.
+ */
+function withRateLimit(policy: Policy, perMinute: number): Policy {
+  const { plan } = policy
+  if (perMinute === 0) return policy
+  if (plan.small)
+    rejectField('rate.perMinute', 'plan small upgrades nodes in turn: remove this field')
+  const stages = plan.stages.map((stage, i) => {
+    const previous = plan.stages[i - 1]
+    const low =
+      previous === undefined || previous.population !== stage.population ? 0 : previous.sharePpm
+    const nodes = Math.ceil((plan.nodes * (stage.sharePpm - low)) / PPM)
+    const bakeMs = Math.max(stage.bakeMs, Math.ceil((nodes * MINUTE) / perMinute))
+    if (bakeMs > bakeMsMax) {
+      rejectField('rate.perMinute', `${nodes} nodes of stage ${i + 1} would take more than 14 days`)
+    }
+    return { ...stage, bakeMs }
+  })
+  return { ...policy, plan: { ...plan, jitter: 1_000, stages } }
+}
+
+/** `metrics` are those of `gate.metrics`, which can be given an absolute margin here. */
+function readAnalysis(file: Section, metrics: readonly MetricSpec[]): AnalysisTerms {
+  const base = defaultAnalysisTerms
+  const errors = file.section('errors')
+  const latency = file.section('latency')
+  const margins = file.section('metricMargins')
+  const terms: AnalysisTerms = {
+    policy: file.get('policy', base.policy, oneOf(['off', 'prefer', 'require'])),
+    errorRatio: errors.get('ratio', base.errorRatio, readRatio),
+    errorMarginPpm: errors.get('margin', base.errorMarginPpm, readShare),
+    latencyRatio: latency.get('ratio', base.latencyRatio, readRatio),
+    latencyMarginMs: latency.get('margin', base.latencyMarginMs, readDuration),
+    splitPpm: file.get('split', base.splitPpm, readSplit),
+    sticky: file.get('sticky', base.sticky, readFlag),
+    metricMargins: metrics
+      .map(({ name }) => ({ name, margin: margins.get(name, 0, readMargin) }))
+      .filter(({ margin }) => margin > 0)
+  }
+  for (const section of [errors, latency, margins, file]) section.end()
+  if (terms.sticky && terms.splitPpm === 0) rejectField(file.at('sticky'), 'needs `split`')
+  if (terms.policy === 'off' && terms.splitPpm > 0) {
+    rejectField(file.at('split'), 'has no effect while the analysis is off')
+  }
+  return terms
+}
+
+function readRatio(value: unknown, path: string): number {
+  const isValid = typeof value === 'number' && value >= 1 && value <= 1_000
+  return isValid ? readFactor(value, path) : rejectValue(value, path, 'a number from 1 to 1000')
+}
+
+function readSplit(value: unknown, path: string): number {
+  const ppm = readShare(value, path)
+  return ppm <= PPM / 2 ? ppm : rejectValue(value, path, 'at most 50 %')
+}
+
+function readMargin(value: unknown, path: string): number {
+  const isValid = typeof value === 'number' && value >= 0 && value <= 1e9
+  return isValid ? Math.ceil(value * PPM) : rejectValue(value, path, 'a number from 0 to 1e9')
+}
+
+/** Reads `gate.metrics`: the metrics compared in addition to failures. */
+function readMetrics(value: unknown, path: string): readonly MetricSpec[] {
+  const list = readList(value, path)
+  if (list.length > metricsMax) rejectField(path, `at most ${metricsMax}, have ${list.length}`)
+  return list.map((entry, i) => readMetric(new Section(entry, `${path}[${i}]`)))
+}
+
+function readMetric(entry: Section): MetricSpec {
+  const metric = {
+    name: entry.get('name', '', readText),
+    kind: entry.get<MetricSpec['kind']>('kind', 'number', oneOf(['rate', 'latency', 'number'])),
+    margin: Math.round(entry.get('margin', 100_000, readShare) / 1_000),
+    bad: entry.get<MetricSpec['bad']>('bad', 'up', oneOf(['up', 'down'])),
+    denMin: entry.get('denMin', 100, readCount)
+  }
+  rejectKeys(entry, { weight: 'crashes count for half, and metrics share the rest evenly' })
+  entry.end()
+  if (!isMetricName(metric.name)) rejectField(entry.at('name'), 'must be lower case, like "p95"')
+  if (metric.denMin < 1) rejectField(entry.at('denMin'), 'must be at least 1')
+  return metric
+}
+
+/** Reads `extraStop`: fixed thresholds that hold a rollout. */
+function readStops(value: unknown, path: string): readonly ExtraStop[] {
+  const list = readList(value, path)
+  if (list.length > 8) rejectField(path, `at most 8, have ${list.length}`)
+  return list.map((entry, i) => readStop(new Section(entry, `${path}[${i}]`)))
+}
+
+function readStop(entry: Section): ExtraStop {
+  entry.get('action', 'hold', oneOf(['hold']))
+  const stop = {
+    what: entry.get<ExtraStop['what']>('what', 'failed', oneOf(['failed', 'silent'])),
+    sharePpm: entry.get<number | null>('share', null, readShare),
+    count: entry.get<number | null>('count', null, readCount),
+    minSample: entry.get('minSample', 1, readCount)
+  }
+  rejectKeys(entry, { types: 'use `what`: "failed" or "silent"' })
+  entry.end()
+  if ((stop.sharePpm === null) === (stop.count === null)) {
+    rejectField(entry.path, 'needs exactly one of share and count')
+  }
+  if (stop.minSample < 1) rejectField(entry.at('minSample'), 'must be at least 1')
+  return stop
+}
+
+/** Reads `gate.strata`: selectors for groups of nodes that are compared separately. */
+function readStrata(value: unknown, path: string): readonly string[] {
+  const selectors = readList(value, path).map((item, i) => {
+    const text = readText(item, `${path}[${i}]`).trim()
+    const isValid = text.length <= stratumBytesMax && parseSelector(text) !== null
+    return isValid
+      ? text
+      : rejectField(`${path}[${i}]`, `"${text}" is not a selector like "site = a"`)
+  })
+  if (selectors.length > strataMax)
+    rejectField(path, `at most ${strataMax}, have ${selectors.length}`)
+  if (new Set(selectors).size < selectors.length) rejectField(path, 'duplicate selector')
+  return selectors
 }

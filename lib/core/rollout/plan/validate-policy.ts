@@ -1,6 +1,6 @@
 /** Validates policies. */
 import { OtaError } from '../../base/errors.ts'
-import { DAY, MINUTE, PPM, SECOND } from '../../base/units.ts'
+import { DAY, MINUTE, PPM, SECOND, HOUR } from '../../base/units.ts'
 import { policyTags } from '../../records/authority/statement-body.ts'
 import type { Policy, Stage } from '../../records/authority/policy.ts'
 import type { Release } from '../../records/authority/release.ts'
@@ -10,20 +10,13 @@ import { findApprovalError } from '../approval/read-terms.ts'
 import { defaultPolicy, reportersPerRolloutMax } from './defaults.ts'
 import { metricsOf, stopsOf } from './gate-extensions.ts'
 import { parseSelector } from './selector.ts'
-import {
-  exactShare,
-  checkDuration,
-  checkFactor,
-  checkFraction,
-  checkRange,
-  checkShare
-} from './range-checks.ts'
+import { rejectField } from './field-readers.ts'
 
 const reportersPerStageMax = 3_200
 
 /**
  * Throws `POLICY_INVALID` with the path of the first invalid or unsupported field. `propose`
- * rejects such a policy, and nodes hold its release (S57). `kind` is the release's kind.
+ * rejects such a policy, and nodes hold its release. `kind` is the release's kind.
  */
 export function checkPolicy(policy: Policy, kind: Release['kind'] = 'code'): void {
   checkPlan(policy.plan)
@@ -196,3 +189,37 @@ function failUnsupported(path: string, value: string): never {
 function fail(path: string, reason: string): never {
   throw new OtaError('POLICY_INVALID', `policy ${path}: ${reason}`, { facts: { path } })
 }
+
+// Range checks on policy fields. Errors show values in the units of a policy file.
+
+type RangeCheck = (path: string, value: number, low: number, high: number) => void
+
+function rangeCheck(format: (value: number) => string): RangeCheck {
+  return (path, value, low, high) => {
+    // Written as a positive test so that NaN fails.
+    if (Number.isSafeInteger(value) && value >= low && value <= high) return
+    rejectField(path, `must be from ${format(low)} to ${format(high)}, not ${format(value)}`)
+  }
+}
+
+const durationUnits = [
+  [DAY, 'd'],
+  [HOUR, 'h'],
+  [MINUTE, 'm'],
+  [SECOND, 's']
+] as const
+
+/** Never rounds, or a value just outside the range would look like its bound. */
+function exactDuration(ms: number): string {
+  if (ms === 0) return '0s'
+  const [size, unit] = durationUnits.find(([unitMs]) => ms % unitMs === 0) ?? [1, 'ms']
+  return `${ms / size}${unit}`
+}
+
+const exactShare = (ppm: number): string => `${ppm / (PPM / 100)}%`
+
+const checkRange = rangeCheck(String)
+const checkDuration = rangeCheck(exactDuration)
+const checkShare = rangeCheck(exactShare)
+const checkFraction = rangeCheck((ppm) => String(ppm / PPM))
+const checkFactor = rangeCheck((thousandths) => String(thousandths / 1_000))

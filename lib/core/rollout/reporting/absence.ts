@@ -63,7 +63,7 @@ function isPlausible(mark: number | undefined, interval: number): mark is number
 }
 
 /**
- * When this node may report again after more than a week offline, in unix ms, or null (S45). The
+ * When this node may report again after more than a week offline, in unix ms, or null. The
  * node enforces this itself: peers cannot detect an absence, because large censuses are sampled and
  * kept for only three hours.
  */

@@ -6,7 +6,7 @@ import type { Run } from '../decide/memory.ts'
 import { isCovered, isSettled, type RolloutContext } from '../stages/context.ts'
 import { draftEvidence, type EvidenceUpdate } from './own-evidence.ts'
 
-/** Builds a verdict for offline nodes to follow. Only drawn voters with full evidence do (S105). */
+/** Builds a verdict for offline nodes to follow. Only drawn voters with full evidence do. */
 export function reportVerdict(context: RolloutContext, run: Run): EvidenceUpdate {
   const due = dueVerdict(run, context)
   const unchanged = { run, evidence: [] }

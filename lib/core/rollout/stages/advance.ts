@@ -21,7 +21,7 @@ export function advanceRun(context: RolloutContext, run: Run): Run {
 
 /**
  * Adopts the majority's final verdict if this node was offline or lacks evidence. A node with full
- * evidence decides for itself (S105).
+ * evidence decides for itself.
  */
 export function adoptMajorityVerdict(context: RolloutContext, run: Run): Run {
   const { input, facts } = context

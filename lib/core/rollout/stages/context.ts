@@ -141,7 +141,7 @@ export function isCovered(context: RolloutContext, run: Run): boolean {
   const aggregate = input.pool.aggregate(facts.hex)
   const nodes = Math.min(rollout.bands.nodes, input.pool.census(input.nowMs).nodes || Infinity)
   return rollout.bands.list.every((band) => {
-    // A partitioned node sees only part of the reports of finished stages (S63).
+    // A partitioned node sees only part of the reports of finished stages.
     if (band.stage >= run.stage) return true
     const have = aggregate.stages[band.stage]
     const { treatedPpm, controlsPpm } = armsAt(context, band)
@@ -313,7 +313,7 @@ export function haltStageOf({ input, facts }: RolloutContext): number {
 }
 
 /**
- * A halt rolls back only while few nodes are exposed. Beyond that it takes an abort (S64, S102). In
+ * A halt rolls back only while few nodes are exposed. Beyond that it takes an abort. In
  * a small plan one canary can exceed the default limit, and a paced plan passes it within minutes,
  * so there only a lowered limit applies.
  */

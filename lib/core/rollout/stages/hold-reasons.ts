@@ -126,7 +126,7 @@ export function evidenceToHold(context: RolloutContext, run: Run): readonly stri
 
 /**
  * With open membership anyone can create keys, so evidence holds a release for at most `openHold`
- * in total. After that each node relies on its local checks (S61).
+ * in total. After that each node relies on its local checks.
  */
 export function isOpenHoldOver(
   { input, facts, wakeup }: RolloutContext,

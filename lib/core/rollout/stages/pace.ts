@@ -8,7 +8,7 @@ import { bandAt, type RolloutContext } from './context.ts'
 import { hasSucceeded } from './small-plan-progress.ts'
 import { stageCounts } from './presence.ts'
 
-/** What the fleet has reported about a release. In an open network a success may be forged (S61). */
+/** What the fleet has reported about a release. In an open network a success may be forged. */
 export function precedentOf(pool: DecideInput['pool'], hex: string): Precedent {
   const isFirstStage = pool.aggregate(hex).measured === 0
   if (!isFirstStage || pool.isOpen) return { isFirstStage, isFirstNode: isFirstStage }
@@ -22,7 +22,7 @@ export function isFirstNodeDone({ input, facts }: RolloutContext): boolean {
   return !precedentOf(input.pool, facts.hex).isFirstNode
 }
 
-/** In an open network anyone can create keys, so its reports never speed a rollout up (S61). */
+/** In an open network anyone can create keys, so its reports never speed a rollout up. */
 function isStageMeasured(context: RolloutContext, run: Run): boolean {
   const { input, facts } = context
   const aggregate = input.pool.aggregate(facts.hex)
@@ -51,7 +51,7 @@ function isStageReported(context: RolloutContext, run: Run): boolean {
 /** Whether a paced plan may end the stage's bake: all turns have passed, and it has its results. */
 export function mayEndBakeEarly(context: RolloutContext, run: Run): boolean {
   const { policy } = context.facts.rollout
-  // After a brake or pause the stage bakes in full, so that people can act (S104).
+  // After a brake or pause the stage bakes in full, so that people can act.
   if (!isPaced(policy) || (run.lapsedMs ?? null) !== null) return false
   if (!isStageMeasured(context, run) && !isStageReported(context, run)) return false
   const turnsMs = ((bandAt(context, run.stage)?.bakeMs ?? 0) * policy.plan.jitter) / 1_000

@@ -1,4 +1,4 @@
-/** Delays the reports of a node that returns after more than a week offline (S45). */
+/** Delays the reports of a node that returns after more than a week offline. */
 import { PPM } from '../../base/units.ts'
 import { formatTimeSpan } from '../decide/authority-checks.ts'
 import type { Run } from '../decide/memory.ts'

@@ -1,4 +1,4 @@
-/** The shadow phase: a few nodes of stage 1 test the release before any node cuts over (S115). */
+/** The shadow phase: a few nodes of stage 1 test the release before any node cuts over. */
 import { toHex } from '../../base/bytes.ts'
 import { PPM } from '../../base/units.ts'
 import type { ShadowSummary } from '../../evidence/preflight/shadow-results.ts'
@@ -73,7 +73,7 @@ export function leaveShadow(
   const { approvals, gate } = facts.rollout.policy
   const state = shadowState(context, run)
   if (state === 'failed') {
-    // With open membership, evidence only holds for a limited time and never halts (S61).
+    // With open membership, evidence only holds for a limited time and never halts.
     if (!input.pool.isOpen) return { ...run, phase: 'pending-halt', crossedMs: nowMs }
     if (!wakeup.reached(run.startMs + gate.openHoldMs)) return run
     return { ...fill(run, 1, nowMs), solo: true, unchecked: true }

@@ -1,15 +1,20 @@
 /** Sorts the members of a small plan by what they have reported. */
-import type { CensusMember } from '../../evidence/census/census-set.ts'
+import { noRelease, type CensusMember } from '../../evidence/census/census-set.ts'
 import { markOf } from '../../evidence/reports/analysis-mark.ts'
 import { isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
 import { isPaced } from '../../records/authority/pace-extension.ts'
+import type { Bytes } from '../../base/bytes.ts'
+import { drawPosition } from '../../evidence/draws.ts'
+import type { PoolView } from '../../evidence/pool-view.ts'
+import { stageLag, type Rollout } from '../../evidence/rollouts.ts'
+import { compareOrder } from '../../trust/state/release-order.ts'
 import { requiresData } from '../analysis/gate-input.ts'
 import { analysisSettings } from '../analysis/settings.ts'
 import type { Run } from '../decide/memory.ts'
 import { smallWidth } from '../plan/small-steps.ts'
+import { channelReleases } from '../decide/release-facts.ts'
 import { channelMembers } from './channel-members.ts'
 import { checkpointMs, type RolloutContext } from './context.ts'
-import { isFirstInstallMember, newerReleasePrefixes, upgradeOrder } from './small-plan-order.ts'
 import { isCensusOver, isOffline, isGone, livenessOf } from './liveness.ts'
 
 type ReporterState = 'good' | 'inFlight' | 'retrying' | 'failed' | 'silent' | 'withdrawn' | 'gone'
@@ -45,7 +50,7 @@ export function smallPlanProgress(context: RolloutContext, run: Run): SmallPlanP
     if (!reporter.conflict) lists[stateOf(context, run, reporter)].push(reporter)
   }
   const { good, inFlight, retrying } = lists
-  // In an open network anyone can create keys, so its reports never speed a rollout up (S61).
+  // In an open network anyone can create keys, so its reports never speed a rollout up.
   const measured = input.pool.isOpen ? 0 : input.pool.aggregate(facts.hex).measured
   const successes = {
     good: good.length,
@@ -149,3 +154,60 @@ export function reportDueMs(context: RolloutContext, checkpoint: number): number
 export function hasSucceeded({ live, conflict }: Reporter): boolean {
   return !conflict && live.result === 'ok' && live.seq >= 2 && markOf(live) !== 'held'
 }
+
+/**
+ * Whether a member is doing a first install, which is outside the plan. Without a presence record,
+ * one that reported running nothing before it knew of this release may have installed another since.
+ */
+function isFirstInstallMember(
+  { input, facts }: RolloutContext,
+  { hex, running, about }: CensusMember
+): boolean {
+  const record = input.pool.presence.get(hex)
+  if (record !== undefined) return record.running === noRelease
+  return running === noRelease && facts.hex.startsWith(about)
+}
+
+/** Census prefixes of the newer releases. Nodes that run one are not part of this rollout. */
+function newerReleasePrefixes({ input, facts }: RolloutContext): ReadonlySet<string> {
+  const all = channelReleases(input.trustState, input.self.channel)
+  const newer = all.filter(({ known }) => compareOrder(known.body, facts.known.body) > 0)
+  return new Set(newer.map(({ hex }) => hex.slice(0, 16)))
+}
+
+/**
+ * Sorts members by tier, then with above-average weights last, then by drawn position. Cached per
+ * member list, which the pool reuses while it is unchanged.
+ */
+function upgradeOrder(
+  { input, facts }: RolloutContext,
+  members: readonly CensusMember[]
+): readonly CensusMember[] {
+  const { rollout } = facts
+  const byRollout = cache.get(members) ?? new Map<string, readonly CensusMember[]>()
+  cache.set(members, byRollout)
+  const cached = byRollout.get(rollout.hex)
+  if (cached !== undefined) return cached
+  const { seed } = rollout.lottery
+  const order = members
+    .map((member) => ({
+      member,
+      u: drawPosition(seed, member.key),
+      late: orderGroup(input.pool, rollout, member.key)
+    }))
+    .toSorted(
+      (a, b) =>
+        a.late - b.late || (a.u < b.u ? -1 : a.u > b.u ? 1 : a.member.hex < b.member.hex ? -1 : 1)
+    )
+    .map(({ member }) => member)
+  byRollout.set(rollout.hex, order)
+  return order
+}
+
+function orderGroup(pool: PoolView, rollout: Rollout, key: Bytes): number {
+  const seat = pool.seatOf(key)
+  const tier = seat === null ? 0 : stageLag(rollout, seat)
+  return 2 * tier + (pool.isHeavy(key) ? 1 : 0)
+}
+
+const cache = new WeakMap<readonly CensusMember[], Map<string, readonly CensusMember[]>>()

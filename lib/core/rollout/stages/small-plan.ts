@@ -163,7 +163,7 @@ function beginHalt({ input }: RolloutContext, run: Run): Run {
 
 /**
  * With open membership anyone can create keys, so reports or silence delay a node for at most
- * `openHold` in total. It then upgrades after its own drawn delay, using local checks (S61).
+ * `openHold` in total. It then upgrades after its own drawn delay, using local checks.
  */
 function isOpenWaitOver(
   { input, facts, wakeup }: RolloutContext,

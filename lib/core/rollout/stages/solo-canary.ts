@@ -1,5 +1,5 @@
 /**
- * If no shadow passed (S115), or the release has a release command, a single node upgrades before
+ * If no shadow passed, or the release has a release command, a single node upgrades before
  * the first stage opens.
  */
 import { equal } from '../../base/bytes.ts'
@@ -48,7 +48,7 @@ function soloProgress({ input, facts, wakeup }: RolloutContext, run: Run): SoloP
 
 /**
  * Opens the stage once a canary reports a measured pass, or success at checkpoint 1. In an open
- * network anyone can create keys, so silent canaries delay the others for at most `openHold` (S61).
+ * network anyone can create keys, so silent canaries delay the others for at most `openHold`.
  */
 export function endSoloIfPassed(context: RolloutContext, run: Run): Run {
   const { input, facts, wakeup } = context

@@ -1,12 +1,13 @@
 /** The state machine of staged plans: each stage fills, bakes, and then widens, holds or halts. */
 import { unreachable } from '../../base/assert.ts'
 import { MINUTE, PPM } from '../../base/units.ts'
-import type { Band } from '../../evidence/stage-bands.ts'
+import type { Band, Bands } from '../../evidence/stage-bands.ts'
 import { jitterMs } from '../../evidence/draws.ts'
 import { runsReleaseCommand } from '../../records/authority/pace-extension.ts'
 import { awaitsAnalyses } from '../analysis/gate-input.ts'
-import { holdLg, thresholds } from '../gate/evaluate.ts'
+import { holdLg, thresholds, evaluateGate } from '../gate/evaluate.ts'
 import { treatedQuota } from '../plan/presets.ts'
+import type { Run } from '../decide/memory.ts'
 import {
   countOnlineNodes,
   isFirstNodeExpected,
@@ -17,14 +18,13 @@ import {
   departedNodes,
   stageCounts
 } from './presence.ts'
-import { hasHaltEvidence } from './halt-evidence.ts'
 import { mayEndBakeEarly } from './pace.ts'
 import { resourceHolders } from './resource-hold.ts'
-import { endSoloIfPassed, soloStallReason } from './solo-canary.ts'
+import { endSoloIfPassed, soloStallReason, hasFirstCommandFailed } from './solo-canary.ts'
 import { countAssignedNodes } from './stage-size.ts'
 import { applySuspension } from './suspension.ts'
 import { awaitsOlderNode, evidenceToHold, isOpenHoldOver, reasonsToWait } from './hold-reasons.ts'
-import { leaveShadow } from './shadow-phase.ts'
+import { leaveShadow, hasFailedShadows } from './shadow-phase.ts'
 import {
   NextWakeup,
   armsAt,
@@ -34,11 +34,12 @@ import {
   isSettled,
   suspensionReason,
   tinyNodes,
-  type RolloutContext,
-  mayStart
+  mayStart,
+  type RolloutContext
 } from './context.ts'
-import type { Run } from '../decide/memory.ts'
 import { hasMajority } from './liveness.ts'
+import { hasConfirmedFailures } from './confirmed-failures.ts'
+import { hasRepeatedSilence } from './lost-canaries.ts'
 
 /** A hold becomes a stall after this many bake periods. */
 export const stallBakes = 3
@@ -109,7 +110,7 @@ function stepActive(context: RolloutContext, run: Run): Run {
   const { input, facts } = context
   const aggregate = input.pool.aggregate(facts.hex)
   const bounds = thresholds(facts.rollout)
-  // With open membership evidence never halts, or Sybil nodes could freeze the fleet (S61).
+  // With open membership evidence never halts, or Sybil nodes could freeze the fleet.
   if (!input.pool.isOpen && hasHaltEvidence(context, run)) {
     return { ...run, phase: 'pending-halt', crossedMs: input.nowMs }
   }
@@ -123,7 +124,7 @@ function stepActive(context: RolloutContext, run: Run): Run {
 
 /**
  * Applies a signed `widen`. It skips waiting, but never the first bake or evidence for a halt, even
- * an unconfirmed one, and cannot exceed the signed stages (S66).
+ * an unconfirmed one, and cannot exceed the signed stages.
  */
 function widenByQuorum(context: RolloutContext, run: Run): Run | null {
   const { input, facts } = context
@@ -308,7 +309,7 @@ function followMajority({ input, facts }: RolloutContext, run: Run): Run {
 
 /**
  * A stalled rollout can still halt. Nodes may fail later, or reports may arrive when a partition
- * heals, and only a halt rolls back the others (S63).
+ * heals, and only a halt rolls back the others.
  */
 function haltWhileStalled(context: RolloutContext, run: Run): Run | null {
   const { input, wakeup } = context
@@ -319,7 +320,7 @@ function haltWhileStalled(context: RolloutContext, run: Run): Run | null {
   return isComplete ? { ...run, phase: 'pending-halt', crossedMs: input.nowMs } : null
 }
 
-/** A subset of reports can mislead, so halt only on synced, nearly complete evidence (S63). */
+/** A subset of reports can mislead, so halt only on synced, nearly complete evidence. */
 function confirmHalt(context: RolloutContext, run: Run): Run {
   const { input, facts, wakeup } = context
   const { nowMs } = input
@@ -346,4 +347,58 @@ export function turnMs({ input, facts }: RolloutContext, run: Run, stage: number
     checkpointMs({ input, facts } as RolloutContext, 1)
   const windowMs = (bakeMs * policy.plan.jitter) / 1_000
   return run.startMs + jitterMs({ lottery, stage, nodeKey: input.self.nodeKey }, windowMs)
+}
+
+/** Stages with at most this many treated nodes halt at the second failure. */
+const failFastMax = 4
+
+/** Whether the evidence calls for a halt. `confirmHalt` then checks that it is complete. */
+function hasHaltEvidence(context: RolloutContext, run: Run): boolean {
+  const { input, facts } = context
+  const { haltLg } = evaluateGate(input.pool.aggregate(facts.hex), facts.rollout)
+  if (haltLg >= thresholds(facts.rollout).halt || hasConfirmedFailures(context)) return true
+  if (hasFirstCommandFailed(context, run) || hasRepeatedSilence(context, run)) return true
+  return failFast(context) || hasFailedEverywhere(context, run) || hasFailedShadows(context)
+}
+
+/**
+ * Whether every node so far has failed, twice in total, and the stage has no other. The draw can
+ * leave a first stage with too few nodes for the gate's test, whatever its expected size.
+ */
+function hasFailedEverywhere(context: RolloutContext, run: Run): boolean {
+  const { input, facts } = context
+  const { n, failed, stages } = input.pool.aggregate(facts.hex)
+  if (facts.rollout.policy.gate.failFast === 'off' || n === 0 || failed < n) return false
+  const online = countOnlineNodes(context, run, run.stage)
+  if (online === null || (stages[run.stage]?.treated ?? 0) < online) return false
+  return failedAttempts(context, () => true) >= 2
+}
+
+function failedAttempts(
+  { input, facts }: RolloutContext,
+  isCounted: (stage: number) => boolean
+): number {
+  return input.pool
+    .reporters(facts.hex)
+    .filter(({ arm, stage }) => arm === 'treated' && isCounted(stage))
+    .reduce((sum, { live }) => sum + live.tries, 0)
+}
+
+/**
+ * In tiny first stages, a second failed attempt is enough to halt. Controls are ignored because
+ * they run the old version. In larger stages the rule would let the first reporters decide alone.
+ */
+function failFast(context: RolloutContext): boolean {
+  const { policy, bands } = context.facts.rollout
+  if (policy.gate.failFast === 'off') return false
+  const isTiny = (stage: number) => isFailFastStage(bands, stage)
+  return isTiny(1) && failedAttempts(context, isTiny) >= 2
+}
+
+function isFailFastStage({ list, nodes }: Bands, stage: number): boolean {
+  const band = list[stage - 1]
+  return (
+    band !== undefined &&
+    Math.min(band.maxTreated * PPM, nodes * band.widthPpm) <= failFastMax * PPM
+  )
 }

@@ -56,7 +56,7 @@ export function stallReason(context: RolloutContext, run: Run): string | null {
     const hasDeadline = missing === null || !checkVotes(context.input, facts.hex, policy).ok
     return !hasDeadline && wakeup.reached(sinceMs + approvalWaitMs) ? missing : null
   }
-  // Anyone can forge the reports that hold an open network, and the hold ends by itself (S61).
+  // Anyone can forge the reports that hold an open network, and the hold ends by itself.
   if (run.phase === 'hold' && context.input.pool.isOpen) return null
   const [rise] = resourceReasons(context)
   if (rise !== undefined && run.heldSinceMs !== null)

@@ -4,8 +4,8 @@ import { suspensionCause, type RolloutContext } from './context.ts'
 
 /**
  * Suspends or resumes a run. While it is suspended, measuring continues but stages do not advance.
- * After a brake or pause the bake restarts (S104); after other causes, such as stale beacons, it
- * continues (S37). Suspended time never counts towards a stall.
+ * After a brake or pause the bake restarts; after other causes, such as stale beacons, it
+ * continues. Suspended time never counts towards a stall.
  */
 export function applySuspension(context: RolloutContext, run: Run): Run {
   const { nowMs } = context.input
@@ -30,7 +30,7 @@ export function applySuspension(context: RolloutContext, run: Run): Run {
 
 /**
  * Excludes an absence of more than a week from the stage's time. Otherwise a fleet that was
- * entirely offline would miss the fill deadline and stall (S45).
+ * entirely offline would miss the fill deadline and stall.
  */
 export function discountAbsence({ input }: RolloutContext, run: Run): Run {
   const awayMs = longAbsenceMs(input)
@@ -45,7 +45,7 @@ function restartStage({ input, facts }: RolloutContext, run: Run, atMs: number):
   return { ...run, ...reset, bakeMs: atMs, enrolledAtBake }
 }
 
-/** Shifts the stage's timer by the suspended time, but never backwards if the clock jumps (S47). */
+/** Shifts the stage's timer by the suspended time, but never backwards if the clock jumps. */
 function continueStage(run: Run, sinceMs: number, nowMs: number): Run {
   const shift = (ms: number) => ms + Math.max(0, nowMs - Math.max(ms, sinceMs))
   const reset = { suspension: null, heldSinceMs: null, nextMs: null, front: {} }

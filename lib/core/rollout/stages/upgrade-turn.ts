@@ -169,7 +169,7 @@ function positionText(context: RolloutContext, run: Run, { stage, u }: RolloutPo
 /**
  * Two early failures cause a hold, which could never halt or clear without more evidence. So nodes
  * keep upgrading one at a time in jitter order, each after the previous report is due, up to the
- * stage's number of reporters (S68).
+ * stage's number of reporters.
  */
 function mayUpgradeUnderHold(context: RolloutContext, run: Run): boolean {
   const { input, facts, wakeup } = context
@@ -177,7 +177,7 @@ function mayUpgradeUnderHold(context: RolloutContext, run: Run): boolean {
   const band = rollout.bands.list[run.stage - 1]
   const aggregate = input.pool.aggregate(facts.hex)
   if (band === undefined || evidenceToHold(context, run).length === 0) return false
-  // After a brake or pause, continue only once the evidence has cleared (S104).
+  // After a brake or pause, continue only once the evidence has cleared.
   if ((run.lapsedMs ?? null) !== null) return false
   const maxTreated = run.reservesActive === true ? band.maxTreatedOnHold : band.maxTreated
   if ((aggregate.stages[run.stage]?.treated ?? 0) >= maxTreated) return false

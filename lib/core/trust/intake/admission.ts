@@ -25,12 +25,12 @@ import { keyPartOf, supersededParts } from '../private/held-records.ts'
 
 /** The result of submitting one statement. */
 export type AdmissionResult =
-  /** Now in force. `alarm` reports a related problem, such as expiry or equivocation (S22, S42). */
+  /** Now in force. `alarm` reports a related problem, such as expiry or equivocation. */
   | { readonly tag: 'admitted'; readonly id: Bytes; readonly alarm: Code | null }
   /** Added signatures to a statement that was already admitted or kept. */
   | { readonly tag: 'improved'; readonly id: Bytes }
   | { readonly tag: 'known'; readonly id: Bytes }
-  /** Has its quorum and is stored and relayed, but not acted on (S10, S17, S101). */
+  /** Has its quorum and is stored and relayed, but not acted on. */
   | {
       readonly tag: 'kept'
       readonly code: Code
@@ -113,7 +113,7 @@ export class Admission {
       const message = 'no trust is available to verify the signers'
       return { tag: 'refused', code: 'TRUST_GAP', message, id }
     }
-    // Limit the number of signatures before verifying any (S13).
+    // Limit the number of signatures before verifying any.
     const parts = eligibleKeys(ledger, start)
     const max = Math.max(minEntryLimit, 2 * parts.size)
     if (statement.entries.length > max) {
@@ -132,7 +132,7 @@ export class Admission {
   #store({ parsed, hex, before, merged }: Change, nowMs: number): AdmissionResult {
     const { id, signers } = parsed.known
     const ledger = this.#ledger
-    // A statement with no eligible signer is never stored (S99).
+    // A statement with no eligible signer is never stored.
     if (signers.length === 0)
       return this.#toResult({ before, merged, held: ledger.preview(parsed), isHeld: false, id })
     const limitError = before === null ? checkLimits(ledger, parsed) : null
@@ -175,7 +175,7 @@ export class Admission {
   }
 }
 
-/** Entries always allowed, so that a single-signer release tolerates a few unknown keys (S5). */
+/** Entries always allowed, so that a single-signer release tolerates a few unknown keys. */
 const minEntryLimit = 4
 
 /** Refusal message for a valid statement that was evicted immediately. */
@@ -211,7 +211,7 @@ function canVerify(
   return parsed.tag === 'trust' && knownIds.some((id) => equal(id, parsed.known.id))
 }
 
-/** Trust 1 must be signed by every key it lists, as proof of possession (S94). */
+/** Trust 1 must be signed by every key it lists, as proof of possession. */
 function checkPossession(
   { network }: TrustState,
   parsed: ParsedStatement,

@@ -200,7 +200,7 @@ function protectForRelease(
   draws.set(drawNumber, hex)
 }
 
-/** Protects each channel's newest releases. Two with one number prove equivocation (S42). */
+/** Protects each channel's newest releases. Two with one number prove equivocation. */
 function protectNewest(releases: readonly KnownRelease[], needed: Set<string>): void {
   for (let i = 0; i < releases.length; i++) {
     const isFirst = releases[i - 1]?.body.channel !== releases[i]?.body.channel

@@ -8,7 +8,7 @@ import { issuedMs } from './eviction.ts'
 
 /**
  * Hex ids of the pending statements to discard: those now refused, not signed by any current key of
- * their role, or not among the 16 newest of any signer (S99). Keeping the newest ensures that
+ * their role, or not among the 16 newest of any signer. Keeping the newest ensures that
  * abandoned drafts never block a new one. Trusts that may complete the chain are kept.
  */
 export function excessPending(ledger: Ledger): ReadonlySet<string> {

@@ -9,10 +9,10 @@ import type { ParsedStatement } from '../state/known-statement.ts'
 import { trustKeys } from '../state/quorum.ts'
 
 /**
- * Decodes a statement's body without checking signatures. Throws `WRONG_NETWORK` (S8),
- * `BOOTSTRAP_MISMATCH` for another network's first trust (S25), `BAD_TRUST` (S3, S4, S94),
- * `BAD_KEY` (S12) or a decoding error. A statement from a newer version is returned as `other`, so
- * it can still be stored and relayed (S10).
+ * Decodes a statement's body without checking signatures. Throws `WRONG_NETWORK`,
+ * `BOOTSTRAP_MISMATCH` for another network's first trust, `BAD_TRUST`,
+ * `BAD_KEY` or a decoding error. A statement from a newer version is returned as `other`, so
+ * it can still be stored and relayed.
  */
 export function readStatement(network: Bytes, statement: Statement): ParsedStatement {
   checkNetwork(network, statement)
@@ -40,7 +40,7 @@ export function readStatement(network: Bytes, statement: Statement): ParsedState
         }
     }
   } catch (error) {
-    // A policy this node cannot read must still be relayed to nodes that can (S57).
+    // A policy this node cannot read must still be relayed to nodes that can.
     if (!isOtaError(error, 'UNSUPPORTED') && !isOtaError(error, 'POLICY_INVALID')) throw error
     return { tag: 'other', known: { ...known, body: { type: statement.type, code: error.code } } }
   }
@@ -50,7 +50,7 @@ function withoutEntries({ network, type, body, canonical }: Statement): Statemen
   return { network, type, body, canonical, entries: [] }
 }
 
-/** Rejects another network's statement before any signature is verified (S8). */
+/** Rejects another network's statement before any signature is verified. */
 function checkNetwork(network: Bytes, statement: Statement): void {
   const isFirst = isZero(statement.network)
   if (!isFirst && equal(statement.network, network)) {
@@ -71,7 +71,7 @@ function checkNetwork(network: Bytes, statement: Statement): void {
   })
 }
 
-/** Rejects keys that are off the curve or of small order, as they allow forgery (S12). */
+/** Rejects keys that are off the curve or of small order, as they allow forgery. */
 function checkKeys(trust: Trust): void {
   for (const key of trustKeys(trust)) {
     if (isKey(key)) continue

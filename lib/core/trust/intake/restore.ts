@@ -30,7 +30,7 @@ export type TrustRoots = Pick<TrustStateInput, 'network' | 'checkpoint' | 'adopt
 /**
  * Rebuilds the trust state from stored statements, in any order, verifying every signature again.
  * Throws `BOOTSTRAP_MISMATCH` if the first trust is another network's or is not signed by all its
- * keys (S25). Errors from `readStatement` propagate.
+ * keys. Errors from `readStatement` propagate.
  */
 export function restoreTrustState(
   roots: TrustRoots,
@@ -55,7 +55,7 @@ export function restoreTrustState(
   )
   let trustState = deriveTrustState({ ...roots, items })
   checkFirstTrust(trustState)
-  // Each walk takes at most 256 steps, so repeat to the end of the stored chain (S20).
+  // Each walk takes at most 256 steps, so repeat to the end of the stored chain.
   for (let next = advanceChain(trustState); next !== null; next = advanceChain(trustState))
     trustState = next
   const rest = decoded.filter(({ parsed }) => parsed.tag !== 'trust')
@@ -95,7 +95,7 @@ function checkFirstTrust({ network, held }: TrustState): void {
   if (missing > 0) throw mismatchError(network, `lacks ${missing} signatures`)
 }
 
-/** The startup error for a first trust that is damaged or another network's (S25). */
+/** The startup error for a first trust that is damaged or another network's. */
 function mismatchError(network: Bytes, reason: string): OtaError {
   return new OtaError('BOOTSTRAP_MISMATCH', `the stored first trust ${reason}`, {
     hint: 'remove the stored trusts, or import them again with the correct network id',

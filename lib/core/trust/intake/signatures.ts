@@ -104,11 +104,11 @@ export interface MergedSignatures {
   /** All valid entries of eligible keys, old and new, in canonical order. */
   readonly entries: readonly Entry[]
   readonly signers: readonly Bytes[]
-  /** Number of invalid signatures attributed to eligible keys (S7, S12). */
+  /** Number of invalid signatures attributed to eligible keys. */
   readonly bad: number
   /** Whether any entry was dropped as invalid, ineligible or duplicate. */
   readonly isStripped: boolean
-  /** Number of draw proofs that do not match their root (S100). */
+  /** Number of draw proofs that do not match their root. */
   readonly badProofs: number
 }
 
@@ -120,7 +120,7 @@ export interface IncomingSignatures {
 
 /**
  * Merges valid entries with those already held, which are not verified again. Entries with unknown
- * keys or algorithms are dropped without verification (S5, S11).
+ * keys or algorithms are dropped without verification.
  */
 export function mergeSignatures(
   trustState: TrustState,

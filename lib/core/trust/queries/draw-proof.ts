@@ -30,7 +30,7 @@ export interface DrawProof {
  * value) hashes along `path` to `root`, and the seed covers the release id and the values.
  *
  * Returns null if there are no drawers; the seed then depends on the release id alone, which its
- * author can influence (S59). Throws `DRAW_INCOMPLETE` if a value is missing, which cannot happen
+ * author can influence. Throws `DRAW_INCOMPLETE` if a value is missing, which cannot happen
  * for an admitted release.
  */
 export function drawProof(trustState: TrustState, release: KnownRelease): DrawProof | null {

@@ -17,8 +17,8 @@ export interface Permission {
 }
 
 /**
- * Counts a release's signers under the current trust. Callers check again just before installing
- * (S6, S19). Returns 0 of 1 if there is no trust.
+ * Counts a release's signers under the current trust. Callers check again just before installing.
+ * Returns 0 of 1 if there is no trust.
  */
 export function permission(
   { trust }: TrustState,
@@ -38,8 +38,8 @@ export interface Refusals {
 }
 
 /**
- * A refusal counts under the trust it references and lasts until a current quorum lifts it by id
- * (S65). It applies only to releases that reference that trust or an older one (S92). If the
+ * A refusal counts under the trust it references and lasts until a current quorum lifts it by id.
+ * It applies only to releases that reference that trust or an older one. If the
  * release is not held, every refusal that names it applies.
  */
 export function refusals(trustState: TrustState, releaseId: Bytes): Refusals {
@@ -81,7 +81,7 @@ function floors(trustState: TrustState, channel: string): readonly FloorInForce[
   )
 }
 
-/** How often a release's rollout has been resumed. Starts at 0 and never decreases (S65). */
+/** How often a release's rollout has been resumed. Starts at 0 and never decreases. */
 export function resumeNumber(trustState: TrustState, releaseId: Bytes): number {
   const numbers = resumesOf(trustState, releaseId).map(({ body }) => body.resume)
   return Math.max(0, ...numbers)

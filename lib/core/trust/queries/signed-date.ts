@@ -5,7 +5,7 @@ import { countSigners, hasQuorum } from '../state/quorum.ts'
 /**
  * The latest date signed by a current quorum, in unix ms, or 0 without a trust. It is a lower bound
  * for the node's clock, so refusals signed only under an older trust are ignored: stolen retired
- * keys could give them any date (S47, S92).
+ * keys could give them any date.
  */
 export function signedDateMs(trustState: TrustState): number {
   const { trust, releases, controls, eras } = trustState

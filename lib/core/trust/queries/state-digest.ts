@@ -47,7 +47,7 @@ function newestByChannel({ releases }: TrustState): readonly [string, KnownRelea
   return [...newest].toSorted(([a], [b]) => (a < b ? -1 : 1))
 }
 
-/** The release id or, if several share its number, the hash of the two lowest ids (S42). */
+/** The release id or, if several share its number, the hash of the two lowest ids. */
 function channelHeadId(trustState: TrustState, release: KnownRelease): Bytes {
   const ids = [release, ...conflictingReleases(trustState, release)]
     .map(({ id }) => id)

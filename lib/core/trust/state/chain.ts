@@ -20,7 +20,7 @@ export interface TrustChain {
   readonly fork: readonly KnownTrust[]
 }
 
-/** Root signatures under the previous trust and the new one. Both must suffice (S14, S18). */
+/** Root signatures under the previous trust and the new one. Both must suffice. */
 export interface RotationCounts {
   readonly before: QuorumCount
   readonly own: QuorumCount
@@ -35,7 +35,7 @@ export function countRotationSigners(previous: KnownTrust, next: KnownTrust): Ro
 
 /**
  * Whether `next` is a valid successor: it has a higher version, the same name and no lower epoch,
- * and meets the root thresholds of both trusts. Versions may be skipped (S16).
+ * and meets the root thresholds of both trusts. Versions may be skipped.
  */
 export function isSuccessor(previous: KnownTrust, next: KnownTrust): boolean {
   const cached = successorCache.get(previous)?.get(next)
@@ -56,7 +56,7 @@ function checkSuccessor(previous: KnownTrust, next: KnownTrust): boolean {
   return hasQuorum(counts.before) && hasQuorum(counts.own)
 }
 
-/** Whether this version supports all of the trust's critical extensions (S10). */
+/** Whether this version supports all of the trust's critical extensions. */
 export function isSupportedTrust({ body }: KnownTrust): boolean {
   return !hasUnknownCritical({ tag: 'trust', trust: body })
 }
@@ -70,7 +70,7 @@ export interface ChainInput {
 }
 
 /**
- * Walks from `start` towards the newest trust, at most 256 steps per call (S20). `current` is null
+ * Walks from `start` towards the newest trust, at most 256 steps per call. `current` is null
  * if the starting trust is not held.
  */
 export function walkChain(input: ChainInput): TrustChain {
@@ -97,7 +97,7 @@ function newestFirst(a: KnownTrust, b: KnownTrust): number {
   return b.body.version - a.body.version || compare(a.id, b.id)
 }
 
-/** The newest successor with no rival of the same version, or one that resolves a fork (S17). */
+/** The newest successor with no rival of the same version, or one that resolves a fork. */
 function findSuccessor(current: KnownTrust, trusts: readonly KnownTrust[]): KnownTrust | null {
   const above = trusts.filter(({ body }) => body.version > current.body.version)
   const successors = above.filter((trust) => isSuccessor(current, trust))
@@ -152,7 +152,7 @@ interface ForkContext {
 
 /**
  * Finds conflicting successors at or above the current version. Older forks are ignored, so that
- * keys retired since then cannot stop the node (S17).
+ * keys retired since then cannot stop the node.
  */
 function findFork(
   current: KnownTrust,

@@ -49,7 +49,7 @@ export function deriveTrustState(input: TrustStateInput): TrustState {
 }
 
 /**
- * Advances up to 256 steps from the current trust (S20). Returns null at the end of the chain. The
+ * Advances up to 256 steps from the current trust. Returns null at the end of the chain. The
  * caller persists each result before calling again.
  */
 export function advanceChain(trustState: TrustState): TrustState | null {
@@ -110,7 +110,7 @@ export function namedTrust(trustState: TrustState, trustId: Bytes): KnownTrust |
   return findTrust(trustState.trusts, trustId)
 }
 
-/** Whether the current trust has expired. Expiry is not part of the trust state (S22). */
+/** Whether the current trust has expired. Expiry is not part of the trust state. */
 export function isTrustExpired({ trust }: TrustState, nowMs: number): boolean {
   return trust !== null && trust.body.expiresMs <= nowMs
 }

@@ -11,7 +11,7 @@ type Entry = [string, HeldStatement]
 
 /**
  * If two releases use one draw number, marks the one with the higher (epoch, seq, channel, id) as
- * `DRAW_REUSED`, regardless of arrival order. Both are kept as proof (S101).
+ * `DRAW_REUSED`, regardless of arrival order. Both are kept as proof.
  */
 export function markReusedDraws(entries: readonly Entry[], context: EvaluationContext): Entry[] {
   const first = new Map<number, KnownRelease>()

@@ -1,12 +1,12 @@
 /** The rules that decide whether a statement is admitted, kept, pending or refused. */
 import { unreachable } from '../../base/assert.ts'
-import { toHex } from '../../base/bytes.ts'
+import { toHex, equal } from '../../base/bytes.ts'
 import { hasUnknownCritical } from '../../records/authority/statement-body.ts'
 import type { Head } from '../../records/authority/common-fields.ts'
 import { STATEMENT, type Body } from '../../records/authority/statement.ts'
-import { findTrust } from './chain.ts'
+import { keyPartType } from '../../records/authority/key-record.ts'
+import { findTrust, isSuccessor, isSupportedTrust, countRotationSigners } from './chain.ts'
 import { checkDraws } from './release-draw.ts'
-import { evaluateTrust } from './evaluate-trust.ts'
 import type {
   ParsedStatement,
   KnownControl,
@@ -24,7 +24,7 @@ import {
   type EvaluationContext,
   type StatementStatus
 } from './statement-status.ts'
-import { keyPartType } from '../../records/authority/key-record.ts'
+import { unlinkedAncestors } from './unlinked-ancestors.ts'
 
 /** Evaluates one statement under the current chain. Independent of the clock. */
 export function evaluateStatement(
@@ -92,7 +92,7 @@ function evaluateUnsupported(known: KnownOther, current: KnownTrust): StatementS
   return { ...unsupported(`statement of type ${type}`), code }
 }
 
-/** A statement that references an unknown trust is never admitted (S96). */
+/** A statement that references an unknown trust is never admitted. */
 function checkTrustReference(
   head: Head,
   count: QuorumCount,
@@ -117,7 +117,7 @@ function evaluateRelease(
 ): StatementStatus {
   const { body } = known
   const { epoch } = current.body
-  // Only the root role raises the epoch, which invalidates all earlier releases (S23, S96).
+  // Only the root role raises the epoch, which invalidates all earlier releases.
   if (body.epoch < epoch) {
     const message = `${describe(known)} is below epoch ${epoch} of trust ${current.body.version}`
     return { tag: 'refused', code: 'WRONG_EPOCH', message }
@@ -154,12 +154,12 @@ function evaluateControl(
 ): StatementStatus {
   const { body } = known
   const subject = `${body.action} of release ${toHex(body.release).slice(0, 8)}`
-  // Pause and abort count under the trust they reference, others under the current one (S92).
+  // Pause and abort count under the trust they reference, others under the current one.
   const isRefusal = body.action === 'pause' || body.action === 'abort'
   const trust = isRefusal ? findTrust(context.chain.path, body.head.trustId) : context.chain.current
   const count =
     trust === null ? { have: 0, need: 1, signers: [] } : countSigners(trust.body, 'release', known)
-  // A resume that once reached its quorum stays in force, as lifting is permanent (S65).
+  // A resume that once reached its quorum stays in force, as lifting is permanent.
   const isPermanent = body.action === 'resume' && settled
   if (!isPermanent && !hasQuorum(count)) return belowThreshold(count, subject)
   if (body.action === 'widen' && !isInPlan(known, context)) {
@@ -171,7 +171,7 @@ function evaluateControl(
 
 /**
  * Whether a widen targets a valid stage, counting from 1. Stage 1 normally needs no approval and
- * its bake is never skipped (S66), so it is a valid target only in a small plan, which has no other
+ * its bake is never skipped, so it is a valid target only in a small plan, which has no other
  * stage, or if the plan requires quorum approval for it.
  */
 function isInPlan({ body }: KnownControl, { items }: EvaluationContext): boolean {
@@ -188,4 +188,79 @@ const maxStages = 64
 function evaluateByQuorum(count: QuorumCount, subject: string, body: Body): StatementStatus {
   if (!hasQuorum(count)) return belowThreshold(count, subject)
   return hasUnknownCritical(body) ? unsupported(subject) : admitted
+}
+
+/** Determines the status of a trust statement relative to the current chain. */
+function evaluateTrust(
+  trust: KnownTrust,
+  settled: boolean,
+  context: EvaluationContext
+): StatementStatus {
+  const { chain, network } = context
+  const isForked = findTrust(chain.fork, trust.id) !== null
+  if (!isForked && findTrust(chain.path, trust.id) !== null) return admitted
+  // The network id authenticates trust 1, even on a node that started from a checkpoint.
+  if (equal(trust.id, network)) return admitted
+  const { version } = trust.body
+  if (isForked) {
+    const isCurrent = chain.current !== null && equal(chain.current.id, trust.id)
+    return isCurrent ? admitted : forked(version)
+  }
+  if (!settled && unlinkedAncestors(network, chain.path, context.items).includes(trust)) {
+    return pendingGap(`trust ${version} is not known to lead to the current trust`, 0, 1)
+  }
+  const refusal = checkCheckpoint(trust, context)
+  if (refusal !== null) return refusal
+  const { current } = chain
+  if (current === null) {
+    const own = countSigners(trust.body, 'root', trust)
+    return pendingGap(`trust ${version} has no known predecessor`, own.have, own.need)
+  }
+  if (!isSupportedTrust(trust) && (settled || isSuccessor(current, trust))) {
+    return unsupported(`trust ${version}`)
+  }
+  if (version > current.body.version) return evaluateNewerTrust(trust, current)
+  // Keep the other side of a resolved fork as proof.
+  if (settled) return forked(version)
+  const message = `trust ${version} is not an ancestor of trust ${current.body.version}`
+  return { tag: 'refused', code: 'THRESHOLD_NOT_MET', message }
+}
+
+/** Refuses an off-chain trust at or below the checkpoint, except the checkpoint itself. */
+function checkCheckpoint(
+  { id, body }: KnownTrust,
+  { checkpoint }: EvaluationContext
+): StatementStatus | null {
+  if (checkpoint === null || body.version > checkpoint.version) return null
+  if (equal(id, checkpoint.id)) return null
+  const relation = body.version === checkpoint.version ? 'conflicts with' : 'is below'
+  const message = `trust ${body.version} ${relation} the checkpoint of the join string`
+  return { tag: 'refused', code: 'BELOW_CHECKPOINT', message }
+}
+
+function evaluateNewerTrust(trust: KnownTrust, current: KnownTrust): StatementStatus {
+  const { version, name, epoch } = trust.body
+  if (name !== current.body.name || epoch < current.body.epoch) {
+    const message = `trust ${version} changes the network's name or lowers its epoch`
+    return { tag: 'refused', code: 'BAD_TRUST', message }
+  }
+  const { before, own } = countRotationSigners(current, trust)
+  const from = current.body.version
+  const message =
+    `trust ${version} has ${before.have} of ${before.need} root signatures of trust ${from}, ` +
+    `${own.have} of ${own.need} of its own`
+  const count = hasQuorum(before) ? own : before
+  // Intermediate trusts may bridge the gap, but cannot replace its own root signatures.
+  const isGap = version > from + 1 && hasQuorum(own)
+  const code = isGap ? 'TRUST_GAP' : 'THRESHOLD_NOT_MET'
+  return { tag: 'pending', code, message, have: count.have, need: count.need }
+}
+
+function forked(version: number): StatementStatus {
+  const message = `trust ${version} conflicts with another valid trust`
+  return { tag: 'kept', code: 'TRUST_FORK', message }
+}
+
+function pendingGap(message: string, have: number, need: number): StatementStatus {
+  return { tag: 'pending', code: 'TRUST_GAP', message, have, need }
 }

@@ -22,7 +22,7 @@ export type KnownRelease = KnownStatement<Release>
 export type KnownControl = KnownStatement<Control>
 export type KnownEra = KnownStatement<Era>
 export type KnownRevoke = KnownStatement<Revoke>
-/** A statement this version cannot decode. It is stored and relayed but never acted on (S10). */
+/** A statement this version cannot decode. It is stored and relayed but never acted on. */
 export type KnownOther = KnownStatement<{ readonly type: number; readonly code: Code }>
 
 export type ParsedStatement =

@@ -4,7 +4,7 @@ import { ROLE, type Member, type Role, type RoleName } from '../../records/autho
 import type { Trust } from '../../records/authority/trust.ts'
 import type { KnownStatement } from './known-statement.ts'
 
-/** Progress towards a threshold. Counts distinct keys of a role, not signatures (S2). */
+/** Progress towards a threshold. Counts distinct keys of a role, not signatures. */
 export interface QuorumCount {
   readonly have: number
   readonly need: number

@@ -28,7 +28,7 @@ export function findDrawClaim(body: Release, drawer: Bytes, trust: Trust): DrawC
 
 /**
  * Checks the draw under the trust the release references, so that later trusts never change the
- * seed. A value counts only with the same key's valid signature on the release (S100).
+ * seed. A value counts only with the same key's valid signature on the release.
  */
 export function checkDraws(release: KnownRelease, trust: Trust): DrawStatus {
   const { drawers, drawNumber } = release.body

@@ -7,7 +7,7 @@ import { lowerBound } from './sorted-list.ts'
 
 type Numbered = Pick<Release, 'epoch' | 'seq'>
 
-/** Compares by (epoch, seq). Two different releases that compare equal are equivocation (S42). */
+/** Compares by (epoch, seq). Two different releases that compare equal are equivocation. */
 export function compareOrder(a: Numbered, b: Numbered): number {
   return a.epoch - b.epoch || a.seq - b.seq
 }
@@ -19,7 +19,7 @@ export function admittedReleases(trustState: TrustState, channel: string): reado
 
 /**
  * Other admitted releases with the same channel and number. There is no tie-break: none of them is
- * installed, nodes already running one keep it, and any higher number ends the conflict (S42).
+ * installed, nodes already running one keep it, and any higher number ends the conflict.
  */
 export function conflictingReleases(
   trustState: TrustState,

@@ -25,7 +25,7 @@ export interface HeldStatement {
 /** The persisted inputs from which a trust state is derived. */
 export interface TrustStateInput {
   readonly network: Bytes
-  /** The minimum trust, from the join string (S93). */
+  /** The minimum trust, from the join string. */
   readonly checkpoint: Checkpoint | null
   /** The newest trust this node has adopted, across restarts. Never decreases. */
   readonly adopted: Checkpoint | null
@@ -35,7 +35,7 @@ export interface TrustStateInput {
 
 /**
  * An immutable snapshot. It is independent of arrival order, except for which side of a trust fork
- * was adopted first (S17).
+ * was adopted first.
  */
 export interface TrustState {
   readonly network: Bytes
@@ -45,14 +45,14 @@ export interface TrustState {
   readonly trust: KnownTrust | null
   /** This node's branch of the chain, ascending: the trusts a statement may reference. */
   readonly trusts: readonly KnownTrust[]
-  /** Valid trusts that conflict. While there are any, nothing may be installed (S17). */
+  /** Valid trusts that conflict. While there are any, nothing may be installed. */
   readonly fork: readonly KnownTrust[]
-  /** Admitted releases by channel, newest first. Two may share a number (S42). */
+  /** Admitted releases by channel, newest first. Two may share a number. */
   readonly releases: readonly KnownRelease[]
   readonly controls: readonly KnownControl[]
   readonly eras: readonly KnownEra[]
   readonly revokes: readonly KnownRevoke[]
-  /** Hex ids lifted by a resume. Lifting is permanent (S65). */
+  /** Hex ids lifted by a resume. Lifting is permanent. */
   readonly lifted: ReadonlySet<string>
   /** All statements by hex id, including those pending or kept as proof. */
   readonly held: ReadonlyMap<string, HeldStatement>

@@ -1,10 +1,14 @@
-import { toHex } from '../../../core/base/bytes.ts'
+import { toHex, fromText, toText } from '../../../core/base/bytes.ts'
 import type { Code } from '../../../core/base/error-codes.ts'
 import { MINUTE, PPM, SECOND } from '../../../core/base/units.ts'
 import { canRollBackRegression } from '../../../core/cutover/edges/analysis.ts'
 import { isTrafficExcused } from '../../../core/cutover/edges/late-failure.ts'
 import { isBefore } from '../../../core/cutover/edges/operation.ts'
-import type { TrafficPort } from '../../../core/records/measurement.ts'
+import {
+  unmeasuredText,
+  type TrafficPort,
+  type AppMeasurement
+} from '../../../core/records/measurement.ts'
 import { isUndecided, usesSplit } from '../../../core/rollout/analysis/analysis.ts'
 import { baselineOf } from '../../../core/rollout/analysis/baseline.ts'
 import {
@@ -12,8 +16,12 @@ import {
   nextWindowMs,
   observeTraffic,
   withoutSplit,
+  recordWindow,
+  emptyCanary,
   type Attempt,
-  type Installation
+  type Installation,
+  type TrafficWindow,
+  type Canary
 } from '../../../core/rollout/analysis/driver.ts'
 import { isMeasurable } from '../../../core/rollout/analysis/measuring.ts'
 import { analysisSettings, type AnalysisSettings } from '../../../core/rollout/analysis/settings.ts'
@@ -23,14 +31,23 @@ import type { NodeFacts } from '../../../core/rollout/decide/input.ts'
 import { precedentOf } from '../../../core/rollout/stages/pace.ts'
 import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
 import { fromZ32 } from '../../../core/trust/z32.ts'
+import { failingRoutes } from '../../../core/rollout/analysis/failing-routes.ts'
+import type { Clock } from '../../../core/base/ports.ts'
+import { usageBetween, type Usage } from '../../../core/rollout/analysis/resources.ts'
+import {
+  addSamples,
+  emptySample,
+  sampleBetween,
+  type Sample
+} from '../../../core/rollout/analysis/sample.ts'
+import { isOtaError } from '../../../core/base/errors.ts'
+import * as json from '../../../core/records/json-format.ts'
+import { canaryFormat } from '../../../core/rollout/analysis/format.ts'
 import type { CutoverExecutor } from '../cutover-executor.ts'
 import type { NodeDeps, NodePorts } from '../dependencies.ts'
 import type { EventPublisher } from '../event-publisher.ts'
 import type { FailStopQueue } from '../fail-stop-queue.ts'
-import { failingRoutes } from '../../../core/rollout/analysis/failing-routes.ts'
 import { saveLastRegression } from './last-regression.ts'
-import { AnalysisStore } from './analysis-store.ts'
-import { TrafficSampler } from './traffic-sampler.ts'
 
 /** How often the baseline is sampled and saved while no analysis runs. */
 const idleSampleMs = 30 * SECOND
@@ -293,4 +310,117 @@ function holdOf({ analysis }: Attempt): string | null {
 function milestoneOf(attempt: Attempt | null): string {
   if (attempt === null) return ''
   return [attempt.release, attempt.id, attempt.analysis.state, holdOf(attempt) !== null].join()
+}
+
+/** Turns cumulative counters into windows and adds them to the history. */
+class TrafficSampler {
+  readonly #clock: Clock
+  readonly #traffic: TrafficPort
+  readonly #store: Pick<AnalysisStore, 'canary'>
+  #apps: readonly AppMeasurement[] = []
+  #readMs: number
+
+  constructor(clock: Clock, traffic: TrafficPort, store: Pick<AnalysisStore, 'canary'>) {
+    this.#clock = clock
+    this.#traffic = traffic
+    this.#store = store
+    this.#readMs = clock.steadyMs()
+  }
+
+  /** Why the serving version's requests cannot be counted, or null. */
+  get unmeasured(): string | null {
+    const app = this.#apps.find(({ isRouted }) => isRouted)
+    const hasConnections = Object.keys(app?.routes ?? {}).length > 0
+    return app?.unmeasured && !hasConnections ? unmeasuredText[app.unmeasured] : null
+  }
+
+  /** The time since the last reading. */
+  get ageMs(): number {
+    return this.#clock.steadyMs() - this.#readMs
+  }
+
+  /** Whether the last reading included the release. */
+  hasSeen(release: string): boolean {
+    return this.#apps.some((app) => app.release === release)
+  }
+
+  async read(): Promise<TrafficWindow & { readonly isSplit: boolean }> {
+    const { apps, split } = await this.#traffic.read()
+    const durationMs = this.ageMs
+    const samples = new Map<string, Sample>()
+    const usage = new Map<string, Usage>()
+    for (const app of apps) {
+      const { release } = app
+      const before = this.#apps.find(({ series }) => series === app.series) ?? null
+      const sample = sampleBetween(before, app, durationMs)
+      if (before === null && !this.#adoptsCounters(release, sample)) continue
+      samples.set(release, addSamples(samples.get(release) ?? emptySample, sample))
+      const used = before && usageBetween(before, app, { durationMs, requests: sample.requests })
+      if (used !== null && (app.isRouted || !usage.has(release))) usage.set(release, used)
+    }
+    const window = { durationMs, samples, usage, isSplit: split !== null }
+    this.#store.canary = recordWindow(this.#store.canary, window, this.#clock.wallMs())
+    this.#readMs += durationMs
+    this.#apps = apps
+    return window
+  }
+
+  /**
+   * The launcher's counters outlive a daemon, so a first reading may overlap with the history. It
+   * replaces only a history that had barely begun.
+   */
+  #adoptsCounters(release: string, counted: Sample): boolean {
+    const { canary } = this.#store
+    const [first, second] = canary.history.filter((block) => block.release === release)
+    if (first === undefined) return true
+    const { requests, metrics } = first.sample
+    if (second !== undefined || metrics.size > 0 || requests >= counted.requests) return false
+    this.#store.canary = { ...canary, history: canary.history.filter((block) => block !== first) }
+    return true
+  }
+}
+
+/** An attempt is identified by the number of handovers to its release. */
+const fileFormat = canaryFormat({ attempt: 'record', id: 'handovers' })
+
+/** Keeps the baseline and the analysis across daemon restarts. Disk errors are only logged. */
+class AnalysisStore {
+  canary: Canary = emptyCanary
+  readonly #ports: NodePorts
+  readonly #path: string
+  #saved: Canary = emptyCanary
+  #savedMs = -Infinity
+
+  constructor(ports: NodePorts, path: string) {
+    this.#ports = ports
+    this.#path = path
+  }
+
+  async load(): Promise<void> {
+    try {
+      const bytes = await this.#ports.disk.read(this.#path)
+      if (bytes === null) return
+      this.#saved = json.parse(fileFormat, toText(bytes), 'the canary analysis')
+      this.canary = this.#saved
+    } catch (error) {
+      if (!isOtaError(error)) throw error
+      this.#ports.log('analysis-unreadable', { path: this.#path, code: error.code })
+    }
+  }
+
+  /** Writes any changes, unless the last write was less than `intervalMs` ago. */
+  async save(intervalMs = 0): Promise<void> {
+    const { clock, disk, log } = this.#ports
+    const { canary } = this
+    if (canary === this.#saved) return
+    if (clock.steadyMs() < this.#savedMs + intervalMs) return
+    this.#savedMs = clock.steadyMs()
+    try {
+      await disk.writeDurable(this.#path, fromText(json.stringify(fileFormat, canary)))
+      this.#saved = canary
+    } catch (error) {
+      if (!isOtaError(error)) throw error
+      log('analysis-not-saved', { path: this.#path, code: error.code })
+    }
+  }
 }

@@ -2,9 +2,17 @@
  * Operator commands that act on the cutover state machine. An event it ignores becomes an error.
  */
 import { OtaError } from '../../../core/base/errors.ts'
-import type { RollbackOptions, RollbackResult } from './command-types.ts'
+import type { Bytes } from '../../../core/base/bytes.ts'
+import { toZ32 } from '../../../core/trust/z32.ts'
+import type { Code } from '../../../core/base/error-codes.ts'
 import { assertNotParked } from '../eras/ports.ts'
 import type { CutoverExecutor } from '../cutover-executor.ts'
+import type { FailStopQueue } from '../fail-stop-queue.ts'
+import { isNotifyOnly, type NodeSnapshot } from '../status/snapshot.ts'
+import { explainRelease } from '../status/why.ts'
+import type { ConditionView, WhyView } from '../status/views.ts'
+import type { RollbackOptions, RollbackResult, ApplyOptions, ApplyResult } from './command-types.ts'
+import type { OperatorSettings } from './operator-settings.ts'
 
 type Executor = Pick<CutoverExecutor, 'state' | 'dispatch'>
 
@@ -73,4 +81,129 @@ export async function clearQuarantine(executor: Executor, release: string): Prom
   }
   await executor.dispatch({ tag: 'clear', release: name })
   return name
+}
+
+interface ApplyDeps {
+  readonly queue: FailStopQueue
+  readonly executor: CutoverExecutor
+  readonly operator: OperatorSettings
+  readonly snapshot: () => Promise<NodeSnapshot>
+}
+
+/** Records the operator's approval of a release. Throws if a condition blocks it. */
+export async function applyRelease(
+  { queue, executor, operator, snapshot: takeSnapshot }: ApplyDeps,
+  id: Bytes,
+  options: ApplyOptions
+): Promise<ApplyResult> {
+  const name = toZ32(id)
+  if (executor.state.pointer?.release === name) {
+    throw new OtaError('NOTHING_TO_DO', 'that release is already running')
+  }
+  // Approval lifts a host quarantine, even after its automatic retries are used up.
+  const isLifted = await executor.dispatch({ tag: 'apply', release: name })
+  const snapshot = await takeSnapshot()
+  const explanation = explainRelease(snapshot, id)
+  const remaining = explanation.conditions.filter(
+    (condition) => !isLifted || condition.id !== 'quarantine'
+  )
+  const why = { ...explanation, conditions: remaining }
+  const refusal = applyRefusal(why, { isNotifyOnly: isNotifyOnly(snapshot, id), now: options.now })
+  if (refusal !== null) throw refusal
+  await queue.add(async () => {
+    const { persisted } = executor
+    const applied = [...new Set([...persisted.applied, name])]
+    await executor.persist({ ...persisted, applied })
+  })
+  await operator.recordApply(name, options)
+  return { release: name, waits: remainingWait(why, options) }
+}
+
+/** Context that the conditions alone do not provide. */
+interface ApplyContext {
+  /** The node or the release has level `notify`, so nothing is installed. */
+  readonly isNotifyOnly: boolean
+  /** `apply --now`, which also skips the rollout queue. */
+  readonly now?: boolean
+}
+
+/**
+ * The error for the first unmet condition that neither approval nor waiting resolves, or null.
+ * Waiting for a turn, a bake, the gate or a window is not an error.
+ */
+export function applyRefusal(explanation: WhyView, context: ApplyContext): OtaError | null {
+  for (const condition of explanation.conditions) {
+    if (condition.ok !== false) continue
+    const code = refusalCode(condition, context)
+    if (code !== null) return refusalError(explanation, code, condition.text)
+  }
+  return null
+}
+
+/** The conditions that `apply` and each of its options disregard. */
+const waivedConditions = {
+  always: ['level', 'consent', 'ready', 'space'],
+  now: ['queue', 'place', 'shadow', 'gate', 'jitter'],
+  skipWindow: ['window']
+} as const satisfies Record<string, readonly string[]>
+
+/** Describes what an approved release still waits for; null if it starts once downloaded. */
+function remainingWait(
+  explanation: WhyView,
+  options: { readonly now: boolean; readonly skipWindow: boolean }
+): string | null {
+  const waived: readonly string[] = [
+    ...waivedConditions.always,
+    ...(options.now ? waivedConditions.now : []),
+    ...(options.skipWindow ? waivedConditions.skipWindow : [])
+  ]
+  return (
+    explanation.conditions.find(({ id, ok }) => ok === false && !waived.includes(id))?.text ?? null
+  )
+}
+
+function refusalError({ release, label }: WhyView, code: Code, text: string): OtaError {
+  const name = release === null ? 'the release' : `release ${release.slice(0, 8)}`
+  return new OtaError(code, `${name} may not start here: ${text}`, {
+    hint:
+      code === 'QUEUED'
+        ? 'to install it before its turn, without reporting the result, run: ota-node apply --now'
+        : 'see: ota-node why',
+    facts: { release, label }
+  })
+}
+
+/** A condition that can fail in several ways carries its own code. */
+function refusalCode({ id, code }: ConditionView, context: ApplyContext): Code | null {
+  if (id === 'level') return context.isNotifyOnly ? 'HELD' : null
+  if (id === 'queue' && context.now === true) return null
+  return code ?? codes[id] ?? null
+}
+
+/** Error codes by condition id. Unlisted conditions resolve with time. */
+const codes: Readonly<Record<string, Code>> = {
+  trust: 'TRUST_UNSETTLED',
+  signatures: 'THRESHOLD_NOT_MET',
+  draw: 'DRAW_INCOMPLETE',
+  order: 'ROLLBACK_REFUSED',
+  equal: 'EQUIVOCATION',
+  quarantine: 'QUARANTINED',
+  abort: 'HALTED',
+  floor: 'ROLLBACK_REFUSED',
+  pause: 'PAUSED',
+  brake: 'PAUSED',
+  queue: 'QUEUED',
+  attestations: 'ATTEST_QUORUM_NOT_MET',
+  votes: 'VOTE_NOT_MET',
+  endorsement: 'NOT_ENDORSED',
+  platform: 'NOT_ELIGIBLE',
+  channel: 'NOT_ELIGIBLE',
+  selector: 'NOT_ELIGIBLE',
+  requirements: 'NOT_ELIGIBLE',
+  barrier: 'NOT_ELIGIBLE',
+  'dead-end': 'NOT_ELIGIBLE',
+  policy: 'POLICY_INVALID',
+  era: 'NOT_ELIGIBLE',
+  hold: 'HELD',
+  pin: 'HELD'
 }

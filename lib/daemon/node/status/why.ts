@@ -174,7 +174,7 @@ function explainNoRelease(trustState: TrustState): WhyView {
   return { ...none, nextAtMs: null, state: 'waiting', sentence }
 }
 
-/** An installed release keeps running after losing its quorum; the text notes this (S19). */
+/** An installed release keeps running after losing its quorum; the text notes this. */
 function runningText(label: string, conditions: readonly ConditionView[]): string {
   const unmet = conditions.find(({ id, ok }) => id === 'signatures' && ok === false)
   return unmet === undefined

@@ -66,7 +66,7 @@ export async function probeFailure(
   }
 }
 
-/** Only exit code 0 passes (S89). */
+/** Only exit code 0 passes. */
 export function commandFailure({ end, output: rawOutput }: CommandResult): string | null {
   const output = rawOutput.trim() === '' ? '' : `: ${rawOutput.trim().slice(-excerptMax)}`
   if (end.timedOut) return `command timed out${output}`

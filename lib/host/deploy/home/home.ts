@@ -1,5 +1,6 @@
+import * as fs from 'node:fs/promises'
 import { lchown, readdir, statfs } from 'node:fs/promises'
-import { join } from 'node:path'
+import { join, dirname } from 'node:path'
 import { OtaError } from '../../../core/base/errors.ts'
 import { diskMarginBytes } from '../../../core/base/limits.ts'
 import type { Disk } from '../../../core/base/ports.ts'
@@ -9,13 +10,15 @@ import {
   type Pointer,
   type ReleaseName
 } from '../../../core/records/current-pointer.ts'
-import { provideNode } from './node-runtime.ts'
 import { onDisk } from '../../system/system-errors.ts'
 import { chownFolder } from '../../sandbox/privileges/safe-folders.ts'
 import type { AppUser } from '../../sandbox/privileges/app-user.ts'
+import { AppCommandRunner } from '../../sandbox/privileges/app-command-runner.ts'
+import { runningNode } from '../../launcher/running-node.ts'
+import { bundledLibraries } from '../../sandbox/jail/node-mounts.ts'
+import { outputAs } from '../../sandbox/privileges/home-access.ts'
 import { Generations } from './generations.ts'
 import { measureState } from './walk.ts'
-import { AppCommandRunner } from '../../sandbox/privileges/app-command-runner.ts'
 
 /** Ends the name of a manifest until its release first runs. */
 export const stagedSuffix = '.staged'
@@ -188,7 +191,7 @@ export class Home {
 
   /**
    * Requires space for twice the artifact (tree and tree core), 1.2 times the copied state, and 64
-   * MiB, and enough inodes (S75). Throws `NO_SPACE`.
+   * MiB, and enough inodes. Throws `NO_SPACE`.
    */
   async preflight({
     bytes,
@@ -227,7 +230,7 @@ export class Home {
     return tryDecodePointer(await this.#disk.read(join(this.path, 'current')))
   }
 
-  /** Frees space so that a rollback can be written on a full disk (S75). */
+  /** Frees space so that a rollback can be written on a full disk. */
   async freeReserve(): Promise<void> {
     await this.#disk.remove(join(this.path, 'reserve'))
   }
@@ -294,4 +297,51 @@ export class Home {
     await this.#disk.syncFolder(folder)
     if (!isTop) await this.#disk.chmod(folder, 0o555)
   }
+}
+
+/**
+ * Makes the daemon's Node available to the app user, who would otherwise silently get the next
+ * `node` on the PATH. Returns the folder of a copy in the home, or null if none is needed.
+ */
+async function provideNode(home: string, user: AppUser): Promise<string | null> {
+  const runs = async (node: string): Promise<boolean> =>
+    (await outputAs(user, ['env', node, '--version']))?.endsWith(process.version) === true
+  if (await runs(process.execPath)) return null
+  const prefix = join(home, 'runtime')
+  const copy = join(prefix, 'bin', 'node')
+  if (await runs(copy)) return dirname(copy)
+  await onDisk('copy Node to', copy, async () => {
+    const temporary = join(home, 'tmp', 'node')
+    await makeFolder(prefix)
+    for (const { path, at } of await bundledLibraries(process.execPath)) {
+      await install(path, join(prefix, at), temporary)
+    }
+    await install(runningNode(), copy, temporary)
+  })
+  if (await runs(copy)) return dirname(copy)
+  const text = `[app] user "${user.name}" can run neither ${process.execPath} nor its copy ${copy}`
+  throw new OtaError('CONFIG_INVALID', text, {
+    hint: 'start ota-node with a Node that every user can run, for example one in /usr/local'
+  })
+}
+
+/** Replaces `to` atomically with a copy that every user can run and only root can change. */
+async function install(from: string, to: string, temporary: string): Promise<void> {
+  await makeFolder(dirname(to))
+  await fs.copyFile(from, temporary, fs.constants.COPYFILE_FICLONE)
+  // copyFile keeps the owner of the original, who might be the app user.
+  await fs.chown(temporary, 0, 0)
+  await fs.chmod(temporary, 0o555)
+  const file = await fs.open(temporary)
+  try {
+    await file.sync()
+  } finally {
+    await file.close()
+  }
+  await fs.rename(temporary, to)
+}
+
+async function makeFolder(path: string): Promise<void> {
+  await fs.mkdir(path, { recursive: true, mode: 0o700 })
+  await fs.chmod(path, 0o755)
 }

@@ -6,7 +6,7 @@ import type { JournalDraft } from '../../../core/records/journal-line.ts'
 import { decodeJournal, encodeJournalLine } from '../../../core/records/journal.ts'
 import type { CutoverState } from '../../../core/cutover/state.ts'
 
-/** Deleted when the disk is full, so that a rollback can still be journaled (S75). */
+/** Deleted when the disk is full, so that a rollback can still be journaled. */
 const reserveBytes = 1_048_576
 const notePartBytes = 2_000
 

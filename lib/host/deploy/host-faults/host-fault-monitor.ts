@@ -1,6 +1,7 @@
+import { join } from 'node:path'
 import { isOtaError } from '../../../core/base/errors.ts'
 import { noop } from '../../../core/base/noop.ts'
-import type { Log } from '../../../core/base/ports.ts'
+import type { Log, Clock, Disk } from '../../../core/base/ports.ts'
 import { SerialQueue } from '../../../core/base/queue.ts'
 import { inBackground } from '../../../core/base/resource.ts'
 import { HOUR, MINUTE, SECOND } from '../../../core/base/units.ts'
@@ -10,12 +11,21 @@ import { isBefore } from '../../../core/cutover/edges/operation.ts'
 import { quarantineKind, type Reason } from '../../../core/cutover/failure-reasons.ts'
 import { backoffMs } from '../../../core/cutover/restart-backoff.ts'
 import type { CutoverState } from '../../../core/cutover/state.ts'
-import { isSystemError } from '../../system/system-errors.ts'
 import type { Pair } from '../../../core/records/current-pointer.ts'
+import { diskMarginBytes } from '../../../core/base/limits.ts'
+import { isSystemError } from '../../system/system-errors.ts'
+import { systemPath } from '../../sandbox/jail/system-mounts.ts'
 import type { Failure, FailureInput, FailureStore } from '../diagnostics/failure-store.ts'
-import { Diagnosis, type DiagnosisDeps } from './diagnosis.ts'
 import { reportsMissingService } from '../requirements/error-hints.ts'
-import type { HostFault } from '../requirements/requirement.ts'
+import type { HostFault, Requirement } from '../requirements/requirement.ts'
+import { readOtaJson, type LocalApp } from '../spec/runspec.ts'
+import type { Home, AppPaths } from '../home/home.ts'
+import { checkRequirement } from '../requirements/check-requirement.ts'
+import { hintOf, programSuspects, type FailedStage } from '../requirements/suspects.ts'
+import { installationOf, readInstallation } from '../spec/installation.ts'
+import type { RunnerSet } from '../runner/runner-set.ts'
+import { freeDiskBytes } from '../state/disk-guard.ts'
+import { measureState } from '../home/walk.ts'
 
 const pollMs = 5 * SECOND
 /** A check can hang on a network mount, and must not hold up a rollback for long. */
@@ -281,4 +291,132 @@ function hostReason(reason: Reason, fault: Finding): Reason {
 function pairOf({ op, pointer }: CutoverState, release: string): Pair | null {
   const next = op === null || op.gen === null ? null : { release: op.release, gen: op.gen }
   return [pointer, next, op?.from, pointer?.prev].find((pair) => pair?.release === release) ?? null
+}
+
+interface DiagnosisDeps {
+  readonly clock: Clock
+  readonly disk: Disk
+  readonly home: Home
+  readonly local: () => LocalApp
+  readonly runners: RunnerSet
+}
+
+/** Each method returns the fault that it found on the host, or null. */
+class Diagnosis {
+  readonly #deps: DiagnosisDeps
+  readonly #usage: DiskUsage
+
+  constructor(deps: DiagnosisDeps) {
+    this.#deps = deps
+    this.#usage = new DiskUsage(deps.clock)
+  }
+
+  onTrialStart({ release, gen }: Pair): void {
+    this.#usage.onStart(this.#deps.home.places(release, gen))
+  }
+
+  /** Looks for missing programs while the running version is still undisturbed. */
+  async beforeStart(pair: Pair): Promise<HostFault | null> {
+    // The operator's hook may install them.
+    if (this.#deps.local().hooks.before !== null) return null
+    const app = await readInstallation(this.#deps, pair)
+    return await this.firstFault(this.#deps.runners.of(app.spec).requirements(app))
+  }
+
+  /** For a failure of the release's own code. */
+  async ofRelease(pair: Pair, failure: Failure, stage: FailedStage): Promise<HostFault | null> {
+    const app = await readInstallation(this.#deps, pair)
+    const suspects = await this.#deps.runners.of(app.spec).suspects(app, failure, stage)
+    const fault = await this.firstFault(suspects)
+    const mayBeOwnFault = stage === 'app' && fault?.reason === 'disk'
+    return mayBeOwnFault && (await this.#usage.hasFilledDisk(app.paths)) ? null : fault
+  }
+
+  async ofOperatorHook(failure: Failure): Promise<HostFault | null> {
+    const { home, local } = this.#deps
+    const program = (name: string) =>
+      ({ kind: 'program', name, path: systemPath, tree: home.run, by: 'daemon' }) as const
+    const names = local().hooks.before?.slice(0, 1) ?? []
+    return await this.firstFault([
+      ...programSuspects(hintOf(failure), program),
+      ...names.map(program)
+    ])
+  }
+
+  /** For an `[app] command` that was not found. */
+  async ofLocalCommand(release: string): Promise<HostFault | null> {
+    const { disk, home, local, runners } = this.#deps
+    const ota = await readOtaJson(disk, home.tree(release))
+    const runner = runners.accepting(ota)
+    const spec = await runner.createSpec({ release, ota }, local(), this.#deps)
+    return await this.firstFault(runner.requirements(installationOf(this.#deps, spec)))
+  }
+
+  /** For a write of the daemon that was denied. */
+  async ofHome(): Promise<HostFault | null> {
+    const paths = ['tmp', 'versions', 'state', ''].map((name) => join(this.#deps.home.path, name))
+    return await this.firstFault(
+      paths.map((path) => ({ kind: 'access', path, mode: 'write', by: 'daemon' }))
+    )
+  }
+
+  async firstFault(requirements: readonly Requirement[]): Promise<HostFault | null> {
+    const { home, local, runners } = this.#deps
+    for (const requirement of requirements) {
+      const fault = await (requirement.kind === 'runner'
+        ? runners.check(requirement, home, local())
+        : checkRequirement(requirement, home))
+      if (fault !== null) return fault
+    }
+    return null
+  }
+}
+
+/** After this long, growth is ordinary use rather than a defect. */
+const validMs = HOUR
+
+interface Usage {
+  readonly freeBytes: number
+  readonly usedBytes: number
+}
+
+/** Tells a release that fills the disk from one that meets a full disk. */
+class DiskUsage {
+  readonly #clock: Clock
+  #start: { paths: AppPaths; atMs: number; usage: Promise<Usage | null> } | null = null
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  /** Call when a release starts on trial. Restarts keep the first measurement. */
+  onStart(paths: AppPaths): void {
+    if (this.#usageAtStart(paths) !== null) return
+    this.#start = { paths, atMs: this.#clock.steadyMs(), usage: measure(paths) }
+  }
+
+  /** Whether the app's folders have taken most of the space that was free at its start. */
+  async hasFilledDisk(paths: AppPaths): Promise<boolean> {
+    const before = await this.#usageAtStart(paths)
+    const now = before === null ? null : await measure(paths)
+    if (before === null || now === null) return false
+    return now.usedBytes - before.usedBytes > Math.max(before.freeBytes, diskMarginBytes) / 2
+  }
+
+  #usageAtStart({ tree, state }: AppPaths): Promise<Usage | null> | null {
+    const start = this.#start
+    if (start?.paths.tree !== tree || start.paths.state !== state) return null
+    return this.#clock.steadyMs() - start.atMs < validMs ? start.usage : null
+  }
+}
+
+async function measure({ state, tmp }: AppPaths): Promise<Usage | null> {
+  try {
+    const freeBytes = await freeDiskBytes(state)
+    const [first, second] = await Promise.all([measureState(state), measureState(tmp)])
+    return { freeBytes, usedBytes: first.bytes + second.bytes }
+  } catch (error) {
+    if (isOtaError(error) || isSystemError(error)) return null
+    throw error
+  }
 }

@@ -336,7 +336,7 @@ export class FileExecutor {
     return { tag: 'flipped', seq }
   }
 
-  /** Frees the reserve if needed: a rollback must not fail on a full disk (S75). */
+  /** Frees the reserve if needed: a rollback must not fail on a full disk. */
   async #withReserve(action: () => Promise<void>): Promise<void> {
     try {
       await action()

@@ -1,8 +1,6 @@
 import { isOtaError } from '../../../core/base/errors.ts'
 import { inBackground } from '../../../core/base/resource.ts'
 import type { Clock, Disk, Log } from '../../../core/base/ports.ts'
-import type { RoutePage } from '../../launcher/measure/route-counters.ts'
-import type { LauncherView, SlotRequests, SlotView } from '../../launcher/types.ts'
 import type {
   AppMeasurement,
   Measurements,
@@ -12,15 +10,17 @@ import type {
   TrafficPort,
   TrafficSplit
 } from '../../../core/records/measurement.ts'
+import { withInheritedHeaders } from '../../../core/records/ota-json/probe-headers.ts'
+import type { MetricsEndpoint } from '../../../core/records/ota-json/types.ts'
+import type { RoutePage } from '../../launcher/measure/route-counters.ts'
+import type { LauncherView, SlotRequests, SlotView } from '../../launcher/types.ts'
 import { LauncherRefusal, type LauncherClient } from '../../launcher/launcher-client.ts'
+import { listPids, readStat, readStatus } from '../../system/proc.ts'
 import type { MetricListener } from '../supervisor/process-executor.ts'
 import { readOtaJson, readRunSpec } from '../spec/runspec.ts'
 import type { ExternalApp } from '../runner/runner.ts'
 import type { Home } from '../home/home.ts'
 import type { MetricScraper } from './metric-scraper.ts'
-import { withInheritedHeaders } from '../../../core/records/ota-json/probe-headers.ts'
-import type { MetricsEndpoint } from '../../../core/records/ota-json/types.ts'
-import { ResourceUsage } from './resource-usage.ts'
 
 type Launcher = Pick<LauncherClient, 'view' | 'request'>
 
@@ -222,4 +222,46 @@ async function unlessRefused<T>(reply: Promise<T>): Promise<T | null> {
     if (error instanceof LauncherRefusal || isOtaError(error, 'TIMEOUT')) return null
     throw error
   }
+}
+
+const scanIntervalMaxMs = 60_000
+
+/** Reads the CPU time and memory of an app's process group from `/proc`, across its restarts. */
+class ResourceUsage {
+  #leader = 0
+  #members: readonly number[] = []
+  #firstSeenMs = 0
+  #nextScanMs = 0
+  #groupCpuMs = 0
+  #totalCpuMs = 0
+
+  /** Null if no process of the group can be read. */
+  read(leader: number, nowMs: number): { cpuMs: number; memoryBytes: number } | null {
+    if (leader !== this.#leader) {
+      this.#leader = leader
+      this.#firstSeenMs = nowMs
+      this.#nextScanMs = nowMs
+      this.#groupCpuMs = 0
+    }
+    if (nowMs >= this.#nextScanMs) {
+      // A scan reads every process of the host. Most workers start early, so scans become rarer.
+      this.#members = listPids()
+      this.#nextScanMs = nowMs + Math.min(nowMs - this.#firstSeenMs, scanIntervalMaxMs)
+    }
+    const found = this.#members.flatMap((pid) => usageOf(pid, leader) ?? [])
+    this.#members = found.map(({ pid }) => pid)
+    if (found.length === 0) return null
+    const cpuMs = found.reduce((sum, member) => sum + member.cpuMs, 0)
+    // The sum falls when a member exits whose parent is outside the group.
+    this.#totalCpuMs += Math.max(0, cpuMs - this.#groupCpuMs)
+    this.#groupCpuMs = cpuMs
+    const memoryBytes = found.reduce((sum, member) => sum + member.memoryBytes, 0)
+    return { cpuMs: this.#totalCpuMs, memoryBytes }
+  }
+}
+
+function usageOf(pid: number, group: number) {
+  const stat = readStat(pid)
+  if (stat?.group !== group) return null
+  return { pid, cpuMs: stat.cpuMs, memoryBytes: readStatus(pid)?.residentBytes ?? 0 }
 }

@@ -1,17 +1,26 @@
+import { get, type IncomingMessage } from 'node:http'
+import { connect, type Socket } from 'node:net'
 import type { Clock, Log } from '../../../core/base/ports.ts'
 import { inBackground } from '../../../core/base/resource.ts'
-import type { LauncherView } from '../../launcher/types.ts'
-import type { MetricsEndpoint, ProxyProtocol } from '../../../core/records/ota-json/types.ts'
+import type {
+  MetricsEndpoint,
+  ProxyProtocol,
+  RequestHeaders
+} from '../../../core/records/ota-json/types.ts'
 import {
   isPresent,
   readingOf,
   scrape,
   type Scraped
 } from '../../../core/records/prometheus-text.ts'
+import { MIB } from '../../../core/base/units.ts'
+import { mergeHeaders } from '../../../core/records/ota-json/probe-headers.ts'
+import type { LauncherView } from '../../launcher/types.ts'
+import { splitAddress } from '../../launcher/listening-sockets.ts'
+import { proxyHeader } from '../../launcher/proxy-protocol.ts'
 import { toLoopback } from '../supervisor/app-process.ts'
 import type { MetricListener } from '../supervisor/process-executor.ts'
 import type { RunSpec } from '../spec/runspec-format.ts'
-import { fetchMetrics } from './fetch-metrics.ts'
 
 /** Where to scrape now. `shared`: an answer could be another version's. */
 export type ScrapeTarget =
@@ -116,4 +125,49 @@ function isAttributable(view: LauncherView, slot: 'a' | 'b', hasOwnPort: boolean
   const other = view.slots[slot === 'a' ? 'b' : 'a']
   if ((other?.pid ?? null) === null) return true
   return hasOwnPort && (view.routed === slot || (view.split ?? null) !== null)
+}
+
+const timeoutMs = 5_000
+const pageBytesMax = 4 * MIB
+const defaultHeaders = { host: 'localhost', accept: 'text/plain;version=0.0.4' }
+
+interface RequestOptions {
+  readonly headers?: RequestHeaders | undefined
+  readonly proxyProtocol?: ProxyProtocol | undefined
+}
+
+/** Downloads the app's metrics page from `host:port`. Redirects are not followed. */
+export async function fetchMetrics(
+  address: string,
+  path: string,
+  options: RequestOptions = {}
+): Promise<string> {
+  const { proxyProtocol } = options
+  const socket = connect(splitAddress(address))
+  const expire = () => socket.destroy(new Error(`no complete answer within ${timeoutMs} ms`))
+  const timer = setTimeout(expire, timeoutMs)
+  try {
+    const response = await new Promise<IncomingMessage>((resolve, reject) => {
+      socket.on('error', reject).once('connect', () => {
+        if (proxyProtocol !== undefined) socket.write(headerOf(socket, proxyProtocol) ?? '')
+        const headers = mergeHeaders(defaultHeaders, options.headers)
+        get({ path, headers, createConnection: () => socket }, resolve).on('error', reject)
+      })
+    })
+    if (response.statusCode !== 200) throw new Error(`HTTP ${response.statusCode}, expected 200`)
+    let text = ''
+    for await (const part of response.setEncoding('utf8')) {
+      text += String(part)
+      if (text.length > pageBytesMax) throw new Error('the page is larger than 4 MiB')
+    }
+    return text
+  } finally {
+    clearTimeout(timer)
+    socket.destroy()
+  }
+}
+
+function headerOf(socket: Socket, version: ProxyProtocol): ReturnType<typeof proxyHeader> {
+  const source = { address: socket.localAddress, port: socket.localPort }
+  return proxyHeader(version, source, { address: socket.remoteAddress, port: socket.remotePort })
 }

@@ -1,12 +1,6 @@
 import type { ChildProcess } from 'node:child_process'
 import type { Socket } from 'node:net'
-import { probeEnvironment } from '../spec/environment.ts'
-import {
-  commandFailure,
-  probeFailure,
-  type ProbeTarget,
-  probeTimeoutMs
-} from '../health/health-probe.ts'
+import { SECOND } from '../../../core/base/units.ts'
 import type { ProcessExit } from '../../system/run-bounded.ts'
 import { openOutputPipes, type OutputPipes } from '../../system/output-pipes.ts'
 import { realClock } from '../../system/clock.ts'
@@ -15,20 +9,35 @@ import { closeOutput, type Started } from '../../launcher/start-process.ts'
 import { portExpander, freePort } from '../../launcher/ports.ts'
 import { addressOf, bindRaw, isRaw, type RawSocket } from '../../launcher/raw-socket.ts'
 import { EgressMonitor } from '../../sandbox/egress/monitor.ts'
+import { signalGroup } from '../../system/signal-group.ts'
+import {
+  readProc,
+  listDescriptors,
+  listPids,
+  readStat,
+  readStatus,
+  readWrittenBytes
+} from '../../system/proc.ts'
+import { probeEnvironment } from '../spec/environment.ts'
+import {
+  commandFailure,
+  probeFailure,
+  probeTimeoutMs,
+  type ProbeTarget
+} from '../health/health-probe.ts'
 import { interpretHookExit } from '../state/hook-verdict.ts'
+import type { Limits } from '../spec/runspec-format.ts'
 import type { AppIsolation } from './app-isolation.ts'
-import { ResourceMeter, overLimit } from './resource-meter.ts'
 import {
   selfCheckMs,
   shadowProbeMs,
+  noMeters,
   type ObserverResult,
   type ObserverReason,
   type ShadowJob,
-  type ObserverMessage
+  type ObserverMessage,
+  type Meters
 } from './messages.ts'
-import { ServiceWait } from './service-wait.ts'
-import { failedConnections } from './failed-connections.ts'
-import { signalGroup } from '../../system/signal-group.ts'
 
 const pollMs = 100
 const meterMs = 500
@@ -323,4 +332,121 @@ export class AppObserver {
 function splitAddress(address: string): { readonly host: string; readonly port: number } {
   const [, host = '', port = ''] = /^(.*):(\d+)$/.exec(address) ?? []
   return { host: host.replace(/^\[(.*)\]$/, '$1'), port: Number(port) }
+}
+
+/** Failed TCP connection attempts in this network namespace; 0 if the kernel does not say. */
+function failedConnections(): number {
+  const [names = [], values = []] = readProc('net/snmp')
+    .split('\n')
+    .filter((line) => line.startsWith('Tcp:'))
+    .map((line) => line.split(' '))
+  return Number(values[names.indexOf('AttemptFails')] ?? 0)
+}
+
+interface Reading {
+  readonly rssBytes: number
+  readonly cpuMs: number
+  readonly fds: number
+  readonly writtenBytes: number
+}
+
+/**
+ * Samples the app's resource use from the jail's `/proc`. A process that lives only between two
+ * samples counts only through its parent's CPU time.
+ */
+class ResourceMeter {
+  readonly #isApp: (pid: number) => boolean
+  readonly #sums = new Map<string, Reading>()
+  #peak: Meters = noMeters
+
+  constructor(isApp: (pid: number) => boolean) {
+    this.#isApp = isApp
+  }
+
+  get meters(): Meters {
+    return this.#peak
+  }
+
+  sample(): void {
+    const now: Reading[] = []
+    for (const pid of listPids()) {
+      if (!this.#isApp(pid)) continue
+      const found = readProcess(pid)
+      if (found === null) continue
+      now.push(found.reading)
+      this.#sums.set(found.key, found.reading)
+    }
+    const all = [...this.#sums.values()]
+    const [before, sum] = [this.#peak, total(now)]
+    this.#peak = {
+      rssBytes: Math.max(before.rssBytes, sum.rssBytes),
+      cpuMs: total(all).cpuMs,
+      pids: Math.max(before.pids, now.length),
+      fds: Math.max(before.fds, ...now.map(({ fds }) => fds)),
+      writtenBytes: total(all).writtenBytes
+    }
+  }
+}
+
+/** Describes the first exceeded limit; null if there is none. */
+export function overLimit(meters: Meters, limits: Limits): string | null {
+  const rows = [
+    ['memory', meters.rssBytes, limits.memory],
+    ['processes', meters.pids, limits.pids],
+    ['open files', meters.fds, limits.nofile],
+    ['bytes written', meters.writtenBytes, limits.disk]
+  ] as const
+  const exceeded = rows.find(([, used, max]) => max !== null && used > max)
+  if (exceeded === undefined) return null
+  const [name, used, max] = exceeded
+  return `${name}: ${used}, at most ${max}`
+}
+
+function total(readings: readonly Reading[]): Reading {
+  const sum = { rssBytes: 0, cpuMs: 0, fds: 0, writtenBytes: 0 }
+  for (const reading of readings) {
+    sum.rssBytes += reading.rssBytes
+    sum.cpuMs += reading.cpuMs
+    sum.fds += reading.fds
+    sum.writtenBytes += reading.writtenBytes
+  }
+  return sum
+}
+
+/** Null if the process is gone. The key stays unique when a PID is reused. */
+function readProcess(pid: number): { readonly key: string; readonly reading: Reading } | null {
+  const stat = readStat(pid)
+  if (stat === null) return null
+  const reading = {
+    rssBytes: readStatus(pid)?.residentBytes ?? 0,
+    cpuMs: stat.cpuMs,
+    fds: listDescriptors(pid).length,
+    writtenBytes: readWrittenBytes(pid)
+  }
+  return { key: `${pid} ${stat.startTime}`, reading }
+}
+
+/** How long after its first failed connection an app may still become ready. */
+const patienceMs = { retrying: 5 * SECOND, silent: 15 * SECOND }
+
+/**
+ * Notices an app that waits for a service which the jail lacks, such as its database. Running it
+ * until its start timeout would delay every upgrade, and its failure would say nothing.
+ */
+class ServiceWait {
+  #count = 0
+  #firstMs: number | null = null
+  #isRetrying = false
+
+  /** Call while the app is not ready, with the number of its failed connections so far. */
+  isHopeless(count: number, nowMs: number): boolean {
+    if (count > this.#count) {
+      this.#count = count
+      this.#firstMs ??= nowMs
+      // Attempts in quick succession are one connection to several addresses.
+      this.#isRetrying ||= nowMs - this.#firstMs >= SECOND
+    }
+    const limitMs = this.#isRetrying ? patienceMs.retrying : patienceMs.silent
+    return this.#firstMs !== null && nowMs - this.#firstMs >= limitMs
+  }
 }

@@ -9,7 +9,7 @@ const POLL_MS = 200
 class OutOfSpace extends Error {}
 
 /**
- * Stops a hook before it fills the disk, which would break the journal and the running app (S73).
+ * Stops a hook before it fills the disk, which would break the journal and the running app.
  * `over` means that the hook exceeded its limit; `none` that the disk filled up for another reason.
  */
 export class DiskGuard {

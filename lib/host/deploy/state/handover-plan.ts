@@ -18,7 +18,7 @@ export interface HandoverPlanInput {
 
 /**
  * Decides how to hand over to a release and how far it can be rolled back. Throws `NOT_ELIGIBLE`,
- * with all reasons, if it is incompatible with the current state (S50).
+ * with all reasons, if it is incompatible with the current state.
  */
 export function planHandover({ spec, rules, before, gen }: HandoverPlanInput): HandoverPlan {
   const problems = before === null ? [] : stateIncompatibilities(before, rules)

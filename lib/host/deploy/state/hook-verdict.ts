@@ -17,7 +17,7 @@ const MENDER_RETRY = 21
 const COSMOVISOR = { absent: 1, failed: 30, retry: 31 }
 
 /**
- * Interprets a hook's exit. Any unknown code is a failure, and no native code means "skip" (S89).
+ * Interprets a hook's exit. Any unknown code is a failure, and no native code means "skip".
  * Other dialects apply only to operator hooks.
  */
 export function interpretHookExit(

@@ -71,7 +71,7 @@ export class Migrator {
 
   /**
    * Runs the transition twice on a private copy. The results must be identical, or the rehearsal
-   * would not predict the real run (S73). Any output is left in `home.rehearsed(op)`.
+   * would not predict the real run. Any output is left in `home.rehearsed(op)`.
    */
   async rehearse(op: number, release: string, from: Pair | null, copy: string): Promise<Event> {
     if (from === null) return { tag: 'rehearsed', op }

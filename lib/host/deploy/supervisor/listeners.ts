@@ -4,9 +4,9 @@ import type { SlotName } from '../../../core/cutover/state.ts'
 import { clientAddressWarning } from '../../../core/records/ota-json/client-address.ts'
 import type { ServingMode, SlotView } from '../../launcher/types.ts'
 import { LauncherRefusal, type LauncherClient } from '../../launcher/launcher-client.ts'
-import { toLoopback } from './app-process.ts'
-import { privatePortWarnings } from './private-ports.ts'
+import { readListeners, type TcpListener } from '../../system/proc.ts'
 import type { RunSpec } from '../spec/runspec-format.ts'
+import { toLoopback } from './app-process.ts'
 
 /** Manages the addresses that the launcher listens on for the app. */
 export class Listeners {
@@ -93,4 +93,22 @@ export class Listeners {
     })
     return Object.fromEntries(addresses)
   }
+}
+
+/** One warning for each of the `ports`, by listen name, that is bound beyond loopback. */
+function privatePortWarnings(ports: Readonly<Record<string, number>>): readonly string[] {
+  const entries = Object.entries(ports)
+  const exposed = entries.length === 0 ? [] : readListeners().filter((item) => !isLoopback(item))
+  return entries
+    .filter(([, port]) => exposed.some((listener) => listener.port === port))
+    .map(
+      ([name, port]) =>
+        `the app's private port ${port} for "${name}" is open to other machines, which can bypass ` +
+        'the proxy and forge their address: bind the app to 127.0.0.1, or block the port in a firewall'
+    )
+}
+
+/** 127.0.0.0/8, also mapped to IPv6, or ::1. */
+function isLoopback({ address }: TcpListener): boolean {
+  return /^(?:(?:0{20}ffff)?7f.{6}|0{31}1)$/.test(address)
 }

@@ -5,13 +5,25 @@ import type { Command } from '../../../core/cutover/commands.ts'
 import type { Event } from '../../../core/cutover/events.ts'
 import type { Reason } from '../../../core/cutover/failure-reasons.ts'
 import type { SlotName } from '../../../core/cutover/state.ts'
+import type { Argv } from '../../../core/records/ota-json/types.ts'
 import { noNetworkErrno } from '../../launcher/app-network.ts'
 import { LauncherRefusal, type LauncherClient } from '../../launcher/launcher-client.ts'
-import { AppFailures } from './app-failures.ts'
-import type { FailureRecorder } from '../diagnostics/failure-store.ts'
-import type { Home } from '../home/home.ts'
 import type { LauncherEvent, LauncherView, SlotView, SpawnOrder } from '../../launcher/types.ts'
 import { applyAppMessage, emptyAppReport, type AppMessage } from '../../launcher/app-messages.ts'
+import type { CommandResult } from '../../system/run-bounded.ts'
+import type { FailureRecorder } from '../diagnostics/failure-store.ts'
+import type { Home } from '../home/home.ts'
+import { readRunSpec } from '../spec/runspec.ts'
+import type { RunSpec } from '../spec/runspec-format.ts'
+import { journalReasonOf } from '../diagnostics/journal-reason.ts'
+import type { RunningApp, SlotCommand, StartCommand, CommandBounds } from '../runner/runner.ts'
+import type { RunnerSet } from '../runner/runner-set.ts'
+import { everyPeer, everyPeerWarning, trustsEveryPeer } from '../spec/default-proxies.ts'
+import { installationOf, type Installation } from '../spec/installation.ts'
+import { spawnOrder } from '../spec/environment.ts'
+import { HealthMonitor, type HealthChange } from '../health/health-monitor.ts'
+import type { ProbeTarget } from '../health/health-probe.ts'
+import { AppFailures } from './app-failures.ts'
 import { Activator } from './activator.ts'
 import { AppControl } from './control.ts'
 import { Listeners } from './listeners.ts'
@@ -22,19 +34,12 @@ import {
   rollbackGraceOf,
   shutdownGraceOf,
   defaultStopSettings,
+  gateOf,
   type AppProcess
 } from './app-process.ts'
-import { readRunSpec } from '../spec/runspec.ts'
 import { ParamsUpdater } from './params-updater.ts'
-import type { RunSpec } from '../spec/runspec-format.ts'
-import { journalReasonOf } from '../diagnostics/journal-reason.ts'
-import type { RunningApp, SlotCommand, StartCommand } from '../runner/runner.ts'
-import type { RunnerSet } from '../runner/runner-set.ts'
-import { everyPeer, everyPeerWarning, trustsEveryPeer } from '../spec/default-proxies.ts'
-import { installationOf } from '../spec/installation.ts'
-import { launchOrder } from './launch-order.ts'
-import { startMonitors, stopMonitors } from './monitors.ts'
 import { MemoryMonitor } from './memory-monitor.ts'
+import { ResponsibilityProbe } from './responsibility-probe.ts'
 
 export type ProcessCommand =
   | SlotCommand
@@ -378,4 +383,54 @@ export class ProcessExecutor {
     if (errno === noNetworkErrno) return 'runtime'
     return this.#running[slot]?.spec.overridden === true ? 'command' : 'exit'
   }
+}
+
+/** The launcher's complete order for a plain process, which a runner can then rewrite. */
+function launchOrder({ spec, gen, paths }: Installation, mode: 'live' | 'wait'): SpawnOrder {
+  const { level, watchdogMs, limits, hold, passes, listen, trustedProxies } = spec
+  const sockets = passes ? listen.map(({ name, spares }) => ({ name, spares })) : []
+  const pass = { level, mode, sockets, watchdogMs }
+  return { ...spawnOrder(spec, gen, paths), hold, pass, limits, trustedProxies }
+}
+
+const responsibilityBounds: CommandBounds = { timeMs: 10_000, isLiteral: true }
+
+interface MonitorOptions extends Pick<ProbeTarget, 'addresses' | 'isOwn'> {
+  /** Runs a command beside the process. */
+  readonly exec: (argv: Argv, bounds: CommandBounds) => Promise<CommandResult>
+  readonly onChange: (change: HealthChange) => void
+}
+
+/** Replaces any earlier monitors of the process. */
+function startMonitors(
+  clock: Clock,
+  running: AppProcess,
+  { addresses, isOwn, exec, onChange }: MonitorOptions
+): void {
+  stopMonitors(running)
+  const { spec } = running
+  const target = {
+    addresses,
+    isOwn,
+    startedMs: clock.steadyMs(),
+    run: async (argv: Argv, timeMs: number) => await exec(argv, { timeMs }),
+    gate: () => gateOf(running)
+  }
+  running.prober = new HealthMonitor(clock, spec, target, (change) => {
+    onChange(change)
+    running.wasHealthy ||= change === 'healthy'
+    if (change === 'healthy') running.onHealthy?.()
+  })
+  running.prober.start()
+  const { responsibility } = spec
+  if (typeof responsibility !== 'object') return
+  const query = async (): Promise<CommandResult> => await exec(responsibility, responsibilityBounds)
+  const last = running.responsibilityProbe?.value
+  running.responsibilityProbe = new ResponsibilityProbe(clock, query, last)
+}
+
+function stopMonitors(running: AppProcess | null): void {
+  running?.prober?.stop()
+  running?.memoryMonitor?.stop()
+  running?.responsibilityProbe?.stop()
 }

@@ -1,21 +1,26 @@
 import * as fs from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { encodeManifest, treeDigest, type Manifest } from '../../../core/artifact/manifest.ts'
+import {
+  encodeManifest,
+  treeDigest,
+  decodeManifest,
+  type Manifest
+} from '../../../core/artifact/manifest.ts'
 import { ancestorFolders } from '../../../core/artifact/path-rules.ts'
 import { hashFile, scanTree } from '../../../core/artifact/scan.ts'
 import { verifyTree, type ExpectedTree } from '../../../core/artifact/verify.ts'
 import { equal } from '../../../core/base/bytes.ts'
 import { isOtaError, OtaError } from '../../../core/base/errors.ts'
 import type { Disk, Log } from '../../../core/base/ports.ts'
-import { onDisk } from '../../system/system-errors.ts'
 import { isReleaseName } from '../../../core/records/current-pointer.ts'
-import type { Home } from '../home/home.ts'
-import { compareTree, type Hashing, type TreeChanges } from './compare.ts'
-import { ManifestStore, type StoredManifest } from './manifests.ts'
-import { moveWithJournal, newRescuePath, removeEmptyFolders, whileWritable } from './rescue.ts'
-import { emptyCaches } from './runtime-caches.ts'
-import type { RunnerSet } from '../runner/runner-set.ts'
 import { HOUR } from '../../../core/base/units.ts'
+import { onDisk } from '../../system/system-errors.ts'
+import { nullIfMissing } from '../../system/disk.ts'
+import { stagedSuffix, type Home } from '../home/home.ts'
+import type { RunnerSet } from '../runner/runner-set.ts'
+import { walkState } from '../home/walk.ts'
+import { compareTree, type Hashing, type TreeChanges, type Baseline } from './compare.ts'
+import { moveWithJournal, newRescuePath, removeEmptyFolders, whileWritable } from './rescue.ts'
 
 export interface InstalledTreesDeps {
   readonly disk: Disk
@@ -268,4 +273,119 @@ async function makeFoldersWritable(folder: string): Promise<void> {
     const isNamed = !entry.name.includes('\uFFFD')
     if (entry.isDirectory() && isNamed) await makeFoldersWritable(join(folder, entry.name))
   }
+}
+
+interface StoredManifest extends Baseline {
+  /** Whether the release has run here, and so may have written into its folder. */
+  readonly hasRun: boolean
+}
+
+/**
+ * The signed manifests of installed releases, in `manifests/`. They tell a release's own files from
+ * those that the app wrote. A file's name has a suffix until the release first runs.
+ */
+class ManifestStore {
+  readonly #disk: Disk
+  readonly #folder: string
+
+  constructor(disk: Disk, home: string) {
+    this.#disk = disk
+    this.#folder = join(home, 'manifests')
+  }
+
+  async save(
+    release: string,
+    {
+      manifest,
+      hasRun,
+      installedMs
+    }: Pick<StoredManifest, 'manifest' | 'hasRun'> & Partial<Baseline>
+  ): Promise<void> {
+    const path = this.#path(release, hasRun)
+    await this.#disk.makeFolder(this.#folder)
+    await this.#disk.remove(this.#path(release, !hasRun))
+    await this.#disk.writeDurable(path, encodeManifest(manifest))
+    if (installedMs === undefined) return
+    const time = new Date(installedMs)
+    await onDisk('date', path, async () => await fs.utimes(path, time, time))
+  }
+
+  /** Null if it is missing or not the one that `expected` names. */
+  async load(release: string, expected: ExpectedTree | null): Promise<StoredManifest | null> {
+    const hasRun = await this.hasRun(release)
+    const path = this.#path(release, hasRun)
+    const bytes = await this.#disk.read(path)
+    if (bytes === null) return null
+    if (expected !== null && !equal(treeDigest(bytes), expected.treeDigest)) return null
+    const manifest = tryDecode(bytes)
+    const { mtimeMs } = await onDisk('stat', path, async () => await fs.lstat(path))
+    return manifest === null ? null : { manifest, hasRun, installedMs: mtimeMs }
+  }
+
+  /** True as well for a release without a manifest, which an older version installed. */
+  async hasRun(release: string): Promise<boolean> {
+    return (await this.#disk.stat(this.#path(release, false))) === null
+  }
+
+  async markRun(release: string): Promise<void> {
+    if (await this.hasRun(release)) return
+    await this.#disk.rename(this.#path(release, false), this.#path(release, true))
+    await this.#disk.syncFolder(this.#folder)
+  }
+
+  async keepOnly(releases: readonly string[]): Promise<void> {
+    for (const name of await this.#disk.list(this.#folder)) {
+      if (!releases.includes(name.replace(stagedSuffix, ''))) {
+        await this.#disk.remove(join(this.#folder, name))
+      }
+    }
+  }
+
+  #path(release: string, hasRun: boolean): string {
+    return join(this.#folder, hasRun ? release : `${release}${stagedSuffix}`)
+  }
+}
+
+function tryDecode(bytes: Uint8Array): Manifest | null {
+  try {
+    return decodeManifest(bytes)
+  } catch (error) {
+    if (isOtaError(error)) return null
+    throw error
+  }
+}
+
+/** The launcher records a start just after the process begins to run. */
+const startSlackMs = 500
+
+/**
+ * Deletes the files of caches but keeps their folders, which a running app may expect. Throws
+ * `BAD_TREE` for a file older than `startedMs`: the process did not write it and may have loaded it.
+ */
+async function emptyCaches(
+  disk: Disk,
+  caches: readonly string[],
+  { startedMs, log }: { readonly startedMs: number; readonly log: Log | undefined }
+): Promise<void> {
+  const removed: string[] = []
+  const remove = async (path: string, at = path): Promise<void> => {
+    const stats = await nullIfMissing(fs.lstat(at))
+    if (stats === null) return
+    if (stats.ctimeMs < startedMs - startSlackMs) {
+      throw new OtaError('BAD_TREE', `the app started with the unsigned file "${path}"`)
+    }
+    await disk.remove(at)
+    removed.push(path)
+  }
+  for (const cache of caches) {
+    if ((await disk.stat(cache))?.type === 'folder') {
+      await walkState(cache, async ({ path, at, stats }) => {
+        if (!stats.isDirectory()) await remove(join(cache, path), at)
+      })
+      // Python recreates it on demand, and patches apply only to an exact tree.
+      if (cache.endsWith('/__pycache__')) await disk.remove(cache)
+    } else await remove(cache)
+  }
+  const [path] = removed
+  if (path !== undefined) log?.('runtime-cache-removed', { path, count: removed.length })
 }

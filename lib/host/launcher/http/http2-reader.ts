@@ -1,5 +1,4 @@
 import { FrameReader, type FrameHandler } from './frame-reader.ts'
-import { HpackDecoder } from './hpack.ts'
 
 export interface Http2Handler {
   /** A head or trailers. `isLast`: this side has finished the stream. */
@@ -95,4 +94,134 @@ export class Http2Reader implements FrameHandler {
     if (fields === null) this.#handler.onInvalid()
     else if (!this.#isPromise) this.#handler.onHeaders(stream, fields, this.#isLast)
   }
+}
+
+// Decodes HTTP/2 header blocks (RFC 7541). Node does not expose its own decoder.
+
+type Field = readonly [name: string, value: string]
+
+/** Appendix A. */
+const staticTable = `:authority|:method=GET|:method=POST|:path=/|:path=/index.html|:scheme=http|
+:scheme=https|:status=200|:status=204|:status=206|:status=304|:status=400|:status=404|:status=500|
+accept-charset|accept-encoding=gzip, deflate|accept-language|accept-ranges|accept|
+access-control-allow-origin|age|allow|authorization|cache-control|content-disposition|
+content-encoding|content-language|content-length|content-location|content-range|content-type|cookie|
+date|etag|expect|expires|from|host|if-match|if-modified-since|if-none-match|if-range|
+if-unmodified-since|last-modified|link|location|max-forwards|proxy-authenticate|proxy-authorization|
+range|referer|refresh|retry-after|server|set-cookie|strict-transport-security|transfer-encoding|
+user-agent|vary|via|www-authenticate`
+  .split(/\|\n?/)
+  .map((entry): Field => [entry.split('=')[0] ?? '', entry.split('=')[1] ?? ''])
+
+/**
+ * The length of each symbol's Huffman code in appendix B, from A for 5 bits to Z for 30. The code
+ * is canonical, so the lengths determine it.
+ */
+const codeLengths =
+  'ISXXXXXXXTZXXZXXXXXXXXZXXXXXXXXXBFFHIBDGFFDGDBBBAAABBBBBBBCDKBHFIBCCCCCCCCCCCCCCCCCCCCCCDCDI' +
+  'OIJBKABABABBBACCBBBABCBAABCCCCCKGJIXPRPPRRRSRSSSSSTSTTRSTSSSSQRSRSSTRQPRRSSQSRRTQRSSQQRQSRSS' +
+  'PRRRSRRSVVPORSRUVVVWWVTUOQVWWVWTQQVVXWWWPTPQRQQSRRUUTTVSVWVVWWWWWXWWWWWVZ'
+/** By code length, the symbols in the order of their codes. */
+const symbolsByLength = Array.from({ length: 31 }, (_, bits) =>
+  Array.from({ length: codeLengths.length }, (_item, symbol) => symbol).filter(
+    (symbol) => codeLengths.charCodeAt(symbol) - 60 === bits
+  )
+)
+
+const entryOverheadBytes = 32
+const defaultTableBytes = 4_096
+/** What browsers offer. It bounds the memory of a connection. */
+const maxTableBytes = 65_536
+
+/** Keeps the dynamic table of one direction of a connection. */
+class HpackDecoder {
+  /** Oldest first. */
+  readonly #table: Field[] = []
+  #tableBytes = 0
+  #capacity = defaultTableBytes
+  #block: Buffer = Buffer.alloc(0)
+  #at = 0
+
+  /** The last value of each field, as Latin-1. Null if invalid; the decoder is then unusable. */
+  decode(block: Buffer): ReadonlyMap<string, string> | null {
+    const fields = new Map<string, string>()
+    this.#block = block
+    for (this.#at = 0; this.#at < block.length;) {
+      const first = block.readUInt8(this.#at)
+      if ((first & 0xe0) === 0x20) {
+        this.#capacity = this.#integer(5)
+        if (this.#capacity > maxTableBytes) return null
+      } else {
+        const field = first >= 0x80 ? this.#entry(this.#integer(7)) : this.#literal(first >= 0x40)
+        if (field === undefined) return null
+        fields.set(field[0], field[1])
+      }
+      while (this.#tableBytes > this.#capacity) this.#tableBytes -= sizeOf(this.#table.shift())
+    }
+    return fields
+  }
+
+  #entry(index: number): Field | undefined {
+    if (index <= staticTable.length) return staticTable[index - 1]
+    return this.#table[this.#table.length + staticTable.length - index]
+  }
+
+  #literal(isIndexed: boolean): Field | undefined {
+    const index = this.#integer(isIndexed ? 6 : 4)
+    const name = index === 0 ? this.#string() : this.#entry(index)?.[0]
+    const value = this.#string()
+    if (name === undefined || value === undefined) return undefined
+    const field = [name, value] as const
+    if (isIndexed) {
+      this.#table.push(field)
+      this.#tableBytes += sizeOf(field)
+    }
+    return field
+  }
+
+  #string(): string | undefined {
+    const isHuffman = (this.#block[this.#at] ?? 0) >= 0x80
+    const length = this.#integer(7)
+    const bytes = this.#block.subarray(this.#at, (this.#at += length))
+    if (bytes.length !== length) return undefined
+    return (isHuffman ? decodeHuffman(bytes) : bytes).toString('latin1')
+  }
+
+  /** Infinity if it is cut off or too long. */
+  #integer(prefixBits: number): number {
+    const limit = (1 << prefixBits) - 1
+    let value = (this.#block[this.#at++] ?? limit) & limit
+    if (value < limit) return value
+    for (let shift = 0; shift <= 21 && this.#at < this.#block.length; shift += 7) {
+      const byte = this.#block.readUInt8(this.#at++)
+      value += (byte & 0x7f) << shift
+      if (byte < 0x80) return value
+    }
+    return Infinity
+  }
+}
+
+function sizeOf([name, value]: Field = ['', '']): number {
+  return name.length + value.length + entryOverheadBytes
+}
+
+function decodeHuffman(bytes: Buffer): Buffer {
+  const text = Buffer.allocUnsafe(2 * bytes.length)
+  let length = 0
+  let bits = 0
+  // The code so far, counted from the first code of its length.
+  let rank = 0
+  for (const byte of bytes) {
+    for (let bit = 7; bit >= 0; bit--) {
+      rank = 2 * rank + ((byte >> bit) & 1)
+      const symbols = symbolsByLength[++bits] ?? []
+      if (rank >= symbols.length) rank -= symbols.length
+      else {
+        text[length++] = symbols[rank] ?? 0
+        bits = 0
+        rank = 0
+      }
+    }
+  }
+  return text.subarray(0, length)
 }

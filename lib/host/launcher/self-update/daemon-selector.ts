@@ -1,6 +1,8 @@
 import { execFile } from 'node:child_process'
 import { mkdirSync } from 'node:fs'
-import { join } from 'node:path'
+import { join, dirname } from 'node:path'
+import { createHash } from 'node:crypto'
+import { readdir, readFile } from 'node:fs/promises'
 import { isCrashLoop, recordExit } from '../../../core/cutover/restart-backoff.ts'
 import type { Log } from '../../../core/base/ports.ts'
 import type { LauncherView, PackagedDaemon, SlotView } from '../types.ts'
@@ -8,7 +10,6 @@ import { parseSpawnOrder, parseSlot } from '../requests.ts'
 import { runningNode } from '../running-node.ts'
 import { ControlServer } from '../control-server.ts'
 import { socketPath } from '../socket-path.ts'
-import { packagedName } from './packaged-daemon.ts'
 import { resetToPackaged, readPointer } from './home-files.ts'
 import { findDaemonScript } from './daemon-script.ts'
 
@@ -271,4 +272,41 @@ function slotView(version: Pick<SlotView, 'release' | 'gen'>): SlotView {
     word: null,
     dropped: 0
   }
+}
+
+const alphabet = 'ybndrfg8ejkmcpqxot1uwisza345h769'
+const letters = 52
+
+/**
+ * A release-style name for the packaged daemon, hashed from its version and scripts. File times are
+ * unreliable in packages and images. `script` is its `bin/ota-node.js`.
+ */
+export async function packagedName(script: string, version: string): Promise<string> {
+  const folder = dirname(dirname(script))
+  const sum = createHash('sha256').update(`${version}\n`)
+  for (const name of await programsIn(folder)) {
+    const bytes = await readFile(join(folder, name))
+    sum.update(`${name} ${bytes.length}\n`).update(bytes)
+  }
+  return nameOf(sum.digest('hex'))
+}
+
+async function programsIn(folder: string): Promise<readonly string[]> {
+  const found: string[] = []
+  for (const part of ['bin', 'lib']) {
+    const names = await readdir(join(folder, part), { recursive: true })
+    found.push(...names.filter((name) => name.endsWith('.js')).map((name) => join(part, name)))
+  }
+  return found.toSorted((a, b) => (a < b ? -1 : 1))
+}
+
+/** Encodes 32 bytes in z-base-32, because the launcher does not load `trust`. */
+function nameOf(hex: string): string {
+  let rest = BigInt(`0x${hex}`) << 4n
+  let name = ''
+  for (let at = 0; at < letters; at++) {
+    name = `${alphabet[Number(rest & 31n)] ?? ''}${name}`
+    rest >>= 5n
+  }
+  return name
 }

@@ -3,9 +3,9 @@ import { assert } from '../../../core/base/assert.ts'
 import { toText } from '../../../core/base/bytes.ts'
 import { isOtaError, OtaError } from '../../../core/base/errors.ts'
 import { MIB, SECOND } from '../../../core/base/units.ts'
-import { errnoOf } from '../../system/system-errors.ts'
 import { isWithin } from '../../../core/records/build-recipe.ts'
-import { countThreads } from './thread-count.ts'
+import { errnoOf } from '../../system/system-errors.ts'
+import { listPids, readStatus } from '../../system/proc.ts'
 import { jailUser, type JailExit, type JailJob, type Mount } from './job.ts'
 import { bwrapArgv, unshareArgv, withScratch } from './command-line.ts'
 import { findProgram, systemPath, systemMounts, type SystemMounts } from './system-mounts.ts'
@@ -151,4 +151,11 @@ function checkJob({ argv, cwd, readOnly, writable, env }: JailJob): void {
   const isHidden = ({ at }: Mount): boolean => writable.some((mount) => isWithin(at, mount.at))
   assert(!readOnly.some(isHidden), 'nothing read-only lies in a place that may be written')
   for (const name of env.keys()) assert(/^[A-Za-z_]\w*$/.test(name), 'a name of a variable')
+}
+
+/** A user's thread count as RLIMIT_NPROC sees it; 0 without `/proc`. */
+function countThreads(uid: string): number {
+  return listPids()
+    .map(readStatus)
+    .reduce((sum, status) => sum + (status?.uid === Number(uid) ? status.threads : 0), 0)
 }

@@ -104,7 +104,7 @@ async function readHead(file: HashingFileReader, path: string): Promise<BundleHe
   return decodeBundleHead(await readFrame(file, 'head'))
 }
 
-/** Rejects an export from another network before its content is examined (S8). */
+/** Rejects an export from another network before its content is examined. */
 export function checkNetwork(
   { network }: Pick<BundleHead, 'network'>,
   expected: Bytes | null

@@ -11,7 +11,7 @@ import type { ProgressTracker, DownloadProgress } from './progress.ts'
 export interface FetchCoreOptions {
   readonly signal?: AbortSignal
   readonly onProgress?: (progress: DownloadProgress) => void
-  /** A peer was dropped: `SLOW_PEER` (S85), or `HASH_MISMATCH` for invalid blocks (S31). */
+  /** A peer was dropped: `SLOW_PEER`, or `HASH_MISMATCH` for invalid blocks. */
   readonly onAlarm?: (alarm: PeerAlarm) => void
 }
 

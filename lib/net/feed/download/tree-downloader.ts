@@ -8,16 +8,14 @@ import {
   type DownloadRoute,
   type ChainStep
 } from '../../../core/artifact/download-routes.ts'
-import type { PatchIndexItem } from '../../../core/artifact/patch/core-index.ts'
+import { routeBlockBytes, type PatchIndexItem } from '../../../core/artifact/patch/core-index.ts'
 import type { TreeWorker } from '../../../core/artifact/tree-worker.ts'
 import type { LocalTree } from '../../../core/artifact/unpack-patch.ts'
 import type { Artifact, CoreRef } from '../../../core/records/authority/release.ts'
-import { downloadBudget, overBudgetError } from './budget.ts'
+import type { PatchSource } from '../../../core/artifact/patch/read-patch.ts'
 import type { CoreDownload } from './core-download.ts'
 import { PatchIndexLoader } from './patch-index-loader.ts'
-import { openRoute, type PatchLocation } from './patch-reader.ts'
 import type { ProgressTracker } from './progress.ts'
-import { storedBytes, remainingBytes } from './byte-accounting.ts'
 
 export interface TreeRequest {
   readonly artifact: Artifact
@@ -390,4 +388,143 @@ function usesPatch({ tag }: DownloadRoute): boolean {
 
 function routeKey(route: DownloadRoute): string {
   return usesPatch(route) && 'from' in route ? `${route.tag} ${toHex(route.from)}` : route.tag
+}
+
+// Caps the bytes downloaded per release, so that failing routes cannot drain a node's bandwidth.
+
+/** The budget as a percentage of the cheapest full download. */
+const budgetPercent = 120
+
+interface DownloadBudgetInput {
+  /** Stored bytes of the tree core. */
+  readonly treeBytes: number
+  /** Size of the solid stream, or null if this node cannot use it. */
+  readonly solidBytes: number | null
+  /** Allowance for one failed patch, chain or solid stream. */
+  readonly lostBytes: number
+}
+
+/** Maximum block bytes stored for one release before it is put on hold. */
+function downloadBudget({ treeBytes, solidBytes, lostBytes }: DownloadBudgetInput): number {
+  const best = Math.min(treeBytes, solidBytes ?? treeBytes)
+  return Math.ceil((best * budgetPercent) / 100) + lostBytes
+}
+
+/** Holds the release until the operator intervenes or a newer one appears. */
+function overBudgetError(limit: number, stored: number): OtaError {
+  const message = `fetch budget exceeded: the release has used ${stored} of ${limit} bytes`
+  return new OtaError('HELD', message, {
+    facts: { have: stored, need: limit },
+    hint: 'its download routes are inconsistent; it is held until a newer release'
+  })
+}
+
+type OpenDownload = (ref: CoreRef) => Promise<CoreDownload>
+
+/** Bytes stored locally from the release's tree core and patch core. */
+async function storedBytes(
+  open: OpenDownload,
+  artifact: Artifact,
+  items: readonly PatchIndexItem[]
+): Promise<number> {
+  const { tree, patch } = artifact
+  let bytes = tree.bytes - (await missingTreeBytes(open, tree))
+  for (const item of items) {
+    if (item.kind === 'base' || patch === null) continue
+    bytes += item.place.bytes - (await missingRouteBytes(open, patch, item.place))
+  }
+  return bytes
+}
+
+/** Bytes still to download for a route. */
+async function remainingBytes(
+  open: OpenDownload,
+  artifact: Artifact,
+  route: DownloadRoute
+): Promise<number> {
+  const { tree, patch } = artifact
+  if (route.tag === 'chunks') return Math.min(route.cost, await missingTreeBytes(open, tree))
+  if (route.tag !== 'chain') {
+    return patch === null ? 0 : await missingRouteBytes(open, patch, route.place)
+  }
+  let bytes = 0
+  let { from } = route
+  for (const step of route.steps) {
+    const item = step.items.find((entry) => entry.kind === 'patch' && equal(entry.from, from))
+    if (item?.kind === 'patch' && step.artifact.patch !== null) {
+      bytes += await missingRouteBytes(open, step.artifact.patch, item.place)
+    }
+    from = step.artifact.treeDigest
+  }
+  return bytes
+}
+
+/** An estimate based on the average block size. */
+async function missingTreeBytes(open: OpenDownload, tree: CoreRef): Promise<number> {
+  const all = Array.from({ length: tree.blocks }, (_, index) => index)
+  const missing = await (await open(tree)).missing(all)
+  return Math.round((tree.bytes * missing.length) / tree.blocks)
+}
+
+async function missingRouteBytes(
+  open: OpenDownload,
+  patch: CoreRef,
+  location: PatchLocation
+): Promise<number> {
+  const missing = await (await open(patch)).missing(routeBlocks(location))
+  return bytesOfBlocks(location, missing)
+}
+
+/** Location of a route in its patch core. */
+type PatchLocation = Extract<PatchIndexItem, { kind: 'solid' }>['place']
+
+/** The block indices of a route, in order. */
+function routeBlocks({ startBlock, bytes }: PatchLocation): readonly number[] {
+  const count = Math.ceil(bytes / routeBlockBytes)
+  return Array.from({ length: count }, (_, i) => startBlock + i)
+}
+
+/** Total size of some blocks of a route. Only its last block can be short. */
+function bytesOfBlocks(location: PatchLocation, blocks: readonly number[]): number {
+  return blocks.reduce((sum, block) => sum + blockSize(location, block - location.startBlock), 0)
+}
+
+function blockSize({ bytes }: PatchLocation, index: number): number {
+  return Math.min(routeBlockBytes, bytes - index * routeBlockBytes)
+}
+
+/** Requests all blocks of a route, header first, and returns a reader that waits for them. */
+async function openRoute(download: CoreDownload, location: PatchLocation): Promise<PatchSource> {
+  const blocks = routeBlocks(location)
+  await download.request(blocks, location.bytes / blocks.length)
+  return {
+    size: location.bytes,
+    read: async (offset, size) => await readAt(download, location, offset, size)
+  }
+}
+
+async function readAt(
+  download: CoreDownload,
+  location: PatchLocation,
+  offset: number,
+  size: number
+): Promise<Bytes> {
+  const end = Math.min(location.bytes, offset + size)
+  const bytes = new Uint8Array(Math.max(0, end - offset))
+  for (let position = offset; position < end;) {
+    const index = Math.floor(position / routeBlockBytes)
+    const start = index * routeBlockBytes
+    const block = await download.block(location.startBlock + index)
+    const need = blockSize(location, index)
+    if (block.byteLength !== need) {
+      const facts = { block: location.startBlock + index, have: block.byteLength, need }
+      throw new OtaError('PATCH_FAILED', `a block of the patch is not ${need} bytes long`, {
+        facts
+      })
+    }
+    const piece = block.subarray(position - start, end - start)
+    bytes.set(piece, position - offset)
+    position += piece.byteLength
+  }
+  return bytes
 }

@@ -199,7 +199,7 @@ export class MirrorSet extends Resource {
     }
   }
 
-  /** Re-evaluates after each statement, since a first trust unlocks the others (S16, S20). */
+  /** Re-evaluates after each statement, since a first trust unlocks the others. */
   async #readStatements(
     mirror: MirrorClient,
     listed: readonly AuthId[],

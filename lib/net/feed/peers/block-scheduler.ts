@@ -3,14 +3,8 @@ import type { HypercorePeer } from 'hypercore'
 import type { Bytes } from '../../../core/base/bytes.ts'
 import { fetchPeersMax } from '../../../core/base/limits.ts'
 import type { Clock } from '../../../core/base/ports.ts'
-import { KIB, MIB } from '../../../core/base/units.ts'
+import { KIB, MIB, SECOND } from '../../../core/base/units.ts'
 import { inBackground } from '../../../core/base/resource.ts'
-import { RequestWindow } from './request-window.ts'
-import { DownloadingPeers } from './downloading-peers.ts'
-import { decideHedge } from './request-hedging.ts'
-import { MissingBlocks } from './missing-blocks.ts'
-import { ProofOverlap } from './proof-overlap.ts'
-import { pickRarestBlock } from './rarest-first.ts'
 import { ReplicatorAdapter } from './replicator-adapter.ts'
 import { HaveBatcher } from './have-batcher.ts'
 
@@ -245,4 +239,299 @@ export class BlockScheduler {
 
 function* filtered(blocks: Iterable<number>, isCandidate: (index: number) => boolean) {
   for (const block of blocks) if (isCandidate(block)) yield block
+}
+
+const refreshIntervalMs = 100
+
+/** Tracks the peers that are downloading the same core, for rarest-first block selection. */
+class DownloadingPeers {
+  readonly #clock: Clock
+  readonly #core: Hypercore
+  #downloaders: readonly Downloader[] = []
+  #refreshedMs = -Infinity
+
+  constructor(clock: Clock, core: Hypercore) {
+    this.#clock = clock
+    this.#core = core
+  }
+
+  /** Returns the other downloaders, and this node's id as seen by `peer`. */
+  rarity(peer: HypercorePeer): Rarity {
+    const nowMs = this.#clock.steadyMs()
+    if (nowMs - this.#refreshedMs >= refreshIntervalMs) {
+      this.#refreshedMs = nowMs
+      this.#downloaders = this.#core.peers
+        .filter((other) => this.#isFetching(other))
+        .map(toDownloader)
+    }
+    return { id: idFromKey(peer.stream.publicKey), downloaders: this.#downloaders }
+  }
+
+  #isFetching(peer: HypercorePeer): boolean {
+    return peer.remoteDownloading && peer.remoteContiguousLength < this.#core.length
+  }
+}
+
+function toDownloader(peer: HypercorePeer): Downloader {
+  const contiguous = peer.remoteContiguousLength
+  const { remoteBitfield } = peer
+  return {
+    id: idFromKey(peer.remotePublicKey),
+    has: (block) => block < contiguous || remoteBitfield.get(block)
+  }
+}
+
+function idFromKey([a = 0, b = 0, c = 0, d = 0]: Uint8Array): number {
+  return (a << 24) | (b << 16) | (c << 8) | d
+}
+
+/** Number of blocks in each range scanned for a request. */
+const scanLength = 512
+
+/** The wanted blocks of a core that are not stored yet, in ascending order. */
+export class MissingBlocks {
+  #order: readonly number[] = []
+  #remaining = new Set<number>()
+  #firstMissing = 0
+  /** Start of the next rotating range. */
+  #cursor = 0
+
+  /** `blocks` in ascending order. */
+  reset(blocks: readonly number[]): void {
+    this.#order = blocks
+    this.#remaining = new Set(blocks)
+    this.#firstMissing = this.#cursor = 0
+  }
+
+  get all(): ReadonlySet<number> {
+    return this.#remaining
+  }
+
+  /** False if it was not missing. */
+  delete(block: number): boolean {
+    return this.#remaining.delete(block)
+  }
+
+  /**
+   * Yields a bounded number of candidates: the lowest missing blocks, which are needed first, then
+   * a range that rotates on each call, for peers that have none of the lowest.
+   */
+  *candidates(): Generator<number> {
+    while (
+      this.#firstMissing < this.#order.length &&
+      !this.#remaining.has(this.#order[this.#firstMissing] ?? -1)
+    ) {
+      this.#firstMissing += 1
+    }
+    const headEnd = this.#firstMissing + scanLength
+    yield* this.#scan(this.#firstMissing, headEnd)
+    if (headEnd >= this.#order.length) return
+    const start =
+      this.#cursor < headEnd || this.#cursor >= this.#order.length ? headEnd : this.#cursor
+    this.#cursor = start + scanLength
+    yield* this.#scan(start, this.#cursor)
+  }
+
+  *#scan(from: number, to: number): Generator<number> {
+    const end = Math.min(to, this.#order.length)
+    for (let i = from; i < end; i += 1) {
+      const block = this.#order[i]
+      if (block !== undefined && this.#remaining.has(block)) yield block
+    }
+  }
+}
+
+/** A core has fewer than 2^32 blocks. */
+const maxLevels = 32
+
+/**
+ * Estimates the redundancy between the Merkle proofs of concurrent requests. A proof holds the
+ * sibling hashes up to the first locally known node, so two requests that share an unknown path
+ * both carry its hashes, at 40 bytes per level. With twenty sequential requests in flight each
+ * block carries six to eight hashes; with scattered ones, one or two.
+ */
+export class ProofOverlap {
+  /** Ancestors of stored blocks. Their children are verified. */
+  readonly #known = new Set<number>()
+
+  /** Records a stored block. */
+  add(block: number): void {
+    for (let level = 1; level < maxLevels; level += 1) {
+      const node = ancestorId(block, level)
+      if (this.#known.has(node)) return
+      this.#known.add(node)
+    }
+  }
+
+  /** Number of hashes in the proof of `block` that an in-flight block will also bring. */
+  repeated(block: number, inflight: readonly number[]): number {
+    let shared = maxLevels
+    for (const other of inflight) shared = Math.min(shared, maxLevels - Math.clz32(block ^ other))
+    let level = shared
+    while (level < maxLevels && !this.#known.has(ancestorId(block, level))) level += 1
+    return level - shared
+  }
+}
+
+/** A unique id for the ancestor of a block at the given level. */
+function ancestorId(block: number, level: number): number {
+  return (block >>> level) * maxLevels + level
+}
+
+/** Minimum time before a request counts as late. */
+const minHedgeDelayMs = 2 * SECOND
+/** A request is late after this multiple of the peer's usual response time. */
+const lateFactor = 3
+/** Moving a request may transfer the block twice, so it must save at least this much. */
+const minSavingMs = SECOND
+
+interface PeerLatency {
+  /** Usual response time, or null before the first response. */
+  readonly answerMs: number | null
+}
+
+/**
+ * Decides whether a pending request should also go to an idle peer.
+ * - `beside`: it is overdue, so race both peers. Keeping the original loses nothing when all peers
+ * are slow. The delay doubles with each try.
+ * - `instead`: all blocks are requested and the idle peer is clearly faster, so move it.
+ */
+export function decideHedge(
+  pending: PeerLatency & { readonly elapsedMs: number; readonly tries: number },
+  idlePeer: PeerLatency,
+  isEndgame: boolean
+): 'duplicate' | 'move' | 'no' {
+  const usualMs = pending.answerMs ?? 0
+  const lateMs = Math.max(minHedgeDelayMs * 2 ** pending.tries, lateFactor * usualMs)
+  if (pending.elapsedMs >= lateMs) return 'duplicate'
+  const isClearlyFaster =
+    idlePeer.answerMs !== null && idlePeer.answerMs + minSavingMs < usualMs - pending.elapsedMs
+  return isEndgame && isClearlyFaster ? 'move' : 'no'
+}
+
+/** Two requests keep even a slow peer busy. */
+const minWindow = 2
+/** Target time that a request spends queued at the peer. */
+const targetQueueMs = 300
+/** Weight of the newest sample in the moving averages. */
+const smoothing = 0.25
+/** Each unqueued response raises the minimum latency by this factor, so old minima expire. */
+const minLatencyGrowth = 1.1
+
+/**
+ * Adapts the number of requests in flight to one peer to slightly above its bandwidth-delay
+ * product. The peer never idles, and a slow peer does not tie up blocks that others could send.
+ */
+export class RequestWindow {
+  readonly #maxWindow: number
+  #window = minWindow
+  #latencyMs: number | null = null
+  #minLatencyMs = Infinity
+
+  /** `maxWindow` caps the requests in flight. Values below 2 are raised to 2. */
+  constructor(maxWindow: number) {
+    this.#maxWindow = Math.max(minWindow, maxWindow)
+  }
+
+  get window(): number {
+    return Math.round(this.#window)
+  }
+
+  /** Number of requests that saturates the peer. Further ones only queue. */
+  get saturation(): number {
+    const share = Number.isFinite(this.#minLatencyMs)
+      ? this.#minLatencyMs / (this.#minLatencyMs + targetQueueMs)
+      : 1
+    return 2 * Math.max(minWindow, Math.ceil(this.#window * share))
+  }
+
+  /** Smoothed response time, or null before the first response. */
+  get answerMs(): number | null {
+    return this.#latencyMs
+  }
+
+  /** Records a response time. `inflight` counts the pending requests when this one was sent. */
+  recordResponse(elapsedMs: number, inflight: number): void {
+    const ms = Math.max(1, elapsedMs)
+    const previous = this.#latencyMs ?? ms
+    this.#latencyMs = previous + smoothing * (ms - previous)
+    this.#minLatencyMs = Math.min(
+      ms,
+      this.#minLatencyMs * (inflight <= minWindow ? minLatencyGrowth : 1)
+    )
+    const target = (inflight * (this.#minLatencyMs + targetQueueMs)) / ms + 1
+    const next = this.#window + smoothing * (target - this.#window)
+    this.#window = Math.min(this.#maxWindow, Math.max(minWindow, next))
+  }
+}
+
+/** A peer that is downloading the same core. */
+export interface Downloader {
+  /** An id derived from the peer's public key, so all nodes agree on it. */
+  readonly id: number
+  has(block: number): boolean
+}
+
+interface Rarity {
+  /** This node's id. */
+  readonly id: number
+  readonly downloaders: readonly Downloader[]
+}
+
+interface SelectionCriteria {
+  /** The peer has the whole core. */
+  readonly isWhole: boolean
+  /** Number of the block's proof hashes that are already in flight. */
+  readonly repeated: (block: number) => number
+}
+
+/** Limits how many ties are compared by proof cost, so early blocks are not left until last. */
+const maxTies = 128
+
+/**
+ * Picks the next block to request from a peer's candidates, or null if there are none.
+ *
+ * A seeder is the bottleneck when many nodes download at once, so it should send each block only
+ * once. Blocks that no other downloader has come first, starting with those that rendezvous hashing
+ * assigns to this node. Downloaders then exchange blocks. Ties go to the cheapest proof, then to
+ * the lowest index.
+ */
+export function pickRarestBlock(
+  blocks: Iterable<number>,
+  { id, downloaders }: Rarity,
+  { isWhole, repeated }: SelectionCriteria
+): number | null {
+  let best: number | null = null
+  let bestCost = Infinity
+  let bestOverlap = Infinity
+  let ties = 0
+  for (const block of blocks) {
+    const copies = downloaders.reduce((sum, peer) => sum + (peer.has(block) ? 1 : 0), 0)
+    let cost = isWhole ? 2 * copies : copies - 1
+    // Another downloader is probably fetching this block. Rank it later, in a per-node order.
+    if (isWhole && copies === 0 && !isAssigned(block, id, downloaders))
+      cost = 1 + mix(~id, block) / 2 ** 33
+    if (cost > bestCost) continue
+    const overlap = repeated(block)
+    if (cost < bestCost || overlap < bestOverlap)
+      [best, bestCost, bestOverlap] = [block, cost, overlap]
+    if (cost > 0) continue
+    ties += 1
+    if (bestOverlap === 0 || ties >= maxTies) break
+  }
+  return best
+}
+
+/** Rendezvous hashing: a block is assigned to the downloader with the highest hash. */
+function isAssigned(block: number, id: number, downloaders: readonly Downloader[]): boolean {
+  const own = mix(id, block)
+  return downloaders.every((peer) => mix(peer.id, block) < own || peer.id === id)
+}
+
+/** The MurmurHash3 finaliser over both inputs. */
+function mix(id: number, block: number): number {
+  let x = id ^ Math.imul(block + 1, 0x9e3779b1)
+  x = Math.imul(x ^ (x >>> 16), 0x85ebca6b)
+  x = Math.imul(x ^ (x >>> 13), 0xc2b2ae35)
+  return (x ^ (x >>> 16)) >>> 0
 }

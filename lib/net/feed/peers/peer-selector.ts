@@ -7,7 +7,6 @@ import type { Clock, Random, Log } from '../../../core/base/ports.ts'
 import { KIB, MINUTE, SECOND } from '../../../core/base/units.ts'
 import { isStoreCorrupt } from '../store-corruption.ts'
 import { isStoreFull, translateStoreError } from '../store-errors.ts'
-import { ConnectionMigration } from './connection-migration.ts'
 import { RateMeter } from './rate-meter.ts'
 
 /** A download starts with one peer per `bytesPerPeer` missing, but at least this many. */
@@ -20,7 +19,7 @@ const answerWithinMs = SECOND
 /** Add a peer after this long without a block: the current ones may lack the missing blocks. */
 const idleMs = 2 * SECOND
 /**
- * Bytes per second below which a peer may be replaced (S85). Kept low, because many concurrent
+ * Bytes per second below which a peer may be replaced. Kept low, because many concurrent
  * downloaders each contribute a little.
  */
 const slowBytes = 2 * KIB
@@ -221,7 +220,7 @@ export class PeerSelector {
     return Math.min(fetchPeersMax, Math.max(wanted, activeCount + 1))
   }
 
-  /** Drops slow peers if there is a better option, and silent peers if there is any other (S85). */
+  /** Drops slow peers if there is a better option, and silent peers if there is any other. */
   #dropBad(nowMs: number): void {
     const peers = this.activePeers
     const open = new Set(peers)
@@ -258,7 +257,7 @@ export class PeerSelector {
     this.#deps.onAlarm?.({ code: 'SLOW_PEER', peer: name, text })
   }
 
-  /** An invalid proof is blamed on the peer, never on the release (S31). */
+  /** An invalid proof is blamed on the peer, never on the release. */
   #dropForInvalidProof(peer: HypercorePeer, block: number | null): void {
     // Ignore further bad blocks that were already in flight.
     if (this.#isOnCooldown(peer, this.#deps.clock.steadyMs())) return
@@ -322,4 +321,52 @@ function remoteKey(stream: object): string | null {
 interface KeyedStream {
   readonly remotePublicKey?: Uint8Array | null
   readonly noiseStream?: { readonly remotePublicKey: Uint8Array | null }
+}
+
+/**
+ * Moves a download from a peer's swarm connection to its data connection once the core is available
+ * there. Pending requests complete on the old connection and are not repeated. If the data
+ * connection fails, the download moves back.
+ */
+class ConnectionMigration {
+  readonly #core: Hypercore
+  readonly #getDataStream: (stream: object) => object | null
+  /** Data connections on which the core was opened, by swarm stream. */
+  readonly #dataStreams = new Map<object, object>()
+  #migrated: ReadonlySet<HypercorePeer> = new Set()
+
+  constructor(core: Hypercore, getDataStream: (stream: object) => object | null) {
+    this.#core = core
+    this.#getDataStream = getDataStream
+  }
+
+  isMigrated(peer: HypercorePeer): boolean {
+    return this.#migrated.has(peer)
+  }
+
+  /** Opens the core to a peer, on its data connection if there is one. */
+  attach(stream: object): void {
+    const data = this.#getDataStream(stream)
+    if (data !== null) this.#dataStreams.set(stream, data)
+    this.#core.replicate(data ?? stream)
+  }
+
+  /** Advances migrations. Returns the swarm channels that are drained and can be closed. */
+  poll(streams: readonly object[]): readonly HypercorePeer[] {
+    for (const [stream, data] of this.#dataStreams) {
+      if (this.#getDataStream(stream) === data) continue
+      this.#dataStreams.delete(stream)
+      if (streams.includes(stream)) this.attach(stream)
+    }
+    const { peers } = this.#core
+    const migrated = peers.slice().filter(({ stream }) => {
+      const data = this.#getDataStream(stream)
+      if (data === null) return false
+      this.#dataStreams.set(stream, data)
+      this.#core.replicate(data)
+      return peers.some((other) => other.stream === data && other.remoteLength > 0)
+    })
+    this.#migrated = new Set(migrated)
+    return migrated.filter(({ inflight }) => inflight === 0)
+  }
 }

@@ -18,7 +18,7 @@ export interface FeedAlarm {
 type FatalAlarm = FeedAlarm & { readonly code: 'FEED_FORK' | 'FEED_JUNK' }
 
 export interface FeedReaderEvents {
-  /** Returns whether the block was useful. Too many useless blocks end the feed (S27). */
+  /** Returns whether the block was useful. Too many useless blocks end the feed. */
   block(feed: Bytes, index: number, bytes: Bytes): Promise<boolean>
   /** The feed was rejected permanently. `proof` should be stored. */
   ended(alarm: FatalAlarm, proof: unknown): Promise<void>
@@ -28,7 +28,7 @@ export interface FeedReaderEvents {
 
 export interface FeedReaderOptions {
   readonly key: Bytes
-  /** Time after which an unavailable block is skipped (S30). Also the fork check interval. */
+  /** Time after which an unavailable block is skipped. Also the fork check interval. */
   readonly withinMs: number
 }
 
@@ -37,7 +37,7 @@ type State = 'reading' | 'forked' | 'junk' | 'closed'
 /**
  * Reads one feed sequentially from its first block. Stops at a fork, an oversized block or 4,096
  * useless blocks in a row; blocks already delivered remain valid. Forks are never followed, because
- * hypercore would silently rewrite the local copy (S26).
+ * hypercore would silently rewrite the local copy.
  */
 export class FeedReader {
   readonly key: Bytes
@@ -95,13 +95,13 @@ export class FeedReader {
     await this.#pumping
   }
 
-  /** Truncation emits no event, so the fork numbers of peers are polled (S26). */
+  /** Truncation emits no event, so the fork numbers of peers are polled. */
   #poll(): void {
     if (this.#state !== 'reading') return
     this.#cancelPoll = this.#clock.after(this.#timeoutMs, () => this.#poll())
     this.checkForFork()
     this.#pump()
-    // An advertised length is not enough: a block must have been readable (S35).
+    // An advertised length is not enough: a block must have been readable.
     const isAdvertised = this.#core.peers.some(({ remoteLength }) => remoteLength > 0)
     this.#events.polled(this.key, isAdvertised && this.#hasRead).catch(inBackground)
   }
@@ -142,7 +142,7 @@ export class FeedReader {
 
   /**
    * Returns a block, or null on timeout or if a fork closed the session. A timed-out request stays
-   * open, and its block is delivered if it arrives later (S30).
+   * open, and its block is delivered if it arrives later.
    */
   async #get(index: number): Promise<Bytes | null> {
     const request = this.#request(index)
@@ -200,7 +200,7 @@ export class FeedReader {
     await this.#events.ended(alarm, proof)
   }
 
-  /** Delivers the blocks stored before the fork, whose statements remain valid (S26, S29). */
+  /** Delivers the blocks stored before the fork, whose statements remain valid. */
   async #deliverStored(): Promise<void> {
     const passiveStore = this.#store.session({ active: false })
     const core = passiveStore.get({ key: this.key, allowFork: false, active: false })

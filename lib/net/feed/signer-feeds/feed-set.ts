@@ -1,21 +1,22 @@
-import { toHex, type Bytes } from '../../../core/base/bytes.ts'
+import { toHex, fromText, toText, type Bytes } from '../../../core/base/bytes.ts'
 import { OtaError } from '../../../core/base/errors.ts'
 import { feedsMax } from '../../../core/base/limits.ts'
 import type { Clock, Disk, Log } from '../../../core/base/ports.ts'
 import { inBackground } from '../../../core/base/resource.ts'
 import type { KeyPair } from '../../../core/trust/keys.ts'
 import { toZ32 } from '../../../core/trust/z32.ts'
+import { SerialQueue } from '../../../core/base/queue.ts'
+import { HOUR, DAY, MINUTE } from '../../../core/base/units.ts'
+import * as json from '../../../core/records/json-format.ts'
 import type { CoreManager } from '../core-manager.ts'
-import { FeedDenylist } from './denylist.ts'
 import { withStoreErrors } from '../store-errors.ts'
 import { OwnFeed } from './own-feed.ts'
-import { FeedLivenessStore } from './liveness-store.ts'
 import { FeedReader, type FeedAlarm, type FeedReaderEvents } from './feed-reader.ts'
 
 /**
  * Called in order for each block of a feed: a statement, or an attestation (first byte 0x01).
  * Returns whether the block was useful. Junk detection relies on this, because a stolen feed key
- * can write blocks that look well-formed (S27).
+ * can write blocks that look well-formed.
  */
 export type BlockListener = (feed: Bytes, index: number, bytes: Bytes) => Promise<boolean> | boolean
 
@@ -168,7 +169,7 @@ export class FeedSet {
     return this.#liveness?.get(key).isDead === true && !this.#isOwn(key)
   }
 
-  /** The denylist survives a restart, so the alarm is raised again (S26). */
+  /** The denylist survives a restart, so the alarm is raised again. */
   #reportDenied(key: Bytes): void {
     const name = toHex(key)
     if (this.#alarmed.has(name)) return
@@ -239,5 +240,176 @@ export class FeedSet {
 
   #isOwn(feed: Bytes): boolean {
     return [...this.#ownFeeds.values()].some((own) => toHex(own.key) === toHex(feed))
+  }
+}
+
+type DenyReason = 'fork' | 'junk'
+
+/**
+ * Feeds that must never be reopened, each stored as a file with its proof. Needed because hypercore
+ * forgets on restart that it froze a core.
+ */
+class FeedDenylist {
+  readonly #disk: Disk
+  readonly #folder: string
+  readonly #feeds = new Map<string, DenyReason>()
+
+  private constructor(disk: Disk, folder: string) {
+    this.#disk = disk
+    this.#folder = folder
+  }
+
+  static async open(disk: Disk, folder: string): Promise<FeedDenylist> {
+    const denylist = new FeedDenylist(disk, folder)
+    for (const name of await disk.list(folder)) {
+      const match = /^([0-9a-f]{64})\.(fork|junk)$/.exec(name)
+      const [, feed, reason] = match ?? []
+      if (feed !== undefined) denylist.#feeds.set(feed, reason === 'fork' ? 'fork' : 'junk')
+    }
+    return denylist
+  }
+
+  reason(feed: Bytes): DenyReason | null {
+    return this.#feeds.get(toHex(feed)) ?? null
+  }
+
+  /** Persists the entry before returning. Does nothing if the feed is already listed. */
+  async add(feed: Bytes, reason: DenyReason, proof: unknown): Promise<void> {
+    const hex = toHex(feed)
+    if (this.#feeds.has(hex)) return
+    this.#feeds.set(hex, reason)
+    await this.#disk.makeFolder(this.#folder)
+    const text = `${JSON.stringify(proof, bytesAsHex)}\n`
+    await this.#disk.writeDurable(`${this.#folder}/${hex}.${reason}`, fromText(text))
+  }
+
+  /** The stored proof as JSON text, or null. */
+  async proof(feed: Bytes): Promise<string | null> {
+    const reason = this.reason(feed)
+    if (reason === null) return null
+    const bytes = await this.#disk.read(`${this.#folder}/${toHex(feed)}.${reason}`)
+    return bytes === null ? null : toText(bytes)
+  }
+}
+
+/** JSON replacer. Also handles Buffers, which arrive as `{"type":"Buffer","data":[…]}`. */
+function bytesAsHex(_name: string, value: unknown): unknown {
+  if (value instanceof Uint8Array) return toHex(value)
+  if (typeof value !== 'object' || value === null || !('data' in value)) return value
+  const { data } = value
+  return Array.isArray(data) ? toHex(Uint8Array.from(data as number[])) : value
+}
+
+/** Connected time for which a feed must be unavailable. */
+const deadAfterMs = 7 * DAY
+/** Caps each interval, so that time spent suspended is not counted. */
+const maxIntervalMs = MINUTE
+
+export interface FeedLiveness {
+  /** Connected time since the feed was last available, accumulated across restarts. */
+  readonly silentMs: number
+  readonly isDead: boolean
+}
+
+export const initialLiveness: FeedLiveness = { silentMs: 0, isDead: false }
+
+interface FeedObservation {
+  /** Time since the previous observation. */
+  readonly elapsedMs: number
+  /** Without peers, silence says nothing about the feed. */
+  readonly hasPeers: boolean
+  /** A peer has the feed, and this node has read at least one of its blocks. */
+  readonly hasResponded: boolean
+}
+
+/** Applies one observation. A dead feed recovers as soon as it is available again. */
+export function updateLiveness(
+  liveness: FeedLiveness,
+  { elapsedMs, hasPeers, hasResponded }: FeedObservation
+): FeedLiveness {
+  if (hasResponded) return initialLiveness
+  if (!hasPeers) return liveness
+  const silentMs = Math.min(deadAfterMs, liveness.silentMs + Math.min(elapsedMs, maxIntervalMs))
+  return { silentMs, isDead: silentMs >= deadAfterMs }
+}
+
+/** A crash loses at most this much accumulated silence. */
+const saveIntervalMs = HOUR
+
+const fileFormat = json.object<FeedLiveness>({
+  silentMs: ['silentMs', json.count],
+  isDead: ['isDead', json.boolean]
+})
+
+/**
+ * Persists the liveness of each feed, so that a node that restarts daily still detects a dead feed
+ * after seven days.
+ */
+class FeedLivenessStore {
+  readonly #disk: Disk
+  readonly #folder: string
+  readonly #states = new Map<string, FeedLiveness>()
+  /** The `silentMs` last saved for each feed. */
+  readonly #savedMs: Map<string, number>
+  readonly #queue = new SerialQueue()
+
+  private constructor(disk: Disk, folder: string, saved: ReadonlyMap<string, FeedLiveness>) {
+    this.#disk = disk
+    this.#folder = folder
+    for (const [name, liveness] of saved) this.#states.set(name, liveness)
+    this.#savedMs = new Map([...saved].map(([name, { silentMs }]) => [name, silentMs]))
+  }
+
+  static async open(disk: Disk, folder: string): Promise<FeedLivenessStore> {
+    const saved = new Map<string, FeedLiveness>()
+    for (const file of await disk.list(folder)) {
+      const [, name] = /^([0-9a-f]{64})\.silent$/.exec(file) ?? []
+      const bytes = name === undefined ? null : await disk.read(`${folder}/${file}`)
+      // An unreadable file restarts the count, which only delays the alarm.
+      const liveness = bytes === null ? null : json.parseOr(fileFormat, toText(bytes), () => null)
+      if (name !== undefined && liveness !== null) saved.set(name, liveness)
+    }
+    return new FeedLivenessStore(disk, folder, saved)
+  }
+
+  get(feed: Bytes): FeedLiveness {
+    return this.#states.get(toHex(feed)) ?? initialLiveness
+  }
+
+  /** Applies an observation. A change of state is saved before this returns. */
+  async observe(
+    feed: Bytes,
+    observation: FeedObservation
+  ): Promise<{ readonly before: FeedLiveness; readonly after: FeedLiveness }> {
+    const name = toHex(feed)
+    const before = this.get(feed)
+    const after = updateLiveness(before, observation)
+    this.#states.set(name, after)
+    const saved = this.#savedMs.get(name) ?? 0
+    const isDue = after.silentMs >= saved + saveIntervalMs || after.isDead !== before.isDead
+    if (isDue || after.silentMs < saved) await this.#save(name)
+    return { before, after }
+  }
+
+  /** Saves any unsaved silence. */
+  async close(): Promise<void> {
+    for (const [name, { silentMs }] of this.#states) {
+      if (silentMs !== (this.#savedMs.get(name) ?? 0)) await this.#save(name)
+    }
+    await this.#queue.idle()
+  }
+
+  /** Writes are serialised and use the latest value, so a stale one cannot win. */
+  async #save(name: string): Promise<void> {
+    this.#savedMs.set(name, this.#states.get(name)?.silentMs ?? 0)
+    await this.#queue.run(() => this.#writeFile(name))
+  }
+
+  async #writeFile(name: string): Promise<void> {
+    const liveness = this.#states.get(name) ?? initialLiveness
+    const file = `${this.#folder}/${name}.silent`
+    if (liveness.silentMs === 0) return await this.#disk.remove(file)
+    await this.#disk.makeFolder(this.#folder)
+    await this.#disk.writeDurable(file, fromText(`${json.stringify(fileFormat, liveness)}\n`))
   }
 }

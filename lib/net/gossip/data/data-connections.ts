@@ -1,4 +1,5 @@
-import { connect, type Socket } from 'node:net'
+import { connect, createServer, type Socket, type Server } from 'node:net'
+import SecretStream from '@hyperswarm/secret-stream'
 import { compare, equal } from '../../../core/base/bytes.ts'
 import { errorMessage } from '../../../core/base/errors.ts'
 import { MINUTE, SECOND } from '../../../core/base/units.ts'
@@ -7,13 +8,13 @@ import { HELLO_FEATURE } from '../../../core/records/frames/hello.ts'
 import { FRAME } from '../../../core/records/frames/frame-numbers.ts'
 import { encodeData } from '../../../core/records/frames/connection.ts'
 import type { KeyPair } from '../../../core/trust/keys.ts'
+import { noop } from '../../../core/base/noop.ts'
+import type { Clock } from '../../../core/base/ports.ts'
 import { TimerGroup } from '../timer-group.ts'
 import type { Peer } from '../peer.ts'
 import type { GossipOptions } from '../options.ts'
 import type { GossipContext } from '../context.ts'
-import { DataListener } from './listener.ts'
 import { ReadCoalescer } from './read-coalescer.ts'
-import { noiseHandshake, type DataStream } from './noise-handshake.ts'
 
 /** Delay before redialling a peer that was unreachable or disconnected at once. */
 const redialDelayMs = 5 * MINUTE
@@ -219,4 +220,115 @@ export class DataConnections {
     state.bytes = bytes
     if (nowMs - state.usedMs >= idleMs) state.stream.destroy()
   }
+}
+
+/** Beyond this many pending handshakes, the oldest is dropped. */
+const maxPendingHandshakes = 32
+
+interface DataListenerDeps {
+  /** Whether a swarm peer has this address. Other connections are refused. */
+  readonly isPeer: (host: string) => boolean
+  /** Runs the handshake. Resolves once the peer is authenticated or the socket is closed. */
+  readonly greet: (socket: Socket) => Promise<void>
+}
+
+/**
+ * The TCP server for data connections. A connection from an unknown address costs only an `accept`.
+ * Pending handshakes are capped and evicted oldest first, so an honest one, which takes a single
+ * round trip, completes even during a flood.
+ */
+class DataListener {
+  readonly #deps: DataListenerDeps
+  readonly #handshaking = new Set<Socket>()
+  #server: Server | null = null
+
+  constructor(deps: DataListenerDeps) {
+    this.#deps = deps
+  }
+
+  /** Null while not listening. */
+  get port(): number | null {
+    const address = this.#server?.address() ?? null
+    return typeof address === 'object' ? (address?.port ?? null) : null
+  }
+
+  /** Number of pending handshakes. */
+  get pendingHandshakes(): number {
+    return this.#handshaking.size
+  }
+
+  /** Port 0 picks a free port. Throws the system error if binding fails. */
+  async open(host: string, port: number): Promise<void> {
+    this.close()
+    const server = createServer((socket) => this.#accept(socket))
+    this.#server = server
+    await new Promise<void>((resolve, reject) => {
+      server.on('error', reject)
+      // The server may be closed before it starts listening.
+      server.once('close', resolve)
+      server.listen({ host, port }, resolve)
+    })
+  }
+
+  close(): void {
+    this.#server?.close()
+    this.#server = null
+    for (const socket of this.#handshaking) socket.destroy()
+  }
+
+  #accept(socket: Socket): void {
+    // A broken socket closes, and the peer falls back to the swarm connection.
+    socket.on('error', noop)
+    if (!this.#deps.isPeer(socket.remoteAddress ?? '')) {
+      socket.destroy()
+      return
+    }
+    const [oldest] = this.#handshaking
+    if (this.#handshaking.size >= maxPendingHandshakes) oldest?.destroy()
+    this.#handshaking.add(socket)
+    const untrack = (): boolean => this.#handshaking.delete(socket)
+    socket.once('close', untrack)
+    this.#deps.greet(socket).finally(untrack).catch(inBackground)
+  }
+}
+
+/** Time allowed for the three handshake messages. */
+const handshakeTimeoutMs = 2 * SECOND
+/** An idle side sends keep-alives, so longer silence means that the connection is dead. */
+const keepAliveMs = 5 * SECOND
+const idleTimeoutMs = 20 * SECOND
+
+/** An encrypted data connection. Cores replicate over it as over a swarm stream. */
+export type DataStream = SecretStream
+
+interface HandshakeOptions {
+  /** This end dialled. */
+  readonly isInitiator: boolean
+  /** This node's swarm key pair. */
+  readonly pair: KeyPair
+}
+
+/** Runs a Noise handshake on a socket. On failure or timeout, closes it and returns null. */
+async function noiseHandshake(
+  clock: Clock,
+  socket: Socket,
+  { isInitiator, pair }: HandshakeOptions
+): Promise<DataStream | null> {
+  // Requests are small, so Nagle's algorithm would delay them.
+  socket.setNoDelay(true)
+  const stream = new SecretStream(isInitiator, socket, {
+    keyPair: { publicKey: pair.key, secretKey: pair.secret },
+    keepAlive: keepAliveMs
+  })
+  stream.on('error', ignoreError)
+  const cancel = clock.after(handshakeTimeoutMs, () => stream.destroy())
+  const isOpen = await stream.opened
+  cancel()
+  if (!isOpen) return null
+  stream.setTimeout(idleTimeoutMs)
+  return stream
+}
+
+function ignoreError(): void {
+  // The swarm connection takes over when a data connection fails.
 }

@@ -30,7 +30,7 @@ export const noPeerStore: PeerCacheStore = { saved: [], keep: () => undefined }
 
 /**
  * Remembers long-lived peers with stable keys across restarts, so that a node can reconnect even if
- * an attacker dominates the DHT topic (S37). Eviction is random, so recent arrivals cannot displace
+ * an attacker dominates the DHT topic. Eviction is random, so recent arrivals cannot displace
  * all other entries.
  */
 export class PeerCache {

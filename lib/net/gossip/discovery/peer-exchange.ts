@@ -65,7 +65,7 @@ export class PeerExchange {
 
   /**
    * Asks all peers for more keys and dials `count` known ones at random, regardless of the current
-   * peer count. This helps an isolated group find the rest of the network (S37).
+   * peer count. This helps an isolated group find the rest of the network.
    */
   findPeers(count: number): void {
     for (const peer of this.#options.peers()) {

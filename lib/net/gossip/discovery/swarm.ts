@@ -1,4 +1,5 @@
-import Hyperswarm, { type Connection } from 'hyperswarm'
+import Hyperswarm from 'hyperswarm'
+import type { Connection } from 'hyperswarm'
 import { equal, fromText, type Bytes } from '../../../core/base/bytes.ts'
 import { OtaError } from '../../../core/base/errors.ts'
 import { peersOutMax } from '../../../core/base/limits.ts'
@@ -6,17 +7,17 @@ import { noop } from '../../../core/base/noop.ts'
 import type { Clock } from '../../../core/base/ports.ts'
 import { SECOND } from '../../../core/base/units.ts'
 import { keyPairFromSeed, type KeyPair } from '../../../core/trust/keys.ts'
+import { hash } from '../../../core/trust/hash.ts'
+import { TimerGroup } from '../timer-group.ts'
 import { parsePeer, formatPeer, type HostPort, type StaticPeer } from './peer-address.ts'
 import { discoveryTopic, type TopicSubscription } from './topic-shards.ts'
 import { JoinedTopics } from './joined-topics.ts'
-import { fallbackKeepAliveMs, KeepAlive } from './keep-alive.ts'
 import { DirectDialDht, RendezvousDht } from './dht-node.ts'
-import { hash } from '../../../core/trust/hash.ts'
 
 /**
  * Hyperswarm counts inbound connections against `maxPeers`, up to fourfold with explicit peers, but
  * enforces it only on outbound dials. It must exceed 4 × 48, or inbound peers could stop this node
- * from dialling (S86).
+ * from dialling.
  */
 const maxPeers = 256
 /**
@@ -382,4 +383,41 @@ function relayPair({ secret }: KeyPair): KeyPair {
 
 function isLoopback(host: string | null): boolean {
   return host !== null && host.startsWith('127.')
+}
+
+const tickMs = 5 * SECOND
+const connectionsPerTick = 6
+/** A NAT may forget an idle UDP mapping after 30 seconds. */
+const maxTicks = 4
+/** For hyperdht's own timer on each connection, which every write restarts. */
+const fallbackKeepAliveMs = (maxTicks + 1) * tickMs
+
+/**
+ * Sends keep-alives on all connections at once, and less often the more there are. Waking up for
+ * them is most of the work of an idle node, and only one with few peers must notice a loss quickly.
+ */
+export class KeepAlive {
+  readonly #timers: TimerGroup
+  readonly #connections: () => Iterable<Pick<Connection, 'sendKeepAlive'>>
+  #ticks = 0
+
+  constructor(clock: Clock, connections: () => Iterable<Pick<Connection, 'sendKeepAlive'>>) {
+    this.#timers = new TimerGroup(clock)
+    this.#connections = connections
+  }
+
+  start(): void {
+    this.#timers.once('tick', tickMs, () => {
+      this.start()
+      const connections = [...this.#connections()]
+      this.#ticks += 1
+      if (this.#ticks < Math.min(maxTicks, connections.length / connectionsPerTick)) return
+      this.#ticks = 0
+      for (const connection of connections) connection.sendKeepAlive()
+    })
+  }
+
+  close(): void {
+    this.#timers.close()
+  }
 }

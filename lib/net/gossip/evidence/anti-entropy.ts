@@ -17,18 +17,10 @@ import {
 } from '../../../core/records/frames/anti-entropy.ts'
 import { TokenBucket } from '../token-bucket.ts'
 import { TimerGroup } from '../timer-group.ts'
-import { type Peer, storesEvidence } from '../peer.ts'
+import { storesEvidence, type Peer } from '../peer.ts'
 import { sampleItems, samplePeers } from '../collections.ts'
 import type { GossipContext } from '../context.ts'
 import type { Broadcast } from './broadcast.ts'
-import {
-  bucketIndex,
-  emptySet,
-  bucketFingerprints,
-  isBucketMarked,
-  markBucket,
-  summarizeSet
-} from './set-fingerprints.ts'
 
 const roundIntervalMs = 30 * SECOND
 const roundJitterMs = 20 * SECOND
@@ -312,4 +304,66 @@ function priority({ type }: SetRef): number {
   // Verdicts, presence and the records of roles are few and small, and can block a rollout step.
   if (type >= 35) return 1
   return type === 32 ? 2 : 3
+}
+
+/** Short ids differ per connection, so fingerprints are computed per peer. */
+type ShortIdSource = Pick<Peer, 'sids'>
+
+/** Placeholder for a set that this node does not have. */
+function emptySet(set: SetRef): SetView {
+  return { ref: set, count: 0, kthRank: alloc(8).fill(0xff), members: [] }
+}
+
+/** A compact summary that is equal on both sides if their sets are equal. */
+export function summarizeSet(peer: ShortIdSource, view: SetView): Sum {
+  const fingerprint = setFingerprint(peer, view)
+  return { set: view.ref, count: view.count, kthRank: view.kthRank, fingerprint }
+}
+
+/** Most sets are unchanged between rounds, and the pool then reuses their member lists. */
+const fingerprints = new WeakMap<SetView['members'], WeakMap<ShortIdSource, Fingerprint>>()
+
+interface Fingerprint {
+  readonly count: number
+  readonly bytes: Bytes
+}
+
+function setFingerprint(peer: ShortIdSource, view: SetView): Bytes {
+  const byPeer = fingerprints.get(view.members) ?? new WeakMap<ShortIdSource, Fingerprint>()
+  fingerprints.set(view.members, byPeer)
+  const cached = byPeer.get(peer)
+  if (cached?.count === view.members.length) return cached.bytes
+  const bytes = alloc(8)
+  for (const sid of peer.sids(view).keys()) xorInto(bytes, fromHex(sid))
+  byPeer.set(peer, { count: view.members.length, bytes })
+  return bytes
+}
+
+/** One fingerprint per bucket, to narrow down where two sets differ. */
+function bucketFingerprints(peer: ShortIdSource, view: SetView): Bytes[] {
+  const buckets = Array.from({ length: bucketCount }, () => alloc(8))
+  for (const sid of peer.sids(view).keys()) {
+    const bytes = fromHex(sid)
+    const fingerprint = buckets[bucketIndex(bytes)]
+    if (fingerprint !== undefined) xorInto(fingerprint, bytes)
+  }
+  return buckets
+}
+
+function xorInto(into: Bytes, bytes: Bytes): void {
+  for (let index = 0; index < into.byteLength; index++) {
+    into[index] = (into[index] ?? 0) ^ (bytes[index] ?? 0)
+  }
+}
+
+function bucketIndex(sid: Bytes): number {
+  return (sid[0] ?? 0) >> 2
+}
+
+function markBucket(mask: Bytes, bucket: number): void {
+  mask[bucket >> 3] = (mask[bucket >> 3] ?? 0) | (1 << (bucket & 7))
+}
+
+function isBucketMarked(mask: Bytes, bucket: number): boolean {
+  return (((mask[bucket >> 3] ?? 0) >> (bucket & 7)) & 1) === 1
 }

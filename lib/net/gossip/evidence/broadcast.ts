@@ -6,7 +6,7 @@ import {
   verifyPerPeerPerSecondMax,
   verifyPerSecondMax
 } from '../../../core/base/limits.ts'
-import { SECOND } from '../../../core/base/units.ts'
+import { SECOND, MINUTE } from '../../../core/base/units.ts'
 import type { OfferResult } from '../../../core/evidence/gossip-interface.ts'
 import {
   encodeHave,
@@ -16,14 +16,14 @@ import {
 } from '../../../core/records/frames/evidence.ts'
 import { FRAME } from '../../../core/records/frames/frame-numbers.ts'
 import { fromSetKey, setKey } from '../../../core/records/frames/set-ref.ts'
+import type { Clock } from '../../../core/base/ports.ts'
 import { TokenBucket } from '../token-bucket.ts'
-import { FANOUT } from './fanout.ts'
 import { TimerGroup } from '../timer-group.ts'
-import { RetryBuffer } from './retry-buffer.ts'
-import { type Peer, storesEvidence } from '../peer.ts'
+import { storesEvidence, type Peer } from '../peer.ts'
 import { samplePeers, evictOldest } from '../collections.ts'
 import type { GossipContext } from '../context.ts'
 import { hidesLabels, membershipPrefix } from '../membership-proof.ts'
+import { FANOUT } from './fanout.ts'
 import { WantList } from './want-list.ts'
 
 const { eagerPush, eagerHave, lazyHave, ownPush, flushMs, gatherMs } = FANOUT
@@ -134,7 +134,7 @@ export class Broadcast {
     const memberships = items.filter((item) => item[0] === membershipPrefix).length
     const count = Math.max(memberships, items.length - memberships)
     const credited = Math.min(state.credit, count)
-    // Frames over the rate limit are dropped without a penalty (S114).
+    // Frames over the rate limit are dropped without a penalty.
     if (!state.statements.take(count - credited)) return
     state.credit -= credited
     state.inbox.push(...items.slice(0, inboxMax - state.inbox.length))
@@ -241,7 +241,7 @@ export class Broadcast {
     const offered = this.#context.pool.offer(item, this.#context.clock.wallMs())
     const { answer, id, ref, code } = offered
     if (answer === 'accepted' && id !== null) this.#remember(chars, id)
-    // Only logged: the author of a future-dated item may be several hops away (S48).
+    // Only logged: the author of a future-dated item may be several hops away.
     if (code !== undefined) this.#context.log('gossip-evidence', { code, id: id && toHex(id) })
     switch (answer) {
       case 'accepted':
@@ -329,4 +329,32 @@ export class Broadcast {
 
 function fixedRateBucket(context: GossipContext, burst: number, perSecond: number): TokenBucket {
   return new TokenBucket(context.clock, { burst, perSecond: () => perSecond })
+}
+
+const maxItems = 64
+const maxAgeMs = MINUTE
+
+/**
+ * Evidence can arrive before the trust, release or membership needed to validate it. Items that the
+ * pool ignored are kept here for a minute and retried when any of those changes.
+ */
+class RetryBuffer {
+  readonly #clock: Clock
+  readonly #entries: { readonly item: Bytes; readonly atMs: number }[] = []
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  add(item: Bytes): void {
+    this.#entries.push({ item, atMs: this.#clock.steadyMs() })
+    if (this.#entries.length > maxItems) this.#entries.shift()
+  }
+
+  /** Empties the buffer and returns the items that have not expired. */
+  takeAll(): readonly Bytes[] {
+    const nowMs = this.#clock.steadyMs()
+    const entries = this.#entries.splice(0)
+    return entries.filter(({ atMs }) => nowMs < atMs + maxAgeMs).map(({ item }) => item)
+  }
 }

@@ -9,7 +9,7 @@ import type { GossipContext } from '../context.ts'
 
 /** The evidence set that holds the latest beacon of each key. */
 export const beaconSet: SetRef = { type: 51, subject: alloc(8), a: 0, b: 0, c: 0 }
-/** Beacon times further in the future than this are ignored (S48). */
+/** Beacon times further in the future than this are ignored. */
 const maxFutureSeconds = (5 * MINUTE) / SECOND
 
 /** Time and sequence number of the newest local beacon, or zeros if there is none. */

@@ -1,4 +1,4 @@
-import { equal, fromText, type Bytes } from '../../../core/base/bytes.ts'
+import { equal, fromText, alloc, concat, type Bytes } from '../../../core/base/bytes.ts'
 import { OtaError } from '../../../core/base/errors.ts'
 import { noop } from '../../../core/base/noop.ts'
 import { FRAME } from '../../../core/records/frames/frame-numbers.ts'
@@ -6,13 +6,12 @@ import { HELLO_FEATURE } from '../../../core/records/frames/hello.ts'
 import { signerFrame, type SignerProof } from '../../../core/records/frames/signer.ts'
 import type { StatusReport } from '../../../core/records/status-report.ts'
 import { hash } from '../../../core/trust/hash.ts'
-import type { KeyPair } from '../../../core/trust/keys.ts'
-import type { BoxPair } from '../../../core/trust/private/box.ts'
+import { sign, verify, type KeyPair } from '../../../core/trust/keys.ts'
+import { box, boxKeyOf, boxPairOf, openBox, type BoxPair } from '../../../core/trust/private/box.ts'
 import type { GossipContext } from '../context.ts'
 import { maySeeNames, sendMembershipProof } from '../membership-proof.ts'
 import type { GossipOptions } from '../options.ts'
 import type { Peer } from '../peer.ts'
-import { proveFeedKey, proveReaderKey, verifySignerProof } from '../signer-proof.ts'
 import { StatusGossip } from './status-gossip.ts'
 import type { StatusSource } from './status-reporter.ts'
 import type { KnownStatus } from './status-table.ts'
@@ -168,4 +167,41 @@ export class NameGossip {
     if (isFirst) this.records.report({ pair, read: () => this.#own ?? first })
     else this.records.refresh()
   }
+}
+
+type Link = Pick<Peer, 'key' | 'linkKey' | 'outbound'> & {
+  readonly hello?: { readonly features?: number } | null
+}
+
+/** Proves on a connection that a publisher holds a signer's feed key or reader key. */
+export function proveFeedKey(link: Link, pair: KeyPair): SignerProof {
+  return { kind: 'feed', key: pair.key, proof: sign(proofInput(link, link.outbound), pair) }
+}
+
+/** An X25519 key cannot sign, so the proof is a box for the peer's swarm key. */
+export function proveReaderKey(link: Link, pair: BoxPair): SignerProof {
+  const proof = box(proofInput(link, link.outbound), nonceOf(link), pair, boxKeyOf(link.key))
+  return { kind: 'reader', key: pair.key, proof }
+}
+
+/** Whether the peer holds the key. `swarmPair` is needed only for a reader key. */
+export function verifySignerProof(
+  link: Link,
+  { kind, key, proof }: SignerProof,
+  swarmPair: KeyPair | null
+): boolean {
+  const input = proofInput(link, !link.outbound)
+  if (kind === 'feed') return verify(input, proof, key)
+  const opened = swarmPair && openBox(proof, nonceOf(link), key, boxPairOf(swarmPair))
+  return opened !== null && equal(opened, input)
+}
+
+function proofInput({ linkKey }: Link, isFromDialler: boolean): Bytes {
+  return concat([fromText('upswell/gossip/signer'), linkKey, Uint8Array.of(isFromDialler ? 0 : 1)])
+}
+
+/** Both keys are long-lived, so only the nonce separates connections. Older peers use four bytes. */
+function nonceOf({ linkKey, hello }: Link): Bytes {
+  const length = ((hello?.features ?? 0) & HELLO_FEATURE.longNonce) === 0 ? 4 : 24
+  return concat([linkKey.subarray(0, length), alloc(24 - length)])
 }

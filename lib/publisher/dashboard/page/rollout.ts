@@ -1,7 +1,7 @@
 import { h, type ComponentChild } from 'preact'
-import type { RolloutSummary, Stage } from '../../fleet/types.ts'
-import { badge, el, toneOf } from './elements.ts'
-import { formatSpan } from './format.ts'
+import type { RolloutSummary, Stage, Comparison, Rates, FleetSnapshot } from '../../fleet/types.ts'
+import { badge, el, toneOf, card, placeholder, table } from './elements.ts'
+import { formatSpan, formatCount, formatDate } from './format.ts'
 
 /** The verdict, key figures and stages of a channel's current release. */
 export function rolloutCard(rollout: RolloutSummary): ComponentChild {
@@ -48,4 +48,94 @@ function figure(name: string, value: string): ComponentChild {
 function stageItem({ reach, durationMs, state }: Stage): ComponentChild {
   const attributes = { class: state, 'aria-current': state === 'current' }
   return h('li', attributes, el('strong', '', reach), el('span', 'muted', formatSpan(durationMs)))
+}
+
+const title = 'Errors and latency'
+
+/** The old and the new version as measured on the nodes that upgraded. */
+export function comparisonCard({ rates, label, state }: RolloutSummary): ComponentChild {
+  if (rates === null) {
+    const hint = 'Nodes compare both versions when they upgrade while serving HTTP requests.'
+    return card(
+      title,
+      null,
+      placeholder(toneOf(state) === 'busy' ? 'No measurement yet' : 'Not measured', hint)
+    )
+  }
+  const counts = `${formatCount(rates.old.requests, 'request')} to the previous version, ${rates.new.requests.toLocaleString()} to ${label}`
+  return card(
+    title,
+    [el('span', 'key old', 'previous'), el('span', 'key new', label)],
+    barPair('Error rate', '%', rates, ({ errors, requests }) =>
+      requests === 0 ? null : (100 * errors) / requests
+    ),
+    barPair('Median latency', 'ms', rates, ({ p50Ms }) => p50Ms),
+    barPair('p95 latency', 'ms', rates, ({ p95Ms }) => p95Ms),
+    el('p', 'muted', counts)
+  )
+}
+
+function barPair(
+  name: string,
+  unit: string,
+  rates: Comparison,
+  read: (rates: Rates) => number | null
+): ComponentChild {
+  const max = Math.max(1, read(rates.old) ?? 0, read(rates.new) ?? 0)
+  const bars = (['old', 'new'] as const).map((version) => {
+    const value = read(rates[version])
+    const style = { width: `${(100 * (value ?? 0)) / max}%` }
+    return [
+      h(
+        'div',
+        { class: `bar ${version}`, role: 'img', 'aria-label': version },
+        h('div', { style })
+      ),
+      el('span', 'value', value === null ? '–' : `${Number(value.toPrecision(3))} ${unit}`)
+    ]
+  })
+  return el('div', 'bars', el('span', 'name', name), bars)
+}
+
+export function releasesCard({ releases, rollouts }: FleetSnapshot): ComponentChild {
+  const inService = new Set(rollouts.map((rollout) => rollout.inService?.release))
+  if (releases.length === 0) {
+    return card(
+      'Releases',
+      null,
+      placeholder('No history', 'Releases are listed here with their signers.')
+    )
+  }
+  const rows = releases.map(({ release, label, channel, state, signers, issuedMs }) =>
+    el(
+      'tr',
+      '',
+      el('td', '', el('strong', '', label), ' ', el('span', 'id', release.slice(0, 8))),
+      el('td', '', channel),
+      el('td', '', badge(inService.has(release) && state === 'completed' ? 'in service' : state)),
+      el('td', '', signers.join(', ')),
+      el('td', 'muted nowrap', formatDate(issuedMs))
+    )
+  )
+  const columns = ['Version', 'Channel', 'State', 'Signed by', 'Issued']
+  return card('Releases', null, el('div', 'history', table(columns, rows)))
+}
+
+export function trustCard({ trust, atMs }: FleetSnapshot): ComponentChild {
+  if (trust === null) return card('Trust', null, placeholder('Not received', 'Waiting for a peer.'))
+  const { version, expiresMs, warning, threshold, signers } = trust
+  const left =
+    expiresMs > atMs
+      ? el(
+          'span',
+          `badge ${warning === null ? 'good' : 'warn'}`,
+          `${formatSpan(expiresMs - atMs)} left`
+        )
+      : el('span', 'badge bad', 'expired')
+  const facts = [
+    ['Expires', [formatDate(expiresMs), ' ', left]],
+    ['Quorum', `${threshold} of ${signers.length}`],
+    ['Signers', signers.join(', ')]
+  ].map(([name, value]) => [el('dt', '', name), el('dd', '', value)])
+  return card('Trust', `version ${version}`, el('dl', 'facts', facts))
 }

@@ -6,11 +6,10 @@ import test from 'brittle'
 import { formatDestination } from '../../../../lib/host/sandbox/egress/destination.ts'
 import { encodeDnsAnswer, parseDnsQuestion } from '../../../../lib/host/sandbox/egress/dns.ts'
 import { destinationMatcher } from '../../../../lib/host/sandbox/egress/declared-destinations.ts'
-import { countUnroutedPackets } from '../../../../lib/host/sandbox/egress/route-counters.ts'
+import { countUnroutedPackets, loadSyscalls } from '../../../../lib/host/sandbox/egress/monitor.ts'
 import { readPacket } from '../../../../lib/host/sandbox/egress/packet.ts'
 import { listeningSockets } from '../../../../lib/host/sandbox/egress/unix-sockets.ts'
 import { evaluateEgress } from '../../../../lib/host/sandbox/egress/verdict.ts'
-import { loadSyscalls } from '../../../../lib/host/sandbox/egress/syscalls.ts'
 import { ShadowFixture, skip } from '../../../support/host/shadow-fixture.ts'
 
 /** Without the optional native package, packets are only counted. */

@@ -7,7 +7,7 @@ import {
   marginBuckets,
   countAtQuantiles
 } from '../../../../lib/core/rollout/gate/quantile-test.ts'
-import { combine } from '../../../../lib/core/rollout/gate/combine.ts'
+import { combine } from '../../../../lib/core/rollout/gate/evaluate.ts'
 import { SeededRandom } from '../../../../lib/publisher/sim/random.ts'
 import { bestRho, betaBinomialMixture, mixtureBound } from '../../../support/gate/confseq.ts'
 import { maxSprt } from '../../../support/gate/maxsprt.ts'

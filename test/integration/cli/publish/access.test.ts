@@ -8,7 +8,7 @@ import { readMembership } from '../../../../lib/daemon/identity/key-backup.ts'
 import { realDisk } from '../../../../lib/host/system/disk.ts'
 import { unlockKey } from '../../../../lib/publisher/keys/key-store.ts'
 import { openContext } from '../../../../lib/publisher/open-context.ts'
-import { readInvite } from '../../../../lib/core/trust/read-invite.ts'
+import { readInvite } from '../../../../lib/core/trust/z32-file.ts'
 import { requireAuthority } from '../../../../lib/publisher/trust-store.ts'
 import {
   decodeInvite,

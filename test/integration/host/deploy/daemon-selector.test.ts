@@ -5,13 +5,15 @@ import { connect } from 'node:net'
 import { join } from 'node:path'
 import { socketPath } from '../../../../lib/host/launcher/socket-path.ts'
 import { onLines, sendLine } from '../../../../lib/host/launcher/json-lines.ts'
-import { packagedName } from '../../../../lib/host/launcher/self-update/packaged-daemon.ts'
+import {
+  packagedName,
+  DaemonSelector
+} from '../../../../lib/host/launcher/self-update/daemon-selector.ts'
 import {
   resetToPackaged,
   readPointer
 } from '../../../../lib/host/launcher/self-update/home-files.ts'
 import { findDaemonScript } from '../../../../lib/host/launcher/self-update/daemon-script.ts'
-import { DaemonSelector } from '../../../../lib/host/launcher/self-update/daemon-selector.ts'
 import { encodePointer, type Pointer } from '../../../../lib/core/records/current-pointer.ts'
 import { fromZ32 } from '../../../../lib/core/trust/z32.ts'
 

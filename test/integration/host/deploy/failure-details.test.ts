@@ -1,7 +1,7 @@
 import { mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
-import { failureRows } from '../../../../lib/cli/node/views/failures.ts'
+import { failureRows } from '../../../../lib/cli/node/views/why.ts'
 import { noLocalApp, type LocalApp } from '../../../../lib/host/deploy/spec/runspec.ts'
 import { realClock } from '../../../../lib/host/system/clock.ts'
 import { FailureStore } from '../../../../lib/host/deploy/diagnostics/failure-store.ts'

@@ -14,7 +14,7 @@ import type { Requirement } from '../../../../lib/host/deploy/requirements/requi
 import { RunnerSet } from '../../../../lib/host/deploy/runner/runner-set.ts'
 import { processRunner } from '../../../../lib/host/deploy/runners/process/process-runner.ts'
 import { noLocalApp } from '../../../../lib/host/deploy/spec/runspec.ts'
-import { SimClock } from '../../../../lib/publisher/sim/clock.ts'
+import { SimClock } from '../../../../lib/publisher/sim/tick-scheduler.ts'
 import { disk } from '../../../support/artifact/trees.ts'
 import { until } from '../../../support/host/proxies.ts'
 import { a as release, TreeHome } from '../../../support/host/tree-home.ts'

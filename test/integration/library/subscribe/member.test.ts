@@ -1,7 +1,7 @@
 // A subscriber with an invite takes part in rollouts and reports its results like a node.
 import test from 'brittle'
 import { fromZ32 } from '../../../../lib/core/trust/z32.ts'
-import { afterFailed, afterRunning } from '../../../../lib/library/subscribe/trial-state.ts'
+import { afterFailed, afterRunning } from '../../../../lib/library/subscribe/subscription-node.ts'
 import type { SubscriptionState } from '../../../../lib/library/subscribe/state-file.ts'
 import { emptyMemory } from '../../../../lib/core/rollout/decide/memory.ts'
 import { noEras } from '../../../../lib/core/rollout/eras/state-machine.ts'

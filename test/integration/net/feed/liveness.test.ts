@@ -7,7 +7,7 @@ import {
   initialLiveness,
   updateLiveness,
   type FeedLiveness
-} from '../../../../lib/net/feed/signer-feeds/liveness.ts'
+} from '../../../../lib/net/feed/signer-feeds/feed-set.ts'
 import { fromText, toHex } from '../../../../lib/core/base/bytes.ts'
 import { DAY, HOUR, MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import { realRandom } from '../../../../lib/host/system/random.ts'

@@ -3,8 +3,10 @@ import { connect, createServer, type AddressInfo, type Socket } from 'node:net'
 import test from 'brittle'
 import type { Clock } from '../../../../lib/core/base/ports.ts'
 import { MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
-import { DataConnections } from '../../../../lib/net/gossip/data/data-connections.ts'
-import type { DataStream } from '../../../../lib/net/gossip/data/noise-handshake.ts'
+import {
+  DataConnections,
+  type DataStream
+} from '../../../../lib/net/gossip/data/data-connections.ts'
 import type { Peer } from '../../../../lib/net/gossip/peer.ts'
 import { HELLO_FEATURE } from '../../../../lib/core/records/frames/hello.ts'
 import { decodeData } from '../../../../lib/core/records/frames/connection.ts'

@@ -4,9 +4,9 @@ import { alloc, toHex } from '../../../../lib/core/base/bytes.ts'
 import { isOtaError } from '../../../../lib/core/base/errors.ts'
 import type { Clock } from '../../../../lib/core/base/ports.ts'
 import { HOUR, MINUTE } from '../../../../lib/core/base/units.ts'
-import { BanList } from '../../../../lib/net/gossip/ban-list.ts'
+import { BanList, subnetOf } from '../../../../lib/net/gossip/connection-manager.ts'
 import { TokenBucket } from '../../../../lib/net/gossip/token-bucket.ts'
-import { BeaconDigestTracker } from '../../../../lib/net/gossip/search/beacon-digests.ts'
+import { BeaconDigestTracker } from '../../../../lib/net/gossip/search/statement-search.ts'
 import { PeerExchange } from '../../../../lib/net/gossip/discovery/peer-exchange.ts'
 import type { AuthoritySource, GossipContext } from '../../../../lib/net/gossip/context.ts'
 import type { Peer } from '../../../../lib/net/gossip/peer.ts'
@@ -16,7 +16,6 @@ import {
   parsePeer
 } from '../../../../lib/net/gossip/discovery/peer-address.ts'
 import { discoveryTopic } from '../../../../lib/net/gossip/discovery/topic-shards.ts'
-import { subnetOf } from '../../../../lib/net/gossip/subnet.ts'
 import { actNetwork, beaconBy } from '../../../support/net/signer-evidence.ts'
 
 /** A manually set clock without timers. */

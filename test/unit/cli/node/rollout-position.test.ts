@@ -1,7 +1,7 @@
 // A node's position in the rollout order can be recomputed, which exposes tampering.
 import test from 'brittle'
 import { equal, toHex } from '../../../../lib/core/base/bytes.ts'
-import { verifyPosition, formatPosition } from '../../../../lib/cli/node/views/rollout-position.ts'
+import { verifyPosition, formatPosition } from '../../../../lib/cli/node/views/why.ts'
 import { drawPosition } from '../../../../lib/core/evidence/draws.ts'
 import type { PositionView, WhyView } from '../../../../lib/daemon/node/status/views.ts'
 import { releaseSeed } from '../../../../lib/core/trust/state/release-draw.ts'

@@ -17,7 +17,7 @@ import {
 import { draftControl, activeBlockers } from '../../../../lib/publisher/drafts/control.ts'
 import { requireRelease } from '../../../../lib/publisher/drafts/release.ts'
 import type { Evidence } from '../../../../lib/core/records/evidence/types.ts'
-import { SimClock } from '../../../../lib/publisher/sim/clock.ts'
+import { SimClock } from '../../../../lib/publisher/sim/tick-scheduler.ts'
 import { sign } from '../../../../lib/core/trust/keys.ts'
 import { verifyEvidence } from '../../../../lib/core/trust/sign.ts'
 import { trustStateWith, brake as brakeOf } from '../../../support/role-evidence.ts'

@@ -1,7 +1,6 @@
 // Tests wrapping help text to the terminal width.
 import test from 'brittle'
-import { commandPage, overviewPage } from '../../../../lib/cli/shared/help.ts'
-import { wrapHelp } from '../../../../lib/cli/shared/wrap-help.ts'
+import { commandPage, overviewPage, wrapHelp } from '../../../../lib/cli/shared/help.ts'
 import { nodeProgram } from '../../../../lib/cli/node/program.ts'
 import { publishProgram } from '../../../../lib/cli/publish/program.ts'
 

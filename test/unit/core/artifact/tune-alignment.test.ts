@@ -1,9 +1,11 @@
 /** Tests the sampling that selects a patch window's alignment parameters. */
 import * as fc from 'fast-check'
 import test from 'brittle'
-import { findBestStreams } from '../../../../lib/core/artifact/patch/tune-alignment.ts'
+import {
+  findBestStreams,
+  sampleNewBytes
+} from '../../../../lib/core/artifact/patch/encode-window.ts'
 import { MatchFinder } from '../../../../lib/core/artifact/patch/match-finder.ts'
-import { sampleNewBytes } from '../../../../lib/core/artifact/patch/sample.ts'
 import { suffixArray } from '../../../../lib/core/artifact/patch/suffix-array.ts'
 import { concat, toHex, type Bytes } from '../../../../lib/core/base/bytes.ts'
 import { KIB } from '../../../../lib/core/base/units.ts'

@@ -3,7 +3,7 @@ import { setImmediate } from 'node:timers/promises'
 import test from 'brittle'
 import { KeyedMutex, SerialQueue } from '../../../../lib/core/base/queue.ts'
 import { sleep } from '../../../../lib/core/base/sleep.ts'
-import { SimClock } from '../../../../lib/publisher/sim/clock.ts'
+import { SimClock } from '../../../../lib/publisher/sim/tick-scheduler.ts'
 
 test('a failed task does not stop the queue', async (t) => {
   const queue = new SerialQueue()

@@ -14,7 +14,7 @@ import {
   verdictCutoff,
   verdictRank
 } from '../../../../lib/core/evidence/draws.ts'
-import { operatorCaps } from '../../../../lib/core/evidence/reports/operator-caps.ts'
+import { operatorCaps } from '../../../../lib/core/evidence/reports/aggregator.ts'
 import { estimateSize, censusRank } from '../../../../lib/core/evidence/census/census-set.ts'
 import { compilePlan } from '../../../../lib/core/rollout/plan/presets.ts'
 

@@ -9,7 +9,7 @@ import {
   share,
   type Block
 } from '../../../../lib/core/rollout/gate/e-process.ts'
-import { combine } from '../../../../lib/core/rollout/gate/combine.ts'
+import { combine, safeLg } from '../../../../lib/core/rollout/gate/evaluate.ts'
 import {
   exp2q,
   lgOne,
@@ -19,7 +19,6 @@ import {
   ratio,
   thresholdq
 } from '../../../../lib/core/evidence/fixed-point.ts'
-import { safeLg } from '../../../../lib/core/rollout/gate/step-safety.ts'
 
 const margin = share(1_200, 1_000)
 const two = share(2_000, 1_000_000)

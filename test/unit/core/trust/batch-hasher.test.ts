@@ -1,7 +1,7 @@
 import { array, assert, property, uint8Array } from 'fast-check'
 import test from 'brittle'
 import { hash, hash128 } from '../../../../lib/core/trust/hash.ts'
-import { BatchHasher } from '../../../../lib/core/trust/batch-hash/batch-hasher.ts'
+import { BatchHasher } from '../../../../lib/core/trust/batch-hasher.ts'
 
 const bytes = (view: DataView, size: number) =>
   new Uint8Array(view.buffer, view.byteOffset, size).slice()

@@ -2,7 +2,7 @@
 import test, { type TestContext } from 'brittle'
 import { MINUTE } from '../../../../lib/core/base/units.ts'
 import { formatStatus } from '../../../../lib/cli/node/views/status.ts'
-import { buildFleetReport } from '../../../../lib/daemon/status/fleet-report.ts'
+import { buildFleetReport } from '../../../../lib/daemon/status/publish-status.ts'
 import { readLastRegression } from '../../../../lib/daemon/node/analysis/last-regression.ts'
 import type { RouteCounts, TrafficPort } from '../../../../lib/core/records/measurement.ts'
 import { addRouteCounts, emptyRoute } from '../../../../lib/core/rollout/analysis/sample.ts'

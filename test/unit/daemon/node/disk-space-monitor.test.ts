@@ -4,7 +4,7 @@ import { MINUTE } from '../../../../lib/core/base/units.ts'
 import type { Event } from '../../../../lib/core/cutover/events.ts'
 import { emptyState } from '../../../../lib/core/cutover/journal-replay.ts'
 import type { CutoverState } from '../../../../lib/core/cutover/state.ts'
-import { DiskSpaceMonitor } from '../../../../lib/daemon/node/disk-space-monitor.ts'
+import { DiskSpaceMonitor } from '../../../../lib/daemon/node/rollout-controller.ts'
 
 const release = 'a'.repeat(52)
 

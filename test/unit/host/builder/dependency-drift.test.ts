@@ -3,7 +3,7 @@ import test from 'brittle'
 import { toHex, type Bytes } from '../../../../lib/core/base/bytes.ts'
 import { isOtaError } from '../../../../lib/core/base/errors.ts'
 import type { Manifest, TreeEntry } from '../../../../lib/core/artifact/manifest.ts'
-import { checkDependencies, hashAt } from '../../../../lib/host/builder/vendored-dependencies.ts'
+import { checkDependencies, hashAt } from '../../../../lib/host/builder/build.ts'
 import type { Recipe } from '../../../../lib/core/records/build-recipe.ts'
 
 const file = (path: string): TreeEntry => {

@@ -4,7 +4,7 @@ import {
   findDataLoss,
   checkResultProblem,
   type CheckedState
-} from '../../../../lib/host/deploy/state/data-loss-check.ts'
+} from '../../../../lib/host/deploy/state/transition.ts'
 import type { CheckResult } from '../../../../lib/core/records/ota-json/hook-result.ts'
 import type { Kind, StateRules } from '../../../../lib/core/records/ota-json/types.ts'
 

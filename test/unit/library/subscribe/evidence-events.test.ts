@@ -8,7 +8,7 @@ import type { SubscriptionEvent } from '../../../../lib/library/subscribe/subscr
 import {
   currentFreshness,
   EvidenceEvents
-} from '../../../../lib/library/subscribe/evidence-events.ts'
+} from '../../../../lib/library/subscribe/decision-events.ts'
 import type { TrustState } from '../../../../lib/core/trust/state/trust-state.ts'
 import { admittedReleases } from '../../../../lib/core/trust/state/release-order.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'

@@ -2,9 +2,9 @@ import test from 'brittle'
 import { DAY, MINUTE } from '../../../../lib/core/base/units.ts'
 import { emptyMemory } from '../../../../lib/core/rollout/decide/memory.ts'
 import { newRun } from '../../../../lib/core/rollout/stages/context.ts'
-import { SimClock } from '../../../../lib/publisher/sim/clock.ts'
+import { SimClock } from '../../../../lib/publisher/sim/tick-scheduler.ts'
 import type { SubscriptionState } from '../../../../lib/library/subscribe/state-file.ts'
-import { subscriptionTime } from '../../../../lib/library/subscribe/subscription-time.ts'
+import { subscriptionTime } from '../../../../lib/library/subscribe/subscription-node.ts'
 import { testNowMs } from '../../../support/statements.ts'
 
 /** A subscription that stored a trial, a rollout and an abort at `testNowMs`. */

@@ -3,10 +3,10 @@ import { MINUTE } from '../../../../lib/core/base/units.ts'
 import {
   AddressBook,
   maxClaimed,
-  maxConfirmed
-} from '../../../../lib/net/gossip/discovery/address-book.ts'
-import { savedPort } from '../../../../lib/net/gossip/discovery/address-exchange.ts'
-import { hostToDial } from '../../../../lib/net/gossip/discovery/address-scope.ts'
+  maxConfirmed,
+  savedPort,
+  hostToDial
+} from '../../../../lib/net/gossip/discovery/address-exchange.ts'
 import type { StaticPeer } from '../../../../lib/net/gossip/discovery/peer-address.ts'
 
 const now = { dueMs: 0, isUrgent: false }

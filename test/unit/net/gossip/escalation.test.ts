@@ -6,7 +6,7 @@ import {
   advanceSearch,
   idleSearch,
   type SearchState
-} from '../../../../lib/net/gossip/search/escalation.ts'
+} from '../../../../lib/net/gossip/search/statement-search.ts'
 
 /** Lists the steps taken when polling every `everyMs` until `untilMs`. */
 function collectSteps(

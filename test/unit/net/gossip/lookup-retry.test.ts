@@ -1,6 +1,6 @@
 import test from 'brittle'
 import { HOUR, MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
-import { LookupRetry } from '../../../../lib/net/gossip/discovery/lookup-retry.ts'
+import { LookupRetry } from '../../../../lib/net/gossip/discovery/swarm-maintenance.ts'
 import { SeededRandom } from '../../../../lib/publisher/sim/random.ts'
 import { DrivenClock } from '../../../support/net/clocks.ts'
 

@@ -3,7 +3,7 @@ import test from 'brittle'
 import { alloc } from '../../../../lib/core/base/bytes.ts'
 import { HOUR } from '../../../../lib/core/base/units.ts'
 import { SwarmMaintenance } from '../../../../lib/net/gossip/discovery/swarm-maintenance.ts'
-import { pickPeerToRotate } from '../../../../lib/net/gossip/discovery/peer-rotation.ts'
+import { pickPeerToRotate } from '../../../../lib/net/gossip/connection-manager.ts'
 import { SeededRandom } from '../../../../lib/publisher/sim/random.ts'
 import { DrivenClock } from '../../../support/net/clocks.ts'
 

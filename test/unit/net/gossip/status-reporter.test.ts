@@ -3,7 +3,7 @@ import test from 'brittle'
 import { noop } from '../../../../lib/core/base/noop.ts'
 import { SECOND } from '../../../../lib/core/base/units.ts'
 import { StatusReporter } from '../../../../lib/net/gossip/status/status-reporter.ts'
-import { SimClock } from '../../../../lib/publisher/sim/clock.ts'
+import { SimClock } from '../../../../lib/publisher/sim/tick-scheduler.ts'
 import { makeReport } from '../../../support/dashboard/samples.ts'
 import { idOf, nodePair, testNowMs } from '../../../support/statements.ts'
 

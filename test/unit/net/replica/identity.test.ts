@@ -4,9 +4,8 @@ import { concat, equal, type Bytes } from '../../../../lib/core/base/bytes.ts'
 import type { Code } from '../../../../lib/core/base/error-codes.ts'
 import { isOtaError } from '../../../../lib/core/base/errors.ts'
 import type { Random } from '../../../../lib/core/base/ports.ts'
-import { joinOfInvite, readInvite } from '../../../../lib/core/trust/read-invite.ts'
+import { joinOfInvite, readInvite, toLine } from '../../../../lib/core/trust/z32-file.ts'
 import { realDisk } from '../../../../lib/host/system/disk.ts'
-import { toLine } from '../../../../lib/core/trust/z32-file.ts'
 import {
   decodeInvite,
   decodeMembership,

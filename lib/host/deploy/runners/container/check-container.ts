@@ -1,9 +1,11 @@
 /** Checks that the host and the launcher can run containers. */
-import { containerObstacle } from '../../../container/check.ts'
-import { deniedToContainer, readLaunchFile } from '../../../container/permissions.ts'
 import { isolationSince } from '../../../../core/records/image/isolation.ts'
 import * as json from '../../../../core/records/json-format.ts'
 import { imagesSince } from '../../../../core/records/ota-json/image-section.ts'
+import { containerObstacle, type ContainerObstacle } from '../../../container/check.ts'
+import { deniedToContainer, readLaunchFile } from '../../../container/permissions.ts'
+import { NetworkNamespace } from '../../../launcher/network-namespace.ts'
+import { findProgram, systemPath } from '../../../sandbox/jail/system-mounts.ts'
 import type { HostFault } from '../../requirements/requirement.ts'
 import { isolationFormat } from './container-spec.ts'
 
@@ -34,4 +36,34 @@ function oldLauncher(feature: string, version: string): Fault {
     text: `the running launcher is too old for ${feature}`,
     remedy: `update the package to ${version} or later, and restart ota-node`
   }
+}
+
+const packages = { slirp4netns: 'slirp4netns', ip: 'iproute2', nsenter: 'util-linux' }
+
+/** What is missing, as far as can be told without trying. */
+export async function missingForNetwork(): Promise<ContainerObstacle | null> {
+  for (const [program, name] of Object.entries(packages)) {
+    if ((await findProgram(program, systemPath)) !== null) continue
+    const text = `containers with a network of their own need the program "${program}", which is not installed`
+    return { text, remedy: `install it: apt install ${name}` }
+  }
+  return null
+}
+
+/** `subject` is `isolated` for such a container. */
+export async function checkNetwork(
+  subject: string
+): Promise<Omit<HostFault, 'requirement'> | null> {
+  const obstacle = (await missingForNetwork()) ?? (await tryNetwork(subject === 'isolated'))
+  return obstacle && { reason: 'runtime', ...obstacle }
+}
+
+async function tryNetwork(isIsolated: boolean): Promise<ContainerObstacle | null> {
+  const namespace = await NetworkNamespace.create(isIsolated ? { hostPorts: [] } : undefined)
+  if (typeof namespace === 'string') {
+    const remedy = 'load the kernel modules veth and tun, and give the node CAP_NET_ADMIN'
+    return { text: `a container's network cannot be set up: ${namespace}`, remedy }
+  }
+  namespace.close()
+  return null
 }

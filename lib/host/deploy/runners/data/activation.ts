@@ -1,11 +1,15 @@
+import { dirname, join } from 'node:path'
 import { sleep } from '../../../../core/base/sleep.ts'
 import { SECOND } from '../../../../core/base/units.ts'
 import type { Pointer } from '../../../../core/records/current-pointer.ts'
 import type { Activate } from '../../../../core/records/ota-json/types.ts'
+import { fromText, toText } from '../../../../core/base/bytes.ts'
+import { isOtaError } from '../../../../core/base/errors.ts'
+import { SerialQueue } from '../../../../core/base/queue.ts'
+import * as json from '../../../../core/records/json-format.ts'
 import type { RunnerContext } from '../../runner/runner.ts'
 import { installationOf, type Installation } from '../../spec/installation.ts'
 import { runActivate, type ActivateResult } from './activate-command.ts'
-import { ActivationRecord } from './activation-record.ts'
 import { readDataSpec } from './data-spec.ts'
 import { serviceSettingsOf } from './service-settings.ts'
 
@@ -126,5 +130,73 @@ export class Activation {
     if (spec === null || settings === null) return null
     const app = installationOf(this.#deps, spec, this.#deps.state().pointer?.gen)
     return { app, activate: settings.activate }
+  }
+}
+
+interface StoredActivation {
+  /** The release whose command began last. */
+  readonly release: string
+  /** The command has succeeded, and the link has not moved since. */
+  readonly isDone: boolean
+}
+
+const format = json.object<StoredActivation & { readonly v: 1 }>({
+  v: ['v', json.oneOf(1)],
+  release: ['release', json.string],
+  isDone: ['done', json.boolean]
+})
+
+/**
+ * Remembers in `daemon/activation.json` what the service has loaded, so that a new daemon can tell
+ * whether the command is still due. Losing the file only repeats the command.
+ */
+class ActivationRecord {
+  readonly #deps: Pick<RunnerContext, 'disk' | 'log'>
+  readonly #path: string
+  readonly #writes = new SerialQueue()
+  #loading: Promise<void> | null = null
+  #value: StoredActivation | null = null
+
+  constructor(deps: Pick<RunnerContext, 'disk' | 'home' | 'log'>) {
+    this.#deps = deps
+    this.#path = join(deps.home.path, 'daemon', 'activation.json')
+  }
+
+  async read(): Promise<StoredActivation | null> {
+    await (this.#loading ??= this.#load())
+    return this.#value
+  }
+
+  /** Call `read` first. A full or failing disk must not keep a rollback from running. */
+  async write(value: StoredActivation | null): Promise<void> {
+    const { disk } = this.#deps
+    const store = async (): Promise<void> => {
+      if (value === null) return await disk.remove(this.#path)
+      await disk.makeFolder(dirname(this.#path), 0o700)
+      await disk.writeDurable(this.#path, fromText(json.stringify(format, { v: 1, ...value })))
+    }
+    this.#value = value
+    await this.#writes.run(async () => {
+      // An outdated record could skip a command.
+      if (!(await this.#attempt(store))) await this.#attempt(() => disk.remove(this.#path))
+    })
+  }
+
+  async #load(): Promise<void> {
+    await this.#attempt(async () => {
+      const bytes = await this.#deps.disk.read(this.#path)
+      if (bytes !== null) this.#value = json.parse(format, toText(bytes), `"${this.#path}"`)
+    })
+  }
+
+  async #attempt(action: () => Promise<void>): Promise<boolean> {
+    try {
+      await action()
+      return true
+    } catch (error) {
+      if (!isOtaError(error)) throw error
+      this.#deps.log('activation-not-recorded', { message: error.message })
+      return false
+    }
   }
 }

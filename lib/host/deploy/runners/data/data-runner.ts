@@ -1,21 +1,253 @@
 import { basename, join } from 'node:path'
 import { isDataRelease } from '../../../../core/records/ota-json/data-release.ts'
+import { unreachable } from '../../../../core/base/assert.ts'
+import { inBackground } from '../../../../core/base/resource.ts'
+import type { SlotName } from '../../../../core/cutover/state.ts'
+import { SECOND } from '../../../../core/base/units.ts'
+import { isOtaError } from '../../../../core/base/errors.ts'
+import type { Reason } from '../../../../core/cutover/failure-reasons.ts'
+import { systemPath } from '../../../sandbox/jail/system-mounts.ts'
+import { runBounded } from '../../../system/run-bounded.ts'
+import {
+  describeValidationFailure,
+  modifiedByValidation
+} from '../../../system/validation-failure.ts'
 import { finding, type Finding } from '../../diagnostics/finding.ts'
 import { appProgram, liveSuspects, programsOf } from '../../requirements/suspects.ts'
 import type { Requirement } from '../../requirements/requirement.ts'
-import type { Runner, RunnerContext, RunnerService } from '../../runner/runner.ts'
-import type { Installation, Site } from '../../spec/installation.ts'
+import type {
+  Runner,
+  RunnerContext,
+  RunnerService,
+  SlotCommand,
+  SlotExecutor,
+  StartCommand,
+  HandoverCheck,
+  HandoverCheckCommand,
+  RunnerCheck
+} from '../../runner/runner.ts'
+import { installationOf, type Installation, type Site } from '../../spec/installation.ts'
 import { mergeRunSpec, noLocalApp } from '../../spec/runspec.ts'
+import type { RunSpec } from '../../spec/runspec-format.ts'
+import { spawnOrder } from '../../spec/environment.ts'
 import { Activation } from './activation.ts'
 import { DataKeeper } from './data-keeper.ts'
-import { readDataView, type DataView } from './data-link.ts'
-import { DataSlots } from './data-slots.ts'
-import { isDataSpec } from './data-spec.ts'
-import { HandoverValidation } from './handover-validation.ts'
-import type { ServiceView } from './managed-service.ts'
+import { readDataView, checkLinkIsFree, type DataView } from './data-link.ts'
+import { isDataSpec, readDataSpec } from './data-spec.ts'
+import { ManagedService, type ServiceView, type ManagedServiceDeps } from './managed-service.ts'
 import { permissionFor, serviceSettingsOf, serviceSpec } from './service-settings.ts'
 import { checkPrivilege } from './check-privilege.ts'
-import { checkUnit, unitSuspects } from './check-unit.ts'
+import { refuseActivate, type Refusal } from './activate-command.ts'
+
+/** Checks a new release before the switch. Records a failure, and returns its reason or null. */
+async function validateRelease(
+  deps: RunnerContext,
+  app: Installation,
+  signal: AbortSignal
+): Promise<Reason | null> {
+  const { release } = app.spec
+  deps.failures.clear(release)
+  const refusal = await findRefusal(deps, app, signal)
+  if (refusal === null || signal.aborted) return null
+  const { reason, ...failure } = refusal
+  deps.failures.record({ ...failure, release, source: 'install' })
+  deps.log('release-refused', { release, reason, message: failure.message })
+  return reason
+}
+
+async function findRefusal(
+  deps: RunnerContext,
+  { spec, gen, paths }: Installation,
+  signal: AbortSignal
+): Promise<Refusal | null> {
+  const { disk, home, verify } = deps
+  const service = serviceSettingsOf(spec)
+  try {
+    await checkLinkIsFree(disk, home.path)
+  } catch (error) {
+    if (!isOtaError(error)) throw error
+    return { reason: 'denied', message: error.message }
+  }
+  const denial = service && refuseActivate(deps, service.activate)
+  if (denial !== null || spec.validate === undefined) return denial
+  const { cwd, env } = spawnOrder(spec, gen, paths)
+  const timeMs = service?.validateMs ?? spec.startTimeoutMs
+  const { end, output } = await home.commands.run(spec.validate, { cwd, env, timeMs, signal })
+  const message = describeValidationFailure(end, timeMs)
+  if (message !== null) {
+    return { reason: 'validation', message, exitCode: end.exit, signal: end.signal, output }
+  }
+  const reason = await verify(spec.release)
+  if (reason === null) return null
+  return reason === 'tree-rule'
+    ? { reason: 'validation', message: modifiedByValidation, output }
+    : { reason, message: 'the files could not be read after the validation' }
+}
+
+// Recognizes an `activate` command that failed because this host lacks its systemd unit.
+
+/** The unit that `systemctl` reports as missing in `output`. */
+function unitSuspects(output: string): readonly Requirement[] {
+  const subject = /\bUnit (\w[\w@:.\\-]*) not found\./.exec(output)?.[1]
+  return subject === undefined ? [] : [{ kind: 'runner', check: 'unit', subject }]
+}
+
+const checkUnit: RunnerCheck = async (unit) => {
+  const show = ['systemctl', 'show', '--value', '--property=LoadState', unit]
+  const bounds = { cwd: '/', env: { PATH: systemPath }, timeMs: 4 * SECOND }
+  if ((await runBounded(show, bounds)).output.trim() !== 'not-found') return null
+  const text = `the unit ${unit} is not installed`
+  return { reason: 'runtime', text, remedy: 'install it, and run: systemctl daemon-reload' }
+}
+
+/**
+ * Validates an upgrade that has an `activate` command. Its handover is exclusive, so the release
+ * starts only after the switch, which is too late for that. A first install starts before it.
+ */
+class HandoverValidation implements HandoverCheck {
+  readonly #deps: RunnerContext
+  /** Not journaled: a new daemon validates again. */
+  #passedOp: number | null = null
+  #running = new AbortController()
+
+  constructor(deps: RunnerContext) {
+    this.#deps = deps
+  }
+
+  async isDue(op: number, release: string): Promise<boolean> {
+    if (op === this.#passedOp || this.#deps.state().pointer === null) return false
+    return (await this.#serviceSpec(release)) !== null
+  }
+
+  async begin({ op, release, gen }: HandoverCheckCommand): Promise<boolean> {
+    const spec = await this.#serviceSpec(release)
+    if (spec === null) return false
+    const app = installationOf(this.#deps, spec, gen)
+    this.close()
+    this.#running = new AbortController()
+    this.#validate(op, app, this.#running.signal).catch(inBackground)
+    return true
+  }
+
+  close(): void {
+    this.#running.abort()
+  }
+
+  async #validate(op: number, app: Installation, signal: AbortSignal): Promise<void> {
+    const { emit, state } = this.#deps
+    const reason = await validateRelease(this.#deps, app, signal)
+    if (signal.aborted || state().op?.op !== op) return
+    if (reason !== null) return emit({ tag: 'failed', op, reason })
+    this.#passedOp = op
+    emit({ tag: 'release-command-done', op })
+  }
+
+  /** Null for another kind of release. An unreadable run spec fails the start instead. */
+  async #serviceSpec(release: string): Promise<RunSpec | null> {
+    const spec = await readDataSpec(this.#deps, release)
+    return spec !== null && serviceSettingsOf(spec) !== null ? spec : null
+  }
+}
+
+interface Occupant {
+  /** Aborting stops the validation. */
+  readonly controller: AbortController
+  readonly service: ManagedService | null
+}
+
+/**
+ * Executes the slot commands of a cutover for data releases, which occupy a slot without a process.
+ * Plain data is healthy once it is validated. With `activate`, the service decides.
+ */
+class DataSlots implements SlotExecutor {
+  readonly #deps: ManagedServiceDeps
+  readonly #occupants = new Map<SlotName, Occupant>()
+
+  constructor(deps: ManagedServiceDeps) {
+    this.#deps = deps
+  }
+
+  /** The service that was started last; null if no release in a slot has one. */
+  get serviceView(): ServiceView | null {
+    return [...this.#occupants.values()].findLast(({ service }) => service)?.service?.view ?? null
+  }
+
+  start({ slot, restart }: StartCommand, app: Installation): void {
+    const { emit, state } = this.#deps
+    const { controller, service } = this.#occupy(slot, app)
+    // Only a release on trial is validated, so that a rollback cannot fail.
+    const isValidated = restart || (service !== null && state().pointer !== null)
+    const admit = async (): Promise<void> => {
+      const reason = isValidated ? null : await validateRelease(this.#deps, app, controller.signal)
+      if (controller.signal.aborted) return
+      if (reason !== null) emit({ tag: 'start-failed', slot, reason })
+      else if (service === null) emit({ tag: 'healthy', slot })
+      else await service.start(restart)
+    }
+    admit().catch(inBackground)
+  }
+
+  async perform(command: SlotCommand): Promise<void> {
+    const { emit, activation, keeper } = this.#deps
+    const { slot } = command
+    switch (command.tag) {
+      case 'keep':
+        return
+      case 'end': {
+        const release = this.#occupants.get(slot)?.service?.release
+        this.vacate(slot)
+        // The cutover restarts a failing release by ending it without a drain.
+        if (release !== undefined && !command.drain) await activation.invalidate(release)
+        if (release !== undefined) keeper.unpin(release)
+        return emit({ tag: 'ended', slot })
+      }
+      // The remaining commands need a process that answers.
+      case 'release':
+        return emit({ tag: 'release-timeout', slot })
+      case 'takeover':
+      case 'resume':
+        return emit({ tag: 'takeover-timeout', slot })
+      case 'update-params':
+        return emit({ tag: 'refused', slot })
+      default:
+        return unreachable(command)
+    }
+  }
+
+  /** A service that has not loaded the release is left to be started. */
+  async adopt(slot: SlotName, app: Installation): Promise<'healthy' | 'starting' | null> {
+    if (serviceSettingsOf(app.spec) === null) return 'healthy'
+    if (!(await this.#deps.activation.isDone(app.spec.release))) return null
+    this.#occupy(slot, app).service?.start(true).catch(inBackground)
+    return 'starting'
+  }
+
+  /** Stops the command and the probes of every release but the one that the link is about to name. */
+  stopServicesExcept(release: string | null): void {
+    for (const { service } of this.#occupants.values()) {
+      if (service?.release !== release) service?.stop()
+    }
+  }
+
+  vacate(slot: SlotName): void {
+    const occupant = this.#occupants.get(slot)
+    occupant?.controller.abort()
+    occupant?.service?.stop()
+    this.#occupants.delete(slot)
+  }
+
+  close(): void {
+    for (const slot of this.#occupants.keys()) this.vacate(slot)
+  }
+
+  #occupy(slot: SlotName, app: Installation): Occupant {
+    const settings = serviceSettingsOf(app.spec)
+    const service = settings && new ManagedService(this.#deps, slot, app, settings)
+    const occupant = { controller: new AbortController(), service }
+    this.#occupants.set(slot, occupant)
+    return occupant
+  }
+}
 
 export interface DataStatus {
   /** Where other programs read a data release. Absent if none is in use. */

@@ -1,5 +1,5 @@
 import test from 'brittle'
-import { exp, ln } from '../../../../../lib/core/rollout/analysis/portable-math.ts'
+import { exp, ln } from '../../../../../lib/core/rollout/analysis/sequential-test.ts'
 
 test('ln and exp agree with the engine', (t) => {
   const steps = Array.from({ length: 1_000 }, (_, i) => i)

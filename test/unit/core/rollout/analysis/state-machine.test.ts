@@ -19,7 +19,7 @@ import {
   afterRollback,
   beginAnalysis,
   observeWindow
-} from '../../../../../lib/core/rollout/analysis/state-machine.ts'
+} from '../../../../../lib/core/rollout/analysis/driver.ts'
 import { readPolicyFile } from '../../../../../lib/core/rollout/plan/read-policy-file.ts'
 import { SeededRandom } from '../../../../../lib/publisher/sim/random.ts'
 import { binomial } from '../../../../../lib/publisher/sim/traffic-model.ts'

@@ -1,11 +1,14 @@
 /** Block selection, request windows, hedging, caching and announcements. */
 import test from 'brittle'
 import { MIB } from '../../../../../lib/core/base/units.ts'
-import { RequestWindow } from '../../../../../lib/net/feed/peers/request-window.ts'
-import { decideHedge } from '../../../../../lib/net/feed/peers/request-hedging.ts'
-import { MissingBlocks } from '../../../../../lib/net/feed/peers/missing-blocks.ts'
-import { ProofOverlap } from '../../../../../lib/net/feed/peers/proof-overlap.ts'
-import { pickRarestBlock, type Downloader } from '../../../../../lib/net/feed/peers/rarest-first.ts'
+import {
+  RequestWindow,
+  decideHedge,
+  MissingBlocks,
+  ProofOverlap,
+  pickRarestBlock,
+  type Downloader
+} from '../../../../../lib/net/feed/peers/block-scheduler.ts'
 import { BlockCache } from '../../../../../lib/net/feed/peers/block-cache.ts'
 import {
   toBlockRuns,
