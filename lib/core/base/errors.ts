@@ -54,6 +54,40 @@ export function isOtaError(error: unknown, code?: Code): error is OtaError {
   return error instanceof OtaError && (code === undefined || error.code === code)
 }
 
+/**
+ * The result of `action`, or the `OtaError` that it throws or rejects with. Other errors are thrown
+ * again, including an `OtaError` whose code differs from a given `code`.
+ */
+export function attempt<T>(action: () => Promise<T>, code?: Code): Promise<T | OtaError>
+export function attempt<T>(action: () => T, code?: Code): T | OtaError
+export function attempt(action: () => unknown, code?: Code): unknown {
+  return recover(action, code, (error) => error)
+}
+
+/** Like `attempt`, but with null in place of the error. */
+export function orNull<T>(action: () => Promise<T>, code?: Code): Promise<T | null>
+export function orNull<T>(action: () => T, code?: Code): T | null
+export function orNull(action: () => unknown, code?: Code): unknown {
+  return recover(action, code, () => null)
+}
+
+function recover(
+  action: () => unknown,
+  code: Code | undefined,
+  replace: (error: OtaError) => unknown
+): unknown {
+  const onError = (error: unknown): unknown => {
+    if (!isOtaError(error, code)) throw error
+    return replace(error)
+  }
+  try {
+    const result = action()
+    return result instanceof Promise ? result.catch(onError) : result
+  } catch (error) {
+    return onError(error)
+  }
+}
+
 /** The message of any thrown value. */
 export function errorMessage(error: unknown): string {
   return withoutSecrets(error instanceof Error ? error.message : String(error))
