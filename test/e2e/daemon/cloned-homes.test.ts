@@ -1,4 +1,4 @@
-// Cloned machines, golden images and enrolment, as described in docs/guides/recovery.md.
+// Cloned machines, golden images and enrolment, as described in docs/operating.md and docs/servers.md.
 import test from 'brittle'
 import { existsSync, rmSync } from 'node:fs'
 import { join } from 'node:path'

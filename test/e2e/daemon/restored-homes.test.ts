@@ -1,4 +1,4 @@
-// The cases of docs/guides/recovery.md for nodes.
+// Restores and repairs of a node, as described in docs/operating.md and spec/home.md.
 import test from 'brittle'
 import { execFileSync } from 'node:child_process'
 import { statSync } from 'node:fs'

@@ -1,4 +1,4 @@
-// Runs docs/guides/ci.md from empty homes. The only other peer is a node.
+// Runs the manual's CI job and publishing script from empty homes. The only other peer is a node.
 import { execFile } from 'node:child_process'
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
@@ -17,9 +17,10 @@ import { distPath, repoRoot } from '../../support/paths.ts'
 import { reservePort } from '../../support/ports.ts'
 
 const execute = promisify(execFile)
-const [job = '', script = ''] = readExamples('docs/guides/ci.md').flatMap((part) =>
-  part.tag === 'block' ? [part.text] : []
-)
+const [job = '', script = ''] = [
+  ...readExamples('docs/releasing.md#Release from CI'),
+  ...readExamples('docs/library.md#Publish from JavaScript')
+].flatMap((part) => (part.tag === 'block' ? [part.text] : []))
 const loopback = ['--bootstrap', 'none', '--host', '127.0.0.1']
 
 test('the CI guide works as documented', { timeout: 400_000 }, async (t) => {

@@ -1,4 +1,4 @@
-// Runs the commands in docs/guides/data-releases.md, and reads the site as another user.
+// Runs the manual's example of a data release, and reads the site as another user.
 import { spawnSync } from 'node:child_process'
 import { chmodSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
@@ -19,7 +19,7 @@ test('a site is published, updated, halted and rolled back', { timeout: 580_000 
   }
   const shell = await GuideShell.create(project)
   t.teardown(async () => await shell.close(), { order: -1 })
-  t.ok((await followPage(t, shell, 'docs/guides/data-releases.md')) >= 10, 'all were found')
+  t.ok((await followPage(t, shell, 'docs/containers.md#Data releases')) >= 10, 'all were found')
 
   const page = join(project, 'n1/data/index.html')
   t.is(String(spawnSync('cat', [page], ordinaryUser).stdout), 'version 1\n')

@@ -1,4 +1,4 @@
-// Runs docs/guides/publishing.md as three signers in separate folders, who exchange only the files
+// Runs docs/access.md as three signers in separate folders, who exchange only the files
 // the page names.
 import { cpSync } from 'node:fs'
 import test from 'brittle'
@@ -15,7 +15,7 @@ test('the publishing guide works as documented', { timeout: 240_000 }, async (t)
     cpSync('fixtures/apps/good', `${signers.folder(signer)}/site`, { recursive: true })
   }
   let count = 0
-  for (const part of readExamples('docs/guides/publishing.md')) {
+  for (const part of readExamples('docs/access.md#Several signers')) {
     if (part.tag === 'sent') signers.send(part.from, part.to, ...part.names)
     if (part.tag !== 'shown') continue
     // These commands would go online and keep seeding.

@@ -1,4 +1,4 @@
-// Runs the examples in docs/guides/state-migrations.md verbatim.
+// Runs the manual's example of a state migration verbatim.
 import { spawnSync } from 'node:child_process'
 import test from 'brittle'
 import { matchesOutput, readExamples } from '../../support/docs/markdown-examples.ts'
@@ -6,7 +6,7 @@ import { matchesOutput, readExamples } from '../../support/docs/markdown-example
 test('the check and migration examples give the documented output', async (t) => {
   const cwd = await t.tmp()
   let count = 0
-  for (const part of readExamples('docs/guides/state-migrations.md')) {
+  for (const part of readExamples('docs/your-app.md#State migrations')) {
     const script = part.tag === 'block' && part.language === 'sh' ? part.text : null
     const [command, expected] = part.tag === 'shown' ? [part.command, part.expected] : [script, '']
     if (command === null) continue

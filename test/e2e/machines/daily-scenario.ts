@@ -19,9 +19,9 @@ import { Container } from './machine.ts'
 const withKey = '--yes --passphrase-fd 3 3<passphrase'
 const install = 'apt-get install --yes --no-install-recommends ./upswell.deb'
 const readAsWebServer = 'runuser -u www-data -- cat /var/lib/upswell/demo/release/version'
-const [otaJson = '', caddyfile = ''] = readExamples(join(repoRoot, 'docs/guides/https.md')).flatMap(
-  (part) => (part.tag === 'block' ? [part.text] : [])
-)
+const [otaJson = '', caddyfile = ''] = readExamples(
+  join(repoRoot, 'docs/servers.md#Serve HTTPS')
+).flatMap((part) => (part.tag === 'block' ? [part.text] : []))
 const secrets = (user: string, password: string): string =>
   `printf 'DB_USER=${user}\\nDB_PASSWORD=${password}\\n' |`
 

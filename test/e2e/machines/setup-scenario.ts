@@ -1,4 +1,4 @@
-/** Follows the guides for `ota-node setup` under systemd, and checks what they promise. */
+/** Follows docs/servers.md under systemd, and checks what it promises. */
 import assert from 'node:assert/strict'
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -14,8 +14,8 @@ import { Container } from './machine.ts'
 
 const withKey = '--yes --passphrase-fd 3 3<passphrase'
 
-function examples(page: string, before: string | null = null) {
-  return readExamples(join(repoRoot, 'docs/guides', page), before)
+function examples(source: string) {
+  return readExamples(join(repoRoot, 'docs', source))
 }
 
 /** The output of a command that may fail, and then its exit code. */
@@ -24,8 +24,8 @@ async function attempt(machine: Container, command: string): Promise<string> {
 }
 
 /** Runs the console blocks. Progress lines are not part of the documented output. */
-async function follow(machine: Container, page: string, before: string | null): Promise<void> {
-  for (const part of examples(page, before)) {
+async function follow(machine: Container, section: string): Promise<void> {
+  for (const part of examples(`servers.md#${section}`)) {
     if (part.tag === 'block' && part.text.startsWith('cp ')) await machine.sh(part.text)
     if (part.tag !== 'shown') continue
     const command = part.command
@@ -97,12 +97,13 @@ ${site?.text}
       ota-publish init --private ${init} ${withKey}
       ota-publish release site --alone ${withKey}
       systemd-run --setenv HOME=/root ota-publish seed`)
-    await follow(machine, 'setup.md', '## Remove a server')
+    await follow(machine, 'Set up a server')
     await checkRepeats(machine, folder)
-    await follow(machine, 'setup.md', null)
+    await follow(machine, 'Set up a server')
+    await follow(machine, 'Remove a server')
     log('setup can be repeated, also without the invite, and the service can be removed')
 
-    await follow(machine, 'web-and-worker.md', null)
+    await follow(machine, 'Web and worker')
     const web = await machine.untilStatus('ota-node status --service demo', 'the node', () => true)
     assert.deepEqual([web.running?.label, web.app?.restarts], ['1.0.0', 0])
     log('web and worker run on one machine, and the worker is upgraded alone')

@@ -1,4 +1,4 @@
-// Runs the commands in docs/guides/offline-updates.md against a real node with no peers.
+// Runs the manual's commands for offline machines against a real node with no peers.
 import test from 'brittle'
 import { useFastKeyDerivation } from '../../support/cli/in-process-cli.ts'
 import { OfflineNode, OfflinePublisher } from '../../support/cli/offline-nodes.ts'
@@ -33,7 +33,7 @@ test('an offline node gets each release as a file', { timeout: 400_000 }, async 
       .map((arg) => (/^(r\d\.bundle|mirror)$/.test(arg) ? signers.file(arg) : arg))
 
   let count = 0
-  for (const part of readExamples('docs/guides/offline-updates.md')) {
+  for (const part of readExamples('docs/releasing.md#Offline machines')) {
     if (part.tag !== 'shown') continue
     const [, number] = /export -o r(\d)/.exec(part.command) ?? []
     if (number !== undefined) await publisher.release(`${number}.0.0`)

@@ -1,4 +1,4 @@
-// Installs the package, runs the README's examples and follows docs/guides/getting-started.md until
+// Installs the package, runs the README's examples and follows docs/getting-started.md until
 // a node serves. The long suite covers the rest of the page.
 import test from 'brittle'
 import { followGuide } from '../../support/package/follow-guide.ts'

@@ -18,7 +18,7 @@ import { foundNetwork, makeRelease, nodePair, signRelease } from '../statements.
 export const network = foundNetwork({ membership: 'open' })
 const { policy } = readPolicyFile({ plan: 'small' }, { nodes: 1 })
 
-function release(seq: number, fields: Partial<Release> = {}): Statement {
+export function release(seq: number, fields: Partial<Release> = {}): Statement {
   const body = makeRelease(network.id, { seq, label: `${seq}.0.0`, policy, ...fields })
   return signRelease(network.id, body)
 }

@@ -27,17 +27,27 @@ export interface FileTransfer {
 export type PageExample = ConsoleCommand | CodeBlock | FileTransfer
 
 /**
- * Returns a page's examples in order, up to the heading `before`. Console blocks are split into
- * commands.
+ * Returns the examples of a page, or of a section written `PAGE#Heading`, up to the heading `before`.
+ * Console blocks are split into commands.
  */
-export function readExamples(path: string, before: string | null = null): readonly PageExample[] {
-  const page = readFileSync(path, 'utf8')
+export function readExamples(source: string, before: string | null = null): readonly PageExample[] {
+  const page = readText(source)
   const end = before === null ? page.length : page.indexOf(`\n${before}\n`)
-  if (end < 0) throw new Error(`${path} has no heading "${before}"`)
+  if (end < 0) throw new Error(`${source} has no heading "${before}"`)
   const blocks = page.slice(0, end).matchAll(/^```(\w*)\n([\s\S]*?)^```$/gm)
   return [...blocks].flatMap(([, language = '', text = '']): readonly PageExample[] =>
     language === 'console' ? readConsole(text) : [{ tag: 'block', language, text }]
   )
+}
+
+/** A whole page, or one of its sections with its subsections. */
+function readText(source: string): string {
+  const [path = '', heading] = source.split('#')
+  const page = readFileSync(path, 'utf8')
+  if (heading === undefined) return page
+  const section = page.split(/^## /m).find((text) => text.startsWith(`${heading}\n`))
+  if (section === undefined) throw new Error(`${path} has no section "${heading}"`)
+  return section
 }
 
 /** Commands start with `$ ` or `NAME$ ` and are followed by their output. */

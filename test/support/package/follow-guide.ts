@@ -7,7 +7,7 @@ import { GuideShell } from './guide-shell.ts'
 
 /**
  * Installs the packed package, runs the README's first example and follows
- * docs/guides/getting-started.md up to the heading `before`, if given. Returns the number of
+ * docs/getting-started.md up to the heading `before`, if given. Returns the number of
  * commands run.
  */
 export async function followGuide(t: TestContext, before: string | null = null): Promise<number> {
@@ -26,7 +26,7 @@ export async function followGuide(t: TestContext, before: string | null = null):
   t.ok(output.includes('halted in stage 1'), 'a bad release is halted')
   lap('the first example')
 
-  return await followPage(t, shell, 'docs/guides/getting-started.md', before)
+  return await followPage(t, shell, 'docs/getting-started.md', before)
 }
 
 /** Runs the commands of a page, up to the heading `before`. Returns their number. */
