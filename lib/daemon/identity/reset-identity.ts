@@ -66,7 +66,7 @@ export async function resetIdentity(ports: Ports, options: ResetOptions): Promis
     }
     return claim?.slot ?? null
   } finally {
-    await lock?.close()
+    lock?.close()
   }
 }
 

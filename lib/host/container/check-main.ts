@@ -10,11 +10,11 @@ import { runcArgv } from './command.ts'
 import { helperEnv, runHelper } from './helper.ts'
 import { bundleFolder, containerId, runtimeFolder, writableFolder } from './job.ts'
 import type { ContainerName } from './job.ts'
-import { waitForLock } from './locks.ts'
 import { mountOverlay } from './overlay.ts'
 import { lockPath, removeLocked } from './remove.ts'
 import { runtimeConfig } from './runtime-config.ts'
 import { unmount } from './syscalls.ts'
+import { waitForLock } from '../system/file-lock.ts'
 
 const sampleBytes = 128 * KIB
 const blockBytes = 512

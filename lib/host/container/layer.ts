@@ -9,12 +9,11 @@ import { join } from 'node:path'
 import { EXIT } from '../../core/base/error-codes.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import { MINUTE } from '../../core/base/units.ts'
-import { tryLockFile, type FileLock } from '../system/file-lock.ts'
+import { tryLockFile, type FileLock, waitForLock } from '../system/file-lock.ts'
 import { readProc } from '../system/proc.ts'
 import { runBounded } from '../system/run-bounded.ts'
 import { helperArgv, helperEnv } from './helper.ts'
 import { layersFolder } from './job.ts'
-import { waitForLock } from './locks.ts'
 import { removeDeep } from './remove.ts'
 
 const buildTimeoutMs = 10 * MINUTE
@@ -37,7 +36,7 @@ export async function useLayer(home: string, release: string): Promise<Layer> {
     const isBuilt = existsSync(join(folder, 'complete'))
     await removeUnused(parent, isBuilt ? name : null)
     if (!isBuilt) await build(tree, folder)
-    const lock = await tryLockFile(join(folder, 'complete'), { shared: true })
+    const lock = tryLockFile(join(folder, 'complete'), { shared: true })
     return { folders: [join(folder, 'layer'), files], close: () => lock?.close() }
   } finally {
     building.close()
@@ -59,7 +58,7 @@ async function removeUnused(parent: string, keep: string | null): Promise<void> 
     if (name === 'lock' || name === keep) continue
     const mark = join(parent, name, 'complete')
     if (existsSync(mark)) {
-      const lock = await tryLockFile(mark)
+      const lock = tryLockFile(mark)
       if (lock === null) continue
       lock.close()
       await fs.rm(mark)

@@ -33,7 +33,7 @@ export function lockPath(container: ContainerName): string {
 /** Kills a container whose starter has exited, and removes its cgroup and writable layer. */
 export async function removeContainer(container: ContainerName): Promise<void> {
   await fs.mkdir(runtimeFolder(container.home), { recursive: true, mode: 0o700 })
-  const lock = await tryLockFile(lockPath(container))
+  const lock = tryLockFile(lockPath(container))
   if (lock === null) return
   try {
     await removeLocked(container)

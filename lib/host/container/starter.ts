@@ -13,10 +13,10 @@ import { createBundle, refreshEras } from './bundle.ts'
 import { appVariables, runcArgv } from './command.ts'
 import { helperEnv, runHelper } from './helper.ts'
 import { bundleFolder, containerId, runtimeFolder, type ContainerJob } from './job.ts'
-import { waitForLock } from './locks.ts'
 import { lockPath, removeLocked } from './remove.ts'
 import { signalContainer, signalNumber, type InitProcess } from './signals.ts'
 import { adoptOrphans, tryWait, type ExitStatus } from './syscalls.ts'
+import { waitForLock } from '../system/file-lock.ts'
 
 const forwarded = ['SIGTERM', 'SIGINT', 'SIGQUIT', 'SIGHUP', 'SIGUSR1', 'SIGUSR2'] as const
 /** The signals that end this process without a core dump. */

@@ -9,9 +9,9 @@ import { helperEnv } from './helper.ts'
 import { findInRoot } from './image-root.ts'
 import { containerPaths, runtimeFolder, volumesFolder } from './job.ts'
 import type { BindMount, ContainerJob } from './job.ts'
-import { waitForLock } from './locks.ts'
 import { bindMount } from './syscalls.ts'
 import type { ContainerUser } from './user.ts'
+import { waitForLock } from '../system/file-lock.ts'
 
 const { O_DIRECTORY, O_NOFOLLOW, O_RDONLY } = fs.constants
 const seedTimeoutMs = 10 * MINUTE

@@ -1,10 +1,9 @@
-import { writeFileSync, closeSync, mkdirSync, openSync, realpathSync } from 'node:fs'
+import { writeFileSync, mkdirSync, realpathSync } from 'node:fs'
 import { join, isAbsolute } from 'node:path'
-import locks from 'fs-native-extensions'
-import { OtaError } from '../../core/base/errors.ts'
+import { OtaError, isOtaError } from '../../core/base/errors.ts'
 import { noop } from '../../core/base/noop.ts'
 import type { Log } from '../../core/base/ports.ts'
-import { errnoOf, bestEffort } from '../system/system-errors.ts'
+import { errnoOf, bestEffort, isSystemError } from '../system/system-errors.ts'
 import {
   containerViolation,
   listenViolation,
@@ -38,6 +37,7 @@ import { socketPath } from './socket-path.ts'
 import { DaemonSelector } from './self-update/daemon-selector.ts'
 import { FallbackStarter } from './fallback-starter.ts'
 import type { SavedApp } from './app-file.ts'
+import { type FileLock, tryLockFile } from '../system/file-lock.ts'
 
 const strayGraceMs = 1_000
 /** Limits the drain at shutdown, because many service managers wait only a minute. */
@@ -68,7 +68,7 @@ export class Launcher {
   readonly #daemon: DaemonSupervisor
   readonly #selector: DaemonSelector | null
   readonly #fallback: FallbackStarter
-  #lock: LauncherLock | null = null
+  #lock: FileLock | null = null
   #armed: { on: 'a' | 'b'; to: 'a' | 'b' } | null = null
   #ending: ShutdownOptions = defaultShutdown
   #stopped: Promise<void> | null = null
@@ -162,7 +162,7 @@ export class Launcher {
     this.#routes.save()
     this.#output?.close()
     removePidFile(this.#run, 'launcher.pid')
-    this.#lock?.release()
+    this.#lock?.close()
     this.#end(code)
   }
 
@@ -410,19 +410,14 @@ function detachBlocker(slots: readonly AppSlot[], pid: number | null): string | 
   return isProxied ? 'the app is served through the launcher and is unreachable without it' : null
 }
 
-/** The kernel releases the lock when the process exits. */
-interface LauncherLock {
-  release(): void
-}
-
 /** Locks the home and writes the launcher's PID file. Throws `LOCKED` if it is in use. */
-function lockHome(home: string): LauncherLock {
+function lockHome(home: string): FileLock {
   const run = join(home, 'run')
   mkdirSync(run, { recursive: true, mode: 0o700 })
   const lock = takeLauncherLock(run)
   const running = runningPid(run, 'launcher.pid')
   if (lock === null || (running !== null && running !== process.pid)) {
-    lock?.release()
+    lock?.close()
     const by = running === null ? 'another launcher' : `process ${running}`
     throw new OtaError('LOCKED', `"${home}" is run by ${by}`, {
       hint: 'stop it first, or give this app a home of its own',
@@ -433,22 +428,14 @@ function lockHome(home: string): LauncherLock {
   return lock
 }
 
-/**
- * Returns null if another launcher holds the lock. If the lock file cannot be created,
- * only the PID file guards it. Kept apart from the PID code, which must load without native
- * packages.
- */
-function takeLauncherLock(run: string): LauncherLock | null {
-  let lock: number | null = null
-  bestEffort(() => {
-    lock = openSync(join(run, 'launcher.lock'), 'a', 0o600)
-  })
-  if (lock === null) return { release: () => undefined }
-  const fd: number = lock
-  const release = (): void => closeSync(fd)
-  if (locks.tryLock(fd)) return { release }
-  release()
-  return null
+/** Null if another launcher holds it. If the file cannot be created, only the PID file guards the home. */
+function takeLauncherLock(run: string): FileLock | null {
+  try {
+    return tryLockFile(join(run, 'launcher.lock'))
+  } catch (error) {
+    if (isOtaError(error) && isSystemError(error.cause)) return { close: noop }
+    throw error
+  }
 }
 
 /** The launcher settings that restrict requests. */

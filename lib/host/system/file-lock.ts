@@ -1,26 +1,50 @@
+/**
+ * Advisory locks on whole files, which the operating system releases when a process ends. Programs
+ * of different versions share homes, so neither the kind of lock nor a lock's path may change.
+ */
 import { closeSync, openSync } from 'node:fs'
+import { setTimeout as sleep } from 'node:timers/promises'
 import locks from 'fs-native-extensions'
-import { onDisk } from './system-errors.ts'
+import { OtaError } from '../../core/base/errors.ts'
+import { diskError } from './system-errors.ts'
 
 export interface FileLock {
-  /** Idempotent. The operating system also releases the lock when the process ends. */
+  /** Idempotent. */
   close(): void
 }
 
+const pollMs = 10
+
 /** Locks a file, creating it if needed. Null if it is taken, even by this process. */
-export async function tryLockFile(path: string, { shared = false } = {}): Promise<FileLock | null> {
-  return await onDisk('lock', path, async () => {
-    const fd = openSync(path, 'a+', 0o600)
-    let isHeld = false
-    try {
-      isHeld = locks.tryLock(fd, { shared })
-    } finally {
-      if (!isHeld) closeSync(fd)
-    }
-    const close = (): void => {
-      if (isHeld) closeSync(fd)
-      isHeld = false
-    }
-    return isHeld ? { close } : null
-  })
+export function tryLockFile(path: string, { shared = false } = {}): FileLock | null {
+  let fd: number | null = null
+  const close = (): void => {
+    if (fd !== null) closeSync(fd)
+    fd = null
+  }
+  try {
+    fd = openSync(path, 'a+', 0o600)
+    if (locks.tryLock(fd, { shared })) return { close }
+  } catch (cause) {
+    const action = fd === null ? 'open' : 'lock'
+    close()
+    throw diskError(action, path, cause)
+  }
+  close()
+  return null
+}
+
+/** Throws `LOCKED` with `message` after `timeoutMs`. */
+export async function waitForLock(
+  path: string,
+  timeoutMs: number,
+  { shared = false, message = `another process holds "${path}"` } = {}
+): Promise<FileLock> {
+  const deadline = performance.now() + timeoutMs
+  for (;;) {
+    const lock = tryLockFile(path, { shared })
+    if (lock !== null) return lock
+    if (performance.now() > deadline) throw new OtaError('LOCKED', message)
+    await sleep(pollMs)
+  }
 }

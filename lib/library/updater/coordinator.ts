@@ -151,7 +151,7 @@ export class Coordinator {
       const lock = await store.locked(async () => {
         if (await store.isHeld('network')) return null
         await store.disk.remove(store.path(statusFile))
-        return await tryLockFile(store.path('locks', 'network'))
+        return tryLockFile(store.path('locks', 'network'))
       })
       if (lock === null) return null
       try {

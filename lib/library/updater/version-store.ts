@@ -1,12 +1,11 @@
 import { randomUUID } from 'node:crypto'
 import { basename, dirname, join, resolve } from 'node:path'
-import { setTimeout as delay } from 'node:timers/promises'
 import { fromText, toText } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import type { Disk, Log } from '../../core/base/ports.ts'
 import { SerialQueue } from '../../core/base/queue.ts'
 import { SECOND } from '../../core/base/units.ts'
-import { tryLockFile, type FileLock } from '../../host/system/file-lock.ts'
+import { tryLockFile, type FileLock, waitForLock } from '../../host/system/file-lock.ts'
 import { isBusyError } from '../../host/system/windows-disk.ts'
 import * as json from '../../core/records/json-format.ts'
 import { emptyState, stateFormat, withoutMissing, type UpdaterState } from './state.ts'
@@ -118,14 +117,14 @@ export class VersionStore {
 
   /** Call within `locked`. */
   async isHeld(name: string): Promise<boolean> {
-    const lock = await tryLockFile(this.path('locks', name))
+    const lock = tryLockFile(this.path('locks', name))
     lock?.close()
     return lock === null
   }
 
   /** Removes the versions and partial downloads that neither the state nor a process needs. */
   async cleanUp(): Promise<void> {
-    const lock = await tryLockFile(this.path('locks', 'cleanup'))
+    const lock = tryLockFile(this.path('locks', 'cleanup'))
     if (lock === null) return
     try {
       await this.locked(() => this.#discardUnused())
@@ -165,14 +164,7 @@ export class VersionStore {
 
   async #waitForLock(name: string, shared: boolean): Promise<FileLock> {
     const path = this.path('locks', name)
-    const untilMs = performance.now() + lockTimeoutMs
-    for (;;) {
-      const lock = await tryLockFile(path, { shared })
-      if (lock !== null) return lock
-      if (performance.now() > untilMs) {
-        throw new OtaError('LOCKED', `another instance has held "${path}" for 30 seconds`)
-      }
-      await delay(10)
-    }
+    const message = `another instance has held "${path}" for 30 seconds`
+    return await waitForLock(path, lockTimeoutMs, { shared, message })
   }
 }

@@ -48,7 +48,7 @@ export async function withObserver<T>(
 async function canRestoreEvidence(publisher: PublisherContext): Promise<boolean> {
   if ((await publisher.disk.stat(`${publisher.paths.home}/evidence`)) !== null) return false
   const lock = await tryHomeLock(publisher, 'store')
-  await lock?.close()
+  lock?.close()
   return lock !== null
 }
 

@@ -7,13 +7,14 @@ import { sleep } from '../../core/base/sleep.ts'
 import { SECOND } from '../../core/base/units.ts'
 import { formatPeer, parsePeer } from '../../net/gossip/discovery/peer-address.ts'
 import type { PublisherContext } from '../context.ts'
-import { isLockWanted, requestHomeLock, tryHomeLock, type HomeLock } from '../home-locks.ts'
+import { isLockWanted, requestHomeLock, tryHomeLock } from '../home-locks.ts'
 import { PublisherPeer, type PublisherNetworkOptions } from './publisher-peer.ts'
 import { readSeederRecord, writeSeederRecord } from './seeder-record.ts'
 import { homeEndpoint, saveReachedPeers, type HomeEndpoint } from './home-address.ts'
 import { formatBootstrap } from './settings.ts'
 import type { OperationOptions } from '../operation.ts'
 import { reloadStatements } from '../trust-store.ts'
+import type { FileLock } from '../../host/system/file-lock.ts'
 
 export interface SessionOptions {
   readonly publisher: PublisherContext
@@ -49,9 +50,9 @@ export class PeerSession {
   #monitor: Promise<void> | null = null
   #task: SeedingTask | null = null
   #stopTask: (() => Promise<void>) | null = null
-  #seederLock: HomeLock | null = null
-  #storeLock: HomeLock | null = null
-  #portLock: HomeLock | null = null
+  #seederLock: FileLock | null = null
+  #storeLock: FileLock | null = null
+  #portLock: FileLock | null = null
   /** The local addresses that an observer dials; null while it is not connected. */
   #observing: string | null = null
   #endpoint: HomeEndpoint | null = null
@@ -106,7 +107,7 @@ export class PeerSession {
     try {
       await this.#disconnect()
     } finally {
-      await this.#seederLock?.close()
+      this.#seederLock?.close()
       await this.peer.close()
     }
   }
@@ -220,8 +221,8 @@ export class PeerSession {
           inBackground
         )
     } finally {
-      await this.#portLock?.close()
-      await this.#storeLock?.close()
+      this.#portLock?.close()
+      this.#storeLock?.close()
       this.#stopTask = this.#portLock = this.#storeLock = this.#observing = null
     }
   }

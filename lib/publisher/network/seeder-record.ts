@@ -44,7 +44,7 @@ export async function readSeederRecord(publisher: PublisherContext): Promise<See
   try {
     await publisher.disk.remove(path)
   } finally {
-    await lock.close()
+    lock.close()
   }
   return null
 }

@@ -13,10 +13,11 @@ import type { PublisherContext } from '../context.ts'
 import { packedFolder } from '../pack.ts'
 import type { PatchBase } from './bases.ts'
 import { recoverRestoredHome } from '../restored-home.ts'
-import { requestHomeLock, type HomeLock } from '../home-locks.ts'
+import { requestHomeLock } from '../home-locks.ts'
 import type { Release } from '../../core/records/authority/release.ts'
 import { cryptBlock } from '../../core/trust/private/core-cipher.ts'
 import { openCipher } from '../private/core-keys.ts'
+import type { FileLock } from '../../host/system/file-lock.ts'
 
 export interface MissingTree {
   readonly base: PatchBase
@@ -87,7 +88,7 @@ async function treeIn(disk: Disk, folder: string | null, { artifact }: PatchBase
 class LazyTreeStore {
   readonly #publisher: PublisherContext
   readonly #given: ReleaseStore | null
-  #lock: HomeLock | null = null
+  #lock: FileLock | null = null
   #store: ReleaseStore | null = null
   #isLocked = false
 
@@ -124,7 +125,7 @@ class LazyTreeStore {
 
   async close(): Promise<void> {
     await this.#store?.close()
-    await this.#lock?.close()
+    this.#lock?.close()
   }
 
   async #open(signal: AbortSignal): Promise<ReleaseStore | null> {

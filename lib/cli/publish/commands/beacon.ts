@@ -45,7 +45,7 @@ export async function beaconRun(context: CommandContext): Promise<CommandResult>
   try {
     await publishBeacons(context, { publisher, authority }, keyInfo, everyMs)
   } finally {
-    await lock.close()
+    lock.close()
   }
   return { data }
 }

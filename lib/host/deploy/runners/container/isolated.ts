@@ -1,9 +1,9 @@
 /** Runs a container's starter apart from the host's network and processes. */
 import { MINUTE } from '../../../../core/base/units.ts'
 import type { ContainerName } from '../../../container/job.ts'
-import { waitForLock } from '../../../container/locks.ts'
 import { lockPath, removeContainer } from '../../../container/remove.ts'
 import { onDisk } from '../../../system/system-errors.ts'
+import { waitForLock } from '../../../system/file-lock.ts'
 
 /** The command gets an empty network. Its containers die with it, and it dies with the daemon. */
 export function isolated(argv: readonly string[]): readonly string[] {
