@@ -1,13 +1,12 @@
 /** Detects the isolation and copy features that this host supports. */
-import { execFile } from 'node:child_process'
 import * as fs from 'node:fs/promises'
-import { promisify } from 'node:util'
 import { canBind } from '../launcher/raw-socket.ts'
 import { canMonitorEgress } from '../sandbox/egress/probe.ts'
 import { canOverlay, canReflink } from './snapshot/filesystem-support.ts'
 import { findJail, type Jail } from '../sandbox/jail/jail.ts'
 import { findProgram, systemPath } from '../sandbox/jail/system-mounts.ts'
 import { readCgroup, readProc } from '../system/proc.ts'
+import { outputOf } from '../system/run-bounded.ts'
 
 /** The index of a name is its bit number in reports. */
 const capabilityNames = [
@@ -59,7 +58,8 @@ export async function probeCapabilities({
 }: ProbeOptions): Promise<Capabilities> {
   const isRoot = process.getuid?.() === 0
   const user = isRoot ? [] : ['--user', '--map-root-user']
-  const can = async (...argv: readonly string[]): Promise<boolean> => await runs(argv, path)
+  const can = async (...argv: readonly string[]): Promise<boolean> =>
+    (await outputOf(argv, { env: { PATH: path }, timeout: probeMs })) !== null
   const found = await findJail({ kinds: ['unshare'], path })
   const jail = found.tag === 'jail' ? found.jail : null
   const has = {
@@ -82,15 +82,6 @@ export async function probeCapabilities({
   }
   const bits = capabilityNames.reduce((sum, name, bit) => sum + (has[name] ? 2 ** bit : 0), 0)
   return { bits, has, jail, why: found.tag === 'none' ? found.why : '' }
-}
-
-/** Whether a program exits with code 0. */
-async function runs([program = '', ...args]: readonly string[], path: string): Promise<boolean> {
-  if ((await findProgram(program, path)) === null) return false
-  return await promisify(execFile)(program, args, { env: { PATH: path }, timeout: probeMs }).then(
-    () => true,
-    () => false
-  )
 }
 
 async function fileMatches(path: string, pattern: RegExp): Promise<boolean> {

@@ -1,4 +1,3 @@
-import { execFile } from 'node:child_process'
 import * as fs from 'node:fs'
 import { open } from 'node:fs/promises'
 import { dirname } from 'node:path'
@@ -7,6 +6,7 @@ import type { Bytes } from '../../core/base/bytes.ts'
 import type { Disk } from '../../core/base/ports.ts'
 import { blockingDisk } from './blocking-disk.ts'
 import { onDisk } from './system-errors.ts'
+import { outputOf } from './run-bounded.ts'
 
 const { O_APPEND, O_CREAT, O_EXCL, O_NOFOLLOW, O_RDONLY, O_WRONLY } = fs.constants
 /** For fewer files, it is not worth also flushing what other programs have written. */
@@ -73,10 +73,7 @@ function write(path: string, flag: number, bytes: Bytes, mode: number | null): v
  */
 async function syncfs(path: string): Promise<boolean> {
   // Elsewhere, `sync` ignores its arguments and may return early.
-  if (process.platform !== 'linux') return false
-  return await new Promise((resolve) => {
-    execFile('/bin/sync', ['-f', '--', path], (error) => resolve(error === null))
-  })
+  return process.platform === 'linux' && (await outputOf(['/bin/sync', '-f', '--', path])) !== null
 }
 
 async function syncPath(path: string): Promise<void> {

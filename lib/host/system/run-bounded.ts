@@ -1,13 +1,18 @@
+/** Runs programs within limits on their time and output. */
 import { execFile, spawn, type ChildProcess } from 'node:child_process'
+import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Readable } from 'node:stream'
+import { isatty } from 'node:tty'
+import { SECOND } from '../../core/base/units.ts'
 import { openOutputPipes, outputFlushed, spawnWithOutput } from './output-pipes.ts'
-import { runAttached } from './run-attached.ts'
 import { signalGroup } from './signal-group.ts'
 import { windowsPrograms } from './user-folders.ts'
 
 const OUTPUT_BYTES = 1_048_576
 const TAIL_CHARS = 2_048
+const forwarded = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGWINCH'] as const
+const script = '/usr/bin/script'
 
 export interface RunBounds {
   readonly cwd: string
@@ -47,24 +52,67 @@ export interface CommandResult {
   readonly output: string
 }
 
+/** Calls `kill` when a program's time is up, when it has printed too much, or on abort. */
+export class Watchdog {
+  timedOut = false
+  overflowed = false
+  /** How much more the program may print. */
+  outputLeft: number
+  readonly #kill: () => void
+  readonly #signal: AbortSignal | undefined
+  readonly #timer: NodeJS.Timeout | undefined
+
+  constructor(
+    kill: () => void,
+    {
+      timeMs = Infinity,
+      outputMax = Infinity,
+      signal
+    }: { timeMs?: number; outputMax?: number; signal?: AbortSignal | undefined }
+  ) {
+    this.#kill = kill
+    this.#signal = signal
+    this.outputLeft = outputMax
+    const expire = (): void => {
+      this.timedOut = true
+      kill()
+    }
+    // A longer timer would fire at once.
+    if (timeMs < 2 ** 31) this.#timer = setTimeout(expire, timeMs)
+    signal?.addEventListener('abort', kill)
+    if (signal?.aborted === true) kill()
+  }
+
+  onOutput(size: number): void {
+    this.outputLeft -= size
+    if (this.outputLeft >= 0 || this.overflowed) return
+    this.overflowed = true
+    this.#kill()
+  }
+
+  stop(): void {
+    clearTimeout(this.#timer)
+    this.#signal?.removeEventListener('abort', this.#kill)
+  }
+}
+
 /**
  * Runs a program, unjailed, in its own process group. The group is killed on exit, on timeout or
  * after too much output. A missing program exits with 127, as in a shell.
  */
 export async function runBounded(
-  [program = '', ...args]: readonly string[],
-  { timeMs, env, signal: abort, outputBytesMax = OUTPUT_BYTES, ...bounds }: RunBounds
+  argv: readonly string[],
+  bounds: RunBounds
 ): Promise<CommandResult> {
-  const { onSpawn, keepsChildren = false, isAttached = false, ...options } = bounds
-  if (isAttached) {
-    const end = await runAttached([program, ...args], { ...options, env, timeMs })
-    return { end: { ...end, overflowed: false, hasResult: null }, output: '' }
-  }
-  const pipes = await openOutputPipes()
-  const { child, streams } = spawnWithOutput(pipes, (stdio) =>
+  if (bounds.isAttached === true) return await runAttached(argv, bounds)
+  const { cwd, env, uid, gid, timeMs, signal, onSpawn, keepsChildren = false } = bounds
+  const [program = '', ...args] = argv
+  const { child, streams } = spawnWithOutput(await openOutputPipes(), (stdio) =>
     spawn(program, args, {
-      ...options,
+      cwd,
       env: { ...env },
+      uid,
+      gid,
       // On Windows, this would open a console.
       detached: process.platform !== 'win32',
       windowsHide: true,
@@ -72,44 +120,79 @@ export async function runBounded(
     })
   )
   if (child.pid !== undefined) onSpawn?.(child.pid)
+  const kill = (): void => {
+    if (!keepsChildren || child.exitCode === null) killGroup(child)
+  }
+  const outputMax = bounds.outputBytesMax ?? OUTPUT_BYTES
+  const watchdog = new Watchdog(kill, { timeMs, outputMax, signal })
+  let output = ''
+  for (const stream of streams) {
+    stream.setEncoding('utf8').on('data', (text: string) => {
+      output = (output + text).slice(-TAIL_CHARS)
+      watchdog.onOutput(text.length)
+    })
+  }
+  const { error, ...end } = await exitOf(child, watchdog)
+  if (error === undefined) {
+    // Kill the rest of the group, and do not wait for processes that left it.
+    kill()
+    await outputFlushed(streams)
+    if (keepsChildren) for (const stream of streams) discardOutput(stream)
+  }
+  return resultOf(end, watchdog, error ?? output)
+}
+
+/**
+ * The program gets a session of its own and, if there is a terminal, a new one from `script`. With
+ * the operator's as its controlling terminal, it could type commands into root's shell.
+ */
+async function runAttached(
+  argv: readonly string[],
+  { cwd, env, uid, gid, timeMs }: RunBounds
+): Promise<CommandResult> {
+  const line = argv.map((word) => `'${word.replaceAll("'", "'\\''")}'`).join(' ')
+  const inTerminal = [script, '--quiet', '--return', '--command', `exec ${line}`, '/dev/null']
+  const [program = '', ...args] = hasTerminal() && existsSync(script) ? inTerminal : argv
+  const child = spawn(program, args, { cwd, env, uid, gid, detached: true, stdio: 'inherit' })
+  const signal = (name: NodeJS.Signals): void => void (child.pid && signalGroup(child.pid, name))
+  for (const name of forwarded) process.on(name, signal)
+  const watchdog = new Watchdog(() => signal('SIGKILL'), { timeMs })
+  const { error, ...end } = await exitOf(child, watchdog)
+  for (const name of forwarded) process.off(name, signal)
+  if (error !== undefined) process.stderr.write(`${error}\n`)
+  return resultOf(end, watchdog, '')
+}
+
+export function hasTerminal(): boolean {
+  return [0, 1, 2].every((fd) => isatty(fd))
+}
+
+type Exit = Pick<ProcessExit, 'exit' | 'signal'>
+
+async function exitOf(child: ChildProcess, watchdog: Watchdog): Promise<Exit & { error?: string }> {
+  return await new Promise<Exit & { error?: string }>((resolve) => {
+    child.once('error', ({ message }) => resolve({ exit: 127, signal: null, error: message }))
+    child.once('exit', (exit, signal) => resolve({ exit, signal }))
+  }).finally(() => watchdog.stop())
+}
+
+function resultOf(end: Exit, { timedOut, overflowed }: Watchdog, output: string): CommandResult {
+  return { end: { ...end, timedOut, overflowed, hasResult: null }, output }
+}
+
+/** How a command failed, to follow its name in a message. */
+export function describeExit({ exit, signal, timedOut }: ProcessExit, timeMs: number): string {
+  if (timedOut) return `did not finish within ${timeMs / SECOND} s`
+  return exit === null ? `was killed by ${signal}` : `exited with code ${exit}`
+}
+
+/** The standard output of a short system tool; null unless it exits with code 0. */
+export async function outputOf(
+  [program = '', ...args]: readonly string[],
+  options: { readonly env?: RunBounds['env']; readonly timeout?: number } = {}
+): Promise<string | null> {
   return await new Promise((resolve) => {
-    let [printed, output, timedOut, overflowed] = [0, '', false, false]
-    const kill = (): void => {
-      if (!keepsChildren || child.exitCode === null) killGroup(child)
-    }
-    abort?.addEventListener('abort', kill)
-    if (abort?.aborted === true) kill()
-    const timer = setTimeout(() => {
-      timedOut = true
-      kill()
-    }, timeMs)
-    for (const stream of streams) {
-      stream.setEncoding('utf8').on('data', (text: string) => {
-        printed += text.length
-        output = (output + text).slice(-TAIL_CHARS)
-        if (printed <= outputBytesMax || overflowed) return
-        overflowed = true
-        kill()
-      })
-    }
-    const settle = (exit: number | null, signal: string | null): void => {
-      clearTimeout(timer)
-      abort?.removeEventListener('abort', kill)
-      resolve({ end: { exit, signal, timedOut, overflowed, hasResult: null }, output })
-    }
-    child.once('error', (error) => {
-      output = error.message
-      settle(127, null)
-    })
-    child.once('exit', (exit, signal) => {
-      clearTimeout(timer)
-      // Kill the rest of the group, and do not wait for processes that left it.
-      kill()
-      void outputFlushed(streams).then(() => {
-        if (keepsChildren) for (const stream of streams) discardOutput(stream)
-        settle(exit, signal)
-      })
-    })
+    execFile(program, args, options, (error, stdout) => resolve(error === null ? stdout : null))
   })
 }
 

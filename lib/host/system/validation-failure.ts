@@ -1,13 +1,11 @@
-import type { ProcessExit } from './run-bounded.ts'
+import { type ProcessExit, describeExit } from './run-bounded.ts'
 
 /** Why a data release's validation command failed; null if it passed. */
 export function describeValidationFailure(end: ProcessExit, timeMs: number): string | null {
-  if (end.timedOut) return `the validation command did not finish within ${timeMs / 1_000} s`
-  if (end.overflowed) return 'the validation command printed more than 1 MiB'
-  if (end.exit === 0) return null
-  return end.exit === null
-    ? `the validation command was killed by ${end.signal}`
-    : `the validation command exited with code ${end.exit}`
+  if (end.overflowed && !end.timedOut) return 'the validation command printed more than 1 MiB'
+  return end.exit === 0 && !end.timedOut
+    ? null
+    : `the validation command ${describeExit(end, timeMs)}`
 }
 
 export const modifiedByValidation = 'the validation command changed the files of the release'

@@ -9,7 +9,6 @@ import type { Event } from '../../../core/cutover/events.ts'
 import type { Reason } from '../../../core/cutover/failure-reasons.ts'
 import type { CutoverState } from '../../../core/cutover/state.ts'
 import { listPidFiles, removePidFile, startedAt, writePidFile } from '../../launcher/pid-files.ts'
-import type { ProcessExit } from '../../system/run-bounded.ts'
 import { signalGroup } from '../../system/signal-group.ts'
 import { runsReleaseCommand } from '../../../core/records/authority/pace-extension.ts'
 import type { Hook } from '../../../core/records/ota-json/types.ts'
@@ -20,6 +19,7 @@ import type { Home } from '../home/home.ts'
 import { journalReasonOf } from '../diagnostics/journal-reason.ts'
 import type { RunnerSet } from '../runner/runner-set.ts'
 import { readInstallation } from '../spec/installation.ts'
+import { describeExit } from '../../system/run-bounded.ts'
 
 export type RunReleaseCommand = Extract<Command, { tag: 'release-command' }>
 
@@ -195,7 +195,7 @@ export class ReleaseCommand {
       log('release-command-succeeded', { release })
       return null
     }
-    const message = `the release command ${describeEnd(end, timeoutMs)}`
+    const message = `the release command ${describeExit(end, timeoutMs)}`
     log('release-command-failed', { release, message })
     const { exit: exitCode, signal } = end
     if (!this.#closing.signal.aborted)
@@ -220,9 +220,4 @@ export class ReleaseCommand {
     const { disk, home } = this.#deps
     return (await readOtaJson(disk, home.tree(release))).release ?? null
   }
-}
-
-function describeEnd({ exit, signal, timedOut }: ProcessExit, timeoutMs: number): string {
-  if (timedOut) return `did not finish within ${timeoutMs / SECOND} s`
-  return exit === null ? `was killed by ${signal}` : `exited with code ${exit}`
 }

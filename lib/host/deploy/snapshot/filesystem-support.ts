@@ -1,11 +1,10 @@
 /** Tests whether a file system supports reflinks and overlays. */
-import { execFile } from 'node:child_process'
 import { constants } from 'node:fs'
 import * as fs from 'node:fs/promises'
 import { join } from 'node:path'
-import { promisify } from 'node:util'
 import { overlayOptions } from '../../sandbox/jail/command-line.ts'
 import { systemPath } from '../../sandbox/jail/system-mounts.ts'
+import { outputOf } from '../../system/run-bounded.ts'
 
 const { COPYFILE_EXCL, COPYFILE_FICLONE_FORCE } = constants
 const probeMs = 10_000
@@ -45,10 +44,11 @@ export async function canOverlay(into: string, path = systemPath): Promise<boole
     const user = isRoot ? [] : ['--user', '--map-root-user']
     const shell = ['sh', '-c', overlayProbe, 'sh', options, merged, join(lower, 'file')]
     const args = [...user, '--mount', '--propagation', 'private', ...shell]
-    await promisify(execFile)('unshare', args, { env: { PATH: path }, timeout: probeMs })
-    return true
+    return (
+      (await outputOf(['unshare', ...args], { env: { PATH: path }, timeout: probeMs })) !== null
+    )
   } catch {
-    // Not permitted, not supported by the kernel, or `unshare` is missing.
+    // The folder cannot be written.
     return false
   } finally {
     // The kernel leaves a folder with mode 000 here.

@@ -3,13 +3,12 @@ import { assert } from '../../../core/base/assert.ts'
 import { toText } from '../../../core/base/bytes.ts'
 import { isOtaError, OtaError } from '../../../core/base/errors.ts'
 import { MIB, SECOND } from '../../../core/base/units.ts'
-import { isWithin } from '../../../core/records/build-recipe.ts'
 import { errnoOf } from '../../system/system-errors.ts'
 import { listPids, readStatus } from '../../system/proc.ts'
-import { jailUser, type JailExit, type JailJob, type Mount } from './job.ts'
+import { jailUser, type JailExit, type JailJob } from './job.ts'
 import { bwrapArgv, unshareArgv, withScratch } from './command-line.ts'
 import { findProgram, systemPath, systemMounts, type SystemMounts } from './system-mounts.ts'
-import { chownForJail, spawnBounded } from './spawn.ts'
+import { chownForJail, spawnBounded, checkMounts, jailSetupError } from './spawn.ts'
 
 export type JailKind = 'bwrap' | 'unshare'
 
@@ -34,6 +33,8 @@ export interface FindJailOptions {
   readonly path?: string
   readonly kinds?: readonly JailKind[]
 }
+
+const setupHint = 'it needs Linux with bubblewrap, or util-linux and user namespaces'
 
 const probeLimits = {
   timeMs: 20 * SECOND,
@@ -103,6 +104,7 @@ async function tryJail(jail: Jail): Promise<string | null> {
  */
 export async function runJailed(jail: Jail, job: JailJob): Promise<JailExit> {
   checkJob(job)
+  checkMounts(job)
   job.signal?.throwIfAborted()
   return await withScratch(async (scratch) => {
     const isRoot = process.getuid?.() === 0
@@ -115,13 +117,13 @@ export async function runJailed(jail: Jail, job: JailJob): Promise<JailExit> {
       const { end, started } = await spawnBounded(argv, jail.path, job)
       job.signal?.throwIfAborted()
       if (started || end.timedOut) return end
-      throw jailSetupError(toText(end.output).trim().split('\n').at(-1) ?? '')
+      throw jailSetupError(toText(end.output).trim().split('\n').at(-1) ?? '', setupHint)
     } catch (cause) {
       // Already explained, or aborted by the caller.
       if (isOtaError(cause, 'CANNOT_BUILD') || job.signal?.aborted === true) throw cause
       const failure = isOtaError(cause) ? cause.message : errnoOf(cause)
       if (failure === null) throw cause
-      throw jailSetupError(failure, cause)
+      throw jailSetupError(failure, setupHint, cause)
     }
   })
 }
@@ -132,24 +134,10 @@ function allowForExistingThreads(job: JailJob): JailJob {
   return { ...job, limits: { ...job.limits, processes } }
 }
 
-function jailSetupError(failure: string, cause?: unknown): OtaError {
-  const reason = failure === '' ? 'it exited during setup' : failure.slice(0, 300)
-  return new OtaError('CANNOT_BUILD', `cannot create the jail: ${reason}`, {
-    hint: 'it needs Linux with bubblewrap, or util-linux and user namespaces',
-    cause
-  })
-}
-
-/** These values are later split at newlines, spaces and "=". */
-function checkJob({ argv, cwd, readOnly, writable, env }: JailJob): void {
+/** These values are later split at spaces and "=". */
+function checkJob({ argv, env }: JailJob): void {
   const [program = ''] = argv
   assert(program !== '' && !program.includes('=') && !program.startsWith('-'), 'a program is named')
-  const paths = [...readOnly, ...writable].flatMap(({ path, at }) => [path, at])
-  for (const path of [cwd, ...paths]) {
-    assert(path.startsWith('/') && !/\p{Cc}/u.test(path), 'an absolute single-line path')
-  }
-  const isHidden = ({ at }: Mount): boolean => writable.some((mount) => isWithin(at, mount.at))
-  assert(!readOnly.some(isHidden), 'nothing read-only lies in a place that may be written')
   for (const name of env.keys()) assert(/^[A-Za-z_]\w*$/.test(name), 'a name of a variable')
 }
 

@@ -1,11 +1,10 @@
-import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import * as fs from 'node:fs/promises'
 import { dirname, join, normalize, relative } from 'node:path'
-import { promisify } from 'node:util'
 import { appNode } from './app-node.ts'
 import type { Mount } from './job.ts'
 import { systemPath, systemMounts } from './system-mounts.ts'
+import { outputOf } from '../../system/run-bounded.ts'
 
 const jailPrefix = '/node'
 /** Where the daemon's Node is mounted if apps use another. */
@@ -75,8 +74,5 @@ export async function bundledLibraries(program: string): Promise<readonly Mount[
 /** What `ldd` would print. A static binary prints its version instead, which lists no library. */
 async function traceLibraries(program: string): Promise<string> {
   const env = { LD_TRACE_LOADED_OBJECTS: '1' }
-  return await promisify(execFile)(program, ['--version'], { env, timeout: 10_000 }).then(
-    ({ stdout }) => stdout,
-    () => ''
-  )
+  return (await outputOf([program, '--version'], { env, timeout: 10_000 })) ?? ''
 }

@@ -1,18 +1,22 @@
 /** Runs a long-lived program in a jail and exchanges lines with it. */
-import { assert } from '../../../core/base/assert.ts'
+import { once } from 'node:events'
+import { Duplex } from 'node:stream'
 import { concat, toText } from '../../../core/base/bytes.ts'
 import { OtaError } from '../../../core/base/errors.ts'
 import { socketLineBytesMax } from '../../../core/base/limits.ts'
-import { isWithin } from '../../../core/records/build-recipe.ts'
 import { errnoOf } from '../../system/system-errors.ts'
 import type { Jail } from './jail.ts'
 import type { SessionJob } from './job.ts'
 import { ownerOf, sessionArgv, withScratch } from './command-line.ts'
-import { chownForJail } from './spawn.ts'
+import { chownForJail, checkMounts, jailSetupError } from './spawn.ts'
 import { spawnIsolated } from './spawn-isolated.ts'
+import { Watchdog } from '../../system/run-bounded.ts'
+import { noop } from '../../../core/base/noop.ts'
+import { assert } from '../../../core/base/assert.ts'
 
 /** Bytes of trailing output to keep. */
 const tailBytes = 64 * 1_024
+const setupHint = 'a shadow needs Linux, util-linux, iproute2 and user namespaces'
 
 /** Handlers for the line channel on descriptor 4. */
 export interface SessionHandlers {
@@ -43,11 +47,11 @@ export async function runJailSession(
     try {
       if (isRoot) await chownWritable(job, jail.path)
       const argv = sessionArgv({ job, scratch, system: jail.system, isRoot })
-      return await spawnSession(argv, { path: jail.path, job, handlers })
+      return await spawnSession(argv, { path: jail.path, signal: job.signal }, handlers)
     } catch (cause) {
       const errno = errnoOf(cause)
       if (errno === null || cause instanceof OtaError) throw cause
-      throw jailSetupError(errno, cause)
+      throw jailSetupError(errno, setupHint, cause)
     }
   }, ownerOf(job))
 }
@@ -57,46 +61,27 @@ async function chownWritable(job: SessionJob, path: string): Promise<void> {
   for (const { upper } of job.overlays) await chownForJail(upper, path, ownerOf(job))
 }
 
-interface Session {
-  readonly path: string
-  readonly job: Pick<SessionJob, 'signal'>
-  readonly handlers: SessionHandlers
-}
-
 /** Runs a command that isolates itself, and then writes to descriptor 3. */
 export async function spawnSession(
   argv: readonly string[],
-  { path, job, handlers }: Session
+  { path, signal }: { readonly path: string; readonly signal: AbortSignal | undefined },
+  handlers: SessionHandlers
 ): Promise<SessionExit> {
-  return await new Promise((resolve, reject) => {
-    const child = spawnIsolated(argv, { path, pipes: 4 })
-    const [, stdout, stderr, ready, channel] = child.stdio
-    const output = tail([stdout, stderr])
-    let started = false
-    ready?.on('data', () => {
-      if (started) return
+  const child = spawnIsolated(argv, { path, pipes: 4 })
+  const [, stdout, stderr, ready, channel] = child.stdio
+  const output = tail([stdout, stderr])
+  let started = false
+  if (channel instanceof Duplex) {
+    eachLine(channel.on('error', noop), handlers.onLine)
+    ready?.once('data', () => {
       started = true
-      handlers.onBegin((line) => {
-        if (channel !== null && channel !== undefined && 'write' in channel) {
-          channel.write(`${line}\n`)
-        }
-      })
+      handlers.onBegin((line) => channel.write(`${line}\n`))
     })
-    channel?.on('error', () => undefined)
-    if (channel !== null && channel !== undefined && 'read' in channel) {
-      eachLine(channel, handlers.onLine)
-    }
-    const kill = (): void => void child.kill('SIGKILL')
-    job.signal?.addEventListener('abort', kill, { once: true })
-    if (job.signal?.aborted === true) kill()
-    child.once('error', reject)
-    child.once('close', (exit) => {
-      job.signal?.removeEventListener('abort', kill)
-      const isEnded = job.signal?.aborted === true
-      if (started || isEnded) resolve({ exit, output: output() })
-      else reject(jailSetupError(output().trim().split('\n').at(-1) ?? ''))
-    })
-  })
+  }
+  const watchdog = new Watchdog(() => child.kill('SIGKILL'), { signal })
+  await once(child, 'close').finally(() => watchdog.stop())
+  if (started || signal?.aborted === true) return { exit: child.exitCode, output: output() }
+  throw jailSetupError(output().trim().split('\n').at(-1) ?? '', setupHint)
 }
 
 /** The last bytes of some streams, in the order they came. */
@@ -126,21 +111,9 @@ function eachLine(stream: NodeJS.ReadableStream, onLine: (line: string) => void)
   })
 }
 
-function jailSetupError(failure: string, cause?: unknown): OtaError {
-  const reason = failure === '' ? 'it exited during setup' : failure.slice(0, 300)
-  return new OtaError('CANNOT_BUILD', `cannot create the jail: ${reason}`, {
-    hint: 'a shadow needs Linux, util-linux, iproute2 and user namespaces',
-    cause
-  })
-}
-
-function checkJob({ cwd, readOnly, writable, links, overlays }: SessionJob): void {
-  const paths = [...readOnly, ...writable, ...links].flatMap(({ path, at }) => [path, at])
-  const layers = overlays.flatMap(({ lower, upper, work }) => [lower, upper, work])
-  for (const path of [cwd, ...paths, ...layers, ...overlays.map(({ at }) => at)]) {
-    assert(path.startsWith('/') && !/\p{Cc}/u.test(path), 'an absolute single-line path')
-  }
+function checkJob(job: SessionJob): void {
+  const layers = job.overlays.flatMap(({ lower, upper, work }) => [lower, upper, work])
+  const links = job.links.flatMap(({ path, at }) => [path, at])
+  checkMounts(job, [...links, ...layers, ...job.overlays.map(({ at }) => at)])
   for (const path of layers) assert(!/[,:\\]/.test(path), 'a path that options of a mount can name')
-  const isHidden = (at: string): boolean => writable.some((mount) => isWithin(at, mount.at))
-  assert(!readOnly.some(({ at }) => isHidden(at)), 'nothing read-only in what may be written')
 }

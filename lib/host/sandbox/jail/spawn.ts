@@ -1,4 +1,5 @@
 import { execFile } from 'node:child_process'
+import { once } from 'node:events'
 import * as fs from 'node:fs/promises'
 import { constants } from 'node:os'
 import { promisify } from 'node:util'
@@ -12,6 +13,10 @@ import {
 import { onDisk } from '../../system/system-errors.ts'
 import { jailUser, type JailExit, type JailJob } from './job.ts'
 import { spawnIsolated } from './spawn-isolated.ts'
+import { Watchdog } from '../../system/run-bounded.ts'
+import { OtaError } from '../../../core/base/errors.ts'
+import { assert } from '../../../core/base/assert.ts'
+import { isWithin } from '../../../core/records/build-recipe.ts'
 
 /** A shell reports death by signal as 128 plus the signal number. */
 const signalBase = 128
@@ -31,48 +36,31 @@ export async function spawnBounded(
   { limits, signal, opensOutput }: Pick<JailJob, 'limits' | 'signal' | 'opensOutput'>
 ): Promise<{ readonly end: JailExit; readonly started: boolean }> {
   const pipes = opensOutput === true ? await openOutputPipes() : socketPipes
-  return await new Promise((resolve, reject) => {
-    const { child, streams } = spawnWithOutput(pipes, (output) =>
-      spawnIsolated(argv, { path, pipes: 3, output })
-    )
-    const [stdout, stderr] = streams
-    const ready = child.stdio[3]
-    const closed = allClosed(streams)
-    const parts: Part[] = []
-    let [printed, started, timedOut, overflowed] = [0, false, false, false]
-    const kill = (): void => void child.kill('SIGKILL')
-    const timer = setTimeout(() => {
-      timedOut = true
-      kill()
-    }, limits.timeMs)
-    const collect = (bytes: Bytes, isStdout: boolean): void => {
-      const left = limits.outputBytes - printed
-      printed += bytes.byteLength
-      if (left > 0) parts.push({ isStdout, bytes: bytes.slice(0, left) })
-      if (bytes.byteLength <= left || overflowed) return
-      overflowed = true
-      kill()
-    }
-    stdout?.on('data', (bytes: Bytes) => collect(bytes, true))
-    stderr?.on('data', (bytes: Bytes) => collect(bytes, false))
-    ready?.on('data', () => (started = true))
-    const settle = (action: () => void): void => {
-      clearTimeout(timer)
-      signal?.removeEventListener('abort', kill)
-      action()
-    }
-    signal?.addEventListener('abort', kill, { once: true })
-    if (signal?.aborted === true) kill()
-    child.once('error', (cause) => settle(() => reject(cause)))
-    const finish = (code: number | null, by: string | null): void => {
-      const output = concat(parts.map(({ bytes }) => bytes))
-      const own = concat(parts.flatMap(({ isStdout, bytes }) => (isStdout ? [bytes] : [])))
-      const how = timedOut || overflowed ? { exit: null, signal: 'SIGKILL' } : exitStatus(code, by)
-      const end = { ...how, timedOut, overflowed, output, stdout: own }
-      settle(() => resolve({ end, started }))
-    }
-    child.once('close', (code, by) => void closed.then(() => finish(code, by)))
-  })
+  const { child, streams } = spawnWithOutput(pipes, (output) =>
+    spawnIsolated(argv, { path, pipes: 3, output })
+  )
+  const closed = allClosed(streams)
+  const bounds = { timeMs: limits.timeMs, outputMax: limits.outputBytes, signal }
+  const watchdog = new Watchdog(() => child.kill('SIGKILL'), bounds)
+  const parts: Part[] = []
+  for (const [index, stream] of streams.entries()) {
+    stream.on('data', (bytes: Bytes) => {
+      const left = watchdog.outputLeft
+      if (left > 0) parts.push({ isStdout: index === 0, bytes: bytes.slice(0, left) })
+      watchdog.onOutput(bytes.byteLength)
+    })
+  }
+  let started = false
+  child.stdio[3]?.on('data', () => (started = true))
+  await Promise.all([once(child, 'close'), closed]).finally(() => watchdog.stop())
+  const { timedOut, overflowed } = watchdog
+  const output = concat(parts.map(({ bytes }) => bytes))
+  const stdout = concat(parts.flatMap(({ isStdout, bytes }) => (isStdout ? [bytes] : [])))
+  const how =
+    timedOut || overflowed
+      ? { exit: null, signal: 'SIGKILL' }
+      : exitStatus(child.exitCode, child.signalCode)
+  return { end: { ...how, timedOut, overflowed, output, stdout }, started }
 }
 
 function exitStatus(code: number | null, by: string | null): Pick<JailExit, 'exit' | 'signal'> {
@@ -92,4 +80,23 @@ export async function chownForJail(
     if ((await fs.lstat(folder)).uid === Number(owner.split(':')[0])) return
     await promisify(execFile)('chown', ['-hR', owner, '--', folder], { env: { PATH: path } })
   })
+}
+
+/** `failure` is the last line that the jail printed, or an errno. */
+export function jailSetupError(failure: string, hint: string, cause?: unknown): OtaError {
+  const reason = failure === '' ? 'it exited during setup' : failure.slice(0, 300)
+  return new OtaError('CANNOT_BUILD', `cannot create the jail: ${reason}`, { hint, cause })
+}
+
+/** These values are later split at newlines. */
+export function checkMounts(
+  { cwd, readOnly, writable }: Pick<JailJob, 'cwd' | 'readOnly' | 'writable'>,
+  otherPaths: readonly string[] = []
+): void {
+  const paths = [...readOnly, ...writable].flatMap(({ path, at }) => [path, at])
+  for (const path of [cwd, ...paths, ...otherPaths]) {
+    assert(path.startsWith('/') && !/\p{Cc}/u.test(path), 'an absolute single-line path')
+  }
+  const isHidden = readOnly.some(({ at }) => writable.some((mount) => isWithin(at, mount.at)))
+  assert(!isHidden, 'nothing read-only lies in a place that may be written')
 }

@@ -41,7 +41,7 @@ export async function runContainerShadow(
   const order = await shadowJob(staging)
   const argv = ['sh', '-c', networkScript, staging.watch ?? 'off', process.execPath, observerScript]
   const start: Observer['start'] = async (signal, handlers) =>
-    await spawnSession(isolated(argv), { path, job: { signal }, handlers })
+    await spawnSession(isolated(argv), { path, signal }, handlers)
   try {
     // A container has no path to the live state, so it needs no decoy.
     return await observeShadow({ order, decoy: null, start }, options)

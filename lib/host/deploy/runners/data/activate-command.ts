@@ -1,11 +1,10 @@
 /** Runs the `activate` command of a release once. */
 import { homedir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { SECOND } from '../../../../core/base/units.ts'
 import type { Reason } from '../../../../core/cutover/failure-reasons.ts'
 import { removePidFile, runningPid, writePidFile } from '../../../launcher/pid-files.ts'
 import { appPath } from '../../../sandbox/jail/app-node.ts'
-import { runBounded, type CommandResult } from '../../../system/run-bounded.ts'
+import { runBounded, describeExit } from '../../../system/run-bounded.ts'
 import { signalGroup } from '../../../system/signal-group.ts'
 import { activateText } from '../../../../core/records/ota-json/activate-section.ts'
 import type { Activate } from '../../../../core/records/ota-json/types.ts'
@@ -65,18 +64,17 @@ export async function runActivate(
   }
   log('activate-started', { release: spec.release, command })
   const isAllowed = activate.privileged && allowActivate.includes(command)
-  const result = isAllowed
+  const { end, output } = isAllowed
     ? await runBounded(withUmask(argv), { ...bounds, env: { ...daemonEnvironment(app), ...env } })
     : await home.commands.run(argv, {
         ...bounds,
         env: { ...(home.user === null && userSession()), ...spawnOrder(spec, gen, paths).env }
       })
-  const { end, output } = result
   if (signal.aborted) return { output, refusal: null }
   removePidFile(home.run, pidFile)
   if (end.exit === 0) return { output, refusal: null }
   const hint = deniedPattern.test(output) ? privilegeHint(deps, activate, isAllowed) : ''
-  const message = `the activate command ${describeEnd(result, activate)}${hint}`
+  const message = `the activate command ${describeExit(end, activate.timeoutMs)}${hint}`
   log('activate-failed', { release: spec.release, message })
   const details = { exitCode: end.exit, signal: end.signal, output }
   return { output, refusal: { reason: 'activate', message, ...details } }
@@ -99,11 +97,6 @@ function withUmask(argv: readonly string[]): readonly string[] {
   return process.platform === 'win32'
     ? argv
     : ['/bin/sh', '-c', 'umask 022 && exec "$@"', 'sh', ...argv]
-}
-
-function describeEnd({ end }: CommandResult, { timeoutMs }: Activate): string {
-  if (end.timedOut) return `did not finish within ${timeoutMs / SECOND} s`
-  return end.exit === null ? `was killed by ${end.signal}` : `exited with code ${end.exit}`
 }
 
 function privilegeHint({ home }: Deps, { privileged }: Activate, isAllowed: boolean): string {
