@@ -61,10 +61,12 @@ function addProgram(tree: string): void {
     copy(join(repository, 'dist/bin', name), join(tree, 'dist/bin', name))
   }
   // Messages refer to pages of the manual.
-  const manual = listFiles(join(repository, 'docs')).filter((name) => name.endsWith('.md'))
+  const manual = ['docs', 'spec'].flatMap((folder) =>
+    listFiles(join(repository, folder)).map((name) => join(folder, name))
+  )
   const pages = ['README.md', 'CHANGELOG.md', 'SECURITY.md', 'CONTRIBUTING.md']
   const others = ['package.json', 'ota.schema.json', 'LICENSE', ...pages]
-  for (const name of [...others, ...manual.map((page) => join('docs', page))]) {
+  for (const name of [...others, ...manual.filter((page) => /\.(?:md|json)$/.test(page))]) {
     copy(join(repository, name), join(tree, name))
   }
 }

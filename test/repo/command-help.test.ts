@@ -7,7 +7,6 @@ import { COMMON_FLAGS } from '../../lib/cli/shared/flag-spec.ts'
 import { commandPage, wrapHelp } from '../../lib/cli/shared/help.ts'
 import type { Program } from '../../lib/cli/shared/program.ts'
 import { manualPages } from '../support/docs/pages.ts'
-import { codeSpans, readSection, tableRows } from '../support/docs/tables.ts'
 import { readCode, sourceFiles } from '../support/sources.ts'
 
 const programs = [nodeProgram(), publishProgram()]
@@ -20,18 +19,10 @@ function flagsIn(text: string): readonly string[] {
   return [...text.matchAll(/(?<![\w-])--([a-z][a-z-]*)/g)].map(([, name = '']) => name)
 }
 
-/** `daemon` is internal, and both lists mention `version` apart from the others. */
+/** `daemon` is internal, and the overview mentions `version` apart from the others. */
 function publicCommands({ commands }: Program): readonly string[] {
   return commands.map(({ name }) => name).filter((name) => !['daemon', 'version'].includes(name))
 }
-
-test('commands.md lists exactly the commands', (t) => {
-  for (const program of programs) {
-    const rows = tableRows(readSection('docs/reference/commands.md', program.name), 'Command')
-    const listed = rows.flatMap(([cell = '']) => codeSpans(cell))
-    t.alike(listed.toSorted(), publicCommands(program).toSorted())
-  }
-})
 
 test('the overview names every command', (t) => {
   for (const program of programs) {

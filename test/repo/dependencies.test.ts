@@ -50,7 +50,7 @@ test('the documented platform floor is what the addons link against', (t) => {
     const pattern = new RegExp(`${library}_\\d[\\d.]+`, 'g')
     const versions = contents.flatMap((text) => text.match(pattern) ?? [])
     t.is(versions.toSorted(compare).at(-1), `${library}_${floor}`)
-    t.ok(readFileSync('docs/guides/installation.md', 'utf8').includes(floor), 'documented')
+    t.ok(readFileSync('docs/servers.md', 'utf8').includes(floor), 'documented')
   }
 })
 

@@ -2,27 +2,9 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import test from 'brittle'
-import { manualPages } from '../support/docs/pages.ts'
+import { manualPages, pagesIn } from '../support/docs/pages.ts'
 import { sourceFiles } from '../support/sources.ts'
-import { attacksPage, rowsOf, filesByScenario } from '../support/scenarios.ts'
 
-/** Expected number of rows in the attack table. */
-const scenarios = 115
-
-// To regenerate the table: node dist/test/support/update-scenarios-page.js
-test('the attack table lists exactly the test files that cover each scenario', (t) => {
-  const page = rowsOf(readFileSync(attacksPage, 'utf8'))
-  const tests = filesByScenario()
-  t.is(page.size, scenarios, 'every scenario has a row')
-  for (const [number, files] of page) {
-    t.alike(files.toSorted(), tests.get(number) ?? [], `S${number}`)
-  }
-  const unlisted = [...tests.keys()].filter((number) => !page.has(number))
-  t.alike(unlisted, [], 'every tested scenario has a row')
-  t.comment(`checked ${page.size} scenarios, ${tests.size} covered by tests`)
-})
-
-/** Whether the cited scenario, page or numbered section exists. */
 test('the source cites only pages that exist, and no scenario by number', (t) => {
   const citations = sourceFiles('lib').flatMap(
     (path) => readFileSync(path, 'utf8').match(/\bS\d+\b|\b(?:docs|spec)\/[\w./-]+\.md\b/g) ?? []
@@ -39,10 +21,9 @@ function subfolders(parent: string): readonly string[] {
   return entries.filter((entry) => entry.isDirectory()).map(({ name }) => `${parent}/${name}`)
 }
 
-test('lib/README.md lists exactly the layers', (t) => {
-  const rows = readFileSync('lib/README.md', 'utf8').matchAll(/^\| `([^`]+)`/gm)
-  const modules = subfolders('lib')
-  t.alike([...rows].map((row) => `lib/${row[1]}`).toSorted(), modules.toSorted())
+test('lib/README.md links to the README of each layer', (t) => {
+  const rows = readFileSync('lib/README.md', 'utf8').matchAll(/^\| \[\w+\]\((\w+)\/README\.md\)/gm)
+  t.alike([...rows].map((row) => `lib/${row[1]}`).toSorted(), subfolders('lib').toSorted())
 })
 
 /** A page's text without its fenced code blocks. */
@@ -66,15 +47,52 @@ function linkResolves(page: string, link: string): boolean {
   return existsSync(target) && (anchor === undefined || anchorsOf(target).includes(anchor))
 }
 
+function linksOf(page: string): readonly string[] {
+  return [...readProse(page).matchAll(/\]\((?!https?:)([^)]+)\)/g)].map(([, link = '']) => link)
+}
+
+const pages = [...manualPages(), ...pagesIn('test')]
+
 test('relative links and anchors in the documentation resolve', (t) => {
-  let links = 0
-  for (const page of manualPages()) {
-    for (const [, link = ''] of readProse(page).matchAll(/\]\((?!https?:)([^)]+)\)/g)) {
-      links += 1
-      if (!linkResolves(page, link)) t.fail(`${page} links to ${link}`)
-    }
-  }
-  t.ok(links >= 100, `${links} links, at least 100`)
+  const links = pages.flatMap((page) => linksOf(page).map((link) => [page, link] as const))
+  t.alike(
+    links.filter(([page, link]) => !linkResolves(page, link)),
+    []
+  )
+  t.ok(links.length >= 100, `${links.length} links, at least 100`)
   t.absent(linkResolves('README.md', 'docs/missing.md'), 'a missing page is detected')
   t.absent(linkResolves('README.md', '#missing'), 'a missing anchor is detected')
+})
+
+test('the README leads to every page', (t) => {
+  const reached = new Set(['README.md'])
+  for (const page of reached) {
+    for (const link of linksOf(page)) {
+      const target = join(dirname(page), link.replace(/#.*/, ''))
+      if (pages.includes(target)) reached.add(target)
+    }
+  }
+  t.alike(
+    pages.filter((page) => !reached.has(page)),
+    []
+  )
+})
+
+test('spec/README.md lists every specification', (t) => {
+  const listed = linksOf('spec/README.md').filter((link) => !link.startsWith('../'))
+  t.alike([...listed, 'README.md'].toSorted(), readdirSync('spec').toSorted())
+})
+
+test('the paths that the READMEs of lib name exist', (t) => {
+  // These exist only at run time.
+  const stored = new Set(['cache/', 'layers/', 'laid/', 'locks/', 'build/test-logs/'])
+  const paths = [...pagesIn('lib'), 'CONTRIBUTING.md'].flatMap((page) =>
+    [...readProse(page).matchAll(/`([\w/-]+(?:\/|\.ts))`/g)].map(([, path = '']) => [page, path])
+  )
+  t.ok(paths.length >= 50, `${paths.length} paths`)
+  const missing = paths.filter(
+    ([page = '', path = '']) =>
+      !stored.has(path) && !existsSync(join(dirname(page), path)) && !existsSync(path)
+  )
+  t.alike(missing, [])
 })

@@ -1,5 +1,5 @@
-/** Checks that every error code is raised, tested and documented. */
-import { readdirSync, readFileSync } from 'node:fs'
+/** Checks that every error code is raised and tested. */
+import { readdirSync } from 'node:fs'
 import test from 'brittle'
 import { EXIT } from '../../lib/core/base/error-codes.ts'
 import { readCode, stripComments } from '../support/sources.ts'
@@ -25,12 +25,6 @@ function codesIn(root: string, except: string): ReadonlySet<string> {
   return found
 }
 
-/** Parses the documented table into [error code, exit code] pairs. */
-function codeRows(readme: string): readonly (readonly [string, number])[] {
-  const rows = readme.matchAll(/^\| `([A-Z_]+)` *\| (\d+) *\| \S.*\|$/gm)
-  return [...rows].map((row) => [row[1] ?? '', Number(row[2])] as const)
-}
-
 test('every code is raised somewhere', (t) => {
   const raised = codesIn('lib', 'lib/core/base/error-codes.ts')
   const missing = codes.filter((code) => !raised.has(code))
@@ -46,20 +40,8 @@ test('every code appears in a test', (t) => {
   t.alike(missing, [])
 })
 
-test('the troubleshooting page lists exactly these codes and their exit codes', (t) => {
-  const rows = codeRows(readFileSync('docs/reference/exit-codes.md', 'utf8'))
-  const documented = new Map(rows)
-  t.is(documented.size, rows.length, 'no code has two rows')
-  t.alike([...documented.keys()].toSorted(), codes.toSorted(), 'the same codes')
-  const wrong = Object.entries(EXIT).filter(([code, exit]) => documented.get(code) !== exit)
-  t.alike(wrong, [], 'the same exit codes')
-  t.comment(`checked ${rows.length} rows of the page`)
-  t.ok(rows.length >= minCodes, 'the table was found')
-})
-
-test('the scan ignores comments and malformed rows', (t) => {
+test('the scan ignores comments', (t) => {
   const code = stripComments("throw new OtaError('HELD', 'x') // 'STALE'")
   t.ok(code.includes("'HELD'"))
   t.absent(code.includes('STALE'))
-  t.alike(codeRows('| `HELD` | 17 | held |\n| `HELD` | x | held |\n'), [['HELD', 17]])
 })

@@ -1,18 +1,23 @@
-/** Compares the reference pages with the definitions in the code, in both directions. */
+/** Checks that the generated pages are current, and that schemas and specifications match the code. */
 import { readFileSync } from 'node:fs'
+import { isDeepStrictEqual } from 'node:util'
+import { Ajv } from 'ajv'
 import test, { type TestContext } from 'brittle'
-import * as v from 'valibot'
 import { fromText } from '../../lib/core/base/bytes.ts'
-import { readEnv } from '../../lib/host/config/layers.ts'
-import { knownKeys, schema } from '../../lib/host/config/schema.ts'
 import { EDGES } from '../../lib/core/cutover/edges/edge-numbers.ts'
 import { policyTags } from '../../lib/core/records/authority/statement-body.ts'
 import { decodeOtaJson } from '../../lib/core/records/ota-json/decode.ts'
 import { Field } from '../../lib/core/records/ota-json/field.ts'
 import { Section } from '../../lib/core/rollout/plan/field-readers.ts'
-import { presets } from '../../lib/core/rollout/plan/presets.ts'
 import { readPolicyFile } from '../../lib/core/rollout/plan/read-policy-file.ts'
-import { codeSpans, fieldPaths, readSection, tableRows } from '../support/docs/tables.ts'
+import {
+  commentsIn,
+  fieldsOf,
+  generatePages,
+  readSchema,
+  type SchemaField
+} from '../../scripts/docs.ts'
+import { codeSpans, readSection, tableRows } from '../support/docs/tables.ts'
 
 const read = (path: string): string => readFileSync(path, 'utf8')
 const firstColumn = (text: string, column: string): readonly string[] =>
@@ -41,50 +46,20 @@ function leaves(paths: Iterable<string>): readonly string[] {
   return all.filter((path) => !all.some((other) => other.startsWith(`${path}.`)))
 }
 
-const configPage = 'docs/reference/configuration.md'
-const configKeys = leaves(
-  Object.entries(knownKeys).flatMap(([section, keys]) =>
-    keys.map((key) => (section === '' ? key : `${section}.${key}`))
-  )
-)
-
-function valueAt(root: unknown, path: string): unknown {
-  return path.split('.').reduce((value, key) => (value as Record<string, unknown>)?.[key], root)
-}
-
-test('configuration keys', (t) => {
-  const self = codeSpans(readSection(configPage, 'Self-update')).filter((key) =>
-    key.startsWith('self.')
-  )
-  compare(t, [...firstColumn(read(configPage), 'Key'), ...self], configKeys)
+test('the generated pages are current, and describe everything', (t) => {
+  for (const [path, text] of generatePages()) t.ok(read(path) === text, `${path}: npm run docs`)
 })
 
-test('configuration defaults', (t) => {
-  const defaults = v.parse(schema, {})
-  let checked = 0
-  for (const [cell = '', , fallback = ''] of tableRows(read(configPage), 'Key')) {
-    const [, text] = /^`?(\d+|(?<=`)[^`]+)`?$/.exec(fallback) ?? []
-    for (const key of codeSpans(cell)) {
-      if (fallback === '')
-        t.ok(/^(?:null|\[\]|\{\})$/.test(JSON.stringify(valueAt(defaults, key))), key)
-      if (text === undefined) continue
-      const value: unknown = /^(?:\d+|true|false)$/.test(text) ? JSON.parse(text) : text
-      const file = key.split('.').reduceRight((inner, name) => ({ [name]: inner }), value)
-      t.alike(v.parse(schema, file), defaults, key)
-      checked += 1
-    }
-  }
-  t.ok(checked >= 15, `${checked} defaults`)
-})
-
-test('configuration keys without an environment variable', (t) => {
-  const missing = configKeys.filter((key) => {
-    const name = `OTA_NODE_${key.replace('.', '_').toUpperCase()}`
-    return valueAt(readEnv({ [name]: '1' }), key) === undefined && !key.startsWith('self.')
+test('a comment describes only the declaration that it precedes or follows', (t) => {
+  const source =
+    '/** A. */\nconst a = {\n  b: 1, // B.\n  c: 2,\n  // D\n  // too.\n  d: 3\n}\nconst e = 4'
+  t.alike(Object.fromEntries(commentsIn(source)), {
+    a: 'A.',
+    'a.b': 'B.',
+    'a.c': '',
+    'a.d': 'D too.',
+    e: ''
   })
-  const commandsAndTables =
-    'app.command app.allowActivate app.env app.health policy.windows hooks.before hooks.after'
-  compare(t, commandsAndTables.split(' '), missing)
 })
 
 /** The paths that the plan reader asks for, given a plan with an entry in every list. */
@@ -114,63 +89,96 @@ function planPaths(): readonly string[] {
   return [...paths]
 }
 
-const planPage = 'docs/reference/rollout-plan.md'
+const planSchema = readSchema('spec/plan.schema.json')
+const otaSchema = readSchema('ota.schema.json')
+const decodePlan = (file: unknown) => readPolicyFile(file, { nodes: 5_000 })
+const decodeOta = (file: unknown) => decodeOtaJson(fromText(JSON.stringify(file)))
+const withoutLists = (path: string): string => path.replaceAll('[]', '')
 
-test('plan fields', (t) => {
-  const prefixes = {
-    'Basic fields': '',
-    'Timing and failures': '',
-    Targeting: '',
-    Approvals: '',
-    Gate: 'gate.',
-    Analysis: 'analysis.'
-  }
-  const supported = Object.entries(prefixes).flatMap(([heading, prefix]) =>
-    fieldPaths(readSection(planPage, heading), prefix)
-  )
-  const unsupported = fieldPaths(readSection(planPage, 'Unsupported fields'))
-    .filter((path) => !path.includes(':'))
-    .map((path) => path.replaceAll('[]', ''))
+test('plan fields in the schema and in the reader', (t) => {
+  // The reader takes `endorse` whole.
+  const supported = fieldsOf(planSchema)
+    .map(({ path }) => withoutLists(path))
+    .filter((path) => !path.startsWith('endorse.'))
+  const unsupported = Object.values(planSchema['x-unsupported']!).flat().map(withoutLists)
   const defined = planPaths().filter(
     (path) => !unsupported.some((parent) => path.startsWith(`${parent}.`))
   )
   compare(t, leaves([...supported, ...unsupported]), leaves(defined))
+  t.ok(new Ajv({ strict: false }).validate(planSchema, planSchema.examples![0]))
 })
 
-test('plan presets', (t) => {
-  compare(t, firstColumn(read(planPage), 'Preset'), presets)
+/** A copy of `value` with `path` set, in each entry of a list or table that the path passes. */
+function withValue(value: unknown, [key, ...rest]: readonly string[], leaf: unknown): unknown {
+  if (key === undefined) return leaf
+  if (Array.isArray(value)) return value.map((item) => withValue(item, [key, ...rest], leaf))
+  const object = (value ?? {}) as Record<string, unknown>
+  const keys = key === 'NAME' ? Object.keys(object) : [key]
+  return {
+    ...object,
+    ...Object.fromEntries(keys.map((k) => [k, withValue(object[k], rest, leaf)]))
+  }
+}
+
+/** The fields for which writing the schema's default into `file` changes what is read. */
+function changedByDefault(
+  fields: readonly SchemaField[],
+  file: object,
+  decode: (file: unknown) => unknown
+) {
+  return fields
+    .filter(({ path, forms: [form] }) => {
+      if (form?.default === undefined) return false
+      const explicit = withValue(file, withoutLists(path).split('.'), form.default)
+      return !isDeepStrictEqual(decode(explicit), decode(file))
+    })
+    .map(({ path }) => path)
+}
+
+test("the defaults in the plan's schema are the reader's", (t) => {
+  const plan = {
+    plan: 'standard',
+    stages: [{ share: 5 }, { share: 100 }],
+    windows: [{ start: '02:00', length: '1h' }],
+    extraStop: [{ count: 1 }],
+    gate: { metrics: [{ name: 'queue' }] }
+  }
+  t.alike(changedByDefault(fieldsOf(planSchema), plan, decodePlan), [])
+})
+
+test("the defaults in ota.schema.json are the validator's", (t) => {
+  const run = { run: ['a'] }
+  const file = {
+    ota: 1,
+    name: 'a',
+    start: ['a'],
+    listen: [{ name: 'http', default: '127.0.0.1:80' }],
+    health: { probe: { http: 'http:/' } },
+    state: { class: 'snapshot', schema: 2, from: [1], kinds: { a: { is: 'durable' } } },
+    params: { a: { type: 'list', of: { type: 'boolean' } } },
+    'x-upswell-metrics': { http: 'http:/', read: { a: { gauge: 'a' } } },
+    release: run,
+    migrate: run,
+    check: run
+  }
+  // These do not fit this file, or stating them has a meaning of its own.
+  const skipped =
+    /^(?:image|validate|activate|state\.schema|handover\.(?:drainMax|trustedProxies))\b/
+  const fields = fieldsOf(otaSchema).filter(({ path }) => !skipped.test(path))
+  t.alike(changedByDefault(fields, file, decodeOta), [])
 })
 
 type ReadObject = (...keys: string[]) => (key: string) => Field
 
-interface JsonSchema {
-  readonly properties?: Readonly<Record<string, JsonSchema>>
-  readonly items?: JsonSchema
-  readonly enum?: readonly string[]
-}
-
-const otaPage = 'docs/ota-json.md'
-const otaFields = Object.entries((JSON.parse(read('ota.schema.json')) as JsonSchema).properties!)
-const childrenOf = ({ items, properties }: JsonSchema) => items?.properties ?? properties ?? {}
-
-/** Objects with several forms, which the manual describes in prose. */
-const describedInProse = new Set(['responsibility', 'x-upswell-metrics'])
-const schemaPaths = otaFields.flatMap(([name, field]) => [
-  name,
-  ...Object.keys(describedInProse.has(name) ? {} : childrenOf(field)).map((key) => `${name}.${key}`)
-])
-
-test('ota.json fields on the page and in ota.schema.json', (t) => {
-  const documented = [
-    ...fieldPaths(readSection(otaPage, 'Fields')),
-    ...fieldPaths(readSection(otaPage, 'Handover'), 'handover.'),
-    ...fieldPaths(readSection(otaPage, 'State'), 'state.')
-  ]
-  // `$schema` is for editors, and the page explains it before the fields.
-  compare(t, [...documented, '$schema'], [...schemaPaths, '$schema'])
-  const classes = childrenOf(new Map(otaFields).get('state')!)['class']!.enum!
-  compare(t, firstColumn(readSection(otaPage, 'State'), '`class`'), classes)
-})
+/** The validator reads these in parts. */
+const severalForms = new Set(['responsibility', 'x-upswell-metrics'])
+const schemaPaths = fieldsOf(otaSchema)
+  .map(({ path }) => withoutLists(path).split('.'))
+  .filter(
+    ([name = '', key, deeper]) =>
+      key === undefined || (deeper === undefined && key !== 'NAME' && !severalForms.has(name))
+  )
+  .map((names) => names.join('.'))
 
 test('ota.json fields in ota.schema.json and in the validator', (t) => {
   const run = { run: ['a'] }
@@ -192,27 +200,27 @@ test('ota.json fields in ota.schema.json and in the validator', (t) => {
   Field.prototype.object = function (this: Field, ...keys: readonly string[]) {
     const parent = this.path.replace(/\[\d+\]$/, '')
     if (parent === '') for (const key of keys) paths.add(key)
-    else if (!parent.includes('.') && !describedInProse.has(parent))
+    else if (!parent.includes('.') && !severalForms.has(parent))
       for (const key of keys) paths.add(`${parent}.${key}`)
     return object.apply(this, [...keys])
   }
   t.teardown(() => void (Field.prototype.object = object))
-  for (const file of files) decodeOtaJson(fromText(JSON.stringify({ ota: 1, name: 'a', ...file })))
+  for (const file of files) decodeOta({ ota: 1, name: 'a', ...file })
   compare(t, [...schemaPaths, '$schema'], [...paths, '$schema'])
 })
 
 test('policy tags', (t) => {
-  const section = readSection('docs/internals/formats.md', 'Release policy')
+  const section = readSection('spec/formats.md', 'Release policy')
   compare(t, numbersIn(section, 'Tag'), Object.values(policyTags).map(String))
 })
 
 test('edges', (t) => {
-  compare(t, numbersIn(read('docs/internals/node.md'), 'Edge'), Object.keys(EDGES))
+  compare(t, numbersIn(read('spec/node.md'), 'Edge'), Object.keys(EDGES))
 })
 
 test('launcher commands', (t) => {
   const [, body = ''] =
     /switch \(command\) \{(.*?)default:/s.exec(read('lib/host/launcher/launcher.ts')) ?? []
   const commands = [...body.matchAll(/case '([\w-]+)'/g)].map(([, name = '']) => name)
-  compare(t, firstColumn(read('docs/internals/node.md'), 'Command'), commands)
+  compare(t, firstColumn(read('spec/node.md'), 'Command'), commands)
 })

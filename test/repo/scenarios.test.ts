@@ -1,10 +1,11 @@
 /** Tests scenario coverage and its summary line. */
 import test from 'brittle'
-import { namedTests, trustScenarios, ranges, scenarioLine } from '../support/scenarios.ts'
+import { listedScenarios, namedTests, ranges, scenarioLine } from '../support/scenarios.ts'
 
-test('every trust scenario has a test with its number in the title', (t) => {
+test('every scenario has a row, and a test with its number in the title', (t) => {
+  t.is(ranges(listedScenarios()), 'S1-S115')
   const covered = new Set(namedTests().flatMap(({ scenarios }) => scenarios))
-  t.is(ranges(trustScenarios.filter((number) => !covered.has(number))), '')
+  t.is(ranges([...covered]), 'S1-S115')
 })
 
 test('a scenario is verified only if one of its tests passed and none failed', (t) => {

@@ -9,7 +9,7 @@ import { readDurations, saveDurations, saveLog } from './run/history.ts'
 import { runAll, type Job, type Lane } from './run/scheduler.ts'
 import { mapPositions } from './run/source-maps.ts'
 import { summarize, type TestResult } from './run/tap.ts'
-import { attacksPage, rowsOf, scenarioLine } from './scenarios.ts'
+import { listedScenarios, scenarioLine } from './scenarios.ts'
 import { sourceFiles } from './sources.ts'
 
 /**
@@ -151,7 +151,7 @@ function printSummary(): void {
     }
   }
   const results = [...outcomes].flatMap(([, outcome]) => outcome.results)
-  print(scenarioLine([...rowsOf(readFileSync(attacksPage, 'utf8')).keys()], results))
+  print(scenarioLine(listedScenarios(), results))
   print(summarize(results))
 }
 

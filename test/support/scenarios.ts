@@ -1,8 +1,7 @@
-/** Maps the scenarios in docs/internals/scenarios.md to the tests that cover them. */
+/** Maps the scenarios in test/security/README.md to the tests that cover them. */
+import { readFileSync } from 'node:fs'
 import type { TestResult } from './run/tap.ts'
 import { readCode, sourceFiles } from './sources.ts'
-
-export const attacksPage = 'docs/internals/scenarios.md'
 
 /** A test's file and title. */
 export interface ScenarioTest {
@@ -22,18 +21,6 @@ export function namedTests(): readonly ScenarioTest[] {
       const name = match[2] ?? ''
       const numbers = scenariosIn(name)
       if (numbers.length > 0) found.push({ path, name, scenarios: [...new Set(numbers)] })
-    }
-  }
-  return found
-}
-
-/** Test files by scenario number. */
-export function filesByScenario(): ReadonlyMap<number, readonly string[]> {
-  const found = new Map<number, string[]>()
-  for (const { path, scenarios } of namedTests()) {
-    for (const number of scenarios) {
-      const paths = found.get(number) ?? []
-      if (!paths.includes(path)) found.set(number, [...paths, path])
     }
   }
   return found
@@ -72,37 +59,8 @@ export function scenarioLine(all: readonly number[], results: readonly TestResul
   return `scenarios: ${having('passed').length} of ${all.length} verified${rest.join('')}`
 }
 
-const upTo = (first: number, last: number): readonly number[] =>
-  Array.from({ length: last - first + 1 }, (_, i) => first + i)
-
-/** Trust and authority scenarios, each of which must have a test. */
-export const trustScenarios: readonly number[] = [
-  ...upTo(1, 48),
-  ...upTo(54, 56),
-  58,
-  59,
-  65,
-  66,
-  ...upTo(91, 101),
-  103,
-  104
-]
-const row = /^(\| S(\d+) *\|.*\|)([^|]*)\|$/gm
-
-/** The rows of the page: number of the scenario and the test files it names. */
-export function rowsOf(page: string): ReadonlyMap<number, readonly string[]> {
-  const found = [...page.matchAll(row)].map((match) => {
-    const files = [...(match[3] ?? '').matchAll(/`([^`]+)`/g)].map((name) => `test/${name[1]}`)
-    return [Number(match[2]), files] as const
-  })
-  return new Map(found)
-}
-
-/** Returns the page with its test column updated. */
-export function withTests(page: string): string {
-  const shown = filesByScenario()
-  return page.replaceAll(row, (_, start: string, number: string) => {
-    const files = (shown.get(Number(number)) ?? []).map((path) => `\`${path.slice(5)}\``)
-    return `${start} ${files.join(' ')} |`
-  })
+/** The numbers of the scenarios on the page. */
+export function listedScenarios(): readonly number[] {
+  const rows = readFileSync('test/security/README.md', 'utf8').matchAll(/^\| S(\d+) /gm)
+  return [...rows].map(([, number]) => Number(number))
 }

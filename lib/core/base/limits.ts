@@ -1,6 +1,7 @@
+/** Size and rate limits for untrusted input. `npm run docs` lists them with these comments. */
 import { KIB, MIB, GIB } from './units.ts'
 
-/** Size and rate limits for untrusted input, each with its rationale. */
+// Statements
 
 /** A release without signatures. Kept small because every node downloads it. */
 export const releaseBytesMax = 8 * KIB
@@ -14,7 +15,7 @@ export const statementBytesMax = 60 * KIB
 export const entryBytesMax = 600
 /** Signatures on a trust: two per member of 16 roles and of the previous root. */
 export const trustEntriesMax = 2_176
-/** Signatures on other statements: two each for 64 role members and 16 drawers. */
+/** Signatures on other statements: two each for 64 role members and 16 draw signers. */
 export const statementEntriesMax = 160
 /** An evidence statement on the wire. */
 export const evidenceBytesMax = 1_024
@@ -26,9 +27,9 @@ export const evidenceHeldBytesMax = 32 * MIB
 export const membershipBytesMax = 1_024
 /** Statements without a quorum, per signing key, so that drafts cannot fill disks. */
 export const pendingPerKeyMax = 16
-/** Above this, obsolete statements are pruned. Refusals and trusts never are. */
+/** Statements above which obsolete ones are pruned. Refusals and trusts never are. */
 export const authoritySetMax = 256
-export const authoritySetBytesMax = 8 * MIB
+export const authoritySetBytesMax = 8 * MIB // Their total size.
 /** The newest releases of a channel are never pruned: live, queued and last completed. */
 export const releasesKeptMax = 8
 /** Channels with an active release. The authority set limit applies to each. */
@@ -53,46 +54,52 @@ export const frameBytesMax = 64 * KIB
 /** Evidence statements in one frame. */
 export const frameStatementsMax = 64
 
-/** Files, links and empty folders of one tree. Fits the `node_modules` of a large monorepo. */
+// Trees
+
+/** Files, links and empty folders. Fits a large monorepo. Before 0.4.0, nodes accept 50,000. */
 export const treeEntriesMax = 500_000
-export const pathBytesMax = 512
-export const pathPartBytesMax = 255
-export const pathDepthMax = 64
-export const fileBytesMax = GIB
-/** Head of a tree core, manifest and chunk table together. */
+export const pathBytesMax = 512 // A path or link target.
+export const pathPartBytesMax = 255 // One name in a path.
+export const pathDepthMax = 64 // Names in a path.
+export const fileBytesMax = GIB // One file.
+/** The compressed index of files and chunks, which is the head of a tree core. */
 export const headBytesMax = 64 * MIB
-export const chunkBytesMax = 256 * KIB
-/** A manifest before compression: 500,000 entries with paths of 230 bytes. */
+export const chunkBytesMax = 256 * KIB // One chunk of a file.
+/** The list of files before compression: 500,000 entries with paths of 230 bytes. */
 export const manifestBytesMax = 128 * MIB
-/** A git bundle with history. It is downloaded in full before validation. */
+/** The git bundle of a source release. It is downloaded in full before validation. */
 export const bundleBytesMax = 256 * MIB
 /** Block size of a git bundle's core. The last block may be shorter. */
 export const bundleBlockBytes = 64 * KIB
 /** Dependencies in a recipe. Larger sets can be listed by folder. */
 export const dependenciesMax = 512
-/** Static cores open at once, and peers queried per core. */
-export const openCoresMax = 3
-export const fetchPeersMax = 8
 
-/** Enforced by Upswell, because hyperswarm does not limit inbound connections. */
+// Peers
+
+export const openCoresMax = 3 // Static cores open at once.
+export const fetchPeersMax = 8 // Peers queried for one core.
+/** Inbound connections, which hyperswarm does not limit itself. */
 export const peersInMax = 32
-export const peersOutMax = 16
-/** Evidence signature checks per second, in total and per connection. */
-export const verifyPerSecondMax = 500
-export const verifyPerPeerPerSecondMax = 100
+export const peersOutMax = 16 // Outbound connections.
+export const verifyPerSecondMax = 500 // Evidence signature checks per second.
+export const verifyPerPeerPerSecondMax = 100 // The same for one connection.
+
+// Files
 
 /** One journal line. */
 export const journalLineBytesMax = 4 * KIB
 /** The journal is compacted when idle and above this. */
 export const journalBytesMax = 256 * KIB
-/** `ota.json` at the top of a tree. */
+/** `ota.json` or `params.json` at the top of a tree. */
 export const otaJsonBytesMax = 64 * KIB
-/** A plan, configuration, environment or other text file that a user names. */
+/** A plan, configuration, environment file, pack file, `.otaignore` or `.otaexec`. */
 export const userFileBytesMax = MIB
 /** A line on the launcher's or the control socket. */
 export const socketLineBytesMax = 64 * KIB
 /** Free space required in addition to the size of an install. */
 export const diskMarginBytes = 64 * MIB
+
+// Bundles and mirrors
 
 /** Statements and evidence in one bundle or mirror. Fits several authority sets. */
 export const offlineRecordsMax = 8_192

@@ -51,65 +51,77 @@ const nodeName = v.pipe(
 const umaskMessage = 'a umask must be three octal digits in quotes, such as "027"'
 const umask = v.pipe(v.string(umaskMessage), v.regex(/^0?[0-7]{3}$/, umaskMessage))
 
+// Overrides or tightens the release's settings in docs/ota-json.md.
 const app = v.strictObject({
+  // Replaces `start`, as does `run -- COMMAND`. A release that lacks the command is not installed.
   command: orNull(argv),
-  // The app's user, as NAME or UID:GID. Requires a launcher that runs as root.
+  // The app's user, as NAME or UID:GID, instead of the daemon's. Needs a launcher that runs as
+  // root.
   user: orNull(trimmedString),
-  // `activate` commands of data releases that run with the daemon's privileges, not the app user's.
+  // `activate` commands that run as the daemon's user, such as `["nginx -s reload"]`.
   allowActivate: v.optional(v.array(trimmedString), []),
   // The capabilities, devices and host folders that a container image may ask for.
   allowContainer: v.optional(v.array(trimmedString), []),
-  // Ports of the host's loopback interface that an isolated container may reach.
+  // Loopback ports of the host that an isolated container may reach, besides the release's.
   hostPorts: v.optional(v.array(integer(1, 65_535)), []),
-  umask: orNull(umask),
-  env: v.optional(environment, {}),
-  // NAME=value lines, merged into `env` when the configuration is read.
-  envFile: orNull(trimmedString),
-  listen: v.optional(v.array(listenText), []),
-  // Allowlist of HOST:PORT addresses the launcher may bind. Unset allows any.
+  umask: orNull(umask), // Three octal digits. Unset means 022.
+  env: v.optional(environment, {}), // Extra environment variables.
+  envFile: orNull(trimmedString), // A file of NAME=value lines, which are added to `env`.
+  listen: v.optional(v.array(listenText), []), // Replaces public addresses: `NAME=tcp:HOST:PORT`.
+  // HOST:PORT addresses that the launcher may bind. Unset allows any.
   addresses: orNull(v.array(v.string())),
-  health: v.optional(probes, []),
-  healthInterval: orNull(duration),
+  health: v.optional(probes, []), // Extra probes, written as in `ota.json`. All must pass.
+  healthInterval: orNull(duration), // Used if shorter than the release's.
+  // Overrides the release's handover, but cannot make an exclusive one overlap.
   handover: v.optional(v.picklist(['auto', 'overlap', 'exclusive', 'proxy']), 'auto'),
-  startTimeout: orNull(duration),
-  drain: orNull(duration),
-  linger: orNull(duration)
+  startTimeout: orNull(duration), // Used if shorter than the release's.
+  drain: orNull(duration), // Replaces `handover.drainMax`.
+  linger: orNull(duration) // Replaces `handover.linger`.
 })
 
+// When this node upgrades, and what it discloses.
 const policy = v.strictObject({
-  // 0 uses the certificate's tier. Other nodes see only that tier, so a node that picks a later one
-  // is not counted.
+  // Stages of delay. Other nodes see only the certificate's tier, so with a higher one this node's
+  // reports do not count.
   tier: v.optional(v.picklist([0, 1, 2]), 0),
-  // Number of organisations that must attest a release. Applies if higher than the trust's.
+  // Number of organisations that must attest a release, if higher than the trust's.
   attest: v.optional(integer(0, 64), 0),
   // Build releases that include their source, and reject any that do not reproduce.
   build: v.optional(v.boolean(), false),
+  // Maintenance windows, `{ days, start, length, tz }`. One can cross midnight, and opens at the
+  // jump if daylight saving skips its `start`. One in an unknown zone never opens. Downloads and
+  // first installs ignore them.
   windows: v.optional(windows, []),
-  // With "no", urgent releases also wait for a maintenance window.
+  // Whether urgent and critical releases bypass windows and jitter.
   urgent: v.optional(v.picklist(['yes', 'no']), 'yes'),
+  // `ask` makes each release wait for `apply`.
   consent: v.optional(v.picklist(['none', 'notify', 'ask']), 'none'),
-  // Maximum random delay on this node, in addition to the release's.
+  // Longest random delay, besides the release's. It follows from the node key, so restarts keep it.
   jitter: orNull(duration),
+  // The shadow run. If set, the stricter of this and the release's policy applies; otherwise the
+  // release's.
   shadow: checkPolicy,
-  phoneHome: checkPolicy,
-  // A plan may ask control nodes to restart. With "no", this node is left out of the comparison.
+  phoneHome: checkPolicy, // The same for the check for unexpected egress.
+  // `no` declines to restart as a baseline node, and leaves that comparison.
   shamRestart: v.optional(v.picklist(['yes', 'no']), 'yes'),
-  // Destinations that are disallowed here even if a release declares them.
+  // Destinations to remove from a release's `network.expect`.
   strike: v.optional(v.array(destination), []),
-  // Whether to gossip this node's status. "anonymous" omits its name and labels.
+  // Whether to gossip this node's status. `anonymous` omits its name and labels.
   status: v.optional(v.picklist(['on', 'anonymous', 'off']), 'on'),
-  // Whether signers may fetch its failures with their output. "auto": in a private network.
+  // Whether signers may read its failures with their output. `auto`: in a private network.
   shareFailures: v.optional(v.picklist(['auto', 'on', 'off']), 'auto'),
-  // Migrations cannot be overridden. With "refuse", a release that needs one is not installed.
+  // With `refuse`, a release that migrates state is not installed.
   migrations: v.optional(v.picklist(['run', 'refuse']), 'run')
 })
 
+// Connections to peers.
 const swarm = v.strictObject({
-  host: orNull(trimmedString),
-  port: v.optional(integer(0, portMax), 0),
-  // TCP port for data connections, which transfer releases with less CPU.
+  host: orNull(trimmedString), // The address to listen on. Unset means all.
+  port: v.optional(integer(0, portMax), 0), // 0 is any. A fixed one also fixes the swarm key.
+  // TCP port for release data. `off` uses the swarm connection, which takes more CPU.
   dataPort: v.optional(v.union([v.literal('any'), v.literal('off'), integer(1, portMax)]), 'any'),
-  peers: v.optional(peers, []),
+  peers: v.optional(peers, []), // Static peers, `HOST:PORT#KEY`.
+  // The DHT: the public one, none, or the HOST:PORT addresses of its bootstrap nodes.
   bootstrap: v.optional(
     v.union(
       [v.literal('public'), v.literal('none'), v.array(hostPort)],
@@ -117,59 +129,72 @@ const swarm = v.strictObject({
     ),
     'public'
   ),
-  rendezvous: v.optional(v.boolean(), false),
-  relay: v.optional(v.boolean(), false),
-  relayThrough: v.optional(peers, []),
-  // Which trees to seed: all, about one in four, or none.
+  rendezvous: v.optional(v.boolean(), false), // Act as a bootstrap node.
+  relay: v.optional(v.boolean(), false), // Relay connections for other nodes.
+  relayThrough: v.optional(peers, []), // Relays to use, `HOST:PORT#KEY`.
+  // Which trees to seed. With `sparse`, one node in four seeds each, as for trees over 256 MB.
   seed: v.optional(v.picklist(['full', 'sparse', 'off']), 'full')
 })
 
-// Folders or URLs that serve the output of `ota-publish export --mirror`.
+// Sources of releases besides peers.
 const mirrors = v.strictObject({
+  // Up to 16 folders or URLs that serve the output of `ota-publish export --mirror`.
   urls: v.optional(v.pipe(v.array(mirrorText), v.maxLength(16)), []),
-  // Other homes on this machine. A release found there is copied instead of downloaded.
+  // Up to 16 other homes on this machine. A release found there is copied and verified.
   homes: v.optional(v.pipe(v.array(v.string()), v.maxLength(16)), [])
 })
 
+// Limits for seeding, and for the app. If `ota.json` also sets one, the lower value applies.
 const limits = v.strictObject({
-  // Upload limit for trees and patches, in bytes per second. Statements are never throttled.
+  // Bytes per second of release data sent. Statements are never throttled.
   upload: orNull(integer(16_384, Number.MAX_SAFE_INTEGER)),
   // No more trees are prepared for seeding once this many bytes are stored.
   seeds: orNull(integer(0, Number.MAX_SAFE_INTEGER)),
-  // Limits for the app. If `ota.json` also sets one, the lower value applies.
-  memory: orNull(size),
-  pids: orNull(integer(1, 4_194_304)),
-  nofile: orNull(integer(16, 1_048_576)),
-  disk: orNull(size)
+  memory: orNull(size), // The app's memory, such as "512MiB".
+  pids: orNull(integer(1, 4_194_304)), // Its processes and threads.
+  nofile: orNull(integer(16, 1_048_576)), // Its open files.
+  disk: orNull(size) // Disk space for its hooks and shadow.
 })
 
-// Operator commands that run before and after a version change, outside the sandbox.
+// The operator's commands around an upgrade. They run outside the jail, besides the release's.
 const hooks = v.strictObject({
+  // Exit codes: those of spec/migration-hooks.md, `mender` (21 retries) or `cosmovisor` (1 means no
+  // hook, 31 retries).
   dialect: v.optional(v.picklist(['upswell', 'mender', 'cosmovisor']), 'upswell'),
+  // Runs before a handover and can cancel it. If the schema changes, the state has no writer.
   before: orNull(argv),
-  after: orNull(argv),
-  timeout: v.optional(duration, '10m')
+  after: orNull(argv), // Runs after a successful trial.
+  timeout: v.optional(duration, '10m') // Time limit for each hook.
 })
 
-// The self-update network. Only its signers, not the app's, can release a daemon.
+// The network that updates the daemon. Only its signers, not the app's, can release a daemon.
+// Windows, consent and jitter from `[policy]` also apply to it.
 const self = v.strictObject({
-  network: orNull(joinText),
-  invite: orNull(trimmedString),
-  slot: orNull(integer(0, portMax)),
-  level: v.optional(v.picklist(['auto', 'stage', 'notify']), 'auto'),
-  channel: v.optional(channelName, 'stable'),
-  peers: v.optional(peers, []),
-  mirrors: v.optional(v.pipe(v.array(mirrorText), v.maxLength(16)), [])
+  network: orNull(joinText), // Its join string.
+  invite: orNull(trimmedString), // Its invite file.
+  slot: orNull(integer(0, portMax)), // The slot in that invite.
+  level: v.optional(v.picklist(['auto', 'stage', 'notify']), 'auto'), // As the general `level`.
+  channel: v.optional(channelName, 'stable'), // The release channel.
+  peers: v.optional(peers, []), // As `swarm.peers`.
+  mirrors: v.optional(v.pipe(v.array(mirrorText), v.maxLength(16)), []) // As `mirrors.urls`.
 })
 
-/** Unknown keys are errors. Every key has a default, so an empty file is valid. */
+/**
+ * A node's settings come from flags, `OTA_NODE_<SECTION>_<KEY>` variables, drop-ins named
+ * `FILE.d/NN-NAME.toml`, and `ota-node.toml` or the file of `--config`, from highest to lowest
+ * precedence. Every key is optional, and an unknown one is `CONFIG_INVALID`. `ota-node config show`
+ * prints each value and its source. A drop-in with another name is ignored with a warning.
+ */
 export const schema = v.strictObject({
+  // Shown by `ota-publish nodes`. An enrolled node defaults to its host name.
   name: orNull(nodeName),
-  network: orNull(joinText),
-  invite: orNull(trimmedString),
-  slot: orNull(integer(0, portMax)),
+  network: orNull(joinText), // The join string.
+  invite: orNull(trimmedString), // The invite file.
+  slot: orNull(integer(0, portMax)), // The slot in that invite.
+  // Automation level: `auto` installs, `stage` downloads and waits for `apply`, and `notify` only
+  // reports. A release can lower it.
   level: v.optional(v.picklist(['auto', 'stage', 'notify']), 'auto'),
-  channel: v.optional(channelName, 'stable'),
+  channel: v.optional(channelName, 'stable'), // The release channel.
   app: v.optional(app, {}),
   policy: v.optional(policy, {}),
   swarm: v.optional(swarm, {}),

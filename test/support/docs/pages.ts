@@ -1,8 +1,16 @@
 import { readdirSync } from 'node:fs'
 
-/** Paths of all pages of the manual, relative to the repository root. */
+/** Paths of the Markdown files below some folders, relative to the repository root. */
+export function pagesIn(...folders: readonly string[]): readonly string[] {
+  return folders.flatMap((folder) =>
+    readdirSync(folder, { recursive: true, encoding: 'utf8' })
+      .filter((name) => name.endsWith('.md'))
+      .map((name) => `${folder}/${name}`)
+  )
+}
+
+/** Paths of all pages that the package ships. */
 export function manualPages(): readonly string[] {
-  const docs = readdirSync('docs', { recursive: true, encoding: 'utf8' })
-  const paths = [...readdirSync('.'), 'lib/README.md', ...docs.map((name) => `docs/${name}`)]
-  return paths.filter((path) => path.endsWith('.md'))
+  const top = readdirSync('.').filter((name) => name.endsWith('.md'))
+  return [...top, ...pagesIn('docs', 'spec', 'lib')]
 }

@@ -28,13 +28,3 @@ function cellsOf(line: string): readonly string[] {
 export function codeSpans(text: string): readonly string[] {
   return [...text.matchAll(/`([^`]+)`/g)].map(([, code = '']) => code)
 }
-
-/** The names in a table's first column, and as `name.key` the keys in a `{ key, key }` beside them. */
-export function fieldPaths(text: string, prefix = ''): readonly string[] {
-  return tableRows(text, 'Field').flatMap(([names = '', meaning = '']) => {
-    const keys = /`\[?\{ ([\w, ]+) \}\]?`/.exec(meaning)?.[1]?.split(/, | or /) ?? []
-    return codeSpans(names).flatMap((name) =>
-      [name, ...keys.map((key) => `${name}.${key}`)].map((path) => prefix + path)
-    )
-  })
-}

@@ -1,4 +1,4 @@
-/** The extensions that mark a trust or a release as private. See docs/internals/private-releases.md. */
+/** The extensions that mark a trust or a release as private. See spec/private-releases.md. */
 import { equal, type Bytes } from '../../base/bytes.ts'
 import { decodeWhole, encodeWhole, struct } from '../codec/codec.ts'
 import { list, type Ext } from '../codec/collections.ts'

@@ -1,4 +1,4 @@
-/** The interface between the deployer and each kind of release. See docs/internals/node.md. */
+/** The interface between the deployer and each kind of release. See ../README.md. */
 import type { Clock, Log } from '../../../core/base/ports.ts'
 import type { Command } from '../../../core/cutover/commands.ts'
 import type { Event } from '../../../core/cutover/events.ts'

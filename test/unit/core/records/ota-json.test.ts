@@ -1,5 +1,4 @@
 /** Parsing and validation of `ota.json`. */
-import { readFile } from 'node:fs/promises'
 import test from 'brittle'
 import { fromText } from '../../../../lib/core/base/bytes.ts'
 import { isOtaError } from '../../../../lib/core/base/errors.ts'
@@ -247,11 +246,4 @@ test('check output is parsed strictly', (t) => {
       t.ok(isOtaError(error, 'BAD_TREE'), text)
     }
   }
-})
-
-test('the ota.json reference documents every field', async (t) => {
-  const page = await readFile('docs/ota-json.md', 'utf8')
-  const names = ['validate', ...Object.keys(complete), ...Object.keys(complete['handover'] ?? {})]
-  for (const name of names) t.ok(page.includes(`\`${name}\``), name)
-  t.absent(/without effect|not yet/i.test(page))
 })

@@ -1,4 +1,4 @@
-/** The formats that keep invites across a rotation. See docs/internals/formats.md. */
+/** The formats that keep invites across a rotation. See spec/formats.md. */
 import test from 'brittle'
 import { toHex, type Bytes } from '../../../../lib/core/base/bytes.ts'
 import { keepInvites } from '../../../../lib/publisher/drafts/keep-invites.ts'

@@ -1,4 +1,4 @@
-/** Checks the code against the vectors of docs/internals/private-releases.md. */
+/** Checks the code against the vectors of spec/private-releases.md. */
 import { readFileSync } from 'node:fs'
 import test from 'brittle'
 import { CoreHasher } from '../../../../lib/core/artifact/core-hasher.ts'
