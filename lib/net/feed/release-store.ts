@@ -11,14 +11,13 @@ import type { Artifact, CoreRef } from '../../core/records/authority/release.ts'
 import type { KeyPair } from '../../core/trust/keys.ts'
 import { cryptBlocks, type CoreCipher } from '../../core/trust/private/core-cipher.ts'
 import { isStoreFull, StoreFault, translateStoreError } from './store-errors.ts'
-import type { BlockListener, FeedView } from './signer-feeds/feed-set.ts'
+import type { BlockListener, FeedView, AlarmListener } from './signer-feeds/feed-set.ts'
 import { StoreSession, type StoreOptions, type StoreSessionDeps } from './store-session.ts'
 import type { OwnFeed } from './signer-feeds/own-feed.ts'
-import type { FeedAlarm } from './signer-feeds/feed-reader.ts'
 import type { FetchCoreOptions } from './download/active-downloads.ts'
 import type { FetchTreeOptions, RebuildResult, StaticCores } from './static-cores.ts'
-import type { BlockUser } from './stored-blocks.ts'
 import { isHostFault, isStoreCorrupt } from './store-corruption.ts'
+import { storedBlocks, withStoredBlocks, type BlockUser } from './stored-blocks.ts'
 
 const diskCheckIntervalMs = 30 * SECOND
 /** Below this much free space a write may have failed, after which the storage rejects all. */
@@ -28,8 +27,6 @@ const reopenFreeBytes = 32 * MIB
 
 /** Both close the storage and open it again. `recreate` deletes its files in between. */
 type Recovery = 'reopen' | 'recreate'
-
-type AlarmListener = (alarm: FeedAlarm) => void
 
 /** What replication needs to know about the peer on a stream. */
 interface StreamPeer {
@@ -65,14 +62,10 @@ function nextRecovery(error: unknown, tried: Recovery | null): Recovery | null {
  * It opens no connections; the owner of the swarm passes each one to `replicate`.
  */
 export class ReleaseStore extends Resource {
-  readonly #clock: Clock
-  readonly #random: Random
-  readonly #log: Log
+  readonly #deps: StoreSessionDeps
   readonly #options: StoreOptions
   readonly #streams = new Set<object>()
   readonly #peers = new WeakMap<object, StreamPeer>()
-  readonly #blockListeners = new Map<BlockListener, () => void>()
-  readonly #alarmListeners = new Map<AlarmListener, () => void>()
   #session: StoreSession | null = null
   #feedKeys: readonly Bytes[] = []
   /** A write failed, or may have failed, because the disk was full. */
@@ -80,14 +73,24 @@ export class ReleaseStore extends Resource {
   /** The session has been stopped, and its replacement is not open yet. */
   #isDown = false
   #reopening: Promise<void> | null = null
-  #cancelDiskCheck: () => void = () => undefined
+  #cancelDiskCheck: () => void = noop
 
   constructor(clock: Clock, random: Random, log: Log, options: StoreOptions) {
     super()
-    this.#clock = clock
-    this.#random = random
-    this.#log = log
     this.#options = options
+    this.#deps = {
+      clock,
+      random,
+      log,
+      blockListeners: new Set(),
+      alarmListeners: new Set(),
+      streams: () => [...this.#streams].filter((stream) => !this.#isData(stream)),
+      dataOf: (stream) => this.#peers.get(unwrapNoise(stream))?.data?.() ?? null,
+      isLast: (stream) => this.#peers.get(stream)?.isBehind === true,
+      onServeError: (error) => {
+        if (!this.#resetIfCorrupt(error)) log('store-error', { text: errorMessage(error) })
+      }
+    }
   }
 
   /**
@@ -96,10 +99,9 @@ export class ReleaseStore extends Resource {
    */
   protected override async start(): Promise<void> {
     const { disk, folder } = this.#options
-    const restore = redirectHypercoreLogs(this.#log)
-    this.own({ close: restore })
+    this.own({ close: redirectHypercoreLogs(this.#deps.log) })
     await disk.makeFolder(`${folder}/feeds`)
-    this.#session = await StoreSession.open(this.#sessionDeps(), this.#options)
+    this.#session = await StoreSession.open(this.#deps, this.#options)
     this.own({
       close: async () => {
         this.#cancelDiskCheck()
@@ -114,27 +116,13 @@ export class ReleaseStore extends Resource {
     return this.#options.cache === true && this.#options.corestore === undefined
   }
 
-  #sessionDeps(): StoreSessionDeps {
-    return {
-      clock: this.#clock,
-      random: this.#random,
-      log: this.#log,
-      streams: () => [...this.#streams].filter((stream) => !this.#isData(stream)),
-      dataOf: (stream) => this.#peers.get(unwrapNoise(stream))?.data?.() ?? null,
-      isLast: (stream) => this.#peers.get(stream)?.isBehind === true,
-      onServeError: (error) => {
-        if (!this.#resetIfCorrupt(error)) this.#log('store-error', { text: errorMessage(error) })
-      }
-    }
-  }
-
   #isData(stream: object): boolean {
     return this.#peers.get(unwrapNoise(stream))?.isData === true
   }
 
   #scheduleDiskCheck(): void {
     if (this.closing !== null) return
-    this.#cancelDiskCheck = this.#clock.after(diskCheckIntervalMs, () => {
+    this.#cancelDiskCheck = this.#deps.clock.after(diskCheckIntervalMs, () => {
       this.#checkDisk()
         .catch(inBackground)
         .finally(() => this.#scheduleDiskCheck())
@@ -146,7 +134,7 @@ export class ReleaseStore extends Resource {
     const free = await this.#options.disk.freeBytes(this.#options.folder)
     if (free < fullBytes && !this.#wasFull) {
       this.#wasFull = true
-      this.#log('NO_SPACE', { folder: this.#options.folder, free })
+      this.#deps.log('NO_SPACE', { folder: this.#options.folder, free })
     }
     if ((this.#wasFull || this.#isDown) && free >= reopenFreeBytes) await this.#recover('reopen')
   }
@@ -171,19 +159,12 @@ export class ReleaseStore extends Resource {
     // Closing may fail to flush. The lost data can be fetched from peers.
     await previous.close().catch(noop)
     if (recovery === 'recreate') await this.#options.disk.remove(`${this.#options.folder}/cores`)
-    this.#session = await StoreSession.open(this.#sessionDeps(), this.#options)
-    const { feedSet } = this.#session
+    this.#session = await StoreSession.open(this.#deps, this.#options)
     this.#isDown = false
     this.#wasFull = false
-    for (const fn of this.#blockListeners.keys()) {
-      this.#blockListeners.set(fn, feedSet.onBlock(fn))
-    }
-    for (const fn of this.#alarmListeners.keys()) {
-      this.#alarmListeners.set(fn, feedSet.onAlarm(fn))
-    }
     for (const stream of this.#streams) this.#session.replicate(stream, this.#isData(stream))
-    await feedSet.openFeeds(this.#feedKeys)
-    this.#log('store-opened-anew', { folder: this.#options.folder })
+    await this.#session.feedSet.openFeeds(this.#feedKeys)
+    this.#deps.log('store-opened-anew', { folder: this.#options.folder })
   }
 
   /** Damage inside a table shows only when it is read. Returns whether the cache is recreated. */
@@ -195,7 +176,7 @@ export class ReleaseStore extends Resource {
 
   #startRecovery(recovery: Recovery, cause: unknown): void {
     if (this.#reopening !== null) return
-    this.#log(recovery === 'recreate' ? 'store-reset' : 'store-error', {
+    this.#deps.log(recovery === 'recreate' ? 'store-reset' : 'store-error', {
       text: errorMessage(cause)
     })
     this.#recover(recovery).catch(inBackground)
@@ -261,19 +242,13 @@ export class ReleaseStore extends Resource {
 
   /** Subscribes to the blocks of all feeds. Each feed is replayed in order at every start. */
   onBlock(listener: BlockListener): () => void {
-    this.#blockListeners.set(listener, this.#requireSession().feedSet.onBlock(listener))
-    return () => {
-      this.#blockListeners.get(listener)?.()
-      this.#blockListeners.delete(listener)
-    }
+    this.#deps.blockListeners.add(listener)
+    return () => this.#deps.blockListeners.delete(listener)
   }
 
   onAlarm(listener: AlarmListener): () => void {
-    this.#alarmListeners.set(listener, this.#requireSession().feedSet.onAlarm(listener))
-    return () => {
-      this.#alarmListeners.get(listener)?.()
-      this.#alarmListeners.delete(listener)
-    }
+    this.#deps.alarmListeners.add(listener)
+    return () => this.#deps.alarmListeners.delete(listener)
   }
 
   feeds(): readonly FeedView[] {
@@ -287,7 +262,7 @@ export class ReleaseStore extends Resource {
 
   /** The JSON proof stored for a denylisted feed, or null. */
   async proofAgainst(feed: Bytes): Promise<string | null> {
-    return await this.#requireSession().feedSet.proofAgainst(feed)
+    return await this.#requireSession().feedSet.denylist.proof(feed)
   }
 
   /** Opens the feed that this key pair writes. Repeated calls return the same object. */
@@ -348,7 +323,7 @@ export class ReleaseStore extends Resource {
    */
   holders(core: Pick<CoreRef, 'key' | 'blocks'>): number {
     return this.#reopening === null && !this.#isDown
-      ? this.#requireSession().trees.holders(core)
+      ? this.#requireSession().trees.presence.holders(core)
       : 0
   }
 
@@ -357,12 +332,12 @@ export class ReleaseStore extends Resource {
    * when the local copy is replaced or deleted, or `signal` aborts.
    */
   async waitForHolder(core: CoreRef, signal: AbortSignal): Promise<void> {
-    await this.#withTrees(async (trees) => await trees.waitForHolder(core, signal))
+    await this.#withTrees(async (trees) => await trees.presence.waitForHolder(core, signal))
   }
 
   /** Yields the stored blocks of a core in order. Throws `INCOMPLETE` if one is missing. */
   blocks(core: CoreRef): AsyncIterable<Bytes> {
-    return this.#requireSession().trees.blocks(core)
+    return storedBlocks(this.#requireSession().cores, core)
   }
 
   /** Null for a public core. Throws `NO_KEY` if it is private and cannot be read here. */
@@ -377,7 +352,7 @@ export class ReleaseStore extends Resource {
 
   /** Like `blocks`, with random access during `use`. */
   async withBlocks<T>(core: CoreRef, use: BlockUser<T>): Promise<T> {
-    return await this.#requireSession().trees.withBlocks(core, use)
+    return await withStoredBlocks(this.#requireSession().cores, core, use)
   }
 
   /** Deletes a tree or patch core. The space may not be reclaimed until the next release. */
@@ -402,7 +377,7 @@ const logs = new Set<Log>()
 
 /** Returns a function that ends the redirection. The last one to end restores the console. */
 function redirectHypercoreLogs(log: Log): () => void {
-  /* oxlint-disable no-console -- this file exists to keep others from it */
+  /* oxlint-disable no-console -- replaced so that hypercore does not use it */
   if (activeCount === 0) {
     const print = console.log
     original = print
@@ -414,10 +389,7 @@ function redirectHypercoreLogs(log: Log): () => void {
   }
   activeCount += 1
   logs.add(log)
-  let ended = false
   return () => {
-    if (ended) return
-    ended = true
     activeCount -= 1
     logs.delete(log)
     if (activeCount === 0 && original !== null) console.log = original

@@ -4,7 +4,6 @@ import type { HypercorePeer } from 'hypercore'
 import { equal, toHex, type Bytes } from '../../core/base/bytes.ts'
 import { errorMessage, OtaError } from '../../core/base/errors.ts'
 import { openCoresMax } from '../../core/base/limits.ts'
-import type { Clock, Random, Disk, Log } from '../../core/base/ports.ts'
 import type { Pack } from '../../core/artifact/pack.ts'
 import type { TreeToPack } from '../../core/artifact/repack.ts'
 import type { LocalTree } from '../../core/artifact/unpack-patch.ts'
@@ -16,7 +15,7 @@ import { SECOND } from '../../core/base/units.ts'
 import { noop } from '../../core/base/noop.ts'
 import { inBackground } from '../../core/base/resource.ts'
 import { sleep } from '../../core/base/sleep.ts'
-import { storedBlocks, withStoredBlocks, type BlockUser } from './stored-blocks.ts'
+import { withStoredBlocks } from './stored-blocks.ts'
 import { buildCore, cleanUpInterruptedBuild, type CoreBuilderDeps } from './static-core-builder.ts'
 import { onceClosed, type CoreManager } from './core-manager.ts'
 import { withStoreErrors } from './store-errors.ts'
@@ -24,13 +23,16 @@ import type { CoreDownload } from './download/core-download.ts'
 import {
   ActiveDownloads,
   type AttemptOptions,
-  type FetchCoreOptions
+  type FetchCoreOptions,
+  type ActiveDownloadsDeps
 } from './download/active-downloads.ts'
-import type { MirrorSet } from './mirror/mirror-set.ts'
 import { ProgressTracker } from './download/progress.ts'
 import { shouldSeedFully, type SeedingPolicy } from './seeding-policy.ts'
-import { checkStoreSpace, DiskSpaceGuard } from './download/disk-space-guard.ts'
+import { checkStoreSpace, checkTreeSpace, watchFreeSpace } from './download/disk-space-guard.ts'
 import { TreeDownloader, type RouteFailures } from './download/tree-downloader.ts'
+
+/** How long a newly completed core is advertised on every connection. */
+const announceMs = 20 * SECOND
 
 export interface FetchTreeOptions extends FetchCoreOptions {
   /** Destination folder. Must not exist yet, and is removed on error. */
@@ -48,32 +50,19 @@ export interface FetchTreeOptions extends FetchCoreOptions {
 /** See `ReleaseStore.rebuild`. */
 export type RebuildResult = 'whole' | 'rebuilt' | 'differs' | 'sparse'
 
-interface Seeding {
-  readonly seed: SeedingPolicy
-  readonly ticket: Bytes | null
-  readonly bytesMax: number
-}
-
-export interface StaticCoresDeps {
-  readonly mirrors?: MirrorSet | undefined
-  readonly clock: Clock
-  readonly random: Random
-  readonly log: Log
-  readonly disk: Disk
+interface StaticCoresDeps extends CoreBuilderDeps, Omit<ActiveDownloadsDeps, 'cores'> {
+  readonly folder: string
   readonly work: TreeWorker
   readonly lgwinMax: number
   readonly cipherOf: CipherLookup
+  readonly seeding: { seed: SeedingPolicy; ticket: Bytes | null; bytesMax: number }
 }
 
 /** Builds, downloads, rebuilds and deletes the tree and patch cores of a store. */
 export class StaticCores {
+  readonly presence: CorePresence
   readonly #deps: StaticCoresDeps
   readonly #cores: CoreManager
-  readonly #builderDeps: CoreBuilderDeps
-  readonly #streams: () => readonly object[]
-  readonly #folder: string
-  readonly #seeding: Seeding
-  readonly #presence: CorePresence
   readonly #downloads: ActiveDownloads
   /** Failed routes by tree core key. Cleared when the core is dropped. */
   readonly #failures = new Map<string, RouteFailures>()
@@ -84,40 +73,15 @@ export class StaticCores {
   /** The next tree probably shares most blocks with it. */
   #lastRebuilt: Artifact | null = null
 
-  constructor(
-    deps: StaticCoresDeps,
-    cores: CoreManager,
-    options: {
-      folder: string
-      seeding: Seeding
-      journal: string
-      streams: () => readonly object[]
-      dataOf: (stream: object) => object | null
-      stallMs: number
-    }
-  ) {
+  constructor(deps: StaticCoresDeps) {
     this.#deps = deps
-    this.#cores = cores
-    this.#builderDeps = { cores, random: deps.random, disk: deps.disk, journal: options.journal }
-    this.#folder = options.folder
-    this.#seeding = options.seeding
-    const { streams, dataOf, stallMs } = options
-    const { clock, random, log, mirrors } = deps
-    this.#streams = streams
-    this.#presence = new CorePresence({ clock, cores, streams })
-    const downloadDeps = { clock, random, log, cores, mirrors, streams, dataOf, stallMs }
-    this.#downloads = new ActiveDownloads(downloadDeps)
+    this.#cores = deps.cores
+    this.presence = new CorePresence(deps)
+    this.#downloads = new ActiveDownloads(deps)
   }
 
   async open(): Promise<void> {
-    await withStoreErrors(
-      'clear a half-built core',
-      async () => await cleanUpInterruptedBuild(this.#builderDeps)
-    )
-  }
-
-  async close(): Promise<void> {
-    await this.#presence.close()
+    await withStoreErrors('clear a half-built core', () => cleanUpInterruptedBuild(this.#deps))
   }
 
   /** Fails all downloads with `error` and waits for pending operations. */
@@ -170,7 +134,7 @@ export class StaticCores {
 
   async #downloadCore(ref: CoreRef, options: AttemptOptions): Promise<void> {
     if (await this.isComplete(ref)) return
-    await checkStoreSpace(this.#deps.disk, this.#folder, ref.bytes)
+    await checkStoreSpace(this.#deps.disk, this.#deps.folder, ref.bytes)
     const progress = new ProgressTracker(this.#deps.clock, options.onProgress)
     const opening = this.#downloads.open(ref, progress, options)
     let route: string | null = null
@@ -203,7 +167,7 @@ export class StaticCores {
           this.#rebuildFromPack(artifact, folder, pack)
         )
       if (earlier === null || !(await this.isComplete(earlier.tree))) return await run({})
-      return await this.withBlocks(earlier.tree, async (readStored) => {
+      return await withStoredBlocks(this.#cores, earlier.tree, async (readStored) => {
         const readBlock = async (index: number): Promise<Bytes> =>
           cryptBlock(await this.#deps.cipherOf(earlier.tree), index, await readStored(index))
         return await run({ earlier: { artifact: earlier, readBlock } })
@@ -228,24 +192,6 @@ export class StaticCores {
     return 'rebuilt'
   }
 
-  /** Yields the stored blocks of a core. Throws `INCOMPLETE` if one is missing. */
-  blocks(ref: CoreRef): AsyncIterable<Bytes> {
-    return storedBlocks(this.#cores, ref)
-  }
-
-  async withBlocks<T>(ref: CoreRef, use: BlockUser<T>): Promise<T> {
-    return await withStoredBlocks(this.#cores, ref, use)
-  }
-
-  /** Number of distinct peers with a complete copy. The first call starts watching. */
-  holders(ref: Pick<CoreRef, 'key' | 'blocks'>): number {
-    return this.#presence.holders(ref)
-  }
-
-  async waitForHolder(ref: CoreRef, signal: AbortSignal): Promise<void> {
-    await this.#presence.waitForHolder(ref, signal)
-  }
-
   async drop(ref: CoreRef): Promise<void> {
     await this.#writeMutex.run(toHex(ref.key), async () => {
       this.#failures.delete(toHex(ref.key))
@@ -254,7 +200,7 @@ export class StaticCores {
   }
 
   async #shouldSeed(core: CoreRef): Promise<boolean> {
-    const { seed, ticket, bytesMax } = this.#seeding
+    const { seed, ticket, bytesMax } = this.#deps.seeding
     if (!shouldSeedFully(seed, ticket, core)) return false
     if (bytesMax === Infinity) return true
     const stored = await this.#cores.storedBytes()
@@ -265,8 +211,8 @@ export class StaticCores {
 
   async #storeComplete(pack: Pick<Pack, 'core' | 'blocks'>): Promise<void> {
     if (await this.isComplete(pack.core)) return
-    await checkStoreSpace(this.#deps.disk, this.#folder, pack.core.bytes)
-    await buildCore(this.#builderDeps, pack.core, pack.blocks())
+    await checkStoreSpace(this.#deps.disk, this.#deps.folder, pack.core.bytes)
+    await buildCore(this.#deps, pack.core, pack.blocks())
     await this.#announce(pack.core.key)
   }
 
@@ -274,14 +220,12 @@ export class StaticCores {
     artifact: Artifact,
     options: FetchTreeOptions & AttemptOptions
   ): Promise<void> {
-    const { clock, disk, log, work, lgwinMax, cipherOf } = this.#deps
+    const { clock, disk, log, cipherOf, folder } = this.#deps
+    const { into, bases = [], reuse = [], others = [], signal } = options
     // Without the key, fail before anything is downloaded.
     await cipherOf(artifact.tree)
     const progress = new ProgressTracker(clock, options.onProgress)
-    const sessions = new Map<
-      string,
-      { readonly ref: CoreRef; readonly fetch: Promise<CoreDownload> }
-    >()
+    const sessions = new Map<string, { ref: CoreRef; fetch: Promise<CoreDownload> }>()
     const open = async (ref: CoreRef): Promise<CoreDownload> => {
       const name = toHex(ref.key)
       const cipher = await cipherOf(ref)
@@ -294,34 +238,23 @@ export class StaticCores {
       download.cipher = cipher
       return download
     }
-    const space = new DiskSpaceGuard(
-      { clock, disk },
-      { artifact, into: options.into, store: this.#folder }
-    )
-    await space.check()
-    const isAlone = (): boolean => this.#streams().length === 0
+    await checkTreeSpace(disk, artifact, { into, store: folder })
+    const isAlone = (): boolean => this.#deps.streams().length === 0
     const failures = this.#failuresFor(artifact)
     const isStored = async (ref: CoreRef, blocks: number): Promise<boolean> =>
       await this.#cores.isComplete(ref.key, blocks)
+    const lgwinMax = options.lgwinMax ?? this.#deps.lgwinMax
     const downloader = new TreeDownloader(
-      { clock, disk, log, work, progress, failures, open, isStored, isAlone },
-      {
-        artifact,
-        into: options.into,
-        bases: options.bases ?? [],
-        reuse: options.reuse ?? [],
-        others: options.others ?? [],
-        lgwinMax: options.lgwinMax ?? lgwinMax,
-        signal: options.signal
-      }
+      { ...this.#deps, progress, failures, open, isStored, isAlone },
+      { artifact, into, bases, reuse, others, lgwinMax, signal }
     )
-    space.watch((error) => this.#downloads.failRunning(error))
+    const stopWatching = watchFreeSpace(this.#deps, (error) => this.#downloads.failRunning(error))
     let route: string | null = null
     try {
       route = await downloader.download()
       log('fetched', { core: toHex(artifact.tree.key), route, bytes: progress.bytes })
     } finally {
-      space.close()
+      stopWatching()
       for (const { ref, fetch } of sessions.values()) await this.#finishDownload(ref, fetch, route)
     }
   }
@@ -350,17 +283,8 @@ export class StaticCores {
   }
 
   async #announce(key: Bytes): Promise<void> {
-    if (this.#seeding.seed !== 'off') await this.#presence.announce(key)
+    if (this.#deps.seeding.seed !== 'off') await this.presence.announce(key)
   }
-}
-
-/** How long a newly completed core is advertised on every connection. */
-const announceMs = 20 * SECOND
-
-interface CorePresenceDeps {
-  readonly clock: Clock
-  readonly cores: Pick<CoreManager, 'openActive' | 'unload'>
-  readonly streams: () => readonly object[]
 }
 
 /**
@@ -368,7 +292,7 @@ interface CorePresenceDeps {
  * advertise a complete copy or to count the peers that have one. Serving does not depend on this.
  */
 class CorePresence {
-  readonly #deps: CorePresenceDeps
+  readonly #deps: StaticCoresDeps
   /** Null while the session is opening. */
   readonly #watched = new Map<string, Hypercore | null>()
   readonly #sessions = new Set<Hypercore>()
@@ -376,7 +300,7 @@ class CorePresence {
   readonly #reported = new WeakMap<object, Set<string>>()
   #isClosed = false
 
-  constructor(deps: CorePresenceDeps) {
+  constructor(deps: StaticCoresDeps) {
     this.#deps = deps
   }
 

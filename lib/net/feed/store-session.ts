@@ -8,7 +8,7 @@ import { inlineTreeWorker, type TreeWorker } from '../../core/artifact/tree-work
 import { inBackground, type Closable } from '../../core/base/resource.ts'
 import { closeStore, CoreManager } from './core-manager.ts'
 import { translateStoreError } from './store-errors.ts'
-import { FeedSet } from './signer-feeds/feed-set.ts'
+import { FeedSet, type FeedListeners } from './signer-feeds/feed-set.ts'
 import type { MirrorSet } from './mirror/mirror-set.ts'
 import type { SeedingPolicy } from './seeding-policy.ts'
 import { StaticCores } from './static-cores.ts'
@@ -51,7 +51,7 @@ export interface StoreOptions {
   readonly corestore?: object
 }
 
-export interface StoreSessionDeps {
+export interface StoreSessionDeps extends FeedListeners {
   readonly clock: Clock
   readonly random: Random
   readonly log: Log
@@ -67,41 +67,34 @@ export interface StoreSessionDeps {
 
 /** An open corestore and the components built on it. Replaced when the store is reopened. */
 export class StoreSession {
-  readonly corestore: Corestore
+  readonly cores: CoreManager
   readonly feedSet: FeedSet
   readonly trees: StaticCores
-  readonly #cores: CoreManager
   readonly #resources: readonly Closable[]
 
   private constructor(deps: StoreSessionDeps, options: StoreOptions, handle: CorestoreHandle) {
-    const { clock, random, log, streams, dataOf, onServeError } = deps
-    const { disk, folder, seed = 'full', ticket = null, seedBytesMax = Infinity, mirrors } = options
-    this.corestore = handle.corestore
+    const { clock, streams, isLast, onServeError } = deps
+    const { disk, folder, mirrors, seed = 'full', stallMs = 60 * SECOND } = options
     const cores = new CoreManager(handle.corestore, { servesAll: seed !== 'off', onServeError })
-    this.#cores = cores
+    this.cores = cores
     const bytesPerSecond = options.uploadBytesPerSecond ?? Infinity
-    const { isLast } = deps
-    this.#resources = [
-      new UploadThrottle(clock, handle.corestore, { bytesPerSecond, isLast }),
-      handle
-    ]
-    const stallMs = options.stallMs ?? 60 * SECOND
-    this.feedSet = new FeedSet(clock, log, cores, {
-      disk,
+    const throttle = new UploadThrottle(clock, handle.corestore, { bytesPerSecond, isLast })
+    const shared = { ...deps, disk, cores }
+    this.feedSet = new FeedSet({
+      ...shared,
       folder: `${folder}/feeds`,
       withinMs: Math.min(stallMs, 30 * SECOND),
       hasPeers: () => streams().length > 0
     })
     const { work = inlineTreeWorker(disk), lgwinMax = 24, cipherOf = async () => null } = options
-    const treeDeps = { clock, random, log, disk, mirrors, work, lgwinMax, cipherOf }
-    this.trees = new StaticCores(treeDeps, cores, {
-      folder,
-      seeding: { seed, ticket, bytesMax: seedBytesMax },
-      journal: `${folder}/feeds/building`,
-      streams,
-      dataOf,
-      stallMs
-    })
+    const seeding = {
+      seed,
+      ticket: options.ticket ?? null,
+      bytesMax: options.seedBytesMax ?? Infinity
+    }
+    const settings = { folder, mirrors, work, lgwinMax, cipherOf, stallMs, seeding }
+    this.trees = new StaticCores({ ...shared, ...settings, journal: `${folder}/feeds/building` })
+    this.#resources = [this.trees.presence, this.feedSet, throttle, handle]
   }
 
   /** Throws the errors of `ReleaseStore.start`, leaving nothing open. */
@@ -119,14 +112,14 @@ export class StoreSession {
 
   /** Replicates over a connection. On a data connection, cores are opened only on demand. */
   replicate(stream: object, isData: boolean): void {
-    if (isData) this.#cores.replicate(stream)
-    else this.corestore.replicate(stream)
+    if (isData) this.cores.replicate(stream)
+    else this.cores.store.replicate(stream)
   }
 
   /** Closes every component, then throws the first failure, if any. */
   async close(): Promise<void> {
     let firstError: unknown = null
-    for (const resource of [this.trees, this.feedSet, ...this.#resources]) {
+    for (const resource of this.#resources) {
       try {
         await resource.close()
       } catch (error) {

@@ -17,7 +17,7 @@ import type { Clock, Random } from '../../core/base/ports.ts'
 import { GossipChannel } from './channel.ts'
 import { TimerGroup } from './timer-group.ts'
 import { Peer } from './peer.ts'
-import { sampleItems } from './collections.ts'
+import { sampleItems, evictOldest } from './collections.ts'
 import type { GossipContext } from './context.ts'
 import {
   bothCertified,
@@ -40,6 +40,16 @@ const expelDelayMs = SECOND
 const backlogGraceMs = 500
 /** Limit on unpaired channels per peer, which protomux would otherwise queue without bound. */
 const backlogMax = 256
+
+/** This many rejections within `windowMs` cause a ban. */
+const rejectsMax = 3
+const windowMs = 10 * MINUTE
+const banMs = HOUR
+/** The oldest key is evicted beyond this. An attacker can generate new keys anyway. */
+const keysMax = 4_096
+
+/** With this many outbound peers, hyperswarm stops dialling lookup results. */
+const outboundLimit = peersOutMax - 4
 
 export interface ConnectionOptions {
   /** Range of supported protocol versions. */
@@ -382,13 +392,6 @@ export class ConnectionManager {
   }
 }
 
-/** This many rejections within `windowMs` cause a ban. */
-const rejectsMax = 3
-const windowMs = 10 * MINUTE
-const banMs = HOUR
-/** The oldest key is evicted beyond this. An attacker can generate new keys anyway. */
-const keysMax = 4_096
-
 /**
  * Bans a peer for an hour after three rejected messages in ten minutes. Bans apply to swarm
  * keys and reporting keys and affect only connections, never relayed statements. Hyperswarm's
@@ -428,12 +431,8 @@ export class BanList {
 function setBounded<T>(map: Map<string, T>, hexKey: string, value: T): void {
   map.delete(hexKey)
   map.set(hexKey, value)
-  const [oldest] = map.keys()
-  if (map.size > keysMax && oldest !== undefined) map.delete(oldest)
+  evictOldest(map, keysMax)
 }
-
-/** With this many outbound peers, hyperswarm stops dialling lookup results. */
-const outboundLimit = peersOutMax - 4
 
 interface Candidate {
   readonly outbound: boolean

@@ -1,6 +1,6 @@
 import type { Connection } from 'hyperswarm'
 import { alloc, type Bytes } from '../../core/base/bytes.ts'
-import { errorMessage, type Facts } from '../../core/base/errors.ts'
+import { errorMessage } from '../../core/base/errors.ts'
 import { peersInMax } from '../../core/base/limits.ts'
 import type { Clock, Random, Log } from '../../core/base/ports.ts'
 import { MINUTE, SECOND } from '../../core/base/units.ts'
@@ -10,7 +10,6 @@ import { wireVersions } from '../../core/records/frames/version-exchange.ts'
 import { keyPairFromSeed, type KeyPair } from '../../core/trust/keys.ts'
 import type { SetRef } from '../../core/records/frames/set-ref.ts'
 import { parsePeer } from './discovery/peer-address.ts'
-import { ReplicationStreams, type StreamListener } from './data/replication-streams.ts'
 import { savedPort, AddressExchange } from './discovery/address-exchange.ts'
 import { dispatchFrame, type FrameHandlers } from './frame-dispatch.ts'
 import { TimerGroup } from './timer-group.ts'
@@ -28,18 +27,14 @@ import { FailureExchange } from './status/failure-exchange.ts'
 import { NameGossip } from './status/name-gossip.ts'
 import { StatusGossip } from './status/status-gossip.ts'
 import { beaconSet, knowsNewerBeacon } from './search/newest-beacon.ts'
-import {
-  createSearchSteps,
-  StatementSearch,
-  BeaconDigestTracker
-} from './search/statement-search.ts'
+import { StatementSearch, BeaconDigestTracker } from './search/statement-search.ts'
 import { learnsAddresses, type PeerView, type GossipOptions, type GossipDeps } from './options.ts'
 import { buildHello } from './versions/hello.ts'
 import { evidenceCoverage, hasSettled, medianSkewMs } from './sync-metrics.ts'
 import { SharedSwarm } from './discovery/shared-swarm.ts'
 import { OwnedSwarm, type SwarmAdapter } from './discovery/swarm.ts'
 import { createAuthoritySource } from './authority-source.ts'
-import { DataConnections, type DataConnectionsDeps } from './data/data-connections.ts'
+import { DataConnections } from './data/data-connections.ts'
 import { PeerExchange } from './discovery/peer-exchange.ts'
 import { AntiEntropy } from './evidence/anti-entropy.ts'
 import { Broadcast } from './evidence/broadcast.ts'
@@ -54,12 +49,28 @@ const frequentTypes: ReadonlySet<number> = new Set([32, 34, 37])
 
 export type GossipChange = 'peers' | 'evidence'
 
+interface StreamInfo {
+  readonly key: Bytes
+  readonly outbound: boolean
+  /** Whether the peer currently reports a release older than the newest completed one. */
+  readonly isBehind: boolean
+  /** True for a data connection, false for a swarm connection. */
+  readonly isData: boolean
+  /** Returns the peer's data connection, or null. Starts one if possible. */
+  data(): object | null
+}
+
+type StreamListener = (stream: object, info: StreamInfo) => void
+
 /**
  * The entry point of the gossip module. Connects to peers from the DHT and static addresses,
  * synchronises authority statements, and broadcasts and reconciles evidence. `close` notifies peers
  * and releases the sockets.
  */
 export class GossipNetwork extends Resource {
+  readonly status: StatusGossip
+  readonly names: NameGossip
+  readonly failures: FailureExchange
   readonly #context: GossipContext
   readonly #options: GossipOptions
   readonly #swarm: SwarmAdapter
@@ -70,34 +81,31 @@ export class GossipNetwork extends Resource {
   readonly #maintenance: SwarmMaintenance
   readonly #lookups: LookupRetry
   readonly #timers: TimerGroup
-  readonly #streams = new ReplicationStreams(() => ({
-    links: this.#connections,
-    data: this.#handlers.data
-  }))
+  readonly #streamListeners = new Set<StreamListener>()
   readonly #listeners = new Set<(change: GossipChange) => void>()
 
   /** Throws `USAGE` for an invalid peer address. */
-  constructor(
-    clock: Clock,
-    random: Random,
-    log: Log,
-    deps: GossipDeps & { options: GossipOptions }
-  ) {
+  constructor(clock: Clock, random: Random, log: Log, deps: GossipDeps) {
     super()
-    const { options } = deps
+    const { options, pool } = deps
+    const { network, settleMs } = options
+    const authority = createAuthoritySource(deps.authority)
+    const beaconDigests = new BeaconDigestTracker(network, authority)
     this.#options = options
-    this.#context = createGossipContext({ clock, random, log }, deps, {
+    this.#context = {
+      clock,
+      random,
+      log,
+      authority,
+      pool,
+      network,
+      traffic: createTrafficCounters(),
+      scaled: (ms) => scaleInterval(ms, settleMs?.()),
+      catchingUp: () => authority.heads().trustVersion === 0,
       searching: () => this.#search.isRunning,
       changed: () => this.#emit('peers'),
-      accepted: (ref, revealsStatements) => {
-        // The caller decides whether to wait or search.
-        if (revealsStatements) this.#handlers.statements.requestAllIds()
-        this.#handlers.antiEntropy.noteActivity()
-        const emit = (): void => this.#emit('evidence')
-        if (ref === null || !frequentTypes.has(ref.type)) return emit()
-        this.#timers.throttle('evidence', Math.min(SECOND, this.#context.scaled(MINUTE)), emit)
-      }
-    })
+      accepted: (item, ref) => this.#onAccepted(ref, beaconDigests.isNew(item, ref))
+    }
     const peers = options.peers.map(parsePeer)
     const freshPair = (): KeyPair => keyPairFromSeed(random.fill(alloc(32)))
     const accept = (stream: Connection): void => this.#connections.accept(stream)
@@ -108,21 +116,24 @@ export class GossipNetwork extends Resource {
     this.#swarm =
       options.swarm === undefined
         ? new OwnedSwarm(clock, own, accept)
-        : new SharedSwarm(options.network, options.swarm, accept)
+        : new SharedSwarm(network, options.swarm, accept)
     this.#connections = this.#createConnectionManager()
-    this.#handlers = createHandlers(this.#context, options, {
+    this.status = new StatusGossip(this.#context)
+    const swarmPair = () => this.#swarm.pair
+    this.names = new NameGossip(this.#context, { status: this.status, options, swarmPair })
+    this.failures = new FailureExchange(this.#context)
+    this.#handlers = this.#createHandlers()
+    const cache = isFoundByAddress ? noPeerStore : store
+    this.#peerCache = new PeerCache(this.#context, cache, this.#swarm)
+    this.#search = new StatementSearch(this.#context, {
+      ...this.#handlers,
       swarm: this.#swarm,
-      connections: this.#connections,
-      onDataStream: (stream, peer) => this.#streams.opened(stream, peer, true)
+      links: this.#connections,
+      peerCache: this.#peerCache,
+      failed: (step) => this.#errorLogger(step)
     })
-    this.#peerCache = new PeerCache(
-      this.#context,
-      isFoundByAddress ? noPeerStore : store,
-      this.#swarm
-    )
-    this.#search = this.#createSearch()
     this.#maintenance = new SwarmMaintenance(this.#context, this.#swarm, {
-      network: options.network,
+      network,
       fleetSize: options.fleetSize ?? (() => 0),
       report: this.#errorLogger('tending'),
       rotatePeer: (isDue) => this.#connections.rotateOutbound(isDue)
@@ -132,20 +143,14 @@ export class GossipNetwork extends Resource {
       peerCount: () => this.#connections.peers.filter(({ ready }) => ready).length
     })
     this.#timers = new TimerGroup(clock)
-    this.own(this.#swarm)
-    this.own(this.#timers)
-    this.own(this.#peerCache)
-    this.own(this.#maintenance)
-    this.own(this.#lookups)
-    this.own(this.#search)
-    this.own(this.#connections)
+    const parts = [this.#swarm, this.#timers, this.#peerCache, this.#maintenance, this.#lookups]
+    for (const part of [...parts, this.#search, this.#connections]) this.own(part)
     for (const handler of Object.values(this.#handlers)) this.own(handler)
   }
 
   /** Binds the port and starts to listen and dial; throws `CONFIG_INVALID` if it is taken. */
   protected override async start(): Promise<void> {
-    const unsubscribe = this.#context.authority.onChange(() => this.#onAuthorityChange())
-    this.own({ close: unsubscribe })
+    this.own({ close: this.#context.authority.onChange(() => this.#onAuthorityChange()) })
     // Listen first, because the data port is sent to each peer as it connects.
     await this.#handlers.data.listen()
     await this.#swarm.open(this.#errorLogger('listen'))
@@ -161,7 +166,11 @@ export class GossipNetwork extends Resource {
    * connection and any data connection.
    */
   onStream(fn: StreamListener): () => void {
-    return this.#streams.on(fn)
+    this.#streamListeners.add(fn)
+    for (const { stream, peer } of this.#connections.streams)
+      fn(stream, this.#describe(peer, false))
+    for (const { stream, peer } of this.#handlers.data.open) fn(stream, this.#describe(peer, true))
+    return () => this.#streamListeners.delete(fn)
   }
 
   /** Calls `fn` when peers change or evidence is accepted. */
@@ -182,18 +191,6 @@ export class GossipNetwork extends Resource {
   /** Peers that were sent the current trust as it ended their access. */
   get expelledWithTrust(): number {
     return this.#connections.expelledWithTrust
-  }
-
-  get status(): StatusGossip {
-    return this.#handlers.status
-  }
-
-  get names(): NameGossip {
-    return this.#handlers.names
-  }
-
-  get failures(): FailureExchange {
-    return this.#handlers.failures
   }
 
   /** Gossip traffic since startup. */
@@ -298,20 +295,29 @@ export class GossipNetwork extends Resource {
     return medianSkewMs(this.#connections.peers)
   }
 
-  #createSearch(): StatementSearch {
-    const { statements, antiEntropy, exchange } = this.#handlers
-    const steps = createSearchSteps({
-      log: this.#context.log,
-      swarm: this.#swarm,
-      links: this.#connections,
-      exchange,
-      peerCache: this.#peerCache,
-      failed: (step) => this.#errorLogger(step)
-    })
-    return new StatementSearch(this.#context, steps, () => {
-      statements.requestAllIds()
-      antiEntropy.startAll()
-    })
+  /** Creates the components that handle the frames of ready peers. */
+  #createHandlers(): FrameHandlers {
+    const [context, options, swarm] = [this.#context, this.#options, this.#swarm]
+    const penalize = (peer: Peer, reason: string): void => this.#connections.penalize(peer, reason)
+    const peers = (): readonly Peer[] => this.#connections.peers
+    const opened = (stream: object, peer: Peer): void => this.#onStream(stream, peer, true)
+    const broadcast = new Broadcast(context, penalize)
+    return {
+      statements: new StatementSync(context, penalize),
+      broadcast,
+      status: this.status,
+      names: this.names,
+      failures: this.failures,
+      antiEntropy: new AntiEntropy(context, broadcast, options.scalesRounds),
+      versions: new VersionExchange(context, options),
+      data: new DataConnections(context, options, { pair: () => swarm.pair, opened }),
+      exchange: new PeerExchange(context, swarm, { peers, dials: options.bootstrap !== 'none' }),
+      addresses: new AddressExchange(context, swarm, {
+        peers,
+        learns: learnsAddresses(options),
+        store: options.passive ?? noPeerStore
+      })
+    }
   }
 
   #createConnectionManager(): ConnectionManager {
@@ -329,19 +335,45 @@ export class GossipNetwork extends Resource {
       {
         ready: (peer) => this.#onPeerReady(peer),
         left: (peer) => this.#onPeerLeft(peer),
-        refusing: (peer) => this.#handlers.addresses.refusing(peer),
+        refusing: (peer) => this.#handlers.addresses.sendAddresses(peer),
         frame: (peer, number, bytes) => {
           dispatchFrame(this.#handlers, peer, { number, bytes })
           this.#startAntiEntropyIfInSync(peer)
         },
         member: (peer, membershipBytes) => {
-          this.#handlers.names.update(peer)
+          this.names.update(peer)
           this.#handlers.broadcast.ingest(membershipBytes)
           this.#emit('peers')
         },
-        stream: (stream, peer) => this.#streams.opened(stream, peer, false)
+        stream: (stream, peer) => this.#onStream(stream, peer, false)
       }
     )
+  }
+
+  #onStream(stream: object, peer: Peer, isData: boolean): void {
+    const info = this.#describe(peer, isData)
+    for (const fn of this.#streamListeners) fn(stream, info)
+  }
+
+  #describe(peer: Peer, isData: boolean): StreamInfo {
+    return {
+      key: peer.key,
+      outbound: peer.outbound,
+      get isBehind() {
+        return peer.isBehind
+      },
+      isData,
+      data: () => (isData ? null : this.#handlers.data.getOrDial(peer))
+    }
+  }
+
+  /** A beacon can reveal statements that this node lacks. The caller decides whether to search. */
+  #onAccepted(ref: SetRef | null, revealsStatements: boolean): void {
+    if (revealsStatements) this.#handlers.statements.requestAllIds()
+    this.#handlers.antiEntropy.noteActivity()
+    const emit = (): void => this.#emit('evidence')
+    if (ref === null || !frequentTypes.has(ref.type)) return emit()
+    this.#timers.throttle('evidence', Math.min(SECOND, this.#context.scaled(MINUTE)), emit)
   }
 
   #onPeerReady(peer: Peer): void {
@@ -369,7 +401,7 @@ export class GossipNetwork extends Resource {
   /** A new trust state can end memberships and activate more evidence sets. */
   #onAuthorityChange(): void {
     this.#connections.reviewMemberships()
-    this.#handlers.names.review()
+    this.names.review()
     this.#publishMembership()
     this.#handlers.broadcast.retryIgnored()
     this.#handlers.antiEntropy.hurry()
@@ -388,78 +420,14 @@ export class GossipNetwork extends Resource {
     })
   }
 
-  #errorLogger(operation: string): (error: unknown) => void {
+  #errorLogger(what: string): (error: unknown) => void {
     return (error) => {
-      const facts: Facts = { what: operation, error: errorMessage(error) }
-      if (!this.closing) this.#context.log('gossip-swarm', facts)
+      if (!this.closing) this.#context.log('gossip-swarm', { what, error: errorMessage(error) })
     }
   }
 
   #emit(change: GossipChange): void {
     for (const fn of this.#listeners) fn(change)
-  }
-}
-
-interface ContextHooks extends Pick<GossipContext, 'searching' | 'changed'> {
-  /** Evidence was accepted. A beacon can reveal statements that this node lacks. */
-  readonly accepted: (ref: SetRef | null, revealsStatements: boolean) => void
-}
-
-function createGossipContext(
-  runtime: { readonly clock: Clock; readonly random: Random; readonly log: Log },
-  { pool, options, ...deps }: GossipDeps & { readonly options: GossipOptions },
-  hooks: ContextHooks
-): GossipContext {
-  const { network, settleMs } = options
-  const authority = createAuthoritySource(deps.authority)
-  const beaconDigests = new BeaconDigestTracker(network, authority)
-  return {
-    ...runtime,
-    ...hooks,
-    authority,
-    pool,
-    network,
-    traffic: createTrafficCounters(),
-    scaled: (ms) => scaleInterval(ms, settleMs?.()),
-    catchingUp: () => authority.heads().trustVersion === 0,
-    accepted: (item, ref) => hooks.accepted(ref, beaconDigests.isNew(item, ref))
-  }
-}
-
-interface HandlerDeps {
-  readonly swarm: SwarmAdapter
-  readonly connections: Pick<ConnectionManager, 'peers' | 'penalize'>
-  readonly onDataStream: DataConnectionsDeps['opened']
-}
-
-/** Creates the components that handle the frames of ready peers. */
-function createHandlers(
-  context: GossipContext,
-  options: GossipOptions,
-  { swarm, connections, onDataStream }: HandlerDeps
-): FrameHandlers {
-  const penalize = (peer: Peer, reason: string): void => connections.penalize(peer, reason)
-  const peers = (): readonly Peer[] => connections.peers
-  const broadcast = new Broadcast(context, penalize)
-  const status = new StatusGossip(context)
-  return {
-    statements: new StatementSync(context, penalize),
-    broadcast,
-    status,
-    names: new NameGossip(context, { status, options, swarmPair: () => swarm.pair }),
-    failures: new FailureExchange(context),
-    antiEntropy: new AntiEntropy(context, broadcast, options.scalesRounds),
-    versions: new VersionExchange(context, {
-      running: () => options.running?.() ?? null,
-      newest: (channel) => options.newest?.(channel) ?? null
-    }),
-    data: new DataConnections(context, options, { pair: () => swarm.pair, opened: onDataStream }),
-    exchange: new PeerExchange(context, swarm, { peers, dials: options.bootstrap !== 'none' }),
-    addresses: new AddressExchange(context, swarm, {
-      peers,
-      learns: learnsAddresses(options),
-      store: options.passive ?? noPeerStore
-    })
   }
 }
 

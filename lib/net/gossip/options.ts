@@ -4,34 +4,21 @@ import type { EvidencePool } from '../../core/evidence/gossip-interface.ts'
 import type { AuthId } from '../../core/records/frames/authority.ts'
 import type { Running } from '../../core/records/frames/hello.ts'
 import type { KeyPair } from '../../core/trust/keys.ts'
-import type { HostPort } from './discovery/peer-address.ts'
 import type { PeerCacheStore } from './discovery/peer-cache.ts'
 import type { GossipAuthority } from './authority-source.ts'
-import type { NewestRelease } from './versions/version-exchange.ts'
 import type { PeerVerdict } from './versions/peer-verdict.ts'
+import type { SwarmSettings } from './discovery/swarm.ts'
+import type { VersionExchangeOptions } from './versions/version-exchange.ts'
 
 export interface GossipDeps {
   readonly authority: GossipAuthority
   readonly pool: EvidencePool
+  readonly options: GossipOptions
 }
 
-export interface GossipOptions {
-  readonly network: Bytes
-  /** A persistent swarm key, or null for a new one on each boot. */
-  readonly keyPair: KeyPair | null
-  /** UDP port, or null for any. */
-  readonly port: number | null
-  /** Address to bind, or null for all interfaces. */
-  readonly host: string | null
+export interface GossipOptions extends SwarmSettings, VersionExchangeOptions {
   /** Static peers as `HOST:PORT#KEY`, redialled indefinitely. */
   readonly peers: readonly string[]
-  readonly bootstrap: readonly HostPort[] | 'public' | 'none'
-  /** Act as a persistent DHT node. Requires a fixed, reachable port. */
-  readonly rendezvous: boolean
-  /** Relay connections for peers that cannot reach each other. Requires a reachable port. */
-  readonly relay?: boolean
-  /** Relays as `HOST:PORT#KEY`, used until a direct connection succeeds. */
-  readonly relayThrough?: readonly string[]
   /** The encoded invite and certificate. `nodePair` is the reporting key they certify. */
   readonly membership: Bytes | null
   readonly nodePair: KeyPair | null
@@ -45,10 +32,6 @@ export interface GossipOptions {
   readonly settleMs?: () => number
   /** False keeps the default interval between periodic anti-entropy rounds. */
   readonly scalesRounds?: boolean
-  /** The release this node runs. */
-  readonly running?: () => Running | null
-  /** The newest release the fleet has completed in a channel. Peers behind it are notified. */
-  readonly newest?: (channel: string) => NewestRelease | null
   /** Fleet size from the census, or 0 if unknown. Above 2,048 the topic is sharded. */
   readonly fleetSize?: () => number
   /** Whether this node serves release data. Defaults to true. */

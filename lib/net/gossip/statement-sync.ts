@@ -36,6 +36,13 @@ const maxLowPriorityWaitMs = 5 * SECOND
 const retryMs = 250
 /** Minimum interval between reconciliations of the same pair of digests. */
 const samePairMs = MINUTE
+const maxCachedLists = 16
+/** Delay before also asking another peer. Doubles with each peer asked. */
+const initialRetryMs = 2 * SECOND
+/** Upper bound for that delay. */
+const maxRetryMs = 10 * SECOND
+/** Requests are remembered this long, so that a late reply does not count as unsolicited. */
+const requestTtlMs = 2 * MINUTE
 
 interface State {
   readonly serveQueue: Bytes[]
@@ -313,8 +320,6 @@ export class StatementSync {
   }
 }
 
-const maxCachedLists = 16
-
 /** Whether we hold a statement, or signatures on one, that `theirs` does not list. */
 function hasMore(own: readonly AuthId[], theirs: readonly AuthId[]): boolean {
   const sigsById = new Map(theirs.map(({ id, sigs }) => [toHex(id), sigs]))
@@ -332,18 +337,8 @@ export function selectIdPage<T>(list: readonly T[], page: number, max = authIdsM
   const rest = list.slice(fixedCount)
   const size = max - fixedCount
   const from = (page * size) % rest.length
-  return [...list.slice(0, fixedCount), ...[...rest, ...rest].slice(from, from + size)].slice(
-    0,
-    max
-  )
+  return [...list.slice(0, fixedCount), ...[...rest, ...rest].slice(from, from + size)]
 }
-
-/** Delay before also asking another peer. Doubles with each peer asked. */
-const initialRetryMs = 2 * SECOND
-/** Upper bound for that delay. */
-const maxRetryMs = 10 * SECOND
-/** Requests are remembered this long, so that a late reply does not count as unsolicited. */
-const requestTtlMs = 2 * MINUTE
 
 interface Offered extends AuthId {
   readonly name: string

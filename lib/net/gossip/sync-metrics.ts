@@ -1,6 +1,4 @@
-/**
- * Measures how well this node is synchronised with its peers: sync rounds, coverage and clock skew.
- */
+/** Measures how well this node is in sync with its peers: rounds, coverage and clock skew. */
 import { equal, type Bytes } from '../../core/base/bytes.ts'
 import { PPM } from '../../core/base/units.ts'
 import { setKey } from '../../core/records/frames/set-ref.ts'
@@ -19,11 +17,7 @@ const stageType = 32
 export function hasSettled(
   peers: readonly Pick<Peer, 'counted' | 'acceptsEvidence'>[],
   rounds: readonly SyncRound[],
-  {
-    sinceSteadyMs,
-    nowMs,
-    isOpen
-  }: { readonly sinceSteadyMs: number; readonly nowMs: number; readonly isOpen: boolean }
+  { sinceSteadyMs, nowMs, isOpen }: { sinceSteadyMs: number; nowMs: number; isOpen: boolean }
 ): boolean {
   // An open network has no certificates, so a node that every peer dialled would count none.
   const countsInbound = isOpen && !peers.some((peer) => peer.counted)

@@ -1,9 +1,8 @@
 /** Exports statements and release content to a bundle file. */
 import { equal, type Bytes } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
-import type { Disk } from '../../core/base/ports.ts'
 import { packTree } from '../../core/artifact/pack.ts'
-import { writeBundle, type CoreSource } from '../feed/bundle/write.ts'
+import { writeBundle, type CoreSource, type TransferOptions } from '../feed/bundle/write.ts'
 import type { Artifact, CoreRef } from '../../core/records/authority/release.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
@@ -34,7 +33,7 @@ export interface ExportSummary {
   readonly message: string
 }
 
-export interface BundleExportOptions {
+export interface BundleExportOptions extends TransferOptions {
   /** Absolute path. */
   readonly file: string
   readonly release: KnownRelease | null
@@ -42,8 +41,6 @@ export interface BundleExportOptions {
   readonly channel: string | null
   /** Null: all platforms of the release. */
   readonly platform: string | null
-  readonly signal?: AbortSignal
-  readonly onBytes?: (bytes: number) => void
 }
 
 /**
@@ -71,9 +68,8 @@ export async function exportBundle(
     if (!partial || found.length > 0) releases.push(release)
   }
   const { network } = trustState
-  const { file, signal, onBytes } = options
-  const optional = { ...(signal && { signal }), ...(onBytes && { onBytes }) }
-  await writeBundle(disk, file, { network, records, cores, ...optional })
+  const { file } = options
+  await writeBundle(disk, file, { ...options, network, records, cores })
   const bytes = cores.reduce((sum, { core }) => sum + core.bytes, 0)
   const labels = releases.map(({ body }) => `"${escapeText(body.label)}"`).join(', ')
   const contents = releases.length === 0 ? 'no release' : labels
@@ -161,16 +157,12 @@ async function loadTreeCore(
 ): Promise<CoreSource | null> {
   if (await store.hasWhole(tree)) return storedCore({ store }, tree)
   const folder = versionFolder(release)
-  if (folder === null || !(await isFolder(disk, folder))) return null
+  if (folder === null || (await disk.stat(folder))?.type !== 'folder') return null
   const pack = await packTree(disk, folder, platform)
   const cipher = await store.cipherOf(tree)
   const isSame =
     equal(pack.treeDigest, treeDigest) && equal(pack.core.key, (cipher?.plain ?? tree).key)
   return isSame ? { core: tree, blocks: () => cryptBlocks(cipher, pack.blocks()) } : null
-}
-
-async function isFolder(disk: Disk, path: string): Promise<boolean> {
-  return (await disk.stat(path))?.type === 'folder'
 }
 
 function storedCore({ store }: Pick<BundleStorage, 'store'>, core: CoreRef): CoreSource {

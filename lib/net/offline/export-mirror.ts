@@ -1,7 +1,6 @@
 /** Exports to a mirror: a folder that nodes read from a web server or file share. */
-import type { CoreSource } from '../feed/bundle/write.ts'
+import type { CoreSource, TransferOptions } from '../feed/bundle/write.ts'
 import { writeMirror } from '../feed/mirror/write.ts'
-import type { CoreRef } from '../../core/records/authority/release.ts'
 import { decodeEvidence } from '../../core/records/evidence/envelope.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
@@ -11,7 +10,7 @@ import { toZ32 } from '../../core/trust/z32.ts'
 import { formatSize } from '../../core/base/units.ts'
 import { pluralize } from '../../core/base/format-text.ts'
 import { collectCores, newestJoin } from './export-bundle.ts'
-import { selectEvidence } from './select-records.ts'
+import { selectEvidence, referencedCores } from './select-records.ts'
 import type { BundleStorage } from './bundle-storage.ts'
 
 /** The mirror's contents after an export. Ids are z-base-32. */
@@ -26,15 +25,13 @@ export interface MirrorSummary {
   readonly message: string
 }
 
-export interface MirrorExportOptions {
+export interface MirrorExportOptions extends TransferOptions {
   /** Absolute path. */
   readonly folder: string
   /** Releases whose cores are written, if available locally. */
   readonly releases: readonly KnownRelease[]
   /** Releases whose existing cores stay in the mirror. All other cores are deleted. */
   readonly kept: readonly KnownRelease[]
-  readonly signal?: AbortSignal
-  readonly onBytes?: (bytes: number) => void
 }
 
 /** Number of releases of its channel that a node keeps in a mirror. */
@@ -61,7 +58,7 @@ export async function exportMirror(
 ): Promise<MirrorSummary> {
   const { authority, disk } = storage
   const { trustState } = authority
-  const { folder, releases, signal, onBytes } = options
+  const { folder, releases } = options
   const cores: CoreSource[] = []
   for (const release of releases) {
     cores.push(...(await collectCores(storage, release, { platform: null, partial: true })))
@@ -74,14 +71,14 @@ export async function exportMirror(
   const evidence = selectEvidence(storage).map((bytes) => {
     return { id: evidenceId(decodeEvidence(bytes, network)), bytes }
   })
+  const keep = options.kept.flatMap((release) => referencedCores(release, null))
   const result = await writeMirror(disk, folder, {
+    ...options,
     network,
     statements,
     evidence,
     cores,
-    keep: options.kept.flatMap(referencedCores),
-    ...(signal && { signal }),
-    ...(onBytes && { onBytes })
+    keep
   })
   const counts = `${pluralize(statements.length, 'statement')}, ${pluralize(result.cores.length, 'core')}`
   return {
@@ -93,11 +90,4 @@ export async function exportMirror(
     written: result.written,
     message: `${folder} contains ${counts}; ${formatSize(result.written)} written`
   }
-}
-
-function referencedCores({ body }: KnownRelease): readonly CoreRef[] {
-  const cores = body.artifacts.flatMap(({ tree, patch }) =>
-    patch === null ? [tree] : [tree, patch]
-  )
-  return body.source === null ? cores : [...cores, body.source.core]
 }

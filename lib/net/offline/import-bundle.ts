@@ -17,8 +17,8 @@ import { formatSize } from '../../core/base/units.ts'
 import { pluralize, escapeText } from '../../core/base/format-text.ts'
 import { newestJoin } from './export-bundle.ts'
 import type { BundleStorage } from './bundle-storage.ts'
-import { artifactsFor } from '../../core/records/authority/platforms.ts'
 import { isVerdict } from '../../core/evidence/durable-records.ts'
+import { referencedCores } from './select-records.ts'
 
 /** Summary of an import. Ids are z-base-32. */
 export interface ImportSummary {
@@ -67,14 +67,11 @@ export async function importBundle(
   const { authority, disk } = storage
   const { network } = authority.trustState
   const { file, signal } = options
-  const bundle = await readBundle(disk, file, { network, ...(signal && { signal }) })
+  const bundle = await readBundle(disk, file, { network, signal })
   const after = simulateAdmission(authority.trustState, bundle.records, storage.nowMs())
   const wanted = selectCores(bundle, after, options.platform)
   await checkStoredCores(storage, options.platform)
-  const cores = await storeCores(
-    storage,
-    wanted.map(({ source }) => source)
-  )
+  const cores = await storeCores(storage, wanted)
   const verdicts = await importStatements(storage, bundle.records)
   const evidence = importEvidence(storage, bundle.records)
   await dropUnreferenced(storage, cores.stored)
@@ -124,12 +121,6 @@ function selectCores(
   })
 }
 
-function referencedCores({ body }: KnownRelease, platform: string | null): readonly CoreRef[] {
-  const artifacts = platform === null ? body.artifacts : artifactsFor(body.artifacts, platform)
-  const cores = artifacts.flatMap(({ tree, patch }) => (patch === null ? [tree] : [tree, patch]))
-  return body.source === null ? cores : [...cores, body.source.core]
-}
-
 function matchesCore(a: CoreRef): (b: CoreRef) => boolean {
   return (b) => equal(a.key, b.key) && a.blocks === b.blocks && a.bytes === b.bytes
 }
@@ -152,9 +143,9 @@ interface Cores {
   readonly known: number
 }
 
-async function storeCores(storage: BundleStorage, all: readonly CoreSource[]): Promise<Cores> {
+async function storeCores(storage: BundleStorage, all: readonly SelectedCore[]): Promise<Cores> {
   const missing: CoreSource[] = []
-  for (const carried of all) {
+  for (const { source: carried } of all) {
     if (!(await storage.store.hasWhole(carried.core))) missing.push(carried)
   }
   await checkSpace(storage, missing)
@@ -181,14 +172,9 @@ async function checkSpace(
   if (bytes === 0) return
   const [have, need] = [await disk.freeBytes(home), 2 * bytes + diskMarginBytes]
   if (have >= need) return
-  throw new OtaError(
-    'NO_SPACE',
-    `the import needs ${formatSize(need)} of free disk, "${home}" has ${formatSize(have)}`,
-    {
-      hint: 'nothing was imported; free some disk space and try again',
-      facts: { have, need }
-    }
-  )
+  const text = `the import needs ${formatSize(need)} of free disk, "${home}" has ${formatSize(have)}`
+  const hint = 'nothing was imported; free some disk space and try again'
+  throw new OtaError('NO_SPACE', text, { hint, facts: { have, need } })
 }
 
 async function importStatements(
@@ -252,7 +238,7 @@ function summarize(trustState: TrustState, results: ImportResults): ImportSummar
   const refused = verdicts.flatMap(toRejection)
   const known = verdicts.filter(({ tag }) => tag === 'known' || tag === 'improved').length
   const fresh = verdicts.length - known - refused.length
-  const releases = uniqueReleases(results.releases)
+  const releases = [...new Set(results.releases)]
   const stored = cores.stored.length
   const isUseless = fresh + known === 0 || (left > 0 && stored + cores.known === 0)
   const [first] = refused
@@ -294,13 +280,6 @@ function toRejection(verdict: AdmissionVerdict): readonly RejectedStatement[] {
   if (verdict.tag !== 'refused' && verdict.tag !== 'pending') return []
   const { id, code, message } = verdict
   return [{ id: id === null ? null : toZ32(id), code, text: message }]
-}
-
-function uniqueReleases(all: readonly KnownRelease[]): readonly KnownRelease[] {
-  const byId = new Map<string, KnownRelease>(
-    all.map((candidate) => [toHex(candidate.id), candidate])
-  )
-  return [...byId.values()]
 }
 
 /** Formats one line per rejected statement. */

@@ -32,17 +32,15 @@ export async function readHomeAuthority(
 
 /** Returns the id of the network a home belongs to, or null if it has no statements. */
 export async function readHomeNetwork(disk: Disk, home: string): Promise<Bytes | null> {
-  const join = (await joinFromSeenFile(disk, home)) ?? (await joinFromFirstTrust(disk, home))
-  return join?.network ?? null
+  return (await networkInSeenFile(disk, home)) ?? (await networkOfFirstTrust(disk, home))
 }
 
 /** Reads the network id from the `seen` file. `Authority` reads the checkpoint there itself. */
-async function joinFromSeenFile(disk: Disk, home: string): Promise<Join | null> {
+async function networkInSeenFile(disk: Disk, home: string): Promise<Bytes | null> {
   const bytes = await disk.read(`${home}/seen`)
   if (bytes === null) return null
   try {
-    const { network } = parseJoin(toText(bytes).split('\n')[0] ?? '')
-    return { network, checkpoint: null }
+    return parseJoin(toText(bytes).split('\n')[0] ?? '').network
   } catch (error) {
     if (isOtaError(error, 'USAGE')) return null
     throw error
@@ -50,13 +48,13 @@ async function joinFromSeenFile(disk: Disk, home: string): Promise<Join | null> 
 }
 
 /** Derives the network id from the first trust, in case `seen` is missing. */
-async function joinFromFirstTrust(disk: Disk, home: string): Promise<Join | null> {
+async function networkOfFirstTrust(disk: Disk, home: string): Promise<Bytes | null> {
   for (const name of await disk.list(`${home}/trusted`)) {
     const bytes = await disk.read(`${home}/trusted/${name}`)
     if (bytes === null) continue
     try {
       const { network, canonical } = decodeStatement(bytes)
-      if (isZero(network)) return { network: statementId(canonical), checkpoint: null }
+      if (isZero(network)) return statementId(canonical)
     } catch (error) {
       if (!isOtaError(error)) throw error
     }

@@ -1,10 +1,12 @@
-/** Selects the signed records that go into a bundle or mirror. */
+/** Selects the signed records and cores that go into a bundle or mirror. */
 import { equal, toHex, type Bytes } from '../../core/base/bytes.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { compareOrder } from '../../core/trust/state/release-order.ts'
 import type { BundleStorage } from './bundle-storage.ts'
 import { isVerdict } from '../../core/evidence/durable-records.ts'
+import type { Artifact, CoreRef } from '../../core/records/authority/release.ts'
+import { artifactsFor } from '../../core/records/authority/platforms.ts'
 
 /** First byte of encoded evidence. The pool also persists other kinds of record. */
 const evidenceByte = 0x01
@@ -40,13 +42,31 @@ export function selectEvidence({ pool }: Pick<BundleStorage, 'pool'>): readonly 
   return records.filter((wire) => wire[0] === evidenceByte && wire.byteLength > 1)
 }
 
-function excludedReleases({ held }: TrustState, release: KnownRelease): ReadonlySet<string> {
-  const { channel } = release.body
-  const others = [...held.values()].flatMap(({ parsed }) => {
-    if (parsed.tag !== 'release' || equal(parsed.known.id, release.id)) return []
-    const isOlder =
-      parsed.known.body.channel === channel && compareOrder(parsed.known.body, release.body) < 0
-    return isOlder ? [] : [toHex(parsed.known.id)]
-  })
-  return new Set(others)
+function excludedReleases(trustState: TrustState, { id, body }: KnownRelease): ReadonlySet<string> {
+  const isOlder = (other: KnownRelease): boolean =>
+    other.body.channel === body.channel && compareOrder(other.body, body) < 0
+  const others = heldReleases(trustState).filter((other) => !equal(other.id, id) && !isOlder(other))
+  return new Set(others.map((other) => toHex(other.id)))
+}
+
+/** Every stored release, with or without a quorum. */
+export function heldReleases({ held }: TrustState): readonly KnownRelease[] {
+  return [...held.values()].flatMap(({ parsed }) =>
+    parsed.tag === 'release' ? [parsed.known] : []
+  )
+}
+
+/** An artifact's tree core, and its patch core if it has one. */
+export function coresOf({ tree, patch }: Artifact): readonly CoreRef[] {
+  return patch === null ? [tree] : [tree, patch]
+}
+
+/** The cores that a release needs on `platform` (null: on all platforms). */
+export function referencedCores(
+  { body }: KnownRelease,
+  platform: string | null
+): readonly CoreRef[] {
+  const artifacts = platform === null ? body.artifacts : artifactsFor(body.artifacts, platform)
+  const cores = artifacts.flatMap(coresOf)
+  return body.source === null ? cores : [...cores, body.source.core]
 }

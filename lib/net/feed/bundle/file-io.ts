@@ -7,6 +7,7 @@ import type { Disk } from '../../../core/base/ports.ts'
 import { Hasher } from '../../../core/trust/hash.ts'
 
 const bufferBytes = 1024 * 1024
+export const retryHint = 'copy it again, or export it again'
 
 /** Reads a file sequentially and hashes the bytes read. */
 export class HashingFileReader {
@@ -61,7 +62,7 @@ export class HashingFileReader {
 
   #truncatedError(): OtaError {
     return new OtaError('INCOMPLETE', `"${this.#path}" ends early, at byte ${this.#size}`, {
-      hint: 'copy it again, or export it again',
+      hint: retryHint,
       facts: { path: this.#path, size: this.#size }
     })
   }

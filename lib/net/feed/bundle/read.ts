@@ -19,10 +19,8 @@ import {
   type SignedRecord
 } from '../../../core/records/bundle.ts'
 import { toShortZ32 } from '../../../core/trust/z32.ts'
-import { HashingFileReader } from './file-io.ts'
-import type { CoreSource } from './write.ts'
-
-const retryHint = 'copy it again, or export it again'
+import { HashingFileReader, retryHint } from './file-io.ts'
+import type { CoreSource, TransferOptions } from './write.ts'
 
 /** A bundle whose integrity has been verified. */
 export interface Bundle {
@@ -33,12 +31,9 @@ export interface Bundle {
   readonly cores: readonly CoreSource[]
 }
 
-export interface ReadBundleOptions {
+export interface ReadBundleOptions extends TransferOptions {
   /** The expected network, or null to accept any. */
   readonly network: Bytes | null
-  readonly signal?: AbortSignal
-  /** Bytes of the file read so far. */
-  readonly onBytes?: (bytes: number) => void
 }
 
 /**
@@ -63,9 +58,10 @@ export async function readBundle(
   checkNetwork(head, options.network)
   const records = await readRecords(file, head)
   checkLength(file, path, head)
-  const starts: number[] = []
+  const cores: CoreSource[] = []
   for (const core of head.cores) {
-    starts.push(file.at)
+    const range = { size: stat.size, at: file.at }
+    cores.push({ core, blocks: () => readBlocks(new HashingFileReader(disk, path, range), core) })
     const hasher = new CoreHasher()
     for await (const block of readBlocks(file, core)) {
       options.signal?.throwIfAborted()
@@ -77,14 +73,6 @@ export async function readBundle(
   const checksum = file.digest()
   if (!equal(checksum, await file.read(bundleSumBytes)))
     throw corruptError(path, 'its hash differs')
-  const cores = head.cores.map((core, index) => ({
-    core,
-    blocks: () =>
-      readBlocks(
-        new HashingFileReader(disk, path, { size: stat.size, at: starts[index] ?? 0 }),
-        core
-      )
-  }))
   return { network: head.network, records, cores }
 }
 
@@ -111,13 +99,9 @@ export function checkNetwork(
 ): void {
   if (expected === null || equal(network, expected)) return
   const [actualName, expectedName] = [toShortZ32(network), toShortZ32(expected)]
-  throw new OtaError(
-    'WRONG_NETWORK',
-    `the export belongs to network ${actualName}, not ${expectedName}`,
-    {
-      hint: 'use the --home of that network, or an export of this one'
-    }
-  )
+  const text = `the export belongs to network ${actualName}, not ${expectedName}`
+  const hint = 'use the --home of that network, or an export of this one'
+  throw new OtaError('WRONG_NETWORK', text, { hint })
 }
 
 async function readRecords(

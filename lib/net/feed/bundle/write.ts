@@ -21,14 +21,17 @@ export interface CoreSource {
   blocks(): AsyncIterable<Bytes>
 }
 
-export interface BundleContents {
+export interface TransferOptions {
+  readonly signal?: AbortSignal | undefined
+  /** Called with the bytes read or written so far. */
+  readonly onBytes?: (bytes: number) => void
+}
+
+export interface BundleContents extends TransferOptions {
   readonly network: Bytes
   /** Statements and evidence in any order. Duplicates are written once. */
   readonly records: readonly Bytes[]
   readonly cores: readonly CoreSource[]
-  readonly signal?: AbortSignal
-  /** Bytes of blocks written so far. */
-  readonly onBytes?: (bytes: number) => void
 }
 
 /**

@@ -1,10 +1,7 @@
 import type { OtaError } from '../../../core/base/errors.ts'
-import type { Clock, Random, Log } from '../../../core/base/ports.ts'
 import type { CoreRef } from '../../../core/records/authority/release.ts'
 import type { CoreManager } from '../core-manager.ts'
-import { CoreDownload, type CoreDownloadOptions } from './core-download.ts'
-import type { MirrorSet } from '../mirror/mirror-set.ts'
-import { MirrorFallback, type MirrorFallbackFactory } from '../mirror/mirror-fallback.ts'
+import { CoreDownload, type CoreDownloadOptions, type CoreDownloadDeps } from './core-download.ts'
 import { PeerCooldowns, type PeerAlarm } from '../peers/peer-selector.ts'
 import type { ProgressTracker, DownloadProgress } from './progress.ts'
 
@@ -18,15 +15,8 @@ export interface FetchCoreOptions {
 /** The options of one attempt at a download. */
 export type AttemptOptions = FetchCoreOptions & Pick<CoreDownloadOptions, 'onEvicted'>
 
-export interface ActiveDownloadsDeps {
-  readonly clock: Clock
-  readonly random: Random
-  readonly log: Log
+export interface ActiveDownloadsDeps extends Omit<CoreDownloadDeps, 'cooldowns' | 'onAlarm'> {
   readonly cores: Pick<CoreManager, 'openActive'>
-  readonly mirrors: MirrorSet | undefined
-  readonly streams: () => readonly object[]
-  readonly dataOf: (stream: object) => object | null
-  readonly stallMs: number
 }
 
 /** Tracks the running core downloads of a store. */
@@ -44,18 +34,12 @@ export class ActiveDownloads {
   async open(
     ref: CoreRef,
     progress: ProgressTracker,
-    options: AttemptOptions
+    { onAlarm, signal, onEvicted }: AttemptOptions
   ): Promise<CoreDownload> {
-    const { cores, stallMs, mirrors, ...deps } = this.#deps
-    const { onAlarm, signal, onEvicted } = options
-    const downloadDeps = { ...deps, cooldowns: this.#cooldowns, onAlarm }
-    const download = new CoreDownload(downloadDeps, await cores.openActive(ref.key), {
-      stallMs,
-      signal,
-      onEvicted,
-      onBytes: (bytes) => progress.add(bytes),
-      mirrorFallback: mirrors && mirrorFallbackFactory(mirrors, ref)
-    })
+    const deps = { ...this.#deps, cooldowns: this.#cooldowns, onAlarm }
+    const onBytes = (bytes: number): void => progress.add(bytes)
+    const core = await deps.cores.openActive(ref.key)
+    const download = new CoreDownload(deps, core, { ref, signal, onEvicted, onBytes })
     this.#running.add(download)
     if (this.#stopError !== null) download.stop(this.#stopError)
     return download
@@ -76,8 +60,4 @@ export class ActiveDownloads {
     this.#stopError = error
     this.failRunning(error)
   }
-}
-
-function mirrorFallbackFactory(mirrors: MirrorSet, ref: CoreRef): MirrorFallbackFactory {
-  return (core, deps) => new MirrorFallback(mirrors, ref, core, deps)
 }

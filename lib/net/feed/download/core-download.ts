@@ -6,11 +6,13 @@ import { noop } from '../../../core/base/noop.ts'
 import { SECOND } from '../../../core/base/units.ts'
 import { onceClosed } from '../core-manager.ts'
 import { translateStoreError, withStoreErrors } from '../store-errors.ts'
-import type { MirrorFallbackFactory, MirrorFallback } from '../mirror/mirror-fallback.ts'
 import { BlockScheduler } from '../peers/block-scheduler.ts'
 import { BlockCache } from '../peers/block-cache.ts'
 import { PeerSelector, type PeerSelectorDeps } from '../peers/peer-selector.ts'
 import { cryptBlock, type CoreCipher } from '../../../core/trust/private/core-cipher.ts'
+import { MirrorFallback } from '../mirror/mirror-fallback.ts'
+import type { CoreRef } from '../../../core/records/authority/release.ts'
+import type { MirrorSet } from '../mirror/mirror-set.ts'
 
 const pollIntervalMs = 250
 /** Stall timeout when another route is available. */
@@ -18,16 +20,20 @@ const routeStallMs = 15 * SECOND
 /** Shorter stall timeout once all peers were tried and none advertises a missing block. */
 const unavailableStallMs = 2 * SECOND
 
-export interface CoreDownloadOptions {
+export interface CoreDownloadDeps extends Omit<PeerSelectorDeps, 'onBroken'> {
   /** The download fails if no block arrives for this long. Received blocks are kept. */
   readonly stallMs: number
+  /** The fallback for when no peer delivers. */
+  readonly mirrors: MirrorSet | undefined
+}
+
+export interface CoreDownloadOptions {
+  readonly ref: CoreRef
   readonly signal: AbortSignal | undefined
   /** Called with the size of each received block, and with 0 on each poll. */
   readonly onBytes: (bytes: number) => void
   /** The core was deleted or replaced during the download. */
   readonly onEvicted: () => void
-  /** Optional fallback for when no peer delivers. */
-  readonly mirrorFallback?: MirrorFallbackFactory | undefined
 }
 
 /** Progress on the currently requested blocks. */
@@ -53,7 +59,7 @@ interface Wait {
 export class CoreDownload {
   /** Set for a private core. `block` then decrypts; the store keeps the ciphertext. */
   cipher: CoreCipher | null = null
-  readonly #deps: Omit<PeerSelectorDeps, 'onBroken'>
+  readonly #deps: CoreDownloadDeps
   readonly #core: Hypercore
   readonly #options: CoreDownloadOptions
   readonly #peerSelector: PeerSelector
@@ -75,11 +81,7 @@ export class CoreDownload {
   #closed = false
 
   /** `core` must be ready. `close` closes it. */
-  constructor(
-    deps: Omit<PeerSelectorDeps, 'onBroken'>,
-    core: Hypercore,
-    options: CoreDownloadOptions
-  ) {
+  constructor(deps: CoreDownloadDeps, core: Hypercore, options: CoreDownloadOptions) {
     this.#deps = deps
     this.#core = core
     this.#options = options
@@ -102,8 +104,10 @@ export class CoreDownload {
       },
       core
     )
-    this.#mirrorFallback =
-      options.mirrorFallback?.(core, { onBlock, onStoreError, onAlarm: deps.onAlarm }) ?? null
+    const events = { onBlock, onStoreError, onAlarm: deps.onAlarm }
+    this.#mirrorFallback = deps.mirrors
+      ? new MirrorFallback(deps.mirrors, options.ref, core, events)
+      : null
     onceClosed(core, () => {
       if (!this.#closed) options.onEvicted()
     })
@@ -221,14 +225,8 @@ export class CoreDownload {
     })
     // The promise is never awaited if the block turns out to be on disk.
     promise.catch(noop)
-    const waiter: Wait = {
-      index,
-      sinceMs: this.#deps.clock.steadyMs(),
-      withinMs,
-      promise,
-      resolve,
-      reject
-    }
+    const sinceMs = this.#deps.clock.steadyMs()
+    const waiter: Wait = { index, sinceMs, withinMs, promise, resolve, reject }
     this.#waiters.add(waiter)
     this.#start()
     this.#scheduler.wantFirst(index)
@@ -247,15 +245,11 @@ export class CoreDownload {
 
   #pollMirrors(): void {
     if (this.#mirrorFallback === null) return
-    const missing = new Set([
-      ...this.#scheduler.missing,
-      ...[...this.#waiters].map(({ index }) => index)
-    ])
+    const missing = new Set(this.#scheduler.missing)
+    for (const { index } of this.#waiters) missing.add(index)
     const idleMs = this.#deps.clock.steadyMs() - this.#lastPeerBlockMs
-    this.#mirrorFallback.poll(missing, {
-      idleMs,
-      hasPeers: this.#peerSelector.activePeers.length > 0
-    })
+    const hasPeers = this.#peerSelector.activePeers.length > 0
+    this.#mirrorFallback.poll(missing, { idleMs, hasPeers })
   }
 
   /** Called once a block is stored. */
@@ -279,7 +273,7 @@ export class CoreDownload {
 
   /** Without any peers another route would do no better, so the full timeout applies. */
   #stallTimeoutMs(): number {
-    const { stallMs } = this.#options
+    const { stallMs } = this.#deps
     if (this.#isLastRoute || this.#peerSelector.activePeers.length === 0) return stallMs
     if (this.#mirrorFallback?.isBusy === true) return stallMs
     return Math.min(
@@ -291,11 +285,9 @@ export class CoreDownload {
   #timeoutError(limitMs: number): OtaError {
     const seconds = limitMs / SECOND
     if (this.#peerSelector.hadPeer) {
-      const message = `no peer sent a missing block within ${seconds} s`
-      return new OtaError('TIMEOUT', message)
+      return new OtaError('TIMEOUT', `no peer sent a missing block within ${seconds} s`)
     }
-    const message = `no connected peer had the core within ${seconds} s`
-    return new OtaError('NO_PEERS', message, {
+    return new OtaError('NO_PEERS', `no connected peer had the core within ${seconds} s`, {
       hint: 'stay connected: the download will be retried'
     })
   }

@@ -9,52 +9,37 @@ const pollIntervalMs = 2 * SECOND
 /** Downloads stop below this much free space, because a failed write disables the core storage. */
 const reserveBytes = 16 * MIB
 
-/** Checks that there is space for a tree and its blocks, before and during a download. */
-export class DiskSpaceGuard {
-  readonly #deps: { readonly clock: Clock; readonly disk: Disk }
-  readonly #target: { readonly artifact: Artifact; readonly into: string; readonly store: string }
-  #cancel: () => void = () => undefined
-  #closed = false
+/** Call before downloading. The tree may use half of the free space. Throws `NO_SPACE`. */
+export async function checkTreeSpace(
+  disk: Disk,
+  { bytes, tree }: Artifact,
+  { into, store }: { readonly into: string; readonly store: string }
+): Promise<void> {
+  await disk.makeFolder(dirname(into))
+  await requireFreeSpace(disk, dirname(into), 2 * bytes)
+  await checkStoreSpace(disk, store, Math.min(tree.bytes, bytes))
+}
 
-  constructor(
-    deps: { readonly clock: Clock; readonly disk: Disk },
-    target: { readonly artifact: Artifact; readonly into: string; readonly store: string }
-  ) {
-    this.#deps = deps
-    this.#target = target
-  }
-
-  /** Call before downloading. The tree may use half of the free space. Throws `NO_SPACE`. */
-  async check(): Promise<void> {
-    const { artifact, into, store } = this.#target
-    const { disk } = this.#deps
-    const parent = dirname(into)
-    await disk.makeFolder(parent)
-    await requireFreeSpace(disk, parent, 2 * artifact.bytes)
-    await checkStoreSpace(disk, store, Math.min(artifact.tree.bytes, artifact.bytes))
-  }
-
-  /** Polls the store's disk and calls `onFull` whenever it is nearly full. */
-  watch(onFull: (error: OtaError) => void): void {
-    if (this.#closed) return
-    this.#cancel = this.#deps.clock.after(pollIntervalMs, () => {
-      this.#poll(onFull).catch(inBackground)
-    })
-  }
-
-  close(): void {
-    this.#closed = true
-    this.#cancel()
-  }
-
-  async #poll(onFull: (error: OtaError) => void): Promise<void> {
+/** Calls `onFull` whenever the store's disk is nearly full. Returns a function that stops it. */
+export function watchFreeSpace(
+  { clock, disk, folder }: { readonly clock: Clock; readonly disk: Disk; readonly folder: string },
+  onFull: (error: OtaError) => void
+): () => void {
+  let isStopped = false
+  const poll = async (): Promise<void> => {
     try {
-      await requireFreeSpace(this.#deps.disk, this.#target.store, reserveBytes)
+      await requireFreeSpace(disk, folder, reserveBytes)
     } catch (error) {
       if (!(error instanceof OtaError)) throw error
-      if (!this.#closed) onFull(error)
+      if (!isStopped) onFull(error)
     }
-    this.watch(onFull)
+    if (!isStopped) cancel = schedule()
+  }
+  const schedule = () => clock.after(pollIntervalMs, () => void poll().catch(inBackground))
+  let cancel = schedule()
+  return () => {
+    isStopped = true
+    cancel()
   }
 }
 
@@ -66,13 +51,7 @@ export async function checkStoreSpace(disk: Disk, store: string, bytes: number):
 async function requireFreeSpace(disk: Disk, folder: string, bytes: number): Promise<void> {
   const free = await disk.freeBytes(folder)
   if (free >= bytes) return
-  const facts = { have: free, need: bytes }
-  throw new OtaError(
-    'NO_SPACE',
-    `need ${formatSize(bytes)} of free disk in "${folder}", have ${formatSize(free)}`,
-    {
-      facts,
-      hint: 'free some disk space; the download resumes automatically'
-    }
-  )
+  const text = `need ${formatSize(bytes)} of free disk in "${folder}", have ${formatSize(free)}`
+  const hint = 'free some disk space; the download resumes automatically'
+  throw new OtaError('NO_SPACE', text, { facts: { have: free, need: bytes }, hint })
 }

@@ -20,9 +20,11 @@ const ignoredCodes = [
   'NO_KEY'
 ] as const
 
-interface LoaderDeps {
+export interface LoaderDeps {
   readonly log: Log
+  /** Opens a core for this download. Repeated calls return the same object. */
   readonly open: (ref: CoreRef) => Promise<CoreDownload>
+  /** Whether the first `blocks` blocks of a core are stored. */
   readonly isStored: (ref: CoreRef, blocks: number) => Promise<boolean>
 }
 
@@ -73,10 +75,10 @@ export class PatchIndexLoader {
     let frontier = items
     for (let length = 1; length < maxChainLength; length += 1) {
       const from = frontier.flatMap((item) => (item.kind === 'patch' ? [item.from] : []))
-      if (from.some((digest) => this.#isLocal(digest))) break
+      if (this.#options.bases.some((base) => includesTree(from, base))) break
+      const seen = steps.map(({ artifact }) => artifact.treeDigest)
       const next = this.#options.others.filter(
-        (other) =>
-          includesTree(from, other) && !steps.some((step) => isSameTree(step.artifact, other))
+        (other) => includesTree(from, other) && !includesTree(seen, other)
       )
       const loaded = await Promise.all(
         next.map(async (artifact) => ({ artifact, items: await load(artifact) }))
@@ -86,16 +88,8 @@ export class PatchIndexLoader {
     }
     return steps
   }
-
-  #isLocal(digest: Bytes): boolean {
-    return this.#options.bases.some(({ treeDigest }) => equal(treeDigest, digest))
-  }
 }
 
-function includesTree(digests: readonly Bytes[], { treeDigest }: Artifact): boolean {
+function includesTree(digests: readonly Bytes[], { treeDigest }: { treeDigest: Bytes }): boolean {
   return digests.some((digest) => equal(digest, treeDigest))
-}
-
-function isSameTree(a: Artifact, b: Artifact): boolean {
-  return equal(a.treeDigest, b.treeDigest)
 }

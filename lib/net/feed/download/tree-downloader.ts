@@ -1,6 +1,6 @@
 import { equal, toHex, type Bytes } from '../../../core/base/bytes.ts'
 import { isOtaError, OtaError } from '../../../core/base/errors.ts'
-import type { Clock, Disk, Log } from '../../../core/base/ports.ts'
+import type { Clock, Disk } from '../../../core/base/ports.ts'
 import { SECOND } from '../../../core/base/units.ts'
 import { copyTree } from '../../../core/artifact/copy-tree.ts'
 import {
@@ -14,7 +14,7 @@ import type { LocalTree } from '../../../core/artifact/unpack-patch.ts'
 import type { Artifact, CoreRef } from '../../../core/records/authority/release.ts'
 import type { PatchSource } from '../../../core/artifact/patch/read-patch.ts'
 import type { CoreDownload } from './core-download.ts'
-import { PatchIndexLoader } from './patch-index-loader.ts'
+import { PatchIndexLoader, type LoaderDeps } from './patch-index-loader.ts'
 import type { ProgressTracker } from './progress.ts'
 
 export interface TreeRequest {
@@ -35,17 +35,12 @@ export interface RouteFailures {
   lostBytes: number
 }
 
-export interface TreeDownloaderDeps {
+interface TreeDownloaderDeps extends LoaderDeps {
   readonly clock: Clock
   readonly disk: Disk
-  readonly log: Log
   readonly work: TreeWorker
   readonly progress: ProgressTracker
   readonly failures: RouteFailures
-  /** Opens a core for this download. Repeated calls return the same object. */
-  readonly open: (ref: CoreRef) => Promise<CoreDownload>
-  /** Whether the first `blocks` blocks of a core are stored. */
-  readonly isStored: (ref: CoreRef, blocks: number) => Promise<boolean>
   /** True without any connection, when switching routes would not help. */
   readonly isAlone: () => boolean
 }
@@ -61,6 +56,8 @@ const invalidDataCodes = [
 const unavailableCodes = ['NO_PEERS', 'TIMEOUT'] as const
 /** A connected peer that has the tree sends its first block within this time. */
 const firstBlockMs = 2 * SECOND
+/** The budget as a percentage of the cheapest full download. */
+const budgetPercent = 120
 
 /** Thrown when chunks turn out to cost more than the next route. */
 class CostExceeded extends Error {}
@@ -106,7 +103,7 @@ export class TreeDownloader {
     const items = await this.#loadIndex()
     const routes = this.#rank(items, await this.#indices.loadChainSteps(items))
     let lastError: unknown = null
-    let remaining = this.#withoutFailed(await this.#ordered(routes, items))
+    let remaining = this.#withoutFailed(this.#ordered(routes, items))
     for (let route = remaining.shift(); route !== undefined; route = remaining.shift()) {
       const maxCost = this.#isCostUnknown(route, items)
         ? (remaining[0]?.cost ?? Infinity)
@@ -202,10 +199,7 @@ export class TreeDownloader {
   }
 
   /** Prefers chunks to solid if an unlisted local tree may have most. The head tells cheaply. */
-  async #ordered(
-    routes: readonly DownloadRoute[],
-    items: readonly PatchIndexItem[]
-  ): Promise<DownloadRoute[]> {
+  #ordered(routes: readonly DownloadRoute[], items: readonly PatchIndexItem[]): DownloadRoute[] {
     const [first, ...rest] = routes
     const chunks = routes.find(({ tag }) => tag === 'chunks')
     if (first?.tag !== 'solid' || chunks === undefined) return [...routes]
@@ -266,39 +260,41 @@ export class TreeDownloader {
     return false
   }
 
+  /** Bytes stored locally from the release's tree core and patch core. */
   async #storedBytes(items: readonly PatchIndexItem[]): Promise<number> {
-    return await storedBytes(this.#deps.open, this.#request.artifact, items)
+    const { open } = this.#deps
+    const { tree, patch } = this.#request.artifact
+    let bytes = tree.bytes - (await missingTreeBytes(open, tree))
+    for (const item of items) {
+      if (item.kind === 'base' || patch === null) continue
+      bytes += item.place.bytes - (await missingRouteBytes(open, patch, item.place))
+    }
+    return bytes
   }
 
+  /**
+   * Caps the block bytes stored per release, so that failing routes cannot drain a node's bandwidth.
+   * It allows for one failed patch, chain or solid stream.
+   */
   #budget(items: readonly PatchIndexItem[]): number {
     const { artifact, lgwinMax } = this.#request
     const { invalidRoutes, lostBytes } = this.#deps.failures
     const solid = items.find((item) => item.kind === 'solid' && item.place.lgwin <= lgwinMax)
     // If the solid stream failed, the budget must allow for chunks instead.
     const isUsable = !this.#unavailable.has('solid') && !invalidRoutes.has('solid')
-    const solidBytes = solid?.kind === 'solid' && isUsable ? solid.place.bytes : null
-    return downloadBudget({ treeBytes: artifact.tree.bytes, solidBytes, lostBytes })
+    const solidBytes = solid?.kind === 'solid' && isUsable ? solid.place.bytes : Infinity
+    return Math.ceil((Math.min(artifact.tree.bytes, solidBytes) * budgetPercent) / 100) + lostBytes
   }
 
   async #runRoute(route: DownloadRoute, isLast: boolean, maxCost: number): Promise<void> {
     const { artifact, into, bases } = this.#request
-    if (route.tag === 'chunks') await this.#fetchChunks(isLast, maxCost)
-    else if (route.tag === 'solid') {
-      await this.#applyPatch(artifact, {
-        place: route.place,
-        from: null,
-        into,
-        isLast,
-        tag: 'solid'
-      })
-    } else {
-      const from = bases.find(({ treeDigest }) => equal(treeDigest, route.from))
-      if (from === undefined) throw new OtaError('PATCH_FAILED', 'the base of the patch is gone')
-      if (route.tag === 'chain') await this.#applyChain(route.steps, from)
-      else {
-        await this.#applyPatch(artifact, { place: route.place, from, into, isLast, tag: 'patch' })
-      }
-    }
+    if (route.tag === 'chunks') return await this.#fetchChunks(isLast, maxCost)
+    if (route.tag === 'solid')
+      return await this.#applyPatch(artifact, { ...route, from: null, into, isLast })
+    const from = bases.find(({ treeDigest }) => equal(treeDigest, route.from))
+    if (from === undefined) throw new OtaError('PATCH_FAILED', 'the base of the patch is gone')
+    if (route.tag === 'chain') await this.#applyChain(route.steps, from)
+    else await this.#applyPatch(artifact, { ...route, from, into, isLast })
   }
 
   async #applyPatch(artifact: Artifact, step: PatchStep): Promise<void> {
@@ -390,26 +386,6 @@ function routeKey(route: DownloadRoute): string {
   return usesPatch(route) && 'from' in route ? `${route.tag} ${toHex(route.from)}` : route.tag
 }
 
-// Caps the bytes downloaded per release, so that failing routes cannot drain a node's bandwidth.
-
-/** The budget as a percentage of the cheapest full download. */
-const budgetPercent = 120
-
-interface DownloadBudgetInput {
-  /** Stored bytes of the tree core. */
-  readonly treeBytes: number
-  /** Size of the solid stream, or null if this node cannot use it. */
-  readonly solidBytes: number | null
-  /** Allowance for one failed patch, chain or solid stream. */
-  readonly lostBytes: number
-}
-
-/** Maximum block bytes stored for one release before it is put on hold. */
-function downloadBudget({ treeBytes, solidBytes, lostBytes }: DownloadBudgetInput): number {
-  const best = Math.min(treeBytes, solidBytes ?? treeBytes)
-  return Math.ceil((best * budgetPercent) / 100) + lostBytes
-}
-
 /** Holds the release until the operator intervenes or a newer one appears. */
 function overBudgetError(limit: number, stored: number): OtaError {
   const message = `fetch budget exceeded: the release has used ${stored} of ${limit} bytes`
@@ -419,22 +395,7 @@ function overBudgetError(limit: number, stored: number): OtaError {
   })
 }
 
-type OpenDownload = (ref: CoreRef) => Promise<CoreDownload>
-
-/** Bytes stored locally from the release's tree core and patch core. */
-async function storedBytes(
-  open: OpenDownload,
-  artifact: Artifact,
-  items: readonly PatchIndexItem[]
-): Promise<number> {
-  const { tree, patch } = artifact
-  let bytes = tree.bytes - (await missingTreeBytes(open, tree))
-  for (const item of items) {
-    if (item.kind === 'base' || patch === null) continue
-    bytes += item.place.bytes - (await missingRouteBytes(open, patch, item.place))
-  }
-  return bytes
-}
+type OpenDownload = LoaderDeps['open']
 
 /** Bytes still to download for a route. */
 async function remainingBytes(
@@ -472,7 +433,7 @@ async function missingRouteBytes(
   location: PatchLocation
 ): Promise<number> {
   const missing = await (await open(patch)).missing(routeBlocks(location))
-  return bytesOfBlocks(location, missing)
+  return missing.reduce((sum, block) => sum + blockSize(location, block - location.startBlock), 0)
 }
 
 /** Location of a route in its patch core. */
@@ -484,11 +445,7 @@ function routeBlocks({ startBlock, bytes }: PatchLocation): readonly number[] {
   return Array.from({ length: count }, (_, i) => startBlock + i)
 }
 
-/** Total size of some blocks of a route. Only its last block can be short. */
-function bytesOfBlocks(location: PatchLocation, blocks: readonly number[]): number {
-  return blocks.reduce((sum, block) => sum + blockSize(location, block - location.startBlock), 0)
-}
-
+/** Only the last block of a route can be short. */
 function blockSize({ bytes }: PatchLocation, index: number): number {
   return Math.min(routeBlockBytes, bytes - index * routeBlockBytes)
 }

@@ -43,7 +43,7 @@ export class MirrorClient {
   /** Reads a core's Merkle tree. Throws `HASH_MISMATCH` or `LENGTH_EXCEEDED` on a mismatch. */
   async tree(core: CoreRef): Promise<CoreMerkleTree | null> {
     const size = coreTableBytes(core.blocks)
-    const stream = await this.#transport.open(coreFile(core), 0, size)
+    const stream = await this.#transport(coreFile(core), 0, size)
     if (stream === null) return null
     const reader = new ExactReader(stream)
     try {
@@ -64,7 +64,7 @@ export class MirrorClient {
   ): AsyncGenerator<[number, Bytes]> {
     const end = tree.blockRange(last)
     const start = tree.blockRange(first).start
-    const stream = await this.#transport.open(coreFile(tree.core), start, end.start + end.size)
+    const stream = await this.#transport(coreFile(tree.core), start, end.start + end.size)
     if (stream === null) return
     const reader = new ExactReader(stream)
     try {
@@ -82,16 +82,13 @@ export class MirrorClient {
   }
 
   async #readFile(name: string, max: number): Promise<Bytes | null> {
-    const stream = await this.#transport.open(name, 0, max + 1)
+    const stream = await this.#transport(name, 0, max + 1)
     if (stream === null) return null
     const parts: Bytes[] = []
     let size = 0
     for await (const piece of stream.pieces) {
       size += piece.byteLength
-      if (size > max) {
-        const message = `"${name}" has more than ${max} bytes`
-        throw new OtaError('LENGTH_EXCEEDED', message)
-      }
+      if (size > max) throw new OtaError('LENGTH_EXCEEDED', `"${name}" has more than ${max} bytes`)
       parts.push(piece)
     }
     return concat(parts)

@@ -13,13 +13,10 @@ import type { CoreMerkleTree } from './merkle-tree.ts'
 /** Idle time before falling back to a mirror, with and without peers that have the core. */
 const delayWithPeersMs = 5 * SECOND
 const delayWithoutPeersMs = SECOND
+/** Gaps up to this size are downloaded and discarded to save a request. */
+const maxGapBytes = 16 * 1024
 
-export type MirrorFallbackFactory = (
-  core: Hypercore,
-  events: MirrorFallbackEvents
-) => MirrorFallback
-
-export interface MirrorFallbackEvents {
+interface MirrorFallbackEvents {
   readonly onAlarm: ((alarm: PeerAlarm) => void) | undefined
   /** A block was received and stored. */
   readonly onBlock: (index: number, block: Bytes) => void
@@ -126,6 +123,3 @@ function nextRange(tree: CoreMerkleTree, missing: ReadonlySet<number>): readonly
   }
   return [first, last]
 }
-
-/** Gaps up to this size are downloaded and discarded to save a request. */
-const maxGapBytes = 16 * 1024

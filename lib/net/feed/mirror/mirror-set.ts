@@ -10,6 +10,7 @@ import { withoutLogin } from '../../../core/records/mirror-location.ts'
 import { createMirrorTransport } from './transport.ts'
 import { MirrorClient } from './mirror-client.ts'
 import type { CoreMerkleTree } from './merkle-tree.ts'
+import { noop } from '../../../core/base/noop.ts'
 
 /** Poll intervals. A node without peers polls more often. */
 const pollMs = 10 * MINUTE
@@ -69,12 +70,11 @@ export class MirrorSet extends Resource {
   readonly #deps: MirrorSetDeps
   readonly #mirrors: readonly MirrorClient[]
   readonly #network: Bytes
-  readonly #cooldowns = new Map<MirrorClient, { code: Code; text: string; untilMs: number }>()
+  readonly #cooldowns = new Map<MirrorClient, NonNullable<MirrorView['dropped']>>()
   /** Hex keys of the cores that each mirror lacks. Cleared when its index is reread. */
   readonly #missingCores = new Map<MirrorClient, Set<string>>()
   readonly #stop = new AbortController()
-  #consumer: MirrorConsumer | null = null
-  #cancel: () => void = () => undefined
+  #cancel: () => void = noop
   #polling: Promise<void> = Promise.resolve()
 
   /** Throws `CONFIG_INVALID` for an invalid address. */
@@ -96,7 +96,6 @@ export class MirrorSet extends Resource {
         await this.#polling
       }
     })
-    await Promise.resolve()
   }
 
   views(): readonly MirrorView[] {
@@ -108,9 +107,7 @@ export class MirrorSet extends Resource {
 
   /** Starts polling the mirrors for statements and evidence. */
   follow(consumer: MirrorConsumer): void {
-    if (this.#mirrors.length === 0) return
-    this.#consumer = consumer
-    this.#pollAfter(firstPollMs)
+    if (this.#mirrors.length > 0) this.#pollAfter(firstPollMs, consumer)
   }
 
   /** A mirror that may have this core, or null. */
@@ -145,7 +142,7 @@ export class MirrorSet extends Resource {
     this.#deps.log('mirror-dropped', { mirror: mirror.name, code, text: message })
   }
 
-  #activeCooldown(mirror: MirrorClient): { code: Code; text: string; untilMs: number } | null {
+  #activeCooldown(mirror: MirrorClient): MirrorView['dropped'] {
     const cooldown = this.#cooldowns.get(mirror)
     if (cooldown === undefined) return null
     if (cooldown.untilMs > this.#deps.clock.steadyMs()) return cooldown
@@ -153,19 +150,17 @@ export class MirrorSet extends Resource {
     return null
   }
 
-  #pollAfter(delayMs: number): void {
+  #pollAfter(delayMs: number, consumer: MirrorConsumer): void {
     if (this.#stop.signal.aborted) return
     const { clock, random } = this.#deps
     // Jitter keeps nodes that start together from polling together.
     const jitteredMs = delayMs * (0.8 + 0.4 * random.next())
     this.#cancel = clock.after(jitteredMs, () => {
-      this.#polling = this.#poll().catch(inBackground)
+      this.#polling = this.#poll(consumer).catch(inBackground)
     })
   }
 
-  async #poll(): Promise<void> {
-    const consumer = this.#consumer
-    if (consumer === null) return
+  async #poll(consumer: MirrorConsumer): Promise<void> {
     for (const mirror of this.#mirrors) {
       if (this.#stop.signal.aborted) return
       if (this.#activeCooldown(mirror) !== null) continue
@@ -176,7 +171,7 @@ export class MirrorSet extends Resource {
         this.drop(mirror, error)
       }
     }
-    this.#pollAfter(consumer.hasPeers() ? pollMs : pollAloneMs)
+    this.#pollAfter(consumer.hasPeers() ? pollMs : pollAloneMs, consumer)
   }
 
   async #read(mirror: MirrorClient, consumer: MirrorConsumer): Promise<void> {

@@ -12,6 +12,7 @@ import { toZ32 } from '../../../core/trust/z32.ts'
 import { checkNetwork, type Bundle, type ReadBundleOptions } from '../bundle/read.ts'
 import { createFolderTransport } from './transport.ts'
 import { MirrorClient } from './mirror-client.ts'
+import { retryHint } from '../bundle/file-io.ts'
 
 /**
  * Reads and verifies a mirror folder as if it were a bundle, writing nothing. Throws `USAGE` if the
@@ -54,8 +55,7 @@ export async function readMirror(
     } catch (error) {
       if (isOtaError(error, 'INCOMPLETE')) throw incompleteError(folder, name)
       if (!isOtaError(error, 'HASH_MISMATCH')) throw error
-      const message = `"${name}" is corrupt`
-      throw new OtaError('HASH_MISMATCH', message, {
+      throw new OtaError('HASH_MISMATCH', `"${name}" is corrupt`, {
         hint: 'remove that file, then export the mirror again',
         cause: error
       })
@@ -69,8 +69,6 @@ async function* readBlocks(mirror: MirrorClient, core: CoreRef): AsyncGenerator<
   if (tree === null) throw new OtaError('INCOMPLETE', 'a core is missing')
   for await (const [, block] of mirror.blocks(tree, 0, core.blocks - 1)) yield block
 }
-
-const retryHint = 'copy it again, or export it again'
 
 function incompleteError(folder: string, name: string): OtaError {
   const message = `"${folder}" lists "${name}", which is missing or truncated`

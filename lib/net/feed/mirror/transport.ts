@@ -20,15 +20,16 @@ export interface RangeStream {
   readonly pieces: AsyncIterable<Bytes>
 }
 
-/** Access to the files under one mirror address. */
-export interface MirrorTransport {
-  /**
-   * Streams at least the range `from` to `to` (exclusive), or returns null if the file does not
-   * exist. Ending the iteration aborts the request. Throws `NO_PEERS` if unreachable, `TIMEOUT`,
-   * `NO_PERMISSION`, or `UNSUPPORTED` for an unexpected response such as a cross-origin redirect.
-   */
-  open(name: string, from: number, to: number): Promise<RangeStream | null>
-}
+/**
+ * Streams at least the range `from` to `to` (exclusive) of a mirror's file, or returns null if it
+ * does not exist. Ending the iteration aborts the request. Throws `NO_PEERS` if unreachable,
+ * `TIMEOUT`, `NO_PERMISSION`, or `UNSUPPORTED` for a response such as a cross-origin redirect.
+ */
+export type MirrorTransport = (
+  name: string,
+  from: number,
+  to: number
+) => Promise<RangeStream | null>
 
 export interface MirrorTransportDeps {
   readonly clock: Clock
@@ -40,93 +41,69 @@ export interface MirrorTransportDeps {
 /** Throws `CONFIG_INVALID` for an invalid address. */
 export function createMirrorTransport(deps: MirrorTransportDeps, address: string): MirrorTransport {
   const location = parseMirrorLocation(address)
-  return location.tag === 'web'
-    ? new HttpTransport(deps, location)
-    : createFolderTransport(deps.disk, location.path)
+  if (location.tag !== 'web') return createFolderTransport(deps.disk, location.path)
+  const login = btoa(String.fromCharCode(...fromText(location.login)))
+  const auth = location.login === '' ? {} : { authorization: `Basic ${login}` }
+  return (name, from, to) => requestRange(deps, { base: location.url, auth }, { name, from, to })
 }
 
 export function createFolderTransport(disk: Disk, folder: string): MirrorTransport {
-  return new FolderTransport(disk, folder)
-}
-
-class FolderTransport implements MirrorTransport {
-  readonly #disk: Disk
-  readonly #folder: string
-
-  constructor(disk: Disk, folder: string) {
-    this.#disk = disk
-    this.#folder = folder
-  }
-
-  async open(name: string, from: number, to: number): Promise<RangeStream | null> {
-    const path = `${this.#folder}/${name}`
-    const stat = await this.#disk.stat(path)
-    if (stat === null && (await this.#disk.stat(this.#folder)) === null) {
-      throw new OtaError('NO_PEERS', `there is no folder "${this.#folder}"`)
-    }
-    if (stat?.type !== 'file') return null
-    return { from, pieces: this.#pieces(path, from, Math.min(to, stat.size)) }
-  }
-
-  async *#pieces(path: string, from: number, to: number): AsyncGenerator<Bytes> {
+  async function* pieces(path: string, from: number, to: number): AsyncGenerator<Bytes> {
     for (let offset = from; offset < to; offset += pieceBytes) {
-      const piece = await this.#disk.readAt(path, offset, Math.min(pieceBytes, to - offset))
+      const piece = await disk.readAt(path, offset, Math.min(pieceBytes, to - offset))
       if (piece.byteLength === 0) return
       yield piece
     }
   }
+  return async (name, from, to) => {
+    const path = `${folder}/${name}`
+    const stat = await disk.stat(path)
+    if (stat === null && (await disk.stat(folder)) === null) {
+      throw new OtaError('NO_PEERS', `there is no folder "${folder}"`)
+    }
+    if (stat?.type !== 'file') return null
+    return { from, pieces: pieces(path, from, Math.min(to, stat.size)) }
+  }
 }
 
-class HttpTransport implements MirrorTransport {
-  readonly #deps: MirrorTransportDeps
-  readonly #base: string
-  readonly #authHeaders: Readonly<Record<string, string>>
-
-  constructor(
-    deps: MirrorTransportDeps,
-    { url, login }: { readonly url: string; readonly login: string }
-  ) {
-    this.#deps = deps
-    this.#base = url
-    const bytes = String.fromCharCode(...fromText(login))
-    this.#authHeaders = login === '' ? {} : { authorization: `Basic ${btoa(bytes)}` }
+async function requestRange(
+  deps: MirrorTransportDeps,
+  { base, auth }: { readonly base: string; readonly auth: Readonly<Record<string, string>> },
+  { name, from, to }: { readonly name: string; readonly from: number; readonly to: number }
+): Promise<RangeStream | null> {
+  const stop = new AbortController()
+  const watchdog = new RequestWatchdog(deps, (error) => stop.abort(error))
+  const end = (): void => {
+    watchdog.end()
+    stop.abort()
   }
-
-  async open(name: string, from: number, to: number): Promise<RangeStream | null> {
-    const stop = new AbortController()
-    const watchdog = new RequestWatchdog(this.#deps, (error) => stop.abort(error))
-    const end = (): void => {
-      watchdog.end()
-      stop.abort()
-    }
-    try {
-      const { httpGet, decodedBody } = await import('./http-get.ts')
-      const response = await httpGet(`${this.#base}${name}`, {
-        signal: stop.signal,
-        headers: {
-          ...this.#authHeaders,
-          // Only the index changes, so caches must revalidate it.
-          ...(name === 'index' ? { 'cache-control': 'no-cache' } : {}),
-          range: `bytes=${from}-${to - 1}`,
-          'accept-encoding': 'identity',
-          'user-agent': 'upswell'
-        }
-      })
-      watchdog.reset()
-      const start = bodyOffset(response, { name, from, to }, this.#deps.clock.wallMs())
-      if (start !== null) {
-        const body = streamBody(decodedBody(response), watchdog, stop.signal)
-        const head = await readAtLeast(body, sniffBytes)
-        if (start > 0 || !isWebPage(response, head))
-          return { from: start, pieces: prepend(head, body, end) }
+  try {
+    const { httpGet, decodedBody } = await import('./http-get.ts')
+    const response = await httpGet(`${base}${name}`, {
+      signal: stop.signal,
+      headers: {
+        ...auth,
+        // Only the index changes, so caches must revalidate it.
+        ...(name === 'index' ? { 'cache-control': 'no-cache' } : {}),
+        range: `bytes=${from}-${to - 1}`,
+        'accept-encoding': 'identity',
+        'user-agent': 'upswell'
       }
-      end()
-      return null
-    } catch (error) {
-      const failure = translateNetworkError(error, stop.signal)
-      end()
-      throw failure
+    })
+    watchdog.reset()
+    const start = bodyOffset(response, { name, from, to }, deps.clock.wallMs())
+    if (start !== null) {
+      const body = streamBody(decodedBody(response), watchdog, stop.signal)
+      const head = await readAtLeast(body, sniffBytes)
+      if (start > 0 || !isWebPage(response, head))
+        return { from: start, pieces: prepend(head, body, end) }
     }
+    end()
+    return null
+  } catch (error) {
+    const failure = translateNetworkError(error, stop.signal)
+    end()
+    throw failure
   }
 }
 

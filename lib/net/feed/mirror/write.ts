@@ -12,10 +12,10 @@ import {
 } from '../../../core/records/mirror.ts'
 import { toZ32 } from '../../../core/trust/z32.ts'
 import { writeAtomically } from '../bundle/file-io.ts'
-import { coreMismatchError, type CoreSource } from '../bundle/write.ts'
+import { coreMismatchError, type CoreSource, type TransferOptions } from '../bundle/write.ts'
 import { CoreMerkleTree } from './merkle-tree.ts'
 
-export interface MirrorContents {
+export interface MirrorContents extends TransferOptions {
   readonly network: Bytes
   readonly statements: readonly { readonly id: AuthId; readonly bytes: Bytes }[]
   readonly evidence: readonly { readonly id: Bytes; readonly bytes: Bytes }[]
@@ -23,8 +23,6 @@ export interface MirrorContents {
   readonly cores: readonly CoreSource[]
   /** Cores to keep if present. All other cores are removed. */
   readonly keep: readonly CoreRef[]
-  readonly signal?: AbortSignal
-  readonly onBytes?: (bytes: number) => void
 }
 
 /** The cores now in the mirror, and the number of block bytes written. */
@@ -70,23 +68,13 @@ export async function writeMirror(
   for (const { id, bytes } of contents.evidence) {
     await writeIfChanged(disk, `${folder}/evidence/${toZ32(id)}`, bytes)
   }
-  const index = encodeMirrorIndex({
-    network: contents.network,
-    statements: contents.statements.map(({ id }) => id),
-    evidence: contents.evidence.map(({ id }) => id),
-    cores
-  })
+  const statements = contents.statements.map(({ id }) => id)
+  const evidence = contents.evidence.map(({ id }) => id)
+  const coreKeys = cores.map(({ key }) => key)
+  const index = encodeMirrorIndex({ network: contents.network, statements, evidence, cores })
   await writeIfChanged(disk, `${folder}/index`, index)
-  await removeUnlisted(
-    disk,
-    `${folder}/cores`,
-    cores.map(({ key }) => key)
-  )
-  await removeUnlisted(
-    disk,
-    `${folder}/evidence`,
-    contents.evidence.map(({ id }) => id)
-  )
+  await removeUnlisted(disk, `${folder}/cores`, coreKeys)
+  await removeUnlisted(disk, `${folder}/evidence`, evidence)
   return { cores, written }
 }
 
@@ -104,7 +92,7 @@ async function writeCore(
   disk: Disk,
   path: string,
   source: CoreSource,
-  { signal, onBytes }: Pick<MirrorContents, 'signal' | 'onBytes'>
+  { signal, onBytes }: TransferOptions
 ): Promise<void> {
   const { core } = source
   const entries: BlockEntry[] = []

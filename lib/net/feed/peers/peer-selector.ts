@@ -34,6 +34,7 @@ const cooldownMs: Readonly<Record<DropReason, number>> = {
   silent: MINUTE,
   lied: 60 * MINUTE
 }
+const invalidProofCodes = ['INVALID_CHECKSUM', 'INVALID_PROOF', 'INVALID_SIGNATURE']
 
 type DropReason = 'slow' | 'silent' | 'lied'
 
@@ -161,12 +162,8 @@ export class PeerSelector {
     const activeCount = this.activePeers.length
     if (activeCount > 0) this.#hadPeer = true
     const wanted = Math.max(minPeers, Math.ceil(bytesLeft / bytesPerPeer))
-    const isMore = isWaiting || missing.size > 0
-    this.#addPeers(
-      nowMs,
-      activeCount,
-      this.#targetPeerCount(nowMs, activeCount, { wanted, isMore })
-    )
+    const target = this.#targetPeerCount(nowMs, activeCount, wanted, isWaiting || missing.size > 0)
+    this.#addPeers(nowMs, activeCount, target)
   }
 
   /** Frees the slots of peers that have none of the missing blocks. */
@@ -177,17 +174,16 @@ export class PeerSelector {
 
   #addPeers(nowMs: number, activeCount: number, wanted: number): void {
     let waiting = 0
-    const streams = this.#deps.streams()
-    const open = new Set(streams)
+    const open = new Set(this.#deps.streams())
     for (const [stream, triedMs] of this.#triedAtMs) {
       if (!open.has(stream)) this.#triedAtMs.delete(stream)
       else if (nowMs - triedMs < answerWithinMs) waiting += 1
     }
     const untried = this.#untriedStreams(nowMs)
     for (
-      let slots = wanted - Math.max(activeCount, waiting);
-      slots > 0 && untried.length > 0;
-      slots -= 1
+      let free = wanted - Math.max(activeCount, waiting);
+      free > 0 && untried.length > 0;
+      free--
     ) {
       const [stream] = untried.splice(Math.floor(this.#deps.random.next() * untried.length), 1)
       if (stream === undefined) break
@@ -207,15 +203,11 @@ export class PeerSelector {
    * The number of peers to use. While none has answered, try the maximum: asking a peer that lacks
    * the core costs almost nothing.
    */
-  #targetPeerCount(
-    nowMs: number,
-    activeCount: number,
-    demand: { readonly wanted: number; readonly isMore: boolean }
-  ): number {
+  #targetPeerCount(nowMs: number, activeCount: number, needed: number, isMore: boolean): number {
     if (activeCount === 0 && nowMs - this.#startedMs >= answerWithinMs) return fetchPeersMax
     const more = Math.floor((nowMs - this.#startedMs) / addPeerEveryMs)
-    const wanted = Math.min(fetchPeersMax, demand.wanted + more)
-    if (!demand.isMore || nowMs - this.#lastMs < idleMs) return wanted
+    const wanted = Math.min(fetchPeersMax, needed + more)
+    if (!isMore || nowMs - this.#lastMs < idleMs) return wanted
     this.#lastMs = nowMs
     return Math.min(fetchPeersMax, Math.max(wanted, activeCount + 1))
   }
@@ -295,8 +287,6 @@ export class PeerSelector {
     return stats
   }
 }
-
-const invalidProofCodes = ['INVALID_CHECKSUM', 'INVALID_PROOF', 'INVALID_SIGNATURE']
 
 /** Any other verification error is a local failure. */
 function isInvalidProof(error: Error): boolean {

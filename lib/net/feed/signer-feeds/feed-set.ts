@@ -1,4 +1,4 @@
-import { toHex, fromText, toText, type Bytes } from '../../../core/base/bytes.ts'
+import { toHex, fromText, toText, type Bytes, equal } from '../../../core/base/bytes.ts'
 import { OtaError } from '../../../core/base/errors.ts'
 import { feedsMax } from '../../../core/base/limits.ts'
 import type { Clock, Disk, Log } from '../../../core/base/ports.ts'
@@ -12,6 +12,13 @@ import type { CoreManager } from '../core-manager.ts'
 import { withStoreErrors } from '../store-errors.ts'
 import { OwnFeed } from './own-feed.ts'
 import { FeedReader, type FeedAlarm, type FeedReaderEvents } from './feed-reader.ts'
+
+/** Connected time for which a feed must be unavailable. */
+const deadAfterMs = 7 * DAY
+/** Caps each interval, so that time spent suspended is not counted. */
+const maxIntervalMs = MINUTE
+/** A crash loses at most this much accumulated silence. */
+const saveIntervalMs = HOUR
 
 /**
  * Called in order for each block of a feed: a statement, or an attestation (first byte 0x01).
@@ -31,8 +38,19 @@ export interface FeedView {
   readonly peers: number
 }
 
-export interface FeedSetOptions {
+export type AlarmListener = (alarm: FeedAlarm) => void
+
+/** Owned by the store, so that they outlast a reopening. */
+export interface FeedListeners {
+  readonly blockListeners: Set<BlockListener>
+  readonly alarmListeners: Set<AlarmListener>
+}
+
+interface FeedSetDeps extends FeedListeners {
+  readonly clock: Clock
   readonly disk: Disk
+  readonly log: Log
+  readonly cores: CoreManager
   /** Holds the denylist, high-water marks and liveness records. */
   readonly folder: string
   /** Block timeout for `FeedReader`. */
@@ -42,38 +60,26 @@ export interface FeedSetOptions {
 
 /** Reads the feeds listed in the trust as one combined source, and opens a signer's own feed. */
 export class FeedSet {
-  readonly #clock: Clock
-  readonly #disk: Disk
-  readonly #log: Log
-  readonly #cores: CoreManager
-  readonly #folder: string
-  readonly #withinMs: number
-  readonly #hasPeers: () => boolean
+  readonly denylist: FeedDenylist
+  readonly #deps: FeedSetDeps
+  readonly #liveness: FeedLivenessStore
   readonly #readers = new Map<string, FeedReader>()
   readonly #ownFeeds = new Map<string, OwnFeed>()
-  readonly #blockListeners = new Set<BlockListener>()
-  readonly #alarmListeners = new Set<(alarm: FeedAlarm) => void>()
   /** Feeds in the trust that are on the denylist. */
   #deniedKeys: readonly Bytes[] = []
   /** Feeds that have raised an alarm since startup, so a new trust does not repeat it. */
   readonly #alarmed = new Set<string>()
   readonly #lastPollMs = new Map<string, number>()
-  #denylist: FeedDenylist | null = null
-  #liveness: FeedLivenessStore | null = null
 
-  constructor(clock: Clock, log: Log, cores: CoreManager, options: FeedSetOptions) {
-    this.#clock = clock
-    this.#log = log
-    this.#cores = cores
-    this.#disk = options.disk
-    this.#folder = options.folder
-    this.#withinMs = options.withinMs
-    this.#hasPeers = options.hasPeers
+  constructor(deps: FeedSetDeps) {
+    this.#deps = deps
+    this.denylist = new FeedDenylist(deps.disk, deps.folder)
+    this.#liveness = new FeedLivenessStore(deps.disk, deps.folder)
   }
 
   async open(): Promise<void> {
-    this.#denylist = await FeedDenylist.open(this.#disk, this.#folder)
-    this.#liveness = await FeedLivenessStore.open(this.#disk, this.#folder)
+    await this.denylist.load()
+    await this.#liveness.load()
   }
 
   async close(): Promise<void> {
@@ -81,17 +87,7 @@ export class FeedSet {
     this.#readers.clear()
     for (const own of this.#ownFeeds.values()) await own.close()
     this.#ownFeeds.clear()
-    await this.#liveness?.close()
-  }
-
-  onBlock(listener: BlockListener): () => void {
-    this.#blockListeners.add(listener)
-    return () => this.#blockListeners.delete(listener)
-  }
-
-  onAlarm(listener: (alarm: FeedAlarm) => void): () => void {
-    this.#alarmListeners.add(listener)
-    return () => this.#alarmListeners.delete(listener)
+    await this.#liveness.close()
   }
 
   /** Replaces the set of feeds being read. Denylisted feeds stay closed and raise an alarm. */
@@ -124,7 +120,7 @@ export class FeedSet {
     }))
     const denied = this.#deniedKeys.map((key) => ({
       key,
-      state: this.#denylist?.reason(key) === 'fork' ? ('forked' as const) : ('junk' as const),
+      state: this.denylist.reason(key) === 'fork' ? ('forked' as const) : ('junk' as const),
       isDead: false,
       length: 0,
       peers: 0
@@ -137,36 +133,31 @@ export class FeedSet {
     for (const reader of this.#readers.values()) reader.checkForFork()
   }
 
-  /** The proof stored when the feed was denylisted, or null. */
-  async proofAgainst(feed: Bytes): Promise<string | null> {
-    return (await this.#denylist?.proof(feed)) ?? null
-  }
-
   async ownFeed(pair: KeyPair): Promise<OwnFeed> {
     const name = toHex(pair.key)
     const existing = this.#ownFeeds.get(name)
     if (existing !== undefined) return existing
-    await this.#disk.makeFolder(this.#folder)
-    const options = { pair, folder: this.#folder }
-    const own = new OwnFeed(this.#clock, this.#disk, this.#cores.store, options)
+    const { clock, disk, cores, folder } = this.#deps
+    await disk.makeFolder(folder)
+    const own = new OwnFeed(clock, disk, cores.store, { pair, folder })
     this.#ownFeeds.set(name, own)
     await own.open()
     return own
   }
 
   #stateOf(reader: FeedReader): FeedView['state'] {
-    const reason = this.#denylist?.reason(reader.key) ?? null
+    const reason = this.denylist.reason(reader.key)
     if (reason !== null) return reason === 'fork' ? 'forked' : 'junk'
     return reader.state === 'closed' ? 'reading' : reader.state
   }
 
   /** Denylisted before it was opened. A feed denylisted while open keeps its reader. */
   #isDenied(key: Bytes): boolean {
-    return !this.#readers.has(toHex(key)) && (this.#denylist?.reason(key) ?? null) !== null
+    return !this.#readers.has(toHex(key)) && this.denylist.reason(key) !== null
   }
 
   #isDead(key: Bytes): boolean {
-    return this.#liveness?.get(key).isDead === true && !this.#isOwn(key)
+    return this.#liveness.get(key).isDead && !this.#isOwn(key)
   }
 
   /** The denylist survives a restart, so the alarm is raised again. */
@@ -174,8 +165,8 @@ export class FeedSet {
     const name = toHex(key)
     if (this.#alarmed.has(name)) return
     this.#alarmed.add(name)
-    const reason = this.#denylist?.reason(key) ?? 'junk'
-    this.#log('feed-shut', { feed: name, reason })
+    const reason = this.denylist.reason(key) ?? 'junk'
+    this.#deps.log('feed-shut', { feed: name, reason })
     const code = reason === 'fork' ? 'FEED_FORK' : 'FEED_JUNK'
     this.#raiseAlarm({ code, feed: key, text: 'was dropped earlier and stays closed' })
   }
@@ -183,10 +174,8 @@ export class FeedSet {
   async #openReader(key: Bytes): Promise<void> {
     const name = toHex(key)
     if (this.#readers.has(name)) return
-    const reader = new FeedReader(this.#clock, this.#cores.store, this.#readerEvents(), {
-      key,
-      withinMs: this.#withinMs
-    })
+    const { clock, cores, withinMs } = this.#deps
+    const reader = new FeedReader(clock, cores.store, this.#readerEvents(), { key, withinMs })
     this.#readers.set(name, reader)
     await withStoreErrors('open feed', async () => await reader.open())
   }
@@ -194,20 +183,20 @@ export class FeedSet {
   /** Includes the feed's name, so the operator knows which one needs attention. */
   #raiseAlarm({ code, feed, text }: FeedAlarm): void {
     const alarm = { code, feed, text: `feed ${toZ32(feed)}: ${text}` }
-    this.#log(code, { feed: toHex(feed), text: alarm.text })
-    for (const listener of this.#alarmListeners) listener(alarm)
+    this.#deps.log(code, { feed: toHex(feed), text: alarm.text })
+    for (const listener of this.#deps.alarmListeners) listener(alarm)
   }
 
   async #updateLiveness(feed: Bytes, hasResponded: boolean): Promise<void> {
     const name = toHex(feed)
-    const nowMs = this.#clock.steadyMs()
+    const nowMs = this.#deps.clock.steadyMs()
     const elapsedMs = nowMs - (this.#lastPollMs.get(name) ?? nowMs)
     this.#lastPollMs.set(name, nowMs)
-    if (this.#liveness === null || this.#isOwn(feed)) return
-    const observation = { elapsedMs, hasPeers: this.#hasPeers(), hasResponded }
+    if (this.#isOwn(feed)) return
+    const observation = { elapsedMs, hasPeers: this.#deps.hasPeers(), hasResponded }
     const { before, after } = await this.#liveness.observe(feed, observation)
     if (before.isDead && !after.isDead) {
-      this.#log('feed-back', { feed: name })
+      this.#deps.log('feed-back', { feed: name })
       this.#alarmed.delete(name)
     }
     if (after.isDead && !this.#alarmed.has(name)) {
@@ -220,26 +209,26 @@ export class FeedSet {
   #readerEvents(): FeedReaderEvents {
     return {
       block: async (feed, index, bytes) => {
-        let useful = this.#blockListeners.size === 0
-        for (const listener of this.#blockListeners) {
+        let useful = this.#deps.blockListeners.size === 0
+        for (const listener of this.#deps.blockListeners) {
           if (await listener(feed, index, bytes)) useful = true
         }
         return useful
       },
       ended: async (alarm, proof) => {
         const reason = alarm.code === 'FEED_FORK' ? 'fork' : 'junk'
-        await this.#denylist?.add(alarm.feed, reason, proof)
+        await this.denylist.add(alarm.feed, reason, proof)
         this.#alarmed.add(toHex(alarm.feed))
         this.#raiseAlarm(alarm)
         // Delete the local copy so that this node does not serve a forked branch.
-        if (!this.#isOwn(alarm.feed)) this.#cores.erase(alarm.feed).catch(inBackground)
+        if (!this.#isOwn(alarm.feed)) this.#deps.cores.erase(alarm.feed).catch(inBackground)
       },
       polled: async (feed, hasResponded) => await this.#updateLiveness(feed, hasResponded)
     }
   }
 
   #isOwn(feed: Bytes): boolean {
-    return [...this.#ownFeeds.values()].some((own) => toHex(own.key) === toHex(feed))
+    return [...this.#ownFeeds.values()].some((own) => equal(own.key, feed))
   }
 }
 
@@ -254,19 +243,16 @@ class FeedDenylist {
   readonly #folder: string
   readonly #feeds = new Map<string, DenyReason>()
 
-  private constructor(disk: Disk, folder: string) {
+  constructor(disk: Disk, folder: string) {
     this.#disk = disk
     this.#folder = folder
   }
 
-  static async open(disk: Disk, folder: string): Promise<FeedDenylist> {
-    const denylist = new FeedDenylist(disk, folder)
-    for (const name of await disk.list(folder)) {
-      const match = /^([0-9a-f]{64})\.(fork|junk)$/.exec(name)
-      const [, feed, reason] = match ?? []
-      if (feed !== undefined) denylist.#feeds.set(feed, reason === 'fork' ? 'fork' : 'junk')
+  async load(): Promise<void> {
+    for (const name of await this.#disk.list(this.#folder)) {
+      const [, feed, reason] = /^([0-9a-f]{64})\.(fork|junk)$/.exec(name) ?? []
+      if (feed !== undefined) this.#feeds.set(feed, reason === 'fork' ? 'fork' : 'junk')
     }
-    return denylist
   }
 
   reason(feed: Bytes): DenyReason | null {
@@ -300,11 +286,6 @@ function bytesAsHex(_name: string, value: unknown): unknown {
   return Array.isArray(data) ? toHex(Uint8Array.from(data as number[])) : value
 }
 
-/** Connected time for which a feed must be unavailable. */
-const deadAfterMs = 7 * DAY
-/** Caps each interval, so that time spent suspended is not counted. */
-const maxIntervalMs = MINUTE
-
 export interface FeedLiveness {
   /** Connected time since the feed was last available, accumulated across restarts. */
   readonly silentMs: number
@@ -333,9 +314,6 @@ export function updateLiveness(
   return { silentMs, isDead: silentMs >= deadAfterMs }
 }
 
-/** A crash loses at most this much accumulated silence. */
-const saveIntervalMs = HOUR
-
 const fileFormat = json.object<FeedLiveness>({
   silentMs: ['silentMs', json.count],
   isDead: ['isDead', json.boolean]
@@ -350,26 +328,24 @@ class FeedLivenessStore {
   readonly #folder: string
   readonly #states = new Map<string, FeedLiveness>()
   /** The `silentMs` last saved for each feed. */
-  readonly #savedMs: Map<string, number>
+  readonly #savedMs = new Map<string, number>()
   readonly #queue = new SerialQueue()
 
-  private constructor(disk: Disk, folder: string, saved: ReadonlyMap<string, FeedLiveness>) {
+  constructor(disk: Disk, folder: string) {
     this.#disk = disk
     this.#folder = folder
-    for (const [name, liveness] of saved) this.#states.set(name, liveness)
-    this.#savedMs = new Map([...saved].map(([name, { silentMs }]) => [name, silentMs]))
   }
 
-  static async open(disk: Disk, folder: string): Promise<FeedLivenessStore> {
-    const saved = new Map<string, FeedLiveness>()
-    for (const file of await disk.list(folder)) {
+  async load(): Promise<void> {
+    for (const file of await this.#disk.list(this.#folder)) {
       const [, name] = /^([0-9a-f]{64})\.silent$/.exec(file) ?? []
-      const bytes = name === undefined ? null : await disk.read(`${folder}/${file}`)
+      const bytes = name === undefined ? null : await this.#disk.read(`${this.#folder}/${file}`)
       // An unreadable file restarts the count, which only delays the alarm.
       const liveness = bytes === null ? null : json.parseOr(fileFormat, toText(bytes), () => null)
-      if (name !== undefined && liveness !== null) saved.set(name, liveness)
+      if (name === undefined || liveness === null) continue
+      this.#states.set(name, liveness)
+      this.#savedMs.set(name, liveness.silentMs)
     }
-    return new FeedLivenessStore(disk, folder, saved)
   }
 
   get(feed: Bytes): FeedLiveness {

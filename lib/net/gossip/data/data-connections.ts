@@ -26,17 +26,25 @@ const idleCheckIntervalMs = 30 * SECOND
 /** Traffic per check interval that still counts as idle: keep-alives and announcements. */
 const idleBytes = 4_096
 
+/** Beyond this many pending handshakes, the oldest is dropped. */
+const maxPendingHandshakes = 32
+
+/** Time allowed for the three handshake messages. */
+const handshakeTimeoutMs = 2 * SECOND
+/** An idle side sends keep-alives, so longer silence means that the connection is dead. */
+const keepAliveMs = 5 * SECOND
+const idleTimeoutMs = 20 * SECOND
+
+/** An encrypted data connection. Cores replicate over it as over a swarm stream. */
+export type DataStream = SecretStream
+
+type Context = Pick<GossipContext, 'clock' | 'log'>
 type DataOptions = Pick<GossipOptions, 'host' | 'dataPort'>
 
-export interface DataConnectionsDeps {
+interface DataConnectionsDeps {
   /** The swarm key pair. Null on an app's swarm, which has no data connections. */
   readonly pair: () => KeyPair | null
   readonly opened: (stream: DataStream, peer: Peer) => void
-}
-
-interface SocketInfo {
-  readonly socket: Socket
-  readonly outbound: boolean
 }
 
 /** The data connection state of one peer. */
@@ -62,7 +70,7 @@ interface PeerState {
  * closes when the peer leaves.
  */
 export class DataConnections {
-  readonly #context: Pick<GossipContext, 'clock' | 'log'>
+  readonly #context: Context
   readonly #options: DataOptions
   readonly #deps: DataConnectionsDeps
   readonly #states = new Map<Peer, PeerState>()
@@ -70,11 +78,7 @@ export class DataConnections {
   readonly #timers: TimerGroup
   readonly #readCoalescer: ReadCoalescer
 
-  constructor(
-    context: Pick<GossipContext, 'clock' | 'log'>,
-    options: DataOptions,
-    deps: DataConnectionsDeps
-  ) {
+  constructor(context: Context, options: DataOptions, deps: DataConnectionsDeps) {
     this.#context = context
     this.#options = options
     this.#deps = deps
@@ -94,8 +98,7 @@ export class DataConnections {
     try {
       await this.#listener.open(host ?? '0.0.0.0', port === 'any' ? 0 : port)
     } catch (error) {
-      const text = errorMessage(error)
-      this.#context.log('gossip-data-port', { port, text })
+      this.#context.log('gossip-data-port', { port, text: errorMessage(error) })
     }
   }
 
@@ -160,7 +163,7 @@ export class DataConnections {
     const stream = await noiseHandshake(clock, socket, { isInitiator: true, pair })
     state.isDialling = false
     if (stream !== null && equal(stream.remotePublicKey, peer.key)) {
-      return this.#adopt(state, stream, { socket, outbound: true })
+      return this.#adopt(state, stream, socket, true)
     }
     stream?.destroy()
     state.untilMs = clock.steadyMs() + redialDelayMs
@@ -177,10 +180,10 @@ export class DataConnections {
       equal(peer.key, stream.remotePublicKey)
     )
     if (state === undefined) stream.destroy()
-    else this.#adopt(state, stream, { socket, outbound: false })
+    else this.#adopt(state, stream, socket, false)
   }
 
-  #adopt(state: PeerState, stream: DataStream, { socket, outbound }: SocketInfo): void {
+  #adopt(state: PeerState, stream: DataStream, socket: Socket, outbound: boolean): void {
     const { peer, stream: existing } = state
     // If both sides dialled, both keep the connection dialled by the lower key.
     const isPreferred = outbound === compare(stream.publicKey, peer.key) < 0
@@ -222,9 +225,6 @@ export class DataConnections {
   }
 }
 
-/** Beyond this many pending handshakes, the oldest is dropped. */
-const maxPendingHandshakes = 32
-
 interface DataListenerDeps {
   /** Whether a swarm peer has this address. Other connections are refused. */
   readonly isPeer: (host: string) => boolean
@@ -250,11 +250,6 @@ class DataListener {
   get port(): number | null {
     const address = this.#server?.address() ?? null
     return typeof address === 'object' ? (address?.port ?? null) : null
-  }
-
-  /** Number of pending handshakes. */
-  get pendingHandshakes(): number {
-    return this.#handshaking.size
   }
 
   /** Port 0 picks a free port. Throws the system error if binding fails. */
@@ -292,27 +287,11 @@ class DataListener {
   }
 }
 
-/** Time allowed for the three handshake messages. */
-const handshakeTimeoutMs = 2 * SECOND
-/** An idle side sends keep-alives, so longer silence means that the connection is dead. */
-const keepAliveMs = 5 * SECOND
-const idleTimeoutMs = 20 * SECOND
-
-/** An encrypted data connection. Cores replicate over it as over a swarm stream. */
-export type DataStream = SecretStream
-
-interface HandshakeOptions {
-  /** This end dialled. */
-  readonly isInitiator: boolean
-  /** This node's swarm key pair. */
-  readonly pair: KeyPair
-}
-
 /** Runs a Noise handshake on a socket. On failure or timeout, closes it and returns null. */
 async function noiseHandshake(
   clock: Clock,
   socket: Socket,
-  { isInitiator, pair }: HandshakeOptions
+  { isInitiator, pair }: { readonly isInitiator: boolean; readonly pair: KeyPair }
 ): Promise<DataStream | null> {
   // Requests are small, so Nagle's algorithm would delay them.
   socket.setNoDelay(true)
@@ -320,15 +299,12 @@ async function noiseHandshake(
     keyPair: { publicKey: pair.key, secretKey: pair.secret },
     keepAlive: keepAliveMs
   })
-  stream.on('error', ignoreError)
+  // The swarm connection takes over when a data connection fails.
+  stream.on('error', noop)
   const cancel = clock.after(handshakeTimeoutMs, () => stream.destroy())
   const isOpen = await stream.opened
   cancel()
   if (!isOpen) return null
   stream.setTimeout(idleTimeoutMs)
   return stream
-}
-
-function ignoreError(): void {
-  // The swarm connection takes over when a data connection fails.
 }

@@ -28,6 +28,13 @@ const introductionDelayMs = SECOND
 const stableAfterMs = MINUTE
 const saveDelayMs = 200
 
+export const maxConfirmed = 64
+export const maxClaimed = 128
+/** A claim is dropped after this many failed dials. A confirmed address is retried indefinitely. */
+const claimAttempts = 3
+const firstRetryMs = 2 * SECOND
+const maxRetryMs = 10 * MINUTE
+
 export interface AddressExchangeOptions {
   readonly peers: () => readonly Peer[]
   /** False with a DHT. The node then only passes addresses between peers that have none. */
@@ -35,6 +42,7 @@ export interface AddressExchangeOptions {
   readonly store: PeerCacheStore
 }
 
+type Context = Pick<GossipContext, 'clock' | 'random'>
 type Dialler = Pick<SwarmAdapter, 'key' | 'port' | 'requestKey' | 'dialAddress' | 'forget'>
 
 /**
@@ -42,7 +50,7 @@ type Dialler = Pick<SwarmAdapter, 'key' | 'port' | 'requestKey' | 'dialAddress' 
  * pass on the addresses that they see packets come from, which also works for a wildcard host.
  */
 export class AddressExchange {
-  readonly #context: Pick<GossipContext, 'clock' | 'random'>
+  readonly #context: Context
   readonly #swarm: Dialler
   readonly #options: AddressExchangeOptions
   readonly #timers: TimerGroup
@@ -54,11 +62,7 @@ export class AddressExchange {
   #saved: string
   #isRunning = false
 
-  constructor(
-    context: Pick<GossipContext, 'clock' | 'random'>,
-    swarm: Dialler,
-    options: AddressExchangeOptions
-  ) {
+  constructor(context: Context, swarm: Dialler, options: AddressExchangeOptions) {
     this.#context = context
     this.#swarm = swarm
     this.#options = options
@@ -84,7 +88,7 @@ export class AddressExchange {
   }
 
   joined(peer: Peer): void {
-    if (learnsAddresses(peer)) this.#sendAddresses(peer)
+    if (learnsAddresses(peer)) this.sendAddresses(peer)
     if (!this.#isShared(peer)) return
     if (!peer.outbound) this.#timers.after(introductionDelayMs, () => this.#introduce(peer))
     if (!this.#isRunning) return
@@ -105,12 +109,8 @@ export class AddressExchange {
     this.#dialDue()
   }
 
-  /** A refused peer may know nobody else. Older versions ignore the frame. */
-  refusing(peer: Peer): void {
-    this.#sendAddresses(peer)
-  }
-
-  #sendAddresses(to: Peer): void {
+  /** Also for a refused peer, which may know nobody else. Older versions ignore the frame. */
+  sendAddresses(to: Peer): void {
     const others = this.#options.peers().filter((peer) => peer !== to && this.#isShared(peer))
     const peers = sampleItems(this.#context.random, others, exchangeMax).map(addressOf)
     if (peers.length > 0) to.send(FRAME.addresses, encodeAddresses({ cannotDial: false, peers }))
@@ -226,13 +226,6 @@ function learnsAddresses({ hello }: Peer): boolean {
 function addressOf({ host, port, key }: Peer): StaticPeer {
   return { host, port, key }
 }
-
-export const maxConfirmed = 64
-export const maxClaimed = 128
-/** A claim is dropped after this many failed dials. A confirmed address is retried indefinitely. */
-const claimAttempts = 3
-const firstRetryMs = 2 * SECOND
-const maxRetryMs = 10 * MINUTE
 
 interface AddressEntry extends StaticPeer {
   /** The key of the last connection from this address. `key` may be a newer one that a peer claims. */

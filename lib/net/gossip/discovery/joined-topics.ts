@@ -3,20 +3,19 @@ import type { Discovery } from 'hyperswarm'
 import { toHex } from '../../../core/base/bytes.ts'
 import type { TopicSubscription } from './topic-shards.ts'
 
+export type OnError = (error: unknown) => void
+
 /** Tracks the topics that a swarm has joined. Leaving a topic does not close connections. */
 export class JoinedTopics {
   readonly #swarm: Pick<Hyperswarm, 'join'>
-  readonly #joined = new Map<
-    string,
-    { readonly discovery: Discovery; readonly announces: boolean }
-  >()
+  readonly #joined = new Map<string, { discovery: Discovery; announces: boolean }>()
 
   constructor(swarm: Pick<Hyperswarm, 'join'>) {
     this.#swarm = swarm
   }
 
   /** Joins the given topics and leaves all others. */
-  update(subscriptions: readonly TopicSubscription[], onError: (error: unknown) => void): void {
+  update(subscriptions: readonly TopicSubscription[], onError: OnError): void {
     const wanted = new Map(subscriptions.map((entry) => [toHex(entry.topic), entry]))
     for (const [name, { discovery, announces }] of this.#joined) {
       if (wanted.get(name)?.announces === announces) continue
@@ -31,7 +30,7 @@ export class JoinedTopics {
   }
 
   /** Repeats the lookup of every topic. */
-  refresh(onError: (error: unknown) => void): void {
+  refresh(onError: OnError): void {
     for (const { discovery } of this.#joined.values()) discovery.refresh().catch(onError)
   }
 

@@ -1,4 +1,4 @@
-import { toHex, type Bytes } from '../../../core/base/bytes.ts'
+import { toHex } from '../../../core/base/bytes.ts'
 import { MINUTE, SECOND } from '../../../core/base/units.ts'
 import { HELLO_ROLE } from '../../../core/records/frames/hello.ts'
 import { formatPeer, tryParsePeer, type StaticPeer } from './peer-address.ts'
@@ -6,6 +6,7 @@ import { TimerGroup } from '../timer-group.ts'
 import type { Peer } from '../peer.ts'
 import { sampleItems } from '../collections.ts'
 import type { GossipContext } from '../context.ts'
+import type { SwarmAdapter } from './swarm.ts'
 
 const maxCachedPeers = 256
 /** A peer must stay connected this long to be cached, which excludes transient peers and floods. */
@@ -14,10 +15,8 @@ const minConnectedMs = 10 * MINUTE
 /** A cached peer that does not connect within this time is removed. */
 const dialTimeoutMs = 15 * SECOND
 
-export interface PeerCacheDialler {
-  dialAddress(peer: StaticPeer): void
-  forget(key: Bytes): void
-}
+type Dialler = Pick<SwarmAdapter, 'dialAddress' | 'forget'>
+type Context = Pick<GossipContext, 'clock' | 'random'>
 
 /** Persistence for the cache. Losing it is harmless. */
 export interface PeerCacheStore {
@@ -34,18 +33,14 @@ export const noPeerStore: PeerCacheStore = { saved: [], keep: () => undefined }
  * all other entries.
  */
 export class PeerCache {
-  readonly #context: Pick<GossipContext, 'clock' | 'random'>
+  readonly #context: Context
   readonly #store: PeerCacheStore
-  readonly #dialler: PeerCacheDialler
+  readonly #dialler: Dialler
   readonly #timers: TimerGroup
   readonly #connected = new Set<string>()
   readonly #peers = new Map<string, StaticPeer>()
 
-  constructor(
-    context: Pick<GossipContext, 'clock' | 'random'>,
-    store: PeerCacheStore,
-    dialler: PeerCacheDialler
-  ) {
+  constructor(context: Context, store: PeerCacheStore, dialler: Dialler) {
     this.#context = context
     this.#store = store
     this.#dialler = dialler

@@ -7,6 +7,7 @@ import { TimerGroup } from '../timer-group.ts'
 import type { Peer } from '../peer.ts'
 import { sampleItems, evictOldest } from '../collections.ts'
 import type { GossipContext } from '../context.ts'
+import type { SwarmAdapter } from './swarm.ts'
 
 /** Below this many outbound connections, the node requests and dials more keys. */
 const minOutbound = 12
@@ -16,10 +17,7 @@ const maxConcurrentDials = 4
 const dialEveryMs = 10 * SECOND
 const dialTimeoutMs = 15 * SECOND
 
-export interface KeyDialler {
-  dial(key: Bytes): void
-  forget(key: Bytes): void
-}
+type KeyDialler = Pick<SwarmAdapter, 'dial' | 'forget'>
 
 export interface PeerExchangeOptions {
   readonly peers: () => readonly Peer[]
@@ -34,7 +32,7 @@ export class PeerExchange {
   readonly #options: PeerExchangeOptions
   readonly #knownKeys = new Map<string, Bytes>()
   readonly #buckets = new Map<Peer, TokenBucket>()
-  readonly #dialling = new Map<string, () => void>()
+  readonly #dialling = new Set<string>()
   readonly #timers: TimerGroup
 
   constructor(context: GossipContext, swarm: KeyDialler, options: PeerExchangeOptions) {
@@ -46,7 +44,6 @@ export class PeerExchange {
 
   close(): void {
     this.#timers.close()
-    for (const cancel of this.#dialling.values()) cancel()
     this.#dialling.clear()
   }
 
@@ -98,13 +95,11 @@ export class PeerExchange {
   }
 
   #scheduleDial(delayMs: number): void {
-    this.#timers.once('dial', delayMs, () => this.#dial())
-  }
-
-  #dial(): void {
-    if (!this.#needsPeers()) return
-    this.#dialSome(maxConcurrentDials - this.#dialling.size)
-    if (this.#knownKeys.size > 0) this.#scheduleDial(dialEveryMs)
+    this.#timers.once('dial', delayMs, () => {
+      if (!this.#needsPeers()) return
+      this.#dialSome(maxConcurrentDials - this.#dialling.size)
+      if (this.#knownKeys.size > 0) this.#scheduleDial(dialEveryMs)
+    })
   }
 
   #dialSome(count: number): void {
@@ -118,11 +113,11 @@ export class PeerExchange {
       this.#knownKeys.delete(name)
       if (key === undefined) continue
       this.#swarm.dial(key)
-      const cancel = this.#context.clock.after(dialTimeoutMs, () => {
+      this.#dialling.add(name)
+      this.#timers.after(dialTimeoutMs, () => {
         this.#dialling.delete(name)
         this.#swarm.forget(key)
       })
-      this.#dialling.set(name, cancel)
     }
   }
 }

@@ -5,7 +5,7 @@ import { noop } from '../../../core/base/noop.ts'
 import type { StaticPeer } from './peer-address.ts'
 import { discoveryTopic, type TopicSubscription } from './topic-shards.ts'
 import type { SwarmAdapter } from './swarm.ts'
-import { JoinedTopics } from './joined-topics.ts'
+import { JoinedTopics, type OnError } from './joined-topics.ts'
 
 /**
  * Joins the network's topic on a hyperswarm owned by the embedding app. The app uses the same
@@ -34,17 +34,17 @@ export class SharedSwarm implements SwarmAdapter {
     return copy(this.#swarm.keyPair.publicKey)
   }
 
-  async open(onError: (error: unknown) => void): Promise<void> {
+  async open(onError: OnError): Promise<void> {
     this.#swarm.on('connection', this.#onConnection)
     for (const connection of this.#swarm.connections) this.#onConnection(connection)
     this.#topics.update(this.#subscriptions, onError)
   }
 
-  refresh(onError: (error: unknown) => void): void {
+  refresh(onError: OnError): void {
     this.#topics.refresh(onError)
   }
 
-  setTopics(subscriptions: readonly TopicSubscription[], onError: (error: unknown) => void): void {
+  setTopics(subscriptions: readonly TopicSubscription[], onError: OnError): void {
     this.#subscriptions = subscriptions
     if (!this.#isClosed) this.#topics.update(subscriptions, onError)
   }
@@ -64,7 +64,7 @@ export class SharedSwarm implements SwarmAdapter {
   }
 
   /** Rejoins the topics. The key belongs to the app and cannot be rotated. */
-  async renew(onError: (error: unknown) => void): Promise<boolean> {
+  async renew(onError: OnError): Promise<boolean> {
     await this.#topics.leave().catch(onError)
     if (!this.#isClosed) this.#topics.update(this.#subscriptions, onError)
     return false

@@ -16,7 +16,14 @@ const rotationsPerHour = HOUR / rotationIntervalMs
 /** If wall time gains this much on monotonic time, the machine was suspended. */
 const sleepThresholdMs = 2 * MINUTE
 
-export interface SwarmMaintenanceOptions {
+const enoughPeers = 4
+const firstDelayMaxMs = 30 * SECOND
+const delayMaxMs = 10 * MINUTE
+
+type Context = Pick<GossipContext, 'clock' | 'random' | 'log'>
+type Swarm = Pick<SwarmAdapter, 'key' | 'setTopics' | 'refresh' | 'redialStaticPeers'>
+
+interface SwarmMaintenanceOptions {
   readonly network: Bytes
   /** Fleet size from the census, or 0 if unknown. */
   readonly fleetSize: () => number
@@ -30,25 +37,22 @@ export interface SwarmMaintenanceOptions {
  * system suspend, which kills connections silently.
  */
 export class SwarmMaintenance {
-  readonly #context: Pick<GossipContext, 'clock' | 'random' | 'log'>
-  readonly #swarm: Pick<SwarmAdapter, 'key' | 'setTopics' | 'refresh' | 'redialStaticPeers'>
+  readonly #context: Context
+  readonly #swarm: Swarm
   readonly #options: SwarmMaintenanceOptions
   readonly #timers: TimerGroup
   #bits = 0
   #turn: number
-  #lastCheck: { readonly wallMs: number; readonly steadyMs: number }
+  /** Wall time minus monotonic time at the last check. */
+  #offsetMs: number
 
-  constructor(
-    context: Pick<GossipContext, 'clock' | 'random' | 'log'>,
-    swarm: Pick<SwarmAdapter, 'key' | 'setTopics' | 'refresh' | 'redialStaticPeers'>,
-    options: SwarmMaintenanceOptions
-  ) {
+  constructor(context: Context, swarm: Swarm, options: SwarmMaintenanceOptions) {
     this.#context = context
     this.#swarm = swarm
     this.#options = options
     this.#timers = new TimerGroup(context.clock)
     this.#turn = Math.floor(context.random.next() * 65_536)
-    this.#lastCheck = this.#now()
+    this.#offsetMs = context.clock.wallMs() - context.clock.steadyMs()
   }
 
   /** Log2 of the shard count, by this node's estimate. */
@@ -98,29 +102,20 @@ export class SwarmMaintenance {
   }
 
   #checkForSleep(): void {
-    const now = this.#now()
-    const gapMs = now.wallMs - this.#lastCheck.wallMs - (now.steadyMs - this.#lastCheck.steadyMs)
-    this.#lastCheck = now
+    const { clock } = this.#context
+    const gapMs = clock.wallMs() - clock.steadyMs() - this.#offsetMs
+    this.#offsetMs += gapMs
     if (gapMs > sleepThresholdMs) {
       this.#context.log('gossip-awake', { sleptMs: gapMs })
       this.reconnect()
     }
     this.#timers.once('sleep-check', sleepCheckIntervalMs, () => this.#checkForSleep())
   }
-
-  #now(): { readonly wallMs: number; readonly steadyMs: number } {
-    const { clock } = this.#context
-    return { wallMs: clock.wallMs(), steadyMs: clock.steadyMs() }
-  }
 }
 
-const enoughPeers = 4
-const firstDelayMaxMs = 30 * SECOND
-const delayMaxMs = 10 * MINUTE
+type LookupContext = Pick<GossipContext, 'clock' | 'random' | 'scaled'>
 
-type Context = Pick<GossipContext, 'clock' | 'random' | 'scaled'>
-
-interface Swarm {
+interface Lookup {
   readonly lookUp: () => void
   readonly peerCount: () => number
 }
@@ -131,14 +126,14 @@ interface Swarm {
  * again for ten.
  */
 export class LookupRetry {
-  readonly #context: Context
-  readonly #swarm: Swarm
+  readonly #context: LookupContext
+  readonly #swarm: Lookup
   readonly #timers: TimerGroup
   /** The delay of the pending lookup; null if there is none. */
   #delayMs: number | null = null
   #isClosed = false
 
-  constructor(context: Context, swarm: Swarm) {
+  constructor(context: LookupContext, swarm: Lookup) {
     this.#context = context
     this.#swarm = swarm
     this.#timers = new TimerGroup(context.clock)

@@ -11,7 +11,7 @@ import { hash } from '../../../core/trust/hash.ts'
 import { TimerGroup } from '../timer-group.ts'
 import { parsePeer, formatPeer, type HostPort, type StaticPeer } from './peer-address.ts'
 import { discoveryTopic, type TopicSubscription } from './topic-shards.ts'
-import { JoinedTopics } from './joined-topics.ts'
+import { JoinedTopics, type OnError } from './joined-topics.ts'
 import { DirectDialDht, RendezvousDht } from './dht-node.ts'
 
 /**
@@ -32,20 +32,33 @@ const dnsRetryMs = 30 * SECOND
 /** Time allowed for unannouncing at shutdown. */
 const unannounceTimeoutMs = 1_500
 
-export interface SwarmOptions {
+const tickMs = 5 * SECOND
+const connectionsPerTick = 6
+/** A NAT may forget an idle UDP mapping after 30 seconds. */
+const maxTicks = 4
+/** For hyperdht's own timer on each connection, which every write restarts. */
+const fallbackKeepAliveMs = (maxTicks + 1) * tickMs
+
+export interface SwarmSettings {
   readonly network: Bytes
   /** A persistent swarm key, or null to generate one at start and on each `renew`. */
   readonly keyPair: KeyPair | null
-  readonly freshPair: () => KeyPair
   /** Address to bind, or null for all. With a loopback address no traffic leaves the machine. */
   readonly host: string | null
-  /** Port to bind, or null for any. */
+  /** UDP port to bind, or null for any. */
   readonly port: number | null
-  readonly peers: readonly StaticPeer[]
   readonly bootstrap: readonly HostPort[] | 'public' | 'none'
+  /** Act as a persistent DHT node. Requires a fixed, reachable port. */
   readonly rendezvous: boolean
+  /** Relay connections for peers that cannot reach each other. Requires a reachable port. */
   readonly relay?: boolean
+  /** Relays as `HOST:PORT#KEY`, used until a direct connection succeeds. */
   readonly relayThrough?: readonly string[]
+}
+
+interface SwarmOptions extends SwarmSettings {
+  readonly freshPair: () => KeyPair
+  readonly peers: readonly StaticPeer[]
   /** Whether peers find this node by its address, in place of a DHT. */
   readonly isFoundByAddress: boolean
   /** Without `port`, the one to try first. */
@@ -66,20 +79,21 @@ export interface SwarmAdapter {
   readonly key: Bytes
   /** Null if the key pair belongs to an app. */
   readonly pair: KeyPair | null
-  open(onError: (error: unknown) => void): Promise<void>
-  refresh(onError: (error: unknown) => void): void
+  open(onError: OnError): Promise<void>
+  /** Repeats the topic lookup. */
+  refresh(onError: OnError): void
   /** Replaces the set of joined topics. */
-  setTopics(subscriptions: readonly TopicSubscription[], onError: (error: unknown) => void): void
+  setTopics(subscriptions: readonly TopicSubscription[], onError: OnError): void
   /** Closes all connections and stops dialling and listening until `resume`. */
   suspend(): Promise<void>
   resume(): Promise<void>
   /** Resolves and dials the static peers again. */
-  redialStaticPeers(onError: (error: unknown) => void): void
+  redialStaticPeers(onError: OnError): void
   /**
    * Rejoins the network, with a new key and port unless either is fixed. Returns whether they
    * changed. `onLeaving` is called before the old swarm is closed.
    */
-  renew(onError: (error: unknown) => void, onLeaving: () => void): Promise<boolean>
+  renew(onError: OnError, onLeaving: () => void): Promise<boolean>
   dial(key: Bytes): void
   /** Dials a peer at its last known address, without a DHT lookup. */
   dialAddress(peer: StaticPeer): void
@@ -128,22 +142,21 @@ export class OwnedSwarm implements SwarmAdapter {
   }
 
   /** Binds and begins to listen and to dial; throws `CONFIG_INVALID` if the port is taken. */
-  async open(onError: (error: unknown) => void): Promise<void> {
+  async open(onError: OnError): Promise<void> {
     await this.#open(this.#instance, onError)
     if (!this.#isClosed) this.#keepAlive.start()
   }
 
-  /** Repeats the topic lookup. */
-  refresh(onError: (error: unknown) => void): void {
+  refresh(onError: OnError): void {
     this.#instance.topics.refresh(onError)
     this.#detectOpenPort(this.#instance, onError)
   }
 
-  #detectOpenPort({ dht }: SwarmInstance, onError: (error: unknown) => void): void {
+  #detectOpenPort({ dht }: SwarmInstance, onError: OnError): void {
     if (Array.isArray(this.#options.bootstrap)) dht.detectOpenPort().catch(onError)
   }
 
-  setTopics(subscriptions: readonly TopicSubscription[], onError: (error: unknown) => void): void {
+  setTopics(subscriptions: readonly TopicSubscription[], onError: OnError): void {
     this.#subscriptions = subscriptions
     this.#join(this.#instance, onError)
   }
@@ -160,7 +173,7 @@ export class OwnedSwarm implements SwarmAdapter {
     if (!this.#isClosed) this.#keepAlive.start()
   }
 
-  redialStaticPeers(onError: (error: unknown) => void): void {
+  redialStaticPeers(onError: OnError): void {
     for (const peer of this.#options.peers) this.#dialStaticPeer(this.#instance, peer, onError)
   }
 
@@ -169,7 +182,7 @@ export class OwnedSwarm implements SwarmAdapter {
    * port, so both are rotated. A persistent key or fixed port may be configured on other nodes; in
    * that case the topics are only rejoined.
    */
-  async renew(onError: (error: unknown) => void, onLeaving: () => void): Promise<boolean> {
+  async renew(onError: OnError, onLeaving: () => void): Promise<boolean> {
     if (this.#isClosed || this.#renewal !== null) return false
     this.#renewal = this.#renew(onError, onLeaving)
     try {
@@ -182,7 +195,7 @@ export class OwnedSwarm implements SwarmAdapter {
     }
   }
 
-  async #renew(onError: (error: unknown) => void, onLeaving: () => void): Promise<boolean> {
+  async #renew(onError: OnError, onLeaving: () => void): Promise<boolean> {
     const { keyPair, port, freshPair } = this.#options
     const old = this.#instance
     if (keyPair !== null || port !== null) {
@@ -282,7 +295,9 @@ export class OwnedSwarm implements SwarmAdapter {
       ...(port === null ? {} : { port, anyPort: false }),
       ...(rendezvous ? { ephemeral: false } : {}),
       // Skips NAT detection and dials from the listening port, so that peers see where to dial.
-      ...(rendezvous || relay || isFoundByAddress || isLoopback(host) ? { firewalled: false } : {})
+      ...(rendezvous || relay || isFoundByAddress || host?.startsWith('127.')
+        ? { firewalled: false }
+        : {})
     })
     if (isFoundByAddress) dht.serveKey(discoveryTopic(network), keyPair.key)
     const swarm = new Hyperswarm({
@@ -298,7 +313,7 @@ export class OwnedSwarm implements SwarmAdapter {
     return { keyPair, dht, swarm, topics: new JoinedTopics(swarm) }
   }
 
-  async #open(instance: SwarmInstance, onError: (error: unknown) => void): Promise<void> {
+  async #open(instance: SwarmInstance, onError: OnError): Promise<void> {
     try {
       await instance.dht.bind()
     } catch (cause) {
@@ -322,10 +337,7 @@ export class OwnedSwarm implements SwarmAdapter {
   }
 
   /** Starts the rendezvous and relay roles, if configured. */
-  async #startServices(
-    { dht, topics, keyPair }: SwarmInstance,
-    onError: (error: unknown) => void
-  ): Promise<void> {
+  async #startServices({ dht, topics, keyPair }: SwarmInstance, onError: OnError): Promise<void> {
     if (dht instanceof RendezvousDht) {
       await dht.becomePersistent(this.#options.host)
       if (!this.#isClosed) topics.refresh(onError)
@@ -335,18 +347,14 @@ export class OwnedSwarm implements SwarmAdapter {
     if (!this.#isClosed) await serveRelay(dht, relayPair(keyPair))
   }
 
-  #join({ topics }: SwarmInstance, onError: (error: unknown) => void): void {
+  #join({ topics }: SwarmInstance, onError: OnError): void {
     const { bootstrap, rendezvous } = this.#options
     if (this.#isClosed || (bootstrap === 'none' && !rendezvous)) return
     topics.update(this.#subscriptions, onError)
   }
 
   /** Adds a static peer, retrying until its host name resolves. */
-  #dialStaticPeer(
-    instance: SwarmInstance,
-    peer: StaticPeer,
-    onError: (error: unknown) => void
-  ): void {
+  #dialStaticPeer(instance: SwarmInstance, peer: StaticPeer, onError: OnError): void {
     const isClosed = (): boolean => this.#isClosed || instance.swarm.destroyed
     if (isClosed()) return
     instance.dht.addAddress(peer).then(
@@ -380,17 +388,6 @@ export class OwnedSwarm implements SwarmAdapter {
 function relayPair({ secret }: KeyPair): KeyPair {
   return keyPairFromSeed(hash([fromText('upswell/relay/1'), secret]))
 }
-
-function isLoopback(host: string | null): boolean {
-  return host !== null && host.startsWith('127.')
-}
-
-const tickMs = 5 * SECOND
-const connectionsPerTick = 6
-/** A NAT may forget an idle UDP mapping after 30 seconds. */
-const maxTicks = 4
-/** For hyperdht's own timer on each connection, which every write restarts. */
-const fallbackKeepAliveMs = (maxTicks + 1) * tickMs
 
 /**
  * Sends keep-alives on all connections at once, and less often the more there are. Waking up for

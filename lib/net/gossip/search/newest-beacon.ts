@@ -40,7 +40,7 @@ export function knowsNewerBeacon(
   return hello.beaconTsS <= latestS && hello.beaconTsS > newestBeacon(context).beaconTsS
 }
 
-function tryDecodeEvidence(wire: Uint8Array, network: Uint8Array) {
+export function tryDecodeEvidence(wire: Uint8Array, network: Uint8Array) {
   try {
     return decodeEvidence(wire, network)
   } catch (error) {

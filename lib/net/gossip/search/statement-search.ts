@@ -1,35 +1,45 @@
 import { SECOND, HOUR, MINUTE } from '../../../core/base/units.ts'
 import { toHex, type Bytes } from '../../../core/base/bytes.ts'
-import type { Log } from '../../../core/base/ports.ts'
-import { isOtaError } from '../../../core/base/errors.ts'
-import { decodeEvidence } from '../../../core/records/evidence/envelope.ts'
 import type { SetRef } from '../../../core/records/frames/set-ref.ts'
 import type { GossipContext, AuthoritySource } from '../context.ts'
 import type { PeerCache } from '../discovery/peer-cache.ts'
 import type { SwarmAdapter } from '../discovery/swarm.ts'
-import type { PeerExchange } from '../discovery/peer-exchange.ts'
 import type { ConnectionManager } from '../connection-manager.ts'
 import { evictOldest } from '../collections.ts'
+import { beaconSet, tryDecodeEvidence } from './newest-beacon.ts'
+import type { FrameHandlers } from '../frame-dispatch.ts'
+import type { OnError } from '../discovery/joined-topics.ts'
 
 /** A whole fleet goes stale at the same moment and must not reconnect all at once. */
 const jitterMs = 30 * SECOND
+const lastStep = 6
+/** Time allowed for each step to take effect. */
+const stepIntervalMs = 5 * MINUTE
+/** Pause after the last step, so that an isolated node keeps trying without constant churn. */
+const restartDelayMs = HOUR
+/** Step 2 dials this many exchanged keys, and as many cached peers. */
+const extraDials = 8
+/** Digests are remembered because a beacon repeats its digest every ten minutes. */
+const maxSeenDigests = 64
 
-/** The action for each step. */
-export type SearchActions = Readonly<Record<SearchStep, () => void>>
+interface SearchDeps extends Pick<FrameHandlers, 'statements' | 'antiEntropy' | 'exchange'> {
+  readonly swarm: SwarmAdapter
+  readonly links: ConnectionManager
+  readonly peerCache: PeerCache
+  /** Returns the error handler for a named step. */
+  readonly failed: (step: string) => OnError
+}
 
 /** Searches for statements that current peers do not provide, escalating every five minutes. */
 export class StatementSearch {
   readonly #context: GossipContext
-  readonly #actions: SearchActions
-  /** Queries all peers before each step, including those that joined since the last one. */
-  readonly #queryPeers: () => void
+  readonly #deps: SearchDeps
   #state: SearchState = idleSearch
   #cancel: (() => void) | null = null
 
-  constructor(context: GossipContext, actions: SearchActions, queryPeers: () => void) {
+  constructor(context: GossipContext, deps: SearchDeps) {
     this.#context = context
-    this.#actions = actions
-    this.#queryPeers = queryPeers
+    this.#deps = deps
   }
 
   /** The last step taken, 1 to 6, or 0 if no search is running. */
@@ -47,10 +57,8 @@ export class StatementSearch {
   }
 
   stop(): void {
-    this.#cancel?.()
-    this.#cancel = null
     if (this.isRunning) this.#context.log('search-over', { rung: this.step })
-    this.#state = idleSearch
+    this.close()
   }
 
   close(): void {
@@ -69,19 +77,44 @@ export class StatementSearch {
     this.#cancel = clock.after(waitMs, () => this.#advance())
     if (step === null) return
     log('search', { rung: step })
-    this.#queryPeers()
-    this.#actions[step]()
+    // Peers may have joined since the last step.
+    this.#deps.statements.requestAllIds()
+    this.#deps.antiEntropy.startAll()
+    this.#findPeers(step)
+  }
+
+  #findPeers(step: SearchStep): void {
+    const { log } = this.#context
+    const { swarm, links, exchange, peerCache, failed } = this.#deps
+    switch (step) {
+      case 1:
+        return swarm.refresh(failed('refresh'))
+      case 2:
+        exchange.findPeers(extraDials)
+        return peerCache.dial(extraDials)
+      case 3:
+        return swarm.redialStaticPeers(failed('static peers'))
+      case 4: {
+        // A new key forces an eclipse attacker to start over.
+        const oldPeers = links.peers
+        const onLeaving = (): void => {
+          links.leave(oldPeers)
+          log('search-renewed', { key: toHex(swarm.key) })
+        }
+        return void swarm.renew(failed('renew'), onLeaving).catch(failed('renew'))
+      }
+      case 5:
+        return log('search-shed', { peers: links.shedInbound() })
+      case 6:
+        return log('out-of-band', {
+          text: 'no peer has the missing statements: import them from a file'
+        })
+    }
   }
 }
 
 /** Search steps, least disruptive first. */
 type SearchStep = 1 | 2 | 3 | 4 | 5 | 6
-
-const lastStep = 6
-/** Time allowed for each step to take effect. */
-const stepIntervalMs = 5 * MINUTE
-/** Pause after the last step, so that an isolated node keeps trying without constant churn. */
-const restartDelayMs = HOUR
 
 /** `dueMs` is the monotonic time of the next step, or null if no search is running. */
 export interface SearchState {
@@ -115,51 +148,6 @@ export function advanceSearch(
   }
 }
 
-/** Step 2 dials this many exchanged keys, and as many cached peers. */
-const extraDials = 8
-const outOfBandMessage = 'no peer has the missing statements: import them from a file'
-
-interface SearchStepDeps {
-  readonly log: Log
-  readonly swarm: Pick<SwarmAdapter, 'key' | 'refresh' | 'redialStaticPeers' | 'renew'>
-  readonly links: Pick<ConnectionManager, 'peers' | 'leave' | 'shedInbound'>
-  readonly exchange: Pick<PeerExchange, 'findPeers'>
-  readonly peerCache: Pick<PeerCache, 'dial'>
-  /** Returns the error handler for a named step. */
-  readonly failed: (step: string) => (error: unknown) => void
-}
-
-/** The actions for finding better-informed peers, least disruptive first. */
-export function createSearchSteps(deps: SearchStepDeps): SearchActions {
-  const { log, swarm, links, exchange, peerCache, failed } = deps
-  return {
-    1: () => swarm.refresh(failed('refresh')),
-    2: () => {
-      exchange.findPeers(extraDials)
-      peerCache.dial(extraDials)
-    },
-    3: () => swarm.redialStaticPeers(failed('static peers')),
-    4: () => renew(deps),
-    5: () => log('search-shed', { peers: links.shedInbound() }),
-    6: () => log('out-of-band', { text: outOfBandMessage })
-  }
-}
-
-/** Rejoins with a new key, which forces an eclipse attacker to start over. */
-function renew({ log, swarm, links, failed }: SearchStepDeps): void {
-  const oldPeers = links.peers
-  const report = failed('renew')
-  const renewed = swarm.renew(report, () => {
-    links.leave(oldPeers)
-    log('search-renewed', { key: toHex(swarm.key) })
-  })
-  renewed.catch(report)
-}
-
-const beaconType = 51
-/** Digests are remembered because a beacon repeats its digest every ten minutes. */
-const maxSeenDigests = 64
-
 /**
  * Detects beacons with an authority digest that this node has never had, reporting each digest
  * once. Callers decide whether to wait or keep searching for the statements.
@@ -176,23 +164,13 @@ export class BeaconDigestTracker {
 
   /** Whether `item`, accepted into set `ref`, is a beacon with an unknown, unreported digest. */
   isNew(item: Bytes, ref: SetRef | null): boolean {
-    if (ref?.type !== beaconType) return false
-    const digest = this.#readDigest(item)
-    if (digest === null || this.#authority.hadDigest(digest)) return false
-    const name = toHex(digest)
+    if (ref?.type !== beaconSet.type) return false
+    const body = tryDecodeEvidence(item, this.#network)?.body
+    if (body?.tag !== 'beacon' || this.#authority.hadDigest(body.beacon.digest)) return false
+    const name = toHex(body.beacon.digest)
     if (this.#seen.has(name)) return false
     this.#seen.add(name)
     evictOldest(this.#seen, maxSeenDigests)
     return true
-  }
-
-  #readDigest(item: Bytes): Bytes | null {
-    try {
-      const { body } = decodeEvidence(item, this.#network)
-      return body.tag === 'beacon' ? body.beacon.digest : null
-    } catch (error) {
-      if (!isOtaError(error)) throw error
-      return null
-    }
   }
 }

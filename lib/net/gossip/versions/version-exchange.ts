@@ -26,16 +26,15 @@ export interface NewestRelease {
 
 export interface VersionExchangeOptions {
   /** The release this node runs. */
-  readonly running: () => Running | null
-  /** The newest release the fleet has completed in a channel, or null if unknown. */
-  readonly newest: (channel: string) => NewestRelease | null
+  readonly running?: () => Running | null
+  /** The newest release the fleet has completed in a channel. Peers behind it are notified. */
+  readonly newest?: (channel: string) => NewestRelease | null
 }
 
 interface State {
   readonly rateLimit: TokenBucket
   /** The last release sent in BEHIND, in hex, to avoid repeats. */
   notifiedRelease: string
-  verdict: PeerVerdict
 }
 
 /**
@@ -78,9 +77,9 @@ export class VersionExchange {
       burst: 8,
       perSecond: () => SECOND / MINUTE
     })
-    this.#states.set(peer, { rateLimit: limit, notifiedRelease: '', verdict: 'none' })
+    this.#states.set(peer, { rateLimit: limit, notifiedRelease: '' })
     this.#noteChange()
-    this.classifyPeers()
+    this.#classifyPeers()
   }
 
   left(peer: Peer): void {
@@ -92,7 +91,7 @@ export class VersionExchange {
     if (this.#states.get(peer)?.rateLimit.take() !== true) return
     peer.running = running
     this.#noteChange()
-    this.classifyPeers()
+    this.#classifyPeers()
   }
 
   handleBehind(peer: Peer, release: Bytes): void {
@@ -115,7 +114,7 @@ export class VersionExchange {
     return top ?? null
   }
 
-  verdict(peer: Peer, newest = this.#options.newest): PeerVerdict {
+  #classify(peer: Peer, newest: (channel: string) => NewestRelease | null): PeerVerdict {
     const { running } = peer
     if (running === null) return 'none'
     const { authority } = this.#context
@@ -128,18 +127,17 @@ export class VersionExchange {
   }
 
   /** Reclassifies all peers and notifies those behind. Returns whether any verdict changed. */
-  classifyPeers(): boolean {
+  #classifyPeers(): boolean {
     let hasChanged = false
     const lowest = this.#context.authority.protoLow()
     const byChannel = new Map<string, NewestRelease | null>()
     const newestIn = (channel: string): NewestRelease | null => {
-      if (!byChannel.has(channel)) byChannel.set(channel, this.#options.newest(channel))
+      if (!byChannel.has(channel)) byChannel.set(channel, this.#options.newest?.(channel) ?? null)
       return byChannel.get(channel) ?? null
     }
     for (const [peer, state] of this.#states) {
-      const verdict = this.verdict(peer, newestIn)
-      hasChanged ||= verdict !== state.verdict
-      state.verdict = verdict
+      const verdict = this.#classify(peer, newestIn)
+      hasChanged ||= verdict !== peer.verdict
       peer.verdict = verdict
       peer.isOutdated = (peer.hello?.high ?? lowest) < lowest
       if (verdict !== 'behind' || peer.running === null || peer.version < minProtocolVersion)
@@ -166,13 +164,13 @@ export class VersionExchange {
     this.#nextPollMs = nowMs + delayMs
     this.#timers.once('poll', delayMs, () => {
       this.#announceRunning()
-      if (this.classifyPeers()) this.#context.changed()
+      if (this.#classifyPeers()) this.#context.changed()
       this.#schedulePoll()
     })
   }
 
   #announceRunning(): void {
-    const running = this.#options.running()
+    const running = this.#options.running?.() ?? null
     if (releaseKey(running) === this.#announced) return
     this.#announced = releaseKey(running)
     this.#changedMs = this.#context.clock.steadyMs()

@@ -4,11 +4,11 @@ import { scanTree } from '../../../core/artifact/scan.ts'
 import { equal, type Bytes } from '../../../core/base/bytes.ts'
 import { OtaError } from '../../../core/base/errors.ts'
 import type { Disk } from '../../../core/base/ports.ts'
-import type { Artifact } from '../../../core/records/authority/release.ts'
 import type { TrustState } from '../../../core/trust/state/trust-state.ts'
 import type { KnownRelease } from '../../../core/trust/state/known-statement.ts'
 import { toShortZ32 } from '../../../core/trust/z32.ts'
 import { idInName } from './read-records.ts'
+import { heldReleases } from '../select-records.ts'
 
 /** A folder's tree digest and the releases that match it. */
 export interface VerifiedFolder {
@@ -35,7 +35,9 @@ export async function verifyVersionFolder(
   const manifest = await scanTree(disk, folder)
   const entries = manifest.entries.length
   const digest = treeDigest(encodeManifest(manifest))
-  const artifacts = listArtifacts(trustState)
+  const artifacts = heldReleases(trustState).flatMap((known) =>
+    known.body.artifacts.map((artifact) => ({ known, artifact }))
+  )
   const releases = artifacts
     .filter(({ artifact }) => equal(artifact.treeDigest, digest))
     .map(({ known, artifact }) => ({ known, platform: artifact.platform }))
@@ -49,25 +51,9 @@ export async function verifyVersionFolder(
   return { digest, entries, releases }
 }
 
-interface ReleaseArtifact {
-  readonly known: KnownRelease
-  readonly artifact: Artifact
-}
-
-function listArtifacts({ held }: TrustState): readonly ReleaseArtifact[] {
-  return [...held.values()].flatMap(({ parsed }) => {
-    if (parsed.tag !== 'release') return []
-    const { known } = parsed
-    return known.body.artifacts.map((artifact) => ({ known, artifact }))
-  })
-}
-
 function mismatch(digest: Bytes, expected: string): OtaError {
-  return new OtaError(
-    'HASH_MISMATCH',
-    `the tree has digest ${toShortZ32(digest)}, not ${expected}`,
-    {
-      hint: 'list the known releases with: ota-node trust'
-    }
-  )
+  const text = `the tree has digest ${toShortZ32(digest)}, not ${expected}`
+  return new OtaError('HASH_MISMATCH', text, {
+    hint: 'list the known releases with: ota-node trust'
+  })
 }
