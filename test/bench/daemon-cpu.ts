@@ -9,6 +9,7 @@ import createTestnet from '@hyperswarm/testnet'
 import { runningPid } from '../../lib/host/launcher/pid-files.ts'
 import { readFlags } from '../support/flags.ts'
 import { removeTree } from '../support/remove-tree.ts'
+import { waitFor } from '../support/wait.ts'
 
 /**
  * Measures the CPU time of real daemons at rest after a release with plan `fast`, and with
@@ -72,11 +73,7 @@ async function until(
   names: readonly string[],
   test: (home: string) => boolean
 ): Promise<void> {
-  const deadlineMs = performance.now() + 1_200_000
-  while (!names.every(test)) {
-    if (performance.now() > deadlineMs) throw new Error(`gave up waiting for ${what}`)
-    await sleep(250)
-  }
+  await waitFor(what, () => names.every(test), { timeoutMs: 1_200_000, everyMs: 250 })
 }
 
 function serves(home: string, label: string): boolean {

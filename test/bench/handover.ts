@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { table } from './delta/report.ts'
 import { quantile, thinkMs, type Sample } from './handover/load.ts'
 import { Peer } from './handover/peer.ts'
-import { freePort, nginxReload, plainRestart } from './handover/baselines.ts'
+import { nginxReload, plainRestart } from './handover/baselines.ts'
 import {
   exclusive,
   countResources,
@@ -17,6 +17,7 @@ import {
 } from './handover/rounds.ts'
 import { readFlags } from '../support/flags.ts'
 import { removeTree } from '../support/remove-tree.ts'
+import { reservePort } from '../support/ports.ts'
 
 /**
  * Measures latency and lost requests during handovers.
@@ -66,7 +67,7 @@ async function inFolder<T>(work: (folder: string) => Promise<T>): Promise<T> {
 
 async function storeRounds(hold: boolean, count: number, perSecond: number): Promise<Exclusive> {
   return await inFolder(async (folder) => {
-    const port = await freePort()
+    const port = await reservePort()
     const rig = await openRig(folder, 'store', storeChange(hold, port))
     const peer = new Peer(folder, port)
     const key = /key ([0-9a-f]{64})/.exec((await rig.view()).slots.a?.word?.status ?? '')?.[1]

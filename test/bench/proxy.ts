@@ -9,8 +9,8 @@ import { runningPid } from '../../lib/host/launcher/pid-files.ts'
 import { readFlags } from '../support/flags.ts'
 import { later, LauncherRig } from '../support/host/launcher-rig.ts'
 import { table } from './delta/report.ts'
-import { freePort } from './handover/baselines.ts'
 import { quantile, sendRequest } from './handover/load.ts'
+import { reservePort } from '../support/ports.ts'
 
 /**
  * Compares both proxies, with measurement on, to nginx in front of the same small Node app.
@@ -71,9 +71,9 @@ async function startServer(port: number, program: string, args: string[]): Promi
 }
 
 async function startNginx(folder: string): Promise<Subject> {
-  const appPort = await freePort()
+  const appPort = await reservePort()
   await startServer(appPort, process.execPath, ['-e', app, String(appPort)])
-  const port = await freePort()
+  const port = await reservePort()
   const places = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi']
   const config = `daemon off; master_process off; pid ${folder}/nginx.pid;
     events { worker_connections 4096; }

@@ -1,6 +1,5 @@
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { Ceremony } from './ceremony.ts'
 import type { Fleet, Member } from './fleet.ts'
 import type { Load } from './load.ts'
@@ -10,6 +9,7 @@ import { attemptsOf, lastEvent, nodeName } from './progress.ts'
 import { publishRelease, readRollout, signRelease, startCommand, type Signed } from './publisher.ts'
 import type { Shipped } from './releases.ts'
 import type { DemoReporter } from './reporter.ts'
+import { waitFor } from '../support/wait.ts'
 
 /** Timeout for each awaited condition. */
 const timeoutMs = 600_000
@@ -127,8 +127,7 @@ export class DemoRollout {
   async #until(phase: string, reached: () => boolean | Promise<boolean>): Promise<void> {
     const { reporter, fleet, load } = this.#parts
     const current = phase === 'first install' ? null : this.#current
-    const deadline = performance.now() + timeoutMs
-    for (;;) {
+    const poll = async (): Promise<boolean> => {
       await fleet.refresh()
       for (const member of fleet.members) {
         if (member.launcher?.exitCode !== null) throw new Error(await describeExit(member))
@@ -136,12 +135,9 @@ export class DemoRollout {
         if (text !== null) reporter.event(text)
       }
       reporter.fleet(fleet, load, { phase, ...summary(fleet) })
-      if (await reached()) return
-      if (performance.now() > deadline) {
-        throw new Error(`timed out after ${timeoutMs / 1_000} s waiting for ${phase}`)
-      }
-      await sleep(500)
+      return await reached()
     }
+    await waitFor(phase, poll, { timeoutMs, everyMs: 500 })
   }
 }
 

@@ -9,6 +9,7 @@ import { realDisk } from '../../lib/host/system/disk.ts'
 import { JournalFile } from '../../lib/host/deploy/home/journal-file.ts'
 import { StateFixture, release1, skip, release2 } from '../support/host/state-fixture.ts'
 import { skipTest } from '../support/skip.ts'
+import { until } from '../support/wait.ts'
 
 /** Mounts a tmpfs and returns its path. Skips the test and returns null if mounting fails. */
 async function mountTmpfs(t: TestContext, options: string): Promise<string | null> {
@@ -113,7 +114,7 @@ test(
     await fixture.place(release2, 'stateful-2', { hook: 'hangs' })
     await fixture.prepare(2, release2, from)
     const migration = fixture.state.perform({ tag: 'migrate', op: 2, release: release2, from })
-    await fixture.until(() => existsSync(fixture.home.gens.path('2-2')))
+    await until(() => existsSync(fixture.home.gens.path('2-2')))
     fill(path)
     t.alike(await migration, { tag: 'failed', op: 2, reason: 'disk' })
   }

@@ -7,9 +7,9 @@ import { feedJunkBlocksMax } from '../../lib/core/base/limits.ts'
 import { KIB, MIB } from '../../lib/core/base/units.ts'
 import { feedKey } from '../../lib/net/feed/core-manager.ts'
 import type { FeedAlarm } from '../../lib/net/feed/signer-feeds/feed-reader.ts'
-import { drivenClock } from '../support/feed/manual-clock.ts'
 import { rogue } from '../support/feed/rogue-feed.ts'
 import { link, openStore, signer, until, type TestStore } from '../support/feed/stores.ts'
+import { DrivenClock } from '../support/net/clocks.ts'
 
 const feed: Bytes = feedKey(signer(1).key)
 
@@ -119,7 +119,7 @@ test('S30 withheld blocks delay neither other feeds nor shutdown', async (t) => 
   const other = await openStore(t, `${dir}/other`)
   const own = await other.store.ownFeed(signer(2))
   await own.append(fromText('good elsewhere'))
-  const clock = drivenClock()
+  const clock = new DrivenClock()
   const node = await reader(t, `${dir}/node`, { clock, stallMs: 800 })
   await node.store.openFeeds([feed, own.key])
   link(t, asStore(owner), node)

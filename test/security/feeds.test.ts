@@ -6,10 +6,10 @@ import { fromText, toHex, toText, type Bytes } from '../../lib/core/base/bytes.t
 import { feedJunkBlocksMax } from '../../lib/core/base/limits.ts'
 import type { Clock } from '../../lib/core/base/ports.ts'
 import { MIB } from '../../lib/core/base/units.ts'
-import { drivenClock } from '../support/feed/manual-clock.ts'
 import { rogue, type Rogue } from '../support/feed/rogue-feed.ts'
 import { toZ32 } from '../../lib/core/trust/z32.ts'
 import { link, openStore, signer, until, type TestStore } from '../support/feed/stores.ts'
+import { DrivenClock } from '../support/net/clocks.ts'
 
 interface Reader extends TestStore {
   readonly texts: string[]
@@ -167,7 +167,7 @@ test('S30 a withheld block is skipped and later fetched from another peer', asyn
   await until(() => other.texts.length === 3)
   await wire.cut()
   await owner.core.clear(1, 2)
-  const clock = drivenClock()
+  const clock = new DrivenClock()
   const node = await reader(t, `${dir}/node`, true, clock)
   connect(t, owner, node)
   await until(() => node.texts.length === 1)

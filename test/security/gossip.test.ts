@@ -7,6 +7,7 @@ import { encodeHello } from '../../lib/core/records/frames/hello.ts'
 import { FRAME } from '../../lib/core/records/frames/frame-numbers.ts'
 import { BYE } from '../../lib/core/records/frames/connection.ts'
 import type { KeyPair } from '../../lib/core/trust/keys.ts'
+import { noop } from '../../lib/core/base/noop.ts'
 import {
   byes,
   dialAsRogue,
@@ -199,7 +200,3 @@ test('S113 a members-only network sends non-members only HELLO and BYE', async (
   )
   t.alike(streams.toSorted(), [member, newcomer].map(({ gossip }) => toHex(gossip.key)).toSorted())
 })
-
-function noop(): void {
-  // Intentionally empty.
-}

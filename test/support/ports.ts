@@ -1,6 +1,6 @@
 import { randomInt } from 'node:crypto'
 import { once } from 'node:events'
-import { createServer, type ListenOptions, type Server } from 'node:net'
+import { createServer, type ListenOptions, type Server, type AddressInfo } from 'node:net'
 
 /** Below Linux's ephemeral range, from which any outgoing connection could take the port. */
 const range = [20_000, 32_000] as const
@@ -20,6 +20,12 @@ export async function reservePort(): Promise<number> {
     await once(probe.close(), 'close')
     return port
   }
+}
+
+/** Starts a server on a loopback port that the system picks, and returns that port. */
+export async function listenOnFreePort(server: Server): Promise<number> {
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  return (server.address() as AddressInfo).port
 }
 
 async function tryListen(options: ListenOptions): Promise<Server | null> {

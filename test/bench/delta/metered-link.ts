@@ -1,5 +1,6 @@
 import Hypercore from 'hypercore'
 import type { ReleaseStore } from '../../../lib/net/feed/release-store.ts'
+import { noop } from '../../../lib/core/base/noop.ts'
 
 /** The part of hypercore's protocol stream used here. */
 interface Stream {
@@ -48,5 +49,3 @@ export function link(publisher: ReleaseStore, node: ReleaseStore): Link {
   }
   return { bytes, cut }
 }
-
-function noop(): void {}

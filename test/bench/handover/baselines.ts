@@ -2,11 +2,11 @@
 import { spawn, spawnSync, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, writeFileSync } from 'node:fs'
-import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { later } from '../../support/host/launcher-rig.ts'
 import { sendRequest, OpenLoop } from './load.ts'
 import type { Outcome } from './rounds.ts'
+import { reservePort } from '../../support/ports.ts'
 
 /** An equivalent Node server for the plain restart. */
 const server = `
@@ -18,7 +18,7 @@ const server = `
 
 /** A conventional restart: SIGTERM, wait for exit, start again. */
 export async function plainRestart(count: number, perSecond: number): Promise<Outcome> {
-  const port = await freePort()
+  const port = await reservePort()
   let child = await startServer(port)
   const load = new OpenLoop(port, perSecond)
   for (let round = 0; round < count; round++) {
@@ -37,7 +37,7 @@ export async function nginxReload(
   { count, perSecond }: { count: number; perSecond: number }
 ): Promise<Outcome | null> {
   if (spawnSync('nginx', ['-v']).status !== 0) return null
-  const port = await freePort()
+  const port = await reservePort()
   mkdirSync(folder, { recursive: true })
   const file = join(folder, 'nginx.conf')
   writeFileSync(file, nginxConfig(folder, port))
@@ -82,13 +82,4 @@ async function stopServer(child: ChildProcess): Promise<void> {
   const kill = setTimeout(() => child.kill('SIGKILL'), 2_000)
   await once(child, 'exit')
   clearTimeout(kill)
-}
-
-export async function freePort(): Promise<number> {
-  return await new Promise((resolve) => {
-    const probe = createServer().listen(0, '127.0.0.1', () => {
-      const at = probe.address()
-      probe.close(() => resolve(typeof at === 'object' && at !== null ? at.port : 0))
-    })
-  })
 }

@@ -13,6 +13,7 @@ import { makePatches } from '../../../lib/host/workers/make-patches.ts'
 import { threadedTreeWork } from '../../../lib/host/workers/tree-worker.ts'
 import { windowBits } from '../../../lib/host/workers/decoder-window.ts'
 import type { Artifact } from '../../../lib/core/records/authority/release.ts'
+import { listenOnFreePort } from '../../support/ports.ts'
 
 /** One step of the large-tree benchmark. A worker runs it, reports its cost and exits. */
 export type Job =
@@ -147,10 +148,8 @@ async function serve(job: Extract<Job, { do: 'serve' }>): Promise<Partial<JobRes
     await store.buildPatchCore(file)
   }
   const server = createServer((socket) => attach(store, socket, false))
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
-  const address = server.address()
-  assert(address !== null && typeof address === 'object', 'a TCP server has an address')
-  return { port: address.port, artifacts }
+  const port = await listenOnFreePort(server)
+  return { port, artifacts }
 }
 
 async function fetch(job: Extract<Job, { do: 'fetch' }>): Promise<Partial<JobResult>> {

@@ -2,6 +2,7 @@ import { spawn, type ChildProcessByStdio } from 'node:child_process'
 import { readFile } from 'node:fs/promises'
 import type { Readable, Writable } from 'node:stream'
 import { createInterface } from 'node:readline'
+import { noop } from '../../../lib/core/base/noop.ts'
 import type { NamespaceHost } from './namespaces.ts'
 
 /** Ticks of the counters of /proc per second. */
@@ -79,5 +80,3 @@ export class NamespaceProcess {
     else wait.resolve(value)
   }
 }
-
-function noop(): void {}

@@ -13,6 +13,7 @@ import { realRandom } from '../../../lib/host/system/random.ts'
 import { realDisk } from '../../../lib/host/system/disk.ts'
 import { compileLess } from '../../../lib/host/system/v8-flags.ts'
 import type { Artifact } from '../../../lib/core/records/authority/release.ts'
+import { noop } from '../../../lib/core/base/noop.ts'
 import { foundNetwork, testNowMs, wire as bytesOf } from '../../support/statements.ts'
 
 /**
@@ -134,5 +135,3 @@ createInterface({ input: process.stdin }).on('line', (line) => {
     .then(() => report({ done: true, came: receivedBytes() - before }))
     .catch((error: unknown) => report({ failed: String(error) }))
 })
-
-function noop(): void {}

@@ -1,9 +1,12 @@
-import { mkdir, readFile, stat, writeFile } from 'node:fs/promises'
+import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { existsSync } from 'node:fs'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { limitMs, Meter, type Outcome, type Setting } from './meter.ts'
 import { NamespaceProcess } from './namespace-process.ts'
 import { torrentOf } from './torrent.ts'
+import { waitFor } from '../../support/wait.ts'
 
 const plain = fileURLToPath(new URL('./plain.js', import.meta.url))
 const startMs = 60_000
@@ -64,7 +67,7 @@ export async function runAria2(setting: Setting, file: string): Promise<Outcome>
     procs.push(
       new NamespaceProcess(seedHost, aria2(dirname(file), torrent, ['--check-integrity=true']))
     )
-    await new Promise((resolve) => setTimeout(resolve, 3_000))
+    await sleep(3_000)
     const folders = hosts.map((_, i) => join(scratch, `aria-${i}`))
     for (const folder of folders) await mkdir(folder)
     const meter = new Meter(net, procs)
@@ -94,11 +97,5 @@ function aria2(folder: string, torrent: string, more: readonly string[]): readon
 }
 
 async function waitForFile(path: string): Promise<void> {
-  const endMs = performance.now() + limitMs
-  while (performance.now() < endMs) {
-    const found = await stat(path).catch(() => null)
-    if (found !== null) return
-    await new Promise((resolve) => setTimeout(resolve, 50))
-  }
-  throw new Error('aria2 did not finish in time')
+  await waitFor('aria2 to finish', () => existsSync(path), { timeoutMs: limitMs, everyMs: 50 })
 }

@@ -1,5 +1,4 @@
 /** Reproducible builds from source bundles inside the sandbox. */
-import { once } from 'node:events'
 import {
   chmodSync,
   existsSync,
@@ -11,7 +10,7 @@ import {
   rmSync,
   writeFileSync
 } from 'node:fs'
-import { createServer, type AddressInfo } from 'node:net'
+import { createServer } from 'node:net'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
 import test from 'brittle'
@@ -46,6 +45,7 @@ import {
   type Files
 } from '../../support/host/source-fixtures.ts'
 import { repoRoot } from '../../support/paths.ts'
+import { listenOnFreePort } from '../../support/ports.ts'
 
 const disk = realDisk()
 /** Needs git and namespaces, which containers and hardened kernels may not allow. */
@@ -151,10 +151,9 @@ test(
 test('a build cannot reach host files, processes or the network', { skip }, async (t) => {
   const folder = await t.tmp()
   writeFileSync(join(folder, 'outside'), 'mine\n')
-  const listener = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1')
+  const listener = createServer((socket) => socket.destroy())
   t.teardown(() => listener.close())
-  await once(listener, 'listening')
-  const { port } = listener.address() as AddressInfo
+  const port = await listenOnFreePort(listener)
   const tries = `const fs = require('fs'), net = require('net')
 const tried = (name, action) => { try { action(); console.log('DID ' + name) } catch (e) {} }
 for (const path of ['${homedir()}/.profile', '${repoRoot}', '${folder}', '/etc/shadow', '/etc/ssh', '/var', '/run'])

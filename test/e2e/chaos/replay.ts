@@ -1,10 +1,12 @@
 /** Plays a history on real daemons, then ends all faults and checks where the fleet ends up. */
 import { SECOND } from '../../../lib/core/base/units.ts'
 import {
-  serversMax,
   type Action,
   type History,
-  type Target
+  type Target,
+  applyAction,
+  type ActionOf,
+  type Playable
 } from '../../support/histories/history.ts'
 import type { ChaosNode } from './chaos-node.ts'
 import type { Fleet } from './fleet.ts'
@@ -29,11 +31,11 @@ export async function replay(fleet: Fleet, history: History): Promise<void> {
 }
 
 /** The fleets are too small for stages, so `isStaged` has no effect. */
-class World {
+class World implements Playable<ChaosNode> {
   readonly #fleet: Fleet
   readonly #history: History
   readonly #rules = new Rules()
-  readonly #team: Team
+  readonly team: Team
   readonly #servers = new Map<ChaosNode, { slot: string; events: JsonLog<NodeEvent> }>()
   readonly #online = new Set<ChaosNode>()
   /** When each stopped server starts again. */
@@ -48,15 +50,15 @@ class World {
   constructor(fleet: Fleet, history: History) {
     this.#fleet = fleet
     this.#history = history
-    this.#team = new Team(fleet, this.#rules, (name) => this.#addMachine(name))
+    this.team = new Team(fleet, this.#rules, (name) => this.#addMachine(name))
   }
 
   async play(): Promise<void> {
     const { servers, hasSeeder, steps } = this.#history
-    await this.#team.found()
+    await this.team.found()
     if (hasSeeder) this.#seeder = await this.#addMachine('seeder')
-    await this.#restartSeeder()
-    for (let i = 0; i < servers; i++) await this.#join()
+    await this.restartSeeder()
+    for (let i = 0; i < servers; i++) await this.join()
     await this.#untilServed(this.#rules.releases[0]!)
     for (const { afterMs, ...action } of steps) {
       await this.#pause(compress(afterMs))
@@ -64,10 +66,10 @@ class World {
       await this.#apply(action)
     }
     this.#fleet.log('faults stop')
-    this.#partition(0)
+    this.partition(0)
     for (const node of this.#rebooting.keys()) await this.#boot(node)
-    if (this.#online.size === 0) await this.#join()
-    await this.#team.repeatLast()
+    if (this.#online.size === 0) await this.join()
+    await this.team.repeatLast()
     if (isDeliverable(await this.#converge())) return
     await this.#apply({ tag: 'release', quality: 'good', via: 'laptop', startMs: SECOND })
     await this.#converge()
@@ -81,12 +83,12 @@ class World {
         lines: server.events.read()
       }))
       // A release is printed before a server can name it, and starts before it has a result.
-      this.#team.readOutput()
+      this.team.readOutput()
       for (const { node, lines } of events) {
         const peers = this.#sideOf(node.machine).map(({ name }) => name)
         for (const line of lines) this.#rules.onEvent(node.name, line, peers)
       }
-      this.#team.checkResults()
+      this.team.checkResults()
       const isStable = performance.now() - this.#disturbedMs > gossipMs
       for (const store of isStable ? this.#stores() : []) {
         const names = this.#sideOf(store).map(({ name }) => name)
@@ -97,44 +99,23 @@ class World {
   }
 
   async #apply(action: Action): Promise<void> {
-    const online = [...this.#online]
-    switch (action.tag) {
-      case 'release':
-        this.#onOpen()
-        return await this.#team.release({ ...action, startMs: compress(action.startMs) })
-      case 'abort':
-        this.#onOpen()
-        return await this.#team.abort()
-      case 'rollback':
-        this.#onOpen()
-        return await this.#team.rollBack()
-      case 'close-laptop':
-        return await this.#team.closeLaptop()
-      case 'open-laptop':
-        this.#onOpen()
-        return await this.#team.openLaptop()
-      case 'join':
-        return online.length < serversMax ? await this.#join() : undefined
-      case 'leave':
-      case 'vanish':
-        return await this.#stop(this.#pick(action), action.tag === 'leave')
-      case 'restart':
-        return await this.#stop(this.#pick(action), action.isOrderly, compress(action.downMs))
-      case 'replace-all':
-        await Promise.all(online.map((node) => this.#stop(node, action.isOrderly)))
-        if (action.revokes) await this.#team.revoke(online.map((n) => this.#servers.get(n)!.slot))
-        for (let i = 0; i < Math.max(1, online.length); i++) await this.#join()
-        return undefined
-      case 'restart-seeder':
-        return await this.#restartSeeder()
-      case 'partition':
-        return this.#partition(action.sides)
-      case 'heal':
-        return this.#partition(0)
-      case 'silence':
-      default:
-        return await this.#silence(action.forMs)
-    }
+    if (['release', 'abort', 'rollback', 'open-laptop'].includes(action.tag)) this.#onOpen()
+    const compressed =
+      'startMs' in action ? { ...action, startMs: compress(action.startMs) } : action
+    await applyAction(this, compressed)
+  }
+
+  get online(): readonly ChaosNode[] {
+    return [...this.#online]
+  }
+
+  async restart(node: ChaosNode | undefined, action: ActionOf<'restart'>): Promise<void> {
+    await this.stop(node, action.isOrderly, compress(action.downMs))
+  }
+
+  async retire(nodes: readonly ChaosNode[], action: ActionOf<'replace-all'>): Promise<void> {
+    await Promise.all(nodes.map((node) => this.stop(node, action.isOrderly)))
+    if (action.revokes) await this.team.revoke(nodes.map((node) => this.#servers.get(node)!.slot))
   }
 
   /** Ends early once nothing is under way, since the rest of the pause would change nothing. */
@@ -155,7 +136,7 @@ class World {
       return isDeliverable(last) ? running === last : isDeliverable(running)
     }
     const hasEnded = last.seq === 1 || last.hasServed || last.isHalted || last.isAborted
-    const isBusy = this.#team.isWaiting || this.#rebooting.size > 0
+    const isBusy = this.team.isWaiting || this.#rebooting.size > 0
     return hasEnded && !isBusy && [...this.#online].every(isAtRest)
   }
 
@@ -166,14 +147,14 @@ class World {
     const isRight = ({ status }: ChaosNode): boolean => {
       const running = this.#rules.find(status?.running?.release)
       if (isDeliverable(last)) return running === last
-      const current = this.#rules.inService(this.#sideOf(this.#team.laptop).map(({ name }) => name))
+      const current = this.#rules.inService(this.#sideOf(this.team.laptop).map(({ name }) => name))
       if (current === undefined) return true
       return running !== undefined && running.seq >= current.seq && isDeliverable(running)
     }
     await this.#fleet.until('convergence', `all servers to settle after ${last.seq}`, () =>
       [...this.#online].every(isRight)
     )
-    await this.#fleet.until('verdict', 'every --wait to exit', () => !this.#team.isWaiting)
+    await this.#fleet.until('verdict', 'every --wait to exit', () => !this.team.isWaiting)
     if (isDeliverable(last)) await this.#untilServed(last)
     return last
   }
@@ -196,7 +177,7 @@ class World {
     return machine
   }
 
-  async #join(): Promise<void> {
+  async join(): Promise<void> {
     const { node, slot } = await this.#fleet.createNode()
     node.machine.setClockOffset(this.#clockOffsetMs)
     await node.command('join', this.#fleet.publisher.invite, '--slot', slot)
@@ -213,7 +194,7 @@ class World {
     this.#online.add(node)
   }
 
-  async #stop(node: ChaosNode | undefined, isOrderly: boolean, downMs?: number): Promise<void> {
+  async stop(node: ChaosNode | undefined, isOrderly: boolean, downMs?: number): Promise<void> {
     if (node === undefined) return
     this.#fleet.log(`  stopping ${node.describe()}`)
     const { running, next } = node.status ?? {}
@@ -225,14 +206,14 @@ class World {
     else this.#rebooting.set(node, performance.now() + downMs)
   }
 
-  #pick({ pick, canary }: Target): ChaosNode | undefined {
+  pick({ pick, canary }: Target): ChaosNode | undefined {
     const online = [...this.#online]
     const newest = Math.max(...online.map(seqOf))
     const list = canary ? online.filter((node) => seqOf(node) === newest) : online
     return list[Math.floor(pick * list.length)]
   }
 
-  async #restartSeeder(): Promise<void> {
+  async restartSeeder(): Promise<void> {
     if (this.#seeder === null) return
     const { joinString, network } = this.#fleet.publisher
     await this.#seeder.kill()
@@ -241,7 +222,7 @@ class World {
   }
 
   /** Machines that are added later are on the laptop's side. All can still reach the DHT. */
-  #partition(sides: number): void {
+  partition(sides: number): void {
     const { machines } = this.#fleet.network
     if (this.#heal !== null || sides !== 0) this.#disturbedMs = performance.now()
     this.#heal?.()
@@ -254,7 +235,7 @@ class World {
    * Days cannot be waited for. Once the rollouts have ended, all system clocks jump ahead instead.
    * Signed records then have their true age, but the timers of those days do not fire.
    */
-  async #silence(forMs: number): Promise<void> {
+  async silence(forMs: number): Promise<void> {
     await this.#pause(pauseMaxMs)
     this.#clockOffsetMs += forMs
     for (const machine of this.#fleet.network.machines) machine.setClockOffset(this.#clockOffsetMs)
@@ -263,12 +244,12 @@ class World {
 
   /** A laptop that opens has yet to learn what it missed. */
   #onOpen(): void {
-    if (!this.#team.isLaptopOpen) this.#disturbedMs = performance.now()
+    if (!this.team.isLaptopOpen) this.#disturbedMs = performance.now()
   }
 
   /** The running machines that keep outcomes without running the app. */
   #stores(): readonly Machine[] {
-    const { isLaptopOpen, laptop } = this.#team
+    const { isLaptopOpen, laptop } = this.team
     return [...(isLaptopOpen ? [laptop] : []), ...(this.#seeder === null ? [] : [this.#seeder])]
   }
 

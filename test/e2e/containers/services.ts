@@ -1,11 +1,10 @@
 /** Unchanged nginx and Redis images, in four versions each. */
-import { once } from 'node:events'
 import { createServer } from 'node:http'
-import type { AddressInfo } from 'node:net'
 import { nginxImage, redisImage } from '../../support/images/images.ts'
 import { addLayer, writeFiles } from '../../support/images/layout.ts'
 import { httpClient, redisClient, type Client } from '../acceptance/clients.ts'
 import { describeImage } from './site.ts'
+import { listenOnFreePort } from '../../support/ports.ts'
 
 export const versions = { first: '1.0.0', good: '1.0.1', bad: '1.1.0', last: '1.2.0' } as const
 
@@ -25,9 +24,8 @@ export async function nginx(): Promise<ImageService> {
   const store = createServer(({ method, url = '', headers }, response) => {
     if (method === 'POST') items.add(url.slice('/items/'.length))
     response.end(method === 'POST' ? headers['x-version'] : [...items].join('\n'))
-  }).listen(0, '127.0.0.1')
-  await once(store, 'listening')
-  const upstream = `host.docker.internal:${(store.address() as AddressInfo).port}`
+  })
+  const upstream = `host.docker.internal:${await listenOnFreePort(store)}`
   return {
     client: httpClient,
     updatesLibrary: true,

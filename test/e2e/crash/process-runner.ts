@@ -2,20 +2,18 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdir, mkdtemp, readFile } from 'node:fs/promises'
-import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { EDGES, type Edge } from '../../../lib/core/cutover/edges/edge-numbers.ts'
 import { realDisk } from '../../../lib/host/system/disk.ts'
-import type { LauncherView } from '../../../lib/host/launcher/types.ts'
-import { socketPath } from '../../../lib/host/launcher/socket-path.ts'
-import { onLines, sendLine } from '../../../lib/host/launcher/json-lines.ts'
 import type { JournalLine } from '../../../lib/core/records/journal-line.ts'
 import { decodeJournal } from '../../../lib/core/records/journal.ts'
 import { decodePointer, type Pointer } from '../../../lib/core/records/current-pointer.ts'
 import { releases, type AppName } from '../../support/host/test-daemon.ts'
 import { removeTree } from '../../support/remove-tree.ts'
+import { queryLauncher } from '../../support/running-node.ts'
 
 /** An upgrade of real programs whose daemon is killed. */
 export interface CrashCase {
@@ -68,7 +66,7 @@ export async function runCrashCase(crashCase: CrashCase): Promise<string | null>
 async function waitForEnd(path: string, crashCase: CrashCase): Promise<string | null> {
   const untilMs = Date.now() + timeoutMs
   for (;;) {
-    await new Promise((resolve) => setTimeout(resolve, pollMs))
+    await sleep(pollMs)
     const mismatch = await findMismatch(path, crashCase)
     if (mismatch === null) return null
     // Quarantine is final, so stop waiting.
@@ -124,17 +122,4 @@ async function findMismatch(
 async function readJournal(path: string): Promise<readonly JournalLine[]> {
   const bytes = await realDisk().read(join(path, 'journal'))
   return bytes === null ? [] : decodeJournal(bytes).lines
-}
-
-async function queryLauncher(path: string): Promise<LauncherView | null> {
-  return await new Promise((resolve) => {
-    const socket = connect(socketPath(join(path, 'run'), 'launcher.sock'))
-    socket.on('error', () => resolve(null))
-    socket.on('connect', () => sendLine(socket, { id: 1, do: 'list' }))
-    onLines(socket, (value) => {
-      socket.destroy()
-      // The launcher's reply needs no validation.
-      resolve(value as unknown as LauncherView)
-    })
-  })
 }

@@ -4,6 +4,7 @@ import { once } from 'node:events'
 import { readFile, readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { TrustDump } from '../../../lib/daemon/trust-dump/types.ts'
 import { callDaemon } from '../../../lib/net/control/client.ts'
 import { socketPath } from '../../../lib/host/launcher/socket-path.ts'
@@ -45,7 +46,7 @@ async function until(home: string, matches: (status: StatusView) => boolean): Pr
     const status = await callDaemon(socket, { method: 'GET', path: '/status' }).catch(() => null)
     // The daemon is from this build.
     if (status !== null && matches(status as StatusView)) return
-    await new Promise((resolve) => setTimeout(resolve, 100))
+    await sleep(100)
   }
 }
 

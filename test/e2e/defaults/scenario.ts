@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { EXIT } from '../../../lib/core/base/error-codes.ts'
 import { MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import { reservePort } from '../../support/ports.ts'
@@ -9,6 +8,7 @@ import { readStatus, type ClusterNode } from '../acceptance/cluster.ts'
 import { CommandError, type Shell } from '../install/shell.ts'
 import { Visitors, writeSite } from './site.ts'
 import { formatMinutes, Timeline } from './timeline.ts'
+import { waitFor } from '../../support/wait.ts'
 
 const goodReleaseMsMax = 25 * MINUTE
 /** Longer than the target, so that a slow release is measured and the later steps still run. */
@@ -129,15 +129,13 @@ export class DefaultsScenario {
   }
 
   async #until(what: string, isDone: () => boolean, timeoutMs = 15 * MINUTE): Promise<void> {
-    const endMs = performance.now() + timeoutMs
-    for (;;) {
+    const poll = async (): Promise<boolean> => {
       for (const [index, node] of this.#nodes.entries()) {
         node.status = await readStatus(node.home)
         this.#timeline.observe(`n${index}`, node.status)
       }
-      if (isDone()) return
-      if (performance.now() > endMs) throw new Error(`timed out waiting for ${what}`)
-      await sleep(pollMs, undefined, { signal: this.#shell.signal })
+      return isDone()
     }
+    await waitFor(what, poll, { timeoutMs, everyMs: pollMs, signal: this.#shell.signal })
   }
 }

@@ -1,5 +1,6 @@
 // Lazy migration while the new version serves, and state digests after a migration.
 import test from 'brittle'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { TestDaemon } from '../../support/host/test-daemon.ts'
 import { StateFixture, skip, release2 } from '../../support/host/state-fixture.ts'
 import { requestApp, daemon, home, local, tryUpgrade } from '../../support/host/live-app.ts'
@@ -31,7 +32,7 @@ test('a new version serves while its state migrates lazily', options, async (t) 
   const answered = async (): Promise<string> =>
     await requestApp(testDaemon, '/left').catch(() => '')
   for (let left = ''; left !== '3'; left = await answered()) {
-    await new Promise((resolve) => setTimeout(resolve, 20))
+    await sleep(20)
   }
   t.pass('a crash in between changes nothing')
   for (let left = 3; left > 0; left--) await requestApp(testDaemon, '/move', '')

@@ -9,8 +9,8 @@ import { KIB } from '../../../lib/core/base/units.ts'
 import type { DownloadProgress } from '../../../lib/net/feed/download/progress.ts'
 import { codeOf, disk, noise, type TreeSpec } from '../../support/artifact/trees.ts'
 import { baseOf, publish, release, spec, type Release } from '../../support/feed/releases.ts'
-import { drivenClock } from '../../support/feed/manual-clock.ts'
 import { link, openStore, type TestStore } from '../../support/feed/stores.ts'
+import { DrivenClock } from '../../support/net/clocks.ts'
 
 /** The routes taken by the store's completed fetches. */
 function routesTaken({ log }: TestStore): unknown[] {
@@ -59,7 +59,7 @@ test('S109 a patched node serves the full tree after the publisher has left', as
 
 test('a node that waited for the publisher to return still uses the patch', async (t) => {
   const root = await t.tmp()
-  const clock = drivenClock()
+  const clock = new DrivenClock()
   const publisher = await openStore(t, `${root}/p`)
   const node = await openStore(t, `${root}/n`, { clock, stallMs: 600_000 })
   const a = await release(root, spec(1))

@@ -2,12 +2,8 @@
 import test from 'brittle'
 import { join } from 'node:path'
 import { get } from 'node:http'
-import { connect } from 'node:net'
 import { fileURLToPath } from 'node:url'
 import { EDGES } from '../../../lib/core/cutover/edges/edge-numbers.ts'
-import type { LauncherView } from '../../../lib/host/launcher/types.ts'
-import { socketPath } from '../../../lib/host/launcher/socket-path.ts'
-import { onLines, sendLine } from '../../../lib/host/launcher/json-lines.ts'
 import type { Member } from '../../demo/fleet.ts'
 import { Load } from '../../demo/load.ts'
 import { startScript } from '../../demo/processes.ts'
@@ -23,6 +19,7 @@ import {
   until
 } from '../../support/fleet/test-fleet.ts'
 import { binPath } from '../../support/paths.ts'
+import { queryLauncher } from '../../support/running-node.ts'
 
 /** The transitions of a successful upgrade. */
 const edges = [1, 2, 3, 4, 6, 7, 13, 14, 15, 16, 17, 18] as const
@@ -77,8 +74,8 @@ test(
     t.is(String(victim.status?.app?.pid), [...(pidsByVersion.get('2.0.0') ?? [])][0])
     const reasons = [...load.tallies[0]!.reasons].join('; ')
     t.is(load.lost, 0, `${load.answered} requests answered, ${load.lost} lost ${reasons}`)
-    const { daemonStarts } = await queryLauncher(victim)
-    t.is(daemonStarts, 1 + edges.length, 'exactly one restart per kill')
+    const view = await queryLauncher(victim.home)
+    t.is(view?.daemonStarts, 1 + edges.length, 'exactly one restart per kill')
   }
 )
 
@@ -97,20 +94,6 @@ function startCrashingNode(member: Member): void {
       env: { OTA_CRASH_AFTER_EDGE: crashPoints }
     }
   )
-}
-
-/** Queries the launcher's status. */
-async function queryLauncher({ home }: Member): Promise<LauncherView> {
-  return await new Promise((resolve, reject) => {
-    const socket = connect(socketPath(join(home, 'run'), 'launcher.sock'))
-    socket.on('error', reject)
-    socket.on('connect', () => sendLine(socket, { id: 1, do: 'list' }))
-    onLines(socket, (value) => {
-      socket.destroy()
-      // The launcher's reply needs no validation here.
-      resolve(value as unknown as LauncherView)
-    })
-  })
 }
 
 /** Returns the version and PID of the app that responds. */

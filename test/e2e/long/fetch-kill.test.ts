@@ -19,6 +19,7 @@ import { baseOf, publish, release, spec, type Release } from '../../support/feed
 import { openStore } from '../../support/feed/stores.ts'
 import type { FetchTask, FetchMessage } from '../fleet/fetch-process.ts'
 import { removeTree } from '../../support/remove-tree.ts'
+import { listenOnFreePort } from '../../support/ports.ts'
 
 /** Kills per download strategy. Set TEST_DEATHS for more. */
 const killsPerStrategy = Number(process.env['TEST_DEATHS'] ?? 2)
@@ -51,11 +52,9 @@ async function serve(t: TestContext, root: string, all: readonly Release[]): Pro
     for (const ref of [item.artifact.tree, item.artifact.patch]) if (ref !== null) await watch(ref)
   }
   const server = createServer((socket) => attach(socket))
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
+  const port = await listenOnFreePort(server)
   t.teardown(() => server.close(), { order: 1 })
-  const address = server.address()
-  if (address === null || typeof address === 'string') throw new Error('expected a TCP address')
-  return { port: address.port, sent }
+  return { port, sent }
 
   async function watch({ key }: CoreRef): Promise<void> {
     const core = corestore.get({ key })

@@ -3,8 +3,8 @@ import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { appendFileSync, closeSync, openSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { setTimeout as delay } from 'node:timers/promises'
 import { stop } from '../../demo/processes.ts'
+import { waitFor } from '../../support/wait.ts'
 
 export interface Emulator {
   /** The emulator and its arguments, ending with the Node binary. */
@@ -24,11 +24,7 @@ const timeoutMs = 600_000
 export const withKey = ['--yes', '--passphrase-fd', '0']
 
 export async function until(what: string, isDone: () => boolean | Promise<boolean>): Promise<void> {
-  const endMs = performance.now() + timeoutMs
-  while (!(await isDone())) {
-    if (performance.now() > endMs) throw new Error(`timed out waiting for ${what}`)
-    await delay(500)
-  }
+  await waitFor(what, isDone, { timeoutMs, everyMs: 500 })
 }
 
 export class ForeignNode {

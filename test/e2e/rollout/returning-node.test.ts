@@ -4,8 +4,8 @@ import { toHex, type Bytes } from '../../../lib/core/base/bytes.ts'
 import { DAY, HOUR, MINUTE } from '../../../lib/core/base/units.ts'
 import { readPolicyFile } from '../../../lib/core/rollout/plan/read-policy-file.ts'
 import { longTimeout } from '../../support/sim/simulation.ts'
-import { fiveMinutePlan } from '../../support/rollout/five-minute-plan.ts'
 import { TestFleet, type TestFleetNode } from '../../support/rollout/test-fleet.ts'
+import { fiveMinutePlan } from '../../support/rollout/quick-plan.ts'
 
 function fleet(nodes: number): TestFleet {
   const testFleet = new TestFleet({ nodes, latencyMs: 10_000 })

@@ -1,7 +1,6 @@
 /** Abnormal termination of migration hooks. */
 import test from 'brittle'
-import { skip } from '../../support/host/state-fixture.ts'
-import { failed, runMigration, prepareMigration } from '../../support/host/migration-setup.ts'
+import { skip, failed, runMigration, prepareMigration } from '../../support/host/state-fixture.ts'
 
 test('S89 error exits, signals and excessive output fail a migration', { skip }, async (t) => {
   for (const last of [

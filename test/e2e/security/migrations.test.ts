@@ -3,8 +3,13 @@ import { existsSync, lstatSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'brittle'
 import { reasonCode, quarantineKind } from '../../../lib/core/cutover/failure-reasons.ts'
-import { skip, release2 } from '../../support/host/state-fixture.ts'
-import { failed, runMigration, prepareMigration } from '../../support/host/migration-setup.ts'
+import {
+  skip,
+  release2,
+  failed,
+  runMigration,
+  prepareMigration
+} from '../../support/host/state-fixture.ts'
 
 test('S73 a throwing, hanging or silent migration leaves state unchanged', { skip }, async (t) => {
   for (const hook of ['throws', 'silent', 'other-schema']) {

@@ -4,6 +4,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { runProgram } from '../../../lib/cli/shared/program.ts'
 import { publishProgram } from '../../../lib/cli/publish/program.ts'
+import { noop } from '../../../lib/core/base/noop.ts'
 
 async function rehearse(...argv: readonly string[]) {
   const stdout: string[] = []
@@ -19,8 +20,6 @@ async function rehearse(...argv: readonly string[]) {
   })
   return { exit, stdout: stdout.join(''), stderr: stderr.join('') }
 }
-
-function noop(): void {}
 
 test('the same seed prints the same output, including the result', async (t) => {
   const argv = ['--nodes', '400', '--effect', 'crash=100x', '--base', '1%', '--seed', '5']

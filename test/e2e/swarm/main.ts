@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises'
 import { peersInMax, peersOutMax } from '../../../lib/core/base/limits.ts'
 import { isConnected, range, ProcessSwarm } from './process-swarm.ts'
 import { readFlags, untimedFlag } from '../../support/flags.ts'
@@ -27,7 +28,7 @@ try {
   let snapshots = await swarm.snapshot()
   const deadline = performance.now() + 90_000
   while (performance.now() < deadline && !snapshots.every(({ peers }) => peers.length >= 4)) {
-    await new Promise((resolve) => setTimeout(resolve, 2_000))
+    await sleep(2_000)
     snapshots = await swarm.snapshot()
   }
   const out = range(snapshots.map(({ peers }) => peers.filter(({ outbound }) => outbound).length))

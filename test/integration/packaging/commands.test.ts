@@ -2,10 +2,8 @@
 import test, { type TestContext } from 'brittle'
 import { execFileSync, spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { once } from 'node:events'
 import { mkdirSync, symlinkSync } from 'node:fs'
 import { createServer } from 'node:http'
-import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { bundledMarker } from '../../../lib/host/sandbox/jail/app-node.ts'
 import { systemPath } from '../../../lib/host/sandbox/jail/system-mounts.ts'
@@ -13,6 +11,7 @@ import { write } from '../../../scripts/package/files.ts'
 import { fetchNode, ltsMajor, supportWarning, versionOf } from '../../../scripts/package/runtime.ts'
 import { commandScript, isShipped } from '../../../scripts/package/tree.ts'
 import { distPath } from '../../support/paths.ts'
+import { listenOnFreePort } from '../../support/ports.ts'
 
 /** Runs the installed command, through a link, on a made-up machine. */
 async function runCommand(t: TestContext, { machine = 'x86_64', libc = '', loader = '/bin/sh' }) {
@@ -84,10 +83,9 @@ test('Node is downloaded only with the listed checksum, and an old one is named'
   const mirror = createServer(({ url = '' }, response) => {
     const body = files.get(url.replace(`/latest-v${ltsMajor}.x/`, ''))
     response.writeHead(body === undefined ? 404 : 200, { connection: 'close' }).end(body)
-  }).listen(0, '127.0.0.1')
+  })
   t.teardown(() => void mirror.close())
-  await once(mirror, 'listening')
-  process.env['NODEJS_ORG_MIRROR'] = `http://127.0.0.1:${(mirror.address() as AddressInfo).port}`
+  process.env['NODEJS_ORG_MIRROR'] = `http://127.0.0.1:${await listenOnFreePort(mirror)}`
   t.is(versionOf(await fetchNode(join(root, 'good'))), `${ltsMajor}.1.2`)
   files.set(name, 'something else')
   await t.exception(fetchNode(join(root, 'bad')), /does not have the SHA-256/)

@@ -2,6 +2,7 @@
 import { runProgram } from '../../../lib/cli/shared/program.ts'
 import { nodeProgram } from '../../../lib/cli/node/program.ts'
 import type { ServiceSource } from '../../../lib/cli/node/select-service.ts'
+import { noop } from '../../../lib/core/base/noop.ts'
 
 export interface Line {
   readonly tag: string
@@ -21,8 +22,6 @@ export interface NodeCliResult {
   readonly lines: readonly Line[]
   readonly final: Line | undefined
 }
-
-const noop = (): void => undefined
 
 /** Runs a command with `env` as its entire environment, on a machine with these services. */
 export async function runNodeCli(

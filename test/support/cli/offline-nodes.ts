@@ -4,17 +4,17 @@ import { cpSync, readFileSync, writeFileSync } from 'node:fs'
 import { mkdtemp } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { isOtaError } from '../../../lib/core/base/errors.ts'
 import { callDaemon } from '../../../lib/net/control/client.ts'
-import { runningPid } from '../../../lib/host/launcher/pid-files.ts'
 import type { NodeStatus } from '../../demo/fleet.ts'
 import { start as startProgram, stop } from '../../demo/processes.ts'
 import { InProcessSigners } from './in-process-cli.ts'
 import { runNodeCli, type NodeCliResult } from './node-cli.ts'
 import { repoRoot } from '../paths.ts'
 import { reservePort } from '../ports.ts'
-import { signalGroup } from '../../../lib/host/system/signal-group.ts'
 import { removeTree } from '../remove-tree.ts'
+import { killProcesses } from '../running-node.ts'
 
 /** A single signer of an open network. Releases an app that responds with its label. */
 export class OfflinePublisher {
@@ -95,10 +95,7 @@ export class OfflineNode {
     const urls = ['[mirrors]', `urls = ${JSON.stringify(mirrors)}`, ...more, '']
     writeFileSync(join(home, 'ota-node.toml'), [...lines, ...swarm, ...urls].join('\n'))
     t.teardown(() => {
-      for (const name of ['daemon', 'a', 'b']) {
-        const pid = runningPid(join(home, 'run', 'pids'), name)
-        if (pid !== null) signalGroup(pid, 'SIGKILL')
-      }
+      killProcesses(home)
       removeTree(home)
     })
     return machine
@@ -137,7 +134,7 @@ export class OfflineNode {
     for (;;) {
       const status = await this.status()
       if (status !== null && matches(status)) return status
-      await new Promise((resolve) => setTimeout(resolve, 100))
+      await sleep(100)
     }
   }
 }

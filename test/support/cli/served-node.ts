@@ -11,7 +11,8 @@ import { socketPath } from '../../../lib/host/launcher/socket-path.ts'
 import type { Release } from '../../../lib/core/records/authority/release.ts'
 import type { Statement } from '../../../lib/core/records/authority/statement.ts'
 import { readPolicyFile } from '../../../lib/core/rollout/plan/read-policy-file.ts'
-import { NodeHarness } from '../node/node-harness.ts'
+import type { NodeHarness } from '../node/node-harness.ts'
+import { openNode } from '../node/node-harness.ts'
 import { foundNetwork, makeRelease, nodePair, signRelease } from '../statements.ts'
 
 /** An open network signed with test keys. */
@@ -35,8 +36,7 @@ export async function serveNode(
   failures: readonly Failure[] = []
 ): Promise<NodeHarness> {
   const windows = [{ days: 127, startMinute: 120, lengthMs: 3 * HOUR, tz: 'Europe/Berlin' }]
-  const box = await NodeHarness.open(network, { wants: { windows, zone: zoneOffset } })
-  t.teardown(() => box.close())
+  const box = await openNode(t, network, { wants: { windows, zone: zoneOffset } })
   await box.deliver(network.first, first)
   await box.node.attach()
   await box.run(20 * MINUTE)

@@ -1,9 +1,8 @@
 import type { TestContext } from 'brittle'
-import { once } from 'node:events'
 import { createServer } from 'node:http'
-import type { AddressInfo } from 'node:net'
 import { json } from 'node:stream/consumers'
 import type { FleetEvent } from '../../../lib/publisher/dashboard/events.ts'
+import { listenOnFreePort } from '../ports.ts'
 
 /** Records webhook requests. */
 export async function receiveWebhooks(t: TestContext) {
@@ -14,7 +13,7 @@ export async function receiveWebhooks(t: TestContext) {
       response.writeHead(204).end()
     })
   })
-  await once(server.listen(0, '127.0.0.1'), 'listening')
+  const port = await listenOnFreePort(server)
   t.teardown(() => server.close())
-  return { events, url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/token` }
+  return { events, url: `http://127.0.0.1:${port}/token` }
 }

@@ -9,6 +9,7 @@ import type { Clock } from '../../../lib/core/base/ports.ts'
 import { realClock } from '../../../lib/host/system/clock.ts'
 import { realRandom } from '../../../lib/host/system/random.ts'
 import { keyPairFromSeed, type KeyPair } from '../../../lib/core/trust/keys.ts'
+import { noop } from '../../../lib/core/base/noop.ts'
 import { disk } from '../artifact/trees.ts'
 
 /** The machine's clock, with timers that keep the test alive. */
@@ -148,5 +149,3 @@ export async function until(condition: () => boolean | Promise<boolean>): Promis
 export function signer(number: number): KeyPair {
   return keyPairFromSeed(new Uint8Array(32).fill(number))
 }
-
-function noop(): void {}

@@ -1,4 +1,4 @@
-/** What can happen to a fleet, drawn from a seed, and how a failing history is made shorter. */
+/** What can happen to a fleet: how a history is drawn from a seed, applied and made shorter. */
 import { DAY, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import { SeededRandom } from '../../../lib/publisher/sim/random.ts'
 
@@ -40,7 +40,7 @@ export interface History {
   readonly steps: readonly Step[]
 }
 
-export const serversMax = 12
+const serversMax = 12
 
 /** Each seed leaves out some kinds of event, so that the others occur in many combinations. */
 const weights: Readonly<Record<Action['tag'], number>> = {
@@ -107,6 +107,65 @@ export function drawHistory(seed: number): History {
     traffic,
     isStaged: servers >= 5 && chance(0.4),
     steps
+  }
+}
+
+export type ActionOf<Tag extends Action['tag']> = Extract<Action, { readonly tag: Tag }>
+
+/** What actions are applied to: a simulated fleet, or real daemons in the chaos test. */
+export interface Playable<Server> {
+  readonly team: {
+    release(action: ActionOf<'release'>): Promise<void>
+    abort(): Promise<void>
+    rollBack(): Promise<void>
+    openLaptop(): Promise<void>
+    closeLaptop(): Promise<void> | void
+  }
+  readonly online: readonly Server[]
+  join(): Promise<void>
+  pick(target: Target): Server | undefined
+  stop(server: Server | undefined, isOrderly: boolean): Promise<void>
+  restart(server: Server | undefined, action: ActionOf<'restart'>): Promise<void>
+  /** Stops the servers for good, and revokes their slots if the action says so. */
+  retire(servers: readonly Server[], action: ActionOf<'replace-all'>): Promise<void>
+  restartSeeder(): Promise<void>
+  partition(sides: number): void
+  silence(forMs: number): Promise<void>
+}
+
+export async function applyAction<Server>(world: Playable<Server>, action: Action): Promise<void> {
+  const { team, online } = world
+  switch (action.tag) {
+    case 'release':
+      return await team.release(action)
+    case 'abort':
+      return await team.abort()
+    case 'rollback':
+      return await team.rollBack()
+    case 'close-laptop':
+      return await team.closeLaptop()
+    case 'open-laptop':
+      return await team.openLaptop()
+    case 'join':
+      return online.length < serversMax ? await world.join() : undefined
+    case 'leave':
+    case 'vanish':
+      return await world.stop(world.pick(action), action.tag === 'leave')
+    case 'restart':
+      return await world.restart(world.pick(action), action)
+    case 'replace-all':
+      await world.retire(online, action)
+      for (let i = 0; i < Math.max(1, online.length); i++) await world.join()
+      return undefined
+    case 'restart-seeder':
+      return await world.restartSeeder()
+    case 'partition':
+      return world.partition(action.sides)
+    case 'heal':
+      return world.partition(0)
+    case 'silence':
+    default:
+      return await world.silence(action.forMs)
   }
 }
 

@@ -50,6 +50,10 @@ export class Team {
     await this.release({ tag: 'release', quality: 'good', via: 'laptop', startMs: SECOND })
   }
 
+  closeLaptop(): void {
+    this.laptop.kill()
+  }
+
   /** The laptop also gets what jobs have published, as it would from the team's repository. */
   async openLaptop(): Promise<void> {
     if (this.laptop.process === null) await this.laptop.boot()

@@ -2,7 +2,14 @@
 import { HOUR, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import { fromZ32 } from '../../../lib/core/trust/z32.ts'
 import { Checker, looksGood, waitLimitsMs, type Published, type Violation } from './checker.ts'
-import { serversMax, type Action, type History, type Target } from './history.ts'
+import {
+  type Action,
+  type History,
+  type Target,
+  applyAction,
+  type ActionOf,
+  type Playable
+} from './history.ts'
 import { Network } from './network.ts'
 import { Seeder } from './publisher.ts'
 import { Server, type Build, type ServerWorld } from './server.ts'
@@ -32,7 +39,7 @@ export async function play(history: History): Promise<Result> {
   return { violation: world.checker.violation, reached: world.reached, trace: world.trace }
 }
 
-class World implements ServerWorld {
+class World implements ServerWorld, Playable<Server> {
   readonly network: Network
   readonly seed: number
   readonly traffic: number
@@ -40,7 +47,7 @@ class World implements ServerWorld {
   readonly reached = new Map<string, number>()
   readonly trace: string[] = []
   readonly #history: History
-  readonly #team: Team
+  readonly team: Team
   readonly #seeder: Seeder | null
   readonly #rebooting = new Map<Server, () => void>()
   #checksMs: number[] = []
@@ -53,7 +60,7 @@ class World implements ServerWorld {
     this.checker = new Checker(this.network, (state) => this.count(state))
     this.#history = history
     this.#seeder = history.hasSeeder ? new Seeder(this.network, 'seeder') : null
-    this.#team = new Team(this, history.isStaged)
+    this.team = new Team(this, history.isStaged)
   }
 
   count(state: string): void {
@@ -93,8 +100,8 @@ class World implements ServerWorld {
 
   async begin(): Promise<void> {
     await this.#seeder?.boot()
-    await this.#team.found()
-    for (let i = 0; i < this.#history.servers; i++) await this.#join()
+    await this.team.found()
+    for (let i = 0; i < this.#history.servers; i++) await this.join()
     await this.pass(this.seed % 3 === 0 ? 2 * MINUTE : 30 * MINUTE)
   }
 
@@ -113,51 +120,31 @@ class World implements ServerWorld {
     this.log(JSON.stringify(action))
     this.count(action.tag)
     this.checker.onDisturbance()
-    const { online } = this.checker
-    switch (action.tag) {
-      case 'release':
-        return await this.#team.release(action)
-      case 'abort':
-        return await this.#team.abort()
-      case 'rollback':
-        return await this.#team.rollBack()
-      case 'close-laptop':
-        return this.#team.laptop.kill()
-      case 'open-laptop':
-        return await this.#team.openLaptop()
-      case 'join':
-        return online.length < serversMax ? await this.#join() : undefined
-      case 'leave':
-      case 'vanish':
-        return await this.#stop(this.#pick(action), action.tag === 'leave')
-      case 'restart':
-        return await this.#restart(this.#pick(action), action)
-      case 'replace-all':
-        for (const server of online) await this.#stop(server, action.isOrderly)
-        if (action.revokes) await this.#team.revoke(online)
-        for (let i = 0; i < Math.max(1, online.length); i++) await this.#join()
-        return undefined
-      case 'restart-seeder':
-        this.#seeder?.kill()
-        return void (await this.#seeder?.boot())
-      case 'partition':
-        return this.#partition(action.sides)
-      case 'heal':
-        return this.#partition(0)
-      case 'silence':
-      default:
-        return await this.#silence(action.forMs)
-    }
+    await applyAction(this, action)
+  }
+
+  get online(): readonly Server[] {
+    return this.checker.online
+  }
+
+  async retire(servers: readonly Server[], action: ActionOf<'replace-all'>): Promise<void> {
+    for (const server of servers) await this.stop(server, action.isOrderly)
+    if (action.revokes) await this.team.revoke(servers)
+  }
+
+  async restartSeeder(): Promise<void> {
+    this.#seeder?.kill()
+    await this.#seeder?.boot()
   }
 
   async finish(): Promise<void> {
     const { checker } = this
     if (checker.violation !== null) return
     this.log('faults stop')
-    this.#partition(0)
+    this.partition(0)
     for (const boot of this.#rebooting.values()) boot()
-    await this.#team.openLaptop()
-    if (checker.online.length === 0) await this.#join()
+    await this.team.openLaptop()
+    if (checker.online.length === 0) await this.join()
     checker.onDisturbance()
     const last = await this.#converge()
     if (checker.violation !== null || isDeliverable(last)) return
@@ -171,7 +158,7 @@ class World implements ServerWorld {
     const { checker, network } = this
     const last = checker.releases.at(-1)!
     let hasResult = false
-    this.#team.wait(fromZ32(last.name), () => (hasResult = true))
+    this.team.wait(fromZ32(last.name), () => (hasResult = true))
     const isRight = (server: Server): boolean => {
       const release = checker.find(server.runs)
       if (isDeliverable(last)) return release === last
@@ -199,13 +186,13 @@ class World implements ServerWorld {
     return last
   }
 
-  async #join(): Promise<void> {
+  async join(): Promise<void> {
     const server = new Server(this)
-    server.side = this.#team.laptop.side
+    server.side = this.team.laptop.side
     await server.boot()
   }
 
-  #pick({ pick, canary }: Target): Server | undefined {
+  pick({ pick, canary }: Target): Server | undefined {
     const { online } = this.checker
     const seqOf = ({ runs }: Server): number => this.checker.find(runs)?.seq ?? 0
     const newest = Math.max(...online.map(seqOf))
@@ -214,7 +201,7 @@ class World implements ServerWorld {
     return list[Math.floor(pick * list.length)]
   }
 
-  async #stop(server: Server | undefined, isOrderly: boolean): Promise<void> {
+  async stop(server: Server | undefined, isOrderly: boolean): Promise<void> {
     if (server === undefined) return
     this.log(`${server.name} stops`)
     await server.stop(isOrderly)
@@ -222,12 +209,12 @@ class World implements ServerWorld {
     this.#checksMs.push(this.network.nowMs + waitLimitsMs[isOrderly ? 'left' : 'vanished'])
   }
 
-  async #restart(
+  async restart(
     server: Server | undefined,
-    { isOrderly, downMs }: { readonly isOrderly: boolean; readonly downMs: number }
+    { isOrderly, downMs }: ActionOf<'restart'>
   ): Promise<void> {
     if (server === undefined) return
-    await this.#stop(server, isOrderly)
+    await this.stop(server, isOrderly)
     // Others may rightly go on without it.
     this.checker.onUnreachable(server)
     const boot = (): void => {
@@ -240,14 +227,14 @@ class World implements ServerWorld {
     this.network.clock.after(downMs, boot)
   }
 
-  #partition(sides: number): void {
+  partition(sides: number): void {
     for (const host of this.network.hosts) host.side = (sides >> (host.id % 30)) & 1
     if (sides !== 0) for (const server of this.checker.online) this.checker.onUnreachable(server)
     this.network.rewire()
   }
 
   /** Rollouts get the time to end, since slow timers would disturb them. */
-  async #silence(forMs: number): Promise<void> {
+  async silence(forMs: number): Promise<void> {
     const { network } = this
     await this.pass(checkMs)
     for (let i = 0; i < 60 && (this.#isRolloutOpen || this.#rebooting.size > 0); i++)

@@ -25,6 +25,7 @@ import {
 import { Home } from '../../../lib/host/deploy/home/home.ts'
 import { distPath } from '../paths.ts'
 import { runners } from '../../../lib/host/deploy/runners/registry.ts'
+import { noop } from '../../../lib/core/base/noop.ts'
 
 const machine = { platform: 'linux', arch: 'x64', node: '20.20.2', daemon: '0.1.0' }
 const idle = ['-e', 'setInterval(() => {}, 60000)']
@@ -254,10 +255,6 @@ export async function later(ms: number): Promise<void> {
   await new Promise((done) => {
     setTimeout(done, ms)
   })
-}
-
-function noop(): void {
-  return undefined
 }
 
 function matches(event: Event, tag: Event['tag'], slot: SlotName | undefined): boolean {

@@ -1,6 +1,5 @@
 /** Starts proxies and raw TCP clients on loopback. */
-import { once } from 'node:events'
-import { connect, type AddressInfo, type Server, type Socket } from 'node:net'
+import { connect, type Server, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { TestContext } from 'brittle'
 import { HoldProxy, type HoldBounds } from '../../../lib/host/launcher/hold/proxy.ts'
@@ -8,6 +7,7 @@ import { RouteMemory } from '../../../lib/host/launcher/measure/route-memory.ts'
 import { SlotMeter } from '../../../lib/host/launcher/measure/slot-meter.ts'
 import type { RelayTarget } from '../../../lib/host/launcher/relay-connection.ts'
 import { Relay } from '../../../lib/host/launcher/relay.ts'
+import { listenOnFreePort } from '../ports.ts'
 
 export async function until(condition: () => boolean): Promise<void> {
   while (!condition()) await sleep(5)
@@ -30,12 +30,12 @@ export function stall(ms: number): void {
 export async function listen(t: TestContext, server: Server): Promise<number> {
   const sockets: Socket[] = []
   server.on('connection', (socket) => sockets.push(socket.on('error', () => socket.destroy())))
-  await once(server.listen(0, '127.0.0.1'), 'listening')
+  const port = await listenOnFreePort(server)
   t.teardown(() => {
     for (const socket of sockets) socket.destroy()
     server.close()
   })
-  return (server.address() as AddressInfo).port
+  return port
 }
 
 /** A hold proxy that routes to `app` under the key `a`. */

@@ -1,11 +1,10 @@
 /** A data node beside a service, which serves whatever its `activate` command loaded last. */
-import { once } from 'node:events'
 import { chmodSync, readFileSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
-import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import type { TestContext } from 'brittle'
 import { DataNode, type DataSample } from './data-node.ts'
+import { listenOnFreePort } from '../ports.ts'
 
 export interface ServiceSample extends DataSample {
   /** Shell commands that end the `activate` command; null for plain data. */
@@ -40,9 +39,8 @@ export class ServiceNode {
       response.statusCode = url === '/health' && broken.has(page) ? 503 : 200
       response.end(`page ${page.codePointAt(0)}\n`)
     })
-    await once(server.listen(0, '127.0.0.1'), 'listening')
+    const port = await listenOnFreePort(server)
     t.teardown(() => void server.close())
-    const { port } = server.address() as AddressInfo
     const service = {
       startTimeout: 60,
       handover: { observe: 0 },

@@ -4,6 +4,7 @@ import { cp, mkdir, readdir, readFile, rename, writeFile } from 'node:fs/promise
 import { createRequire } from 'node:module'
 import { join, resolve } from 'node:path'
 import type { TestContext } from 'brittle'
+import { readdirSync } from 'node:fs'
 import { totalFileBytes, encodeManifest, treeDigest } from '../../../lib/core/artifact/manifest.ts'
 import { scanTree } from '../../../lib/core/artifact/scan.ts'
 import type { Facts } from '../../../lib/core/base/errors.ts'
@@ -134,11 +135,6 @@ export class StateFixture {
     return open(this.home.gens.path(gen))
   }
 
-  /** Polls until the condition is true. */
-  async until(condition: () => boolean): Promise<void> {
-    while (!condition()) await new Promise((done) => setTimeout(done, 20))
-  }
-
   /** Hashes a folder's paths and contents. */
   async digest(folder: string): Promise<string> {
     const hash = createHash('sha256')
@@ -162,3 +158,47 @@ export class StateFixture {
 function pathOf(entry: { readonly parentPath: string; readonly name: string }): string {
   return join(entry.parentPath, entry.name)
 }
+
+const users = { ada: 'Ada', bob: 'Bob', eve: 'Eve' }
+
+export interface PreparedMigration {
+  readonly fixture: StateFixture
+  readonly from: Pair
+  /** Digest of the old generation. */
+  readonly before: string
+}
+
+/** Installs a first version with users and prepares `app` as the second. */
+export async function prepareMigration(
+  t: TestContext,
+  app: string,
+  options: Parameters<StateFixture['place']>[2] = {}
+): Promise<PreparedMigration> {
+  const fixture = await StateFixture.open(t)
+  const from = await fixture.installFirst(users)
+  await fixture.place(release2, app, options)
+  const prepared = await fixture.prepare(2, release2, from)
+  t.is(prepared.tag, 'prepared')
+  return { fixture, from, before: await fixture.digest(fixture.home.gens.path(from.gen)) }
+}
+
+/** Runs the migration and asserts that the old state is intact and no debris remains. */
+export async function runMigration(
+  t: TestContext,
+  { fixture, from, before }: PreparedMigration
+): Promise<Event> {
+  const event = await fixture.state.perform({ tag: 'migrate', op: 2, release: release2, from })
+  t.is(
+    await fixture.digest(fixture.home.gens.path(from.gen)),
+    before,
+    'the old state is byte-equal'
+  )
+  if (event.tag !== 'sealed') {
+    const left = readdirSync(join(fixture.home.path, 'state')).toSorted()
+    t.alike(left, [from.gen, `${from.gen}.meta`, 'last', 'live'])
+  }
+  t.alike(readdirSync(join(fixture.home.path, 'tmp')), ['app'])
+  return event
+}
+
+export const failed = (reason: string): unknown => ({ tag: 'failed', op: 2, reason })

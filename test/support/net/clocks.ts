@@ -1,4 +1,5 @@
-/** Clocks for network tests. */
+/** Clocks that tests speed up, slow down or advance by hand. */
+import { setImmediate, setTimeout as sleep } from 'node:timers/promises'
 import type { Clock } from '../../../lib/core/base/ports.ts'
 import { realClock } from '../../../lib/host/system/clock.ts'
 
@@ -33,7 +34,7 @@ export function slowedClock(times: number): Clock {
 
 /** A manual clock that runs timers in due order. */
 export class DrivenClock implements Clock {
-  #atMs = 0
+  #atMs = 1_000_000
   readonly #timers = new Set<{ readonly dueMs: number; readonly fn: () => void }>()
 
   wallMs(): number {
@@ -50,7 +51,34 @@ export class DrivenClock implements Clock {
     return () => this.#timers.delete(timer)
   }
 
+  /** Advances time. Between timers, only work in memory gets to finish. */
   async drive(ms: number): Promise<void> {
+    await this.#run(ms, setImmediate)
+  }
+
+  /** Advances time. Between timers, real streams and storage get a moment. */
+  async advance(ms: number): Promise<void> {
+    await this.#run(ms, yieldToIo)
+    await yieldToIo()
+  }
+
+  /** Advances time until the promise settles. */
+  async advanceUntilSettled<T>(promise: Promise<T>): Promise<T> {
+    const state = { isOver: false }
+    const over = (): void => void (state.isOver = true)
+    promise.then(over, over)
+    while (!state.isOver) await this.advance(250)
+    return await promise
+  }
+
+  /** The same, but no faster than real time, so that slow I/O does not run into a timeout. */
+  async tickUntilSettled<T>(promise: Promise<T>): Promise<T> {
+    const settled = Promise.allSettled([promise])
+    while ((await Promise.race([settled, sleep(250, null)])) === null) await this.advance(250)
+    return await promise
+  }
+
+  async #run(ms: number, afterTimer: () => Promise<void>): Promise<void> {
     const endMs = this.#atMs + ms
     for (;;) {
       const due = [...this.#timers].filter(({ dueMs }) => dueMs <= endMs)
@@ -59,9 +87,12 @@ export class DrivenClock implements Clock {
       this.#timers.delete(next)
       this.#atMs = Math.max(this.#atMs, next.dueMs)
       next.fn()
-      // Let the timer's async work finish before the next timer.
-      await new Promise<void>((resolve) => setImmediate(resolve))
+      await afterTimer()
     }
     this.#atMs = endMs
   }
+}
+
+async function yieldToIo(): Promise<void> {
+  await sleep(2)
 }

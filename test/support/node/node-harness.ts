@@ -1,4 +1,5 @@
 /** Runs a real node in memory, with a fake deployer, store and network. */
+import type { TestContext } from 'brittle'
 import { Authority } from '../../../lib/core/authority/authority.ts'
 import type { Bytes } from '../../../lib/core/base/bytes.ts'
 import type { Facts } from '../../../lib/core/base/errors.ts'
@@ -232,4 +233,15 @@ export class NodeHarness {
   async close(): Promise<void> {
     await this.node.close()
   }
+}
+
+/** Opens a node, and closes it at teardown. */
+export async function openNode(
+  t: TestContext,
+  network: TestNetwork,
+  options: NodeHarnessOptions = {}
+): Promise<NodeHarness> {
+  const harness = await NodeHarness.open(network, options)
+  t.teardown(() => harness.close())
+  return harness
 }

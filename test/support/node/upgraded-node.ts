@@ -12,7 +12,8 @@ import {
   makeRelease,
   signRelease
 } from '../statements.ts'
-import { NodeHarness, type NodeHarnessOptions } from './node-harness.ts'
+import type { NodeHarness } from './node-harness.ts'
+import { openNode } from './node-harness.ts'
 
 export const network = foundNetwork({ membership: 'open' })
 const { policy } = readPolicyFile({ plan: 'small' }, { nodes: 1 })
@@ -26,15 +27,6 @@ export function nameOf(seq: number): string {
   return toZ32(idOfStatement(releaseOf(seq)))
 }
 
-export async function openNode(
-  t: TestContext,
-  options: NodeHarnessOptions = {}
-): Promise<NodeHarness> {
-  const harness = await NodeHarness.open(network, options)
-  t.teardown(() => harness.close())
-  return harness
-}
-
 /** Advances the clock by exactly `ms`. On its own, `run` stops at the last timer that is due. */
 export async function advance(harness: NodeHarness, ms: number): Promise<void> {
   harness.clock.after(ms, noop)
@@ -43,7 +35,7 @@ export async function advance(harness: NodeHarness, ms: number): Promise<void> {
 
 /** A node that has installed releases 1 to `count`, one after the other. */
 export async function upgradedNode(t: TestContext, count: number): Promise<NodeHarness> {
-  const harness = await openNode(t)
+  const harness = await openNode(t, network)
   await harness.deliver(network.first, releaseOf(1))
   await harness.node.attach()
   await harness.run(20 * MINUTE)

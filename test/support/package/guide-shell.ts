@@ -4,6 +4,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { matchesOutput } from '../docs/markdown-examples.ts'
 import { reservePort } from '../ports.ts'
+import { waitFor } from '../wait.ts'
 
 /** Generous enough for slow machines. */
 const timeoutMs = 180_000
@@ -47,15 +48,14 @@ export class GuideShell {
   /** Repeats a command until its output matches, or throws on timeout. */
   async expectOutput(command: string, expected: string): Promise<void> {
     let output = ''
-    await until(
-      async () => {
-        // Use fetch, so that curl is not required.
-        const [, url] = /^curl (.*)/.exec(this.#substitute(command)) ?? []
-        output = url === undefined ? this.run(command).output : await fetchText(url)
-        return matchesOutput(output, expected)
-      },
-      () => `${command} printed ${output}\n${this.#logs()}`
-    )
+    const matches = async (): Promise<boolean> => {
+      // Use fetch, so that curl is not required.
+      const [, url] = /^curl (.*)/.exec(this.#substitute(command)) ?? []
+      output = url === undefined ? this.run(command).output : await fetchText(url)
+      return matchesOutput(output, expected)
+    }
+    const details = (): string => `it printed ${output}\n${this.#logs()}`
+    await waitFor(command, matches, { timeoutMs, everyMs: 250, details })
   }
 
   /** Runs a shell block. A final long-running command is left in the background. */
@@ -86,10 +86,8 @@ export class GuideShell {
       return exited
     })
     if (program !== 'ota-publish') return
-    await until(
-      () => this.#read(program).includes('seeding at'),
-      () => this.#logs()
-    )
+    const polling = { timeoutMs, everyMs: 250, details: () => this.#logs() }
+    await waitFor('the seeder', () => this.#read(program).includes('seeding at'), polling)
   }
 
   /** Drops `npx` and substitutes free ports. */
@@ -136,17 +134,6 @@ function nonInteractive(text: string): string {
     .replace('--wait', '$& --timeout 150s')
     .replace('--solo', '$& --memory 64MiB')
     .replaceAll(prompting, '$& -y --passphrase-fd 3 3<pass ')
-}
-
-async function until(
-  reached: () => boolean | Promise<boolean>,
-  describe: () => string
-): Promise<void> {
-  const endMs = performance.now() + timeoutMs
-  while (!(await reached())) {
-    if (performance.now() > endMs) throw new Error(`timed out: ${describe()}`)
-    await new Promise((resolve) => setTimeout(resolve, 250))
-  }
 }
 
 async function fetchText(url: string): Promise<string> {

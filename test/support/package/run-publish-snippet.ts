@@ -4,6 +4,7 @@ import { chmodSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'n
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import type { TestContext } from 'brittle'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { reservePort } from '../ports.ts'
 import { ordinaryUser, SnippetProcess } from './snippet-process.ts'
 
@@ -43,7 +44,7 @@ export async function runPublish(t: TestContext, folder: string, snippet: string
       page === 'bad'
         ? read('node/daemon/failures.json').includes('validation')
         : read('node/data/page') === page
-    while (!isDone()) await new Promise((resolve) => setTimeout(resolve, 100))
+    while (!isDone()) await sleep(100)
   }
   t.is(read('node/data/page'), 'good 2')
 }

@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { chmodSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { TestContext } from 'brittle'
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { LoopbackPublisher } from '../subscribe/loopback-publisher.ts'
 import { appOptions } from '../subscribe/updater-helpers.ts'
 
@@ -61,7 +62,7 @@ export class SnippetProcess {
         throw new Error(`${this.folder} never reached ${String(condition)}:\n${this.output}`)
       }
       this.#child ??= this.#spawn()
-      await new Promise((resolve) => setTimeout(resolve, 50))
+      await sleep(50)
     }
   }
 

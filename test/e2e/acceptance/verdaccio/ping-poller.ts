@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { RegistryClient } from './registry-client.ts'
 
 /** Outcome counts of the pings. */
@@ -47,7 +48,7 @@ export class PingPoller {
       if (status === 503) this.#unavailable++
       else if (status !== 200) this.#lost++
       this.#longestMs = Math.max(this.#longestMs, performance.now() - startMs)
-      await new Promise((resolve) => setTimeout(resolve, 200))
+      await sleep(200)
     }
   }
 }

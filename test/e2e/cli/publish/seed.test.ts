@@ -1,6 +1,7 @@
 // One publisher seeds on loopback without a DHT; another connects by address and counts copies.
 import test from 'brittle'
 import { readdirSync } from 'node:fs'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { errorOf, hintOf, Signers } from '../../../support/cli/signers.ts'
 
 test('a seeded release reaches a peer and counts as a copy', { timeout: 400_000 }, async (t) => {
@@ -35,7 +36,7 @@ test('a seeded release reaches a peer and counts as a copy', { timeout: 400_000 
   const brake = ['brake', release, '--reason', 'look', '--passphrase-fd', '3']
   await signers.must('a', ...brake, ...peers)
   // The brake must also reach the mirror.
-  while (countFiles('evidence') === 0) await new Promise((resolve) => setTimeout(resolve, 50))
+  while (countFiles('evidence') === 0) await sleep(50)
   const joined = await signers.must('b', 'join', join, ...peers, '--timeout', '30s')
   t.is(joined['trust'], 1)
   const once = await signers.run('b', 'rollout', 'status', ...peers, '--timeout', '5s')

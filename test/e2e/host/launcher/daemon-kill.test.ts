@@ -3,15 +3,13 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { connect } from 'node:net'
 import { fileURLToPath } from 'node:url'
 import test from 'brittle'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { realDisk } from '../../../../lib/host/system/disk.ts'
-import { socketPath } from '../../../../lib/host/launcher/socket-path.ts'
-import type { LauncherView } from '../../../../lib/host/launcher/types.ts'
-import { onLines, sendLine } from '../../../../lib/host/launcher/json-lines.ts'
 import { decodePointer } from '../../../../lib/core/records/current-pointer.ts'
 import { releases } from '../../../support/host/test-daemon.ts'
+import { queryLauncher } from '../../../support/running-node.ts'
 
 /** The edges of a successful upgrade. */
 const edges = '1 2 3 4 6 7 13 14 15 16 17 18'.split(' ')
@@ -38,7 +36,7 @@ test('an upgrade completes without disturbing the app if the daemon is killed at
   let pid: number | null = null
   let pids = new Set<number>()
   for (;;) {
-    await new Promise((resolve) => setTimeout(resolve, 200))
+    await sleep(200)
     // Read first, so that the last view is no older than the commit.
     const bytes = await disk.read(join(path, 'current'))
     const view = await queryLauncher(path)
@@ -71,16 +69,4 @@ test('an upgrade completes without disturbing the app if the daemon is killed at
 
 async function listFolder(folder: string): Promise<readonly string[]> {
   return await realDisk().list(folder)
-}
-
-async function queryLauncher(path: string): Promise<LauncherView | null> {
-  return await new Promise((resolve) => {
-    const socket = connect(socketPath(join(path, 'run'), 'launcher.sock'))
-    socket.on('error', () => resolve(null))
-    socket.on('connect', () => sendLine(socket, { id: 1, do: 'list' }))
-    onLines(socket, (value) => {
-      socket.destroy()
-      resolve(value as unknown as LauncherView)
-    })
-  })
 }

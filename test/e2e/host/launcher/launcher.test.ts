@@ -15,6 +15,7 @@ import { Launcher } from '../../../../lib/host/launcher/launcher.ts'
 import { TestDaemon, releases } from '../../../support/host/test-daemon.ts'
 import { httpGet, startLoad } from '../../../support/host/http-load.ts'
 import { later, LauncherRig, makeTree } from '../../../support/host/launcher-rig.ts'
+import { listenOnFreePort } from '../../../support/ports.ts'
 
 const idle = [process.execPath, '-e', 'setInterval(() => {}, 60000)']
 
@@ -197,11 +198,8 @@ test('a launcher that is stopped while it starts leaves no daemon or socket', as
 test('a port in use is blamed on the host', async (t) => {
   const { path } = await home(t)
   const server = createServer()
-  server.listen(0, '127.0.0.1')
-  await once(server, 'listening')
+  const port = await listenOnFreePort(server)
   t.teardown(() => server.close())
-  const bound = server.address()
-  const port = typeof bound === 'object' && bound !== null ? bound.port : 0
   const local = { ...noLocalApp, listen: { http: `127.0.0.1:${port}` } }
   const daemon = await TestDaemon.open(path, { local })
   t.teardown(async () => await daemon.close(), { order: 1 })

@@ -2,7 +2,6 @@
 import { execFileSync } from 'node:child_process'
 import * as fs from 'node:fs'
 import { createServer } from 'node:http'
-import type { AddressInfo } from 'node:net'
 import { gzipSync } from 'node:zlib'
 import test, { type TestContext } from 'brittle'
 import { viewInput } from '../../../../lib/core/artifact/input-view.ts'
@@ -22,6 +21,7 @@ import {
   type Member,
   type SyntheticImage
 } from '../../../support/images/synthetic.ts'
+import { listenOnFreePort } from '../../../support/ports.ts'
 
 useFastKeyDerivation()
 const slow = { timeout: 120_000 }
@@ -352,9 +352,9 @@ test(
         response.setHeader('content-type', (JSON.parse(String(bytes)) as typeof index).mediaType)
       response.writeHead(bytes || url === '/v2/' ? 200 : 404).end(bytes)
     })
-    await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
+    const port = await listenOnFreePort(server)
     t.teardown(() => void server.close())
-    const name = `127.0.0.1:${(server.address() as AddressInfo).port}/acme/web`
+    const name = `127.0.0.1:${port}/acme/web`
     const digests = async (input: string) =>
       ((await pack(team, input))['platforms'] as { treeDigest: string }[]).map(
         ({ treeDigest }) => treeDigest

@@ -3,6 +3,7 @@ import test, { type TestContext } from 'brittle'
 import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
 import { chmod, rm, symlink, writeFile } from 'node:fs/promises'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { copyTree } from '../../../../lib/core/artifact/copy-tree.ts'
 import { packTree } from '../../../../lib/core/artifact/pack.ts'
 import { verifyTree } from '../../../../lib/core/artifact/verify.ts'
@@ -17,13 +18,13 @@ import { ReleaseFetcher } from '../../../../lib/daemon/node/release-fetcher.ts'
 import type { Artifact, CoreRef } from '../../../../lib/core/records/authority/release.ts'
 import type { KnownRelease } from '../../../../lib/core/trust/state/known-statement.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
-import { drivenClock } from '../../../support/feed/manual-clock.ts'
 import {
   artifactOf,
   codeOf as refusalOf,
   disk,
   writeTree
 } from '../../../support/artifact/trees.ts'
+import { DrivenClock } from '../../../support/net/clocks.ts'
 
 const id = (n: number): Bytes => new Uint8Array(32).fill(n)
 const name = (n: number): string => toZ32(id(n))
@@ -54,7 +55,7 @@ interface SetupOptions {
 async function openFetcher(t: TestContext, setup: SetupOptions = {}) {
   const home = new Home(disk, await t.tmp())
   await home.prepare()
-  const clock = drivenClock()
+  const clock = new DrivenClock()
   const fetches: FetchTreeOptions[] = []
   const dropped: Bytes[] = []
   const cores: Bytes[] = []
@@ -126,7 +127,7 @@ async function firstEvent(events: readonly Event[]): Promise<Event> {
   for (;;) {
     const [event] = events
     if (event !== undefined) return event
-    await new Promise((resolve) => setTimeout(resolve, 5))
+    await sleep(5)
   }
 }
 
@@ -152,7 +153,7 @@ test('installed versions are patch bases, and crash leftovers are removed', asyn
 test('a fetch cancels the download of an abandoned operation', async (t) => {
   const { fetcher, fetches, events } = await openFetcher(t, { stalls: true })
   fetcher.fetch(5, name(2))
-  while (fetches.length === 0) await new Promise((resolve) => setTimeout(resolve, 5))
+  while (fetches.length === 0) await sleep(5)
   fetcher.fetch(6, name(3))
   t.alike(await firstEvent(events), { tag: 'fetched', op: 6 })
   t.ok(fetches[0]?.signal?.aborted)
@@ -165,7 +166,7 @@ test('a source that appears is used before the next retry, if it is still needed
   ] as const) {
     const { fetcher, events, fetches } = await openFetcher(t, { isLate: true })
     fetcher.fetch(op, name(2))
-    while (events.length < tags.length) await new Promise((resolve) => setTimeout(resolve, 5))
+    while (events.length < tags.length) await sleep(5)
     t.alike(
       events.map(({ tag }) => tag),
       [...tags]
@@ -202,7 +203,7 @@ test('progress is reported once a second and on completion', async (t) => {
 test('cores are dropped with their release unless a kept release shares them', async (t) => {
   const { fetcher, dropped } = await openFetcher(t)
   fetcher.drop([name(1), name(2)], [name(9)])
-  while (dropped.length < 3) await new Promise((resolve) => setTimeout(resolve, 5))
+  while (dropped.length < 3) await sleep(5)
   t.alike(
     dropped.map(([first]) => first),
     [101, 2, 102]
@@ -220,7 +221,7 @@ test('S52 a node that builds fetches only the source', async (t) => {
   )
   t.alike(await disk.list(`${home.path}/tmp/5`), [], 'nothing of the build is left')
   fetcher.drop([name(2)], [])
-  while (dropped.length < 3) await new Promise((resolve) => setTimeout(resolve, 5))
+  while (dropped.length < 3) await sleep(5)
   t.is(dropped[2]?.[0], 202, 'the source is removed with its release')
 })
 

@@ -1,7 +1,6 @@
 /** Host building blocks: disk, journal file, home, probes and run specs. */
 import { chmod, mkdir, symlink } from 'node:fs/promises'
 import { createServer } from 'node:http'
-import { once } from 'node:events'
 import { join } from 'node:path'
 import test from 'brittle'
 import { alloc, fromText, toText } from '../../../../lib/core/base/bytes.ts'
@@ -18,7 +17,7 @@ import { probeFailure } from '../../../../lib/host/deploy/health/health-probe.ts
 import { spawnOrder } from '../../../../lib/host/deploy/spec/environment.ts'
 import { decodeOtaJson } from '../../../../lib/core/records/ota-json/decode.ts'
 import { runBounded } from '../../../../lib/host/system/run-bounded.ts'
-import { reservePort } from '../../../support/ports.ts'
+import { reservePort, listenOnFreePort } from '../../../support/ports.ts'
 
 const release = 'a'.repeat(52)
 const facts = { platform: 'linux', arch: 'x64', node: '20.20.2', daemon: '0.1.0' }
@@ -137,11 +136,8 @@ test('a probe passes only on the expected result (S89)', async (t) => {
     response.statusCode = request.url === '/ok' ? 200 : 500
     response.end()
   })
-  server.listen(0, '127.0.0.1')
-  await once(server, 'listening')
+  const port = await listenOnFreePort(server)
   t.teardown(() => server.close())
-  const bound = server.address()
-  const port = typeof bound === 'object' && bound !== null ? bound.port : 0
   const clock = realClock()
   const addresses = { http: `127.0.0.1:${port}`, dead: `127.0.0.1:${await reservePort()}` }
   const context = { run: runProbe, addresses, startedMs: clock.steadyMs() }

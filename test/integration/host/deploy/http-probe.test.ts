@@ -1,7 +1,6 @@
 /** The request and the failure messages of the HTTP health probe. */
 import { once } from 'node:events'
 import { createServer } from 'node:http'
-import type { AddressInfo } from 'node:net'
 import test from 'brittle'
 import * as v from 'valibot'
 import { fromText } from '../../../../lib/core/base/bytes.ts'
@@ -16,6 +15,7 @@ import type { OtaJson } from '../../../../lib/core/records/ota-json/types.ts'
 import { listen } from '../../../support/host/proxies.ts'
 import { probeFailure } from '../../../../lib/host/deploy/health/health-probe.ts'
 import { realClock } from '../../../../lib/host/system/clock.ts'
+import { listenOnFreePort } from '../../../support/ports.ts'
 
 const noCommand = async () => await Promise.reject(new Error('not a command probe'))
 
@@ -25,8 +25,8 @@ test('a failed HTTP probe returns the answer it got', async (t) => {
     if (url === '/redis') socket.end('-ERR unknown command\r\n')
     if (url === '/closed') socket.end()
   })
-  await once(server.listen(0, '127.0.0.1'), 'listening')
-  const web = `127.0.0.1:${(server.address() as AddressInfo).port}`
+  const port = await listenOnFreePort(server)
+  const web = `127.0.0.1:${port}`
   const at = { run: noCommand, addresses: { web }, startedMs: 0 }
   const expect = async (path: string, answer: string, timeoutMs = 10_000) => {
     const probe = { tag: 'http', listen: 'web', path, expect: 200 } as const

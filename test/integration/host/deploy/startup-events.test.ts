@@ -1,7 +1,7 @@
 // Launcher events that arrive before the daemon has finished starting.
 import { mkdir } from 'node:fs/promises'
 import { createServer as createApp } from 'node:http'
-import { createServer, type AddressInfo, type Socket } from 'node:net'
+import { createServer, type Socket } from 'node:net'
 import { join } from 'node:path'
 import test from 'brittle'
 import type { Event } from '../../../../lib/core/cutover/events.ts'
@@ -20,6 +20,7 @@ import { Home } from '../../../../lib/host/deploy/home/home.ts'
 import { onLines, sendLine } from '../../../../lib/host/launcher/json-lines.ts'
 import { makeTree } from '../../../support/host/launcher-rig.ts'
 import { runners } from '../../../../lib/host/deploy/runners/registry.ts'
+import { listenOnFreePort } from '../../../support/ports.ts'
 
 const facts = { platform: 'linux', arch: 'x64', node: '20.20.2', daemon: '0.1.0' }
 const counts = { connections: 0, open: 0, lost: 0 }
@@ -36,10 +37,9 @@ function viewOf(release: string, port: number): LauncherView {
 }
 
 test('events received during startup are handled in order', async (t) => {
-  const app = createApp((_, response) => response.end('ok')).listen(0, '127.0.0.1')
+  const app = createApp((_, response) => response.end('ok'))
   t.teardown(() => app.close())
-  await new Promise((resolve) => app.once('listening', resolve))
-  const { port } = app.address() as AddressInfo
+  const port = await listenOnFreePort(app)
   const path = join(await t.tmp(), 'home')
   await mkdir(path, { mode: 0o700 })
   const home = new Home(realDisk(), path)

@@ -1,13 +1,13 @@
 import test from 'brittle'
 import { once } from 'node:events'
-import { connect, createServer, type AddressInfo, type Socket } from 'node:net'
+import { connect, createServer, type Socket } from 'node:net'
 import { setImmediate } from 'node:timers/promises'
 import { AppChannel } from '../../../../lib/host/launcher/app-channel.ts'
+import { listenOnFreePort } from '../../../support/ports.ts'
 
 test('a ping that arrives while the launcher is stalled resets the watchdog', async (t) => {
-  const server = createServer().listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  const app = connect((server.address() as AddressInfo).port, '127.0.0.1').setNoDelay()
+  const server = createServer()
+  const app = connect(await listenOnFreePort(server), '127.0.0.1').setNoDelay()
   const [[socket]] = await Promise.all([once(server, 'connection'), once(app, 'connect')])
   const events: string[] = []
   const expired = new Promise<void>((resolve) => {

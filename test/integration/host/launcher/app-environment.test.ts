@@ -1,7 +1,6 @@
 // What an app's process gets from the launcher, and what is left of it afterwards.
 import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import test, { type TestContext } from 'brittle'
 import { toText } from '../../../../lib/core/base/bytes.ts'
 import { Confinement } from '../../../../lib/host/launcher/confinement.ts'
@@ -10,6 +9,7 @@ import { startTime } from '../../../../lib/host/launcher/pid-files.ts'
 import { endStrays } from '../../../../lib/host/launcher/process-group.ts'
 import { AppSlot } from '../../../../lib/host/launcher/slot.ts'
 import { listDescriptors } from '../../../../lib/host/system/proc.ts'
+import { until } from '../../../support/wait.ts'
 
 const user = process.getuid?.() === 0 ? { name: 'app', uid: 4711, gid: 4712 } : null
 const stop = { drain: null, graceMs: 10_000 }
@@ -57,10 +57,6 @@ async function startApp(t: TestContext, script: string, { umask, onOutput }: App
     return output.trim().split('\n')
   }
   return { slot, pids, events, lines, lastOutput: () => lastOutput }
-}
-
-async function until(isMet: () => boolean): Promise<void> {
-  while (!isMet()) await sleep(10)
 }
 
 /** Prints the PID of a process that has left the app's session, parent and environment. */

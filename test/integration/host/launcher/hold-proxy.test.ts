@@ -12,21 +12,15 @@ import { waitOf } from '../../../../lib/host/launcher/requests.ts'
 import { startLoad } from '../../../support/host/http-load.ts'
 import { later, LauncherRig } from '../../../support/host/launcher-rig.ts'
 import { listen, stopClock, until } from '../../../support/host/proxies.ts'
-import { reservePort } from '../../../support/ports.ts'
-
-function portOf(server: net.Server): number {
-  const at = server.address()
-  return typeof at === 'object' && at !== null ? at.port : 0
-}
+import { reservePort, listenOnFreePort } from '../../../support/ports.ts'
 
 async function startApp(t: TestContext, listener: RequestListener): Promise<number> {
-  const server = createServer(listener).listen(0, '127.0.0.1')
-  await once(server, 'listening')
+  const server = createServer(listener)
   t.teardown(() => {
     server.closeAllConnections()
     server.close()
   })
-  return portOf(server)
+  return await listenOnFreePort(server)
 }
 
 async function startProxy(
@@ -156,8 +150,7 @@ test('a WebSocket upgrade is held, then relayed both ways', async (t) => {
     socket.write('HTTP/1.1 101 Switching Protocols\r\nupgrade: x\r\nconnection: upgrade\r\n\r\n')
     socket.pipe(socket)
   })
-  server.listen(0, '127.0.0.1')
-  await once(server, 'listening')
+  const appPort = await listenOnFreePort(server)
   t.teardown(() => server.close())
   const { proxy: holdProxy, port } = await startProxy(t)
   const client = net.connect(port, '127.0.0.1')
@@ -165,7 +158,7 @@ test('a WebSocket upgrade is held, then relayed both ways', async (t) => {
   client.setEncoding('latin1').on('data', (part: string) => all.push(part))
   client.write('GET / HTTP/1.1\r\nhost: x\r\nupgrade: x\r\nconnection: upgrade\r\n\r\n')
   while (holdProxy.counts.held === 0) await later(5)
-  holdProxy.flow({ key: 'a', ports: { http: portOf(server) } })
+  holdProxy.flow({ key: 'a', ports: { http: appPort } })
   while (!all.join('').includes('101')) await later(10)
   client.write('echo')
   while (!all.join('').includes('echo')) await later(10)

@@ -1,9 +1,10 @@
 /** Isolation and resource limits of the sandbox, for each available backend. */
 import { execFileSync, spawn } from 'node:child_process'
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { createServer, type Server } from 'node:net'
+import { createServer } from 'node:net'
 import { join } from 'node:path'
 import test from 'brittle'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { toText } from '../../../../lib/core/base/bytes.ts'
 import { isOtaError } from '../../../../lib/core/base/errors.ts'
 import { MIB } from '../../../../lib/core/base/units.ts'
@@ -11,6 +12,7 @@ import { findJail, runJailed, type Jail } from '../../../../lib/host/sandbox/jai
 import type { JailExit, JailJob } from '../../../../lib/host/sandbox/jail/job.ts'
 import { nodeMounts } from '../../../../lib/host/sandbox/jail/node-mounts.ts'
 import { isIsolated } from '../../../../lib/host/sandbox/egress/isolation.ts'
+import { listenOnFreePort } from '../../../support/ports.ts'
 
 const limits = {
   timeMs: 20_000,
@@ -89,7 +91,7 @@ test(
   { skip },
   async (t) => {
     const server = createServer((socket) => socket.end('in'))
-    const port = await listening(server)
+    const port = await listenOnFreePort(server)
     process.env['OTA_TEST_SECRET'] = 'secret'
     try {
       for (const jail of jails) {
@@ -145,12 +147,6 @@ test('a jail gets none of the files that this process inherited', { skip }, asyn
     )
   }
 })
-
-async function listening(server: Server): Promise<number> {
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
-  const address = server.address()
-  return typeof address === 'object' && address !== null ? address.port : 0
-}
 
 test('a jail reports the exit status and kills remaining children', { skip }, async (t) => {
   for (const jail of jails) {
@@ -245,13 +241,13 @@ test('a jail dies with its parent process', { skip }, async (t) => {
         writable: [{ path: '${work}', at: '/work' }], env: new Map(),
         limits: ${JSON.stringify(limits)} })`
     const child = spawn(process.execPath, ['--input-type=module', '-e', code], { stdio: 'inherit' })
-    while (!existsSync(join(work, 'beat'))) await pause(20)
+    while (!existsSync(join(work, 'beat'))) await sleep(20)
     child.kill('SIGKILL')
     await new Promise((resolve) => child.once('close', resolve))
     // Wait for the signal to propagate and the heartbeat to stop.
     let before = ''
     for (let same = 0, poll = 0; same < 10 && poll < 200; poll++) {
-      await pause(30)
+      await sleep(30)
       const beat = readFileSync(join(work, 'beat'), 'utf8')
       same = beat === before ? same + 1 : 0
       before = beat
@@ -260,10 +256,6 @@ test('a jail dies with its parent process', { skip }, async (t) => {
     t.pass(kind)
   }
 })
-
-async function pause(ms: number): Promise<void> {
-  await new Promise((resolve) => setTimeout(resolve, ms))
-}
 
 test('a missing or ineffective jail is reported as unavailable', async (t) => {
   const none = await findJail({ path: '/nonexistent' })

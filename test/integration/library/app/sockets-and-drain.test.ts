@@ -11,6 +11,7 @@ import { canBind, isRaw, rawOfServer } from '../../../../lib/host/launcher/raw-s
 import { ListeningSockets } from '../../../../lib/host/launcher/listening-sockets.ts'
 import { later } from '../../../support/host/launcher-rig.ts'
 import { stall, stopClock } from '../../../support/host/proxies.ts'
+import { listenOnFreePort } from '../../../support/ports.ts'
 
 interface Opened {
   readonly server: Server
@@ -25,11 +26,9 @@ async function listening(t: TestContext, answerMs: number): Promise<Opened> {
     else answer()
   })
   track(server)
-  server.listen(0, '127.0.0.1')
-  await once(server, 'listening')
+  const port = await listenOnFreePort(server)
   t.teardown(() => server.closeAllConnections())
-  const bound = server.address()
-  return { server, port: typeof bound === 'object' && bound !== null ? bound.port : 0 }
+  return { server, port }
 }
 
 /** Resolves after the server has received `count` more requests. */
@@ -221,9 +220,7 @@ test('HTTP/2: open streams are answered, and their connection takes no new ones'
       if (streams.length === 100) resolve()
     })
   })
-  server.listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  const { port } = server.address() as net.AddressInfo
+  const port = await listenOnFreePort(server)
   const client = connectHttp2(`http://127.0.0.1:${port}`)
   const goaway = once(client, 'goaway')
   const answers = Array.from({ length: 100 }, async (_, index) => {

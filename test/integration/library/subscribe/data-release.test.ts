@@ -1,5 +1,6 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import test from 'brittle'
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { SubscribeOptions } from '../../../../lib/library/subscribe/subscribe-types.ts'
 import type { TreeSpec } from '../../../support/artifact/trees.ts'
 import {
@@ -85,7 +86,7 @@ test('the updater reports data that fails, and keeps the old', socketTimeout, as
   const fields = { policy: longBakePolicy, supersedes: first.id }
   const bad = await publisher.release(2, site('two', 'process.exit(3)'), fields)
   while (!publisher.reports(bad.id).some(({ result }) => result === 'fail')) {
-    await new Promise((resolve) => setTimeout(resolve, 50))
+    await sleep(50)
   }
   t.is(errors[0], 'release "1.0.2": the validation command exited with code 3')
   t.alike([updater.next, readFileSync(`${options.folder}/current/page`, 'utf8')], [null, 'one'])

@@ -4,6 +4,7 @@ import Corestore from 'corestore'
 import Hypercore from 'hypercore'
 import { fromText } from '../../../../lib/core/base/bytes.ts'
 import { MIB } from '../../../../lib/core/base/units.ts'
+import { noop } from '../../../../lib/core/base/noop.ts'
 import { signer, until } from '../../../support/feed/stores.ts'
 
 interface PipedStream {
@@ -36,8 +37,6 @@ function pipe(t: TestContext, a: Corestore, b: Corestore): void {
   a.replicate(initiator)
   b.replicate(responder)
 }
-
-function noop(): void {}
 
 /** Opens two writers with the same key and a third store for the reader. */
 async function setup(t: TestContext): Promise<{ a: Hypercore; b: Hypercore; stores: Corestore[] }> {

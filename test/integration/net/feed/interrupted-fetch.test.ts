@@ -6,9 +6,9 @@ import type { Disk } from '../../../../lib/core/base/ports.ts'
 import { KIB, MIB, SECOND } from '../../../../lib/core/base/units.ts'
 import type { DownloadProgress } from '../../../../lib/net/feed/download/progress.ts'
 import { codeOf, disk, noise } from '../../../support/artifact/trees.ts'
-import { drivenClock } from '../../../support/feed/manual-clock.ts'
 import { baseOf, publish, release, spec } from '../../../support/feed/releases.ts'
 import { link, openStore, signer, until, type TestStore } from '../../../support/feed/stores.ts'
+import { DrivenClock } from '../../../support/net/clocks.ts'
 
 /** A disk that calls `before` with the number of the call, from 1 on. */
 function countingDisk(before: (call: number) => void): Disk {
@@ -97,7 +97,7 @@ test('a full disk aborts a fetch before the store is damaged', async (t) => {
   const built = await release(root, { app: noise(4 * MIB, 5) })
   await publish(publisher, built)
   let free = 1_000 * MIB
-  const clock = drivenClock()
+  const clock = new DrivenClock()
   const small = { ...disk, freeBytes: async () => free }
   const node = await openStore(t, `${root}/n`, { disk: small, clock, stallMs: 600 * SECOND })
   const cappedLink = link(t, publisher, node, { bytesMax: MIB })
@@ -127,7 +127,7 @@ test('feeds are still read after a full disk made the store reopen', async (t) =
   const own = await writer.store.ownFeed(signer(1))
   await own.append(fromText('one'))
   let free = 1_000 * MIB
-  const clock = drivenClock()
+  const clock = new DrivenClock()
   const small = { ...disk, freeBytes: async () => free }
   const node = await openStore(t, `${root}/n`, { disk: small, clock, cache: true })
   const texts: string[] = []

@@ -11,7 +11,6 @@ import { realRandom } from '../../../../lib/host/system/random.ts'
 import { coreTableBytes } from '../../../../lib/core/records/mirror.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
 import { codeOf, disk } from '../../../support/artifact/trees.ts'
-import { drivenClock } from '../../../support/feed/manual-clock.ts'
 import { release, spec, type Release } from '../../../support/feed/releases.ts'
 import { until } from '../../../support/feed/stores.ts'
 import {
@@ -24,6 +23,7 @@ import {
   serve,
   type RequestHandler
 } from './mirror-server.ts'
+import { DrivenClock } from '../../../support/net/clocks.ts'
 
 const idleConsumer = {
   wants: () => [],
@@ -115,7 +115,7 @@ test('a faulty mirror is dropped and logged, and the next one is used', async (t
     const right = await serve(t, files(folder))
     const wrong = await serve(t, answer(folder, built, right.url))
     const alarms: PeerAlarm[] = []
-    const clock = drivenClock()
+    const clock = new DrivenClock()
     const alone = await clientWith(t, { clock, stallMs: 30_000 }, [wrong.url])
     const onAlarm = (alarm: PeerAlarm): void => {
       alarms.push(alarm)

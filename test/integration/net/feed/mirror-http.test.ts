@@ -1,10 +1,8 @@
 // Mirrors behind ordinary web servers, object stores and proxies.
 import test, { type TestContext } from 'brittle'
 import { execFileSync } from 'node:child_process'
-import { once } from 'node:events'
 import { createServer, type OutgoingHttpHeaders, type Server } from 'node:http'
 import { createServer as createTlsServer } from 'node:https'
-import type { AddressInfo } from 'node:net'
 import { gzipSync } from 'node:zlib'
 import { isOtaError, type OtaError } from '../../../../lib/core/base/errors.ts'
 import { DAY, MINUTE } from '../../../../lib/core/base/units.ts'
@@ -18,6 +16,7 @@ import { client, createMirror, fetchInto, files, network, serve } from './mirror
 import { MirrorSet } from '../../../../lib/net/feed/mirror/mirror-set.ts'
 import { realRandom } from '../../../../lib/host/system/random.ts'
 import { noop } from '../../../../lib/core/base/noop.ts'
+import { listenOnFreePort } from '../../../support/ports.ts'
 
 const content = Uint8Array.of(0x3c, 0, 1, 2)
 
@@ -45,8 +44,8 @@ async function failureOf(mirror: MirrorClient): Promise<OtaError> {
 }
 
 async function useProxy(t: TestContext, proxy: Server): Promise<void> {
-  await once(proxy.listen(0, '127.0.0.1'), 'listening')
-  const address = `ana:secret@127.0.0.1:${(proxy.address() as AddressInfo).port}`
+  const port = await listenOnFreePort(proxy)
+  const address = `ana:secret@127.0.0.1:${port}`
   Object.assign(process.env, { http_proxy: address, https_proxy: address, no_proxy: 'other.test' })
   t.teardown(() => {
     process.env['no_proxy'] = '*'

@@ -1,7 +1,6 @@
 /** Test mirrors, a loopback HTTP server for them, and stores that fetch from them. */
 import type { TestContext } from 'brittle'
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
-import { once } from 'node:events'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Facts } from '../../../../lib/core/base/errors.ts'
@@ -13,6 +12,7 @@ import { realRandom } from '../../../../lib/host/system/random.ts'
 import { disk } from '../../../support/artifact/trees.ts'
 import type { Release } from '../../../support/feed/releases.ts'
 import { openStore, type TestStore } from '../../../support/feed/stores.ts'
+import { listenOnFreePort } from '../../../support/ports.ts'
 
 // Requests must reach the test's own servers, whatever proxy the machine uses.
 process.env['no_proxy'] = '*'
@@ -62,14 +62,11 @@ export async function serve(t: TestContext, handler: RequestHandler): Promise<Mi
     }) as typeof response.end
     handler(request, response).catch(() => response.destroy())
   })
-  server.listen(0, '127.0.0.1')
-  await once(server, 'listening')
+  const port = await listenOnFreePort(server)
   t.teardown(() => {
     server.closeAllConnections()
     server.close()
   })
-  const address = server.address()
-  const port = typeof address === 'object' && address !== null ? address.port : 0
   return Object.assign(web, { url: `http://127.0.0.1:${port}/files` })
 }
 

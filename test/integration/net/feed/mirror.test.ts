@@ -7,7 +7,6 @@ import { writeMirror } from '../../../../lib/net/feed/mirror/write.ts'
 import { coreTableBytes } from '../../../../lib/core/records/mirror.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
 import { disk, prose } from '../../../support/artifact/trees.ts'
-import { drivenClock } from '../../../support/feed/manual-clock.ts'
 import { baseOf, publish, release, spec, type Release } from '../../../support/feed/releases.ts'
 import { link, openStore } from '../../../support/feed/stores.ts'
 import {
@@ -19,6 +18,7 @@ import {
   network,
   serve
 } from './mirror-server.ts'
+import { DrivenClock } from '../../../support/net/clocks.ts'
 
 test('a node without peers fetches from a folder and over HTTP', async (t) => {
   const first = await release(await t.tmp(), spec(1, 100_000))
@@ -81,7 +81,7 @@ test('peers are preferred over mirrors', async (t) => {
   const first = await release(await t.tmp(), spec(1, 100_000))
   const web = await serve(t, files(await createMirror(t, [first])))
   // Peers have a second to answer, which a loaded machine can exceed.
-  const node = await clientWith(t, { clock: drivenClock() }, [web.url])
+  const node = await clientWith(t, { clock: new DrivenClock() }, [web.url])
   const seeder = await openStore(t, join(await t.tmp(), 'seeder'))
   await publish(seeder, first)
   link(t, seeder, node)

@@ -3,13 +3,13 @@ import test, { type TestContext } from 'brittle'
 import { verifyTree } from '../../../../lib/core/artifact/verify.ts'
 import { SECOND } from '../../../../lib/core/base/units.ts'
 import { disk } from '../../../support/artifact/trees.ts'
-import { drivenClock } from '../../../support/feed/manual-clock.ts'
 import { baseOf, publish, release, spec } from '../../../support/feed/releases.ts'
 import { link, openStore, swarmEnd, until } from '../../../support/feed/stores.ts'
+import { DrivenClock } from '../../../support/net/clocks.ts'
 
 async function setUp(t: TestContext) {
   const root = await t.tmp()
-  const clock = drivenClock()
+  const clock = new DrivenClock()
   const seeder = await openStore(t, `${root}/seeder`)
   const node = await openStore(t, `${root}/node`, { clock, stallMs: 600 * SECOND })
   const a = await release(root, spec(1))

@@ -9,8 +9,8 @@ import { KIB, MIB, SECOND } from '../../../../lib/core/base/units.ts'
 import type { PeerAlarm } from '../../../../lib/net/feed/peers/peer-selector.ts'
 import type { DownloadProgress } from '../../../../lib/net/feed/download/progress.ts'
 import { artifactOf, codeOf, disk, noise, writeTree } from '../../../support/artifact/trees.ts'
-import { drivenClock } from '../../../support/feed/manual-clock.ts'
 import { link, openStore, until } from '../../../support/feed/stores.ts'
+import { DrivenClock } from '../../../support/net/clocks.ts'
 
 async function packed(root: string, size: number) {
   const pack = await packTree(disk, await writeTree(`${root}/from`, { app: noise(size, 5) }))
@@ -83,7 +83,7 @@ test('S31 a peer whose blocks fail verification is reported and not used again',
   const prologue = { hash: await treeHashOf(pack), length: blocks.length }
   const manifest = { version: 1, quorum: 0, signers: [], prologue }
   const bad = await corruptPeer(t, `${root}/l`, blocks, manifest)
-  const clock = drivenClock()
+  const clock = new DrivenClock()
   const node = await openStore(t, `${root}/n`, { clock, stallMs: 20_000 })
   link(t, bad, node)
   const into = `${root}/into`
@@ -115,7 +115,7 @@ async function treeHashOf(pack: { blocks(): AsyncIterable<Bytes> }): Promise<Byt
 test('S85 a stalled peer is reported and replaced by a faster one', async (t) => {
   const root = await t.tmp()
   const { pack, artifact } = await packed(root, 6 * MIB)
-  const clock = drivenClock()
+  const clock = new DrivenClock()
   const node = await openStore(t, `${root}/n`, { clock, stallMs: 600 * SECOND })
   const slow = await openStore(t, `${root}/slow`)
   const fast = await openStore(t, `${root}/fast`, { clock, uploadBytesPerSecond: 4 * MIB })

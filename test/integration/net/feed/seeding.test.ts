@@ -5,13 +5,13 @@ import { verifyTree } from '../../../../lib/core/artifact/verify.ts'
 import { KIB, MIB, SECOND } from '../../../../lib/core/base/units.ts'
 import { shouldSeedFully } from '../../../../lib/net/feed/seeding-policy.ts'
 import { artifactOf, codeOf, disk, noise, writeTree } from '../../../support/artifact/trees.ts'
-import { drivenClock } from '../../../support/feed/manual-clock.ts'
 import { baseOf, publish, release, spec } from '../../../support/feed/releases.ts'
 import { link, openStore, until, type Link } from '../../../support/feed/stores.ts'
+import { DrivenClock } from '../../../support/net/clocks.ts'
 
 test('uploads respect the rate limit and are shared fairly', async (t) => {
   const root = await t.tmp()
-  const clock = drivenClock()
+  const clock = new DrivenClock()
   const rate = 512 * KIB
   const seed = await openStore(t, `${root}/s`, { clock, uploadBytesPerSecond: rate })
   const pack = await packTree(disk, await writeTree(`${root}/from`, { app: noise(4 * MIB, 5) }))
@@ -46,7 +46,7 @@ test('uploads respect the rate limit and are shared fairly', async (t) => {
 
 test('S79 peers on an old release are served in full, at lower priority', async (t) => {
   const root = await t.tmp()
-  const clock = drivenClock()
+  const clock = new DrivenClock()
   const seed = await openStore(t, `${root}/s`, { clock })
   const pack = await packTree(disk, await writeTree(`${root}/from`, { app: noise(2 * MIB, 5) }))
   const artifact = artifactOf(pack)

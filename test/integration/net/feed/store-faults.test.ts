@@ -3,9 +3,9 @@ import test, { type TestContext } from 'brittle'
 import Corestore from 'corestore'
 import { verifyTree } from '../../../../lib/core/artifact/verify.ts'
 import { codeOf, disk } from '../../../support/artifact/trees.ts'
-import { drivenClock } from '../../../support/feed/manual-clock.ts'
 import { baseOf, publish, release, spec } from '../../../support/feed/releases.ts'
 import { link, openStore, until, type TestStore } from '../../../support/feed/stores.ts'
+import { DrivenClock } from '../../../support/net/clocks.ts'
 
 function logged({ log }: TestStore, name: string): number {
   return log.filter(({ event }) => event === name).length
@@ -93,7 +93,7 @@ test('a tree is built without waiting if its blocks or its files are here', asyn
   ]
   for (const { route, base, trees, patches } of cases) {
     // The clock stands still, so a wait for a peer would never end.
-    const node = await openStore(t, `${root}/${route}`, { clock: drivenClock() })
+    const node = await openStore(t, `${root}/${route}`, { clock: new DrivenClock() })
     for (const { pack } of trees) await node.store.buildTreeCore(pack)
     for (const built of patches) await node.store.buildPatchCore(built.patches!)
     const into = `${root}/op-${route}/tree`

@@ -7,7 +7,6 @@ import { noop } from '../../../../lib/core/base/noop.ts'
 import { MINUTE } from '../../../../lib/core/base/units.ts'
 import { SeededRandom } from '../../../../lib/publisher/sim/random.ts'
 import { codeOf, disk } from '../../../support/artifact/trees.ts'
-import { drivenClock } from '../../../support/feed/manual-clock.ts'
 import { baseOf, publish, release, spec, type Release } from '../../../support/feed/releases.ts'
 import {
   link,
@@ -16,6 +15,7 @@ import {
   type Link,
   type TestStore
 } from '../../../support/feed/stores.ts'
+import { DrivenClock } from '../../../support/net/clocks.ts'
 
 const firstSeed = Number(process.env['TEST_SEED'] ?? 1) * 1_000
 const historyCount = Number(process.env['OTA_STORE_HISTORIES'] ?? 8)
@@ -38,7 +38,7 @@ class History {
   readonly #releases: readonly Release[]
   readonly #draw: (count: number) => number
   /** Stands still unless a step needs a peer, so that any other wait for one never ends. */
-  readonly #clock = drivenClock()
+  readonly #clock = new DrivenClock()
   readonly #downloads: Background[] = []
   readonly #pending: Promise<void>[] = []
   #node: TestStore | null = null

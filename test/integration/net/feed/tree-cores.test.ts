@@ -14,8 +14,8 @@ import {
   prose,
   writeTree
 } from '../../../support/artifact/trees.ts'
-import { drivenClock } from '../../../support/feed/manual-clock.ts'
 import { link, openStore, until } from '../../../support/feed/stores.ts'
+import { DrivenClock } from '../../../support/net/clocks.ts'
 
 const old = prose(3 * MIB, 41)
 
@@ -172,7 +172,7 @@ test('a fetch from a peer without the needed blocks fails with TIMEOUT and clean
   const root = await t.tmp()
   const publisher = await openStore(t, `${root}/p`)
   const sparse = await openStore(t, `${root}/s`)
-  const clock = drivenClock()
+  const clock = new DrivenClock()
   const node = await openStore(t, `${root}/n`, { clock, stallMs: 20_000 })
   const before = await writeTree(`${root}/before`, { 'app.js': old })
   const pack = await packTree(disk, await writeTree(`${root}/from`, after()))
@@ -194,7 +194,7 @@ test('a fetch from a peer without the needed blocks fails with TIMEOUT and clean
 test('a fetch fails when no peer has the core, and a dropped core is deleted', async (t) => {
   const root = await t.tmp()
   const empty = await openStore(t, `${root}/e`)
-  const clock = drivenClock()
+  const clock = new DrivenClock()
   const node = await openStore(t, `${root}/n`, { clock, stallMs: 20_000 })
   const pack = await packTree(disk, await writeTree(`${root}/from`, { a: 'one' }))
   link(t, empty, node)

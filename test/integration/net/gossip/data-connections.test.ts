@@ -11,8 +11,7 @@ import type { Peer } from '../../../../lib/net/gossip/peer.ts'
 import { HELLO_FEATURE } from '../../../../lib/core/records/frames/hello.ts'
 import { decodeData } from '../../../../lib/core/records/frames/connection.ts'
 import type { KeyPair } from '../../../../lib/core/trust/keys.ts'
-import { drivenClock } from '../../../support/feed/manual-clock.ts'
-import { slowedClock } from '../../../support/net/clocks.ts'
+import { slowedClock, DrivenClock } from '../../../support/net/clocks.ts'
 import { pairOf, until } from '../../../support/net/test-network.ts'
 
 interface Closer {
@@ -84,7 +83,7 @@ test('a data connection opens on demand and closes when the peer leaves', async 
 })
 
 test('an idle connection is closed and reopened on demand', async (t) => {
-  const clock = drivenClock()
+  const clock = new DrivenClock()
   const [a, b] = [await createEndpoint(t, 'a', clock), await createEndpoint(t, 'b')]
   const { atA } = introduce(a, b)
   a.data.getOrDial(atA)
@@ -130,7 +129,7 @@ test('only current peers are accepted', async (t) => {
 })
 
 test('an unresponsive port is retried only after a backoff', async (t) => {
-  const clock = drivenClock()
+  const clock = new DrivenClock()
   const node = await createEndpoint(t, 'node', clock)
   const sockets: Socket[] = []
   const mute = createServer((socket) => sockets.push(socket.on('error', () => undefined)))

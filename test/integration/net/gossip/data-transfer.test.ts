@@ -3,9 +3,9 @@ import test from 'brittle'
 import { verifyTree } from '../../../../lib/core/artifact/verify.ts'
 import { KIB, MIB, MINUTE } from '../../../../lib/core/base/units.ts'
 import { disk } from '../../../support/artifact/trees.ts'
-import { drivenClock } from '../../../support/feed/manual-clock.ts'
 import { bytesOver, createStoreNode, publishNoise, type StoreNode } from './store-node.ts'
 import { makeNetwork, until } from '../../../support/net/test-network.ts'
+import { DrivenClock } from '../../../support/net/clocks.ts'
 
 const timeout = 150_000
 
@@ -34,7 +34,7 @@ test('a fetch switches to a data connection and back when it breaks', { timeout 
   const network = makeNetwork()
   const knows = [network.first]
   // The seed's upload limit runs on a manual clock, so the test controls progress.
-  const clock = drivenClock()
+  const clock = new DrivenClock()
   const throttled = { clock, uploadBytesPerSecond: MIB }
   const seed = await createStoreNode(t, network, { knows }, throttled)
   const artifact = await publishNoise(t, seed)

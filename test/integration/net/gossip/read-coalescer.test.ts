@@ -1,9 +1,10 @@
 /** Tests read coalescing with real sockets and a manual clock. */
-import { connect, createServer, type AddressInfo, type Socket } from 'node:net'
+import { connect, createServer, type Socket } from 'node:net'
 import test from 'brittle'
 import { ReadCoalescer } from '../../../../lib/net/gossip/data/read-coalescer.ts'
-import { drivenClock, type DrivenClock } from '../../../support/feed/manual-clock.ts'
 import { until } from '../../../support/net/test-network.ts'
+import { listenOnFreePort } from '../../../support/ports.ts'
+import { DrivenClock } from '../../../support/net/clocks.ts'
 
 interface Closer {
   teardown(fn: () => unknown): void
@@ -20,11 +21,11 @@ interface SocketPair {
 }
 
 async function createPair(t: Closer): Promise<SocketPair> {
-  const clock = drivenClock()
+  const clock = new DrivenClock()
   const accepted: Socket[] = []
   const server = createServer({ noDelay: true }, (socket) => accepted.push(socket))
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
-  const socket = connect((server.address() as AddressInfo).port, '127.0.0.1')
+  const port = await listenOnFreePort(server)
+  const socket = connect(port, '127.0.0.1')
   await until('connected', () => accepted.length === 1 && !socket.connecting)
   const [other] = accepted as [Socket]
   let received = 0

@@ -1,8 +1,6 @@
 // Sends events to receivers on loopback.
 import test, { type TestContext } from 'brittle'
-import { once } from 'node:events'
 import { createServer, type IncomingHttpHeaders } from 'node:http'
-import type { AddressInfo } from 'node:net'
 import { text as readText } from 'node:stream/consumers'
 import type { Clock } from '../../../../lib/core/base/ports.ts'
 import { currentEvents, type FleetEvent } from '../../../../lib/publisher/dashboard/events.ts'
@@ -15,6 +13,7 @@ import { runInProcess } from '../../../support/cli/in-process-cli.ts'
 import { chatServices, type Reply } from '../../../support/dashboard/chat-services.ts'
 import { makeFleet } from '../../../support/dashboard/samples.ts'
 import { until } from '../../../support/net/test-network.ts'
+import { listenOnFreePort } from '../../../support/ports.ts'
 
 const halted = makeFleet('halted')
 const event = currentEvents(halted, halted)[0]!
@@ -68,9 +67,9 @@ async function startReceiver(
       response.writeHead(reply.status, reply.headers).end(reply.body)
     })
   })
-  await once(server.listen(0, '127.0.0.1'), 'listening')
+  const port = await listenOnFreePort(server)
   t.teardown(() => server.close())
-  const url = new URL(`http://127.0.0.1:${(server.address() as AddressInfo).port}${path}`)
+  const url = new URL(`http://127.0.0.1:${port}${path}`)
   const warn = (text: string) => warnings.push(text.replace(`webhook to ${url.host} `, ''))
   const deps = { clock, disk: realDisk(), paths: pathsInHome(await t.tmp()), warn }
   const open = (options: Partial<WebhookOptions> = {}) =>

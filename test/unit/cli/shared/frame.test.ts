@@ -4,6 +4,7 @@ import { createHintCompleter } from '../../../../lib/cli/shared/command-hints.ts
 import { option, outputFlag, repeatable } from '../../../../lib/cli/shared/flag-spec.ts'
 import { OtaError } from '../../../../lib/core/base/errors.ts'
 import { runProgram, type Command, type Program } from '../../../../lib/cli/shared/program.ts'
+import { noop } from '../../../../lib/core/base/noop.ts'
 
 const commands: readonly Command[] = [
   {
@@ -195,10 +196,6 @@ test('an internal error shows its stack only with --verbose', async (t) => {
   t.absent(quiet.stderr.includes('    at '))
   t.ok((await run('fail', 'bug', '--verbose')).stderr.includes('frame.test'))
 })
-
-function noop(): void {
-  // These tests do not read stdin.
-}
 
 function hintFor(text: string, ...argv: readonly string[]): string {
   const named = ['run', 'config', 'config check', 'quarantine ls'].map((name) => ({ name }))

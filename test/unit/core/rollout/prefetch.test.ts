@@ -3,8 +3,8 @@ import test from 'brittle'
 import { toHex } from '../../../../lib/core/base/bytes.ts'
 import { HOUR, MINUTE } from '../../../../lib/core/base/units.ts'
 import { longTimeout } from '../../../support/sim/simulation.ts'
-import { fiveMinutePlan } from '../../../support/rollout/five-minute-plan.ts'
 import { TestFleet } from '../../../support/rollout/test-fleet.ts'
+import { fiveMinutePlan } from '../../../support/rollout/quick-plan.ts'
 
 test('a lagging node does not alternate between fetching two releases', longTimeout, (t) => {
   const nodes = 60

@@ -16,7 +16,8 @@ import {
   signRelease,
   testNowMs
 } from '../../../support/statements.ts'
-import { NodeHarness } from '../../../support/node/node-harness.ts'
+import type { NodeHarness } from '../../../support/node/node-harness.ts'
+import { openNode } from '../../../support/node/node-harness.ts'
 
 const network = foundNetwork({
   membership: 'open',
@@ -34,15 +35,9 @@ const first = release(network.id, 1)
 const second = release(network.id, 2)
 const nameOf = (statement: Statement): string => toZ32(idOfStatement(statement))
 
-async function openNode(t: TestContext, before: NodeHarness | null = null): Promise<NodeHarness> {
-  const harness = await NodeHarness.open(network, { before })
-  t.teardown(() => harness.close())
-  return harness
-}
-
 /** A node running the first release that has received a beacon from signer 21. */
 async function upgradable(t: TestContext): Promise<NodeHarness> {
-  const harness = await openNode(t)
+  const harness = await openNode(t, network)
   await harness.deliver(network.first, first)
   await harness.node.attach()
   sendBeacon(harness, 21, 1)
@@ -160,13 +155,12 @@ test('S104 a brake from a feed takes effect, is gossiped and survives a restart'
   t.is((await harness.node.why(null)).first, 'brake')
   t.is(harness.node.runs(), nameOf(first))
   await harness.close()
-  const again = await openNode(t, harness)
+  const again = await openNode(t, network, { before: harness })
   t.ok(again.pool.brakes(toHexOf(second), again.clock.wallMs()).live.length === 1)
 })
 
 test('S55 a conflicting attestation raises an alarm and blocks the release', async (t) => {
-  const harness = await NodeHarness.open(built)
-  t.teardown(() => harness.close())
+  const harness = await openNode(t, built)
   const one = release(built.id, 1)
   await harness.deliver(built.first, one)
   await harness.node.attach()
@@ -190,8 +184,7 @@ function toHexOf(statement: Statement): string {
 
 test('a node warns once before the trust expires and once after', async (t) => {
   const expiring = foundNetwork({ expiresMs: testNowMs + 2 * HOUR })
-  const harness = await NodeHarness.open(expiring)
-  t.teardown(() => harness.close())
+  const harness = await openNode(t, expiring)
   await harness.deliver(expiring.first)
   await harness.node.attach()
   await harness.run(3 * HOUR)

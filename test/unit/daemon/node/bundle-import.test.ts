@@ -12,7 +12,7 @@ import {
   makeRelease,
   signRelease
 } from '../../../support/statements.ts'
-import { NodeHarness } from '../../../support/node/node-harness.ts'
+import { openNode } from '../../../support/node/node-harness.ts'
 
 const network = foundNetwork({ membership: 'open' })
 const release = signRelease(network.id, makeRelease(network.id))
@@ -20,8 +20,7 @@ const nameOf = (statement: Statement | undefined): string => toZ32(idOfStatement
 const name = nameOf(release)
 
 test('an import triggers the fetch of a release that no peer had', async (t) => {
-  const harness = await NodeHarness.open(network)
-  t.teardown(() => harness.close())
+  const harness = await openNode(t, network)
   harness.store.whileFetching = () => Promise.reject(new OtaError('NO_PEERS', 'nobody is there'))
   await harness.deliver(network.first, release)
   await harness.node.attach()
@@ -44,8 +43,7 @@ test('queued upgrades run in order, and one without a source waits', async (t) =
   const [one, two, three, four] = [1, 2, 3, 4].map((seq) =>
     signRelease(network.id, makeRelease(network.id, { seq, label: `${seq}.0.0`, policy }))
   )
-  const harness = await NodeHarness.open(network)
-  t.teardown(() => harness.close())
+  const harness = await openNode(t, network)
   await harness.deliver(network.first, one!)
   await harness.node.attach()
   await harness.run(20 * MINUTE)
@@ -82,8 +80,7 @@ test('queued upgrades run in order, and one without a source waits', async (t) =
 
 test('an import returns with a current decision even if the node was busy', async (t) => {
   const next = signRelease(network.id, makeRelease(network.id, { seq: 2, label: '2.0.0' }))
-  const harness = await NodeHarness.open(network)
-  t.teardown(() => harness.close())
+  const harness = await openNode(t, network)
   await harness.deliver(network.first, release)
   await harness.node.attach()
   await harness.run(HOUR)

@@ -14,7 +14,8 @@ import {
   nodePair,
   signRelease
 } from '../../../support/statements.ts'
-import { NodeHarness } from '../../../support/node/node-harness.ts'
+import type { NodeHarness } from '../../../support/node/node-harness.ts'
+import { openNode } from '../../../support/node/node-harness.ts'
 
 const network = foundNetwork({ membership: 'open' })
 const small = readPolicyFile({ plan: 'small' }, { nodes: 1 }).policy
@@ -48,8 +49,7 @@ async function control(
   t: TestContext,
   options: Parameters<typeof NodeHarness.open>[1] = {}
 ): Promise<NodeHarness> {
-  const harness = await NodeHarness.open(network, options)
-  t.teardown(async () => await harness.close())
+  const harness = await openNode(t, network, options)
   await harness.deliver(network.first, first)
   await harness.node.attach()
   await harness.run(20 * MINUTE)
@@ -90,8 +90,7 @@ test('a daemon crash at any edge of a restart leaves the app unchanged', async (
     await before.close()
     before.deployer.beforeAppend = () => {}
     before.deployer.recover(false)
-    const after = await NodeHarness.open(network, { before, startMs: before.clock.wallMs() })
-    t.teardown(async () => await after.close())
+    const after = await openNode(t, network, { before, startMs: before.clock.wallMs() })
     await after.node.attach()
     await after.run(2 * HOUR)
     t.is(after.node.runs(), nameOf(first))
@@ -115,8 +114,7 @@ test('refusing restarts or holding the node prevents a control restart', async (
 })
 
 test('a crash loop after the trial is rolled back, and reported as a failure', async (t) => {
-  const harness = await NodeHarness.open(network, { wants: { pair: nodePair(2) } })
-  t.teardown(async () => await harness.close())
+  const harness = await openNode(t, network, { wants: { pair: nodePair(2) } })
   await harness.deliver(network.first, first)
   await harness.node.attach()
   await harness.run(20 * MINUTE)

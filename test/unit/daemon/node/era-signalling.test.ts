@@ -18,7 +18,8 @@ import {
   signRelease,
   testNowMs
 } from '../../../support/statements.ts'
-import { NodeHarness } from '../../../support/node/node-harness.ts'
+import type { NodeHarness } from '../../../support/node/node-harness.ts'
+import { openNode } from '../../../support/node/node-harness.ts'
 
 const network = foundNetwork({ membership: 'open' })
 const { policy } = readPolicyFile({ plan: 'small' }, { nodes: 1 })
@@ -49,8 +50,7 @@ async function fleet(
   for (const [n, isAble] of supported.entries()) {
     const wants = { pair: nodePair(n + 1) }
     const startMs = atMs - DAY - 6 * HOUR
-    const harness = await NodeHarness.open(network, { eras: apps(isAble), wants, startMs })
-    t.teardown(() => harness.close())
+    const harness = await openNode(t, network, { eras: apps(isAble), wants, startMs })
     await harness.deliver(network.first, first)
     await harness.node.attach()
     await harness.run(20 * MINUTE)
@@ -94,8 +94,7 @@ async function atDate(
   for (const before of nodes) {
     await before.close()
     before.deployer.recover(false)
-    const after = await NodeHarness.open(network, { before, eras, startMs: atMs })
-    t.teardown(() => after.close())
+    const after = await openNode(t, network, { before, eras, startMs: atMs })
     await after.run(MINUTE)
     restarted.push(after)
   }

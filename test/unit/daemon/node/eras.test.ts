@@ -19,7 +19,8 @@ import {
   signRelease,
   testNowMs
 } from '../../../support/statements.ts'
-import { NodeHarness, type NodeHarnessOptions } from '../../../support/node/node-harness.ts'
+import type { NodeHarness } from '../../../support/node/node-harness.ts'
+import { type NodeHarnessOptions, openNode } from '../../../support/node/node-harness.ts'
 
 const network = foundNetwork({ membership: 'open' })
 const { policy } = readPolicyFile({ plan: 'small' }, { nodes: 1 })
@@ -75,8 +76,7 @@ async function running(
   eras: FakeEraPorts,
   options: NodeHarnessOptions = {}
 ): Promise<NodeHarness> {
-  const harness = await NodeHarness.open(network, { eras, ...options })
-  t.teardown(() => harness.close())
+  const harness = await openNode(t, network, { eras, ...options })
   await harness.deliver(network.first, first)
   await harness.node.attach()
   await harness.run(20 * MINUTE)
@@ -148,8 +148,7 @@ test('an era activates at its date after a restart, without a network', async (t
     await before.run(MINUTE)
     await before.close()
     before.deployer.recover(false)
-    const after = await NodeHarness.open(network, { before, eras: apps })
-    t.teardown(() => after.close())
+    const after = await openNode(t, network, { before, eras: apps })
     await runTo(after, atMs)
     t.is(await phaseOf(after), 'active', 'no network was needed')
     t.is(serves(after), supported)
@@ -172,8 +171,7 @@ test('a release runs only if it supports the active era', async (t) => {
     await harness.deliver(...says)
     await harness.close()
     harness.deployer.recover(true)
-    const after = await NodeHarness.open(network, { before: harness, eras: apps, startMs: atMs })
-    t.teardown(() => after.close())
+    const after = await openNode(t, network, { before: harness, eras: apps, startMs: atMs })
     t.is(serves(after), runs, `${supports?.join() ?? 'unknown'} with ${says.length} statements`)
     const alarm = after.logged.find(({ event }) => event === 'alarm')
     t.is(alarm?.facts['code'], runs ? undefined : 'ERA_UNSUPPORTED')

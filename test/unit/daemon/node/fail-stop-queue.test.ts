@@ -2,6 +2,7 @@
 import test from 'brittle'
 import { OtaError } from '../../../../lib/core/base/errors.ts'
 import { FailStopQueue } from '../../../../lib/daemon/node/fail-stop-queue.ts'
+import { noop } from '../../../../lib/core/base/noop.ts'
 
 /** A promise that the test resolves by hand. */
 function latch(): { readonly opened: Promise<void>; open: () => void } {
@@ -11,8 +12,6 @@ function latch(): { readonly opened: Promise<void>; open: () => void } {
   })
   return { opened, open }
 }
-
-function noop(): void {}
 
 function rethrow(error: unknown): void {
   throw error

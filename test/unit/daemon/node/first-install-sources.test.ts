@@ -2,14 +2,8 @@ import test, { type TestContext } from 'brittle'
 import { OtaError } from '../../../../lib/core/base/errors.ts'
 import { MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import type { PeerView } from '../../../../lib/net/gossip/options.ts'
-import type { NodeHarness } from '../../../support/node/node-harness.ts'
-import {
-  advance,
-  nameOf,
-  network,
-  openNode,
-  releaseOf
-} from '../../../support/node/upgraded-node.ts'
+import { type NodeHarness, openNode } from '../../../support/node/node-harness.ts'
+import { advance, nameOf, network, releaseOf } from '../../../support/node/upgraded-node.ts'
 import {
   idOfStatement,
   makeArtifact,
@@ -21,7 +15,7 @@ const peer = { trustVersion: 1, skewMs: 0 } as PeerView
 
 /** An empty node that knows releases 1 to 3. A fetch fails after a minute unless it is offered. */
 async function emptyNode(t: TestContext, offered: number[]): Promise<NodeHarness> {
-  const harness = await openNode(t)
+  const harness = await openNode(t, network)
   harness.store.whileFetching = async () => {
     const wanted = harness.logged.findLast(({ event }) => event === 'edge')?.facts['release']
     if (offered.some((seq) => nameOf(seq) === wanted)) return

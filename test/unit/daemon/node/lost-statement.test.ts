@@ -1,6 +1,7 @@
 import test from 'brittle'
 import { DAY, HOUR, MINUTE } from '../../../../lib/core/base/units.ts'
-import { nameOf, openNode, releaseOf, upgradedNode } from '../../../support/node/upgraded-node.ts'
+import { nameOf, releaseOf, upgradedNode, network } from '../../../support/node/upgraded-node.ts'
+import { openNode } from '../../../support/node/node-harness.ts'
 
 test("a node without its release's statement takes only the newest release", async (t) => {
   const before = await upgradedNode(t, 2)
@@ -8,7 +9,7 @@ test("a node without its release's statement takes only the newest release", asy
   await before.close()
   await before.disk.remove(`home/statements/trusted/${nameOf(2)}`)
   before.deployer.recover(true)
-  const harness = await openNode(t, { before, startMs: before.clock.wallMs() + 30 * DAY })
+  const harness = await openNode(t, network, { before, startMs: before.clock.wallMs() + 30 * DAY })
   await harness.node.attach()
   await harness.run(3 * HOUR)
   t.is(harness.node.runs(), nameOf(2))

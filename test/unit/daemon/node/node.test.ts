@@ -18,7 +18,8 @@ import {
   signTrust,
   wire
 } from '../../../support/statements.ts'
-import { NodeHarness, settle } from '../../../support/node/node-harness.ts'
+import type { NodeHarness } from '../../../support/node/node-harness.ts'
+import { settle, openNode } from '../../../support/node/node-harness.ts'
 import { codeOf } from '../../../support/error-code.ts'
 
 const network = foundNetwork({ membership: 'open' })
@@ -33,18 +34,9 @@ const first = release(1)
 const second = release(2)
 const nameOf = (statement: Statement): string => toZ32(idOfStatement(statement))
 
-async function openNode(
-  t: TestContext,
-  options: Parameters<typeof NodeHarness.open>[1] = {}
-): Promise<NodeHarness> {
-  const opened = await NodeHarness.open(network, options)
-  t.teardown(() => opened.close())
-  return opened
-}
-
 /** A node that runs the first release. */
 async function running(t: TestContext): Promise<NodeHarness> {
-  const harness = await openNode(t)
+  const harness = await openNode(t, network)
   await harness.deliver(network.first, first)
   await harness.node.attach()
   await harness.run(20 * MINUTE)
@@ -54,7 +46,7 @@ async function running(t: TestContext): Promise<NodeHarness> {
 }
 
 test('a first install journals each step before performing it', async (t) => {
-  const harness = await openNode(t)
+  const harness = await openNode(t, network)
   await harness.deliver(network.first, first)
   await harness.node.attach()
   await harness.run(SECOND)
@@ -86,7 +78,7 @@ test('a first install journals each step before performing it', async (t) => {
 })
 
 test('no command runs when the journal cannot be written', async (t) => {
-  const harness = await openNode(t)
+  const harness = await openNode(t, network)
   await harness.deliver(network.first, first)
   harness.deployer.beforeAppend = () => {
     throw new OtaError('NO_SPACE', 'the journal cannot be written')
@@ -133,7 +125,7 @@ test('after a crash at any edge the next start completes the upgrade', async (t)
     await before.close()
     before.deployer.beforeAppend = () => {}
     before.deployer.recover(true)
-    const after = await openNode(t, { before })
+    const after = await openNode(t, network, { before })
     await after.node.attach()
     await after.run(HOUR)
     t.is(after.node.runs(), nameOf(second), `edge ${edge}`)
@@ -156,7 +148,7 @@ test('evidence is stored before publishing and republished after a restart', asy
   const originals = new Set(before)
   await harness.close()
   harness.deployer.recover(true)
-  const again = await openNode(t, { before: harness })
+  const again = await openNode(t, network, { before: harness })
   await again.node.attach()
   const emitted = again.gossip.published.map((bytes) => bytes.join())
   t.ok(emitted.length > 0 && emitted.every((bytes) => originals.has(bytes)), 'byte for byte')
@@ -249,7 +241,7 @@ test('an operator’s hold is journaled, kept over a restart, and lifted', async
   t.is(await codeOf(harness.node.apply(nameOf(second))), 'HELD')
   await harness.close()
   harness.deployer.recover(false)
-  const after = await openNode(t, { before: harness })
+  const after = await openNode(t, network, { before: harness })
   t.is((await after.node.status()).held, true)
   await after.node.attach()
   await after.node.unhold()
@@ -283,7 +275,7 @@ test('at level stage a release waits for operator approval', async (t) => {
   const before = await running(t)
   await before.close()
   before.deployer.recover(true)
-  const harness = await openNode(t, { before, level: 'stage' })
+  const harness = await openNode(t, network, { before, level: 'stage' })
   await harness.node.attach()
   await harness.deliver(second)
   await harness.run(HOUR)
@@ -319,7 +311,7 @@ test('a closed node ignores all input', async (t) => {
 })
 
 test('modified release files raise an alarm after the next start', async (t) => {
-  const harness = await openNode(t)
+  const harness = await openNode(t, network)
   await harness.deliver(network.first, first)
   await harness.node.attach()
   await harness.run(20 * MINUTE)
@@ -328,7 +320,7 @@ test('modified release files raise an alarm after the next start', async (t) => 
   await harness.close()
   harness.deployer.changed.add(nameOf(first))
   harness.deployer.recover(true)
-  const after = await openNode(t, { before: harness })
+  const after = await openNode(t, network, { before: harness })
   await after.node.attach()
   await after.run(2 * MINUTE)
   t.alike((await after.node.status()).alarms, ['HASH_MISMATCH'])

@@ -9,7 +9,7 @@ import {
   makeRelease,
   signRelease
 } from '../../../support/statements.ts'
-import { NodeHarness } from '../../../support/node/node-harness.ts'
+import { openNode } from '../../../support/node/node-harness.ts'
 
 const network = foundNetwork({ membership: 'open' })
 const { policy } = readPolicyFile({ plan: 'small' }, { nodes: 1 })
@@ -18,8 +18,7 @@ const [first, second, third, fourth] = [1, 2, 3, 4].map((seq) =>
 ) as [never, never, never, never]
 
 test('S69 status and why show the release queued behind a rollout', async (t) => {
-  const harness = await NodeHarness.open(network)
-  t.teardown(() => harness.close())
+  const harness = await openNode(t, network)
   await harness.deliver(network.first, first)
   await harness.node.attach()
   await harness.run(20 * MINUTE)

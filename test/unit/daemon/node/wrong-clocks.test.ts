@@ -2,12 +2,11 @@
 import test, { type TestContext } from 'brittle'
 import { DAY, HOUR, MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import type { PeerView } from '../../../../lib/net/gossip/options.ts'
-import type { NodeHarness } from '../../../support/node/node-harness.ts'
+import { type NodeHarness, openNode } from '../../../support/node/node-harness.ts'
 import {
   advance,
   nameOf,
   network,
-  openNode,
   releaseOf,
   upgradedNode
 } from '../../../support/node/upgraded-node.ts'
@@ -63,7 +62,7 @@ async function restart(t: TestContext, before: NodeHarness, errorMs: number): Pr
   await before.close()
   before.deployer.recover(true)
   before.deployer.recoveredMs = before.clock.wallMs()
-  const harness = await openNode(t, { before, startMs: before.clock.wallMs() + errorMs })
+  const harness = await openNode(t, network, { before, startMs: before.clock.wallMs() + errorMs })
   await harness.node.attach()
   return harness
 }
@@ -112,7 +111,7 @@ test('an abort is obeyed after the same delay whatever the clock says', async (t
 })
 
 test('a node that starts in 1970 installs, and reports the clock until it is set', async (t) => {
-  const harness = await openNode(t, { startMs: 0 })
+  const harness = await openNode(t, network, { startMs: 0 })
   await harness.deliver(network.first, releaseOf(1))
   await harness.node.attach()
   t.ok((await timeUntil(harness, () => isCommitted(harness, 1))) < 20 * MINUTE)

@@ -5,6 +5,7 @@ import { HOUR } from '../../../../lib/core/base/units.ts'
 import { SwarmMaintenance } from '../../../../lib/net/gossip/discovery/swarm-maintenance.ts'
 import { pickPeerToRotate } from '../../../../lib/net/gossip/connection-manager.ts'
 import { SeededRandom } from '../../../../lib/publisher/sim/random.ts'
+import { noop } from '../../../../lib/core/base/noop.ts'
 import { DrivenClock } from '../../../support/net/clocks.ts'
 
 const peer = (name: number, more: { outbound?: boolean; ready?: boolean; member?: true } = {}) => ({
@@ -103,7 +104,3 @@ test('an empty census, as after an outage, leaves the shard count unchanged', as
   }
   t.alike(bits, [6, 6, 6, 0])
 })
-
-function noop(): void {
-  // Intentionally empty.
-}

@@ -2,13 +2,12 @@ import test from 'brittle'
 import { MINUTE } from '../../../../lib/core/base/units.ts'
 import { gossipSettleMs } from '../../../../lib/net/replica/network.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
-import { NodeHarness } from '../../../support/node/node-harness.ts'
+import { openNode } from '../../../support/node/node-harness.ts'
 import { foundNetwork, makeRelease, signRelease } from '../../../support/statements.ts'
 
 test('a publisher gossips at the pace of its fastest channel', async (t) => {
   const network = foundNetwork({})
-  const harness = await NodeHarness.open(network, {})
-  t.teardown(() => harness.close())
+  const harness = await openNode(t, network)
   t.is(gossipSettleMs(harness.authority.trustState, null), MINUTE)
   const { policy } = readPolicyFile({ plan: 'fast' }, { nodes: 4 })
   const release = makeRelease(network.id, { seq: 1, channel: 'staging', policy })

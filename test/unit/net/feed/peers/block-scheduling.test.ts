@@ -15,7 +15,7 @@ import {
   HaveBatcher,
   type BlockRun
 } from '../../../../../lib/net/feed/peers/have-batcher.ts'
-import { drivenClock } from '../../../../support/feed/manual-clock.ts'
+import { DrivenClock } from '../../../../support/net/clocks.ts'
 
 const blocks = Array.from({ length: 300 }, (_, i) => i)
 
@@ -165,7 +165,7 @@ test('block announcements are batched', async (t) => {
     { start: 7, length: 1 },
     { start: 9, length: 1 }
   ])
-  const clock = drivenClock()
+  const clock = new DrivenClock()
   const announced: (readonly BlockRun[])[] = []
   const batcher = new HaveBatcher(clock, (runs) => announced.push(runs))
   for (const start of [2, 1, 8]) batcher.add({ start, length: 1 })
