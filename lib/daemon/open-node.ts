@@ -48,7 +48,7 @@ import { publishStatus } from './status/publish-status.ts'
 import { previewParamsChange } from './status/app-params.ts'
 import { explainIncompatibility } from './status/incompatibility.ts'
 import type { EraPorts } from './node/eras/ports.ts'
-import { parkedAtStart } from './node/eras/startup-check.ts'
+import { suspendedAtStart } from './node/eras/startup-check.ts'
 
 export interface OpenNodeOptions {
   readonly own: <T extends { close(): unknown }>(resource: T) => T
@@ -155,7 +155,7 @@ function createDeployer(
     release: (name) => releaseFacts(context, name),
     crashAfter: process.env['OTA_CRASH_AFTER_EDGE'],
     onMetric: (reading) => readings.add(reading, clock.wallMs()),
-    parked: createEraStartupCheck(context),
+    suspended: createEraStartupCheck(context),
     onLost: () => onFatal(new OtaError('INTERNAL', 'lost the connection to the launcher'))
   })
 }
@@ -337,12 +337,16 @@ function createEraStartupCheck({
   clock,
   disk,
   home
-}: DaemonContext): NonNullable<DeployerOptions['parked']> {
+}: DaemonContext): NonNullable<DeployerOptions['suspended']> {
   const supportedBy = async (name: string) =>
     await readSupportedEras(disk, join(home, 'versions', name))
   return async (notes, releases) => {
     const { trustState } = authority
-    return await parkedAtStart(notes, releases, { trustState, nowMs: clock.wallMs(), supportedBy })
+    return await suspendedAtStart(notes, releases, {
+      trustState,
+      nowMs: clock.wallMs(),
+      supportedBy
+    })
   }
 }
 

@@ -40,7 +40,9 @@ export function reviewPlan(policy: Policy, otaJson: OtaJson | null): PlanReview 
   return reviews.reduce((best, next) => (next.custom.length < best.custom.length ? next : best))
 }
 
-/** Adopts what drafting takes from the tree: requirements, longer deadlines, no shadows for data. */
+/**
+ * Adopts what drafting takes from the tree: requirements, longer deadlines, no shadows for data.
+ */
 function withDerived(base: Policy, { time, targeting }: Policy, otaJson: OtaJson | null): Policy {
   const { daemon, schemas } = targeting.requires
   const longer = (name: 'migrateMs' | 'startMs' | 'shadowMs'): number =>
@@ -154,14 +156,14 @@ function analysisSettings(terms: NonNullable<ReturnType<typeof analysisTermsOf>>
 function reporterSettings({ stages, nodes, holdBackPpm }: Policy['plan']): object {
   const isUsual = quotas(stages) === quotas(withQuotas(stages, nodes, holdBackPpm))
   return {
-    treated: [...new Set(stages.map(({ maxTreated }) => maxTreated))],
+    treated: [...new Set(stages.map(({ maxCanaries }) => maxCanaries))],
     controls: [...new Set(stages.map(({ maxControls }) => maxControls))],
     quotas: isUsual ? 'by fleet size' : quotas(stages)
   }
 }
 
 function quotas(stages: readonly Stage[]): string {
-  return stages.map(({ minTreated, minControls }) => `${minTreated}+${minControls}`).join(' ')
+  return stages.map(({ minCanaries, minControls }) => `${minCanaries}+${minControls}`).join(' ')
 }
 
 function stageText({ population, sharePpm, bakeMs, approve }: Stage): string {

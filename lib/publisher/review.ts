@@ -83,12 +83,12 @@ export interface ReleaseReview {
   readonly policy: readonly Difference[]
   /** Number of organisations that must attest; null if the trust is unknown. */
   readonly attest: number | null
-  /** True without drawers: the drafter could vary the body to choose the rollout order. */
+  /** True without draw signers: the drafter could vary the body to choose the rollout order. */
   readonly isSteerable: boolean
-  /** Whether the trust lists a drawer. */
+  /** Whether the trust lists a draw signer. */
   readonly canDraw: boolean
-  /** Labels of the named drawers; `?` if the local trust does not list one. */
-  readonly drawers: readonly string[]
+  /** Labels of the named draw signers; `?` if the local trust does not list one. */
+  readonly drawSigners: readonly string[]
 }
 
 /** The signer's own build. A null `platform` selects the local platform, or the only one. */
@@ -151,9 +151,9 @@ export async function reviewRelease(
       expandPolicy(release.policy)
     ),
     attest: trust === null ? null : attestsNeeded(release, trust),
-    isSteerable: release.drawers.length === 0,
+    isSteerable: release.drawSigners.length === 0,
     canDraw: trust !== null && roleMembers(trust, 'draw').length > 0,
-    drawers: drawersOf(release, trust)
+    drawSigners: drawSignersOf(release, trust)
   }
 }
 
@@ -181,10 +181,10 @@ function attestsNeeded({ policy }: Release, trust: Trust): number {
   return Math.max(build?.threshold ?? 0, policy.approvals.attest)
 }
 
-function drawersOf({ drawers }: Release, trust: Trust | null): readonly string[] {
+function drawSignersOf({ drawSigners }: Release, trust: Trust | null): readonly string[] {
   const listed = trust === null ? [] : roleMembers(trust, 'draw')
-  return drawers.map((key) => {
-    const member = listed.find((drawer) => equal(drawer.key, key))
+  return drawSigners.map((key) => {
+    const member = listed.find((drawSigner) => equal(drawSigner.key, key))
     return member?.label ?? '?'
   })
 }

@@ -42,15 +42,15 @@ export async function selectSigningKeys(
   throw ineligibleKeyError(draft, signers, options.label)
 }
 
-/** Whether a key counts on `draft` under `trust`, or is a drawer it names. */
+/** Whether a key counts on `draft` under `trust`, or is a draw signer it names. */
 export function isEligibleSigner(draft: Draft, trust: Trust | null, key: Bytes): boolean {
   const isListed = eligibleSigners(draft, trust).some((member) => equal(member.key, key))
-  return isListed || isNamedDrawer(draft, key)
+  return isListed || isNamedDrawSigner(draft, key)
 }
 
-/** A drawer's answer includes a one-time value, so its key file must be decrypted. */
-export function isNamedDrawer({ body }: Draft, key: Bytes): boolean {
-  return body.tag === 'release' && body.release.drawers.some((named) => equal(named, key))
+/** A draw signer's answer includes a one-time value, so its key file must be decrypted. */
+export function isNamedDrawSigner({ body }: Draft, key: Bytes): boolean {
+  return body.tag === 'release' && body.release.drawSigners.some((named) => equal(named, key))
 }
 
 /**
@@ -103,11 +103,14 @@ async function saveTrustDraft(publisher: PublisherContext, draft: Draft): Promis
 }
 
 function proofFor(draft: Draft, key: SigningKey, trust: Trust | null): Bytes | null {
-  if (draft.body.tag !== 'release' || !isNamedDrawer(draft, key.key)) return null
+  if (draft.body.tag !== 'release' || !isNamedDrawSigner(draft, key.key)) return null
   const { drawNumber } = draft.body.release
   if (drawNumber === null) return null
   if (key.drawSecret === null) {
-    throw new OtaError('DRAW_INVALID', `"${key.label}" is a drawer, but its key file is locked`)
+    throw new OtaError(
+      'DRAW_INVALID',
+      `"${key.label}" is a draw signer, but its key file is locked`
+    )
   }
   const { root, first } = anchorOf(key, trust)
   const index = drawNumber - first
@@ -130,7 +133,7 @@ function anchorOf(key: SigningKey, trust: Trust | null): { root: Bytes; first: n
   if (anchor !== undefined && anchor !== null) return anchor
   throw new OtaError(
     'DRAW_INVALID',
-    `"${key.label}" is a drawer, but trust ${trust.version} lists no anchor for it`
+    `"${key.label}" is a draw signer, but trust ${trust.version} lists no anchor for it`
   )
 }
 

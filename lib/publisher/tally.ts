@@ -34,8 +34,8 @@ export interface Tally {
   readonly entries: readonly Entry[]
   /** Number of valid signatures from ineligible keys. */
   readonly idle: number
-  /** Drawers whose value is missing. */
-  readonly drawers: readonly Member[]
+  /** Draw signers whose value is missing. */
+  readonly drawSigners: readonly Member[]
 }
 
 /** Counts distinct eligible keys whose signature verifies over the draft. */
@@ -50,18 +50,18 @@ export function tally(draft: Draft, entries: readonly Entry[], options: TallyOpt
     const missing = sorted.filter((member) => !signed.has(hexKey(member)))
     return { of, need, have: signers.length, signers, missing }
   })
-  const drawers = namedDrawers(draft, options.named ?? trust)
+  const drawSigners = namedDrawSigners(draft, options.named ?? trust)
   const eligible = new Set(
     requiredQuorums(draft, trust).flatMap(({ members }) => members.map(hexKey))
   )
-  for (const drawer of drawers) eligible.add(hexKey(drawer))
+  for (const drawSigner of drawSigners) eligible.add(hexKey(drawSigner))
   const counted =
     trust === null && sides.length === 0 ? valid : valid.filter(isSignedByAny(eligible))
   return {
     quorums: sides,
     entries: normaliseEntries(counted),
     idle: valid.length - counted.length,
-    drawers: drawers.filter((drawer) => !hasValue(draft, drawer, signatures))
+    drawSigners: drawSigners.filter((drawSigner) => !hasValue(draft, drawSigner, signatures))
   }
 }
 
@@ -89,13 +89,13 @@ export function requireQuorum(draft: Draft, count: Tally, arg: string): void {
     })
   }
   if (quorum.have < quorum.need) throw thresholdError(draft, quorum, arg)
-  const drawer = count.drawers[0]
-  if (drawer === undefined) return
+  const drawSigner = count.drawSigners[0]
+  if (drawSigner === undefined) return
   throw new OtaError(
     'DRAW_INCOMPLETE',
-    `${draftName(draft)} lacks the draw value of ${drawer.label}`,
+    `${draftName(draft)} lacks the draw value of ${drawSigner.label}`,
     {
-      hint: `ask ${drawer.label} to run: ota-publish sign ${arg}`
+      hint: `ask ${drawSigner.label} to run: ota-publish sign ${arg}`
     }
   )
 }
@@ -113,7 +113,7 @@ function thresholdError(draft: Draft, quorum: QuorumProgress, arg: string): OtaE
 /** Lists the members that may sign a draft. */
 export function eligibleSigners(draft: Draft, trust: Trust | null): readonly Member[] {
   const members = requiredQuorums(draft, trust).flatMap((quorum) => quorum.members)
-  members.push(...namedDrawers(draft, trust))
+  members.push(...namedDrawSigners(draft, trust))
   return [...new Map(members.map((member) => [hexKey(member), member])).values()]
 }
 
@@ -154,20 +154,20 @@ function memberOf(trust: Trust, key: Bytes): Member | null {
   return all.find((member) => equal(member.key, key)) ?? null
 }
 
-function namedDrawers(draft: Draft, trust: Trust | null): readonly Member[] {
+function namedDrawSigners(draft: Draft, trust: Trust | null): readonly Member[] {
   if (draft.body.tag !== 'release' || trust === null) return []
-  const { drawers } = draft.body.release
+  const { drawSigners } = draft.body.release
   const listed = trust.roles.find(({ role }) => role === ROLE.draw)?.members ?? []
-  return listed.filter(({ key }) => drawers.some((named) => equal(named, key)))
+  return listed.filter(({ key }) => drawSigners.some((named) => equal(named, key)))
 }
 
 /** A draw value counts only with the same key's valid signature on the release. */
-function hasValue(draft: Draft, drawer: Member, signatures: readonly Signature[]): boolean {
-  if (draft.body.tag !== 'release' || drawer.draw === null) return false
+function hasValue(draft: Draft, drawSigner: Member, signatures: readonly Signature[]): boolean {
+  if (draft.body.tag !== 'release' || drawSigner.draw === null) return false
   const { drawNumber } = draft.body.release
-  const local = signatures.find(({ key }) => equal(key, drawer.key))
+  const local = signatures.find(({ key }) => equal(key, drawSigner.key))
   if (local === undefined || local.proof === null || drawNumber === null) return false
-  return checkProof(local.proof, { key: drawer.key, ...drawer.draw, drawNumber }) !== null
+  return checkProof(local.proof, { key: drawSigner.key, ...drawSigner.draw, drawNumber }) !== null
 }
 
 function isValid({ statement }: Draft, entry: Entry): boolean {

@@ -56,7 +56,7 @@ if (chosen.length + chosenTraffic.length === 0 && values.cell !== 'operators')
 const headings: Readonly<Record<string, string>> = {
   good: 'good releases: halted %, stalled %',
   bad: 'bad releases: halted % + stalled % @ median exposed % of those stopped',
-  trouble: 'good releases whose restart adds failures, or whose treated nodes lie: as above'
+  trouble: 'good releases whose restart adds failures, or whose canaries lie: as above'
 }
 const missed: string[] = []
 const print = (line: string): void => void process.stdout.write(`${line}\n`)

@@ -189,22 +189,22 @@ function createFleet(overrides: object = {}): { fleet: TestFleet; next: Bytes } 
 
 test('S64 a halt rolls back healthy nodes only while few are exposed', (t) => {
   const few = [9, 50, 100].map((share) => ({ share, bake: '10m' }))
-  for (const [overrides, undone] of [
+  for (const [overrides, rolledBack] of [
     [{ stages: few, undoSpread: '1m' }, true],
     [{ stages: few, onHalt: 'stop' }, false],
     [{}, false]
   ] as const) {
     const { fleet, next } = createFleet(overrides)
     const hex = toHex(next)
-    const treated = fleet.nodes.filter(({ running }) => toHex(running!) === hex)
-    for (const node of treated.slice(1)) {
+    const canaries = fleet.nodes.filter(({ running }) => toHex(running!) === hex)
+    for (const node of canaries.slice(1)) {
       node.failsAtMs = fleet.nowMs
       node.nextMs = fleet.nowMs
     }
     fleet.run(5 * MINUTE)
     t.alike(fleet.nodes[0]?.decision?.halted, [next])
-    t.is(toHex(treated[0]!.running!) !== hex, undone, 'the healthy node')
-    t.is(fleet.running(next) > 0, !undone)
+    t.is(toHex(canaries[0]!.running!) !== hex, rolledBack, 'the healthy node')
+    t.is(fleet.running(next) > 0, !rolledBack)
   }
 })
 

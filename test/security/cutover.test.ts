@@ -43,7 +43,7 @@ test('S64: a halt or abort rolls back a trial at the scheduled time', (t) => {
     for (const why of ['halted', 'aborted'] as const) {
       const host = onTrial(rules)
       const atMs = host.nowMs + 5 * MINUTE
-      host.dispatch({ tag: 'undo', release: releaseB, atMs, why })
+      host.dispatch({ tag: 'fleet-rollback', release: releaseB, atMs, why })
       host.advance(5 * MINUTE - 1)
       t.is(host.serving, releaseB, 'not before')
       host.advance(1)
@@ -53,7 +53,12 @@ test('S64: a halt or abort rolls back a trial at the scheduled time', (t) => {
       t.is(reasonCode(why), 'HALTED')
     }
     const own = onTrial(rules)
-    own.dispatch({ tag: 'undo', release: releaseB, atMs: own.nowMs + HOUR, why: 'halted' })
+    own.dispatch({
+      tag: 'fleet-rollback',
+      release: releaseB,
+      atMs: own.nowMs + HOUR,
+      why: 'halted'
+    })
     own.dispatch({ tag: 'unhealthy', slot: slotOf(own) })
     t.is(own.serving, releaseA, 'a local failure takes effect immediately')
     t.is(own.state.quarantine[0]?.why, 'own')

@@ -92,10 +92,10 @@ const roles = {
   draw: { members: [5, 6] }
 }
 const drawn = foundNetwork({ roles, anchors })
-const drawers = [keyOf(5), keyOf(6)].toSorted((a, b) => (toHex(a) < toHex(b) ? -1 : 1))
+const drawSigners = [keyOf(5), keyOf(6)].toSorted((a, b) => (toHex(a) < toHex(b) ? -1 : 1))
 
 function drawnRelease(drawNumber: number, fields: Partial<Release> = {}): Statement {
-  const body = makeRelease(drawn.id, { drawers, drawNumber, ...fields })
+  const body = makeRelease(drawn.id, { drawSigners, drawNumber, ...fields })
   return unsigned(drawn.id, { tag: 'release', release: body })
 }
 
@@ -138,7 +138,7 @@ function idOfEdit(n: number): Bytes {
   return idOfStatement(signRelease(network.id, makeRelease(network.id, { notes: `${n}` }), []))
 }
 
-test('S59 editing a release can steer the order only without drawers', (t) => {
+test('S59 editing a release can steer the order only without draw signers', (t) => {
   const victim = nodePair(1).key
   const isEarly = (seed: Bytes): boolean => drawPosition(seed, victim) >> 32n < 0xffff_ffffn / 20n
   let edits = 0
@@ -193,9 +193,13 @@ test('S98 a signer never reuses a release number, trust version or draw number',
   t.is(await ask(5, trust(2)), 'signed')
   t.is(await ask(6, trust(2)), 'EQUIVOCATION', 'a corrected draft of one version')
   t.is(await ask(6, trust(3)), 'signed', 'uses the next number')
-  t.is(await ask(7, release({ seq: 2, drawers, drawNumber: 7 })), 'signed')
-  t.is(await ask(8, release({ seq: 3, drawers, drawNumber: 7 })), 'EQUIVOCATION', 'one draw number')
-  t.is(await ask(8, release({ seq: 3, drawers, drawNumber: 8 })), 'signed')
+  t.is(await ask(7, release({ seq: 2, drawSigners, drawNumber: 7 })), 'signed')
+  t.is(
+    await ask(8, release({ seq: 3, drawSigners, drawNumber: 7 })),
+    'EQUIVOCATION',
+    'one draw number'
+  )
+  t.is(await ask(8, release({ seq: 3, drawSigners, drawNumber: 8 })), 'signed')
 })
 
 test('S100 the seed does not depend on the set of signers', async (t) => {
@@ -233,18 +237,18 @@ test('S100 draw values are invalid after the anchor rotates', async (t) => {
   t.is(verdictText(await node.take({ ...bare, entries: values })), 'admitted')
 })
 
-test('S101 an absent drawer blocks only releases that name that drawer', async (t) => {
+test('S101 an absent draw signer blocks only releases that name that draw signer', async (t) => {
   const node = await nodeOf(drawn)
   const bare = drawnRelease(7)
   const verdict = await node.take(signed(withValues(bare, 7, [5]), [1, 2, 3, 4]))
   t.is(verdictText(verdict), 'pending DRAW_INCOMPLETE')
   if (verdict.tag === 'pending') t.alike([verdict.have, verdict.need], [1, 2])
   t.is(node.authority.trustState.releases.length, 0)
-  const next = drawnRelease(8, { seq: 2, drawers: [keyOf(5)] })
+  const next = drawnRelease(8, { seq: 2, drawSigners: [keyOf(5)] })
   t.is(
     verdictText(await node.take(signed(withValues(next, 8, [5]), [1, 2]))),
     'admitted',
-    'without that drawer'
+    'without that draw signer'
   )
 })
 
@@ -282,7 +286,7 @@ test('S103 flooding the slots of a stolen invite affects only that invite', asyn
   }
   t.alike([...tags], [['clash', 1_000]])
   t.alike(
-    slots.seats().map(({ certificate }) => toHex(certificate.node)),
+    slots.members().map(({ certificate }) => toHex(certificate.node)),
     [toHex(nodePair(9_000).key)],
     'a node from another invite keeps its position'
   )
@@ -302,16 +306,16 @@ test('S103 rejects an out-of-range slot, expired invite or wrong enroller', asyn
     const second = encodeCertificate({ ...whole.certificate, ...certificate })
     const parts = [first, sign(first, person(4)), second, sign(second, pair)]
     try {
-      const seat = verifyMembership(trustState, decodeMembership(concat(parts)), testNowMs)
-      return seat.tag === 'seat' ? 'seat' : seat.code
+      const verified = verifyMembership(trustState, decodeMembership(concat(parts)), testNowMs)
+      return verified.tag === 'member' ? 'member' : verified.code
     } catch (error) {
       return (error as { readonly code: string }).code
     }
   }
-  t.is(read({}, { slot: 2 }), 'seat')
+  t.is(read({}, { slot: 2 }), 'member')
   t.is(read({}, { slot: 3 }), 'NOT_CANONICAL', 'slots count from 0')
   const issuedMs = testNowMs - DAY
-  t.is(read({ notAfterMs: issuedMs }, { issuedMs }), 'seat')
+  t.is(read({ notAfterMs: issuedMs }, { issuedMs }), 'member')
   t.is(read({ notAfterMs: issuedMs - 1 }, { issuedMs }), 'NOT_CANONICAL', 'the invite had expired')
   t.is(read({}, { issuedMs: testNowMs + 6 * 60_000 }), 'CLOCK_SKEW', 'dated in the future')
   t.is(read({ enrol: keyOf(5) }, {}), 'NOT_ELIGIBLE', 'not an enrol key')

@@ -6,7 +6,7 @@ import { armOf } from '../../lib/core/evidence/stage-bands.ts'
 import { drawPosition, verdictCutoff, verdictRank } from '../../lib/core/evidence/draws.ts'
 import { Pool } from '../../lib/core/evidence/pool.ts'
 import { rolloutsOf } from '../../lib/core/evidence/rollouts.ts'
-import type { PoolSeat } from '../../lib/core/evidence/membership/pool-seat.ts'
+import type { PoolMember } from '../../lib/core/evidence/membership/pool-member.ts'
 import { encodeEvidence, sealEvidence } from '../../lib/core/records/evidence/envelope.ts'
 import type { EvidenceBody } from '../../lib/core/records/evidence/types.ts'
 import { evaluateGate, thresholds } from '../../lib/core/rollout/gate/evaluate.ts'
@@ -40,8 +40,8 @@ function fleet(nodes: number, operatorOf: (hex: string) => string = () => 'one')
     if (verdict.tag === 'admitted') trustState = verdict.trustState
   }
   const id = idOfStatement(statement)
-  const seatOf = (hex: string): PoolSeat => ({ issuedMs: 0, operator: operatorOf(hex), lag: 0 })
-  const pool = new Pool(trustState, { verify: () => true, seatOf })
+  const memberOf = (hex: string): PoolMember => ({ issuedMs: 0, operator: operatorOf(hex), lag: 0 })
+  const pool = new Pool(trustState, { verify: () => true, memberOf })
   const rollout = rolloutsOf(trustState).get(toHex(id))!
   const submit = (key: Bytes, body: EvidenceBody, place: { stage: number; seq: number }) => {
     const draft = { subject: id.slice(0, 16), interval: 0, ttlS: 0, body, ...place }
@@ -59,11 +59,11 @@ function vote(ctx: Fleet, key: Bytes, word: 'widen-to' | 'halted' | 'completed',
 
 /** Returns `count` keys that are eligible to sign verdicts. */
 function voters(ctx: Fleet, count: number): readonly Bytes[] {
-  const { lottery, bands } = ctx.rollout
+  const { draw, bands } = ctx.rollout
   const line = verdictCutoff(bands.nodes)
   const out: Bytes[] = []
   for (let i = 0; out.length < count; i++) {
-    if (verdictRank(lottery, keyOf(i)) < line) out.push(keyOf(i))
+    if (verdictRank(draw, keyOf(i)) < line) out.push(keyOf(i))
   }
   return out
 }
@@ -118,21 +118,21 @@ test('S105 below sixteen nodes, absent slots count against the majority', (t) =>
 
 test('S105 ignores votes from nodes that were not drawn', (t) => {
   const ctx = fleet(100_000)
-  const { lottery, bands } = ctx.rollout
+  const { draw, bands } = ctx.rollout
   const ineligible = Array.from({ length: 50 }, (_, i) => keyOf(i)).find(
-    (key) => verdictRank(lottery, key) >= verdictCutoff(bands.nodes)
+    (key) => verdictRank(draw, key) >= verdictCutoff(bands.nodes)
   )!
   t.is(vote(ctx, ineligible, 'completed', 18), 'ignored')
 })
 
-/** Adds stage 1 reports. Only treated nodes selected by `fails` report a failure. */
+/** Adds stage 1 reports. Only canaries selected by `fails` report a failure. */
 function reportStage(ctx: Fleet, fails: (hex: string) => boolean): void {
-  const { lottery, bands } = ctx.rollout
+  const { draw, bands } = ctx.rollout
   for (let i = 0; i < 1_500; i++) {
     const key = keyOf(i)
-    const arm = armOf(bands, 1, { u: drawPosition(lottery.seed, key), population: 0, lag: 0 })
+    const arm = armOf(bands, 1, { u: drawPosition(draw.seed, key), population: 0, lag: 0 })
     if (arm === null) continue
-    const failed = arm === 'treated' && fails(toHex(key))
+    const failed = arm === 'canary' && fails(toHex(key))
     ctx.say(
       key,
       {
@@ -158,7 +158,7 @@ test('S102 false failure reports from one operator do not halt a release', (t) =
   const ctx = fleet(5_000, tenth)
   reportStage(ctx, (hex) => tenth(hex) === 'operator-3')
   const aggregate = ctx.pool.aggregate(ctx.hex)
-  t.ok(aggregate.failed > 3, `${aggregate.failed} of ${aggregate.n} treated nodes report failure`)
+  t.ok(aggregate.failed > 3, `${aggregate.failed} of ${aggregate.n} canaries report failure`)
   t.is(aggregate.x, 1, 'one per cent of the arm counts, and at least one node')
   t.ok(evaluateGate(aggregate, ctx.rollout).haltLg < thresholds(ctx.rollout).halt)
   const unlabelled = fleet(5_000)

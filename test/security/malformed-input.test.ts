@@ -128,7 +128,7 @@ function ofMembership(name: 'invite' | 'certificate'): Signable {
       const signed = { ...part, signature: signature! }
       const other = { ...membership, [name]: signed }
       const whole = encodeMembership(other.invite, other.certificate)
-      return verifyMembership(initialState, whole, testNowMs).tag === 'seat'
+      return verifyMembership(initialState, whole, testNowMs).tag === 'member'
     }
   }
 }
@@ -326,8 +326,8 @@ test('S12 rejects S + L signatures on evidence, invites and certificates', (t) =
   for (const name of ['invite', 'certificate'] as const) {
     const part = membership[name]
     const odd = { ...membership, [name]: { ...part, signature: otherOrder(part.signature) } }
-    const seat = verifyMembership(initialState, odd, testNowMs)
-    t.is(seat.tag === 'refused' && seat.code, 'BAD_SIGNATURE', name)
+    const verified = verifyMembership(initialState, odd, testNowMs)
+    t.is(verified.tag === 'refused' && verified.code, 'BAD_SIGNATURE', name)
   }
 })
 

@@ -82,7 +82,7 @@ test('only an enrol key invites', async (t) => {
       node: 1,
       enroller: keys[name]
     })
-    return verifyMembership(trustState, membership, testNowMs).tag === 'seat'
+    return verifyMembership(trustState, membership, testNowMs).tag === 'member'
   }
   t.alike(names.filter(invites), ['enrol'])
 })

@@ -247,10 +247,10 @@ test('S99 stores at most sixteen drafts per signer and none from unknown keys', 
 
 const anchors = [makeAnchor(5), makeAnchor(6)]
 const drawn = foundNetwork({ roles: { draw: { members: [5, 6] } }, anchors })
-const drawers = [keyOf(5), keyOf(6)].toSorted((a, b) => (toHex(a) < toHex(b) ? -1 : 1))
+const drawSigners = [keyOf(5), keyOf(6)].toSorted((a, b) => (toHex(a) < toHex(b) ? -1 : 1))
 
 function drawnRelease(drawNumber: number, fields: Partial<Release> = {}): Statement {
-  const body = makeRelease(drawn.id, { drawers, drawNumber, ...fields })
+  const body = makeRelease(drawn.id, { drawSigners, drawNumber, ...fields })
   return unsigned(drawn.id, { tag: 'release', release: body })
 }
 
@@ -275,7 +275,7 @@ test('S100 a draw value is bound to its release, and the seed never changes', as
   const again = await node.restart()
   t.alike(releaseSeed(again.authority.trustState.releases[0]!), seed)
 
-  const foreign = makeRelease(drawn.id, { drawers: [keyOf(9)], drawNumber: 8, seq: 2 })
+  const foreign = makeRelease(drawn.id, { drawSigners: [keyOf(9)], drawNumber: 8, seq: 2 })
   t.is(verdictText(await node.take(signRelease(drawn.id, foreign))), 'refused DRAW_INVALID')
   t.is(verdictText(await node.take(signed(drawnRelease(4_096), [1, 2]))), 'refused DRAW_INVALID')
   // A new anchor in a later trust never changes the seed of a release that names this one.
@@ -321,7 +321,7 @@ test('S103 two nodes in one slot are both absent, and a revoked slot is refused'
   t.is(slots.slotOf(nodePair(2).key), null)
   t.is(slots.clashes()[0]?.length, 2, 'both certificates are the proof')
   t.is(slots.addMembership(at(1, 3), testNowMs).tag, 'added', 'other slots are untouched')
-  t.is(slots.seats().length, 1)
+  t.is(slots.members().length, 1)
 
   const bad = [
     makeMembership({ network: network.id, slot: 0, node: 4, enroller: 5 }),
@@ -349,6 +349,6 @@ test('S103 two nodes in one slot are both absent, and a revoked slot is refused'
   const roles = { enrol: { members: [14] } }
   await node.take(signTrust(network.id, makeTrust({ version: 2, roles }), [1, 2]))
   slots.setTrustState(node.authority.trustState)
-  t.is(slots.seats().length, 0, 'removing an enroller from the trust invalidates all its invites')
+  t.is(slots.members().length, 0, 'removing an enroller from the trust invalidates all its invites')
   t.is(node.authority.trustState.revokes.length, 0)
 })

@@ -1,4 +1,6 @@
-/** Plays a random history of a private network through the command line, and checks who can read. */
+/**
+ * Plays a random history of a private network through the command line, and checks who can read.
+ */
 import { readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { fromText, toHex, type Bytes } from '../../lib/core/base/bytes.ts'
@@ -293,7 +295,7 @@ export class AccessHistory {
     // A new machine receives only the statements that are in force.
     const held = new Map([...state.held].filter(([, { status }]) => status.tag === 'admitted'))
     for (const { name, outAt, membership, slotKeys } of this.#machines) {
-      const isMember = verifyMembership(state, membership, Date.now()).tag === 'seat'
+      const isMember = verifyMembership(state, membership, Date.now()).tag === 'member'
       check(isMember === (outAt === null), `${name} ${isMember ? 'is still' : 'is not'} a member`)
       if (outAt !== null) continue
       const view = this.#isStale ? state : { ...state, held }

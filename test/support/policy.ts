@@ -6,9 +6,9 @@ const testStages: readonly Stage[] = [50_000, 250_000, 500_000, 1_000_000].map((
   population: 0,
   sharePpm,
   bakeMs: 10 * MINUTE,
-  maxTreated: 200,
+  maxCanaries: 200,
   maxControls: 600,
-  minTreated: 10,
+  minCanaries: 10,
   minControls: 10,
   approve: 0
 }))

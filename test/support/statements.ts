@@ -132,7 +132,7 @@ function makeMember(n: number, role: RoleName, anchors: readonly DrawAnchor[]): 
   }
 }
 
-/** The anchor of drawer `n`; building one takes about 50 ms, so keep it. */
+/** The anchor of draw signer `n`; building one takes about 50 ms, so keep it. */
 export function makeAnchor(n: number): DrawAnchor {
   return buildAnchor(keyOf(n), hash([Uint8Array.of(3, n & 255)]))
 }
@@ -193,7 +193,7 @@ export function makeRelease(network: Bytes, fields: Partial<Release> = {}): Rele
     supersedes: null,
     fixes: null,
     floor: { tag: 'none' },
-    drawers: [],
+    drawSigners: [],
     drawNumber: null,
     artifacts: [makeArtifact()],
     source: null,
@@ -297,7 +297,7 @@ export function signRevoke(
   return signed(unsigned(network, { tag: 'revoke', revoke }), signers)
 }
 
-/** A drawer's entry with the one-time value for `drawNumber`. */
+/** A draw signer's entry with the one-time value for `drawNumber`. */
 export function drawEntry(
   statement: Statement,
   n: number,

@@ -173,11 +173,11 @@ export class Authority {
   async #processBatch(
     arrivals: readonly IncomingStatement[]
   ): Promise<readonly AdmissionVerdict[]> {
-    const parked = this.#deferred.clone()
+    const deferred = this.#deferred.clone()
     const batch = new IntakeBatch({
       start: this.#trustState,
       inUse: this.#inUse(),
-      deferred: parked,
+      deferred: deferred,
       wants: this.#wants,
       nowMs: this.#nowMs()
     })
@@ -185,7 +185,7 @@ export class Authority {
       const results = arrivals.map((arrival) => batch.take(arrival))
       const after = batch.finish()
       await this.#commit(after, batch)
-      this.#deferred = parked
+      this.#deferred = deferred
       for (const { result, from } of batch.results) this.#logResult(result, from)
       return results.map((result) => toAdmissionVerdict(result, this.#trustState))
     } catch (error) {

@@ -44,7 +44,7 @@ export type Command =
       readonly release: ReleaseName
       readonly from: Pair | null
       readonly shadow: CheckRequirement
-      readonly phoneHome: CheckRequirement
+      readonly egress: CheckRequirement
     }
   /** Stop the shadow and delete the copies. Neither this nor the stopped work replies. */
   | { readonly tag: 'end-shadow'; readonly op: number }

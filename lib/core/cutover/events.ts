@@ -36,7 +36,7 @@ export type Event =
       readonly tag: 'shadowed'
       readonly op: number
       readonly shadow: Exclude<Verdict, 'fail'>
-      readonly phoneHome: Exclude<Verdict, 'fail'>
+      readonly egress: Exclude<Verdict, 'fail'>
       /** Time from start to healthy, if known. */
       readonly readyMs?: number
     }
@@ -82,7 +82,7 @@ export type Event =
   | { readonly tag: 'flip-failed'; readonly seq: number; readonly reason: Reason }
   | { readonly tag: 'halted'; readonly release: ReleaseName; readonly why: 'halted' | 'aborted' }
   | {
-      readonly tag: 'undo'
+      readonly tag: 'fleet-rollback'
       readonly release: ReleaseName
       readonly atMs: number
       readonly why: 'halted' | 'aborted'
@@ -98,7 +98,7 @@ export type Event =
       readonly dead?: readonly ReleaseName[]
     }
   /** Releases that an active era forbids. The app stops until another release is installed. */
-  | { readonly tag: 'park'; readonly releases: readonly ReleaseName[] }
+  | { readonly tag: 'suspend'; readonly releases: readonly ReleaseName[] }
   /** `acceptLoss`: data written since the handover may be left behind. */
   | { readonly tag: 'rollback'; readonly acceptLoss?: boolean }
   | { readonly tag: 'keep' }
@@ -123,6 +123,8 @@ export type Event =
 const loggedTags: Readonly<Partial<Record<Event['tag'], string>>> = {
   'set-target': 'want',
   upgrade: 'go',
+  'fleet-rollback': 'undo',
+  suspend: 'park',
   'snapshot-taken': 'snapped'
 }
 
@@ -162,7 +164,7 @@ export type ExternalEvent = Extract<
   {
     tag:
       | 'halted'
-      | 'undo'
+      | 'fleet-rollback'
       | 'resume'
       | 'completed'
       | 'superseded'

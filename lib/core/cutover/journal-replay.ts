@@ -1,10 +1,10 @@
 /** Converts between the cutover state and journal lines. */
 import { unreachable } from '../base/assert.ts'
-import type { EdgeLine, JournalDraft } from '../records/journal-line.ts'
+import type { EdgeLine, JournalDraft, VerdictsLine } from '../records/journal-line.ts'
 import { isControlRestart } from './edges/operation.ts'
 import { applyQuarantine } from './quarantine.ts'
 import { isReason, type Reason } from './failure-reasons.ts'
-import type { Op, CutoverState, Undo } from './state.ts'
+import type { Op, CutoverState, ScheduledRollback } from './state.ts'
 
 const rolledBackEdge = 33
 
@@ -14,12 +14,12 @@ export const emptyState: CutoverState = {
   op: null,
   lastOp: 0,
   quarantine: [],
-  undo: null,
+  scheduledRollback: null,
   lastGood: null,
   gcAt: null,
   held: false,
   noRollbackTo: [],
-  parked: [],
+  suspended: [],
   dead: [],
   handover: 'overlap',
   level: 0,
@@ -46,11 +46,11 @@ export function applyLine(state: CutoverState, line: JournalDraft): CutoverState
   switch (line.tag) {
     case 'edge': {
       const lastOp = Math.max(state.lastOp, line.op)
-      const undo = readUndo(line)
+      const scheduledRollback = readScheduledRollback(line)
       const isOver =
         line.state === 'trial' || line.state === 'stuck' || line.edge === rolledBackEdge
       const lateFailure = isOver ? null : state.lateFailure
-      const after = { ...state, op: readOp(line), lastOp, undo, lateFailure }
+      const after = { ...state, op: readOp(line), lastOp, scheduledRollback, lateFailure }
       const { level, fromLevel, from, release } = line
       // A control restart leaves the recorded levels unchanged.
       if (release !== null && isControlRestart({ release, from })) return after
@@ -95,7 +95,7 @@ export function applyLine(state: CutoverState, line: JournalDraft): CutoverState
 /** The journal line for an edge that results in `state`. `ended` is the op it ended, if any. */
 export function edgeLine(state: CutoverState, edge: number, ended: Op | null = null): EdgeLine {
   const op = state.op ?? ended
-  const { undo } = state
+  const { scheduledRollback } = state
   const slot = op?.slot ?? null
   const line: EdgeLine = {
     tag: 'edge',
@@ -117,8 +117,8 @@ export function edgeLine(state: CutoverState, edge: number, ended: Op | null = n
     pauseMs: op?.pauseMs ?? 0,
     restarts: op?.restarts ?? true,
     shadow: op?.shadow ?? 'off',
-    phoneHome: op?.phoneHome ?? 'off',
-    verdicts: op?.verdicts ?? null,
+    phoneHome: op?.egress ?? 'off',
+    verdicts: verdictsLine(op),
     loss: op?.loss ?? false,
     warm: op?.warm ?? false,
     boots: op?.boots ?? 0,
@@ -128,11 +128,16 @@ export function edgeLine(state: CutoverState, edge: number, ended: Op | null = n
     deadline: op?.deadline ?? null,
     reason: op?.reason ?? null,
     next: op?.next ?? null,
-    undo: undo?.release ?? null,
-    undoAt: undo?.atMs ?? null,
-    undoWhy: undo?.why ?? null
+    undo: scheduledRollback?.release ?? null,
+    undoAt: scheduledRollback?.atMs ?? null,
+    undoWhy: scheduledRollback?.why ?? null
   }
   return slot === null ? line : { slot, ...line }
+}
+
+/** The op's verdicts under the names that the journal and the status use. */
+export function verdictsLine(op: Op | null): VerdictsLine | null {
+  return op?.verdicts ? { shadow: op.verdicts.shadow, phoneHome: op.verdicts.egress } : null
 }
 
 /** Everything persistent, as the lines of a fresh journal (without notes). */
@@ -149,7 +154,7 @@ export function compactLines(state: CutoverState): readonly JournalDraft[] {
 }
 
 function readOp(line: EdgeLine): Op | null {
-  const { state, release } = line
+  const { state, release, verdicts } = line
   if (state === 'idle' || release === null) return null
   return {
     handover: line.handover,
@@ -162,7 +167,7 @@ function readOp(line: EdgeLine): Op | null {
     observeMs: line.observeMs,
     maxPauseMs: line.maxPauseMs,
     shadow: line.shadow,
-    phoneHome: line.phoneHome,
+    egress: line.phoneHome,
     boots: line.boots,
     rehearsals: line.rehearsals,
     tries: line.tries,
@@ -174,7 +179,7 @@ function readOp(line: EdgeLine): Op | null {
     from: line.from,
     gen: line.gen,
     fromLevel: line.fromLevel,
-    verdicts: line.verdicts,
+    verdicts: verdicts && { shadow: verdicts.shadow, egress: verdicts.phoneHome },
     loss: line.loss,
     warm: line.warm,
     turn: line.turn === 'go' ? 'upgrade' : line.turn,
@@ -185,7 +190,7 @@ function readOp(line: EdgeLine): Op | null {
   }
 }
 
-function readUndo({ undo, undoAt, undoWhy }: EdgeLine): Undo | null {
+function readScheduledRollback({ undo, undoAt, undoWhy }: EdgeLine): ScheduledRollback | null {
   if (undo === null) return null
   const why = undoWhy === 'aborted' || undoWhy === 'operator' ? undoWhy : 'halted'
   return { release: undo, atMs: undoAt, why }

@@ -25,7 +25,7 @@ export interface RecoveryInput {
   /** The launcher kept running while the daemon was down. */
   readonly alive: boolean
   /** Releases that an active era forbids. Default: none. */
-  readonly parked?: readonly string[]
+  readonly suspended?: readonly string[]
   /** The app is the daemon itself. */
   readonly isDaemon?: boolean
 }
@@ -36,12 +36,12 @@ export interface RecoveryInput {
  * installed app starts without a signature check.
  */
 export function recover(input: RecoveryInput, nowMs: number): Step {
-  const { parked = [], isDaemon = false, fault, pointer } = input
+  const { suspended = [], isDaemon = false, fault, pointer } = input
   const step = new StepBuilder(input.lines.reduce(applyLine, emptyState), nowMs)
   if (fault === null) resetStaleJournal(step, input)
   const live = restartSlot(step.state.op, pointer) ?? liveSlot(input, pointer)
-  step.set({ fault, parked, isDaemon, ...processes(input), pointer, live })
-  if (fault !== null) step.set({ op: null, undo: null })
+  step.set({ fault, suspended, isDaemon, ...processes(input), pointer, live })
+  if (fault !== null) step.set({ op: null, scheduledRollback: null })
   const { op } = step.state
   if (op !== null) recoverOp(step, op, input.alive)
   keepRunning(step)
@@ -64,7 +64,9 @@ function resetStaleJournal(
   const isBehind =
     pointer === null ? confirmed !== null : pointer.op === state.op?.op && pointer.seq > lastSeq
   if (!isBehind && lastOp === state.lastOp) return
-  step.lines(compactLines({ ...state, pointer, lastOp, op: null, undo: null, gcAt: null }))
+  step.lines(
+    compactLines({ ...state, pointer, lastOp, op: null, scheduledRollback: null, gcAt: null })
+  )
 }
 
 function processes({ slots, routed }: RecoveryInput): Pick<CutoverState, 'slots' | 'routed'> {
@@ -192,7 +194,7 @@ function enterTrial(step: StepBuilder, op: Op): void {
   const warm = old?.release === op.from?.release && staysWarm(op, status)
   const durationMs = warm ? op.warmMs : op.warmMs + op.observeMs
   const trial: Op = { ...op, state: 'trial', next: null, warm, deadline: step.nowMs + durationMs }
-  if (!isControlRestart(op)) step.set({ undo: null, gcAt: null })
+  if (!isControlRestart(op)) step.set({ scheduledRollback: null, gcAt: null })
   step.edge(15, trial)
   resumeTrial(step, trial)
 }

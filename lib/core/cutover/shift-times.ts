@@ -8,18 +8,23 @@ export function shiftCutoverTimes(
   before: CutoverState,
   shift: TimeMap
 ): { readonly state: CutoverState; readonly lines: readonly JournalDraft[] } {
-  const { op, gap, undo, gcAt, quarantine, slots, fault } = before
+  const { op, gap, scheduledRollback, gcAt, quarantine, slots, fault } = before
   const shiftSlot = (slot: Slot | null) => slot && { ...slot, exits: slot.exits.map(shift) }
   const state = {
     ...mapTimes(before, shift, ['restartAt', 'gcAt', 'recoveredMs']),
     op: mapTimes(op, shift, ['deadline']),
     gap: mapTimes(gap, shift, ['endMs']),
-    undo: mapTimes(undo, shift, ['atMs']),
+    scheduledRollback: mapTimes(scheduledRollback, shift, ['atMs']),
     lateFailure: mapTimes(before.lateFailure, shift, ['sinceMs', 'phaseMs', 'healthyMs']),
     quarantine: quarantine.map((entry) => mapTimes(entry, shift, ['nextMs'])),
     slots: { a: shiftSlot(slots.a), b: shiftSlot(slots.b) }
   }
-  const stored = [op?.deadline, undo?.atMs, gcAt, ...quarantine.map(({ nextMs }) => nextMs)]
+  const stored = [
+    op?.deadline,
+    scheduledRollback?.atMs,
+    gcAt,
+    ...quarantine.map(({ nextMs }) => nextMs)
+  ]
   const isDurable = fault === null && stored.some((ms) => typeof ms === 'number')
   return { state, lines: isDurable ? compactLines(state) : [] }
 }

@@ -17,12 +17,12 @@ import * as rehearsal from './edges/rehearsal.ts'
 import { onSlotEvent } from './edges/slot-events.ts'
 import { restoreParams, beginParamsTrial } from './edges/params-update.ts'
 import { beginTrial, finishCommit, scheduleFlipRetry } from './edges/trial.ts'
-import { park } from './edges/era-parking.ts'
+import { suspend } from './edges/era-suspension.ts'
 import {
   keepInstalled,
   onResume,
   onManualRollback,
-  scheduleUndo
+  scheduleRollback
 } from './edges/rollback-requests.ts'
 import {
   liftedByCompletion,
@@ -46,7 +46,7 @@ import { versionsInUse, StepBuilder, type Step } from './step-builder.ts'
 export function step(state: CutoverState, event: Event, nowMs: number): Step {
   const builder = new StepBuilder(state, nowMs)
   // Era restrictions apply even when the journal is unusable.
-  if (event.tag === 'park') return builder.result(!park(builder, event.releases))
+  if (event.tag === 'suspend') return builder.result(!suspend(builder, event.releases))
   if (event.tag === 'reconfigured') return builder.result(!retryWithNewSettings(builder))
   if (event.tag === 'apply-settings') return builder.result(!applySettings(builder, event))
   if (event.tag === 'analysis') return builder.result(!onAnalysis(builder, event))
@@ -62,7 +62,7 @@ function forget(builder: StepBuilder): boolean {
 
 type DispatchedEvent = Exclude<
   Event,
-  { tag: 'park' | 'forget' | 'analysis' | 'reconfigured' | 'apply-settings' }
+  { tag: 'suspend' | 'forget' | 'analysis' | 'reconfigured' | 'apply-settings' }
 >
 
 function dispatch(builder: StepBuilder, event: DispatchedEvent): boolean {
@@ -106,7 +106,7 @@ function dispatch(builder: StepBuilder, event: DispatchedEvent): boolean {
     case 'sealed':
       return onSealed(builder, event.op, event.gen)
     case 'halted':
-    case 'undo':
+    case 'fleet-rollback':
     case 'resume':
     case 'completed':
     case 'superseded':
@@ -155,8 +155,8 @@ function dispatchExternal(builder: StepBuilder, event: ExternalEvent): boolean {
   switch (event.tag) {
     case 'halted':
       return onHalted(builder, event.release, event.why)
-    case 'undo':
-      return scheduleUndo(builder, event)
+    case 'fleet-rollback':
+      return scheduleRollback(builder, event)
     case 'resume':
       return onResume(builder, event.release, event.by)
     case 'completed':

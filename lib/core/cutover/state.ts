@@ -30,7 +30,7 @@ export type Verdict = 'off' | 'unavailable' | 'pass' | 'fail'
 /** Rehearsal results. `unavailable` means that this host could not run the check. */
 export interface Verdicts {
   readonly shadow: Verdict
-  readonly phoneHome: Verdict
+  readonly egress: Verdict
 }
 
 /** How a release is handed over, derived from its run spec and the local app state. */
@@ -53,7 +53,7 @@ export interface HandoverPlan {
   /** False if the running process is updated in place. */
   readonly restarts: boolean
   readonly shadow: CheckRequirement
-  readonly phoneHome: CheckRequirement
+  readonly egress: CheckRequirement
 }
 
 /** Defaults for an op that is not yet prepared, and for journals that lack these fields. */
@@ -66,7 +66,7 @@ export const defaultHandoverPlan: Omit<HandoverPlan, 'gen' | 'handover' | 'warmM
     maxPauseMs: null,
     restarts: true,
     shadow: 'off',
-    phoneHome: 'off'
+    egress: 'off'
   }
 
 /** One attempt to upgrade. */
@@ -128,7 +128,7 @@ export interface ServiceGap {
   readonly endMs: number | null
 }
 
-export interface Undo {
+export interface ScheduledRollback {
   readonly release: ReleaseName
   /** When to roll back; null if rollback is impossible and the release is kept. */
   readonly atMs: number | null
@@ -175,7 +175,7 @@ export interface CutoverState {
   readonly op: Op | null
   readonly lastOp: number
   readonly quarantine: readonly Quarantine[]
-  readonly undo: Undo | null
+  readonly scheduledRollback: ScheduledRollback | null
   /** Newest release committed here that the fleet completed. */
   readonly lastGood: ReleaseName | null
   /** When the previous version may be removed. */
@@ -186,7 +186,7 @@ export interface CutoverState {
   /** Those of `noRollbackTo` that were also aborted, and are never rolled back to. */
   readonly dead: readonly ReleaseName[]
   /** Releases that lack an active era and must not start. Not journaled. */
-  readonly parked: readonly ReleaseName[]
+  readonly suspended: readonly ReleaseName[]
   /** Handover mode of the installed release. */
   readonly handover: 'overlap' | 'exclusive'
   /** Integration level of the installed release. */

@@ -77,9 +77,9 @@ export class StepBuilder {
     this.command({ tag: 'route', slot })
   }
 
-  /** Starts `pair` in `slot`, which must be free; a parked release is not started. */
+  /** Starts `pair` in `slot`, which must be free; a suspended release is not started. */
   start(slot: SlotName, pair: Pair, { restart = false, mode = 'live' }: StartOptions = {}): void {
-    if (this.state.parked.includes(pair.release)) {
+    if (this.state.suspended.includes(pair.release)) {
       this.slot(slot, null)
       this.set({ restartAt: null })
       return
@@ -149,7 +149,7 @@ export class StepBuilder {
     if (isRehearsing(op)) this.command({ tag: 'end-shadow', op: op.op })
     this.command({ tag: 'discard', op: op.op })
     const isOwn = quarantineKind(reason) === 'own'
-    // A node that only ran a shadow does not count as treated.
+    // A node that only ran a shadow does not count as a canary.
     const result = op.turn === 'shadow' ? 'shadowed' : isOwn ? 'failed' : 'dropped'
     this.report(op, result, reason)
   }
@@ -173,8 +173,8 @@ export class StepBuilder {
 }
 
 /** Whether a shadow or state copy may exist and need cleanup. */
-function isRehearsing({ turn, state, transition, shadow, phoneHome }: Op): boolean {
-  const hasChecks = transition || shadow !== 'off' || phoneHome !== 'off'
+function isRehearsing({ turn, state, transition, shadow, egress }: Op): boolean {
+  const hasChecks = transition || shadow !== 'off' || egress !== 'off'
   return hasChecks && turn !== 'no' && state !== 'cutover'
 }
 

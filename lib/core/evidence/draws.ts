@@ -20,40 +20,43 @@ export function drawPositions(seed: Bytes): (nodeKey: Bytes) => U64 {
   return batchDraw64('cohort', [seed])
 }
 
-export interface Lottery {
+export interface RolloutDraw {
   readonly seed: Bytes
   readonly resume: number
 }
 
 /** A node's rank among the reporters of a stage. Redrawn at each resume. */
-export function reporterRank({ seed, resume }: Lottery, stage: number, nodeKey: Bytes): U64 {
+export function reporterRank({ seed, resume }: RolloutDraw, stage: number, nodeKey: Bytes): U64 {
   return draw64('report', [seed, resume, stage, nodeKey])
 }
 
 /** A batch version of `reporterRank`. */
-export function reporterRanks({ seed, resume }: Lottery, stage: number): (nodeKey: Bytes) => U64 {
+export function reporterRanks(
+  { seed, resume }: RolloutDraw,
+  stage: number
+): (nodeKey: Bytes) => U64 {
   return batchDraw64('report', [seed, resume, stage])
 }
 
 /** A node's rank among verdict signers. The same for all three kinds, so it counts once. */
-export function verdictRank({ seed, resume }: Lottery, nodeKey: Bytes): U64 {
+export function verdictRank({ seed, resume }: RolloutDraw, nodeKey: Bytes): U64 {
   return draw64('verdict', [seed, resume, nodeKey])
 }
 
 /** A batch version of `verdictRank`. */
-export function verdictRanks({ seed, resume }: Lottery): (nodeKey: Bytes) => U64 {
+export function verdictRanks({ seed, resume }: RolloutDraw): (nodeKey: Bytes) => U64 {
   return batchDraw64('verdict', [seed, resume])
 }
 
 export interface JitterInput {
-  readonly lottery: Lottery
+  readonly draw: RolloutDraw
   readonly stage: number
   readonly nodeKey: Bytes
 }
 
 /** Delay of a switch or an enrolment, as a share of its window in 2⁻⁶⁴. */
-export function jitterDraw({ lottery, stage, nodeKey }: JitterInput): U64 {
-  return draw64('jitter', [lottery.seed, lottery.resume, stage, nodeKey])
+export function jitterDraw({ draw, stage, nodeKey }: JitterInput): U64 {
+  return draw64('jitter', [draw.seed, draw.resume, stage, nodeKey])
 }
 
 /** Delay in ms of a switch or an enrolment within a window of `windowMs`. */

@@ -44,5 +44,5 @@ export interface EvidencePool {
    */
   membershipFor?(item: Bytes): Bytes | null
   /** Null if the key is not a member. */
-  seatOf?(nodeKey: Bytes): object | null
+  memberOf?(nodeKey: Bytes): object | null
 }

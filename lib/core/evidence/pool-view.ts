@@ -17,10 +17,10 @@ import type { VoteTally } from './preflight/votes.ts'
 import type { Reporter } from './reports/reporter.ts'
 import type { ReportPosition } from './reports/rollout-evidence.ts'
 import type { Rollout } from './rollouts.ts'
-import type { PoolSeat } from './membership/pool-seat.ts'
+import type { PoolMember } from './membership/pool-member.ts'
 import type { MajorityVerdict, VerdictKind, FinalVerdicts } from './reports/verdict-set.ts'
 import type { MembershipLimits } from './membership/membership-store.ts'
-import type { SeatedNode } from './weight-delays.ts'
+import type { MemberNode } from './weight-delays.ts'
 import type { PresenceView } from './presence-store.ts'
 
 /** The read-only queries that `decide` makes on the evidence. `hex` is a release id in hex. */
@@ -34,9 +34,9 @@ export interface PoolView {
   readonly presence: PresenceView
   members(nowMs: number): readonly CensusMember[]
   census(nowMs: number): CensusEstimate
-  /** With open membership every key has a seat, and evidence never halts a rollout. */
+  /** With open membership every key is a member, and evidence never halts a rollout. */
   readonly isOpen: boolean
-  seatOf(nodeKey: Bytes): PoolSeat | null
+  memberOf(nodeKey: Bytes): PoolMember | null
   /** Node counts by tier, from the certificates held. */
   tiers(): Tiers
   /** Nodes delayed because of their weight: hex key to the stage they wait for. */
@@ -68,10 +68,10 @@ export interface PoolOptions {
   /** Replaces signature verification, for simulations. */
   readonly verify?: (evidence: Evidence) => boolean
   /** Replaces the membership lookup by hex key, for simulations. */
-  readonly seatOf?: (hex: string) => PoolSeat | null
+  readonly memberOf?: (hex: string) => PoolMember | null
   readonly tiers?: Tiers
   /** Replaces the list of members, for simulations that use weights. */
-  readonly seated?: () => readonly SeatedNode[]
+  readonly memberList?: () => readonly MemberNode[]
   /** The channel this node follows. Reports on other channels may be evicted. */
   readonly channel?: string
   /** Memory limit for evidence. Default: 32 MiB. */

@@ -44,18 +44,18 @@ import type { Reporter } from './reports/reporter.ts'
 import type { ReporterKey, ReportPosition, RolloutEvidence } from './reports/rollout-evidence.ts'
 import { ReportStore } from './reports/report-store.ts'
 import type { Rollout } from './rollouts.ts'
-import { openSeat, type PoolSeat } from './membership/pool-seat.ts'
+import { openMember, type PoolMember } from './membership/pool-member.ts'
 import {
   noFinalVerdicts,
   type MajorityVerdict,
   type VerdictKind,
   type FinalVerdicts
 } from './reports/verdict-set.ts'
-import { heldByWeight, isHeavy, totalWeight, type SeatedNode } from './weight-delays.ts'
+import { heldByWeight, isHeavy, totalWeight, type MemberNode } from './weight-delays.ts'
 import { PresenceStore, type PresenceView } from './presence-store.ts'
 import { DurableRecords, splitRecords } from './durable-records.ts'
 
-const noMembers: readonly SeatedNode[] = []
+const noMembers: readonly MemberNode[] = []
 
 /** Maximum records buffered while their signers' certificates have not arrived. */
 const maxDeferred = 256
@@ -89,8 +89,8 @@ export class Pool implements EvidencePool, PoolView {
     this.#roles = new RoleEvidence({ trustState, verify: (evidence) => this.#verify(evidence) })
     const checks = {
       verify: (evidence: Evidence) => this.#verify(evidence),
-      isSeated: (node: ReporterKey) => this.#isSeated(node),
-      seatOf: ({ hex, key }: ReporterKey) => this.#seat(hex, key)
+      isMember: (node: ReporterKey) => this.#isMember(node),
+      memberOf: ({ hex, key }: ReporterKey) => this.#member(hex, key)
     }
     this.#preflight = new PreflightStore(trustState, checks)
     this.#rollouts = new ReportStore(trustState, checks)
@@ -109,7 +109,7 @@ export class Pool implements EvidencePool, PoolView {
     this.#memberships.setTrustState(trustState)
     this.#rollouts.setTrustState(trustState)
     this.#preflight.setTrustState(trustState)
-    this.#dropUnseated()
+    this.#dropNonMembers()
   }
 
   offer(item: Bytes, nowMs: number): OfferResult {
@@ -131,16 +131,16 @@ export class Pool implements EvidencePool, PoolView {
     }
     if (evidence.tsS * 1_000 > nowMs + maxClockSkewMs) return ignored
     const hex = toHex(evidence.signer)
-    const seat = this.#seat(hex, evidence.signer)
-    if (seat === null) {
+    const member = this.#member(hex, evidence.signer)
+    if (member === null) {
       this.#defer(evidence)
       return ignored
     }
     if (tag !== 'verdict' && this.#budget.isFull()) return ignored
     const isShadow = tag === 'outcome' && evidence.stage === 0
-    if (isShadow || tag === 'vote') return this.#preflight.add(evidence, seat)
+    if (isShadow || tag === 'vote') return this.#preflight.add(evidence, member)
     if (tag === 'enrol' || tag === 'outcome') {
-      return this.#rollouts.addReport(evidence, hex, seat, nowMs)
+      return this.#rollouts.addReport(evidence, hex, member, nowMs)
     }
     if (tag === 'census') return this.#addCensus(evidence, nowMs)
     // Open membership has no slots to limit the number of voters, so ignore the rest.
@@ -213,36 +213,38 @@ export class Pool implements EvidencePool, PoolView {
 
   /** The fleet broken down by release, platform and era (`ota-node versions`). */
   fleet(nowMs: number): FleetSummary {
-    return summariseFleet(this.#census.newest(nowMs), this.census(nowMs), (key) => this.seatOf(key))
+    return summariseFleet(this.#census.newest(nowMs), this.census(nowMs), (key) =>
+      this.memberOf(key)
+    )
   }
 
   get isOpen(): boolean {
     return this.#trustState.trust?.body.membership !== 'enrolled'
   }
 
-  seatOf(nodeKey: Bytes): PoolSeat | null {
-    return this.#seat(toHex(nodeKey), nodeKey)
+  memberOf(nodeKey: Bytes): PoolMember | null {
+    return this.#member(toHex(nodeKey), nodeKey)
   }
 
   tiers(): Tiers {
-    const { tiers, seatOf } = this.#options
-    if (this.isOpen || seatOf !== undefined) return tiers ?? noTiers
+    const { tiers, memberOf } = this.#options
+    if (this.isOpen || memberOf !== undefined) return tiers ?? noTiers
     return this.#memberships.tiers()
   }
 
   heldByWeight(hex: string): ReadonlyMap<string, number> {
     const rollout = this.rollout(hex)
-    return rollout === null ? new Map() : heldByWeight(rollout, this.#seated())
+    return rollout === null ? new Map() : heldByWeight(rollout, this.#memberList())
   }
 
   isHeavy(nodeKey: Bytes): boolean {
-    return isHeavy(this.seatOf(nodeKey)?.weight ?? 1, totalWeight(this.#seated()))
+    return isHeavy(this.memberOf(nodeKey)?.weight ?? 1, totalWeight(this.#memberList()))
   }
 
-  #seated(): readonly SeatedNode[] {
-    const { seated, seatOf } = this.#options
-    if (seated !== undefined) return seated()
-    return this.isOpen || seatOf !== undefined ? noMembers : this.#memberships.seated()
+  #memberList(): readonly MemberNode[] {
+    const { memberList, memberOf } = this.#options
+    if (memberList !== undefined) return memberList()
+    return this.isOpen || memberOf !== undefined ? noMembers : this.#memberships.memberList()
   }
 
   /** Number of slots claimed by two keys. Neither key counts. */
@@ -259,7 +261,7 @@ export class Pool implements EvidencePool, PoolView {
     if (evidence === undefined) return false
     return evidence.verdicts.canStore(
       kind,
-      verdictRank(evidence.rollout.lottery, nodeKey),
+      verdictRank(evidence.rollout.draw, nodeKey),
       toHex(nodeKey)
     )
   }
@@ -326,21 +328,23 @@ export class Pool implements EvidencePool, PoolView {
   }
 
   #offerMembership(item: Bytes, nowMs: number): OfferResult {
-    if (this.#memberships.isFull) this.#markActiveSeats(nowMs)
+    if (this.#memberships.isFull) this.#markActiveMembers(nowMs)
     const offer = this.#memberships.offer(item, this.#trustState.network, nowMs)
     if (offer.answer !== 'accepted') return offer
-    if (offer.spread !== 'none') this.#dropUnseated()
+    if (offer.spread !== 'none') this.#dropNonMembers()
     const deferred = this.#deferred
     this.#deferred = []
     for (const evidence of deferred) this.add(evidence, nowMs)
     return offer
   }
 
-  /** Looks up the seat of every signer with stored evidence, which protects it from eviction. */
-  #markActiveSeats(nowMs: number): void {
-    this.#dropUnseated()
+  /**
+   * Looks up the membership of every signer with stored evidence, which protects it from eviction.
+   */
+  #markActiveMembers(nowMs: number): void {
+    this.#dropNonMembers()
     for (const evidence of this.#rollouts.all) evidence.reading()
-    for (const { key } of this.members(nowMs)) this.seatOf(key)
+    for (const { key } of this.members(nowMs)) this.memberOf(key)
   }
 
   #measure(): EvidenceUsage {
@@ -360,10 +364,10 @@ export class Pool implements EvidencePool, PoolView {
     return this.#rollouts.findBySubject(subject)?.id ?? null
   }
 
-  #seat(hex: string, nodeKey: Bytes): PoolSeat | null {
-    if (this.#options.seatOf !== undefined) return this.#options.seatOf(hex)
-    if (this.isOpen) return openSeat
-    return this.#memberships.seatOf(hex, nodeKey)
+  #member(hex: string, nodeKey: Bytes): PoolMember | null {
+    if (this.#options.memberOf !== undefined) return this.#options.memberOf(hex)
+    if (this.isOpen) return openMember
+    return this.#memberships.memberOf(hex, nodeKey)
   }
 
   #verify(evidence: Evidence): boolean {
@@ -375,14 +379,14 @@ export class Pool implements EvidencePool, PoolView {
     if (this.#deferred.length > maxDeferred) this.#deferred.shift()
   }
 
-  #isSeated({ hex, key }: ReporterKey): boolean {
-    return this.#seat(hex, key) !== null
+  #isMember({ hex, key }: ReporterKey): boolean {
+    return this.#member(hex, key) !== null
   }
 
-  #dropUnseated(): void {
-    this.#rollouts.dropUnseated()
-    this.#preflight.dropUnseated()
-    this.#presence.retain((node) => this.#isSeated(node))
+  #dropNonMembers(): void {
+    this.#rollouts.dropNonMembers()
+    this.#preflight.dropNonMembers()
+    this.#presence.retain((node) => this.#isMember(node))
   }
 }
 

@@ -9,8 +9,8 @@ import type { KnownRelease } from '../trust/state/known-statement.ts'
 import { admittedReleases, compareOrder } from '../trust/state/release-order.ts'
 import { excludedKeys, resumeNumber } from '../trust/queries/release-permission.ts'
 import { computeBands, type Bands } from './stage-bands.ts'
-import type { Lottery } from './draws.ts'
-import type { PoolSeat } from './membership/pool-seat.ts'
+import type { RolloutDraw } from './draws.ts'
+import type { PoolMember } from './membership/pool-member.ts'
 
 /** The parameters for interpreting evidence on a release: its draw, plan and eligibility rules. */
 export interface Rollout {
@@ -19,7 +19,7 @@ export interface Rollout {
   readonly hex: string
   /** Subject of its evidence: the first 16 bytes of the id, in hex. */
   readonly subject: string
-  readonly lottery: Lottery
+  readonly draw: RolloutDraw
   readonly policy: Policy
   readonly bands: Bands
   readonly resume: number
@@ -74,7 +74,7 @@ function buildRollout(trustState: TrustState, known: KnownRelease): Rollout {
     id,
     hex,
     subject: hex.slice(0, 32),
-    lottery: { seed: releaseSeed(known), resume },
+    draw: { seed: releaseSeed(known), resume },
     policy: body.policy,
     bands: computeBands(body.policy),
     resume,
@@ -103,7 +103,7 @@ export function groupCount({ platforms, strata }: Pick<Rollout, 'platforms' | 's
 }
 
 /** Stages by which a node is delayed: its tier, or 0 if the plan's order is purely random. */
-export function stageLag({ policy }: Rollout, { lag }: Pick<PoolSeat, 'lag'>): 0 | 1 | 2 {
+export function stageLag({ policy }: Rollout, { lag }: Pick<PoolMember, 'lag'>): 0 | 1 | 2 {
   return policy.mode.order === 'random' ? 0 : lag
 }
 

@@ -5,7 +5,7 @@ import { PPM } from '../base/units.ts'
 import type { Policy } from '../records/authority/policy.ts'
 import { reporterCutoff, shareBound, type U64 } from './draws.ts'
 
-export type Arm = 'treated' | 'control'
+export type Arm = 'canary' | 'control'
 
 /** One stage of the signed plan as a range of positions. Stages count from 1; 0 is the shadow. */
 export interface Band {
@@ -14,21 +14,21 @@ export interface Band {
   /** Index among the stages with the same population, from 1. */
   readonly step: number
   readonly bakeMs: number
-  readonly maxTreated: number
+  readonly maxCanaries: number
   readonly maxControls: number
-  readonly minTreated: number
+  readonly minCanaries: number
   readonly minControls: number
   readonly approve: number
   /** Fleet shares in ppm: this stage alone, and all stages up to and including it. */
   readonly widthPpm: number
   readonly reachPpm: number
-  /** Treated and control nodes report if their rank is below these cutoffs. */
-  readonly treatedCutoff: U64
+  /** Canary and control nodes report if their rank is below these cutoffs. */
+  readonly canaryCutoff: U64
   readonly controlCutoff: U64
   /** Reporter counts and cutoffs once a hold has doubled the sample. */
-  readonly maxTreatedOnHold: number
+  readonly maxCanariesOnHold: number
   readonly maxControlsOnHold: number
-  readonly treatedCutoffOnHold: U64
+  readonly canaryCutoffOnHold: U64
   readonly controlCutoffOnHold: U64
 }
 
@@ -68,7 +68,7 @@ export function computeBands({ plan }: Policy): Bands {
     const step = (steps[population] = (steps[population] ?? 0) + 1)
     ends[population]?.push(reachPpm === PPM ? rankSpace : shareBound(reachPpm))
     const widthPpm = reachPpm - previousPpm
-    const reporters = stage.maxTreated + stage.maxControls
+    const reporters = stage.maxCanaries + stage.maxControls
     const canDouble =
       !small &&
       2 * reporters <= stageReportersMax &&
@@ -80,20 +80,20 @@ export function computeBands({ plan }: Policy): Bands {
       population,
       step,
       bakeMs: stage.bakeMs,
-      maxTreated: small ? smallReportersMax : stage.maxTreated,
+      maxCanaries: small ? smallReportersMax : stage.maxCanaries,
       maxControls: stage.maxControls,
-      minTreated: stage.minTreated,
+      minCanaries: stage.minCanaries,
       minControls: stage.minControls,
       approve: stage.approve,
       widthPpm,
       reachPpm,
-      treatedCutoff: small ? rankSpace : reporterCutoff(stage.maxTreated, nodes, widthPpm),
+      canaryCutoff: small ? rankSpace : reporterCutoff(stage.maxCanaries, nodes, widthPpm),
       controlCutoff: reporterCutoff(stage.maxControls, nodes, PPM - reachPpm),
-      maxTreatedOnHold: small ? smallReportersMax : factor * stage.maxTreated,
+      maxCanariesOnHold: small ? smallReportersMax : factor * stage.maxCanaries,
       maxControlsOnHold: factor * stage.maxControls,
-      treatedCutoffOnHold: small
+      canaryCutoffOnHold: small
         ? rankSpace
-        : reporterCutoff(factor * stage.maxTreated, nodes, widthPpm),
+        : reporterCutoff(factor * stage.maxCanaries, nodes, widthPpm),
       controlCutoffOnHold: reporterCutoff(factor * stage.maxControls, nodes, PPM - reachPpm)
     }
   })
@@ -113,8 +113,8 @@ export interface NodePosition {
 }
 
 /**
- * A node's arm in step s, given its position u and lag L: treated if T(s−1−L) ≤ u < T(s−L), control
- * if u ≥ T(s−L). Null if it was treated earlier or is in another population.
+ * A node's arm in step s, given its position u and lag L: canary if T(s−1−L) ≤ u < T(s−L), control
+ * if u ≥ T(s−L). Null if it was a canary earlier or is in another population.
  */
 export function armOf(
   bands: Bands,
@@ -123,11 +123,11 @@ export function armOf(
 ): Arm | null {
   const band = bands.list[stage - 1]
   if (band === undefined || band.population !== population) return null
-  if (bands.small) return 'treated'
+  if (bands.small) return 'canary'
   const ends = bands.ends[population] ?? []
   const boundary = (step: number) => (step <= 0 ? 0n : (ends[step] ?? rankSpace))
   if (u >= boundary(band.step - lag)) return 'control'
-  return u >= boundary(band.step - 1 - lag) ? 'treated' : null
+  return u >= boundary(band.step - 1 - lag) ? 'canary' : null
 }
 
 /** Relative numbers of leaf, normal and critical nodes. */
@@ -137,28 +137,28 @@ export const noTiers: Tiers = [1, 0, 0]
 
 /**
  * The fleet share of each arm of a stage, in ppm, allowing for tier delays. These can leave a stage
- * with few treated nodes, or none.
+ * with few canaries, or none.
  */
 export function armShares(
   { list }: Bands,
   { population, step }: Band,
   tiers: Tiers
-): { readonly treatedPpm: number; readonly controlsPpm: number } {
+): { readonly canariesPpm: number; readonly controlsPpm: number } {
   const populationBands = list.filter((band) => band.population === population)
   const reach = (at: number) => (at <= 0 ? 0 : (populationBands[at - 1]?.reachPpm ?? PPM))
   const total = tiers.reduce((sum, count) => sum + count, 0)
   const mean = (share: (lag: number) => number) =>
     tiers.reduce((sum, count, lag) => sum + count * share(lag), 0) / Math.max(1, total)
   return {
-    treatedPpm: mean((lag) => reach(step - lag) - reach(step - 1 - lag)),
+    canariesPpm: mean((lag) => reach(step - lag) - reach(step - 1 - lag)),
     controlsPpm: mean((lag) => PPM - reach(step - lag))
   }
 }
 
-/** The stage in which a node is treated, or null if it upgrades only on completion. */
+/** The stage in which a node is a canary, or null if it upgrades only on completion. */
 export function stageOf(bands: Bands, place: NodePosition): number | null {
   for (const { stage } of bands.list) {
-    if (armOf(bands, stage, place) === 'treated') return stage
+    if (armOf(bands, stage, place) === 'canary') return stage
   }
   return null
 }

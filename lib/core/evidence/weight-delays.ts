@@ -4,12 +4,12 @@ import { PPM } from '../base/units.ts'
 import { stageOf } from './stage-bands.ts'
 import { drawPosition, type U64 } from './draws.ts'
 import { stageLag, type Rollout } from './rollouts.ts'
-import type { PoolSeat } from './membership/pool-seat.ts'
+import type { PoolMember } from './membership/pool-member.ts'
 
-/** A node key and its seat. */
-export interface SeatedNode {
+/** A node key and its membership. */
+export interface MemberNode {
   readonly key: Bytes
-  readonly seat: PoolSeat
+  readonly member: PoolMember
 }
 
 interface HeavyNode {
@@ -26,12 +26,12 @@ export function isHeavy(weight: number, total: Totals): boolean {
 }
 
 /** The total weight and node count, cached per list. */
-export function totalWeight(seated: readonly SeatedNode[]): Totals {
-  const cached = totalsCache.get(seated)
+export function totalWeight(memberList: readonly MemberNode[]): Totals {
+  const cached = totalsCache.get(memberList)
   if (cached !== undefined) return cached
-  const weight = seated.reduce((total, { seat }) => total + (seat.weight ?? 1), 0)
-  const sum = { weight, nodes: seated.length }
-  totalsCache.set(seated, sum)
+  const weight = memberList.reduce((total, { member }) => total + (member.weight ?? 1), 0)
+  const sum = { weight, nodes: memberList.length }
+  totalsCache.set(memberList, sum)
   return sum
 }
 
@@ -40,7 +40,7 @@ interface Totals {
   readonly nodes: number
 }
 
-const totalsCache = new WeakMap<readonly SeatedNode[], Totals>()
+const totalsCache = new WeakMap<readonly MemberNode[], Totals>()
 
 /**
  * Maps the hex key of each delayed node to the stage it waits for (Infinity: completion). Heavy
@@ -49,29 +49,29 @@ const totalsCache = new WeakMap<readonly SeatedNode[], Totals>()
  */
 export function heldByWeight(
   rollout: Rollout,
-  seated: readonly SeatedNode[]
+  memberList: readonly MemberNode[]
 ): ReadonlyMap<string, number> {
-  const byRollout = delayCache.get(seated) ?? new Map<string, ReadonlyMap<string, number>>()
-  delayCache.set(seated, byRollout)
-  const cached = byRollout.get(rollout.hex) ?? computeDelays(rollout, seated)
+  const byRollout = delayCache.get(memberList) ?? new Map<string, ReadonlyMap<string, number>>()
+  delayCache.set(memberList, byRollout)
+  const cached = byRollout.get(rollout.hex) ?? computeDelays(rollout, memberList)
   byRollout.set(rollout.hex, cached)
   return cached
 }
 
-const delayCache = new WeakMap<readonly SeatedNode[], Map<string, ReadonlyMap<string, number>>>()
+const delayCache = new WeakMap<readonly MemberNode[], Map<string, ReadonlyMap<string, number>>>()
 
 function computeDelays(
   rollout: Rollout,
-  seated: readonly SeatedNode[]
+  memberList: readonly MemberNode[]
 ): ReadonlyMap<string, number> {
-  const total = totalWeight(seated)
+  const total = totalWeight(memberList)
   const delays = new Map<string, number>()
   const heavyNodes: HeavyNode[] = []
   const lightWeightByStage = new Map<number, number>()
-  for (const { key, seat } of seated) {
-    const { weight = 1 } = seat
-    const u = drawPosition(rollout.lottery.seed, key)
-    const stage = stageOf(rollout.bands, { u, population: 0, lag: stageLag(rollout, seat) }) ?? 0
+  for (const { key, member } of memberList) {
+    const { weight = 1 } = member
+    const u = drawPosition(rollout.draw.seed, key)
+    const stage = stageOf(rollout.bands, { u, population: 0, lag: stageLag(rollout, member) }) ?? 0
     if (isHeavy(weight, total)) heavyNodes.push({ hex: toHex(key), weight, u, stage })
     else lightWeightByStage.set(stage, (lightWeightByStage.get(stage) ?? 0) + weight)
   }

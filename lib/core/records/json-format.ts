@@ -47,6 +47,17 @@ export function oneOf<const T extends readonly (string | number | boolean)[]>(
   return plain<T[number]>(v.union(values.map((value) => v.literal(value))))
 }
 
+/** One of the keys of `names`, stored as its value. */
+export function renamed<T extends string>(names: Readonly<Record<T, string>>): Format<T> {
+  const cases = (Object.keys(names) as T[]).map((name) =>
+    v.pipe(
+      v.literal(names[name]),
+      v.transform(() => name)
+    )
+  )
+  return { schema: v.union(cases), toJson: (value) => names[value] }
+}
+
 export function nullable<T>({ schema, toJson }: Format<T>): Format<T | null> {
   return { schema: v.nullable(schema), toJson: (value) => (value === null ? null : toJson(value)) }
 }

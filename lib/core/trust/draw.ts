@@ -1,6 +1,6 @@
 /**
- * The verifiable random draw that orders a rollout. Each drawer commits to one-time values with a
- * Merkle root (the anchor) and reveals one value per release.
+ * The verifiable random draw that orders a rollout. Each draw signer commits to one-time values
+ * with a Merkle root (the anchor) and reveals one value per release.
  */
 import { assert } from '../base/assert.ts'
 import { alloc, concat, equal, fromText, type Bytes } from '../base/bytes.ts'
@@ -90,7 +90,7 @@ function tagBytes(tag: string): Bytes {
 
 const tagCache = new Map<string, Bytes>()
 
-/** The commitment of a drawer to 4 096 one-time values; `levels[0]` are the leaves. */
+/** The commitment of a draw signer to 4 096 one-time values; `levels[0]` are the leaves. */
 export interface DrawAnchor {
   readonly key: Bytes
   readonly secret: Bytes
@@ -99,8 +99,8 @@ export interface DrawAnchor {
 }
 
 /**
- * Builds a drawer's anchor from 32 fresh secret bytes, in about 50 ms. An anchor must be replaced
- * when its key changes hands. Derived values are wiped; the caller wipes `secret`.
+ * Builds a draw signer's anchor from 32 fresh secret bytes, in about 50 ms. An anchor must be
+ * replaced when its key changes hands. Derived values are wiped; the caller wipes `secret`.
  */
 export function buildAnchor(key: Bytes, secret: Bytes): DrawAnchor {
   assert(secret.byteLength === 32, 'the secret of an anchor has 32 bytes')
@@ -120,7 +120,7 @@ export function buildAnchor(key: Bytes, secret: Bytes): DrawAnchor {
   return { key, secret, root, levels }
 }
 
-/** The proof for a drawer's signature entry: the value at `index` (0 to 4095) and its path. */
+/** The proof for a draw signer's signature entry: the value at `index` (0 to 4095) and its path. */
 export function proofAt(anchor: DrawAnchor, index: number): Bytes {
   assert(index >= 0 && index < drawValues, 'the draw index is within the anchor')
   const parts = [valueAt(anchor.secret, index)]
@@ -137,7 +137,7 @@ export function proofPath(proof: Bytes): readonly Bytes[] {
   return Array.from({ length: depth }, (_, bit) => proof.slice(32 + bit * 32, 64 + bit * 32))
 }
 
-/** The drawer's commitment in the referenced trust, and the draw number to prove. */
+/** The draw signer's commitment in the referenced trust, and the draw number to prove. */
 export interface DrawClaim {
   readonly key: Bytes
   readonly root: Bytes
@@ -159,8 +159,8 @@ export function checkProof(proof: Bytes, claim: DrawClaim): Bytes | null {
 }
 
 /**
- * The rollout seed: a hash of the release id and its drawers' values in key order. With no drawers
- * it depends on the id alone, which the release's author can influence.
+ * The rollout seed: a hash of the release id and its draw signers' values in key order. With no
+ * draw signers it depends on the id alone, which the release's author can influence.
  */
 export function deriveSeed(releaseId: Bytes, values: readonly Bytes[]): Bytes {
   return drawHash('seed', [releaseId, ...values])

@@ -10,8 +10,8 @@ import { isKey, verify } from './keys.ts'
 import { isInviteOf, revokedAtMs } from './revocations.ts'
 
 /** A verified membership, which binds a node key to a slot of an invite. */
-export interface Seat {
-  readonly tag: 'seat'
+export interface VerifiedMember {
+  readonly tag: 'member'
   /** Invite key and slot number; the same for every node that claims it. */
   readonly slotId: string
   readonly invite: Invite
@@ -39,7 +39,7 @@ export function verifyMembership(
   trustState: TrustState,
   membership: Membership,
   nowMs: number
-): Seat | MembershipRefusal {
+): VerifiedMember | MembershipRefusal {
   const { invite, certificate } = membership
   const refusal = checkMembershipTerms(trustState, membership)
   if (refusal !== null) return refusal
@@ -53,7 +53,7 @@ export function verifyMembership(
     verify(invite.canonical, invite.signature, invite.enrol) &&
     verify(certificate.canonical, certificate.signature, invite.invite)
   if (!isSigned) return refused('BAD_SIGNATURE', 'invalid invite or certificate signature')
-  return { tag: 'seat', slotId: slotIdOf(membership), invite, certificate }
+  return { tag: 'member', slotId: slotIdOf(membership), invite, certificate }
 }
 
 /** The checks that need no cryptography. Repeated whenever the trust or the revokes change. */

@@ -7,7 +7,7 @@ import type { Evidence, EvidenceDraft } from '../records/evidence/types.ts'
 import { sign, verify, type KeyPair } from './keys.ts'
 
 /**
- * Creates a signature entry over the canonical bytes themselves, not their hash. A drawer also
+ * Creates a signature entry over the canonical bytes themselves, not their hash. A draw signer also
  * attaches the proof of its one-time value.
  */
 export function signStatement(canonical: Bytes, pair: KeyPair, proof: Bytes | null = null): Entry {

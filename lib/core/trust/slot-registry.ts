@@ -6,13 +6,13 @@ import {
   slotIdOf,
   verifyMembership,
   type MembershipRefusal,
-  type Seat
+  type VerifiedMember
 } from './membership.ts'
 
 /** The result of adding a membership. A clash proves that two keys claim one slot. */
 export type SlotClaimResult =
-  | { readonly tag: 'added'; readonly seat: Seat }
-  | { readonly tag: 'known'; readonly seat: Seat }
+  | { readonly tag: 'added'; readonly member: VerifiedMember }
+  | { readonly tag: 'known'; readonly member: VerifiedMember }
   | { readonly tag: 'clash'; readonly slotId: string; readonly proof: readonly Membership[] }
   | MembershipRefusal
 
@@ -46,41 +46,43 @@ export class SlotRegistry {
   addMembership(membership: Membership, nowMs: number): SlotClaimResult {
     const slotId = slotIdOf(membership)
     const claims = this.#claims.get(slotId) ?? []
-    const existing = claims.find(({ seat }) => equal(nodeOf(seat), membership.certificate.node))
+    const existing = claims.find(({ member }) => equal(nodeOf(member), membership.certificate.node))
     const refusal =
       existing === undefined ? null : checkMembershipTerms(this.#trustState, membership)
     if (refusal !== null) return refusal
     if (existing === undefined) {
-      const seat = verifyMembership(this.#trustState, membership, nowMs)
-      if (seat.tag === 'refused') return seat
+      const member = verifyMembership(this.#trustState, membership, nowMs)
+      if (member.tag === 'refused') return member
       if (claims.length >= maxClaims || this.#rivals(slotId).length >= maxRivals)
         return this.#clash(slotId, claims)
-      const claim = this.#compactClaim(seat, membership)
+      const claim = this.#compactClaim(member, membership)
       const all = [...claims, claim]
       this.#setClaims(slotId, all)
-      this.#indexByNode(claim.seat)
-      return all.length > 1 ? this.#clash(slotId, all) : { tag: 'added', seat: claim.seat }
+      this.#indexByNode(claim.member)
+      return all.length > 1 ? this.#clash(slotId, all) : { tag: 'added', member: claim.member }
     }
-    return claims.length > 1 ? this.#clash(slotId, claims) : { tag: 'known', seat: existing.seat }
+    return claims.length > 1
+      ? this.#clash(slotId, claims)
+      : { tag: 'known', member: existing.member }
   }
 
-  /** The seat of a node key, or null if it is unknown, revoked or in a contested slot. */
-  slotOf(nodeKey: Bytes): Seat | null {
+  /** The member with a node key, or null if it is unknown, revoked or in a contested slot. */
+  slotOf(nodeKey: Bytes): VerifiedMember | null {
     for (const slotId of (this.#byNode.get(toHex(nodeKey)) ?? []).toSorted()) {
-      const seat = this.#uncontestedSeat(slotId)
-      if (seat !== null && equal(nodeOf(seat), nodeKey)) return seat
+      const member = this.#uncontestedMember(slotId)
+      if (member !== null && equal(nodeOf(member), nodeKey)) return member
     }
     return null
   }
 
-  /** All valid seats, one per node key, sorted by slot. */
-  seats(): readonly Seat[] {
-    const seats: Seat[] = []
+  /** All valid members, one per node key, sorted by slot. */
+  members(): readonly VerifiedMember[] {
+    const members: VerifiedMember[] = []
     for (const slotId of [...this.#claims.keys()].toSorted()) {
-      const seat = this.#uncontestedSeat(slotId)
-      if (seat !== null && this.slotOf(nodeOf(seat))?.slotId === slotId) seats.push(seat)
+      const member = this.#uncontestedMember(slotId)
+      if (member !== null && this.slotOf(nodeOf(member))?.slotId === slotId) members.push(member)
     }
-    return seats
+    return members
   }
 
   /** Both memberships of each contested slot, to be relayed as proof (`SLOT_CLASH`). */
@@ -89,7 +91,9 @@ export class SlotRegistry {
     return contested.map((claims) => claims.map(({ membership }) => membership).toSorted(byWire))
   }
 
-  /** Whether any slot has had two claims, so that a new claim can change another node's seat. */
+  /**
+   * Whether any slot has had two claims, so that a new claim can change another node's membership.
+   */
   get hasClashes(): boolean {
     return this.#contested.size > 0
   }
@@ -104,13 +108,13 @@ export class SlotRegistry {
     const hex = toHex(nodeKey)
     for (const slotId of this.#byNode.get(hex) ?? []) {
       const claims = this.#claims.get(slotId) ?? []
-      const remaining = claims.filter(({ seat }) => !equal(nodeOf(seat), nodeKey))
+      const remaining = claims.filter(({ member }) => !equal(nodeOf(member), nodeKey))
       this.#setClaims(slotId, remaining)
     }
     this.#byNode.delete(hex)
   }
 
-  /** Revalidates all seats under a new trust state, without verifying signatures again. */
+  /** Revalidates all members under a new trust state, without verifying signatures again. */
   setTrustState(trustState: TrustState): void {
     this.#trustState = trustState
     for (const [slotId, claims] of this.#claims) {
@@ -121,12 +125,12 @@ export class SlotRegistry {
     }
     this.#byNode.clear()
     this.#invites.clear()
-    for (const { seat } of [...this.#claims.values()].flat()) this.#indexByNode(seat)
+    for (const { member } of [...this.#claims.values()].flat()) this.#indexByNode(member)
   }
 
-  #uncontestedSeat(slotId: string): Seat | null {
+  #uncontestedMember(slotId: string): VerifiedMember | null {
     const rivals = this.#rivals(slotId)
-    return rivals.length === 1 ? (rivals[0]?.seat ?? null) : null
+    return rivals.length === 1 ? (rivals[0]?.member ?? null) : null
   }
 
   #setClaims(slotId: string, claims: readonly Claim[]): void {
@@ -150,10 +154,10 @@ export class SlotRegistry {
     const abandoned = new Set<Claim>()
     const remaining = (slotId: string): readonly Claim[] =>
       (this.#claims.get(slotId) ?? []).filter((claim) => !abandoned.has(claim))
-    const hasMoved = ({ seat }: Claim): boolean =>
-      (this.#byNode.get(toHex(nodeOf(seat))) ?? []).some((slotId) => {
-        const [holder, rival] = slotId === seat.slotId ? [] : remaining(slotId)
-        return holder !== undefined && !rival && equal(nodeOf(holder.seat), nodeOf(seat))
+    const hasMoved = ({ member }: Claim): boolean =>
+      (this.#byNode.get(toHex(nodeOf(member))) ?? []).some((slotId) => {
+        const [holder, rival] = slotId === member.slotId ? [] : remaining(slotId)
+        return holder !== undefined && !rival && equal(nodeOf(holder.member), nodeOf(member))
       })
     for (let round = 0; round < maxMoves; round++) {
       const contests = [...this.#contested].map(remaining).filter((claims) => claims.length > 1)
@@ -164,14 +168,14 @@ export class SlotRegistry {
     return abandoned
   }
 
-  #indexByNode(seat: Seat): void {
-    const node = toHex(nodeOf(seat))
+  #indexByNode(member: VerifiedMember): void {
+    const node = toHex(nodeOf(member))
     const slotIds = this.#byNode.get(node) ?? []
-    if (!slotIds.includes(seat.slotId)) this.#byNode.set(node, [...slotIds, seat.slotId])
+    if (!slotIds.includes(member.slotId)) this.#byNode.set(node, [...slotIds, member.slotId])
   }
 
   /** Builds a claim that shares memory with an identical invite received earlier. */
-  #compactClaim({ slotId, ...verified }: Seat, { wire }: Membership): Claim {
+  #compactClaim({ slotId, ...verified }: VerifiedMember, { wire }: Membership): Claim {
     const hex = toHex(verified.invite.invite)
     const known = this.#invites.get(hex)
     const isSame = known !== undefined && sameInvite(known, verified.invite)
@@ -187,8 +191,8 @@ export class SlotRegistry {
       canonical: wire.subarray(end - original.canonical.byteLength, end),
       signature: wire.subarray(end)
     }
-    const seat = { ...verified, slotId, invite, certificate }
-    return { seat, membership: { invite, certificate, wire } }
+    const member = { ...verified, slotId, invite, certificate }
+    return { member, membership: { invite, certificate, wire } }
   }
 
   #clash(slotId: string, claims: readonly Claim[]): SlotClaimResult {
@@ -197,11 +201,11 @@ export class SlotRegistry {
 }
 
 interface Claim {
-  readonly seat: Seat
+  readonly member: VerifiedMember
   readonly membership: Membership
 }
 
-function nodeOf({ certificate }: Seat): Bytes {
+function nodeOf({ certificate }: VerifiedMember): Bytes {
   return certificate.node
 }
 

@@ -40,7 +40,7 @@ export function monitorMembership(
     if (identity.membership === null) return
     // The pool keeps a certificate that it accepted before the clock was corrected.
     const own = decodeMembership(identity.membership)
-    const isCounted = pool.seatOf(identity.pair.key) !== null && !isPostdated(own, clock.wallMs())
+    const isCounted = pool.memberOf(identity.pair.key) !== null && !isPostdated(own, clock.wallMs())
     if (isCounted || !(await isClockConfirmed())) return
     if (await renew(context, own)) onRenewed()
   }

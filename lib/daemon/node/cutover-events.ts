@@ -37,12 +37,12 @@ export function cutoverEvents(
 function floorEvents(state: CutoverState, trustState: TrustState): readonly Event[] {
   const prev = state.pointer?.prev?.release
   const restrictions = prev === undefined ? null : refusals(trustState, fromZ32(prev))
-  // A parked release would be stopped immediately.
-  const isParked = prev !== undefined && state.parked.includes(prev)
+  // A suspended release would be stopped immediately.
+  const isSuspended = prev !== undefined && state.suspended.includes(prev)
   const isBelow = restrictions !== null && restrictions.floor !== null
-  const noRollbackTo = prev !== undefined && (isBelow || isParked) ? [prev] : []
-  // A parked or also aborted release is excluded even if the current one keeps crashing.
-  const isDead = isParked || (restrictions !== null && restrictions.aborted.length > 0)
+  const noRollbackTo = prev !== undefined && (isBelow || isSuspended) ? [prev] : []
+  // A suspended or also aborted release is excluded even if the current one keeps crashing.
+  const isDead = isSuspended || (restrictions !== null && restrictions.aborted.length > 0)
   const dead = isDead ? noRollbackTo : []
   const isKnown =
     noRollbackTo.join() === state.noRollbackTo.join() && dead.join() === state.dead.join()
@@ -75,9 +75,13 @@ function haltEvents(
     const isLifted = active && why === 'fleet' && !names.includes(release)
     if (isLifted) events.push({ tag: 'resume', release, by: 'quorum' })
   }
-  const { undo } = state
-  if (undo !== null && undo.why !== 'operator' && !names.includes(undo.release)) {
-    events.push({ tag: 'resume', release: undo.release, by: 'quorum' })
+  const { scheduledRollback } = state
+  if (
+    scheduledRollback !== null &&
+    scheduledRollback.why !== 'operator' &&
+    !names.includes(scheduledRollback.release)
+  ) {
+    events.push({ tag: 'resume', release: scheduledRollback.release, by: 'quorum' })
   }
   return events
 }
@@ -118,7 +122,8 @@ function completionEvents(
 
 /**
  * No release waits for the trial of a first install, which has no version to return to. One with
- * plan `fast` or a paced plan does not wait for the trial of a release whose rollout is over either.
+ * plan `fast` or a paced plan does not wait for the trial of a release whose rollout is over
+ * either.
  */
 function trialEvents(
   { about, completed, halted }: Decision,
@@ -173,13 +178,14 @@ function actionEvents(
     }
     case 'restart':
       return mayRestart(state) ? [{ tag: 'restart' }] : []
-    case 'undo': {
+    case 'rollback': {
       const release = toZ32(action.release)
-      const isKnown = state.undo?.release === release || state.pointer?.release !== release
+      const isKnown =
+        state.scheduledRollback?.release === release || state.pointer?.release !== release
       const isRollingBack = state.op?.state === 'back' || state.op?.state === 'stuck'
       return isKnown || isRollingBack
         ? []
-        : [{ tag: 'undo', release, atMs: action.atMs, why: action.why }]
+        : [{ tag: 'fleet-rollback', release, atMs: action.atMs, why: action.why }]
     }
     default:
       return []

@@ -160,7 +160,7 @@ export class CutoverExecutor {
     const { trustState } = authority
     const resumeOf = (release: string) => resumeNumber(trustState, fromZ32(release))
     const after = afterStep(this.#persisted, next, { ms: nowMs, resumeOf })
-    // A single write: a crash between the two would leave a treated node that never reports.
+    // A single write: a crash between the two would leave a canary that never reports.
     await deployer.append(next.lines, next.state, changedNotes(this.#persisted, after))
     this.#state = next.state
     this.#persisted = after

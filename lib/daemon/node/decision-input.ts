@@ -51,8 +51,8 @@ export function buildDecisionInput(
   const { state, persisted, trustState, memory, overrides } = current
   const { op, pointer } = state
   const { treatment, shadowed, restarted } = persisted
-  // A parked node is not serving, so it takes the next release as a first install.
-  const isParked = pointer !== null && state.parked.includes(pointer.release)
+  // A suspended node is not serving, so it takes the next release as a first install.
+  const isSuspended = pointer !== null && state.suspended.includes(pointer.release)
   const { selfStartedMs = null } = options
   const daemonStartMs = selfStartedMs === null ? null : time.nowMs - (time.steadyMs - selfStartedMs)
   return {
@@ -62,7 +62,7 @@ export function buildDecisionInput(
     memory,
     self: {
       nodeKey: options.pair.key,
-      member: services.pool.seatOf(options.pair.key) !== null,
+      member: services.pool.memberOf(options.pair.key) !== null,
       platform: options.platform,
       channel: options.channel,
       tier: effectiveTier(options.tier, services.responsibility?.() ?? 0),
@@ -83,7 +83,7 @@ export function buildDecisionInput(
       refusesRestart: options.refusesRestart ?? false
     },
     node: {
-      running: isParked ? null : toId(pointer?.release),
+      running: isSuspended ? null : toId(pointer?.release),
       previous: toId(pointer?.prev?.release),
       schema: pointer === null ? null : Number(pointer.gen.split('-')[0]),
       quarantine: quarantineFacts(state, time.nowMs),

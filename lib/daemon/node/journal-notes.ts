@@ -55,7 +55,7 @@ const overrides = json.object<OperatorOverrides>({
 const checks = json.object<RehearsalRecord>({
   release: ['release', json.string],
   shadow: ['shadow', verdict],
-  phoneHome: ['phoneHome', verdict]
+  egress: ['phoneHome', verdict]
 })
 
 const shadowResult = json.object<ShadowRecord>({

@@ -375,7 +375,7 @@ export class Node extends Resource {
       download: this.#executor.download,
       shortfalls: this.#controller.shortfalls,
       gossip,
-      member: pool.seatOf(this.#options.pair.key) !== null,
+      member: pool.memberOf(this.#options.pair.key) !== null,
       slotClashes: pool.doubledSlots(),
       reporters: (hex) => pool.reporters(hex),
       alarms: [

@@ -7,7 +7,7 @@ import type { Verdicts } from '../../core/cutover/state.ts'
 import type { Cause } from '../../core/records/evidence/types.ts'
 import type { ControlRestart } from '../../core/rollout/decide/input.ts'
 
-/** This node's result as a treated node in a rollout. */
+/** This node's result as a canary in a rollout. */
 export interface TreatmentRecord {
   /** The z32 release id. */
   readonly release: string

@@ -74,7 +74,7 @@ export class PresenceReporter {
     const { network, pair } = this.#identity
     const nowMs = Math.floor(this.#clock.wallMs())
     this.#cancelTimer?.()
-    if (pool.isOpen || pool.seatOf(pair.key) === null || pool.census(nowMs).nodes >= censusMax)
+    if (pool.isOpen || pool.memberOf(pair.key) === null || pool.census(nowMs).nodes >= censusMax)
       return false
     const { subject, everyMs, ...presence } = announcement
     const seq = Math.max(nowMs, this.#seq + 1, (pool.presence.get(toHex(pair.key))?.seq ?? 0) + 1)

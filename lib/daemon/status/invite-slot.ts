@@ -37,11 +37,11 @@ export function inviteSlotStatus(
   const base = { slot, invite: toZ32(invite), ...(isExposed && { exposed: true as const }) }
   if (trustState.trust === null)
     return { ...base, state: 'waiting', reason: 'no trust received yet' }
-  const seat = verifyMembership(trustState, decoded, nowMs)
-  if (seat.tag === 'refused') return { ...base, state: 'refused', reason: seat.message }
-  if (pool.seatOf(pair.key) !== null) return { ...base, state: 'held', reason: '' }
+  const verified = verifyMembership(trustState, decoded, nowMs)
+  if (verified.tag === 'refused') return { ...base, state: 'refused', reason: verified.message }
+  if (pool.memberOf(pair.key) !== null) return { ...base, state: 'held', reason: '' }
   if (pool.doubledSlots() > 0) return { ...base, state: 'doubled', reason: 'two nodes claim it' }
   return { ...base, state: 'waiting', reason: 'not yet announced to a peer' }
 }
 
-type PoolMethods = 'seatOf' | 'doubledSlots'
+type PoolMethods = 'memberOf' | 'doubledSlots'

@@ -57,7 +57,7 @@ export function publishStatus(
   }
   // In an open network anyone could create nodes that claim to be ahead.
   const members = () =>
-    pool.isOpen ? [] : gossip.status.table.list().filter(({ key }) => pool.seatOf(key) !== null)
+    pool.isOpen ? [] : gossip.status.table.list().filter(({ key }) => pool.memberOf(key) !== null)
   const own = { key: identity.pair.key, channel: config.channel }
   command.connect({
     nodesAhead: () => countNodesAhead(own, members()),

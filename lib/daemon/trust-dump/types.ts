@@ -85,7 +85,7 @@ export interface DumpedTrust extends TrustRef, TrustValidity {
       readonly label: string
       readonly key: string
       readonly organisation: string | null
-      /** A drawer's commitment to its one-time values. */
+      /** A draw signer's commitment to its one-time values. */
       readonly draw: { readonly root: string; readonly first: number } | null
     }[]
   }[]

@@ -31,7 +31,7 @@ export interface DeployerOptions {
   /** Receives every metric that the app reports. */
   readonly onMetric?: MetricListener
   /** Returns those of `releases` that an era forbids, according to the journal notes. */
-  readonly parked?: (
+  readonly suspended?: (
     notes: ReadonlyMap<string, string>,
     releases: readonly string[]
   ) => Promise<readonly string[]>

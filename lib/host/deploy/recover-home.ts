@@ -17,7 +17,7 @@ import { recoveredSlot } from './supervisor/app-process.ts'
 import type { Generations } from './home/generations.ts'
 import type { Home } from './home/home.ts'
 
-interface RecoveryDeps extends Site, Pick<DeployerOptions, 'parked'> {
+interface RecoveryDeps extends Site, Pick<DeployerOptions, 'suspended'> {
   readonly clock: Clock
   readonly log: Log
   readonly slots: SlotDispatcher
@@ -34,8 +34,8 @@ export async function recoverHome(
   const { pointer } = restored
   const releases = [pointer?.release, pointer?.prev?.release].filter((name) => name !== undefined)
   const atMs = Math.max(clock.wallMs(), journal.lastMs)
-  const parked = (await deps.parked?.(journal.notes, releases)) ?? []
-  const installed = pointer === null || parked.includes(pointer.release) ? null : pointer
+  const suspended = (await deps.suspended?.(journal.notes, releases)) ?? []
+  const installed = pointer === null || suspended.includes(pointer.release) ? null : pointer
   const { routed } = view
   const slots = { a: recoveredSlot(view.slots.a), b: recoveredSlot(view.slots.b) }
   const found = {
@@ -45,7 +45,7 @@ export async function recoverHome(
     routed,
     alive: view.daemonStarts > 1,
     isDaemon: Object.values(view.slots).some((slot) => slot?.pid === process.pid),
-    parked
+    suspended
   }
   return { step: recover(found, atMs), atMs }
 }

@@ -160,8 +160,8 @@ export class SettingsHandover {
   /** Requests a handover if one is due and possible. */
   async #advance(state: CutoverState): Promise<SettingsView> {
     const { disk, home, files, runners, clock, isMemoryLow, emit } = this.#deps
-    const { pointer, op, fault, parked, isDaemon } = state
-    if (pointer === null || isDaemon || parked.includes(pointer.release)) return applied
+    const { pointer, op, fault, suspended, isDaemon } = state
+    if (pointer === null || isDaemon || suspended.includes(pointer.release)) return applied
     const running = await readRunSpec(disk, home.runSpec(pointer.release))
     if (runners.find(running)?.program === undefined) return applied
     const wanted = await files.currentSpec(pointer.release)

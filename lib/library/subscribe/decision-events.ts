@@ -43,12 +43,12 @@ export class DecisionEvents {
         this.#events.emit({ tag: 'halted', release, undo: false, back: null })
       }
     }
-    if (act.tag !== 'undo' && act.tag !== 'upgrade') return
+    if (act.tag !== 'rollback' && act.tag !== 'upgrade') return
     const known = admitted.find(({ id }) => equal(id, act.release))
     if (known === undefined) return
     if (act.tag === 'upgrade') this.#emitTurn(known, act.first)
     // Rollbacks are staggered so that the fleet does not restart all at once.
-    else if (act.atMs <= context.nowMs) this.#emitUndo(known, context.previous)
+    else if (act.atMs <= context.nowMs) this.#emitRollback(known, context.previous)
   }
 
   /** Allows `turn` to be emitted again for one release, or for all if `id` is null. */
@@ -64,8 +64,8 @@ export class DecisionEvents {
     this.#events.emit({ tag: 'turn', release: toReleaseInfo(known, this.#platform), first })
   }
 
-  #emitUndo(known: KnownRelease, back: string | null): void {
-    if (!this.#isNew(`undo ${toHex(known.id)}`)) return
+  #emitRollback(known: KnownRelease, back: string | null): void {
+    if (!this.#isNew(`rollback ${toHex(known.id)}`)) return
     const release = toReleaseInfo(known, this.#platform)
     this.#events.emit({ tag: 'halted', release, undo: true, back })
   }

@@ -62,7 +62,7 @@ function reportedState(
   decision: Decision
 ): ReportedState {
   const { about, act } = decision
-  if (act.tag === 'undo') {
+  if (act.tag === 'rollback') {
     return { state: 'rolling-back', reason: plainReason(act.why, `the release was ${act.why}`) }
   }
   if (about === null) return { state: running === null ? 'waiting' : 'running', reason: null }

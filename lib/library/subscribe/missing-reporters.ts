@@ -7,10 +7,10 @@ export const noReportersText =
 
 /** Whether this node waits for the results of members, and its peers know of none. */
 export function lacksReporters({ pool, self, network }: DecideInput, decision: Decision): boolean {
-  if (decision.act.tag !== 'wait' || pool.seatOf(self.nodeKey) !== null) return false
-  const { phase, members, treated, controls } = decision.view
+  if (decision.act.tag !== 'wait' || pool.memberOf(self.nodeKey) !== null) return false
+  const { phase, members, canaries, controls } = decision.view
   const isActive = ['shadow', 'filling', 'hold', 'stalled'].includes(phase)
   return (
-    isActive && members + treated + controls === 0 && network.peers > 0 && network.settledSince(0)
+    isActive && members + canaries + controls === 0 && network.peers > 0 && network.settledSince(0)
   )
 }

@@ -13,7 +13,7 @@ import type { EraInfo } from './subscribe-types.ts'
 /** Inputs for evaluating eras. */
 interface EraContext {
   readonly trustState: TrustState
-  readonly pool: Pick<Pool, 'eraCensus' | 'seatOf'>
+  readonly pool: Pick<Pool, 'eraCensus' | 'memberOf'>
   readonly clockSkewMs: number | null
   /** The initial sync with peers has finished. */
   readonly isSettled: boolean

@@ -300,7 +300,7 @@ export class SubscriptionNode extends Resource {
       this.#staged = act.release
       this.#scheduleReconcile(0)
     }
-    const actMs = act.tag === 'undo' ? act.atMs : (decision.untilMs ?? nowMs + maxIntervalMs)
+    const actMs = act.tag === 'rollback' ? act.atMs : (decision.untilMs ?? nowMs + maxIntervalMs)
     const untilMs = Math.min(actMs, eras.untilMs ?? Infinity)
     this.#scheduleReconcile(Math.min(maxIntervalMs, Math.max(debounceMs, untilMs - nowMs)))
     return { input, decision, published }
@@ -417,7 +417,7 @@ function buildSubscriptionInput(
     self: {
       nodeKey: key,
       // An app with no running release has nothing to report.
-      member: running !== null && pool.seatOf(key) !== null,
+      member: running !== null && pool.memberOf(key) !== null,
       platform: state.platform,
       channel: state.channel,
       daemon: VERSION,

@@ -194,7 +194,7 @@ export class Session extends Resource {
     const target = state.previous?.id ?? this.#installedFrom()
     if (target !== null && refusalsOf(target).floor !== null) return state
     const hasBundled = this.#deps.options.bundled !== undefined
-    if (act.tag === 'undo' && equal(act.release, fromZ32(current.id))) {
+    if (act.tag === 'rollback' && equal(act.release, fromZ32(current.id))) {
       // Other instances read the system clock, which may be behind the node's time.
       return afterRollback(state, hasBundled, Date.now() + act.atMs - reconciled.input.nowMs)
     }
@@ -257,7 +257,7 @@ function toCheckResult({ input, decision }: Reconciled): CheckResult {
     return { status: 'up-to-date', release: null, reason }
   }
   const unmet = evaluated && decision.conditions.find(({ ok }) => ok === false)?.text
-  const isFollower = input.pool.seatOf(self.nodeKey) === null && decision.view.small
+  const isFollower = input.pool.memberOf(self.nodeKey) === null && decision.view.small
   const isUnplaced = decision.conditions.find(({ ok }) => ok === false)?.id === 'place'
   const reason = lacksReporters(input, decision)
     ? noReportersText

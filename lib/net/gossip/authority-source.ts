@@ -68,7 +68,7 @@ export function createAuthoritySource(authority: GossipAuthority): AuthoritySour
     member(wire, nowMs) {
       try {
         const result = verifyMembership(authority.trustState, decodeMembership(wire), nowMs)
-        return result.tag === 'seat' ? result.certificate.node : null
+        return result.tag === 'member' ? result.certificate.node : null
       } catch (error) {
         if (!isOtaError(error)) throw error
         return null

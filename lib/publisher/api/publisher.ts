@@ -167,7 +167,7 @@ async function propose(
 ): Promise<ReleaseRequest> {
   const { operation, publisher } = home
   const { plan = null, nodes = null, label = null, notes = '' } = options
-  const { supersedes = null, fixes = null, floor = null, draw: drawers = [] } = options
+  const { supersedes = null, fixes = null, floor = null, draw: drawSigners = [] } = options
   if (nodes !== null) parseCount(String(nodes), 'nodes', { min: 1, max: 100_000_000 })
   const { channel = null, kind = null } = options
   const settings = await withChannel(publisher, {
@@ -180,7 +180,7 @@ async function propose(
     supersedes,
     fixes,
     floor,
-    drawers,
+    drawSigners,
     seq: null,
     force: options.force === true
   })

@@ -23,7 +23,7 @@ export interface InitialTrustOptions {
   readonly release: number | null
   readonly brake: number | null
   readonly enrollers: readonly Card[]
-  readonly drawers: readonly Card[]
+  readonly drawSigners: readonly Card[]
   /** Online keys that announce the latest state. */
   readonly beacons: readonly Card[]
   readonly builders: readonly Builder[]
@@ -78,7 +78,7 @@ export function draftInitialTrust(options: InitialTrustOptions): Draft {
 
 /** Builds the optional roles that have members. */
 function optionalRoles(options: InitialTrustOptions): readonly Role[] {
-  const { beacons, drawers, builders, enrollers } = options
+  const { beacons, drawSigners, builders, enrollers } = options
   if (builders.length === 0 && options.attest !== null) {
     throw new OtaError('USAGE', '--attest needs builders', {
       hint: 'add them with --builder ORG=CARD'
@@ -86,7 +86,7 @@ function optionalRoles(options: InitialTrustOptions): readonly Role[] {
   }
   const all: readonly Role[] = [
     { role: ROLE.beacon, threshold: 1, members: beacons.map(memberOf) },
-    { role: ROLE.draw, threshold: 1, members: drawers.map(drawerOf) },
+    { role: ROLE.draw, threshold: 1, members: drawSigners.map(drawSignerOf) },
     { role: ROLE.build, threshold: options.attest ?? 1, members: builders.map(builderOf) },
     { role: ROLE.enrol, threshold: 1, members: enrollers.map(memberOf) }
   ]
@@ -186,7 +186,7 @@ export function builderOf({ organisation, card }: Builder): Member {
   return { ...memberOf(card), organisation }
 }
 
-export function drawerOf(card: Card): Member {
+export function drawSignerOf(card: Card): Member {
   if (card.draw === null) {
     throw new OtaError('USAGE', `the card of "${card.label}" has no draw root`)
   }

@@ -42,7 +42,7 @@ export interface Proposal {
   readonly floor: Floor
   readonly inService?: NamedOutcomes
   /** Labels of role `draw`. */
-  readonly drawers: readonly string[]
+  readonly drawSigners: readonly string[]
   /** Null selects the next number not seen or signed locally. */
   readonly seq: number | null
   /** Highest locally signed sequence number (0 if none) and draw number (-1 if none). */
@@ -72,7 +72,7 @@ export function proposeRelease(trustState: TrustState, proposal: Proposal): Draf
     packs.flatMap(({ file }) => file.daemon ?? [])
   )
   checkPolicy(policy, proposal.kind)
-  const drawers = drawerKeys(trustState, proposal.drawers)
+  const drawSigners = drawSignerKeys(trustState, proposal.drawSigners)
   const { epoch } = trust.body
   const release: Release = {
     head: statementHead(trust, proposal.nowMs),
@@ -85,9 +85,9 @@ export function proposeRelease(trustState: TrustState, proposal: Proposal): Draf
     supersedes: proposal.supersedes,
     fixes: proposal.fixes,
     floor: proposal.floor,
-    drawers,
+    drawSigners,
     drawNumber:
-      drawers.length === 0 ? null : Math.max(nextDraw(trustState), proposal.signed.draw + 1),
+      drawSigners.length === 0 ? null : Math.max(nextDraw(trustState), proposal.signed.draw + 1),
     artifacts: packs.map(({ file }) => file.artifact),
     source: proposal.source,
     policy,
@@ -144,13 +144,13 @@ function nextDraw({ held }: TrustState): number {
   return next
 }
 
-function drawerKeys(trustState: TrustState, labels: readonly string[]): readonly Bytes[] {
+function drawSignerKeys(trustState: TrustState, labels: readonly string[]): readonly Bytes[] {
   const listed = roleMembers(currentTrust(trustState).body, 'draw')
   return labels.map((label) => {
-    const member = listed.find((drawer) => drawer.label === label)
+    const member = listed.find((drawSigner) => drawSigner.label === label)
     if (member !== undefined) return member.key
-    const known = listed.map((drawer) => drawer.label).join(', ')
-    throw new OtaError('USAGE', `the trust lists no drawer "${label}"`, {
+    const known = listed.map((drawSigner) => drawSigner.label).join(', ')
+    throw new OtaError('USAGE', `the trust lists no draw signer "${label}"`, {
       hint: known === '' ? 'it lists none' : `it lists ${known}`
     })
   })

@@ -7,7 +7,7 @@ import { wireVersions } from '../../core/records/frames/version-exchange.ts'
 import type { Card } from '../../core/records/signer-exchange.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { currentTrust } from './control.ts'
-import { builderOf, checkThresholds, drawerOf, memberOf } from './initial-trust.ts'
+import { builderOf, checkThresholds, drawSignerOf, memberOf } from './initial-trust.ts'
 import { createDraft, type Draft } from './request.ts'
 import { listedReaderKey } from '../../core/records/authority/privacy.ts'
 import { keepInvites, type KeptInvites } from './keep-invites.ts'
@@ -155,7 +155,7 @@ function newRole(name: RoleName, { add, need }: Rotation): Role {
 
 function asMember({ role, card, organisation }: NewRoleMember): Member {
   if (role === 'build') return builderOf({ card, organisation: organisation ?? '' })
-  return role === 'draw' ? drawerOf(card) : memberOf(card)
+  return role === 'draw' ? drawSignerOf(card) : memberOf(card)
 }
 
 function nameOfRole(role: number): RoleName | null {

@@ -14,7 +14,7 @@ export interface NodeRowInput {
   /** Nodes without a status are listed from their census record. */
   readonly census: readonly CensusMember[]
   readonly releases: readonly KnownRelease[]
-  readonly pool: Pick<PoolView, 'seatOf'>
+  readonly pool: Pick<PoolView, 'memberOf'>
   readonly nowMs: number
   /** Nodes with an older report are offline. Null if there is no peer to ask. */
   readonly ageMaxMs: number | null
@@ -47,7 +47,7 @@ function statusRow(input: NodeRowInput, releases: Releases, status: KnownStatus)
   const { key, ageMs, report } = status
   const { running, target, reason, rollout } = report
   const labelOf = (id: Bytes): string => releases.get(prefixOf(id))?.body.label || toShortZ32(id)
-  const seat = input.pool.seatOf(key)
+  const membership = input.pool.memberOf(key)
   const ownLabels = Object.fromEntries(report.labels.map(({ name, value }) => [name, value]))
   const isCurrent = input.ageMaxMs !== null && ageMs <= input.ageMaxMs
   const rates = report.rates && {
@@ -65,9 +65,9 @@ function statusRow(input: NodeRowInput, releases: Releases, status: KnownStatus)
   return {
     key: toZ32(key),
     name: shownName(report.name) || toShortZ32(key),
-    labels: { ...ownLabels, ...seat?.labels },
+    labels: { ...ownLabels, ...membership?.labels },
     kind: report.kind,
-    member: seat !== null,
+    member: membership !== null,
     channel: report.channel,
     release: running && toZ32(running),
     version: running && labelOf(running),
@@ -88,13 +88,13 @@ export function shownName(name: string): string {
 
 function censusRow(input: NodeRowInput, releases: Releases, member: CensusMember): NodeRow {
   const running = releases.get(member.running) ?? null
-  const seat = input.pool.seatOf(member.key)
+  const membership = input.pool.memberOf(member.key)
   return {
     key: toZ32(member.key),
     name: toShortZ32(member.key),
-    labels: seat?.labels ?? {},
+    labels: membership?.labels ?? {},
     kind: null,
-    member: seat !== null,
+    member: membership !== null,
     channel: (running ?? releases.get(member.about))?.body.channel ?? null,
     release: running && toZ32(running.id),
     version: running && (running.body.label || toShortZ32(running.id)),

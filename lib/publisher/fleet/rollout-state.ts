@@ -33,7 +33,9 @@ export interface ObservedRollout {
   readonly isSuspended?: boolean
   readonly shadows: ApprovalsView['shadows']
   /** Enrolled nodes, and the keys of those that withdrew. Absent before the first sync. */
-  readonly treated?: { readonly count: number; readonly withdrawn: ReadonlySet<string> } | undefined
+  readonly canaries?:
+    | { readonly count: number; readonly withdrawn: ReadonlySet<string> }
+    | undefined
   /** The channel's nodes. */
   readonly nodes: readonly NodeRow[]
   /** How many nodes each one stands for; above 1 in a sample. */
@@ -79,10 +81,12 @@ const openEndedConditions = new Set(['window', 'space', 'era', 'barrier'])
 const isHeld = ({ state, reason }: NodeRow): boolean =>
   state === 'held' || (state === 'waiting' && openEndedConditions.has(reason?.code ?? ''))
 
-/** The nodes that the rollout still needs, if none of them can start and no other is being tested. */
+/**
+ * The nodes that the rollout still needs, if none of them can start and no other is being tested.
+ */
 function heldNodes({ nodes, release, view }: ObservedRollout): readonly NodeRow[] {
   const others = nodes.filter((node) => node.release !== release && node.state !== 'offline')
-  const isTesting = view.treated > view.good + view.failures
+  const isTesting = view.canaries > view.good + view.failures
   return !isTesting && others.every(isHeld) ? others : []
 }
 
@@ -109,10 +113,10 @@ function reportedState(rollout: ObservedRollout): RolloutState {
 
 /** After `apply --now` on every node, none is left to report. */
 function isInstalledOutsidePlan(
-  { treated, release }: ObservedRollout,
+  { canaries, release }: ObservedRollout,
   online: readonly NodeRow[]
 ): boolean {
-  if (treated?.count !== 0 || online.length === 0) return false
+  if (canaries?.count !== 0 || online.length === 0) return false
   return online.every((node) => node.release === release && node.state === 'running')
 }
 
@@ -142,13 +146,13 @@ function isUnable({ state, target, reason }: NodeRow, release: string): boolean 
  * that for later stages, a first release, or nodes that are too old to withdraw.
  */
 function blockingNodes(rollout: ObservedRollout): readonly NodeRow[] {
-  const { release, view, isFirst, treated } = rollout
+  const { release, view, isFirst, canaries } = rollout
   const online = rollout.nodes.filter(({ state }) => state !== 'offline')
   const others = online.filter((node) => node.release !== release)
   const hasRun = others.length < online.length
   if (hasRun && !view.small && !isFirst) return []
   const needed = hasRun
-    ? others.filter(({ key, state }) => state !== 'held' && !treated?.withdrawn.has(key))
+    ? others.filter(({ key, state }) => state !== 'held' && !canaries?.withdrawn.has(key))
     : others
   return needed.every((node) => isUnable(node, release)) ? needed : []
 }
@@ -169,12 +173,11 @@ function firstInstallState(rollout: ObservedRollout, online: readonly NodeRow[])
 
 /** The evidence behind a halt. */
 export function haltEvidence(view: RolloutView, shadows: ApprovalsView['shadows']): string {
-  const controls = view.small ? '' : ` against ${view.controls} controls`
-  if (view.failures > 0) {
-    return `${pluralize(view.failures, 'failure')} in ${view.treated} treated${controls}`
-  }
+  const baseline = view.small ? '' : ` against ${pluralize(view.controls, 'baseline node')}`
+  const nodes = pluralize(view.canaries, 'canary', 'canaries') + baseline
+  if (view.failures > 0) return `${pluralize(view.failures, 'failure')} in ${nodes}`
   if (shadows !== null && shadows.failed > 0) return pluralize(shadows.failed, 'failed shadow run')
-  if (view.treated > 0 && !view.small) return `worse metrics in ${view.treated} treated${controls}`
+  if (view.canaries > 0 && !view.small) return `worse metrics in ${nodes}`
   return 'by the verdict of the fleet; its reports have not been received'
 }
 

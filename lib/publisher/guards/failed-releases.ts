@@ -37,7 +37,7 @@ export function resultOnNodes(
   { id }: Pick<KnownRelease, 'id'>,
   status: Pick<ChannelStatus, 'nodeRows'> & {
     readonly release: Pick<KnownRelease, 'id'>
-    readonly view: Pick<ChannelStatus['view'], 'treated' | 'failures'>
+    readonly view: Pick<ChannelStatus['view'], 'canaries' | 'failures'>
   }
 ): 'works' | 'failed' | null {
   const name = toZ32(id)
@@ -50,8 +50,8 @@ export function resultOnNodes(
     })
   )
   if (results.has('works')) return 'works'
-  const { treated, failures } = status.view
-  if (equal(status.release.id, id) && failures > 0 && failures >= treated) return 'failed'
+  const { canaries, failures } = status.view
+  if (equal(status.release.id, id) && failures > 0 && failures >= canaries) return 'failed'
   return results.has('failed') && !results.has('trying') ? 'failed' : null
 }
 

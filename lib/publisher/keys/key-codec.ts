@@ -17,7 +17,7 @@ export interface KeyInfo {
   readonly key: Bytes
   /** Key of the signer's hypercore; a hash, not a curve point. */
   readonly feed: Bytes
-  /** Anchor of this key's one-time values, should it be listed as a drawer. */
+  /** Anchor of this key's one-time values, should it be listed as a draw signer. */
   readonly drawRoot: Bytes
   /** True if an agent or external program holds the signing key. */
   readonly isExternal: boolean

@@ -166,12 +166,12 @@ export class RolloutObserver {
     if (facts !== viewed) {
       return { facts, view: { ...emptyView, members: view.members }, elapsedMs: 0 }
     }
-    const treated = pool.reporters(facts.hex).filter(({ arm }) => arm === 'treated')
-    const failed = treated.filter((node) => node.live.result === 'fail' || isRetrying(node))
+    const canaries = pool.reporters(facts.hex).filter(({ arm }) => arm === 'canary')
+    const failed = canaries.filter((node) => node.live.result === 'fail' || isRetrying(node))
     const sinceMs = view.small
-      ? Math.max(0, ...treated.map(({ receivedMs }) => receivedMs))
+      ? Math.max(0, ...canaries.map(({ receivedMs }) => receivedMs))
       : memory.runs[facts.hex]?.bakeMs
-    const step = [facts.hex, view.resume, view.small ? treated.length : view.stage].join('/')
+    const step = [facts.hex, view.resume, view.small ? canaries.length : view.stage].join('/')
     return {
       facts,
       view: { ...view, failures: Math.max(view.failures, failed.length) },
@@ -199,7 +199,7 @@ export class RolloutObserver {
       view,
       isSuspended: Boolean(this.#decisions.get(channel)?.memory.runs[hex]?.suspension),
       shadows: approvals.shadows,
-      treated: this.#treated(hex),
+      canaries: this.#canaries(hex),
       nodes: countedNodes(nodeRows),
       scale: sampleScale(list)
     }
@@ -241,11 +241,11 @@ export class RolloutObserver {
     return combineRates([...known.values()], release)
   }
 
-  #treated(hex: string): ObservedRollout['treated'] {
+  #canaries(hex: string): ObservedRollout['canaries'] {
     if (!this.#peer.isSettled(0)) return undefined
-    const treated = this.#peer.pool.reporters(hex).filter(({ arm }) => arm === 'treated')
-    const withdrawn = treated.filter(isWithdrawn).map(({ key }) => toZ32(key))
-    return { count: treated.length - withdrawn.length, withdrawn: new Set(withdrawn) }
+    const canaries = this.#peer.pool.reporters(hex).filter(({ arm }) => arm === 'canary')
+    const withdrawn = canaries.filter(isWithdrawn).map(({ key }) => toZ32(key))
+    return { count: canaries.length - withdrawn.length, withdrawn: new Set(withdrawn) }
   }
 
   #stateAgeMs(channel: string, state: string): number {

@@ -42,7 +42,7 @@ export interface ReleaseSettings {
   /** The release that a rollback ends. It replaces `supersedes` and `fixes`. */
   readonly rollsBack?: string
   readonly floor: string | null
-  readonly drawers: readonly string[]
+  readonly drawSigners: readonly string[]
   readonly seq: number | null
   /** Skips the checks for another app and for foreign binaries. */
   readonly force?: boolean

@@ -3,7 +3,7 @@ import type { PublisherContext } from '../context.ts'
 import type { Draft } from '../drafts/request.ts'
 import type { KeyInfo } from '../keys/key-codec.ts'
 import { wipeKey, type SigningKey } from '../keys/key-store.ts'
-import { isNamedDrawer, signDraft } from '../sign.ts'
+import { isNamedDrawSigner, signDraft } from '../sign.ts'
 import { effectiveTrust, openAuthority, referencedTrust } from '../trust-store.ts'
 import type { Entry } from '../../core/records/authority/statement.ts'
 import type { Trust } from '../../core/records/authority/trust.ts'
@@ -37,7 +37,7 @@ export async function signWithKey(
   info: KeyInfo,
   open: (draws: boolean) => Promise<SigningKey>
 ): Promise<Entry> {
-  const key = await open(isNamedDrawer(draft, info.key))
+  const key = await open(isNamedDrawSigner(draft, info.key))
   try {
     return await signDraft(publisher, draft, { key, trust: named })
   } finally {

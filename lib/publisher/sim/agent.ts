@@ -165,7 +165,7 @@ export class Agent {
         this.#staged = null
         this.starts++
         return
-      case 'undo':
+      case 'rollback':
         if (action.atMs > nowMs) return
         this.#analysis?.cancel()
         this.#rollBack()
@@ -217,7 +217,7 @@ export class Agent {
     const current = this.#treatment
     const tries = current !== null && equal(current.release, release) ? current.tries : 0
     const run = this.memory.runs[toHex(release)]
-    const stage = run?.enrolments.findLast(({ arm }) => arm === 'treated')?.stage ?? 0
+    const stage = run?.enrolments.findLast(({ arm }) => arm === 'canary')?.stage ?? 0
     this.#starting = null
     this.#previous = this.running
     this.running = release

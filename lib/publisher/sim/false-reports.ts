@@ -7,11 +7,11 @@ export interface Misreporting {
   readonly sharePpm: number
   /**
    * The kind of misreporting:
-   * - `failed`: treated nodes report a failure.
-   * - `ok`: treated nodes hide a failure.
+   * - `failed`: canaries report a failure.
+   * - `ok`: canaries hide a failure.
    * - `controls`: controls report a failure.
    * - `silent`: nodes of both arms enrol but report no outcome.
-   * - `lost`: treated nodes enrol but report no outcome.
+   * - `lost`: canaries enrol but report no outcome.
    */
   readonly how: 'failed' | 'ok' | 'controls' | 'silent' | 'lost'
 }
@@ -35,13 +35,13 @@ export class ReportFalsifier {
     if (config === null || body.tag !== 'outcome' || !this.#isDishonest(node, config)) return draft
     const { outcome } = body
     if (config.how === 'silent') return null
-    if (config.how === 'lost') return outcome.arm === 'treated' ? null : draft
+    if (config.how === 'lost') return outcome.arm === 'canary' ? null : draft
     if (config.how === 'ok') {
       if (outcome.arm === 'control' || outcome.result !== 'fail') return draft
       const healthy = { ...outcome, result: 'ok' as const, cause: 'none' as const, tries: 0 }
       return { ...draft, body: { tag: 'outcome', outcome: healthy } }
     }
-    if (outcome.arm !== (config.how === 'failed' ? 'treated' : 'control')) return draft
+    if (outcome.arm !== (config.how === 'failed' ? 'canary' : 'control')) return draft
     const key = `${node} ${stage}`
     if (this.#reportedFailure.has(key)) return null
     this.#reportedFailure.add(key)

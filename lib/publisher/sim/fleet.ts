@@ -1,7 +1,7 @@
 import { alloc, equal, toHex, type Bytes } from '../../core/base/bytes.ts'
 import type { Tiers } from '../../core/evidence/stage-bands.ts'
 import { Pool } from '../../core/evidence/pool.ts'
-import type { PoolSeat } from '../../core/evidence/membership/pool-seat.ts'
+import type { PoolMember } from '../../core/evidence/membership/pool-member.ts'
 import { hash } from '../../core/trust/hash.ts'
 import { Agent } from './agent.ts'
 import type { SimNetwork } from './network.ts'
@@ -108,21 +108,21 @@ function keyGenerator(salt: Bytes): (index: number, output?: Bytes) => Bytes {
 }
 
 /**
- * Creates the evidence pool of one partition. Every node but the watcher has a long-standing seat.
+ * Creates the evidence pool of one partition. Every node but the watcher is a long-standing member.
  */
 export function createSimPool(
-  { trustState, seatedMs }: SimNetwork,
+  { trustState, joinedMs }: SimNetwork,
   options: { readonly watcher: Bytes; readonly tiers: Tiers }
 ): Pool {
-  const seats = ([0, 1, 2] as const).map((lag): PoolSeat => ({
-    issuedMs: seatedMs,
+  const members = ([0, 1, 2] as const).map((lag): PoolMember => ({
+    issuedMs: joinedMs,
     operator: 'fleet',
     lag
   }))
   const watcherHex = toHex(options.watcher)
   return new Pool(trustState, {
     verify: () => true,
-    seatOf: (hex) => (hex === watcherHex ? null : (seats[tierOf(hex, options.tiers)] ?? null)),
+    memberOf: (hex) => (hex === watcherHex ? null : (members[tierOf(hex, options.tiers)] ?? null)),
     tiers: options.tiers
   })
 }

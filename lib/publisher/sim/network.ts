@@ -36,7 +36,7 @@ export interface SimNetwork {
   readonly old: Bytes
   readonly release: Bytes
   /** When certificates were issued, in ms. */
-  readonly seatedMs: number
+  readonly joinedMs: number
 }
 
 /** Generates a network and signs both releases under `policy`, with real signatures. */
@@ -55,7 +55,7 @@ export function createSimNetwork(random: Random, policy: Policy): SimNetwork {
     trustState: mustAdmit(before, release),
     old: statementId(old.canonical),
     release: statementId(release.canonical),
-    seatedMs: simEpochMs - ageMs
+    joinedMs: simEpochMs - ageMs
   }
 }
 
@@ -101,7 +101,7 @@ function buildRelease(
     supersedes: null,
     fixes: null,
     floor: { tag: 'none' },
-    drawers: [],
+    drawSigners: [],
     drawNumber: null,
     artifacts: [
       {

@@ -19,7 +19,7 @@ import type { CensusEstimate } from '../../core/evidence/census/census-store.ts'
 import type { CensusMember } from '../../core/evidence/census/census-set.ts'
 import type { Aggregate } from '../../core/evidence/reports/aggregator.ts'
 import type { Reporter } from '../../core/evidence/reports/reporter.ts'
-import type { PoolSeat } from '../../core/evidence/membership/pool-seat.ts'
+import type { PoolMember } from '../../core/evidence/membership/pool-member.ts'
 import type { MajorityVerdict } from '../../core/evidence/reports/verdict-set.ts'
 import { Agent } from './agent.ts'
 import { WakePlanner } from './wake-planner.ts'
@@ -146,7 +146,7 @@ class CachedPoolView implements PoolView {
   readonly isOpen: boolean
   readonly presence: PoolView['presence']
   readonly #pool: Pool
-  readonly #seats = new Map<Bytes, PoolSeat | null>()
+  readonly #poolMembers = new Map<Bytes, PoolMember | null>()
   #caches = new Map<string, RolloutCache>()
   #members: readonly CensusMember[] | null = null
   #census: CensusEstimate | null = null
@@ -193,12 +193,12 @@ class CachedPoolView implements PoolView {
     return (this.#census ??= this.#pool.census(nowMs))
   }
 
-  seatOf(nodeKey: Bytes): PoolSeat | null {
-    const cached = this.#seats.get(nodeKey)
+  memberOf(nodeKey: Bytes): PoolMember | null {
+    const cached = this.#poolMembers.get(nodeKey)
     if (cached !== undefined) return cached
-    const seat = this.#pool.seatOf(nodeKey)
-    this.#seats.set(nodeKey, seat)
-    return seat
+    const member = this.#pool.memberOf(nodeKey)
+    this.#poolMembers.set(nodeKey, member)
+    return member
   }
 
   tiers(): Tiers {

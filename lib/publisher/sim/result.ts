@@ -17,7 +17,7 @@ export interface PhaseSnapshot {
   readonly exposed: number
   readonly upgraded: number
   readonly failed: number
-  /** Reports the gate counts: treated and control, and the failures among them. */
+  /** Reports the gate counts: canary and control, and the failures among them. */
   readonly treated: number
   readonly controls: number
   readonly treatedFailed: number
@@ -92,7 +92,7 @@ export function toPhaseSnapshot(
     phase: view.phase,
     stage: view.stage,
     ...counts,
-    treated: view.treated,
+    treated: view.canaries,
     controls: view.controls,
     treatedFailed: view.failures,
     controlsFailed: view.controlsFailed,

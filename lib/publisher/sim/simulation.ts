@@ -327,7 +327,7 @@ export class Simulation {
     const isWatcher = agent === side.watcher
     // After rolling back from a halt, only voters have work left.
     const { act } = decision
-    const hasRolledBack = side.ending === 'halted' && act.tag === 'undo' && act.atMs <= nowMs
+    const hasRolledBack = side.ending === 'halted' && act.tag === 'rollback' && act.atMs <= nowMs
     const isDone = hasRolledBack && !this.#wakesAll && !side.planner.isVoter(agent.index)
     agent.follows = isWatcher || (!isDone && this.#follows(agent, side, nowMs))
     agent.sleeps = !agent.follows

@@ -48,7 +48,7 @@ export class WakePlanner {
     network: Bytes,
     { fleet, tiers }: { readonly fleet: SimFleet; readonly tiers: Tiers }
   ) {
-    const { lottery, bands } = rollout
+    const { draw, bands } = rollout
     const { size } = fleet
     this.#rollout = rollout
     this.#network = network
@@ -61,13 +61,13 @@ export class WakePlanner {
     const voters: number[] = []
     const isFlat = tiers[1] + tiers[2] === 0
     const lagOf = (key: Bytes) => stageLag(rollout, { lag: tierOf(toHex(key), tiers) })
-    const positionOf = drawPositions(lottery.seed)
+    const positionOf = drawPositions(draw.seed)
     for (let i = 0; i < size; i++) {
       const key = fleet.key(i)
       const u = positionOf(key)
       this.#stages[i] = stageOf(bands, { u, population: 0, lag: isFlat ? 0 : lagOf(key) }) ?? 0
     }
-    const rankOf = verdictRanks(lottery)
+    const rankOf = verdictRanks(draw)
     for (let i = 0; i < size; i++) {
       if (rankOf(fleet.key(i)) >= cutoff) continue
       this.#votes[i] = 1
@@ -76,11 +76,11 @@ export class WakePlanner {
     this.voters = voters
   }
 
-  /** Opens a stage and returns its treated nodes and reporting controls. */
+  /** Opens a stage and returns its canaries and reporting controls. */
   openStage(stage: number): readonly number[] {
-    const { lottery, bands } = this.#rollout
+    const { draw, bands } = this.#rollout
     const cutoff = bands.list[stage - 1]?.controlCutoffOnHold ?? 0n
-    const rankOf = reporterRanks(lottery, stage)
+    const rankOf = reporterRanks(draw, stage)
     const nodes: number[] = []
     for (let i = 0; i < this.#fleet.size; i++) {
       const own = this.#stages[i] ?? 0
@@ -97,7 +97,7 @@ export class WakePlanner {
     const nodes: { readonly index: number; readonly ticks: number }[] = []
     for (let index = 0; index < this.#fleet.size; index++) {
       if (this.#stages[index] !== 1) continue
-      const u = drawPosition(this.#rollout.lottery.seed, this.#fleet.key(index))
+      const u = drawPosition(this.#rollout.draw.seed, this.#fleet.key(index))
       nodes.push({ index, ticks: shadowTicks(this.#rollout, u) })
     }
     return nodes
@@ -105,9 +105,9 @@ export class WakePlanner {
 
   /** When a node switches, or enrols as control, in a stage that started at `startMs`. */
   turnMs(index: number, stage: number, startMs: number): number {
-    const { lottery, bands, policy } = this.#rollout
+    const { draw, bands, policy } = this.#rollout
     const windowMs = ((bands.list[stage - 1]?.bakeMs ?? 0) * policy.plan.jitter) / 1_000
-    return startMs + jitterMs({ lottery, stage, nodeKey: this.#fleet.key(index) }, windowMs)
+    return startMs + jitterMs({ draw, stage, nodeKey: this.#fleet.key(index) }, windowMs)
   }
 
   /** The hold-back: nodes that have not upgraded after the last stage. */
@@ -186,7 +186,7 @@ export class WakePlanner {
     for (const enrolment of this.#enrolments(agent)) {
       if (enrolment.isFinished || needsRestart(enrolment)) continue
       const sinceMs =
-        enrolment.arm === 'treated' ? agent.startedMs : (enrolment.sinceMs ?? enrolment.enrolMs)
+        enrolment.arm === 'canary' ? agent.startedMs : (enrolment.sinceMs ?? enrolment.enrolMs)
       untilMs = Math.min(untilMs, sinceMs + (checkpointsMs[enrolment.seq] ?? Infinity))
     }
     if (agent.hasBytes) return untilMs

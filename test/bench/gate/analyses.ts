@@ -37,7 +37,7 @@ export class Upswell implements CanaryAnalysis {
   #nC = 0
   #isHeld = false
   #isAgain = false
-  /** Distinct treated nodes; a repeated bake adds none. */
+  /** Distinct canaries; a repeated bake adds none. */
   #nodesSeen = 0
 
   constructor({ gate, plan }: Policy, budgetOf?: (x: number, n: number) => number) {
@@ -135,9 +135,9 @@ export class FixedThreshold implements CanaryAnalysis {
     this.#nodes = nodes
   }
 
-  begin({ widthPpm, maxTreated }: Band): void {
+  begin({ widthPpm, maxCanaries }: Band): void {
     this.#x = 0
-    this.#size = Math.min(maxTreated, Math.round((this.#nodes * widthPpm) / 1_000_000))
+    this.#size = Math.min(maxCanaries, Math.round((this.#nodes * widthPpm) / 1_000_000))
   }
 
   hear({ x }: ReportBatch): 'go' | 'halt' {

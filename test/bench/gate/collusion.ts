@@ -6,7 +6,7 @@ import { absolute, liarBudget, relative, share } from '../../../lib/core/rollout
 import { compilePlan } from '../../../lib/core/rollout/plan/presets.ts'
 import { SeededRandom } from '../../../lib/publisher/sim/random.ts'
 
-/** A good release for which the treated nodes of colluding operators report failure. */
+/** A good release for which the canaries of colluding operators report failure. */
 export interface Collusion {
   readonly operators: number
   readonly colluding: number
@@ -59,28 +59,28 @@ function exposureAtHalt(
   const draw = (): number => Math.max(0, Math.floor(random.next() * whole) - first + 1)
   const counts = Array.from({ length: operators }, (_, i) => ({
     label: `operator ${String(i).padStart(2, '0')}`,
-    treated: 0,
-    treatedFailed: 0,
+    canaries: 0,
+    canariesFailed: 0,
     controls: 0,
     controlsFailed: 0
   }))
-  const failures: Record<'treated' | 'controls', Failure[]> = { treated: [], controls: [] }
+  const failures: Record<'canaries' | 'controls', Failure[]> = { canaries: [], controls: [] }
   const bands = computeBands(policy).list
   for (const [block, band] of bands.entries()) {
-    for (const arm of ['treated', 'controls'] as const) {
-      for (let i = 0; i < (arm === 'treated' ? band.maxTreated : band.maxControls); i++) {
+    for (const arm of ['canaries', 'controls'] as const) {
+      for (let i = 0; i < (arm === 'canaries' ? band.maxCanaries : band.maxControls); i++) {
         const operator = draw()
         const count = counts[operator]
         if (count === undefined) continue
         count[arm]++
-        const lies = arm === 'treated' && operator < colluding
+        const lies = arm === 'canaries' && operator < colluding
         if (!lies && random.next() >= base) continue
         count[`${arm}Failed`]++
         failures[arm].push({ operator, block })
       }
     }
     const caps = operatorCaps(counts, gate.operatorCapPpm)
-    const capped = (arm: 'treated' | 'controls'): readonly number[] => {
+    const capped = (arm: 'canaries' | 'controls'): readonly number[] => {
       const left = counts.map(({ label }) => caps.get(label)?.[arm] ?? 0)
       const at = bands.map(() => 0)
       for (const item of failures[arm]) {
@@ -90,11 +90,11 @@ function exposureAtHalt(
       }
       return at
     }
-    const [x, y] = [capped('treated'), capped('controls')]
-    const blocks = bands.slice(0, block + 1).map(({ maxTreated, maxControls }, i) => ({
+    const [x, y] = [capped('canaries'), capped('controls')]
+    const blocks = bands.slice(0, block + 1).map(({ maxCanaries, maxControls }, i) => ({
       x: x[i] ?? 0,
       y: y[i] ?? 0,
-      nT: maxTreated,
+      nT: maxCanaries,
       nC: maxControls
     }))
     const [failed, n] = [blocks.reduce((all, item) => all + item.x, 0), sumOf(counts)]
@@ -109,6 +109,6 @@ function exposureAtHalt(
   return null
 }
 
-function sumOf(counts: readonly { readonly treated: number }[]): number {
-  return counts.reduce((all, { treated }) => all + treated, 0)
+function sumOf(counts: readonly { readonly canaries: number }[]): number {
+  return counts.reduce((all, { canaries }) => all + canaries, 0)
 }

@@ -7,11 +7,11 @@ import type { SeededRandom } from '../../../lib/publisher/sim/random.ts'
 export interface Rates {
   readonly base: number
   readonly fresh: number
-  /** Share of treated nodes that always report failure. */
+  /** Share of canaries that always report failure. */
   readonly liars?: number
 }
 
-/** New reports: `x` failures of `nT` treated nodes, `y` of `nC` controls. */
+/** New reports: `x` failures of `nT` canaries, `y` of `nC` controls. */
 export interface ReportBatch {
   readonly x: number
   readonly y: number
@@ -86,13 +86,13 @@ interface StageContext {
 function runStage(band: Band, context: StageContext): 'go' | 'halted' | 'stalled' {
   const { nodes, judge, next } = context
   const count = (ppm: number) => Math.round((nodes * ppm) / 1_000_000)
-  const treated = Math.min(band.maxTreated, count(band.widthPpm))
+  const canaries = Math.min(band.maxCanaries, count(band.widthPpm))
   const controls = Math.min(band.maxControls, nodes - count(band.reachPpm))
   for (let time = 0; time <= repeatsMax; time++) {
     judge.begin(band, time > 0)
     let verdict: Verdict['word'] = 'go'
     for (let i = 0; i < batches; i++) {
-      verdict = judge.hear(drawBatch(context, part(treated, i), part(controls, i)))
+      verdict = judge.hear(drawBatch(context, part(canaries, i), part(controls, i)))
       if (verdict === 'halt') return 'halted'
     }
     const stepPpm = (next?.reachPpm ?? 1_000_000) - band.reachPpm

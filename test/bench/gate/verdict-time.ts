@@ -10,7 +10,7 @@ export function verdictMs(): number {
   const blocks = Array.from({ length: 136 }, (_, i) => ({
     x: Math.floor(random.next() * 3),
     y: Math.floor(random.next() * 4),
-    nT: Math.min(25, bands[i % 17]?.maxTreated ?? 25),
+    nT: Math.min(25, bands[i % 17]?.maxCanaries ?? 25),
     nC: 75
   }))
   const margin = share(1_200, 1_000)

@@ -71,8 +71,8 @@ export class ParamsScenario {
     const bad = await this.bad()
     await load.stop()
     const isGood = good.inForce === nodes && good.restarted === 0
-    const isUndone = bad.inForce === nodes && bad.restarted === 0 && bad.halted
-    const ok = isGood && isUndone && bad.exposed <= 2 && load.lost === 0
+    const isRolledBack = bad.inForce === nodes && bad.restarted === 0 && bad.halted
+    const ok = isGood && isRolledBack && bad.exposed <= 2 && load.lost === 0
     return { ok, nodes, good, bad, lost: load.lost }
   }
 
@@ -179,7 +179,7 @@ export function paramsRows(
     ['  restarted', `${good.restarted}`],
     ['  took', `${good.seconds} s`],
     ['bad parameters', `${bad.exposed} exposed, ${bad.halted ? 'halted' : 'NOT halted'}`],
-    ['  undone', `previous values active in ${bad.inForce} of ${nodes} apps`],
+    ['  rolled back', `previous values active in ${bad.inForce} of ${nodes} apps`],
     ['  restarted', `${bad.restarted}`],
     ['  took', `${bad.seconds} s`],
     ['requests lost', `${lost}`],

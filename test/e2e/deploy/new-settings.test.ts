@@ -69,33 +69,40 @@ class Server {
 }
 
 for (const mode of ['overlap', 'exclusive']) {
-  test(`${mode}: a good value is handed over and a bad one undone, under load`, slow, async (t) => {
-    // The first install is still on trial.
-    const server = await Server.start(t, { class: mode, observe: 600, maxPause: 60 })
-    const load = startLoad(server.port, 50, false)
-    await server.reload('new')
-    t.is((await server.outcome()).state, 'applied')
-    t.is(await httpGet(server.port), 'new')
+  test(
+    `${mode}: a good value is handed over and a bad one rolled back, under load`,
+    slow,
+    async (t) => {
+      // The first install is still on trial.
+      const server = await Server.start(t, { class: mode, observe: 600, maxPause: 60 })
+      const load = startLoad(server.port, 50, false)
+      await server.reload('new')
+      t.is((await server.outcome()).state, 'applied')
+      t.is(await httpGet(server.port), 'new')
 
-    await server.reload('broken')
-    const { state, failure } = await server.outcome()
-    t.is(state, 'failed')
-    t.ok(failure?.output.includes('wrong password'), 'it says why')
-    t.is(await httpGet(server.port), 'new')
-    await load.stop()
-    t.alike([load.lost(), [...load.answers.keys()].includes('broken')], [0, false])
-    const { daemon } = server
-    t.alike([daemon.state?.quarantine, daemon.reports, daemon.deployer.failures.all], [[], [], []])
-    const saved = async () => await readFile(join(server.home, 'run', 'app.json'), 'utf8')
-    while (!(await saved().catch(() => '')).includes('"new"')) await later(20)
+      await server.reload('broken')
+      const { state, failure } = await server.outcome()
+      t.is(state, 'failed')
+      t.ok(failure?.output.includes('wrong password'), 'it says why')
+      t.is(await httpGet(server.port), 'new')
+      await load.stop()
+      t.alike([load.lost(), [...load.answers.keys()].includes('broken')], [0, false])
+      const { daemon } = server
+      t.alike(
+        [daemon.state?.quarantine, daemon.reports, daemon.deployer.failures.all],
+        [[], [], []]
+      )
+      const saved = async () => await readFile(join(server.home, 'run', 'app.json'), 'utf8')
+      while (!(await saved().catch(() => '')).includes('"new"')) await later(20)
 
-    const { lastOp } = daemon.state!
-    await server.reload('new', { drainMaxMs: 1_000 })
-    t.is((await server.outcome()).state, 'applied')
-    await server.reload('new', { listen: { http: '127.0.0.1:1' } })
-    t.is((await server.outcome()).state, 'restart')
-    t.is(server.daemon.state?.lastOp, lastOp, 'neither change starts a process')
-  })
+      const { lastOp } = daemon.state!
+      await server.reload('new', { drainMaxMs: 1_000 })
+      t.is((await server.outcome()).state, 'applied')
+      await server.reload('new', { listen: { http: '127.0.0.1:1' } })
+      t.is((await server.outcome()).state, 'restart')
+      t.is(server.daemon.state?.lastOp, lastOp, 'neither change starts a process')
+    }
+  )
 }
 
 test('an interrupted handover is repeated, and a staged release follows', slow, async (t) => {

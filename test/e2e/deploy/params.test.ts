@@ -139,10 +139,15 @@ test('refused or unhealthy parameters are rolled back without a restart', async 
   }
   await fixture.take('d')
   t.is((await fixture.reported()).greeting, 'good day')
-  const undo = { tag: 'undo', release: 'd'.repeat(52), atMs: Date.now(), why: 'halted' } as const
-  fixture.testDaemon.dispatch(undo)
+  const rollback = {
+    tag: 'fleet-rollback',
+    release: 'd'.repeat(52),
+    atMs: Date.now(),
+    why: 'halted'
+  } as const
+  fixture.testDaemon.dispatch(rollback)
   await fixture.testDaemon.until(({ op, pointer }) => op === null && pointer?.release[0] === 'a')
-  t.alike(await fixture.reported(), first, 'a fleet undo restores the parameters')
+  t.alike(await fixture.reported(), first, 'a fleet rollback restores the parameters')
 })
 
 test('a parameter restarts only the part that needs it', async (t) => {

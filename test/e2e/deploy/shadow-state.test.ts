@@ -27,7 +27,7 @@ test('the shadow runs on the result of the rehearsed migration', slow, async (t)
     from: { 'app.js': listsState, 'ota.json': inlineOtaJson(stateful) }
   })
   const from = await fixture.live('old', { users: 'alice' })
-  const plain = await fixture.shadow('app', { from, phoneHome: 'off' })
+  const plain = await fixture.shadow('app', { from, egress: 'off' })
   t.is(plain.report?.output, 'users\n')
   const calls: string[] = []
   const state = {
@@ -39,7 +39,7 @@ test('the shadow runs on the result of the rehearsed migration', slow, async (t)
       return await Promise.resolve({ tag: 'rehearsed', op } as const)
     }
   }
-  const moved = await fixture.shadow('app', { from, phoneHome: 'off' }, { state })
+  const moved = await fixture.shadow('app', { from, egress: 'off' }, { state })
   t.is(moved.report?.output, 'migrated\n')
   t.alike(calls, ['app', 'alice'])
   t.alike(moved.report?.written, [], 'the live state is unchanged')
@@ -99,7 +99,7 @@ test('a cancelled snapshot is removed once it completes', async (t) => {
     'each operation has its own folder'
   )
   t.is(fixture.logged.filter(({ event }) => event === 'snapshot').length, 2)
-  const late = { tag: 'shadow', op: 1, ...request, shadow: 'require', phoneHome: 'off' } as const
+  const late = { tag: 'shadow', op: 1, ...request, shadow: 'require', egress: 'off' } as const
   const event = await rehearsal.perform(late)
   t.is(event?.tag === 'shadowed' ? event.shadow : '', 'unavailable', 'without its copy')
   await rehearsal.end(null)

@@ -31,7 +31,7 @@ async function runShadow(
 ): Promise<{ outcome: string; why: string; fixture: ShadowFixture }> {
   const fixture = await ShadowFixture.open(folder)
   await fixture.install('app', { from: { 'app.js': code, 'ota.json': inlineOtaJson(ota) } })
-  const { event, report } = await fixture.shadow('app', { phoneHome: 'off' }, how)
+  const { event, report } = await fixture.shadow('app', { egress: 'off' }, how)
   const outcome = event?.tag === 'failed' ? event.reason : `${event?.tag} ${report?.shadow}`
   return { outcome, why: report?.why.join('; ') ?? '', fixture }
 }
@@ -40,7 +40,7 @@ test('a good version passes its shadow run, which is then cleaned up', slow, asy
   const fixture = await ShadowFixture.open(await t.tmp())
   await fixture.install('good', { from: 'good', ota: { shadow: { window: 1 } } })
   const { event, report } = await fixture.shadow('good')
-  t.alike(event, { tag: 'shadowed', op: 1, shadow: 'pass', phoneHome: 'pass' })
+  t.alike(event, { tag: 'shadowed', op: 1, shadow: 'pass', egress: 'pass' })
   t.alike(fixture.events, [{ tag: 'shadow-ready', op: 1 }])
   t.alike(readdirSync(join(fixture.home.path, 'snapshots')), [])
   t.ok((report?.readyMs ?? 0) > 0)
@@ -49,7 +49,7 @@ test('a good version passes its shadow run, which is then cleaned up', slow, asy
   t.is(report?.meters.pids, 1)
   t.alike(report?.why, [])
   const lines = report === null ? [] : formatShadowReport(report)
-  t.is(lines[0], 'shadow pass, phone-home pass')
+  t.is(lines[0], 'shadow pass, egress pass')
   t.comment(lines.join(' | '))
 })
 
@@ -203,7 +203,7 @@ test('without a jail the verdict is unavailable', async (t) => {
   for (const policy of ['prefer', 'require'] as const) {
     const { event, report } = await fixture.shadow(
       'good',
-      { shadow: policy, phoneHome: policy },
+      { shadow: policy, egress: policy },
       without
     )
     t.is(event?.tag, 'shadowed')
@@ -211,27 +211,23 @@ test('without a jail the verdict is unavailable', async (t) => {
     t.is(report?.phoneHome, 'unavailable')
     t.ok(report?.why[0]?.startsWith('there is no jail'))
   }
-  const off = await fixture.shadow('good', { shadow: 'off', phoneHome: 'prefer' }, without)
-  t.alike(off.event, { tag: 'shadowed', op: 3, shadow: 'off', phoneHome: 'unavailable' })
+  const off = await fixture.shadow('good', { shadow: 'off', egress: 'prefer' }, without)
+  t.alike(off.event, { tag: 'shadowed', op: 3, shadow: 'off', egress: 'unavailable' })
   const found = await probeCapabilities({ folder: fixture.home.path, path: '/nowhere' })
   t.alike([found.jail, found.has.userns, found.has['netwatch-full']], [null, false, false])
   t.is(found.bits & 0b1_1111, 0)
 })
 
-test(
-  'without egress monitoring the shadow passes and phone-home is unavailable',
-  slow,
-  async (t) => {
-    const fixture = await ShadowFixture.open(await t.tmp())
-    await fixture.install('good', { from: 'good', ota: { shadow: { window: 1 } } })
-    const { event } = await fixture.shadow(
-      'good',
-      {},
-      { watches: async () => await Promise.resolve(null) }
-    )
-    t.alike(event, { tag: 'shadowed', op: 1, shadow: 'pass', phoneHome: 'unavailable' })
-  }
-)
+test('without egress monitoring the shadow passes and egress is unavailable', slow, async (t) => {
+  const fixture = await ShadowFixture.open(await t.tmp())
+  await fixture.install('good', { from: 'good', ota: { shadow: { window: 1 } } })
+  const { event } = await fixture.shadow(
+    'good',
+    {},
+    { watches: async () => await Promise.resolve(null) }
+  )
+  t.alike(event, { tag: 'shadowed', op: 1, shadow: 'pass', egress: 'unavailable' })
+})
 
 test('shadow capabilities are detected once and match the host', slow, async (t) => {
   const here = shadowCapabilities()
@@ -262,7 +258,7 @@ test('a cancelled shadow emits no result and is cleaned up', slow, async (t) => 
     tag: 'shadow',
     ...request,
     shadow: 'prefer',
-    phoneHome: 'off'
+    egress: 'off'
   })
   await ready
   t.ok(isRunning(mark), 'it runs')

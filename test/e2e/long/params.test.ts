@@ -1,4 +1,5 @@
-// A parameter reaches running apps; a bad one is stopped by the gate and undone, without a restart.
+// A parameter reaches running apps; a bad one is stopped by the gate and rolled back, without a
+// restart.
 import test from 'brittle'
 import { ParamsScenario } from '../../demo/params/scenario.ts'
 import { createTestFleet } from '../../support/fleet/test-fleet.ts'

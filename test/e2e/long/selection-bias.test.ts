@@ -23,10 +23,10 @@ function goodRelease(seed: number, basePpm = 50_000) {
     onSaid: (evidence) => collected.push(evidence)
   })
   sim.run()
-  const { trustState, release, seatedMs } = sim.network
+  const { trustState, release, joinedMs } = sim.network
   const hex = toHex(release)
-  const seat = { issuedMs: seatedMs, operator: 'fleet', lag: 0 } as const
-  const open = () => new Pool(trustState, { verify: () => true, seatOf: () => seat })
+  const member = { issuedMs: joinedMs, operator: 'fleet', lag: 0 } as const
+  const open = () => new Pool(trustState, { verify: () => true, memberOf: () => member })
   const reports = collected.filter(({ body }) => body.tag === 'enrol' || body.tag === 'outcome')
   return { reports, open, hex }
 }
@@ -51,15 +51,15 @@ function wouldHalt(
 }
 
 const fails = ({ body }: Evidence) => body.tag === 'outcome' && body.outcome.result === 'fail'
-const isTreated = ({ body }: Evidence) =>
-  (body.tag === 'enrol' && body.enrol.arm === 'treated') ||
-  (body.tag === 'outcome' && body.outcome.arm === 'treated')
+const isCanary = ({ body }: Evidence) =>
+  (body.tag === 'enrol' && body.enrol.arm === 'canary') ||
+  (body.tag === 'outcome' && body.outcome.arm === 'canary')
 
 test('cherry-picked reports cannot halt a node that has the full set', longTimeout, (t) => {
   const recording = goodRelease(seedFor(21), 200_000)
   const bad = new Set(recording.reports.filter(fails).map(({ signer }) => toHex(signer)))
   const picked = recording.reports.filter(
-    (report) => isTreated(report) === bad.has(toHex(report.signer))
+    (report) => isCanary(report) === bad.has(toHex(report.signer))
   )
   t.ok(wouldHalt(recording, aggregateOf(recording, picked)), 'the picked reports alone would halt')
   const own = aggregateOf(recording, recording.reports)
@@ -71,7 +71,7 @@ test('cherry-picked reports cannot halt a node that has the full set', longTimeo
 
 test('withheld control failures bias the gate until they arrive', longTimeout, (t) => {
   const recording = goodRelease(seedFor(22))
-  const shown = recording.reports.filter((report) => isTreated(report) || !fails(report))
+  const shown = recording.reports.filter((report) => isCanary(report) || !fails(report))
   const hidden = aggregateOf(recording, shown)
   const whole = aggregateOf(recording, recording.reports)
   const share = shown.length / recording.reports.length

@@ -34,8 +34,8 @@ function startFirstStage(): { fleet: TestFleet; release: Bytes; watcher: TestFle
 /** Makes `count` upgraded nodes fail. */
 function fail(fleet: TestFleet, release: Bytes, count: number): void {
   const hex = toHex(release)
-  const treated = fleet.nodes.filter(({ running }) => toHex(running!) === hex)
-  for (const node of treated.slice(0, count)) {
+  const canaries = fleet.nodes.filter(({ running }) => toHex(running!) === hex)
+  for (const node of canaries.slice(0, count)) {
     node.failsAtMs = fleet.nowMs
     node.nextMs = fleet.nowMs
   }

@@ -49,9 +49,9 @@ test('--now upgrades out of turn and excludes the node from the evidence', (t) =
   node.nextMs = fleet.nowMs
   fleet.run(2 * MINUTE)
   t.ok(runs(node, release))
-  const treated = enrolments(node, release).filter(({ arm }) => arm === 'treated')
+  const canaries = enrolments(node, release).filter(({ arm }) => arm === 'canary')
   t.alike(
-    treated.map(({ isReporter, isFinished }) => [isReporter, isFinished]),
+    canaries.map(({ isReporter, isFinished }) => [isReporter, isFinished]),
     [[false, true]]
   )
   fleet.run(6 * HOUR)

@@ -187,12 +187,12 @@ test('S58 a report for the wrong arm is ignored', (t) => {
   const release = fleet.release(2, fiveStagePlan(200))
   fleet.run(10)
   const rollout = fleet.pool.rollout(toHex(release))!
-  const seed = rollout.lottery.seed
+  const seed = rollout.draw.seed
   const late = fleet.nodes.find(
     ({ key }) =>
       armOf(rollout.bands, 1, { u: drawPosition(seed, key), population: 0, lag: 0 }) === 'control'
   )!
-  const enrol = (arm: 'treated' | 'control'): EvidenceDraft => ({
+  const enrol = (arm: 'canary' | 'control'): EvidenceDraft => ({
     subject: release.slice(0, 16),
     stage: 1,
     interval: 0,
@@ -204,7 +204,7 @@ test('S58 a report for the wrong arm is ignored', (t) => {
     const bare = encodeEvidence(fleet.network.id, late.key, Math.floor(fleet.nowMs / 1_000), draft)
     return fleet.pool.add(sealEvidence(bare, new Uint8Array(64)), fleet.nowMs).answer
   }
-  t.is(offer(enrol('treated')), 'ignored')
+  t.is(offer(enrol('canary')), 'ignored')
   t.is(fleet.pool.aggregate(toHex(release)).n, 0)
   t.is(offer(enrol('control')), 'accepted', 'the assigned arm is accepted')
 })

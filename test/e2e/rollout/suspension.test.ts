@@ -115,8 +115,8 @@ test('halts and rollbacks still happen during a brake', (t) => {
   runUntilBaking(fleet, release)
   fleet.brake(release, DAY)
   fleet.run(MINUTE)
-  const treated = fleet.nodes.filter(({ running }) => toHex(running!) === toHex(release))
-  for (const node of treated) {
+  const canaries = fleet.nodes.filter(({ running }) => toHex(running!) === toHex(release))
+  for (const node of canaries) {
     node.failsAtMs = fleet.nowMs
     node.nextMs = fleet.nowMs
   }

@@ -19,7 +19,7 @@ function fleet(lags: readonly (0 | 1 | 2)[], overrides: object = {}) {
   const first = new Map<number, number>()
   testFleet.run(2 * DAY, () => {
     for (const { index, memory } of testFleet.nodes) {
-      const enrolment = memory.runs[toHex(release)]?.enrolments.find(({ arm }) => arm === 'treated')
+      const enrolment = memory.runs[toHex(release)]?.enrolments.find(({ arm }) => arm === 'canary')
       if (enrolment !== undefined && !first.has(index)) first.set(index, enrolment.stage)
     }
     return testFleet.running(release) === 80
@@ -30,10 +30,10 @@ function fleet(lags: readonly (0 | 1 | 2)[], overrides: object = {}) {
 test('arm sizes depend on the tier distribution', (t) => {
   const bands = computeBands(compilePlan('short', { nodes: 1_000 }))
   const [one, two] = bands.list
-  t.alike(armShares(bands, one!, noTiers), { treatedPpm: 50_000, controlsPpm: 950_000 })
-  t.alike(armShares(bands, one!, [0, 7, 0]), { treatedPpm: 0, controlsPpm: 1_000_000 })
-  t.alike(armShares(bands, two!, [0, 7, 0]), { treatedPpm: 50_000, controlsPpm: 950_000 })
-  t.alike(armShares(bands, two!, [50, 50, 0]), { treatedPpm: 50_000, controlsPpm: 925_000 })
+  t.alike(armShares(bands, one!, noTiers), { canariesPpm: 50_000, controlsPpm: 950_000 })
+  t.alike(armShares(bands, one!, [0, 7, 0]), { canariesPpm: 0, controlsPpm: 1_000_000 })
+  t.alike(armShares(bands, two!, [0, 7, 0]), { canariesPpm: 50_000, controlsPpm: 950_000 })
+  t.alike(armShares(bands, two!, [50, 50, 0]), { canariesPpm: 50_000, controlsPpm: 925_000 })
 })
 
 test('a fleet of normal nodes only begins one stage later, and completes', (t) => {

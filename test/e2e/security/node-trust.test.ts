@@ -237,9 +237,9 @@ test('S91 a release that lost its quorum keeps running but is not installed', as
 })
 
 /** Requests a rollback, as a fleet verdict or an abort would. */
-async function undo(ctx: NodeHarness, running: Statement): Promise<void> {
+async function rollBack(ctx: NodeHarness, running: Statement): Promise<void> {
   const atMs = ctx.clock.wallMs()
-  ctx.deployer.tell({ tag: 'undo', release: nameOf(running), atMs, why: 'aborted' })
+  ctx.deployer.tell({ tag: 'fleet-rollback', release: nameOf(running), atMs, why: 'aborted' })
   await ctx.run(HOUR)
 }
 
@@ -281,8 +281,8 @@ test('S97 only a local failure allows a rollback below the floor', async (t) => 
   await ctx.run(HOUR)
   t.is(ctx.node.runs(), nameOf(fix), 'an abort does not override the floor')
   t.ok(alarmsOf(ctx).includes('NOTHING_PERMITTED'), 'an alarm is raised')
-  await undo(ctx, fix)
-  t.is(ctx.node.runs(), nameOf(fix), 'an explicit undo is refused too')
+  await rollBack(ctx, fix)
+  t.is(ctx.node.runs(), nameOf(fix), 'an explicit rollback is refused too')
   t.ok(alarmsOf(ctx).includes('NOTHING_PERMITTED'))
 
   const crashing = await startNode(t, oldest)
@@ -297,7 +297,7 @@ test('S97 an aborted release with no predecessor keeps running', async (t) => {
   await ctx.deliver(control(oldest, { action: 'abort' }))
   await ctx.run(HOUR)
   t.ok(alarmsOf(ctx).includes('NOTHING_PERMITTED'), 'an alarm is raised')
-  await undo(ctx, oldest)
+  await rollBack(ctx, oldest)
   t.is(ctx.node.runs(), nameOf(oldest))
   t.ok(alarmsOf(ctx).includes('NOTHING_PERMITTED'))
   t.is(ctx.deployer.routed, slotOf(ctx), 'its port is open')

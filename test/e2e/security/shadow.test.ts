@@ -22,7 +22,7 @@ test('S71 rejects and lists new, undeclared destinations', full, async (t) => {
   t.is(first.report?.phoneHome, 'fail', 'a first install has no baseline')
   await harness.install('same', { from: 'phoning', local: { env: old } })
   const same = await harness.shadow('same', { from })
-  t.alike(same.event, { tag: 'shadowed', op: 2, shadow: 'pass', phoneHome: 'pass' })
+  t.alike(same.event, { tag: 'shadowed', op: 2, shadow: 'pass', egress: 'pass' })
   const other = { PHONE_KIND: 'named', PHONE_TARGET: 'collector.other.test' }
   await harness.install('other', { from: 'phoning', local: { env: other } })
   const found = await harness.shadow('other', { from })
@@ -40,16 +40,16 @@ test('S71 the egress check is unavailable without a sandbox', async (t) => {
   const harness = await ShadowFixture.open(await t.tmp())
   await harness.install('app', { from: 'phoning' })
   const none = await findJail({ path: '/nowhere' })
-  for (const phoneHome of ['prefer', 'require'] as const) {
+  for (const egress of ['prefer', 'require'] as const) {
     const { event } = await harness.shadow(
       'app',
-      { phoneHome },
+      { egress },
       {
         jail: async () => await Promise.resolve(none)
       }
     )
     t.is(event?.tag, 'shadowed')
-    t.is(event?.tag === 'shadowed' ? event.phoneHome : '', 'unavailable')
+    t.is(event?.tag === 'shadowed' ? event.egress : '', 'unavailable')
   }
 })
 
@@ -103,10 +103,10 @@ test('S72 writes to live state hit a decoy and fail the candidate', slow, async 
     const before = statSync(join(live, 'users'), { bigint: true }).ctimeNs
     const env = { LIVE: live }
     await harness.install('app', { from: { ...plain, 'app.js': writer(action) }, local: { env } })
-    const { event, report } = await harness.shadow('app', { from, phoneHome: 'off' })
+    const { event, report } = await harness.shadow('app', { from, egress: 'off' })
     t.alike(report?.written, paths, `${name}: ${report?.output}`)
     const bad = { tag: 'failed', op: 1, reason: 'shadow-write' }
-    const good = { tag: 'shadowed', op: 1, shadow: 'pass', phoneHome: 'off' }
+    const good = { tag: 'shadowed', op: 1, shadow: 'pass', egress: 'off' }
     t.alike(event, paths.length === 0 ? good : bad)
     t.is(reasonCode('shadow-write'), 'SHADOW_WRITE')
     const events = harness.logged.filter((entry) => entry.event === 'shadow-write')
@@ -128,7 +128,7 @@ test('S72 append-only state is mounted read-only', slow, async (t) => {
   const from = await harness.live('old', { users: 'alice' })
   const live = harness.home.places('old', from.gen).state
   if (process.getuid?.() === 0) {
-    const { event } = await harness.shadow('old', { from, phoneHome: 'off' })
+    const { event } = await harness.shadow('old', { from, egress: 'off' })
     t.is(
       event?.tag === 'shadowed' ? event.shadow : '',
       'unavailable',
@@ -137,7 +137,7 @@ test('S72 append-only state is mounted read-only', slow, async (t) => {
     execFileSync('chown', ['-R', '1000:1000', live])
   }
   await harness.install('app', { from: { 'app.js': writer(tries), 'ota.json': only } })
-  const { report } = await harness.shadow('app', { from, phoneHome: 'off' })
+  const { report } = await harness.shadow('app', { from, egress: 'off' })
   t.is(report?.state?.how, 'live')
   t.ok(report?.output.startsWith('alice'), report?.output)
   t.ok(/EROFS|EACCES/.test(report?.output ?? ''), report?.output)

@@ -58,11 +58,11 @@ test('observers aggregate shuffled evidence to identical results', longTimeout, 
   const hex = toHex(release)
   const expected = serialize(sim.pool.aggregate(hex))
   const random = new SeededRandom(seed)
-  const seat = { issuedMs: sim.network.seatedMs, operator: 'fleet', lag: 0 } as const
+  const member = { issuedMs: sim.network.joinedMs, operator: 'fleet', lag: 0 } as const
   const nowMs = simEpochMs + result.restedMs
   const wrong: string[] = []
   for (let i = 0; i < viewers; i++) {
-    const pool = new Pool(trustState, { verify: () => true, seatOf: () => seat })
+    const pool = new Pool(trustState, { verify: () => true, memberOf: () => member })
     const order = shuffled(collected, random)
     const duplicates = order.filter(() => random.next() < 0.2)
     // Half of them receive part of the evidence late, as after a partition.

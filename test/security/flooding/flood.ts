@@ -53,10 +53,10 @@ const overRank: Flood = {
   isFull: true,
   play: (count) => {
     const items = reports(count)
-    const seat = { issuedMs: 0, operator: 'one', lag: 0 } as const
+    const member = { issuedMs: 0, operator: 'one', lag: 0 } as const
     let verified = 0
     const verify = (): boolean => ++verified > 0
-    const pool = new Pool(trustState(), { verify, seatOf: () => seat })
+    const pool = new Pool(trustState(), { verify, memberOf: () => member })
     for (const item of items) pool.offer(item, nowMs)
     verified = 0
     const flooded = offerAll(pool, items)
@@ -70,7 +70,7 @@ const strangers: Flood = {
   isFull: false,
   play: (count) => {
     let verified = 0
-    const pool = new Pool(trustState(), { verify: () => ++verified > 0, seatOf: () => null })
+    const pool = new Pool(trustState(), { verify: () => ++verified > 0, memberOf: () => null })
     const flooded = offerAll(pool, reports(count))
     return { ...flooded, verified }
   }
@@ -117,8 +117,8 @@ function policy(): Policy {
     ...stage,
     maxControls: 25,
     minControls: 5,
-    maxTreated: 25,
-    minTreated: 5
+    maxCanaries: 25,
+    minCanaries: 5
   }))
   return { ...plan, plan: { ...plan.plan, stages } }
 }

@@ -3,7 +3,7 @@ import { equal, toHex, type Bytes } from '../../../lib/core/base/bytes.ts'
 import { DAY, HOUR, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import { Pool } from '../../../lib/core/evidence/pool.ts'
 import type { OfferResult } from '../../../lib/core/evidence/gossip-interface.ts'
-import type { PoolSeat } from '../../../lib/core/evidence/membership/pool-seat.ts'
+import type { PoolMember } from '../../../lib/core/evidence/membership/pool-member.ts'
 import { signEvidence } from '../../../lib/core/trust/sign.ts'
 import type { Decision } from '../../../lib/core/rollout/decide/decision.ts'
 import type { RolloutMemory } from '../../../lib/core/rollout/decide/memory.ts'
@@ -36,7 +36,7 @@ const policy = (): Policy => {
   return readPolicyFile({ plan: 'small', gate, deadlines, shadow }, { nodes: 20 }).policy
 }
 
-const seat: PoolSeat = { issuedMs: 0, operator: 'one', lag: 0 }
+const member: PoolMember = { issuedMs: 0, operator: 'one', lag: 0 }
 
 /** Twenty nodes that run the first release, and the second one under way. */
 function fleetWith(options: Partial<TestFleetOptions>): { fleet: TestFleet; release: Bytes } {
@@ -53,9 +53,9 @@ class ObserverPool extends Pool {
   ignored = 0
 
   constructor(fleet: TestFleet, isLiar = false) {
-    const seatOf = (hex: string): PoolSeat | null =>
-      isLiar || fleet.nodes.some((node) => node.hex === hex) ? seat : null
-    super(fleet.trustState, { verify: () => true, ...(fleet.options.open ? {} : { seatOf }) })
+    const memberOf = (hex: string): PoolMember | null =>
+      isLiar || fleet.nodes.some((node) => node.hex === hex) ? member : null
+    super(fleet.trustState, { verify: () => true, ...(fleet.options.open ? {} : { memberOf }) })
   }
 
   override offer(item: Bytes, nowMs: number): OfferResult {
@@ -121,7 +121,7 @@ const haltedIn = (decisions: readonly Decision[], release: Bytes): boolean =>
 
 /** A false outcome report from a key without a slot. */
 function lie(fleet: TestFleet, release: Bytes, number: number, fails: boolean): Bytes {
-  const base = { arm: 'treated', stratum: 1, dataMask: 0 } as const
+  const base = { arm: 'canary', stratum: 1, dataMask: 0 } as const
   const outcome = fails
     ? ({ result: 'fail', cause: 'crash-loop', tries: 2 } as const)
     : ({ result: 'ok', cause: 'none', tries: 0 } as const)

@@ -101,8 +101,8 @@ const releaseOf = (fields: Partial<Release>): KnownBody => ({
 
 /** A release with two draw values and three signatures. */
 function drawn(name: string, seq: number): Sample {
-  const drawers = [5, 6].map((n) => anchors[n - 5]!.key)
-  const body = releaseOf({ seq, drawers: drawers.toSorted(byHex), drawNumber: 7 })
+  const drawSigners = [5, 6].map((n) => anchors[n - 5]!.key)
+  const body = releaseOf({ seq, drawSigners: drawSigners.toSorted(byHex), drawNumber: 7 })
   const bare = unsigned(id, body)
   const entries = [5, 6].map((n) => drawEntry(bare, n, anchors[n - 5]!, 7))
   return { name, body, signers: [1, 2, 3], statement: signed({ ...bare, entries }, [1, 2, 3]) }

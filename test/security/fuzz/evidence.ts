@@ -45,13 +45,13 @@ const release = samples.find(({ name }) => name === 'release 2')!.statement
 const releaseId = idOfStatement(release)
 const rollout = rolloutsOf(scene.trustState).get(toHex(releaseId))!
 
-/** Enrolled nodes: one treated, one control and one other. */
-const nodes: readonly number[] = [reporter('treated'), reporter('control'), 3_999]
+/** Enrolled nodes: one canary, one control and one other. */
+const nodes: readonly number[] = [reporter('canary'), reporter('control'), 3_999]
 const memberships = nodes.map((node, slot) => makeMembership({ network: network.id, slot, node }))
 
-function reporter(arm: 'treated' | 'control'): number {
+function reporter(arm: 'canary' | 'control'): number {
   for (let node = 3_000; node < 3_900; node++) {
-    const u = drawPosition(rollout.lottery.seed, nodePair(node).key)
+    const u = drawPosition(rollout.draw.seed, nodePair(node).key)
     if (armOf(rollout.bands, 1, { u, population: 0, lag: 0 }) === arm) return node
   }
   throw new Error(`invalid fuzz setup: no node is drawn as ${arm}`)
@@ -72,7 +72,7 @@ const draft = (body: EvidenceBody, place: Partial<EvidenceDraft> = {}): Evidence
   body,
   ...place
 })
-const enrol = { arm: 'treated', stratum: 0, dataMask: 0 } as const
+const enrol = { arm: 'canary', stratum: 0, dataMask: 0 } as const
 const outcome = { ...enrol, result: 'fail', cause: 'health', tries: 1, metrics: [] } as const
 const census = {
   running: alloc(8),

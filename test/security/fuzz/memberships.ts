@@ -78,7 +78,7 @@ const certificates = [1, 2].map((invite) =>
 )
 const good: readonly Bytes[] = [membershipOf(1, 5, 40), membershipOf(2, 6, 41)]
 /** Existing members: one in slot 7 and two that clash in slot 8. */
-const seated: readonly Membership[] = [
+const memberList: readonly Membership[] = [
   [7, 50],
   [8, 51],
   [8, 52]
@@ -86,14 +86,14 @@ const seated: readonly Membership[] = [
 
 function slotsNow(): SlotRegistry {
   const slots = new SlotRegistry(scene.trustState)
-  for (const record of seated) slots.addMembership(record, testNowMs)
+  for (const record of memberList) slots.addMembership(record, testNowMs)
   return slots
 }
 
 async function sanity(): Promise<void> {
   for (const bytes of good) {
-    const seat = slotsNow().addMembership(decodeMembership(bytes, network.id), testNowMs)
-    assertSanity(seat.tag === 'added', `a good membership is ${seat.tag}`)
+    const member = slotsNow().addMembership(decodeMembership(bytes, network.id), testNowMs)
+    assertSanity(member.tag === 'added', `a good membership is ${member.tag}`)
   }
   const other = makeMembership({ network: network.id, slot: 1, node: 60 })
   assertSanity(
@@ -146,18 +146,18 @@ async function runMembership(random: FuzzRandom, offered: FuzzInput): Promise<Ou
   const bytes = membership(random)
   offered.what = 'a membership'
   offered.bytes = bytes
-  let seating: SlotClaimResult | null = null
+  let claimed: SlotClaimResult | null = null
   const outcome = await attempt(
     () => {
       const read = decodeMembership(bytes, network.id)
-      seating = slotsNow().addMembership(read, testNowMs)
-      return { read, seating }
+      claimed = slotsNow().addMembership(read, testNowMs)
+      return { read, claimed }
     },
-    ({ read, seating: result }) =>
+    ({ read, claimed: result }) =>
       result.tag === 'refused' ? null : membershipViolation(read, result)
   )
   // The compiler does not see the assignment in the callback.
-  const result = seating as SlotClaimResult | null
+  const result = claimed as SlotClaimResult | null
   if (result?.tag === 'refused') return refusedWith(result.code)
   if (result?.tag === 'clash') return { ...refusedWith('SLOT_CLASH'), fault: outcome.fault }
   return outcome.taken ? taken(outcome.fault) : outcome
@@ -170,19 +170,19 @@ function membershipViolation(
 ): string | null {
   const { node, slot, issuedMs } = certificate
   if (result.tag === 'known') {
-    const isStored = seated.some((record) => equal(record.certificate.node, node))
+    const isStored = memberList.some((record) => equal(record.certificate.node, node))
     return isStored ? null : 'reported as known but not a member'
   }
   if (result.tag === 'clash' && slot === 8 && equal(invite.invite, invitePair(1).key)) return null
   const isSigned =
     sodium.crypto_sign_verify_detached(invite.signature, invite.canonical, keyOf(4)) &&
     sodium.crypto_sign_verify_detached(certificate.signature, certificate.canonical, invite.invite)
-  if (!isSigned) return 'seated without the signatures of enroller and invite'
+  if (!isSigned) return 'admitted without the signatures of enroller and invite'
   const isInside = slot < invite.slots && issuedMs >= invite.issuedMs
   const isEnded = invite.notAfterMs !== 0 && issuedMs > invite.notAfterMs
-  if (!isInside || isEnded || issuedMs > testNowMs + 5 * MINUTE) return 'seated out of its bounds'
+  if (!isInside || isEnded || issuedMs > testNowMs + 5 * MINUTE) return 'admitted out of its bounds'
   const isRevoked = equal(invite.invite, invitePair(2).key) && slot === 3
-  return isRevoked ? 'seated in a revoked slot' : null
+  return isRevoked ? 'admitted in a revoked slot' : null
 }
 
 function membership(random: FuzzRandom): Bytes {

@@ -106,11 +106,11 @@ function checkExtensions(any: ParsedStatement, status: string): string | null {
 }
 
 function checkDraw(any: Extract<ParsedStatement, { tag: 'release' }>, named: Trust): string | null {
-  const { drawers, drawNumber } = any.known.body
+  const { drawSigners, drawNumber } = any.known.body
   const members = named.roles.find(({ role }) => role === ROLE.draw)?.members ?? []
-  for (const key of drawers) {
+  for (const key of drawSigners) {
     const draw = members.find((candidate) => equal(candidate.key, key))?.draw
-    if (!draw || drawNumber === null) return 'it names a drawer that the trust does not list'
+    if (!draw || drawNumber === null) return 'it names a draw signer that the trust does not list'
     const claim = { key, ...draw, drawNumber }
     const isShown = any.known.statement.entries.some(
       ({ bytes }) =>

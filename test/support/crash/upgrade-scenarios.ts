@@ -5,7 +5,7 @@ import { releaseA, releaseB, type SimulatedHost } from '../cutover/simulated-hos
 import type { HostBehavior } from '../cutover/host-behavior.ts'
 
 /** The actions of a scenario, repeated after each kill until it finishes. */
-type Script = 'good' | 'undo' | 'crash' | 'bad' | 'loss' | 'shadow' | 'again'
+type Script = 'good' | 'fleet-rollback' | 'crash' | 'bad' | 'loss' | 'shadow' | 'again'
 
 /** One course of an upgrade and the outcome it must reach regardless of kills. */
 export interface UpgradeScenario {
@@ -20,7 +20,7 @@ export interface UpgradeScenario {
   readonly left?: 'stuck' | 'waiting'
 }
 
-const withShadow = { shadow: 'prefer', phoneHome: 'prefer' } as const
+const withShadow = { shadow: 'prefer', egress: 'prefer' } as const
 const exclusive = { handover: 'exclusive' } as const
 const level2 = { level: 2 } as const
 const paramsOnly = { ...level2, restarts: false } as const
@@ -187,20 +187,35 @@ export const upgradeScenarios: readonly UpgradeScenario[] = [
   {
     name: 'old params refused on rollback',
     rules: { plan: { ...paramsOnly, ...exclusive }, paramsReply: { [releaseA]: 'refused' } },
-    plot: 'undo',
+    plot: 'fleet-rollback',
     end: releaseA
   },
   { name: 'params crash the app', rules: { plan: paramsOnly }, plot: 'crash', end: releaseA },
-  { name: 'params undone', rules: { plan: paramsOnly }, plot: 'undo', end: releaseA },
-  { name: 'undo', rules: {}, plot: 'undo', end: releaseA },
-  { name: 'undo, exclusive', rules: { plan: exclusive }, plot: 'undo', end: releaseA },
   {
-    name: 'undo, exclusive, level 2',
-    rules: { plan: { ...exclusive, ...level2 } },
-    plot: 'undo',
+    name: 'params rolled back',
+    rules: { plan: paramsOnly },
+    plot: 'fleet-rollback',
     end: releaseA
   },
-  { name: 'undo of new state', rules: { plan: migrating }, plot: 'undo', end: releaseA },
+  { name: 'fleet rollback', rules: {}, plot: 'fleet-rollback', end: releaseA },
+  {
+    name: 'fleet rollback, exclusive',
+    rules: { plan: exclusive },
+    plot: 'fleet-rollback',
+    end: releaseA
+  },
+  {
+    name: 'fleet rollback, exclusive, level 2',
+    rules: { plan: { ...exclusive, ...level2 } },
+    plot: 'fleet-rollback',
+    end: releaseA
+  },
+  {
+    name: 'fleet rollback of new state',
+    rules: { plan: migrating },
+    plot: 'fleet-rollback',
+    end: releaseA
+  },
   { name: 'again', rules: {}, plot: 'again', end: releaseA },
   { name: 'again, exclusive', rules: { plan: exclusive }, plot: 'again', end: releaseA },
   { name: 'again, level 2', rules: { plan: level2 }, plot: 'again', end: releaseA },
@@ -230,8 +245,13 @@ export function playScenario(sim: SimulatedHost, { plot, left }: UpgradeScenario
     if (isOver && left === 'stuck') sim.advance(5_000)
     if (isOver) return
     const isUpgraded = op === null && sim.state.pointer?.release === releaseB
-    if (isUpgraded && plot === 'undo') {
-      sim.dispatch({ tag: 'undo', release: releaseB, atMs: sim.nowMs + 60_000, why: 'halted' })
+    if (isUpgraded && plot === 'fleet-rollback') {
+      sim.dispatch({
+        tag: 'fleet-rollback',
+        release: releaseB,
+        atMs: sim.nowMs + 60_000,
+        why: 'halted'
+      })
     } else if (isUpgraded && plot === 'loss') sim.dispatch({ tag: 'rollback', acceptLoss: true })
     else if (plot === 'crash' && op?.state === 'trial') crash(sim)
     else if (plot === 'again') sim.dispatch({ tag: 'restart' })
@@ -270,7 +290,7 @@ function isFinished({ state, done }: SimulatedHost, plot: Script): boolean {
       return state.op?.verdicts !== null && state.op?.turn === 'no'
     case 'bad':
       return isQuarantined(state, releaseB) || (state.op === null && current === releaseB)
-    case 'undo':
+    case 'fleet-rollback':
     case 'loss':
       return isQuarantined(state, releaseB)
     case 'crash':

@@ -288,7 +288,7 @@ export class SimulatedHost {
       if (shadow === 'silent') return
       const isVerdict = shadow === 'pass' || shadow === 'unavailable' || shadow === 'off'
       const { start: readyMs = 0 } = this.rules.tookMs ?? {}
-      if (isVerdict) emit({ tag: 'shadowed', op, shadow, phoneHome: shadow, readyMs })
+      if (isVerdict) emit({ tag: 'shadowed', op, shadow, egress: shadow, readyMs })
       else emit({ tag: 'failed', op, reason: shadow === 'fail' ? 'health' : shadow })
     }
   }

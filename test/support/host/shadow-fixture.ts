@@ -134,7 +134,7 @@ export class ShadowFixture {
     const request = { op, release, from: overrides.from ?? null }
     await rehearsal.perform({ tag: 'snapshot', ...request })
     await rehearsal.perform({ tag: 'rehearse', ...request })
-    const policies = { shadow: 'prefer', phoneHome: 'prefer', ...overrides } as const
+    const policies = { shadow: 'prefer', egress: 'prefer', ...overrides } as const
     const event = withoutTiming(await rehearsal.perform({ ...policies, tag: 'shadow', ...request }))
     await rehearsal.perform({ tag: 'end-shadow', op })
     return { event, report: await readShadowReport(this.disk, this.home.path, release) }
@@ -144,6 +144,6 @@ export class ShadowFixture {
 /** Strips the variable startup time so that events can be compared. */
 function withoutTiming(event: Event | null): Event | null {
   if (event?.tag !== 'shadowed') return event
-  const { tag, op, shadow, phoneHome } = event
-  return { tag, op, shadow, phoneHome }
+  const { tag, op, shadow, egress } = event
+  return { tag, op, shadow, egress }
 }

@@ -158,7 +158,7 @@ export class FakeDeployer implements DeployerPort {
       case 'rehearse':
         return [{ tag: 'rehearsed', op: command.op }]
       case 'shadow': {
-        const passed = { shadow: 'pass', phoneHome: 'off' } as const
+        const passed = { shadow: 'pass', egress: 'off' } as const
         return [{ tag: 'shadowed', op: command.op, ...passed, readyMs: this.startMs }]
       }
       case 'fetch':

@@ -16,7 +16,7 @@ const draft = (body: EvidenceBody, place: Partial<EvidenceDraft> = {}): Evidence
   ...place
 })
 
-const enrolled = { arm: 'treated', stratum: 1, dataMask: 0 } as const
+const enrolled = { arm: 'canary', stratum: 1, dataMask: 0 } as const
 const metrics = [0, 1, 2, 3, 4].map((checkpoint) => ({ checkpoint, metric: 9, bucket: -300 }))
 
 export const tsS = 1_760_000_000

@@ -98,7 +98,7 @@ function membershipGoldens(): readonly Golden[] {
 function peopleGoldens(): readonly Golden[] {
   const { type, bytes } = encodeBody(bodies['control, pause']!)
   const card = { label: 'a', key: filled(5), feed: filled(9), draw: null }
-  const drawer = { ...card, draw: { root: filled(0x50), first: 4_096 } }
+  const drawSigner = { ...card, draw: { root: filled(0x50), first: 4_096 } }
   const whole = decodeInvite(concat([inviteSigned.canonical, inviteSigned.signature]))
   const join = { version: 3, trustId: filled(0x33) }
   return [
@@ -109,8 +109,8 @@ function peopleGoldens(): readonly Golden[] {
       encodeCard(card, () => filled(0x1c, 64))
     ),
     golden(
-      'card, drawer',
-      encodeCard(drawer, () => filled(0x1c, 64))
+      'card, draw signer',
+      encodeCard(drawSigner, () => filled(0x1c, 64))
     ),
     golden('invite file', encodeInviteFile({ invite: whole, seed: filled(0x22), join }))
   ]

@@ -14,7 +14,7 @@ import { encodePolicy, type Policy } from '../../../lib/core/records/authority/p
 import { encodeCanonical, STATEMENT } from '../../../lib/core/records/authority/statement.ts'
 import type { Trust } from '../../../lib/core/records/authority/trust.ts'
 import { place, splice } from './bytes.ts'
-import { laterCheckpoint, laxTrust, lessUndo, otherDays } from './unchecked-encoder.ts'
+import { laterCheckpoint, laxTrust, smallerRollback, otherDays } from './unchecked-encoder.ts'
 import { refusedEvidence, refusedMembership } from './invalid-evidence-vectors.ts'
 import {
   controls,
@@ -129,7 +129,7 @@ function trusts(): readonly Row[] {
     roles(name, [root!, release!, brake!, role, enrol!])
   const beacons = [member(0x14, 'x'), member(0x15, 'y'), member(0x16, 'z')]
   const builders = beacons.map((beacon) => ({ ...beacon, organisation: 'acme' }))
-  const drawers = [member(5, 'a', { draw: { root: filled(0x50), first: 0 } })]
+  const drawSigners = [member(5, 'a', { draw: { root: filled(0x50), first: 0 } })]
   const good = laxTrust(firstTrust)
   const access = place(good, laxTrust({ ...firstTrust, access: 'members' }))
   const unlisted = (at: number): Bytes => wrap(1, splice(good, at, 1, '02'), noNetwork)
@@ -160,7 +160,7 @@ function trusts(): readonly Row[] {
     roles('enrolled without enrol', [root!, release!, brake!]),
     extra('beacon threshold 3', { role: 4, threshold: 3, members: beacons }),
     extra('beacon without members', { role: 4, threshold: 1, members: [] }),
-    extra('draw threshold 2', { role: 5, threshold: 2, members: drawers }),
+    extra('draw threshold 2', { role: 5, threshold: 2, members: drawSigners }),
     extra('more organisations than there are', { role: 6, threshold: 2, members: builders }),
     row('version 0', { version: 0 }),
     row('epoch 0', { epoch: 0 }),
@@ -195,8 +195,8 @@ function releases(): readonly Row[] {
   const epoch = at({ epoch: 2 })
   const kind = at({ kind: 'params' })
   const supersedes = at({ supersedes: filled(0) })
-  const drawers = at({ drawers: [filled(0)], drawNumber: 1 })
-  const artifacts = drawers + 2
+  const drawSigners = at({ drawSigners: [filled(0)], drawNumber: 1 })
+  const artifacts = drawSigners + 2
   const first = good.subarray(artifacts + 1, artifacts + 1 + artifactBytes(good, artifacts))
   const other = splice(first, 11, 32, filled(0x41))
   const both = concat([first, other])
@@ -217,9 +217,13 @@ function releases(): readonly Row[] {
     put('optional flag 2', supersedes, '02', bad),
     releaseRow('supersedes and fixes', splice(good, supersedes, 2, both2()), bad),
     put('floor not listed', supersedes + 2, '03', unknown),
-    releaseRow('draw number without a drawer', splice(good, drawers, 2, '000100000000'), bad),
-    releaseRow('drawer without a draw number', splice(whole, drawn - 1, 5, '00'), bad),
-    releaseRow('drawers not sorted', swapDrawers(whole, drawn), bad),
+    releaseRow(
+      'draw number without a draw signer',
+      splice(good, drawSigners, 2, '000100000000'),
+      bad
+    ),
+    releaseRow('draw signer without a draw number', splice(whole, drawn - 1, 5, '00'), bad),
+    releaseRow('draw signers not sorted', swapDrawSigners(whole, drawn), bad),
     releaseRow('neither artifact nor source', noArtifact, bad),
     releaseRow('two artifacts of one platform', two(good, artifacts, first, both), bad),
     releaseRow('one artifact twice', two(good, artifacts, first, concat([first, first])), bad),
@@ -246,7 +250,7 @@ function policyAt(good: Bytes): number {
   return place(good, bytesOf({ tag: 'release', release: notify }))
 }
 
-function swapDrawers(whole: Bytes, drawn: number): Bytes {
+function swapDrawSigners(whole: Bytes, drawn: number): Bytes {
   return splice(whole, drawn - 65, 64, concat([filled(6), filled(5)]))
 }
 
@@ -303,14 +307,14 @@ function policies(): readonly Row[] {
   })
   const nodes = place(good, encodePolicy({ ...policy, plan: { ...policy.plan, nodes: 2_001 } }))
   const stage = nodes + 5
-  const undo = place(good, encodePolicy(lessUndo()))
+  const rollback = place(good, encodePolicy(smallerRollback()))
   const rising = place(good, encodePolicy(laterCheckpoint()))
   const days = place(good, encodePolicy(otherDays()))
   return [
     ...listed,
     ['members of a plan not small', splice(good, nodes + 3, 1, '01'), 'POLICY_INVALID'],
     ['who of a stage out of its list', splice(good, stage, 1, '02'), 'POLICY_INVALID'],
-    ['undo above a tenth', splice(good, undo - 1, 5, 'fea1860100'), 'POLICY_INVALID'],
+    ['rollback above a tenth', splice(good, rollback - 1, 5, 'fea1860100'), 'POLICY_INVALID'],
     ['checkpoints that do not rise', splice(good, rising, 3, 'a0bb0d'), 'POLICY_INVALID'],
     ['day of the week out of its list', splice(good, days, 1, '80'), 'POLICY_INVALID'],
     ['share above the whole', splice(good, stage + 1, 5, 'fe41420f00'), bad],

@@ -100,9 +100,9 @@ export const policy: Policy = {
         population: 1,
         sharePpm: 50_000,
         bakeMs: 21_600_000,
-        maxTreated: 200,
+        maxCanaries: 200,
         maxControls: 600,
-        minTreated: 100,
+        minCanaries: 100,
         minControls: 300,
         approve: 0
       },
@@ -110,9 +110,9 @@ export const policy: Policy = {
         population: 0,
         sharePpm: 1_000_000,
         bakeMs: 3_600_000,
-        maxTreated: 200,
+        maxCanaries: 200,
         maxControls: 600,
-        minTreated: 100,
+        minCanaries: 100,
         minControls: 300,
         approve: 2
       }
@@ -208,7 +208,7 @@ export const plainRelease: Release = {
   supersedes: null,
   fixes: null,
   floor: { tag: 'none' },
-  drawers: [],
+  drawSigners: [],
   drawNumber: null,
   artifacts: [artifact('linux-x64', 0x40)],
   source: null,
@@ -224,9 +224,9 @@ export const plainRelease: Release = {
           population: 0,
           sharePpm: 1_000_000,
           bakeMs: 1,
-          maxTreated: 20,
+          maxCanaries: 20,
           maxControls: 0,
-          minTreated: 0,
+          minCanaries: 0,
           minControls: 0,
           approve: 0
         }
@@ -254,7 +254,7 @@ export const wholeRelease: Release = {
   kind: 'stateful',
   fixes: filled(0x63),
   floor: { tag: 'release', id: filled(0x64) },
-  drawers: [filled(5), filled(6)],
+  drawSigners: [filled(5), filled(6)],
   drawNumber: 7,
   artifacts: [
     artifact('linux-x64', 0x40),

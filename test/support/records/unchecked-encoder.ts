@@ -38,7 +38,10 @@ export function laxTrust(trust: Trust): Bytes {
   return writer.finish()
 }
 
-export const lessUndo = (): Policy => ({ ...policy, halt: { ...policy.halt, undoUpToPpm: 99_999 } })
+export const smallerRollback = (): Policy => ({
+  ...policy,
+  halt: { ...policy.halt, undoUpToPpm: 99_999 }
+})
 export const otherDays = (): Policy => {
   const [, second] = policy.time.windows
   const windows = [{ ...policy.time.windows[0]!, days: 0x1e }, second!]

@@ -1,7 +1,7 @@
 import { alloc, equal, toHex, type Bytes } from '../../../lib/core/base/bytes.ts'
 import { DAY, HOUR } from '../../../lib/core/base/units.ts'
 import { Pool } from '../../../lib/core/evidence/pool.ts'
-import type { PoolSeat } from '../../../lib/core/evidence/membership/pool-seat.ts'
+import type { PoolMember } from '../../../lib/core/evidence/membership/pool-member.ts'
 import type { Control } from '../../../lib/core/records/authority/control.ts'
 import type { Policy } from '../../../lib/core/records/authority/policy.ts'
 import type { Release } from '../../../lib/core/records/authority/release.ts'
@@ -102,8 +102,8 @@ export class TestFleet {
   nowMs = testNowMs + HOUR
   coverage: number
   published: { readonly atMs: number; readonly node: number; readonly draft: EvidenceDraft }[] = []
-  readonly #seats = new Map<string, PoolSeat>()
-  #seated: readonly { readonly key: Bytes; readonly seat: PoolSeat }[] = []
+  readonly #members = new Map<string, PoolMember>()
+  #memberList: readonly { readonly key: Bytes; readonly member: PoolMember }[] = []
 
   constructor(options: TestFleetOptions) {
     this.options = options
@@ -118,9 +118,9 @@ export class TestFleet {
     this.#admit(this.network.first)
     this.pool = new Pool(this.trustState, {
       verify: () => true,
-      seatOf: (hex) => this.#seats.get(hex) ?? null,
+      memberOf: (hex) => this.#members.get(hex) ?? null,
       tiers: [this.#count(0), this.#count(1), this.#count(2)],
-      seated: () => this.#seated
+      memberList: () => this.#memberList
     })
     for (let i = 0; i < options.nodes; i++) this.addNode()
   }
@@ -133,7 +133,7 @@ export class TestFleet {
     return this.#lags.filter((tier) => tier === lag).length
   }
 
-  addNode(seat: Partial<PoolSeat> = {}): TestFleetNode {
+  addNode(membership: Partial<PoolMember> = {}): TestFleetNode {
     const index = this.nodes.length
     const key = hash([Uint8Array.of(7, index & 255, index >> 8)])
     const node: TestFleetNode = {
@@ -165,9 +165,9 @@ export class TestFleet {
     const lag = this.#lags[index % this.#lags.length] ?? 0
     const { weights = [1] } = this.options
     const weight = weights[index % weights.length] ?? 1
-    const own = { issuedMs: 0, operator: 'one', lag, weight, ...seat }
-    this.#seats.set(node.hex, own)
-    this.#seated = [...this.#seated, { key, seat: own }]
+    const own = { issuedMs: 0, operator: 'one', lag, weight, ...membership }
+    this.#members.set(node.hex, own)
+    this.#memberList = [...this.#memberList, { key, member: own }]
     return node
   }
 
@@ -254,7 +254,7 @@ export class TestFleet {
     if (act.tag === 'upgrade') this.#upgrade(node, act.release)
     if (act.tag === 'shadow') node.shadowing = { release: act.release, atMs: this.nowMs + 500 }
     if (act.tag === 'restart') node.restartMs = this.nowMs + 500
-    if (act.tag === 'undo' && act.atMs <= this.nowMs) {
+    if (act.tag === 'rollback' && act.atMs <= this.nowMs) {
       node.running = node.previous
       node.previous = null
       node.treatment = null

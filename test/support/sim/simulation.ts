@@ -33,9 +33,9 @@ export function quickStandard(nodes: number): Policy {
   const policy = compilePlan('standard', { nodes })
   const stages = policy.plan.stages.map((stage) => ({
     ...stage,
-    maxTreated: 100,
+    maxCanaries: 100,
     maxControls: 200,
-    minTreated: Math.min(stage.minTreated, 50),
+    minCanaries: Math.min(stage.minCanaries, 50),
     minControls: Math.min(stage.minControls, 100)
   }))
   return { ...policy, plan: { ...policy.plan, stages } }

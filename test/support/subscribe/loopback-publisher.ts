@@ -47,9 +47,9 @@ export const immediatePolicy = testPolicy({
         population: 0,
         sharePpm: 1_000_000,
         bakeMs: 1_000,
-        maxTreated: 25,
+        maxCanaries: 25,
         maxControls: 25,
-        minTreated: 0,
+        minCanaries: 0,
         minControls: 0,
         approve: 0
       }

@@ -3,7 +3,7 @@ import { alloc, toHex } from '../../../lib/core/base/bytes.ts'
 import { countLine, nodeTable } from '../../../lib/cli/publish/output/nodes.ts'
 import { statusLines } from '../../../lib/cli/publish/commands/status.ts'
 import { planSentence, timeLeftText } from '../../../lib/cli/publish/output/plan.ts'
-import { openSeat } from '../../../lib/core/evidence/membership/pool-seat.ts'
+import { openMember } from '../../../lib/core/evidence/membership/pool-member.ts'
 import { buildNodeRows, combineRates } from '../../../lib/publisher/fleet/node-rows.ts'
 import {
   countedNodes,
@@ -78,8 +78,8 @@ test('a rollout has stalled if the nodes that it needs cannot run the release', 
   t.ok(isStalled({ nodes: [faulty, old], view: staged }))
   t.is(first(old), 'v2 has stalled and runs on 0 of 1 node; it cannot run on b: too old.')
   t.ok(isStalled({ nodes: [old, done] }), 'a small plan needs every node')
-  const treated = { count: 1, withdrawn: new Set([old.key]) }
-  t.absent(isStalled({ nodes: [old, done], treated }), 'except those that withdrew')
+  const canaries = { count: 1, withdrawn: new Set([old.key]) }
+  t.absent(isStalled({ nodes: [old, done], canaries }), 'except those that withdrew')
   t.absent(isStalled({ nodes: [old, done], view: staged }))
   t.absent(isStalled({ nodes: [faulty, makeRow('d', { state: 'downloading' })] }))
   t.absent(isStalled({ nodes: [{ ...faulty, reason: reason('CRASH_LOOP', 'x') }] }), 'it retries')
@@ -99,7 +99,7 @@ test('a rollout that is failing or blocked is not said to be rolling out', (t) =
     describe({ nodes: [held] }),
     'v2 is on hold and runs on 0 of 1 node; it waits for b: held by its operator.'
   )
-  t.ok(describe({ nodes: [held, done], view: { ...view, treated: 1 } }).includes('rolling out'))
+  t.ok(describe({ nodes: [held, done], view: { ...view, canaries: 1 } }).includes('rolling out'))
 })
 
 test('before any node has measured traffic, the time left is what the review said', (t) => {
@@ -138,8 +138,8 @@ test('status says what is in service, what is rolling out and what is queued', (
 
 test('a release that every node installed out of turn is complete', (t) => {
   const nodes = [makeRow('a', { release: 'two', state: 'running' })]
-  const treated = { count: 0, withdrawn: new Set<string>() }
-  t.is(describe({ nodes, treated }), 'v2 is complete and runs on 1 of 1 node.')
+  const canaries = { count: 0, withdrawn: new Set<string>() }
+  t.is(describe({ nodes, canaries }), 'v2 is complete and runs on 1 of 1 node.')
   t.ok(describe({ nodes }).includes('is rolling out'), 'its reports may be on their way')
 })
 
@@ -187,7 +187,7 @@ test('rows show reasons, rates, silent nodes and nodes without status', (t) => {
     ],
     census: [id(1), id(3)].map((key) => ({ ...census, key, hex: toHex(key) })),
     releases: [],
-    pool: { seatOf: () => ({ ...openSeat, labels: { tier: 'critical' } }) },
+    pool: { memberOf: () => ({ ...openMember, labels: { tier: 'critical' } }) },
     nowMs: 600_000,
     ageMaxMs: 30_000
   })

@@ -38,13 +38,13 @@ test('slots or a whole invite can be revoked, but only once', async (t) => {
   t.is(await codeOf(() => draftRevoke(revoked, { invite, slots: [2] }, testNowMs)), 'NOTHING_TO_DO')
   t.is(await codeOf(() => draftRevoke(revoked, { invite, slots: [2, 3] }, testNowMs)), null)
   t.is(await codeOf(() => draftRevoke(revoked, { invite, slots: [] }, testNowMs)), null)
-  const seatOf = (slot: number) => {
+  const memberOf = (slot: number) => {
     const membership = makeMembership({ network: network.id, slot, node: slot })
     const draft = draftRevoke(trustState, { invite, slots: [2] }, testNowMs)
     const after = trustStateWith(network, signed(draft.statement, [4]))
     return verifyMembership(after, membership, testNowMs).tag
   }
-  t.alike([2, 3].map(seatOf), ['refused', 'seat'], 'only the revoked slot loses membership')
+  t.alike([2, 3].map(memberOf), ['refused', 'member'], 'only the revoked slot loses membership')
   const open = trustStateWith(foundNetwork({ membership: 'open' }))
   t.is(await codeOf(() => draftRevoke(open, { invite, slots: [] }, testNowMs)), 'USAGE')
 })

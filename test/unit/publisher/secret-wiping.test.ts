@@ -73,7 +73,7 @@ test('each ceremony step zeroes its secrets', async (t) => {
       2
     ],
     [
-      'propose and sign as a drawer',
+      'propose and sign as a draw signer',
       async () => {
         signers.writeBuild('build', '1.0.0')
         await signers.propose('a', 'r1', '--draw', 'a')

@@ -73,7 +73,7 @@ unhealthy (20), trust (12), stale (13), disk (30), held or halted (17).`,
     synopsis: ['[RELEASE]'],
     description: `Explains why a release is or is not installed, listing the unmet conditions. --long lists every
 condition, and this node's position in the rollout order with its proof, recomputed from the
-drawers' values.`,
+draw signers' values.`,
     examples: ['r8qqpy5c'],
     args: { min: 0, max: 1, what: 'one release' },
     run: async (context) => (await import('../commands/control.ts')).why(context)

@@ -78,7 +78,7 @@ configuration and a systemd service, starts the service, and waits until the app
 it does not. It needs root and asks no questions. The invite is not copied.
 
 Run it again to change settings. Omitted flags keep their values. A changed environment is handed
-over like a release, and undone if the app fails with it. Each network and channel gets a service of its own.`,
+over like a release, and rolled back if the app fails with it. Each network and channel gets a service of its own.`,
   flags: {
     service: option('NAME', "default the invite's file name, and the channel unless it is stable"),
     'env-file': option(

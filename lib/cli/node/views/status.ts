@@ -3,7 +3,7 @@ import type { ApprovalsView } from '../../../core/rollout/approval/summary.ts'
 import type {
   ReleaseView,
   StatusView,
-  UndoView,
+  RollbackView,
   EraView
 } from '../../../daemon/node/status/views.ts'
 import { pluralize, escapeText, formatTable } from '../../../core/base/format-text.ts'
@@ -36,7 +36,7 @@ export function statusRows(view: NodeStatus, nowMs: number): (readonly [string, 
     ['running', formatRelease(view.running)],
     ['state', view.hold === null ? view.state : `${view.state}, ${holdText(view.hold)}`]
   ]
-  if (view.undo) rows.push(['', undoText(view.undo, nowMs)])
+  if (view.undo) rows.push(['', pendingRollbackText(view.undo, nowMs)])
   if (view.next !== null) rows.push(['next', formatRelease(view.next)])
   if (view.fetch) rows.push(['fetching', formatDownloadProgress(view.fetch)])
   if (view.previous !== null) rows.push(['rollback', formatRollback(view.previous, view.wayBack)])
@@ -51,7 +51,7 @@ export function statusRows(view: NodeStatus, nowMs: number): (readonly [string, 
     // The verdict is `unavailable` in both cases; only the report tells them apart.
     const inconclusive = view.machine?.shadow[0]?.startsWith('shadow inconclusive') === true
     const outcome = shadow !== 'unavailable' ? shadow : inconclusive ? 'inconclusive' : 'skipped'
-    rows.push(['rehearsal', `shadow ${outcome}, phone-home ${phoneHome}`])
+    rows.push(['rehearsal', `shadow ${outcome}, egress ${phoneHome}`])
   }
   if (view.app !== null) {
     rows.push(['app', appText(view.app)])
@@ -96,7 +96,7 @@ export function statusRows(view: NodeStatus, nowMs: number): (readonly [string, 
 function rolloutRows({ rollout, peers }: StatusView): (readonly [string, string])[] {
   if (rollout === null) return []
   const { label, phase, aborted, treated, failed, controls, reasons } = rollout
-  const counts = `${treated} treated, ${successText(rollout)}, ${failed} failed, ${controls} controls`
+  const counts = `${treated} canary, ${successText(rollout)}, ${failed} failed, ${controls} baseline`
   const age = peers === 0 ? ['these counts date from the last connection to a peer'] : []
   return [
     ['rollout', `${escapeText(label)} ${aborted ? 'aborted' : phase}: ${counts}`],
@@ -105,7 +105,7 @@ function rolloutRows({ rollout, peers }: StatusView): (readonly [string, string]
   ]
 }
 
-function undoText({ release, why, atMs }: UndoView, nowMs: number): string {
+function pendingRollbackText({ release, why, atMs }: RollbackView, nowMs: number): string {
   const cause = `${shortId(release)} was ${why === 'operator' ? 'rejected by the operator' : why}`
   if (atMs === null) return `${cause}, but cannot be rolled back automatically`
   return `${cause}: rolling back ${atMs > nowMs ? `in ${formatDuration(atMs - nowMs)}` : 'now'}`

@@ -71,8 +71,8 @@ function formatConditions(conditions: WhyView['conditions']): readonly string[] 
 
 /** The result of recomputing a position from the daemon's response alone. */
 interface PositionCheck {
-  /** Whether each drawer's value matches its root in the trust. */
-  readonly drawers: readonly { readonly label: string; readonly ok: boolean }[]
+  /** Whether each draw signer's value matches its root in the trust. */
+  readonly drawSigners: readonly { readonly label: string; readonly ok: boolean }[]
   /** Whether the seed follows from the release id and the values. */
   readonly seed: boolean
   /** Whether the position follows from the seed and the node key. */
@@ -81,19 +81,19 @@ interface PositionCheck {
 
 /** Recomputes seed and position. Malformed input fails the checks. */
 export function verifyPosition(release: string, place: PositionView): PositionCheck {
-  const drawers = (place.proof ?? []).map((draw) => ({ label: draw.label, ok: isProven(draw) }))
+  const drawSigners = (place.proof ?? []).map((draw) => ({ label: draw.label, ok: isProven(draw) }))
   try {
     const values = (place.proof ?? []).map(({ value }) => fromHex(value))
     const seed = deriveSeed(fromZ32(release), values)
     const u = drawPosition(fromHex(place.seed), fromZ32(place.nodeKey))
     return {
-      drawers,
+      drawSigners,
       seed: equal(seed, fromHex(place.seed)),
       place: u.toString(16).padStart(16, '0') === place.u
     }
   } catch (error) {
     if (!isOtaError(error)) throw error
-    return { drawers, seed: false, place: false }
+    return { drawSigners, seed: false, place: false }
   }
 }
 
@@ -119,11 +119,11 @@ export function formatPosition({ release, place }: WhyView): readonly string[] {
   const check = verifyPosition(release, place)
   const drawn =
     place.proof === null
-      ? ['  no drawer is named: the order could be steered by the drafter']
+      ? ['  no draw signer is named: the order could be steered by the drafter']
       : place.proof.map((draw, index) => {
-          const ok = mark(check.drawers[index]?.ok === true)
+          const ok = mark(check.drawSigners[index]?.ok === true)
           const value = `value ${draw.index} of anchor ${draw.root.slice(0, 16)}`
-          return `  ${ok.padEnd(3)} drawer ${escapeText(draw.label)}: ${value} is ${draw.value}`
+          return `  ${ok.padEnd(3)} draw signer ${escapeText(draw.label)}: ${value} is ${draw.value}`
         })
   return [
     `place ${formatShare(place.ppm)} of the order`,

@@ -74,7 +74,7 @@ async function initMultiSigner(context: CommandContext): Promise<CommandResult> 
     cards,
     enrollers: await readCards(publisher, flags.list('enroller')),
     beacons: await readCards(publisher, flags.list('beacon')),
-    drawers: await readCards(publisher, flags.list('draw')),
+    drawSigners: await readCards(publisher, flags.list('draw')),
     builders: await readBuilders(publisher, flags.list('builder'))
   })
   const path = flags.text('output') ?? 't1.req'
@@ -113,7 +113,7 @@ async function initSolo(context: CommandContext): Promise<CommandResult> {
       signature: new Uint8Array(64)
     }
     const enrollers = flags.has('open') ? [] : [card]
-    const emptyRoles = { beacons: [], drawers: [], builders: [] }
+    const emptyRoles = { beacons: [], drawSigners: [], builders: [] }
     const draft = draftTrust(context, publisher, { cards: [card], enrollers, ...emptyRoles })
     reportTrust(context, draft)
     if (context.dryRun) return { data: { trust: draft.id } }
@@ -232,7 +232,7 @@ interface Signers {
   readonly cards: readonly Card[]
   readonly enrollers: readonly Card[]
   readonly beacons: readonly Card[]
-  readonly drawers: readonly Card[]
+  readonly drawSigners: readonly Card[]
   readonly builders: readonly Builder[]
 }
 

@@ -162,7 +162,7 @@ function refuseNewerState(
     'ROLLBACK_REFUSED',
     `the earlier release cannot take over the app's state: ${problem}`,
     {
-      hint: `to undo the migration too, run: ota-publish abort ${toShortZ32(current.id)}`
+      hint: `to roll back the migration too, run: ota-publish abort ${toShortZ32(current.id)}`
     }
   )
 }

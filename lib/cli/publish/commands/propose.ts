@@ -90,7 +90,7 @@ export async function readReleaseSettings(
     supersedes: flags.text('supersedes'),
     fixes: flags.text('fixes'),
     floor: flags.text('floor'),
-    drawers: flags.text('draw')?.split(',') ?? [],
+    drawSigners: flags.text('draw')?.split(',') ?? [],
     seq: flags.count('seq', 1, SEQ_MAX),
     // Left out unless it is set, because pending drafts are stored with a hash of the settings.
     ...(flags.has('force') && { force: true })

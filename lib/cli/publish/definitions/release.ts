@@ -138,7 +138,7 @@ channel. It needs the usual signatures and continues like "release".`,
     synopsis: ['[RELEASE]'],
     description: `Publishes the files of an earlier release as a new one, which ends the current
 rollout. It needs the usual signatures and continues like "release". The default plan is urgent, or
-fast if the current release used a fast one. To undo a state migration, use "abort".`,
+fast if the current release used a fast one. To roll back a state migration, use "abort".`,
     flags: {
       to: option('RELEASE', 'default the last good release before the current one'),
       ...republishFlags

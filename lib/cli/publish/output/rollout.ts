@@ -16,7 +16,7 @@ import { planSummary } from './plan.ts'
 export function rolloutData(row: ChannelStatus) {
   const { channel, release, view, nodes, running } = row
   const { body, id } = release
-  const { phase, stage, stages, widthPpm, treated, controls, failures, good, e, reasons } = view
+  const { phase, stage, stages, widthPpm, canaries, controls, failures, good, e, reasons } = view
   return {
     channel,
     release: id,
@@ -30,7 +30,7 @@ export function rolloutData(row: ChannelStatus) {
     stage,
     stages,
     widthPpm,
-    treated,
+    treated: canaries,
     controls,
     failures,
     good,
@@ -111,10 +111,10 @@ export function rolloutLines(context: CommandContext, row: ChannelStatus): reado
     const width = formatShare(view.widthPpm)
     parts.push(
       view.small
-        ? `${successText(view)} of ${view.treated}`
+        ? `${successText(view)} of ${view.canaries}`
         : `stage ${view.stage} of ${view.stages} (${width})`
     )
-    if (!view.small) parts.push(`${view.treated} treated ${view.controls} control`)
+    if (!view.small) parts.push(`${view.canaries} canary ${view.controls} baseline`)
     parts.push(pluralize(view.failures, 'failure'))
     if (!view.small) parts.push(`evidence ${view.e.toFixed(1)}`)
     if (view.reading.tag !== 'none') parts.push(`verdict ${view.reading.tag}`)

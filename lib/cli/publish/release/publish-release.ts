@@ -167,7 +167,9 @@ export async function publishRelease(
   })
 }
 
-/** Returns the channel's newest release if it has these files, an earlier run's draft, or a new one. */
+/**
+ * Returns the channel's newest release if it has these files, an earlier run's draft, or a new one.
+ */
 export async function draftCandidate(
   context: CommandContext,
   session: PeerSession,
@@ -302,7 +304,7 @@ async function collectSignatures(
 /** The members whose signature would bring the draft closer to being complete. */
 function neededSigners(count: Tally): readonly Member[] {
   const open = count.quorums.filter(({ have, need }) => have < need)
-  return [...count.drawers, ...open.flatMap(({ missing }) => missing)]
+  return [...count.drawSigners, ...open.flatMap(({ missing }) => missing)]
 }
 
 async function localKeys(

@@ -294,7 +294,7 @@ function stateText({ state, migrate }: OtaJson): string {
 
 /** Describes the shadow runs, attestations, votes, endorsement and draw a release requires. */
 function approvalRows(out: Output, review: ReleaseReview): readonly Row[] {
-  const { release, attest, drawers, canDraw } = review
+  const { release, attest, drawSigners, canDraw } = review
   const { policy } = release
   const organisations = pluralize(attest ?? policy.approvals.attest, 'organisation')
   const { daemon } = policy.targeting.requires
@@ -307,15 +307,15 @@ function approvalRows(out: Output, review: ReleaseReview): readonly Row[] {
     ...voteLines(release),
     ...endorseLines(out, policy.ext)
   ]
-  const steerable = 'order can be steered by the drafter: no drawer is named'
-  const drawn = `drawn by ${drawers.map(escapeText).join(', ')}: draw ${release.drawNumber}`
+  const steerable = 'order can be steered by the drafter: no draw signer is named'
+  const drawn = `drawn by ${drawSigners.map(escapeText).join(', ')}: draw ${release.drawNumber}`
   return [
     detail('shadow', shadowLine(policy)),
     ...needs.map((text, i) => main(i === 0 ? 'needs' : '', text)),
-    ...(drawers.length > 0 ? [main('order', drawn)] : []),
-    ...(drawers.length > 0
+    ...(drawSigners.length > 0 ? [main('order', drawn)] : []),
+    ...(drawSigners.length > 0
       ? []
-      : [canDraw ? warning(steerable) : detail('order', 'no drawer is named')])
+      : [canDraw ? warning(steerable) : detail('order', 'no draw signer is named')])
   ]
 }
 

@@ -294,9 +294,9 @@ const releasedNames: readonly (readonly [RegExp, string])[] = [
   [/^approvals\.shadowWaitMs$/, 'others.waitMs'],
   [/^approvals\./, 'others.'],
   [/\.population$/, '.who'],
-  [/\.maxTreated$/, '.kT'],
+  [/\.maxCanaries$/, '.kT'],
   [/\.maxControls$/, '.kC'],
-  [/\.minTreated$/, '.qT'],
+  [/\.minCanaries$/, '.qT'],
   [/\.minControls$/, '.qC']
 ]
 
@@ -315,7 +315,7 @@ function releaseData(draft: Draft, review: ReleaseReview) {
     recipe: review.recipe === null ? null : recipeData(review.recipe),
     last: last?.id ?? null,
     steerable: review.isSteerable,
-    drawers: review.drawers,
+    drawers: review.drawSigners,
     attest: review.attest,
     build: own?.artifact.treeDigest ?? null,
     artifacts: review.artifacts.map(

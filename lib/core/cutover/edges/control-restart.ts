@@ -4,19 +4,25 @@ import { beginTurn } from './rehearsal.ts'
 import { otherSlot, type StepBuilder } from '../step-builder.ts'
 
 /**
- * Control restarts. A rollout can ask control nodes to restart their old version while treated
+ * Control restarts. A rollout can ask control nodes to restart their old version while canary
  * nodes start the new one, so that the effects of restarting are not blamed on the release. The
  * edges are those of an upgrade, but the pointer keeps its release and nothing is quarantined.
  */
 
 /** Whether the app is healthy and no other operation prevents a restart. */
-export function mayRestart({ op, pointer, pending, undo, ...state }: CutoverState): boolean {
-  const { held, fault, slots, live, parked } = state
+export function mayRestart({
+  op,
+  pointer,
+  pending,
+  scheduledRollback,
+  ...state
+}: CutoverState): boolean {
+  const { held, fault, slots, live, suspended } = state
   // A staged release can be dropped: its files stay on disk for later.
   const isFree = op === null || (op.state === 'waiting' && op.turn === 'no')
-  const isUndoScheduled = undo !== null && undo.atMs !== null
-  if (!isFree || isUndoScheduled || held || fault !== null || pending !== null) return false
-  if (pointer?.phase !== 'committed' || parked.includes(pointer.release)) return false
+  const isRollbackScheduled = scheduledRollback !== null && scheduledRollback.atMs !== null
+  if (!isFree || isRollbackScheduled || held || fault !== null || pending !== null) return false
+  if (pointer?.phase !== 'committed' || suspended.includes(pointer.release)) return false
   return slots[live]?.status === 'healthy' && slots[otherSlot(live)] === null
 }
 

@@ -7,7 +7,7 @@ import { releaseOldProcess } from './handover.ts'
 import { onRehearsalDeadline } from './rehearsal.ts'
 import { onGapDeadline, startOnTrial, onTrialDeadline } from './trial.ts'
 import { isControlRestart } from './operation.ts'
-import { undoNow } from './rollback-requests.ts'
+import { rollBackNow } from './rollback-requests.ts'
 import { lateFailureDeadlineMs, onLateFailureDeadline } from './late-failure.ts'
 import { stopTest } from './previous-version-test.ts'
 import { onOutageDeadline } from './rollback.ts'
@@ -15,12 +15,12 @@ import { onOutageDeadline } from './rollback.ts'
 /** Wall time at which `tick` is next needed, or null. Returns `nowMs` if the clock was set back. */
 export function nextDeadlineMs(state: CutoverState, nowMs: number | null = null): number | null {
   if (nowMs !== null && clampDeadlines(state, nowMs) !== null) return nowMs
-  const { op, undo, restartAt, gcAt, pending, fault } = state
+  const { op, scheduledRollback, restartAt, gcAt, pending, fault } = state
   const times = [restartAt]
   if (fault === null) {
     times.push(op?.deadline ?? null, gapEndMs(state), lateFailureDeadlineMs(state))
-    // An undo waits for a handover to finish; cleanup waits for any op.
-    if (isUndoable(op)) times.push(undo?.atMs ?? null)
+    // A scheduled rollback waits for a handover to finish; cleanup waits for any op.
+    if (allowsRollback(op)) times.push(scheduledRollback?.atMs ?? null)
     if (op === null && pending === null) times.push(gcAt)
     for (const { active, nextMs } of state.quarantine) if (active) times.push(nextMs)
   }
@@ -30,7 +30,7 @@ export function nextDeadlineMs(state: CutoverState, nowMs: number | null = null)
 
 /** Handles one expired deadline. Call it until `nextDeadlineMs` is in the future. */
 export function tick(step: StepBuilder): boolean {
-  const { op, undo, restartAt, gcAt, pending, fault } = step.state
+  const { op, scheduledRollback, restartAt, gcAt, pending, fault } = step.state
   const { nowMs } = step
   const clamped = clampDeadlines(step.state, nowMs)
   if (clamped !== null) {
@@ -44,8 +44,12 @@ export function tick(step: StepBuilder): boolean {
     onGapDeadline(step)
     return true
   }
-  if (undo !== null && undo.atMs !== null && undo.atMs <= nowMs) {
-    if (isUndoable(op)) return undoNow(step, undo) || dropUndo(step)
+  if (
+    scheduledRollback !== null &&
+    scheduledRollback.atMs !== null &&
+    scheduledRollback.atMs <= nowMs
+  ) {
+    if (allowsRollback(op)) return rollBackNow(step, scheduledRollback) || dropRollback(step)
   }
   if (op !== null && op.deadline !== null && op.deadline <= nowMs) return onOpDeadline(step)
   if ((lateFailureDeadlineMs(step.state) ?? Infinity) <= nowMs) {
@@ -61,7 +65,7 @@ export function tick(step: StepBuilder): boolean {
   return false
 }
 
-function isUndoable(op: Op | null): boolean {
+function allowsRollback(op: Op | null): boolean {
   return op?.state !== 'cutover' && op?.state !== 'back' && (op === null || !isControlRestart(op))
 }
 
@@ -95,9 +99,9 @@ function restart(step: StepBuilder): boolean {
   return true
 }
 
-/** Drops an undo whose release is no longer running. */
-function dropUndo(step: StepBuilder): boolean {
-  step.set({ undo: null })
+/** Drops a scheduled rollback whose release is no longer running. */
+function dropRollback(step: StepBuilder): boolean {
+  step.set({ scheduledRollback: null })
   step.edge(36, step.state.op)
   return true
 }
@@ -119,7 +123,7 @@ export function dropPrevious(step: StepBuilder): boolean {
  * fast clock could leave deadlines years away. Returns null if none needs clamping.
  */
 function clampDeadlines(state: CutoverState, nowMs: number): CutoverState | null {
-  const { op, gap, undo, restartAt, gcAt, quarantine, lateFailure } = state
+  const { op, gap, scheduledRollback, restartAt, gcAt, quarantine, lateFailure } = state
   let isClamped = false
   const clamp = (ms: number | null, maxMs: number): number | null => {
     if (ms === null || ms <= nowMs + maxMs) return ms
@@ -130,7 +134,10 @@ function clampDeadlines(state: CutoverState, nowMs: number): CutoverState | null
     ...state,
     op: op === null ? null : { ...op, deadline: clamp(op.deadline, maxWaitMs(op)) },
     gap: gap === null ? null : { endMs: clamp(gap.endMs, op?.maxPauseMs ?? 0) },
-    undo: undo === null ? null : { ...undo, atMs: clamp(undo.atMs, DAY) },
+    scheduledRollback:
+      scheduledRollback === null
+        ? null
+        : { ...scheduledRollback, atMs: clamp(scheduledRollback.atMs, DAY) },
     lateFailure: lateFailure && {
       ...lateFailure,
       sinceMs: clamp(lateFailure.sinceMs, 0) ?? nowMs,

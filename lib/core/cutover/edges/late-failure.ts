@@ -152,8 +152,8 @@ export function isCompleted({ pointer, lastGood, isDaemon }: CutoverState): bool
 }
 
 /** Whether a committed release should be serving, with no handover or rollback in progress. */
-function isSupervising({ pointer, op, pending, parked, fault }: CutoverState): boolean {
-  if (pointer === null || parked.includes(pointer.release)) return false
+function isSupervising({ pointer, op, pending, suspended, fault }: CutoverState): boolean {
+  if (pointer === null || suspended.includes(pointer.release)) return false
   return fault === null && pending === null && (op === null || isBefore(op.state, 'cutover'))
 }
 

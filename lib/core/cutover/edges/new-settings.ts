@@ -1,4 +1,6 @@
-/** Applies the operator's changed settings: by a handover, or by retrying an app that cannot run. */
+/**
+ * Applies the operator's changed settings: by a handover, or by retrying an app that cannot run.
+ */
 import type { Event } from '../events.ts'
 import { isCrashLoop } from '../restart-backoff.ts'
 import type { CutoverState, Quarantine } from '../state.ts'
@@ -13,9 +15,13 @@ import { isHealthyTrial, keepInstalled } from './rollback-requests.ts'
  * period, while the old version can still take over at once.
  */
 export function mayApplySettings(state: CutoverState, nowMs: number): boolean {
-  const { op, pointer, pending, undo, fault, slots, live, parked } = state
+  const { op, pointer, pending, scheduledRollback, fault, slots, live, suspended } = state
   if (pointer === null || pending !== null || fault !== null) return false
-  if (parked.includes(pointer.release) || (undo !== null && undo.atMs !== null)) return false
+  if (
+    suspended.includes(pointer.release) ||
+    (scheduledRollback !== null && scheduledRollback.atMs !== null)
+  )
+    return false
   if (op !== null && isHealthyTrial(state)) {
     const isObserving = !op.warm && (op.deadline ?? nowMs) - nowMs <= op.observeMs
     return isObserving || op.from === null || isControlRestart(op)
@@ -28,8 +34,8 @@ export function mayApplySettings(state: CutoverState, nowMs: number): boolean {
 }
 
 /**
- * Edge 13 from idle: a handover to the installed release, whose trial is the warm period. A trial in
- * progress is committed instead, and the event must be repeated.
+ * Edge 13 from idle: a handover to the installed release, whose trial is the warm period. A trial
+ * in progress is committed instead, and the event must be repeated.
  */
 export function applySettings(
   step: StepBuilder,

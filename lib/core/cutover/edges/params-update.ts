@@ -19,7 +19,7 @@ export function beginParamsTrial(step: StepBuilder): void {
   const { op, live, slots } = step.state
   assert(op !== null, 'a trial requires an op')
   const trial: Op = { ...op, state: 'trial', next: null }
-  step.set({ pointer: op.next ?? step.state.pointer, gcAt: null, undo: null })
+  step.set({ pointer: op.next ?? step.state.pointer, gcAt: null, scheduledRollback: null })
   const slot = slots[live]
   if (slot === null || !isUp(slot.status)) {
     const trialMs = op.warmMs + op.observeMs

@@ -52,7 +52,7 @@ export function onConfirmed(
     return true
   }
   if (op.turn === 'upgrade') return proceedToHandover(step, op, event)
-  finishRehearsal(step, { shadow: 'off', phoneHome: 'off' })
+  finishRehearsal(step, { shadow: 'off', egress: 'off' })
   return true
 }
 
@@ -92,9 +92,9 @@ export function onRehearsed(step: StepBuilder, opNumber: number, tookMs = 0): bo
   if (op === null) return false
   const pauseMs = op.transition ? tookMs : 0
   step.edge(9, { ...op, state: 'migrated', deadline: null, pauseMs })
-  const { release, from, shadow, phoneHome } = op
-  if (shadow === 'off' && phoneHome === 'off') finishRehearsal(step, { shadow, phoneHome })
-  else step.command({ tag: 'shadow', op: op.op, release, from, shadow, phoneHome })
+  const { release, from, shadow, egress } = op
+  if (shadow === 'off' && egress === 'off') finishRehearsal(step, { shadow, egress })
+  else step.command({ tag: 'shadow', op: op.op, release, from, shadow, egress })
   return true
 }
 
@@ -110,9 +110,9 @@ export function onUnavailable(
   if (op === null || op.turn === 'no') return false
   const verdicts = {
     shadow: op.shadow === 'off' ? 'off' : 'unavailable',
-    phoneHome: op.phoneHome === 'off' ? 'off' : 'unavailable'
+    egress: op.egress === 'off' ? 'off' : 'unavailable'
   } as const
-  const isRequired = op.shadow === 'require' || op.phoneHome === 'require'
+  const isRequired = op.shadow === 'require' || op.egress === 'require'
   // Never migrate live state without a successful test on a copy.
   if (isRequired || (kind === 'rehearse' && op.transition)) {
     block(step, { ...op, verdicts }, 'unavailable')
@@ -142,15 +142,15 @@ export function onShadowReady(step: StepBuilder, opNumber: number): boolean {
 /** Edge 11, or 27 if a required check did not pass. */
 export function onShadowed(
   step: StepBuilder,
-  { op: opNumber, readyMs = 0, shadow, phoneHome }: Extract<Event, { tag: 'shadowed' }>
+  { op: opNumber, readyMs = 0, shadow, egress }: Extract<Event, { tag: 'shadowed' }>
 ): boolean {
   const op = matchingOp(step, opNumber, ['migrated', 'shadow'])
   if (op === null) return false
-  const verdicts: Verdicts = { shadow, phoneHome }
+  const verdicts: Verdicts = { shadow, egress }
   // Loading while the old version still serves adds no downtime.
   const isLoaded = bothUseControlStream(op) && !op.transition
   step.set({ op: { ...op, pauseMs: op.pauseMs + (isLoaded ? 0 : readyMs) } })
-  const isMissingCheck = (['shadow', 'phoneHome'] as const).some(
+  const isMissingCheck = (['shadow', 'egress'] as const).some(
     (check) => op[check] === 'require' && verdicts[check] !== 'pass'
   )
   if (isMissingCheck) block(step, { ...op, verdicts }, 'unavailable')
@@ -164,7 +164,7 @@ export function onCheckFailed(step: StepBuilder, op: Op, reason: Reason): boolea
   const phoned = reason === 'phone-home'
   const failed = isRepairable(reason) ? 'unavailable' : 'fail'
   const verdicts = inShadow
-    ? ({ shadow: phoned ? 'pass' : failed, phoneHome: phoned ? 'fail' : 'unavailable' } as const)
+    ? ({ shadow: phoned ? 'pass' : failed, egress: phoned ? 'fail' : 'unavailable' } as const)
     : null
   if (op.state !== 'checked') step.set({ op: { ...op, verdicts } })
   step.drop(28, reason)
@@ -204,8 +204,8 @@ function resetToWaiting(op: Op): Op {
   return { ...op, state: 'waiting', turn: 'no', rehearsals, deadline: null }
 }
 
-function needsRehearsal({ transition, shadow, phoneHome }: Op): boolean {
-  return transition || shadow !== 'off' || phoneHome !== 'off'
+function needsRehearsal({ transition, shadow, egress }: Op): boolean {
+  return transition || shadow !== 'off' || egress !== 'off'
 }
 
 /** Takes the remaining edges up to 11, then continues to the handover or back to waiting. */

@@ -2,7 +2,7 @@
 import type { ReleaseName } from '../../records/current-pointer.ts'
 import type { Event } from '../events.ts'
 import { liftedByResume } from '../quarantine.ts'
-import type { CutoverState, Op, Undo } from '../state.ts'
+import type { CutoverState, Op, ScheduledRollback } from '../state.ts'
 import { cancelRestart } from './control-restart.ts'
 import { beginRollback, finishRollback, findRollbackTarget } from './rollback.ts'
 import { onHalted } from './staging.ts'
@@ -12,29 +12,32 @@ import type { StepBuilder } from '../step-builder.ts'
 import type { Reason } from '../failure-reasons.ts'
 
 /** Edge 32: schedules the rollback of a halted or aborted release. */
-export function scheduleUndo(step: StepBuilder, event: Extract<Event, { tag: 'undo' }>): boolean {
+export function scheduleRollback(
+  step: StepBuilder,
+  event: Extract<Event, { tag: 'fleet-rollback' }>
+): boolean {
   const { release, atMs, why } = event
   const { pointer, op } = step.state
   if (pointer?.release !== release) return onHalted(step, release, why)
-  if (step.state.undo?.release === release) return false
+  if (step.state.scheduledRollback?.release === release) return false
   if (op?.state === 'back' || op?.state === 'stuck') return false
   if (findRollbackTarget(step, why) === null) {
     reportNoTarget(step, { release, atMs, why })
     return true
   }
-  step.set({ undo: { release, atMs, why } })
+  step.set({ scheduledRollback: { release, atMs, why } })
   cancelRestart(step)
   step.edge(32, step.state.op)
   return true
 }
 
-/** Edge 36: cancels the fleet's undo and quarantine. Local quarantines remain. */
+/** Edge 36: cancels the fleet's rollback and quarantine. Local quarantines remain. */
 export function onResume(step: StepBuilder, release: ReleaseName, by: string): boolean {
   const lifted = liftedByResume(step.state, release, by)
-  const cancels = step.state.undo?.release === release
+  const cancels = step.state.scheduledRollback?.release === release
   step.lines(lifted)
   if (cancels) {
-    step.set({ undo: null })
+    step.set({ scheduledRollback: null })
     step.edge(36, step.state.op)
   }
   return cancels || lifted.length > 0
@@ -45,11 +48,11 @@ export function onManualRollback(step: StepBuilder, loss: boolean): boolean {
   const { pointer, op } = step.state
   if (pointer === null || op?.state === 'back') return false
   if (findRollbackTarget(step, 'operator', loss) === null || !cancelRestart(step)) return false
-  return undoNow(step, { release: pointer.release, atMs: step.nowMs, why: 'operator' }, loss)
+  return rollBackNow(step, { release: pointer.release, atMs: step.nowMs, why: 'operator' }, loss)
 }
 
-/** Edge 32 when an undo is due, or an operator's rollback. */
-export function undoNow(step: StepBuilder, due: Undo, loss = false): boolean {
+/** Edge 32 when a scheduled rollback is due, or an operator's rollback. */
+export function rollBackNow(step: StepBuilder, due: ScheduledRollback, loss = false): boolean {
   const { pointer, op } = step.state
   if (pointer === null || pointer.release !== due.release) return false
   if (op !== null && op.release !== due.release) {
@@ -101,8 +104,8 @@ export function isHealthyTrial({ op, slots, live, routed }: CutoverState): boole
 }
 
 /** Edge 32 without a rollback target: keeps the release and alerts the operator once. */
-function reportNoTarget(step: StepBuilder, due: Undo): void {
-  step.set({ undo: { ...due, atMs: null } })
+function reportNoTarget(step: StepBuilder, due: ScheduledRollback): void {
+  step.set({ scheduledRollback: { ...due, atMs: null } })
   step.edge(32, step.state.op)
   step.command({ tag: 'alarm', what: 'kept', release: due.release })
 }

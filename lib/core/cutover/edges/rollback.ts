@@ -75,7 +75,11 @@ export function beginRollback(step: StepBuilder, edge: 31 | 32 | 35, reason: Rea
   }
   const next = destination.how === 'down' ? null : rollbackPointer(step, op, destination.pair)
   const from = destination.pair
-  step.set({ restartAt: null, gap: null, ...(isControlRestart(op) ? {} : { undo: null }) })
+  step.set({
+    restartAt: null,
+    gap: null,
+    ...(isControlRestart(op) ? {} : { scheduledRollback: null })
+  })
   const changes = { state: 'back', from, reason: recordedReason, next, deadline: null } as const
   step.edge(edge, { ...op, ...changes })
   if (next === null) stopForDownMigration(step)
@@ -231,15 +235,15 @@ export function finishRollback(step: StepBuilder, slot: SlotName): void {
   assert(op !== null, 'finishing a rollback requires an op')
   const reason = wasOutage(step, op) ? 'baseline-bad' : (op.reason ?? 'operator')
   const outgoing = step.state.slots[otherSlot(slot)]
-  step.set({ live: slot, ...(isControlRestart(op) ? {} : { undo: null }) })
+  step.set({ live: slot, ...(isControlRestart(op) ? {} : { scheduledRollback: null }) })
   step.route(slot)
   step.edge(33, null)
   step.command({ tag: 'keep', slot, restart: true })
   step.end(otherSlot(slot), outgoing?.status === 'healthy')
   if (!isControlRestart(op)) step.quarantine(op.release, reason)
   // A failure that was reported when the op got stuck must not count twice.
-  if (op.state === 'stuck' && op.deadline === null && !isUndo(reason)) return
-  step.report(op, isUndo(reason) ? 'undone' : 'failed', reason)
+  if (op.state === 'stuck' && op.deadline === null && !isRequested(reason)) return
+  step.report(op, isRequested(reason) ? 'undone' : 'failed', reason)
 }
 
 /**
@@ -286,9 +290,9 @@ function rollbackPointer(step: StepBuilder, op: Op, pair: Pair): Pointer {
 }
 
 function rollbackEdge(op: Op): 31 | 32 {
-  return op.reason !== null && isUndo(op.reason) ? 32 : 31
+  return op.reason !== null && isRequested(op.reason) ? 32 : 31
 }
 
-function isUndo(reason: Reason): boolean {
+function isRequested(reason: Reason): boolean {
   return reason === 'operator' || quarantineKind(reason) === 'fleet'
 }

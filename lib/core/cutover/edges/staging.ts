@@ -134,6 +134,6 @@ export function onHalted(
     abortHandover(step, reason)
     return true
   }
-  // A node that runs the release receives `undo` instead.
+  // A node that runs the release receives `fleet-rollback` instead.
   return pointer?.release !== release && step.quarantine(release, reason)
 }

@@ -21,7 +21,7 @@ export function beginTrial(step: StepBuilder): void {
   const slot = newSlot(step, op)
   step.set({ pointer: op.next, live: slot })
   // A control restart keeps the previous version and its retention time.
-  if (!isControlRestart(op)) step.set({ gcAt: null, undo: null })
+  if (!isControlRestart(op)) step.set({ gcAt: null, scheduledRollback: null })
   const old = step.state.slots[otherSlot(slot)]
   const warm = staysWarm(op, old?.status)
   const durationMs = warm ? op.warmMs : op.warmMs + op.observeMs

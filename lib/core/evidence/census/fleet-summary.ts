@@ -2,7 +2,7 @@
 import { toHex, type Bytes } from '../../base/bytes.ts'
 import { PPM } from '../../base/units.ts'
 import type { Census } from '../../records/evidence/types.ts'
-import type { PoolSeat } from '../membership/pool-seat.ts'
+import type { PoolMember } from '../membership/pool-member.ts'
 
 /** One node's census record. */
 export interface CensusRecord {
@@ -69,13 +69,13 @@ const z = 1.96
 const eraBits = 32
 const flagBits = 8
 
-/** Summarises a census, weighting each node by its seat. */
+/** Summarises a census, weighting each node by its membership. */
 export function summariseFleet(
   records: readonly CensusRecord[],
   size: CensusSize,
-  seatOf: (key: Bytes) => PoolSeat | null
+  memberOf: (key: Bytes) => PoolMember | null
 ): FleetSummary {
-  const sample = records.map(({ key, census }) => ({ census, weight: seatOf(key)?.weight ?? 1 }))
+  const sample = records.map(({ key, census }) => ({ census, weight: memberOf(key)?.weight ?? 1 }))
   const summary = summariseSample(sample, size)
   if (records.length === 0) return summary
   return { ...summary, asOfMs: Math.min(...records.map(({ signedMs }) => signedMs)) }

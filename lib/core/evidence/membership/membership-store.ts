@@ -2,14 +2,14 @@ import { alloc, copy, fromHex, toHex, fromText, type Bytes } from '../../base/by
 import { decodeMembership } from '../../records/authority/membership.ts'
 import { signerIn } from '../../records/evidence/envelope.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
-import { certificateId, type Seat } from '../../trust/membership.ts'
+import { certificateId, type VerifiedMember } from '../../trust/membership.ts'
 import { SlotRegistry } from '../../trust/slot-registry.ts'
 import { hash } from '../../trust/hash.ts'
 import type { Tiers } from '../stage-bands.ts'
-import type { SeatedNode } from '../weight-delays.ts'
+import type { MemberNode } from '../weight-delays.ts'
 import type { OfferResult, SetRef, SetView } from '../gossip-interface.ts'
 import { maxRankBytes } from '../reports/stage-set.ts'
-import { toPoolSeat, type PoolSeat } from './pool-seat.ts'
+import { toPoolMember, type PoolMember } from './pool-member.ts'
 
 /** The gossip set that holds the memberships of the common slots. */
 const membershipRef: SetRef = { type: 0, subject: alloc(8), a: 0, b: 0, c: 0 }
@@ -33,8 +33,8 @@ interface StoredMembership {
 }
 
 /**
- * Stores memberships and resolves node keys to seats. Memberships outside the common slots are sent
- * along with their nodes' evidence (see `membershipFor`) and retained while in use.
+ * Stores memberships and resolves node keys to members. Memberships outside the common slots are
+ * sent along with their nodes' evidence (see `membershipFor`) and retained while in use.
  */
 export class MembershipStore {
   readonly #slots: SlotRegistry
@@ -43,12 +43,12 @@ export class MembershipStore {
   readonly #ownKey: string
   readonly #common: CommonSlots
   readonly #wires = new Map<string, StoredMembership>()
-  readonly #seats = new Map<string, PoolSeat>()
-  /** Nodes whose seat was looked up since the last eviction. */
+  readonly #members = new Map<string, PoolMember>()
+  /** Members that were looked up since the last eviction. */
   readonly #recentlyUsed = new Set<string>()
   #view: SetView | null = null
   #tiers: Tiers | null = null
-  #seated: readonly SeatedNode[] | null = null
+  #memberList: readonly MemberNode[] | null = null
 
   constructor(trustState: TrustState, ownKey?: Bytes, limits = defaults) {
     this.#slots = new SlotRegistry(trustState)
@@ -83,12 +83,12 @@ export class MembershipStore {
     const isSurplusClaim =
       isClash && result.proof.every((claim) => toHex(certificateId(claim.certificate)) !== hex)
     if (isSurplusClaim) return { ...base, answer: 'ignored', spread: 'none' }
-    const slotId = isClash ? result.slotId : result.seat.slotId
+    const slotId = isClash ? result.slotId : result.member.slotId
     const node = toHex(certificate.node)
     this.#wires.set(hex, { wire: membership.wire, node, slotId })
     const shouldRelay = this.#common.add(slotId) || isClash
     if (shouldRelay || this.#slots.hasClashes) this.#clearCaches()
-    else this.#seats.delete(node)
+    else this.#members.delete(node)
     return { ...base, answer: 'accepted', spread: shouldRelay ? 'eager' : 'none' }
   }
 
@@ -96,21 +96,21 @@ export class MembershipStore {
   membershipFor(evidence: Bytes): Bytes | null {
     if (!this.#common.isPartial) return null
     const key = signerIn(evidence)
-    const seat = this.#slots.slotOf(key)
-    return seat === null || this.#common.has(seat.slotId) ? null : this.membershipOf(key)
+    const member = this.#slots.slotOf(key)
+    return member === null || this.#common.has(member.slotId) ? null : this.membershipOf(key)
   }
 
-  /** The membership of a key that has a seat, or null. */
+  /** The membership record of a member, or null. */
   membershipOf(nodeKey: Bytes): Bytes | null {
-    const seat = this.#slots.slotOf(nodeKey)
-    return seat && this.get(toHex(certificateId(seat.certificate)))
+    const member = this.#slots.slotOf(nodeKey)
+    return member && this.get(toHex(certificateId(member.certificate)))
   }
 
-  /** The seat of a node key, or null if it is unknown, revoked or in a contested slot. */
-  seatOf(hex: string, nodeKey: Bytes): PoolSeat | null {
-    const seat = this.#seats.get(hex) ?? this.#lookUpSeat(hex, nodeKey)
-    if (seat !== null && this.#common.isPartial) this.#recentlyUsed.add(hex)
-    return seat
+  /** The member with a node key, or null if it is unknown, revoked or in a contested slot. */
+  memberOf(hex: string, nodeKey: Bytes): PoolMember | null {
+    const member = this.#members.get(hex) ?? this.#lookUpMember(hex, nodeKey)
+    if (member !== null && this.#common.isPartial) this.#recentlyUsed.add(hex)
+    return member
   }
 
   setTrustState(trustState: TrustState): void {
@@ -119,11 +119,11 @@ export class MembershipStore {
     this.#clearCaches()
   }
 
-  /** Number of common seats in each tier. */
+  /** Number of common members in each tier. */
   tiers(): Tiers {
-    this.#tiers ??= this.seated().reduce<[number, number, number]>(
-      (counts, { seat }) => {
-        counts[seat.lag]++
+    this.#tiers ??= this.memberList().reduce<[number, number, number]>(
+      (counts, { member }) => {
+        counts[member.lag]++
         return counts
       },
       [0, 0, 0]
@@ -131,13 +131,13 @@ export class MembershipStore {
     return this.#tiers
   }
 
-  /** The common seats and this node's. Returns the same array until they change. */
-  seated(): readonly SeatedNode[] {
-    this.#seated ??= this.#slots
-      .seats()
-      .filter((seat) => this.#isCounted(seat))
-      .map((seat) => ({ key: seat.certificate.node, seat: toPoolSeat(seat) }))
-    return this.#seated
+  /** The common members and this node's. Returns the same array until they change. */
+  memberList(): readonly MemberNode[] {
+    this.#memberList ??= this.#slots
+      .members()
+      .filter((member) => this.#isCounted(member))
+      .map((member) => ({ key: member.certificate.node, member: toPoolMember(member) }))
+    return this.#memberList
   }
 
   /** Number of slots claimed by two keys, unless one has moved to another slot. */
@@ -162,15 +162,15 @@ export class MembershipStore {
     return this.#view
   }
 
-  #isCounted({ slotId, certificate }: Seat): boolean {
+  #isCounted({ slotId, certificate }: VerifiedMember): boolean {
     return this.#common.has(slotId) || toHex(certificate.node) === this.#ownKey
   }
 
-  #lookUpSeat(hex: string, nodeKey: Bytes): PoolSeat | null {
-    const seat = this.#slots.slotOf(nodeKey)
-    if (seat === null) return null
-    const found = toPoolSeat(seat)
-    this.#seats.set(hex, found)
+  #lookUpMember(hex: string, nodeKey: Bytes): PoolMember | null {
+    const member = this.#slots.slotOf(nodeKey)
+    if (member === null) return null
+    const found = toPoolMember(member)
+    this.#members.set(hex, found)
     return found
   }
 
@@ -181,17 +181,17 @@ export class MembershipStore {
         continue
       this.#wires.delete(hex)
       this.#slots.forget(fromHex(node))
-      this.#seats.delete(node)
+      this.#members.delete(node)
     }
     this.#recentlyUsed.clear()
     return !this.isFull
   }
 
   #clearCaches(): void {
-    this.#seats.clear()
+    this.#members.clear()
     this.#view = null
     this.#tiers = null
-    this.#seated = null
+    this.#memberList = null
   }
 }
 

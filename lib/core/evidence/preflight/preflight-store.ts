@@ -7,7 +7,7 @@ import { duplicate, ignored, rejected } from '../offer-results.ts'
 import type { OfferResult, SetView, SetRef } from '../gossip-interface.ts'
 import { rolloutsOf, stageLag, type Rollout } from '../rollouts.ts'
 import type { Evictable } from '../evidence-budget.ts'
-import type { PoolSeat } from '../membership/pool-seat.ts'
+import type { PoolMember } from '../membership/pool-member.ts'
 import { armOf, populationOf } from '../stage-bands.ts'
 import { drawPosition, verdictRank, type U64 } from '../draws.ts'
 import {
@@ -36,7 +36,7 @@ interface Signer {
 
 export interface PreflightStoreDeps {
   readonly verify: (evidence: Evidence) => boolean
-  readonly isSeated: (signer: Signer) => boolean
+  readonly isMember: (signer: Signer) => boolean
 }
 
 /** Holds the shadow results and votes of every rollout. A resume starts with none. */
@@ -70,15 +70,15 @@ export class PreflightStore {
   }
 
   /** Removes the records of nodes whose slot is no longer valid. */
-  dropUnseated(): void {
-    for (const preflight of this.#byRelease.values()) preflight.retain(this.#deps.isSeated)
+  dropNonMembers(): void {
+    for (const preflight of this.#byRelease.values()) preflight.retain(this.#deps.isMember)
   }
 
   /** Adds a vote or a shadow result, verifying the signature last. */
-  add(evidence: Evidence, seat: PoolSeat): OfferResult {
+  add(evidence: Evidence, member: PoolMember): OfferResult {
     const preflight = this.#bySubject.get(toHex(evidence.subject))
     if (preflight === undefined || preflight.rollout.resume !== evidence.interval) return ignored
-    const candidate = preflight.read(evidence, seat)
+    const candidate = preflight.read(evidence, member)
     if (candidate === null) return ignored
     const id = evidenceId(evidence)
     const { ref } = candidate
@@ -145,11 +145,11 @@ class PreflightEvidence {
   }
 
   /** Returns null if the record is ineligible. Does not verify the signature. */
-  read(evidence: Evidence, seat: PoolSeat): CandidateRecord | null {
+  read(evidence: Evidence, member: PoolMember): CandidateRecord | null {
     const { body } = evidence
     if (this.#isEvicted || this.rollout.excluded.has(toHex(evidence.signer))) return null
-    if (body.tag === 'vote') return this.#readVote(evidence, seat)
-    return body.tag === 'outcome' ? this.#readShadow(evidence, seat) : null
+    if (body.tag === 'vote') return this.#readVote(evidence, member)
+    return body.tag === 'outcome' ? this.#readShadow(evidence, member) : null
   }
 
   shadows(): ShadowSummary {
@@ -183,9 +183,9 @@ class PreflightEvidence {
     return { bytes: this.#shadows.bytes + this.#votes.bytes, drop }
   }
 
-  retain(isSeated: (signer: Pick<SignerRecords<unknown>, 'hex' | 'key'>) => boolean): void {
-    this.#shadows.retain(isSeated)
-    this.#votes.retain(isSeated)
+  retain(isMember: (signer: Pick<SignerRecords<unknown>, 'hex' | 'key'>) => boolean): void {
+    this.#shadows.retain(isMember)
+    this.#votes.retain(isMember)
   }
 
   views(): readonly SetView[] {
@@ -193,28 +193,32 @@ class PreflightEvidence {
   }
 
   /** Only shadow results from nodes drawn for the first stage count. */
-  #readShadow(evidence: Evidence, seat: PoolSeat): CandidateRecord | null {
+  #readShadow(evidence: Evidence, member: PoolMember): CandidateRecord | null {
     const { body, signer } = evidence
-    const { lottery, bands } = this.rollout
+    const { draw, bands } = this.rollout
     if (body.tag !== 'outcome') return null
     const { result, cause, stratum } = body.outcome
-    const rank = drawPosition(lottery.seed, signer)
-    const place = { u: rank, population: populationOf(stratum), lag: stageLag(this.rollout, seat) }
-    if (armOf(bands, 1, place) !== 'treated') return null
-    const payload = { result, cause, operator: seat.operator }
+    const rank = drawPosition(draw.seed, signer)
+    const place = {
+      u: rank,
+      population: populationOf(stratum),
+      lag: stageLag(this.rollout, member)
+    }
+    if (armOf(bands, 1, place) !== 'canary') return null
+    const payload = { result, cause, operator: member.operator }
     return toCandidate(this.#shadows, evidence, { ref: this.#refs.shadow, rank, payload })
   }
 
   /** A vote must be on time and come from a slot that may vote and predates the release. */
-  #readVote(evidence: Evidence, seat: PoolSeat): CandidateRecord | null {
+  #readVote(evidence: Evidence, member: PoolMember): CandidateRecord | null {
     const { body, signer, seq, tsS } = evidence
-    const { lottery, votersBeforeMs, policy } = this.rollout
+    const { draw, votersBeforeMs, policy } = this.rollout
     if (body.tag !== 'vote' || policy.approvals.votesNeedPpm === 0) return null
-    if (seat.mayVote !== true || seat.issuedMs >= votersBeforeMs) return null
+    if (member.mayVote !== true || member.issuedMs >= votersBeforeMs) return null
     if (seq < 1 || seq > votesPerSlotMax || tsS * SECOND > this.#voteTerms.endMs) return null
-    const { weight = 1, operator } = seat
+    const { weight = 1, operator } = member
     const { choice, reason } = body.vote
-    const rank = verdictRank(lottery, signer)
+    const rank = verdictRank(draw, signer)
     const payload = { choice, reason, weight, operator }
     return toCandidate(this.#votes, evidence, { ref: this.#refs.vote, rank, payload })
   }

@@ -84,8 +84,8 @@ export class RankedRecords<T> {
   }
 
   /** Removes signers whose slot is unknown, contested or revoked. */
-  retain(isSeated: (signer: SignerRecords<T>) => boolean): void {
-    const order = this.#order.filter(isSeated)
+  retain(isMember: (signer: SignerRecords<T>) => boolean): void {
+    const order = this.#order.filter(isMember)
     if (order.length < this.#order.length) this.#setOrder(order)
   }
 

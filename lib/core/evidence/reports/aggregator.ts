@@ -7,15 +7,15 @@ import type { ReportDeadlines, TallyExclusions, StageSet, StageTally } from './s
 /** Enrolled and failed nodes of one operator, in both arms of a rollout. */
 interface OperatorCount {
   readonly label: string
-  readonly treated: number
-  readonly treatedFailed: number
+  readonly canaries: number
+  readonly canariesFailed: number
   readonly controls: number
   readonly controlsFailed: number
 }
 
 /** Maximum failures counted for one operator, per arm. */
 interface OperatorCap {
-  readonly treated: number
+  readonly canaries: number
   readonly controls: number
 }
 
@@ -33,34 +33,35 @@ export function operatorCaps(
 ): ReadonlyMap<string, OperatorCap> {
   const sum = (pick: (operator: OperatorCount) => number) =>
     operators.reduce((total, operator) => total + pick(operator), 0)
-  const n = sum((operator) => operator.treated)
+  const n = sum((operator) => operator.canaries)
   const nC = sum((operator) => operator.controls)
   const floor = Math.max(1, Math.floor((n * capPpm) / 1_000_000))
   const median = medianRate(operators)
   const caps = new Map<string, OperatorCap>()
-  for (const { label, treated, controls } of operators) {
+  for (const { label, canaries, controls } of operators) {
     const typical = (size: number) =>
-      median === null ? 0 : Math.ceil((median.treatedFailed * size) / median.treated)
+      median === null ? 0 : Math.ceil((median.canariesFailed * size) / median.canaries)
     caps.set(label, {
-      treated: Math.max(floor, typical(treated)),
+      canaries: Math.max(floor, typical(canaries)),
       controls: Math.max(n === 0 ? 0 : Math.ceil((floor * nC) / n), typical(controls))
     })
   }
   return caps
 }
 
-/** The operator with the lower-median treated failure rate. Ties are broken by label. */
+/** The operator with the lower-median canary failure rate. Ties are broken by label. */
 function medianRate(operators: readonly OperatorCount[]): OperatorCount | null {
   const rated = operators
-    .filter((operator) => operator.treated > 0)
+    .filter((operator) => operator.canaries > 0)
     .toSorted(
       (a, b) =>
-        a.treatedFailed * b.treated - b.treatedFailed * a.treated || (a.label < b.label ? -1 : 1)
+        a.canariesFailed * b.canaries - b.canariesFailed * a.canaries ||
+        (a.label < b.label ? -1 : 1)
     )
   return rated[Math.floor((rated.length - 1) / 2)] ?? null
 }
 
-/** Integer counts of one block: failed and enrolled, treated (x, nT) and control (y, nC). */
+/** Integer counts of one block: failed and enrolled, canary (x, nT) and control (y, nC). */
 export interface AggregateBlock {
   readonly stage: number
   readonly checkpoint: number
@@ -74,17 +75,17 @@ export interface AggregateBlock {
 /** The counts of one stage, over all strata. */
 export interface StageCount {
   readonly stage: number
-  readonly treated: number
+  readonly canaries: number
   readonly controls: number
-  readonly treatedFailed: number
-  /** Treated nodes that failed, or passed the last checkpoint of the bake. */
-  readonly treatedDone: number
-  /** Treated nodes that passed on real traffic, and those that have no result yet. */
+  readonly canariesFailed: number
+  /** Canaries that failed, or passed the last checkpoint of the bake. */
+  readonly canariesDone: number
+  /** Canaries that passed on real traffic, and those that have no result yet. */
   readonly measured: number
   readonly pending: number
 }
 
-/** Treated nodes of one stratum: `x` failed (after the operator cap) out of `n` enrolled. */
+/** Canaries of one stratum: `x` failed (after the operator cap) out of `n` enrolled. */
 export interface StratumCount {
   readonly stratum: number
   readonly x: number
@@ -93,7 +94,7 @@ export interface StratumCount {
 
 /** Number of nodes with overdue reports, per arm. */
 export interface OverdueCounts {
-  readonly treated: number
+  readonly canaries: number
   readonly controls: number
 }
 
@@ -104,21 +105,21 @@ export interface OverdueCounts {
 export interface Aggregate {
   /** Only the blocks that contain a failure; the others do not affect the test. */
   readonly blocks: readonly AggregateBlock[]
-  /** Treated nodes: `x` failed (after the operator cap) out of `n` enrolled. */
+  /** Canaries: `x` failed (after the operator cap) out of `n` enrolled. */
   readonly x: number
   readonly n: number
   /**
-   * Treated nodes that failed, uncapped; `done` counts those that finished the bake's checkpoints.
+   * Canaries that failed, uncapped; `done` counts those that finished the bake's checkpoints.
    */
   readonly failed: number
   readonly done: number
   /** Of `x`, the nodes that failed twice. */
   readonly confirmed: number
-  /** Treated nodes that passed on real traffic, and those that report a rise in resource use. */
+  /** Canaries that passed on real traffic, and those that report a rise in resource use. */
   readonly measured: number
   readonly held: number
   readonly controlsEnrolled: number
-  /** Treated nodes by previous version and platform. */
+  /** Canaries by previous version and platform. */
   readonly strata: readonly StratumCount[]
   readonly stages: readonly StageCount[]
   /** One metric's buckets, for each stage and stratum in which nearly all nodes reported. */
@@ -181,16 +182,16 @@ export class Aggregator {
     return tally
   }
 
-  /** The last stage with a quarter of its treated quota, so that one key alone cannot open it. */
+  /** The last stage with a quarter of its canary quota, so that one key alone cannot open it. */
   #lastOpenStage(sets: readonly StageSet[]): number {
-    const treated = new Map<number, number>()
+    const canaries = new Map<number, number>()
     for (const { options, reporters } of sets) {
       if (options.arm === 'control') continue
-      treated.set(options.stage, (treated.get(options.stage) ?? 0) + reporters.size)
+      canaries.set(options.stage, (canaries.get(options.stage) ?? 0) + reporters.size)
     }
     let opened = 0
-    for (const { stage, minTreated } of this.#rollout.bands.list) {
-      if ((treated.get(stage) ?? 0) >= Math.max(1, Math.floor(minTreated / 4))) opened = stage
+    for (const { stage, minCanaries } of this.#rollout.bands.list) {
+      if ((canaries.get(stage) ?? 0) >= Math.max(1, Math.floor(minCanaries / 4))) opened = stage
     }
     return opened
   }
@@ -198,7 +199,7 @@ export class Aggregator {
   #deadlines(set: StageSet): ReportDeadlines {
     const { gate, mode, time } = this.#rollout.policy
     // A node that starts a process also gets the plan's time to migrate, start and shadow.
-    const startsProcess = set.options.arm === 'treated' || mode.control === 'sham-restart'
+    const startsProcess = set.options.arm === 'canary' || mode.control === 'sham-restart'
     const startupMs = startsProcess ? time.migrateMs + time.startMs + time.shadowMs : 0
     return { checkpointsMs: gate.checkpointsMs, graceMs: time.reportMs + startupMs }
   }
@@ -212,9 +213,9 @@ export class Aggregator {
     for (const count of counts) {
       const cap = caps.get(count.label)
       if (cap === undefined) continue
-      for (const arm of ['treated', 'control'] as const) {
-        const max = arm === 'treated' ? cap.treated : cap.controls
-        const have = arm === 'treated' ? count.treatedFailed : count.controlsFailed
+      for (const arm of ['canary', 'control'] as const) {
+        const max = arm === 'canary' ? cap.canaries : cap.controls
+        const have = arm === 'canary' ? count.canariesFailed : count.controlsFailed
         if (have <= max) continue
         const failed = failedReporters([...tallies.keys()], arm, count.label)
         for (const reporter of failed.filter(({ hex }) => !this.#conflicts.has(hex)).slice(max)) {
@@ -242,7 +243,7 @@ function inMultipleStrata(sets: readonly StageSet[]): readonly string[] {
 
 function failedReporters(
   sets: readonly StageSet[],
-  arm: 'treated' | 'control',
+  arm: 'canary' | 'control',
   operator: string
 ): readonly Reporter[] {
   return sets
@@ -255,19 +256,19 @@ function failedReporters(
 function countOperators(tallies: ReadonlyMap<StageSet, StageTally>): readonly OperatorCount[] {
   const counts = new Map<
     string,
-    Record<'treated' | 'treatedFailed' | 'controls' | 'controlsFailed', number>
+    Record<'canaries' | 'canariesFailed' | 'controls' | 'controlsFailed', number>
   >()
   for (const [{ options }, { operators }] of tallies) {
     for (const [label, { n, failed }] of operators) {
       const count = counts.get(label) ?? {
-        treated: 0,
-        treatedFailed: 0,
+        canaries: 0,
+        canariesFailed: 0,
         controls: 0,
         controlsFailed: 0
       }
-      if (options.arm === 'treated') {
-        count.treated += n
-        count.treatedFailed += failed
+      if (options.arm === 'canary') {
+        count.canaries += n
+        count.canariesFailed += failed
       } else {
         count.controls += n
         count.controlsFailed += failed
@@ -283,7 +284,7 @@ function buildAggregate(
   uncapped: ReadonlyMap<StageSet, StageTally>,
   conflicts: ReadonlySet<string>
 ): Aggregate {
-  const sum = (arm: 'treated' | 'control', pick: (tally: StageTally) => number, from = tallies) => {
+  const sum = (arm: 'canary' | 'control', pick: (tally: StageTally) => number, from = tallies) => {
     let total = 0
     for (const [{ options }, tally] of from) if (options.arm === arm) total += pick(tally)
     return total
@@ -292,13 +293,13 @@ function buildAggregate(
   const readings = new Map<number, readonly MetricReadings[]>()
   return {
     blocks: buildBlocks(tallies),
-    x: sum('treated', (tally) => tally.failed),
-    n: sum('treated', (tally) => tally.enrolled),
-    failed: sum('treated', (tally) => tally.failed, uncapped),
-    done: sum('treated', (tally) => tally.done),
-    confirmed: sum('treated', (tally) => tally.confirmed),
-    measured: sum('treated', (tally) => tally.measured),
-    held: sum('treated', (tally) => tally.held),
+    x: sum('canary', (tally) => tally.failed),
+    n: sum('canary', (tally) => tally.enrolled),
+    failed: sum('canary', (tally) => tally.failed, uncapped),
+    done: sum('canary', (tally) => tally.done),
+    confirmed: sum('canary', (tally) => tally.confirmed),
+    measured: sum('canary', (tally) => tally.measured),
+    held: sum('canary', (tally) => tally.held),
     controlsEnrolled: sum('control', (tally) => tally.enrolled),
     strata: countStrata(tallies),
     stages: countStages(uncapped),
@@ -309,7 +310,7 @@ function buildAggregate(
     },
     distinctControls: () => (controls ??= countDistinctControls([...tallies.keys()], conflicts)),
     silence: (nowMs) => ({
-      treated: sum('treated', ({ silentFrom }) => countBelow(silentFrom, nowMs)),
+      canaries: sum('canary', ({ silentFrom }) => countBelow(silentFrom, nowMs)),
       controls: sum('control', ({ silentFrom }) => countBelow(silentFrom, nowMs))
     })
   }
@@ -317,7 +318,7 @@ function buildAggregate(
 
 /** Pairs the arms of each (stage, stratum) into blocks, one per checkpoint with a failure. */
 function buildBlocks(tallies: ReadonlyMap<StageSet, StageTally>): readonly AggregateBlock[] {
-  const pairs = new Map<string, { set: StageSet; treated?: StageTally; control?: StageTally }>()
+  const pairs = new Map<string, { set: StageSet; canary?: StageTally; control?: StageTally }>()
   for (const [set, tally] of tallies) {
     const key = `${set.options.stage} ${set.options.stratum}`
     const pair = pairs.get(key) ?? { set }
@@ -325,16 +326,16 @@ function buildBlocks(tallies: ReadonlyMap<StageSet, StageTally>): readonly Aggre
     pairs.set(key, pair)
   }
   const blocks: AggregateBlock[] = []
-  for (const { set, treated, control } of pairs.values()) {
+  for (const { set, canary, control } of pairs.values()) {
     const { stage, stratum, inBake, isPaced } = set.options
     for (let checkpoint = 0; checkpoint < 5; checkpoint++) {
-      const x = treated?.failedAt[checkpoint] ?? 0
+      const x = canary?.failedAt[checkpoint] ?? 0
       const y = control?.failedAt[checkpoint] ?? 0
       if (x + y === 0) continue
       // During the bake every enrolled node is observed. Afterwards, a control that may have
       // upgraded counts only for the checkpoints it reported, which errs in favour of the release.
       const count = checkpoint < inBake && !isPaced ? survivorCount : atRiskCount
-      const nT = survivorCount(treated, checkpoint)
+      const nT = survivorCount(canary, checkpoint)
       blocks.push({ stage, checkpoint, stratum, x, y, nT, nC: count(control, checkpoint) })
     }
   }
@@ -372,10 +373,10 @@ function countStages(tallies: ReadonlyMap<StageSet, StageTally>): readonly Stage
     const { stage } = options
     const count = (out[stage] ??= {
       stage,
-      treated: 0,
+      canaries: 0,
       controls: 0,
-      treatedFailed: 0,
-      treatedDone: 0,
+      canariesFailed: 0,
+      canariesDone: 0,
       measured: 0,
       pending: 0
     })
@@ -383,9 +384,9 @@ function countStages(tallies: ReadonlyMap<StageSet, StageTally>): readonly Stage
       count.controls += tally.enrolled
       continue
     }
-    count.treated += tally.enrolled
-    count.treatedFailed += tally.failed
-    count.treatedDone += tally.done
+    count.canaries += tally.enrolled
+    count.canariesFailed += tally.failed
+    count.canariesDone += tally.done
     count.measured += tally.measured
     count.pending += tally.pending
   }

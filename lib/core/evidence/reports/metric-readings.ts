@@ -2,7 +2,7 @@ import type { StageSet } from './stage-set.ts'
 
 /** One metric in one stage and stratum: a bucket per node with a baseline. Larger is worse. */
 export interface MetricReadings {
-  readonly treated: readonly number[]
+  readonly canaries: readonly number[]
   readonly controls: readonly number[]
 }
 
@@ -18,22 +18,22 @@ export function collectReadings(
   metric: number,
   excluded: ReadonlySet<string>
 ): readonly MetricReadings[] {
-  const blocks = new Map<number, { treated: ArmReadings; controls: ArmReadings }>()
+  const blocks = new Map<number, { canaries: ArmReadings; controls: ArmReadings }>()
   for (const set of sets) {
     const { stage, stratum, arm } = set.options
     const key = stage * 256 + stratum
-    const block = blocks.get(key) ?? { treated: emptyArm, controls: emptyArm }
+    const block = blocks.get(key) ?? { canaries: emptyArm, controls: emptyArm }
     const readings = readArm(set, metric, excluded)
     blocks.set(
       key,
-      arm === 'treated' ? { ...block, treated: readings } : { ...block, controls: readings }
+      arm === 'canary' ? { ...block, canaries: readings } : { ...block, controls: readings }
     )
   }
   return [...blocks]
     .toSorted(([a], [b]) => a - b)
     .map(([, block]) => block)
-    .filter(({ treated, controls }) => hasEnoughReadings(treated) && hasEnoughReadings(controls))
-    .map(({ treated, controls }) => ({ treated: treated.buckets, controls: controls.buckets }))
+    .filter(({ canaries, controls }) => hasEnoughReadings(canaries) && hasEnoughReadings(controls))
+    .map(({ canaries, controls }) => ({ canaries: canaries.buckets, controls: controls.buckets }))
 }
 
 interface ArmReadings {

@@ -7,11 +7,11 @@ import { verdictCutoff, verdictRank } from '../draws.ts'
 import type { OfferResult, SetView } from '../gossip-interface.ts'
 import { rolloutsOf, type Rollout } from '../rollouts.ts'
 import { RolloutEvidence, type ReporterKey } from './rollout-evidence.ts'
-import type { PoolSeat } from '../membership/pool-seat.ts'
+import type { PoolMember } from '../membership/pool-member.ts'
 
 export interface ReportStoreDeps {
   readonly verify: (evidence: Evidence) => boolean
-  readonly seatOf: (node: ReporterKey) => PoolSeat | null
+  readonly memberOf: (node: ReporterKey) => PoolMember | null
 }
 
 /** Validates stage reports and verdicts, and stores them by rollout. */
@@ -32,7 +32,7 @@ export class ReportStore {
       const existing = this.#byRelease.get(hex)
       const same = existing !== undefined && existing.rollout.resume === rollout.resume
       if (same) existing.rollout = rollout
-      byRelease.set(hex, same ? existing : new RolloutEvidence(rollout, this.#deps.seatOf))
+      byRelease.set(hex, same ? existing : new RolloutEvidence(rollout, this.#deps.memberOf))
     }
     for (const [hex, entry] of this.#byRelease) {
       // A new trust may arrive just before the release's signatures under it. Keep the evidence in
@@ -60,8 +60,8 @@ export class ReportStore {
   }
 
   /** Removes reporters whose slot is no longer valid. */
-  dropUnseated(): void {
-    for (const entry of this.#byRelease.values()) entry.dropUnseated()
+  dropNonMembers(): void {
+    for (const entry of this.#byRelease.values()) entry.dropNonMembers()
   }
 
   views(): readonly SetView[] {
@@ -69,13 +69,13 @@ export class ReportStore {
   }
 
   /** Adds an enrolment or outcome, verifying the signature last. `hex` is the signer's key. */
-  addReport(evidence: Evidence, hex: string, seat: PoolSeat, nowMs: number): OfferResult {
+  addReport(evidence: Evidence, hex: string, member: PoolMember, nowMs: number): OfferResult {
     const entry = this.#entryFor(evidence)
     if (entry === null || entry.rollout.excluded.has(hex)) return ignored
     const { body } = evidence
     if (body.tag !== 'enrol' && body.tag !== 'outcome') return ignored
     // Recompute the arm, so that a node cannot report out of turn.
-    const arm = entry.armOf(evidence, seat)
+    const arm = entry.armOf(evidence, member)
     const claimedArm = body.tag === 'enrol' ? body.enrol.arm : body.outcome.arm
     if (arm === null || arm !== claimedArm) return ignored
     if (!entry.canStore(evidence, arm, hex)) return ignored
@@ -83,7 +83,7 @@ export class ReportStore {
     const ref = entry.refOf(evidence, arm)
     if (entry.holds(evidence, arm, hex, toHex(id))) return { ...duplicate, id, ref }
     if (!this.#deps.verify(evidence)) return { ...rejected, id }
-    const isNew = entry.add({ evidence, hex, seat, id, nowMs }, arm)
+    const isNew = entry.add({ evidence, hex, member, id, nowMs }, arm)
     return isNew
       ? { answer: 'accepted', id, spread: 'lazy', ref }
       : { answer: 'ignored', id, spread: 'none', ref }
@@ -96,7 +96,7 @@ export class ReportStore {
     const { rollout, verdicts } = entry
     if (rollout.excluded.has(hex)) return ignored
     const { word } = evidence.body.verdict
-    const rank = verdictRank(rollout.lottery, evidence.signer)
+    const rank = verdictRank(rollout.draw, evidence.signer)
     // The cutoff uses the signed fleet size, so nodes that join late compute the same one.
     if (rank >= verdictCutoff(rollout.bands.nodes) || !verdicts.canStore(word, rank, hex)) {
       return ignored

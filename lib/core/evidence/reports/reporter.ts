@@ -75,7 +75,7 @@ export const withdrawal = { seq: 1, result: 'ok', cause: 'hand-over', tries: 0 }
 
 /** A node that failed and awaits its retry has no final result yet. */
 export function isRetrying({ arm, live }: Reporter): boolean {
-  return arm === 'treated' && live.result !== 'fail' && live.tries > 0 && live.seq < 2
+  return arm === 'canary' && live.result !== 'fail' && live.tries > 0 && live.seq < 2
 }
 
 /** A withdrawn node counts neither for nor against the release until it reports again. */

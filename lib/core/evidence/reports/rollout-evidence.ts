@@ -8,7 +8,7 @@ import type { Evictable } from '../evidence-budget.ts'
 import type { SetRef, SetView } from '../gossip-interface.ts'
 import { recordReport, toStageReport, type Reporter } from './reporter.ts'
 import { groupCount, stageLag, type Rollout } from '../rollouts.ts'
-import type { PoolSeat } from '../membership/pool-seat.ts'
+import type { PoolMember } from '../membership/pool-member.ts'
 import { StageSet } from './stage-set.ts'
 import {
   VerdictSet,
@@ -33,11 +33,11 @@ export interface ReporterKey {
   readonly key: Bytes
 }
 
-/** A report to add, with its signer's hex key and seat. */
+/** A report to add, with its signer's hex key and membership. */
 export interface IncomingReport {
   readonly evidence: Evidence
   readonly hex: string
-  readonly seat: PoolSeat
+  readonly member: PoolMember
   readonly id: Bytes
   readonly nowMs: number
 }
@@ -48,7 +48,7 @@ export class RolloutEvidence {
   readonly verdicts = new VerdictSet()
   readonly #sets = new Map<string, StageSet>()
   readonly #aggregator: Aggregator
-  readonly #seatOf: (node: ReporterKey) => PoolSeat | null
+  readonly #memberOf: (node: ReporterKey) => PoolMember | null
   #verdictCache: { readonly version: number; readonly reading: MajorityVerdict } | null = null
   #aggregateCache: { readonly version: number; readonly aggregate: Aggregate } | null = null
   #reporterCache: { readonly version: number; readonly list: readonly Reporter[] } | null = null
@@ -56,10 +56,10 @@ export class RolloutEvidence {
   /** Set once the reports are evicted, so that peers cannot fill the sets again. */
   #isEvicted = false
 
-  constructor(rollout: Rollout, seatOf: (node: ReporterKey) => PoolSeat | null) {
+  constructor(rollout: Rollout, memberOf: (node: ReporterKey) => PoolMember | null) {
     this.rollout = rollout
     this.#aggregator = new Aggregator(rollout)
-    this.#seatOf = seatOf
+    this.#memberOf = memberOf
   }
 
   /** Incremented on every change to the stage sets. */
@@ -68,28 +68,31 @@ export class RolloutEvidence {
   }
 
   /** The arm drawn for the signer in the report's stage, or null if it is in neither. */
-  armOf(evidence: Evidence, seat: PoolSeat): Arm | null {
+  armOf(evidence: Evidence, member: PoolMember): Arm | null {
     const { body, stage } = evidence
     if (body.tag !== 'enrol' && body.tag !== 'outcome') return null
     const { stratum } = body.tag === 'enrol' ? body.enrol : body.outcome
-    const { lottery, bands } = this.rollout
-    const u = drawPosition(lottery.seed, evidence.signer)
+    const { draw, bands } = this.rollout
+    const u = drawPosition(draw.seed, evidence.signer)
     return armOf(bands, stage, {
       u,
       population: populationOf(stratum),
-      lag: stageLag(this.rollout, seat)
+      lag: stageLag(this.rollout, member)
     })
   }
 
   /** The stage in which a control upgrades, after which it may stop reporting as a control. */
-  #ownStage({ body, signer }: Evidence, arm: Arm, seat: PoolSeat): number {
-    if (arm === 'treated' || (body.tag !== 'enrol' && body.tag !== 'outcome')) return 0
+  #ownStage({ body, signer }: Evidence, arm: Arm, member: PoolMember): number {
+    if (arm === 'canary' || (body.tag !== 'enrol' && body.tag !== 'outcome')) return 0
     const { stratum } = body.tag === 'enrol' ? body.enrol : body.outcome
-    const { lottery, bands } = this.rollout
-    const u = drawPosition(lottery.seed, signer)
+    const { draw, bands } = this.rollout
+    const u = drawPosition(draw.seed, signer)
     return (
-      stageOf(bands, { u, population: populationOf(stratum), lag: stageLag(this.rollout, seat) }) ??
-      Infinity
+      stageOf(bands, {
+        u,
+        population: populationOf(stratum),
+        lag: stageLag(this.rollout, member)
+      }) ?? Infinity
     )
   }
 
@@ -106,7 +109,7 @@ export class RolloutEvidence {
   }
 
   /** Adds a verified report. Returns whether it should be relayed. */
-  add({ evidence, hex, seat, id, nowMs }: IncomingReport, arm: Arm): boolean {
+  add({ evidence, hex, member, id, nowMs }: IncomingReport, arm: Arm): boolean {
     const set = this.#setFor(evidence, arm)
     const report = toStageReport(evidence, id)
     if (set === null || report === null) return false
@@ -122,8 +125,8 @@ export class RolloutEvidence {
       arm,
       stage: evidence.stage,
       rank: this.#rank(evidence),
-      ownStage: this.#ownStage(evidence, arm, seat),
-      operator: seat.operator,
+      ownStage: this.#ownStage(evidence, arm, member),
+      operator: member.operator,
       receivedMs: nowMs,
       reports: [report],
       live: report,
@@ -189,10 +192,10 @@ export class RolloutEvidence {
   }
 
   /** Removes reporters whose slot is unknown, contested or revoked. */
-  dropUnseated(): void {
+  dropNonMembers(): void {
     for (const set of this.#sets.values()) {
       const before = set.version
-      set.retain((node) => this.#seatOf(node) !== null)
+      set.retain((node) => this.#memberOf(node) !== null)
       if (set.version !== before) this.#version++
     }
     this.#verdictCache = null
@@ -206,7 +209,7 @@ export class RolloutEvidence {
       const plan = { nodes: bands.nodes, isPaced: isPaced(policy) }
       const reading = this.verdicts.read(
         plan,
-        (voter) => (this.#seatOf(voter)?.issuedMs ?? Infinity) < votersBeforeMs
+        (voter) => (this.#memberOf(voter)?.issuedMs ?? Infinity) < votersBeforeMs
       )
       this.#verdictCache = { version, reading }
     }
@@ -241,7 +244,7 @@ export class RolloutEvidence {
   }
 
   #rank(evidence: Evidence): bigint {
-    return reporterRank(this.rollout.lottery, evidence.stage, evidence.signer)
+    return reporterRank(this.rollout.draw, evidence.stage, evidence.signer)
   }
 
   #setFor(evidence: Evidence, arm: Arm): StageSet | null {
@@ -259,9 +262,9 @@ export class RolloutEvidence {
       stage,
       arm,
       stratum,
-      k: arm === 'treated' ? band.maxTreated : band.maxControls,
-      more: arm === 'treated' ? band.maxTreatedOnHold : band.maxControlsOnHold,
-      line: arm === 'treated' ? band.treatedCutoff : band.controlCutoff,
+      k: arm === 'canary' ? band.maxCanaries : band.maxControls,
+      more: arm === 'canary' ? band.maxCanariesOnHold : band.maxControlsOnHold,
+      line: arm === 'canary' ? band.canaryCutoff : band.controlCutoff,
       inBake: checkpointsInBake(this.rollout, band.bakeMs),
       isPaced: isPaced(this.rollout.policy)
     })
@@ -271,7 +274,7 @@ export class RolloutEvidence {
 
   #setRef(stage: number, arm: Arm, stratum: number): SetRef {
     const { id, resume } = this.rollout
-    const b = 2 * stage + (arm === 'treated' ? 1 : 0)
+    const b = 2 * stage + (arm === 'canary' ? 1 : 0)
     return { type: 32, subject: id.slice(0, 8), a: resume, b, c: stratum }
   }
 }

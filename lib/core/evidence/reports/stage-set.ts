@@ -103,8 +103,8 @@ export class StageSet {
   }
 
   /** Removes reporters whose slot is no longer valid. */
-  retain(isSeated: (reporter: Reporter) => boolean): void {
-    const removed = this.#order.filter((reporter) => !isSeated(reporter))
+  retain(isMember: (reporter: Reporter) => boolean): void {
+    const removed = this.#order.filter((reporter) => !isMember(reporter))
     for (const reporter of removed) {
       this.reporters.delete(reporter.hex)
       this.#order.splice(this.#order.indexOf(reporter), 1)
@@ -224,7 +224,7 @@ function ranksBefore(
  */
 function isAtRisk({ live, ownStage, arm }: Reporter, c: number, opened: number): boolean {
   if (live.seq > c) return true
-  return live.result !== 'fail' && (arm === 'treated' || ownStage > opened)
+  return live.result !== 'fail' && (arm === 'canary' || ownStage > opened)
 }
 
 function nextDeadline(

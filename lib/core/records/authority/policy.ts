@@ -32,10 +32,10 @@ export interface Stage {
   readonly sharePpm: number
   readonly bakeMs: number
   /** How many nodes of each arm report. */
-  readonly maxTreated: number
+  readonly maxCanaries: number
   readonly maxControls: number
   /** The quotas: how many must have enrolled before the bake starts. */
-  readonly minTreated: number
+  readonly minCanaries: number
   readonly minControls: number
   /** 0 none, 1 a quorum `widen`, 2 each operator's `apply`. */
   readonly approve: number
@@ -176,9 +176,9 @@ const stage: Codec<Stage> = struct({
   population: upTo(1),
   sharePpm: ppm,
   bakeMs: ms,
-  maxTreated: uint,
+  maxCanaries: uint,
   maxControls: uint,
-  minTreated: uint,
+  minCanaries: uint,
   minControls: uint,
   approve: upTo(2)
 })

@@ -50,8 +50,8 @@ export interface Release {
   readonly fixes: Bytes | null
   readonly floor: Floor
   /** Ascending keys of role `draw`. */
-  readonly drawers: readonly Bytes[]
-  /** Present iff a drawer is named. */
+  readonly drawSigners: readonly Bytes[]
+  /** Present iff a draw signer is named. */
   readonly drawNumber: number | null
   /** Sorted by their encoding when written. Attestations refer to an artifact by index. */
   readonly artifacts: readonly Artifact[]
@@ -95,7 +95,7 @@ const release: Codec<Release> = refine(
     supersedes: opt(id),
     fixes: opt(id),
     floor,
-    drawers: list(16, key),
+    drawSigners: list(16, key),
     drawNumber: opt(u32),
     artifacts: list(32, artifact),
     source: opt(source),
@@ -109,8 +109,8 @@ function checkRelease(value: Release, fail: Fail): void {
   if (value.supersedes !== null && value.fixes !== null) {
     fail('NOT_CANONICAL', 'supersedes and fixes cannot both be set')
   }
-  if (value.drawers.length > 0 !== (value.drawNumber !== null)) {
-    fail('NOT_CANONICAL', 'a draw number is required if and only if there are drawers')
+  if (value.drawSigners.length > 0 !== (value.drawNumber !== null)) {
+    fail('NOT_CANONICAL', 'a draw number is required if and only if there are draw signers')
   }
   if (value.artifacts.length === 0 && value.source === null) {
     fail('NOT_CANONICAL', 'an artifact or a source is required')

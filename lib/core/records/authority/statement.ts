@@ -32,7 +32,7 @@ export interface Entry {
   readonly bytes: Bytes
 }
 
-/** Alg 1: Ed25519, with a draw proof of 416 bytes where the signer is a named drawer. */
+/** Alg 1: Ed25519, with a draw proof of 416 bytes where the signer is a named draw signer. */
 export interface Signature {
   readonly key: Bytes
   readonly signature: Bytes

@@ -40,7 +40,7 @@ import type {
 const upTo = (max: number): Codec<number> => within(u8, { min: 0, max, code: 'UNSUPPORTED' })
 
 const enrolFields = {
-  arm: oneOf(['control', 'treated']),
+  arm: oneOf(['control', 'canary']),
   stratum: u8,
   dataMask: u16
 }

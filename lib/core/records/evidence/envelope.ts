@@ -212,14 +212,14 @@ function checkEvidenceHeader(draft: EvidenceDraft, fail: Fail): void {
   }
 }
 
-/** Stage 0 is the shadow phase: one report per treated node, and the only use of `unable`. */
+/** Stage 0 is the shadow phase: one report per canary, and the only use of `unable`. */
 function checkOutcome({ body, stage, seq }: EvidenceDraft, fail: Fail): void {
   if (body.tag !== 'outcome') return
   if (seq === 0) fail('NOT_CANONICAL', 'seq of outcome must be its checkpoint + 1, got 0')
   if (stage > 0 && body.outcome.result === 'unable') {
     fail('NOT_CANONICAL', 'result unable is valid only in the shadow stage')
   }
-  if (stage === 0 && (seq !== 1 || body.outcome.arm !== 'treated')) {
-    fail('NOT_CANONICAL', 'a shadow outcome must have seq 1 and arm treated')
+  if (stage === 0 && (seq !== 1 || body.outcome.arm !== 'canary')) {
+    fail('NOT_CANONICAL', 'a shadow outcome must have seq 1 and arm canary')
   }
 }

@@ -18,7 +18,7 @@ export const EVIDENCE = {
 export type EvidenceName = keyof typeof EVIDENCE
 
 export interface Enrol {
-  readonly arm: 'control' | 'treated'
+  readonly arm: 'control' | 'canary'
   readonly stratum: number
   readonly dataMask: number
 }

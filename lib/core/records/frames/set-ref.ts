@@ -4,7 +4,7 @@ import { fixed, u8, uint } from '../codec/primitives.ts'
 
 /**
  * Names one live set of evidence. Stage sets (type 32 for enrol and outcome alike): `a` resume
- * number, `b` 2 · stage + arm (0 control, 1 treated), `c` stratum. Census (34): subject is the
+ * number, `b` 2 · stage + arm (0 control, 1 canary), `c` stratum. Census (34): subject is the
  * anchor, `a` interval, `c` 0 hourly or 1 ten-minute. Verdicts (35): `a` resume number, `b` word.
  * Votes (49): `a` resume number. Attestations (48), brakes (50) and endorsements (52): the release
  * and zeros. Presence (37), beacons (51) and memberships (0): zeros throughout.

@@ -54,8 +54,7 @@ export function awaitsAnalyses(context: RolloutContext, stage: number): boolean 
   return input.pool
     .reporters(facts.hex)
     .filter(
-      (reporter) =>
-        reporter.stage === stage && reporter.arm === 'treated' && reporter.live.seq === 0
+      (reporter) => reporter.stage === stage && reporter.arm === 'canary' && reporter.live.seq === 0
     )
     .some(({ receivedMs }) => requiresData(context) || !wakeup.reached(receivedMs + dueMs))
 }

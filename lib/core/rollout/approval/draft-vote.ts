@@ -26,7 +26,7 @@ export interface VoteRequest {
 /** The voting node's state, including the evidence it has already published. */
 export interface Voter {
   readonly trustState: TrustState
-  readonly pool: Pick<PoolView, 'seatOf' | 'votes'>
+  readonly pool: Pick<PoolView, 'memberOf' | 'votes'>
   readonly nodeKey: Bytes
   readonly ownEvidence: readonly Evidence[]
   readonly nowMs: number
@@ -55,15 +55,15 @@ export function draftVote(
       hint: `to skip it on this node only: ota-node skip ${toShortZ32(release)}`
     })
   }
-  const seat = pool.seatOf(nodeKey)
-  if (seat?.mayVote !== true) {
+  const member = pool.memberOf(nodeKey)
+  if (member?.mayVote !== true) {
     const message =
-      seat === null ? 'this node has no slot' : "this node's invite has no voting right"
+      member === null ? 'this node has no slot' : "this node's invite has no voting right"
     throw new OtaError('NOT_ELIGIBLE', message, {
       hint: 'ask a publisher for one: ota-publish invite --vote'
     })
   }
-  if (seat.issuedMs >= rollout.votersBeforeMs) {
+  if (member.issuedMs >= rollout.votersBeforeMs) {
     throw new OtaError('NOT_ELIGIBLE', `this node joined too late to vote on ${releaseName}`, {
       hint: 'its slot must be an hour older than the release'
     })

@@ -37,8 +37,8 @@ import type { DecisionBuilder } from './decision-builder.ts'
  */
 export function chooseAction(state: DecisionState): ChosenAction {
   const { builder, live } = state
-  const undo = chooseRollback(state)
-  if (undo !== null) return { act: undo, about: null, conditions: () => [] }
+  const rollback = chooseRollback(state)
+  if (rollback !== null) return { act: rollback, about: null, conditions: () => [] }
   const { input } = builder
   if (input.node.running === null) return chooseFirstInstall(state)
   const manual = chooseManual(state)
@@ -108,11 +108,13 @@ function chooseRollback(state: DecisionState): RolloutAction | null {
   const { input } = state.builder
   const { previous } = input.node
   if (previous === null || !mayRollBackTo({ input }, previous)) return null
-  const undo = dueRollback(state)
-  return undo !== null && lacksPrevious(state) && restoreTarget(state) !== null ? null : undo
+  const rollback = dueRollback(state)
+  return rollback !== null && lacksPrevious(state) && restoreTarget(state) !== null
+    ? null
+    : rollback
 }
 
-function dueRollback({ builder, releases, wakeup }: DecisionState): Undo | null {
+function dueRollback({ builder, releases, wakeup }: DecisionState): Rollback | null {
   const { input } = builder
   const { running } = input.node
   const facts = running === null ? undefined : releases.find(({ id }) => equal(id, running))
@@ -131,19 +133,21 @@ function dueRollback({ builder, releases, wakeup }: DecisionState): Undo | null 
   const atMs = learnedMs + delay
   wakeup.reached(atMs)
   const why = abortedMs === undefined ? 'halted' : 'aborted'
-  return { tag: 'undo', release: facts.id, atMs, why }
+  return { tag: 'rollback', release: facts.id, atMs, why }
 }
 
-type Undo = Extract<RolloutAction, { readonly tag: 'undo' }>
+type Rollback = Extract<RolloutAction, { readonly tag: 'rollback' }>
 
 /**
  * A node installs the release in service if a rollback has no usable previous version, or if it is
  * left on a release that no node has passed.
  */
 function chooseRestore(state: DecisionState): ChosenAction | null {
-  const undo = dueRollback(state)
+  const rollback = dueRollback(state)
   const isDue =
-    undo === null ? isLeftUnproven(state) : state.wakeup.reached(undo.atMs) && lacksPrevious(state)
+    rollback === null
+      ? isLeftUnproven(state)
+      : state.wakeup.reached(rollback.atMs) && lacksPrevious(state)
   const target = isDue ? restoreTarget(state) : null
   return target && actionForRelease(state, target, { mode: 'restore', turn: null })
 }
@@ -189,8 +193,8 @@ function restoreTarget(state: DecisionState): ReleaseFacts | null {
 }
 
 /**
- * Picks the release in service, or if none is known the newest that is not halted, using local checks
- * only. A braked, paused, disputed or below-floor release is skipped if there is another.
+ * Picks the release in service, or if none is known the newest that is not halted, using local
+ * checks only. A braked, paused, disputed or below-floor release is skipped if there is another.
  */
 function chooseFirstInstall(state: DecisionState): ChosenAction {
   const { builder, releases } = state
@@ -250,13 +254,10 @@ function isUnopposed({ builder, wakeup }: DecisionState, facts: ReleaseFacts): b
 
 /** A late joiner installs a completed release after its jitter delay and does not report. */
 function lateTurn({ facts, input, wakeup }: RolloutContext, run: Run | null): Turn {
-  const { lottery, policy, bands } = facts.rollout
+  const { draw, policy, bands } = facts.rollout
   const last = bands.list[bands.list.length - 1]
   const windowMs = ((last?.bakeMs ?? 0) * policy.plan.jitter) / 1_000
-  const delay = jitterMs(
-    { lottery, stage: bands.list.length, nodeKey: input.self.nodeKey },
-    windowMs
-  )
+  const delay = jitterMs({ draw, stage: bands.list.length, nodeKey: input.self.nodeKey }, windowMs)
   const isJitterOver = wakeup.reached((run?.learnedMs ?? 0) + delay)
   return {
     isAdmitted: true,
@@ -342,10 +343,10 @@ function chooseLiveAction(state: DecisionState, facts: ReleaseFacts): ChosenActi
   const chosen = actionForRelease(state, facts, { mode: 'live', turn })
   if (chosen.act.tag === 'upgrade' || enrolsWithoutUpgrade(context, run, turn)) {
     const stage = position.stage ?? run.stage
-    const counted = turn.isCounted && !isTreated(run) && !isExcludedFromArms(context)
+    const counted = turn.isCounted && !isCanary(run) && !isExcludedFromArms(context)
     const enrolled = counted
-      ? enrol(context, run, { arm: 'treated', stage, position })
-      : { run: isTreated(run) ? run : enrolSilently(run, stage, builder.input.nowMs), evidence: [] }
+      ? enrol(context, run, { arm: 'canary', stage, position })
+      : { run: isCanary(run) ? run : enrolSilently(run, stage, builder.input.nowMs), evidence: [] }
     builder.setRun(facts.hex, enrolled.run)
     builder.addEvidence(enrolled.evidence)
     return chosen
@@ -374,7 +375,7 @@ function chooseLiveAction(state: DecisionState, facts: ReleaseFacts): ChosenActi
  */
 function enrolsWithoutUpgrade(context: RolloutContext, run: Run, turn: Turn): boolean {
   const { input, facts } = context
-  if (!turn.isCounted || isTreated(run)) return false
+  if (!turn.isCounted || isCanary(run)) return false
   const isOpen = facts.rollout.bands.small ? run.phase === 'filling' : turn.isAdmitted
   if (!isOpen) return false
   const { treatment } = input.node
@@ -384,11 +385,11 @@ function enrolsWithoutUpgrade(context: RolloutContext, run: Run, turn: Turn): bo
 }
 
 /**
- * A restored home may not know that it had enrolled in a small plan. The queue has passed it and the
- * fleet awaits its report, so it continues from its own reports in the pool.
+ * A restored home may not know that it had enrolled in a small plan. The queue has passed it and
+ * the fleet awaits its report, so it continues from its own reports in the pool.
  */
 function recoverEnrolment({ input, facts }: RolloutContext, run: Run): Run {
-  if (!facts.rollout.bands.small || run.stage < 1 || isTreated(run)) return run
+  if (!facts.rollout.bands.small || run.stage < 1 || isCanary(run)) return run
   const own = input.pool
     .reporters(facts.hex)
     .find(({ key, stage }) => stage === run.stage && equal(key, input.self.nodeKey))
@@ -401,7 +402,7 @@ function recoverEnrolment({ input, facts }: RolloutContext, run: Run): Run {
   return { ...run, enrolments: [...run.enrolments, { ...enrolment, mark: markOf(live) }] }
 }
 
-/** After a resume without rollback, nodes already on the release enrol as treated. */
+/** After a resume without rollback, nodes already on the release enrol as canaries. */
 function enrolRunning(
   context: RolloutContext,
   builder: DecisionBuilder,
@@ -410,25 +411,25 @@ function enrolRunning(
   const { facts, input } = context
   const { treatment } = input.node
   const isResumed = treatment !== null && treatment.resume < run.resume
-  if (!isResumed || !equal(treatment.release, facts.id) || isTreated(run)) return
+  if (!isResumed || !equal(treatment.release, facts.id) || isCanary(run)) return
   // A node that failed and could not roll back was unhealthy beforehand, so it joins no arm.
   if (treatment.state !== 'running' || isExcludedFromArms(context)) return
   if (run.phase !== 'filling' || run.stage < 1) return
   const stage = facts.rollout.bands.small ? 1 : position.stage
   if (stage === null || isInQuietPeriod(context, run)) return
-  const enrolled = enrol(context, run, { arm: 'treated', stage, position })
+  const enrolled = enrol(context, run, { arm: 'canary', stage, position })
   builder.setRun(facts.hex, enrolled.run)
   builder.addEvidence(enrolled.evidence)
 }
 
-function isTreated(run: Run): boolean {
-  return run.enrolments.some(({ arm }) => arm === 'treated')
+function isCanary(run: Run): boolean {
+  return run.enrolments.some(({ arm }) => arm === 'canary')
 }
 
 /** Records a late or out-of-turn upgrade locally, without publishing it. */
 function enrolSilently(run: Run, stage: number, nowMs: number): Run {
   const enrolment: OwnEnrolment = {
-    arm: 'treated',
+    arm: 'canary',
     stage,
     stratum: 0,
     enrolMs: nowMs,
@@ -439,7 +440,7 @@ function enrolSilently(run: Run, stage: number, nowMs: number): Run {
   return { ...run, enrolments: [...run.enrolments, enrolment] }
 }
 
-/** Controls enrol after the same kind of jitter delay as treated nodes. */
+/** Controls enrol after the same kind of jitter delay as canaries. */
 function isControlDue(context: RolloutContext, run: Run, stage: number | null): boolean {
   const { facts, input, wakeup } = context
   if (facts.rollout.bands.small || run.isCatchingUp || run.solo || isExcludedFromArms(context))
@@ -449,9 +450,9 @@ function isControlDue(context: RolloutContext, run: Run, stage: number | null): 
   if (run.enrolments.some((enrolment) => enrolment.stage === run.stage)) return false
   const band = facts.rollout.bands.list[run.stage - 1]
   if (band === undefined) return false
-  const { lottery, policy } = facts.rollout
+  const { draw, policy } = facts.rollout
   const windowMs = (band.bakeMs * policy.plan.jitter) / 1_000
-  const delay = jitterMs({ lottery, stage: run.stage, nodeKey: input.self.nodeKey }, windowMs)
+  const delay = jitterMs({ draw, stage: run.stage, nodeKey: input.self.nodeKey }, windowMs)
   return wakeup.reached(effectiveStartMs(context, run) + delay)
 }
 

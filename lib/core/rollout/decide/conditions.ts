@@ -78,7 +78,7 @@ const notReached = { ok: null, text: 'not reached yet' }
 function authorityConditions(context: RolloutContext, query: ConditionQuery): ConditionResults {
   const { input, facts } = context
   const { network, node } = input
-  const { drawers } = facts.known.body
+  const { drawSigners } = facts.known.body
   const first = query.mode === 'first'
   const checks = runAuthorityChecks(authorityCheckInput(input), facts, {
     first,
@@ -91,7 +91,9 @@ function authorityConditions(context: RolloutContext, query: ConditionQuery): Co
     trust: checks.trust.ok && !isSettled ? unsettled : checks.trust,
     draw: result(
       true,
-      drawers.length === 0 ? 'no drawer named' : `${drawers.length} drawers contributed a value`
+      drawSigners.length === 0
+        ? 'no draw signer named'
+        : `${drawSigners.length} draw signers contributed a value`
     ),
     order:
       query.mode === 'restore'
@@ -154,7 +156,7 @@ const hostTriesMax = 3
 export function awaitsRetry(run: Run): boolean {
   return (
     run.failedTries === 1 &&
-    run.enrolments.some(({ arm, isFinished }) => arm === 'treated' && !isFinished)
+    run.enrolments.some(({ arm, isFinished }) => arm === 'canary' && !isFinished)
   )
 }
 
@@ -163,7 +165,7 @@ function weightCondition(
   context: RolloutContext,
   { mode, run }: ConditionQuery
 ): Omit<Condition, 'id'> {
-  const weight = context.input.pool.seatOf(context.input.self.nodeKey)?.weight ?? 1
+  const weight = context.input.pool.memberOf(context.input.self.nodeKey)?.weight ?? 1
   const from = mode === 'live' && run !== null ? stageByWeight(context) : 0
   const isOk = run === null || run.stage >= from
   const until = from === Infinity ? 'the end of the rollout' : `stage ${from}`

@@ -61,7 +61,7 @@ export function decide(input: DecideInput): Decision {
   const builder = new DecisionBuilder(input)
   const rollouts = rolloutsOf(input.trustState)
   // A release can briefly lose its quorum between a trust rotation and its new signatures. Keep its
-  // run, or a treated node would forget to report.
+  // run, or a canary would forget to report.
   builder.prune((hex) => rollouts.has(hex) || input.trustState.held.has(hex))
   builder.recordAborts(releases)
   const isInformed = input.node.running !== null || hasAskedPeers(input, releases, wakeup)
@@ -260,7 +260,9 @@ const stagedVotersMin = 16
 
 const askMs = 30 * SECOND
 
-/** Statements arrive before the verdicts on them, so an empty node syncs before it picks a release. */
+/**
+ * Statements arrive before the verdicts on them, so an empty node syncs before it picks a release.
+ */
 function hasAskedPeers(
   { network, pool, self, nowMs }: DecideInput,
   releases: readonly ReleaseFacts[],
@@ -335,7 +337,9 @@ function isOpen({ phase }: Run): boolean {
   return phase !== 'completed' && phase !== 'halted' && phase !== 'ended'
 }
 
-/** `isPast`: the fleet has begun a newer release. `isRelevant`: none that is newer is in service. */
+/**
+ * `isPast`: the fleet has begun a newer release. `isRelevant`: none that is newer is in service.
+ */
 function outcomeToAdopt(
   context: RolloutContext,
   run: Run | null,
@@ -383,7 +387,7 @@ function isInstalledEverywhere(context: RolloutContext, run: Run): boolean {
   const { input, facts } = context
   const { presence } = input.pool
   if (!isOpen(run) || run.phase === 'waiting' || presence.size === 0) return false
-  const reporters = input.pool.reporters(facts.hex).filter(({ arm }) => arm === 'treated')
+  const reporters = input.pool.reporters(facts.hex).filter(({ arm }) => arm === 'canary')
   if (reporters.some((node) => node.live.tries > 0 || !isGone(livenessOf(context, run, node))))
     return false
   const running = channelMembers(input, facts.rollout)

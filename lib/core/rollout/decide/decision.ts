@@ -16,7 +16,7 @@ export type RolloutAction =
   /** `first` marks a first install, which uses local checks only and joins no arm. */
   | { readonly tag: 'upgrade'; readonly release: Bytes; readonly first: boolean }
   | {
-      readonly tag: 'undo'
+      readonly tag: 'rollback'
       readonly release: Bytes
       readonly atMs: number
       readonly why: 'halted' | 'aborted'
@@ -81,12 +81,12 @@ export interface RolloutView {
   readonly phase: Phase | 'none'
   readonly stage: number
   readonly stages: number
-  /** Share of the fleet the stage reaches, in ppm. In a small plan, the share already treated. */
+  /** Share of the fleet the stage reaches, in ppm. In a small plan, the share already upgraded. */
   readonly widthPpm: number
   readonly small: boolean
-  readonly treated: number
+  readonly canaries: number
   readonly controls: number
-  /** Number of failed treated nodes. */
+  /** Number of failed canaries. */
   readonly failures: number
   readonly controlsFailed: number
   readonly good: number

@@ -39,7 +39,8 @@ export function followersOf(input: FleetKnowledge, { rollout }: ReleaseFacts): r
 /**
  * The outcome according to the verdicts that survive. They need not be a majority of the signed
  * fleet, which may have shrunk or been replaced, but of the nodes that still follow the rollout.
- * Verdicts of unknown or revoked signers count only with `anySigner`, and only if there is no other.
+ * Verdicts of unknown or revoked signers count only with `anySigner`, and only if there is no
+ * other.
  */
 export function survivingOutcome(
   input: FleetKnowledge,
@@ -51,7 +52,7 @@ export function survivingOutcome(
   const finals = pool.finalVerdicts(facts.hex)
   const all = [...finals.completed, ...finals.halted]
   if (all.length === 0) return null
-  const isMember = ({ key }: Voter): boolean => pool.seatOf(key) !== null
+  const isMember = ({ key }: Voter): boolean => pool.memberOf(key) !== null
   // One member of a small paced plan can halt it anyway, even after it has completed.
   if (bands.small && isPaced(policy) && finals.halted.some(isMember)) return 'halted'
   const majority = pool.verdicts(facts.hex).tag
@@ -59,7 +60,7 @@ export function survivingOutcome(
   const voted = new Set(all.map(({ hex }) => hex))
   const followers = followersOf(input, facts).filter(({ hex }) => !voted.has(hex))
   const isOlder = ({ key }: Voter): boolean =>
-    (pool.seatOf(key)?.issuedMs ?? Infinity) < votersBeforeMs
+    (pool.memberOf(key)?.issuedMs ?? Infinity) < votersBeforeMs
   const counts = followers.some(isOlder)
     ? isOlder
     : anySigner && !all.some(isMember)

@@ -47,7 +47,7 @@ const failure = json.object<NonNullable<OwnEnrolment['failed']>>({
 })
 
 const enrolment = json.object<OwnEnrolment>({
-  arm: ['arm', json.oneOf('treated', 'control')],
+  arm: ['arm', json.renamed({ canary: 'treated', control: 'control' })],
   stage: ['stage', json.number],
   stratum: ['stratum', json.number],
   enrolMs: ['enrolMs', json.number],

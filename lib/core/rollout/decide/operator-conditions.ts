@@ -164,10 +164,10 @@ export function isOwnDelayOver(context: RolloutContext, run: Run | null): boolea
   const { jitterMs: maxMs } = operator
   if (maxMs === 0 || run === null || includesId(facts.id, self.appliedNow ?? [])) return true
   if (isExpedited(facts, operator)) return true
-  const { lottery, bands } = facts.rollout
+  const { draw, bands } = facts.rollout
   const fromMs = run.learnedMs ?? (bands.small ? run.seenMs : run.startMs)
-  const draw = { lottery, stage: run.stage, nodeKey: self.nodeKey }
-  return wakeup.reached(fromMs + jitterMs(draw, maxMs))
+  const jitter = { draw, stage: run.stage, nodeKey: self.nodeKey }
+  return wakeup.reached(fromMs + jitterMs(jitter, maxMs))
 }
 
 /** The release's and the operator's windows must both be open. An empty list is always open. */

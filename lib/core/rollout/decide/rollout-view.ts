@@ -51,7 +51,7 @@ export function buildRolloutView(
       ? Math.min(PPM, Math.floor((aggregate.n * PPM) / Math.max(1, rollout.policy.plan.members)))
       : (rollout.bands.list[run.stage - 1]?.reachPpm ?? 0),
     small,
-    treated: aggregate.n,
+    canaries: aggregate.n,
     controls: aggregate.controlsEnrolled,
     failures: aggregate.failed,
     controlsFailed: aggregate.blocks.reduce((sum, { y }) => sum + y, 0),
@@ -86,7 +86,7 @@ export const emptyView: RolloutView = {
   stages: 0,
   widthPpm: 0,
   small: false,
-  treated: 0,
+  canaries: 0,
   controls: 0,
   failures: 0,
   controlsFailed: 0,

@@ -12,7 +12,7 @@ const signalAfterStartMs = 7 * DAY
 
 /** The fleet's support for an era's date, according to the local pool. */
 export function eraBacking(
-  pool: Pick<Pool, 'eraCensus' | 'seatOf'>,
+  pool: Pick<Pool, 'eraCensus' | 'memberOf'>,
   plan: EraPlan,
   nowMs: number
 ): Backing {

@@ -43,12 +43,12 @@ export interface Readiness {
 
 /** Collects the pool's era reports and attaches each node's weight. */
 export function collectEraReports(
-  pool: Pick<Pool, 'eraCensus' | 'seatOf'>,
+  pool: Pick<Pool, 'eraCensus' | 'memberOf'>,
   nowMs: number
 ): EraReports {
   const { now, hours, nodes } = pool.eraCensus(nowMs)
   const reports = (members: readonly CensusMember[]): readonly EraReport[] =>
-    members.map(({ key, eraBits }) => ({ bits: eraBits, weight: pool.seatOf(key)?.weight ?? 1 }))
+    members.map(({ key, eraBits }) => ({ bits: eraBits, weight: pool.memberOf(key)?.weight ?? 1 }))
   const asOfMs = now.reduce((oldest, { signedMs }) => Math.min(oldest, signedMs), nowMs)
   return { now: reports(now), hours: hours.map(reports), nodes, asOfMs }
 }

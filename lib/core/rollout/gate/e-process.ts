@@ -1,7 +1,7 @@
 /** E-processes (sequential tests) for failure counts, in deterministic fixed-point logarithms. */
 import { log2q, meanq, ratio, type Lg, type Ratio } from '../../evidence/fixed-point.ts'
 
-/** Counts of one block: `x` of `nT` treated nodes and `y` of `nC` controls failed. */
+/** Counts of one block: `x` of `nT` canaries and `y` of `nC` controls failed. */
 export interface Block {
   readonly x: number
   readonly y: number
@@ -9,7 +9,7 @@ export interface Block {
   readonly nC: number
 }
 
-/** The alternatives of the mixture: treated nodes fail ρ times as often. */
+/** The alternatives of the mixture: canaries fail ρ times as often. */
 const rhos: readonly Ratio[] = [
   [3, 2],
   [2, 1],
@@ -29,9 +29,9 @@ export function share(value: number, whole: number): Ratio {
 }
 
 /**
- * The relative e-process per ρ over all blocks: "treated nodes fail ρ times as often" against "no
+ * The relative e-process per ρ over all blocks: "canaries fail ρ times as often" against "no
  * worse than the margin". `discounted` failures (the liar budget) are removed from the block with
- * the smallest treated share, where each weighs most. Rounds down.
+ * the smallest canary share, where each weighs most. Rounds down.
  */
 export function relativeLgs(
   blocks: readonly Block[],
@@ -92,7 +92,7 @@ export function relative(blocks: readonly Block[], margin: Ratio, discounted = 0
   return meanq(relativeLgs(blocks, margin, discounted))
 }
 
-/** Absolute e-process per ρ: x of n treated nodes failed, against a tolerance ε per node. */
+/** Absolute e-process per ρ: x of n canaries failed, against a tolerance ε per node. */
 export function absoluteLgs(x: number, n: number, tolerance: Ratio): readonly Lg[] {
   return oddsOf(tolerance).map(
     ({ failed, healthy }) => BigInt(x) * failed + BigInt(n - x) * healthy

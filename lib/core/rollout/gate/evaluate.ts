@@ -48,7 +48,7 @@ export function evaluateGate(aggregate: Aggregate, rollout: Rollout): GateEvalua
 }
 
 /**
- * Evidence that treated nodes fail too often. Half the weight goes to the whole fleet and half to
+ * Evidence that canaries fail too often. Half the weight goes to the whole fleet and half to
  * the individual strata, so that a crash on one platform is not diluted by the others.
  */
 function crashEvidence(aggregate: Aggregate, gate: Gate): Lg {
@@ -80,7 +80,7 @@ function weighted(crashLg: Lg, aggregate: Aggregate, { policy }: Rollout): reado
   ]
 }
 
-/** Minimum number of treated nodes for a stratum to be evaluated separately. */
+/** Minimum number of canaries for a stratum to be evaluated separately. */
 const stratumMin = 20
 
 function compareArms(
@@ -100,12 +100,12 @@ const evaluationCache = new WeakMap<Aggregate, GateEvaluation>()
 export function holdLg(aggregate: Aggregate, rollout: Rollout, nowMs: number): Lg {
   const { parts, haltLg } = evaluateGate(aggregate, rollout)
   const silent = aggregate.silence(nowMs)
-  if (silent.treated === 0) return haltLg
+  if (silent.canaries === 0) return haltLg
   const cached = silenceCache.get(aggregate)
-  if (cached?.treated === silent.treated && cached.controls === silent.controls) return cached.lg
+  if (cached?.canaries === silent.canaries && cached.controls === silent.controls) return cached.lg
   const { gate } = rollout.policy
   const block = {
-    x: silent.treated,
+    x: silent.canaries,
     y: silent.controls,
     nT: aggregate.n,
     nC: aggregate.controlsEnrolled
@@ -138,7 +138,7 @@ export function isNextStepSafe(
     aggregate.controlsEnrolled === 0
       ? 0
       : Math.ceil((silent.controls * aggregate.n) / aggregate.controlsEnrolled)
-  const missing = Math.max(0, silent.treated - expected)
+  const missing = Math.max(0, silent.canaries - expected)
   return isSafe(
     {
       x: aggregate.failed + missing,
@@ -202,7 +202,7 @@ export function minEvidence(rel: Lg, abs: Lg): Lg {
 
 /** Input of the test. Each node is counted once. */
 interface SafeInput {
-  /** Failed treated nodes, and treated nodes whose in-bake checkpoints are complete. */
+  /** Failed canaries, and canaries whose in-bake checkpoints are complete. */
   readonly x: number
   readonly n: number
   /** Failed controls, out of `nC`. */
@@ -265,5 +265,7 @@ export function isSafe(input: SafeInput, threshold: Lg): boolean {
   return last.lg >= threshold
 }
 
-/** The last evidence computed, since a waiting node asks about the same counts in every decision. */
+/**
+ * The last evidence computed, since a waiting node asks about the same counts in every decision.
+ */
 let last = { x: 0, n: 0, u: 0n, lg: 0n }

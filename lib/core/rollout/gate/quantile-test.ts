@@ -1,8 +1,8 @@
-/** Tests a metric for regression by comparing treated and control nodes at several quantiles. */
+/** Tests a metric for regression by comparing canary and control nodes at several quantiles. */
 import { log2q, meanq, ratio, type Lg, type Ratio } from '../../evidence/fixed-point.ts'
 import type { MetricReadings } from '../../evidence/reports/metric-readings.ts'
 
-/** Alternatives: treated nodes lie above a quantile of both arms ρ times as often. */
+/** Alternatives: canaries lie above a quantile of both arms ρ times as often. */
 const rhos: readonly Ratio[] = [
   ratio(5n, 4n),
   ratio(3n, 2n),
@@ -17,7 +17,7 @@ const gains = rhos.map(({ p, q }) => log2q(p, q))
 /** Quantiles of both arms together, in thousandths. */
 const quantiles = [500, 750, 900, 975] as const
 
-/** The number of treated (`x`) and control (`y`) nodes at or above a pooled quantile. */
+/** The number of canary (`x`) and control (`y`) nodes at or above a pooled quantile. */
 export interface QuantileCounts {
   readonly threshold: number
   readonly x: number
@@ -44,14 +44,14 @@ export function lnBuckets(lg: Lg): number {
 }
 
 /**
- * Counts one block at each quantile, after subtracting the margin from treated values. Thresholds
+ * Counts one block at each quantile, after subtracting the margin from canary values. Thresholds
  * come from the pooled arms, so x and y depend only on the arm assignment.
  */
 export function countAtQuantiles(
-  { treated, controls }: MetricReadings,
+  { canaries, controls }: MetricReadings,
   margin: number
 ): readonly QuantileCounts[] {
-  const shifted = treated.map((bucket) => bucket - margin)
+  const shifted = canaries.map((bucket) => bucket - margin)
   const pooled = [...shifted, ...controls].toSorted((a, b) => a - b)
   if (pooled.length === 0) return []
   return quantiles.map((quantile) => {

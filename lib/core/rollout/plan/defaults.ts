@@ -28,9 +28,9 @@ export const defaultPolicy: Policy = {
         population: 0,
         sharePpm: 1_000_000,
         bakeMs: 15 * MINUTE,
-        maxTreated: 1,
+        maxCanaries: 1,
         maxControls: 0,
-        minTreated: 0,
+        minCanaries: 0,
         minControls: 0,
         approve: 0
       }

@@ -24,10 +24,10 @@ export interface MetricSpec {
 /** A fixed threshold, as in hawkBit or Argo. It can hold a rollout but never halt it. */
 export interface ExtraStop {
   readonly what: 'failed' | 'silent'
-  /** The limit as a share of treated nodes. Either this or `count` is set. */
+  /** The limit as a share of canaries. Either this or `count` is set. */
   readonly sharePpm: number | null
   readonly count: number | null
-  /** The threshold applies once this many treated nodes have enrolled. */
+  /** The threshold applies once this many canaries have enrolled. */
   readonly minSample: number
 }
 

@@ -17,7 +17,7 @@ export interface StageDraft {
   readonly population: number
   readonly sharePpm: number
   readonly bakeMs: number
-  readonly maxTreated: number
+  readonly maxCanaries: number
   readonly maxControls: number
   readonly approve: number
 }
@@ -69,7 +69,9 @@ function autoPolicy(nodes: number): Policy {
   return { ...base, plan: { ...plan, ...spread }, halt: pacedHalt(nodes), ext: withPace(base.ext) }
 }
 
-/** Rollbacks are spread so that few nodes restart at once, which takes a small fleet little time. */
+/**
+ * Rollbacks are spread so that few nodes restart at once, which takes a small fleet little time.
+ */
 function pacedHalt(nodes: number): Policy['halt'] {
   const { halt } = defaultPolicy
   return { ...halt, undoSpreadMs: Math.min(halt.undoSpreadMs, nodes * 10 * SECOND) }
@@ -120,20 +122,20 @@ export function withQuotas(
 ): readonly Stage[] {
   return drafts.map((draft, i) => {
     // The number of nodes on the broken release is unknown at signing, so these have no quota.
-    if (draft.population === 1) return { ...draft, minTreated: 0, minControls: 0 }
+    if (draft.population === 1) return { ...draft, minCanaries: 0, minControls: 0 }
     const previous = drafts[i - 1]
     const low =
       previous === undefined || previous.population !== draft.population ? 0 : previous.sharePpm
     const high = reach(draft.sharePpm, low, nodes, holdBackPpm)
     const drawn = (ppm: number) => Math.floor((nodes * Math.max(0, ppm)) / PPM)
-    const treated = drawn(high - low)
-    const minTreated = Math.min(treated, treatedQuota(draft.maxTreated, treated))
-    return { ...draft, minTreated, minControls: quota(draft.maxControls, drawn(PPM - high), 3) }
+    const canaries = drawn(high - low)
+    const minCanaries = Math.min(canaries, canaryQuota(draft.maxCanaries, canaries))
+    return { ...draft, minCanaries, minControls: quota(draft.maxControls, drawn(PPM - high), 3) }
   })
 }
 
-/** The number of treated nodes needed to start baking a stage expected to have `drawn`. */
-export function treatedQuota(reporters: number, drawn: number): number {
+/** The number of canaries needed to start baking a stage expected to have `drawn`. */
+export function canaryQuota(reporters: number, drawn: number): number {
   return Math.max(1, quota(reporters, drawn, 2))
 }
 
@@ -175,7 +177,7 @@ export function withFixStages(drafts: readonly StageDraft[]): readonly StageDraf
   const all = [...fixStages, ...drafts.map((draft) => ({ ...draft, population: 0 }))]
   // Stay within the reporter limit by taking controls from the last stages, which need them least.
   let excess =
-    all.reduce((sum, { maxTreated, maxControls }) => sum + maxTreated + maxControls, 0) -
+    all.reduce((sum, { maxCanaries, maxControls }) => sum + maxCanaries + maxControls, 0) -
     reportersPerRolloutMax
   return all
     .toReversed()
@@ -207,13 +209,13 @@ export function standardShares(): readonly number[] {
 }
 
 function standardStages(nodes: number): readonly StageDraft[] {
-  // Below 3,000 nodes, more controls compensate for fewer treated nodes.
+  // Below 3,000 nodes, more controls compensate for fewer canaries.
   const controls = (i: number) => (nodes >= 3_000 ? 600 : i < 2 ? 1_800 : 400)
   return standardShares().map((sharePpm, i) => ({
     population: 0,
     sharePpm,
     bakeMs: i === 0 ? 6 * HOUR : HOUR,
-    maxTreated: 200,
+    maxCanaries: 200,
     maxControls: controls(i),
     approve: 0
   }))
@@ -231,7 +233,7 @@ function shortStages(nodes: number, bakes: { readonly firstMs: number; readonly 
     population: 0,
     sharePpm: (share * PPM) / 100,
     bakeMs: i === 0 ? bakes.firstMs : bakes.laterMs,
-    maxTreated: isFullSample ? fullSampleNodes : 600,
+    maxCanaries: isFullSample ? fullSampleNodes : 600,
     maxControls: isFullSample ? fullSampleNodes : 1_800,
     approve: 0
   }))
@@ -268,9 +270,9 @@ export function smallPolicy(nodes: number, base: Policy): Policy {
     population: 0,
     sharePpm: PPM,
     bakeMs,
-    maxTreated: nodes,
+    maxCanaries: nodes,
     maxControls: 0,
-    minTreated: 0,
+    minCanaries: 0,
     minControls: 0,
     approve: 0
   }

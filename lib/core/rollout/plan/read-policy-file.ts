@@ -310,7 +310,7 @@ function readPlan(
     return smallPolicy(base.plan.members, { ...base, plan })
   }
   const reporters = new Section(file.take('gate') ?? {}, 'gate')
-  const maxTreated = reporters.get('treated', null, readCount)
+  const maxCanaries = reporters.get('treated', null, readCount)
   const maxControls = reporters.get('controls', null, readCount)
   const drafts: readonly StageDraft[] = custom
     ? listed.map((entry, i) => readStage(new Section(entry, `stages[${i}]`), options.nodes))
@@ -323,7 +323,7 @@ function readPlan(
   }
   const counted = drafts.map((draft, i) => ({
     ...draft,
-    maxTreated: maxTreated ?? draft.maxTreated,
+    maxCanaries: maxCanaries ?? draft.maxCanaries,
     maxControls: maxControls ?? draft.maxControls,
     bakeMs: (custom ? null : bakes?.[Math.min(i, bakes.length - 1)]) ?? draft.bakeMs
   }))
@@ -347,7 +347,7 @@ function readStage(entry: Section, nodes: number): StageDraft {
     population: 0,
     sharePpm: share ?? Math.ceil(((count ?? 0) * PPM) / nodes),
     bakeMs: entry.get('bake', 60 * MINUTE, readDuration),
-    maxTreated: 200,
+    maxCanaries: 200,
     maxControls: 600,
     approve: entry.get('approve', 0, readApprove)
   }

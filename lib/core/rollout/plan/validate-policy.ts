@@ -108,7 +108,7 @@ function checkPlan(plan: Policy['plan']): void {
   plan.stages.forEach((stage, i) => {
     checkStage(stage, i, plan.small)
     checkStageOrder(stage, previous, i)
-    total += stage.maxTreated + stage.maxControls
+    total += stage.maxCanaries + stage.maxControls
     previous = stage
   })
   if (total > reportersPerRolloutMax) {
@@ -126,19 +126,19 @@ function checkStage(stage: Stage, i: number, small: boolean): void {
   checkRange(`${path}.population`, stage.population, 0, 1)
   checkRange(`${path}.approve`, stage.approve, 0, 2)
   if (small) {
-    checkRange(`${path}.treated`, stage.maxTreated, 1, 1_000)
+    checkRange(`${path}.treated`, stage.maxCanaries, 1, 1_000)
     checkRange(`${path}.controls`, stage.maxControls, 0, 0)
     return
   }
-  checkRange(`${path}.treated`, stage.maxTreated, 25, 2_400)
+  checkRange(`${path}.treated`, stage.maxCanaries, 25, 2_400)
   checkRange(`${path}.controls`, stage.maxControls, 25, 2_400)
   checkRange(
     `${path}.treated + controls`,
-    stage.maxTreated + stage.maxControls,
+    stage.maxCanaries + stage.maxControls,
     50,
     reportersPerStageMax
   )
-  checkRange(`${path}.minTreated`, stage.minTreated, 0, stage.maxTreated)
+  checkRange(`${path}.minTreated`, stage.minCanaries, 0, stage.maxCanaries)
   checkRange(`${path}.minControls`, stage.minControls, 0, stage.maxControls)
 }
 

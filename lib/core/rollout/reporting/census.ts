@@ -72,7 +72,7 @@ export function takeCensus(
       }
   // Wait until this node's membership is known; the entry would not count without it.
   const isReady =
-    (isShortLived(self) || wakeup.reached(due.dueMs)) && input.pool.seatOf(self.nodeKey) !== null
+    (isShortLived(self) || wakeup.reached(due.dueMs)) && input.pool.memberOf(self.nodeKey) !== null
   if (due.isPublished || !isReady) return { memory: due, evidence: [] }
   // Small fleets are counted in full, including nodes that have just returned.
   const isQuiet = isFutureInterval(due.quietUntil, interval) && fleetSize(input, newest) > censusMax
@@ -101,7 +101,7 @@ export function takeEraCensus(
   const { nowMs, memory, self, trustState, pool } = input
   const stored = memory.eraSignal ?? null
   if (!self.member || self.eras?.ahead !== true) return { memory: null, evidence: [] }
-  if (pool.seatOf(self.nodeKey) === null) return { memory: stored, evidence: [] }
+  if (pool.memberOf(self.nodeKey) === null) return { memory: stored, evidence: [] }
   const anchor = eraAnchor(input)
   const interval = censusInterval(nowMs, tenMinutes)
   wakeup.reached((interval + 1) * tenMinutes.everyMs)

@@ -15,7 +15,7 @@ export function hasHostFault({ input, facts }: RolloutContext): boolean {
 }
 
 /**
- * Whether to report neither success nor failure for now. Where two failures halt, a treated node
+ * Whether to report neither success nor failure for now. Where two failures halt, a canary
  * first rules out a shared outage. Elsewhere the controls do that, so both arms report at once,
  * until a paced rollout has completed and has no controls left.
  */
@@ -27,7 +27,7 @@ export function isOutcomeDeferred(context: RolloutContext, { arm }: OwnEnrolment
   const isLate =
     input.memory.runs[facts.hex]?.phase === 'completed' && isPaced(facts.rollout.policy)
   return (
-    (arm === 'treated' && (isLate || allowsRetry(context))) || (isBad !== true && loopedMs === null)
+    (arm === 'canary' && (isLate || allowsRetry(context))) || (isBad !== true && loopedMs === null)
   )
 }
 
@@ -38,22 +38,24 @@ function mayCrashAgain(context: RolloutContext): boolean {
   return !context.wakeup.reached(restartedMs + Math.min(MINUTE, checkpointMs(context, 2)))
 }
 
-/** Whether a treated node retries its first failure before it counts. */
+/** Whether a canary retries its first failure before it counts. */
 export function allowsRetry({ facts }: RolloutContext): boolean {
   const { bands, policy } = facts.rollout
   if (bands.small) return true
   const first = bands.list[0]
   if (first === undefined || policy.gate.failFast === 'off') return false
-  return Math.min(first.maxTreated * PPM, bands.nodes * first.widthPpm) <= 4 * PPM
+  return Math.min(first.maxCanaries * PPM, bands.nodes * first.widthPpm) <= 4 * PPM
 }
 
-/** A release command that fails on the first node is not retried: it counts as confirmed at once. */
+/**
+ * A release command that fails on the first node is not retried: it counts as confirmed at once.
+ */
 export function reportedTries({ input, facts }: RolloutContext, treatment: Treatment): number {
   const isFirst =
     treatment.cause === 'migration' &&
     runsReleaseCommand(facts.rollout.policy) &&
     !input.pool
       .reporters(facts.hex)
-      .some(({ arm, live }) => arm === 'treated' && live.result === 'ok' && live.seq >= 2)
+      .some(({ arm, live }) => arm === 'canary' && live.result === 'ok' && live.seq >= 2)
   return Math.max(isFirst ? 2 : 1, treatment.tries)
 }

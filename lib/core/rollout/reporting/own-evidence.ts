@@ -119,16 +119,16 @@ function reporterRole(
   const { facts, input } = context
   const band = facts.rollout.bands.list[stage - 1]
   if (band === undefined || !mayReport(context, options)) return 'none'
-  const rank = reporterRank(facts.rollout.lottery, stage, input.self.nodeKey)
+  const rank = reporterRank(facts.rollout.draw, stage, input.self.nodeKey)
   const place = { stage, arm, stratum: position.stratum, rank }
-  const isBelow = rank < (arm === 'treated' ? band.treatedCutoff : band.controlCutoff)
+  const isBelow = rank < (arm === 'canary' ? band.canaryCutoff : band.controlCutoff)
   if (isBelow && input.pool.lacksReport(facts.hex, place)) return 'reporter'
   const [k, more] =
-    arm === 'treated'
-      ? [band.maxTreated, band.maxTreatedOnHold]
+    arm === 'canary'
+      ? [band.maxCanaries, band.maxCanariesOnHold]
       : [band.maxControls, band.maxControlsOnHold]
   const isReserve =
-    more > k && rank < (arm === 'treated' ? band.treatedCutoffOnHold : band.controlCutoffOnHold)
+    more > k && rank < (arm === 'canary' ? band.canaryCutoffOnHold : band.controlCutoffOnHold)
   return isReserve ? 'reserve' : 'none'
 }
 
@@ -136,15 +136,15 @@ function mayReport(context: RolloutContext, { arm, stage, position }: EnrolmentR
   const { input, facts } = context
   const { rollout } = facts
   const { nodeKey, member } = input.self
-  const { seat, u, stratum } = position
-  if (!member || seat === null) return false
+  const { member: membership, u, stratum } = position
+  if (!member || membership === null) return false
   if (rollout.excluded.has(toHex(nodeKey))) return false
   // Peers know only the certified tier, so a node delayed by a higher local tier is not counted.
   return (
     armOf(rollout.bands, stage, {
       u,
       population: populationOf(stratum),
-      lag: stageLag(rollout, seat)
+      lag: stageLag(rollout, membership)
     }) === arm
   )
 }
@@ -173,8 +173,8 @@ function nextOutcome(
   run: Run,
   enrolled: OwnEnrolment
 ): OutcomeUpdate | null {
-  return enrolled.arm === 'treated'
-    ? treatedOutcome(context, run, enrolled)
+  return enrolled.arm === 'canary'
+    ? canaryOutcome(context, run, enrolled)
     : controlOutcome(context, enrolled)
 }
 
@@ -189,7 +189,7 @@ function callUp(context: RolloutContext, run: Run, enrolled: OwnEnrolment): Outc
   const { arm, stage, stratum, seq, failed } = enrolled
   if (stage !== run.stage) return null
   const { input, facts } = context
-  const rank = reporterRank(facts.rollout.lottery, stage, input.self.nodeKey)
+  const rank = reporterRank(facts.rollout.draw, stage, input.self.nodeKey)
   const place = { stage, arm, stratum, rank, reservesActive: true }
   if (!input.pool.lacksReport(facts.hex, place)) return null
   const evidence = [draftEnrolment(context, enrolled)]
@@ -205,7 +205,7 @@ interface OutcomeUpdate {
   readonly run?: Partial<Run>
 }
 
-function treatedOutcome(
+function canaryOutcome(
   context: RolloutContext,
   run: Run,
   enrolled: OwnEnrolment
@@ -315,16 +315,16 @@ function checkpointOutcome(
     return recordFailure(context, enrolled, { seq: next, cause: 'crash-loop', tries: tries + 1 })
   }
   for (let c = seq; c < 5; c++) wakeup.reached(sinceMs + checkpointMs(context, c))
-  const isTreated = enrolled.arm === 'treated'
-  const success = isTreated ? dueSuccessReport(context, enrolled, seq, sinceMs) : null
+  const isCanary = enrolled.arm === 'canary'
+  const success = isCanary ? dueSuccessReport(context, enrolled, seq, sinceMs) : null
   // Small plans reserve checkpoint 0 for announcing a retry.
   const isCheckpoint = seq > enrolled.seq && !(facts.rollout.bands.small && seq < 2)
-  const hasRegressed = isTreated && analysisOutcome(context) === 'fail'
+  const hasRegressed = isCanary && analysisOutcome(context) === 'fail'
   if (hasRegressed || (isBad && (isCheckpoint || success !== null))) {
     const failure = { seq: Math.max(seq, enrolled.seq + 1), tries: tries + 1 }
     return recordFailure(context, enrolled, { ...failure, cause: 'health' })
   }
-  if (isTreated) return success && recordSuccess(context, enrolled, success, tries)
+  if (isCanary) return success && recordSuccess(context, enrolled, success, tries)
   if (!isCheckpoint) return null
   const update = recordSuccess(context, enrolled, { seq }, tries)
   return isSoonReplaced(context, enrolled, seq) ? { ...update, evidence: [] } : update
@@ -456,8 +456,9 @@ function reachedSeq({ facts }: RolloutContext, checkpoints: number, hasResult: b
 }
 
 /**
- * Whether a control's next report, which implies this one, follows long before its first is overdue.
- * Controls send most of a rollout's evidence, and plan `fast` has checkpoints seconds apart.
+ * Whether a control's next report, which implies this one, follows long before its first is
+ * overdue. Controls send most of a rollout's evidence, and plan `fast` has checkpoints seconds
+ * apart.
  */
 function isSoonReplaced(context: RolloutContext, { stage }: OwnEnrolment, seq: number): boolean {
   const { rollout } = context.facts

@@ -18,13 +18,13 @@ export function reportVerdict(context: RolloutContext, run: Run): EvidenceUpdate
   if (run.isCatchingUp && !confirms) return unchanged
   const { nodeKey, member } = input.self
   const { rollout } = facts
-  const seat = input.pool.seatOf(nodeKey)
+  const membership = input.pool.memberOf(nodeKey)
   const isVoter =
     member &&
     !input.pool.isOpen &&
-    seat !== null &&
+    membership !== null &&
     !rollout.excluded.has(toHex(nodeKey)) &&
-    verdictRank(rollout.lottery, nodeKey) < verdictCutoff(rollout.bands.nodes)
+    verdictRank(rollout.draw, nodeKey) < verdictCutoff(rollout.bands.nodes)
   const updated: Run = { ...run, verdictStage: due.stage, verdictKind: due.word }
   if (!isVoter || !input.pool.lacksVerdict(facts.hex, due.word, nodeKey)) {
     return { run: updated, evidence: [] }

@@ -47,17 +47,17 @@ export function yieldsTo(
   if (run.phase === 'shadow')
     return hasFailedShadow || (!run.suspension && isShadowOverdue(context, run))
   if (run.phase !== 'filling' && run.phase !== 'baking' && run.phase !== 'hold') return false
-  const treated = input.pool.reporters(facts.hex).filter(({ arm }) => arm === 'treated')
-  const failures = treated.filter(({ live }) => live.tries > 0)
+  const canaries = input.pool.reporters(facts.hex).filter(({ arm }) => arm === 'canary')
+  const failures = canaries.filter(({ live }) => live.tries > 0)
   // Peers may have moved on before a retry succeeded.
   const hasBegun = queued.some(({ hex }) => input.pool.aggregate(hex).n > 0)
   const hasFailed = failures.some(({ live }) => hasBegun || live.result === 'fail' || live.seq < 2)
   if ((hasFailed && isFailureRare) || (hasFailedShadow && run.solo)) return true
-  if (treated.length > 0 && treated.every(isWithdrawn)) return true
+  if (canaries.length > 0 && canaries.every(isWithdrawn)) return true
   if (run.suspension) return false
   if (bands.small) return run.phase === 'hold' || isSmallPlanIdle(context, run)
   if (run.phase === 'filling') return cannotFill(context, run)
-  const isSilent = () => input.pool.aggregate(facts.hex).silence(input.nowMs).treated > 0
+  const isSilent = () => input.pool.aggregate(facts.hex).silence(input.nowMs).canaries > 0
   return run.phase === 'hold' && (run.held || isSilent() || resourceHolders(context).length > 0)
 }
 
@@ -83,7 +83,10 @@ function isShadowOverdue({ facts, wakeup }: RolloutContext, run: Run): boolean {
   return wakeup.reached(run.startMs + facts.rollout.policy.approvals.shadowWaitMs)
 }
 
-/** Whether all turns of a stage have passed, and only offline or late nodes could complete its quota. */
+/**
+ * Whether all turns of a stage have passed, and only offline or late nodes could complete its
+ * quota.
+ */
 function cannotFill(context: RolloutContext, run: Run): boolean {
   if (run.solo && context.input.pool.aggregate(context.facts.hex).n > 0) return false
   if (!haveTurnsPassed(context, run)) return false
@@ -160,7 +163,7 @@ function stillBaking(context: RolloutContext, run: Run): readonly Reporter[] {
   const lastSeq = checkpointsInBake(facts.rollout, bandAt(context, run.stage)?.bakeMs ?? 0)
   return input.pool
     .reporters(facts.hex)
-    .filter(({ arm, stage }) => arm === 'treated' && stage === run.stage)
+    .filter(({ arm, stage }) => arm === 'canary' && stage === run.stage)
     .filter(({ live }) => live.result !== 'fail' && live.seq < lastSeq)
     .filter((reporter) => !isWithdrawn(reporter))
 }

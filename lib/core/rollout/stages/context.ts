@@ -3,7 +3,7 @@ import { equal, toHex } from '../../base/bytes.ts'
 import { PPM, SECOND } from '../../base/units.ts'
 import { armShares, noTiers, stageOf, populationOf, type Band } from '../../evidence/stage-bands.ts'
 import { drawPosition, type U64 } from '../../evidence/draws.ts'
-import type { PoolSeat } from '../../evidence/membership/pool-seat.ts'
+import type { PoolMember } from '../../evidence/membership/pool-member.ts'
 import { compareOrder } from '../../trust/state/release-order.ts'
 import { countAssignedNodes } from './stage-size.ts'
 import { checkEndorsement, endorsementExpiryMs } from '../approval/endorsement.ts'
@@ -144,14 +144,18 @@ export function isCovered(context: RolloutContext, run: Run): boolean {
     // A partitioned node sees only part of the reports of finished stages.
     if (band.stage >= run.stage) return true
     const have = aggregate.stages[band.stage]
-    const { treatedPpm, controlsPpm } = armsAt(context, band)
-    const isTiny = nodes * treatedPpm <= tinyNodes * PPM
+    const { canariesPpm, controlsPpm } = armsAt(context, band)
+    const isTiny = nodes * canariesPpm <= tinyNodes * PPM
     // An empty stage may have been skipped before its controls enrolled.
-    if (have === undefined || (isTiny && have.treated === 0)) return isTiny
-    const expected = Math.min(band.maxTreated, (nodes * treatedPpm) / PPM)
+    if (have === undefined || (isTiny && have.canaries === 0)) return isTiny
+    const expected = Math.min(band.maxCanaries, (nodes * canariesPpm) / PPM)
     return (
-      (isFilled(have.treated, need, expected) ||
-        isFilled(have.treated, need, countAssignedNodes(input, rollout, band.stage) ?? expected)) &&
+      (isFilled(have.canaries, need, expected) ||
+        isFilled(
+          have.canaries,
+          need,
+          countAssignedNodes(input, rollout, band.stage) ?? expected
+        )) &&
       isFilled(have.controls, need, Math.min(band.maxControls, (nodes * controlsPpm) / PPM))
     )
   })
@@ -229,7 +233,7 @@ function unmetPrecondition(
 /** A node's position in the rollout order of a release. */
 export interface RolloutPosition {
   readonly u: U64
-  readonly seat: PoolSeat | null
+  readonly member: PoolMember | null
   readonly stratum: number
   readonly stage: number | null
 }
@@ -238,14 +242,14 @@ export interface RolloutPosition {
 export function rolloutPosition(context: RolloutContext): RolloutPosition {
   const { input, facts } = context
   const { nodeKey } = input.self
-  const u = drawPosition(facts.rollout.lottery.seed, nodeKey)
-  const seat = input.pool.seatOf(nodeKey)
+  const u = drawPosition(facts.rollout.draw.seed, nodeKey)
+  const member = input.pool.memberOf(nodeKey)
   const stratum = stratumOf(context)
   const random = facts.rollout.policy.mode.order === 'random'
   // A local tier above the certified one only delays the node, whose reports then do not count.
-  const lag = random ? 0 : Math.max(seat?.lag ?? 0, input.self.tier)
+  const lag = random ? 0 : Math.max(member?.lag ?? 0, input.self.tier)
   const stage = stageOf(facts.rollout.bands, { u, population: populationOf(stratum), lag })
-  return { u, seat, stratum, stage }
+  return { u, member, stratum, stage }
 }
 
 /**
@@ -276,7 +280,7 @@ function stratumOf(context: RolloutContext): number {
 
 /** This node's labels. The invite overrides the operator, and `platform` overrides both. */
 export function nodeLabels({ self, pool }: DecideInput): Labels {
-  return { ...self.labels, ...pool.seatOf(self.nodeKey)?.labels, platform: self.platform }
+  return { ...self.labels, ...pool.memberOf(self.nodeKey)?.labels, platform: self.platform }
 }
 
 /** Classifies the running release: 1 last completed, 2 fixed by this one, 3 superseded, else 0. */
@@ -306,8 +310,8 @@ export function haltStageOf({ input, facts }: RolloutContext): number {
   const { stages } = input.pool.aggregate(facts.hex)
   let highest = 1
   for (const band of facts.rollout.bands.list) {
-    const need = Math.max(1, Math.floor(band.minTreated / 4))
-    if ((stages[band.stage]?.treated ?? 0) >= need) highest = band.stage
+    const need = Math.max(1, Math.floor(band.minCanaries / 4))
+    if ((stages[band.stage]?.canaries ?? 0) >= need) highest = band.stage
   }
   return highest
 }
@@ -323,8 +327,8 @@ export function haltRollsBack({ input, facts }: RolloutContext, haltStage: numbe
   const isLowered = policy.halt.undoUpToPpm < defaultPolicy.halt.undoUpToPpm
   if (!isLowered && (bands.small || isPaced(policy))) return true
   if (bands.small) {
-    const treated = input.pool.reporters(facts.hex).length
-    return treated * PPM <= policy.halt.undoUpToPpm * Math.max(1, policy.plan.members)
+    const canaries = input.pool.reporters(facts.hex).length
+    return canaries * PPM <= policy.halt.undoUpToPpm * Math.max(1, policy.plan.members)
   }
   return exposedPpm(facts.rollout, haltStage) <= policy.halt.undoUpToPpm
 }

@@ -24,19 +24,20 @@ export function reasonsToWait(context: RolloutContext, run: Run): readonly strin
   const soloReason = soloStallReason(context, run)
   if (soloReason !== null) return [soloReason]
   if (run.bakeMs === null && band !== undefined) {
-    const { treated = 0, controls = 0 } = aggregate.stages[run.stage] ?? {}
+    const { canaries = 0, controls = 0 } = aggregate.stages[run.stage] ?? {}
     return [
-      `${treated} of ${band.minTreated} treated nodes and ${controls} of ${band.minControls} controls report`
+      `${canaries} of ${band.minCanaries} treated nodes and ${controls} of ${band.minControls} controls report`
     ]
   }
   const reasons: string[] = []
   const isHoldExpired = isOpenHoldOver(context, run)
-  const { treatedDone: done = 0, treated = run.enrolledAtBake } = aggregate.stages[run.stage] ?? {}
+  const { canariesDone: done = 0, canaries = run.enrolledAtBake } =
+    aggregate.stages[run.stage] ?? {}
   // Require 90 % of the nodes that were enrolled when the bake began and have not withdrawn.
-  const withdrawn = treated < run.enrolledAtBake ? countWithdrawn(context, run) : 0
+  const withdrawn = canaries < run.enrolledAtBake ? countWithdrawn(context, run) : 0
   const expected = Math.min(
     run.enrolledAtBake - withdrawn,
-    stageCounts(context, run)?.treated ?? Infinity
+    stageCounts(context, run)?.canaries ?? Infinity
   )
   const need = Math.ceil((expected * 9) / 10)
   // Nodes on a broken release never wait for proof: staying is no safer.
@@ -71,10 +72,10 @@ export function awaitsOlderNode(context: RolloutContext, run: Run): boolean {
   const { rollout } = facts
   if (rollout.reportersBeforeMs === Infinity) return false
   const isOlder = ({ key }: { readonly key: Bytes }): boolean =>
-    (input.pool.seatOf(key)?.issuedMs ?? Infinity) < rollout.reportersBeforeMs
+    (input.pool.memberOf(key)?.issuedMs ?? Infinity) < rollout.reportersBeforeMs
   const older = input.pool
     .reporters(facts.hex)
-    .filter((node) => node.arm === 'treated' && isOlder(node))
+    .filter((node) => node.arm === 'canary' && isOlder(node))
   if (
     older.some((node) => node.live.result === 'ok' && node.live.tries === 0 && !isWithdrawn(node))
   )
@@ -94,7 +95,7 @@ function countWithdrawn({ input, facts }: RolloutContext, { stage }: Run): numbe
 /** The share of the fleet exposed by the next stage, or by completing the last one, in ppm. */
 function nextStepPpm(context: RolloutContext, { stage }: Run): number {
   const next = bandAt(context, stage + 1)
-  if (next !== undefined) return Math.round(armsAt(context, next).treatedPpm)
+  if (next !== undefined) return Math.round(armsAt(context, next).canariesPpm)
   const band = bandAt(context, stage)
   return band === undefined ? 0 : Math.round(armsAt(context, band).controlsPpm)
 }
@@ -142,7 +143,7 @@ function exceededStops({ input, facts }: RolloutContext): readonly string[] {
   if (stops.length === 0) return []
   const aggregate = input.pool.aggregate(facts.hex)
   return stops.flatMap((stop) => {
-    const silent = () => aggregate.silence(input.nowMs).treated
+    const silent = () => aggregate.silence(input.nowMs).canaries
     const bad = stop.what === 'failed' ? aggregate.failed : silent()
     if (!exceedsStop(stop, { bad, of: aggregate.n })) return []
     const bound = stop.sharePpm === null ? `${stop.count}` : `${stop.sharePpm / 10_000} %`

@@ -16,12 +16,12 @@ export function lostCanaries(context: RolloutContext, run: Run): readonly Report
   if (pool.presence.size === 0) return []
   const hasVanished = (node: Pick<Reporter, 'hex' | 'key'>): boolean =>
     livenessOf(context, run, node) === 'vanished'
-  const treated = pool.reporters(hex).filter(({ arm }) => arm === 'treated')
-  const lost = treated.filter(hasVanished)
+  const canaries = pool.reporters(hex).filter(({ arm }) => arm === 'canary')
+  const lost = canaries.filter(hasVanished)
   if (lost.length < 2) return []
   const followers = [...pool.presence.values()].filter(({ subject }) => subject === rollout.subject)
   const bystanders = followers.filter(hasVanished).length - lost.length
-  const good = treated.filter((node) => hasPassed(node) && !lost.includes(node)).length
+  const good = canaries.filter((node) => hasPassed(node) && !lost.includes(node)).length
   return lost.length - bystanders > Math.max(1, good) ? lost : []
 }
 
@@ -29,7 +29,7 @@ export function lostCanaries(context: RolloutContext, run: Run): readonly Report
 export function hasRepeatedSilence(context: RolloutContext, run: Run): boolean {
   if (lostCanaries(context, run).length === 0) return false
   const reporters = context.input.pool.reporters(context.facts.hex)
-  return !reporters.some((node) => node.arm === 'treated' && hasPassed(node))
+  return !reporters.some((node) => node.arm === 'canary' && hasPassed(node))
 }
 
 /** In a stage, a measured pass can precede the checkpoint that counts as success. */

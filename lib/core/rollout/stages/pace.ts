@@ -12,7 +12,7 @@ import { stageCounts } from './presence.ts'
 export function precedentOf(pool: DecideInput['pool'], hex: string): Precedent {
   const isFirstStage = pool.aggregate(hex).measured === 0
   if (!isFirstStage || pool.isOpen) return { isFirstStage, isFirstNode: isFirstStage }
-  const isPassed = pool.reporters(hex).some((node) => node.arm === 'treated' && hasSucceeded(node))
+  const isPassed = pool.reporters(hex).some((node) => node.arm === 'canary' && hasSucceeded(node))
   return { isFirstStage, isFirstNode: !isPassed }
 }
 
@@ -30,8 +30,8 @@ function isStageMeasured(context: RolloutContext, run: Run): boolean {
   if (input.pool.isOpen || counts === undefined || counts.measured === 0) return false
   // A node without a result may be confirming a regression, and the first stage has no other basis.
   const isFirst = counts.measured === aggregate.measured
-  const maxPending = Math.floor(counts.treated / (isFirst ? 20 : 10))
-  const survivors = counts.treated - counts.treatedFailed
+  const maxPending = Math.floor(counts.canaries / (isFirst ? 20 : 10))
+  const survivors = counts.canaries - counts.canariesFailed
   return counts.pending <= maxPending && 2 * counts.measured >= survivors
 }
 
@@ -43,9 +43,9 @@ function isStageReported(context: RolloutContext, run: Run): boolean {
     return false
   const { done, failed } = input.pool.aggregate(facts.hex)
   const counts = stageCounts(context, run)
-  if (counts === undefined || counts.treated === 0) return false
-  const earlierSuccesses = done - failed - (counts.treatedDone - counts.treatedFailed)
-  return earlierSuccesses > 0 && counts.pending <= Math.floor(counts.treated / 10)
+  if (counts === undefined || counts.canaries === 0) return false
+  const earlierSuccesses = done - failed - (counts.canariesDone - counts.canariesFailed)
+  return earlierSuccesses > 0 && counts.pending <= Math.floor(counts.canaries / 10)
 }
 
 /** Whether a paced plan may end the stage's bake: all turns have passed, and it has its results. */

@@ -16,8 +16,8 @@ export function isStageEmpty(context: RolloutContext, run: Run, stage: number): 
 }
 
 /**
- * The number of online nodes in a stage. Null if too much of the fleet is missing, because this node
- * may be the one that is cut off.
+ * The number of online nodes in a stage. Null if too much of the fleet is missing, because this
+ * node may be the one that is cut off.
  */
 export function countOnlineNodes(context: RolloutContext, run: Run, stage: number): number | null {
   const { input, facts } = context
@@ -36,8 +36,8 @@ export function nodesYetToUpgrade(
 ): readonly CensusMember[] | null {
   const assigned = assignedNodes(input, facts.rollout, stage)
   if (assigned === null) return null
-  const treated = input.pool.reporters(facts.hex).filter(({ arm }) => arm === 'treated')
-  const enrolled = new Set(treated.map(({ hex }) => hex))
+  const canaries = input.pool.reporters(facts.hex).filter(({ arm }) => arm === 'canary')
+  const enrolled = new Set(canaries.map(({ hex }) => hex))
   return assigned.filter(({ hex }) => !enrolled.has(hex))
 }
 
@@ -62,9 +62,7 @@ export function departedNodes(context: RolloutContext, run: Run): readonly Repor
   const lastSeq = checkpointsInBake(facts.rollout, bandAt(context, run.stage)?.bakeMs ?? 0)
   return input.pool
     .reporters(facts.hex)
-    .filter(
-      ({ arm, stage, live }) => arm === 'treated' && stage === run.stage && live.seq < lastSeq
-    )
+    .filter(({ arm, stage, live }) => arm === 'canary' && stage === run.stage && live.seq < lastSeq)
     .filter((node) => node.live.result !== 'fail' && markOf(node.live) !== 'measured')
     .filter((node) => !isWithdrawn(node) && isGone(livenessOf(context, run, node)))
 }
@@ -77,15 +75,15 @@ export function stageCounts(context: RolloutContext, run: Run): StageCount | und
   const pending = departed.filter(({ live }) => live.seq === 0 || live.tries > 0).length
   return {
     ...counts,
-    treated: Math.max(0, counts.treated - departed.length),
+    canaries: Math.max(0, counts.canaries - departed.length),
     pending: Math.max(0, counts.pending - pending)
   }
 }
 
 /** Whether all nodes that enrolled in the current stage withdrew or departed. A fix needs none. */
 export function isStageAbandoned(context: RolloutContext, run: Run): boolean {
-  const treated = stageCounts(context, run)?.treated ?? 0
-  if (treated > 0 || bandAt(context, run.stage)?.population === 1) return false
+  const canaries = stageCounts(context, run)?.canaries ?? 0
+  if (canaries > 0 || bandAt(context, run.stage)?.population === 1) return false
   return withdrawnNodes(context, run).length + departedNodes(context, run).length > 0
 }
 

@@ -21,7 +21,7 @@ export function resourceHolders(context: RolloutContext): readonly Reporter[] {
   if (held === 0 || pool.isOpen) return []
   const holders = pool
     .reporters(hex)
-    .filter(({ arm, live, conflict }) => arm === 'treated' && !conflict && markOf(live) === 'held')
+    .filter(({ arm, live, conflict }) => arm === 'canary' && !conflict && markOf(live) === 'held')
     .filter(({ stage }) => !isResourceHoldOverridden(context, stage))
   return holders.length > Math.floor(n / 100) ? holders : []
 }

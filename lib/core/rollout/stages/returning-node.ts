@@ -16,7 +16,7 @@ function quietEndMs(context: RolloutContext, run: Run): number | null {
   const band = fromMs === null ? undefined : bandAt(context, run.stage)
   if (band === undefined) return null
   const { bands, policy } = context.facts.rollout
-  const isTiny = bands.nodes * armsAt(context, band).treatedPpm <= tinyNodes * PPM
+  const isTiny = bands.nodes * armsAt(context, band).canariesPpm <= tinyNodes * PPM
   const isBrief = policy.plan.fillWithinMs <= 2 * quietMs
   return bands.small || isTiny || isBrief ? null : fromMs
 }
@@ -43,8 +43,8 @@ export function isReportNeeded(
   position: RolloutPosition
 ): boolean {
   if (run.solo) return true
-  const quota = bandAt(context, run.stage)?.minTreated ?? 0
-  return quota > 0 && isReporter(context, { arm: 'treated', stage: run.stage, position })
+  const quota = bandAt(context, run.stage)?.minCanaries ?? 0
+  return quota > 0 && isReporter(context, { arm: 'canary', stage: run.stage, position })
 }
 
 /** Describes the quiet period for `why`, or returns null. */

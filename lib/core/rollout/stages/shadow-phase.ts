@@ -49,8 +49,8 @@ export function hasFailedShadows(context: RolloutContext): boolean {
   const { input, facts } = context
   const results = input.pool.shadows(facts.hex)
   if (results.failed === 0 || results.ok > 0) return isFailed(context, results)
-  const treated = input.pool.reporters(facts.hex).filter(({ arm }) => arm === 'treated')
-  const failed = treated.some(hasSucceeded) ? [] : treated.filter(({ live }) => live.tries > 0)
+  const canaries = input.pool.reporters(facts.hex).filter(({ arm }) => arm === 'canary')
+  const failed = canaries.some(hasSucceeded) ? [] : canaries.filter(({ live }) => live.tries > 0)
   return isFailed(context, { ...results, failed: results.failed + failed.length })
 }
 
@@ -92,13 +92,13 @@ export function leaveShadow(
 export function isShadowTurn(
   context: RolloutContext,
   run: Run,
-  { u, seat, stage }: RolloutPosition
+  { u, member, stage }: RolloutPosition
 ): boolean {
   const { input, facts, wakeup } = context
   const { rollout, hex } = facts
   if (run.phase !== 'shadow' || run.suspension || stage !== 1 || run.isShadowReported === true)
     return false
-  if (!input.self.member || seat === null) return false
+  if (!input.self.member || member === null) return false
   if (rollout.excluded.has(toHex(input.self.nodeKey))) return false
   const ticks = shadowTicks(rollout, u)
   if (!wakeup.reached(run.startMs + ticks * rollout.policy.gate.settleMs)) return false
@@ -129,7 +129,7 @@ export function reportShadow(
     return { run: updated, evidence: [] }
   const { result, cause } = found
   const outcome = {
-    arm: 'treated',
+    arm: 'canary',
     stratum,
     dataMask: 0,
     result,
@@ -162,7 +162,7 @@ function isFailed(context: RolloutContext, results: ShadowSummary): boolean {
   if (results.failed < facts.rollout.policy.approvals.shadowFailuresToHalt) return false
   if (results.operators >= 2) return true
   const operators = new Set(
-    input.pool.members(input.nowMs).map(({ key }) => input.pool.seatOf(key)?.operator)
+    input.pool.members(input.nowMs).map(({ key }) => input.pool.memberOf(key)?.operator)
   )
   return operators.size < operatorsMin
 }

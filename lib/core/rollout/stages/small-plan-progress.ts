@@ -74,7 +74,8 @@ function stateOf(context: RolloutContext, run: Run, reporter: Reporter): Reporte
   // A retry has no deadline: a node that could not roll back never starts it.
   if (reporter.live.tries > 0) return awaited('retrying')
   if (isWithdrawn(reporter)) return 'withdrawn'
-  // A node reports only once it has enough data, and skipping it would spread an unmeasured release.
+  // A node reports only once it has enough data, and skipping it would spread an unmeasured
+  // release.
   if (requiresData(context)) return awaited('inFlight')
   // A regression is confirmed by two attempts, and each may be extended.
   const extraMs =
@@ -111,7 +112,7 @@ function queueOf(
       !newer.has(runningOn(member)) &&
       !isFirstInstallMember(context, member) &&
       !facts.rollout.excluded.has(member.hex) &&
-      input.pool.seatOf(member.key) !== null &&
+      input.pool.memberOf(member.key) !== null &&
       !isOffline(context, run, member)
   )
   // A paced plan cannot afford to wait a whole turn for a node that is held or pinned.
@@ -157,7 +158,8 @@ export function hasSucceeded({ live, conflict }: Reporter): boolean {
 
 /**
  * Whether a member is doing a first install, which is outside the plan. Without a presence record,
- * one that reported running nothing before it knew of this release may have installed another since.
+ * one that reported running nothing before it knew of this release may have installed another
+ * since.
  */
 function isFirstInstallMember(
   { input, facts }: RolloutContext,
@@ -188,7 +190,7 @@ function upgradeOrder(
   cache.set(members, byRollout)
   const cached = byRollout.get(rollout.hex)
   if (cached !== undefined) return cached
-  const { seed } = rollout.lottery
+  const { seed } = rollout.draw
   const order = members
     .map((member) => ({
       member,
@@ -205,8 +207,8 @@ function upgradeOrder(
 }
 
 function orderGroup(pool: PoolView, rollout: Rollout, key: Bytes): number {
-  const seat = pool.seatOf(key)
-  const tier = seat === null ? 0 : stageLag(rollout, seat)
+  const membership = pool.memberOf(key)
+  const tier = membership === null ? 0 : stageLag(rollout, membership)
   return 2 * tier + (pool.isHeavy(key) ? 1 : 0)
 }
 

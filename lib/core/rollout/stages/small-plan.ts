@@ -140,7 +140,9 @@ function areFailuresTolerated(
   return failed.length === 0 || (isPaced(facts.rollout.policy) && good.length >= 3 * failed.length)
 }
 
-/** Two failed attempts on any nodes. A paced plan allows for unrelated failures on different ones. */
+/**
+ * Two failed attempts on any nodes. A paced plan allows for unrelated failures on different ones.
+ */
 function hasHaltEvidence(context: RolloutContext, run: Run, { tries }: SmallPlanProgress): boolean {
   const { input, facts } = context
   if (tries < 2) return hasRepeatedSilence(context, run)
@@ -170,9 +172,9 @@ function isOpenWaitOver(
   { startMs, stage }: Run
 ): boolean {
   if (!input.pool.isOpen || stage === 0) return false
-  const { lottery, policy } = facts.rollout
+  const { draw, policy } = facts.rollout
   const turnMs = (policy.gate.checkpointsMs[1] ?? 0) * policy.plan.members
-  const u = jitterDraw({ lottery, stage, nodeKey: input.self.nodeKey })
+  const u = jitterDraw({ draw, stage, nodeKey: input.self.nodeKey })
   const drawnMs = Number((BigInt(turnMs) * u) >> 64n)
   return wakeup.reached(startMs + policy.gate.openHoldMs + drawnMs)
 }

@@ -34,7 +34,7 @@ function soloProgress({ input, facts, wakeup }: RolloutContext, run: Run): SoloP
   let isUnderWay = false
   let nextMs = run.startMs
   for (const reporter of input.pool.reporters(facts.hex)) {
-    if (reporter.arm !== 'treated' || isWithdrawn(reporter)) continue
+    if (reporter.arm !== 'canary' || isWithdrawn(reporter)) continue
     const hasFailed = reporter.live.result === 'fail'
     // Another node replaces it at once. Repeated silence halts the rollout.
     if (!hasFailed && isGone(livenessOf({ input, facts, wakeup }, run, reporter))) continue
@@ -78,7 +78,7 @@ export function soloStallReason(context: RolloutContext, run: Run): string | nul
  */
 export function isSoloTurn(context: RolloutContext, run: Run, u: U64): boolean {
   const { input, facts, wakeup } = context
-  if (run.enrolments.some(({ arm }) => arm === 'treated')) return true
+  if (run.enrolments.some(({ arm }) => arm === 'canary')) return true
   const { lost, isUnderWay, nextMs } = soloProgress(context, run)
   if (lost >= canariesMax || isUnderWay || !wakeup.reached(nextMs)) return false
   const exclusive = runsReleaseCommand(facts.rollout.policy) ? isOwnTimeSlot(context, run) : null
@@ -108,7 +108,5 @@ function isOwnTimeSlot({ input, facts, wakeup }: RolloutContext, run: Run): bool
 /** Whether the release command failed on the node that went first, which halts under every plan. */
 export function hasFirstCommandFailed({ input, facts }: RolloutContext, run: Run): boolean {
   if (!run.solo || !runsReleaseCommand(facts.rollout.policy)) return false
-  return input.pool
-    .reporters(facts.hex)
-    .some(({ arm, live }) => arm === 'treated' && live.tries > 1)
+  return input.pool.reporters(facts.hex).some(({ arm, live }) => arm === 'canary' && live.tries > 1)
 }

@@ -5,7 +5,7 @@ import { censusMax, type CensusMember } from '../../evidence/census/census-set.t
 import { channelMembers, type MembersInput } from './channel-members.ts'
 
 /**
- * Counts the nodes actually assigned to a stage's treated arm, or returns null if the census is
+ * Counts the nodes actually assigned to a stage's canary arm, or returns null if the census is
  * only an estimate. A stage expected to have ten nodes may get two, and would otherwise wait a week
  * for a third.
  */
@@ -23,7 +23,7 @@ export function isCensusExact(members: number, { bands }: Rollout): boolean {
   return members < censusMax && members * 10 >= bands.nodes * 9
 }
 
-/** The census members in a stage's treated arm. Null for a sampled census or a stage of a fix. */
+/** The census members in a stage's canary arm. Null for a sampled census or a stage of a fix. */
 export function assignedNodes(
   input: MembersInput,
   rollout: Rollout,
@@ -39,10 +39,10 @@ export function assignedNodes(
   const cached = byStage.get(key)
   if (cached !== undefined) return cached
   const assigned = members.filter((member) => {
-    const seat = pool.seatOf(member.key)
-    const lag = seat === null ? 0 : stageLag(rollout, seat)
-    const u = drawPosition(rollout.lottery.seed, member.key)
-    return armOf(rollout.bands, stage, { u, population: 0, lag }) === 'treated'
+    const membership = pool.memberOf(member.key)
+    const lag = membership === null ? 0 : stageLag(rollout, membership)
+    const u = drawPosition(rollout.draw.seed, member.key)
+    return armOf(rollout.bands, stage, { u, population: 0, lag }) === 'canary'
   })
   byStage.set(key, assigned)
   return assigned

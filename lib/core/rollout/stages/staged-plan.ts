@@ -6,7 +6,7 @@ import { jitterMs } from '../../evidence/draws.ts'
 import { runsReleaseCommand } from '../../records/authority/pace-extension.ts'
 import { awaitsAnalyses } from '../analysis/gate-input.ts'
 import { holdLg, thresholds, evaluateGate } from '../gate/evaluate.ts'
-import { treatedQuota } from '../plan/presets.ts'
+import { canaryQuota } from '../plan/presets.ts'
 import type { Run } from '../decide/memory.ts'
 import {
   countOnlineNodes,
@@ -142,27 +142,27 @@ function leaveFilling(context: RolloutContext, run: Run): Run {
   if (band === undefined) return followMajority(context, run)
   const aggregate = input.pool.aggregate(facts.hex)
   const counts = stageCounts(context, run)
-  const treated = counts?.treated ?? 0
+  const canaries = counts?.canaries ?? 0
   const controls = counts?.controls ?? 0
   const { nowMs } = input
   const { nodes } = facts.rollout.bands
-  const { treatedPpm } = armsAt(context, band)
+  const { canariesPpm } = armsAt(context, band)
   // Signed quotas assume tier 0. Nodes of higher tiers are missing from the first stages.
-  const isReduced = treatedPpm < band.widthPpm
-  const minTreated = isReduced
-    ? Math.min(band.minTreated, treatedQuota(band.maxTreated, (nodes * treatedPpm) / PPM))
-    : band.minTreated
+  const isReduced = canariesPpm < band.widthPpm
+  const minCanaries = isReduced
+    ? Math.min(band.minCanaries, canaryQuota(band.maxCanaries, (nodes * canariesPpm) / PPM))
+    : band.minCanaries
   if (
     !run.solo &&
     !isStageAbandoned(context, run) &&
-    treated >= effectiveQuota(context, run, { minTreated, treated }) &&
+    canaries >= effectiveQuota(context, run, { minCanaries, canaries }) &&
     controls >= controlsQuota(context, run, band)
   ) {
-    return { ...run, phase: 'baking', bakeMs: nowMs, enrolledAtBake: treated }
+    return { ...run, phase: 'baking', bakeMs: nowMs, enrolledAtBake: canaries }
   }
   if (run.suspension) return run
   if (soloStallReason(context, run) !== null) return { ...run, phase: 'stalled' }
-  if (treated === 0 && maySkip(context, run, band)) {
+  if (canaries === 0 && maySkip(context, run, band)) {
     // A single node of the next stage replaces canaries that departed.
     const solo = run.solo || (aggregate.done === 0 && departedNodes(context, run).length > 0)
     if (bandAt(context, run.stage + 1) !== undefined)
@@ -177,11 +177,11 @@ function leaveFilling(context: RolloutContext, run: Run): Run {
   const isHalfFilled =
     !run.solo &&
     !isStageAbandoned(context, run) &&
-    treated * 2 >= minTreated &&
+    canaries * 2 >= minCanaries &&
     controls * 2 >= band.minControls &&
     aggregate.failed === 0
   if (isHalfFilled)
-    return { ...run, phase: 'baking', bakeMs: nowMs, bakeTimes: 2, enrolledAtBake: treated }
+    return { ...run, phase: 'baking', bakeMs: nowMs, bakeTimes: 2, enrolledAtBake: canaries }
   // A stored stall would keep repaired nodes from filling the stage.
   const awaitsRepair = aggregate.failed === 0 && withdrawnNodes(context, run).length > 0
   return awaitsRepair ? run : { ...run, phase: 'stalled' }
@@ -200,7 +200,7 @@ function mayFinishEmpty(context: RolloutContext, run: Run): boolean {
  */
 function maySkip(context: RolloutContext, run: Run, band: Band): boolean {
   const { facts, wakeup } = context
-  const isTiny = facts.rollout.bands.nodes * armsAt(context, band).treatedPpm <= tinyNodes * PPM
+  const isTiny = facts.rollout.bands.nodes * armsAt(context, band).canariesPpm <= tinyNodes * PPM
   const isEmpty = isStageEmpty(context, run, run.stage)
   if (isEmpty && (isTiny || hasMajority(context, run))) return true
   const withdrawn = withdrawnNodes(context, run).length + departedNodes(context, run).length
@@ -225,13 +225,13 @@ function controlsQuota(context: RolloutContext, run: Run, { minControls }: Band)
 function effectiveQuota(
   context: RolloutContext,
   run: Run,
-  { minTreated, treated }: { readonly minTreated: number; readonly treated: number }
+  { minCanaries, canaries }: { readonly minCanaries: number; readonly canaries: number }
 ): number {
-  if (treated >= minTreated) return minTreated
+  if (canaries >= minCanaries) return minCanaries
   const drawn =
     countOnlineNodes(context, run, run.stage) ??
     countAssignedNodes(context.input, context.facts.rollout, run.stage)
-  return drawn === null ? minTreated : Math.min(minTreated, Math.max(1, Math.ceil(drawn / 2)))
+  return drawn === null ? minCanaries : Math.min(minCanaries, Math.max(1, Math.ceil(drawn / 2)))
 }
 
 function leaveBaking(context: RolloutContext, run: Run): Run {
@@ -290,7 +290,7 @@ function effectiveBakeMs(
   { bakeMs }: Band
 ): number {
   const { stages } = input.pool.aggregate(facts.hex)
-  const isFirst = stages.slice(0, stage).every((counts) => counts.treated === 0)
+  const isFirst = stages.slice(0, stage).every((counts) => counts.canaries === 0)
   return isFirst ? Math.max(bakeMs, facts.rollout.bands.list[0]?.bakeMs ?? 0) : bakeMs
 }
 
@@ -341,15 +341,15 @@ function confirmHalt(context: RolloutContext, run: Run): Run {
 
 /** The time of this node's turn: the local start of the stage plus its jitter delay. */
 export function turnMs({ input, facts }: RolloutContext, run: Run, stage: number): number {
-  const { lottery, policy } = facts.rollout
+  const { draw, policy } = facts.rollout
   const bakeMs =
     facts.rollout.bands.list[stage - 1]?.bakeMs ??
     checkpointMs({ input, facts } as RolloutContext, 1)
   const windowMs = (bakeMs * policy.plan.jitter) / 1_000
-  return run.startMs + jitterMs({ lottery, stage, nodeKey: input.self.nodeKey }, windowMs)
+  return run.startMs + jitterMs({ draw, stage, nodeKey: input.self.nodeKey }, windowMs)
 }
 
-/** Stages with at most this many treated nodes halt at the second failure. */
+/** Stages with at most this many canaries halt at the second failure. */
 const failFastMax = 4
 
 /** Whether the evidence calls for a halt. `confirmHalt` then checks that it is complete. */
@@ -370,7 +370,7 @@ function hasFailedEverywhere(context: RolloutContext, run: Run): boolean {
   const { n, failed, stages } = input.pool.aggregate(facts.hex)
   if (facts.rollout.policy.gate.failFast === 'off' || n === 0 || failed < n) return false
   const online = countOnlineNodes(context, run, run.stage)
-  if (online === null || (stages[run.stage]?.treated ?? 0) < online) return false
+  if (online === null || (stages[run.stage]?.canaries ?? 0) < online) return false
   return failedAttempts(context, () => true) >= 2
 }
 
@@ -380,7 +380,7 @@ function failedAttempts(
 ): number {
   return input.pool
     .reporters(facts.hex)
-    .filter(({ arm, stage }) => arm === 'treated' && isCounted(stage))
+    .filter(({ arm, stage }) => arm === 'canary' && isCounted(stage))
     .reduce((sum, { live }) => sum + live.tries, 0)
 }
 
@@ -399,6 +399,6 @@ function isFailFastStage({ list, nodes }: Bands, stage: number): boolean {
   const band = list[stage - 1]
   return (
     band !== undefined &&
-    Math.min(band.maxTreated * PPM, nodes * band.widthPpm) <= failFastMax * PPM
+    Math.min(band.maxCanaries * PPM, nodes * band.widthPpm) <= failFastMax * PPM
   )
 }

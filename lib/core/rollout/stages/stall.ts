@@ -143,7 +143,7 @@ function stagedPlanStall(context: RolloutContext, run: Run): string | null {
     return lacksRequiredShadow(context, run) ? 'no node passed the required shadow run' : null
   if (run.phase === 'filling') {
     const withdrawn = withdrawnNodes(context, run)
-    const hasCanary = (input.pool.aggregate(facts.hex).stages[run.stage]?.treated ?? 0) > 0
+    const hasCanary = (input.pool.aggregate(facts.hex).stages[run.stage]?.canaries ?? 0) > 0
     const isOut = (): boolean =>
       isStageExhausted(context, run) || (!hasCanary && haveTurnsPassed(context, run))
     // A solo canary opens the stage, whose other nodes then decide whether it fills.

@@ -41,7 +41,7 @@ export function discountAbsence({ input }: RolloutContext, run: Run): Run {
 function restartStage({ input, facts }: RolloutContext, run: Run, atMs: number): Run {
   const reset = { suspension: null, lapsedMs: atMs, heldSinceMs: null, nextMs: null, front: {} }
   if (run.bakeMs === null) return { ...run, ...reset, startMs: atMs }
-  const enrolledAtBake = input.pool.aggregate(facts.hex).stages[run.stage]?.treated ?? 0
+  const enrolledAtBake = input.pool.aggregate(facts.hex).stages[run.stage]?.canaries ?? 0
   return { ...run, ...reset, bakeMs: atMs, enrolledAtBake }
 }
 

@@ -68,7 +68,7 @@ function smallTurn(context: RolloutContext, run: Run): Turn {
     isCounted: !run.isCatchingUp,
     isAllowedUnderHold: false
   }
-  const enrolment = run.enrolments.find(({ arm }) => arm === 'treated')
+  const enrolment = run.enrolments.find(({ arm }) => arm === 'canary')
   if (run.failedTries > 0 && run.failedMs !== null) {
     const isOver = context.wakeup.reached(run.failedMs + checkpointMs(context, 0))
     return {
@@ -78,7 +78,8 @@ function smallTurn(context: RolloutContext, run: Run): Turn {
     }
   }
   const hasRunRelease = enrolment?.mark !== undefined
-  // A node that withdrew because of its host queues again. A marked report can have the same number.
+  // A node that withdrew because of its host queues again. A marked report can have the same
+  // number.
   const hasWithdrawn =
     enrolment?.isReporter === true && enrolment.seq === withdrawal.seq && !hasRunRelease
   if (enrolment !== undefined && !hasWithdrawn) {
@@ -179,9 +180,9 @@ function mayUpgradeUnderHold(context: RolloutContext, run: Run): boolean {
   if (band === undefined || evidenceToHold(context, run).length === 0) return false
   // After a brake or pause, continue only once the evidence has cleared.
   if ((run.lapsedMs ?? null) !== null) return false
-  const maxTreated = run.reservesActive === true ? band.maxTreatedOnHold : band.maxTreated
-  if ((aggregate.stages[run.stage]?.treated ?? 0) >= maxTreated) return false
-  if (run.enrolments.some(({ arm, stage }) => arm === 'treated' && stage === run.stage)) return true
+  const maxCanaries = run.reservesActive === true ? band.maxCanariesOnHold : band.maxCanaries
+  if ((aggregate.stages[run.stage]?.canaries ?? 0) >= maxCanaries) return false
+  if (run.enrolments.some(({ arm, stage }) => arm === 'canary' && stage === run.stage)) return true
   const last = lastSwitched(context, run.stage)
   if (last === null) return true
   const openMs = last.receivedMs + checkpointMs(context, 0)
@@ -200,7 +201,7 @@ interface Switched {
   readonly delay: U64
 }
 
-/** The latest enrolment time and the largest jitter draw among a stage's treated nodes. */
+/** The latest enrolment time and the largest jitter draw among a stage's canaries. */
 function lastSwitched(context: RolloutContext, stage: number): Switched | null {
   const aggregate = context.input.pool.aggregate(context.facts.hex)
   const byStage = cache.get(aggregate) ?? new Map<number, Switched | null>()
@@ -209,7 +210,7 @@ function lastSwitched(context: RolloutContext, stage: number): Switched | null {
   if (cached !== undefined) return cached
   const last = context.input.pool
     .reporters(context.facts.hex)
-    .filter((reporter) => reporter.arm === 'treated' && reporter.stage === stage)
+    .filter((reporter) => reporter.arm === 'canary' && reporter.stage === stage)
     .map((reporter): Switched => ({
       receivedMs: reporter.receivedMs,
       delay: delayOf(context, stage, reporter.key)
@@ -230,5 +231,5 @@ function mergeLatest(a: Switched | null, b: Switched): Switched {
 const cache = new WeakMap<Aggregate, Map<number, Switched | null>>()
 
 function delayOf({ facts }: RolloutContext, stage: number, nodeKey: Bytes): U64 {
-  return jitterDraw({ lottery: facts.rollout.lottery, stage, nodeKey })
+  return jitterDraw({ draw: facts.rollout.draw, stage, nodeKey })
 }

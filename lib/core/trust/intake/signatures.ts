@@ -30,7 +30,7 @@ export interface KeySet {
 
 /**
  * The keys eligible to sign a statement: its role under the current and the referenced trust, plus
- * its drawers. For a trust: every key it lists, plus the root keys of possible predecessors.
+ * its draw signers. For a trust: every key it lists, plus the root keys of possible predecessors.
  */
 export function eligibleKeys(trustState: TrustState, parsed: ParsedStatement): KeySet {
   const { trust } = trustState
@@ -50,11 +50,11 @@ export function eligibleKeys(trustState: TrustState, parsed: ParsedStatement): K
     case 'era': {
       const named = namedTrust(trustState, parsed.known.body.head.trustId)
       const trusts = named === trust || named === null ? [trust] : [trust, named]
-      const drawers = parsed.tag === 'release' ? parsed.known.body.drawers : []
+      const drawSigners = parsed.tag === 'release' ? parsed.known.body.drawSigners : []
       const lists = trusts.map((candidate) =>
         candidate === null ? [] : roleKeys('release')(candidate)
       )
-      return drawers.length > 0 ? keySet(...lists, drawers) : keySet(...lists)
+      return drawSigners.length > 0 ? keySet(...lists, drawSigners) : keySet(...lists)
     }
     default:
       return keySet()
@@ -163,7 +163,9 @@ export function withEntries(
   return { ...parsed, known: { ...parsed.known, statement, signers } } as ParsedStatement
 }
 
-/** Returns the proof if its signer is a named drawer and it matches the root, otherwise null. */
+/**
+ * Returns the proof if its signer is a named draw signer and it matches the root, otherwise null.
+ */
 function validProof(
   trustState: TrustState,
   parsed: ParsedStatement,

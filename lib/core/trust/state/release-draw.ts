@@ -1,4 +1,4 @@
-/** Checks the one-time values that a release's drawers contribute to its rollout seed. */
+/** Checks the one-time values that a release's draw signers contribute to its rollout seed. */
 import { equal, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import { decodeEntry } from '../../records/authority/signature-entries.ts'
@@ -8,22 +8,22 @@ import { checkProof, drawValues, deriveSeed, type DrawClaim } from '../draw.ts'
 import type { KnownRelease } from './known-statement.ts'
 import { roleMembers } from './quorum.ts'
 
-/** Whether a release has a value from each of its drawers. */
+/** Whether a release has a value from each of its draw signers. */
 export type DrawStatus =
   | { readonly tag: 'complete' }
   | { readonly tag: 'incomplete'; readonly have: number; readonly need: number }
-  /** It can never complete: a drawer is not in the trust, or the number is out of range. */
+  /** It can never complete: a draw signer is not in the trust, or the number is out of range. */
   | { readonly tag: 'invalid'; readonly reason: string }
 
-/** The commitment that the drawer's proof must match in the referenced trust, or null. */
-export function findDrawClaim(body: Release, drawer: Bytes, trust: Trust): DrawClaim | null {
-  const member = roleMembers(trust, 'draw').find(({ key }) => equal(key, drawer))
-  const isNamed = body.drawers.some((key) => equal(key, drawer))
+/** The commitment that the draw signer's proof must match in the referenced trust, or null. */
+export function findDrawClaim(body: Release, drawSigner: Bytes, trust: Trust): DrawClaim | null {
+  const member = roleMembers(trust, 'draw').find(({ key }) => equal(key, drawSigner))
+  const isNamed = body.drawSigners.some((key) => equal(key, drawSigner))
   if (!isNamed || body.drawNumber === null || !member?.draw) return null
   const { root, first } = member.draw
   const index = body.drawNumber - first
   if (index < 0 || index >= drawValues) return null
-  return { key: drawer, root, first, drawNumber: body.drawNumber }
+  return { key: drawSigner, root, first, drawNumber: body.drawNumber }
 }
 
 /**
@@ -31,18 +31,18 @@ export function findDrawClaim(body: Release, drawer: Bytes, trust: Trust): DrawC
  * seed. A value counts only with the same key's valid signature on the release.
  */
 export function checkDraws(release: KnownRelease, trust: Trust): DrawStatus {
-  const { drawers, drawNumber } = release.body
+  const { drawSigners, drawNumber } = release.body
   let have = 0
-  for (const drawer of drawers) {
-    const claim = findDrawClaim(release.body, drawer, trust)
+  for (const drawSigner of drawSigners) {
+    const claim = findDrawClaim(release.body, drawSigner, trust)
     if (claim === null) {
-      const reason = `a named drawer has no value ${drawNumber ?? ''} in trust ${trust.version}`
+      const reason = `a named draw signer has no value ${drawNumber ?? ''} in trust ${trust.version}`
       return { tag: 'invalid', reason }
     }
-    const proof = findDrawerProof(release, drawer)
+    const proof = findDrawSignerProof(release, drawSigner)
     if (proof !== null && checkProof(proof, claim) !== null) have++
   }
-  if (have < drawers.length) return { tag: 'incomplete', have, need: drawers.length }
+  if (have < drawSigners.length) return { tag: 'incomplete', have, need: drawSigners.length }
   return { tag: 'complete' }
 }
 
@@ -51,19 +51,19 @@ export function checkDraws(release: KnownRelease, trust: Trust): DrawStatus {
  * if a value is missing, which cannot happen for an admitted release.
  */
 export function releaseSeed(release: KnownRelease): Bytes {
-  const values = release.body.drawers.map((drawer) => {
-    const proof = findDrawerProof(release, drawer)
+  const values = release.body.drawSigners.map((drawSigner) => {
+    const proof = findDrawSignerProof(release, drawSigner)
     if (proof === null) throw new OtaError('DRAW_INCOMPLETE', 'a named draw value is missing')
     return proof.subarray(0, 32)
   })
   return deriveSeed(release.id, values)
 }
 
-/** Finds a drawer's proof among the signature entries, which were verified at intake. */
-export function findDrawerProof({ statement }: KnownRelease, drawer: Bytes): Bytes | null {
+/** Finds a draw signer's proof among the signature entries, which were verified at intake. */
+export function findDrawSignerProof({ statement }: KnownRelease, drawSigner: Bytes): Bytes | null {
   for (const entry of statement.entries) {
     const signature = decodeEntry(entry)
-    if (signature?.proof && equal(signature.key, drawer)) return signature.proof
+    if (signature?.proof && equal(signature.key, drawSigner)) return signature.proof
   }
   return null
 }

@@ -183,8 +183,8 @@ export class AnalysisController {
     const { treatment, attempts } = executor.persisted
     const release = executor.state.pointer?.release ?? null
     const previous = executor.state.pointer?.prev?.release
-    const isTreated = treatment?.state === 'running' && treatment.release === release
-    const settings = isTreated ? this.#settings(release) : null
+    const isCanary = treatment?.state === 'running' && treatment.release === release
+    const settings = isCanary ? this.#settings(release) : null
     const isUpgrade = release !== null && previous !== undefined && settings !== null
     return {
       running: release,
@@ -216,7 +216,8 @@ export class AnalysisController {
     const { attempt } = this.#store.canary
     const settings = attempt && this.#settings(attempt.release)
     const { executor, ports } = this.#deps
-    // The check of the old version after a rollback blames nothing on it, and the rollout waits for it.
+    // The check of the old version after a rollback blames nothing on it, and the rollout waits for
+    // it.
     const isJudged = attempt?.release === executor.state.pointer?.release
     const isExcused = isJudged && isTrafficExcused(executor.state, ports.clock.wallMs())
     const isIgnored = executor.state.op?.state === 'back' || isExcused
@@ -227,7 +228,8 @@ export class AnalysisController {
       const next = lacksSplit
         ? await this.#split(attempt)
         : observeTraffic(attempt, window, settings)
-      // After a regression the rollback ends the split, without sending more traffic to the release.
+      // After a regression the rollback ends the split, without sending more traffic to the
+      // release.
       if (window.isSplit && !usesSplit(next.analysis) && next.analysis.state !== 'regressed')
         await this.#traffic.split(null)
       await this.#update(next)
@@ -260,7 +262,9 @@ export class AnalysisController {
     onChange()
   }
 
-  /** Runs before the rollback, which discards the output. A retry that passes removes the record. */
+  /**
+   * Runs before the rollback, which discards the output. A retry that passes removes the record.
+   */
   async #recordRegression({ release, analysis }: Attempt, message: string): Promise<void> {
     const { ports, services } = this.#deps
     const isRetracted = analysis.state === 'passed' && analysis.attempt > 1

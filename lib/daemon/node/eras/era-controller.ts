@@ -146,7 +146,7 @@ export class EraController {
     await this.#loadSupportedEras()
     await this.#notifyApps()
     this.#publishChanges(before)
-    await this.#park()
+    await this.#suspend()
     this.#cancelTimer()
     const waitMs = Math.min(maxIntervalMs, Math.max(1, (step.untilMs ?? Infinity) - nowMs()))
     if (step.untilMs === null && !step.countsOn) return
@@ -241,9 +241,9 @@ export class EraController {
   }
 
   /** Tells the state machine which releases must not run. */
-  async #park(): Promise<void> {
+  async #suspend(): Promise<void> {
     const { executor, events } = this.#deps
-    const { pointer, op, parked, slots, live } = executor.state
+    const { pointer, op, suspended, slots, live } = executor.state
     const known = [pointer?.release, pointer?.prev?.release, op?.release]
     const unfit = this.unfit.filter(({ release }) => known.includes(release))
     const releases = unfit.map(({ release }) => release)
@@ -256,11 +256,11 @@ export class EraController {
     this.#isStopped = installed !== undefined
     const status = slots[live]?.status
     const isUp = status !== undefined && status !== 'down' && status !== 'ending'
-    const isSame = releases.join() === parked.join()
+    const isSame = releases.join() === suspended.join()
     if (isSame && !(installed !== undefined && isUp)) return
     // Let the handover finish; its last step triggers another reconcile.
     if (op !== null && ['cutover', 'back', 'committed'].includes(op.state)) return
-    await executor.step({ tag: 'park', releases })
+    await executor.step({ tag: 'suspend', releases })
   }
 }
 

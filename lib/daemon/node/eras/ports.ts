@@ -12,8 +12,11 @@ export interface EraPorts {
 }
 
 /** Throws `ERA_UNSUPPORTED` if an active era forbids the release. */
-export function assertNotParked({ parked }: Pick<CutoverState, 'parked'>, release: string): void {
-  if (!parked.includes(release)) return
+export function assertNotSuspended(
+  { suspended }: Pick<CutoverState, 'suspended'>,
+  release: string
+): void {
+  if (!suspended.includes(release)) return
   const text = 'the previous version does not support an era that is in force'
   throw new OtaError('ERA_UNSUPPORTED', text)
 }

@@ -16,7 +16,7 @@ export interface EraStartupContext {
  * era may have begun while the daemon was down. Eras that need a counter or the fleet's
  * confirmation are not activated here.
  */
-export async function parkedAtStart(
+export async function suspendedAtStart(
   notes: ReadonlyMap<string, string>,
   releases: readonly string[],
   { trustState, nowMs, supportedBy }: EraStartupContext
@@ -30,10 +30,11 @@ export async function parkedAtStart(
     backing: () => noBacking
   })
   const active = eras.filter(({ phase }) => phase === 'active').map(({ plan }) => plan.name)
-  const parked: string[] = []
+  const suspended: string[] = []
   for (const release of active.length === 0 ? [] : releases) {
     const supports = await supportedBy(release)
-    if (supports !== null && !active.every((name) => supports.includes(name))) parked.push(release)
+    if (supports !== null && !active.every((name) => supports.includes(name)))
+      suspended.push(release)
   }
-  return parked
+  return suspended
 }

@@ -5,7 +5,7 @@ import { OtaError } from '../../../core/base/errors.ts'
 import type { Bytes } from '../../../core/base/bytes.ts'
 import { toZ32 } from '../../../core/trust/z32.ts'
 import type { Code } from '../../../core/base/error-codes.ts'
-import { assertNotParked } from '../eras/ports.ts'
+import { assertNotSuspended } from '../eras/ports.ts'
 import type { CutoverExecutor } from '../cutover-executor.ts'
 import type { FailStopQueue } from '../fail-stop-queue.ts'
 import { isNotifyOnly, type NodeSnapshot } from '../status/snapshot.ts'
@@ -31,7 +31,7 @@ export async function rollBack(
     const hint = `the previous one is ${prev.release.slice(0, 8)}`
     throw new OtaError('ROLLBACK_REFUSED', text, { hint })
   }
-  assertNotParked(executor.state, prev.release)
+  assertNotSuspended(executor.state, prev.release)
   if (noRollbackTo.includes(prev.release)) {
     throw new OtaError('ROLLBACK_REFUSED', 'the previous version is below a floor')
   }

@@ -28,8 +28,9 @@ import type {
   ReleaseView,
   RolloutStatus,
   StatusView,
-  UndoView
+  RollbackView
 } from './views.ts'
+import { verdictsLine } from '../../../core/cutover/journal-replay.ts'
 
 /** Builds the result of `ota-node status`. */
 export function buildStatus(snapshot: NodeSnapshot): StatusView {
@@ -55,12 +56,12 @@ export function buildStatus(snapshot: NodeSnapshot): StatusView {
     running: release(pointer?.release),
     previous: release(pointer?.prev?.release),
     next: op?.release === pointer?.release ? null : release(op?.release),
-    undo: undoView(snapshot),
+    undo: rollbackView(snapshot),
     fetch: snapshot.download.progress,
     gen: pointer?.gen ?? null,
     stateDigest: snapshot.stateDigest ?? null,
     wayBack: pointer?.prev?.back ?? null,
-    rehearsal: op?.verdicts ?? null,
+    rehearsal: verdictsLine(op),
     app: appView(launcher, state, authorityInput.nowMs),
     treatment: treatmentView(persisted),
     ...(snapshot.analysis && { analysis: snapshot.analysis }),
@@ -152,7 +153,7 @@ function rolloutView(
     stage: view.stage,
     stages: view.stages,
     widthPpm: view.widthPpm,
-    treated: view.treated,
+    treated: view.canaries,
     good: view.good,
     unmeasured: view.unmeasured ?? 0,
     failed: view.failures,
@@ -223,8 +224,8 @@ function conditionCodes(snapshot: NodeSnapshot): readonly Code[] {
   }
   const phase = decision?.view.phase
   if (phase === 'halted' || phase === 'pending-halt') codes.push('HALTED')
-  const undo = undoView(snapshot)
-  if (undo !== null && undo.why !== 'operator') codes.push('HALTED')
+  const scheduledRollback = rollbackView(snapshot)
+  if (scheduledRollback !== null && scheduledRollback.why !== 'operator') codes.push('HALTED')
   const { release } = decision?.view ?? { release: null }
   const isOpen = phase !== 'completed' && phase !== 'ended' && phase !== 'none'
   if (release !== null && isOpen) {
@@ -247,16 +248,20 @@ function notInstalledCode({ state, authorityInput, options }: NodeSnapshot): Cod
   return hasRelease && state.pointer === null ? 'APP_DOWN' : null
 }
 
-function undoView({ state, decision, authorityInput }: NodeSnapshot): UndoView | null {
-  const { op, undo, pointer } = state
+function rollbackView({ state, decision, authorityInput }: NodeSnapshot): RollbackView | null {
+  const { op, scheduledRollback, pointer } = state
   if (op?.state === 'back' && (op.reason === 'aborted' || op.reason === 'halted')) {
     return { release: op.release, why: op.reason, atMs: authorityInput.nowMs }
   }
-  if (undo !== null && undo.release === pointer?.release) {
-    return { release: undo.release, why: undo.why, atMs: undo.atMs }
+  if (scheduledRollback !== null && scheduledRollback.release === pointer?.release) {
+    return {
+      release: scheduledRollback.release,
+      why: scheduledRollback.why,
+      atMs: scheduledRollback.atMs
+    }
   }
   const act = decision?.act
-  if (act?.tag !== 'undo' || toZ32(act.release) !== pointer?.release) return null
+  if (act?.tag !== 'rollback' || toZ32(act.release) !== pointer?.release) return null
   return { release: pointer.release, why: act.why, atMs: act.atMs }
 }
 

@@ -31,7 +31,7 @@ export interface StatusView {
   /** The target of the upgrade in progress. */
   readonly next: ReleaseView | null
   /** A pending or running rollback of the installed release. Omitted by older daemons. */
-  readonly undo?: UndoView | null
+  readonly undo?: RollbackView | null
   /** The current download, or null. Omitted by older daemons. */
   readonly fetch?: FetchView | null
   /** Generation of the state in use. */
@@ -95,7 +95,7 @@ export interface StatusView {
   readonly alarms: readonly string[]
 }
 
-export interface UndoView {
+export interface RollbackView {
   readonly release: string
   readonly why: 'halted' | 'aborted' | 'operator'
   /** When the rollback starts; null if there is no version to return to. */
@@ -249,11 +249,11 @@ export interface PositionView {
   readonly seed: string
   /** Reporting key of this node, in z32. */
   readonly nodeKey: string
-  /** One entry per drawer; null if there are none and the release's author chose the seed. */
+  /** One entry per draw signer; null if there are none and the release's author chose the seed. */
   readonly proof: readonly DrawView[] | null
 }
 
-/** One drawer's contribution to the seed, with its Merkle path to the root in the trust. */
+/** One draw signer's contribution to the seed, with its Merkle path to the root in the trust. */
 export interface DrawView {
   readonly label: string
   /** In z32; value, path and root in hex. */

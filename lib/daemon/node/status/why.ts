@@ -146,7 +146,7 @@ function withBlockReason(
   if (op.reason !== 'unavailable') return conditions
   const missing = [
     op.shadow === 'require' && op.verdicts?.shadow !== 'pass' ? 'a shadow' : null,
-    op.phoneHome === 'require' && op.verdicts?.phoneHome !== 'pass' ? 'a network check' : null
+    op.egress === 'require' && op.verdicts?.egress !== 'pass' ? 'a network check' : null
   ].filter((item) => item !== null)
   const checks = missing.length === 0 ? 'a rehearsal' : missing.join(' and ')
   const text = `${checks} is required, but was skipped or inconclusive: see ota-node doctor`
@@ -182,7 +182,7 @@ function runningText(label: string, conditions: readonly ConditionView[]): strin
     : `${label}, which stays; reinstalling needs more signatures: ${unmet.text}`
 }
 
-/** Null while a drawer's value is missing and the order is undetermined. */
+/** Null while a draw signer's value is missing and the order is undetermined. */
 function seedOf(known: KnownRelease): Bytes | null {
   try {
     return releaseSeed(known)

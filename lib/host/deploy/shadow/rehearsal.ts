@@ -143,11 +143,11 @@ export class Rehearsal {
   }
 
   async #shadow(command: CommandOf<'shadow'>): Promise<Event | null> {
-    const { op, shadow, phoneHome } = command
-    // With the shadow off, it runs only if the phone-home check is required.
-    if (shadow === 'off' && phoneHome !== 'require') {
-      const network = phoneHome === 'off' ? 'off' : 'unavailable'
-      return { tag: 'shadowed', op, shadow: 'off', phoneHome: network }
+    const { op, shadow, egress } = command
+    // With the shadow off, it runs only if the egress check is required.
+    if (shadow === 'off' && egress !== 'require') {
+      const network = egress === 'off' ? 'off' : 'unavailable'
+      return { tag: 'shadowed', op, shadow: 'off', egress: network }
     }
     // A repeated command starts over.
     await this.#stop(null)
@@ -197,9 +197,10 @@ export class Rehearsal {
     const { meters, readyMs, selfCheck, written, seen, output } = end
     const facts = { meters, readyMs, selfCheck, written, seen, output, probe: end.probe ?? null }
     const header = { v: 1, release, op, atMs: this.#clock.wallMs() } as const
-    const report: ShadowReport = { ...header, ...verdict, ...facts, state: prepared?.facts ?? null }
+    const { egress: phoneHome, shadow, inconclusive, why } = verdict
+    const state = prepared?.facts ?? null
+    const report: ShadowReport = { ...header, ...verdict, phoneHome, ...facts, state }
     if (written.length > 0) this.#log('shadow-write', { op, release, paths: written.join(' ') })
-    const { shadow, phoneHome, inconclusive, why } = verdict
     this.#log('shadowed', { op, release, shadow, phoneHome, inconclusive, why: why.join('; ') })
     if (verdict.reason !== null) {
       this.#options.failures?.record({ ...end, release, source: 'shadow', message: why.join('; ') })
@@ -218,11 +219,11 @@ export class Rehearsal {
 
 function resultEvent(
   op: number,
-  { shadow, phoneHome, reason }: ShadowVerdict,
+  { shadow, egress, reason }: ShadowVerdict,
   readyMs: number | null
 ): Event {
   if (reason !== null) return { tag: 'failed', op, reason }
-  const answers = { shadow: passable(shadow), phoneHome: passable(phoneHome) }
+  const answers = { shadow: passable(shadow), egress: passable(egress) }
   return { tag: 'shadowed', op, ...answers, ...(readyMs !== null && { readyMs }) }
 }
 

@@ -92,7 +92,7 @@ export function formatShadowReport(report: ShadowReport): readonly string[] {
   const { rssBytes, cpuMs, pids, fds, writtenBytes } = meters
   const used = `memory ${mib(rssBytes)}, cpu ${cpuMs} ms, ${pids} processes, ${fds} open files`
   const outcome = shadowOutcome(shadow, report.inconclusive)
-  const lines = [`shadow ${outcome}, phone-home ${phoneHome}`, ...why]
+  const lines = [`shadow ${outcome}, egress ${phoneHome}`, ...why]
   if (state !== null) {
     const how = state.consistency === null ? state.how : `${state.how} (${state.consistency})`
     lines.push(`state: ${how}, ${mib(state.bytes)} in ${state.ms} ms`)

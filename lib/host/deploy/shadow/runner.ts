@@ -47,7 +47,7 @@ export class ShadowRunner {
   /** The result is meaningless if the signal was aborted. */
   async evaluate(snapshot: PreparedState | null): Promise<ShadowResult> {
     const { clock, disk, home, sandboxOf } = this.#deps
-    const { release, from, shadow, phoneHome } = this.#command
+    const { release, from, shadow, egress } = this.#command
     const spec = await readRunSpec(disk, home.runSpec(release))
     const ota = await readOtaJson(disk, home.tree(release))
     const before = from === null ? null : await readShadowReport(disk, home.path, from.release)
@@ -67,7 +67,7 @@ export class ShadowRunner {
     const app = installationOf(this.#deps, spec, from?.gen)
     const rules = {
       shadow,
-      phoneHome,
+      egress,
       expect: spec.expect,
       struck: ota.network.expect.filter((destination) => !spec.expect.includes(destination)),
       before: before?.seen?.destinations ?? [],
@@ -141,7 +141,7 @@ export class ShadowRunner {
     role: 'candidate' | 'baseline'
   ): Promise<JailRunResult> {
     const { disk, home, log, jail, watches, slackMs, onEvent } = this.#deps
-    const { op, from, shadow, phoneHome } = this.#command
+    const { op, from, shadow, egress } = this.#command
     const sandbox = this.#deps.sandboxOf(spec)
     if (sandbox === undefined) return skippedShadow('it has no program')
     if (prepared === null) return skippedShadow('there is no copy of the state')
@@ -167,8 +167,8 @@ export class ShadowRunner {
       persist: await this.#persist(places.tree, folder),
       decoy,
       scratch: join(folder, 'stage'),
-      isOptional: shadow !== 'require' && phoneHome !== 'require',
-      watch: phoneHome === 'off' ? null : await watches(found.jail)
+      isOptional: shadow !== 'require' && egress !== 'require',
+      watch: egress === 'off' ? null : await watches(found.jail)
     }
     const onReady = (): void => {
       if (role === 'candidate') onEvent({ tag: 'shadow-ready', op })

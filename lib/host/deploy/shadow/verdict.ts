@@ -10,7 +10,7 @@ export type ShadowReason = ObserverReason | 'phone-home' | 'shadow-write'
 
 export interface ShadowVerdict {
   readonly shadow: ShadowAnswer
-  readonly phoneHome: ShadowAnswer
+  readonly egress: ShadowAnswer
   /** The release ran, but the result says nothing about it. */
   readonly inconclusive: boolean
   readonly reason: ShadowReason | null
@@ -20,7 +20,7 @@ export interface ShadowVerdict {
 
 export interface ShadowRules {
   readonly shadow: CheckRequirement
-  readonly phoneHome: CheckRequirement
+  readonly egress: CheckRequirement
   readonly expect: readonly string[]
   /** Destinations that the previous version used in its own shadow. */
   readonly before: readonly Destination[]
@@ -39,7 +39,7 @@ export interface ShadowRules {
 const needsService = 'the app tried to reach a service outside the jail'
 
 /**
- * Derives the shadow and phone-home verdicts. A write to the live state outranks undeclared
+ * Derives the shadow and egress verdicts. A write to the live state outranks undeclared
  * traffic, which outranks the app's own failure. An incomplete observation never passes.
  */
 export function evaluateShadow(end: JailRunResult, rules: ShadowRules): ShadowVerdict {
@@ -64,8 +64,8 @@ export function evaluateShadow(end: JailRunResult, rules: ShadowRules): ShadowVe
   ]
   const reason = reasons.find((candidate) => candidate !== null) ?? null
   const inconclusive = shadow === 'unavailable' && (hasFailed || end.readyMs !== null)
-  const { answer: phoneHome, unexpected } = network
-  return { shadow, phoneHome, inconclusive, reason, why, unexpected }
+  const { answer: egress, unexpected } = network
+  return { shadow, egress, inconclusive, reason, why, unexpected }
 }
 
 /** Why the jail, not the release, may have caused a failure; null if the release is to blame. */
@@ -102,7 +102,7 @@ function evaluateNetwork(
   readonly why: string
   readonly unexpected: readonly Destination[]
 } {
-  if (rules.phoneHome === 'off') return { answer: 'off', why: '', unexpected: [] }
+  if (rules.egress === 'off') return { answer: 'off', why: '', unexpected: [] }
   if (end.seen === null) {
     return { answer: 'unavailable', why: 'the network was not watched', unexpected: [] }
   }

@@ -78,7 +78,7 @@ export interface RunSpec {
   readonly shadow: { readonly policy: CheckRequirement; readonly windowMs: number }
   /** An additional probe for the shadow. */
   readonly shadowProbe: Argv | null
-  readonly phoneHome: CheckRequirement
+  readonly egress: CheckRequirement
   readonly expect: readonly string[]
   /** Whether the release takes parameters. */
   readonly params: boolean
@@ -179,7 +179,7 @@ const stored = json.object<Stored>({
   ],
   shadow: ['shadow', json.withDefault(shadow, { policy: 'prefer', windowMs: 60_000 })],
   shadowProbe: ['shadowProbe', json.withDefault(json.nullable(strings), null)],
-  phoneHome: ['phoneHome', json.withDefault(policy, 'prefer')],
+  egress: ['phoneHome', json.withDefault(policy, 'prefer')],
   expect: ['expect', json.withDefault(strings, [])],
   params: ['params', json.withDefault(json.boolean, false)],
   responsibility: ['responsibility', json.withDefault(responsibility, 0)]

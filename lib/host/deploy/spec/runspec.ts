@@ -45,6 +45,7 @@ export interface LocalApp {
   readonly limits: Limits
   /** Null: not set by the operator, so the release decides. */
   readonly shadow: CheckRequirement | null
+  /** Keeps the name of its configuration key, which enters a stored hash of these settings. */
   readonly phoneHome: CheckRequirement | null
   /** Destinations to remove from the release's `expect`. */
   readonly strike: readonly string[]
@@ -144,7 +145,7 @@ export function mergeRunSpec(candidate: Candidate, local: LocalApp): RunSpec {
     limits: smaller(ota.limits, local.limits),
     shadow: { policy: stricter(shadow.policy, local.shadow), windowMs: shadow.windowMs },
     shadowProbe: shadow.probe,
-    phoneHome: stricter(network.policy, local.phoneHome),
+    egress: stricter(network.policy, local.phoneHome),
     expect: network.expect.filter((destination) => !local.strike.includes(destination)),
     params: ota.params.size > 0,
     responsibility: responsibilityOf(ota)

@@ -29,7 +29,7 @@ export function planHandover({ spec, rules, before, gen }: HandoverPlanInput): H
   }
   const schemaChanges = before !== null && before.schema !== rules.schema
   const shares = rules.class === 'none' || rules.class === 'external'
-  const { warmMs, observeMs, level, split, shadow, phoneHome } = spec
+  const { warmMs, observeMs, level, split, shadow, egress } = spec
   const handover = schemaChanges && !shares ? 'exclusive' : spec.handover
   const effective = (policy: CheckRequirement): CheckRequirement =>
     before === null && policy !== 'require' ? 'off' : policy
@@ -46,7 +46,7 @@ export function planHandover({ spec, rules, before, gen }: HandoverPlanInput): H
     maxPauseMs: before !== null && handover === 'exclusive' ? spec.maxPauseMs : null,
     restarts: true,
     shadow: effective(shadow.policy),
-    phoneHome: effective(phoneHome)
+    egress: effective(egress)
   }
 }
 

@@ -206,7 +206,7 @@ export class Broadcast {
   retryIgnored(): void {
     this.wantList.clearIgnored()
     this.#recent.clear()
-    this.#timers.once('parked', 50, () => {
+    this.#timers.once('deferred', 50, () => {
       for (const item of this.#retryBuffer.takeAll()) this.#offer(null, item)
     })
   }

@@ -60,8 +60,8 @@ interface Link {
 
 /**
  * Exchanges node status records. An idle node only offers its changes to one peer every 30 seconds.
- * An observer floods a poll; each node then signs a new record, which travels back along the path of
- * the poll, as do later changes.
+ * An observer floods a poll; each node then signs a new record, which travels back along the path
+ * of the poll, as do later changes.
  */
 export class StatusGossip {
   readonly table: StatusTable
@@ -83,7 +83,7 @@ export class StatusGossip {
     this.#timers = new TimerGroup(clock)
     this.#pollLimit = this.#bucket(32, 2)
     this.#verifyLimit = this.#bucket(4 * statusRecordsMax, 500)
-    this.table = new StatusTable(clock, network, (key) => pool.seatOf?.(key) !== null)
+    this.table = new StatusTable(clock, network, (key) => pool.memberOf?.(key) !== null)
   }
 
   /** Starts to publish this node's status. Call `refresh` whenever it may have changed. */

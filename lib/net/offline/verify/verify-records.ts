@@ -375,8 +375,9 @@ function checkMembership(bytes: Bytes, trustState: TrustState | null): CheckResu
   const { slot, node, issuedMs } = membership.certificate
   const what = `certificate of slot ${slot}`
   if (trustState === null) return { what, id: node, ...noTrust }
-  const seat = verifyMembership(trustState, membership, issuedMs)
-  if (seat.tag === 'refused') return { what, id: node, code: seat.code, reason: seat.message }
+  const verified = verifyMembership(trustState, membership, issuedMs)
+  if (verified.tag === 'refused')
+    return { what, id: node, code: verified.code, reason: verified.message }
   return { what, id: node, code: null, reason: `node ${toShortZ32(node)} holds slot ${slot}` }
 }
 

@@ -48,7 +48,7 @@ test(
       const fixture = await ShadowFixture.open(join(folder, kind))
       const { event, report } = await phone(fixture, kind)
       t.alike(report?.unexpected.map(formatDestination), names, kind)
-      const passed = { tag: 'shadowed', op: 1, shadow: 'pass', phoneHome: 'pass' }
+      const passed = { tag: 'shadowed', op: 1, shadow: 'pass', egress: 'pass' }
       const failed = { tag: 'failed', op: 1, reason: 'phone-home' }
       t.alike(event, names.length === 0 ? passed : failed)
       t.is(report?.phoneHome, names.length === 0 ? 'pass' : 'fail')

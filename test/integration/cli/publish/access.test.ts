@@ -44,7 +44,7 @@ function claim(file: InviteFile, slot: number): Uint8Array {
 }
 
 function isMember(state: TrustState, file: InviteFile, slot: number): boolean {
-  return verifyMembership(state, decodeMembership(claim(file, slot)), Date.now()).tag === 'seat'
+  return verifyMembership(state, decodeMembership(claim(file, slot)), Date.now()).tag === 'member'
 }
 
 /** Returns what a successful command printed to stderr. */

@@ -111,7 +111,7 @@ test('an external program signs the exact request bytes, and no seed is stored',
     'file:r1.h.sig',
     ...(await signers.sign('r1', 'a'))
   )
-  t.is(verified.exit, 0, 'a drawer with an external key supplies its value')
+  t.is(verified.exit, 0, 'a draw signer with an external key supplies its value')
 
   const r1 = ['file:r1.req', 'file:r1.h.sig', 'file:r1.a.sig']
   await signers.must('a', 'commit', ...r1, '--alone')

@@ -55,7 +55,7 @@ const windows = Buffer.from('4d5a'.padEnd(128, '0'), 'hex')
 function statusOf(known: KnownRelease, ...rows: readonly Partial<NodeRow>[]): ChannelStatus {
   const idle = { member: true, release: null, target: null, state: 'running', rollout: null }
   const nodeRows = rows.map((row) => ({ ...idle, ...row }))
-  const view = { treated: 0, failures: 0 }
+  const view = { canaries: 0, failures: 0 }
   return { channel: known.body.channel, release: known, nodeRows, view } as unknown as ChannelStatus
 }
 
@@ -83,7 +83,7 @@ test("another app's name is refused on every path, unless forced", slow, async (
   t.is((await api.propose(pack, { force: true })).seq, 2)
   await must(...release, '--force')
   await must('rollback', ...offline)
-  t.is((await newest()).body.label, '1.0.0', 'the way back needs no --force')
+  t.is((await newest()).body.label, '1.0.0', 'a rollback needs no --force')
 })
 
 test('a binary for another platform is refused, unless forced', slow, async (t) => {
@@ -224,5 +224,5 @@ test('promote refuses a release that this home saw fail', slow, async (t) => {
   await must('promote', 'staging', '--force', ...offline)
 
   const retrying = statusOf(known, { target: id, state: 'trial' })
-  t.is(resultOnNodes(known, { ...retrying, view: { treated: 1, failures: 1 } }), 'failed')
+  t.is(resultOnNodes(known, { ...retrying, view: { canaries: 1, failures: 1 } }), 'failed')
 })

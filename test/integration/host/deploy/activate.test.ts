@@ -45,7 +45,7 @@ test('the command follows each switch and rollback, but no restart', slow, async
 
   await node.daemon.upgradeTo(c)
   await until(() => service.loaded === 'abc')
-  node.daemon.dispatch({ tag: 'undo', release: c, atMs: 0, why: 'halted' })
+  node.daemon.dispatch({ tag: 'fleet-rollback', release: c, atMs: 0, why: 'halted' })
   await service.untilServing(b)
   await node.install(d)
   node.daemon.dispatch({ tag: 'rollback' })

@@ -44,7 +44,7 @@ test('data is switched, rolled back and cleaned up', slow, async (t) => {
   await node.install(c)
   const trees = readdirSync(join(node.home, 'versions')).filter((name) => !name.includes('.'))
   t.alike([node.page, trees], ['c', [a, c]])
-  node.daemon.dispatch({ tag: 'undo', release: c, atMs: 0, why: 'aborted' })
+  node.daemon.dispatch({ tag: 'fleet-rollback', release: c, atMs: 0, why: 'aborted' })
   await node.daemon.until(({ op, pointer }) => op === null && pointer?.release === a)
   t.is(node.page, 'a', 'an abort brings the old data back')
 })

@@ -46,11 +46,11 @@ const release = fc
     interval: seconds,
     limits: fc.record({ memory: size, pids: count, nofile: count, disk: size }),
     shadow: policyLevel,
-    phoneHome: policyLevel,
+    egress: policyLevel,
     expect: fc.uniqueArray(fc.constantFrom(...destinations))
   })
   .map((fields): OtaJson => {
-    const { names, handover, interval, shadow, phoneHome, expect, ...rest } = fields
+    const { names, handover, interval, shadow, egress, expect, ...rest } = fields
     const value = {
       ota: 1,
       name: 'app',
@@ -60,7 +60,7 @@ const release = fc
       health: { interval },
       state: { class: 'none' },
       shadow: { policy: shadow },
-      network: { policy: phoneHome, expect }
+      network: { policy: egress, expect }
     }
     return decodeOtaJson(fromText(JSON.stringify(value)))
   })
@@ -149,7 +149,7 @@ function violatedRule(
       )
     ],
     ['shadow', rank(spec.shadow.policy) === Math.max(rank(shadow.policy), rank(local.shadow))],
-    ['phoneHome', rank(spec.phoneHome) === Math.max(rank(network.policy), rank(local.phoneHome))],
+    ['egress', rank(spec.egress) === Math.max(rank(network.policy), rank(local.phoneHome))],
     [
       'expect',
       spec.expect.every(
@@ -281,7 +281,7 @@ test('a schema change is exclusive; a first install is shadowed only if required
   t.is(planFrom(2).handover, 'overlap')
   t.is(planFrom(1).handover, 'exclusive')
   const first = planHandover({ spec, rules: ota.state, before: null, gen: '2-1' })
-  t.alike([first.shadow, first.phoneHome, first.handover], ['off', 'off', 'overlap'])
+  t.alike([first.shadow, first.egress, first.handover], ['off', 'off', 'overlap'])
   const strict = makeRunSpec(
     { release: release1, ota },
     { ...noLocalApp, shadow: 'require' },

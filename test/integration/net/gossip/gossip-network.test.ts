@@ -126,7 +126,7 @@ test('anti-entropy reconciles in both directions and then settles', async (t) =>
 
 /** Without a trust statement the pool treats every node as a member, so check `isOpen` too. */
 const isEnrolled = ({ pool }: Node<Pool>, slot: number): boolean =>
-  !pool.isOpen && pool.seatOf(pairOf(`node ${slot}`).key) !== null
+  !pool.isOpen && pool.memberOf(pairOf(`node ${slot}`).key) !== null
 
 /** Replicate either all three memberships or just one. */
 for (const places of [undefined, { common: 1, others: 8 }]) {

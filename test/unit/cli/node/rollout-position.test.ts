@@ -23,13 +23,13 @@ import {
 
 const anchors = [makeAnchor(1), makeAnchor(2)]
 const network = foundNetwork({ roles: { draw: { members: [1, 2] } }, anchors })
-const drawers = [1, 2].map(keyOf).toSorted((a, b) => Buffer.compare(a, b))
+const drawSigners = [1, 2].map(keyOf).toSorted((a, b) => Buffer.compare(a, b))
 
 function placeWith(named: readonly Uint8Array[]): {
   readonly release: string
   readonly place: PositionView
 } {
-  const fields = named.length === 0 ? {} : { drawers: named, drawNumber: 41 }
+  const fields = named.length === 0 ? {} : { drawSigners: named, drawNumber: 41 }
   const bare = signRelease(
     network.id,
     makeRelease(network.id, fields),
@@ -55,9 +55,9 @@ function placeWith(named: readonly Uint8Array[]): {
     nodeKey: toZ32(key),
     proof:
       proof &&
-      proof.named.map(({ label, key: drawer, value, index, path, root }) => ({
+      proof.named.map(({ label, key: drawSigner, value, index, path, root }) => ({
         label,
-        key: toZ32(drawer),
+        key: toZ32(drawSigner),
         value: toHex(value),
         index,
         path: path.map(toHex),
@@ -67,11 +67,11 @@ function placeWith(named: readonly Uint8Array[]): {
   return { release: toZ32(known.id), place }
 }
 
-const valid = placeWith(drawers)
+const valid = placeWith(drawSigners)
 
 test('S59 the draw values prove the seed, and the seed proves the position', (t) => {
   t.alike(verifyPosition(valid.release, valid.place), {
-    drawers: [
+    drawSigners: [
       { label: valid.place.proof![0]!.label, ok: true },
       { label: valid.place.proof![1]!.label, ok: true }
     ],
@@ -79,7 +79,7 @@ test('S59 the draw values prove the seed, and the seed proves the position', (t)
     place: true
   })
   const bare = placeWith([])
-  t.alike(verifyPosition(bare.release, bare.place), { drawers: [], seed: true, place: true })
+  t.alike(verifyPosition(bare.release, bare.place), { drawSigners: [], seed: true, place: true })
 })
 
 const flip = (hex: string): string => `${hex.startsWith('0') ? '1' : '0'}${hex.slice(1)}`
@@ -98,7 +98,10 @@ test('S100 a changed value, path, root, index, seed, position or node is detecte
     { ...first!, key: 'no key' }
   ]
   for (const [at, changed] of proofs.entries()) {
-    const { drawers: results } = verifyPosition(release, { ...place, proof: [changed, second!] })
+    const { drawSigners: results } = verifyPosition(release, {
+      ...place,
+      proof: [changed, second!]
+    })
     t.alike([results[0]?.ok, results[1]?.ok], [false, true], `change ${at}`)
   }
   const valueGone = verifyPosition(release, { ...place, proof: [proofs[0]!, second!] })
@@ -129,12 +132,12 @@ const why: WhyView = {
 test('the text output shows the position, each value and the formula', (t) => {
   const lines = formatPosition(why)
   t.is(lines[0], 'place 37.2 % of the order')
-  t.is(lines.filter((line) => line.startsWith('  ok  drawer p')).length, 2)
+  t.is(lines.filter((line) => line.startsWith('  ok  draw signer p')).length, 2)
   t.ok(lines.includes(`  ok  seed  ${valid.place.seed}`))
   t.ok(lines.includes(`  ok  place ${valid.place.u}  of node ${valid.place.nodeKey}`))
   t.ok(lines.at(-2)?.includes('H("cohort", seed, node key)'))
   const steered = formatPosition({ ...why, ...placeWith([]) })
-  t.ok(steered.includes('  no drawer is named: the order could be steered by the drafter'))
+  t.ok(steered.includes('  no draw signer is named: the order could be steered by the drafter'))
   const forged = formatPosition({ ...why, place: { ...valid.place, u: '0'.repeat(16) } })
   t.ok(forged.some((line) => line.startsWith('  no  place')))
   t.alike(formatPosition({ ...why, place: null }), [])

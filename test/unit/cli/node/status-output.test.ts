@@ -218,7 +218,7 @@ test('a rollout shows its phase, its counts and each reason on a line of its own
   }
   const lines = statusLines({ ...fresh, rollout })
   const at = lines.findIndex((line) => line.startsWith('rollout'))
-  t.is(lines[at], 'rollout  3.0.0 baking: 12 treated, 9 good, 1 failed, 30 controls')
+  t.is(lines[at], 'rollout  3.0.0 baking: 12 canary, 9 good, 1 failed, 30 baseline')
   t.alike(lines.slice(at + 1, at + 3), ['         bakes for 6 h', '         needs 3 more'])
 })
 
@@ -312,7 +312,7 @@ test('isolation, limits, shadow results and rollback options are shown', (t) => 
     user: null,
     overridden: true,
     limits: { memory: { value: 512_000_000, by: 'cgroup' }, pids: nothing, nofile: nothing },
-    shadow: ['shadow pass, phone-home unavailable', 'a \u001b[31mred line'],
+    shadow: ['shadow pass, egress unavailable', 'a \u001b[31mred line'],
     params: { rate: 5, name: 'good day' }
   }
   const view: NodeStatus = {
@@ -325,7 +325,7 @@ test('isolation, limits, shadow results and rollback options are shown', (t) => 
   }
   t.is(row(view, 'rollback'), 'none: no previous version is kept')
   t.is(row(view, 'generation'), '7-3, initial digest abababababababab')
-  t.is(row(view, 'rehearsal'), 'shadow pass, phone-home unavailable')
+  t.is(row(view, 'rehearsal'), 'shadow pass, egress unavailable')
   t.is(row(view, 'command'), 'overridden by the operator')
   t.is(row(view, 'isolation'), 'none: app and daemon share a user')
   t.is(row(view, 'limits'), 'memory 512.0 MB by cgroup')
@@ -336,7 +336,7 @@ test('isolation, limits, shadow results and rollback options are shown', (t) => 
     { long: false }
   )
   t.ok(output.includes('parameter rate changes from 5 to 6'))
-  t.is(row(view, 'shadow'), 'shadow pass, phone-home unavailable')
+  t.is(row(view, 'shadow'), 'shadow pass, egress unavailable')
   t.ok(statusLines(view).some((line) => line.endsWith('a \\u{1b}[31mred line')))
   const rollbackRow = (wayBack: StatusView['wayBack']) =>
     row({ ...view, previous: release('a', '1.0.0'), wayBack }, 'rollback')
@@ -367,8 +367,8 @@ test('pins, skips, labels and timed holds are shown', (t) => {
 
 test('status reports a shadow without a verdict as skipped or inconclusive', (t) => {
   const view = { ...fresh, rehearsal: { shadow: 'unavailable', phoneHome: 'off' } }
-  t.is(row(view, 'rehearsal'), 'shadow skipped, phone-home off')
-  const shadow = ['shadow inconclusive, phone-home off']
+  t.is(row(view, 'rehearsal'), 'shadow skipped, egress off')
+  const shadow = ['shadow inconclusive, egress off']
   const machine = { user: null, overridden: false, limits: null, params: null, shadow }
-  t.is(row({ ...view, machine }, 'rehearsal'), 'shadow inconclusive, phone-home off')
+  t.is(row({ ...view, machine }, 'rehearsal'), 'shadow inconclusive, egress off')
 })

@@ -174,7 +174,7 @@ test('pending statements, fork proofs, eras and revocations are listed', async (
   t.alike(dump.revokes, [{ id: idName(revoke), invite: name(idOf(7)), slots: [3] }])
 })
 
-test('drawers, builders and organisations of a trust are shown', async (t) => {
+test('draw signers, builders and organisations of a trust are shown', async (t) => {
   const anchor = makeAnchor(1)
   const roles = { draw: { members: [1] }, build: { members: [5, 6], threshold: 2 } }
   const founded = foundNetwork({ roles, anchors: [anchor] })

@@ -27,7 +27,7 @@ test('cards, requests and answers fit in an email', async (t) => {
     ['t2.req', 4 * KIB],
     ['r1.req', 4 * KIB],
     ['r1.a.sig', 512],
-    // A drawer's answer includes a value and a twelve-hash Merkle path.
+    // A draw signer's answer includes a value and a twelve-hash Merkle path.
     ['r1.e.sig', KIB]
   ]
   for (const [name, bytesMax] of limits) {

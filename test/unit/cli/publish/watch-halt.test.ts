@@ -84,7 +84,7 @@ function haltedRow(release: HaltedRollout['release']): HaltedRollout {
       stages: 3,
       widthPpm: 50_000,
       small: false,
-      treated: 40,
+      canaries: 40,
       controls: 120,
       failures: 9,
       controlsFailed: 1,
@@ -110,7 +110,7 @@ test('watch offers to sign an abort after a halt', async (t) => {
 
   const no = await promptAbort(signers, release, ['n'])
   t.is(no.exit, 0)
-  t.ok(no.text.includes('halted: 9 failures in 40 treated against 120 controls'), no.text)
+  t.ok(no.text.includes('halted: 9 failures in 40 canaries against 120 baseline nodes'), no.text)
   t.ok(no.text.includes(`later: ota-publish abort ${short}`))
   t.absent(existsSync(signers.file(`abort-${short}.req`)))
 

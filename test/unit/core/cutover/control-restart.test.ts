@@ -34,7 +34,7 @@ test('a restart replaces the process in every handover mode', (t) => {
     { plan: overlap },
     { plan: exclusive },
     { isMemoryLow: true, plan: overlap },
-    { plan: { shadow: 'prefer', phoneHome: 'prefer' } }
+    { plan: { shadow: 'prefer', egress: 'prefer' } }
   ]
   for (const rules of kinds) {
     const { host, before } = restarted(rules)
@@ -101,7 +101,12 @@ test('no restart begins while held, unhealthy, rolling back or upgrading', (t) =
   const leaving = installed(releaseA)
   upgrade(leaving, releaseB)
   leaving.advance(HOUR)
-  leaving.dispatch({ tag: 'undo', release: releaseB, atMs: leaving.nowMs + HOUR, why: 'halted' })
+  leaving.dispatch({
+    tag: 'fleet-rollback',
+    release: releaseB,
+    atMs: leaving.nowMs + HOUR,
+    why: 'halted'
+  })
   for (const host of [held, unhealthy, busy, leaving]) {
     t.absent(mayRestart(host.state))
     const starts = host.commands('start').length
@@ -111,29 +116,34 @@ test('no restart begins while held, unhealthy, rolling back or upgrading', (t) =
 })
 
 test('a hold cancels a restart in its shadow run, and a halt does not', (t) => {
-  const withShadow = { plan: { shadow: 'prefer', phoneHome: 'prefer' }, shadow: 'silent' } as const
+  const withShadow = { plan: { shadow: 'prefer', egress: 'prefer' }, shadow: 'silent' } as const
   const { host } = restarted(withShadow)
   t.is(host.state.op?.state, 'shadow')
   host.dispatch({ tag: 'halted', release: releaseA, why: 'halted' })
-  t.is(host.state.op?.state, 'shadow', 'a halt acts only through an undo')
+  t.is(host.state.op?.state, 'shadow', 'a halt acts only through a scheduled rollback')
   host.dispatch({ tag: 'hold', on: true })
   t.is(host.state.op, null)
   t.is(host.serving, releaseA)
   t.alike([reportsOf(host)[0]?.result, host.state.quarantine], ['dropped', []])
 })
 
-test('an undo waits for a restart and keeps its rollback target', (t) => {
+test('a scheduled rollback waits for a restart and keeps its rollback target', (t) => {
   const host = installed(releaseA)
   upgrade(host, releaseB)
   host.advance(HOUR)
   host.dispatch({ tag: 'restart' })
   t.is(host.state.op?.state, 'trial')
-  host.dispatch({ tag: 'undo', release: releaseB, atMs: host.nowMs + MINUTE, why: 'halted' })
+  host.dispatch({
+    tag: 'fleet-rollback',
+    release: releaseB,
+    atMs: host.nowMs + MINUTE,
+    why: 'halted'
+  })
   host.advance(2 * MINUTE)
   t.is(host.serving, releaseB, 'one handover at a time')
   host.advance(HOUR)
   t.is(host.serving, releaseA)
-  t.is(host.state.undo, null)
+  t.is(host.state.scheduledRollback, null)
 })
 
 test('a journal containing a restart replays to the same state', (t) => {

@@ -15,7 +15,7 @@ import {
 } from '../../../support/cutover/simulated-host.ts'
 import { toText } from '../../../../lib/core/base/bytes.ts'
 
-const withShadow = { shadow: 'prefer', phoneHome: 'prefer' } as const
+const withShadow = { shadow: 'prefer', egress: 'prefer' } as const
 const exclusiveLevel2 = { handover: 'exclusive', level: 2 } as const
 const migrating = { handover: 'exclusive', transition: true, back: 'snapshot' } as const
 
@@ -28,11 +28,11 @@ test('a rehearsal precedes the handover, and guards are checked again after it',
   upgrade(sim, releaseB)
   t.alike(sim.edges, [1, 2, 3, 4, 6, 7, 8, 9, 10, 11, 13, 14, 15])
   t.is(sim.commands('confirm').length, 2, 'before the rehearsal and before the hand-over')
-  t.alike(sim.state.op?.verdicts, { shadow: 'pass', phoneHome: 'pass' })
+  t.alike(sim.state.op?.verdicts, { shadow: 'pass', egress: 'pass' })
   t.is(sim.snapshots.size, 0, 'the copy is dropped')
   sim.advance(700_000)
   const [report] = sim.commands('report')
-  t.ok(report?.tag === 'report' && report.verdicts?.phoneHome === 'pass')
+  t.ok(report?.tag === 'report' && report.verdicts?.egress === 'pass')
 })
 
 test('a shadow-only turn is reported and returns to waiting (edge 12)', (t) => {
@@ -54,9 +54,9 @@ test('an unavailable check is recorded under prefer and blocks under require', (
   const prefers = installed(releaseA, { plan: withShadow, ...unable })
   upgrade(prefers, releaseB)
   t.is(prefers.serving, releaseB)
-  t.alike(prefers.state.op?.verdicts, { shadow: 'unavailable', phoneHome: 'unavailable' })
+  t.alike(prefers.state.op?.verdicts, { shadow: 'unavailable', egress: 'unavailable' })
   for (const stage of ['snapshot', 'rehearse', 'shadow'] as const) {
-    const plan = { ...withShadow, phoneHome: 'require' } as const
+    const plan = { ...withShadow, egress: 'require' } as const
     const sim = installed(releaseA, { plan, [stage]: 'unavailable' })
     upgrade(sim, releaseB)
     t.is(sim.edges.at(-1), 27, stage)
@@ -90,7 +90,7 @@ test('a failed check quarantines the release; a shadow-only turn reports shadowe
     t.is(sim.serving, releaseA)
     const [report] = sim.commands('report')
     t.ok(report?.tag === 'report' && report.result === 'failed')
-    const check = reason === 'phone-home' ? 'phoneHome' : 'shadow'
+    const check = reason === 'phone-home' ? 'egress' : 'shadow'
     t.ok(report?.tag === 'report' && report.verdicts?.[check] === 'fail')
   }
   const sim = installed(releaseA, { plan: withShadow, shadow: 'phone-home' })
@@ -212,7 +212,7 @@ test('each kind of migration rolls back as declared, on trial and after commit',
     const later = installed(releaseA, rules)
     upgrade(later, releaseB)
     later.advance(700_000)
-    later.dispatch({ tag: 'undo', release: releaseB, atMs: later.nowMs, why: 'halted' })
+    later.dispatch({ tag: 'fleet-rollback', release: releaseB, atMs: later.nowMs, why: 'halted' })
     later.advance(2_000)
     t.is(rollbackResult(later), after, `${name}, after the commit`)
     t.ok(later.serving !== null, 'something serves')
@@ -287,7 +287,10 @@ function extraRuns(): readonly SimulatedHost[] {
   early.dispatch({ tag: 'hash-differs', op: op.op })
   early.state = { ...early.state, op: { ...op, state: 'verified' } }
   early.dispatch({ tag: 'failed', op: op.op, reason: 'tree-rule' })
-  const later = upgradeThen({}, { tag: 'undo', release: releaseB, atMs: 9e9, why: 'halted' })
+  const later = upgradeThen(
+    {},
+    { tag: 'fleet-rollback', release: releaseB, atMs: 9e9, why: 'halted' }
+  )
   later.dispatch({ tag: 'resume', release: releaseB, by: 'id' })
   const kept = new SimulatedHost()
   upgrade(kept, releaseA)

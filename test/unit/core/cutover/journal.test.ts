@@ -101,7 +101,7 @@ test('a journal from an older version with fewer fields is readable', (t) => {
 
 test('an interrupted rehearsal is recovered as waiting', (t) => {
   const sim = installed(releaseA, {
-    plan: { shadow: 'prefer', phoneHome: 'require', level: 2, back: 'snapshot' },
+    plan: { shadow: 'prefer', egress: 'require', level: 2, back: 'snapshot' },
     shadow: 'silent'
   })
   upgrade(sim, releaseB)

@@ -20,24 +20,29 @@ import {
 import type { HostBehavior } from '../../../support/cutover/host-behavior.ts'
 
 /** Drives one upgrade to its end. */
-function drive(sim: SimulatedHost, scenario: 'good' | 'undo'): void {
+function drive(sim: SimulatedHost, scenario: 'good' | 'fleet-rollback'): void {
   for (let round = 0; round < 12; round++) {
     const { state } = sim
     const isUpgraded = state.op === null && state.pointer?.release === releaseB
     if (isUpgraded && scenario === 'good') return
     if (isQuarantined(state, releaseB)) return
     if (isUpgraded) {
-      sim.dispatch({ tag: 'undo', release: releaseB, atMs: sim.nowMs + 60_000, why: 'halted' })
+      sim.dispatch({
+        tag: 'fleet-rollback',
+        release: releaseB,
+        atMs: sim.nowMs + 60_000,
+        why: 'halted'
+      })
     } else upgrade(sim, releaseB)
     sim.advance(700_000)
   }
 }
 
-const scenarios: readonly { rules: HostBehavior; story: 'good' | 'undo' }[] = [
+const scenarios: readonly { rules: HostBehavior; story: 'good' | 'fleet-rollback' }[] = [
   { rules: {}, story: 'good' },
   { rules: { plan: { handover: 'exclusive' } }, story: 'good' },
-  { rules: {}, story: 'undo' },
-  { rules: { plan: { handover: 'exclusive' } }, story: 'undo' },
+  { rules: {}, story: 'fleet-rollback' },
+  { rules: { plan: { handover: 'exclusive' } }, story: 'fleet-rollback' },
   { rules: { start: { [releaseB]: 'exit' } }, story: 'good' }
 ]
 
@@ -93,7 +98,7 @@ const anyEvent: fc.Arbitrary<Event> = fc
         'upgrade',
         'withhold',
         'halted',
-        'undo',
+        'fleet-rollback',
         'resume',
         'completed',
         'flipped'
@@ -109,7 +114,7 @@ const anyEvent: fc.Arbitrary<Event> = fc
       ] as const),
       ...(['rehearsed', 'retry-later', 'unavailable', 'shadow-ready', 'shadowed'] as const),
       ...(['sealed', 'watchdog', 'loaded', 'released', 'release-timeout', 'primary'] as const),
-      ...(['takeover-timeout', 'refused', 'apply', 'retry', 'park'] as const),
+      ...(['takeover-timeout', 'refused', 'apply', 'retry', 'suspend'] as const),
       ...(['restart', 'release-command-done', 'reconfigured', 'apply-settings'] as const)
     ),
     op: fc.integer({ min: 0, max: 3 }),
@@ -129,7 +134,7 @@ const anyEvent: fc.Arbitrary<Event> = fc
     what: fc.constantFrom('snapshot' as const, 'rehearse' as const),
     gen: fc.constantFrom('1-1', '2-5'),
     shadow: fc.constantFrom('pass', 'unavailable', 'off'),
-    phoneHome: fc.constantFrom('pass', 'unavailable', 'off'),
+    egress: fc.constantFrom('pass', 'unavailable', 'off'),
     acceptLoss: fc.boolean(),
     mayPause: fc.boolean(),
     isMemoryLow: fc.boolean(),
@@ -148,7 +153,7 @@ const anyEvent: fc.Arbitrary<Event> = fc
       maxPauseMs: fc.constantFrom(null, 2_000),
       restarts: fc.boolean(),
       shadow: fc.constantFrom('off' as const, 'prefer' as const, 'require' as const),
-      phoneHome: fc.constantFrom('off' as const, 'prefer' as const)
+      egress: fc.constantFrom('off' as const, 'prefer' as const)
     })
   })
   // The record has the fields of every event type; extra ones but `slot` are ignored.

@@ -163,13 +163,13 @@ test('bad health rolls a trial back; an unhealthy baseline blames the host', (t)
   t.is(unhealthy.state.quarantine[0]?.why, 'host')
 })
 
-test('an undo runs when due and starts the old version before stopping the new', (t) => {
+test('a scheduled rollback runs when due and starts the old version before stopping the new', (t) => {
   const sim = installed(releaseA)
   upgrade(sim, releaseB)
   sim.advance(700_000)
   const atMs = sim.nowMs + 5 * MINUTE
-  sim.dispatch({ tag: 'undo', release: releaseB, atMs, why: 'halted' })
-  sim.dispatch({ tag: 'undo', release: releaseB, atMs, why: 'halted' })
+  sim.dispatch({ tag: 'fleet-rollback', release: releaseB, atMs, why: 'halted' })
+  sim.dispatch({ tag: 'fleet-rollback', release: releaseB, atMs, why: 'halted' })
   t.is(sim.edges.filter((edge) => edge === 32).length, 1, 'noted once')
   t.is(sim.serving, releaseB)
   sim.done.length = 0
@@ -183,12 +183,12 @@ test('an undo runs when due and starts the old version before stopping the new',
   t.is(sim.commands('alarm').length, 0)
 })
 
-test('a resume cancels a pending undo and lifts only fleet quarantines', (t) => {
+test('a resume cancels a scheduled rollback and lifts only fleet quarantines', (t) => {
   const sim = installed(releaseA)
   upgrade(sim, releaseB)
-  sim.dispatch({ tag: 'undo', release: releaseB, atMs: sim.nowMs + HOUR, why: 'halted' })
+  sim.dispatch({ tag: 'fleet-rollback', release: releaseB, atMs: sim.nowMs + HOUR, why: 'halted' })
   sim.dispatch({ tag: 'resume', release: releaseB, by: 'id' })
-  t.is(sim.state.undo, null)
+  t.is(sim.state.scheduledRollback, null)
   sim.dispatch({ tag: 'halted', release: releaseC, why: 'halted' })
   t.ok(isQuarantined(sim.state, releaseC))
   sim.dispatch({ tag: 'resume', release: releaseC, by: 'id' })
@@ -198,13 +198,18 @@ test('a resume cancels a pending undo and lifts only fleet quarantines', (t) => 
   t.ok(isQuarantined(sim.state, releaseB), 'a local quarantine stays')
 })
 
-test('an undo without a previous version keeps the release and alarms once', (t) => {
+test('a scheduled rollback without a previous version keeps the release and alarms once', (t) => {
   const sim = new SimulatedHost()
   upgrade(sim, releaseA)
   sim.advance(700_000)
-  const undo: Event = { tag: 'undo', release: releaseA, atMs: sim.nowMs, why: 'aborted' }
-  sim.dispatch(undo)
-  sim.dispatch(undo)
+  const rollback: Event = {
+    tag: 'fleet-rollback',
+    release: releaseA,
+    atMs: sim.nowMs,
+    why: 'aborted'
+  }
+  sim.dispatch(rollback)
+  sim.dispatch(rollback)
   sim.advance(HOUR)
   t.is(sim.serving, releaseA)
   t.alike(sim.commands('alarm'), [{ tag: 'alarm', what: 'kept', release: releaseA }])

@@ -17,7 +17,7 @@ function eventsFor({ op, pointer, pending }: CutoverState): readonly Event[] {
   const plan = { gen: '1-1', handover: 'overlap', warmMs: 5, observeMs: 5 } as const
   const same = { transition: false, restarts: true, maxPauseMs: null } as const
   const more = { level: 0, split: false, back: 'code', ...same } as const
-  const checks = { shadow: 'off', phoneHome: 'off' } as const
+  const checks = { shadow: 'off', egress: 'off' } as const
   const release = releaseB
   const slots = (['a', 'b'] as const).flatMap((slot): readonly Event[] => [
     ...(['healthy', 'unhealthy', 'start-timeout', 'ended', 'watchdog', 'loaded'] as const).map(
@@ -47,13 +47,13 @@ function eventsFor({ op, pointer, pending }: CutoverState): readonly Event[] {
     ),
     { tag: 'unavailable', op: number, what: 'snapshot' },
     { tag: 'unavailable', op: number, what: 'rehearse' },
-    { tag: 'shadowed', op: number, shadow: 'pass', phoneHome: 'pass' },
+    { tag: 'shadowed', op: number, shadow: 'pass', egress: 'pass' },
     { tag: 'sealed', op: number, gen: '2-9' },
     { tag: 'withhold', release },
     { tag: 'flipped', seq },
     { tag: 'flip-failed', seq, reason: 'disk' },
     { tag: 'halted', release, why: 'halted' },
-    { tag: 'undo', release, atMs: 9e12, why: 'halted' },
+    { tag: 'fleet-rollback', release, atMs: 9e12, why: 'halted' },
     { tag: 'resume', release, by: 'id' },
     { tag: 'completed', release },
     { tag: 'superseded', release },
@@ -67,7 +67,7 @@ function eventsFor({ op, pointer, pending }: CutoverState): readonly Event[] {
 
 const always = ['floor', 'hold']
 
-const early = ['failed', 'halted', 'superseded', 'undo'] as const
+const early = ['failed', 'halted', 'superseded', 'fleet-rollback'] as const
 
 /** Events each state accepts, apart from slot events. All others are ignored. */
 const table: Readonly<Record<StateName, readonly string[]>> = {
@@ -83,7 +83,7 @@ const table: Readonly<Record<StateName, readonly string[]>> = {
     'rollback',
     'superseded',
     'tick',
-    'undo',
+    'fleet-rollback',
     'set-target'
   ],
   admitted: [...early, 'fetched', 'no-source', 'preflighted'],
@@ -104,9 +104,18 @@ const table: Readonly<Record<StateName, readonly string[]>> = {
   migrated: [...early, 'shadow-ready', 'shadowed', 'withhold'],
   shadow: [...early, 'shadowed', 'withhold'],
   checked: [...early, 'confirmed', 'withhold'],
-  cutover: ['failed', 'flip-failed', 'flipped', 'halted', 'sealed', 'tick', 'undo', 'withhold'],
-  trial: ['completed', 'keep', 'rollback', 'superseded', 'tick', 'undo'],
-  committed: ['completed', 'flip-failed', 'flipped', 'rollback', 'superseded', 'undo'],
+  cutover: [
+    'failed',
+    'flip-failed',
+    'flipped',
+    'halted',
+    'sealed',
+    'tick',
+    'fleet-rollback',
+    'withhold'
+  ],
+  trial: ['completed', 'keep', 'rollback', 'superseded', 'tick', 'fleet-rollback'],
+  committed: ['completed', 'flip-failed', 'flipped', 'rollback', 'superseded', 'fleet-rollback'],
   back: ['completed', 'failed', 'flip-failed', 'flipped', 'sealed', 'superseded'],
   stuck: ['completed', 'keep', 'rollback', 'superseded', 'tick', 'set-target']
 }

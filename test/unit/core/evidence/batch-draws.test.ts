@@ -14,7 +14,7 @@ import { hash } from '../../../../lib/core/trust/hash.ts'
 
 const keys = Array.from({ length: 500 }, (_, i) => hash([Uint8Array.of(i, i >> 8)]))
 const seed = hash([Uint8Array.of(1)])
-const lottery = { seed, resume: 2 }
+const draw = { seed, resume: 2 }
 
 test('batched draws match individual draws', (t) => {
   t.alike(
@@ -22,12 +22,12 @@ test('batched draws match individual draws', (t) => {
     keys.map((key) => drawPosition(seed, key))
   )
   t.alike(
-    keys.map(reporterRanks(lottery, 3)),
-    keys.map((key) => reporterRank(lottery, 3, key))
+    keys.map(reporterRanks(draw, 3)),
+    keys.map((key) => reporterRank(draw, 3, key))
   )
   t.alike(
-    keys.map(verdictRanks(lottery)),
-    keys.map((key) => verdictRank(lottery, key))
+    keys.map(verdictRanks(draw)),
+    keys.map((key) => verdictRank(draw, key))
   )
   const salt = censusSalt(seed, seed, 4)
   const tickets = keys.map((key) => censusTicket(salt, key))

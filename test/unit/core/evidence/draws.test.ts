@@ -36,32 +36,32 @@ const smallest = <T extends { readonly r: bigint }>(list: readonly T[]) =>
 
 /** Failures counted per arm after capping five equally sized operators. */
 const cappedFailures = (
-  treated: readonly number[],
+  canaries: readonly number[],
   controls: readonly number[],
   sizes: readonly number[]
 ) => {
-  const operators = treated.map((treatedFailed, i) => ({
+  const operators = canaries.map((canariesFailed, i) => ({
     label: `operator-${i}`,
-    treated: (sizes[0] ?? 0) / 5,
-    treatedFailed,
+    canaries: (sizes[0] ?? 0) / 5,
+    canariesFailed,
     controls: (sizes[1] ?? 0) / 5,
     controlsFailed: controls[i] ?? 0
   }))
   const caps = operatorCaps(operators, 10_000)
-  const sum = (arm: 'treated' | 'controls', failed: readonly number[]) =>
+  const sum = (arm: 'canaries' | 'controls', failed: readonly number[]) =>
     failed.reduce((all, f, i) => all + Math.min(f, caps.get(`operator-${i}`)?.[arm] ?? 0), 0)
-  return [sum('treated', treated), sum('controls', controls)]
+  return [sum('canaries', canaries), sum('controls', controls)]
 }
 
 test('the draws of node 0 match the published vectors', (t) => {
-  const lottery = { seed: none, resume: 0 }
+  const draw = { seed: none, resume: 0 }
   t.is(toHex(none), '3d5d3f23de86f63f00aed59f882090477b6c479e6e51a3cf273be837a73508dc')
   t.is(toHex(nodeKey(0)).slice(0, 16), '11da6d1f761ddf9b')
   const places = [0, 1, 2].map((i) => hex(drawPosition(none, nodeKey(i))))
   t.alike(places, ['92a74fc35e01d06c', '9d7929e5dc623247', '1cd53e16001f9984'])
-  t.is(hex(reporterRank(lottery, 1, nodeKey(0))), '2c2b2c434ddb31f3')
-  t.is(hex(reporterRank({ ...lottery, resume: 1 }, 1, nodeKey(0))), '3f0f5e8a985af242')
-  t.is(hex(verdictRank(lottery, nodeKey(0))), 'c20f9cb43398649a')
+  t.is(hex(reporterRank(draw, 1, nodeKey(0))), '2c2b2c434ddb31f3')
+  t.is(hex(reporterRank({ ...draw, resume: 1 }, 1, nodeKey(0))), '3f0f5e8a985af242')
+  t.is(hex(verdictRank(draw, nodeKey(0))), 'c20f9cb43398649a')
   t.is(hex(draw64('jitter', [none, 0, 1, nodeKey(0)])), 'a00262f996aa9b26')
   t.is(hex(draw64('undo', [release, nodeKey(0)])), '6df1b694c37e387f')
   const spread = Number((600_000n * 0x6df1b694c37e387fn) >> 64n)
@@ -76,7 +76,7 @@ test('the draws of node 0 match the published vectors', (t) => {
 })
 
 test('200 000 nodes fall into the published stages, reporters and verdict line', (t) => {
-  const lottery = { seed: none, resume: 0 }
+  const draw = { seed: none, resume: 0 }
   const [first] = bands.list
   const ends = bands.ends[0] ?? []
   t.is(hex(ends[1] ?? 0n), '0ccccccccccccccc')
@@ -84,8 +84,8 @@ test('200 000 nodes fall into the published stages, reporters and verdict line',
   t.is(hex(ends[12] ?? 0n), 'c147ae147ae147ae')
   t.is(hex(ends[17] ?? 0n), 'f5755bccaf709b73')
   const below = new Map<number, number>([1, 2, 3, 10, 11].map((s) => [s, 0]))
-  const arms: Record<'treated' | 'control', { i: number; r: bigint }[]> = {
-    treated: [],
+  const arms: Record<'canary' | 'control', { i: number; r: bigint }[]> = {
+    canary: [],
     control: []
   }
   const voters: { i: number; r: bigint }[] = []
@@ -94,29 +94,29 @@ test('200 000 nodes fall into the published stages, reporters and verdict line',
     const u = drawPosition(none, key)
     for (const [s, n] of below) if (u < (ends[s] ?? 0n)) below.set(s, n + 1)
     const arm = armOf(bands, 1, { u, population: 0, lag: 0 })
-    if (arm !== null) arms[arm].push({ i, r: reporterRank(lottery, 1, key) })
-    voters.push({ i, r: verdictRank(lottery, key) })
+    if (arm !== null) arms[arm].push({ i, r: reporterRank(draw, 1, key) })
+    voters.push({ i, r: verdictRank(draw, key) })
   }
   t.alike([...below.values()], [10077, 20060, 29956, 99526, 129631])
-  const treated = smallest(arms.treated).slice(0, first?.maxTreated)
+  const canaries = smallest(arms.canary).slice(0, first?.maxCanaries)
   const controls = smallest(arms.control).slice(0, first?.maxControls)
   t.alike(
-    treated.slice(0, 3).map(({ i }) => i),
+    canaries.slice(0, 3).map(({ i }) => i),
     [13418, 62614, 99821]
   )
-  t.alike([treated[199]?.i, hex(treated[199]?.r ?? 0n)], [147495, '04c0f4484530e80f'])
+  t.alike([canaries[199]?.i, hex(canaries[199]?.r ?? 0n)], [147495, '04c0f4484530e80f'])
   t.alike(
     controls.slice(0, 3).map(({ i }) => i),
     [194713, 52014, 56696]
   )
   t.alike([controls[599]?.i, hex(controls[599]?.r ?? 0n)], [150798, '00cd84cc5cacb772'])
-  const xor = [...treated, ...controls].reduce((all, { r }) => all ^ r, 0n)
+  const xor = [...canaries, ...controls].reduce((all, { r }) => all ^ r, 0n)
   t.is(hex(xor), '003efee49659c9e7')
-  const countSenders = (arm: 'treated' | 'control', k: number) => {
+  const countSenders = (arm: 'canary' | 'control', k: number) => {
     const line = reporterCutoff(k, arms[arm].length, 1_000_000)
     return arms[arm].filter(({ r }) => r < line).length
   }
-  t.alike([countSenders('treated', 200), countSenders('control', 600)], [256, 756])
+  t.alike([countSenders('canary', 200), countSenders('control', 600)], [256, 756])
   const drawn = smallest(voters)
   t.alike(
     drawn.slice(0, 3).map(({ i }) => i),

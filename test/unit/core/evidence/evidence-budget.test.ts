@@ -3,7 +3,7 @@ import test from 'brittle'
 import { alloc, toHex, type Bytes } from '../../../../lib/core/base/bytes.ts'
 import { HOUR, MIB } from '../../../../lib/core/base/units.ts'
 import { Pool } from '../../../../lib/core/evidence/pool.ts'
-import type { PoolSeat } from '../../../../lib/core/evidence/membership/pool-seat.ts'
+import type { PoolMember } from '../../../../lib/core/evidence/membership/pool-member.ts'
 import { encodeEvidence, sealEvidence } from '../../../../lib/core/records/evidence/envelope.ts'
 import type { Evidence } from '../../../../lib/core/records/evidence/types.ts'
 import { compilePlan } from '../../../../lib/core/rollout/plan/presets.ts'
@@ -22,7 +22,7 @@ import {
 
 const network = foundNetwork()
 const nowMs = testNowMs + HOUR
-const seat: PoolSeat = { issuedMs: 0, operator: 'one', lag: 0 }
+const member: PoolMember = { issuedMs: 0, operator: 'one', lag: 0 }
 const policy = compilePlan('standard', { nodes: 300_000 })
 const stages = policy.plan.stages.length
 
@@ -68,7 +68,7 @@ const enrolled = (pool: Pool, release: Bytes): number =>
   pool.aggregate(toHex(release)).controlsEnrolled
 
 /** Some two thousand reports fit. */
-const options = { verify: () => true, seatOf: () => seat, channel: 'stable', bytesMax: 2 * MIB }
+const options = { verify: () => true, memberOf: () => member, channel: 'stable', bytesMax: 2 * MIB }
 
 test('S114 a full pool evicts finished rollouts and keeps the active one', (t) => {
   const pool = new Pool(trustState(), options)

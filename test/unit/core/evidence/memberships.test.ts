@@ -5,7 +5,7 @@ import { toHex, type Bytes } from '../../../../lib/core/base/bytes.ts'
 import { HOUR } from '../../../../lib/core/base/units.ts'
 import { Pool } from '../../../../lib/core/evidence/pool.ts'
 import { censusInterval } from '../../../../lib/core/evidence/census/census-set.ts'
-import type { PoolSeat } from '../../../../lib/core/evidence/membership/pool-seat.ts'
+import type { PoolMember } from '../../../../lib/core/evidence/membership/pool-member.ts'
 import { emptyTrustState } from '../../../../lib/core/trust/state/derive-state.ts'
 import { admit } from '../../../../lib/core/trust/intake/admit.ts'
 import { signEvidence } from '../../../../lib/core/trust/sign.ts'
@@ -72,13 +72,13 @@ test('memberships of reporters are attached and survive eviction', (t) => {
     t.is(reader.offer(census(n), nowMs).answer, 'accepted')
   }
   for (const n of numbers.slice(9, 39)) reader.offer(slots[n]!, nowMs)
-  const seats = (some: readonly number[]): readonly (PoolSeat | null)[] =>
-    some.map((n) => reader.seatOf(keyOf(n)))
+  const members = (some: readonly number[]): readonly (PoolMember | null)[] =>
+    some.map((n) => reader.memberOf(keyOf(n)))
   t.ok(
-    seats(reporters).every((seat) => seat !== null),
+    members(reporters).every((member) => member !== null),
     'reporters are kept'
   )
-  t.ok(reader.seatOf(keyOf(39)) !== null, 'the local node is kept')
-  t.ok(seats(numbers).includes(null), 'some of the others were evicted')
+  t.ok(reader.memberOf(keyOf(39)) !== null, 'the local node is kept')
+  t.ok(members(numbers).includes(null), 'some of the others were evicted')
   t.is(reader.members(nowMs).length, reporters.length)
 })

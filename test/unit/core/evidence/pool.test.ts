@@ -7,7 +7,7 @@ import { armOf } from '../../../../lib/core/evidence/stage-bands.ts'
 import { drawPosition } from '../../../../lib/core/evidence/draws.ts'
 import { Pool } from '../../../../lib/core/evidence/pool.ts'
 import { rolloutsOf } from '../../../../lib/core/evidence/rollouts.ts'
-import type { PoolSeat } from '../../../../lib/core/evidence/membership/pool-seat.ts'
+import type { PoolMember } from '../../../../lib/core/evidence/membership/pool-member.ts'
 import type { Policy } from '../../../../lib/core/records/authority/policy.ts'
 import { encodeEvidence, sealEvidence } from '../../../../lib/core/records/evidence/envelope.ts'
 import type { Evidence } from '../../../../lib/core/records/evidence/types.ts'
@@ -51,7 +51,7 @@ const hex = toHex(release)
 const rollout = rolloutsOf(trustState).get(hex)!
 const keys = Array.from({ length: 400 }, (_, i) => hash([Uint8Array.of(9, i & 255, i >> 8)]))
 const armIn = (key: Bytes, stage: number) =>
-  armOf(rollout.bands, stage, { u: drawPosition(rollout.lottery.seed, key), population: 0, lag: 0 })
+  armOf(rollout.bands, stage, { u: drawPosition(rollout.draw.seed, key), population: 0, lag: 0 })
 
 interface ReportSpec {
   readonly key: Bytes
@@ -62,7 +62,7 @@ interface ReportSpec {
   readonly mask?: number
   readonly stratum?: number
   readonly tsS?: number
-  readonly arm?: 'treated' | 'control'
+  readonly arm?: 'canary' | 'control'
 }
 
 function makeReport(spec: ReportSpec): Evidence {
@@ -90,8 +90,8 @@ function makeReport(spec: ReportSpec): Evidence {
   return sealEvidence(bare, alloc(64))
 }
 
-const seat: PoolSeat = { issuedMs: 0, operator: 'one', lag: 0 }
-const open = () => new Pool(trustState, { verify: () => true, seatOf: () => seat })
+const member: PoolMember = { issuedMs: 0, operator: 'one', lag: 0 }
+const open = () => new Pool(trustState, { verify: () => true, memberOf: () => member })
 
 /** Serializes the aggregate and its gate statistic. */
 function summarize(pool: Pool): string {
@@ -161,23 +161,23 @@ test('the aggregate is independent of order, repetition and merging', (t) => {
 
 test('an equivocating node is excluded, and the proof is forwarded', (t) => {
   const pool = open()
-  const treated = keys.filter((key) => armIn(key, 1) === 'treated')
-  for (const key of treated)
+  const canaries = keys.filter((key) => armIn(key, 1) === 'canary')
+  for (const key of canaries)
     pool.add(makeReport({ key, stage: 1, checkpoint: 0, fails: true }), nowMs)
   const before = pool.aggregate(hex)
-  t.alike([before.failed, before.n], [treated.length, treated.length])
-  const [liar] = treated
+  t.alike([before.failed, before.n], [canaries.length, canaries.length])
+  const [liar] = canaries
   const other = makeReport({ key: liar!, stage: 1, checkpoint: 0, fails: true, mask: 1 })
   t.is(pool.add(other, nowMs).answer, 'accepted', 'the conflict is accepted as proof')
   const after = pool.aggregate(hex)
-  t.alike([after.failed, after.n], [treated.length - 1, treated.length - 1])
+  t.alike([after.failed, after.n], [canaries.length - 1, canaries.length - 1])
   const stored = pool.sets().flatMap(({ members }) => members)
-  t.is(stored.length, treated.length + 1, 'both reports are advertised')
+  t.is(stored.length, canaries.length + 1, 'both reports are advertised')
   t.is(pool.add(other, nowMs).answer, 'duplicate')
 })
 
 test('an ok after a failure is a contradiction, in either order of arrival', (t) => {
-  const key = keys.find((item) => armIn(item, 1) === 'treated')!
+  const key = keys.find((item) => armIn(item, 1) === 'canary')!
   const fail = makeReport({ key, stage: 1, checkpoint: 0, fails: true })
   const ok = makeReport({ key, stage: 1, checkpoint: 2 })
   for (const order of [
@@ -193,7 +193,7 @@ test('an ok after a failure is a contradiction, in either order of arrival', (t)
 
 test('equivocation in one stage excludes the node from other stages', (t) => {
   const pool = open()
-  const key = keys.find((item) => armIn(item, 1) === 'control' && armIn(item, 2) === 'treated')!
+  const key = keys.find((item) => armIn(item, 1) === 'control' && armIn(item, 2) === 'canary')!
   pool.add(makeReport({ key, stage: 2, checkpoint: 0, fails: true }), nowMs)
   t.is(pool.aggregate(hex).n, 1)
   pool.add(makeReport({ key, stage: 1, checkpoint: -1 }), nowMs)
@@ -206,7 +206,7 @@ test('a set keeps the k smallest ranks and ignores the rest before verifying', (
   const stages = tight.plan.stages.map((stage) => ({ ...stage, maxControls: 25, minControls: 5 }))
   const setup = believing({ ...tight, plan: { ...tight.plan, stages } })
   let verified = 0
-  const pool = new Pool(setup.trustState, { verify: () => ++verified > 0, seatOf: () => seat })
+  const pool = new Pool(setup.trustState, { verify: () => ++verified > 0, memberOf: () => member })
   const controls = keys.filter((key) => armIn(key, 1) === 'control')
   const records = controls.map((key) => {
     const draft = makeReport({ key, stage: 1, checkpoint: -1 })
@@ -226,8 +226,8 @@ test('a set keeps the k smallest ranks and ignores the rest before verifying', (
 })
 
 test('rejects malformed or unsigned reports and ignores unknown releases', (t) => {
-  const pool = new Pool(trustState, { seatOf: () => seat })
-  const key = keys.find((item) => armIn(item, 1) === 'treated')!
+  const pool = new Pool(trustState, { memberOf: () => member })
+  const key = keys.find((item) => armIn(item, 1) === 'canary')!
   const unsigned = makeReport({ key, stage: 1, checkpoint: -1 })
   t.is(pool.offer(unsigned.wire, nowMs).answer, 'rejected', 'a signature of zeros')
   t.is(pool.offer(unsigned.wire.slice(0, 50), nowMs).answer, 'rejected', 'cut off')
@@ -256,7 +256,7 @@ test('S60 only keys with a slot may report; a report is deferred until its membe
       interval: 0,
       seq: 0,
       ttlS: 0,
-      body: { tag: 'enrol', enrol: { arm: 'treated', stratum: 1, dataMask: 0 } }
+      body: { tag: 'enrol', enrol: { arm: 'canary', stratum: 1, dataMask: 0 } }
     },
     Math.floor(nowMs / 1_000)
   )
@@ -277,11 +277,11 @@ test('a revoked slot is removed from the pool', (t) => {
   const pair = nodePair(1)
   const membership = makeMembership({ network: network.id, slot: 3, node: 1 })
   pool.offer(membership.wire, nowMs)
-  t.not(pool.seatOf(pair.key), null)
+  t.not(pool.memberOf(pair.key), null)
   const revoke = signRevoke(network.id, makeRevoke(network.id, membership.invite.invite))
   const verdict = admit(setup.trustState, revoke, nowMs)
   if (verdict.tag === 'admitted') pool.setContext({ trustState: verdict.trustState })
-  t.is(pool.seatOf(pair.key), null)
+  t.is(pool.memberOf(pair.key), null)
 })
 
 test('new keys may report under every plan', (t) => {
@@ -299,7 +299,7 @@ test('hiding failed controls changes the statistic and lowers coverage', (t) => 
       const fails = bad(key)
       const report = makeReport({ key, stage, checkpoint: 0, fails })
       both.add(report, nowMs)
-      // Hiding failed controls makes the treated arm look worse.
+      // Hiding failed controls makes the canary arm look worse.
       if (!(arm === 'control' && fails)) planted.add(report, nowMs)
     }
   }
@@ -318,11 +318,11 @@ const answer = (policy: Policy, issuedMs: number) => {
   const setup = believing(policy)
   const pool = new Pool(setup.trustState, {
     verify: () => true,
-    seatOf: () => ({ ...seat, issuedMs })
+    memberOf: () => ({ ...member, issuedMs })
   })
   const small = policy.plan.small
-  const key = keys.find((item) => small || armIn(item, 1) === 'treated')!
-  const enrol = { arm: 'treated' as const, stratum: 1, dataMask: 0 }
+  const key = keys.find((item) => small || armIn(item, 1) === 'canary')!
+  const enrol = { arm: 'canary' as const, stratum: 1, dataMask: 0 }
   const draft = {
     subject: setup.release.slice(0, 16),
     stage: 1,
@@ -333,11 +333,11 @@ const answer = (policy: Policy, issuedMs: number) => {
   }
   const bare = encodeEvidence(network.id, key, Math.floor(nowMs / 1_000), draft)
   const arm = armOf(rolloutsOf(setup.trustState).get(toHex(setup.release))!.bands, 1, {
-    u: drawPosition(rolloutsOf(setup.trustState).get(toHex(setup.release))!.lottery.seed, key),
+    u: drawPosition(rolloutsOf(setup.trustState).get(toHex(setup.release))!.draw.seed, key),
     population: 0,
     lag: 0
   })
-  return arm === 'treated' ? pool.add(sealEvidence(bare, alloc(64)), nowMs).answer : 'other arm'
+  return arm === 'canary' ? pool.add(sealEvidence(bare, alloc(64)), nowMs).answer : 'other arm'
 }
 
 /** 3 % of nodes are bad whatever they run: both arms see them, so nothing is worse. */
@@ -355,7 +355,7 @@ function shuffle<T>(list: readonly T[], seed: number): readonly T[] {
 
 test('S91 evidence is kept while a release awaits signatures under a new trust', (t) => {
   const pool = open()
-  const key = keys.find((item) => armIn(item, 1) === 'treated')!
+  const key = keys.find((item) => armIn(item, 1) === 'canary')!
   t.is(pool.add(makeReport({ key, stage: 1, checkpoint: -1 }), nowMs).answer, 'accepted')
   const before = pool.aggregate(hex)
   // After a rotation the release is stored but not admitted.

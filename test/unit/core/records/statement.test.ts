@@ -202,18 +202,20 @@ test('releases round-trip', (t) => {
     kind: fc.constantFrom('params', 'code', 'stateful'),
     supersedes: fc.option(id),
     notes: fc.string({ maxLength: 80 }).map((text) => text.replaceAll(/\p{Cc}/gu, '\n')),
-    drawers: fc.array(id, { maxLength: 4 })
+    drawSigners: fc.array(id, { maxLength: 4 })
   })
   fc.assert(
     fc.property(fields, (some) => {
-      const drawers = [...new Map(some.drawers.map((drawer) => [toHex(drawer), drawer])).values()]
-      const drawNumber = drawers.length > 0 ? some.seq : null
-      const release = { ...plainRelease, ...some, drawers, drawNumber } as Release
+      const drawSigners = [
+        ...new Map(some.drawSigners.map((drawSigner) => [toHex(drawSigner), drawSigner])).values()
+      ]
+      const drawNumber = drawSigners.length > 0 ? some.seq : null
+      const release = { ...plainRelease, ...some, drawSigners, drawNumber } as Release
       const bytes = wire({ tag: 'release', release })
       const read = decodeBody(decodeStatement(bytes))
       if (read.tag !== 'release') return false
-      const sorted = drawers.map((drawer) => toHex(drawer)).toSorted()
-      const same = { ...release, drawers: sorted.map((item) => fromHex(item)) }
+      const sorted = drawSigners.map((drawSigner) => toHex(drawSigner)).toSorted()
+      const same = { ...release, drawSigners: sorted.map((item) => fromHex(item)) }
       return (
         JSON.stringify(plain(read.release)) === JSON.stringify(plain(same)) &&
         equal(wire(read), bytes)

@@ -105,7 +105,7 @@ test('S55 a conflict during a rollout stops further upgrades', (t) => {
   publishAttestation(fleet, next, 13, { tree: idOf(99) })
   fleet.run(3 * HOUR)
   t.is(fleet.running(next), 1)
-  const rollingBack = fleet.nodes.filter(({ decision }) => decision?.act.tag === 'undo')
+  const rollingBack = fleet.nodes.filter(({ decision }) => decision?.act.tag === 'rollback')
   t.is(rollingBack.length, 0, 'no rollback')
 })
 

@@ -162,8 +162,8 @@ test('without traffic, or in an open network, the first stage bakes in full', (t
     const enrolments = fleet.upgraded.flatMap(
       ({ memory }) => memory.runs[toHex(fleet.id)]!.enrolments
     )
-    const treated = enrolments.filter(({ arm }) => arm === 'treated')
-    t.is(new Set(treated.map(({ stage }) => stage)).size, 1)
+    const canaries = enrolments.filter(({ arm }) => arm === 'canary')
+    t.is(new Set(canaries.map(({ stage }) => stage)).size, 1)
   }
 })
 

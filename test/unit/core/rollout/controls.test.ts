@@ -47,10 +47,10 @@ test('S104 small plan: the next node does not lose its turn during a brake', (t)
 test('after a resume, an upgraded node re-enrols unless the release failed on it', (t) => {
   const { fleet, next } = fourNodeFleet()
   fleet.run(HOUR, () => fleet.running(next) === 1)
-  const treated = fleet.nodes.find(({ running }) => toHex(running!) === toHex(next))!
+  const canary = fleet.nodes.find(({ running }) => toHex(running!) === toHex(next))!
   fleet.control(next, { action: 'resume', resume: 1 })
   fleet.run(10 * SECOND)
-  const input = fleet.inputOf(treated)
+  const input = fleet.inputOf(canary)
   const { treatment } = input.node
   const run = {
     ...input.memory.runs[toHex(next)]!,

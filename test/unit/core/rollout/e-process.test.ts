@@ -254,7 +254,7 @@ test('under the null hypothesis the expected e-value is at most 1', (t) => {
 })
 
 /**
- * The log2 e-value for `x` failures of 200 treated and none of 600 controls, less the liar budget.
+ * The log2 e-value for `x` failures of 200 canaries and none of 600 controls, less the liar budget.
  */
 function crash(x: number): bigint {
   const discounted = liarBudget(x, 200, 10_000)

@@ -26,7 +26,7 @@ function setupArms() {
   const release = fleet.release(2, policy)
   fleet.run(20 * MINUTE)
   const of = (arm: string) => fleet.nodes.find((node) => armOf(node, release) === arm)!
-  return { fleet, pair: [of('treated'), of('control')] }
+  return { fleet, pair: [of('canary'), of('control')] }
 }
 
 const lastOutcome = (fleet: TestFleet, { index }: TestFleetNode) => {

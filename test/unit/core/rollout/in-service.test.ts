@@ -40,7 +40,7 @@ function createFleet() {
 
 /** A pool that knows no member, as after every node was revoked. */
 function restored({ trustState, nowMs }: TestFleet, wires: readonly Bytes[], isSigned = true) {
-  const pool = new Pool(trustState, { verify: () => isSigned, seatOf: () => null })
+  const pool = new Pool(trustState, { verify: () => isSigned, memberOf: () => null })
   pool.restore(
     wires.map((wire) => ({ wire, receivedMs: 0 })),
     nowMs

@@ -15,15 +15,15 @@ test('the stage size is known unless the census misses too many nodes', longTime
   fleet.installed(fleet.release(1, policy))
   fleet.run(5 * MINUTE)
   const rollout = fleet.pool.rollout(toHex(fleet.release(2, policy)))!
-  const { bands, lottery } = rollout
+  const { bands, draw } = rollout
   const at = { trustState: fleet.trustState, pool: fleet.pool, nowMs: fleet.nowMs }
   const counts = bands.list.map(({ stage }) => countAssignedNodes(at, rollout, stage))
   const expected = bands.list.map(
     ({ stage }) =>
       fleet.nodes.filter(
         ({ key }) =>
-          armOf(bands, stage, { u: drawPosition(lottery.seed, key), population: 0, lag: 0 }) ===
-          'treated'
+          armOf(bands, stage, { u: drawPosition(draw.seed, key), population: 0, lag: 0 }) ===
+          'canary'
       ).length
   )
   t.is(fleet.pool.members(fleet.nowMs).length, 100, 'the census is complete')

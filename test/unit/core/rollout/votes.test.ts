@@ -4,7 +4,7 @@ import { assert, nat, property, shuffledSubarray } from 'fast-check'
 import { alloc, toHex, type Bytes } from '../../../../lib/core/base/bytes.ts'
 import { DAY, HOUR, MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import { Pool } from '../../../../lib/core/evidence/pool.ts'
-import type { PoolSeat } from '../../../../lib/core/evidence/membership/pool-seat.ts'
+import type { PoolMember } from '../../../../lib/core/evidence/membership/pool-member.ts'
 import { encodeEvidence, sealEvidence } from '../../../../lib/core/records/evidence/envelope.ts'
 import type { Evidence, Vote } from '../../../../lib/core/records/evidence/types.ts'
 import { voteResult } from '../../../../lib/core/rollout/approval/vote-result.ts'
@@ -209,14 +209,14 @@ test('the tally is independent of order and duplicates', (t) => {
   const fixture = setup()
   const { fleet } = fixture
   const hex = toHex(fixture.release)
-  const seat: PoolSeat = { issuedMs: 0, operator: 'one', lag: 0, mayVote: true, weight: 3 }
+  const member: PoolMember = { issuedMs: 0, operator: 'one', lag: 0, mayVote: true, weight: 3 }
   const all = fleet.nodes.flatMap((node, i) => [
     ballot(fixture, node, 1),
     ballot(fixture, node, i % 2 === 0 ? -1 : 0, { seq: 2, reason: `r${i}` }),
     ballot(fixture, node, 1, { seq: i < 2 ? 2 : 3 })
   ])
   const count = (votesHeard: readonly Evidence[]) => {
-    const pool = new Pool(fleet.trustState, { verify: () => true, seatOf: () => seat })
+    const pool = new Pool(fleet.trustState, { verify: () => true, memberOf: () => member })
     for (const vote of votesHeard) pool.add(vote, fleet.nowMs)
     return JSON.stringify(pool.votes(hex))
   }

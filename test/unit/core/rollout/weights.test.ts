@@ -7,7 +7,7 @@ import { stageOf } from '../../../../lib/core/evidence/stage-bands.ts'
 import { drawPosition } from '../../../../lib/core/evidence/draws.ts'
 import { rolloutsOf, type Rollout } from '../../../../lib/core/evidence/rollouts.ts'
 import {
-  type SeatedNode,
+  type MemberNode,
   heldByWeight,
   isHeavy,
   totalWeight
@@ -34,39 +34,39 @@ const key = (i: number): Bytes =>
       .fill(i & 255, 0, 1)
       .fill(i >> 8, 1)
   ])
-const seatedOf = (weights: readonly number[]): readonly SeatedNode[] =>
+const membersOf = (weights: readonly number[]): readonly MemberNode[] =>
   weights.map((weight, i) => ({
     key: key(i),
-    seat: { issuedMs: 0, operator: 'one', lag: 0, weight }
+    member: { issuedMs: 0, operator: 'one', lag: 0, weight }
   }))
 
 test('heavy nodes never push a stage beyond its share of weight', longTimeout, (t) => {
   const rollout = rolloutOf()
-  const { bands, lottery } = rollout
+  const { bands, draw } = rollout
   const weights = array(oneof(constant(1), integer({ min: 1, max: 500 })), {
     minLength: 2,
     maxLength: 120
   })
   assert(
     property(weights, (drawn) => {
-      const seated = seatedOf(drawn)
-      const all = totalWeight(seated)
-      const deferred = heldByWeight(rollout, seated)
-      const upgradeStage = (member: SeatedNode) =>
+      const memberList = membersOf(drawn)
+      const all = totalWeight(memberList)
+      const deferred = heldByWeight(rollout, memberList)
+      const upgradeStage = (member: MemberNode) =>
         deferred.get(toHex(member.key)) ??
-        stageOf(bands, { u: drawPosition(lottery.seed, member.key), population: 0, lag: 0 }) ??
+        stageOf(bands, { u: drawPosition(draw.seed, member.key), population: 0, lag: 0 }) ??
         Infinity
       for (const { stage, reachPpm } of bands.list) {
-        const upgraded = seated.filter((member) => upgradeStage(member) <= stage)
+        const upgraded = memberList.filter((member) => upgradeStage(member) <= stage)
         // Light nodes are placed by the draw alone and may exceed the share by chance.
-        const isBig = ({ seat }: SeatedNode) => isHeavy(seat.weight ?? 1, all)
+        const isBig = ({ member }: MemberNode) => isHeavy(member.weight ?? 1, all)
         if (!upgraded.some((member) => isBig(member) && upgradeStage(member) === stage)) continue
         if (totalWeight(upgraded).weight * 1_000_000 > all.weight * reachPpm) return false
       }
       const isLater = ([hex, stage]: [string, number]) =>
-        seated.some((member) => {
+        memberList.some((member) => {
           const own = stageOf(bands, {
-            u: drawPosition(lottery.seed, member.key),
+            u: drawPosition(draw.seed, member.key),
             population: 0,
             lag: 0
           })
@@ -84,12 +84,12 @@ function isBigger(stage: number, own: number | null): boolean {
 
 test('equal weights defer no node, and input order does not matter', (t) => {
   const rollout = rolloutOf()
-  t.is(heldByWeight(rollout, seatedOf(Array.from({ length: 300 }, () => 7))).size, 0)
-  const seated = seatedOf(Array.from({ length: 300 }, (_, i) => (i % 9 === 0 ? 60 : 1)))
-  const deferred = heldByWeight(rollout, seated)
+  t.is(heldByWeight(rollout, membersOf(Array.from({ length: 300 }, () => 7))).size, 0)
+  const memberList = membersOf(Array.from({ length: 300 }, (_, i) => (i % 9 === 0 ? 60 : 1)))
+  const deferred = heldByWeight(rollout, memberList)
   t.ok(deferred.size > 0)
   t.alike(
-    Object.fromEntries(heldByWeight(rollout, seated.toReversed())),
+    Object.fromEntries(heldByWeight(rollout, memberList.toReversed())),
     Object.fromEntries(deferred),
     'sorted by place'
   )

@@ -69,7 +69,7 @@ const after = signRelease(id, makeRelease(id, { epoch: 2, head: late }), [11, 12
 
 /** Two releases that reuse a draw number. */
 const drawn = [5, 6].map((seq) => {
-  const fields = { seq, drawers: [anchors[0]!.key], drawNumber: 9 }
+  const fields = { seq, drawSigners: [anchors[0]!.key], drawNumber: 9 }
   const bare = unsigned(id, { tag: 'release', release: makeRelease(id, fields) })
   const entries = [
     drawEntry(bare, 3, anchors[0]!, 9),

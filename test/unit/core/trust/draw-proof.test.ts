@@ -23,13 +23,13 @@ import {
   unsigned
 } from '../../../support/statements.ts'
 
-// Signers 1 and 2 are drawers. Releases need two of signers 1 to 3.
+// Signers 1 and 2 are draw signers. Releases need two of signers 1 to 3.
 const anchors = [makeAnchor(1), makeAnchor(2)]
 const network = foundNetwork({ roles: { draw: { members: [1, 2] } }, anchors })
-const drawers = anchors
+const drawSigners = anchors
   .map(({ key }) => key)
   .toSorted((a, b) => (Buffer.compare(a, b) < 0 ? -1 : 1))
-const release = makeRelease(network.id, { drawers, drawNumber: 5 })
+const release = makeRelease(network.id, { drawSigners, drawNumber: 5 })
 const bare = unsigned(network.id, { tag: 'release', release })
 const entries = [drawEntry(bare, 1, anchors[0]!, 5), drawEntry(bare, 2, anchors[1]!, 5)]
 const drawn = { ...bare, entries }
@@ -48,7 +48,7 @@ test('a draw proof can be verified with hashes alone', (t) => {
   t.alike(proof.seed, releaseSeed(known))
   t.alike(
     proof.named.map(({ key }) => key),
-    drawers
+    drawSigners
   )
   t.alike(proof.named.map(({ label }) => label).toSorted(), ['p1', 'p2'])
   for (const { key, value, index, path, root } of proof.named) {
@@ -72,7 +72,7 @@ test('a draw proof can be verified with hashes alone', (t) => {
   )
 })
 
-test('a proof requires drawers and all their values', (t) => {
+test('a proof requires draw signers and all their values', (t) => {
   const plain = signRelease(network.id, makeRelease(network.id))
   const trustState = after(network.first, plain, signed(bare, [1, 2]))
   const known = findHeldRelease(trustState, idOfStatement(plain))!
@@ -96,5 +96,5 @@ test('rotating anchors does not change an existing draw', (t) => {
   t.is(trustState.trust?.body.version, 2)
   const known = findHeldRelease(trustState, idOfStatement(bare))!
   t.alike(drawProof(trustState, known), drawProof(before, known))
-  t.absent(equal(keyOf(3), drawers[0]!))
+  t.absent(equal(keyOf(3), drawSigners[0]!))
 })

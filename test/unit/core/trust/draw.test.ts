@@ -11,7 +11,7 @@ import {
 } from '../../../../lib/core/trust/draw.ts'
 import { hash } from '../../../../lib/core/trust/hash.ts'
 
-// Two drawers with secrets and keys of one repeated byte, as fixed test vectors.
+// Two draw signers with secrets and keys of one repeated byte, as fixed test vectors.
 const secret1 = alloc(32).fill(3)
 const secret2 = alloc(32).fill(4)
 const key1 = alloc(32).fill(5)

@@ -53,12 +53,12 @@ test('S103 after every newcomer has moved, each node holds the slot that it clai
   t.ok(collisions > 25)
 })
 
-test('S103 further claims give no key a second seat, and no slot a second key', (t) => {
+test('S103 further claims give no key a second slot, and no slot a second key', (t) => {
   const registry = new SlotRegistry(state)
   const claims = [claim(1, 1), claim(2, 1), claim(1, 2), claim(2, 2), claim(3, 3), claim(3, 4)]
   for (const one of claims) registry.addMembership(one, testNowMs)
-  const seats = registry.seats().map(({ certificate }) => toHex(certificate.node))
-  t.alike(seats, [toHex(nodePair(3).key)])
+  const members = registry.members().map(({ certificate }) => toHex(certificate.node))
+  t.alike(members, [toHex(nodePair(3).key)])
 })
 
 test('revoking the node that moved leaves the older one counted, also on a new peer', (t) => {
@@ -77,6 +77,6 @@ test('revoking the node that moved leaves the older one counted, also on a new p
   )
   const pool = new Pool(revoked)
   for (const { wire } of memberships) pool.offer(wire, testNowMs)
-  const isSeated = [1, 2].map((node) => pool.seatOf(nodePair(node).key) !== null)
-  t.alike([isSeated, pool.doubledSlots()], [[true, false], 0])
+  const isMember = [1, 2].map((node) => pool.memberOf(nodePair(node).key) !== null)
+  t.alike([isMember, pool.doubledSlots()], [[true, false], 0])
 })

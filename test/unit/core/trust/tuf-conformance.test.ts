@@ -160,7 +160,7 @@ test('revoked delegate: a builder that the next trust drops is unlisted again', 
 test('unlisted delegate: rejects unauthorized and future-dated memberships', (t) => {
   const trustState = after(network.first)
   const good = makeMembership({ network: network.id, slot: 1, node: 1 })
-  t.is(verifyMembership(trustState, good, testNowMs).tag, 'seat')
+  t.is(verifyMembership(trustState, good, testNowMs).tag, 'member')
   const unlisted = makeMembership({ network: network.id, slot: 1, node: 1, enroller: 5 })
   const verdict = verifyMembership(trustState, unlisted, testNowMs)
   t.is(verdict.tag === 'refused' && verdict.code, 'NOT_ELIGIBLE')
@@ -182,7 +182,7 @@ test('unlisted delegate: rejects unauthorized and future-dated memberships', (t)
 test('revoked delegate: revoke ends a slot, an invite, or all of an enroller', async (t) => {
   const node = await bareNode(network)
   await node.take(network.first)
-  const seats = (invite: number): SlotRegistry => {
+  const members = (invite: number): SlotRegistry => {
     const slots = new SlotRegistry(node.authority.trustState)
     for (const slot of [1, 2]) {
       slots.addMembership(
@@ -192,19 +192,19 @@ test('revoked delegate: revoke ends a slot, an invite, or all of an enroller', a
     }
     return slots
   }
-  t.is(seats(1).seats().length, 2)
+  t.is(members(1).members().length, 2)
   const inviteKey = nodePair(1_000_001).key
   await node.take(signRevoke(network.id, makeRevoke(network.id, inviteKey, { slots: [1] })))
-  t.is(seats(1).seats().length, 1)
+  t.is(members(1).members().length, 1)
   await node.take(signRevoke(network.id, makeRevoke(network.id, inviteKey)))
-  t.is(seats(1).seats().length, 0)
-  t.is(seats(2).seats().length, 2, 'other invites are unaffected')
+  t.is(members(1).members().length, 0)
+  t.is(members(2).members().length, 2, 'other invites are unaffected')
   const stranger = signRevoke(network.id, makeRevoke(network.id, nodePair(1_000_002).key), [5])
   t.is(verdictText(await node.take(stranger)), 'refused THRESHOLD_NOT_MET')
-  t.is(seats(2).seats().length, 2)
+  t.is(members(2).members().length, 2)
   const roles = { enrol: { members: [14] } }
   await node.take(signTrust(network.id, trustOf(2, { roles }), [1, 2]))
-  t.is(seats(2).seats().length, 0)
+  t.is(members(2).members().length, 0)
 })
 
 test('test_faketime: only a current quorum advances the signed date', (t) => {

@@ -127,6 +127,6 @@ test(
     await node.run(15 * MINUTE)
     t.is((await node.report()).reason?.text, 'not measured: too little traffic')
     const text = formatStatus({ ...(await node.status()), slot: null }, 0).join('\n')
-    t.ok(text.includes('1 treated, 0 good, 1 unmeasured'), text)
+    t.ok(text.includes('1 canary, 0 good, 1 unmeasured'), text)
   }
 )

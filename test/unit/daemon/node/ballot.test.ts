@@ -3,7 +3,7 @@ import test from 'brittle'
 import { toHex } from '../../../../lib/core/base/bytes.ts'
 import { HOUR, SECOND } from '../../../../lib/core/base/units.ts'
 import { Pool } from '../../../../lib/core/evidence/pool.ts'
-import type { PoolSeat } from '../../../../lib/core/evidence/membership/pool-seat.ts'
+import type { PoolMember } from '../../../../lib/core/evidence/membership/pool-member.ts'
 import {
   draftVote,
   parseChoice,
@@ -32,7 +32,7 @@ function policy(votes: object): Policy {
   return readPolicyFile({ plan: 'short', votes }, { nodes: 100 }).policy
 }
 
-function setUp(seat: PoolSeat | null = { issuedMs: 0, operator: 'a', lag: 0, mayVote: true }) {
+function setUp(member: PoolMember | null = { issuedMs: 0, operator: 'a', lag: 0, mayVote: true }) {
   const network = foundNetwork({ issuedMs: testNowMs - 900 * HOUR })
   const asked = signRelease(
     network.id,
@@ -40,7 +40,7 @@ function setUp(seat: PoolSeat | null = { issuedMs: 0, operator: 'a', lag: 0, may
   )
   const other = signRelease(network.id, makeRelease(network.id, { seq: 2, policy: policy({}) }))
   const trustState = trustStateWith(network, asked, other)
-  const pool = new Pool(trustState, { seatOf: () => seat })
+  const pool = new Pool(trustState, { memberOf: () => member })
   const published: Evidence[] = []
   const voter: Voter = {
     trustState,
@@ -86,13 +86,13 @@ test('each kind of invalid vote has its error code', async (t) => {
   t.is(await code({ release: other }), 'NOTHING_TO_DO')
   t.is(await code({}, testNowMs + 25 * HOUR), 'VOTE_CLOSED')
   t.is(await code({ reason: 'x'.repeat(65) }), 'USAGE')
-  const ineligible: readonly (PoolSeat | null)[] = [
+  const ineligible: readonly (PoolMember | null)[] = [
     null,
     { issuedMs: 0, operator: 'a', lag: 0 },
     { issuedMs: testNowMs, operator: 'a', lag: 0, mayVote: true }
   ]
-  for (const seat of ineligible) {
-    t.is(await codeOf(() => setUp(seat).vote()), 'NOT_ELIGIBLE')
+  for (const member of ineligible) {
+    t.is(await codeOf(() => setUp(member).vote()), 'NOT_ELIGIBLE')
   }
   t.is(await codeOf(() => parseChoice('maybe')), 'USAGE')
   t.is(parseChoice('abstain'), 'abstain')

@@ -93,11 +93,14 @@ function upgraded(): SimulatedHost {
   return sim
 }
 
-test('waiting, fetching the running release or undoing another emits nothing', (t) => {
+test('waiting, fetching the running release or rolling back another emits nothing', (t) => {
   const sim = installed(nameA)
   t.alike(eventsFor({}, sim.state), [])
   t.alike(eventsFor({ act: { tag: 'fetch', release: idA } }, sim.state), [])
-  t.alike(eventsFor({ act: { tag: 'undo', release: idB, atMs: 0, why: 'halted' } }, sim.state), [])
+  t.alike(
+    eventsFor({ act: { tag: 'rollback', release: idB, atMs: 0, why: 'halted' } }, sim.state),
+    []
+  )
 })
 
 test('the release is requested once', (t) => {
@@ -157,27 +160,27 @@ test('an abort is distinguished from a halt', (t) => {
   t.alike(order, { tag: 'halted', release: nameB, why: 'aborted' })
 })
 
-test('a halted running release gets one undo', (t) => {
+test('a halted running release gets one rollback', (t) => {
   const sim = upgraded()
   const atMs = sim.nowMs + MINUTE
   const fields: DecisionFields = {
     halted: [idB],
-    act: { tag: 'undo', release: idB, atMs, why: 'halted' }
+    act: { tag: 'rollback', release: idB, atMs, why: 'halted' }
   }
-  t.alike(apply(sim, fields), ['undo'])
+  t.alike(apply(sim, fields), ['fleet-rollback'])
   t.alike(apply(sim, fields), [])
   sim.advance(2 * MINUTE)
   t.is(sim.serving, nameA)
   t.alike(apply(sim, { halted: [idB] }), [])
 })
 
-test('a stuck release gets no undo', (t) => {
+test('a stuck release gets no rollback', (t) => {
   const sim = new SimulatedHost()
   upgrade(sim, nameA)
   sim.dispatch({ tag: 'unhealthy', slot: 'a' })
   t.is(sim.state.op?.state, 'stuck')
   const atMs = sim.nowMs
-  const act: RolloutAction = { tag: 'undo', release: idA, atMs, why: 'aborted' }
+  const act: RolloutAction = { tag: 'rollback', release: idA, atMs, why: 'aborted' }
   t.alike(eventsFor({ halted: [idA], act }, sim.state), [])
 })
 
@@ -189,9 +192,9 @@ test('lifting a halt ends its quarantine and cancels a pending rollback', (t) =>
   t.alike(apply(noted, {}), [])
   const going = upgraded()
   const atMs = going.nowMs + HOUR
-  apply(going, { halted: [idB], act: { tag: 'undo', release: idB, atMs, why: 'halted' } })
+  apply(going, { halted: [idB], act: { tag: 'rollback', release: idB, atMs, why: 'halted' } })
   t.alike(apply(going, {}), ['resume'])
-  t.is(going.state.undo, null)
+  t.is(going.state.scheduledRollback, null)
   t.alike(apply(going, {}), [])
 })
 
@@ -303,12 +306,12 @@ test('applying a decision is idempotent', (t) => {
         trustState: constantFrom(...trustStates),
         halted: subarray([...ids]),
         completed: subarray([...ids]),
-        undoes: constantFrom(null, ...ids)
+        rollsBack: constantFrom(null, ...ids)
       }),
-      ({ machine, trustState, halted, completed, undoes }) => {
-        const isHalted = undoes !== null && halted.includes(undoes)
+      ({ machine, trustState, halted, completed, rollsBack }) => {
+        const isHalted = rollsBack !== null && halted.includes(rollsBack)
         const act: RolloutAction = isHalted
-          ? { tag: 'undo', release: undoes, atMs: testNowMs + HOUR, why: 'halted' }
+          ? { tag: 'rollback', release: rollsBack, atMs: testNowMs + HOUR, why: 'halted' }
           : { tag: 'wait', untilMs: null }
         const ended = completed.filter((id) => !halted.includes(id))
         const fields = { act, halted, completed: ended }

@@ -34,7 +34,7 @@ function checksOf(plan: object, fields: object = {}, local: Partial<LocalApp> = 
   const signed = decodeOtaJson(fromText(JSON.stringify({ ...json, health, ...fields })))
   const ota = withFastTimers(signed, policyOf(plan))
   const spec = mergeRunSpec({ release: 'r', ota }, { ...noLocalApp, ...local })
-  return [spec.warmMs + spec.observeMs, spec.shadow.policy, spec.phoneHome]
+  return [spec.warmMs + spec.observeMs, spec.shadow.policy, spec.egress]
 }
 
 test('plan fast shortens the trial and omits preferred checks', (t) => {
@@ -51,7 +51,10 @@ test('plan fast keeps the checks that the signers or the operator ask for', (t) 
   t.alike(checksOf(fast, {}, { phoneHome: 'require' }).slice(1), ['off', 'require'])
 })
 
-/** A trust state with five releases: two with the default plan, then `small`, `fast` and the default. */
+/**
+ * A trust state with five releases: two with the default plan, then `small`, `fast` and the
+ * default.
+ */
 function fiveReleases() {
   const network = foundNetwork()
   const statements = [{}, {}, { plan: 'small' }, fast, {}].map((plan, i) =>

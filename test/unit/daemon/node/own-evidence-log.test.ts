@@ -15,7 +15,7 @@ const identity = { network: idOf(1), pair: nodePair(1) }
 const tsS = 1_760_000_000
 
 function draft(overrides: Partial<EvidenceDraft> = {}): EvidenceDraft {
-  const enrol = { arm: 'treated', stratum: 1, dataMask: 0 } as const
+  const enrol = { arm: 'canary', stratum: 1, dataMask: 0 } as const
   const subject = idOf(2).slice(0, 16)
   return {
     subject,

@@ -233,7 +233,7 @@ test('a fleet rollback ends the treatment without counting as a failure', (t) =>
   scenario.upgrade(releaseB)
   scenario.pass(HOUR)
   const atMs = scenario.host.nowMs
-  scenario.tell({ tag: 'undo', release: releaseB, atMs, why: 'halted' })
+  scenario.tell({ tag: 'fleet-rollback', release: releaseB, atMs, why: 'halted' })
   scenario.tell({ tag: 'tick' })
   t.is(scenario.host.state.pointer?.release, releaseA)
   t.is(scenario.treatment, 'none')

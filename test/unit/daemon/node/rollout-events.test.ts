@@ -30,11 +30,16 @@ test('a failed first install raises TAKE_BACK_FAILED', (t) => {
   t.alike(alarms(machine), ['TAKE_BACK_FAILED'])
 })
 
-test('an undo without a rollback target raises NOTHING_PERMITTED', (t) => {
+test('a scheduled rollback without a rollback target raises NOTHING_PERMITTED', (t) => {
   const machine = new Machine()
   upgrade(machine, releaseA)
   machine.advance(HOUR)
-  machine.dispatch({ tag: 'undo', release: releaseA, atMs: machine.nowMs, why: 'aborted' })
+  machine.dispatch({
+    tag: 'fleet-rollback',
+    release: releaseA,
+    atMs: machine.nowMs,
+    why: 'aborted'
+  })
   machine.advance(HOUR)
   t.alike(alarms(machine), ['NOTHING_PERMITTED'])
 })

@@ -26,7 +26,7 @@ const network = foundNetwork({
   anchors
 })
 const { policy } = readPolicyFile({ plan: 'small' }, { nodes: 1 })
-const drawers = [1, 2].map(keyOf).toSorted((a, b) => Buffer.compare(a, b))
+const drawSigners = [1, 2].map(keyOf).toSorted((a, b) => Buffer.compare(a, b))
 
 /** Computes the Merkle root from a printed value and path. */
 function rootOf({ key, index, value, path }: NonNullable<PositionView['proof']>[number]): Bytes {
@@ -43,7 +43,7 @@ test('S59 the rollout position can be recomputed from the output of why', async 
   t.teardown(() => harness.close())
   const bare = signRelease(
     network.id,
-    makeRelease(network.id, { policy, drawers, drawNumber: 41 }),
+    makeRelease(network.id, { policy, drawSigners, drawNumber: 41 }),
     []
   )
   const entries = [1, 2].map((n) => drawEntry(bare, n, anchors[n - 1]!, 41))
@@ -71,7 +71,7 @@ test('S59 the rollout position can be recomputed from the output of why', async 
   t.is(place?.ppm, Number((u * 1_000_000n) >> 64n))
 })
 
-test('without drawers the seed derives from the release and the proof is null', async (t) => {
+test('without draw signers the seed derives from the release and the proof is null', async (t) => {
   const harness = await NodeHarness.open(network)
   t.teardown(() => harness.close())
   const statement = signRelease(network.id, makeRelease(network.id, { policy }))

@@ -89,7 +89,7 @@ test('claiming an invite slot gives a valid membership', async (t) => {
   const decoded = decodeMembership(membership!)
   t.ok(equal(decoded.certificate.node, pair.key))
   const verified = verifyMembership(verdict.trustState, decoded, testNowMs)
-  t.is(verified.tag, 'seat')
+  t.is(verified.tag, 'member')
 })
 
 test('an out-of-range slot is a usage error and is not stored', async (t) => {

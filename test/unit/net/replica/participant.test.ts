@@ -34,8 +34,8 @@ const nowMs = testNowMs + SECOND
 
 async function openVoter(disk: MemoryDisk): Promise<(choice: VoteChoice) => Promise<boolean>> {
   const trustState = trustStateWith(network, statement)
-  const seat = { issuedMs: 0, operator: 'a', lag: 0, mayVote: true } as const
-  const pool = new Pool(trustState, { seatOf: () => seat })
+  const member = { issuedMs: 0, operator: 'a', lag: 0, mayVote: true } as const
+  const pool = new Pool(trustState, { memberOf: () => member })
   const participant = new Participant({
     authority: { trustState },
     pool,

@@ -21,8 +21,8 @@ const nodes = 8_000
 
 function setup(policy: Policy) {
   const network = createSimNetwork(new SeededRandom(3), policy)
-  const seat = { issuedMs: network.seatedMs, operator: 'one', lag: 0 } as const
-  const pool = new Pool(network.trustState, { verify: () => true, seatOf: () => seat })
+  const member = { issuedMs: network.joinedMs, operator: 'one', lag: 0 } as const
+  const pool = new Pool(network.trustState, { verify: () => true, memberOf: () => member })
   const hex = toHex(network.release)
   const rollout = pool.rollout(hex)!
   const salt = alloc(32).fill(7)
@@ -41,11 +41,11 @@ function setup(policy: Policy) {
     const bare = encodeEvidence(network.id, key, Math.floor(simEpochMs / 1_000), draft)
     return pool.add(sealEvidence(bare, alloc(64)), simEpochMs + 9 * HOUR).answer
   }
-  const drawn = (stage: number, arm: 'treated' | 'control', below?: bigint) =>
+  const drawn = (stage: number, arm: 'canary' | 'control', below?: bigint) =>
     keys.filter((key) => {
       const band = rollout.bands.list[stage - 1]!
-      const line = below ?? (arm === 'treated' ? band.treatedCutoff : band.controlCutoff)
-      return armOn(rollout, stage, key) === arm && reporterRank(rollout.lottery, stage, key) < line
+      const line = below ?? (arm === 'canary' ? band.canaryCutoff : band.controlCutoff)
+      return armOn(rollout, stage, key) === arm && reporterRank(rollout.draw, stage, key) < line
     })
   return { pool, hex, rollout, say: addReport, drawn }
 }
@@ -58,33 +58,33 @@ interface ReportOptions {
 }
 
 function armOn(rollout: Rollout, stage: number, key: Bytes) {
-  const u = drawPosition(rollout.lottery.seed, key)
+  const u = drawPosition(rollout.draw.seed, key)
   return armOf(rollout.bands, stage, { u, population: 0, lag: 0 })
 }
 
 test('failures after the bake halt the rollout without new control reports', (t) => {
   const { pool, hex, rollout, say, drawn } = setup(compilePlan('standard', { nodes }))
-  const treated = drawn(1, 'treated')
+  const canaries = drawn(1, 'canary')
   const controls = drawn(1, 'control')
-  for (const key of [...treated, ...controls]) say(key, { stage: 1, seq: 4 })
+  for (const key of [...canaries, ...controls]) say(key, { stage: 1, seq: 4 })
   const before = evaluateGate(pool.aggregate(hex), rollout)
   t.ok(before.haltLg < thresholds(rollout).hold, 'healthy for four hours')
-  for (const key of treated.slice(0, 12)) say(key, { stage: 1, seq: 5, fails: true })
+  for (const key of canaries.slice(0, 12)) say(key, { stage: 1, seq: 5, fails: true })
   const after = evaluateGate(pool.aggregate(hex), rollout)
   t.ok(after.haltLg >= thresholds(rollout).halt, `E ${toE(after.crashLg)} before a day has passed`)
 })
 
 test('a control counts only up to its last report once its own stage opens', (t) => {
   const { pool, hex, rollout, say, drawn } = setup(compilePlan('standard', { nodes }))
-  for (const key of [...drawn(1, 'treated'), ...drawn(1, 'control')]) say(key, { stage: 1, seq: 4 })
-  const [first] = drawn(1, 'treated')
+  for (const key of [...drawn(1, 'canary'), ...drawn(1, 'control')]) say(key, { stage: 1, seq: 4 })
+  const [first] = drawn(1, 'canary')
   say(first!, { stage: 1, seq: 5, fails: true })
   const late = () => pool.aggregate(hex).blocks.find(({ checkpoint }) => checkpoint === 4)!
   const all = late().nC
-  const second = drawn(2, 'treated')
+  const second = drawn(2, 'canary')
   for (const key of second) say(key, { stage: 2, seq: 0 })
   const gone = drawn(1, 'control').filter((key) => {
-    const u = drawPosition(rollout.lottery.seed, key)
+    const u = drawPosition(rollout.draw.seed, key)
     return stageOf(rollout.bands, { u, population: 0, lag: 0 }) === 2
   })
   t.ok(gone.length > 5, `${gone.length} controls of stage 1 move in stage 2`)
@@ -97,7 +97,7 @@ test('a crash on one platform of two is not diluted by the other', (t) => {
   const { pool, hex, rollout, say, drawn } = setup(policy)
   t.is(rollout.platforms.length, 1)
   for (const stratum of two) {
-    const key = drawn(1, 'treated')[stratum]!
+    const key = drawn(1, 'canary')[stratum]!
     const answer = say(key, { stage: 1, seq: 0, stratum })
     t.is(answer, stratum === 0 ? 'accepted' : 'ignored', 'a platform without an artifact')
   }
@@ -119,15 +119,15 @@ test('a crash on one platform of two is not diluted by the other', (t) => {
 test('reserve reporters count only after one of them reports', (t) => {
   const { pool, hex, rollout, say, drawn } = setup(compilePlan('standard', { nodes }))
   const band = rollout.bands.list[0]!
-  t.is(band.maxTreatedOnHold, 2 * band.maxTreated)
-  const byRank = (key: Bytes) => reporterRank(rollout.lottery, 1, key)
-  const all = drawn(1, 'treated', band.treatedCutoffOnHold).toSorted((a, b) =>
+  t.is(band.maxCanariesOnHold, 2 * band.maxCanaries)
+  const byRank = (key: Bytes) => reporterRank(rollout.draw, 1, key)
+  const all = drawn(1, 'canary', band.canaryCutoffOnHold).toSorted((a, b) =>
     byRank(a) < byRank(b) ? -1 : 1
   )
-  const first = all.filter((key) => byRank(key) < band.treatedCutoff)
+  const first = all.filter((key) => byRank(key) < band.canaryCutoff)
   for (const key of first) say(key, { stage: 1, seq: 0 })
-  t.is(pool.aggregate(hex).n, Math.min(band.maxTreated, first.length), 'the planned k reporters')
-  const [called] = all.filter((key) => byRank(key) >= band.treatedCutoff)
+  t.is(pool.aggregate(hex).n, Math.min(band.maxCanaries, first.length), 'the planned k reporters')
+  const [called] = all.filter((key) => byRank(key) >= band.canaryCutoff)
   t.ok(called !== undefined, 'a reserve reporter exists')
   say(called!, { stage: 1, seq: 0 })
   t.is(pool.aggregate(hex).n, first.length + 1, 'all reporters count')
@@ -140,10 +140,11 @@ test('doubling the reporters stays within the evidence limits', (t) => {
     ['short', 1_000]
   ] as const) {
     const { list } = setup(compilePlan(plan, { nodes: size })).rollout.bands
-    for (const { maxTreatedOnHold, maxControlsOnHold } of list)
-      t.ok(maxTreatedOnHold + maxControlsOnHold <= 3_200)
+    for (const { maxCanariesOnHold, maxControlsOnHold } of list)
+      t.ok(maxCanariesOnHold + maxControlsOnHold <= 3_200)
     const all = list.reduce(
-      (sum, { maxTreatedOnHold, maxControlsOnHold }) => sum + maxTreatedOnHold + maxControlsOnHold,
+      (sum, { maxCanariesOnHold, maxControlsOnHold }) =>
+        sum + maxCanariesOnHold + maxControlsOnHold,
       0
     )
     t.ok(all <= 21_600, `${plan} of ${size}: ${all}`)

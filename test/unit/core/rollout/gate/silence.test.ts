@@ -13,8 +13,8 @@ test('S62 silence is compared with the controls, and 1 % is discounted', (t) => 
   const hex = toHex(network.release)
   const rollout = pool.rollout(hex)!
   const { hold, halt } = thresholds(rollout)
-  const isHeld = (n: number, treated: number, controls: number) => {
-    const silence = () => ({ treated, controls })
+  const isHeld = (n: number, canaries: number, controls: number) => {
+    const silence = () => ({ canaries, controls })
     const aggregate = { ...pool.aggregate(hex), n, controlsEnrolled: 3 * n, silence }
     t.ok(evaluateGate(aggregate, rollout).haltLg < halt, 'the rollout never halts')
     return holdLg(aggregate, rollout, 0) >= hold

@@ -20,7 +20,7 @@ import {
 import { SeededRandom } from '../../../../../lib/publisher/sim/random.ts'
 import { simEpochMs, createSimNetwork } from '../../../../../lib/publisher/sim/network.ts'
 
-/** Counts of one stage: treated, controls, treated failed, controls failed, treated done. */
+/** Counts of one stage: canaries, controls, canaries failed, controls failed, canaries done. */
 export type Counts = readonly [number, number, number, number, number]
 
 /** The node's observations. Each persists until a later step overrides it. */
@@ -37,7 +37,7 @@ export interface NodeObservations {
   readonly paused?: boolean
   readonly braked?: boolean
   readonly widenTo?: number
-  /** A treated node's failed tries, for plans that evaluate every node. */
+  /** A canary's failed tries, for plans that evaluate every node. */
   readonly tries?: number
   /** A control node's failed tries. */
   readonly controlTries?: number
@@ -137,7 +137,7 @@ function inputOf({
     members: () => [],
     census: () => ({ ...pool.census(nowMs), nodes, before }),
     isOpen: open,
-    seatOf: () => null,
+    memberOf: () => null,
     tiers: () => [1, 0, 0],
     heldByWeight: () => new Map(),
     isHeavy: () => false,
@@ -195,13 +195,13 @@ function fakeAggregate({ stages = {}, silent = 0 }: NodeObservations): Aggregate
   const sum = (at: number) => list.reduce((all, { counts }) => all + (counts[at] ?? 0), 0)
   const byStage: Aggregate['stages'][number][] = []
   for (const { stage, counts } of list) {
-    const [treated, controls, treatedFailed, , treatedDone] = counts
+    const [canaries, controls, canariesFailed, , canariesDone] = counts
     byStage[stage] = {
       stage,
-      treated,
+      canaries,
       controls,
-      treatedFailed,
-      treatedDone,
+      canariesFailed,
+      canariesDone,
       measured: 0,
       pending: 0
     }
@@ -228,7 +228,7 @@ function fakeAggregate({ stages = {}, silent = 0 }: NodeObservations): Aggregate
     stages: byStage,
     readings: () => [],
     distinctControls: () => ({ failed: sum(3), enrolled: sum(1) }),
-    silence: () => ({ treated: silent, controls: 0 })
+    silence: () => ({ canaries: silent, controls: 0 })
   }
 }
 
@@ -240,7 +240,7 @@ function fakeReporters({
   const base = {
     hex: 'aa',
     key: new Uint8Array(32),
-    arm: 'treated' as const,
+    arm: 'canary' as const,
     stage: 1,
     rank: 0n,
     ownStage: 0,

@@ -3,9 +3,9 @@ import test from 'brittle'
 import { installed, upgrade } from '../../../support/cutover/upgrades.ts'
 import { releaseA, releaseB, releaseC } from '../../../support/cutover/simulated-host.ts'
 
-test('a parked app exits, is not restarted, and is replaced by the next release', (t) => {
+test('a suspended app exits, is not restarted, and is replaced by the next release', (t) => {
   const sim = installed(releaseA)
-  sim.dispatch({ tag: 'park', releases: [releaseA] })
+  sim.dispatch({ tag: 'suspend', releases: [releaseA] })
   t.alike([sim.slots.a, sim.slots.b], [null, null], 'the app drained and exited')
   const starts = sim.commands('start').length
   sim.advance(600_000)
@@ -20,31 +20,31 @@ test('a parked app exits, is not restarted, and is replaced by the next release'
   t.is(sim.pointer?.release, releaseB)
 })
 
-test('an unparked release is started again', (t) => {
+test('an resumed release is started again', (t) => {
   const sim = installed(releaseA)
-  sim.dispatch({ tag: 'park', releases: [releaseA] })
-  sim.dispatch({ tag: 'park', releases: [] })
+  sim.dispatch({ tag: 'suspend', releases: [releaseA] })
+  sim.dispatch({ tag: 'suspend', releases: [] })
   t.is(sim.serving, releaseA)
   t.is(sim.commands('start').length, 1)
 })
 
-test('parking during a trial commits it and then stops the app', (t) => {
+test('suspension during a trial commits it and then stops the app', (t) => {
   const sim = installed(releaseA)
   upgrade(sim, releaseB)
   t.is(sim.state.op?.state, 'trial')
-  sim.dispatch({ tag: 'park', releases: [releaseA, releaseB] })
+  sim.dispatch({ tag: 'suspend', releases: [releaseA, releaseB] })
   t.is(sim.state.op, null, 'committed')
-  sim.dispatch({ tag: 'park', releases: [releaseA, releaseB] })
+  sim.dispatch({ tag: 'suspend', releases: [releaseA, releaseB] })
   t.alike([sim.slots.a, sim.slots.b], [null, null])
-  sim.dispatch({ tag: 'park', releases: [releaseA, releaseB] })
-  t.is(sim.commands('end').length, 2, 'parking is idempotent')
+  sim.dispatch({ tag: 'suspend', releases: [releaseA, releaseB] })
+  t.is(sim.commands('end').length, 2, 'suspension is idempotent')
   upgrade(sim, releaseC)
   t.is(sim.serving, releaseC)
 })
 
-test('nothing starts if a release fails while its predecessor is parked', (t) => {
+test('nothing starts if a release fails while its predecessor is suspended', (t) => {
   const sim = installed(releaseA, { start: { [releaseB]: 'exit' } })
-  sim.dispatch({ tag: 'park', releases: [releaseA] })
+  sim.dispatch({ tag: 'suspend', releases: [releaseA] })
   upgrade(sim, releaseB)
   t.is(sim.state.op, null)
   t.alike(sim.state.slots, { a: null, b: null })

@@ -1,8 +1,8 @@
 import type { Bytes } from '../../base/bytes.ts'
-import type { Seat } from '../../trust/membership.ts'
+import type { VerifiedMember } from '../../trust/membership.ts'
 
 /** The attributes of a node's membership that determine how its evidence counts. */
-export interface PoolSeat {
+export interface PoolMember {
   readonly issuedMs: number
   /** The `operator` label. An invite without one counts as its own operator. */
   readonly operator: string
@@ -16,11 +16,11 @@ export interface PoolSeat {
   readonly labels?: Readonly<Record<string, string>>
 }
 
-/** The seat shared by all keys under open membership, which has no slot or age limits. */
-export const openSeat: PoolSeat = { issuedMs: 0, operator: '', lag: 0, mayVote: true }
+/** Every key under open membership, which has no slot or age limits. */
+export const openMember: PoolMember = { issuedMs: 0, operator: '', lag: 0, mayVote: true }
 
-/** Derives a seat's attributes from its invite and certificate. */
-export function toPoolSeat({ invite, certificate }: Seat): PoolSeat {
+/** Derives a member's attributes from its invite and certificate. */
+export function toPoolMember({ invite, certificate }: VerifiedMember): PoolMember {
   const label = (name: string) => invite.labels.find((entry) => entry.name === name)?.value
   const tier = label('tier')
   return {

@@ -10,10 +10,10 @@ import { stopTest } from './previous-version-test.ts'
  * drained and stays stopped until it is allowed again. Returns false while a handover must finish
  * first. A healthy trial of such a release is committed, since it has nothing to roll back to.
  */
-export function park(step: StepBuilder, releases: readonly ReleaseName[]): boolean {
+export function suspend(step: StepBuilder, releases: readonly ReleaseName[]): boolean {
   const before = step.state.op
   if (before !== null && releases.includes(before.release)) cancelRestart(step)
-  const { op, pointer, live, slots, parked } = step.state
+  const { op, pointer, live, slots, suspended } = step.state
   if (op?.state === 'cutover' || op?.state === 'back' || op?.state === 'committed') return false
   const isForbidden = pointer !== null && releases.includes(pointer.release)
   if (isForbidden && op?.state === 'trial') {
@@ -23,13 +23,13 @@ export function park(step: StepBuilder, releases: readonly ReleaseName[]): boole
     return true
   }
   const status = slots[live]?.status
-  const isSame = releases.join() === parked.join()
+  const isSame = releases.join() === suspended.join()
   if (isSame && !(isForbidden && isUp(status))) return op !== before
   stopTest(step)
-  step.set({ parked: releases })
+  step.set({ suspended: releases })
   if (!isForbidden) {
-    const wasParked = pointer !== null && parked.includes(pointer.release)
-    if (wasParked && op?.state !== 'trial') ensureServing(step)
+    const wasSuspended = pointer !== null && suspended.includes(pointer.release)
+    if (wasSuspended && op?.state !== 'trial') ensureServing(step)
   } else if (isUp(status)) {
     step.command({ tag: 'keep', slot: live, restart: false })
     step.end(live, true)

@@ -1,4 +1,4 @@
-// Tests drawers: signers whose one-time value randomizes the rollout order.
+// Tests draw signers: signers whose one-time value randomizes the rollout order.
 import test from 'brittle'
 import { decodeEntry } from '../../../../lib/core/records/authority/signature-entries.ts'
 import { decodeAnswer } from '../../../../lib/core/records/signer-exchange.ts'
@@ -14,7 +14,7 @@ async function proofLength(path: string): Promise<number> {
   return decodeEntry(entry)?.proof?.byteLength ?? 0
 }
 
-test("a release cannot be committed without its drawer's value", async (t) => {
+test("a release cannot be committed without its draw signer's value", async (t) => {
   const signers = new InProcessSigners(await t.tmp())
   await signers.createNetwork(
     ['a', 'b', 'c'],
@@ -38,7 +38,10 @@ test("a release cannot be committed without its drawer's value", async (t) => {
   t.is(unknown.exit, 2)
   await signers.propose('a', 'r1', '--draw', 'c')
   const review = await signers.run('b', 'review', 'file:r1.req')
-  t.ok(review.stdout.includes('order     drawn by c: draw 0\n'), 'the drawer is shown by label')
+  t.ok(
+    review.stdout.includes('order     drawn by c: draw 0\n'),
+    'the draw signer is shown by label'
+  )
   const answers = await signers.sign('r1', 'a', 'b')
   t.is(await proofLength(answers[0]!), 0)
   const incomplete = await signers.run(
@@ -72,7 +75,7 @@ test("a release cannot be committed without its drawer's value", async (t) => {
   await signers.propose('a', 'r2', '--draw', 'c')
   const next = await signers.run('c', 'review', 'file:r2.req')
   t.ok(next.stdout.includes('draw 1\n'), 'draw numbers are never used twice')
-  const notDrawer = await signers.run(
+  const notDrawSigner = await signers.run(
     'a',
     'propose',
     'file:r2.pack',
@@ -83,10 +86,10 @@ test("a release cannot be committed without its drawer's value", async (t) => {
     '--draw',
     'b'
   )
-  t.is(errorOf(notDrawer), 'the trust lists no drawer "b"')
+  t.is(errorOf(notDrawSigner), 'the trust lists no draw signer "b"')
 })
 
-test('a drawer added by a new trust can supply a value', async (t) => {
+test('a draw signer added by a new trust can supply a value', async (t) => {
   const signers = new InProcessSigners(await t.tmp())
   await signers.createNetwork(['a'], '--open')
   await signers.newKeys('d')
