@@ -1,16 +1,16 @@
+import * as json from '../core/records/json-format.ts'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import * as v from 'valibot'
 import { findUser, type AppUser } from '../host/sandbox/privileges/app-user.ts'
 
-const mount = v.object({ unshare: v.string(), closed: v.string(), home: v.string() })
-const user = v.object({
-  name: v.string(),
-  uid: v.number(),
-  gid: v.number(),
-  mount: v.exactOptional(mount)
+const mount = json.struct({ unshare: json.string, closed: json.string, home: json.string })
+const user = json.struct({
+  name: json.string,
+  uid: json.number,
+  gid: json.number,
+  mount: json.optional(mount)
 })
-const launchFile = v.pipe(v.string(), v.parseJson(), v.object({ user: v.nullable(user) }))
+const launchFile = json.struct({ user: json.nullable(user) })
 
 /**
  * The user that the launcher starts the app as. A daemon that restarts after `[app] user` was
@@ -20,8 +20,8 @@ export async function launchedUser(
   home: string,
   configured: string | null
 ): Promise<AppUser | null> {
-  const text = await readFile(join(home, 'run', 'launch.json'), 'utf8').catch(() => null)
-  const parsed = v.safeParse(launchFile, text)
-  if (parsed.success) return parsed.output.user
+  const text = await readFile(join(home, 'run', 'launch.json'), 'utf8').catch(() => '')
+  const launched = json.parseOr(launchFile, text, () => null)
+  if (launched !== null) return launched.user
   return configured === null ? null : await findUser(configured)
 }

@@ -12,8 +12,11 @@ export interface Format<T> {
   readonly toJson: (value: T) => unknown
 }
 
+/** The type that a format reads and writes. */
+export type Infer<F> = F extends Format<infer T> ? T : never
+
 /** For every property of `T`, its stored name and format. */
-export type Fields<T> = { readonly [K in keyof T]-?: readonly [string, Format<T[K]>] }
+type Fields<T> = { readonly [K in keyof T]-?: readonly [string, Format<T[K]>] }
 
 /** A value that is stored as it is. */
 function plain<T>(schema: v.GenericSchema<unknown, T>): Format<T> {
@@ -140,6 +143,35 @@ export function variant<T extends Record<K, string>, K extends keyof T>(
   }
 }
 
+/** The formats of an object's fields, by their stored names. */
+type Shape = Readonly<Record<string, Pick<Format<unknown>, 'schema'>>>
+type OptionalKeys<S> = { [K in keyof S]: undefined extends Infer<S[K]> ? K : never }[keyof S]
+type Struct<S> = { readonly [K in keyof Omit<S, OptionalKeys<S>>]: Infer<S[K]> } & {
+  readonly [K in OptionalKeys<S>]?: Exclude<Infer<S[K]>, undefined>
+}
+
+/** Like `object`, for a type that is inferred. Its properties are stored names and cannot change. */
+export function struct<S extends Shape>(
+  shape: S,
+  header: Readonly<Record<string, string | number>> = {}
+): Format<Struct<S>> {
+  const fields = Object.entries(shape).map(([name, format]) => [name, [name, format]])
+  return object(Object.fromEntries(fields) as Fields<Struct<S>>, header)
+}
+
+/** Like `variant`, for a type that is inferred. Each case gets its name as the property `key`. */
+export function tagged<K extends string, C extends Readonly<Record<string, Shape>>>(
+  key: K,
+  cases: C
+): Format<{ [Tag in keyof C]: Readonly<Record<K, Tag>> & Struct<C[Tag]> }[keyof C]> {
+  const formats = Object.entries(cases).map(([tag, shape]) => [
+    tag,
+    struct({ [key]: oneOf(tag), ...shape })
+  ])
+  // The return type describes what the loop above builds.
+  return variant<Record<string, string>, string>(key, Object.fromEntries(formats)) as never
+}
+
 /** A value whose stored form has another type. */
 export function converted<S, T>(
   { schema, toJson }: Format<S>,
@@ -153,6 +185,12 @@ export const hex = converted(matching(/^(?:[0-9a-f]{2})*$/), fromHex, toHex)
 
 export function stringify<T>(format: Format<T>, value: NoInfer<T>): string {
   return JSON.stringify(format.toJson(value))
+}
+
+/** Validates a value that is already parsed. Returns null at the first mismatch. */
+export function validate<T>({ schema }: Format<T>, value: unknown): T | null {
+  const result = v.safeParse(schema, value, { abortEarly: true })
+  return result.success ? result.output : null
 }
 
 /** Returns what `onInvalid` returns if the text is not JSON or does not match the format. */

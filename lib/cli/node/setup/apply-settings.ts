@@ -1,8 +1,8 @@
 /** Brings changed settings into force in a running service, without interrupting its app. */
+import * as json from '../../../core/records/json-format.ts'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import * as v from 'valibot'
 import { OtaError } from '../../../core/base/errors.ts'
 import { MINUTE, SECOND } from '../../../core/base/units.ts'
 import { readConfig } from '../../../host/config/read-config.ts'
@@ -21,16 +21,13 @@ const watchMs = 15 * SECOND
 /** An upgrade that is under way finishes first. */
 const patienceMs = 15 * MINUTE
 
-const launchFile = v.pipe(
-  v.string(),
-  v.parseJson(),
-  v.object({
-    user: v.nullish(v.object({ name: v.string() })),
-    addresses: v.nullish(v.array(v.string())),
-    allowContainer: v.nullish(v.array(v.string()), []),
-    own: v.unknown()
-  })
-)
+const texts = json.optional(json.nullable(json.array(json.string)))
+const launchFile = json.struct({
+  user: json.optional(json.nullable(json.struct({ name: json.string }))),
+  addresses: texts,
+  allowContainer: texts,
+  own: json.opaque
+})
 
 export interface SettingsChange extends StartedUnit {
   readonly plan: HomePlan
@@ -67,11 +64,11 @@ export async function applySettings(
 /** Whether one of the settings differs that the launcher reads only when it starts. */
 async function changesLauncher({ home, file }: HomePlan): Promise<boolean> {
   const { config } = await readConfig({ file, named: false, env: {}, flags: {} })
-  const text = await readFile(join(home, 'run', 'launch.json'), 'utf8').catch(() => null)
-  const parsed = v.safeParse(launchFile, text)
-  if (!parsed.success) return true
-  const { user, addresses, allowContainer, own } = parsed.output
-  const found = [user?.name, addresses, allowContainer, Boolean(own)]
+  const text = await readFile(join(home, 'run', 'launch.json'), 'utf8').catch(() => '')
+  const launched = json.parseOr(launchFile, text, () => null)
+  if (launched === null) return true
+  const { user, addresses, allowContainer, own } = launched
+  const found = [user?.name, addresses, allowContainer ?? [], Boolean(own)]
   const wanted = [
     config.app.user,
     config.app.addresses,

@@ -50,3 +50,16 @@ test('invalid content is a coded error that names the field but not its value', 
   t.absent(failure.includes('secret'))
   t.ok(failureOf(() => json.rejectNewer('{"v":2}', 'x')).startsWith('JOURNAL_NEWER'))
 })
+
+test('a tagged union reads only the fields of its case', (t) => {
+  const shape = json.tagged('kind', {
+    circle: { radius: json.count },
+    label: { text: json.string, size: json.optional(json.count) }
+  })
+  const label: json.Infer<typeof shape> = { kind: 'label', text: 'a' }
+  t.alike(json.validate(shape, { ...label, radius: -1 }), label)
+  t.is(json.stringify(shape, label), '{"kind":"label","text":"a"}')
+  for (const value of [{ kind: 'circle', text: 'a' }, { kind: 'square' }, [], null]) {
+    t.is(json.validate(shape, value), null)
+  }
+})

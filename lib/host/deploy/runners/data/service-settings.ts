@@ -1,5 +1,5 @@
 /** What the run spec of a data release with an `activate` command says about its service. */
-import * as v from 'valibot'
+import * as json from '../../../../core/records/json-format.ts'
 import { activateText } from '../../../../core/records/ota-json/activate-section.ts'
 import type { Activate } from '../../../../core/records/ota-json/types.ts'
 import type { RequirementOf } from '../../requirements/requirement.ts'
@@ -7,23 +7,22 @@ import type { RunSpec } from '../../spec/runspec-format.ts'
 import { mergeRunSpec, noLocalApp, type Candidate, type LocalApp } from '../../spec/runspec.ts'
 import { toLoopback } from '../../supervisor/app-process.ts'
 
-const settingsSchema = v.object({
-  activate: v.object({
-    run: v.pipe(v.array(v.string()), v.readonly()),
-    timeoutMs: v.number(),
-    privileged: v.boolean()
+const settingsFormat = json.struct({
+  activate: json.struct({
+    run: json.array(json.string),
+    timeoutMs: json.number,
+    privileged: json.boolean
   }),
   /** Where probes and scrapes reach the service: `host:port` by listen name. */
-  addresses: v.record(v.string(), v.string()),
-  validateMs: v.number()
+  addresses: json.record(json.string),
+  validateMs: json.number
 })
 
-export type ServiceSettings = v.InferOutput<typeof settingsSchema>
+export type ServiceSettings = json.Infer<typeof settingsFormat>
 
 /** Null for data without an `activate` command. */
 export function serviceSettingsOf({ runnerSettings }: RunSpec): ServiceSettings | null {
-  const parsed = v.safeParse(settingsSchema, runnerSettings)
-  return parsed.success ? parsed.output : null
+  return json.validate(settingsFormat, runnerSettings)
 }
 
 /** The spec lists no `listen` entries, because those are the addresses that the node must own. */
