@@ -11,8 +11,7 @@ import { socketPath } from '../../../lib/host/launcher/socket-path.ts'
 import type { Release } from '../../../lib/core/records/authority/release.ts'
 import type { Statement } from '../../../lib/core/records/authority/statement.ts'
 import { readPolicyFile } from '../../../lib/core/rollout/plan/read-policy-file.ts'
-import type { NodeHarness } from '../node/node-harness.ts'
-import { openNode } from '../node/node-harness.ts'
+import { openNode, type NodeHarness } from '../node/node-harness.ts'
 import { foundNetwork, makeRelease, nodePair, signRelease } from '../statements.ts'
 
 /** An open network signed with test keys. */

@@ -12,8 +12,7 @@ import {
   makeRelease,
   signRelease
 } from '../statements.ts'
-import type { NodeHarness } from './node-harness.ts'
-import { openNode } from './node-harness.ts'
+import { openNode, type NodeHarness } from './node-harness.ts'
 
 export const network = foundNetwork({ membership: 'open' })
 const { policy } = readPolicyFile({ plan: 'small' }, { nodes: 1 })

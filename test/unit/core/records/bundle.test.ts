@@ -2,7 +2,6 @@
 import test from 'brittle'
 import * as fc from 'fast-check'
 import { toHex } from '../../../../lib/core/base/bytes.ts'
-import { isOtaError } from '../../../../lib/core/base/errors.ts'
 import {
   coreBlockBytesMax,
   offlineCoresMax,
@@ -27,6 +26,7 @@ import {
   type MirrorIndex
 } from '../../../../lib/core/records/mirror.ts'
 import { foundNetwork, makeRelease, signRelease, wire } from '../../../support/statements.ts'
+import { refusalOf } from '../../../support/error-code.ts'
 
 const bytes32 = fc.uint8Array({ minLength: 32, maxLength: 32 })
 const core: fc.Arbitrary<CoreRef> = fc.record({
@@ -40,15 +40,6 @@ const head: fc.Arbitrary<BundleHead> = fc.record({
   records: fc.integer({ min: 0, max: offlineRecordsMax }),
   cores
 })
-
-function codeOf(run: () => unknown): string {
-  try {
-    run()
-    return 'none'
-  } catch (error) {
-    return isOtaError(error) ? error.code : String(error)
-  }
-}
 
 const byKey = (a: CoreRef, b: CoreRef): number => (toHex(a.key) < toHex(b.key) ? -1 : 1)
 
@@ -80,12 +71,12 @@ test('rejects a truncated, extended or unsorted header', (t) => {
   }
   const bytes = encodeBundleHead(value)
   for (let end = 0; end < bytes.byteLength; end++) {
-    t.ok(codeOf(() => decodeBundleHead(bytes.subarray(0, end))) === 'NOT_CANONICAL' || end === 0)
+    t.ok(refusalOf(() => decodeBundleHead(bytes.subarray(0, end))) === 'NOT_CANONICAL' || end === 0)
   }
   const long = new Uint8Array(bytes.byteLength + 1)
   long.set(bytes)
   t.is(
-    codeOf(() => decodeBundleHead(long)),
+    refusalOf(() => decodeBundleHead(long)),
     'NOT_CANONICAL'
   )
   const [a = value.cores[0]!, b = a] = value.cores.toSorted(byKey)
@@ -96,7 +87,7 @@ test('rejects a truncated, extended or unsorted header', (t) => {
   swapped.set(other.subarray(34), 34)
   swapped.set(one.subarray(34), other.byteLength)
   t.is(
-    codeOf(() => decodeBundleHead(swapped)),
+    refusalOf(() => decodeBundleHead(swapped)),
     'NOT_CANONICAL',
     'cores in another order'
   )
@@ -106,16 +97,16 @@ test('rejects a truncated, extended or unsorted header', (t) => {
     return { key, blocks: 1, bytes: 1 }
   })
   t.is(
-    codeOf(() => encodeBundleHead({ ...value, cores: many })),
+    refusalOf(() => encodeBundleHead({ ...value, cores: many })),
     'OVER_LIMIT'
   )
   t.is(
-    codeOf(() => encodeBundleHead({ ...value, records: offlineRecordsMax + 1 })),
+    refusalOf(() => encodeBundleHead({ ...value, records: offlineRecordsMax + 1 })),
     'OVER_LIMIT'
   )
   const empty = { key: a.key, blocks: 0, bytes: 0 }
   t.is(
-    codeOf(() => encodeBundleHead({ ...value, cores: [empty] })),
+    refusalOf(() => encodeBundleHead({ ...value, cores: [empty] })),
     'NOT_CANONICAL'
   )
 })
@@ -130,15 +121,15 @@ test('records sort in dependency order', (t) => {
   t.is(evidence.tag, 'evidence')
   t.ok(compareSignedRecords(release, evidence) < 0)
   t.is(
-    codeOf(() => readSignedRecord(new Uint8Array(2_000).fill(1))),
+    refusalOf(() => readSignedRecord(new Uint8Array(2_000).fill(1))),
     'OVER_LIMIT'
   )
   t.is(
-    codeOf(() => readSignedRecord(new Uint8Array(0))),
+    refusalOf(() => readSignedRecord(new Uint8Array(0))),
     'NOT_CANONICAL'
   )
   t.is(
-    codeOf(() => readSignedRecord(new Uint8Array(70_000).fill(2))),
+    refusalOf(() => readSignedRecord(new Uint8Array(70_000).fill(2))),
     'OVER_LIMIT'
   )
 })
@@ -178,7 +169,7 @@ test('an index of a mirror has one encoding', (t) => {
   })
   for (let end = 0; end < bytes.byteLength; end++) {
     t.is(
-      codeOf(() => decodeMirrorIndex(bytes.subarray(0, end))),
+      refusalOf(() => decodeMirrorIndex(bytes.subarray(0, end))),
       'NOT_CANONICAL'
     )
   }
@@ -195,21 +186,21 @@ test('a core table must match the declared sizes', (t) => {
   t.is(table.byteLength, coreTableBytes(2))
   t.alike(decodeCoreTable(table, ref), entries)
   t.is(
-    codeOf(() => decodeCoreTable(table, { ...ref, bytes: 18 })),
+    refusalOf(() => decodeCoreTable(table, { ...ref, bytes: 18 })),
     'LENGTH_EXCEEDED'
   )
   t.is(
-    codeOf(() => decodeCoreTable(table, { ...ref, blocks: 3 })),
+    refusalOf(() => decodeCoreTable(table, { ...ref, blocks: 3 })),
     'LENGTH_EXCEEDED'
   )
   t.is(
-    codeOf(() => decodeCoreTable(table.subarray(1), ref)),
+    refusalOf(() => decodeCoreTable(table.subarray(1), ref)),
     'LENGTH_EXCEEDED'
   )
   const bomb = encodeCoreTable([{ size: coreBlockBytesMax + 1, leaf }])
   const large = { key: leaf, blocks: 1, bytes: coreBlockBytesMax + 1 }
   t.is(
-    codeOf(() => decodeCoreTable(bomb, large)),
+    refusalOf(() => decodeCoreTable(bomb, large)),
     'LENGTH_EXCEEDED'
   )
 })

@@ -14,8 +14,7 @@ import {
   nodePair,
   signRelease
 } from '../../../support/statements.ts'
-import type { NodeHarness } from '../../../support/node/node-harness.ts'
-import { openNode } from '../../../support/node/node-harness.ts'
+import { openNode, type NodeHarness } from '../../../support/node/node-harness.ts'
 
 const network = foundNetwork({ membership: 'open' })
 const small = readPolicyFile({ plan: 'small' }, { nodes: 1 }).policy

@@ -18,8 +18,7 @@ import {
   signRelease,
   testNowMs
 } from '../../../support/statements.ts'
-import type { NodeHarness } from '../../../support/node/node-harness.ts'
-import { openNode } from '../../../support/node/node-harness.ts'
+import { openNode, type NodeHarness } from '../../../support/node/node-harness.ts'
 
 const network = foundNetwork({ membership: 'open' })
 const { policy } = readPolicyFile({ plan: 'small' }, { nodes: 1 })

@@ -19,8 +19,11 @@ import {
   signRelease,
   testNowMs
 } from '../../../support/statements.ts'
-import type { NodeHarness } from '../../../support/node/node-harness.ts'
-import { type NodeHarnessOptions, openNode } from '../../../support/node/node-harness.ts'
+import {
+  type NodeHarnessOptions,
+  openNode,
+  type NodeHarness
+} from '../../../support/node/node-harness.ts'
 
 const network = foundNetwork({ membership: 'open' })
 const { policy } = readPolicyFile({ plan: 'small' }, { nodes: 1 })

@@ -18,8 +18,7 @@ import {
   signTrust,
   wire
 } from '../../../support/statements.ts'
-import type { NodeHarness } from '../../../support/node/node-harness.ts'
-import { settle, openNode } from '../../../support/node/node-harness.ts'
+import { settle, openNode, type NodeHarness } from '../../../support/node/node-harness.ts'
 import { codeOf } from '../../../support/error-code.ts'
 
 const network = foundNetwork({ membership: 'open' })
