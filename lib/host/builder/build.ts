@@ -3,7 +3,7 @@ import { realpath } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { dirname } from 'node:path'
 import { equal, toHex, fromText, toText, type Bytes } from '../../core/base/bytes.ts'
-import { OtaError, isOtaError } from '../../core/base/errors.ts'
+import { OtaError, orNull } from '../../core/base/errors.ts'
 import { bundleBytesMax } from '../../core/base/limits.ts'
 import type { Disk } from '../../core/base/ports.ts'
 import { GIB, MIB } from '../../core/base/units.ts'
@@ -477,12 +477,7 @@ function unlisted(manifest: Manifest, { vendor, dependencies }: Recipe): readonl
 
 /** Null if the folder is not a valid tree, because its symlinks lead outside. */
 function treeAt(manifest: Manifest, folder: string): Bytes | null {
-  try {
-    return hashAt(manifest, folder)
-  } catch (error) {
-    if (isOtaError(error, 'BAD_TREE')) return null
-    throw error
-  }
+  return orNull(() => hashAt(manifest, folder), 'BAD_TREE')
 }
 
 /** The folders between `above` and `path`, outermost first. */

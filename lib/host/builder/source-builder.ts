@@ -53,14 +53,7 @@ export class SourceBuilder {
     await this.#checkSpace(folder, source, artifact)
     const bundle = `${folder}/bundle`
     await writeSource(disk, bundle, { source, blocks })
-    const { git } = this.#options
-    const workspace = {
-      disk,
-      jail,
-      folder: `${folder}/shop`,
-      signal,
-      ...(git !== undefined && { git })
-    }
+    const workspace = { disk, jail, folder: `${folder}/shop`, signal, git: this.#options.git }
     await buildRelease(workspace, { source, artifact, bundle, into })
   }
 
@@ -72,18 +65,11 @@ export class SourceBuilder {
 
   /** Allows for the bundle, repository and checkout, and two copies of the tree. */
   async #checkSpace(folder: string, { core }: Source, { bytes }: Artifact): Promise<void> {
-    const [have, need] = [
-      await this.#disk.freeBytes(folder),
-      8 * core.bytes + 2 * bytes + reserveBytes
-    ]
+    const have = await this.#disk.freeBytes(folder)
+    const need = 8 * core.bytes + 2 * bytes + reserveBytes
     if (have >= need) return
-    throw new OtaError(
-      'NO_SPACE',
-      `a build needs ${formatSize(need)} of free disk in "${folder}"`,
-      {
-        facts: { have, need }
-      }
-    )
+    const text = `a build needs ${formatSize(need)} of free disk in "${folder}"`
+    throw new OtaError('NO_SPACE', text, { facts: { have, need } })
   }
 }
 

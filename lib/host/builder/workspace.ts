@@ -12,7 +12,7 @@ export interface BuildWorkspace {
   /** Must not exist yet. Jailed programs may write all of it. */
   readonly folder: string
   /** The git executable; `git` by default. */
-  readonly git?: string
+  readonly git?: string | undefined
   readonly signal?: AbortSignal | undefined
 }
 
@@ -59,11 +59,9 @@ export async function removeWorkspace(workspace: BuildWorkspace): Promise<void> 
     await disk.remove(folder)
   } catch (error) {
     if (!isOtaError(error)) throw error
-    const { jail } = workspace
-    const script = 'chmod -R u+rwx tree; rm -rf tree/*'
+    const argv = ['sh', '-c', 'chmod -R u+rwx tree; rm -rf tree/*']
     const writable = [{ path: folder, at: buildMountPoint }]
-    const job = { argv: ['sh', '-c', script], cwd: buildMountPoint, readOnly: [], writable }
-    await runJailed(jail, { ...job, env: new Map(), limits: defaultLimits })
+    await runInWorkspace({ ...workspace, signal: undefined }, { argv, env: new Map(), writable })
     await disk.remove(folder)
   }
 }

@@ -27,14 +27,11 @@ import { runtimeConfig } from './runtime-config.ts'
 import { resolveUser } from './user.ts'
 import { mountVolumes } from './volumes.ts'
 import { deniedToContainer } from './permissions.ts'
-
-const defaultPath = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
+import type { Command } from '../sandbox/privileges/app-environment.ts'
+import { systemPath } from '../sandbox/jail/system-mounts.ts'
 
 /** Returns whether the container's first process will be the shell that `withInit` added. */
-export async function createBundle(
-  job: ContainerJob,
-  command: { readonly argv: readonly string[]; readonly env: Readonly<Record<string, string>> }
-): Promise<boolean> {
+export async function createBundle(job: ContainerJob, command: Command): Promise<boolean> {
   const { isolation } = job.image
   const denial = isolation && deniedToContainer(job.home, isolation)
   if (denial) throw new OtaError('NO_PERMISSION', `${denial.text}; ${denial.remedy}`)
@@ -59,7 +56,7 @@ export async function createBundle(
     id: containerId(job),
     root,
     argv,
-    env: { PATH: defaultPath, HOSTNAME: hostname, ...env },
+    env: { PATH: systemPath, HOSTNAME: hostname, ...env },
     workdir: job.image.workdir,
     user: { ...user, groups: [...user.groups, job.configGroup ?? user.gid] },
     umask: job.umask,
@@ -136,11 +133,6 @@ const exportPid = ['/bin/sh', '-c', 'LISTEN_PID=$$; export LISTEN_PID; exec "$@"
 const initPrograms = /^(?:(?:dumb-|my_)?init|tini(?:-static)?|catatonit|systemd|s6-svscan)$/
 /** s6-overlay refuses to run as any other process, even behind an entrypoint script. */
 const s6Overlay = '/package/admin/s6-overlay'
-
-interface Command {
-  readonly argv: readonly string[]
-  readonly env: Readonly<Record<string, string>>
-}
 
 /** Puts the image's own shell in front of a command, unless that would change how it runs. */
 export function withInit(

@@ -21,9 +21,17 @@ export async function missingForContainers(): Promise<ContainerObstacle | null> 
     const remedy = 'run the node as root, for example with: sudo ota-node setup'
     return { text: 'container images need a node that runs as root', remedy }
   }
-  for (const [program, name] of Object.entries(packages)) {
+  return await missingProgram('container images', packages)
+}
+
+/** `programs` maps each program to its Debian package. */
+export async function missingProgram(
+  feature: string,
+  programs: Readonly<Record<string, string>>
+): Promise<ContainerObstacle | null> {
+  for (const [program, name] of Object.entries(programs)) {
     if ((await findProgram(program, systemPath)) !== null) continue
-    const text = `container images need the program "${program}", which is not installed`
+    const text = `${feature} need the program "${program}", which is not installed`
     return { text, remedy: `install it: apt install ${name}` }
   }
   return null

@@ -8,8 +8,7 @@ import { signalGroup } from '../system/signal-group.ts'
 import { helperArgv, helperEnv } from './helper.ts'
 import { bundleFolder, containerId, type ContainerJob, type ContainerName } from './job.ts'
 import { removeContainer } from './remove.ts'
-
-type Environment = Readonly<Record<string, string>>
+import type { Command, Environment } from '../sandbox/privileges/app-environment.ts'
 
 /** Carries the app's variables through the starter, whatever their names, without affecting it. */
 const variablePrefix = 'OTA_CONTAINER_VARIABLE_'
@@ -19,7 +18,7 @@ export function containerCommand(
   job: ContainerJob,
   argv: readonly string[],
   env: Environment
-): { readonly argv: readonly string[]; readonly env: Environment } {
+): Command {
   const carried = Object.entries(env).map(
     ([name, value], index) => [`${variablePrefix}${index}`, `${name}=${value}`] as const
   )

@@ -8,12 +8,12 @@ import { promisify } from 'node:util'
 import { OtaError } from '../../core/base/errors.ts'
 import { readCgroupFile, removeCgroup } from '../sandbox/privileges/cgroup.ts'
 import { tryLockFile } from '../system/file-lock.ts'
-import { readStat } from '../system/proc.ts'
+import { runningSince } from '../system/proc.ts'
 import { signalEach } from '../system/process-tag.ts'
-import { errnoOf } from '../system/system-errors.ts'
 import { helperEnv } from './helper.ts'
 import { bundleFolder, containerId, runtimeFolder, writableFolder } from './job.ts'
 import type { ContainerName } from './job.ts'
+import { unlessGone } from '../system/files.ts'
 
 const pollMs = 10
 const slowPollMs = 1_000
@@ -68,10 +68,7 @@ export async function removeLocked(container: ContainerName): Promise<void> {
 async function kill(state: RuncState | null): Promise<void> {
   if (state === null) return
   const pid = state.init_process_pid
-  const isAlive = (): boolean => {
-    const stat = readStat(pid)
-    return stat?.isRunning === true && stat.startTime === String(state.init_process_start)
-  }
+  const isAlive = (): boolean => runningSince(pid) === String(state.init_process_start)
   // The first process of a PID namespace exits only after all the others.
   if (isAlive()) signalEach([pid], 'SIGKILL')
   for (let polls = 0; isAlive(); polls++) await sleep(polls < 500 ? pollMs : slowPollMs)
@@ -107,24 +104,11 @@ function cgroupsOf(container: ContainerName, state: RuncState | null): readonly 
 
 async function readState(container: ContainerName): Promise<RuncState | null> {
   const path = join(bundleFolder(container), 'runc', containerId(container), 'state.json')
-  const text = await readText(path)
+  const text = await unlessGone(fs.readFile(path, 'utf8'))
   // runc writes the file atomically, in a folder that only root can enter.
-  return text === '' ? null : (JSON.parse(text) as RuncState)
-}
-
-async function readText(path: string): Promise<string> {
-  return await unlessMissing(fs.readFile(path, 'utf8'), '')
+  return text ? (JSON.parse(text) as RuncState) : null
 }
 
 async function list(folder: string): Promise<readonly string[]> {
-  return await unlessMissing(fs.readdir(folder), [])
-}
-
-async function unlessMissing<T>(operation: Promise<T>, fallback: T): Promise<T> {
-  try {
-    return await operation
-  } catch (error) {
-    if (errnoOf(error) === 'ENOENT') return fallback
-    throw error
-  }
+  return (await unlessGone(fs.readdir(folder))) ?? []
 }

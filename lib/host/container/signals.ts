@@ -1,7 +1,7 @@
 /** Delivers a signal to a container so that it has the effect it would have on a process. */
 import { constants } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { readChildren, readProc, readStat } from '../system/proc.ts'
+import { readChildren, readProc, readStat, runningSince } from '../system/proc.ts'
 import { errnoOf } from '../system/system-errors.ts'
 
 const pollMs = 20
@@ -38,10 +38,7 @@ export async function signalContainer(init: InitProcess, signal: number): Promis
  */
 async function deliver(pid: number, signal: number, unhandled: number): Promise<void> {
   const started = readStat(pid)?.startTime
-  const isAlive = (): boolean => {
-    const stat = readStat(pid)
-    return stat?.isRunning === true && stat.startTime === started
-  }
+  const isAlive = (): boolean => runningSince(pid) === started
   if (!handles(pid, signal)) {
     await Promise.all(readChildren(pid).map(async (child) => await deliver(child, signal, signal)))
   }

@@ -12,6 +12,7 @@ import type { BindMount, ContainerJob } from './job.ts'
 import { bindMount } from './syscalls.ts'
 import type { ContainerUser } from './user.ts'
 import { waitForLock } from '../system/file-lock.ts'
+import { syncPathSync } from '../system/files.ts'
 
 const { O_DIRECTORY, O_NOFOLLOW, O_RDONLY } = fs.constants
 const seedTimeoutMs = 10 * MINUTE
@@ -87,9 +88,7 @@ function seed(
 ): void {
   stage(destination, staging, container)
   fs.renameSync(staging, join(parent, basename(destination)))
-  const fd = fs.openSync(parent, O_RDONLY)
-  fs.fsyncSync(fd)
-  fs.closeSync(fd)
+  syncPathSync(parent)
 }
 
 /** An empty volume is filled in place, because another container may have it mounted. */

@@ -75,7 +75,9 @@ export class Deployer extends Resource {
   /** As of the last step. */
   #state: CutoverState | null = null
   #recovered: Step | null = null
-  readonly #events = new Outbox<Event>()
+  #listener: ((event: Event) => void) | null = null
+  /** Events that were emitted before there was a listener. */
+  readonly #undelivered: Event[] = []
   /** Events received while opening; null afterwards. */
   #earlyEvents: LauncherEvent[] | null = []
   #queue: Promise<void> = Promise.resolve()
@@ -105,7 +107,9 @@ export class Deployer extends Resource {
     this.services = new RunnerServices(options.runners, { ...parts, checkTree, measure })
     const supervise = async (command: ProcessCommand) => await this.#processes?.perform(command)
     this.#slots = new SlotDispatcher({ ...parts, services: this.services, supervise })
-    this.#hostFaults = new HostFaultMonitor({ ...parts, emit: (event) => this.#events.emit(event) })
+    const emit = (event: Event): void =>
+      this.#listener === null ? void this.#undelivered.push(event) : this.#listener(event)
+    this.#hostFaults = new HostFaultMonitor({ ...parts, emit })
     const isMemoryLow = async () => await this.isMemoryLow()
     this.settings = this.own(new SettingsHandover({ ...parts, isMemoryLow }))
     this.#crash = new CrashPoint(this.home.run, options.crashAfter)
@@ -134,7 +138,8 @@ export class Deployer extends Resource {
 
   /** Sets the single listener and replays earlier events. */
   onEvent(listener: (event: Event) => void): void {
-    this.#events.listen(listener)
+    this.#listener = listener
+    for (const event of this.#undelivered.splice(0)) listener(event)
   }
 
   /**
@@ -294,12 +299,7 @@ export class Deployer extends Resource {
   }
 
   #enqueue(work: () => Promise<void>): void {
-    const before = this.#queue
-    const run = async (): Promise<void> => {
-      await before
-      await work()
-    }
-    this.#queue = run().catch((error: unknown) => {
+    this.#queue = this.#queue.then(work).catch((error: unknown) => {
       if (this.closing !== null) return
       // An internal error: crash, and let the next start recover.
       throw error
@@ -470,25 +470,6 @@ export function shadowCapabilities(path?: string): Pick<RehearsalOptions, 'jail'
   }
 }
 
-/** Delivers items in order, buffering them until there is a listener. */
-class Outbox<T> {
-  #listener: ((item: T) => void) | null = null
-  #buffer: T[] = []
-
-  emit(item: T): void {
-    if (this.#listener === null) this.#buffer.push(item)
-    else this.#listener(item)
-  }
-
-  /** Sets the single listener and flushes the buffer to it. */
-  listen(listener: (item: T) => void): void {
-    this.#listener = listener
-    const buffered = this.#buffer
-    this.#buffer = []
-    for (const item of buffered) listener(item)
-  }
-}
-
 type BackgroundCommand = RehearsalCommand | StateCommand | Extract<Command, { tag: 'discard' }>
 
 interface BackgroundJobsDeps {
@@ -532,7 +513,7 @@ class BackgroundJobs {
       case 'shadow': {
         const round = this.#round
         const answer = await rehearsal.perform(command)
-        if (answer !== null) this.#emitIfCurrent(answer, round)
+        if (answer !== null && round === this.#round) this.#deps.emit(answer)
         break
       }
       default:
@@ -543,9 +524,5 @@ class BackgroundJobs {
   async close(): Promise<void> {
     this.#round++
     await this.#deps.rehearsal.end(null)
-  }
-
-  #emitIfCurrent(event: Event, round: number): void {
-    if (round === this.#round) this.#deps.emit(event)
   }
 }

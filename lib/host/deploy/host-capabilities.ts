@@ -7,6 +7,7 @@ import { findJail, type Jail } from '../sandbox/jail/jail.ts'
 import { findProgram, systemPath } from '../sandbox/jail/system-mounts.ts'
 import { readCgroup, readProc } from '../system/proc.ts'
 import { outputOf } from '../system/run-bounded.ts'
+import { isAccessible } from '../system/files.ts'
 
 /** The index of a name is its bit number in reports. */
 const capabilityNames = [
@@ -94,8 +95,5 @@ async function hasCgroup2(): Promise<boolean> {
   if (group === null) return false
   const folder = `/sys/fs/cgroup${group}`
   if (!(await fileMatches(`${folder}/cgroup.controllers`, /\bmemory\b/))) return false
-  return await fs.access(folder, fs.constants.W_OK).then(
-    () => true,
-    () => false
-  )
+  return await isAccessible(folder, fs.constants.W_OK)
 }

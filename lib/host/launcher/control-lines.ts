@@ -67,7 +67,7 @@ export class ControlLines {
   }
 
   #takeLine(nowMs: number): ControlLine | null {
-    const whole = this.#skipping ? null : concatParts(this.#rest, this.#restBytes)
+    const whole = this.#skipping ? null : Buffer.concat(this.#rest)
     this.#rest = []
     this.#restBytes = 0
     this.#skipping = false
@@ -105,18 +105,6 @@ export function parseLine(bytes: Uint8Array): ControlLine | null {
   const [, key, value] = (text === null ? null : /^([A-Z0-9_]+)=(.*)$/su.exec(text)) ?? []
   if (key === undefined || value === undefined) return null
   return { key, value: value.replaceAll(/\p{Cc}/gu, '') }
-}
-
-function concatParts(parts: readonly Uint8Array[], size: number): Uint8Array {
-  const [first] = parts
-  if (parts.length === 1 && first !== undefined) return first
-  const whole = new Uint8Array(size)
-  let at = 0
-  for (const part of parts) {
-    whole.set(part, at)
-    at += part.byteLength
-  }
-  return whole
 }
 
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })

@@ -34,11 +34,6 @@ export class ControlServer {
     this.#server = createServer((socket) => this.#serve(socket))
   }
 
-  /** Whether a daemon is in control now. */
-  get hasController(): boolean {
-    return this.#controller !== null
-  }
-
   async listen(path: string): Promise<void> {
     rmSync(path, { force: true })
     await new Promise<void>((resolve, reject) => {

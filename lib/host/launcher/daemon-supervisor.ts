@@ -15,12 +15,20 @@ const helloTimeoutMs = 60_000
 /** Limiting glibc's per-thread arenas saves a sixth of peak memory in a large fetch. */
 const MALLOC_ENV = { MALLOC_ARENA_MAX: '2' }
 
+export interface DaemonSupervisorDeps {
+  readonly pids: string
+  /** Called with an exit code that a restart cannot fix. */
+  readonly onFatalExit: (code: number) => void
+  /** Called after an unexpected exit. */
+  readonly onUnexpectedExit: () => void
+  /** Chooses the daemon; null always runs the packaged one. */
+  readonly own: DaemonSelector | null
+}
+
 /** Restarts the daemon with exponential backoff (1 to 60 s), without affecting the app. */
 export class DaemonSupervisor {
   readonly #config: LaunchConfig
-  readonly #pids: string
-  readonly #onFatalExit: (code: number) => void
-  readonly #onUnexpectedExit: () => void
+  readonly #deps: DaemonSupervisorDeps
   readonly #selector: DaemonSelector | null
   #child: ChildProcess | null = null
   #timer: NodeJS.Timeout | null = null
@@ -33,9 +41,7 @@ export class DaemonSupervisor {
 
   constructor(config: LaunchConfig, deps: DaemonSupervisorDeps) {
     this.#config = config
-    this.#pids = deps.pids
-    this.#onFatalExit = deps.onFatalExit
-    this.#onUnexpectedExit = deps.onUnexpectedExit
+    this.#deps = deps
     this.#selector = deps.own
   }
 
@@ -108,7 +114,7 @@ export class DaemonSupervisor {
   }
 
   #onSpawn(pid: number): void {
-    writePidFile(this.#pids, 'daemon', pid)
+    writePidFile(this.#deps.pids, 'daemon', pid)
     if (this.#selector?.started(pid) !== true) return
     this.#helloTimer = setTimeout(() => {
       if (this.#selector?.hasTakenControl === false) signalGroup(pid, 'SIGKILL')
@@ -118,7 +124,7 @@ export class DaemonSupervisor {
   #onExit(child: ChildProcess, code: number | null): void {
     if (this.#child !== child) return
     this.#child = null
-    removePidFile(this.#pids, 'daemon')
+    removePidFile(this.#deps.pids, 'daemon')
     if (this.#helloTimer !== null) clearTimeout(this.#helloTimer)
     this.#onStopped?.()
     if (this.#stopping) return
@@ -130,9 +136,9 @@ export class DaemonSupervisor {
       this.start()
       return
     }
-    if (isFinal) this.#onFatalExit(code)
+    if (isFinal) this.#deps.onFatalExit(code)
     this.#scheduleRestart()
-    this.#onUnexpectedExit()
+    this.#deps.onUnexpectedExit()
   }
 
   #scheduleRestart(): void {
@@ -140,14 +146,4 @@ export class DaemonSupervisor {
     const delayMs = backoffMs(this.#exits.length, this.#config.backoff ?? defaultBackoff)
     this.#timer = setTimeout(() => this.start(), delayMs)
   }
-}
-
-export interface DaemonSupervisorDeps {
-  readonly pids: string
-  /** Called with an exit code that a restart cannot fix. */
-  readonly onFatalExit: (code: number) => void
-  /** Called after an unexpected exit. */
-  readonly onUnexpectedExit: () => void
-  /** Chooses the daemon; null always runs the packaged one. */
-  readonly own: DaemonSelector | null
 }

@@ -1,4 +1,4 @@
-import { open, readFile, rename, rm } from 'node:fs/promises'
+import { readFile, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Log } from '../../core/base/ports.ts'
 import { SerialQueue } from '../../core/base/queue.ts'
@@ -8,6 +8,7 @@ import { readPointer } from './self-update/home-files.ts'
 import { isSystemError } from '../system/system-errors.ts'
 import type { ShutdownOptions } from './slot.ts'
 import { decodeAppFile, encodeAppFile, type SavedApp } from './app-file.ts'
+import { withFile } from '../system/files.ts'
 
 /** How long to wait for a daemon to take control. */
 const daemonWaitMs = 60_000
@@ -117,12 +118,9 @@ export class FallbackStarter {
 }
 
 async function replace(path: string, text: string): Promise<void> {
-  const file = await open(`${path}.tmp`, 'w', 0o600)
-  try {
+  await withFile(`${path}.tmp`, 'w', async (file) => {
     await file.writeFile(text)
     await file.sync()
-  } finally {
-    await file.close()
-  }
+  })
   await rename(`${path}.tmp`, path)
 }

@@ -1,7 +1,7 @@
-import { closeSync, constants, fsyncSync, openSync, readFileSync, writeSync } from 'node:fs'
+import { constants, fsyncSync, readFileSync, writeSync, existsSync, statSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { errorCode } from '../../core/base/errors.ts'
 import { bestEffort } from '../system/system-errors.ts'
+import { withFileSync, syncPathSync } from '../system/files.ts'
 
 const digits = 16
 
@@ -46,42 +46,17 @@ export class Incarnation {
 }
 
 function writeDurable(path: string, text: string): void {
-  const isNew = !exists(path)
-  const file = openSync(path, constants.O_WRONLY | constants.O_CREAT, 0o600)
-  try {
+  const isNew = !existsSync(path)
+  withFileSync(path, constants.O_WRONLY | constants.O_CREAT, (file) => {
     writeSync(file, text, 0)
     fsyncSync(file)
-  } finally {
-    closeSync(file)
-  }
-  if (isNew) syncFolder(dirname(path))
+  })
+  if (isNew) syncPathSync(dirname(path))
 }
 
 function read(path: string): number {
-  const text = readOrNull(path)
-  if (text === null) return 0
+  if (statSync(path, { throwIfNoEntry: false }) === undefined) return 0
+  const text = readFileSync(path, 'utf8')
   // A damaged file must not cause reuse; the current time exceeds every earlier number.
   return /^\d{16}\n$/.test(text) ? Number(text) : Date.now()
-}
-
-function exists(path: string): boolean {
-  return readOrNull(path) !== null
-}
-
-function readOrNull(path: string): string | null {
-  try {
-    return readFileSync(path, 'utf8')
-  } catch (error) {
-    if (errorCode(error) === 'ENOENT') return null
-    throw error
-  }
-}
-
-function syncFolder(folder: string): void {
-  const handle = openSync(folder, 'r')
-  try {
-    fsyncSync(handle)
-  } finally {
-    closeSync(handle)
-  }
 }

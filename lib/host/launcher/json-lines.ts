@@ -10,7 +10,7 @@ export function onLines(socket: Socket, onValue: (value: Record<string, unknown>
     rest = lines.pop() ?? ''
     if (rest.length > socketLineBytesMax) socket.destroy()
     for (const line of lines) {
-      const value = line.length > socketLineBytesMax ? null : parse(line)
+      const value = line.length > socketLineBytesMax ? null : parseObject(line)
       if (value === null) {
         socket.destroy()
         return
@@ -25,7 +25,8 @@ export function sendLine(socket: Socket, value: object): void {
   if (socket.writable) socket.write(JSON.stringify(value) + '\n')
 }
 
-function parse(line: string): Record<string, unknown> | null {
+/** Null unless the text is a JSON object. */
+export function parseObject(line: string): Record<string, unknown> | null {
   try {
     const value: unknown = JSON.parse(line)
     if (typeof value !== 'object' || value === null || Array.isArray(value)) return null

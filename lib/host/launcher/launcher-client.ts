@@ -19,6 +19,16 @@ export class LauncherRefusal extends Error {
   }
 }
 
+/** Null if the launcher is gone, does not answer, or refuses, as one that is too old does. */
+export async function unlessRefused<T>(reply: Promise<T>): Promise<T | null> {
+  try {
+    return await reply
+  } catch (error) {
+    if (error instanceof LauncherRefusal || isOtaError(error, 'TIMEOUT')) return null
+    throw error
+  }
+}
+
 /** The daemon's end of `run/launcher.sock`. */
 export class LauncherClient {
   readonly #socket: Socket
@@ -87,20 +97,12 @@ export class LauncherClient {
 
   /** Null if the slot is empty or the launcher is stopping. */
   async slot(name: SlotName): Promise<SlotView | null> {
-    try {
-      return (await this.view()).slots[name]
-    } catch (error) {
-      if (error instanceof LauncherRefusal || isOtaError(error, 'TIMEOUT')) return null
-      throw error
-    }
+    return (await unlessRefused(this.view()))?.slots[name] ?? null
   }
 
   /** Sends a request without waiting. A lost launcher is reported through `onLost`. */
   notify(command: string, fields: object = {}): void {
-    this.request(command, fields).catch((error: unknown) => {
-      if (isOtaError(error, 'TIMEOUT') || error instanceof LauncherRefusal) return
-      inBackground(error)
-    })
+    unlessRefused(this.request(command, fields)).catch(inBackground)
   }
 
   async close(): Promise<void> {

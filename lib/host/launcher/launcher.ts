@@ -60,7 +60,6 @@ export class Launcher {
   readonly #slots: Readonly<Record<'a' | 'b', AppSlot>>
   readonly #front: Frontend
   readonly #confinement: Confinement
-  readonly #guard: RequestGuard
   readonly #routes = new RouteMemory()
   #inc: Incarnation | null = null
   #output: OutputLog | null = null
@@ -86,7 +85,6 @@ export class Launcher {
       this.#end = resolve
     })
     this.#confinement = new Confinement(config, log)
-    this.#guard = new RequestGuard(config)
     this.#slots = { a: this.#slot('a'), b: this.#slot('b') }
     this.#front = new Frontend({
       pids: this.#pids,
@@ -316,7 +314,7 @@ export class Launcher {
 
   async #listen(request: Record<string, unknown>): Promise<string> {
     const address = requireString(request, 'addr')
-    this.#guard.checkListen(address)
+    refuse(listenViolation(policyOf(this.#config), address))
     const backlog = backlogOf(request['backlog'])
     const how = servingOf(request['how'])
     const waitMs = waitOf(request['waitMs'])
@@ -348,7 +346,7 @@ export class Launcher {
   /** Even a compromised daemon can start programs only in a version folder. */
   async #spawn(name: 'a' | 'b', order: SpawnOrder, restart: boolean): Promise<void> {
     const slot = this.#slots[name]
-    this.#guard.checkSpawn(order)
+    checkSpawn(this.#config, order)
     if (this.#stopped !== null) throw new OtaError('HELD', 'the launcher is stopping')
     if (!slot.isFree) {
       const view = slot.view()
@@ -370,7 +368,7 @@ export class Launcher {
   }
 
   #renew(name: 'a' | 'b', order: SpawnOrder): void {
-    this.#guard.checkSpawn(order)
+    checkSpawn(this.#config, order)
     if (!this.#slots[name].renew(order)) throw new OtaError('HELD', `nothing runs in slot ${name}`)
   }
 
@@ -438,45 +436,24 @@ function takeLauncherLock(run: string): FileLock | null {
   }
 }
 
-/** The launcher settings that restrict requests. */
-interface Grants {
-  readonly home: string
-  readonly user?: LauncherPolicy['user']
-  readonly addresses?: LauncherPolicy['addresses']
+/** Resolves symlinks anew for each request. */
+function policyOf({ home, user = null, addresses = null }: LaunchConfig): LauncherPolicy {
+  return { root: realpathSync(home), user, addresses }
 }
 
-/** Checks daemon requests against the launcher policy, resolving symlinks each time. */
-class RequestGuard {
-  readonly #grants: Grants
-
-  constructor(grants: Grants) {
-    this.#grants = grants
-  }
-
-  /**
-   * `NO_PERMISSION` for anything but a program in a version folder of this home, as its user, or a
-   * container of such a folder.
-   */
-  checkSpawn(order: Pick<SpawnOrder, 'argv' | 'cwd' | 'env'> & Partial<SpawnOrder>): void {
-    const { cwd, argv, env, container, release = '', gen = '' } = order
-    const { uid = null, gid = null } = this.#grants.user ?? {}
-    const real = isAbsolute(cwd) ? realpathSync(cwd) : cwd
-    refuse(
-      container === undefined
-        ? spawnViolation(this.#allowed(), { cwd: real, argv, env, uid, gid })
-        : containerViolation(this.#allowed(), { ...container, cwd: real, env, release, gen })
-    )
-  }
-
-  /** `NO_PERMISSION` for an address that the launcher was not told to hold. */
-  checkListen(address: string): void {
-    refuse(listenViolation(this.#allowed(), address))
-  }
-
-  #allowed(): LauncherPolicy {
-    const { home, user = null, addresses = null } = this.#grants
-    return { root: realpathSync(home), user, addresses }
-  }
+/**
+ * Throws `NO_PERMISSION` for anything but a program in a version folder of this home, as its user, or
+ * a container of such a folder.
+ */
+function checkSpawn(config: LaunchConfig, order: SpawnOrder): void {
+  const { argv, env, container, release, gen } = order
+  const { uid = null, gid = null } = config.user ?? {}
+  const cwd = isAbsolute(order.cwd) ? realpathSync(order.cwd) : order.cwd
+  refuse(
+    container === undefined
+      ? spawnViolation(policyOf(config), { cwd, argv, env, uid, gid })
+      : containerViolation(policyOf(config), { ...container, cwd, env, release, gen })
+  )
 }
 
 function refuse(reason: string | null): void {

@@ -17,11 +17,7 @@ export class OutputTail {
   }
 
   write(bytes: Uint8Array): void {
-    const added = bytes.subarray(-tailBytes)
-    const joined = new Uint8Array(this.#bytes.length + added.length)
-    joined.set(this.#bytes)
-    joined.set(added, this.#bytes.length)
-    this.#bytes = joined.subarray(-tailBytes)
+    this.#bytes = Buffer.concat([this.#bytes, bytes.subarray(-tailBytes)]).subarray(-tailBytes)
   }
 }
 

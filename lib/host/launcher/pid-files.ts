@@ -1,12 +1,13 @@
 /** PID files, which let a new launcher find the processes of an earlier one. */
 import { execFileSync } from 'node:child_process'
-import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
-import { errorCode } from '../../core/base/errors.ts'
-import { readProc, readStat } from '../system/proc.ts'
+import { readProc, runningSince } from '../system/proc.ts'
 import { isProcessTag } from '../system/process-tag.ts'
 import { bestEffort } from '../system/system-errors.ts'
 import { stopSignals } from './types.ts'
+import { parseObject } from './json-lines.ts'
+import { readOrNull } from '../system/files.ts'
 
 export interface StopOptions {
   readonly signal: NodeJS.Signals
@@ -52,12 +53,9 @@ export function runningPid(folder: string, name: string): number | null {
 export function listPidFiles(
   folder: string
 ): readonly { name: string; pid: number | null; stop: StopOptions | null }[] {
-  return listFolder(folder).map((name) => {
-    const {
-      signal: recorded,
-      graceMs,
-      tag: noted
-    } = parseFields(readOrNull(join(folder, name)) ?? '')
+  mkdirSync(folder, { recursive: true, mode: 0o700 })
+  return readdirSync(folder).map((name) => {
+    const { signal: recorded, graceMs, tag: noted } = readFields(join(folder, name))
     const signal = stopSignals.find((known) => known === recorded)
     // The tag of a copied home identifies processes of the original.
     const tag =
@@ -75,10 +73,7 @@ export function startedAt(folder: string, name: string): number {
 
 /** An opaque start time; null if the process is not running. */
 export function startTime(pid: number): string | null {
-  if (process.platform === 'linux') {
-    const stat = readStat(pid)
-    return stat?.isRunning === true ? stat.startTime : null
-  }
+  if (process.platform === 'linux') return runningSince(pid)
   try {
     return execFileSync('ps', ['-o', 'lstart=', '-p', String(pid)], { encoding: 'utf8' }).trim()
   } catch (error) {
@@ -87,14 +82,8 @@ export function startTime(pid: number): string | null {
   }
 }
 
-function listFolder(folder: string): readonly string[] {
-  mkdirSync(folder, { recursive: true, mode: 0o700 })
-  return readdirSync(folder)
-}
-
 function readPidFile(path: string): PidFile | null {
-  const text = readOrNull(path)
-  const { pid, start, folder, boot = bootId() } = text === null ? {} : parseFields(text)
+  const { pid, start, folder, boot = bootId() } = readFields(path)
   if (typeof folder === 'string' && isCopyOf(folder, dirname(path))) return null
   const valid = Number.isSafeInteger(pid) && typeof pid === 'number' && pid > 1
   // After a reboot another process may have the same PID and start time.
@@ -116,21 +105,6 @@ function bootId(): string | null {
   return readProc('sys/kernel/random/boot_id').trim() || null
 }
 
-function parseFields(text: string): Partial<Record<keyof PidFile | keyof StopOptions, unknown>> {
-  try {
-    const value: unknown = JSON.parse(text)
-    return typeof value === 'object' && value !== null ? value : {}
-  } catch (error) {
-    if (error instanceof SyntaxError) return {}
-    throw error
-  }
-}
-
-function readOrNull(path: string): string | null {
-  try {
-    return readFileSync(path, 'utf8')
-  } catch (error) {
-    if (errorCode(error) !== null) return null
-    throw error
-  }
+function readFields(path: string): Partial<Record<keyof PidFile | keyof StopOptions, unknown>> {
+  return parseObject(readOrNull(path)?.toString() ?? '') ?? {}
 }

@@ -50,3 +50,10 @@ export function portVariables(
   }
   return variables
 }
+
+export function expandEnv(
+  env: Readonly<Record<string, string>>,
+  fill: (text: string) => string
+): Readonly<Record<string, string>> {
+  return Object.fromEntries(Object.entries(env).map(([key, value]) => [key, fill(value)]))
+}

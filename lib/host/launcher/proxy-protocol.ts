@@ -1,4 +1,4 @@
-import { isIPv4 } from 'node:net'
+import { isIPv4, type Socket } from 'node:net'
 import type { ProxyProtocol } from '../../core/records/ota-json/types.ts'
 
 /** One end of a TCP connection as a socket reports it: undefined once it is closed. */
@@ -32,6 +32,14 @@ export function proxyHeader(
   ]
   const family = isIPv4(from) ? v2Tcp4 : v2Tcp6
   return Buffer.from([...v2Signature, v2ProxyCommand, family, ...uint16(body.length), ...body])
+}
+
+/** Starts a connection that this process has opened with a header for its own address. */
+export function sendProxyHeader(socket: Socket, version: ProxyProtocol): void {
+  const source = { address: socket.localAddress, port: socket.localPort }
+  const destination = { address: socket.remoteAddress, port: socket.remotePort }
+  const header = proxyHeader(version, source, destination)
+  if (header !== null) socket.write(header)
 }
 
 /** Removes a zone, and the prefix that a dual-stack socket puts before an IPv4 address. */

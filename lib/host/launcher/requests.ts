@@ -10,6 +10,10 @@ import type { Isolation } from '../../core/records/image/isolation.ts'
 
 export type Request = Readonly<Record<string, unknown>>
 
+const minWaitMs = 10_000
+const maxWaitMs = 60_000
+const spareMax = 64
+
 export function parseSlot(value: unknown): 'a' | 'b' {
   if (value !== 'a' && value !== 'b') throw new Error('no such slot')
   return value
@@ -44,9 +48,6 @@ export function waitOf(value: unknown): number | undefined {
   return isUsable ? Math.min(Math.max(value, minWaitMs), maxWaitMs) : undefined
 }
 
-const minWaitMs = 10_000
-const maxWaitMs = 60_000
-
 export function signalOf(value: unknown): NodeJS.Signals {
   const signals = [...stopSignals, 'SIGKILL'] as const
   const found = signals.find((name) => name === value)
@@ -55,10 +56,10 @@ export function signalOf(value: unknown): NodeJS.Signals {
 }
 
 export function parseShutdownOptions({ drain, graceMs }: Request): ShutdownOptions {
-  const fields = new Map<string, unknown>(Object.entries(drain ?? {}))
-  const lingerMs = Number(fields.get('lingerMs') ?? 0)
-  const drainMaxMs = Number(fields.get('drainMaxMs') ?? 0)
-  const stallMaxMs = fields.get('stallMaxMs')
+  const fields: Request = Object(drain)
+  const lingerMs = Number(fields['lingerMs'] ?? 0)
+  const drainMaxMs = Number(fields['drainMaxMs'] ?? 0)
+  const { stallMaxMs } = fields
   const limits = { lingerMs, drainMaxMs, ...(typeof stallMaxMs === 'number' && { stallMaxMs }) }
   return { drain: drain === null ? null : limits, graceMs: Number(graceMs) }
 }
@@ -137,8 +138,6 @@ function parseProxyProtocol(value: unknown): Readonly<Record<string, ProxyProtoc
   }
   return versions
 }
-
-const spareMax = 64
 
 function parsePassOptions(value: unknown): PassOptions {
   if (value === undefined) return defaultPassOptions

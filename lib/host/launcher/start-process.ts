@@ -5,7 +5,7 @@ import type { Readable } from 'node:stream'
 import { noop } from '../../core/base/noop.ts'
 import { outputFlushed, spawnWithOutput, type OutputPipes } from '../system/output-pipes.ts'
 import type { PassOptions, SpawnOrder } from './types.ts'
-import { portExpander, portVariables } from './ports.ts'
+import { portExpander, portVariables, expandEnv } from './ports.ts'
 
 const firstSocket = 3
 /** The PID is known only inside the process; `exec` preserves it. */
@@ -162,11 +162,4 @@ function variables(
     ...(spares.length > 0 ? { OTA_SPARE_FDS: spares.join(',') } : {}),
     ...(pass.watchdogMs > 0 ? { WATCHDOG_USEC: String(pass.watchdogMs * 1_000) } : {})
   }
-}
-
-function expandEnv(
-  env: Readonly<Record<string, string>>,
-  fill: (text: string) => string
-): Readonly<Record<string, string>> {
-  return Object.fromEntries(Object.entries(env).map(([key, value]) => [key, fill(value)]))
 }

@@ -1,5 +1,4 @@
 import * as fs from 'node:fs'
-import { open } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import pLimit from 'p-limit'
 import type { Bytes } from '../../core/base/bytes.ts'
@@ -7,8 +6,9 @@ import type { Disk } from '../../core/base/ports.ts'
 import { blockingDisk } from './blocking-disk.ts'
 import { onDisk } from './system-errors.ts'
 import { outputOf } from './run-bounded.ts'
+import { withFileSync, syncPath } from './files.ts'
 
-const { O_APPEND, O_CREAT, O_EXCL, O_NOFOLLOW, O_RDONLY, O_WRONLY } = fs.constants
+const { O_APPEND, O_CREAT, O_EXCL, O_NOFOLLOW, O_WRONLY } = fs.constants
 /** For fewer files, it is not worth also flushing what other programs have written. */
 const minPathsForSyncfs = 256
 /** Concurrent syncs share commits of the file system's journal. */
@@ -58,13 +58,10 @@ async function run(action: string, path: string, task: () => unknown): Promise<v
 }
 
 function write(path: string, flag: number, bytes: Bytes, mode: number | null): void {
-  const file = fs.openSync(path, O_WRONLY | O_CREAT | O_NOFOLLOW | flag, 0o600)
-  try {
+  withFileSync(path, O_WRONLY | O_CREAT | O_NOFOLLOW | flag, (file) => {
     fs.writeFileSync(file, bytes)
     if (mode !== null) fs.fchmodSync(file, mode)
-  } finally {
-    fs.closeSync(file)
-  }
+  })
 }
 
 /**
@@ -74,13 +71,4 @@ function write(path: string, flag: number, bytes: Bytes, mode: number | null): v
 async function syncfs(path: string): Promise<boolean> {
   // Elsewhere, `sync` ignores its arguments and may return early.
   return process.platform === 'linux' && (await outputOf(['/bin/sync', '-f', '--', path])) !== null
-}
-
-async function syncPath(path: string): Promise<void> {
-  const file = await open(path, O_RDONLY)
-  try {
-    await file.sync()
-  } finally {
-    await file.close()
-  }
 }

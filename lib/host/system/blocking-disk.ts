@@ -1,9 +1,7 @@
 import {
   chmodSync,
-  closeSync,
   linkSync,
   lstatSync,
-  openSync,
   readSync,
   readdirSync,
   readlinkSync,
@@ -19,6 +17,7 @@ import { FileCloner, type LinkCalls } from './file-cloner.ts'
 import { sortBytewise, unadaptedDisk, openForReading, toStat } from './disk.ts'
 import { bestEffort, diskError, errnoOf, onDisk } from './system-errors.ts'
 import { forPlatform } from './windows-disk.ts'
+import { withFileSync } from './files.ts'
 
 /** Reads up to this size are synchronous, which keeps the data in this core's cache. */
 const shortBytes = MIB
@@ -125,8 +124,7 @@ function unlessMissing<T>(call: () => T): T | null {
 }
 
 function readPart(path: string, offset: number, size: number, part = alloc(size)): Bytes {
-  const file = openSync(path, openForReading)
-  try {
+  return withFileSync(path, openForReading, (file) => {
     let got = 0
     while (got < size) {
       const more = readSync(file, part, got, size - got, offset + got)
@@ -134,7 +132,5 @@ function readPart(path: string, offset: number, size: number, part = alloc(size)
       got += more
     }
     return part.subarray(0, got)
-  } finally {
-    closeSync(file)
-  }
+  })
 }

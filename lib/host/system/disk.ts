@@ -8,6 +8,7 @@ import { FileCloner } from './file-cloner.ts'
 import { errnoOf, onDisk } from './system-errors.ts'
 import { readBounded } from './read-bounded.ts'
 import { forPlatform } from './windows-disk.ts'
+import { withFile, syncPath } from './files.ts'
 
 const { O_APPEND, O_CREAT, O_EXCL, O_NOFOLLOW, O_NONBLOCK, O_RDONLY, O_WRONLY } = constants
 /** Non-blocking, because a file may have been replaced by a FIFO. */
@@ -29,42 +30,33 @@ export function unadaptedDisk({ links = true } = {}): Disk {
   const writes = new KeyedMutex()
 
   return {
-    read: async (path, bytesMax) =>
-      await onDisk('read', path, async () => await nullIfMissing(readWhole(path, bytesMax))),
-    readAt: async (path, offset, size, into) =>
-      await onDisk('read', path, async () => await readPart(path, offset, size, into)),
-    list: async (path) => await onDisk('list', path, async () => await listNames(path)),
-    stat: async (path) =>
-      await onDisk('stat', path, async () => {
+    read: (path, bytesMax) => onDisk('read', path, () => nullIfMissing(readWhole(path, bytesMax))),
+    readAt: (path, offset, size, into) =>
+      onDisk('read', path, () => readPart(path, offset, size, into)),
+    list: (path) => onDisk('list', path, () => listNames(path)),
+    stat: (path) =>
+      onDisk('stat', path, async () => {
         const found = await nullIfMissing(fs.lstat(path))
         return found === null ? null : toStat(found)
       }),
-    readLink: async (path) => await onDisk('read the link', path, () => fs.readlink(path)),
-    async writeDurable(path, bytes) {
-      await writes.run(path, async () => {
-        await onDisk('write', path, async () => await replace(path, bytes))
-      })
-    },
-    create: async (path, bytes, mode) =>
-      await onDisk('create', path, async () => await writeNew(path, bytes, mode)),
-    append: async (path, bytes) =>
-      await onDisk('append to', path, async () => await appendSynced(path, bytes)),
-    truncate: async (path, size) =>
-      await onDisk('truncate', path, async () => await truncateSynced(path, size)),
-    makeFolder: async (path, mode = 0o700) =>
-      await onDisk('make folder', path, async () => {
+    readLink: (path) => onDisk('read the link', path, () => fs.readlink(path)),
+    writeDurable: (path, bytes) =>
+      writes.run(path, () => onDisk('write', path, () => replace(path, bytes))),
+    create: (path, bytes, mode) => onDisk('create', path, () => writeNew(path, bytes, mode)),
+    append: (path, bytes) => onDisk('append to', path, () => appendSynced(path, bytes)),
+    truncate: (path, size) => onDisk('truncate', path, () => truncateSynced(path, size)),
+    makeFolder: (path, mode = 0o700) =>
+      onDisk('make folder', path, async () => {
         await fs.mkdir(path, { recursive: true, mode })
       }),
-    makeLink: async (path, target) => await onDisk('link', path, () => fs.symlink(target, path)),
-    clone: async (path, from, mode) =>
-      await onDisk('copy', path, async () => await cloner.clone(path, from, mode)),
-    chmod: async (path, mode) =>
-      await onDisk('change the mode of', path, () => fs.chmod(path, mode)),
-    rename: async (from, to) => await onDisk('rename', to, () => fs.rename(from, to)),
-    remove: async (path) => await onDisk('remove', path, async () => await removeAll(path)),
-    syncFolder: async (path) => await onDisk('sync', path, async () => await syncPath(path)),
-    freeBytes: async (path) =>
-      await onDisk('measure', path, async () => {
+    makeLink: (path, target) => onDisk('link', path, () => fs.symlink(target, path)),
+    clone: (path, from, mode) => onDisk('copy', path, () => cloner.clone(path, from, mode)),
+    chmod: (path, mode) => onDisk('change the mode of', path, () => fs.chmod(path, mode)),
+    rename: (from, to) => onDisk('rename', to, () => fs.rename(from, to)),
+    remove: (path) => onDisk('remove', path, () => removeAll(path)),
+    syncFolder: (path) => onDisk('sync', path, () => syncFolder(path)),
+    freeBytes: (path) =>
+      onDisk('measure', path, async () => {
         const { bavail, bsize } = await fs.statfs(path)
         return bavail * bsize
       })
@@ -93,8 +85,7 @@ async function readPart(
   size: number,
   part = alloc(size)
 ): Promise<Bytes> {
-  const file = await fs.open(path, openForReading)
-  try {
+  return await withFile(path, openForReading, async (file) => {
     let length = 0
     while (length < size) {
       const { bytesRead } = await file.read(part, length, size - length, offset + length)
@@ -102,9 +93,7 @@ async function readPart(
       length += bytesRead
     }
     return part.subarray(0, length)
-  } finally {
-    await file.close()
-  }
+  })
 }
 
 async function listNames(path: string): Promise<readonly string[]> {
@@ -133,40 +122,31 @@ async function replace(path: string, bytes: Bytes): Promise<void> {
     throw error
   }
   await fs.rename(temporary, path)
-  await syncPath(dirname(path))
+  await syncFolder(dirname(path))
 }
 
 async function writeNew(path: string, bytes: Bytes, mode: number): Promise<void> {
-  const file = await fs.open(path, createNew, 0o600)
-  try {
+  await withFile(path, createNew, async (file) => {
     await file.writeFile(bytes)
     if (mode !== 0o600) await file.chmod(mode)
     await file.sync()
-  } finally {
-    await file.close()
-  }
+  })
 }
 
 async function appendSynced(path: string, bytes: Bytes): Promise<void> {
   const isNew = (await nullIfMissing(fs.lstat(path))) === null
-  const file = await fs.open(path, O_WRONLY | O_APPEND | O_CREAT | O_NOFOLLOW, 0o600)
-  try {
+  await withFile(path, O_WRONLY | O_APPEND | O_CREAT | O_NOFOLLOW, async (file) => {
     await file.writeFile(bytes)
     await file.sync()
-  } finally {
-    await file.close()
-  }
-  if (isNew) await syncPath(dirname(path))
+  })
+  if (isNew) await syncFolder(dirname(path))
 }
 
 async function truncateSynced(path: string, size: number): Promise<void> {
-  const file = await fs.open(path, O_WRONLY | O_NOFOLLOW)
-  try {
+  await withFile(path, O_WRONLY | O_NOFOLLOW, async (file) => {
     await file.truncate(size)
     await file.sync()
-  } finally {
-    await file.close()
-  }
+  })
 }
 
 async function removeAll(path: string): Promise<void> {
@@ -184,13 +164,7 @@ async function makeWritable(path: string): Promise<void> {
   }
 }
 
-async function syncPath(path: string): Promise<void> {
+async function syncFolder(path: string): Promise<void> {
   // Windows cannot flush a directory.
-  if (process.platform === 'win32') return
-  const folder = await fs.open(path, O_RDONLY)
-  try {
-    await folder.sync()
-  } finally {
-    await folder.close()
-  }
+  if (process.platform !== 'win32') await syncPath(path)
 }

@@ -5,6 +5,7 @@ import { VERSION } from '../../core/base/package-version.ts'
 import { DAY, MIB, SECOND } from '../../core/base/units.ts'
 import { hash } from '../../core/trust/hash.ts'
 import { errnoOf } from './system-errors.ts'
+import { withFileSync } from './files.ts'
 
 const checksumBytes = 32
 const minBudgetBytes = 256 * MIB
@@ -65,12 +66,9 @@ export class FileCache implements WorkCache {
     this.#attempt(() => {
       if (!this.#hasWritten) fs.mkdirSync(this.#folder, { recursive: true, mode: 0o700 })
       this.#hasWritten = true
-      const file = fs.openSync(`${this.#folder}/${name}`, 'w', 0o600)
-      try {
+      withFileSync(`${this.#folder}/${name}`, 'w', (file) => {
         for (const part of [checksum(name, value), value]) fs.writeFileSync(file, part)
-      } finally {
-        fs.closeSync(file)
-      }
+      })
       this.#used.set(name, checksumBytes + value.byteLength)
     })
     return Promise.resolve()

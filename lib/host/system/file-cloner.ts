@@ -1,6 +1,7 @@
 import { constants, type Stats } from 'node:fs'
 import * as fs from 'node:fs/promises'
 import { errnoOf } from './system-errors.ts'
+import { withFile } from './files.ts'
 
 /** The file system calls that can be replaced with synchronous ones. */
 export interface LinkCalls {
@@ -68,11 +69,8 @@ async function finish(path: string, mode: number): Promise<void> {
   // Windows flushes only a file that is open for writing, and the copy may be read-only.
   const isWindows = process.platform === 'win32'
   if (isWindows) await fs.chmod(path, 0o600)
-  const file = await fs.open(path, isWindows ? O_RDWR : O_RDONLY | O_NOFOLLOW)
-  try {
+  await withFile(path, isWindows ? O_RDWR : O_RDONLY | O_NOFOLLOW, async (file) => {
     await file.chmod(mode)
     await file.sync()
-  } finally {
-    await file.close()
-  }
+  })
 }

@@ -2,10 +2,11 @@
  * Reads `/proc`. A process can exit at any moment and other systems have no `/proc`, so what cannot
  * be read is empty or null. Sizes come from fields in kB, because the page size varies.
  */
-import { closeSync, openSync, readdirSync, readFileSync, readlinkSync, readSync } from 'node:fs'
+import { readdirSync, readFileSync, readlinkSync, readSync } from 'node:fs'
 import { endianness } from 'node:os'
 import { KIB } from '../../core/base/units.ts'
 import { errnoOf } from './system-errors.ts'
+import { withFileSync, unlessUnreadable } from './files.ts'
 
 export type Pid = number | 'self'
 
@@ -91,6 +92,12 @@ export function readStat(pid: Pid): ProcessStat | null {
   return parseStat(readProc(`${pid}/stat`))
 }
 
+/** The `startTime` of a process; null unless it is running. */
+export function runningSince(pid: number): string | null {
+  const stat = readStat(pid)
+  return stat?.isRunning === true ? stat.startTime : null
+}
+
 export function parseStat(text: string): ProcessStat | null {
   // The program's name is in brackets and may contain anything. `fields[0]` is field 3 of proc(5).
   const fields = text.slice(text.lastIndexOf(')') + 2).split(' ')
@@ -166,8 +173,7 @@ export function readListenersQuickly(): readonly TcpListener[] {
 }
 
 function readUntilConnection(table: string): string {
-  const fd = openSync(`/proc/net/${table}`, 'r')
-  try {
+  return withFileSync(`/proc/net/${table}`, 'r', (fd) => {
     const buffer = Buffer.allocUnsafe(4 * KIB)
     let text = ''
     while (!/^ *\d+: \S+ \S+ 0[^A] /m.test(text.slice(-buffer.length))) {
@@ -176,9 +182,7 @@ function readUntilConnection(table: string): string {
       text += buffer.toString('latin1', 0, size)
     }
     return text.slice(0, text.lastIndexOf('\n') + 1)
-  } finally {
-    closeSync(fd)
-  }
+  })
 }
 
 function parseListeners(tables: string): readonly TcpListener[] {
@@ -202,13 +206,4 @@ function sizeField(text: string, name: string): number | null {
 
 function listNumbers(folder: string): readonly number[] {
   return (unlessUnreadable(() => readdirSync(folder)) ?? []).map(Number).filter(Number.isInteger)
-}
-
-function unlessUnreadable<T>(read: () => T): T | null {
-  try {
-    return read()
-  } catch (error) {
-    if (errnoOf(error) === null) throw error
-    return null
-  }
 }

@@ -1,11 +1,11 @@
 import { dirname, join } from 'node:path'
 import * as v from 'valibot'
 import { fromText, toHex, toText } from '../../../core/base/bytes.ts'
-import { isOtaError } from '../../../core/base/errors.ts'
 import { inBackground } from '../../../core/base/resource.ts'
 import type { Clock, Disk } from '../../../core/base/ports.ts'
 import { hash } from '../../../core/trust/hash.ts'
 import { hostFaultSchema } from '../requirements/requirement.ts'
+import { orNull } from '../../../core/base/errors.ts'
 
 const failuresMax = 32
 const outputMax = 4_096
@@ -69,7 +69,7 @@ export class FailureStore {
   /** A missing or damaged file counts as empty. `settings` are those now in force for the app. */
   async load(settings?: object): Promise<void> {
     this.#settings = settings && toHex(hash([fromText(JSON.stringify(settings))]))
-    const bytes = await this.#disk.read(this.#path).catch(ignoreDiskError)
+    const bytes = await orNull(() => this.#disk.read(this.#path))
     const parsed = v.safeParse(fileSchema, bytes === null ? '' : toText(bytes))
     if (!parsed.success) return
     this.#failures = parsed.output.failures
@@ -111,15 +111,10 @@ export class FailureStore {
     this.#failures = failures
     const write = async (): Promise<void> => {
       const bytes = fromText(`${JSON.stringify({ v: 1, failures, settings: this.#settings })}\n`)
-      await this.#disk.makeFolder(dirname(this.#path), 0o700).catch(ignoreDiskError)
-      await this.#disk.writeDurable(this.#path, bytes).catch(ignoreDiskError)
+      // Diagnostics must not stop a node; on a full disk they stay in memory.
+      await orNull(() => this.#disk.makeFolder(dirname(this.#path), 0o700))
+      await orNull(() => this.#disk.writeDurable(this.#path, bytes))
     }
     this.#saving = this.#saving.then(write).catch(inBackground)
   }
-}
-
-/** Diagnostics must not stop a node; on a full disk they stay in memory. */
-function ignoreDiskError(error: unknown): null {
-  if (isOtaError(error)) return null
-  throw error
 }

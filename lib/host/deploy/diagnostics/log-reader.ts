@@ -1,7 +1,8 @@
 import { open, type FileHandle } from 'node:fs/promises'
 import { join } from 'node:path'
 import { StringDecoder } from 'node:string_decoder'
-import { errnoOf, onDisk } from '../../system/system-errors.ts'
+import { onDisk } from '../../system/system-errors.ts'
+import { unlessGone } from '../../system/files.ts'
 
 const newestFirst = ['', '.1', '.2', '.3']
 
@@ -47,10 +48,7 @@ export class AppLogReader {
   async #openNewer(): Promise<readonly LogFile[]> {
     const files: LogFile[] = []
     for (const suffix of newestFirst) {
-      const handle = await open(join(this.#folder, this.#name + suffix)).catch((error: unknown) => {
-        if (errnoOf(error) === 'ENOENT') return null
-        throw error
-      })
+      const handle = await unlessGone(open(join(this.#folder, this.#name + suffix)))
       if (handle === null) continue
       const { ino: inode, mtimeNs } = await handle.stat({ bigint: true })
       const current = await this.#current?.handle.stat({ bigint: true })

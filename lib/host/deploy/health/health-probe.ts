@@ -1,11 +1,11 @@
 /** Runs a single health probe: HTTP, TCP, command or uptime. */
-import { connect, type Socket } from 'node:net'
+import { connect } from 'node:net'
 import { unreachable } from '../../../core/base/assert.ts'
 import type { Clock } from '../../../core/base/ports.ts'
 import { mergeHeaders } from '../../../core/records/ota-json/probe-headers.ts'
-import type { Probe, ProxyProtocol } from '../../../core/records/ota-json/types.ts'
+import type { Probe } from '../../../core/records/ota-json/types.ts'
 import type { CommandResult } from '../../system/run-bounded.ts'
-import { proxyHeader } from '../../launcher/proxy-protocol.ts'
+import { sendProxyHeader } from '../../launcher/proxy-protocol.ts'
 
 /** How the process to be probed can be reached. */
 export interface ProbeTarget {
@@ -115,13 +115,6 @@ function requestOf({ path, headers }: HttpProbe): string {
   const fields = mergeHeaders({ Host: 'localhost' }, headers, { Connection: 'close' })
   const lines = Object.entries(fields).map(([name, value]) => `${name}: ${value}\r\n`)
   return `GET ${path} HTTP/1.1\r\n${lines.join('')}\r\n`
-}
-
-function sendProxyHeader(socket: Socket, version: ProxyProtocol): void {
-  const source = { address: socket.localAddress, port: socket.localPort }
-  const destination = { address: socket.remoteAddress, port: socket.remotePort }
-  const header = proxyHeader(version, source, destination)
-  if (header !== null) socket.write(header)
 }
 
 function responseFailure(response: string, probe: HttpProbe): string | null {

@@ -1,4 +1,3 @@
-import { isOtaError } from '../../../core/base/errors.ts'
 import type { Clock, Log } from '../../../core/base/ports.ts'
 import { SerialQueue } from '../../../core/base/queue.ts'
 import { inBackground } from '../../../core/base/resource.ts'
@@ -6,6 +5,7 @@ import { advanceFileTimes } from '../../system/file-times.ts'
 import { isSystemError } from '../../system/system-errors.ts'
 import type { Pointer } from '../../../core/records/current-pointer.ts'
 import type { Home } from './home.ts'
+import { orNull } from '../../../core/base/errors.ts'
 
 export interface FileTimesDeps {
   readonly clock: Clock
@@ -28,7 +28,8 @@ export class FileTimes {
 
   /** Also for an upgrade, which may link an old file, or have been unpacked before a rollback. */
   async beforeFlip(next: Pointer): Promise<void> {
-    const current = await this.#pointer()
+    // The flip reports a pointer that cannot be read.
+    const current = await orNull(() => this.#deps.home.pointer())
     if (current === null || current.release === next.release) return
     const done = this.#advance(next.release, current.release).catch(inBackground)
     if (current.prev?.release !== next.release) return
@@ -40,23 +41,13 @@ export class FileTimes {
 
   /** Behind a load balancer, a browser can have its copy from a node that tried the release. */
   async onWithdrawn(release: string): Promise<void> {
-    const current = await this.#pointer()
+    const current = await orNull(() => this.#deps.home.pointer())
     if (current !== null && current.release !== release) await this.#advance(current.release, null)
   }
 
   async close(): Promise<void> {
     this.#closing.abort()
     await this.#queue.idle()
-  }
-
-  /** The flip reports a pointer that cannot be read. */
-  async #pointer(): Promise<Pointer | null> {
-    try {
-      return await this.#deps.home.pointer()
-    } catch (error) {
-      if (!isOtaError(error)) throw error
-      return null
-    }
   }
 
   async #advance(release: string, replaced: string | null): Promise<void> {

@@ -1,7 +1,7 @@
 import * as fs from 'node:fs/promises'
 import { lchown, readdir, statfs } from 'node:fs/promises'
 import { join, dirname } from 'node:path'
-import { OtaError } from '../../../core/base/errors.ts'
+import { OtaError, attempt, isOtaError } from '../../../core/base/errors.ts'
 import { diskMarginBytes } from '../../../core/base/limits.ts'
 import type { Disk } from '../../../core/base/ports.ts'
 import { formatSize } from '../../../core/base/units.ts'
@@ -19,6 +19,7 @@ import { bundledLibraries } from '../../sandbox/jail/node-mounts.ts'
 import { outputAs } from '../../sandbox/privileges/home-access.ts'
 import { Generations } from './generations.ts'
 import { measureState } from './walk.ts'
+import { syncPath } from '../../system/files.ts'
 
 /** Ends the name of a manifest until its release first runs. */
 export const stagedSuffix = '.staged'
@@ -230,9 +231,11 @@ export class Home {
     return tryDecodePointer(await this.#disk.read(join(this.path, 'current')))
   }
 
-  /** Frees space so that a rollback can be written on a full disk. */
-  async freeReserve(): Promise<void> {
+  /** Frees the reserve and tries again if the disk is full, so that a rollback can be written. */
+  async withReserve(action: () => Promise<void>): Promise<void> {
+    if (!isOtaError(await attempt(action, 'NO_SPACE'))) return
     await this.#disk.remove(join(this.path, 'reserve'))
+    await action()
   }
 
   /** Turns `tmp/<op>` into the read-only, durable version folder. Idempotent. */
@@ -332,12 +335,7 @@ async function install(from: string, to: string, temporary: string): Promise<voi
   // copyFile keeps the owner of the original, who might be the app user.
   await fs.chown(temporary, 0, 0)
   await fs.chmod(temporary, 0o555)
-  const file = await fs.open(temporary)
-  try {
-    await file.sync()
-  } finally {
-    await file.close()
-  }
+  await syncPath(temporary)
   await fs.rename(temporary, to)
 }
 

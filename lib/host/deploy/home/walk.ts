@@ -4,9 +4,18 @@ import { constants, type Stats } from 'node:fs'
 import * as fs from 'node:fs/promises'
 import { join } from 'node:path'
 import { OtaError } from '../../../core/base/errors.ts'
-import { errnoOf, onDisk } from '../../system/system-errors.ts'
+import { onDisk } from '../../system/system-errors.ts'
+import { withFile, isAccessible, unlessGone } from '../../system/files.ts'
 
 const { O_DIRECTORY, O_NOFOLLOW, O_NONBLOCK, O_RDONLY } = constants
+
+const SPECIAL_BITS = 0o6000
+const CHUNK_BYTES = 1_048_576
+
+export interface Owner {
+  readonly uid: number
+  readonly gid: number
+}
 
 export interface StateEntry {
   /** From the top of the walk, "" for the top itself. */
@@ -24,52 +33,32 @@ export async function walkState(
   root: string,
   visit: (entry: StateEntry) => Promise<void> | void
 ): Promise<void> {
-  await onDisk('walk', root, async () => await walk({ real: root, path: '' }, visit))
-}
-
-interface Position {
-  readonly real: string
-  readonly path: string
+  await onDisk('walk', root, async () => await walk(root, '', visit))
 }
 
 async function walk(
-  { real, path }: Position,
+  real: string,
+  path: string,
   visit: (entry: StateEntry) => Promise<void> | void
 ): Promise<void> {
-  const folder = await fs.open(real, O_RDONLY | O_DIRECTORY | O_NOFOLLOW)
-  try {
+  await withFile(real, O_RDONLY | O_DIRECTORY | O_NOFOLLOW, async (folder) => {
     const base = await descriptorPath(folder.fd, real)
     for (const name of (await fs.readdir(base)).toSorted()) {
       const at = join(base, name)
       const below = path === '' ? name : `${path}/${name}`
-      const stats = await lstatOrNull(at)
+      const stats = await unlessGone(fs.lstat(at))
       if (stats === null) continue
-      if (stats.isDirectory()) await walk({ real: at, path: below }, visit)
+      if (stats.isDirectory()) await walk(at, below, visit)
       else await visit({ path: below, at, stats })
     }
     await visit({ path, at: base, stats: await folder.stat() })
-  } finally {
-    await folder.close()
-  }
+  })
 }
 
 /** A path to an open folder that no link can redirect; `real` on a system without `/proc`. */
 export async function descriptorPath(fd: number, real: string): Promise<string> {
   const name = `/proc/self/fd/${fd}`
-  return await fs.access(name).then(
-    () => name,
-    () => real
-  )
-}
-
-/** Null if the entry is gone. */
-async function lstatOrNull(path: string): Promise<Stats | null> {
-  try {
-    return await fs.lstat(path)
-  } catch (error) {
-    if (errnoOf(error) === 'ENOENT') return null
-    throw error
-  }
+  return (await isAccessible(name)) ? name : real
 }
 
 /**
@@ -81,26 +70,20 @@ export async function removeState(root: string): Promise<void> {
 }
 
 async function removeAt(path: string): Promise<void> {
-  const entry = await lstatOrNull(path)
+  const entry = await unlessGone(fs.lstat(path))
   if (entry === null) return
-  if (!entry.isDirectory()) {
-    await fs.unlink(path)
-    return
-  }
-  const folder = await fs.open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW)
-  try {
+  if (!entry.isDirectory()) return await fs.unlink(path)
+  await withFile(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW, async (folder) => {
     const base = await descriptorPath(folder.fd, path)
     for (const name of await fs.readdir(base)) await removeAt(join(base, name))
-  } finally {
-    await folder.close()
-  }
+  })
   await fs.rmdir(path)
 }
 
 /** The total file size and entry count of a state folder. */
 export async function measureState(root: string): Promise<{ bytes: number; entries: number }> {
   const sum = { bytes: 0, entries: 0 }
-  const entry = await onDisk('stat', root, async () => await lstatOrNull(root))
+  const entry = await onDisk('stat', root, async () => await unlessGone(fs.lstat(root)))
   if (entry === null) return sum
   await walkState(root, ({ stats }) => {
     sum.entries += 1
@@ -113,8 +96,6 @@ export async function measureState(root: string): Promise<{ bytes: number; entri
 export function isInAny(folders: readonly string[], path: string): boolean {
   return folders.some((folder) => `${path}/`.startsWith(`${folder}/`))
 }
-
-const SPECIAL_BITS = 0o6000
 
 /**
  * Syncs a tree bottom-up and chowns it to `appOwner`, except for the `skipped` folders. Throws
@@ -139,23 +120,15 @@ export async function sealTree(
       )
     }
     const flags = stats.isDirectory() ? O_RDONLY | O_DIRECTORY : O_RDONLY | O_NOFOLLOW | O_NONBLOCK
-    const file = await fs.open(at, flags)
-    try {
+    await withFile(at, flags, async (file) => {
       const opened = await file.stat()
       if (opened.ino !== stats.ino || opened.dev !== stats.dev) {
         throw new OtaError('NO_PERMISSION', `"${path}" of the state changed while it was sealed`)
       }
       if (owner !== null) await file.chown(owner.uid, owner.gid)
       await file.sync()
-    } finally {
-      await file.close()
-    }
+    })
   })
-}
-
-export interface Owner {
-  readonly uid: number
-  readonly gid: number
 }
 
 /** The first path at which two folders differ in type, mode or content; null if identical. */
@@ -167,8 +140,6 @@ export async function firstDifference(first: string, second: string): Promise<st
   return null
 }
 
-const CHUNK_BYTES = 1_048_576
-
 async function listing(root: string): Promise<ReadonlyMap<string, string>> {
   const map = new Map<string, string>()
   await walkState(root, async ({ path, at, stats }) => {
@@ -177,17 +148,14 @@ async function listing(root: string): Promise<ReadonlyMap<string, string>> {
     else if (!stats.isFile()) map.set(path, `other ${mode} ${stats.mode & constants.S_IFMT}`)
     else {
       const hash = createHash('sha256')
-      const file = await fs.open(at, O_RDONLY | O_NOFOLLOW | O_NONBLOCK)
-      try {
+      await withFile(at, O_RDONLY | O_NOFOLLOW | O_NONBLOCK, async (file) => {
         const part = new Uint8Array(CHUNK_BYTES)
         for (;;) {
           const { bytesRead } = await file.read(part, 0, CHUNK_BYTES, null)
           if (bytesRead === 0) break
           hash.update(part.subarray(0, bytesRead))
         }
-      } finally {
-        await file.close()
-      }
+      })
       map.set(path, `file ${mode} ${stats.size} ${hash.digest('hex')}`)
     }
   })

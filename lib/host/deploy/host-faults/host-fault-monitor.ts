@@ -392,13 +392,17 @@ class DiskUsage {
   /** Call when a release starts on trial. Restarts keep the first measurement. */
   onStart(paths: AppPaths): void {
     if (this.#usageAtStart(paths) !== null) return
-    this.#start = { paths, atMs: this.#clock.steadyMs(), usage: measure(paths) }
+    this.#start = {
+      paths,
+      atMs: this.#clock.steadyMs(),
+      usage: measure(paths).catch(ignoreUnreadable)
+    }
   }
 
   /** Whether the app's folders have taken most of the space that was free at its start. */
   async hasFilledDisk(paths: AppPaths): Promise<boolean> {
     const before = await this.#usageAtStart(paths)
-    const now = before === null ? null : await measure(paths)
+    const now = before === null ? null : await measure(paths).catch(ignoreUnreadable)
     if (before === null || now === null) return false
     return now.usedBytes - before.usedBytes > Math.max(before.freeBytes, diskMarginBytes) / 2
   }
@@ -410,13 +414,8 @@ class DiskUsage {
   }
 }
 
-async function measure({ state, tmp }: AppPaths): Promise<Usage | null> {
-  try {
-    const freeBytes = await freeDiskBytes(state)
-    const [first, second] = await Promise.all([measureState(state), measureState(tmp)])
-    return { freeBytes, usedBytes: first.bytes + second.bytes }
-  } catch (error) {
-    if (isOtaError(error) || isSystemError(error)) return null
-    throw error
-  }
+async function measure({ state, tmp }: AppPaths): Promise<Usage> {
+  const freeBytes = await freeDiskBytes(state)
+  const [first, second] = await Promise.all([measureState(state), measureState(tmp)])
+  return { freeBytes, usedBytes: first.bytes + second.bytes }
 }

@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import { assetsIn, type AssetFile } from '../../../core/artifact/assets.ts'
 import { hashFile } from '../../../core/artifact/scan.ts'
 import { equal, fromText, toHex } from '../../../core/base/bytes.ts'
-import { isOtaError } from '../../../core/base/errors.ts'
+import { isOtaError, orNull } from '../../../core/base/errors.ts'
 import { noop } from '../../../core/base/noop.ts'
 import type { Clock, Disk, Log } from '../../../core/base/ports.ts'
 import { SerialQueue } from '../../../core/base/queue.ts'
@@ -131,14 +131,9 @@ export class AssetStore {
 
   async #foldersOf(release: string): Promise<readonly AssetFolder[] | null> {
     const { disk, home } = this.#deps
-    try {
-      const { assets = null, handover } = await readOtaJson(disk, home.tree(release))
-      return handover.proxy === 'hold' ? assets : null
-    } catch (error) {
-      // A damaged tree is reported when it is verified.
-      if (isOtaError(error)) return null
-      throw error
-    }
+    // A damaged tree is reported when it is verified.
+    const ota = await orNull(() => readOtaJson(disk, home.tree(release)))
+    return ota?.handover.proxy === 'hold' ? (ota.assets ?? null) : null
   }
 
   async #add(

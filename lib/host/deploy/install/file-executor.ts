@@ -1,5 +1,5 @@
 import type { Bytes } from '../../../core/base/bytes.ts'
-import { isOtaError, OtaError } from '../../../core/base/errors.ts'
+import { isOtaError, OtaError, orNull, attempt } from '../../../core/base/errors.ts'
 import type { Disk, Log } from '../../../core/base/ports.ts'
 import type { Command } from '../../../core/cutover/commands.ts'
 import type { Event } from '../../../core/cutover/events.ts'
@@ -102,9 +102,7 @@ export class FileExecutor {
     } catch (error) {
       const reason = journalReasonOf(error)
       if (reason === null) throw error
-      if (command.tag === 'flip') {
-        return { tag: 'flip-failed', seq: command.pointer.seq, reason }
-      }
+      if (command.tag === 'flip') return { tag: 'flip-failed', seq: command.pointer.seq, reason }
       if (command.tag === 'gc' || command.tag === 'discard') return null
       const { op, release } = command
       const message = error instanceof Error ? error.message : String(error)
@@ -133,7 +131,8 @@ export class FileExecutor {
    * old run spec stays, so that bad config cannot keep the app down.
    */
   async reapplyConfig(release: string): Promise<void> {
-    await this.#removeCaches(release)
+    // An unreadable tree is left for verification to report.
+    await orNull(() => this.trees.removeCaches(release))
     try {
       const spec = await this.currentSpec(release)
       if (await writeRunSpec(this.#disk, this.#home.runSpec(release), spec)) {
@@ -147,27 +146,15 @@ export class FileExecutor {
 
   /** Describes the disk space missing for a release; empty if there is enough. */
   async describeDiskShortfall(release: string): Promise<string> {
-    try {
-      if (this.#options.release(release) !== null) await this.#preflight(release)
-      return ''
-    } catch (error) {
-      if (isOtaError(error, 'NO_SPACE')) return error.message
-      if (isOtaError(error)) return ''
-      throw error
-    }
+    if (this.#options.release(release) === null) return ''
+    const error = await attempt(() => this.#preflight(release))
+    return isOtaError(error, 'NO_SPACE') ? error.message : ''
   }
 
   /** Hashes an installed tree again. Returns the failure reason, or null. */
   async verifyInstalled(release: string, startedMs = 0): Promise<Reason | null> {
     if (this.#options.release(release) === null) return null
-    try {
-      await this.trees.verify(release, startedMs)
-      return null
-    } catch (error) {
-      const reason = journalReasonOf(error)
-      if (reason === null) throw error
-      return reason
-    }
+    return journalReasonOf(await attempt(() => this.trees.verify(release, startedMs)))
   }
 
   /** Call it before a release's code runs outside the jail. */
@@ -175,15 +162,6 @@ export class FileExecutor {
     if (!(await this.#options.runners.writesToTree(this.#site, release))) return
     await this.persistent.adopt(release, options)
     await this.trees.manifests.markRun(release)
-  }
-
-  /** An unreadable tree is left for verification to report. */
-  async #removeCaches(release: string): Promise<void> {
-    try {
-      await this.trees.removeCaches(release)
-    } catch (error) {
-      if (!isOtaError(error)) throw error
-    }
   }
 
   async #perform(command: FileCommand): Promise<Event | null> {
@@ -325,7 +303,7 @@ export class FileExecutor {
         return { tag: 'flip-failed', seq, reason: 'hook' }
       }
     }
-    await this.#withReserve(async () => {
+    await this.#home.withReserve(async () => {
       // Keep data written since the hand-over for the operator to inspect.
       if (isRollback && current.gen !== pointer.gen) await this.#home.gens.reject(current.gen)
       await this.#disk.writeDurable(`${this.#home.path}/current`, encodePointer(pointer))
@@ -334,17 +312,6 @@ export class FileExecutor {
     const isCommitted = pointer.phase === 'committed' && pointer.prev !== null && !isRollback
     if (isCommitted && current?.phase === 'trial') await this.#runHook('after', pointer)
     return { tag: 'flipped', seq }
-  }
-
-  /** Frees the reserve if needed: a rollback must not fail on a full disk. */
-  async #withReserve(action: () => Promise<void>): Promise<void> {
-    try {
-      await action()
-    } catch (error) {
-      if (!isOtaError(error, 'NO_SPACE')) throw error
-      await this.#home.freeReserve()
-      await action()
-    }
   }
 
   /** Data that other programs may be reading already stays open, and `status` warns of that. */
@@ -358,12 +325,10 @@ export class FileExecutor {
 
   /** Best effort: the next flip repairs the links. */
   async #linkLive({ release, gen }: Pair): Promise<void> {
-    try {
+    await orNull(async () => {
       await this.#home.linkRelease(release)
       await this.#home.gens.linkLive(gen)
-    } catch (error) {
-      if (journalReasonOf(error) === null) throw error
-    }
+    })
   }
 
   /** Runs the operator's hook and returns whether it succeeded. */

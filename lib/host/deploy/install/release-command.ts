@@ -20,6 +20,7 @@ import { journalReasonOf } from '../diagnostics/journal-reason.ts'
 import type { RunnerSet } from '../runner/runner-set.ts'
 import { readInstallation } from '../spec/installation.ts'
 import { describeExit } from '../../system/run-bounded.ts'
+import { attempt } from '../../../core/base/errors.ts'
 
 export type RunReleaseCommand = Extract<Command, { tag: 'release-command' }>
 
@@ -91,13 +92,8 @@ export class ReleaseCommand {
     const policy = this.#deps.release(release)?.policy
     const isUpgrade = this.#deps.state().pointer !== null
     if (isUpgrade && policy !== undefined && !runsReleaseCommand(policy)) return false
-    try {
-      return (await this.#read(release)) !== null
-    } catch (error) {
-      // Verification before the command reports or repairs the damage.
-      if (journalReasonOf(error) === null) throw error
-      return true
-    }
+    // After an error, verification before the command reports or repairs the damage.
+    return (await attempt(() => this.#read(release))) !== null
   }
 
   /** Returns null if the op no longer waits for the command. */

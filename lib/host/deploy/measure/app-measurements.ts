@@ -14,7 +14,7 @@ import { withInheritedHeaders } from '../../../core/records/ota-json/probe-heade
 import type { MetricsEndpoint } from '../../../core/records/ota-json/types.ts'
 import type { RoutePage } from '../../launcher/measure/route-counters.ts'
 import type { LauncherView, SlotRequests, SlotView } from '../../launcher/types.ts'
-import { LauncherRefusal, type LauncherClient } from '../../launcher/launcher-client.ts'
+import { type LauncherClient, unlessRefused } from '../../launcher/launcher-client.ts'
 import { listPids, readStat, readStatus } from '../../system/proc.ts'
 import type { MetricListener } from '../supervisor/process-executor.ts'
 import { readOtaJson, readRunSpec } from '../spec/runspec.ts'
@@ -211,16 +211,6 @@ export class AppMeasurements implements TrafficPort {
 
   #metricsOf(release: string): AppMeasurement['metrics'] {
     return Object.fromEntries(this.#metrics.get(release) ?? [])
-  }
-}
-
-/** Null if the launcher is gone, does not answer, or is too old for the request. */
-async function unlessRefused<T>(reply: Promise<T>): Promise<T | null> {
-  try {
-    return await reply
-  } catch (error) {
-    if (error instanceof LauncherRefusal || isOtaError(error, 'TIMEOUT')) return null
-    throw error
   }
 }
 

@@ -1,5 +1,5 @@
 import { get, type IncomingMessage } from 'node:http'
-import { connect, type Socket } from 'node:net'
+import { connect } from 'node:net'
 import type { Clock, Log } from '../../../core/base/ports.ts'
 import { inBackground } from '../../../core/base/resource.ts'
 import type {
@@ -17,7 +17,7 @@ import { MIB } from '../../../core/base/units.ts'
 import { mergeHeaders } from '../../../core/records/ota-json/probe-headers.ts'
 import type { LauncherView } from '../../launcher/types.ts'
 import { splitAddress } from '../../launcher/listening-sockets.ts'
-import { proxyHeader } from '../../launcher/proxy-protocol.ts'
+import { sendProxyHeader } from '../../launcher/proxy-protocol.ts'
 import { toLoopback } from '../supervisor/app-process.ts'
 import type { MetricListener } from '../supervisor/process-executor.ts'
 import type { RunSpec } from '../spec/runspec-format.ts'
@@ -149,7 +149,7 @@ export async function fetchMetrics(
   try {
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
       socket.on('error', reject).once('connect', () => {
-        if (proxyProtocol !== undefined) socket.write(headerOf(socket, proxyProtocol) ?? '')
+        if (proxyProtocol !== undefined) sendProxyHeader(socket, proxyProtocol)
         const headers = mergeHeaders(defaultHeaders, options.headers)
         get({ path, headers, createConnection: () => socket }, resolve).on('error', reject)
       })
@@ -165,9 +165,4 @@ export async function fetchMetrics(
     clearTimeout(timer)
     socket.destroy()
   }
-}
-
-function headerOf(socket: Socket, version: ProxyProtocol): ReturnType<typeof proxyHeader> {
-  const source = { address: socket.localAddress, port: socket.localPort }
-  return proxyHeader(version, source, { address: socket.remoteAddress, port: socket.remotePort })
 }

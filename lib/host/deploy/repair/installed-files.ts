@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import type { ExpectedTree } from '../../../core/artifact/verify.ts'
-import { isOtaError } from '../../../core/base/errors.ts'
+import { isOtaError, orNull, attempt } from '../../../core/base/errors.ts'
 import type { Disk, Log, Stat } from '../../../core/base/ports.ts'
 import { hashFile } from '../../../core/artifact/scan.ts'
 import { equal } from '../../../core/base/bytes.ts'
@@ -35,10 +35,11 @@ export class InstalledFiles {
     const found = await this.#inspect(release, 'all')
     if (found === null || !isComplete(found) || found.hasRun) return false
     const added = [...found.added, ...found.transient].map((path) => join(home.tree(release), path))
-    return await succeeds(async () => {
+    const error = await attempt(async () => {
       for (const path of added) await setAside(disk, home.path, path)
       log('tree-repaired', { release, count: added.length, path: added[0] ?? null })
     })
+    return !isOtaError(error)
   }
 
   /** Whether every signed file is in place. Changes nothing in the tree. */
@@ -74,19 +75,14 @@ export class InstalledFiles {
   /** Rebuilds a damaged start specification or parameter file, if the tree allows it. */
   async restoreSettings(release: string): Promise<void> {
     const { disk, log, home, files } = this.#deps
-    await succeeds(async () => {
+    await orNull(async () => {
       if (!(await hasRunSpec(disk, home, release))) await files.reapplyConfig(release)
       await restoreParams(disk, log, home, release)
     })
   }
 
   async #inspect(release: string, hashing: Hashing): Promise<Inspection | null> {
-    try {
-      return await this.#deps.files.trees.inspect(release, hashing)
-    } catch (error) {
-      if (!isOtaError(error)) throw error
-      return null
-    }
+    return await orNull(() => this.#deps.files.trees.inspect(release, hashing))
   }
 }
 
@@ -95,16 +91,6 @@ function appPaths(tree: string, found: Inspection): ReadonlySet<string> {
   const { links, added, databases, damaged, hasRun } = found
   const written = hasRun ? [...added.filter((path) => !damaged.includes(path)), ...databases] : []
   return new Set([...links, ...written].map((path) => join(tree, path)))
-}
-
-async function succeeds(action: () => Promise<void>): Promise<boolean> {
-  try {
-    await action()
-    return true
-  } catch (error) {
-    if (!isOtaError(error)) throw error
-    return false
-  }
 }
 
 interface RestoreOptions {

@@ -1,13 +1,10 @@
-import { dirname, join, relative } from 'node:path'
+import { join, relative } from 'node:path'
 import type { Disk } from '../../../core/base/ports.ts'
+import { unusedPath } from '../trees/rescue.ts'
 
 /** An unused path below `damaged/` that mirrors `path`, with its folder created. */
 export async function damagedPath(disk: Disk, home: string, path: string): Promise<string> {
-  const wanted = join(home, 'damaged', relative(home, path))
-  await disk.makeFolder(dirname(wanted), 0o700)
-  let free = wanted
-  for (let copy = 2; (await disk.stat(free)) !== null; copy++) free = `${wanted}.${copy}`
-  return free
+  return await unusedPath(disk, join(home, 'damaged', relative(home, path)))
 }
 
 /** Moves a file or folder of a home to `damaged/`, if it exists. A repair deletes nothing. */

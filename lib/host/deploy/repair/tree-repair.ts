@@ -45,10 +45,6 @@ export class TreeRepair {
     return [...this.#repairs.keys()].some(this.#deps.isNeeded)
   }
 
-  isRepairing(release: string): boolean {
-    return this.#repairs.has(release)
-  }
-
   /** Checks a release that no process runs. If it is not intact, its repair has begun. */
   async check(release: string): Promise<boolean> {
     const { disk, files, home } = this.#deps

@@ -7,7 +7,8 @@ import type { AppUser } from '../../sandbox/privileges/app-user.ts'
 import { outputAs } from '../../sandbox/privileges/home-access.ts'
 import { readProc } from '../../system/proc.ts'
 import { errnoOf } from '../../system/system-errors.ts'
-import { isWithin, type HostFault, type RequirementOf } from './requirement.ts'
+import { type HostFault, type RequirementOf } from './requirement.ts'
+import { isWithin } from '../../../core/records/build-recipe.ts'
 
 const modes = {
   read: [constants.R_OK, '-r'],
@@ -101,7 +102,7 @@ export async function checkExecMount(
     .split('\n')
     .map((line) => line.split(' '))
     .map(([, at = '', , options = '']) => ({ at: at.replaceAll('\\040', ' '), options }))
-    .filter(({ at }) => at === '/' || (at !== '' && isWithin(at, path)))
+    .filter(({ at }) => at === '/' || (at !== '' && isWithin(path, at)))
     .toSorted((a, b) => a.at.length - b.at.length)
     .at(-1)
   if (mount === undefined || !mount.options.split(',').includes('noexec')) return null

@@ -3,7 +3,9 @@ import * as fs from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import type { AppUser } from '../../sandbox/privileges/app-user.ts'
 import { canAccess, checkExecMount, isBuildMachinePath, isMissing } from './check-paths.ts'
-import { isWithin, type HostFault, type RequirementOf } from './requirement.ts'
+import { type HostFault, type RequirementOf } from './requirement.ts'
+import { isWithin } from '../../../core/records/build-recipe.ts'
+import { withFile } from '../../system/files.ts'
 
 type Program = RequirementOf<'program'>
 
@@ -44,7 +46,7 @@ async function explainUnavailable(requirement: Program): Promise<HostFault | nul
     return { reason: 'runtime', text, remedy: `install it in one of ${path}`, requirement }
   }
   const file = resolve(tree, name)
-  if (isWithin(tree, file)) {
+  if (isWithin(file, tree)) {
     const stats = await fs.stat(file).catch(() => null)
     const isExecutable = stats !== null && (stats.mode & 0o111) !== 0
     return isExecutable ? await checkExecMount({ kind: 'exec-mount', path: tree }) : null
@@ -77,13 +79,10 @@ async function interpreterOf(file: string): Promise<string | null> {
 }
 
 async function readHead(file: string): Promise<string> {
-  const handle = await fs.open(file)
-  try {
+  return await withFile(file, 'r', async (handle) => {
     const { buffer, bytesRead } = await handle.read(Buffer.alloc(headBytes), 0, headBytes, 0)
     return buffer.toString('latin1', 0, bytesRead)
-  } finally {
-    await handle.close()
-  }
+  })
 }
 
 export async function checkLibrary(

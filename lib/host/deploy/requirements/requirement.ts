@@ -46,7 +46,3 @@ export type RequirementOf<K extends Requirement['kind']> = Extract<Requirement, 
 /** What any release may need. */
 export type CommonRequirement = Exclude<Requirement, { kind: 'runner' }>
 export type HostFault = v.InferOutput<typeof hostFaultSchema>
-
-export function isWithin(folder: string, path: string): boolean {
-  return path === folder || path.startsWith(`${folder}/`)
-}

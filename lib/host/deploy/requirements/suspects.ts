@@ -6,8 +6,9 @@ import { splitAddress } from '../../launcher/listening-sockets.ts'
 import { pathExpander, spawnOrder } from '../spec/environment.ts'
 import type { RunSpec } from '../spec/runspec-format.ts'
 import { findErrorHint, type ErrorHint } from './error-hints.ts'
-import { isWithin, type Requirement, type RequirementOf } from './requirement.ts'
+import { type Requirement, type RequirementOf } from './requirement.ts'
 import type { Installation } from '../spec/installation.ts'
+import { isWithin } from '../../../core/records/build-recipe.ts'
 
 /** The parts of a recorded failure that can point to its cause. */
 export interface Symptoms {
@@ -41,7 +42,7 @@ export function appProgram({ spec, paths }: Installation, name: string): Require
 export function programsOf(app: Installation, argv: readonly string[]): readonly Requirement[] {
   return [argv, ...app.spec.probes.flatMap((probe) => (probe.tag === 'command' ? [probe.run] : []))]
     .flatMap((command) => command.slice(0, 1).map((name) => appProgram(app, name)))
-    .filter(({ name }) => !isWithin(app.paths.state, name) && !isWithin(app.paths.tmp, name))
+    .filter(({ name }) => !isWithin(name, app.paths.state) && !isWithin(name, app.paths.tmp))
 }
 
 /** The program or shared library that `hint` reports as missing. */
@@ -105,15 +106,15 @@ function hintedSuspects(app: Installation, hint: ErrorHint | null): readonly Req
   const execMount = hint.kind === 'denied' ? [{ kind: 'exec-mount', path: tree } as const] : []
   if (hint.path === null) return execMount
   const path = normalize(hint.path)
-  if (isWithin(tree, path)) return execMount
+  if (isWithin(path, tree)) return execMount
   const isHosts = isHostPath(app, path)
   if (hint.kind === 'missing') return isHosts ? [{ kind: 'exists', path }] : []
-  if (!isHosts && !isWithin(state, path)) return []
+  if (!isHosts && !isWithin(path, state)) return []
   if (hint.kind === 'full') return [{ kind: 'space', path, bytes: diskMarginBytes }]
   return (['read', 'write'] as const).map((mode) => ({ kind: 'access', path, mode, by: 'app' }))
 }
 
 /** Whether the operator provides the path, rather than the release or the node. */
 function isHostPath({ home, paths }: Installation, path: string): boolean {
-  return isWithin(paths.config, path) || !isWithin(home.path, path)
+  return isWithin(path, paths.config) || !isWithin(path, home.path)
 }

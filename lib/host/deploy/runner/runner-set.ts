@@ -1,4 +1,4 @@
-import { isOtaError, OtaError } from '../../../core/base/errors.ts'
+import { OtaError, orNull } from '../../../core/base/errors.ts'
 import type { OtaJson } from '../../../core/records/ota-json/types.ts'
 import type { Site } from '../spec/installation.ts'
 import type { RunSpec } from '../spec/runspec-format.ts'
@@ -45,13 +45,9 @@ export class RunnerSet {
     { disk, home }: Site,
     release: string
   ): Promise<{ readonly runner: Runner; readonly spec: RunSpec } | null> {
-    try {
-      const spec = await readRunSpec(disk, home.runSpec(release))
-      return { runner: this.of(spec), spec }
-    } catch (error) {
-      if (isOtaError(error)) return null
-      throw error
-    }
+    const spec = await orNull(() => readRunSpec(disk, home.runSpec(release)))
+    const runner = spec && this.find(spec)
+    return spec && runner && { runner, spec }
   }
 
   /** Null if the requirement is met, or is that of a newer daemon's runner. */

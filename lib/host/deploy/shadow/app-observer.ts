@@ -38,6 +38,8 @@ import {
   type ObserverMessage,
   type Meters
 } from './messages.ts'
+import { splitAddress } from '../../launcher/listening-sockets.ts'
+import type { Destination } from '../../sandbox/egress/destination.ts'
 
 const pollMs = 100
 const meterMs = 500
@@ -83,12 +85,8 @@ export class AppObserver {
     let outcome: Outcome
     let seen: ObserverResult['seen'] = null
     try {
-      watch =
-        egress === null
-          ? null
-          : await EgressMonitor.start(egress, (destination) => {
-              this.#send({ tag: 'tried', destination })
-            })
+      const onFirst = (destination: Destination) => this.#send({ tag: 'tried', destination })
+      watch = egress && (await EgressMonitor.start(egress, onFirst))
       outcome = await this.#runApp()
       seen = watch === null ? null : await watch.seen()
     } catch (error) {
@@ -147,10 +145,7 @@ export class AppObserver {
   #start(
     sockets: ReadonlyMap<string, RawSocket>,
     pipes: OutputPipes
-  ): {
-    readonly started: Started
-    readonly channel: AppChannel | null
-  } {
+  ): { readonly started: Started; readonly channel: AppChannel | null } {
     const { release, gen, argv, env, cwd, pass, listen } = this.#job
     const ports = listen.flatMap(({ name, how }) => (how === 'port' ? [name] : []))
     // Listen, pass on and close within one tick, so that this process accepts nothing.
@@ -329,11 +324,6 @@ export class AppObserver {
   }
 }
 
-function splitAddress(address: string): { readonly host: string; readonly port: number } {
-  const [, host = '', port = ''] = /^(.*):(\d+)$/.exec(address) ?? []
-  return { host: host.replace(/^\[(.*)\]$/, '$1'), port: Number(port) }
-}
-
 /** Failed TCP connection attempts in this network namespace; 0 if the kernel does not say. */
 function failedConnections(): number {
   const [names = [], values = []] = readProc('net/snmp')
@@ -343,12 +333,7 @@ function failedConnections(): number {
   return Number(values[names.indexOf('AttemptFails')] ?? 0)
 }
 
-interface Reading {
-  readonly rssBytes: number
-  readonly cpuMs: number
-  readonly fds: number
-  readonly writtenBytes: number
-}
+type Reading = Omit<Meters, 'pids'>
 
 /**
  * Samples the app's resource use from the jail's `/proc`. A process that lives only between two
@@ -377,13 +362,13 @@ class ResourceMeter {
       this.#sums.set(found.key, found.reading)
     }
     const all = [...this.#sums.values()]
-    const [before, sum] = [this.#peak, total(now)]
+    const before = this.#peak
     this.#peak = {
-      rssBytes: Math.max(before.rssBytes, sum.rssBytes),
-      cpuMs: total(all).cpuMs,
+      rssBytes: Math.max(before.rssBytes, total(now, 'rssBytes')),
+      cpuMs: total(all, 'cpuMs'),
       pids: Math.max(before.pids, now.length),
       fds: Math.max(before.fds, ...now.map(({ fds }) => fds)),
-      writtenBytes: total(all).writtenBytes
+      writtenBytes: total(all, 'writtenBytes')
     }
   }
 }
@@ -402,15 +387,8 @@ export function overLimit(meters: Meters, limits: Limits): string | null {
   return `${name}: ${used}, at most ${max}`
 }
 
-function total(readings: readonly Reading[]): Reading {
-  const sum = { rssBytes: 0, cpuMs: 0, fds: 0, writtenBytes: 0 }
-  for (const reading of readings) {
-    sum.rssBytes += reading.rssBytes
-    sum.cpuMs += reading.cpuMs
-    sum.fds += reading.fds
-    sum.writtenBytes += reading.writtenBytes
-  }
-  return sum
+function total(readings: readonly Reading[], key: keyof Reading): number {
+  return readings.reduce((sum, reading) => sum + reading[key], 0)
 }
 
 /** Null if the process is gone. The key stays unique when a PID is reused. */

@@ -15,6 +15,9 @@ import type { Probe } from '../../../core/records/ota-json/types.ts'
 import type { Installation } from '../spec/installation.ts'
 import type { ShadowJob } from './messages.ts'
 import type { RunSpec } from '../spec/runspec-format.ts'
+import type { Owner } from '../home/walk.ts'
+import { expandEnv } from '../../launcher/ports.ts'
+import { isWithin } from '../../../core/records/build-recipe.ts'
 
 /** Paths inside the jail, the same on every host. */
 const jailPaths = {
@@ -37,11 +40,6 @@ export type StateMount =
   | { readonly tag: 'layer'; readonly layer: Omit<Overlay, 'at'> }
   /** The live state, read-only. */
   | { readonly tag: 'live'; readonly path: string; readonly owner: Owner }
-
-interface Owner {
-  readonly uid: number
-  readonly gid: number
-}
 
 export interface Staging {
   readonly app: Installation
@@ -116,26 +114,24 @@ function processJob(staging: Staging, path: string, decoys: readonly Decoy[]): S
   const { spec, state } = staging
   const fill = pathExpander(jailPaths)
   const env = environment(jailPaths, spec)
-  const extra = Object.entries(spec.env).map(([key, value]) => [key, fill(value)] as const)
   const readOnly: Readonly<Record<string, string>> =
     state.tag === 'live' ? { OTA_STATE_RO: '1' } : {}
   const command = {
     argv: spec.argv.map(fill),
-    env: { ...env, PATH: path, ...Object.fromEntries(extra), ...readOnly },
+    env: { ...env, PATH: path, ...expandEnv(spec.env, fill), ...readOnly },
     cwd: jailPaths.tree
   }
   return observerJob(staging, { ...command, fill }, decoys)
 }
 
-/** `fill` expands the paths in probe commands. */
+interface ShadowCommand extends Pick<ShadowJob, 'argv' | 'env' | 'cwd'> {
+  /** Expands the paths in probe commands. */
+  readonly fill: (text: string) => string
+}
+
 export function observerJob(
   { spec, gen, watch, isOptional = false }: Staging,
-  {
-    argv,
-    env,
-    cwd,
-    fill
-  }: Pick<ShadowJob, 'argv' | 'env' | 'cwd'> & { readonly fill: (text: string) => string },
+  { argv, env, cwd, fill }: ShadowCommand,
   decoys: readonly Decoy[]
 ): ShadowJob {
   const sockets = spec.passes ? spec.listen.map(({ name, spares }) => ({ name, spares })) : []
@@ -215,9 +211,7 @@ function decoysFor({ decoy }: Staging, system: SystemMounts): readonly Decoy[] {
     decoy?.at ?? packageMountPoint
   ]
   const isFree = (path: string): boolean =>
-    !mounted.some(
-      (mount) => path === mount || path.startsWith(`${mount}/`) || mount.startsWith(`${path}/`)
-    )
+    !mounted.some((mount) => isWithin(path, mount) || isWithin(mount, path))
   return listeningSockets(readProc('net/unix'))
     .filter(({ kind, name }) => kind === 'abstract' || isFree(name))
     .slice(0, socketsMax)

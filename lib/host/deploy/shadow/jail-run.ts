@@ -62,11 +62,9 @@ export async function observeShadow(
   { order, decoy, start }: Observer,
   options: ShadowRunOptions
 ): Promise<JailRunResult> {
-  let [isUp, before, end]: [boolean, EntryFingerprints, ObserverResult | null] = [
-    false,
-    new Map(),
-    null
-  ]
+  let isUp = false
+  let before: EntryFingerprints = new Map()
+  let end: ObserverResult | null = null
   const onMessage = (message: ObserverMessage): void => {
     if (message.tag === 'up') isUp = true
     else if (message.tag === 'ready') options.onReady()
@@ -82,7 +80,8 @@ export async function observeShadow(
   try {
     const session = await start(AbortSignal.any([options.signal, timeout]), {
       onBegin: (send) => void begin(send).catch(() => undefined),
-      onLine: (line) => read(line, onMessage)
+      // The line comes from our own observer process.
+      onLine: (line) => onMessage(JSON.parse(line) as ObserverMessage)
     })
     const result = end ?? missingResult(isUp && !options.signal.aborted, session.output)
     const after =
@@ -98,11 +97,6 @@ export async function observeShadow(
 /** The result of a shadow that did not run. */
 export function skippedShadow(why: string): JailRunResult {
   return { ...unavailable(why), written: [], output: '' }
-}
-
-function read(line: string, onMessage: (message: ObserverMessage) => void): void {
-  // The line comes from our own observer process.
-  onMessage(JSON.parse(line) as ObserverMessage)
 }
 
 /** If a started jail exits without a result, blame the release, not the host. */

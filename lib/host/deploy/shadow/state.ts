@@ -28,6 +28,10 @@ export interface PreparedState {
   readonly facts: ShadowStateInfo
 }
 
+type StateResult =
+  | ({ readonly tag: 'shown' } & PreparedState)
+  | { readonly tag: 'unavailable'; readonly why: string }
+
 export interface ShadowStateDeps extends Pick<RehearsalOptions, 'sandboxOf'> {
   readonly clock: Clock
   readonly disk: Disk
@@ -53,10 +57,7 @@ const hookMs = 600_000
 export async function prepareShadowState(
   deps: ShadowStateDeps,
   request: ShadowStateRequest
-): Promise<
-  | ({ readonly tag: 'shown' } & PreparedState)
-  | { readonly tag: 'unavailable'; readonly why: string }
-> {
+): Promise<StateResult> {
   const { disk, home } = deps
   const { from, release } = request
   const after = await readOtaJson(disk, home.tree(release))
@@ -83,12 +84,7 @@ export async function prepareShadowState(
 }
 
 /** A replicated store is mounted read-only, because a copy could fork it. */
-async function mountLive(
-  live: string
-): Promise<
-  | ({ readonly tag: 'shown' } & PreparedState)
-  | { readonly tag: 'unavailable'; readonly why: string }
-> {
+async function mountLive(live: string): Promise<StateResult> {
   const { uid, gid } = await onDisk('stat', live, async () => await fs.lstat(live))
   if (uid === 0) {
     return {
@@ -102,7 +98,7 @@ async function mountLive(
   return { tag: 'shown', state, copy: null, facts }
 }
 
-async function emptyState(folder: string): Promise<{ readonly tag: 'shown' } & PreparedState> {
+async function emptyState(folder: string): Promise<StateResult> {
   const path = join(folder, 'empty')
   await onDisk('make folder', path, async () => await fs.mkdir(path, { recursive: true }))
   const facts = { how: 'none', consistency: null, bytes: 0, ms: 0, excluded: [] } as const

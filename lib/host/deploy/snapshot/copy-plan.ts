@@ -1,6 +1,5 @@
-import type { Stats } from 'node:fs'
 import { dirname } from 'node:path'
-import { walkState } from '../home/walk.ts'
+import { walkState, isInAny } from '../home/walk.ts'
 
 export interface CopyPlan {
   readonly bytes: number
@@ -20,7 +19,7 @@ export async function planCopy(from: string): Promise<CopyPlan> {
   const sizes = new Map<string, number>()
   const excluded: string[] = []
   let [entries, problem]: [number, string | null] = [0, null]
-  const visit = (path: string, stats: Stats): void => {
+  await walkState(from, ({ path, stats }) => {
     entries++
     if (entries > entriesMax) problem ??= `it has more than ${entriesMax} entries`
     if (path.split('/').at(-1) === corestoreMark) excluded.push(dirname(path))
@@ -28,8 +27,7 @@ export async function planCopy(from: string): Promise<CopyPlan> {
     // The other link may be anywhere, and writes through it would change this file.
     if (stats.nlink > 1) problem ??= `"${path}" has ${stats.nlink} names (hard links)`
     sizes.set(path, stats.size)
-  }
-  await walkState(from, ({ path, stats }) => visit(path, stats))
+  })
   const included = [...sizes].filter(([path]) => !isExcluded(path, excluded))
   const bytes = included.reduce((sum, [, size]) => sum + size, 0)
   return { bytes, files: included.length, excluded, fault: problem }
@@ -37,7 +35,5 @@ export async function planCopy(from: string): Promise<CopyPlan> {
 
 /** Whether a path lies in one of the folders that are left out. */
 export function isExcluded(path: string, excluded: readonly string[]): boolean {
-  return excluded.some(
-    (folder) => folder === '.' || path === folder || path.startsWith(`${folder}/`)
-  )
+  return excluded.includes('.') || isInAny(excluded, path)
 }

@@ -4,11 +4,12 @@ import * as fs from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { isOtaError, OtaError } from '../../../core/base/errors.ts'
 import { formatSize } from '../../../core/base/units.ts'
-import { errnoOf, onDisk } from '../../system/system-errors.ts'
+import { onDisk } from '../../system/system-errors.ts'
 import { jailUser } from '../../sandbox/jail/job.ts'
 import { walkState, type StateEntry } from '../home/walk.ts'
 import { canOverlay, canReflink } from './filesystem-support.ts'
 import { isExcluded, planCopy, type CopyPlan } from './copy-plan.ts'
+import { unlessGone } from '../../system/files.ts'
 
 /** In the order in which they are tried. */
 const copyMethods = ['reflink', 'overlay', 'copy'] as const
@@ -178,19 +179,10 @@ async function copyAttributes(to: string, { uid, gid, mode }: Stats): Promise<vo
   await fs.chmod(to, mode & 0o777)
 }
 
-async function unlessGone<T>(operation: Promise<T>): Promise<T | null> {
-  try {
-    return await operation
-  } catch (error) {
-    if (errnoOf(error) === 'ENOENT') return null
-    throw error
-  }
-}
-
 async function remove(folder: string): Promise<void> {
   await fs.rm(folder, { recursive: true, force: true })
 }
 
-function unavailable(reason: string): CopyResult {
-  return { tag: 'unavailable', why: reason }
+export function unavailable(why: string): CopyResult {
+  return { tag: 'unavailable', why }
 }

@@ -1,6 +1,6 @@
 import type { Clock } from '../../../core/base/ports.ts'
 import { SECOND } from '../../../core/base/units.ts'
-import { copyState, type CopyOptions, type CopyResult } from './copy-state.ts'
+import { copyState, type CopyOptions, type CopyResult, unavailable } from './copy-state.ts'
 
 /** Pauses and resumes the disk writes of a level 2 app. */
 export interface Freezer {
@@ -59,8 +59,4 @@ export async function takeSnapshot(
   } finally {
     await app.thaw()
   }
-}
-
-function unavailable(why: string): CopyResult {
-  return { tag: 'unavailable', why }
 }

@@ -3,10 +3,10 @@
  * way keeps doing so for releases without `trustedProxies`, because it may be behind a CDN.
  */
 import { join } from 'node:path'
-import { isOtaError } from '../../../core/base/errors.ts'
 import type { Site } from './installation.ts'
 import type { RunSpec } from './runspec-format.ts'
 import { readRunSpec } from './runspec.ts'
+import { orNull } from '../../../core/base/errors.ts'
 
 export const everyPeer: readonly string[] = ['0.0.0.0/0', '::/0']
 
@@ -24,13 +24,9 @@ export async function keepDefaultProxies(site: Site): Promise<void> {
   const { disk, home } = site
   const pointer = await home.pointer()
   if (pointer === null || (await disk.stat(join(home.path, 'manifests'))) !== null) return
-  try {
-    const { hold } = await readRunSpec(disk, home.runSpec(pointer.release))
-    if (hold) await disk.writeDurable(markerPath(site), new Uint8Array())
-  } catch (error) {
-    // A damaged file or a full disk must not keep the app down.
-    if (!isOtaError(error)) throw error
-  }
+  // A damaged file or a full disk must not keep the app down.
+  const spec = await orNull(() => readRunSpec(disk, home.runSpec(pointer.release)))
+  if (spec?.hold === true) await orNull(() => disk.writeDurable(markerPath(site), new Uint8Array()))
 }
 
 export async function trustsEveryPeer(site: Site, spec: RunSpec): Promise<boolean> {

@@ -1,6 +1,6 @@
 /** Builds the command line and environment of an app process. */
 import { dirname } from 'node:path'
-import { portExpander, portVariables } from '../../launcher/ports.ts'
+import { portExpander, portVariables, expandEnv } from '../../launcher/ports.ts'
 import type { SpawnOrder } from '../../launcher/types.ts'
 import { appPath } from '../../sandbox/jail/app-node.ts'
 import type { RunSpec } from './runspec-format.ts'
@@ -64,11 +64,4 @@ export function pathExpander(paths: AppPaths): (text: string) => string {
     text.replace(/(\$?)\{([a-z]+)\}/g, (all, dollar: string, name: string) =>
       dollar === '' ? (values.get(name) ?? all) : all
     )
-}
-
-function expandEnv(
-  env: Readonly<Record<string, string>>,
-  fill: (text: string) => string
-): Readonly<Record<string, string>> {
-  return Object.fromEntries(Object.entries(env).map(([key, value]) => [key, fill(value)]))
 }

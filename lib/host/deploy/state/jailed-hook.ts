@@ -47,6 +47,23 @@ export interface HookSandbox {
 
 const RESULT_BYTES = MIB
 const OUTPUT_BYTES = MIB
+/** Even an idle Node needs hundreds of MB of address space. */
+const MIN_MEMORY = GIB
+const PROCESSES = 256
+
+const hookEnv = {
+  TMPDIR: '/tmp',
+  LANG: 'C.UTF-8',
+  TZ: 'UTC',
+  OTA_PROTO: '1',
+  OTA_RESULT: '/result/result.json'
+}
+
+const outOfSpace: HookVerdict = {
+  tag: 'failed',
+  number: null,
+  text: 'killed for lack of disk space'
+}
 
 /**
  * Runs a hook in the jail, without network and with the tree and old state read-only. Mount points
@@ -104,20 +121,6 @@ export async function superviseHook(
   }
 }
 
-const hookEnv = {
-  TMPDIR: '/tmp',
-  LANG: 'C.UTF-8',
-  TZ: 'UTC',
-  OTA_PROTO: '1',
-  OTA_RESULT: '/result/result.json'
-}
-
-const outOfSpace: HookVerdict = {
-  tag: 'failed',
-  number: null,
-  text: 'killed for lack of disk space'
-}
-
 async function outcomeOf(
   job: HookJob,
   { end, output }: CommandResult,
@@ -155,10 +158,6 @@ function toMounts(folders: Readonly<Record<string, string>>): readonly Mount[] {
 function mountPoint(name: string): string {
   return `/${name.toLowerCase().replace(/^ota_/, '').replaceAll('_', '/')}`
 }
-
-/** Even an idle Node needs hundreds of MB of address space. */
-const MIN_MEMORY = GIB
-const PROCESSES = 256
 
 export function hookLimits({ hook, app }: HookJob): JailLimits {
   const { limits } = app.spec

@@ -36,6 +36,14 @@ export interface MigratorDeps extends Pick<TransitionDeps, 'sandboxOf'> {
   readonly verify: (release: string) => Promise<Reason | null>
 }
 
+interface MigrationRequest {
+  readonly op: number
+  readonly release: string
+  readonly from: Pair
+}
+
+type Direction = Pick<StateTransition, 'down' | 'before' | 'after'>
+
 /**
  * Creates new state generations by running a release's hooks in a jail, for real or as a rehearsal.
  * It never modifies the generation that `current` names.
@@ -76,9 +84,7 @@ export class Migrator {
   async rehearse(op: number, release: string, from: Pair | null, copy: string): Promise<Event> {
     if (from === null) return { tag: 'rehearsed', op }
     try {
-      const result = await this.#rehearse({ op, release, from }, copy)
-      if (result.tag === 'retry') return { tag: 'retry-later', op }
-      return result.tag === 'failed' ? { tag: 'failed', op, reason: result.reason } : result.event
+      return await this.#rehearse({ op, release, from }, copy)
     } catch (error) {
       return { tag: 'failed', op, reason: this.#recordFailure(error, release) }
     }
@@ -94,36 +100,26 @@ export class Migrator {
     return reason
   }
 
-  async #rehearse(
-    { op, release, from }: MigrationRequest,
-    copy: string
-  ): Promise<
-    Exclude<TransitionResult, { tag: 'done' }> | { readonly tag: 'event'; readonly event: Event }
-  > {
-    const rehearsed = { tag: 'event', event: { tag: 'rehearsed', op } } as const
+  async #rehearse({ op, release, from }: MigrationRequest, copy: string): Promise<Event> {
+    const rehearsed = { tag: 'rehearsed', op } as const
+    const eventOf = (end: Exclude<TransitionResult, { tag: 'done' }>): Event =>
+      end.tag === 'retry' ? { tag: 'retry-later', op } : { tag: 'failed', op, reason: end.reason }
     const [before, after] = [await this.#version(from.release), await this.#version(release)]
     const migrates = needsMigration(before, after)
     if (!migrates && after.ota.check === null) return rehearsed
     const jail = await this.#jail()
-    if (jail === null) {
-      return { tag: 'event', event: { tag: 'unavailable', op, what: 'rehearse' } }
-    }
+    if (jail === null) return { tag: 'unavailable', op, what: 'rehearse' }
     const damage = await this.#deps.verify(release)
-    if (damage !== null) return { tag: 'failed', reason: damage, text: 'the tree changed' }
+    if (damage !== null) return { tag: 'failed', op, reason: damage }
     const startMs = this.#clock.steadyMs()
     const made = this.#deps.home.rehearsed(op)
-    const transition = {
-      down: false,
-      before,
-      after,
-      old: copy,
-      scratch: this.#deps.home.stateWork(op)
-    }
+    const scratch = this.#deps.home.stateWork(op)
+    const transition = { down: false, before, after, old: copy, scratch }
     const result = await this.#runTransition(jail, release, {
       ...transition,
       made: migrates ? await recreateFolder(made) : null
     })
-    if (result.tag !== 'done') return result
+    if (result.tag !== 'done') return eventOf(result)
     const pauseMs = Math.round(this.#clock.steadyMs() - startMs)
     this.#log('rehearsed', { op, ms: pauseMs })
     if (!migrates) return rehearsed
@@ -133,19 +129,15 @@ export class Migrator {
         ...transition,
         made: await recreateFolder(secondOutput)
       })
-      if (second.tag !== 'done') return second
+      if (second.tag !== 'done') return eventOf(second)
       const path = await firstDifference(made, secondOutput)
-      if (path === null) return { tag: 'event', event: { ...rehearsed.event, pauseMs } }
+      if (path === null) return { ...rehearsed, pauseMs }
       this.#log('state-not-moved', { reason: 'migrate', text: 'a second run differs', path })
       const text = `a second run differs at "${path}"`
       this.#deps.failures?.record({ release, source: 'hook', message: `migrate: ${text}` })
-      return { tag: 'failed', reason: 'migrate', text }
+      return { tag: 'failed', op, reason: 'migrate' }
     } finally {
-      await onDisk(
-        'remove',
-        secondOutput,
-        async () => await rm(secondOutput, { recursive: true, force: true })
-      )
+      await onDisk('remove', secondOutput, () => rm(secondOutput, { recursive: true, force: true }))
     }
   }
 
@@ -262,14 +254,6 @@ export class Migrator {
     return false
   }
 }
-
-interface MigrationRequest {
-  readonly op: number
-  readonly release: string
-  readonly from: Pair
-}
-
-type Direction = Pick<StateTransition, 'down' | 'before' | 'after'>
 
 /** Only `snapshot` state is migrated, and only when the schema changes. */
 function needsMigration(

@@ -2,8 +2,7 @@
 import { lstat, mkdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { createHash } from 'node:crypto'
-import type { Bytes } from '../../../core/base/bytes.ts'
-import { isOtaError } from '../../../core/base/errors.ts'
+import { isOtaError, attempt } from '../../../core/base/errors.ts'
 import { diskMarginBytes } from '../../../core/base/limits.ts'
 import type { Clock, Log } from '../../../core/base/ports.ts'
 import type { Reason } from '../../../core/cutover/failure-reasons.ts'
@@ -155,8 +154,8 @@ class TransitionRunner {
     if (verdict.tag !== 'done' || result === null) {
       return this.#failed('migrate', `${label}: ${textOf(verdict)}`, output)
     }
-    const found = readResult(result)
-    if (typeof found === 'string') return this.#failed('migrate', `${label}: ${found}`)
+    const found = attempt(() => decodeCheckResult(result), 'BAD_TREE')
+    if (isOtaError(found)) return this.#failed('migrate', `${label}: ${found.message}`)
     const [have, need] = [found.schema, after.ota.state.schema]
     if (have === need) return { tag: 'done', digest: null }
     return this.#failed('migrate', `${label}: produced schema ${have}, need ${need}`)
@@ -182,8 +181,8 @@ class TransitionRunner {
     if (verdict.tag !== 'done' || result === null) {
       return this.#failed(reason, `check ${when}: ${textOf(verdict)}`, output)
     }
-    const found = readResult(result)
-    if (typeof found === 'string') return this.#failed(reason, `check ${when}: ${found}`)
+    const found = attempt(() => decodeCheckResult(result), 'BAD_TREE')
+    if (isOtaError(found)) return this.#failed(reason, `check ${when}: ${found.message}`)
     const side: CheckedState = { rules, found }
     const problem = checkResultProblem(side)
     return problem === null ? { tag: 'counted', side } : this.#failed(reason, problem)
@@ -217,15 +216,6 @@ function downHook({ ota }: InstalledVersion): Hook | null {
 
 function textOf(verdict: { readonly tag: string; readonly text?: string }): string {
   return verdict.text ?? verdict.tag
-}
-
-function readResult(bytes: Bytes): CheckResult | string {
-  try {
-    return decodeCheckResult(bytes)
-  } catch (error) {
-    if (isOtaError(error, 'BAD_TREE')) return error.message
-    throw error
-  }
 }
 
 /** A version's state rules and the result of its check. */

@@ -36,17 +36,13 @@ export class Activator {
   activate(slot: SlotName, command: 'takeover' | 'resume', process: Activatable | null): void {
     const onTimeout = (): void => this.#emit({ tag: 'takeover-timeout', slot })
     const primary = (): void => this.#emit({ tag: 'primary', slot })
-    if (process === null) {
-      onTimeout()
-      return
-    }
+    if (process === null) return onTimeout()
     const { spec } = process
     const startMs = spec.handover === 'overlap' ? overlapTakeoverMs : spec.startTimeoutMs
     const timeoutMs = command === 'resume' ? resumeMs : startMs
     if (spec.level === 2) {
       const request = { line: `OTA=${command}`, isAnswer: isState('primary'), timeoutMs }
-      this.#request(slot, request, { answered: primary, late: onTimeout })
-      return
+      return this.#request(slot, request, primary, onTimeout)
     }
     const cancel = this.#clock.after(timeoutMs, () => {
       process.onHealthy = null
@@ -67,7 +63,7 @@ export class Activator {
     if (process?.spec.level === 2) {
       const isAnswer = isState('released')
       const request = { line: 'OTA=release', isAnswer, timeoutMs: releaseMs }
-      this.#request(slot, request, { answered: released, late: onTimeout })
+      this.#request(slot, request, released, onTimeout)
     } else if (process?.spec.handover === 'overlap') released()
     else onTimeout()
   }
@@ -76,21 +72,11 @@ export class Activator {
     this.#closed = true
   }
 
-  #request(
-    slot: SlotName,
-    request: AppRequest,
-    {
-      answered: onReply,
-      late: onTimeout
-    }: { readonly answered: () => void; readonly late: () => void }
-  ): void {
+  #request(slot: SlotName, request: AppRequest, onReply: () => void, onTimeout: () => void): void {
     const send = async (): Promise<void> => {
       const answer = await this.#control.ask(slot, request)
       if (this.#closed) return
-      if (typeof answer === 'object') {
-        onReply()
-        return
-      }
+      if (typeof answer === 'object') return onReply()
       this.#log('app-did-not-answer', { slot, line: request.line, answer })
       onTimeout()
     }

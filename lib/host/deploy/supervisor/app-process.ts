@@ -112,25 +112,10 @@ export function toLoopback(address: string): string {
   return address.replace(/^(0\.0\.0\.0|\[::\]|):/, '127.0.0.1:')
 }
 
-/** Converts a launcher slot to a cutover slot. */
-function slotOf(view: SlotView | null): Slot | null {
-  if (view === null) return null
-  const { release, exits, tree } = view
-  switch (view.status) {
-    case 'up':
-    case 'waiting':
-      return { release, tree, exits, status: 'starting' }
-    case 'ending':
-    case 'down':
-      return { release, tree, exits, status: view.status }
-    default:
-      return null
-  }
-}
-
-/** A slot for recovery. A released process stays released across a daemon restart. */
+/** A launcher's slot as the cutover sees it. A released process stays so across a daemon restart. */
 export function recoveredSlot(view: SlotView | null): Slot | null {
-  const slot = slotOf(view)
-  if (slot === null || slot.status !== 'starting') return slot
-  return view?.word?.state === 'released' ? { ...slot, status: 'released' } : slot
+  if (view === null) return null
+  const { release, exits, tree, status } = view
+  if (status === 'ending' || status === 'down') return { release, tree, exits, status }
+  return { release, tree, exits, status: view.word?.state === 'released' ? 'released' : 'starting' }
 }

@@ -1,9 +1,8 @@
-import { isOtaError } from '../../../core/base/errors.ts'
 import type { Clock } from '../../../core/base/ports.ts'
 import type { SlotName } from '../../../core/cutover/state.ts'
 import type { AppMessage } from '../../launcher/app-messages.ts'
 import type { LauncherEvent } from '../../launcher/types.ts'
-import { LauncherRefusal, type LauncherClient } from '../../launcher/launcher-client.ts'
+import { type LauncherClient, unlessRefused } from '../../launcher/launcher-client.ts'
 
 /** The result of a request; `unsent` if the app no longer reads its stream. */
 export type AppReply = AppMessage | 'silence' | 'unsent'
@@ -106,12 +105,7 @@ export class AppControl {
 
   /** Sends a line that needs no answer. Returns false if it was not delivered. */
   async sendLine(slot: SlotName, line: string): Promise<boolean> {
-    try {
-      return await this.#send(slot, line)
-    } catch (error) {
-      if (error instanceof LauncherRefusal || isOtaError(error, 'TIMEOUT')) return false
-      throw error
-    }
+    return (await unlessRefused(this.#send(slot, line))) ?? false
   }
 
   close(): void {

@@ -1,9 +1,12 @@
-import { isOtaError } from '../../../core/base/errors.ts'
 import type { Log } from '../../../core/base/ports.ts'
 import type { SlotName } from '../../../core/cutover/state.ts'
 import { clientAddressWarning } from '../../../core/records/ota-json/client-address.ts'
 import type { ServingMode, SlotView } from '../../launcher/types.ts'
-import { LauncherRefusal, type LauncherClient } from '../../launcher/launcher-client.ts'
+import {
+  LauncherRefusal,
+  type LauncherClient,
+  unlessRefused
+} from '../../launcher/launcher-client.ts'
 import { readListeners, type TcpListener } from '../../system/proc.ts'
 import type { RunSpec } from '../spec/runspec-format.ts'
 import { toLoopback } from './app-process.ts'
@@ -59,12 +62,7 @@ export class Listeners {
 
   /** Whether no other program has taken a private port. An older launcher cannot tell. */
   async isOwn(slot: SlotName): Promise<boolean> {
-    try {
-      return (await this.#client.request('confirm', { slot }))['isOwn'] !== false
-    } catch (error) {
-      if (error instanceof LauncherRefusal || isOtaError(error, 'TIMEOUT')) return true
-      throw error
-    }
+    return (await unlessRefused(this.#client.request('confirm', { slot })))?.['isOwn'] !== false
   }
 
   /** To be called once a process listens on its private `ports`. */

@@ -7,7 +7,11 @@ import type { Reason } from '../../../core/cutover/failure-reasons.ts'
 import type { SlotName } from '../../../core/cutover/state.ts'
 import type { Argv } from '../../../core/records/ota-json/types.ts'
 import { noNetworkErrno } from '../../launcher/app-network.ts'
-import { LauncherRefusal, type LauncherClient } from '../../launcher/launcher-client.ts'
+import {
+  LauncherRefusal,
+  type LauncherClient,
+  unlessRefused
+} from '../../launcher/launcher-client.ts'
 import type { LauncherEvent, LauncherView, SlotView, SpawnOrder } from '../../launcher/types.ts'
 import { applyAppMessage, emptyAppReport, type AppMessage } from '../../launcher/app-messages.ts'
 import type { CommandResult } from '../../system/run-bounded.ts'
@@ -126,7 +130,8 @@ export class ProcessExecutor {
       }
       case 'route':
         // Later commands rely on no request being in flight.
-        if (command.slot === null) await this.#hold()
+        // `onLost` reports a lost launcher; after a timeout the hand-over continues.
+        if (command.slot === null) await unlessRefused(client.request('route', { slot: null }))
         else client.notify('route', { slot: command.slot })
         break
       case 'arm':
@@ -180,14 +185,14 @@ export class ProcessExecutor {
         this.#monitorMemory(slot, event.pid)
         break
       case 'spawn-failed':
-        this.#stopProbing(slot)
+        stopMonitors(this.#running[slot])
         this.#deps.emit({ tag: 'start-failed', slot, reason: this.#spawnReason(slot, event.errno) })
         break
       case 'exited':
         this.#exited(event)
         break
       case 'ended':
-        this.#stopProbing(slot)
+        stopMonitors(this.#running[slot])
         this.control.lost(slot)
         this.#running[slot] = null
         this.#log('app-ended', { slot, lost: event.lost })
@@ -216,8 +221,8 @@ export class ProcessExecutor {
     this.#activator.close()
     this.#paramsUpdater.close()
     this.control.close()
-    this.#stopProbing('a')
-    this.#stopProbing('b')
+    stopMonitors(this.#running.a)
+    stopMonitors(this.#running.b)
   }
 
   #resetReport(slot: SlotName): void {
@@ -231,7 +236,7 @@ export class ProcessExecutor {
   #exited(event: LauncherEvent & { what: 'exited' }): void {
     const { slot, code, signal, restarting, oom } = event
     const isFull = this.#running[slot]?.memoryMonitor?.isFull === true
-    this.#stopProbing(slot)
+    stopMonitors(this.#running[slot])
     this.control.lost(slot)
     this.#log('app-exited', { slot, code, signal, restarting, oom, isFull })
     if (oom === 'own' || isFull) this.#deps.emit({ tag: 'over-limit', slot })
@@ -261,15 +266,6 @@ export class ProcessExecutor {
     running.prober?.probeNow()
   }
 
-  async #hold(): Promise<void> {
-    try {
-      await this.#deps.client.request('route', { slot: null })
-    } catch (error) {
-      // `onLost` reports a lost launcher; after a timeout the hand-over continues.
-      if (!(error instanceof LauncherRefusal) && !isOtaError(error, 'TIMEOUT')) throw error
-    }
-  }
-
   #activate(slot: SlotName, command: 'takeover' | 'resume'): void {
     const running = this.#running[slot]
     if (running !== null) running.waits = false
@@ -281,10 +277,7 @@ export class ProcessExecutor {
     const fail = (reason: Reason): void => this.#deps.emit({ tag: 'start-failed', slot, reason })
     // Hashed again before the first start of a release on trial.
     const failure = restart ? null : await this.#deps.verify(release)
-    if (failure !== null) {
-      fail(failure)
-      return
-    }
+    if (failure !== null) return fail(failure)
     try {
       if (restart) await this.#deps.reapplyConfig?.(release)
       else this.#deps.failures?.clear(release)
@@ -345,7 +338,7 @@ export class ProcessExecutor {
 
   #end(slot: SlotName, drain: boolean): void {
     const spec = this.#running[slot]?.spec
-    this.#stopProbing(slot)
+    stopMonitors(this.#running[slot])
     const { lingerMs, drainMaxMs } = spec ?? defaultStopSettings
     const graceMs = drain
       ? graceOf(spec ?? defaultStopSettings)
@@ -370,10 +363,6 @@ export class ProcessExecutor {
         this.#deps.emit({ tag, slot })
       }
     })
-  }
-
-  #stopProbing(slot: SlotName): void {
-    stopMonitors(this.#running[slot])
   }
 
   /** Blames the release unless the host lacks something or the operator overrode the command. */

@@ -10,7 +10,7 @@ import { ancestorFolders } from '../../../core/artifact/path-rules.ts'
 import { hashFile, scanTree } from '../../../core/artifact/scan.ts'
 import { verifyTree, type ExpectedTree } from '../../../core/artifact/verify.ts'
 import { equal } from '../../../core/base/bytes.ts'
-import { isOtaError, OtaError } from '../../../core/base/errors.ts'
+import { isOtaError, OtaError, orNull, attempt } from '../../../core/base/errors.ts'
 import type { Disk, Log } from '../../../core/base/ports.ts'
 import { isReleaseName } from '../../../core/records/current-pointer.ts'
 import { HOUR } from '../../../core/base/units.ts'
@@ -150,13 +150,10 @@ export class InstalledTrees {
     const remaining = [...keep]
     for (const release of await this.list()) {
       if (keep.includes(release)) continue
-      try {
-        await this.#remove(release)
-      } catch (error) {
-        if (!isOtaError(error)) throw error
-        this.#deps.log?.('version-not-removed', { release, message: error.message })
-        remaining.push(release)
-      }
+      const error = await attempt(() => this.#remove(release))
+      if (!isOtaError(error)) continue
+      this.#deps.log?.('version-not-removed', { release, message: error.message })
+      remaining.push(release)
     }
     await this.manifests.keepOnly(remaining)
     return remaining
@@ -226,12 +223,8 @@ export class InstalledTrees {
     const hasRun =
       (await this.manifests.hasRun(release)) && (await runners.writesToTree(this.#deps, release))
     const stored = { manifest, hasRun, installedMs }
-    try {
-      await this.manifests.save(release, stored)
-    } catch (error) {
-      if (!isOtaError(error)) throw error
-      log?.('manifest-not-saved', { release, message: error.message })
-    }
+    const error = await attempt(() => this.manifests.save(release, stored))
+    if (isOtaError(error)) log?.('manifest-not-saved', { release, message: error.message })
     return stored
   }
 }
@@ -295,12 +288,9 @@ class ManifestStore {
 
   async save(
     release: string,
-    {
-      manifest,
-      hasRun,
-      installedMs
-    }: Pick<StoredManifest, 'manifest' | 'hasRun'> & Partial<Baseline>
+    stored: Pick<StoredManifest, 'manifest' | 'hasRun'> & Partial<Baseline>
   ): Promise<void> {
+    const { manifest, hasRun, installedMs } = stored
     const path = this.#path(release, hasRun)
     await this.#disk.makeFolder(this.#folder)
     await this.#disk.remove(this.#path(release, !hasRun))
@@ -317,7 +307,7 @@ class ManifestStore {
     const bytes = await this.#disk.read(path)
     if (bytes === null) return null
     if (expected !== null && !equal(treeDigest(bytes), expected.treeDigest)) return null
-    const manifest = tryDecode(bytes)
+    const manifest = orNull(() => decodeManifest(bytes))
     const { mtimeMs } = await onDisk('stat', path, async () => await fs.lstat(path))
     return manifest === null ? null : { manifest, hasRun, installedMs: mtimeMs }
   }
@@ -343,15 +333,6 @@ class ManifestStore {
 
   #path(release: string, hasRun: boolean): string {
     return join(this.#folder, hasRun ? release : `${release}${stagedSuffix}`)
-  }
-}
-
-function tryDecode(bytes: Uint8Array): Manifest | null {
-  try {
-    return decodeManifest(bytes)
-  } catch (error) {
-    if (isOtaError(error)) return null
-    throw error
   }
 }
 

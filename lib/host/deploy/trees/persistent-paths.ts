@@ -2,7 +2,7 @@ import { symlinkSync, constants, type Stats } from 'node:fs'
 import * as fs from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { persistTarget, persistFolder } from '../../../core/artifact/symlink-rules.ts'
-import { isOtaError, OtaError } from '../../../core/base/errors.ts'
+import { OtaError, orNull } from '../../../core/base/errors.ts'
 import type { Disk, Log } from '../../../core/base/ports.ts'
 import { hashFile } from '../../../core/artifact/scan.ts'
 import { equal } from '../../../core/base/bytes.ts'
@@ -21,6 +21,7 @@ import {
   whileWritable
 } from './rescue.ts'
 import { isSqliteDatabase } from './sqlite.ts'
+import { withFile } from '../../system/files.ts'
 
 const { O_DIRECTORY, O_NOFOLLOW, O_RDONLY } = constants
 
@@ -133,13 +134,10 @@ class PersistFolder {
     const found = statOrNull(path)
     if (found === null) await fs.mkdir(path)
     else if (!found.isDirectory()) return
-    const folder = await fs.open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW)
-    try {
+    await withFile(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW, async (folder) => {
       if (found === null && this.#user !== null) await folder.chown(this.#user.uid, this.#user.gid)
       await use(await descriptorPath(folder.fd, path))
-    } finally {
-      await folder.close()
-    }
+    })
   }
 }
 
@@ -279,13 +277,8 @@ export class PersistentPaths {
 
   async #read(release: string): Promise<{ folders: readonly string[]; files: readonly string[] }> {
     const { disk, home } = this.#deps
-    const none = { folders: [], files: [] }
-    try {
-      return (await readOtaJson(disk, home.tree(release))).persist ?? none
-    } catch (error) {
-      if (isOtaError(error, 'BAD_TREE')) return none
-      throw error
-    }
+    const ota = await orNull(() => readOtaJson(disk, home.tree(release)), 'BAD_TREE')
+    return ota?.persist ?? { folders: [], files: [] }
   }
 }
 

@@ -9,7 +9,11 @@ export const rescuedFolder = 'rescued'
 
 /** An unused path for files of `release`. They keep their relative paths below it. */
 export async function newRescuePath(disk: Disk, home: string, release: string): Promise<string> {
-  const wanted = join(home, rescuedFolder, release.slice(0, 8))
+  return await unusedPath(disk, join(home, rescuedFolder, release.slice(0, 8)))
+}
+
+/** Creates the folder of `wanted`, and adds a number if the name is taken. */
+export async function unusedPath(disk: Disk, wanted: string): Promise<string> {
   await disk.makeFolder(dirname(wanted), 0o700)
   let free = wanted
   for (let copy = 2; (await disk.stat(free)) !== null; copy++) free = `${wanted}.${copy}`

@@ -1,16 +1,8 @@
 /** The launcher's access to the `current` and `packaged` files of a home. */
-import {
-  closeSync,
-  fsyncSync,
-  openSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  writeSync
-} from 'node:fs'
+import { fsyncSync, renameSync, rmSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
-import { errorCode } from '../../../core/base/errors.ts'
 import { tryDecodePointer, type Pointer } from '../../../core/records/current-pointer.ts'
+import { withFileSync, readOrNull, syncPathSync } from '../../system/files.ts'
 
 /** Null if `current` is missing or unreadable. */
 export function readPointer(home: string): Pointer | null {
@@ -23,28 +15,11 @@ export function resetToPackaged(home: string, packaged: string): boolean {
   if (readOrNull(path)?.toString().trim() === packaged) return false
   // The marker is written last, so an interrupted reset is repeated.
   for (const name of ['journal', 'current']) rmSync(join(home, name), { force: true })
-  const file = openSync(`${path}.tmp`, 'w', 0o600)
-  try {
+  withFileSync(`${path}.tmp`, 'w', (file) => {
     writeSync(file, `${packaged}\n`)
     fsyncSync(file)
-  } finally {
-    closeSync(file)
-  }
+  })
   renameSync(`${path}.tmp`, path)
-  const folder = openSync(home, 'r')
-  try {
-    fsyncSync(folder)
-  } finally {
-    closeSync(folder)
-  }
+  syncPathSync(home)
   return true
-}
-
-function readOrNull(path: string): Buffer | null {
-  try {
-    return readFileSync(path)
-  } catch (error) {
-    if (errorCode(error) !== null) return null
-    throw error
-  }
 }

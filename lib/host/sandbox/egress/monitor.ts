@@ -39,9 +39,8 @@ export class EgressMonitor {
   #more = 0
   #missed = 0
   #before = 0
-  /** Incremented whenever the reader has drained the socket. */
-  #quiet = 0
-  #wakers: (() => void)[] = []
+  /** Called once the reader has drained the socket. */
+  readonly #wakers: (() => void)[] = []
   #closed = false
 
   private constructor(options: EgressMonitorOptions, onFirst: (destination: Destination) => void) {
@@ -111,9 +110,12 @@ export class EgressMonitor {
     await new Promise<void>((resolve) => {
       server.once('error', () => resolve())
       if (decoy.kind === 'path') return server.listen(decoy.at, () => resolve())
-      const fd =
-        this.#syscalls === null ? null : orNull(() => this.#syscalls?.listenAbstract(decoy.name))
-      return fd === null || fd === undefined ? resolve() : server.listen({ fd }, () => resolve())
+      try {
+        const fd = this.#syscalls?.listenAbstract(decoy.name)
+        return fd === undefined ? resolve() : server.listen({ fd }, () => resolve())
+      } catch {
+        return resolve()
+      }
     })
     server.on('error', () => undefined).unref()
     this.#servers.push(server)
@@ -166,32 +168,16 @@ export class EgressMonitor {
   }
 
   async #quiesce(): Promise<void> {
-    const target = this.#quiet + 1
-    while (this.#quiet < target && !this.#closed) {
-      await new Promise<void>((resolve) => {
-        this.#wakers.push(resolve)
-      })
-    }
+    if (!this.#closed) await new Promise<void>((resolve) => void this.#wakers.push(resolve))
   }
 
   #settle(): void {
-    this.#quiet++
-    const wakers = this.#wakers
-    this.#wakers = []
-    for (const wake of wakers) wake()
+    for (const wake of this.#wakers.splice(0)) wake()
   }
 }
 
 function countNow(): number | null {
   return countUnroutedPackets(readProc('net/snmp'), readProc('net/snmp6'))
-}
-
-function orNull<T>(action: () => T): T | null {
-  try {
-    return action()
-  } catch {
-    return null
-  }
 }
 
 /**

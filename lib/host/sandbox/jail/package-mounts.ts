@@ -3,6 +3,7 @@ import * as fs from 'node:fs/promises'
 import { dirname, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { Mount } from './job.ts'
+import { isAccessible } from '../../system/files.ts'
 
 /** Where this package is mounted in a jail. */
 export const packageMountPoint = '/.upswell'
@@ -27,7 +28,7 @@ export async function packageMounts(scratch: string): Promise<readonly Mount[]> 
   if (koffi === null) return mounts
   mounts.push({ path: koffi, at: `${packageMountPoint}/node_modules/koffi` })
   const built = join(dirname(koffi), '@koromix')
-  if (await exists(built))
+  if (await isAccessible(built))
     mounts.push({ path: built, at: `${packageMountPoint}/node_modules/@koromix` })
   return mounts
 }
@@ -39,11 +40,4 @@ async function packageFolder(name: string): Promise<string | null> {
   } catch {
     return null
   }
-}
-
-async function exists(path: string): Promise<boolean> {
-  return await fs.access(path).then(
-    () => true,
-    () => false
-  )
 }

@@ -1,6 +1,6 @@
 import { spawn, type ChildProcess } from 'node:child_process'
-import { closeSync, openSync } from 'node:fs'
 import { listDescriptors, readDescriptorFlags } from '../../system/proc.ts'
+import { withFileSync } from '../../system/files.ts'
 
 /** `O_CLOEXEC`, as `/proc/PID/fdinfo` shows it. */
 const closeOnExec = 0o2_000_000
@@ -22,8 +22,7 @@ export function spawnIsolated(
   }
 ): ChildProcess {
   const inherited = new Set(inheritableDescriptors())
-  const devNull = openSync('/dev/null', 'r')
-  try {
+  return withFileSync('/dev/null', 'r', (devNull) => {
     // `spawn` cannot close a descriptor in the child, but it can replace one.
     const stdio = Array.from({ length: Math.max(pipes, ...inherited) + 1 }, (_, fd) => {
       if (fd >= 1 && fd <= pipes) return output[fd - 1] ?? ('pipe' as const)
@@ -31,9 +30,7 @@ export function spawnIsolated(
     })
     // A new session cuts off access to the controlling terminal.
     return spawn(name, args, { detached: true, env: { PATH: path, LC_ALL: 'C' }, stdio })
-  } finally {
-    closeSync(devNull)
-  }
+  })
 }
 
 /** Node protects its own descriptors, but not those of addons or high ones from its parent. */

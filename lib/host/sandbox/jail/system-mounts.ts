@@ -2,6 +2,7 @@
 import { constants } from 'node:fs'
 import * as fs from 'node:fs/promises'
 import type { Mount } from './job.ts'
+import { isAccessible } from '../../system/files.ts'
 
 /** Program search path, on the host and in jails. */
 export const systemPath = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
@@ -23,7 +24,7 @@ export async function systemMounts(): Promise<SystemMounts> {
   for (const path of [...systemFolders, ...systemFiles]) {
     const target = await fs.readlink(path).catch(() => null)
     if (target !== null) links.push({ path: target, at: path })
-    else if (await canAccess(path, constants.R_OK)) readOnly.push({ path, at: path })
+    else if (await isAccessible(path, constants.R_OK)) readOnly.push({ path, at: path })
   }
   return { readOnly, links }
 }
@@ -32,14 +33,7 @@ export async function systemMounts(): Promise<SystemMounts> {
 export async function findProgram(name: string, path: string): Promise<string | null> {
   for (const folder of path.split(':')) {
     const file = `${folder}/${name}`
-    if (await canAccess(file, constants.X_OK)) return file
+    if (await isAccessible(file, constants.X_OK)) return file
   }
   return null
-}
-
-async function canAccess(path: string, mode: number): Promise<boolean> {
-  return await fs.access(path, mode).then(
-    () => true,
-    () => false
-  )
 }

@@ -1,6 +1,5 @@
 /** Wraps a command so that it runs as the app user, unprivileged and within its limits. */
 import { constants } from 'node:fs'
-import { access } from 'node:fs/promises'
 import { isAbsolute, join } from 'node:path'
 import { codeRangeBytes } from '../../system/code-range.ts'
 import { readLimit, readStatus } from '../../system/proc.ts'
@@ -15,6 +14,7 @@ import {
 } from './limits.ts'
 import type { AppUser, HomeMount } from './app-user.ts'
 import { behindWrappers, type Environment } from './app-environment.ts'
+import { isAccessible } from '../../system/files.ts'
 
 export interface UnprivilegedCommand {
   /** The wrappers and the command. Each wrapper calls `exec`, so the PID is kept. */
@@ -142,11 +142,6 @@ export async function execErrno(
     return (await findProgram(program, path)) === null ? 'ENOENT' : null
   }
   const file = isAbsolute(program) ? program : join(cwd, program)
-  const canAccess = async (mode: number): Promise<boolean> =>
-    await access(file, mode).then(
-      () => true,
-      () => false
-    )
-  if (!(await canAccess(constants.F_OK))) return 'ENOENT'
-  return (await canAccess(constants.X_OK)) ? null : 'EACCES'
+  if (!(await isAccessible(file))) return 'ENOENT'
+  return (await isAccessible(file, constants.X_OK)) ? null : 'EACCES'
 }

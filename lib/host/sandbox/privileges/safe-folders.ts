@@ -3,7 +3,7 @@ import { constants, type Stats } from 'node:fs'
 import * as fs from 'node:fs/promises'
 import { join, relative, sep } from 'node:path'
 import { OtaError } from '../../../core/base/errors.ts'
-import { errnoOf, onDisk } from '../../system/system-errors.ts'
+import { errnoOf, onDisk, diskError } from '../../system/system-errors.ts'
 import type { AppUser } from './app-user.ts'
 
 const { O_DIRECTORY, O_NOFOLLOW, O_RDONLY } = constants
@@ -74,7 +74,7 @@ async function openFolder(path: string): Promise<fs.FileHandle> {
     const errno = errnoOf(cause)
     // A final symlink gives one of these two errors.
     if (errno === 'ELOOP' || errno === 'ENOTDIR') throw refusal(path, 'is a link, or not a folder')
-    return await onDisk('open', path, async () => await Promise.reject(cause as Error))
+    throw diskError('open', path, cause)
   }
 }
 

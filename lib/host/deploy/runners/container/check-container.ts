@@ -2,10 +2,13 @@
 import { isolationSince } from '../../../../core/records/image/isolation.ts'
 import * as json from '../../../../core/records/json-format.ts'
 import { imagesSince } from '../../../../core/records/ota-json/image-section.ts'
-import { containerObstacle, type ContainerObstacle } from '../../../container/check.ts'
+import {
+  containerObstacle,
+  type ContainerObstacle,
+  missingProgram
+} from '../../../container/check.ts'
 import { deniedToContainer, readLaunchFile } from '../../../container/permissions.ts'
 import { NetworkNamespace } from '../../../launcher/network-namespace.ts'
-import { findProgram, systemPath } from '../../../sandbox/jail/system-mounts.ts'
 import type { HostFault } from '../../requirements/requirement.ts'
 import { isolationFormat } from './container-spec.ts'
 
@@ -42,18 +45,11 @@ const packages = { slirp4netns: 'slirp4netns', ip: 'iproute2', nsenter: 'util-li
 
 /** What is missing, as far as can be told without trying. */
 export async function missingForNetwork(): Promise<ContainerObstacle | null> {
-  for (const [program, name] of Object.entries(packages)) {
-    if ((await findProgram(program, systemPath)) !== null) continue
-    const text = `containers with a network of their own need the program "${program}", which is not installed`
-    return { text, remedy: `install it: apt install ${name}` }
-  }
-  return null
+  return await missingProgram('containers with a network of their own', packages)
 }
 
 /** `subject` is `isolated` for such a container. */
-export async function checkNetwork(
-  subject: string
-): Promise<Omit<HostFault, 'requirement'> | null> {
+export async function checkNetwork(subject: string): Promise<Fault | null> {
   const obstacle = (await missingForNetwork()) ?? (await tryNetwork(subject === 'isolated'))
   return obstacle && { reason: 'runtime', ...obstacle }
 }

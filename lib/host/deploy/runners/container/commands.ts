@@ -1,18 +1,18 @@
 /** Runs the app of an image release and its other commands, each inside a container. */
 import { execInContainer, runInContainer } from '../../../container/command.ts'
 import { containerPaths, type ContainerJob } from '../../../container/job.ts'
-import { portExpander } from '../../../launcher/ports.ts'
+import { portExpander, expandEnv } from '../../../launcher/ports.ts'
 import type { SpawnOrder } from '../../../launcher/types.ts'
 import { defaultUmask } from '../../../sandbox/privileges/drop.ts'
 import { noLimits } from '../../../sandbox/privileges/limits.ts'
 import { readChildren, readStat } from '../../../system/proc.ts'
 import { type CommandResult, hasTerminal } from '../../../system/run-bounded.ts'
 import type { Argv } from '../../../../core/records/ota-json/types.ts'
-import { isWithin } from '../../requirements/requirement.ts'
 import type { CommandBounds, RunningApp } from '../../runner/runner.ts'
 import type { Installation } from '../../spec/installation.ts'
 import { expandPaths, settingsOf } from './container-spec.ts'
 import { NetworkNamespace } from '../../../launcher/network-namespace.ts'
+import { isWithin } from '../../../../core/records/build-recipe.ts'
 
 export function containerOrder(app: Installation, order: SpawnOrder): SpawnOrder {
   const { env: _, ports, ...container } = settingsOf(app.spec)
@@ -44,12 +44,12 @@ export function containerJob({ home, spec, paths }: Installation, name: string):
 export function containerEnvironment({ spec, paths }: Installation): SpawnOrder['env'] {
   // An operator may have named a secret by its path on the host.
   const translate = (value: string): string =>
-    isWithin(paths.config, value)
+    isWithin(value, paths.config)
       ? containerPaths.config + value.slice(paths.config.length)
       : expandPaths(value)
   return {
     ...settingsOf(spec).env,
-    ...Object.fromEntries(Object.entries(spec.env).map(([key, value]) => [key, translate(value)])),
+    ...expandEnv(spec.env, translate),
     OTA_PROTO: '1',
     OTA_MODE: 'live',
     OTA_RELEASE: spec.release,

@@ -1,7 +1,6 @@
 import { join } from 'node:path'
 import * as fs from 'node:fs/promises'
 import { isImageRelease } from '../../../../core/records/ota-json/image-section.ts'
-import { isOtaError } from '../../../../core/base/errors.ts'
 import type { Clock } from '../../../../core/base/ports.ts'
 import type { Argv } from '../../../../core/records/ota-json/types.ts'
 import { diskMarginBytes } from '../../../../core/base/limits.ts'
@@ -46,6 +45,7 @@ import { containerOrder, execInApp, firstProcess, runOnItsOwn, containerJob } fr
 import { createContainerSpec, runnerName, settingsOf, isolationFormat } from './container-spec.ts'
 import { runContainerShadow } from './shadow.ts'
 import { isolated, removeIsolated } from './isolated.ts'
+import { orNull } from '../../../../core/base/errors.ts'
 
 function describeIsolation(spec: RunSpec): string {
   return `a container, as its user ${settingsOf(spec).user || 'root'}`
@@ -209,12 +209,11 @@ function bind(source: string, destination: string, isWritable: boolean): BindMou
 async function buildLayer({ home, spec }: Installation): Promise<void> {
   // The check of the release's requirements reports what the host lacks, with the remedy.
   if ((await missingForContainers()) !== null) return
-  try {
-    const build = async (): Promise<void> => (await useLayer(home.path, spec.release)).close()
-    await onDisk('prepare the image in', layersFolder(home.path), build)
-  } catch (error) {
-    if (!isOtaError(error, 'HOST_UNSUPPORTED')) throw error
-  }
+  const build = async (): Promise<void> => (await useLayer(home.path, spec.release)).close()
+  await orNull(
+    () => onDisk('prepare the image in', layersFolder(home.path), build),
+    'HOST_UNSUPPORTED'
+  )
 }
 
 /** Also removes the container of a release command that has outlived its daemon. */

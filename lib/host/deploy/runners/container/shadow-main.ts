@@ -2,9 +2,9 @@
 import { readlinkSync } from 'node:fs'
 import { containerCommand, execInContainer } from '../../../container/command.ts'
 import { startProcess } from '../../../launcher/start-process.ts'
-import { errnoOf } from '../../../system/system-errors.ts'
 import { serveObserver } from '../../shadow/serve-observer.ts'
 import type { ContainerShadowJob } from './shadow.ts'
+import { unlessUnreadable } from '../../../system/files.ts'
 
 const ownNamespace = pidNamespace('self')
 
@@ -24,10 +24,5 @@ serveObserver(({ container }: ContainerShadowJob) => ({
 
 /** Null if the process has exited. */
 function pidNamespace(pid: number | 'self'): string | null {
-  try {
-    return readlinkSync(`/proc/${pid}/ns/pid`)
-  } catch (error) {
-    if (errnoOf(error) === null) throw error
-    return null
-  }
+  return unlessUnreadable(() => readlinkSync(`/proc/${pid}/ns/pid`))
 }

@@ -4,7 +4,7 @@ import { SECOND } from '../../../../core/base/units.ts'
 import type { Pointer } from '../../../../core/records/current-pointer.ts'
 import type { Activate } from '../../../../core/records/ota-json/types.ts'
 import { fromText, toText } from '../../../../core/base/bytes.ts'
-import { isOtaError } from '../../../../core/base/errors.ts'
+import { isOtaError, attempt } from '../../../../core/base/errors.ts'
 import { SerialQueue } from '../../../../core/base/queue.ts'
 import * as json from '../../../../core/records/json-format.ts'
 import type { RunnerContext } from '../../runner/runner.ts'
@@ -190,13 +190,8 @@ class ActivationRecord {
   }
 
   async #attempt(action: () => Promise<void>): Promise<boolean> {
-    try {
-      await action()
-      return true
-    } catch (error) {
-      if (!isOtaError(error)) throw error
-      this.#deps.log('activation-not-recorded', { message: error.message })
-      return false
-    }
+    const error = await attempt(action)
+    if (isOtaError(error)) this.#deps.log('activation-not-recorded', { message: error.message })
+    return !isOtaError(error)
   }
 }

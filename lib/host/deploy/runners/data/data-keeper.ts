@@ -1,14 +1,14 @@
-import { isOtaError } from '../../../../core/base/errors.ts'
+import { isOtaError, orNull, attempt } from '../../../../core/base/errors.ts'
 import { noop } from '../../../../core/base/noop.ts'
 import { SerialQueue } from '../../../../core/base/queue.ts'
 import { HOUR, MINUTE } from '../../../../core/base/units.ts'
 import type { Pointer, ReleaseName } from '../../../../core/records/current-pointer.ts'
-import { LauncherRefusal } from '../../../launcher/launcher-client.ts'
 import type { Activation } from './activation.ts'
 import { linkedRelease, setLink } from './data-link.ts'
 import { readDataSpec } from './data-spec.ts'
 import { serviceSettingsOf } from './service-settings.ts'
 import type { RunnerContext } from '../../runner/runner.ts'
+import { unlessRefused } from '../../../launcher/launcher-client.ts'
 
 /** No crash reveals damage to data, so its files are hashed regularly. */
 const verifyEveryMs = 6 * HOUR
@@ -51,12 +51,8 @@ export class DataKeeper {
     // The ports of a program that the data has replaced would accept clients and never answer, and
     // a service may need them at once.
     if (pointer.phase !== 'committed' && (spec === null || serviceSettingsOf(spec) === null)) return
-    try {
-      const { listens } = await launcher().view()
-      for (const name of Object.keys(listens)) launcher().notify('unlisten', { name })
-    } catch (error) {
-      if (!(error instanceof LauncherRefusal) && !isOtaError(error, 'TIMEOUT')) throw error
-    }
+    const view = await unlessRefused(launcher().view())
+    for (const name of Object.keys(view?.listens ?? {})) launcher().notify('unlisten', { name })
   }
 
   /**
@@ -116,27 +112,14 @@ export class DataKeeper {
     const { disk, log, home, activation, onMove } = this.#deps
     if ((await this.#linked()) !== release) onMove(release)
     await activation.beforeLink(release, pointer)
-    try {
-      await setLink(disk, home.path, release).catch(async (error: unknown) => {
-        if (!isOtaError(error, 'NO_SPACE')) throw error
-        await home.freeReserve()
-        await setLink(disk, home.path, release)
-      })
-      return null
-    } catch (error) {
-      if (!isOtaError(error)) throw error
-      log('data-not-linked', { release, message: error.message })
-      return error.message
-    }
+    const error = await attempt(() => home.withReserve(() => setLink(disk, home.path, release)))
+    if (!isOtaError(error)) return null
+    log('data-not-linked', { release, message: error.message })
+    return error.message
   }
 
   async #linked(): Promise<ReleaseName | null> {
-    try {
-      return await linkedRelease(this.#deps.disk, this.#deps.home.path)
-    } catch (error) {
-      if (isOtaError(error)) return null
-      throw error
-    }
+    return await orNull(() => linkedRelease(this.#deps.disk, this.#deps.home.path))
   }
 
   /** Data stays readable while the program that replaces it is on trial. */

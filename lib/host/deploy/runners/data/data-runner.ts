@@ -4,7 +4,7 @@ import { unreachable } from '../../../../core/base/assert.ts'
 import { inBackground } from '../../../../core/base/resource.ts'
 import type { SlotName } from '../../../../core/cutover/state.ts'
 import { SECOND } from '../../../../core/base/units.ts'
-import { isOtaError } from '../../../../core/base/errors.ts'
+import { isOtaError, attempt } from '../../../../core/base/errors.ts'
 import type { Reason } from '../../../../core/cutover/failure-reasons.ts'
 import { systemPath } from '../../../sandbox/jail/system-mounts.ts'
 import { runBounded } from '../../../system/run-bounded.ts'
@@ -62,12 +62,8 @@ async function findRefusal(
 ): Promise<Refusal | null> {
   const { disk, home, verify } = deps
   const service = serviceSettingsOf(spec)
-  try {
-    await checkLinkIsFree(disk, home.path)
-  } catch (error) {
-    if (!isOtaError(error)) throw error
-    return { reason: 'denied', message: error.message }
-  }
+  const error = await attempt(() => checkLinkIsFree(disk, home.path))
+  if (isOtaError(error)) return { reason: 'denied', message: error.message }
   const denial = service && refuseActivate(deps, service.activate)
   if (denial !== null || spec.validate === undefined) return denial
   const { cwd, env } = spawnOrder(spec, gen, paths)

@@ -1,5 +1,4 @@
 import { constants } from 'node:fs'
-import { access } from 'node:fs/promises'
 import { join, resolve, dirname } from 'node:path'
 import { OtaError } from '../../../../core/base/errors.ts'
 import type { Argv } from '../../../../core/records/ota-json/types.ts'
@@ -15,7 +14,7 @@ import { mergeRunSpec, readOtaJson } from '../../spec/runspec.ts'
 import { runHook } from '../../state/jailed-hook.ts'
 import { environment, pathExpander, probeEnvironment, spawnOrder } from '../../spec/environment.ts'
 import type { Installation } from '../../spec/installation.ts'
-import { isWithin, type Requirement } from '../../requirements/requirement.ts'
+import { type Requirement } from '../../requirements/requirement.ts'
 import {
   appProgram,
   hintOf,
@@ -27,6 +26,8 @@ import {
 } from '../../requirements/suspects.ts'
 import { locateProgram } from '../../requirements/check-programs.ts'
 import { isBuildMachinePath } from '../../requirements/check-paths.ts'
+import { isWithin } from '../../../../core/records/build-recipe.ts'
+import { isAccessible } from '../../../system/files.ts'
 
 /** In the jail, and private to the release. */
 const ownFolders = ['/app/tree', '/app/state']
@@ -43,13 +44,13 @@ async function findHiddenDependency(
   const hint = hintOf({ output, probe, exitCode })
   if (hint !== null && 'path' in hint) {
     const { path } = hint
-    if (path === null || ownFolders.some((folder) => isWithin(folder, path))) return null
+    if (path === null || ownFolders.some((folder) => isWithin(path, folder))) return null
     return (await isBuildMachinePath(path)) ? null : path
   }
   const unstarted = errno === 'ENOENT' ? app.spec.argv[0] : undefined
   const name = hint?.kind === 'program' ? hint.name : unstarted
   const file = name === undefined ? null : await locateProgram(appProgram(app, name), null)
-  return file === null || isWithin(app.paths.tree, file) ? null : file
+  return file === null || isWithin(file, app.paths.tree) ? null : file
 }
 
 /** What a process needs from the host, where its commands find their programs. */
@@ -115,7 +116,7 @@ async function checkLocalCommand({ home, spec }: Installation): Promise<void> {
     ? [resolve(appPaths.tree, program)]
     : path.split(':').map((folder) => join(folder, program))
   for (const candidate of paths) {
-    if (await canRun(candidate)) return
+    if (await isAccessible(candidate, constants.X_OK)) return
   }
   throw new OtaError('CONFIG_INVALID', `[app] command: there is no program "${program}"`, {
     hint: `release ${release} may have moved it; check ${appPaths.tree}`
@@ -126,13 +127,6 @@ async function findStartFault({ spec, paths }: Installation): Promise<string | n
   const [program = ''] = spec.argv
   const lookup = { cwd: paths.tree, path: spec.env['PATH'] ?? process.env['PATH'] ?? '' }
   return (await execErrno(program, lookup)) === null ? null : `its program "${program}" is missing`
-}
-
-async function canRun(path: string): Promise<boolean> {
-  return await access(path, constants.X_OK).then(
-    () => true,
-    () => false
-  )
 }
 
 /** Releases whose `start` command runs directly on the host. */
