@@ -13,7 +13,7 @@ and lists the included releases. Records are checked against each other in trust
 the network given by --network, and against the trust state of --home. Exits with the code of the
 first invalid record.
 
-A DIR that contains ota.json is canaries as an installed version: its files are hashed and compared
+A DIR that contains ota.json is treated as an installed version: its files are hashed and compared
 with the releases known to the home.`,
     flags: { network: option('JOIN', 'the network that the records must belong to') },
     examples: ['r8.req --home /var/lib/upswell'],
