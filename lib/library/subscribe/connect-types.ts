@@ -17,7 +17,7 @@ export interface NodeStatus {
   readonly network: string
   readonly node: string
   readonly channel: string
-  /** State of the upgrade in progress, or `idle` (docs/internals/node.md). */
+  /** State of the upgrade in progress, or `idle` (spec/node.md). */
   readonly state: string
   /** The operator has put upgrades on hold. */
   readonly held: boolean
@@ -57,7 +57,7 @@ export interface NodeWhy {
 export type NodeEvent =
   /** The connection to the daemon opened or closed. It reconnects automatically. */
   | { readonly tag: 'link'; readonly up: boolean }
-  /** The upgrade to `release` changed state (docs/internals/node.md). */
+  /** The upgrade to `release` changed state (spec/node.md). */
   | { readonly tag: 'state'; readonly state: string; readonly release: string | null }
   /** Download progress. `msLeft` is null while stalled. */
   | {

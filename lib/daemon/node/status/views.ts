@@ -14,7 +14,7 @@ export interface StatusView {
   readonly name: string | null
   readonly node: string
   readonly member: boolean
-  /** State of the upgrade, named as in docs/internals/node.md. */
+  /** State of the upgrade, named as in spec/node.md. */
   readonly state: string
   readonly channel: string
   readonly level: string
