@@ -32,6 +32,7 @@ import { readHomeNetwork } from '../net/offline/read-trust-state.ts'
 import { saveKeyBackup } from './identity/key-backup.ts'
 import { openHomeIdentity, repairIdentity } from './identity/open-identity.ts'
 import { openHomeAuthority } from './open-authority.ts'
+import type { Own } from '../net/replica/replication.ts'
 
 /** The configuration, identity and trust state that a daemon or seeder starts from. */
 export interface DaemonContext {
@@ -66,7 +67,7 @@ export async function openDaemonContext(
   await disk.makeFolder(home, 0o711)
   const nowMs = clock.wallMs()
   await repairIdentity(disk, log, home, config)
-  const { join: networkJoin, invite } = await resolveNetwork(disk, home, { config, nowMs })
+  const { join: networkJoin, invite } = await resolveNetwork(disk, home, config, nowMs)
   await disk.makeFolder(join(home, 'daemon'), 0o700)
   const enrolment = { invite, slot: config.slot }
   const identity = anonymous
@@ -79,24 +80,9 @@ export async function openDaemonContext(
   const authority = await openHomeAuthority({ clock, disk, log }, home, networkJoin)
   clock.follow(authority)
   const pool = new Pool(authority.trustState, { channel: config.channel, own: identity.pair.key })
-  const { urls } = config.mirrors
-  const mirrors = new MirrorSet(
-    { clock, random, disk, log },
-    { urls, network: networkJoin.network }
-  )
-  return {
-    home,
-    config,
-    clock,
-    random,
-    disk,
-    log,
-    join: networkJoin,
-    identity,
-    authority,
-    pool,
-    mirrors
-  }
+  const ports = { clock, random, disk, log }
+  const mirrors = new MirrorSet(ports, { urls: config.mirrors.urls, network: networkJoin.network })
+  return { ...ports, home, config, join: networkJoin, identity, authority, pool, mirrors }
 }
 
 /** Creates the core store. It is only a cache, and is deleted if it fails to open. */
@@ -122,30 +108,25 @@ export function createNodeStore(context: DaemonContext): ReleaseStore {
 /** Creates the gossip network without opening it. */
 export async function createNodeNetwork(
   context: DaemonContext,
-  options: { readonly running: () => Running | null }
+  { running }: { readonly running: () => Running | null }
 ): Promise<GossipNetwork> {
-  const { random, disk, log, home, authority, pool, identity } = context
+  const { random, disk, log, home } = context
   const { swarm, channel } = context.config
   const needsStableKey = swarm.port !== 0 || swarm.rendezvous || swarm.relay
   const path = join(home, 'daemon', 'keys', 'swarm')
   const passive = await openPeerCache(disk, log, join(home, 'daemon', 'peers'))
-  const state = { authority, pool, identity, channel }
   const keyPair = needsStableKey ? await openKeyPair(disk, random, path) : null
   await saveKeyBackup(disk, home).catch(inBackground)
-  return createNetwork(context, state, {
+  const replica = { ...context, channel }
+  return createNetwork(replica, {
+    ...swarm,
     keyPair,
     port: swarm.port === 0 ? null : swarm.port,
-    host: swarm.host,
-    dataPort: swarm.dataPort,
-    peers: swarm.peers,
     bootstrap: Array.isArray(swarm.bootstrap)
       ? swarm.bootstrap.map(parseHostPort)
       : swarm.bootstrap,
-    rendezvous: swarm.rendezvous,
-    relay: swarm.relay,
-    relayThrough: swarm.relayThrough,
     passive,
-    running: options.running,
+    running,
     servesBytes: swarm.seed !== 'off'
   })
 }
@@ -154,7 +135,7 @@ export async function createNodeNetwork(
 export class ResourceGroup extends Resource {
   readonly #open: () => Promise<void>
 
-  constructor(open: (own: <T extends { close(): unknown }>(resource: T) => T) => Promise<void>) {
+  constructor(open: (own: Own) => Promise<void>) {
     super()
     this.#open = async () => await open((resource) => this.own(resource))
   }
@@ -164,27 +145,32 @@ export class ResourceGroup extends Resource {
   }
 }
 
-type NetworkSettings = Pick<NodeConfig, 'network' | 'invite' | 'slot'>
-
-/** The network a home follows, and the invite it enrols with. */
-interface ResolvedNetwork {
-  readonly join: Join
-  readonly invite: InviteFile | null
+/** Runs `use`, then closes what it has registered, even after an error. */
+export async function withResources<T>(use: (own: Own) => Promise<T>): Promise<T> {
+  let result: T | undefined
+  const resources = new ResourceGroup(async (own) => void (result = await use(own)))
+  await resources.ready()
+  await resources.close()
+  return result as T
 }
 
 /**
- * Determines the network from the configuration. Throws `CONFIG_INVALID` if there is none or the
- * invite is unusable, and `WRONG_NETWORK` if invite and join string disagree.
+ * The network that a home follows, and the invite it enrols with. Throws `CONFIG_INVALID` if there
+ * is none or the invite is unusable, and `WRONG_NETWORK` if invite and join string disagree.
  */
 async function resolveNetwork(
   disk: Disk,
   home: string,
-  { config, nowMs }: { readonly config: NetworkSettings; readonly nowMs: number }
-): Promise<ResolvedNetwork> {
-  const invite = await loadInvite(disk, home, { config, nowMs })
-  const configured = config.network === null ? null : parseJoin(config.network)
-  const named =
-    configured ?? (invite === null ? await joinFromHome(disk, home, config) : joinOfInvite(invite))
+  config: NodeConfig,
+  nowMs: number
+): Promise<{ readonly join: Join; readonly invite: InviteFile | null }> {
+  const invite = await loadInvite(disk, home, config, nowMs)
+  let named = config.network === null ? invite && joinOfInvite(invite) : parseJoin(config.network)
+  if (named === null && config.invite !== null) {
+    // Once the invite is deleted, the home's stored statements identify the network.
+    const network = await readHomeNetwork(disk, home)
+    named = network && { network, checkpoint: null }
+  }
   if (named === null) {
     throw new OtaError('CONFIG_INVALID', 'no network is configured', {
       hint: 'pass --network JOIN or --invite FILE, or run: ota-node setup INVITE'
@@ -200,7 +186,8 @@ async function resolveNetwork(
 async function loadInvite(
   disk: Disk,
   home: string,
-  { config, nowMs }: { readonly config: NetworkSettings; readonly nowMs: number }
+  config: NodeConfig,
+  nowMs: number
 ): Promise<InviteFile | null> {
   if (config.invite === null) return null
   // A relative path in the configuration is resolved against the home.
@@ -216,14 +203,4 @@ async function loadInvite(
     const hint = error.hint ?? 'ask for the file again: ota-publish invite'
     throw new OtaError('CONFIG_INVALID', error.message, { hint, cause: error })
   }
-}
-
-/** Once the invite is deleted, the home's stored statements identify the network. */
-async function joinFromHome(
-  disk: Disk,
-  home: string,
-  { invite }: NetworkSettings
-): Promise<Join | null> {
-  const network = invite === null ? null : await readHomeNetwork(disk, home)
-  return network === null ? null : { network, checkpoint: null }
 }

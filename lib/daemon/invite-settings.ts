@@ -1,17 +1,17 @@
 import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { readInvite } from '../core/trust/z32-file.ts'
 import { addressesOf, type InviteAddresses } from '../core/records/authority/invite-addresses.ts'
 import type { LoadedConfig } from '../host/config/read-config.ts'
 import type { NodeConfig } from '../host/config/schema.ts'
 import { readMembership } from './identity/key-backup.ts'
 import { equal, fromText, toText } from '../core/base/bytes.ts'
 import { inviteDefaults } from '../net/replica/invite-addresses.ts'
-import { isOtaError } from '../core/base/errors.ts'
 import type { Disk } from '../core/base/ports.ts'
 import type { InviteFile } from '../core/records/signer-exchange.ts'
 import { realDisk } from '../host/system/disk.ts'
 import * as json from '../core/records/json-format.ts'
+import { configuredInvite } from './identity/open-identity.ts'
+import { orNull } from '../core/base/errors.ts'
 
 const format = json.object<InviteAddresses>({
   peers: ['peers', json.array(json.string)],
@@ -27,7 +27,13 @@ export async function withInviteSettings(
   { config, origins }: LoadedConfig,
   { save }: { readonly save: boolean }
 ): Promise<NodeConfig> {
-  const addresses = await loadAddresses(home, config.invite, save)
+  const disk = realDisk()
+  // `resolveNetwork` reports an unusable invite.
+  const file = await configuredInvite(disk, home, config)
+  if (file !== null && save) await saveInviteAddresses(disk, home, file)
+  const addresses =
+    (file && addressesOf(file.invite)) ??
+    json.parseOr(format, await storedText(disk, home), () => null)
   if (addresses === null) return config
   const { peers, bootstrap, host } = inviteDefaults(addresses)
   const swarm = { ...config.swarm, peers: [...new Set([...config.swarm.peers, ...peers])] }
@@ -52,26 +58,11 @@ export async function withoutReplacedInvite(
   const disk = realDisk()
   const own = await readMembership(disk, home)
   if (own === null) return loaded
-  const path = resolve(home, config.invite)
   // A file that is put back later can still replace a contested slot.
-  if (!existsSync(path)) return loaded
-  const file = await readInvite(disk, path).catch(ignoreOtaError)
+  if (!existsSync(resolve(home, config.invite))) return loaded
+  const file = await configuredInvite(disk, home, config)
   if (file !== null && equal(file.invite.network, own.certificate.network)) return loaded
   return { config: { ...config, invite: null }, origins }
-}
-
-async function loadAddresses(
-  home: string,
-  invite: string | null,
-  save: boolean
-): Promise<InviteAddresses | null> {
-  const disk = realDisk()
-  // `resolveNetwork` reports an unusable invite.
-  const file =
-    invite === null ? null : await readInvite(disk, resolve(home, invite)).catch(ignoreOtaError)
-  if (file !== null && save) await saveInviteAddresses(disk, home, file)
-  const addresses = file === null ? null : addressesOf(file.invite)
-  return addresses ?? json.parseOr(format, await storedText(disk, home), () => null)
 }
 
 /** Copies the addresses that an invite carries into the home. */
@@ -90,15 +81,10 @@ export async function saveInviteAddresses(
 }
 
 async function storedText(disk: Disk, home: string): Promise<string> {
-  const bytes = await disk.read(addressesPath(home)).catch(ignoreOtaError)
+  const bytes = await orNull(() => disk.read(addressesPath(home)))
   return bytes === null ? '' : toText(bytes)
 }
 
 function addressesPath(home: string): string {
   return join(home, 'daemon', 'invite-addresses.json')
-}
-
-function ignoreOtaError(error: unknown): null {
-  if (isOtaError(error)) return null
-  throw error
 }

@@ -9,13 +9,14 @@ import { sleep } from '../core/base/sleep.ts'
 import { SECOND } from '../core/base/units.ts'
 import { errnoOf } from '../host/system/system-errors.ts'
 import { inBackground, type Closable } from '../core/base/resource.ts'
-import type { LocalApp } from '../host/deploy/spec/runspec.ts'
 import { launchedUser } from './launched-user.ts'
-import { ResourceGroup, openDaemonContext } from './context.ts'
+import { openDaemonContext, withResources } from './context.ts'
 import { SelfUpdater } from './self-update/self-updater.ts'
 import { statementBackupPath } from './open-authority.ts'
 import { openNode } from './open-node.ts'
 import { monitorMembership } from './identity/membership-monitor.ts'
+
+const checkIntervalMs = 10 * SECOND
 
 /**
  * Runs the daemon of one home. The app starts before the network is opened. Resolves when `signal`
@@ -43,7 +44,7 @@ export async function runDaemon(
   const local = localApp(config, rest, options.origins)
   const selfUpdate = new SelfUpdater(home, config, log)
   const user = await launchedUser(home, config.app.user)
-  const resources = new ResourceGroup(async (own) => {
+  const hasFailed = await withResources(async (own) => {
     const node = await openNode(context, {
       own,
       local,
@@ -61,31 +62,20 @@ export async function runDaemon(
       return peers > 0 && !alarms.includes('CLOCK_SKEW')
     }
     own(monitorMembership(context, isClockConfirmed, () => restart.abort()))
-    own(
-      monitorSettings({
-        clock: context.clock,
-        inForce: local,
-        read: async () => {
-          const loaded = await options.readConfig()
-          return loaded && localApp(loaded.config, rest, loaded.origins)
-        },
-        isAppFailing: () => node.awaitsNewSettings(),
-        onChange: () => {
-          log('settings-changed', { text: 'the app is tried again with its new settings' })
-          restart.abort()
-        }
-      })
-    )
-    own(selfUpdate)
-    await selfUpdate.open()
-  })
-  try {
-    await resources.ready()
+    // Changed settings apply at once only while the app cannot run. One that works is not disturbed.
+    const checkSettings = async (): Promise<void> => {
+      const loaded = node.awaitsNewSettings() ? await options.readConfig() : null
+      const current = loaded && localApp(loaded.config, rest, loaded.origins)
+      if (current === null || JSON.stringify(current) === JSON.stringify(local)) return
+      log('settings-changed', { text: 'the app is tried again with its new settings' })
+      restart.abort()
+    }
+    own(repeat(context.clock, checkIntervalMs, checkSettings))
+    await own(selfUpdate).open()
     await Promise.race([fatal.signal, restart.signal, signal].map(waitForAbort))
-    fatal.signal.throwIfAborted()
-  } finally {
-    await resources.close()
-  }
+    return fatal.signal.aborted
+  })
+  if (hasFailed) fatal.signal.throwIfAborted()
 }
 
 /** Resolves when `signal` aborts. */
@@ -118,28 +108,12 @@ async function isUnassigned(host: string): Promise<boolean> {
   return errnoOf(error) === 'EADDRNOTAVAIL'
 }
 
-const intervalMs = 10 * SECOND
-
-interface SettingsMonitorDeps {
-  readonly clock: Clock
-  /** The settings that the daemon started with. */
-  readonly inForce: LocalApp
-  /** The settings as they are configured now; null while they are invalid. */
-  readonly read: () => Promise<LocalApp | null>
-  readonly isAppFailing: () => boolean
-  readonly onChange: () => void
-}
-
-/** Reports changed settings while the app cannot run. An app that works is never disturbed. */
-function monitorSettings(deps: SettingsMonitorDeps): Closable {
-  const { clock, inForce, read, isAppFailing, onChange } = deps
-  const check = async (): Promise<void> => {
-    cancel = schedule()
-    if (!isAppFailing()) return
-    const current = await read()
-    if (current !== null && JSON.stringify(current) !== JSON.stringify(inForce)) onChange()
-  }
-  const schedule = () => clock.after(intervalMs, () => void check().catch(inBackground))
-  let cancel = schedule()
+function repeat(clock: Clock, intervalMs: number, task: () => Promise<void>): Closable {
+  const schedule = () =>
+    clock.after(intervalMs, () => {
+      cancel = schedule()
+      task().catch(inBackground)
+    })
+  let cancel: () => void = schedule()
   return { close: () => cancel() }
 }

@@ -5,21 +5,20 @@ import { inBackground } from '../core/base/resource.ts'
 import { SerialQueue } from '../core/base/queue.ts'
 import type { ReleaseStore } from '../net/feed/release-store.ts'
 import type { Artifact } from '../core/records/authority/release.ts'
-import { EvidenceStore } from '../net/replica/evidence-store.ts'
-import { Replication, trackAuthority } from '../net/replica/replication.ts'
 import { toZ32 } from '../core/trust/z32.ts'
 import type { NodeConfig } from '../host/config/schema.ts'
 import { waitForAbort } from './run-daemon.ts'
 import { createMirrorReceiver } from './mirror-receiver.ts'
 import {
-  ResourceGroup,
   openDaemonContext,
   createNodeStore,
   createNodeNetwork,
-  type DaemonContext
+  type DaemonContext,
+  withResources
 } from './context.ts'
 import { privateReleaseOf } from '../core/trust/private/release-keys.ts'
 import { releasesToSeed } from '../core/rollout/decide/in-service.ts'
+import { connectReplica, openReplica } from '../net/replica/replication.ts'
 
 /** Number of releases per channel that a seeder stores in full, besides the one in service. */
 const releasesPerChannel = 3
@@ -31,40 +30,31 @@ const releasesPerChannel = 3
 export async function runSeeder(
   home: string,
   config: NodeConfig,
-  options: {
-    readonly log: Log
-    readonly signal: AbortSignal
-    readonly onOpen: (address: string | null) => void
-  }
+  {
+    log,
+    signal,
+    onOpen
+  }: { log: Log; signal: AbortSignal; onOpen: (address: string | null) => void }
 ): Promise<void> {
-  const { log, signal, onOpen } = options
   const context = await openDaemonContext(home, config, log)
-  const resources = new ResourceGroup(async (own) => {
-    const { clock, disk, authority, pool } = context
-    own(trackAuthority(pool, authority))
-    const path = join(home, 'evidence')
-    const evidence = own(await EvidenceStore.open(disk, log, { path, pool, nowMs: clock.wallMs() }))
-    const store = own(createNodeStore(context))
-    await store.ready()
-    const gossip = own(await createNodeNetwork(context, { running: () => null }))
+  await withResources(async (own) => {
+    const options = {
+      evidencePath: join(home, 'evidence'),
+      createStore: () => createNodeStore(context),
+      createGossip: () => createNodeNetwork(context, { running: () => null })
+    }
+    const { evidence, store, gossip } = await openReplica(context, options, own)
     const downloader = own(new ReleaseDownloader(context, store))
     const onChange = (): void => void evidence.write().catch(inBackground)
-    await own(new Replication({ clock, authority, pool, store, gossip }, { onChange })).ready()
-    await gossip.ready()
+    await connectReplica({ ...context, store, gossip }, { onChange }, own)
     onOpen(gossip.address())
     const relay = gossip.relayAddress()
-    if (relay !== null) context.log('relay', { address: relay })
+    if (relay !== null) log('relay', { address: relay })
     downloader.open()
-    own(context.mirrors)
-    await context.mirrors.ready()
+    await own(context.mirrors).ready()
     context.mirrors.follow(createMirrorReceiver(context, gossip))
-  })
-  try {
-    await resources.ready()
     await waitForAbort(signal)
-  } finally {
-    await resources.close()
-  }
+  })
 }
 
 /** Downloads the newest releases of every channel. */

@@ -4,9 +4,10 @@ import { takeLock } from '../../host/deploy/home/lock.ts'
 import { EvidenceStore } from '../../net/replica/evidence-store.ts'
 import { trackAuthority } from '../../net/replica/replication.ts'
 import type { NodeConfig } from '../../host/config/schema.ts'
-import { ResourceGroup, openDaemonContext, createNodeStore } from '../context.ts'
+import { openDaemonContext, createNodeStore, withResources } from '../context.ts'
 import type { BundleStorage } from '../../net/offline/bundle-storage.ts'
 import { createHomeStorage } from './home-storage.ts'
+import { realDisk } from '../../host/system/disk.ts'
 
 /**
  * Locks and opens a home while no daemon runs, calls `action`, then closes it. The daemon picks up
@@ -17,31 +18,19 @@ export async function withLockedHome<T>(
   config: NodeConfig,
   action: (storage: BundleStorage, config: NodeConfig) => Promise<T>
 ): Promise<T> {
-  const results: T[] = []
-  const resources = new ResourceGroup(async (own) => {
-    const { realDisk } = await import('../../host/system/disk.ts')
+  return await withResources(async (own) => {
     await realDisk().makeFolder(home, 0o711)
     own(await takeLock(join(home, 'lock')))
     const context = await openDaemonContext(home, config, noop, { anonymous: true })
     const { authority, clock, disk, pool } = context
     own(trackAuthority(pool, authority))
-    const evidence = await EvidenceStore.open(disk, noop, {
-      path: join(home, 'evidence'),
-      pool,
-      nowMs: clock.wallMs()
-    })
+    const path = join(home, 'evidence')
+    const evidence = await EvidenceStore.open(disk, noop, { path, pool, nowMs: clock.wallMs() })
     const store = own(createNodeStore(context))
     await store.ready()
     const storage = createHomeStorage(context, store, (bytes) => pool.offer(bytes, clock.wallMs()))
-    results.push(await action(storage, config))
+    const result = await action(storage, config)
     await evidence.write()
+    return result
   })
-  try {
-    await resources.ready()
-  } finally {
-    await resources.close()
-  }
-  const [result] = results
-  if (result === undefined) throw new Error('the bundle action returned no result')
-  return result
 }

@@ -5,13 +5,10 @@ import { withoutRoutes } from '../../core/records/measurement.ts'
 import { parseChoice } from '../../core/rollout/approval/draft-vote.ts'
 import { fromZ32, toShortZ32, toZ32 } from '../../core/trust/z32.ts'
 import { formatTime } from '../../host/system/date-time.ts'
-import { equal, toHex } from '../../core/base/bytes.ts'
-import type { Clock } from '../../core/base/ports.ts'
+import { toHex } from '../../core/base/bytes.ts'
 import { SECOND } from '../../core/base/units.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
-import type { ParsedStatement } from '../../core/trust/state/known-statement.ts'
 import { admittedReleases, compareOrder } from '../../core/trust/state/release-order.ts'
-import { authorityDigest } from '../../core/trust/queries/state-digest.ts'
 import { pluralize } from '../../core/base/format-text.ts'
 import type { StatusView } from '../node/status/views.ts'
 import type { Node } from '../node/node.ts'
@@ -21,11 +18,14 @@ import { fleetView } from '../status/fleet-versions.ts'
 import { inviteSlotStatus, type SlotView } from '../status/invite-slot.ts'
 import { parseLabels } from '../node/operator/labels.ts'
 import type { ControlDeps } from './deps.ts'
+import { peerAgreement } from '../../net/replica/network.ts'
+import { sleep } from '../../core/base/sleep.ts'
 
 /** Peers answer within a round trip. Later answers are still handled by normal gossip. */
 const minWaitMs = SECOND
 const maxWaitMs = 6 * SECOND
 const pollMs = SECOND / 4
+const maxReasonLength = 200
 
 /** Ids are z-base-32. */
 interface UpdateCheckResult {
@@ -48,7 +48,7 @@ export async function checkForUpdates(
   { clock, authority, pool, gossip }: Pick<ControlDeps, 'clock' | 'authority' | 'pool' | 'gossip'>
 ): Promise<UpdateCheckResult> {
   const before = authority.trustState
-  if (readyPeers(gossip).length === 0) {
+  if (!gossip.peers().some(({ ready }) => ready)) {
     throw new OtaError('NO_PEERS', 'no peer is connected', {
       hint: 'see the peers with: ota-node status'
     })
@@ -56,15 +56,18 @@ export async function checkForUpdates(
   // Starting a search queries all peers at once. A search already in progress is left running.
   const isSearching = gossip.searchStep > 0
   gossip.search(true)
-  await waitForAnswers(
-    clock,
-    () => countAgreeing(gossip, authority.trustState) === readyPeers(gossip).length
-  )
+  const startMs = clock.steadyMs()
+  for (let elapsedMs = 0; elapsedMs < maxWaitMs; elapsedMs = clock.steadyMs() - startMs) {
+    if (elapsedMs >= minWaitMs && !peerAgreement(gossip, authority.trustState).includes(false))
+      break
+    await sleep(clock, pollMs)
+  }
   if (!isSearching && isUpToDate(pool, clock.wallMs())) gossip.search(false)
   const { trustState } = authority
   const news = newlyAdmitted(before, trustState)
   const newest = findNewerRelease(trustState, await node.status())
-  const asked = readyPeers(gossip).length
+  const agreement = peerAgreement(gossip, trustState)
+  const asked = agreement.length
   const peersText = `${pluralize(asked, 'peer')} asked`
   if (news.length === 0 && newest === null) {
     throw new OtaError('NOTHING_TO_DO', `${peersText}, there is nothing new`)
@@ -74,7 +77,7 @@ export async function checkForUpdates(
   const next = newest === null ? 'no newer release' : `newest release ${toShortZ32(newest)}`
   return {
     asked,
-    agree: countAgreeing(gossip, trustState),
+    agree: agreement.filter(Boolean).length,
     news,
     newest: newest && toZ32(newest),
     message: `${peersText}: ${received}, ${next}`
@@ -87,39 +90,13 @@ function isUpToDate(pool: ControlDeps['pool'], nowMs: number): boolean {
   return (state === 'none' || state === 'fresh') && pool.claim(nowMs) === null
 }
 
-function readyPeers(gossip: ControlDeps['gossip']): ReturnType<ControlDeps['gossip']['peers']> {
-  return gossip.peers().filter((peer) => peer.ready)
-}
-
-function countAgreeing(gossip: ControlDeps['gossip'], trustState: TrustState): number {
-  const digest = authorityDigest(trustState)
-  return readyPeers(gossip).filter((peer) => peer.digest !== null && equal(peer.digest, digest))
-    .length
-}
-
-/** Waits until `agree` returns true, for at least `minWaitMs` and at most `maxWaitMs`. */
-function waitForAnswers(clock: Clock, agree: () => boolean): Promise<void> {
-  const startMs = clock.steadyMs()
-  return new Promise((resolve) => {
-    const poll = (): void => {
-      const elapsedMs = clock.steadyMs() - startMs
-      if (elapsedMs >= maxWaitMs || (elapsedMs >= minWaitMs && agree())) resolve()
-      else clock.after(pollMs, poll)
-    }
-    poll()
-  })
-}
-
 function newlyAdmitted(before: TrustState, after: TrustState): UpdateCheckResult['news'] {
   return [...after.held.values()].flatMap(({ parsed, status }) => {
     const previous = before.held.get(toHex(parsed.known.id))?.status.tag
     const isNew = status.tag === 'admitted' && previous !== 'admitted'
-    return isNew ? [{ id: toZ32(parsed.known.id), type: statementType(parsed) }] : []
+    const type = parsed.tag === 'other' ? `type ${parsed.known.body.type}` : parsed.tag
+    return isNew ? [{ id: toZ32(parsed.known.id), type }] : []
   })
-}
-
-function statementType(statement: ParsedStatement): string {
-  return statement.tag === 'other' ? `type ${statement.known.body.type}` : statement.tag
 }
 
 function findNewerRelease(
@@ -180,7 +157,9 @@ export function createControlHandlers(
       if (command === 'versions') return fleetView(deps)
       if (command === 'import') return await bundles.importBundle(args)
       if (command === 'export') return await bundles.exportBundle(args)
-      return await dispatch(node, command, args)
+      const handler = Object.hasOwn(handlers, command) ? handlers[command] : undefined
+      if (handler === undefined) throw new OtaError('USAGE', `unknown daemon command "${command}"`)
+      return await handler(node, args)
     }
   }
 }
@@ -197,11 +176,8 @@ function currentFailures(all: readonly Failure[], status: StatusView): readonly 
 async function ownSlot(deps: ControlDeps): Promise<SlotView | null> {
   const { identity, authority, pool, clock } = deps
   const inviteFiles = (await deps.inviteFiles?.()) ?? []
-  const view = inviteSlotStatus(
-    identity,
-    { trustState: authority.trustState, pool },
-    clock.wallMs()
-  )
+  const { trustState } = authority
+  const view = inviteSlotStatus(identity, { trustState, pool }, clock.wallMs())
   return view !== null && inviteFiles.length > 0 ? { ...view, inviteFiles } : view
 }
 
@@ -224,11 +200,8 @@ const handlers: Readonly<Record<string, (node: Node, args: Args) => Promise<obje
   hold,
   unhold: async (node) => {
     const changed = await node.unhold()
-    const detail = 'accepts new releases'
-    return {
-      changed,
-      message: changed ? `this node ${detail} again` : `this node already ${detail}`
-    }
+    const state = changed ? 'accepts new releases again' : 'already accepts new releases'
+    return { changed, message: `this node ${state}` }
   },
   pin: async (node, args) => {
     const { release, changed } = await node.pin(args['release'] ?? '')
@@ -255,23 +228,15 @@ const handlers: Readonly<Record<string, (node: Node, args: Args) => Promise<obje
       args['reason'] ?? ''
     )
     const verb = changed ? 'votes' : 'has voted'
-    return {
-      release,
-      choice,
-      changed,
-      message: `this node ${verb} ${choice} on ${shortId(release)}`
-    }
+    const message = `this node ${verb} ${choice} on ${shortId(release)}`
+    return { release, choice, changed, message }
   },
   rollback: async (node, args) => {
     const acceptLoss = args['accept-loss'] === 'yes'
     const { from, to, leaves } = await node.rollback({ to: args['to'] ?? null, acceptLoss })
     const suffix = leaves === null ? '' : `; newer data is kept in generation ${leaves}`
-    return {
-      from,
-      to,
-      leaves,
-      message: `rolling back from ${shortId(from)} to ${shortId(to)}${suffix}`
-    }
+    const message = `rolling back from ${shortId(from)} to ${shortId(to)}${suffix}`
+    return { from, to, leaves, message }
   },
   keep: async (node) => {
     const release = await node.keep()
@@ -279,10 +244,8 @@ const handlers: Readonly<Record<string, (node: Node, args: Args) => Promise<obje
   },
   gc: async (node) => {
     const release = await node.forget()
-    return {
-      release,
-      message: `removing ${shortId(release)}; you can no longer roll back to it`
-    }
+    const message = `removing ${shortId(release)}; you can no longer roll back to it`
+    return { release, message }
   },
   'quarantine clear': async (node, args) => {
     const release = await node.clear(args['release'] ?? '')
@@ -296,12 +259,6 @@ const handlers: Readonly<Record<string, (node: Node, args: Args) => Promise<obje
   apply
 }
 
-async function dispatch(node: Node, command: string, args: Args): Promise<object> {
-  const handler = Object.hasOwn(handlers, command) ? handlers[command] : undefined
-  if (handler === undefined) throw new OtaError('USAGE', `unknown daemon command "${command}"`)
-  return await handler(node, args)
-}
-
 async function quit(deps: ControlDeps, args: Args): Promise<object> {
   const pid = await deps.quit({ keep: args['keep-app'] === 'yes' })
   if (pid === null) return { pid, message: 'stopping the app, daemon and launcher' }
@@ -313,13 +270,9 @@ async function hold(node: Node, args: Args): Promise<object> {
   const untilMs = args['until'] === undefined ? null : Number(args['until'])
   const reason = (args['reason'] ?? '').slice(0, maxReasonLength)
   const changed = await node.hold({ untilMs, reason })
-  const detail = 'on hold'
   const until = untilMs === null ? '' : ` until ${formatTime(untilMs)}`
-  return {
-    changed,
-    untilMs,
-    message: changed ? `this node is ${detail}${until}` : `this node is already ${detail}`
-  }
+  const message = changed ? `this node is on hold${until}` : 'this node is already on hold'
+  return { changed, untilMs, message }
 }
 
 async function apply(node: Node, args: Args): Promise<object> {
@@ -331,8 +284,6 @@ async function apply(node: Node, args: Args): Promise<object> {
   const suffix = waits === null ? '' : `; still waiting: ${waits}`
   return { release, waits, message: `${shortId(release)} ${start}${suffix}` }
 }
-
-const maxReasonLength = 200
 
 function formatLabels(labels: Readonly<Record<string, string>>): string {
   const pairs = Object.entries(labels).map(([name, value]) => `${name}=${value}`)

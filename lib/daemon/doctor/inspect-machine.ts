@@ -1,4 +1,5 @@
 /** Gathers the facts about a machine and home that the `doctor` checks evaluate. */
+import { existsSync } from 'node:fs'
 import * as fs from 'node:fs/promises'
 import { join } from 'node:path'
 import { tryDecodePointer, type Pair } from '../../core/records/current-pointer.ts'
@@ -14,6 +15,7 @@ import { readCgroup, readLimit } from '../../host/system/proc.ts'
 import { runners } from '../../host/deploy/runners/registry.ts'
 import { readInstallation, type Site } from '../../host/deploy/spec/installation.ts'
 import type { Finding } from '../../host/deploy/diagnostics/finding.ts'
+import { unitFolder } from '../systemd/installed-services.ts'
 
 /** The permissions of a path that must be protected from other users. */
 export interface PathPermissions {
@@ -74,18 +76,15 @@ export async function inspectMachine(disk: Disk, home: string): Promise<MachineF
 }
 
 async function probeHome(home: string): Promise<Capabilities> {
-  const folder = await probeFolder(home)
+  // Preferably in the home, because reflink support depends on the file system.
+  const folder = await fs
+    .mkdtemp(join(home, '.doctor-'))
+    .catch(() => fs.mkdtemp('/tmp/upswell-doctor-'))
   try {
     return await probeCapabilities({ folder })
   } finally {
     await fs.rm(folder, { recursive: true, force: true })
   }
-}
-
-/** Prefers a folder in the home, because reflink support depends on the file system. */
-async function probeFolder(home: string): Promise<string> {
-  const within = await fs.mkdtemp(join(home, '.doctor-')).catch(() => null)
-  return within ?? (await fs.mkdtemp('/tmp/upswell-doctor-'))
 }
 
 async function readPermissions(home: string): Promise<readonly PathPermissions[]> {
@@ -116,15 +115,11 @@ async function measureSpace(
   home: string,
   pointer: { readonly release: string; readonly gen: string } | null
 ): Promise<MachineFacts['space']> {
-  const folders =
-    pointer === null
-      ? []
-      : [
-          { path: join(home, 'versions', pointer.release), times: 2 },
-          { path: join(home, 'state', pointer.gen), times: 1.2 }
-        ]
   let needBytes = diskMarginBytes
-  for (const { path, times } of folders) needBytes += Math.ceil(times * (await folderSize(path)))
+  if (pointer !== null) {
+    needBytes += 2 * (await folderSize(join(home, 'versions', pointer.release)))
+    needBytes += Math.ceil(1.2 * (await folderSize(join(home, 'state', pointer.gen))))
+  }
   return { freeBytes: await disk.freeBytes(home), needBytes }
 }
 
@@ -146,14 +141,10 @@ async function folderSize(top: string): Promise<number> {
 }
 
 async function inspectSystemd(home: string): Promise<MachineFacts['systemd']> {
-  const runs = await fs.access('/run/systemd/system').then(
-    () => true,
-    () => false
-  )
-  const folder = '/etc/systemd/system'
-  for (const name of await fs.readdir(folder).catch(() => [])) {
+  const runs = existsSync('/run/systemd/system')
+  for (const name of await fs.readdir(unitFolder).catch(() => [])) {
     if (!name.startsWith('ota-node@') || !name.endsWith('.service')) continue
-    const text = await fs.readFile(join(folder, name), 'utf8').catch(() => '')
+    const text = await fs.readFile(join(unitFolder, name), 'utf8').catch(() => '')
     if (new RegExp(`--home "?${escapeRegExp(home)}"?(?: |$)`, 'm').test(text))
       return { runs, unit: name }
   }

@@ -27,18 +27,16 @@ const skewWarnMs = MINUTE
 
 /** Returns the findings in a fixed order. */
 export function diagnoseNetwork(facts: NetworkFacts): readonly Finding[] {
-  return [
-    checkDaemon(facts),
-    checkClock(facts),
-    checkTrust(facts),
-    ...(facts.status === null ? [] : [checkFreshness(facts.status), checkFeeds(facts)]),
-    ...(facts.status === null
-      ? []
-      : [checkPeers(facts.status, facts), ...checkMirrors(facts.status)]),
-    ...(facts.status === null
-      ? []
-      : [checkSlot(facts.status), ...checkInvite(facts.status), ...checkFiles(facts.status)])
+  const { status } = facts
+  const local = [checkDaemon(facts), checkClock(facts), checkTrust(facts)]
+  if (status === null) return local
+  const sources = [
+    checkFreshness(status),
+    checkFeeds(facts),
+    checkPeers(status, facts),
+    ...checkMirrors(status)
   ]
+  return [...local, ...sources, checkSlot(status), ...checkInvite(status), ...checkFiles(status)]
 }
 
 function checkDaemon({ status }: NetworkFacts): Finding {

@@ -1,7 +1,6 @@
 /** Finds invite files on this machine, with which a revoked node could join again. */
 import { resolve } from 'node:path'
 import { equal } from '../../core/base/bytes.ts'
-import { isOtaError } from '../../core/base/errors.ts'
 import type { Disk } from '../../core/base/ports.ts'
 import { decodeLossy } from '../../core/base/user-text.ts'
 import { decodeMembership, type Invite } from '../../core/records/authority/membership.ts'
@@ -9,6 +8,7 @@ import { decodeInviteFile } from '../../core/records/signer-exchange.ts'
 import { isInviteOf, revokedSlotsOf } from '../../core/trust/revocations.ts'
 import { tryDecodeZ32 } from '../../core/trust/z32.ts'
 import type { DaemonContext } from '../context.ts'
+import { orNull } from '../../core/base/errors.ts'
 
 /** cloud-init keeps it after the first boot. */
 const userData = '/var/lib/cloud/instance/user-data.txt'
@@ -39,16 +39,12 @@ export async function findInviteCopies(context: Context): Promise<readonly strin
 }
 
 async function invitesIn(disk: Context['disk'], path: string): Promise<readonly Invite[]> {
-  const bytes = await readFile(disk, path).catch(nothing)
+  const bytes = await orNull(() => readFile(disk, path))
   const text = bytes === null ? '' : decodeLossy(bytes)
   const texts = tryDecodeZ32(text) === null ? (text.match(/[a-z0-9]{200,}/g) ?? []) : [text]
   return texts.flatMap((candidate) => {
     const file = tryDecodeZ32(candidate)
-    try {
-      return file === null ? [] : decodeInviteFile(file).invite
-    } catch (error) {
-      return nothing(error) ?? []
-    }
+    return (file && orNull(() => decodeInviteFile(file).invite)) ?? []
   })
 }
 
@@ -58,9 +54,4 @@ async function readFile(disk: Context['disk'], path: string): Promise<Uint8Array
     ? null
     : (await disk.stat(path))?.type
   return type === 'file' || type === 'link' ? await disk.read(path, fileBytesMax) : null
-}
-
-function nothing(error: unknown): null {
-  if (isOtaError(error)) return null
-  throw error
 }

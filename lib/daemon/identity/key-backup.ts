@@ -1,7 +1,6 @@
 /** A checksummed second copy of the files in `daemon/keys`, which no peer can replace. */
 import { join } from 'node:path'
 import { alloc, equal, fromText, toText, type Bytes } from '../../core/base/bytes.ts'
-import { isOtaError } from '../../core/base/errors.ts'
 import type { Disk, Log } from '../../core/base/ports.ts'
 import { setAside } from '../../host/deploy/repair/set-aside.ts'
 import { decodeMembership, type Membership } from '../../core/records/authority/membership.ts'
@@ -9,6 +8,7 @@ import { crc32 } from '../../core/records/crc.ts'
 import { keyPairFromSeed, verify } from '../../core/trust/keys.ts'
 import { tryDecodeZ32 } from '../../core/trust/z32.ts'
 import { parseSlotKeys } from '../../net/replica/slot-keys.ts'
+import { orNull } from '../../core/base/errors.ts'
 
 const names = ['node', 'membership', 'swarm', 'slot-keys'] as const
 type Name = (typeof names)[number]
@@ -99,17 +99,12 @@ function publicKey(text: string | null): Bytes | null {
 
 function validMembership(files: KeyFiles): Membership | null {
   const [key, bytes] = [publicKey(files.node), tryDecodeZ32(files.membership ?? '')]
-  if (key === null || bytes === null) return null
-  try {
-    const membership = decodeMembership(bytes)
-    const { invite, certificate } = membership
-    const isValid =
-      equal(certificate.node, key) &&
-      verify(invite.canonical, invite.signature, invite.enrol) &&
-      verify(certificate.canonical, certificate.signature, invite.invite)
-    return isValid ? membership : null
-  } catch (error) {
-    if (!isOtaError(error)) throw error
-    return null
-  }
+  const membership = bytes && orNull(() => decodeMembership(bytes))
+  if (key === null || membership === null) return null
+  const { invite, certificate } = membership
+  const isValid =
+    equal(certificate.node, key) &&
+    verify(invite.canonical, invite.signature, invite.enrol) &&
+    verify(certificate.canonical, certificate.signature, invite.invite)
+  return isValid ? membership : null
 }

@@ -1,6 +1,6 @@
 import { join, resolve } from 'node:path'
 import { equal } from '../../core/base/bytes.ts'
-import { isOtaError, OtaError } from '../../core/base/errors.ts'
+import { isOtaError, OtaError, orNull } from '../../core/base/errors.ts'
 import type { Disk, Log, Random } from '../../core/base/ports.ts'
 import { inBackground } from '../../core/base/resource.ts'
 import type { NodeConfig } from '../../host/config/schema.ts'
@@ -15,12 +15,7 @@ export async function configuredInvite(
   home: string,
   { invite }: Pick<NodeConfig, 'invite'>
 ): Promise<InviteFile | null> {
-  try {
-    return invite === null ? null : await readInvite(disk, resolve(home, invite))
-  } catch (error) {
-    if (!isOtaError(error)) throw error
-    return null
-  }
+  return invite === null ? null : await orNull(() => readInvite(disk, resolve(home, invite)))
 }
 
 /** Restores damaged keys. A removed membership stays so if another invite or slot is configured. */

@@ -17,13 +17,8 @@ export interface LabelledShare {
 
 type LabelledKey = 'versions' | 'platforms' | 'protocols' | 'waits' | 'eras'
 
-export interface FleetView extends Omit<FleetSummary, LabelledKey> {
-  readonly versions: readonly LabelledShare[]
-  readonly platforms: readonly LabelledShare[]
-  readonly protocols: readonly LabelledShare[]
-  readonly waits: readonly LabelledShare[]
-  readonly eras: readonly LabelledShare[]
-}
+export type FleetView = Omit<FleetSummary, LabelledKey> &
+  Readonly<Record<LabelledKey, readonly LabelledShare[]>>
 
 /** Reasons why a node is not upgrading, by census flag bit. Scripts match these JSON values. */
 const waitNames: Readonly<Record<number, string>> = {
@@ -36,11 +31,7 @@ const waitNames: Readonly<Record<number, string>> = {
 }
 
 /** Summarises the census records this node holds. */
-export function fleetView({
-  pool,
-  authority,
-  clock
-}: Pick<ControlDeps, 'pool' | 'authority' | 'clock'>): FleetView {
+export function fleetView({ pool, authority, clock }: ControlDeps): FleetView {
   return labelFleet(pool.fleet(clock.wallMs()), authority.trustState)
 }
 

@@ -13,10 +13,7 @@ export interface BehindView {
 }
 
 /** Returns null unless the signed release is known: a peer's claim alone proves nothing. */
-export function findNewerFleetRelease({
-  gossip,
-  authority
-}: Pick<ControlDeps, 'gossip' | 'authority'>): BehindView | null {
+export function findNewerFleetRelease({ gossip, authority }: ControlDeps): BehindView | null {
   const claim = gossip.behind()
   const known = claim === null ? null : findHeldRelease(authority.trustState, claim.release)
   if (claim === null || known === null) return null

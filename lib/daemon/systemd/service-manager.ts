@@ -1,7 +1,7 @@
 /** The system's programs that `setup` runs: systemctl, journalctl and useradd. */
 import { existsSync } from 'node:fs'
 import { readdir } from 'node:fs/promises'
-import { isOtaError, OtaError } from '../../core/base/errors.ts'
+import { OtaError, orNull } from '../../core/base/errors.ts'
 import { MINUTE } from '../../core/base/units.ts'
 import { findProgram, systemPath } from '../../host/sandbox/jail/system-mounts.ts'
 import { findUser } from '../../host/sandbox/privileges/app-user.ts'
@@ -11,6 +11,7 @@ import { isUnitOf } from './unit-files.ts'
 
 /** A restart waits for the app's `stop.timeout`, which is at most an hour. */
 const commandMs = 65 * MINUTE
+const bounds = { cwd: '/', env: { PATH: systemPath }, timeMs: commandMs }
 
 const packages: Readonly<Record<string, string>> = {
   systemctl: 'systemd',
@@ -40,14 +41,10 @@ export async function requireServiceManager(): Promise<void> {
 
 /** Creates a system user without a login, and its group, unless the user exists. */
 export async function ensureUser(name: string): Promise<void> {
-  try {
-    await findUser(name)
-  } catch (error) {
-    if (!isOtaError(error, 'CONFIG_INVALID')) throw error
-    const shell = (await findProgram('nologin', systemPath)) ?? '/bin/false'
-    const login = ['--no-create-home', '--home-dir', '/nonexistent', '--shell', shell]
-    await runTool(['useradd', '--system', '--user-group', ...login, name])
-  }
+  if ((await orNull(() => findUser(name), 'CONFIG_INVALID')) !== null) return
+  const shell = (await findProgram('nologin', systemPath)) ?? '/bin/false'
+  const login = ['--no-create-home', '--home-dir', '/nonexistent', '--shell', shell]
+  await runTool(['useradd', '--system', '--user-group', ...login, name])
 }
 
 export async function systemctl(args: readonly string[], signal?: AbortSignal): Promise<string> {
@@ -72,8 +69,6 @@ export async function journalTail(unit: string, sinceMs: number): Promise<readon
   const { end, output } = await runBounded(argv, bounds)
   return end.exit === 0 ? output.split('\n').filter((line) => line !== '') : []
 }
-
-const bounds = { cwd: '/', env: { PATH: systemPath }, timeMs: commandMs }
 
 async function runTool(argv: readonly string[], signal?: AbortSignal): Promise<string> {
   const { end, output } = await runBounded(argv, { ...bounds, ...(signal && { signal }) })

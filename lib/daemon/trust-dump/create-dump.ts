@@ -1,14 +1,9 @@
-import { equal, toHex, type Bytes } from '../../core/base/bytes.ts'
+import { equal, toHex } from '../../core/base/bytes.ts'
 import { ROLE, type Role } from '../../core/records/authority/roles.ts'
 import type { Trust } from '../../core/records/authority/trust.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import type { Checkpoint } from '../../core/trust/state/chain.ts'
-import type {
-  ParsedStatement,
-  KnownTrust,
-  KnownControl,
-  KnownRelease
-} from '../../core/trust/state/known-statement.ts'
+import type { KnownTrust, KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { formatJoin } from '../../core/trust/join-string.ts'
 import { toZ32 } from '../../core/trust/z32.ts'
 import { authorityDigest, liveIds } from '../../core/trust/queries/state-digest.ts'
@@ -36,6 +31,19 @@ import type {
   ClaimState,
   FreshnessState
 } from './types.ts'
+import type { FeedView } from '../../net/feed/signer-feeds/feed-set.ts'
+import { heldReleases } from '../../core/trust/state/derive-state.ts'
+
+interface DumpInput {
+  readonly source: TrustDump['source']
+  readonly trustState: TrustState
+  /** The highest release number this node has seen on a channel. */
+  readonly height: (channel: string) => { readonly epoch: number; readonly seq: number } | null
+  readonly pool: Pick<Pool, 'brakes' | 'attestations' | 'freshness' | 'claim'>
+  /** Null if no daemon is running. */
+  readonly feeds: readonly FeedView[] | null
+  readonly nowMs: number
+}
 
 /** Converts a node's trust state to plain JSON. Performs no validation. */
 export function createTrustDump(input: DumpInput): TrustDump {
@@ -115,10 +123,7 @@ function dumpRole({ role, threshold, members }: Role): DumpedTrust['roles'][numb
 }
 
 function dumpHeights({ trustState, height }: DumpInput): TrustDump['heights'] {
-  const channels = new Set<string>()
-  for (const { parsed } of trustState.held.values()) {
-    if (parsed.tag === 'release') channels.add(parsed.known.body.channel)
-  }
+  const channels = new Set(heldReleases(trustState).map(({ body }) => body.channel))
   return [...channels].toSorted().flatMap((channel) => {
     const highest = height(channel)
     return highest === null ? [] : [{ channel, ...highest }]
@@ -131,15 +136,12 @@ function dumpWaiting({ held }: TrustState): Pick<TrustDump, 'pending' | 'kept'> 
   for (const { parsed, status } of held.values()) {
     if (status.tag !== 'pending' && status.tag !== 'kept') continue
     const { code, message: reason } = status
-    const entry = { id: toZ32(parsed.known.id), type: statementType(parsed), code, reason }
+    const type = parsed.tag === 'other' ? `type ${parsed.known.body.type}` : parsed.tag
+    const entry = { id: toZ32(parsed.known.id), type, code, reason }
     if (status.tag === 'kept') kept.push(entry)
     else pending.push({ ...entry, have: status.have, need: status.need })
   }
   return { pending, kept }
-}
-
-function statementType(statement: ParsedStatement): string {
-  return statement.tag === 'other' ? `type ${statement.known.body.type}` : statement.tag
 }
 
 function dumpFeeds({ trustState, feeds }: DumpInput): readonly FeedState[] {
@@ -147,7 +149,7 @@ function dumpFeeds({ trustState, feeds }: DumpInput): readonly FeedState[] {
     const feed = feeds?.find((entry) => equal(entry.key, key))
     const name = toZ32(key)
     if (feed === undefined) return { key: name, state: 'unknown', length: 0, peers: 0 }
-    const state = feed.isDead === true && feed.state === 'reading' ? 'dead' : feed.state
+    const state = feed.isDead && feed.state === 'reading' ? 'dead' : feed.state
     return { key: name, state, length: feed.length, peers: feed.peers }
   })
 }
@@ -189,36 +191,29 @@ function dumpRelease(trustState: TrustState, known: KnownRelease): ReleaseState 
 /** Lists all admitted controls, including lifted ones. */
 function dumpControls(trustState: TrustState): readonly ControlState[] {
   const live = liveIds(trustState)
-  return trustState.controls.map((control) => dumpControl(trustState, control, live))
-}
-
-function dumpControl(
-  trustState: TrustState,
-  { id, body }: KnownControl,
-  live: readonly Bytes[]
-): ControlState {
-  const { action, release, resume, stage, head, reason, lifts } = body
-  return {
-    id: toZ32(id),
-    action,
-    release: toZ32(release),
-    resume,
-    stage,
-    trustVersion: head.trustVersion,
-    issuedMs: head.issuedMs,
-    reason,
-    lifted: isLifted(trustState, id),
-    live: live.some((other) => equal(other, id)),
-    lifts: lifts.map(toZ32)
-  }
+  return trustState.controls.map(({ id, body }) => {
+    const { action, release, resume, stage, head, reason, lifts } = body
+    return {
+      id: toZ32(id),
+      action,
+      release: toZ32(release),
+      resume,
+      stage,
+      trustVersion: head.trustVersion,
+      issuedMs: head.issuedMs,
+      reason,
+      lifted: isLifted(trustState, id),
+      live: live.some((other) => equal(other, id)),
+      lifts: lifts.map(toZ32)
+    }
+  })
 }
 
 /** Lists the floors that exclude at least one known release. */
 function dumpFloors(trustState: TrustState): TrustDump['floors'] {
   const floors = new Map<string, TrustDump['floors'][number]>()
-  for (const { parsed } of trustState.held.values()) {
-    if (parsed.tag !== 'release') continue
-    const { floor } = refusals(trustState, parsed.known.id)
+  for (const { id } of heldReleases(trustState)) {
+    const { floor } = refusals(trustState, id)
     if (floor === null) continue
     const { by, release } = floor
     floors.set(toHex(by), { by: toZ32(by), release: toZ32(release) })
@@ -226,16 +221,13 @@ function dumpFloors(trustState: TrustState): TrustDump['floors'] {
   return [...floors.values()]
 }
 
-type EvidenceInput = Pick<DumpInput, 'trustState' | 'pool' | 'nowMs'>
-
-/** The sections of the trust dump that come from beacons, brakes and attestations. */
-function dumpFreshness({ pool, nowMs }: EvidenceInput): FreshnessState {
+function dumpFreshness({ pool, nowMs }: DumpInput): FreshnessState {
   const freshness = pool.freshness(nowMs)
   if (freshness.state === 'none') return { state: 'none', ageMs: null }
   return { state: freshness.state, ageMs: freshness.ageMs }
 }
 
-function dumpClaim({ pool, nowMs }: EvidenceInput): ClaimState | null {
+function dumpClaim({ pool, nowMs }: DumpInput): ClaimState | null {
   const claim = pool.claim(nowMs)
   if (claim === null) return null
   const { code, by, majority, trustVersion, trustId, digest } = claim
@@ -243,7 +235,7 @@ function dumpClaim({ pool, nowMs }: EvidenceInput): ClaimState | null {
 }
 
 /** Brakes in force, by release. */
-function dumpBrakes({ trustState, pool, nowMs }: EvidenceInput): readonly BrakeState[] {
+function dumpBrakes({ trustState, pool, nowMs }: DumpInput): readonly BrakeState[] {
   return trustState.releases.flatMap((release) => {
     const { live, acts } = pool.brakes(toHex(release.id), nowMs)
     return live.map(({ id, label, receivedMs, untilMs, reason, note }) => ({
@@ -260,7 +252,7 @@ function dumpBrakes({ trustState, pool, nowMs }: EvidenceInput): readonly BrakeS
 }
 
 /** Lists artifacts that need or have attestations. `need` ignores this node's own policy. */
-function dumpAttestations({ trustState, pool, nowMs }: EvidenceInput): readonly AttestationState[] {
+function dumpAttestations({ trustState, pool, nowMs }: DumpInput): readonly AttestationState[] {
   return trustState.releases.flatMap((release) =>
     release.body.artifacts.flatMap(({ platform, component }, index) => {
       const attestations = pool.attestations(toHex(release.id), index, nowMs)
@@ -290,24 +282,4 @@ function dumpAttestations({ trustState, pool, nowMs }: EvidenceInput): readonly 
 
 function buildersNeeded({ trust }: TrustState): number {
   return trust?.body.roles.find(({ role }) => role === ROLE.build)?.threshold ?? 0
-}
-
-/** A feed's state in the daemon's store. */
-interface FeedSnapshot {
-  readonly key: Bytes
-  readonly state: 'reading' | 'forked' | 'junk'
-  readonly isDead?: boolean
-  readonly length: number
-  readonly peers: number
-}
-
-interface DumpInput {
-  readonly source: TrustDump['source']
-  readonly trustState: TrustState
-  /** The highest release number this node has seen on a channel. */
-  readonly height: (channel: string) => { readonly epoch: number; readonly seq: number } | null
-  readonly pool: Pick<Pool, 'brakes' | 'attestations' | 'freshness' | 'claim'>
-  /** Null if no daemon is running. */
-  readonly feeds: readonly FeedSnapshot[] | null
-  readonly nowMs: number
 }

@@ -1,14 +1,12 @@
 /** Opens a subscription's components from its options. */
 import { dirname } from 'node:path'
 import type { Facts } from '../../core/base/errors.ts'
-import type { Closable } from '../../core/base/resource.ts'
 import { OwnEvidenceLog } from '../../core/authority/own-evidence-log.ts'
 import { realClock } from '../../host/system/clock.ts'
 import { realDisk } from '../../host/system/disk.ts'
 import { realRandom } from '../../host/system/random.ts'
-import { EvidenceStore } from '../../net/replica/evidence-store.ts'
+import type { EvidenceStore } from '../../net/replica/evidence-store.ts'
 import { Participant } from '../../net/replica/participant.ts'
-import { trackAuthority } from '../../net/replica/replication.ts'
 import { SearchTrigger } from '../../net/replica/search-trigger.ts'
 import type { RolloutMemory } from '../../core/rollout/decide/memory.ts'
 import { parseJoin } from '../../core/trust/join-string.ts'
@@ -18,7 +16,6 @@ import { Authority } from '../../core/authority/authority.ts'
 import { Pool } from '../../core/evidence/pool.ts'
 import { ReleaseStore } from '../../net/feed/release-store.ts'
 import { parseHostPort } from '../../net/gossip/discovery/peer-address.ts'
-import type { GossipOptions } from '../../net/gossip/options.ts'
 import { describeRunningRelease } from '../../net/gossip/versions/running-release.ts'
 import type { GossipNetwork } from '../../net/gossip/gossip-network.ts'
 import { openIdentity, type Identity } from '../../net/replica/identity.ts'
@@ -27,6 +24,7 @@ import { createNetwork } from '../../net/replica/network.ts'
 import type { SubscribeOptions } from './subscribe-types.ts'
 import { addressesInInvite, inviteDefaults } from '../../net/replica/invite-addresses.ts'
 import type { CipherLookup } from '../../core/trust/private/core-cipher.ts'
+import { type Own, openReplica } from '../../net/replica/replication.ts'
 
 /** Injected I/O. */
 export interface SubscriptionIo {
@@ -57,32 +55,39 @@ export interface Components {
 export async function openComponents(
   io: SubscriptionIo,
   options: SubscribeOptions,
-  own: <T extends Closable>(child: T) => T
+  own: Own
 ): Promise<Components> {
   const { clock, random, disk, log } = io
   const { folder, network, running, invite, slot } = options
   // The parent may also hold fetched releases, which other users must be able to reach.
   await disk.makeFolder(dirname(folder), 0o777)
   for (const name of ['', '/trusted', '/pending']) await disk.makeFolder(folder + name, 0o700)
-  const identity = await openIdentity({ disk, random, nowMs: clock.wallMs() }, folder, {
-    format: 'raw',
-    invite,
-    slot
-  })
+  const nowMs = (): number => clock.wallMs()
+  const enrolment = { format: 'raw', invite, slot } as const
+  const identity = await openIdentity({ disk, random, nowMs: nowMs() }, folder, enrolment)
   const memory = own(await SubscriptionStateFile.open(disk, log, folder))
   if (running !== undefined && memory.value.running === null) memory.set({ running })
-  const nowMs = (): number => clock.wallMs()
   const authority = await Authority.open(disk, log, { folder, join: parseJoin(network), nowMs })
-  const pool = new Pool(authority.trustState, {
-    channel: options.channel ?? 'stable',
-    own: identity.pair.key
-  })
-  own(trackAuthority(pool, authority))
-  const evidence = own(await openEvidence(io, folder, pool, memory))
-  const store = own(createSubscriptionStore(io, options, { authority, identity }))
-  await store.ready()
-  const replica = { authority, pool, identity, running: () => memory.value.running }
-  const gossip = own(await createSubscriptionNetwork(io, withInviteAddresses(options), replica))
+  const channel = options.channel ?? 'stable'
+  const pool = new Pool(authority.trustState, { channel, own: identity.pair.key })
+  const replica = { ...io, authority, pool, identity, channel }
+  const cipherOf: CipherLookup = async (core) =>
+    identity.keyring.cipherOf(authority.trustState, core)
+  const shared = options.store === undefined ? {} : { corestore: options.store }
+  const storeOptions = { disk, folder: `${folder}/store`, cache: true, cipherOf, ...shared }
+  const runs = () => describeRunningRelease(authority.trustState, memory.value.running)
+  const parts = {
+    evidencePath: `${folder}/evidence`,
+    // Earlier versions stored evidence in the state file. A brake keeps its original receipt time.
+    onRestored: async (stored: EvidenceStore) => {
+      pool.restore(memory.value.kept, nowMs())
+      if (await stored.write()) memory.set({ kept: [] })
+    },
+    createStore: () => new ReleaseStore(clock, random, log, storeOptions),
+    createGossip: async () =>
+      createNetwork(replica, { ...(await networkSettings(io, options)), running: runs })
+  }
+  const { evidence, store, gossip } = await openReplica(replica, parts, own)
   const { pair } = identity
   const ownEvidence = await OwnEvidenceLog.open(disk, `${folder}/said`, {
     network: authority.trustState.network,
@@ -93,8 +98,7 @@ export async function openComponents(
     await Promise.all([evidence.write(), memory.flush()])
   }
   const participant = new Participant({
-    authority,
-    pool,
+    ...replica,
     ownEvidence,
     gossip,
     nodeKey: pair.key,
@@ -105,62 +109,22 @@ export async function openComponents(
   return { identity, memory, authority, pool, store, gossip, participant, search }
 }
 
-/** Runs before any peer connects, so that a brake keeps its original receipt time. */
-async function openEvidence(
-  io: SubscriptionIo,
-  folder: string,
-  pool: Pool,
-  memory: SubscriptionStateFile
-): Promise<EvidenceStore> {
-  const { clock, disk, log } = io
-  const nowMs = clock.wallMs()
-  const path = `${folder}/evidence`
-  const evidence = await EvidenceStore.open(disk, log, { path, pool, nowMs })
-  pool.restore(memory.value.kept, nowMs)
-  if (await evidence.write()) memory.set({ kept: [] })
-  return evidence
-}
-
-/** Uses the app's corestore, or creates one in `folder`. */
-function createSubscriptionStore(
-  { clock, random, disk, log }: SubscriptionIo,
-  { folder, store }: SubscribeOptions,
-  { authority, identity }: Pick<Components, 'authority' | 'identity'>
-): ReleaseStore {
-  const cipherOf: CipherLookup = async (core) =>
-    identity.keyring.cipherOf(authority.trustState, core)
-  const shared = store === undefined ? {} : { corestore: store }
-  const options = { disk, folder: `${folder}/store`, cache: true, cipherOf, ...shared }
-  return new ReleaseStore(clock, random, log, options)
-}
-
-interface ReplicaState {
-  readonly authority: Authority
-  readonly pool: Pool
-  readonly identity: Identity
-  /** The z32 id of the release that the app reports running. */
-  readonly running: () => string | null
-}
-
-/** Uses the app's hyperswarm, or creates one. The result is not yet open. */
-async function createSubscriptionNetwork(
-  io: SubscriptionIo,
-  { folder, channel = 'stable', bootstrap, peers, host, port, swarm }: SubscribeOptions,
-  { authority, pool, identity, running }: ReplicaState
-): Promise<GossipNetwork> {
-  const state = { authority, pool, identity, channel }
-  const hasNoDht = bootstrap?.length === 0 && swarm === undefined
-  return createNetwork(io, state, {
+/** Uses the app's hyperswarm, if it has one. An empty `bootstrap` leaves only the given peers. */
+async function networkSettings({ disk, log }: SubscriptionIo, options: SubscribeOptions) {
+  const { folder, bootstrap, peers, host, port, swarm } = withInviteAddresses(options)
+  const hasNoDht = bootstrap?.length === 0
+  return {
     keyPair: null,
     port: port ?? null,
     host: host ?? null,
     peers: peers ?? [],
-    bootstrap: parseBootstrap(bootstrap),
+    bootstrap:
+      bootstrap === undefined ? 'public' : hasNoDht ? 'none' : bootstrap.map(parseHostPort),
     rendezvous: false,
-    ...(hasNoDht && { passive: await openPeerCache(io.disk, io.log, `${folder}/peers`) }),
-    running: () => describeRunningRelease(authority.trustState, running()),
+    ...(hasNoDht &&
+      swarm === undefined && { passive: await openPeerCache(disk, log, `${folder}/peers`) }),
     ...(swarm === undefined ? {} : { swarm })
-  })
+  } as const
 }
 
 /** Adds the invite's peers, and its DHT unless the app has chosen one. */
@@ -171,10 +135,4 @@ function withInviteAddresses(options: SubscribeOptions): SubscribeOptions {
   const merged = { ...options, peers: [...new Set([...(options.peers ?? []), ...peers])] }
   if (bootstrap === null || options.bootstrap !== undefined) return merged
   return { ...(host !== null && options.peers === undefined && { host }), ...merged, bootstrap }
-}
-
-/** An empty list disables the DHT, leaving only the configured peers. */
-function parseBootstrap(bootstrap: readonly string[] | undefined): GossipOptions['bootstrap'] {
-  if (bootstrap === undefined) return 'public'
-  return bootstrap.length === 0 ? 'none' : bootstrap.map(parseHostPort)
 }

@@ -20,13 +20,9 @@ export class EventStream<E extends Tagged = SubscriptionEvent> {
   /** Buffer for the first iterator; null once it has been handed out. */
   #first: EventQueue<E> | null
   #ended = false
-  readonly #removeQueue = (queue: EventQueue<E>): void => {
-    this.#queues.delete(queue)
-  }
 
   constructor() {
-    this.#first = new EventQueue(this.#removeQueue)
-    this.#queues.add(this.#first)
+    this.#first = this.#attach()
   }
 
   emit(event: E): void {
@@ -49,9 +45,7 @@ export class EventStream<E extends Tagged = SubscriptionEvent> {
 
   /** The next event with this tag. If the stream ends first, rejects with its error or `USAGE`. */
   async once<T extends E['tag']>(tag: T): Promise<WithTag<E, T>> {
-    const queue = new EventQueue<E>(this.#removeQueue)
-    if (this.#ended) queue.end(null)
-    else this.#queues.add(queue)
+    const queue = this.#attach()
     try {
       for (;;) {
         const { value, done } = await queue.next()
@@ -72,8 +66,13 @@ export class EventStream<E extends Tagged = SubscriptionEvent> {
   }
 
   iterate(): AsyncIterator<E, undefined> {
-    const queue = this.#first ?? new EventQueue(this.#removeQueue)
+    const queue = this.#first ?? this.#attach()
     this.#first = null
+    return queue
+  }
+
+  #attach(): EventQueue<E> {
+    const queue: EventQueue<E> = new EventQueue(() => this.#queues.delete(queue))
     if (this.#ended) queue.end(null)
     else this.#queues.add(queue)
     return queue
@@ -83,10 +82,10 @@ export class EventStream<E extends Tagged = SubscriptionEvent> {
 class EventQueue<E> implements AsyncIterator<E, undefined> {
   readonly #buffer: E[] = []
   readonly #waiting: PendingRead<E>[] = []
-  readonly #onReturn: (queue: EventQueue<E>) => void
+  readonly #onReturn: () => void
   #ended: { readonly error: unknown } | null = null
 
-  constructor(onReturn: (queue: EventQueue<E>) => void) {
+  constructor(onReturn: () => void) {
     this.#onReturn = onReturn
   }
 
@@ -123,7 +122,7 @@ class EventQueue<E> implements AsyncIterator<E, undefined> {
   return(): Promise<IteratorResult<E, undefined>> {
     this.#buffer.length = 0
     this.end(null)
-    this.#onReturn(this)
+    this.#onReturn()
     return Promise.resolve({ done: true, value: undefined })
   }
 }

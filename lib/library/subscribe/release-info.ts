@@ -10,16 +10,7 @@ import type { ReleaseInfo } from './subscribe-types.ts'
 export function toReleaseInfo({ id, body }: KnownRelease, platform: string): ReleaseInfo {
   const { channel, epoch, seq, label, notes, kind } = body
   const { artifact } = selectArtifact(body.artifacts, platform)
-  return {
-    id: toZ32(id),
-    channel,
-    epoch,
-    seq,
-    label,
-    notes,
-    kind,
-    bytes: artifact?.bytes ?? null
-  }
+  return { id: toZ32(id), channel, epoch, seq, label, notes, kind, bytes: artifact?.bytes ?? null }
 }
 
 /**
@@ -32,11 +23,6 @@ export function requireArtifact({ id, body }: KnownRelease, platform: string): A
   const available = body.artifacts.map((candidate) => candidate.platform).join(', ') || 'none'
   const facts = { wanted: platform, has: available }
   if (code === 'INCOMPLETE') throw new OtaError(code, `release ${toZ32(id)}: ${text}`, { facts })
-  throw new OtaError(
-    'NOT_ELIGIBLE',
-    `release ${toZ32(id)} is not for ${platform}, has ${available}`,
-    {
-      facts
-    }
-  )
+  const message = `release ${toZ32(id)} is not for ${platform}, has ${available}`
+  throw new OtaError('NOT_ELIGIBLE', message, { facts })
 }

@@ -1,5 +1,4 @@
 import { fromText, toText, type Bytes } from '../../core/base/bytes.ts'
-import { isOtaError } from '../../core/base/errors.ts'
 import type { Disk, Log } from '../../core/base/ports.ts'
 import { inBackground } from '../../core/base/resource.ts'
 import { SerialQueue } from '../../core/base/queue.ts'
@@ -14,6 +13,7 @@ import { rolloutMemoryFormat, treatmentFormat } from '../../core/rollout/decide/
 import { eraMemoryFormat } from '../../core/rollout/eras/memory-format.ts'
 import type { EraMemory } from '../../core/rollout/eras/memory.ts'
 import type { Treatment } from '../../core/rollout/decide/input.ts'
+import { orNull } from '../../core/base/errors.ts'
 
 /** The stored result of an upgrade. `release` is a z32 id. */
 export interface Trial extends Omit<Treatment, 'release'> {
@@ -103,14 +103,10 @@ export class SubscriptionStateFile {
   static async open(disk: Disk, log: Log, folder: string): Promise<SubscriptionStateFile> {
     const path = `${folder}/memory.json`
     const bytes = await disk.read(path)
-    if (bytes === null) return new SubscriptionStateFile(disk, path, emptyState)
-    try {
-      return new SubscriptionStateFile(disk, path, json.parse(fileFormat, toText(bytes), path))
-    } catch (error) {
-      if (!isOtaError(error)) throw error
-      log('subscribe.memory-lost', { file: path })
-      return new SubscriptionStateFile(disk, path, emptyState)
-    }
+    const value =
+      bytes === null ? emptyState : orNull(() => json.parse(fileFormat, toText(bytes), path))
+    if (value === null) log('subscribe.memory-lost', { file: path })
+    return new SubscriptionStateFile(disk, path, value ?? emptyState)
   }
 
   get value(): SubscriptionState {

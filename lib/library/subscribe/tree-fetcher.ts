@@ -108,13 +108,9 @@ async function isImage(disk: Disk, tree: string): Promise<boolean> {
 }
 
 function imageError(): OtaError {
-  return new OtaError(
-    'NOT_ELIGIBLE',
-    'the release is a container image, which only ota-node runs',
-    {
-      hint: 'publish images on a channel that the library does not follow'
-    }
-  )
+  const text = 'the release is a container image, which only ota-node runs'
+  const hint = 'publish images on a channel that the library does not follow'
+  return new OtaError('NOT_ELIGIBLE', text, { hint })
 }
 
 async function identifyTree(

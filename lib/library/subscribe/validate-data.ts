@@ -49,12 +49,8 @@ export async function validateData(
   }
   // A desktop app may bring the only Node on its machine.
   const argv = run[0] === 'node' ? [process.execPath, ...run.slice(1)] : run
-  const { end, output } = await runBounded(argv, {
-    cwd: tree,
-    env,
-    timeMs,
-    ...(signal && { signal })
-  })
+  const bounds = { cwd: tree, env, timeMs, ...(signal && { signal }) }
+  const { end, output } = await runBounded(argv, bounds)
   signal?.throwIfAborted()
   const problem =
     describeValidationFailure(end, timeMs) ??

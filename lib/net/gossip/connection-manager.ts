@@ -2,7 +2,7 @@ import type { Connection } from 'hyperswarm'
 import ipaddr from 'ipaddr.js'
 import { copy, toHex, type Bytes } from '../../core/base/bytes.ts'
 import type { Code } from '../../core/base/error-codes.ts'
-import { isOtaError } from '../../core/base/errors.ts'
+import { isOtaError, attempt } from '../../core/base/errors.ts'
 import { frameBytesMax, peersOutMax } from '../../core/base/limits.ts'
 import { HOUR, SECOND, MINUTE } from '../../core/base/units.ts'
 import { decodeHello, encodeHello, type Hello } from '../../core/records/frames/hello.ts'
@@ -277,13 +277,8 @@ export class ConnectionManager {
   #onHello(stream: Connection, peer: Peer, bytes: Bytes): void {
     if (peer.phase !== 'greeting') return
     const { low, high, credential } = this.#options
-    let hello: Hello
-    try {
-      hello = decodeHello(bytes)
-    } catch (error) {
-      if (!isOtaError(error)) throw error
-      return this.#abort(peer, error.message)
-    }
+    const hello = attempt(() => decodeHello(bytes))
+    if (isOtaError(hello)) return this.#abort(peer, hello.message)
     if (hello.low > hello.high) return this.#abort(peer, 'hello: lowest version above highest')
     peer.hello = hello
     peer.heads = { trustVersion: hello.trustVersion, digest: hello.digest }

@@ -1,11 +1,11 @@
 /** Sends and verifies proofs of membership on a gossip connection. */
 import { concat, equal, fromText, type Bytes } from '../../core/base/bytes.ts'
-import { isOtaError } from '../../core/base/errors.ts'
+import { isOtaError, attempt } from '../../core/base/errors.ts'
 import { decodeMembership } from '../../core/records/authority/membership.ts'
 import { encodeAuthIds } from '../../core/records/frames/authority.ts'
 import { HELLO_ROLE } from '../../core/records/frames/hello.ts'
 import { FRAME } from '../../core/records/frames/frame-numbers.ts'
-import { decodeProof, encodeProof, type Proof } from '../../core/records/frames/connection.ts'
+import { decodeProof, encodeProof } from '../../core/records/frames/connection.ts'
 import { sign, verify, type KeyPair } from '../../core/trust/keys.ts'
 import type { Peer } from './peer.ts'
 import type { GossipContext } from './context.ts'
@@ -44,15 +44,10 @@ export function verifyMembershipProof(
   peer: Peer,
   bytes: Bytes
 ): ProofResult {
-  let proof: Proof
-  let key: Bytes
-  try {
-    proof = decodeProof(bytes)
-    key = decodeMembership(proof.membership).certificate.node
-  } catch (error) {
-    if (!isOtaError(error)) throw error
-    return { tag: 'false', why: error.message }
-  }
+  const proof = attempt(() => decodeProof(bytes))
+  if (isOtaError(proof)) return { tag: 'false', why: proof.message }
+  const key = attempt(() => decodeMembership(proof.membership).certificate.node)
+  if (isOtaError(key)) return { tag: 'false', why: key.message }
   if (!verify(signingInput(peer.linkKey, peer.outbound ? 1 : 0), proof.signature, key)) {
     return { tag: 'false', why: 'reporting key signature does not match this connection' }
   }

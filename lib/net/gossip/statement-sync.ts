@@ -1,6 +1,6 @@
 import { isPeerFault } from '../../core/authority/peer-fault.ts'
 import { equal, toHex, type Bytes } from '../../core/base/bytes.ts'
-import { isOtaError } from '../../core/base/errors.ts'
+import { isOtaError, attempt } from '../../core/base/errors.ts'
 import { MINUTE, SECOND } from '../../core/base/units.ts'
 import { inBackground } from '../../core/base/resource.ts'
 import { decodeStatement } from '../../core/records/authority/statement.ts'
@@ -177,13 +177,8 @@ export class StatementSync {
   /** Handles AUTH. */
   handleStatement(peer: Peer, bytes: Bytes): void {
     if (!this.#states.has(peer)) return
-    let id: Bytes
-    try {
-      id = statementId(decodeStatement(bytes).canonical)
-    } catch (error) {
-      if (!isOtaError(error)) throw error
-      return this.#penalize(peer, `auth: ${error.message}`)
-    }
+    const id = attempt(() => statementId(decodeStatement(bytes).canonical))
+    if (isOtaError(id)) return this.#penalize(peer, `auth: ${id.message}`)
     if (!this.#requests.recordReply(peer, id))
       return this.#penalize(peer, 'auth: unsolicited statement')
     this.#ingest(peer, bytes).catch((error: unknown) => {

@@ -1,6 +1,6 @@
 import { Authority } from '../../core/authority/authority.ts'
 import { equal, isZero, toText, type Bytes } from '../../core/base/bytes.ts'
-import { isOtaError, OtaError } from '../../core/base/errors.ts'
+import { OtaError, orNull } from '../../core/base/errors.ts'
 import { noop } from '../../core/base/noop.ts'
 import type { Disk } from '../../core/base/ports.ts'
 import { decodeStatement } from '../../core/records/authority/statement.ts'
@@ -39,25 +39,15 @@ export async function readHomeNetwork(disk: Disk, home: string): Promise<Bytes |
 async function networkInSeenFile(disk: Disk, home: string): Promise<Bytes | null> {
   const bytes = await disk.read(`${home}/seen`)
   if (bytes === null) return null
-  try {
-    return parseJoin(toText(bytes).split('\n')[0] ?? '').network
-  } catch (error) {
-    if (isOtaError(error, 'USAGE')) return null
-    throw error
-  }
+  return orNull(() => parseJoin(toText(bytes).split('\n')[0] ?? '').network, 'USAGE')
 }
 
 /** Derives the network id from the first trust, in case `seen` is missing. */
 async function networkOfFirstTrust(disk: Disk, home: string): Promise<Bytes | null> {
   for (const name of await disk.list(`${home}/trusted`)) {
     const bytes = await disk.read(`${home}/trusted/${name}`)
-    if (bytes === null) continue
-    try {
-      const { network, canonical } = decodeStatement(bytes)
-      if (isZero(network)) return statementId(canonical)
-    } catch (error) {
-      if (!isOtaError(error)) throw error
-    }
+    const statement = bytes && orNull(() => decodeStatement(bytes))
+    if (statement !== null && isZero(statement.network)) return statementId(statement.canonical)
   }
   return null
 }

@@ -5,8 +5,9 @@ import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { compareOrder } from '../../core/trust/state/release-order.ts'
 import type { BundleStorage } from './bundle-storage.ts'
 import { isVerdict } from '../../core/evidence/durable-records.ts'
-import type { Artifact, CoreRef } from '../../core/records/authority/release.ts'
-import { artifactsFor } from '../../core/records/authority/platforms.ts'
+import type { CoreRef } from '../../core/records/authority/release.ts'
+import { artifactsFor, coresOf } from '../../core/records/authority/platforms.ts'
+import { heldReleases } from '../../core/trust/state/derive-state.ts'
 
 /** First byte of encoded evidence. The pool also persists other kinds of record. */
 const evidenceByte = 0x01
@@ -47,18 +48,6 @@ function excludedReleases(trustState: TrustState, { id, body }: KnownRelease): R
     other.body.channel === body.channel && compareOrder(other.body, body) < 0
   const others = heldReleases(trustState).filter((other) => !equal(other.id, id) && !isOlder(other))
   return new Set(others.map((other) => toHex(other.id)))
-}
-
-/** Every stored release, with or without a quorum. */
-export function heldReleases({ held }: TrustState): readonly KnownRelease[] {
-  return [...held.values()].flatMap(({ parsed }) =>
-    parsed.tag === 'release' ? [parsed.known] : []
-  )
-}
-
-/** An artifact's tree core, and its patch core if it has one. */
-export function coresOf({ tree, patch }: Artifact): readonly CoreRef[] {
-  return patch === null ? [tree] : [tree, patch]
 }
 
 /** The cores that a release needs on `platform` (null: on all platforms). */

@@ -1,7 +1,7 @@
 /** Loads or creates a replica's key pair and membership. */
 import { alloc, fromText, toText, type Bytes } from '../../core/base/bytes.ts'
 import type { Code } from '../../core/base/error-codes.ts'
-import { isOtaError, OtaError } from '../../core/base/errors.ts'
+import { isOtaError, OtaError, orNull } from '../../core/base/errors.ts'
 import type { Random, Disk } from '../../core/base/ports.ts'
 import { decodeMembership } from '../../core/records/authority/membership.ts'
 import { decodeInviteFile, type InviteFile } from '../../core/records/signer-exchange.ts'
@@ -72,7 +72,8 @@ export async function openIdentity(
   const pair = await openKeyPair(disk, random, `${folder}/${format.keyFile}`, format)
   const path = `${folder}/membership`
   const stored = await readMembership(disk, path, format)
-  const file = stored === null ? toInviteFile(invite) : tryInviteFile(invite)
+  // A member starts even if its invite has been damaged since.
+  const file = stored === null ? toInviteFile(invite) : orNull(() => toInviteFile(invite))
   const membership = stored ?? (file && claimSlot(file, random, { pair, slot, nowMs }))
   if (membership === null) return { pair, membership, keyring: new Keyring(null) }
   const slotKeys = await openSlotKeys(disk, folder, membership, file)
@@ -82,16 +83,6 @@ export async function openIdentity(
 
 function toInviteFile(invite: InviteFile | string | null): InviteFile | null {
   return typeof invite === 'string' ? decodeInviteFile(decodeLine(invite, 'the invite')) : invite
-}
-
-/** A member starts even if its invite has been damaged since. */
-function tryInviteFile(invite: InviteFile | string | null): InviteFile | null {
-  try {
-    return toInviteFile(invite)
-  } catch (error) {
-    if (isOtaError(error)) return null
-    throw error
-  }
 }
 
 /** Loads the key pair whose seed is at `path`, creating it on first use. */

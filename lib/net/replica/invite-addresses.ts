@@ -1,8 +1,8 @@
 /** Applies the network addresses that an invite carries. */
 import { addressesOf, type InviteAddresses } from '../../core/records/authority/invite-addresses.ts'
 import { decodeInviteFile } from '../../core/records/signer-exchange.ts'
-import { isOtaError } from '../../core/base/errors.ts'
 import { tryDecodeZ32 } from '../../core/trust/z32.ts'
+import { orNull } from '../../core/base/errors.ts'
 
 /** Defaults for the settings that a node's owner has not made. */
 export interface InviteDefaults extends InviteAddresses {
@@ -20,10 +20,5 @@ export function inviteDefaults({ peers, bootstrap }: InviteAddresses): InviteDef
 /** Returns null for invalid text too: a member no longer depends on its invite. */
 export function addressesInInvite(text: string): InviteAddresses | null {
   const bytes = tryDecodeZ32(text)
-  try {
-    return bytes === null ? null : addressesOf(decodeInviteFile(bytes).invite)
-  } catch (error) {
-    if (isOtaError(error)) return null
-    throw error
-  }
+  return bytes && orNull(() => addressesOf(decodeInviteFile(bytes).invite))
 }

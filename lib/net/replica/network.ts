@@ -9,8 +9,13 @@ import { newestCompleted } from '../../core/rollout/decide/completed-release.ts'
 import { admittedReleases } from '../../core/trust/state/release-order.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import type { Identity } from './identity.ts'
+import { authorityDigest } from '../../core/trust/queries/state-digest.ts'
+import { equal } from '../../core/base/bytes.ts'
 
 interface ReplicaState {
+  readonly clock: Clock
+  readonly random: Random
+  readonly log: Log
   readonly authority: Authority
   readonly pool: Pool
   readonly identity: Identity | null
@@ -22,8 +27,7 @@ type Derived = 'network' | 'membership' | 'nodePair' | 'settleMs' | 'fleetSize' 
 
 /** Creates the gossip endpoint of a daemon, seeder, publisher or subscription, not yet open. */
 export function createNetwork(
-  { clock, random, log }: { readonly clock: Clock; readonly random: Random; readonly log: Log },
-  { authority, pool, identity, channel }: ReplicaState,
+  { clock, random, log, authority, pool, identity, channel }: ReplicaState,
   options: Omit<GossipOptions, Derived>
 ): GossipNetwork {
   const member = identity?.membership === null ? null : identity
@@ -55,4 +59,14 @@ export function gossipSettleMs(trustState: TrustState, channel: string | null): 
     (name) => admittedReleases(trustState, name)[0]?.body.policy.gate.settleMs ?? MINUTE
   )
   return Math.min(MINUTE, ...times)
+}
+
+/** For each ready peer, whether it has the same statements. */
+export function peerAgreement(
+  gossip: Pick<GossipNetwork, 'peers'>,
+  trustState: TrustState
+): readonly boolean[] {
+  const own = authorityDigest(trustState)
+  const peers = gossip.peers().filter(({ ready }) => ready)
+  return peers.map(({ digest }) => digest !== null && equal(digest, own))
 }

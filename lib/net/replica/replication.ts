@@ -1,19 +1,24 @@
+/** Assembles a replica: its evidence, store and network, and the replication between them. */
 import type { Authority } from '../../core/authority/authority.ts'
 import type { Bytes } from '../../core/base/bytes.ts'
 import { inBackground, Resource, type Closable } from '../../core/base/resource.ts'
-import type { Clock } from '../../core/base/ports.ts'
+import type { Clock, Disk, Log } from '../../core/base/ports.ts'
 import type { Pool } from '../../core/evidence/pool.ts'
 import type { OfferResult } from '../../core/evidence/gossip-interface.ts'
 import type { ReleaseStore } from '../feed/release-store.ts'
 import type { GossipNetwork } from '../gossip/gossip-network.ts'
+import { EvidenceStore } from './evidence-store.ts'
 
 /** First byte of a feed block that holds evidence instead of a statement. */
 const evidenceByte = 0x01
 
-interface ReplicationDeps {
+interface Replica {
   readonly clock: Clock
   readonly authority: Authority
   readonly pool: Pool
+}
+
+interface ReplicationDeps extends Replica {
   /** Already open; null to take part in gossip only. */
   readonly store: Pick<ReleaseStore, 'openFeeds' | 'onBlock' | 'replicate'> | null
   /** Null when offline. */
@@ -30,6 +35,41 @@ interface ReplicationHooks {
   readonly sourceName?: (feed: Bytes) => string
   /** Runs a feed update. By default it starts at once, and the next change retries a failure. */
   readonly schedule?: (task: () => Promise<void>) => void
+}
+
+/** Registers a component for closing, in reverse order, and returns it. */
+export type Own = <T extends Closable>(child: T) => T
+
+interface ReplicaOptions {
+  readonly evidencePath: string
+  /** Called once the pool has the stored evidence, before any peer can add to it. */
+  readonly onRestored?: (evidence: EvidenceStore) => Promise<void>
+  readonly createStore: () => ReleaseStore
+  readonly createGossip: () => Promise<GossipNetwork>
+}
+
+/** Opens the stored evidence and the store, and creates the network. `connectReplica` joins it. */
+export async function openReplica(
+  { clock, disk, log, authority, pool }: Replica & { readonly disk: Disk; readonly log: Log },
+  { evidencePath: path, onRestored, createStore, createGossip }: ReplicaOptions,
+  own: Own
+): Promise<{ evidence: EvidenceStore; store: ReleaseStore; gossip: GossipNetwork }> {
+  own(trackAuthority(pool, authority))
+  const evidence = own(await EvidenceStore.open(disk, log, { path, pool, nowMs: clock.wallMs() }))
+  await onRestored?.(evidence)
+  const store = own(createStore())
+  await store.ready()
+  return { evidence, store, gossip: own(await createGossip()) }
+}
+
+/** Opens the feeds before the network, so that the first peers already replicate them. */
+export async function connectReplica(
+  deps: ReplicationDeps & { readonly gossip: GossipNetwork | null },
+  hooks: ReplicationHooks,
+  own: Own
+): Promise<void> {
+  await own(new Replication(deps, hooks)).ready()
+  await deps.gossip?.ready()
 }
 
 /** Keeps the pool validating evidence against the authority's current statements. */

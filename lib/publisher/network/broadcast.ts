@@ -40,7 +40,8 @@ export async function waitForPeers(
   const { what, reach, sinceSteadyMs } = options
   const { gossip } = localPeer
   if (gossip === null) return 0
-  const ready = (): number => gossip.peers().filter((peer) => peer.ready).length
+  const readyPeers = () => gossip.peers().filter((peer) => peer.ready)
+  const ready = (): number => readyPeers().length
   let lastSyncMs = sinceSteadyMs
   const isDelivered = (): boolean => {
     const nowMs = publisher.clock.steadyMs()
@@ -56,10 +57,7 @@ export async function waitForPeers(
     signal: context.signal,
     late: () => noPeersError(what, ready(), reach)
   })
-  checkClockSkew(
-    what,
-    gossip.peers().filter((peer) => peer.ready)
-  )
+  checkClockSkew(what, readyPeers())
   return ready()
 }
 

@@ -20,7 +20,7 @@ import type { Identity } from '../../net/replica/identity.ts'
 import { openPeerCache } from '../../net/replica/peer-cache.ts'
 import { noPeerStore } from '../../net/gossip/discovery/peer-cache.ts'
 import { createNetwork } from '../../net/replica/network.ts'
-import { Replication, trackAuthority } from '../../net/replica/replication.ts'
+import { trackAuthority, type Own, connectReplica } from '../../net/replica/replication.ts'
 import { isPrivate } from '../../core/records/authority/privacy.ts'
 import type { BoxPair } from '../../core/trust/private/box.ts'
 import { wipe } from '../../core/trust/secretbox.ts'
@@ -121,20 +121,21 @@ export class PublisherPeer extends Resource {
     await this.disconnect()
     this.#network = network
     if (feeds) await this.#startStore()
-    const gossip = network === null ? null : await this.#createGossip(network, endpoint)
-    if (gossip !== null) this.#connected.push(gossip)
+    const gossip = network && this.#ownConnected(await this.#createGossip(network, endpoint))
     const { clock } = this.#publisher
     const deps = { clock, authority: this.#authority, pool: this.pool, store: this.#store, gossip }
     const onChange = (): void => void this.#saveEvidence().catch(inBackground)
-    const replication = new Replication(deps, { onChange })
-    this.#connected.push(replication)
-    await replication.ready()
+    await connectReplica(deps, { onChange }, this.#ownConnected)
     if (gossip === null) return
-    await gossip.ready()
     this.#gossip = gossip
     if (this.#reader !== null) gossip.names.proveReader(this.#reader)
     this.#connected.push({ close: async () => await this.saveCensus() })
     this.#connected.push({ close: async () => await this.#rememberNodes(gossip) })
+  }
+
+  readonly #ownConnected: Own = (child) => {
+    this.#connected.push(child)
+    return child
   }
 
   /** Closes the connections, then the store, even if a step fails. */
@@ -154,16 +155,17 @@ export class PublisherPeer extends Resource {
     const options = { disk, folder: paths.store, uploadBytesPerSecond: this.#uploadBytesPerSecond }
     const cipherOf = publisherCiphers(this.#publisher, this.#authority)
     this.#store = new ReleaseStore(clock, random, this.#log, { ...options, cipherOf })
-    this.#connected.push(this.#store)
-    await this.store.ready().catch((cause: unknown) => {
-      if (isOtaError(cause, 'INTERNAL')) {
-        const hint = `if it is damaged, move ${this.#publisher.paths.store}/cores away: peers refill it`
-        throw new OtaError('INTERNAL', cause.message, { cause, hint })
-      }
-      if (!isOtaError(cause, 'LOCKED')) throw cause
-      const text = 'another ota-publish command has the core store of this home open'
-      throw new OtaError('LOCKED', text, { cause, hint: STOP_SEED })
-    })
+    await this.#ownConnected(this.#store)
+      .ready()
+      .catch((cause: unknown) => {
+        if (isOtaError(cause, 'INTERNAL')) {
+          const hint = `if it is damaged, move ${paths.store}/cores away: peers refill it`
+          throw new OtaError('INTERNAL', cause.message, { cause, hint })
+        }
+        if (!isOtaError(cause, 'LOCKED')) throw cause
+        const text = 'another ota-publish command has the core store of this home open'
+        throw new OtaError('LOCKED', text, { cause, hint: STOP_SEED })
+      })
   }
 
   async #createGossip(
@@ -185,9 +187,9 @@ export class PublisherPeer extends Resource {
     const trust = this.#authority.trustState.trust?.body
     const pairs = trust !== undefined && isPrivate(trust) ? await feedPairs(this.#publisher) : []
     for (const { secret } of pairs) this.#connected.push({ close: () => wipe(secret) })
+    const replica = { clock, random, log: this.#log, authority: this.#authority, pool: this.pool }
     return createNetwork(
-      { clock, random, log: this.#log },
-      { authority: this.#authority, pool: this.pool, identity, channel: null },
+      { ...replica, identity, channel: null },
       {
         ...connection,
         passive,

@@ -1,6 +1,6 @@
 /** Builds, counts and prunes the hypercores that carry releases. */
 import { toHex, type Bytes } from '../../core/base/bytes.ts'
-import { isOtaError } from '../../core/base/errors.ts'
+import { isOtaError, attempt } from '../../core/base/errors.ts'
 import type { PublisherContext } from '../context.ts'
 import { removeCachedPack, packedFolder } from '../pack.ts'
 import { dropPatchFile, cachedPatches } from '../patches/cache.ts'
@@ -16,6 +16,8 @@ import { cryptBlocks } from '../../core/trust/private/core-cipher.ts'
 import { withPackedBlocks } from '../packed-blocks.ts'
 import { cachedCipher, removeCipher } from '../private/cipher-cache.ts'
 import { releasesToSeed } from '../../core/rollout/decide/in-service.ts'
+import { coresOf } from '../../core/records/authority/platforms.ts'
+import { heldReleases } from '../../core/trust/state/derive-state.ts'
 
 /** Releases per channel whose cores are retained. */
 const KEPT_RELEASES = 10
@@ -80,14 +82,9 @@ export async function buildSourceCore(
   if (stored === null) return false
   const cipher = await cachedCipher(publisher, source.core)
   const blocks = (): AsyncIterable<Bytes> => cryptBlocks(cipher, stored.blocks())
-  try {
-    await peer.store.buildTreeCore({ core: source.core, blocks })
-    return true
-  } catch (error) {
-    // The same bundle, encrypted by another home.
-    if (isOtaError(error, 'HASH_MISMATCH')) return false
-    throw error
-  }
+  // A mismatch means the same bundle, encrypted by another home.
+  const build = () => peer.store.buildTreeCore({ core: source.core, blocks })
+  return !isOtaError(await attempt(build, 'HASH_MISMATCH'))
 }
 
 /**
@@ -102,11 +99,8 @@ export async function recoverKeys(
   for (const artifact of artifacts) {
     if (await peer.store.hasWhole(artifact.tree)) continue
     if ((await packedFolder(publisher, artifact.treeDigest)) === null) continue
-    try {
-      for (const core of coresOf(artifact)) await peer.store.cipherOf(core)
-    } catch (error) {
-      if (!isOtaError(error, 'NO_KEY')) throw error
-    }
+    for (const core of coresOf(artifact))
+      if (isOtaError(await attempt(() => peer.store.cipherOf(core), 'NO_KEY'))) break
   }
 }
 
@@ -144,11 +138,7 @@ export async function isTreeAvailable(
 export function countCoreCopies(
   peer: PublisherPeer,
   artifacts: readonly Artifact[]
-): {
-  readonly trees: number
-  readonly patches: number | null
-  readonly rarest: string | null
-} {
+): { readonly trees: number; readonly patches: number | null; readonly rarest: string | null } {
   const holders = (core: CoreRef): number => peer.store.holders(core)
   const trees = artifacts.map(({ tree }) => holders(tree))
   const min = trees.length === 0 ? 0 : Math.min(...trees)
@@ -215,16 +205,6 @@ function keptReleases(trustState: TrustState): readonly KnownRelease[] {
       .slice(0, KEPT_RELEASES)
   )
   return [...new Set([...servedReleases(trustState), ...newest])]
-}
-
-function heldReleases({ held }: TrustState): readonly KnownRelease[] {
-  return [...held.values()].flatMap(({ parsed }) =>
-    parsed.tag === 'release' ? [parsed.known] : []
-  )
-}
-
-function coresOf({ tree, patch }: Artifact): readonly CoreRef[] {
-  return patch === null ? [tree] : [tree, patch]
 }
 
 function contentIds(artifact: Artifact | Source | null): readonly string[] {

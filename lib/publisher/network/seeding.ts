@@ -79,28 +79,21 @@ export async function waitForCopies(
   const count = (): Copies => countCopies(peer, draft)
   const later = draft.body.tag === 'release' ? '; they wait for any earlier rollout' : ''
   const withinMs = context.timeoutMs ?? WAIT_MS
-  await waitUntil(
-    publisher,
-    () => {
-      const { whole, of } = count()
-      const peers = peer.gossip?.peers().length ?? 0
-      const have = `${whole} of ${wait}, ${pluralize(peers, 'peer')}`
-      context.out.progress(`waiting for copies${of}`, have)
-      return whole >= wait
-    },
-    {
-      withinMs,
-      signal: context.signal,
-      late: () => {
-        const { whole, of } = count()
-        const have = `${whole} of ${wait} full copies${of} elsewhere`
-        return new OtaError('NOT_SEEDED', `${draftName(draft)} is committed, but has ${have}`, {
-          hint: `keep "ota-publish seed" running until nodes have downloaded it${later}`,
-          facts: { have: whole, need: wait }
-        })
-      }
-    }
-  )
+  const isDone = (): boolean => {
+    const { whole, of } = count()
+    const peers = pluralize(peer.gossip?.peers().length ?? 0, 'peer')
+    context.out.progress(`waiting for copies${of}`, `${whole} of ${wait}, ${peers}`)
+    return whole >= wait
+  }
+  const late = (): OtaError => {
+    const { whole, of } = count()
+    const have = `${whole} of ${wait} full copies${of} elsewhere`
+    return new OtaError('NOT_SEEDED', `${draftName(draft)} is committed, but has ${have}`, {
+      hint: `keep "ota-publish seed" running until nodes have downloaded it${later}`,
+      facts: { have: whole, need: wait }
+    })
+  }
+  await waitUntil(publisher, isDone, { withinMs, signal: context.signal, late })
   return count()
 }
 

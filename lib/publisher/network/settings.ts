@@ -87,11 +87,6 @@ export async function toNetworkOptions(
   }
 }
 
-/** The `HOST:PORT#KEY` of this home on a fixed port. */
-async function homeAddress(publisher: PublisherContext, at: HostPort): Promise<string> {
-  return formatPeer({ ...at, key: (await homeEndpoint(publisher, at.port)).keyPair.key })
-}
-
 /** Validates the settings, and returns where nodes can dial this machine, if anywhere. */
 export function advertisedAddress(settings: SwarmConfig): HostPort | null {
   const { peers = [], bootstrap = 'public', host, port, advertise } = settings
@@ -110,9 +105,8 @@ export async function addressesForInvite(
 ): Promise<InviteAddresses | undefined> {
   const { peers: others = [], bootstrap = 'public' } = settings
   const own = advertisedAddress(settings)
-  const peers = [
-    ...new Set([...(own === null ? [] : [await homeAddress(publisher, own)]), ...others])
-  ]
+  const key = own && (await homeEndpoint(publisher, own.port)).keyPair.key
+  const peers = [...new Set([...(own && key ? [formatPeer({ ...own, key })] : []), ...others])]
   if (bootstrap === 'public') return peers.length === 0 ? undefined : { peers, bootstrap: null }
   return { peers, bootstrap: bootstrap === 'none' ? [] : bootstrap.split(',') }
 }

@@ -91,9 +91,9 @@ export async function syncHome(
 ): Promise<boolean> {
   const { authority, network, feeds = false } = options
   if (authority.trustState.trust === null) await markUnsynced(publisher, 'statements')
-  return await withPeer(context, { publisher, authority, network, feeds }, async (peer) => {
-    return await syncStatements(context, publisher, { peer, authority })
-  })
+  return await withPeer(context, { publisher, authority, network, feeds }, (peer) =>
+    syncStatements(context, publisher, { peer, authority })
+  )
 }
 
 /**

@@ -7,7 +7,7 @@ import { inBackground } from '../../core/base/resource.ts'
 import { sleep } from '../../core/base/sleep.ts'
 import { SECOND } from '../../core/base/units.ts'
 import type { PublisherContext } from '../context.ts'
-import { MirrorUpdater } from '../network/mirror-updater.ts'
+import { createMirrorUpdater, type MirrorUpdater } from '../network/mirror-updater.ts'
 import { whileFetchingMissingTrees } from '../network/missing-cores.ts'
 import type { PeerSession } from '../network/peer-session.ts'
 import type { PublisherPeer } from '../network/publisher-peer.ts'
@@ -57,7 +57,7 @@ export async function startSeeding(
         }
       }
       mirror?.close()
-      mirror = folder === null ? null : new MirrorUpdater(operation, { ...home, folder })
+      mirror = folder === null ? null : createMirrorUpdater(operation, home, folder)
       await mirror?.update()
     },
     async run(signal) {

@@ -1,5 +1,5 @@
 /** Which of a release's artifacts a platform uses. */
-import type { Artifact } from './release.ts'
+import type { Artifact, CoreRef } from './release.ts'
 
 /** The platform of data and of portable programs. */
 export const anyPlatform = 'any'
@@ -28,4 +28,9 @@ export function findArtifact(
 export function artifactIndex(artifacts: readonly Artifact[], platform: string): number {
   const found = findArtifact(artifacts, platform)
   return found === null ? -1 : artifacts.indexOf(found)
+}
+
+/** An artifact's tree core, and its patch core if it has one. */
+export function coresOf({ tree, patch }: Artifact): readonly CoreRef[] {
+  return patch === null ? [tree] : [tree, patch]
 }

@@ -121,6 +121,13 @@ export function findHeldRelease(trustState: TrustState, id: Bytes): KnownRelease
   return parsed?.tag === 'release' ? parsed.known : null
 }
 
+/** Every stored release, with or without a quorum. */
+export function heldReleases({ held }: TrustState): readonly KnownRelease[] {
+  return [...held.values()].flatMap(({ parsed }) =>
+    parsed.tag === 'release' ? [parsed.known] : []
+  )
+}
+
 /** Whether the join string's checkpoint has yet to be reached. Nothing is installed until then. */
 export function isBelowCheckpoint({ checkpoint, trust }: TrustState): boolean {
   return checkpoint !== null && (trust?.body.version ?? 0) < checkpoint.version

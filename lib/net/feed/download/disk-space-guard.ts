@@ -1,5 +1,5 @@
 import { dirname } from 'node:path'
-import { OtaError } from '../../../core/base/errors.ts'
+import { OtaError, isOtaError, attempt } from '../../../core/base/errors.ts'
 import type { Clock, Disk } from '../../../core/base/ports.ts'
 import { formatSize, MIB, SECOND } from '../../../core/base/units.ts'
 import { inBackground } from '../../../core/base/resource.ts'
@@ -27,12 +27,8 @@ export function watchFreeSpace(
 ): () => void {
   let isStopped = false
   const poll = async (): Promise<void> => {
-    try {
-      await requireFreeSpace(disk, folder, reserveBytes)
-    } catch (error) {
-      if (!(error instanceof OtaError)) throw error
-      if (!isStopped) onFull(error)
-    }
+    const error = await attempt(() => requireFreeSpace(disk, folder, reserveBytes))
+    if (isOtaError(error) && !isStopped) onFull(error)
     if (!isStopped) cancel = schedule()
   }
   const schedule = () => clock.after(pollIntervalMs, () => void poll().catch(inBackground))

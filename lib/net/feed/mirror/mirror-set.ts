@@ -1,6 +1,6 @@
 import { equal, toHex, type Bytes } from '../../../core/base/bytes.ts'
 import type { Code } from '../../../core/base/error-codes.ts'
-import { isOtaError, OtaError } from '../../../core/base/errors.ts'
+import { isOtaError, OtaError, attempt } from '../../../core/base/errors.ts'
 import type { Clock, Random, Disk, Log } from '../../../core/base/ports.ts'
 import { DAY, HOUR, MINUTE, SECOND } from '../../../core/base/units.ts'
 import { inBackground, Resource } from '../../../core/base/resource.ts'
@@ -164,12 +164,8 @@ export class MirrorSet extends Resource {
     for (const mirror of this.#mirrors) {
       if (this.#stop.signal.aborted) return
       if (this.#activeCooldown(mirror) !== null) continue
-      try {
-        await this.#read(mirror, consumer)
-      } catch (error) {
-        if (!isOtaError(error)) throw error
-        this.drop(mirror, error)
-      }
+      const error = await attempt(() => this.#read(mirror, consumer))
+      if (isOtaError(error)) this.drop(mirror, error)
     }
     this.#pollAfter(consumer.hasPeers() ? pollMs : pollAloneMs, consumer)
   }

@@ -1,6 +1,6 @@
 /** Parses and formats peer addresses. */
 import { fromHex, type Bytes } from '../../../core/base/bytes.ts'
-import { isOtaError, OtaError } from '../../../core/base/errors.ts'
+import { OtaError, orNull } from '../../../core/base/errors.ts'
 import { fromZ32, toZ32 } from '../../../core/trust/z32.ts'
 
 export interface HostPort {
@@ -30,12 +30,7 @@ export function parsePeer(text: string): StaticPeer {
 
 /** Like `parsePeer`, but returns null for invalid text. */
 export function tryParsePeer(text: string): StaticPeer | null {
-  try {
-    return parsePeer(text)
-  } catch (error) {
-    if (isOtaError(error)) return null
-    throw error
-  }
+  return orNull(() => parsePeer(text))
 }
 
 /** Parses `HOST:PORT`, where the host is a name or an IPv4 address. Throws `USAGE`. */

@@ -1,11 +1,11 @@
 /** Compares the newest local beacon with the one that a peer reports in HELLO. */
 import { alloc } from '../../../core/base/bytes.ts'
-import { isOtaError } from '../../../core/base/errors.ts'
 import { MINUTE, SECOND } from '../../../core/base/units.ts'
 import { decodeEvidence } from '../../../core/records/evidence/envelope.ts'
 import type { Hello } from '../../../core/records/frames/hello.ts'
 import type { SetRef } from '../../../core/records/frames/set-ref.ts'
 import type { GossipContext } from '../context.ts'
+import { orNull } from '../../../core/base/errors.ts'
 
 /** The evidence set that holds the latest beacon of each key. */
 export const beaconSet: SetRef = { type: 51, subject: alloc(8), a: 0, b: 0, c: 0 }
@@ -20,7 +20,7 @@ export function newestBeacon({
   const set = pool.sets().find(({ ref }) => ref.type === beaconSet.type)
   let newest: BeaconPosition = { beaconTsS: 0, beaconSeq: 0 }
   for (const { wire } of set?.members ?? []) {
-    const evidence = tryDecodeEvidence(wire, network)
+    const evidence = orNull(() => decodeEvidence(wire, network))
     if (evidence !== null && evidence.tsS > newest.beaconTsS) {
       newest = { beaconTsS: evidence.tsS, beaconSeq: evidence.seq }
     }
@@ -38,13 +38,4 @@ export function knowsNewerBeacon(
   if (hello === null || hello.beaconTsS === 0) return false
   const latestS = context.clock.wallMs() / SECOND + maxFutureSeconds
   return hello.beaconTsS <= latestS && hello.beaconTsS > newestBeacon(context).beaconTsS
-}
-
-export function tryDecodeEvidence(wire: Uint8Array, network: Uint8Array) {
-  try {
-    return decodeEvidence(wire, network)
-  } catch (error) {
-    if (!isOtaError(error)) throw error
-    return null
-  }
 }

@@ -6,9 +6,11 @@ import type { PeerCache } from '../discovery/peer-cache.ts'
 import type { SwarmAdapter } from '../discovery/swarm.ts'
 import type { ConnectionManager } from '../connection-manager.ts'
 import { evictOldest } from '../collections.ts'
-import { beaconSet, tryDecodeEvidence } from './newest-beacon.ts'
+import { beaconSet } from './newest-beacon.ts'
 import type { FrameHandlers } from '../frame-dispatch.ts'
 import type { OnError } from '../discovery/joined-topics.ts'
+import { decodeEvidence } from '../../../core/records/evidence/envelope.ts'
+import { orNull } from '../../../core/base/errors.ts'
 
 /** A whole fleet goes stale at the same moment and must not reconnect all at once. */
 const jitterMs = 30 * SECOND
@@ -165,7 +167,7 @@ export class BeaconDigestTracker {
   /** Whether `item`, accepted into set `ref`, is a beacon with an unknown, unreported digest. */
   isNew(item: Bytes, ref: SetRef | null): boolean {
     if (ref?.type !== beaconSet.type) return false
-    const body = tryDecodeEvidence(item, this.#network)?.body
+    const body = orNull(() => decodeEvidence(item, this.#network))?.body
     if (body?.tag !== 'beacon' || this.#authority.hadDigest(body.beacon.digest)) return false
     const name = toHex(body.beacon.digest)
     if (this.#seen.has(name)) return false

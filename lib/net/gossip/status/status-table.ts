@@ -1,5 +1,4 @@
 import { copy, fromHex, toHex, type Bytes } from '../../../core/base/bytes.ts'
-import { isOtaError } from '../../../core/base/errors.ts'
 import type { Clock } from '../../../core/base/ports.ts'
 import { DAY, HOUR } from '../../../core/base/units.ts'
 import {
@@ -15,6 +14,7 @@ import {
 } from '../../../core/records/status-report.ts'
 import { hash } from '../../../core/trust/hash.ts'
 import { verify } from '../../../core/trust/keys.ts'
+import { orNull } from '../../../core/base/errors.ts'
 
 const retentionMs = 7 * DAY
 /** Older records are evicted before those of live nodes. */
@@ -190,12 +190,6 @@ export class StatusTable {
 }
 
 function reportOf(entry: Entry): StatusReport | null {
-  if (entry.report !== undefined) return entry.report
-  try {
-    entry.report = decodeStatusReport(entry.record.body)
-  } catch (error) {
-    if (!isOtaError(error)) throw error
-    entry.report = null
-  }
+  if (entry.report === undefined) entry.report = orNull(() => decodeStatusReport(entry.record.body))
   return entry.report
 }

@@ -2,7 +2,7 @@
 import { basename } from 'node:path'
 import { equal, fromHex, fromText, toText, type Bytes } from '../../../core/base/bytes.ts'
 import type { Code } from '../../../core/base/error-codes.ts'
-import { isOtaError, OtaError } from '../../../core/base/errors.ts'
+import { isOtaError, OtaError, attempt, orNull } from '../../../core/base/errors.ts'
 import type { Disk } from '../../../core/base/ports.ts'
 import { stripBom } from '../../../core/base/user-text.ts'
 import { MIB } from '../../../core/base/units.ts'
@@ -208,13 +208,10 @@ function classify(bytes: Bytes, source: string): InputRecord | null {
 }
 
 function parseAnswer(bytes: Bytes, source: string): InputRecord {
-  try {
-    return { tag: 'answer', source, answer: decodeAnswer(bytes) }
-  } catch (error) {
-    if (!isOtaError(error)) throw error
-    const { code, message } = error
-    return { tag: 'unreadable', source, code, message, hint: 'ask its signer to send it again' }
-  }
+  const answer = attempt(() => decodeAnswer(bytes))
+  if (!isOtaError(answer)) return { tag: 'answer', source, answer }
+  const { code, message } = answer
+  return { tag: 'unreadable', source, code, message, hint: 'ask its signer to send it again' }
 }
 
 function containsBytes(bytes: Bytes, part: Bytes): boolean {
@@ -236,11 +233,6 @@ function unknownFormat(source: string): InputRecord {
 export function idInName(source: string): Bytes | null {
   const name = basename(source)
   if (name.length !== 52) return null
-  try {
-    const id = fromZ32(name)
-    return toZ32(id) === name ? id : null
-  } catch (error) {
-    if (isOtaError(error, 'USAGE')) return null
-    throw error
-  }
+  const id = orNull(() => fromZ32(name), 'USAGE')
+  return id !== null && toZ32(id) === name ? id : null
 }

@@ -8,7 +8,7 @@ import type { TrustState } from '../../../core/trust/state/trust-state.ts'
 import type { KnownRelease } from '../../../core/trust/state/known-statement.ts'
 import { toShortZ32 } from '../../../core/trust/z32.ts'
 import { idInName } from './read-records.ts'
-import { heldReleases } from '../select-records.ts'
+import { heldReleases } from '../../../core/trust/state/derive-state.ts'
 
 /** A folder's tree digest and the releases that match it. */
 export interface VerifiedFolder {
