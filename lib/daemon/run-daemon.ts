@@ -1,13 +1,9 @@
-import { createSocket } from 'node:dgram'
-import { isIP } from 'node:net'
 import { backUpStatements } from '../core/authority/statement-backup.ts'
 import type { Log, Clock } from '../core/base/ports.ts'
 import type { LoadedConfig } from '../host/config/read-config.ts'
 import type { NodeConfig } from '../host/config/schema.ts'
 import { localApp } from '../host/config/app-settings.ts'
-import { sleep } from '../core/base/sleep.ts'
 import { SECOND } from '../core/base/units.ts'
-import { errnoOf } from '../host/system/system-errors.ts'
 import { inBackground, type Closable } from '../core/base/resource.ts'
 import { launchedUser } from './launched-user.ts'
 import { openDaemonContext, withResources } from './context.ts'
@@ -15,6 +11,7 @@ import { SelfUpdater } from './self-update/self-updater.ts'
 import { statementBackupPath } from './open-authority.ts'
 import { openNode } from './open-node.ts'
 import { monitorMembership } from './identity/membership-monitor.ts'
+import { waitForAddress } from './late-address.ts'
 
 const checkIntervalMs = 10 * SECOND
 
@@ -84,28 +81,6 @@ export async function waitForAbort(signal: AbortSignal): Promise<void> {
   await new Promise<void>((resolve) => {
     signal.addEventListener('abort', () => resolve(), { once: true })
   })
-}
-
-/** Waits until the machine has the address `host`, which a VPN may assign long after the boot. */
-async function waitForAddress(
-  { clock, log }: { readonly clock: Clock; readonly log: Log },
-  host: string | null,
-  signal: AbortSignal
-): Promise<void> {
-  if (host === null || !(await isUnassigned(host))) return
-  log('address-not-found', { text: `waiting for this machine to get the address ${host}` })
-  while (!signal.aborted && (await isUnassigned(host))) await sleep(clock, SECOND, signal)
-}
-
-/** Any other error is left for the swarm to report. */
-async function isUnassigned(host: string): Promise<boolean> {
-  if (isIP(host) === 0) return false
-  const socket = createSocket(isIP(host) === 4 ? 'udp4' : 'udp6')
-  const error = await new Promise<unknown>((resolve) => {
-    socket.once('error', resolve).bind(0, host, () => resolve(null))
-  })
-  socket.close()
-  return errnoOf(error) === 'EADDRNOTAVAIL'
 }
 
 function repeat(clock: Clock, intervalMs: number, task: () => Promise<void>): Closable {
