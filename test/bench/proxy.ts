@@ -5,9 +5,10 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { runningPid } from '../../lib/host/launcher/pid-files.ts'
 import { readFlags } from '../support/flags.ts'
-import { later, LauncherRig } from '../support/host/launcher-rig.ts'
+import { LauncherRig } from '../support/host/launcher-rig.ts'
 import { table } from './delta/report.ts'
 import { quantile, sendRequest } from './handover/load.ts'
 import { reservePort } from '../support/ports.ts'
@@ -65,7 +66,7 @@ async function startServer(port: number, program: string, args: string[]): Promi
   process.once('exit', () => child.kill())
   while ((await sendRequest(port)) !== null) {
     if (child.exitCode !== null) throw new Error(`${program} did not start`)
-    await later(50)
+    await sleep(50)
   }
   return child.pid!
 }

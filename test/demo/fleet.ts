@@ -1,49 +1,10 @@
-import type { AnalysisView } from '../../lib/core/rollout/analysis/types.ts'
 import { readFile, mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { ChildProcess } from 'node:child_process'
-import { callDaemon } from '../../lib/net/control/client.ts'
-import { isOtaError } from '../../lib/core/base/errors.ts'
+import type { NodeStatus } from '../../lib/daemon/status/node-status.ts'
 import { start, stop } from './processes.ts'
 import { reservePort } from '../support/ports.ts'
-
-/** The fields of `ota-node status --json` that demos use. */
-export interface NodeStatus {
-  readonly running: { readonly release: string; readonly label: string } | null
-  readonly state: string
-  readonly peers: number
-  readonly held: boolean
-  readonly trust: { readonly version: number } | null
-  readonly alarms: readonly string[]
-  readonly eras: readonly {
-    readonly name: string
-    readonly phase: string
-    readonly supported: boolean | null
-    readonly sharePpm: number
-    readonly voices: number
-  }[]
-  readonly app: { readonly pid: number | null; readonly restarts: number } | null
-  readonly pids: { readonly daemon: number; readonly launcher: number }
-  readonly attempts: readonly { readonly release: string; readonly count: number }[]
-  readonly analysis?: AnalysisView
-  readonly quarantine: readonly {
-    readonly release: string
-    readonly why: string
-    readonly code: string
-  }[]
-  readonly treatment: { readonly release: string; readonly startedMs: number } | null
-  readonly restarted: { readonly state: string } | null
-  readonly rollout: {
-    readonly release: string
-    readonly label: string
-    readonly phase: string
-    readonly stage: number
-    readonly treated: number
-    readonly good: number
-    readonly failed: number
-    readonly reasons: readonly string[]
-  } | null
-}
+import { readStatus } from '../support/running-node.ts'
 
 export interface Member {
   readonly index: number
@@ -107,16 +68,7 @@ export class Fleet {
     await Promise.all(
       this.members.map(async (member) => {
         if (member.launcher === null) return
-        const socket = join(member.home, 'run', 'ctl.sock')
-        try {
-          // Cast: the daemon comes from this build.
-          member.status = (await callDaemon(socket, {
-            method: 'GET',
-            path: '/status'
-          })) as NodeStatus
-        } catch (error) {
-          if (!isOtaError(error)) throw error
-        }
+        member.status = (await readStatus(member.home)) ?? member.status
       })
     )
   }

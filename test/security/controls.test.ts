@@ -4,34 +4,23 @@ import { toHex, type Bytes } from '../../lib/core/base/bytes.ts'
 import { HOUR, MINUTE } from '../../lib/core/base/units.ts'
 import type { Control } from '../../lib/core/records/authority/control.ts'
 import type { Policy } from '../../lib/core/records/authority/policy.ts'
-import type { Release } from '../../lib/core/records/authority/release.ts'
 import type { Statement } from '../../lib/core/records/authority/statement.ts'
-import { readPolicyFile } from '../../lib/core/rollout/plan/read-policy-file.ts'
 import { quickPlan, stagesOf } from '../support/rollout/quick-plan.ts'
 import { toZ32 } from '../../lib/core/trust/z32.ts'
-import { NodeHarness } from '../support/node/node-harness.ts'
+import type { NodeHarness } from '../support/node/node-harness.ts'
+import { openNode } from '../support/node/node-harness.ts'
 import { TestFleet } from '../support/rollout/test-fleet.ts'
 import {
-  foundNetwork,
   headUnder,
   idOfStatement,
   makeControl,
-  makeRelease,
   makeTrust,
   signControl,
   signed,
-  signRelease,
   signTrust,
   testNowMs
 } from '../support/statements.ts'
-
-const network = foundNetwork({ membership: 'open' })
-const { policy } = readPolicyFile({ plan: 'small' }, { nodes: 1 })
-
-function release(seq: number, fields: Partial<Release> = {}): Statement {
-  const body = makeRelease(network.id, { seq, label: `${seq}.0.0`, policy, ...fields })
-  return signRelease(network.id, body)
-}
+import { network, release } from '../support/node/upgraded-node.ts'
 
 const first = release(1)
 const second = release(2)
@@ -56,8 +45,7 @@ function control(fields: Partial<Control>, minutes = 1): Statement {
 
 /** A node that runs the first release. */
 async function upgradable(t: TestContext): Promise<NodeHarness> {
-  const ctx = await NodeHarness.open(network)
-  t.teardown(() => ctx.close())
+  const ctx = await openNode(t, network)
   await ctx.deliver(network.first, first)
   await ctx.node.attach()
   await ctx.run(20 * MINUTE)
@@ -178,8 +166,7 @@ function stages(nodes: number, overrides: object = {}): Policy {
 
 function createFleet(overrides: object = {}): { fleet: TestFleet; next: Bytes } {
   const fleet = new TestFleet({ nodes: 100, latencyMs: 5_000 })
-  fleet.installed(fleet.release(1, stages(100)))
-  fleet.run(MINUTE)
+  fleet.installFirst(stages(100), MINUTE)
   const next = fleet.release(2, stages(100, overrides))
   const isBaking = () => fleet.nodes.every(({ decision }) => decision?.view.phase === 'baking')
   // Baking starts once the quota is met; the rest of the stage upgrades shortly after.

@@ -6,14 +6,15 @@ import { isQuarantined } from '../../lib/core/cutover/quarantine.ts'
 import { reasonCode } from '../../lib/core/cutover/failure-reasons.ts'
 import { Home } from '../../lib/host/deploy/home/home.ts'
 import { realDisk } from '../../lib/host/system/disk.ts'
-import { installed, upgrade } from '../support/cutover/upgrades.ts'
 import {
   releaseA,
   releaseB,
   releaseC,
-  type SimulatedHost
+  type SimulatedHost,
+  type HostBehavior,
+  installed,
+  upgrade
 } from '../support/cutover/simulated-host.ts'
-import type { HostBehavior } from '../support/cutover/host-behavior.ts'
 
 const plans: readonly HostBehavior[] = [
   {},

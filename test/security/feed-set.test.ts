@@ -17,8 +17,9 @@ import {
   type ActNetwork,
   type ActNode
 } from '../support/net/signer-evidence.ts'
-import { until, type NodeOptions } from '../support/net/test-network.ts'
+import type { NodeOptions } from '../support/net/test-network.ts'
 import { person, testNowMs } from '../support/statements.ts'
+import { waitFor } from '../support/wait.ts'
 
 /** A node with gossip and a store, connected as in the daemon. */
 interface FeedNode extends ActNode {
@@ -76,17 +77,17 @@ test('S29 a new node that sees both branches still receives every statement', as
 
   const one = await feedNode(t, network, { folder: `${dir}/1`, knows: [first] })
   link(t, asStore(a), one)
-  await until('one branch', () => knows(one, network.release))
+  await waitFor('one branch', () => knows(one, network.release))
   const two = await feedNode(t, network, { folder: `${dir}/2`, knows: [first] })
   link(t, asStore(b), two)
-  await until('the other', () => two.authority.trustState.trust?.body.version === 2)
+  await waitFor('the other', () => two.authority.trustState.trust?.body.version === 2)
   t.alike([paused(one, network), knows(two, network.release)], [false, false])
 
   const peers = [one, two].map(({ gossip }) => gossip.address()!)
   const fresh = await feedNode(t, network, { folder: `${dir}/3`, peers })
   link(t, asStore(a), fresh)
   link(t, asStore(b), fresh)
-  await until('all of it', () =>
+  await waitFor('all of it', () =>
     [fresh, one, two].every(
       (node) =>
         paused(node, network) &&
@@ -94,7 +95,7 @@ test('S29 a new node that sees both branches still receives every statement', as
         node.authority.trustState.trust?.body.version === 2
     )
   )
-  await until('the fork is seen where both branches meet', () => fresh.alarms.length > 0)
+  await waitFor('the fork is seen where both branches meet', () => fresh.alarms.length > 0)
   t.is(fresh.alarms[0]?.code, 'FEED_FORK')
   t.ok(fresh.alarms[0]!.text.includes(toZ32(forkedFeed)), 'the feed is reported')
   t.is(fresh.store.feeds()[0]?.state, 'forked')
@@ -114,12 +115,12 @@ test('S35 a control reaches all nodes without any working feed', async (t) => {
   const owner = await rogue(t, `${dir}/owner`)
   link(t, asStore(owner), head)
   await owner.core.append([first, release])
-  await until('the release, from the feed on', () =>
+  await waitFor('the release, from the feed on', () =>
     nodes.every((node) => knows(node, network.release))
   )
   await owner.core.truncate(1)
   await owner.core.append([fromText('hidden'), fromText('more')])
-  await until('the fork', () => {
+  await waitFor('the fork', () => {
     head.store.checkForForks()
     return head.alarms.length === 1
   })
@@ -128,9 +129,9 @@ test('S35 a control reaches all nodes without any working feed', async (t) => {
     knows: [first, release, pause],
     peers: [head.gossip.address()!]
   })
-  await until('one node has it', () => paused(head, network))
+  await waitFor('one node has it', () => paused(head, network))
   await publisher.gossip.close()
-  await until('all have it', () => nodes.every((node) => paused(node, network)))
+  await waitFor('all have it', () => nodes.every((node) => paused(node, network)))
   t.is(last.store.feeds().length, 4)
   t.alike(
     head.store
@@ -150,10 +151,10 @@ test('S26 S35 a new trust replaces a forked feed', async (t) => {
   const node = await feedNode(t, network, { folder: `${dir}/node`, knows: [first] })
   link(t, asStore(owner), node)
   // Wait first: truncating a block with a request in flight drops the connection.
-  await until('read', () => node.blocks.length === 2)
+  await waitFor('read', () => node.blocks.length === 2)
   await owner.core.truncate(1)
   await owner.core.append([fromText('hidden'), fromText('more')])
-  await until('the fork', () => {
+  await waitFor('the fork', () => {
     node.store.checkForForks()
     return node.alarms.length === 1
   })
@@ -162,7 +163,7 @@ test('S26 S35 a new trust replaces a forked feed', async (t) => {
   await own.append(release)
   link(t, other, node)
   await node.authority.intake(secondTrust(network, { feeds: [own.key] }), 'a file')
-  await until('the release, by the new feed', () => knows(node, network.release))
+  await waitFor('the release, by the new feed', () => knows(node, network.release))
   t.alike(
     node.store.feeds().map(({ key, state }) => [toHex(key), state]),
     [[toHex(own.key), 'reading']]
@@ -180,7 +181,7 @@ test('attestations from a feed are counted', async (t) => {
   await own.append(attestBy(network, person(8)))
   const node = await feedNode(t, network, { folder: `${dir}/node`, knows: [first] })
   link(t, writer, node)
-  await until('an organisation has built it', () => {
+  await waitFor('an organisation has built it', () => {
     const seen = node.pool.attestations(toHex(network.release), 0, testNowMs)
     return seen.organisations.join() === 'org-8'
   })
@@ -201,7 +202,7 @@ test('S27 forged attestations count as junk', async (t) => {
   const { first, release } = network.statements
   const node = await feedNode(t, network, { folder: `${dir}/node`, knows: [first, release] })
   link(t, asStore(owner), node)
-  await until('dropped', () => node.alarms.length === 1, 120_000)
+  await waitFor('dropped', () => node.alarms.length === 1, { timeoutMs: 120_000 })
   t.is(node.alarms[0]?.code, 'FEED_JUNK')
   t.alike(node.pool.attestations(toHex(network.release), 0, testNowMs).organisations, [])
 })

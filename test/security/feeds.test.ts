@@ -8,8 +8,9 @@ import type { Clock } from '../../lib/core/base/ports.ts'
 import { MIB } from '../../lib/core/base/units.ts'
 import { rogue, type Rogue } from '../support/feed/rogue-feed.ts'
 import { toZ32 } from '../../lib/core/trust/z32.ts'
-import { link, openStore, signer, until, type TestStore } from '../support/feed/stores.ts'
+import { link, openStore, signer, type TestStore } from '../support/feed/stores.ts'
 import { DrivenClock } from '../support/net/clocks.ts'
+import { until } from '../support/wait.ts'
 
 interface Reader extends TestStore {
   readonly texts: string[]

@@ -22,9 +22,9 @@ import {
   makeNode,
   membershipOf,
   pairOf,
-  sameTrustState,
-  until
+  sameTrustState
 } from '../support/net/test-network.ts'
+import { waitFor } from '../support/wait.ts'
 
 test('S79 a version mismatch closes gossip but keeps replication', async (t) => {
   const network = makeNetwork()
@@ -33,7 +33,7 @@ test('S79 a version mismatch closes gossip but keeps replication', async (t) => 
   const streams: object[] = []
   const newer = await makeNode(t, network, { peers, versions: { low: 3, high: 4 } })
   newer.gossip.onStream((stream) => streams.push(stream))
-  await until('both know', () =>
+  await waitFor('both know', () =>
     [old, newer].every(({ events }) => events.some(({ event }) => event === 'gossip-version'))
   )
   const facts = old.events.find(({ event }) => event === 'gossip-version')?.facts
@@ -51,7 +51,7 @@ test('S79 an invalid HELLO closes the connection', async (t) => {
   const bad = [encodeHello({ ...hello, low: 3, high: 2 }), alloc(3), alloc(70_000), alloc(0)]
   for (const greeting of bad) {
     const rogue = await dialAsRogue(t, network, { address, greeting })
-    await until('cut', () => rogue.gone)
+    await waitFor('cut', () => rogue.gone)
   }
   t.is(node.gossip.peers().length, 0)
   t.is(node.events.filter(({ event }) => event === 'gossip-cut').length, bad.length)
@@ -65,11 +65,11 @@ test('a peer that opens many channels which stay unpaired is disconnected', asyn
     Protomux.from(stream).pair({ protocol }, () => new Promise(() => {}))
   })
   const rogue = await dialAsRogue(t, network, { address: node.gossip.address()! })
-  await until('ready', () => node.gossip.peers().some(({ ready }) => ready))
+  await waitFor('ready', () => node.gossip.peers().some(({ ready }) => ready))
   const mux = Protomux.from(rogue.stream)
   for (let i = 0; i < 300; i++)
     mux.createChannel({ protocol, id: Uint8Array.of(i >> 8, i) })?.open()
-  await until('disconnected', () => rogue.gone)
+  await waitFor('disconnected', () => rogue.gone)
   const cut = node.events.find(({ event }) => event === 'gossip-cut')?.facts
   t.is(cut && 'why' in cut && cut.why, 'too many unpaired channels')
 })
@@ -82,9 +82,9 @@ test('S86 peers over the inbound limit are redirected and disconnected', async (
     makeNode(t, network, { peers: [address] }),
     makeNode(t, network, { peers: [address] })
   ])
-  await until('the places are taken', () => guests.every((guest) => sameTrustState(guest, node)))
+  await waitFor('the places are taken', () => guests.every((guest) => sameTrustState(guest, node)))
   const rogue = await dialAsRogue(t, network, { address })
-  await until('sent away', () => rogue.gone)
+  await waitFor('sent away', () => rogue.gone)
   t.alike(byes(rogue), [BYE.full])
   t.ok(
     rogue.frames.some(({ number }) => number === FRAME.exchange),
@@ -93,7 +93,7 @@ test('S86 peers over the inbound limit are redirected and disconnected', async (
   t.is(node.gossip.peers().filter(({ outbound }) => !outbound).length, 2)
   const other = await makeNode(t, network)
   const dialler = await makeNode(t, network, { inboundMax: 0, peers: [other.gossip.address()!] })
-  await until('a full node still dials', () => dialler.gossip.peers().some(({ ready }) => ready))
+  await waitFor('a full node still dials', () => dialler.gossip.peers().some(({ ready }) => ready))
 })
 
 test('S114 three rejects ban a peer but not the statements it sent', async (t) => {
@@ -101,17 +101,17 @@ test('S114 three rejects ban a peer but not the statements it sent', async (t) =
   const node = await makeNode(t, network, { knows: [network.first] })
   const address = node.gossip.address()!
   const rogue = await dialAsRogue(t, network, { address })
-  await until('greeted', () => rogue.hellos === 1)
+  await waitFor('greeted', () => rogue.hellos === 1)
   rogue.channel.send(FRAME.auth, network.second)
   rogue.channel.send(FRAME.push, encodePush([Uint8Array.of(0xff, 1)]))
-  await until('two rejects', () => rejects(node.events) === 2)
+  await waitFor('two rejects', () => rejects(node.events) === 2)
   t.is(node.authority.trustState.trust?.body.version, 1, 'an unsolicited AUTH is rejected')
   rogue.channel.send(FRAME.want, alloc(1_000).fill(0xfd))
-  await until('banned', () => rogue.gone)
+  await waitFor('banned', () => rogue.gone)
   t.alike(byes(rogue), [BYE.banned])
   const honest = await makeNode(t, network, { knows: [network.first, network.second] })
   const both = await makeNode(t, network, { peers: [address, honest.gossip.address()!] })
-  await until('second trust', () => sameTrustState(node, honest) && sameTrustState(both, honest))
+  await waitFor('second trust', () => sameTrustState(node, honest) && sameTrustState(both, honest))
   t.pass('the ban applies only to the connection')
 })
 
@@ -119,14 +119,14 @@ test('S114 a flood is rate-limited while honest peers are served', async (t) => 
   const network = makeNetwork()
   const node = await makeNode(t, network, { knows: [network.first] })
   const rogue = await dialAsRogue(t, network, { address: node.gossip.address()! })
-  await until('greeted', () => rogue.hellos === 1)
+  await waitFor('greeted', () => rogue.hellos === 1)
   const sinceMs = performance.now()
   for (let frame = 0; frame < 100; frame++) {
     const items = Array.from({ length: 60 }, (_, index) => item(1, frame * 60 + index))
     rogue.channel.send(FRAME.push, encodePush(items))
   }
   const honest = await makeNode(t, network, { peers: [node.gossip.address()!] })
-  await until('an honest peer is served meanwhile', () => sameTrustState(node, honest))
+  await waitFor('an honest peer is served meanwhile', () => sameTrustState(node, honest))
   t.ok(node.pool.items.size <= pushAllowance(sinceMs), `${node.pool.items.size} of 6000 examined`)
   t.is(rejects(node.events), 0)
   t.is(rogue.gone, false)
@@ -136,7 +136,7 @@ test('S114 opening too many channels closes the connection', async (t) => {
   const network = makeNetwork()
   const node = await makeNode(t, network, { knows: [network.first] })
   const rogue = await dialAsRogue(t, network, { address: node.gossip.address()! })
-  await until('greeted', () => rogue.hellos === 1)
+  await waitFor('greeted', () => rogue.hellos === 1)
   const mux = Protomux.from(rogue.stream)
   const encoding = { preencode: noop, encode: noop, decode: () => alloc(0) }
   const open = (name: number): void => {
@@ -149,7 +149,7 @@ test('S114 opening too many channels closes the connection', async (t) => {
     for (let count = 0; count < 400 && !rogue.gone; count++) open(opened++)
   }, 5)
   t.teardown(() => clearInterval(flood))
-  await until('cut', () => rogue.gone)
+  await waitFor('cut', () => rogue.gone)
   t.ok(node.events.some(({ event }) => event === 'gossip-cut'))
   t.comment(`cut after ${opened} channels`)
 })
@@ -159,13 +159,13 @@ test('malformed frames never make a handler throw', async (t) => {
   const node = await makeNode(t, network, { knows: [network.first] })
   for (const number of Object.values(FRAME)) {
     const rogue = await dialAsRogue(t, network, { address: node.gossip.address()! })
-    await until('greeted', () => rogue.hellos === 1)
+    await waitFor('greeted', () => rogue.hellos === 1)
     for (const byte of [0, 1, 0x7f, 0xfd, 0xff]) rogue.channel.send(number, alloc(99).fill(byte))
-    await until('judged', () => rogue.gone)
+    await waitFor('judged', () => rogue.gone)
   }
   t.is(node.gossip.peers().length, 0, 'each was disconnected after three rejects')
   const honest = await makeNode(t, network, { peers: [node.gossip.address()!] })
-  await until('the node lives', () => sameTrustState(node, honest))
+  await waitFor('the node lives', () => sameTrustState(node, honest))
   t.is(handlerFaults(node.events), 0)
 })
 
@@ -184,14 +184,17 @@ test('S113 a members-only network sends non-members only HELLO and BYE', async (
   const member = await makeNode(t, network, { knows, peers: [address], ...certified('n1', 1) })
   // A new node with an invite presents its certificate even though it has no trust yet.
   const newcomer = await makeNode(t, network, { peers: [address], ...certified('n2', 2) })
-  await until('members are in', () => node.gossip.peers().filter(({ ready }) => ready).length === 2)
-  await until('trust', () => sameTrustState(newcomer, node))
+  await waitFor(
+    'members are in',
+    () => node.gossip.peers().filter(({ ready }) => ready).length === 2
+  )
+  await waitFor('trust', () => sameTrustState(newcomer, node))
   const proven = node.gossip
     .peers()
     .flatMap(({ member: key }) => (key === null ? [] : [toHex(key)]))
   const [n1, n2] = [pairOf('n1').key, pairOf('n2').key]
   t.alike(new Set(proven), new Set([toHex(n1), toHex(n2)]))
-  await until('sent away', () => rogue.gone)
+  await waitFor('sent away', () => rogue.gone)
   t.alike(byes(rogue), [BYE.members])
   t.alike(
     rogue.frames.map(({ number }) => number),

@@ -45,16 +45,7 @@ import {
   testNowMs,
   wire
 } from '../support/statements.ts'
-
-function codeOf(read: () => unknown): string {
-  try {
-    read()
-  } catch (error) {
-    if (isOtaError(error)) return error.code
-    throw error
-  }
-  return 'taken'
-}
+import { refusalOf } from '../support/error-code.ts'
 
 const initialState = startStates.find(({ name }) => name === 'trust 1')!.trustState
 const sampleOf = (name: string) => samples.find((sample) => sample.name === name)!
@@ -269,7 +260,7 @@ test('S9 overlong integers, bad text, unsorted lists and duplicates each have an
   const vectors = refusals().filter(({ record }) => record === 'statement')
   for (const { name, hex, code } of vectors) {
     t.is(
-      codeOf(() => decodeBody(decodeStatement(fromHex(hex)))),
+      refusalOf(() => decodeBody(decodeStatement(fromHex(hex)))),
       code,
       name
     )

@@ -9,10 +9,10 @@ import {
   nowMs,
   pairOf,
   sameTrustState,
-  until,
   type Node
 } from '../support/net/test-network.ts'
 import { reservePort } from '../support/ports.ts'
+import { waitFor } from '../support/wait.ts'
 
 /** A correct clock, one at 1970 and one at 2099. */
 const wrongClocks = [() => nowMs, () => 0, () => Date.UTC(2099, 0)]
@@ -29,9 +29,11 @@ test('S107 static peers sync with clocks at 1970 or 2099', async (t) => {
     nodes.push(await makeNode(t, network, { wallMs, peers: [nodes.at(-1)!.gossip.address()!] }))
   }
   const last = nodes.at(-1)!
-  await until('trust and era at the far end', () => sameTrustState(source, last))
+  await waitFor('trust and era at the far end', () => sameTrustState(source, last))
   await source.authority.intake(second, 'test')
-  await until('the second trust as well', () => nodes.every((node) => sameTrustState(node, source)))
+  await waitFor('the second trust as well', () =>
+    nodes.every((node) => sameTrustState(node, source))
+  )
   t.is(last.authority.trustState.trust?.body.version, 2)
   t.is(last.authority.trustState.eras.length, 1)
   const pool = new Pool(last.authority.trustState)
@@ -55,7 +57,7 @@ test('S107 four rendezvous nodes form a DHT regardless of their clocks', async (
   for (const number of [0, 1, 2]) {
     nodes.push(await makeNode(t, network, { bootstrap, wallMs: clockOf(number) }))
   }
-  await until('trust everywhere', () => nodes.every((node) => sameTrustState(node, publisher)))
+  await waitFor('trust everywhere', () => nodes.every((node) => sameTrustState(node, publisher)))
   t.absent(nodes.some(({ authority }) => authority.trustState.trust === null))
   const { key } = pairOf('rendezvous 0')
   const listed = formatPeer({ host: '127.0.0.1', port: ports[0]!, key })
@@ -70,9 +72,9 @@ test('S107 clock skew is measured against five peers and does not block sync', a
     peers.push(gossip.address()!)
   }
   const late = await makeNode(t, network, { peers, wallMs: () => nowMs - 3 * HOUR })
-  await until('a median', () => late.gossip.clockSkewMs() !== null)
+  await waitFor('a median', () => late.gossip.clockSkewMs() !== null)
   // Allow a margin: the wall clocks are frozen, but elapsed time is real.
   const skewMs = late.gossip.clockSkewMs() ?? 0
   t.ok(Math.abs(skewMs - 3 * HOUR) < HOUR, `${skewMs} ms`)
-  await until('trust', () => late.authority.trustState.trust !== null)
+  await waitFor('trust', () => late.authority.trustState.trust !== null)
 })

@@ -15,10 +15,10 @@ import {
   type ActNode
 } from '../support/net/signer-evidence.ts'
 import { rejects } from '../support/net/rogue-peer.ts'
-import { until } from '../support/net/test-network.ts'
 import { fastForwardTimers } from '../support/net/clocks.ts'
 import { nodeOf } from '../support/authority.ts'
 import { idOf, testNowMs } from '../support/statements.ts'
+import { waitFor } from '../support/wait.ts'
 
 /** An authority that serves its initial statements and refuses new ones. */
 const withholding = (authority: Authority): GossipAuthority => ({
@@ -55,7 +55,7 @@ const paused = ({ authority }: ActNode, { release }: ActNetwork): boolean =>
 const addressOf = (node: ActNode): string => node.gossip.address()!
 
 const waitForPeers = async (node: ActNode, peers: number): Promise<void> => {
-  await until(
+  await waitFor(
     `${peers} peers`,
     () => node.gossip.peers().filter(({ ready }) => ready).length >= peers
   )
@@ -73,7 +73,7 @@ async function surrounded(t: TestContext, network: ActNetwork) {
   /** Waits until each peer has received another list request since the last call. */
   let before = lists.map(({ count }) => count)
   const asked = async (label: string): Promise<void> => {
-    await until(label, () => lists.every(({ count }, index) => count > before[index]!))
+    await waitFor(label, () => lists.every(({ count }, index) => count > before[index]!))
     before = lists.map(({ count }) => count)
   }
   return { node, knows, hiders, asked }
@@ -94,7 +94,7 @@ test('S44 a withheld control is fetched from an honest peer', async (t) => {
     knows: [...knows, network.statements.pause],
     peers: [addressOf(node)]
   })
-  await until('the pause', () => paused(node, network))
+  await waitFor('the pause', () => paused(node, network))
   t.ok(
     equal(authorityDigest(node.authority.trustState), authorityDigest(honest.authority.trustState))
   )
@@ -115,7 +115,7 @@ test('S44 a statement listed but not served is requested from the next peer', as
   t.absent(paused(node, network))
   await actNode(t, network, { knows: [first, release, pause], peers: [addressOf(node)] })
   // Timers are accelerated, so the first peer is asked several times.
-  await until('the pause', () => paused(node, network))
+  await waitFor('the pause', () => paused(node, network))
   t.is(rejects(node.events), 0)
   t.ok(node.gossip.peers().some(({ key, ready }) => ready && equal(key, lister.gossip.key)))
 })
@@ -137,10 +137,10 @@ test('S40 S44 an unknown beacon digest triggers requests to all peers', async (t
   const late = { count: 0 }
   const peers = [addressOf(node)]
   await actNode(t, network, { knows, peers, shows: counting(late) })
-  await until('a new peer is asked too', () => late.count > 0)
+  await waitFor('a new peer is asked too', () => late.count > 0)
 
   await actNode(t, network, { knows: [...knows, network.statements.pause], peers })
-  await until('the pause', () => paused(node, network))
+  await waitFor('the pause', () => paused(node, network))
   t.is(node.pool.claim(testNowMs), null, 'the claim is resolved')
   node.gossip.search(false)
   t.is(node.gossip.searchStep, 0)
@@ -172,7 +172,7 @@ test('S39 a withheld trust announced by a beacon is detected and fetched', async
   node.gossip.search(true)
   const { first } = network.statements
   await actNode(t, network, { knows: [first, second], peers: [addressOf(node)] })
-  await until('the trust', () => node.authority.trustState.trust?.body.version === 2)
+  await waitFor('the trust', () => node.authority.trustState.trust?.body.version === 2)
   t.is(node.pool.claim(testNowMs), null)
 })
 
@@ -185,7 +185,7 @@ test('S39 a false claim is dropped when its beacon key is removed', async (t) =>
   const { first } = network.statements
   const knows = [first, secondTrust(network, { beacons: [6] })]
   await actNode(t, network, { knows, peers: [addressOf(node)] })
-  await until(
+  await waitFor(
     'the trust without that key',
     () => node.authority.trustState.trust!.body.version === 2
   )

@@ -27,8 +27,9 @@ import { split } from '../../lib/core/trust/private/record-boxes.ts'
 import { openRelease } from '../../lib/core/trust/private/release-keys.ts'
 import type { TrustState } from '../../lib/core/trust/state/trust-state.ts'
 import { toZ32, tryDecodeZ32 } from '../../lib/core/trust/z32.ts'
-import { loopback, type PrivateTeam } from './cli/private-team.ts'
+import type { PrivateTeam } from './cli/private-team.ts'
 import { nodePair } from './statements.ts'
+import { loopback } from './cli/in-process-cli.ts'
 
 const slots = 8
 const treeNodes = [...new Set(Array.from({ length: slots }, (_, slot) => pathTo(slot)).flat())]

@@ -24,6 +24,15 @@ export function trustStateWith(
   return [network.first, ...statements].reduce(applyStatement, emptyTrustState(network.id))
 }
 
+/** Admits the statements in order, and throws if one of them changes nothing. */
+export function admitAll(start: TrustState, statements: readonly Statement[]): TrustState {
+  return statements.reduce((trustState, statement) => {
+    const verdict = admit(trustState, statement, testNowMs)
+    if ('trustState' in verdict && verdict.trustState) return verdict.trustState
+    throw new Error(`not admitted: ${JSON.stringify(verdict)}`)
+  }, start)
+}
+
 export function applyStatement(trustState: TrustState, statement: Statement): TrustState {
   const verdict = admit(trustState, statement, testNowMs)
   return ('trustState' in verdict ? verdict.trustState : null) ?? trustState

@@ -3,7 +3,7 @@ import { spawn, spawnSync, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { later } from '../../support/host/launcher-rig.ts'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { sendRequest, OpenLoop } from './load.ts'
 import type { Outcome } from './rounds.ts'
 import { reservePort } from '../../support/ports.ts'
@@ -22,7 +22,7 @@ export async function plainRestart(count: number, perSecond: number): Promise<Ou
   let child = await startServer(port)
   const load = new OpenLoop(port, perSecond)
   for (let round = 0; round < count; round++) {
-    await later(500)
+    await sleep(500)
     await stopServer(child)
     child = await startServer(port)
   }
@@ -43,13 +43,13 @@ export async function nginxReload(
   writeFileSync(file, nginxConfig(folder, port))
   const args = ['-p', folder, '-c', file]
   if (spawnSync('nginx', args).status !== 0) return null
-  while ((await sendRequest(port)) !== null) await later(50)
+  while ((await sendRequest(port)) !== null) await sleep(50)
   const load = new OpenLoop(port, perSecond)
   for (let round = 0; round < count; round++) {
-    await later(500)
+    await sleep(500)
     spawnSync('nginx', [...args, '-s', 'reload'])
   }
-  await later(500)
+  await sleep(500)
   const samples = await load.stop()
   spawnSync('nginx', [...args, '-s', 'stop'])
   return { samples, rounds: count }

@@ -1,8 +1,9 @@
 /** Runs repeated handovers against a real launcher. */
 import { readdirSync, readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { SlotName } from '../../../lib/core/cutover/state.ts'
-import { later, LauncherRig, type OtaOverrides } from '../../support/host/launcher-rig.ts'
+import { LauncherRig, type OtaOverrides } from '../../support/host/launcher-rig.ts'
 import { sendRequest, OpenLoop, type Sample } from './load.ts'
 
 const releases = { a: '1'.repeat(52), b: '2'.repeat(52) } as const
@@ -40,7 +41,7 @@ export async function overlapped(
   for (let round = 0; round < count; round++) {
     const [from, to] = slots(round)
     await rig.overlap(to, releases[to])
-    await later(restMs)
+    await sleep(restMs)
     await end(rig, from)
   }
   return { samples: await load.stop(), rounds: count }
@@ -53,7 +54,7 @@ export async function undisturbed(
   perSecond: number
 ): Promise<Outcome> {
   const load = new OpenLoop(await rig.port(), perSecond)
-  await later(ms)
+  await sleep(ms)
   return { samples: await load.stop(), rounds: 0 }
 }
 
@@ -108,7 +109,7 @@ export async function exclusive(
     await rig.perform({ tag: 'route', slot: to })
     const { slots: seen } = await rig.view()
     lockMs.push(lockedMs(seen[to]?.word?.status ?? '') - releasedMs)
-    await later(restMs)
+    await sleep(restMs)
     await end(rig, from)
   }
   return { samples: await load.stop(), rounds: count, lockMs, pauseMs }

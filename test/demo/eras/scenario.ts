@@ -7,6 +7,7 @@ import { Fleet, type Member } from '../fleet.ts'
 import { environment, start, stop, tryPublish } from '../processes.ts'
 import type { Shipped } from '../releases.ts'
 import type { DemoReporter } from '../reporter.ts'
+import { waitFor } from '../../support/wait.ts'
 
 const era = 'mesh-2'
 /**
@@ -195,16 +196,12 @@ export class EraScenario {
   }
 
   async #until(phase: string, reached: () => boolean): Promise<void> {
-    const deadline = performance.now() + timeoutMs
-    for (;;) {
+    const poll = async (): Promise<boolean> => {
       await this.fleet?.refresh()
       if (this.fleet !== null) this.#reporter.fleet(this.fleet, null, { phase })
-      if (reached()) return
-      if (performance.now() > deadline) {
-        throw new Error(`timed out after ${timeoutMs / 1_000} s waiting for ${phase}`)
-      }
-      await new Promise((resolve) => setTimeout(resolve, 300))
+      return reached()
     }
+    await waitFor(phase, poll, { timeoutMs, everyMs: 300 })
   }
 
   #heightAt(ms: number): number {

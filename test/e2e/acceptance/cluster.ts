@@ -1,14 +1,14 @@
+import assert from 'node:assert/strict'
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { appendFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
-import { isOtaError } from '../../../lib/core/base/errors.ts'
 import type { NodeStatus } from '../../../lib/daemon/status/node-status.ts'
-import { callDaemon } from '../../../lib/net/control/client.ts'
 import { stop } from '../../demo/processes.ts'
 import type { Shell } from '../install/shell.ts'
 import { reservePort } from '../../support/ports.ts'
+import { waitFor } from '../../support/wait.ts'
+import { readStatus } from '../../support/running-node.ts'
 
 export interface ClusterNode {
   readonly home: string
@@ -102,24 +102,30 @@ export class Cluster {
     await shell.run('ota-publish', 'commit', 'a.req', 'a.sig', '--yes', ...this.#network)
   }
 
-  /** Polls the control sockets, which serve what `status --json` prints at a fraction of its cost. */
-  async until(what: string, condition: () => boolean): Promise<void> {
-    const deadline = performance.now() + stepTimeoutMs
-    for (;;) {
-      for (const node of this.nodes) node.status = await readStatus(node.home)
-      if (condition()) return
-      if (performance.now() > deadline) throw new Error(`timed out waiting for ${what}`)
-      await sleep(500, undefined, { signal: this.shell.signal })
-    }
+  /** Whether every node runs this version, healthy and with no upgrade in progress. */
+  allRun(version: string): boolean {
+    return this.nodes.every(
+      ({ status }) =>
+        status?.running?.label === version &&
+        status.state === 'idle' &&
+        status.app?.health === 'well'
+    )
   }
-}
 
-export async function readStatus(home: string): Promise<NodeStatus | null> {
-  try {
-    const socket = join(home, 'run', 'ctl.sock')
-    return (await callDaemon(socket, { method: 'GET', path: '/status' })) as NodeStatus
-  } catch (error) {
-    if (isOtaError(error)) return null
-    throw error
+  /** Fails if a node has quarantined a release other than the `expected` ones. */
+  checkQuarantines(what: string, expected: readonly (string | null)[]): void {
+    const rejected = this.nodes
+      .flatMap(({ status }) => status?.quarantine ?? [])
+      .find(({ release }) => !expected.includes(release))
+    assert.ok(rejected === undefined, `waiting for ${what}: ${JSON.stringify(rejected)}`)
+  }
+
+  /** Refreshes the statuses until the condition holds. */
+  async until(what: string, condition: () => boolean): Promise<void> {
+    const poll = async (): Promise<boolean> => {
+      for (const node of this.nodes) node.status = await readStatus(node.home)
+      return condition()
+    }
+    await waitFor(what, poll, { timeoutMs: stepTimeoutMs, everyMs: 500, signal: this.shell.signal })
   }
 }

@@ -120,24 +120,14 @@ export class Scenario {
   }
 
   async #untilRunning(version: string): Promise<void> {
-    await this.#until(`${version} on all nodes`, () =>
-      this.#options.cluster.nodes.every(
-        ({ status }) =>
-          status?.running?.label === version &&
-          status.state === 'idle' &&
-          status.app?.health === 'well'
-      )
-    )
+    await this.#until(`${version} on all nodes`, () => this.#options.cluster.allRun(version))
   }
 
   /** Fails at once if a node rejects a healthy release. */
   async #until(what: string, condition: () => boolean): Promise<void> {
     const { cluster } = this.#options
     await cluster.until(what, () => {
-      const rejected = cluster.nodes
-        .flatMap(({ status }) => status?.quarantine ?? [])
-        .find(({ release }) => !this.#withdrawn.has(release))
-      assert.ok(rejected === undefined, `waiting for ${what}: ${JSON.stringify(rejected)}`)
+      cluster.checkQuarantines(what, [...this.#withdrawn])
       return condition()
     })
   }

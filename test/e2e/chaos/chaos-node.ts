@@ -5,10 +5,10 @@ import pLimit from 'p-limit'
 import type { NodeStatus } from '../../../lib/daemon/status/node-status.ts'
 import { stop } from '../../demo/processes.ts'
 import { httpClientFor } from '../acceptance/clients.ts'
-import { readStatus } from '../acceptance/cluster.ts'
 import { Load } from '../acceptance/load.ts'
 import { lostWrites, Violation, type WriteRange } from './invariants.ts'
 import { signalAll, type Machine } from './machine.ts'
+import { readStatus } from '../../support/running-node.ts'
 
 const port = 8080
 const run = promisify(execFile)

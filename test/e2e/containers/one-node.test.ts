@@ -4,7 +4,7 @@ import test from 'brittle'
 import { startLoad } from '../../support/host/http-load.ts'
 import { busyboxImage } from '../../support/images/images.ts'
 import { enterOwnNetwork } from '../../support/own-network.ts'
-import { allRun, describeImage, withCluster } from './site.ts'
+import { describeImage, withCluster } from './site.ts'
 
 const skip = !enterOwnNetwork(['busybox', 'ip', 'runc', 'slirp4netns', 'umoci'])
 
@@ -26,7 +26,7 @@ test(
             state: { class: 'none' }
           })
           await cluster.release(layout)
-          await cluster.until(version, () => allRun(cluster, version))
+          await cluster.until(version, () => cluster.allRun(version))
         }
         await cluster.writePlan('3s', { closingWait: '4s', analysis: 'off' })
         await install('1.0.0')

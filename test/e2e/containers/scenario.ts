@@ -10,7 +10,6 @@ import { layersOf } from '../../support/images/layout.ts'
 import type { Cluster } from '../acceptance/cluster.ts'
 import { Load } from '../acceptance/load.ts'
 import { versions, type ImageService } from './services.ts'
-import { allRun } from './site.ts'
 
 /** Takes a service through a good image, a bad one and a kill -9 in a handover, all under load. */
 export class ImageScenario {
@@ -33,7 +32,7 @@ export class ImageScenario {
       this.#service.build(this.#layout(version), version)
     await cluster.writePlan('3s', { closingWait: '4s', analysis: 'off' })
     await this.#release(versions.first)
-    await this.#until('the first installation', () => allRun(cluster, versions.first))
+    await this.#until('the first installation', () => cluster.allRun(versions.first))
     this.#loads = cluster.nodes.map(({ port }) => new Load(this.#service.client, port))
     try {
       await this.#verify('installed', versions.first)
@@ -133,7 +132,7 @@ export class ImageScenario {
     const loads = this.#loads
     await this.#until(
       `${version} on all nodes`,
-      () => allRun(this.#cluster, version) && loads.every((load) => load.version === version)
+      () => this.#cluster.allRun(version) && loads.every((load) => load.version === version)
     )
     for (const load of loads) await load.verify()
     const excused = interrupted.flatMap((load) => load.failures.splice(0))
@@ -155,10 +154,7 @@ export class ImageScenario {
   /** Fails at once if a node rejects a good image. */
   async #until(what: string, condition: () => boolean): Promise<void> {
     await this.#cluster.until(what, () => {
-      const rejected = this.#cluster.nodes
-        .flatMap(({ status }) => status?.quarantine ?? [])
-        .find(({ release }) => release !== this.#bad)
-      assert.ok(rejected === undefined, `waiting for ${what}: ${JSON.stringify(rejected)}`)
+      this.#cluster.checkQuarantines(what, [this.#bad])
       return condition()
     })
   }

@@ -7,11 +7,11 @@ import { join } from 'node:path'
 import createTestnet from '@hyperswarm/testnet'
 import { runtimeFolder } from '../../../lib/host/container/job.ts'
 import { listPids, readProc } from '../../../lib/host/system/proc.ts'
-import { until } from '../../support/net/test-network.ts'
 import { binPath } from '../../support/paths.ts'
 import { removeTree } from '../../support/remove-tree.ts'
 import { Cluster } from '../acceptance/cluster.ts'
 import { Shell } from '../install/shell.ts'
+import { waitFor } from '../../support/wait.ts'
 
 interface SiteOptions {
   readonly folder: string
@@ -41,7 +41,7 @@ export async function withCluster(
     await testnet.destroy()
     for (const { home } of cluster.nodes) removeTree(runtimeFolder(home))
   }
-  await until('the links to go', () => Object.keys(networkInterfaces()).length === 1)
+  await waitFor('the links to go', () => Object.keys(networkInterfaces()).length === 1)
   const left = listPids().map((pid) => readProc(`${pid}/cmdline`))
   assert.deepEqual(
     left.filter((command) => command.includes(`${folder}/`)),
@@ -94,19 +94,12 @@ export interface ImageFields {
   readonly network?: object
 }
 
-export function allRun({ nodes }: Cluster, version: string): boolean {
-  return nodes.every(
-    ({ status }) =>
-      status?.running?.label === version && status.state === 'idle' && status.app?.health === 'well'
-  )
-}
-
 /** Fails at once if the only node reports a failure. */
 export async function untilRunning(cluster: Cluster, version: string): Promise<void> {
   await cluster.until(version, () => {
     const log = readFileSync(join(cluster.shell.folder, 'n0.log'), 'utf8')
     assert.equal(/.*"result":"(?:failed|dropped)".*/.exec(log)?.[0], undefined)
-    return allRun(cluster, version)
+    return cluster.allRun(version)
   })
 }
 

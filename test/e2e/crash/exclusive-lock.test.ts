@@ -1,16 +1,16 @@
 // End-to-end upgrades of an app that holds an exclusive lock on its state.
-import { cp, mkdir } from 'node:fs/promises'
+import { cp } from 'node:fs/promises'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { isQuarantined } from '../../../lib/core/cutover/quarantine.ts'
 import type { CutoverState } from '../../../lib/core/cutover/state.ts'
 import { noLocalApp } from '../../../lib/host/deploy/spec/runspec.ts'
-import { Launcher } from '../../../lib/host/launcher/launcher.ts'
-import { TestDaemon, releases } from '../../support/host/test-daemon.ts'
+import type { TestDaemon } from '../../support/host/test-daemon.ts'
+import { releases } from '../../support/host/test-daemon.ts'
 import { httpGet, startLoad } from '../../support/host/http-load.ts'
-import { later, makeTree } from '../../support/host/launcher-rig.ts'
-
-const idle = ['sleep', '900']
+import { makeTree } from '../../support/host/launcher-rig.ts'
+import { launchedHome, openDaemon } from '../../support/host/live-app.ts'
 
 interface Upgraded {
   readonly daemon: TestDaemon
@@ -31,19 +31,13 @@ async function installed(t: TestContext, warm: number): Promise<Upgraded> {
     const start = ['node', 'server.mjs', name]
     await makeTree(join(apps, appFolder), 'store', { ...off, handover, start })
   }
-  const path = join(folder, 'home')
-  await mkdir(path, { mode: 0o700 })
-  const launcher = new Launcher({ home: path, daemon: idle, output: 'ignore' }, () => undefined)
-  await launcher.start()
-  t.teardown(async () => await launcher.stop(), { order: 10 })
+  const path = await launchedHome(t)
   const here = process.cwd()
   const env = { MODULES: join(here, 'node_modules') }
   const local = { ...noLocalApp, shadow: 'off', phoneHome: 'off', env } as const
   process.chdir(join(folder, 'root'))
-  const daemon = await TestDaemon.open(path, { local }).finally(() => process.chdir(here))
-  t.teardown(async () => await daemon.close(), { order: 1 })
-  await daemon.upgrade('good')
-  await daemon.until(({ op, pointer }) => op === null && pointer !== null)
+  const daemon = await openDaemon(t, path, { local }).finally(() => process.chdir(here))
+  await daemon.install('good')
   const { listens, slots, routed } = await daemon.deployer.view()
   const port = Number(listens['http']?.split(':').at(-1))
   return { daemon, port, before: slots[routed ?? 'a']?.pid }
@@ -75,13 +69,13 @@ test('S74 a crash on trial returns the lock to the old process', async (t) => {
   const { daemon, port, before } = await installed(t, 30)
   await daemon.upgrade('slow')
   await daemon.until(({ op }) => op?.state === 'trial' && op.warm)
-  while ((await httpGet(port).catch(String)) !== 'new') await later(20)
+  while ((await httpGet(port).catch(String)) !== 'new') await sleep(20)
   const { slots, routed } = await daemon.deployer.view()
   process.kill(slots[routed ?? 'b']?.pid ?? 0, 'SIGKILL')
   const state = await daemon.until(({ op }) => op === null)
   t.is(state.pointer?.release, releases.good)
   t.ok(isQuarantined(state, releases.slow))
-  while ((await httpGet(port).catch(String)) !== 'old') await later(20)
+  while ((await httpGet(port).catch(String)) !== 'old') await sleep(20)
   const after = await daemon.deployer.view()
   t.is(after.slots[after.routed ?? 'b']?.pid, before, 'its process never stopped')
 })

@@ -1,10 +1,10 @@
 /** Kills the simulated daemon at every point of a scenario and checks its recovery. */
-import { installed } from '../../support/cutover/upgrades.ts'
 import {
   Killed,
   releaseA,
   releaseB,
-  type SimulatedHost
+  type SimulatedHost,
+  installed
 } from '../../support/cutover/simulated-host.ts'
 import {
   checkFinalState,

@@ -1,23 +1,17 @@
 // Write ordering: durable data must never refer to data that a power cut could lose.
-import { mkdir, open } from 'node:fs/promises'
+import { open } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import test from 'brittle'
 import { toText } from '../../../lib/core/base/bytes.ts'
 import { realDisk } from '../../../lib/host/system/disk.ts'
-import { Launcher } from '../../../lib/host/launcher/launcher.ts'
 import type { EdgeLine } from '../../../lib/core/records/journal-line.ts'
 import { decodeJournal } from '../../../lib/core/records/journal.ts'
-import { TestDaemon, releases } from '../../support/host/test-daemon.ts'
+import { releases } from '../../support/host/test-daemon.ts'
 import { traceFiles, UnsyncedPaths } from './fs-trace.ts'
-
-const idle = ['sleep', '900']
+import { launchedHome, openDaemon } from '../../support/host/live-app.ts'
 
 test('nothing is renamed before it is synced, and nothing is journaled before it is durable', async (t) => {
-  const path = join(await t.tmp(), 'home')
-  await mkdir(path, { mode: 0o700 })
-  const launcher = new Launcher({ home: path, daemon: idle, output: 'ignore' }, () => undefined)
-  await launcher.start()
-  t.teardown(async () => await launcher.stop(), { order: 10 })
+  const path = await launchedHome(t)
   const unsynced = new UnsyncedPaths()
   const violations: string[] = []
   let lines = 0
@@ -40,8 +34,7 @@ test('nothing is renamed before it is synced, and nothing is journaled before it
     }
   })
   t.teardown(() => trace.stop())
-  const testDaemon = await TestDaemon.open(path)
-  t.teardown(async () => await testDaemon.close(), { order: 1 })
+  const testDaemon = await openDaemon(t, path)
   for (const app of ['stateful1', 'stateful2'] as const) {
     await testDaemon.upgrade(app)
     await testDaemon.until(({ op, pointer }) => op === null && pointer?.release === releases[app])

@@ -79,12 +79,7 @@ class SelfUpdateFixture {
 
   /** Waits until the self-update status is idle and matches. */
   async until(matches: (self: NonNullable<NodeStatus['self']>) => boolean): Promise<NodeStatus> {
-    // The daemon is from this build.
-    const matched = await this.machine.until((status) => {
-      const { self } = status as unknown as NodeStatus
-      return self !== null && self !== undefined && self.state === 'idle' && matches(self)
-    })
-    return matched as unknown as NodeStatus
+    return await this.machine.until(({ self }) => self?.state === 'idle' && matches(self))
   }
 
   events(): readonly Readonly<Record<string, unknown>>[] {

@@ -4,11 +4,12 @@ import { join } from 'node:path'
 import { EXIT } from '../../../lib/core/base/error-codes.ts'
 import { MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import { reservePort } from '../../support/ports.ts'
-import { readStatus, type ClusterNode } from '../acceptance/cluster.ts'
+import type { ClusterNode } from '../acceptance/cluster.ts'
 import { CommandError, type Shell } from '../install/shell.ts'
 import { Visitors, writeSite } from './site.ts'
 import { formatMinutes, Timeline } from './timeline.ts'
 import { waitFor } from '../../support/wait.ts'
+import { readStatus } from '../../support/running-node.ts'
 
 const goodReleaseMsMax = 25 * MINUTE
 /** Longer than the target, so that a slow release is measured and the later steps still run. */

@@ -4,8 +4,8 @@ import test, { type TestContext } from 'brittle'
 import { noLocalApp, type LocalApp } from '../../../lib/host/deploy/spec/runspec.ts'
 import { findJail } from '../../../lib/host/sandbox/jail/jail.ts'
 import type { Reason } from '../../../lib/core/cutover/failure-reasons.ts'
-import { TestDaemon, releases, type AppName } from '../../support/host/test-daemon.ts'
-import { requestApp, home, tryUpgrade } from '../../support/host/live-app.ts'
+import { releases, type AppName } from '../../support/host/test-daemon.ts'
+import { requestApp, tryUpgrade, launchedHome, openDaemon } from '../../support/host/live-app.ts'
 
 /**
  * Upgrades to faulty fixture apps. Each must end on the previous version with a specific reason.
@@ -51,9 +51,8 @@ const jailed: readonly FaultyApp[] = [
 
 async function expectRejected(t: TestContext, faulty: FaultyApp): Promise<void> {
   const { app, reason, after = 'good', local = {}, trigger } = faulty
-  const path = await home(t)
-  const daemon = await TestDaemon.open(path, { local: { ...noShadow, ...local } })
-  t.teardown(async () => await daemon.close(), { order: 1 })
+  const path = await launchedHome(t)
+  const daemon = await openDaemon(t, path, { local: { ...noShadow, ...local } })
   t.is(await tryUpgrade(daemon, after), after)
   // Add data that the migration can lose.
   if (after === 'stateful1') for (const id of ['ada', 'bob']) await requestApp(daemon, `/${id}`, id)
@@ -96,8 +95,7 @@ for (const faulty of jailed) {
 }
 
 test('a version that refuses to stop is killed and replaced', { timeout: 240_000 }, async (t) => {
-  const daemon = await TestDaemon.open(await home(t), { local: noShadow })
-  t.teardown(async () => await daemon.close(), { order: 1 })
+  const daemon = await openDaemon(t, await launchedHome(t), { local: noShadow })
   t.is(await tryUpgrade(daemon, 'stubborn'), 'stubborn')
   t.is(await requestApp(daemon, '/'), 'stubborn')
   t.is(await tryUpgrade(daemon, 'good'), 'good')

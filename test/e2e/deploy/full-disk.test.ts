@@ -3,14 +3,14 @@ import { execFileSync } from 'node:child_process'
 import { closeSync, mkdirSync, openSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
-import { Launcher } from '../../../lib/host/launcher/launcher.ts'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { runningPid } from '../../../lib/host/launcher/pid-files.ts'
-import { TestDaemon } from '../../support/host/test-daemon.ts'
 import { httpGet } from '../../support/host/http-load.ts'
-import { later } from '../../support/host/launcher-rig.ts'
 import { skipTest } from '../../support/skip.ts'
+import { launch, openDaemon } from '../../support/host/live-app.ts'
 
 const daemon = [process.execPath, '-e', 'setInterval(() => {}, 60000)']
+const backoff = { leastMs: 50, mostMs: 100 }
 
 /** A home on a small disk of its own; null where none can be mounted. */
 function smallDisk(t: TestContext, folder: string): string | null {
@@ -48,30 +48,20 @@ function fillUp(t: TestContext, home: string): void {
   )
 }
 
-async function launch(t: TestContext, home: string): Promise<Launcher> {
-  const backoff = { leastMs: 50, mostMs: 100 }
-  const launcher = new Launcher({ home, daemon, backoff, output: 'ignore' }, () => undefined)
-  await launcher.start()
-  t.teardown(async () => await launcher.stop(), { order: 10 })
-  return launcher
-}
-
 async function otherPid(home: string, name: string, before: number | null): Promise<number> {
   for (;;) {
     const pid = runningPid(join(home, 'run', 'pids'), name)
     if (pid !== null && pid !== before) return pid
-    await later(20)
+    await sleep(20)
   }
 }
 
 test('S75 a full disk ends neither launcher nor app', { timeout: 180_000 }, async (t) => {
   const home = smallDisk(t, await t.tmp())
   if (home === null) return
-  const launcher = await launch(t, home)
-  const first = await TestDaemon.open(home)
-  t.teardown(async () => await first.close(), { order: 1 })
-  await first.upgrade('good')
-  await first.until(({ op, pointer }) => op === null && pointer !== null)
+  const launcher = await launch(t, home, { daemon, backoff })
+  const first = await openDaemon(t, home)
+  await first.install('good')
   const { listens, slots, routed } = await first.deployer.view()
   const port = Number(listens['http']?.split(':').at(-1))
   const pid = slots[routed ?? 'a']?.pid ?? 0
@@ -79,21 +69,20 @@ test('S75 a full disk ends neither launcher nor app', { timeout: 180_000 }, asyn
   fillUp(t, home)
 
   process.kill(await otherPid(home, 'daemon', null), 'SIGKILL')
-  while ((await first.deployer.view()).daemonStarts === starts) await later(20)
+  while ((await first.deployer.view()).daemonStarts === starts) await sleep(20)
   t.is(await httpGet(port), 'good', 'the daemon restarts without a pid file')
   process.kill(pid, 'SIGKILL')
   for (;;) {
     const now = (await first.deployer.view()).slots[routed ?? 'a']
     if (now?.status === 'up' && now.pid !== pid) break
-    await later(20)
+    await sleep(20)
   }
   t.is(await httpGet(port), 'good', 'the app restarts too')
   await first.close()
   await launcher.stop()
 
-  await launch(t, home)
-  const second = await TestDaemon.open(home)
-  t.teardown(async () => await second.close(), { order: 1 })
+  await launch(t, home, { daemon, backoff })
+  const second = await openDaemon(t, home)
   await second.until((state) => state.slots[state.live]?.status === 'healthy')
   await second.deployer.idle()
   const after = await second.deployer.view()

@@ -3,13 +3,19 @@ import test from 'brittle'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { TestDaemon } from '../../support/host/test-daemon.ts'
 import { StateFixture, skip, release2 } from '../../support/host/state-fixture.ts'
-import { requestApp, daemon, home, local, tryUpgrade } from '../../support/host/live-app.ts'
+import {
+  requestApp,
+  local,
+  tryUpgrade,
+  launchedHome,
+  openDaemon
+} from '../../support/host/live-app.ts'
 
 const options = { skip }
 const users = { ada: 'Ada', bob: 'Bob', eve: 'Eve', joe: 'Joe' }
 
 test('a new version serves while its state migrates lazily', options, async (t) => {
-  const path = await home(t)
+  const path = await launchedHome(t)
   const first = await TestDaemon.open(path, { local })
   await tryUpgrade(first, 'stateful1')
   for (const [id, name] of Object.entries(users)) await requestApp(first, `/${id}`, name)
@@ -28,7 +34,7 @@ test('a new version serves while its state migrates lazily', options, async (t) 
   const pid = [slots.a, slots.b].find((slot) => slot?.pid)?.pid ?? 0
   process.kill(pid, 'SIGKILL')
   await first.close()
-  const testDaemon = await daemon(t, path)
+  const testDaemon = await openDaemon(t, path)
   const answered = async (): Promise<string> =>
     await requestApp(testDaemon, '/left').catch(() => '')
   for (let left = ''; left !== '3'; left = await answered()) {

@@ -3,9 +3,9 @@ import { join } from 'node:path'
 import test from 'brittle'
 import { noLocalApp } from '../../../lib/host/deploy/spec/runspec.ts'
 import { findJail } from '../../../lib/host/sandbox/jail/jail.ts'
-import { TestDaemon, releases, type CustomRelease } from '../../support/host/test-daemon.ts'
+import { releases, type CustomRelease } from '../../support/host/test-daemon.ts'
 import { makeTree } from '../../support/host/launcher-rig.ts'
-import { requestApp, home } from '../../support/host/live-app.ts'
+import { requestApp, launchedHome, openDaemon } from '../../support/host/live-app.ts'
 
 const skip = (await findJail()).tag === 'none'
 
@@ -20,8 +20,7 @@ test(
     const release = 'z'.repeat(52)
     const customReleases = new Map<string, CustomRelease>([[release, { folder, kind: 'code' }]])
     const local = { ...noLocalApp, phoneHome: 'off' } as const
-    const daemon = await TestDaemon.open(await home(t), { laid: customReleases, local })
-    t.teardown(async () => await daemon.close(), { order: 1 })
+    const daemon = await openDaemon(t, await launchedHome(t), { laid: customReleases, local })
     await daemon.upgrade('good')
     const { live } = await daemon.until(({ op, pointer }) => op === null && pointer !== null)
     const pid = (await daemon.deployer.view()).slots[live]?.pid

@@ -2,16 +2,22 @@
 import test from 'brittle'
 import { TestDaemon } from '../../support/host/test-daemon.ts'
 import { skip } from '../../support/host/state-fixture.ts'
-import { requestApp, daemon, home, local, tryUpgrade } from '../../support/host/live-app.ts'
+import {
+  requestApp,
+  local,
+  tryUpgrade,
+  launchedHome,
+  openDaemon
+} from '../../support/host/live-app.ts'
 
 test('real state goes through three versions, with a restart in between', { skip }, async (t) => {
-  const path = await home(t)
+  const path = await launchedHome(t)
   const first = await TestDaemon.open(path, { local })
   t.is(await tryUpgrade(first, 'stateful1'), 'stateful1')
   for (const id of ['ada', 'bob', 'eve']) await requestApp(first, `/${id}`, `I am ${id}`)
   t.is(await requestApp(first, '/schema'), '1')
   await first.close()
-  const testDaemon = await daemon(t, path)
+  const testDaemon = await openDaemon(t, path)
   t.is(await tryUpgrade(testDaemon, 'stateful2'), 'stateful2')
   t.is(await requestApp(testDaemon, '/schema'), '2')
   t.is(await requestApp(testDaemon, '/ids'), 'ada bob eve')

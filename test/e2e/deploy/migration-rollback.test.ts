@@ -3,13 +3,13 @@ import test from 'brittle'
 import { isQuarantined } from '../../../lib/core/cutover/quarantine.ts'
 import { releases } from '../../support/host/test-daemon.ts'
 import { skip } from '../../support/host/state-fixture.ts'
-import { requestApp, daemon, home, tryUpgrade } from '../../support/host/live-app.ts'
+import { requestApp, tryUpgrade, launchedHome, openDaemon } from '../../support/host/live-app.ts'
 
 test(
   'a version that loses data is rejected, and the old one keeps serving',
   { skip },
   async (t) => {
-    const testDaemon = await daemon(t, await home(t))
+    const testDaemon = await openDaemon(t, await launchedHome(t))
     await tryUpgrade(testDaemon, 'stateful1')
     for (const id of ['ada', 'bob', 'eve']) await requestApp(testDaemon, `/${id}`, `I am ${id}`)
     t.is(await tryUpgrade(testDaemon, 'lossy'), 'stateful1')
@@ -21,7 +21,7 @@ test(
 )
 
 test('a rollback keeps data written by the new version', { skip }, async (t) => {
-  const testDaemon = await daemon(t, await home(t))
+  const testDaemon = await openDaemon(t, await launchedHome(t))
   await tryUpgrade(testDaemon, 'stateful1')
   await requestApp(testDaemon, '/ada', 'I am ada')
   await tryUpgrade(testDaemon, 'stateful2')

@@ -2,12 +2,13 @@
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { SettingsView } from '../../../lib/host/deploy/settings-handover.ts'
 import { noLocalApp, type LocalApp } from '../../../lib/host/deploy/spec/runspec.ts'
-import { Launcher } from '../../../lib/host/launcher/launcher.ts'
 import { httpGet, startLoad } from '../../support/host/http-load.ts'
-import { later, makeTree } from '../../support/host/launcher-rig.ts'
+import { makeTree } from '../../support/host/launcher-rig.ts'
 import { TestDaemon } from '../../support/host/test-daemon.ts'
+import { launch } from '../../support/host/live-app.ts'
 
 const slow = { timeout: 180_000 }
 const [first, second] = ['y'.repeat(52), 'z'.repeat(52)]
@@ -35,16 +36,13 @@ class Server {
     const server = new Server(await t.tmp())
     await makeTree(server.#folder, 'good', { handover: { proxy: 'hold', ...handover } })
     await writeFile(join(server.#folder, 'server.js'), app)
-    const config = { home: server.home, daemon: ['sleep', '900'], output: 'ignore' } as const
-    const launcher = new Launcher(config, () => undefined)
-    await launcher.start()
-    t.teardown(async () => await launcher.stop(), { order: 10 })
+    await launch(t, server.home)
     t.teardown(async () => await server.daemon.close(), { order: 1 })
     await server.#open('old')
     await server.daemon.upgradeTo(first)
     await server.daemon.until(({ routed }) => routed !== null)
     await server.daemon.deployer.idle()
-    server.port = Number((await server.daemon.deployer.view()).listens['http']?.split(':').at(-1))
+    server.port = await server.daemon.port()
     return server
   }
 
@@ -55,7 +53,7 @@ class Server {
 
   async outcome(): Promise<SettingsView> {
     const { settings } = this.daemon.deployer
-    while (['unknown', 'pending', 'trial'].includes(settings.view.state)) await later(20)
+    while (['unknown', 'pending', 'trial'].includes(settings.view.state)) await sleep(20)
     await this.daemon.deployer.idle()
     return settings.view
   }
@@ -93,7 +91,7 @@ for (const mode of ['overlap', 'exclusive']) {
         [[], [], []]
       )
       const saved = async () => await readFile(join(server.home, 'run', 'app.json'), 'utf8')
-      while (!(await saved().catch(() => '')).includes('"new"')) await later(20)
+      while (!(await saved().catch(() => '')).includes('"new"')) await sleep(20)
 
       const { lastOp } = daemon.state!
       await server.reload('new', { drainMaxMs: 1_000 })

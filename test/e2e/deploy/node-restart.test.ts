@@ -1,49 +1,20 @@
 // Restarting a node with a changed configuration or a failing daemon, and stopping it within a
 // service manager's timeout.
-import { mkdir, readFile, writeFile } from 'node:fs/promises'
+import { readFile, writeFile } from 'node:fs/promises'
 import { get } from 'node:http'
 import { join } from 'node:path'
-import test, { type TestContext } from 'brittle'
+import test from 'brittle'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { noLocalApp, type LocalApp } from '../../../lib/host/deploy/spec/runspec.ts'
-import type { LaunchConfig } from '../../../lib/host/launcher/types.ts'
-import { Launcher } from '../../../lib/host/launcher/launcher.ts'
 import { runningPid } from '../../../lib/host/launcher/pid-files.ts'
-import { TestDaemon, releases } from '../../support/host/test-daemon.ts'
+import type { TestDaemon } from '../../support/host/test-daemon.ts'
+import { releases } from '../../support/host/test-daemon.ts'
 import { httpGet } from '../../support/host/http-load.ts'
-import { later, makeTree } from '../../support/host/launcher-rig.ts'
+import { makeTree } from '../../support/host/launcher-rig.ts'
+import { newHome, launch, openDaemon } from '../../support/host/live-app.ts'
 
-const idle = ['sleep', '900']
 const plain: LocalApp = { ...noLocalApp, shadow: 'off', phoneHome: 'off' }
 const slow = { timeout: 180_000 }
-
-async function newHome(t: TestContext): Promise<string> {
-  const path = join(await t.tmp(), 'home')
-  await mkdir(path, { mode: 0o700 })
-  return path
-}
-
-async function launch(
-  t: TestContext,
-  home: string,
-  overrides: Partial<LaunchConfig> = {}
-): Promise<Launcher> {
-  const config = { home, daemon: idle, output: 'ignore', ...overrides } as const
-  const launcher = new Launcher(config, () => undefined)
-  await launcher.start()
-  t.teardown(async () => await launcher.stop(), { order: 10 })
-  return launcher
-}
-
-async function openDaemon(t: TestContext, home: string, local = plain): Promise<TestDaemon> {
-  const daemon = await TestDaemon.open(home, { local })
-  t.teardown(async () => await daemon.close(), { order: 1 })
-  return daemon
-}
-
-async function install(daemon: TestDaemon): Promise<void> {
-  await daemon.upgrade('good')
-  await daemon.until(({ op, pointer }) => op === null && pointer !== null)
-}
 
 /** The app's response once it is healthy. */
 async function answer(daemon: TestDaemon): Promise<string> {
@@ -51,27 +22,32 @@ async function answer(daemon: TestDaemon): Promise<string> {
     return routed === live && slots[live]?.status === 'healthy'
   })
   await daemon.deployer.idle()
-  const { listens } = await daemon.deployer.view()
-  return await httpGet(Number(listens['http']?.split(':').at(-1)))
+  return await httpGet(await daemon.port())
 }
 
 test('a configuration change applies at the next app start', slow, async (t) => {
   const home = await newHome(t)
-  const first = { launcher: await launch(t, home), daemon: await openDaemon(t, home) }
-  await install(first.daemon)
+  const first = {
+    launcher: await launch(t, home),
+    daemon: await openDaemon(t, home)
+  }
+  await first.daemon.install('good')
   t.is(await answer(first.daemon), 'good')
   await first.daemon.close()
   await first.launcher.stop()
 
   const custom = { ...plain, command: ['node', 'server.js', '${PORT}', 'mine'] }
-  const second = { launcher: await launch(t, home), daemon: await openDaemon(t, home, custom) }
+  const second = {
+    launcher: await launch(t, home),
+    daemon: await openDaemon(t, home, { local: custom })
+  }
   t.is(await answer(second.daemon), 'mine')
   t.is(second.daemon.deployer.settings.view.fault, undefined)
   await second.daemon.close()
   await second.launcher.stop()
 
   await launch(t, home)
-  const wrong = await openDaemon(t, home, { ...plain, command: ['./nowhere'] })
+  const wrong = await openDaemon(t, home, { local: { ...plain, command: ['./nowhere'] } })
   t.is(await answer(wrong), 'mine', 'a missing command falls back to the previous one')
   t.is(wrong.deployer.settings.view.fault, '[app] command: there is no program "./nowhere"')
 })
@@ -79,9 +55,9 @@ test('a configuration change applies at the next app start', slow, async (t) => 
 test('the launcher starts the app even if the daemon keeps failing', slow, async (t) => {
   const home = await newHome(t)
   const [before, first] = [await launch(t, home), await openDaemon(t, home)]
-  await install(first)
+  await first.install('good')
   const appFile = join(home, 'run', 'app.json')
-  while (!(await readFile(appFile, 'utf8').catch(() => '')).includes(releases.good)) await later(20)
+  while (!(await readFile(appFile, 'utf8').catch(() => '')).includes(releases.good)) await sleep(20)
   await first.close()
   await before.stop()
 
@@ -90,7 +66,7 @@ test('the launcher starts the app even if the daemon keeps failing', slow, async
     const daemon = ['sh', '-c', `exit ${code}`]
     const launcher = await launch(t, home, { daemon, backoff: { leastMs: 20, mostMs: 100 } })
     const pids = join(home, 'run', 'pids')
-    while (runningPid(pids, 'a') === null) await later(20)
+    while (runningPid(pids, 'a') === null) await sleep(20)
     const pid = runningPid(pids, 'a')
     const late = await openDaemon(t, home)
     t.is(await answer(late), 'good', `daemons end with ${code}`)
@@ -124,8 +100,7 @@ test('an app with open connections is signalled before the stop timeout', slow, 
   const release = 'y'.repeat(52)
   const launcher = await launch(t, home, { stopMs: 10_000 })
   const customReleases = new Map([[release, { folder, kind: 'code' } as const]])
-  const daemon = await TestDaemon.open(home, { laid: customReleases })
-  t.teardown(async () => await daemon.close(), { order: 1 })
+  const daemon = await openDaemon(t, home, { laid: customReleases })
   await daemon.upgradeTo(release)
   await daemon.until(({ op, pointer }) => op === null && pointer !== null)
   const { listens } = await daemon.deployer.view()

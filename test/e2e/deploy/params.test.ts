@@ -2,13 +2,12 @@
 import { mkdir, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { isQuarantined } from '../../../lib/core/cutover/quarantine.ts'
-import { Launcher } from '../../../lib/host/launcher/launcher.ts'
-import { TestDaemon, type CustomRelease } from '../../support/host/test-daemon.ts'
+import type { CustomRelease } from '../../support/host/test-daemon.ts'
 import { httpGet } from '../../support/host/http-load.ts'
-import { later, makeTree } from '../../support/host/launcher-rig.ts'
-
-const idle = ['sleep', '900']
+import { makeTree } from '../../support/host/launcher-rig.ts'
+import { TestHost } from '../../support/host/live-app.ts'
 
 /** Response of `fixtures/apps/tunable`. */
 interface AppStatus {
@@ -22,21 +21,7 @@ interface AppStatus {
 type Plan = Readonly<Record<string, object | 'new code' | 'same code'>>
 
 /** A launcher and an offline daemon with a set of prepared releases. */
-class Fixture {
-  readonly #path: string
-  readonly #laid: ReadonlyMap<string, CustomRelease>
-  testDaemon: TestDaemon
-
-  private constructor(
-    path: string,
-    customReleases: ReadonlyMap<string, CustomRelease>,
-    daemon: TestDaemon
-  ) {
-    this.#path = path
-    this.#laid = customReleases
-    this.testDaemon = daemon
-  }
-
+class Fixture extends TestHost {
   static async open(t: TestContext, plan: Plan, change: object = {}): Promise<Fixture> {
     const root = await t.tmp()
     const path = join(root, 'home')
@@ -53,39 +38,30 @@ class Fixture {
       const trialMs = 'failing' in Object(params) ? 120_000 : 0
       customReleases.set(letter.repeat(52), { folder, kind: isCode ? 'code' : 'params', trialMs })
     }
-    const launcher = new Launcher({ home: path, daemon: idle, output: 'ignore' }, () => undefined)
-    await launcher.start()
-    t.teardown(async () => await launcher.stop(), { order: 10 })
-    const fixture = new Fixture(
-      path,
-      customReleases,
-      await TestDaemon.open(path, { laid: customReleases })
-    )
-    t.teardown(async () => await fixture.testDaemon.close(), { order: 1 })
+    const fixture = new Fixture(t, path, { laid: customReleases })
+    await fixture.start()
     return fixture
   }
 
   /** Upgrades to a release and waits for success or failure. */
   async take(letter: string): Promise<void> {
-    await this.testDaemon.upgradeTo(letter.repeat(52))
-    await this.testDaemon.until(({ op }) => op === null)
+    await this.daemon.upgradeTo(letter.repeat(52))
+    await this.daemon.until(({ op }) => op === null)
   }
 
   /** Restarts only the daemon. */
   async restart(): Promise<void> {
-    await this.testDaemon.close()
-    this.testDaemon = await TestDaemon.open(this.#path, { laid: this.#laid })
+    await this.start()
     // An adopted process counts as starting until its first probe.
-    await this.testDaemon.until(({ slots, live }) => slots[live]?.status === 'healthy')
+    await this.daemon.until(({ slots, live }) => slots[live]?.status === 'healthy')
   }
 
   get running(): string | undefined {
-    return this.testDaemon.state?.pointer?.release.slice(0, 1)
+    return this.daemon.state?.pointer?.release.slice(0, 1)
   }
 
   async reported(): Promise<AppStatus> {
-    const { listens } = await this.testDaemon.deployer.view()
-    const text = await httpGet(Number(listens['http']?.split(':').at(-1)))
+    const text = await httpGet(await this.daemon.port())
     return JSON.parse(text) as AppStatus
   }
 }
@@ -105,8 +81,8 @@ test('parameters reach a running app, and stay through restarts of daemon and ap
   await fixture.restart()
   t.alike(await fixture.reported(), { ...first, greeting: 'good day' })
   process.kill(first.pid, 'SIGKILL')
-  await fixture.testDaemon.until(({ slots }) => slots.a?.status === 'starting')
-  await fixture.testDaemon.until(({ slots }) => slots.a?.status === 'healthy')
+  await fixture.daemon.until(({ slots }) => slots.a?.status === 'starting')
+  await fixture.daemon.until(({ slots }) => slots.a?.status === 'healthy')
   const second = await fixture.reported()
   t.not(second.pid, first.pid)
   t.is(second.greeting, 'good day', 'a restart keeps the parameters')
@@ -131,7 +107,7 @@ test('refused or unhealthy parameters are rolled back without a restart', async 
     ['c', 'health']
   ] as const) {
     await fixture.take(letter)
-    const { state } = fixture.testDaemon
+    const { state } = fixture.daemon
     t.ok(state !== null && isQuarantined(state, letter.repeat(52)), letter)
     t.is(state?.quarantine.at(-1)?.code, code)
     t.is(fixture.running, 'a')
@@ -145,8 +121,8 @@ test('refused or unhealthy parameters are rolled back without a restart', async 
     atMs: Date.now(),
     why: 'halted'
   } as const
-  fixture.testDaemon.dispatch(rollback)
-  await fixture.testDaemon.until(({ op, pointer }) => op === null && pointer?.release[0] === 'a')
+  fixture.daemon.dispatch(rollback)
+  await fixture.daemon.until(({ op, pointer }) => op === null && pointer?.release[0] === 'a')
   t.alike(await fixture.reported(), first, 'a fleet rollback restores the parameters')
 })
 
@@ -167,8 +143,8 @@ test('a parameter restarts only the part that needs it', async (t) => {
   t.not(third.pid, first.pid, 'the whole app')
   t.alike([third.cache, third.workers.count], ['large', 4])
   // A value that violates the schema fails before the cutover.
-  fixture.testDaemon.dispatch({ tag: 'set-target', release: 'd'.repeat(52), kind: 'params' })
-  const state = await fixture.testDaemon.until(({ quarantine }) => quarantine.length > 0)
+  fixture.daemon.dispatch({ tag: 'set-target', release: 'd'.repeat(52), kind: 'params' })
+  const state = await fixture.daemon.until(({ quarantine }) => quarantine.length > 0)
   t.is(state.quarantine[0]?.code, 'tree-rule')
   t.alike(await fixture.reported(), third)
 })
@@ -193,16 +169,16 @@ test('an app can report its responsibility', async (t) => {
   const change = { responsibility: { from: 'app' } }
   const fixture = await Fixture.open(t, { a: {}, b: { workers: 7 } }, change)
   await fixture.take('a')
-  t.is(fixture.testDaemon.deployer.responsibility, 10)
+  t.is(fixture.daemon.deployer.responsibility, 10)
   await fixture.take('b')
-  t.is(fixture.testDaemon.deployer.responsibility, 70)
+  t.is(fixture.daemon.deployer.responsibility, 70)
 })
 
 test('a command of the release can report responsibility', async (t) => {
   const run = ['node', '-e', 'console.log(42)']
   const fixture = await Fixture.open(t, { a: {} }, { responsibility: { from: 'command', run } })
   await fixture.take('a')
-  const { deployer } = fixture.testDaemon
-  while (deployer.responsibility !== 42) await later(20)
+  const { deployer } = fixture.daemon
+  while (deployer.responsibility !== 42) await sleep(20)
   t.pass('the reported value is used')
 })

@@ -9,7 +9,6 @@ import { shadowCapabilities } from '../../../lib/host/deploy/deployer.ts'
 import { formatShadowReport } from '../../../lib/host/deploy/shadow/report.ts'
 import { changedPaths } from '../../../lib/host/deploy/shadow/decoy-state.ts'
 import { overLimit } from '../../../lib/host/deploy/shadow/app-observer.ts'
-import { until } from '../../support/host/proxies.ts'
 import {
   inlineOtaJson,
   serve,
@@ -17,6 +16,8 @@ import {
   skip,
   stateful
 } from '../../support/host/shadow-fixture.ts'
+import { until } from '../../support/wait.ts'
+import { listenOnFreePort } from '../../support/ports.ts'
 
 const slow = { skip, timeout: 180_000 }
 /** One slow probe fails an app with this, so it is only for apps that are expected to fail. */
@@ -272,8 +273,7 @@ test('a cancelled shadow emits no result and is cleaned up', slow, async (t) => 
 test('a shadow run cannot access live state, sockets, keys or processes', slow, async (t) => {
   const fixture = await ShadowFixture.open(await t.tmp())
   const server = createServer()
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
-  const { port } = server.address() as { port: number }
+  const port = await listenOnFreePort(server)
   let reached = false
   server.on('connection', () => (reached = true))
   writeFileSync(join(fixture.home.path, 'secret'), 'key', { mode: 0o644 })

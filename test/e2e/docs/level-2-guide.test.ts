@@ -4,13 +4,12 @@ import { join } from 'node:path'
 import test from 'brittle'
 import { readSection } from '../../support/docs/tables.ts'
 import { httpGet } from '../../support/host/http-load.ts'
-import { LauncherRig } from '../../support/host/launcher-rig.ts'
+import { openRig } from '../../support/host/launcher-rig.ts'
 
 test('the documented app takes over, releases, resumes and drains', async (t) => {
   const section = readSection('docs/library.md', 'Write a level 2 app')
   const [, source = ''] = /```js\n(.*?)```/s.exec(section) ?? []
-  const rig = await LauncherRig.open(await t.tmp())
-  t.teardown(() => rig.close())
+  const rig = await openRig(t)
   const release = '1'.repeat(52)
   await rig.install(release, 'steady')
   await writeFile(join(rig.home.tree(release), 'server.mjs'), source)

@@ -2,13 +2,12 @@
 import { writeFile } from 'node:fs/promises'
 import test from 'brittle'
 import { startLoad } from '../../support/host/http-load.ts'
-import { LauncherRig } from '../../support/host/launcher-rig.ts'
+import { openRig } from '../../support/host/launcher-rig.ts'
 
 const [first, second] = ['1'.repeat(52), '2'.repeat(52)]
 
 test('the HTTP service upgrades without losing a request', { timeout: 240_000 }, async (t) => {
-  const rig = await LauncherRig.open(await t.tmp())
-  t.teardown(async () => await rig.close())
+  const rig = await openRig(t)
   const app = '../examples/http-service'
   const listen = [{ name: 'http', default: '127.0.0.1:0', spares: 4 }]
   await rig.install(first, app, { version: '1', listen })

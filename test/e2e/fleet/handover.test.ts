@@ -1,15 +1,15 @@
 /** Tests socket handover between level 2 apps through a real launcher and deployer. */
-import { cp, mkdir } from 'node:fs/promises'
+import { cp } from 'node:fs/promises'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { isQuarantined } from '../../../lib/core/cutover/quarantine.ts'
 import { findJail } from '../../../lib/host/sandbox/jail/jail.ts'
-import { Launcher } from '../../../lib/host/launcher/launcher.ts'
-import { TestDaemon, releases } from '../../support/host/test-daemon.ts'
+import type { TestDaemon } from '../../support/host/test-daemon.ts'
+import { releases } from '../../support/host/test-daemon.ts'
 import { httpGet, startLoad } from '../../support/host/http-load.ts'
-import { later, makeTree, type OtaOverrides } from '../../support/host/launcher-rig.ts'
-
-const idle = [process.execPath, '-e', 'setInterval(() => {}, 60000)']
+import { makeTree, type OtaOverrides } from '../../support/host/launcher-rig.ts'
+import { launchedHome, openDaemon } from '../../support/host/live-app.ts'
 
 interface Setup {
   readonly daemon: TestDaemon
@@ -26,17 +26,11 @@ async function setUp(t: TestContext, app: string, change: OtaOverrides): Promise
   const quick = { ...off, handover: { warm: 1, observe: 0.5, linger: 0.3 } }
   await makeTree(join(apps, 'good'), 'steady', { ...quick, start: ['node', 'server.mjs', 'old'] })
   await makeTree(join(apps, 'slow'), app, { ...quick, ...change })
-  const path = join(folder, 'home')
-  await mkdir(path, { mode: 0o700 })
-  const launcher = new Launcher({ home: path, daemon: idle, output: 'ignore' }, () => undefined)
-  await launcher.start()
-  t.teardown(async () => await launcher.stop(), { order: 10 })
+  const path = await launchedHome(t)
   const cwd = process.cwd()
   process.chdir(join(folder, 'root'))
-  const daemon = await TestDaemon.open(path).finally(() => process.chdir(cwd))
-  t.teardown(async () => await daemon.close(), { order: 1 })
-  await daemon.upgrade('good')
-  await daemon.until(({ op, pointer }) => op === null && pointer !== null)
+  const daemon = await openDaemon(t, path).finally(() => process.chdir(cwd))
+  await daemon.install('good')
   const { listens, slots, routed } = await daemon.deployer.view()
   const port = Number(listens['http']?.split(':').at(-1))
   return { daemon, port, before: slots[routed ?? 'a']?.pid }
@@ -80,14 +74,14 @@ test('a crash during the trial fails over to the warm standby', async (t) => {
   const { daemon, port } = await setUp(t, 'steady', { start, handover })
   await daemon.upgrade('slow')
   await daemon.until(({ op }) => op?.state === 'trial' && op.warm)
-  while ((await daemon.deployer.view()).armed === null) await later(10)
-  while ((await httpGet(port).catch(String)) !== 'new') await later(5)
-  await later(100)
+  while ((await daemon.deployer.view()).armed === null) await sleep(10)
+  while ((await httpGet(port).catch(String)) !== 'new') await sleep(5)
+  await sleep(100)
   const { armed, slots } = await daemon.deployer.view()
   const pid = armed === null ? null : slots[armed.on]?.pid
   if (pid === null || pid === undefined) throw new Error('nothing is armed')
   process.kill(pid, 'SIGKILL')
-  while ((await httpGet(port).catch(String)) !== 'old') await later(1)
+  while ((await httpGet(port).catch(String)) !== 'old') await sleep(1)
   const state = await daemon.until(({ op }) => op === null)
   t.is(state.pointer?.release, releases.good)
   t.is(daemon.reports.at(-1)?.reason, 'exit')

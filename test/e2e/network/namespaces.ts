@@ -3,8 +3,8 @@ import type { TestContext } from 'brittle'
 import { execFileSync, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
-import { until } from '../../support/net/test-network.ts'
 import type { PeerReport } from './peer-main.ts'
+import { waitFor } from '../../support/wait.ts'
 
 const env = { ...process.env, PATH: `${process.env['PATH']}:/usr/sbin:/sbin` }
 const probe = 'ip link add v0 type veth peer name v1 && nft add table ip nat'
@@ -81,7 +81,7 @@ export class Host {
     const revoke = (slot: number): void => void child.send(slot)
     const report: Peer = { key: '', relay: null, peers: [], trustVersion: 0, revoke }
     child.on('message', (message) => Object.assign(report, message))
-    await until('the peer to start', () => report.key !== '')
+    await waitFor('the peer to start', () => report.key !== '')
     return report
   }
 }

@@ -1,8 +1,8 @@
 // One rendezvous node and a relay, on routed networks with real NAT.
 import test from 'brittle'
-import { until } from '../../support/net/test-network.ts'
 import { canBuildNetworks, Host } from './namespaces.ts'
 import type { PeerReport } from './peer-main.ts'
+import { waitFor } from '../../support/wait.ts'
 
 const options = { skip: !canBuildNetworks, timeout: 180_000 }
 const port = 49_900
@@ -26,9 +26,9 @@ test(
     const server = await gateway.attach('10.0.0')
     const rendezvous = await server.startPeer({ rendezvous: true, port, hasTrust: true })
     const a = await (await internet.attach('198.51.100')).startPeer({ bootstrap })
-    await until('the first node to connect', () => linked(a, rendezvous))
+    await waitFor('the first node to connect', () => linked(a, rendezvous))
     const b = await (await internet.attach('203.0.113')).startPeer({ bootstrap })
-    await until('the nodes to connect', () => linked(a, b) && b.trustVersion === 2)
+    await waitFor('the nodes to connect', () => linked(a, b) && b.trustVersion === 2)
     t.ok(linked(a, rendezvous))
   }
 )
@@ -41,12 +41,12 @@ test('nodes behind symmetric NATs connect through a relay, and only then', optio
   const relay = await server.startPeer({ rendezvous: true, relay: true, port })
   const a = await east.startPeer({ bootstrap, hasTrust: true })
   const direct = await west.startPeer({ bootstrap })
-  await until('both to reach the server', () => linked(a, relay) && linked(direct, relay))
+  await waitFor('both to reach the server', () => linked(a, relay) && linked(direct, relay))
 
   const relayed = await west.startPeer({ bootstrap, relayThrough: [relay.relay] })
-  await until('the relayed connection', () => linked(a, relayed) && linked(relayed, relay))
+  await waitFor('the relayed connection', () => linked(a, relayed) && linked(relayed, relay))
   const late = await east.startPeer({ bootstrap })
-  await until('a later node to use the offered relay', () => linked(late, relayed))
+  await waitFor('a later node to use the offered relay', () => linked(late, relayed))
   t.is(relayed.trustVersion, 2)
   t.ok(linked(a, relayed))
   t.absent(linked(a, direct), 'the NATs prevent a direct connection')
@@ -65,10 +65,10 @@ test('revoking a member ends its relayed connection', options, async (t) => {
     slot: 0
   })
   const member = await east.startPeer({ bootstrap, hasTrust: true, slot: 1 })
-  await until('the member to reach the server', () => linked(member, relay))
+  await waitFor('the member to reach the server', () => linked(member, relay))
   const revoked = await west.startPeer({ bootstrap, relayThrough: [relay.relay], slot: 2 })
-  await until('the relayed connection', () => linked(member, revoked))
+  await waitFor('the relayed connection', () => linked(member, revoked))
   member.revoke(2)
-  await until('the cut', () => ![...member.peers, ...relay.peers].includes(revoked.key))
+  await waitFor('the cut', () => ![...member.peers, ...relay.peers].includes(revoked.key))
   t.ok(linked(member, relay))
 })

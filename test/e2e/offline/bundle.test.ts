@@ -5,10 +5,9 @@ import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { disk } from '../../support/artifact/trees.ts'
 import { hasGit, jail, createRepository, recipe } from '../../support/host/source-fixtures.ts'
-import { useFastKeyDerivation } from '../../support/cli/in-process-cli.ts'
+import { useFastKeyDerivation, errorOf } from '../../support/cli/in-process-cli.ts'
 import { OfflineNode, OfflinePublisher } from '../../support/cli/offline-nodes.ts'
 import { runNodeCli } from '../../support/cli/node-cli.ts'
-import { errorOf } from '../../support/cli/signers.ts'
 import { repoRoot } from '../../support/paths.ts'
 
 useFastKeyDerivation()

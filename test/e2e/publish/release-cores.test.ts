@@ -10,9 +10,11 @@ import {
   InProcessSigners,
   useFastKeyDerivation,
   type PublishCliResult,
-  type Line
+  type Line,
+  loopback,
+  errorOf,
+  hintOf
 } from '../../support/cli/in-process-cli.ts'
-import { errorOf, hintOf } from '../../support/cli/signers.ts'
 
 useFastKeyDerivation()
 
@@ -167,8 +169,7 @@ test('a patch base is read while seed runs, and a missing one is reported', asyn
   const first = await release(signers, 'r1', [`file:${linux}.pack`])
   writeVersion(signers, linux, 2)
   const args = ['pack', `file:${linux}`, '-o', 'file:x.pack']
-  const local = ['--bootstrap', 'none', '--host', '127.0.0.1']
-  const stop = await signers.person('a').start('seeding', 'seed', ...local)
+  const stop = await signers.person('a').start('seeding', 'seed', ...loopback)
   const whileSeeding = await signers.run('a', ...args, '--patch-from', first)
   t.is(whileSeeding.exit, 0, errorOf(whileSeeding))
   t.ok(whileSeeding.stdout.includes(first.slice(0, 8)), 'the seeder gives up the store')

@@ -20,8 +20,7 @@ const eValue = (node: TestFleetNode | undefined) => node?.decision?.view.e ?? 0
 /** Runs 60 nodes until the first stage has upgraded. */
 function startFirstStage(): { fleet: TestFleet; release: Bytes; watcher: TestFleetNode } {
   const fleet = new TestFleet({ nodes: 60, latencyMs: 30_000 })
-  fleet.installed(fleet.release(1, plan(60)))
-  fleet.run(MINUTE)
+  fleet.installFirst(plan(60), MINUTE)
   const release = fleet.release(2, plan(60))
   fleet.run(3 * HOUR, () => fleet.nodes.every((node) => phaseOf(node) === 'baking'))
   // Upgrades are spread over a quarter of the bake.

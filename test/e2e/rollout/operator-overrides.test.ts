@@ -15,9 +15,7 @@ function plan(nodes: number, overrides: object = {}): Policy {
 
 function createFleet(nodes = 100): { readonly fleet: TestFleet; readonly first: Bytes } {
   const fleet = new TestFleet({ nodes, latencyMs: 30_000 })
-  const first = fleet.release(1, plan(nodes))
-  fleet.installed(first)
-  fleet.run(MINUTE)
+  const first = fleet.installFirst(plan(nodes), MINUTE)
   return { fleet, first }
 }
 
@@ -207,9 +205,7 @@ test('windows and holds are checked again before the handover', (t) => {
 test('S50 a returning node installs the barrier release before later ones', (t) => {
   const fleet = new TestFleet({ nodes: 3, latencyMs: 10_000 })
   const small = readPolicyFile({ plan: 'small' }, { nodes: 3 }).policy
-  const first = fleet.release(1, small)
-  fleet.installed(first)
-  fleet.run(MINUTE)
+  const first = fleet.installFirst(small, MINUTE)
   const everywhere = (release: Bytes) => () => fleet.running(release) === 3
   const barrier = fleet.release(2, small)
   fleet.run(9 * DAY)

@@ -9,8 +9,7 @@ import { fiveMinutePlan } from '../../support/rollout/quick-plan.ts'
 
 function fleet(nodes: number): TestFleet {
   const testFleet = new TestFleet({ nodes, latencyMs: 10_000 })
-  testFleet.installed(testFleet.release(1, fiveMinutePlan(nodes)))
-  testFleet.run(MINUTE)
+  testFleet.installFirst(fiveMinutePlan(nodes), MINUTE)
   return testFleet
 }
 
@@ -98,8 +97,7 @@ test('S45 a fleet that was offline for a month still completes a rollout', longT
 test('S45 in a small fleet a returning node reports immediately', (t) => {
   const { policy } = readPolicyFile({ plan: 'small' }, { nodes: 1 })
   const testFleet = new TestFleet({ nodes: 1 })
-  testFleet.installed(testFleet.release(1, policy))
-  testFleet.run(MINUTE)
+  testFleet.installFirst(policy, MINUTE)
   goOffline(testFleet, 300 * DAY)
   const release = testFleet.release(2, policy)
   testFleet.run(HOUR)

@@ -36,8 +36,7 @@ interface Fixture {
 /** Creates a fleet on the first release and publishes the second. */
 function setup(shadow: object, options: Partial<TestFleetOptions> = {}): Fixture {
   const fleet = new TestFleet({ latencyMs: 4_000, nodes, ...options })
-  fleet.installed(fleet.release(1, policyWith({ policy: 'off' })))
-  fleet.run(MINUTE)
+  fleet.installFirst(policyWith({ policy: 'off' }), MINUTE)
   return { fleet, release: fleet.release(2, policyWith(shadow)) }
 }
 

@@ -15,8 +15,7 @@ const policy = quickPlan(nodes, {
 
 test('S63 losing 40 % of the fleet holds the rollout until the nodes return', (t) => {
   const fleet = new TestFleet({ latencyMs: 10_000, nodes })
-  fleet.installed(fleet.release(1, policy))
-  fleet.run(MINUTE)
+  fleet.installFirst(policy, MINUTE)
   fleet.release(2, policy)
   const reasons = (): readonly string[] => fleet.nodes[0]?.decision?.view.reasons ?? []
   const isShrunk = (): boolean => reasons().some((text) => text.startsWith('the fleet has shrunk'))

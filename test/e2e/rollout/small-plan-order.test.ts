@@ -23,8 +23,7 @@ function wouldUpgrade(fleet: TestFleet, release: Bytes): readonly number[] {
 
 test('S112 two nodes never have their turn at once, even with slow downloads', (t) => {
   const fleet = new TestFleet({ nodes: 4 })
-  fleet.installed(fleet.release(1, quickPlan(4)))
-  fleet.run(5 * SECOND)
+  fleet.installFirst(quickPlan(4), 5 * SECOND)
   const release = fleet.release(2, quickPlan(4))
   const went = new Set<number>()
   for (let i = 0; i < 250; i += 1) {
@@ -45,8 +44,7 @@ test('S112 nodes whose last census showed no release keep their place in the ord
     fleet.run(2 * MINUTE)
     t.is(fleet.pool.members(fleet.nowMs).length, 5)
     for (const node of fleet.nodes) node.mute = true
-    fleet.installed(fleet.release(1, quickPlan(5)))
-    fleet.run(5 * SECOND)
+    fleet.installFirst(quickPlan(5), 5 * SECOND)
     // One node learns of the release before the others have sent a new census.
     for (const node of fleet.nodes) node.off = node.index !== index
     const [node] = fleet.nodes.filter(({ off }) => !off)

@@ -23,9 +23,7 @@ function fiveStagePlan(nodes: number, overrides: object = {}): Policy {
 
 function createFleet(options: TestFleetOptions): { fleet: TestFleet; first: Bytes } {
   const fleet = new TestFleet({ latencyMs: 10_000, ...options })
-  const first = fleet.release(1, fiveStagePlan(options.nodes))
-  fleet.installed(first)
-  fleet.run(MINUTE)
+  const first = fleet.installFirst(fiveStagePlan(options.nodes), MINUTE)
   return { fleet, first }
 }
 

@@ -30,8 +30,7 @@ class Fleet extends TestFleet {
   constructor(options: TestFleetOptions, plan: keyof typeof plans, fields: object = {}) {
     super({ latencyMs: SECOND, ...options })
     this.#plan = plans[plan]
-    this.installed(this.release(1, quickPlan(options.nodes, this.#plan)))
-    this.run(MINUTE)
+    this.installFirst(quickPlan(options.nodes, this.#plan), MINUTE)
     this.id = this.release(2, quickPlan(options.nodes, { ...this.#plan, ...fields }))
   }
 

@@ -13,8 +13,7 @@ function plan(overrides: object = {}) {
 
 function fleet(lags: readonly (0 | 1 | 2)[], overrides: object = {}) {
   const testFleet = new TestFleet({ nodes: 80, latencyMs: 10_000, lags })
-  testFleet.installed(testFleet.release(1, plan()))
-  testFleet.run(MINUTE)
+  testFleet.installFirst(plan(), MINUTE)
   const release = testFleet.release(2, plan(overrides))
   const first = new Map<number, number>()
   testFleet.run(2 * DAY, () => {

@@ -11,7 +11,8 @@ import { encodeTrust } from '../../../lib/core/records/authority/trust.ts'
 import type { AuthId } from '../../../lib/core/records/frames/authority.ts'
 import { readPolicyFile } from '../../../lib/core/rollout/plan/read-policy-file.ts'
 import { toZ32 } from '../../../lib/core/trust/z32.ts'
-import { NodeHarness } from '../../support/node/node-harness.ts'
+import type { NodeHarness } from '../../support/node/node-harness.ts'
+import { openNode } from '../../support/node/node-harness.ts'
 import { nodeOf, verdictText } from '../../support/authority.ts'
 import {
   entryOf,
@@ -158,8 +159,7 @@ async function startNode(
   t: TestContext,
   ...statements: readonly Statement[]
 ): Promise<NodeHarness> {
-  const opened = await NodeHarness.open(open)
-  t.teardown(() => opened.close())
+  const opened = await openNode(t, open)
   await opened.deliver(open.first, ...statements)
   await opened.node.attach()
   await opened.run(20 * MINUTE)

@@ -3,9 +3,9 @@ import { encodePush } from '../../../lib/core/records/frames/evidence.ts'
 import { FRAME } from '../../../lib/core/records/frames/frame-numbers.ts'
 import { actNetwork, actNode, brakeBy, liveBrakes } from '../../support/net/signer-evidence.ts'
 import { dialAsRogue, greeted, rejects } from '../../support/net/rogue-peer.ts'
-import { until } from '../../support/net/test-network.ts'
 import { person } from '../../support/statements.ts'
 import { floods } from './flood.ts'
+import { waitFor } from '../../support/wait.ts'
 
 /** The time this takes is measured by `npm run test:siege`, where nothing else runs. */
 for (const flood of floods) {
@@ -23,7 +23,7 @@ test('S114 a flood of unsigned brakes is cut after three and not forwarded', asy
   const node = await actNode(t, network, { knows: [first, release] })
   const address = node.gossip.address()!
   const behind = await actNode(t, network, { knows: [first, release], peers: [address] })
-  await until('a neighbour', () => behind.gossip.peers().some(({ ready }) => ready))
+  await waitFor('a neighbour', () => behind.gossip.peers().some(({ ready }) => ready))
   const rogue = await dialAsRogue(t, network, { address })
   await greeted(rogue)
   const unsigned = brakeBy(network, person(1)).slice()
@@ -31,11 +31,11 @@ test('S114 a flood of unsigned brakes is cut after three and not forwarded', asy
   const frame = encodePush(Array.from({ length: 50 }, () => unsigned))
   for (let sent = 0; sent < 100_000 && !rogue.gone; sent += 50)
     rogue.channel.send(FRAME.push, frame)
-  await until('sent away', () => rogue.gone)
+  await waitFor('sent away', () => rogue.gone)
   t.is(rejects(node.events), 3)
   t.is(behind.pool.offers, 0, 'nothing was delivered')
   node.gossip.publish(brakeBy(network, person(2)))
-  await until('an honest brake passes', () => liveBrakes(behind, network) === 1)
+  await waitFor('an honest brake passes', () => liveBrakes(behind, network) === 1)
   t.ok(node.pool.verified.count <= 8, `${node.pool.verified.count} signatures were checked`)
   t.is(liveBrakes(node, network), 1)
 })

@@ -17,8 +17,9 @@ import {
   type ActNode
 } from '../../support/net/signer-evidence.ts'
 import { dialAsRogue, greeted, rejects } from '../../support/net/rogue-peer.ts'
-import { makeNodeWith, pairOf, sameTrustState, until } from '../../support/net/test-network.ts'
+import { makeNodeWith, pairOf, sameTrustState } from '../../support/net/test-network.ts'
 import { person, testNowMs } from '../../support/statements.ts'
+import { waitFor } from '../../support/wait.ts'
 
 const network = actNetwork()
 const { first, release, pause } = network.statements
@@ -35,7 +36,7 @@ test('S37 a cached peer delivers a pause when silent peers fill all inbound slot
     await greeted(await dialAsRogue(t, network, { address: addressOf(node) }))
   }
   await honest.authority.intake(pause, 'test')
-  await until('the pause', () => paused(node))
+  await waitFor('the pause', () => paused(node))
   t.is(node.gossip.peers().filter(({ outbound }) => !outbound).length, 6, 'they are still there')
 })
 
@@ -62,10 +63,10 @@ test('S44 one honest peer of four defeats censorship of a signer', async (t) => 
   const honest = await actNode(t, network, { knows, peers })
   const relays = [...censors, honest].map(({ gossip }) => gossip.address()!)
   const reader = await actNode(t, network, { knows, peers: relays })
-  await until('four ways', () => reader.gossip.peers().filter(({ ready }) => ready).length === 4)
+  await waitFor('four ways', () => reader.gossip.peers().filter(({ ready }) => ready).length === 4)
   author.gossip.publish(brakeBy(network, person(1)))
   author.gossip.publish(brakeBy(network, person(2)))
-  await until('both brakes', () => liveBrakes(reader, network) === 2)
+  await waitFor('both brakes', () => liveBrakes(reader, network) === 2)
   t.absent(censors.some(({ pool }) => pool.brakes('', testNowMs).acts))
   t.is(rejects([...author.events, ...reader.events]), 0)
 })
@@ -87,7 +88,7 @@ test('S37 nodes find each other on a topic full of dead addresses', async (t) =>
   t.ok(named.size >= 20, `${named.size} dead ones are found first`)
   const nodes = [await actNode(t, network, { knows: [...knows, pause], bootstrap })]
   for (let number = 0; number < 3; number++) nodes.push(await actNode(t, network, { bootstrap }))
-  await until('convergence', () => nodes.every((node) => sameTrustState(node, nodes[0]!)))
+  await waitFor('convergence', () => nodes.every((node) => sameTrustState(node, nodes[0]!)))
   t.ok(nodes.every(paused))
 })
 
@@ -103,19 +104,19 @@ test('S47 clock skew neither blocks statements nor causes bans', async (t) => {
     nodes.push(await actNode(t, network, { ...options, wallMs }))
   }
   const [right, ...others] = nodes as [ActNode, ...ActNode[]]
-  await until('trust and release', () => others.every((node) => sameTrustState(node, right)))
+  await waitFor('trust and release', () => others.every((node) => sameTrustState(node, right)))
   await right.authority.intake(pause, 'test')
-  await until('the pause', () => nodes.every(paused))
+  await waitFor('the pause', () => nodes.every(paused))
   right.gossip.publish(brakeBy(network, person(1)))
   const last = nodes.at(-1)!
-  await until('a brake, where the clock is right', () => liveBrakes(last, network) === 1)
+  await waitFor('a brake, where the clock is right', () => liveBrakes(last, network) === 1)
   const isOff = (ms: number): boolean =>
     Math.round((last.gossip.clockSkewMs() ?? 0) / MINUTE) === ms
   t.ok(isOff(0), 'one clock that is ten days off does not affect the median of five')
   for (const hours of [3, 0]) {
     clocks.at(-1)!.offMs = hours * HOUR
     for (const { gossip } of nodes) gossip.startSyncRound()
-    await until(`a clock that is set is seen to be ${hours} h off`, () => isOff(-60 * hours))
+    await waitFor(`a clock that is set is seen to be ${hours} h off`, () => isOff(-60 * hours))
   }
   t.is(rejects(nodes.flatMap(({ events }) => events)), 0)
 })

@@ -20,10 +20,10 @@ import { rejects } from '../../support/net/rogue-peer.ts'
 import {
   makeNodeWith,
   pairOf,
-  until,
   type Node,
   type NodeOptions
 } from '../../support/net/test-network.ts'
+import { waitFor } from '../../support/wait.ts'
 
 /**
  * A simulated fleet produces evidence. A separate node receives it over real connections and
@@ -41,8 +41,7 @@ const member: PoolMember = { issuedMs: 0, operator: 'one', lag: 0 }
 /** Twenty nodes that run the first release, and the second one under way. */
 function fleetWith(options: Partial<TestFleetOptions>): { fleet: TestFleet; release: Bytes } {
   const fleet = new TestFleet({ nodes: 20, ...options })
-  fleet.installed(fleet.release(1, policy()))
-  fleet.run(5 * SECOND)
+  fleet.installFirst(policy(), 5 * SECOND)
   return { fleet, release: fleet.release(2, policy()) }
 }
 
@@ -145,18 +144,21 @@ async function deceive(t: TestContext, fleet: TestFleet, release: Bytes): Promis
   copyEvidence(fleet, honest)
   const liar = await join(t, fleet, { isLiar: true })
   const reader = await join(t, fleet, { peers: [addressOf(honest), addressOf(liar)] })
-  await until('both are met', () => reader.gossip.peers().filter(({ ready }) => ready).length === 2)
+  await waitFor(
+    'both are met',
+    () => reader.gossip.peers().filter(({ ready }) => ready).length === 2
+  )
   for (let number = 0; number < lies; number++) {
     liar.gossip.publish(lie(fleet, release, number, number % 2 === 0))
   }
-  await until('the fleet', () => reader.pool.members(fleet.nowMs).length === 20)
+  await waitFor('the fleet', () => reader.pool.members(fleet.nowMs).length === 20)
   return reader
 }
 
 test('S60 S61 reports from keys without a slot are ignored', async (t) => {
   const { fleet, release } = fleetWith({})
   const reader = await deceive(t, fleet, release)
-  await until('all false reports', () => reader.pool.ignored >= lies)
+  await waitFor('all false reports', () => reader.pool.ignored >= lies)
   t.is(reader.pool.reporters(toHex(release)).length, 0)
   const decisions = decideOver(fleet, reader, fleet.nodes[19]!, 10 * MINUTE)
   t.absent(haltedIn(decisions, release))
@@ -169,7 +171,7 @@ test('S61 in an open network false reports only delay a release by a day', async
   const { fleet, release } = fleetWith({ open: true })
   const reader = await deceive(t, fleet, release)
   const reportCount = (): number => reader.pool.reporters(toHex(release)).length
-  await until('all false reports', () => reportCount() === lies)
+  await waitFor('all false reports', () => reportCount() === lies)
   const ready = { ...fleet.nodes[19]!, staged: release }
   const decisions = decideOver(fleet, reader, ready, 2 * DAY)
   t.absent(haltedIn(decisions, release))
@@ -199,13 +201,13 @@ test('S63 a node halts only once it has enough of the evidence', async (t) => {
   }
   const reader = await join(t, fleet, { peers: peers.map(addressOf) })
   const reportCount = (): number => reader.pool.reporters(name).length
-  await until('failure reports', () => reportCount() === reports.length - good.length)
-  await until('reduced coverage', () => reader.gossip.coverage(release, 0) < 900_000)
+  await waitFor('failure reports', () => reportCount() === reports.length - good.length)
+  await waitFor('reduced coverage', () => reader.gossip.coverage(release, 0) < 900_000)
   const before = decideOver(fleet, reader, late, HOUR)
   t.absent(haltedIn(before, release))
   for (const { pool } of peers) pool.withheld = new Set()
-  await until('the rest', () => reportCount() === reports.length)
-  await until('all of it', () => reader.gossip.coverage(release, 0) === 1_000_000)
+  await waitFor('the rest', () => reportCount() === reports.length)
+  await waitFor('all of it', () => reader.gossip.coverage(release, 0) === 1_000_000)
   t.ok(haltedIn(decideOver(fleet, reader, late, HOUR), release))
 })
 
@@ -222,8 +224,8 @@ test('S45 a long-offline node gets the new trust and the completed release', asy
   copyEvidence(fleet, peer)
   const reader = await join(t, fleet, { peers: [addressOf(peer)], knows: knows.slice(0, 1) })
   const { authority, pool } = reader
-  await until('the new trust', () => authority.trustState.trust?.body.version === 2)
-  await until('the majority', () => pool.verdicts(toHex(release)).tag === 'completed')
+  await waitFor('the new trust', () => authority.trustState.trust?.body.version === 2)
+  await waitFor('the majority', () => pool.verdicts(toHex(release)).tag === 'completed')
   const [first] = decideOver(fleet, reader, away, 0)
   t.alike([first!.act.tag, first!.about], ['fetch', release])
   t.alike(

@@ -12,9 +12,10 @@ import {
   rejects,
   type Rogue
 } from '../../support/net/rogue-peer.ts'
-import { item, makeNetwork, makeNode, until } from '../../support/net/test-network.ts'
+import { item, makeNetwork, makeNode } from '../../support/net/test-network.ts'
 import { FuzzRandom } from './random.ts'
 import { mutateBytes, splice } from './mutate.ts'
+import { waitFor } from '../../support/wait.ts'
 
 /** Messages per connection. A node normally disconnects much earlier. */
 const perConnection = 250
@@ -63,7 +64,7 @@ export async function floodWire(
     await makeNode(t, network, { peers: [address] }),
     await makeNode(t, network, { peers: [address] })
   ]
-  await until(
+  await waitFor(
     'two honest peers',
     () => node.gossip.peers().filter(({ ready }) => ready).length === 2
   )
@@ -83,12 +84,12 @@ export async function floodWire(
     sent += count
     const begun = performance.now()
     left.gossip.publish(probe)
-    await until('an honest statement at the far end', () => right.pool.has(probe))
+    await waitFor('an honest statement at the far end', () => right.pool.has(probe))
     probes++
     slowestProbeMs = Math.max(slowestProbeMs, performance.now() - begun)
     // The probe travels on other connections and can overtake the flood.
     const isRead = (): boolean => patient && node.gossip.traffic.framesIn >= framesIn + count
-    await until('the flood is read or cut', () => rogue.gone || isRead())
+    await waitFor('the flood is read or cut', () => rogue.gone || isRead())
     if (rogue.gone) cut++
     else rogue.stream.destroy()
     for (const close of closers) await close()

@@ -2,9 +2,13 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import sodium from 'sodium-native'
+import type { TestContext } from 'brittle'
 import { publishProgram } from '../../../lib/cli/publish/program.ts'
 import { runProgram } from '../../../lib/cli/shared/program.ts'
 import type { InputStream } from '../../../lib/cli/shared/prompt.ts'
+
+/** Flags that keep a command on this machine. */
+export const loopback = ['--bootstrap', 'none', '--host', '127.0.0.1']
 
 export interface PublishCliResult {
   readonly exit: number | null
@@ -144,13 +148,19 @@ export class InProcessCli {
 
   /** Like `run`, but throws on failure. Returns the data of the final JSON line. */
   async must(...args: readonly string[]): Promise<Line['data']> {
-    const { exit, stderr, lines } = await this.run(...args, '--json', '-y')
-    if (exit !== 0) throw new Error(`ota-publish ${args.join(' ')}: ${stderr}`)
-    return lines.at(-1)?.data ?? {}
+    return finalData(args, await this.run(...args, '--json', '-y'))
   }
 }
 
-function jsonLines(stdout: string): readonly Line[] {
+function finalData(
+  args: readonly string[],
+  { exit, stderr, lines }: PublishCliResult
+): Line['data'] {
+  if (exit !== 0) throw new Error(`ota-publish ${args.join(' ')}: ${stderr}`)
+  return lines.at(-1)?.data ?? {}
+}
+
+export function jsonLines(stdout: string): readonly Line[] {
   if (!stdout.startsWith('{')) return []
   return stdout
     .trim()
@@ -159,9 +169,8 @@ function jsonLines(stdout: string): readonly Line[] {
 }
 
 /** Signers with separate homes and a shared working folder. */
-export class InProcessSigners {
+export abstract class SignerGroup {
   readonly folder: string
-  readonly #signers = new Map<string, InProcessCli>()
 
   constructor(folder: string) {
     this.folder = folder
@@ -169,6 +178,45 @@ export class InProcessSigners {
 
   file(name: string): string {
     return join(this.folder, name)
+  }
+
+  /** Runs `ota-publish` as one of the signers. */
+  abstract run(label: string, ...args: readonly string[]): Promise<PublishCliResult>
+
+  /** Like `run`, but throws on failure. Returns the data of the final JSON line. */
+  async must(label: string, ...args: readonly string[]): Promise<Line['data']> {
+    return finalData(args, await this.run(label, ...args, '--json', '-y'))
+  }
+
+  /** Writes a minimal two-file app. */
+  writeBuild(name: string, version: string, overrides: object = {}): void {
+    mkdirSync(this.file(name), { recursive: true })
+    writeFileSync(this.file(`${name}/main.js`), `console.log('${version}')\n`)
+    const otaJson = {
+      ota: 1,
+      name: 'app',
+      version,
+      start: ['node', 'main.js'],
+      listen: [{ name: 'http', proto: 'tcp', default: '127.0.0.1:8080' }],
+      health: { probe: { http: 'http:/' } },
+      handover: { class: 'exclusive', proxy: 'bytes' },
+      state: { class: 'none' },
+      ...overrides
+    }
+    writeFileSync(this.file(`${name}/ota.json`), JSON.stringify(otaJson))
+  }
+}
+
+/** Signers who type their passphrases at a terminal. */
+export class InProcessSigners extends SignerGroup {
+  readonly #signers = new Map<string, InProcessCli>()
+
+  /** Signer `a` with a network of its own and an app in `build`. Extra flags go to `init`. */
+  static async solo(t: TestContext, ...flags: readonly string[]): Promise<InProcessSigners> {
+    const signers = new InProcessSigners(await t.tmp())
+    await signers.must('a', 'init', '--name', 'demo', '--solo', ...loopback, ...flags)
+    signers.writeBuild('build', '1.0.0')
+    return signers
   }
 
   person(label: string, env: InProcessCli['env'] = {}): InProcessCli {
@@ -199,10 +247,6 @@ export class InProcessSigners {
 
   async run(label: string, ...args: readonly string[]): Promise<PublishCliResult> {
     return await this.person(label).run(...this.expandPaths(...args))
-  }
-
-  async must(label: string, ...args: readonly string[]): Promise<Line['data']> {
-    return await this.person(label).must(...this.expandPaths(...args))
   }
 
   /** Signs `NAME.req` as each signer. Returns the paths of the `NAME.LABEL.sig` files. */
@@ -239,27 +283,7 @@ export class InProcessSigners {
     const answers = await this.sign('t1', ...labels)
     const { join: text } = await this.must(first, 'commit', 'file:t1.req', ...answers)
     return String(text)
-  }
-
-  /** Writes a minimal two-file app. */
-  writeBuild(name: string, version: string, overrides: object = {}): void {
-    mkdirSync(this.file(name), { recursive: true })
-    writeFileSync(this.file(`${name}/main.js`), `console.log('${version}')\n`)
-    const otaJson = {
-      ota: 1,
-      name: 'app',
-      version,
-      start: ['node', 'main.js'],
-      listen: [{ name: 'http', proto: 'tcp', default: '127.0.0.1:8080' }],
-      health: { probe: { http: 'http:/' } },
-      handover: { class: 'exclusive', proxy: 'bytes' },
-      state: { class: 'none' },
-      ...overrides
-    }
-    writeFileSync(this.file(`${name}/ota.json`), JSON.stringify(otaJson))
-  }
-
-  /** Packs `build`, proposes it as `NAME.req` and returns the release id. */
+  } /** Packs `build`, proposes it as `NAME.req` and returns the release id. */
   async propose(label: string, name: string, ...flags: readonly string[]): Promise<string> {
     await this.must(label, 'pack', 'file:build', '-o', `file:${name}.pack`)
     const kind = ['--channel', 'stable', '--kind', 'code', '-o', `file:${name}.req`]
@@ -276,4 +300,16 @@ export function useFastKeyDerivation(): void {
   const original = sodium.crypto_pwhash_async.bind(sodium)
   sodium.crypto_pwhash_async = async (key, passphrase, salt, ...cost) =>
     await original(key, passphrase, salt, 1, 8_192, cost[2])
+}
+
+/** The first line of an error on stderr, without the program's name. */
+export function errorOf({ stderr }: PublishCliResult): string {
+  const line = stderr.split('\n').find((entry) => entry.startsWith('ota-publish: error: '))
+  return line?.slice('ota-publish: error: '.length) ?? ''
+}
+
+/** The hint on stderr, without the program's name. */
+export function hintOf({ stderr }: PublishCliResult): string {
+  const line = stderr.split('\n').find((entry) => entry.startsWith('ota-publish: hint: '))
+  return line?.slice('ota-publish: hint: '.length) ?? ''
 }

@@ -10,10 +10,9 @@ import { createNodeStore, openDaemonContext } from '../../../lib/daemon/context.
 import { fromZ32 } from '../../../lib/core/trust/z32.ts'
 import { findHeldRelease } from '../../../lib/core/trust/state/derive-state.ts'
 import { removeTree } from '../remove-tree.ts'
-import { InProcessSigners } from './in-process-cli.ts'
+import { InProcessSigners, loopback } from './in-process-cli.ts'
 import { runNodeCli } from './node-cli.ts'
 
-export const loopback = ['--bootstrap', 'none', '--host', '127.0.0.1']
 /** A file name and a content that must never be visible. Neither can be compressed. */
 export const secretName = 'kq7Zx1vB9pW3.txt'
 export const secretText = (version: string): string => `${version} Gm4tY8sLc2Hn6Rj0`

@@ -1,12 +1,18 @@
-/** Runs `ota-publish` as several signers. */
+/** Runs `ota-publish` as a script would, and as real processes where a test needs them. */
 import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
-import { closeSync, mkdirSync, openSync, writeFileSync } from 'node:fs'
+import { closeSync, openSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import pLimit from 'p-limit'
 import { binPath } from '../paths.ts'
 import { cacheDerivedKeys } from '../key-cache.ts'
-import { runInProcess, type PublishCliResult, type Line } from './in-process-cli.ts'
+import {
+  runInProcess,
+  type PublishCliResult,
+  type Line,
+  SignerGroup,
+  jsonLines
+} from './in-process-cli.ts'
 
 const bin = binPath('ota-publish')
 
@@ -22,20 +28,15 @@ export interface Running {
   readonly stop: () => Promise<number | null>
 }
 
-/** Signers with separate keys and homes, and a shared working folder. */
-export class Signers {
-  readonly folder: string
+/** Signers without a terminal, whose homes are found through the XDG variables. */
+export class Signers extends SignerGroup {
   readonly #alwaysSpawn: boolean
 
   /** `alwaysSpawn` starts a process for every command. */
   constructor(folder: string, { alwaysSpawn = false } = {}) {
-    this.folder = folder
+    super(folder)
     this.#alwaysSpawn = alwaysSpawn
     cacheDerivedKeys()
-  }
-
-  file(name: string): string {
-    return join(this.folder, name)
   }
 
   /**
@@ -117,13 +118,6 @@ export class Signers {
     }
   }
 
-  /** Runs a command that must succeed and returns the data of its final line. */
-  async must(label: string, ...args: readonly string[]): Promise<Line['data']> {
-    const { exit, stderr, lines } = await this.run(label, ...args, '--json', '-y')
-    if (exit !== 0) throw new Error(`ota-publish ${args.join(' ')}: ${stderr}`)
-    return lines.at(-1)?.data ?? {}
-  }
-
   /** Creates a 2-of-3 network, committed by `a`, and returns its join string. */
   async createNetwork(): Promise<string> {
     await Promise.all(['a', 'b', 'c'].map(async (label) => await this.newKey(label)))
@@ -169,45 +163,8 @@ export class Signers {
     )
     return String(release)
   }
-
-  /** Writes a minimal two-file app. */
-  writeBuild(folder: string, version: string): void {
-    mkdirSync(this.file(folder), { recursive: true })
-    writeFileSync(this.file(`${folder}/main.js`), `console.log('${version}')\n`)
-    const otaJson = {
-      ota: 1,
-      name: 'app',
-      version,
-      start: ['node', 'main.js'],
-      listen: [{ name: 'http', proto: 'tcp', default: '127.0.0.1:8080' }],
-      health: { probe: { http: 'http:/' } },
-      handover: { class: 'exclusive', proxy: 'bytes' },
-      state: { class: 'none' }
-    }
-    writeFileSync(this.file(`${folder}/ota.json`), JSON.stringify(otaJson))
-  }
 }
 
 function passphraseOf(label: string): string {
   return `pass phrase of ${label}\n`
-}
-
-function jsonLines(stdout: string): readonly Line[] {
-  if (!stdout.startsWith('{')) return []
-  return stdout
-    .trim()
-    .split('\n')
-    .map((line) => JSON.parse(line) as Line)
-}
-
-/** The first line of an error on stderr, without the program's name. */
-export function errorOf({ stderr }: PublishCliResult): string {
-  const line = stderr.split('\n').find((entry) => entry.startsWith('ota-publish: error: '))
-  return line?.slice('ota-publish: error: '.length) ?? ''
-}
-
-/** The hint on stderr, without the program's name. */
-export function hintOf({ stderr }: PublishCliResult): string {
-  const line = stderr.split('\n').find((entry) => entry.startsWith('ota-publish: hint: '))
-  return line?.slice('ota-publish: hint: '.length) ?? ''
 }

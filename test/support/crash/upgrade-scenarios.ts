@@ -1,8 +1,12 @@
 /** Upgrade scenarios for the simulated host, with their expected outcomes. */
 import { isQuarantined } from '../../../lib/core/cutover/quarantine.ts'
-import { upgrade } from '../cutover/upgrades.ts'
-import { releaseA, releaseB, type SimulatedHost } from '../cutover/simulated-host.ts'
-import type { HostBehavior } from '../cutover/host-behavior.ts'
+import {
+  releaseA,
+  releaseB,
+  type SimulatedHost,
+  type HostBehavior,
+  upgrade
+} from '../cutover/simulated-host.ts'
 
 /** The actions of a scenario, repeated after each kill until it finishes. */
 type Script = 'good' | 'fleet-rollback' | 'crash' | 'bad' | 'loss' | 'shadow' | 'again'

@@ -1,12 +1,13 @@
 import { nextDeadlineMs } from '../../../lib/core/cutover/edges/deadlines.ts'
-import { emptyState } from '../../../lib/core/cutover/journal-replay.ts'
+import { emptyState, applyLine } from '../../../lib/core/cutover/journal-replay.ts'
 import { recover, type RecoveryInput } from '../../../lib/core/cutover/recover.ts'
 import {
   defaultHandoverPlan,
   type Slot,
   type CutoverState,
   type HandoverPlan,
-  type SlotName
+  type SlotName,
+  type Verdict
 } from '../../../lib/core/cutover/state.ts'
 import { step } from '../../../lib/core/cutover/state-machine.ts'
 import type { Command } from '../../../lib/core/cutover/commands.ts'
@@ -16,8 +17,50 @@ import type { JournalDraft } from '../../../lib/core/records/journal-line.ts'
 import type { Pair, Pointer } from '../../../lib/core/records/current-pointer.ts'
 import { unreachable } from '../../../lib/core/base/assert.ts'
 import { concat, type Bytes } from '../../../lib/core/base/bytes.ts'
-import type { HostBehavior } from './host-behavior.ts'
-import { slotOf, type Proc } from './simulated-process.ts'
+import type { Reason } from '../../../lib/core/cutover/failure-reasons.ts'
+
+/** Scripted behaviour of the simulated host and its releases. Omitted steps succeed. */
+export interface HostBehavior {
+  /** Start result per release; healthy by default. `silent` gives no result. */
+  readonly start?: Readonly<Record<string, 'healthy' | 'exit' | 'timeout' | 'silent'>>
+  /** Overrides for the new release's handover plan. */
+  readonly plan?: Partial<HandoverPlan>
+  readonly snapshot?: 'snapshot-taken' | 'unavailable' | Reason
+  readonly rehearse?: 'rehearsed' | 'unavailable' | 'retry-later' | Reason
+  /** `silent` runs until cancelled. */
+  readonly shadow?: Verdict | 'silent' | Reason
+  /** The result of the release's `release` command; by default it has none. */
+  readonly releaseCommand?: 'done' | 'failed' | 'silent'
+  readonly migrate?: 'sealed' | 'silent' | Reason
+  /** Durations of the rehearsed migration and of the shadow's start. */
+  readonly tookMs?: { readonly migration?: number; readonly start?: number }
+  readonly mayPause?: boolean
+  /** The machine has no memory for two processes at once. */
+  readonly isMemoryLow?: boolean
+  /** `same`: there is no down migration, and the release declares the data loss. */
+  readonly down?: 'sealed' | 'same' | Reason
+  readonly release?: 'released' | 'release-timeout'
+  readonly takeover?: 'primary' | 'takeover-timeout'
+  readonly resume?: 'primary' | 'takeover-timeout'
+  /** Answer to the parameters of a release: default primary. */
+  readonly paramsReply?: Readonly<Record<string, 'primary' | 'refused'>>
+}
+
+/** An app process. It outlives the daemon, and the launcher remembers its exit. */
+interface Proc {
+  readonly release: string
+  readonly gen: string
+  readonly role: 'waiting' | 'primary' | 'released' | 'down'
+  /** The release whose tree it was started from. */
+  readonly tree: string
+}
+
+function slotOf(proc: Proc | null): Slot | null {
+  if (proc === null) return null
+  const { release, role, tree } = proc
+  const status = role === 'down' || role === 'released' ? role : 'starting'
+  return { release, tree, status, exits: [] }
+}
 
 export const releaseA = 'a'.repeat(52)
 export const releaseB = 'b'.repeat(52)
@@ -396,4 +439,29 @@ export class SimulatedHost {
     this.pointer = pointer
     emit({ tag: 'flipped', seq: pointer.seq })
   }
+}
+
+/** A simulated host with `release` installed and committed. */
+export function installed(release: string, rules: HostBehavior = {}): SimulatedHost {
+  const level = rules.plan?.level ?? 0
+  const sim = new SimulatedHost({ plan: { level } })
+  upgrade(sim, release)
+  sim.advance(700_000)
+  sim.rules = rules
+  sim.done.length = 0
+  sim.edges.length = 0
+  sim.writes = 0
+  sim.points = 0
+  return sim
+}
+
+/** Requests `release` and allows its cutover. */
+export function upgrade(sim: SimulatedHost, release: string): void {
+  sim.dispatch({ tag: 'set-target', release, kind: 'code' })
+  sim.dispatch({ tag: 'upgrade', release })
+}
+
+/** Replays the journal. The result must match the persistent part of the live state. */
+export function replay(sim: SimulatedHost): CutoverState {
+  return decodeJournal(sim.journal).lines.reduce(applyLine, emptyState)
 }

@@ -5,21 +5,20 @@ import { cpSync, mkdirSync, mkdtempSync, readFileSync, writeFileSync } from 'nod
 import { request, type IncomingMessage } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { Facts } from '../../../lib/core/base/errors.ts'
 import { readConfig } from '../../../lib/host/config/read-config.ts'
 import { callDaemon } from '../../../lib/net/control/client.ts'
 import { runDaemon } from '../../../lib/daemon/run-daemon.ts'
 import type { NodeStatus } from '../../../lib/daemon/status/node-status.ts'
 import { Launcher } from '../../../lib/host/launcher/launcher.ts'
-import { runningPid } from '../../../lib/host/launcher/pid-files.ts'
 import { realDisk } from '../../../lib/host/system/disk.ts'
-import { signalGroup } from '../../../lib/host/system/signal-group.ts'
 import { useFastKeyDerivation } from '../cli/in-process-cli.ts'
 import { runNodeCli, type NodeCliResult } from '../cli/node-cli.ts'
 import { OfflinePublisher } from '../cli/offline-nodes.ts'
 import { repoRoot } from '../paths.ts'
 import { reservePort } from '../ports.ts'
+import { waitFor } from '../wait.ts'
+import { killProcesses } from '../running-node.ts'
 
 /** Responds with its version, parameter and data, each read from a file of its own. */
 const server = `const fs = require('fs')
@@ -118,14 +117,13 @@ export class SiteNode {
 
   /** Throws the daemon's error if it has failed. */
   async until(what: string, isMet: () => unknown): Promise<void> {
-    const endMs = performance.now() + 120_000
-    while (!(await isMet())) {
+    const poll = async (): Promise<boolean> => {
+      if (await isMet()) return true
       if (this.#failure !== null) throw this.#failure
-      if (performance.now() > endMs) {
-        throw new Error(`timed out waiting for ${what}: ${JSON.stringify(this.events.slice(-8))}`)
-      }
-      await sleep(100)
+      return false
     }
+    const details = (): string => JSON.stringify(this.events.slice(-8))
+    await waitFor(what, poll, { timeoutMs: 120_000, everyMs: 100, details })
   }
 }
 
@@ -149,7 +147,7 @@ export class Site {
     site.publisher.plan = { plan: 'small', shadow: { policy: 'off' }, undoSpread: '1s' }
     await site.publisher.signers.must('a', 'invite', '--slots', '1000', '-o', site.invite, '--yes')
     // brittle exits without running teardowns when a test throws.
-    const kill = (): void => site.#nodes.forEach(killProcesses)
+    const kill = (): void => site.#nodes.forEach(({ home }) => killProcesses(home))
     process.once('exit', kill)
     t.teardown(async () => {
       for (const node of site.#nodes) await node.stop()
@@ -203,12 +201,5 @@ export class Site {
     await node.serves('1.0.0 has ')
     writeFileSync(join(node.home, 'state/live/data'), 'data')
     return { node, bundle }
-  }
-}
-
-function killProcesses({ home }: SiteNode): void {
-  for (const name of ['daemon', 'a', 'b']) {
-    const pid = runningPid(join(home, 'run', 'pids'), name)
-    if (pid !== null) signalGroup(pid, 'SIGKILL')
   }
 }

@@ -138,14 +138,6 @@ export function link(
   return { bytes, isOpen: () => open, isFull: () => bound.isFull(), cut }
 }
 
-/** Polls until the condition is true, bounded only by the test's timeout. */
-export async function until(condition: () => boolean | Promise<boolean>): Promise<void> {
-  while (!(await condition())) {
-    // Use setTimeout because the clock's timers do not keep the process alive.
-    await new Promise<void>((resolve) => setTimeout(resolve, 20))
-  }
-}
-
 export function signer(number: number): KeyPair {
   return keyPairFromSeed(new Uint8Array(32).fill(number))
 }

@@ -5,7 +5,6 @@ import type { ChildProcess } from 'node:child_process'
 import { cp, mkdir, mkdtemp, readdir, readFile, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { runningPid } from '../../../lib/host/launcher/pid-files.ts'
 import { Ceremony } from '../../demo/ceremony.ts'
 import { Fleet, type Member } from '../../demo/fleet.ts'
 import {
@@ -21,8 +20,9 @@ import type { Shipped } from '../../demo/releases.ts'
 import { publishInProcess } from './in-process-publisher.ts'
 import { repoRoot } from '../paths.ts'
 import { cacheDerivedKeys } from '../key-cache.ts'
-import { signalGroup } from '../../../lib/host/system/signal-group.ts'
 import { removeTree } from '../remove-tree.ts'
+import { waitFor } from '../wait.ts'
+import { killProcesses } from '../running-node.ts'
 
 /** The `small` plan with timings shortened for tests. */
 export const plan = {
@@ -72,7 +72,7 @@ export async function createFleetEnvironment(
   const keepFiles = process.env['UPSWELL_KEEP'] !== undefined
   const cleanUp = (): void => {
     killAll()
-    killGroups(homesOf(root, nodes))
+    for (let index = 0; index < nodes; index++) killProcesses(join(root, `node-${index}`))
     if (!keepFiles) removeTree(root)
   }
   // brittle exits without running teardowns when a test throws or times out.
@@ -107,20 +107,6 @@ export async function createTestFleet(
   const ceremony = await Ceremony.create(root, bootstrap, publishInProcess)
   await ceremony.invite(nodes, invite)
   return { root, bootstrap, ceremony, fleet: await layFleet(ceremony.inviteFile) }
-}
-
-function homesOf(root: string, nodes: number): readonly string[] {
-  return Array.from({ length: nodes }, (_, index) => join(root, `node-${index}`))
-}
-
-/** Kills daemons and apps, which have their own process groups and outlive a killed launcher. */
-function killGroups(homes: readonly string[]): void {
-  for (const home of homes) {
-    for (const name of ['daemon', 'a', 'b']) {
-      const pid = runningPid(join(home, 'run', 'pids'), name)
-      if (pid !== null) signalGroup(pid, 'SIGKILL')
-    }
-  }
 }
 
 /** Writes a release folder for one version of the app. */
@@ -179,19 +165,13 @@ export async function until(
   reached: () => boolean | Promise<boolean>,
   timeoutMs = 120_000
 ): Promise<void> {
-  const deadline = performance.now() + timeoutMs
-  for (;;) {
+  const poll = async (): Promise<boolean> => {
     await fleet.refresh()
-    if (await reached()) return
-    if (performance.now() > deadline) {
-      const logs = await Promise.all(fleet.members.map(logTail))
-      const details = `${summary(fleet)}\n${logs.join('\n')}`
-      throw new Error(
-        `timed out after ${timeoutMs / 1_000} s waiting for ${description}: ${details}`
-      )
-    }
-    await new Promise((resolve) => setTimeout(resolve, 500))
+    return await reached()
   }
+  const details = async (): Promise<string> =>
+    [summary(fleet), ...(await Promise.all(fleet.members.map(logTail)))].join('\n')
+  await waitFor(description, poll, { timeoutMs, everyMs: 500, details })
 }
 
 export function runs({ label }: Pick<Shipped, 'label'>): (member: Member) => boolean {

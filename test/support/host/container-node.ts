@@ -4,11 +4,10 @@ import { join } from 'node:path'
 import type { TestContext } from 'brittle'
 import { failureRows } from '../../../lib/cli/node/views/why.ts'
 import { runtimeFolder } from '../../../lib/host/container/job.ts'
-import { Launcher } from '../../../lib/host/launcher/launcher.ts'
 import { createHome, withHomeAccess } from '../../../lib/host/sandbox/privileges/home-access.ts'
 import { busyboxFiles, writeImageTree } from './image-tree.ts'
-import { local, requestApp } from './live-app.ts'
-import { TestDaemon, type CustomRelease } from './test-daemon.ts'
+import { local, requestApp, TestHost } from './live-app.ts'
+import type { CustomRelease } from './test-daemon.ts'
 import { removeTree } from '../remove-tree.ts'
 
 export const sh = (script: string): readonly string[] => ['sh', '-c', script]
@@ -53,46 +52,31 @@ export async function openNode(t: TestContext, releases: Readonly<Record<string,
   const env = { COLOUR: 'blue', KEY_FILE: join(home, 'config', 'key') }
   fs.mkdirSync(join(home, 'config'))
   fs.writeFileSync(env.KEY_FILE, 'secret', { mode: 0o600 })
-  const start = async () => {
-    const launcher = new Launcher(
-      { home, user, allowContainer: [], daemon: ['sleep', '600'] },
-      () => undefined
-    )
-    await launcher.start()
-    return {
-      launcher,
-      daemon: await TestDaemon.open(home, { laid, user, local: { ...local, env } })
-    }
-  }
-  const stop = async (): Promise<void> => {
-    await running.daemon.close()
-    await running.launcher.stop()
-  }
-  let running = await start()
-  t.teardown(
-    async () => {
-      await stop()
-      removeTree(runtimeFolder(home))
-    },
-    { order: -1 }
+  const host = new TestHost(
+    t,
+    home,
+    { laid, user, local: { ...local, env } },
+    { user, allowContainer: [] }
   )
+  t.teardown(() => removeTree(runtimeFolder(home)))
+  await host.start()
   const settled = async () =>
-    await running.daemon.until(({ op, pointer, slots }) => {
+    await host.daemon.until(({ op, pointer, slots }) => {
       const used = [slots.a, slots.b].flatMap((slot) => slot?.status ?? [])
       return op === null && used.join() === (pointer === null ? '' : 'healthy')
     })
   return {
     home,
-    daemon: () => running.daemon,
+    daemon: () => host.daemon,
     settled,
-    get: async (path: string) => await requestApp(running.daemon, path),
+    get: async (path: string) => await requestApp(host.daemon, path),
     shown: () =>
-      failureRows(running.daemon.deployer.failures.all)
+      failureRows(host.daemon.deployer.failures.all)
         .map(([, text]) => text)
         .join('\n'),
     /** Returns `installed`, or who is blamed and why. */
     async install(letter: string): Promise<string> {
-      const { daemon } = running
+      const { daemon } = host
       const [release, opsBefore] = [letter.repeat(52), daemon.state?.lastOp ?? 0]
       // It does not return if the release fails before its turn.
       void daemon.upgradeTo(release)
@@ -102,8 +86,8 @@ export async function openNode(t: TestContext, releases: Readonly<Record<string,
       return entry === undefined ? 'installed' : `${entry.why} ${entry.code}`
     },
     async restart(): Promise<void> {
-      await stop()
-      running = await start()
+      await host.stop()
+      await host.start()
       await settled()
     }
   }

@@ -1,15 +1,13 @@
 /** A launcher and a test daemon that install data releases. */
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync, readFileSync, chmodSync, writeFileSync } from 'node:fs'
 import { chmod, mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { TestContext } from 'brittle'
-import { noLocalApp, type LocalApp } from '../../../lib/host/deploy/spec/runspec.ts'
-import { Launcher } from '../../../lib/host/launcher/launcher.ts'
-import type { AppUser } from '../../../lib/host/sandbox/privileges/app-user.ts'
+import { createServer } from 'node:http'
 import { writeTree } from '../artifact/trees.ts'
-import { TestDaemon, type CustomRelease } from './test-daemon.ts'
-
-const idle = ['sleep', '900']
+import type { CustomRelease } from './test-daemon.ts'
+import { TestHost } from './live-app.ts'
+import { listenOnFreePort } from '../ports.ts'
 
 export interface DataSample {
   /** A shell command. */
@@ -26,19 +24,7 @@ export function dataId(letter: string): string {
   return `${'w'.repeat(51)}${letter}`
 }
 
-export class DataNode {
-  readonly home: string
-  local: LocalApp = { ...noLocalApp, shadow: 'off', phoneHome: 'off' }
-  user: AppUser | null = null
-  readonly #laid: ReadonlyMap<string, CustomRelease>
-  #launcher: Launcher | null = null
-  #daemon: TestDaemon | null = null
-
-  private constructor(home: string, laid: ReadonlyMap<string, CustomRelease>) {
-    this.home = home
-    this.#laid = laid
-  }
-
+export class DataNode extends TestHost {
   /** `samples` are named by a letter, which is also the content of their file `page`. */
   static async create(
     t: TestContext,
@@ -54,43 +40,15 @@ export class DataNode {
       const folder = await writeTree(join(root, letter), files)
       laid.set(dataId(letter), { folder, kind: 'code', trialMs })
     }
-    const node = new DataNode(join(root, 'home'), laid)
+    const node = new DataNode(t, join(root, 'home'), { laid })
     await mkdir(node.home, { mode: 0o700 })
-    t.teardown(async () => await node.stop(), { order: -1 })
     return node
-  }
-
-  get daemon(): TestDaemon {
-    if (this.#daemon === null) throw new Error('the node is stopped')
-    return this.#daemon
   }
 
   /** What a reader of the stable path sees. */
   get page(): string | null {
     const path = join(this.home, 'data', 'page')
     return existsSync(path) ? readFileSync(path, 'utf8') : null
-  }
-
-  /** Starts the node, or replaces its daemon. */
-  async start(): Promise<void> {
-    await this.#daemon?.close()
-    if (this.#launcher === null) {
-      const config = { home: this.home, daemon: idle, output: 'ignore' } as const
-      this.#launcher = new Launcher(config, () => undefined)
-      await this.#launcher.start()
-    }
-    this.#daemon = await TestDaemon.open(this.home, {
-      laid: this.#laid,
-      local: this.local,
-      user: this.user
-    })
-  }
-
-  async stop(): Promise<void> {
-    await this.#daemon?.close()
-    await this.#launcher?.stop()
-    this.#daemon = null
-    this.#launcher = null
   }
 
   /** Upgrades, and waits for the attempt to end. */
@@ -111,5 +69,78 @@ export class DataNode {
   async settle(): Promise<void> {
     await this.daemon.until(({ op, slots }) => op === null && !(slots.a && slots.b))
     await this.daemon.deployer.idle()
+  }
+}
+
+export interface ServiceSample extends DataSample {
+  /** Shell commands that end the `activate` command; null for plain data. */
+  readonly script?: string | null
+  readonly activate?: object
+}
+
+/** A data node beside a service, which serves whatever its `activate` command loaded last. */
+export class ServiceNode {
+  readonly node: DataNode
+  /** The pages with which the service fails its probe. */
+  readonly broken: Set<string>
+  readonly #log: string
+
+  private constructor(node: DataNode, log: string, broken: Set<string>) {
+    this.node = node
+    this.#log = log
+    this.broken = broken
+  }
+
+  static async create(
+    t: TestContext,
+    samples: Readonly<Record<string, ServiceSample>>
+  ): Promise<ServiceNode> {
+    const folder = await t.tmp()
+    const log = join(folder, 'loaded')
+    writeFileSync(log, '')
+    chmodSync(folder, 0o777)
+    chmodSync(log, 0o666)
+    const broken = new Set<string>()
+    const server = createServer(({ url }, response) => {
+      const page = readFileSync(log, 'utf8').at(-1) ?? '-'
+      response.statusCode = url === '/health' && broken.has(page) ? 503 : 200
+      response.end(`page ${page.codePointAt(0)}\n`)
+    })
+    const port = await listenOnFreePort(server)
+    t.teardown(() => void server.close())
+    const service = {
+      startTimeout: 60,
+      handover: { observe: 0 },
+      listen: [{ name: 'http', default: `0.0.0.0:${port}` }],
+      health: { probe: { http: 'http:/health' }, interval: 0.1, badFor: 0.3 },
+      'x-upswell-metrics': { http: 'http:/m', interval: 0.1, read: { page: { gauge: 'page' } } }
+    }
+    const toData = ({ script = '', activate, ...sample }: ServiceSample): DataSample => {
+      if (script === null) return sample
+      const load = `DIR=${folder}\n(cat ../../data/page 2>/dev/null || printf -- -) >> ${log}`
+      const ota = { ...service, activate: { run: ['sh', 'load.sh'], ...activate }, ...sample.ota }
+      return { ...sample, ota, files: { 'load.sh': `${load}\n${script}` } }
+    }
+    const entries = Object.entries(samples).map(([name, one]) => [name, toData(one)] as const)
+    return new ServiceNode(await DataNode.create(t, Object.fromEntries(entries)), log, broken)
+  }
+
+  /** The page that each run of a command found behind the link; `-` if there was none. */
+  get loaded(): string {
+    return readFileSync(this.#log, 'utf8')
+  }
+
+  /** A file in `$DIR` of the commands. */
+  file(name: string): string {
+    return join(this.#log, '..', name)
+  }
+
+  /** Waits until `release` is committed and healthy. */
+  async untilServing(release: string): Promise<void> {
+    await this.node.daemon.until(
+      ({ op, pointer, slots, live }) =>
+        op === null && pointer?.release === release && slots[live]?.status === 'healthy'
+    )
+    await this.node.settle()
   }
 }

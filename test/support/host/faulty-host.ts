@@ -5,9 +5,9 @@ import type { TestContext } from 'brittle'
 import { failureRows } from '../../../lib/cli/node/views/why.ts'
 import type { CutoverState } from '../../../lib/core/cutover/state.ts'
 import { noLocalApp, type LocalApp } from '../../../lib/host/deploy/spec/runspec.ts'
-import { home } from './live-app.ts'
 import { inlineOtaJson } from './shadow-fixture.ts'
 import { TestDaemon } from './test-daemon.ts'
+import { launchedHome } from './live-app.ts'
 
 const [old, next] = ['i'.repeat(52), 'j'.repeat(52)]
 
@@ -55,7 +55,7 @@ export async function attemptUpgrade(t: TestContext, upgrade: Upgrade) {
     await lay(old, { health: aliveFor(0.1), ...upgrade.oldOta }),
     await lay(next, upgrade.ota, upgrade.files)
   ])
-  const path = await home(t, upgrade.onHome)
+  const path = await launchedHome(t, upgrade.onHome)
   const options = { laid, local: { ...noLocalApp, ...upgrade.local } }
   let daemon = await TestDaemon.open(path, options)
   t.teardown(async () => await daemon.close(), { order: 1 })

@@ -4,6 +4,8 @@ import { once } from 'node:events'
 import { chmod, cp, mkdir, readFile, realpath, rm, writeFile } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { TestContext } from 'brittle'
 import type { Clock } from '../../../lib/core/base/ports.ts'
 import type { Event } from '../../../lib/core/cutover/events.ts'
 import type { SlotName } from '../../../lib/core/cutover/state.ts'
@@ -105,7 +107,7 @@ export class LauncherRig {
         return
       } catch (error) {
         if (this.launcher.exitCode !== null) throw error
-        await later(20)
+        await sleep(20)
       }
     }
   }
@@ -216,6 +218,13 @@ export class LauncherRig {
   }
 }
 
+/** Opens a rig, by default in a new folder, and closes it at teardown. */
+export async function openRig(t: TestContext, folder?: string): Promise<LauncherRig> {
+  const rig = await LauncherRig.open(folder ?? (await t.tmp()))
+  t.teardown(async () => await rig.close())
+  return rig
+}
+
 /** A tree of `fixtures/apps` with changes in its `ota.json`, and the client library beside it. */
 export async function makeTree(
   tree: string,
@@ -249,12 +258,6 @@ function deepMerge(value: unknown, change: OtaOverrides): unknown {
     all.set(key, isPart ? deepMerge(all.get(key), part as OtaOverrides) : part)
   }
   return Object.fromEntries(all)
-}
-
-export async function later(ms: number): Promise<void> {
-  await new Promise((done) => {
-    setTimeout(done, ms)
-  })
 }
 
 function matches(event: Event, tag: Event['tag'], slot: SlotName | undefined): boolean {

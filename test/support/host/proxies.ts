@@ -1,6 +1,5 @@
 /** Starts proxies and raw TCP clients on loopback. */
 import { connect, type Server, type Socket } from 'node:net'
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { TestContext } from 'brittle'
 import { HoldProxy, type HoldBounds } from '../../../lib/host/launcher/hold/proxy.ts'
 import { RouteMemory } from '../../../lib/host/launcher/measure/route-memory.ts'
@@ -8,10 +7,7 @@ import { SlotMeter } from '../../../lib/host/launcher/measure/slot-meter.ts'
 import type { RelayTarget } from '../../../lib/host/launcher/relay-connection.ts'
 import { Relay } from '../../../lib/host/launcher/relay.ts'
 import { listenOnFreePort } from '../ports.ts'
-
-export async function until(condition: () => boolean): Promise<void> {
-  while (!condition()) await sleep(5)
-}
+import { until } from '../wait.ts'
 
 /** Stops `performance.now()` until the test ends. */
 export function stopClock(t: TestContext): { advance(ms: number): void } {

@@ -5,8 +5,6 @@ import { createRequire } from 'node:module'
 import { join, resolve } from 'node:path'
 import type { TestContext } from 'brittle'
 import { readdirSync } from 'node:fs'
-import { totalFileBytes, encodeManifest, treeDigest } from '../../../lib/core/artifact/manifest.ts'
-import { scanTree } from '../../../lib/core/artifact/scan.ts'
 import type { Facts } from '../../../lib/core/base/errors.ts'
 import type { Event } from '../../../lib/core/cutover/events.ts'
 import { Home } from '../../../lib/host/deploy/home/home.ts'
@@ -18,6 +16,7 @@ import { type ReleaseFacts, FileExecutor } from '../../../lib/host/deploy/instal
 import { Migrator } from '../../../lib/host/deploy/state/migrator.ts'
 import type { Pair, Pointer } from '../../../lib/core/records/current-pointer.ts'
 import { runners } from '../../../lib/host/deploy/runners/registry.ts'
+import { scanRelease } from './test-daemon.ts'
 
 const jail: JailLookup = await findJail()
 /** Migrations need namespaces, which containers and hardened kernels may not allow. */
@@ -89,13 +88,7 @@ export class StateFixture {
     }
     const ota = JSON.parse(await readFile(join(tree, 'ota.json'), 'utf8')) as object
     await writeFile(join(tree, 'ota.json'), JSON.stringify({ ...ota, ...change }))
-    const manifest = await scanTree(realDisk(), tree)
-    this.#facts.set(release, {
-      platform: 'linux-x64',
-      treeDigest: treeDigest(encodeManifest(manifest, 'linux-x64')),
-      entries: manifest.entries.length,
-      bytes: totalFileBytes(manifest)
-    })
+    this.#facts.set(release, await scanRelease(tree))
   }
 
   async prepare(op: number, release: string, from: Pair | null): Promise<Event> {

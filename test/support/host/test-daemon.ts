@@ -68,6 +68,18 @@ export interface CustomRelease {
   readonly isPrivate?: boolean
 }
 
+export interface DaemonOptions {
+  readonly local?: LocalApp
+  readonly runners?: RunnerSet
+  readonly user?: AppUser | null
+  readonly crashAfter?: string
+  readonly onLost?: () => void
+  /** Receives the deployer's log. */
+  readonly log?: Log
+  /** Releases in addition to the fixtures, by name. */
+  readonly laid?: ReadonlyMap<string, CustomRelease>
+}
+
 /** Connects the cutover state machine to a real deployer. Fetches copy from `fixtures/apps`. */
 export class TestDaemon {
   readonly deployer: Deployer
@@ -94,20 +106,7 @@ export class TestDaemon {
     this.#customReleases = customReleases
   }
 
-  static async open(
-    home: string,
-    options: {
-      readonly local?: LocalApp
-      readonly runners?: RunnerSet
-      readonly user?: AppUser | null
-      readonly crashAfter?: string
-      readonly onLost?: () => void
-      /** Receives the deployer's log. */
-      readonly log?: Log
-      /** Releases in addition to the fixtures, by name. */
-      readonly laid?: ReadonlyMap<string, CustomRelease>
-    } = {}
-  ): Promise<TestDaemon> {
+  static async open(home: string, options: DaemonOptions = {}): Promise<TestDaemon> {
     const root = resolve('.')
     const { laid = new Map<string, CustomRelease>(), log = () => undefined } = options
     const facts = new Map(await allFacts(root))
@@ -151,6 +150,18 @@ export class TestDaemon {
     })
     this.dispatch({ tag: 'upgrade', release })
     await this.until(({ op }) => op === null || op.state !== 'waiting')
+  }
+
+  /** Installs the first release and waits until it is committed. */
+  async install(name: AppName): Promise<void> {
+    await this.upgrade(name)
+    await this.until(({ op, pointer }) => op === null && pointer !== null)
+  }
+
+  /** The app's public port. */
+  async port(): Promise<number> {
+    const { listens } = await this.deployer.view()
+    return Number(listens['http']?.split(':').at(-1))
   }
 
   /** Resolves when the state satisfies `condition`. */
@@ -237,7 +248,8 @@ async function scanFixtures(root: string): Promise<ReadonlyMap<string, ReleaseFa
   return facts
 }
 
-async function scanRelease(folder: string): Promise<ReleaseFacts> {
+/** What a signed release would say about the tree in `folder`. */
+export async function scanRelease(folder: string): Promise<ReleaseFacts> {
   const manifest = await scanTree(realDisk(), folder)
   return {
     platform: 'linux-x64',

@@ -5,7 +5,8 @@ import { parsePeer } from '../../../lib/net/gossip/discovery/peer-address.ts'
 import { decodeHello, encodeHello, type Hello } from '../../../lib/core/records/frames/hello.ts'
 import { FRAME, type FrameNumber } from '../../../lib/core/records/frames/frame-numbers.ts'
 import { decodeBye } from '../../../lib/core/records/frames/connection.ts'
-import { nowMs, until, type TestNetwork } from './test-network.ts'
+import { nowMs, type TestNetwork } from './test-network.ts'
+import { waitFor } from '../wait.ts'
 
 interface Stream {
   readonly handshakeHash: Bytes
@@ -86,7 +87,7 @@ export const pushAllowance = (sinceMs: number): number =>
 
 /** Waits for the node's HELLO. */
 export async function greeted(rogue: Rogue): Promise<void> {
-  await until('greeted', () => rogue.hellos === 1)
+  await waitFor('greeted', () => rogue.hellos === 1)
 }
 
 export const rejects = (events: readonly { readonly event: string }[]): number =>

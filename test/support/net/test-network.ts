@@ -284,20 +284,6 @@ export async function makeNodeWith<P extends EvidencePool>(
   return { gossip, authority, pool, events }
 }
 
-/** Polls until `condition` is true; rejects after `limitMs`. */
-export async function until(
-  label: string,
-  condition: () => boolean,
-  limitMs = 90_000
-): Promise<void> {
-  const clock = realClock()
-  const endMs = clock.steadyMs() + limitMs
-  while (!condition()) {
-    if (clock.steadyMs() > endMs) throw new Error(`waited ${limitMs} ms for: ${label}`)
-    await new Promise((resolve) => setTimeout(resolve, 10))
-  }
-}
-
 export const sameTrustState = (x: Pick<Node, 'authority'>, y: Pick<Node, 'authority'>): boolean => {
   const [a, b] = [x.authority.trustState, y.authority.trustState]
   return a.held.size === b.held.size && equal(a.trust?.id ?? alloc(1), b.trust?.id ?? alloc(2))

@@ -5,6 +5,7 @@ import { HOUR, MINUTE } from '../../../lib/core/base/units.ts'
 import type { Statement } from '../../../lib/core/records/authority/statement.ts'
 import { readPolicyFile } from '../../../lib/core/rollout/plan/read-policy-file.ts'
 import { toZ32 } from '../../../lib/core/trust/z32.ts'
+import type { Release } from '../../../lib/core/records/authority/release.ts'
 import {
   foundNetwork,
   idOfStatement,
@@ -15,11 +16,16 @@ import {
 import { openNode, type NodeHarness } from './node-harness.ts'
 
 export const network = foundNetwork({ membership: 'open' })
-const { policy } = readPolicyFile({ plan: 'small' }, { nodes: 1 })
+export const { policy } = readPolicyFile({ plan: 'small' }, { nodes: 1 })
 
+export function release(seq: number, fields: Partial<Release> = {}): Statement {
+  const body = makeRelease(network.id, { seq, label: `${seq}.0.0`, policy, ...fields })
+  return signRelease(network.id, body)
+}
+
+/** A release with a tree of its own. */
 export function releaseOf(seq: number): Statement {
-  const fields = { seq, label: `${seq}.0.0`, policy, artifacts: [makeArtifact(seq)] }
-  return signRelease(network.id, makeRelease(network.id, fields))
+  return release(seq, { artifacts: [makeArtifact(seq)] })
 }
 
 export function nameOf(seq: number): string {

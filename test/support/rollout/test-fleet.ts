@@ -217,6 +217,14 @@ export class TestFleet {
     for (const node of this.nodes) node.running = release
   }
 
+  /** Publishes release 1, puts it on every node and runs for `ms`. Returns its id. */
+  installFirst(policy: Policy, ms: number): Bytes {
+    const first = this.release(1, policy)
+    this.installed(first)
+    this.run(ms)
+    return first
+  }
+
   wake(delayMs = 0): void {
     for (const node of this.nodes) node.nextMs = Math.min(node.nextMs, this.nowMs + delayMs)
   }

@@ -7,7 +7,7 @@ import { schema } from '../../../lib/host/config/schema.ts'
 import { buildFleetReport, publicName } from '../../../lib/daemon/status/publish-status.ts'
 import { readPolicyFile } from '../../../lib/core/rollout/plan/read-policy-file.ts'
 import { toZ32 } from '../../../lib/core/trust/z32.ts'
-import { NodeHarness } from '../../support/node/node-harness.ts'
+import { openNode } from '../../support/node/node-harness.ts'
 import {
   foundNetwork,
   idOfStatement,
@@ -24,9 +24,8 @@ const [first, second] = [release(1), release(2)]
 const nameFor = (config: object, isEnrolled: boolean) =>
   publicName(v.parse(schema, config), isEnrolled)
 
-async function openNode(t: TestContext) {
-  const harness = await NodeHarness.open(network, {})
-  t.teardown(() => harness.close())
+async function setUp(t: TestContext) {
+  const harness = await openNode(t, network)
   await harness.deliver(network.first, first)
   const { node } = harness
   const report = async (name: string | null = 'web') =>
@@ -35,7 +34,7 @@ async function openNode(t: TestContext) {
 }
 
 test('status fails before the first install and after it failed', async (t) => {
-  const { harness, node, report } = await openNode(t)
+  const { harness, node, report } = await setUp(t)
   t.is((await node.status()).worst, 'APP_DOWN')
   harness.deployer.broken.add(toZ32(idOfStatement(first)))
   await node.attach()
@@ -46,7 +45,7 @@ test('status fails before the first install and after it failed', async (t) => {
 })
 
 test('an abort is shown until the rollback is done', { timeout: 120_000 }, async (t) => {
-  const { harness, node, report } = await openNode(t)
+  const { harness, node, report } = await setUp(t)
   await node.attach()
   await harness.run(20 * MINUTE)
   await harness.deliver(second)

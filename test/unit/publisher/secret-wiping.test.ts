@@ -8,9 +8,9 @@ import {
   InProcessCli,
   InProcessSigners,
   useFastKeyDerivation,
-  type PublishCliResult
+  type PublishCliResult,
+  errorOf
 } from '../../support/cli/in-process-cli.ts'
-import { errorOf } from '../../support/cli/signers.ts'
 
 interface Secret {
   readonly what: string

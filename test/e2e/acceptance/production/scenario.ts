@@ -161,24 +161,14 @@ export class ProductionScenario {
   }
 
   async #untilRunning(version: string): Promise<void> {
-    await this.#until(`${version} on all nodes`, () =>
-      this.#options.cluster.nodes.every(
-        ({ status }) =>
-          status?.running?.label === version &&
-          status.state === 'idle' &&
-          status.app?.health === 'well'
-      )
-    )
+    await this.#until(`${version} on all nodes`, () => this.#options.cluster.allRun(version))
   }
 
   /** Fails at once if a request fails or a node rejects a healthy release. */
   async #until(what: string, condition: () => boolean): Promise<void> {
     const { cluster } = this.#options
     await cluster.until(what, () => {
-      const rejected = cluster.nodes
-        .flatMap(({ status }) => status?.quarantine ?? [])
-        .find(({ release }) => release !== this.#broken)
-      assert.ok(rejected === undefined, `waiting for ${what}: ${JSON.stringify(rejected)}`)
+      cluster.checkQuarantines(what, [this.#broken])
       this.#checkRequests()
       return condition()
     })

@@ -1,6 +1,7 @@
 // Tests how a brake signed offline reaches other publishers.
 import test from 'brittle'
-import { errorOf, Signers } from '../../../support/cli/signers.ts'
+import { Signers } from '../../../support/cli/signers.ts'
+import { loopback, errorOf } from '../../../support/cli/in-process-cli.ts'
 
 test(
   'a brake signed offline is relayed by seed and stored by the receiver',
@@ -24,13 +25,12 @@ test(
       /^brake \w{8} is signed and stored locally, but no peer responded$/.test(errorOf(undelivered))
     )
 
-    const local = ['--bootstrap', 'none', '--host', '127.0.0.1']
-    const seeding = await signers.start('a', 'seed', 'seed', ...local)
+    const seeding = await signers.start('a', 'seed', 'seed', ...loopback)
     try {
       const peerFlags = [
         '--peers',
         String(seeding.line.data['address']),
-        ...local,
+        ...loopback,
         '--timeout',
         '60s'
       ]

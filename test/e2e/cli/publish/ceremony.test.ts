@@ -1,7 +1,8 @@
 // Runs the signing ceremony as real processes, with three signers in separate homes.
 import test from 'brittle'
 import { cpSync } from 'node:fs'
-import { errorOf, hintOf, Signers } from '../../../support/cli/signers.ts'
+import { Signers } from '../../../support/cli/signers.ts'
+import { errorOf, hintOf } from '../../../support/cli/in-process-cli.ts'
 
 test('two of three signers create a network and publish a release', async (t) => {
   const signers = new Signers(await t.tmp(), { alwaysSpawn: true })

@@ -13,8 +13,7 @@ import {
   until
 } from '../../../support/fleet/test-fleet.ts'
 import { TranscriptSigners } from '../../../support/cli/transcript-signers.ts'
-import { useFastKeyDerivation } from '../../../support/cli/in-process-cli.ts'
-import { errorOf } from '../../../support/cli/signers.ts'
+import { useFastKeyDerivation, errorOf } from '../../../support/cli/in-process-cli.ts'
 
 useFastKeyDerivation()
 

@@ -1,7 +1,8 @@
 // Tests key files, single-signer networks and --dry-run.
 import test from 'brittle'
 import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs'
-import { errorOf, Signers } from '../../../support/cli/signers.ts'
+import { Signers } from '../../../support/cli/signers.ts'
+import { errorOf } from '../../../support/cli/in-process-cli.ts'
 
 test('a key file is encrypted and private, and a card carries nothing secret', async (t) => {
   const signers = new Signers(await t.tmp())

@@ -15,8 +15,12 @@ import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { KIB, MIB } from '../../../../lib/core/base/units.ts'
 import { noise, prose } from '../../../support/artifact/trees.ts'
-import { InProcessSigners, useFastKeyDerivation } from '../../../support/cli/in-process-cli.ts'
-import { errorOf, hintOf } from '../../../support/cli/signers.ts'
+import {
+  InProcessSigners,
+  useFastKeyDerivation,
+  errorOf,
+  hintOf
+} from '../../../support/cli/in-process-cli.ts'
 import { binPath } from '../../../support/paths.ts'
 
 useFastKeyDerivation()

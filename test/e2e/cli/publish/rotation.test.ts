@@ -1,6 +1,7 @@
 // A committed release must keep its quorum when a signer is replaced.
 import test from 'brittle'
-import { errorOf, hintOf, Signers } from '../../../support/cli/signers.ts'
+import { Signers } from '../../../support/cli/signers.ts'
+import { errorOf, hintOf } from '../../../support/cli/in-process-cli.ts'
 
 test('a trust that drops a signer is rejected until live releases regain a quorum', async (t) => {
   const signers = new Signers(await t.tmp())

@@ -2,7 +2,8 @@
 import test from 'brittle'
 import { readdirSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { errorOf, hintOf, Signers } from '../../../support/cli/signers.ts'
+import { Signers } from '../../../support/cli/signers.ts'
+import { loopback, errorOf, hintOf } from '../../../support/cli/in-process-cli.ts'
 
 test('a seeded release reaches a peer and counts as a copy', { timeout: 400_000 }, async (t) => {
   const signers = new Signers(await t.tmp())
@@ -12,7 +13,6 @@ test('a seeded release reaches a peer and counts as a copy', { timeout: 400_000 
   await signers.sign('a', 'r1.req', 'r1.sig')
   await signers.must('a', 'commit', 'r1.req', 'r1.sig', '--alone')
 
-  const local = ['--bootstrap', 'none', '--host', '127.0.0.1']
   const mirror = signers.file('mirror')
   const seed = await signers.start(
     'a',
@@ -22,15 +22,19 @@ test('a seeded release reaches a peer and counts as a copy', { timeout: 400_000 
     mirror,
     '--upload',
     '5MB',
-    ...local
+    ...loopback
   )
   const countFiles = (name: string): number => readdirSync(`${mirror}/${name}`).length
   t.alike([countFiles('statements'), countFiles('evidence')], [2, 0])
   t.is(seed.line.data['cores'], 1)
-  const peers = ['--peers', String(seed.line.data['address']), ...local]
+  const peers = ['--peers', String(seed.line.data['address']), ...loopback]
 
-  t.is((await signers.run('a', 'seed', '--upload', '10', ...local)).exit, 2, 'the rate is too low')
-  const busy = await signers.run('a', 'seed', ...local)
+  t.is(
+    (await signers.run('a', 'seed', '--upload', '10', ...loopback)).exit,
+    2,
+    'the rate is too low'
+  )
+  const busy = await signers.run('a', 'seed', ...loopback)
   t.is(busy.exit, 30, 'the store is locked')
   t.ok(hintOf(busy).includes('"ota-publish seed": stop it'))
   const brake = ['brake', release, '--reason', 'look', '--passphrase-fd', '3']

@@ -1,7 +1,8 @@
 // Tests the exit code and message when `sign` or `commit` must refuse.
 import test from 'brittle'
 import { cpSync, writeFileSync } from 'node:fs'
-import { errorOf, hintOf, Signers } from '../../../support/cli/signers.ts'
+import { Signers } from '../../../support/cli/signers.ts'
+import { errorOf, hintOf } from '../../../support/cli/in-process-cli.ts'
 
 test('a wrong build, a reused number, a wrong file and an unknown key are rejected', async (t) => {
   const signers = new Signers(await t.tmp())

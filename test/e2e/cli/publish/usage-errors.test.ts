@@ -1,6 +1,7 @@
 // Tests the exit code and message of `ota-publish` usage errors.
 import test from 'brittle'
-import { errorOf, hintOf, Signers } from '../../../support/cli/signers.ts'
+import { Signers } from '../../../support/cli/signers.ts'
+import { errorOf, hintOf } from '../../../support/cli/in-process-cli.ts'
 
 test('usage errors are reported before any prompt or write', async (t) => {
   const signers = new Signers(await t.tmp())

@@ -5,7 +5,7 @@ import { existsSync } from 'node:fs'
 import { mkdir, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
-import { setImmediate } from 'node:timers/promises'
+import { setImmediate, setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import test, { type TestContext } from 'brittle'
 import { isQuarantined } from '../../../../lib/core/cutover/quarantine.ts'
@@ -14,18 +14,16 @@ import { runningPid, startTime } from '../../../../lib/host/launcher/pid-files.t
 import { Launcher } from '../../../../lib/host/launcher/launcher.ts'
 import { TestDaemon, releases } from '../../../support/host/test-daemon.ts'
 import { httpGet, startLoad } from '../../../support/host/http-load.ts'
-import { later, LauncherRig, makeTree } from '../../../support/host/launcher-rig.ts'
+import { makeTree, openRig } from '../../../support/host/launcher-rig.ts'
 import { listenOnFreePort } from '../../../support/ports.ts'
+import { newHome, launch, openDaemon } from '../../../support/host/live-app.ts'
 
 const idle = [process.execPath, '-e', 'setInterval(() => {}, 60000)']
 
 /** A home with an in-process launcher; the test acts as the daemon. */
 async function home(t: TestContext): Promise<{ path: string; launcher: Launcher }> {
-  const path = join(await t.tmp(), 'home')
-  await mkdir(path, { mode: 0o700 })
-  const launcher = new Launcher({ home: path, daemon: idle, output: 'ignore' }, () => undefined)
-  await launcher.start()
-  t.teardown(async () => await launcher.stop(), { order: 10 })
+  const path = await newHome(t)
+  const launcher = await launch(t, path, { daemon: idle })
   return { path, launcher }
 }
 
@@ -38,14 +36,12 @@ async function open(
   const laid = new Map(
     Object.entries(folders).map(([release, folder]) => [release, { folder, kind: 'code' } as const])
   )
-  const daemon = await TestDaemon.open(path, { laid })
-  t.teardown(async () => await daemon.close(), { order: 1 })
+  const daemon = await openDaemon(t, path, { laid })
   return daemon
 }
 
 async function publicPort(daemon: TestDaemon): Promise<number> {
-  const { listens } = await daemon.deployer.view()
-  return Number(listens['http']?.split(':').at(-1))
+  return await daemon.port()
 }
 
 test('a hand-over under load loses no request', async (t) => {
@@ -54,15 +50,14 @@ test('a hand-over under load loses no request', async (t) => {
   const folder = join(await t.tmp(), 'good')
   await makeTree(folder, 'good', { handover: { drainMax: 120 } })
   const daemon = await open(t, path, { [releases.good]: folder })
-  await daemon.upgrade('good')
-  await daemon.until(({ op, pointer }) => op === null && pointer !== null)
+  await daemon.install('good')
   const port = await publicPort(daemon)
   const load = startLoad(port)
   await load.answered('good')
   await daemon.upgrade('slow')
   await daemon.until(({ op, pointer }) => op === null && pointer?.release === releases.slow)
   await load.answered('slow')
-  while (load.sent() <= 50) await later(10)
+  while (load.sent() <= 50) await sleep(10)
   await load.stop()
   t.comment(`${load.sent()} requests, ${[...load.answers].join(' ')}`)
   t.is(load.lost(), 0)
@@ -101,13 +96,12 @@ test('a version that crashes soon after becoming healthy is rolled back', async 
     .listen(process.argv[2], '127.0.0.1')`
   await writeFile(join(folder, 'server.js'), server)
   const daemon = await open(t, path, { [releases.crashing]: folder })
-  await daemon.upgrade('good')
-  await daemon.until(({ op, pointer }) => op === null && pointer !== null)
+  await daemon.install('good')
   const port = await publicPort(daemon)
   const before = (await daemon.deployer.view()).slots.a?.pid
   await daemon.upgrade('crashing')
   await daemon.until(({ pointer }) => pointer?.release === releases.crashing)
-  while ((await httpGet(port).catch(String)) === 'good') await later(10)
+  while ((await httpGet(port).catch(String)) === 'good') await sleep(10)
   const state = await daemon.until(({ op }) => op === null)
   t.is(state.pointer?.release, releases.good)
   t.ok(isQuarantined(state, releases.crashing))
@@ -125,8 +119,7 @@ test('an armed launcher rolls back without a daemon', async (t) => {
   const again = 'y'.repeat(52)
   const customReleases = new Map([[again, { folder, kind: 'code' } as const]])
   const first = await TestDaemon.open(path, { laid: customReleases })
-  await first.upgrade('good')
-  await first.until(({ op, pointer }) => op === null && pointer !== null)
+  await first.install('good')
   const port = await publicPort(first)
   await first.upgradeTo(again)
   await first.until(({ op }) => op?.state === 'trial')
@@ -139,8 +132,7 @@ test('an armed launcher rolls back without a daemon', async (t) => {
   process.kill(pid, 'SIGKILL')
   // Requests that the killed process had accepted are lost, so retry.
   for (;;) if ((await httpGet(port).catch(String)) === 'good' && !isUp(pid)) break
-  const second = await TestDaemon.open(path, { laid: customReleases })
-  t.teardown(async () => await second.close(), { order: 1 })
+  const second = await openDaemon(t, path, { laid: customReleases })
   const state = await second.until(({ op }) => op === null)
   t.is(state.pointer?.release, releases.good)
   t.ok(isQuarantined(state, again))
@@ -201,8 +193,7 @@ test('a port in use is blamed on the host', async (t) => {
   const port = await listenOnFreePort(server)
   t.teardown(() => server.close())
   const local = { ...noLocalApp, listen: { http: `127.0.0.1:${port}` } }
-  const daemon = await TestDaemon.open(path, { local })
-  t.teardown(async () => await daemon.close(), { order: 1 })
+  const daemon = await openDaemon(t, path, { local })
   await daemon.upgrade('good')
   const state = await daemon.until(({ quarantine }) => quarantine.length > 0)
   t.is(state.quarantine[0]?.code, 'port')
@@ -211,8 +202,7 @@ test('a port in use is blamed on the host', async (t) => {
 })
 
 test('orphans of a killed launcher are stopped at the next start', async (t) => {
-  const rig = await LauncherRig.open(await t.tmp())
-  t.teardown(async () => await rig.close())
+  const rig = await openRig(t)
   await rig.install(releases.good, 'good')
   await rig.serve('a', releases.good)
   const { path, run } = rig.home

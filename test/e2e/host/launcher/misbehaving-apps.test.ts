@@ -2,17 +2,13 @@
 import { statSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { startTime } from '../../../../lib/host/launcher/pid-files.ts'
 import { httpGet } from '../../../support/host/http-load.ts'
-import { later, LauncherRig } from '../../../support/host/launcher-rig.ts'
+import type { LauncherRig } from '../../../support/host/launcher-rig.ts'
+import { openRig } from '../../../support/host/launcher-rig.ts'
 
 const [v1, v2] = ['1'.repeat(52), '2'.repeat(52)]
-
-async function openRig(t: TestContext): Promise<LauncherRig> {
-  const opened = await LauncherRig.open(await t.tmp())
-  t.teardown(async () => await opened.close())
-  return opened
-}
 
 /** Serves `v1`. */
 async function served(t: TestContext): Promise<LauncherRig> {
@@ -59,7 +55,7 @@ test('control stream floods and huge lines do not affect the active version', as
   for (const mode of ['long-line', 'flood', 'floods-on']) {
     await startFaulty(host, mode)
     if (mode !== 'floods-on') await host.waitFor('healthy', 'b')
-    while (((await host.view()).slots.b?.dropped ?? 0) === 0) await later(20)
+    while (((await host.view()).slots.b?.dropped ?? 0) === 0) await sleep(20)
     const { slots } = await host.view()
     t.pass(`${mode}: ${slots.b?.dropped} lines dropped`)
     const metrics = Object.keys(slots.b?.word?.metrics ?? {})
@@ -87,7 +83,7 @@ test('an app that ignores stop requests is killed with its children', async (t) 
   t.ok(startTime(stray) !== null)
   process.kill(await host.pid('b'), 'SIGKILL')
   await host.waitFor('exited', 'b')
-  while (startTime(stray) !== null) await later(10)
+  while (startTime(stray) !== null) await sleep(10)
   t.is(startTime(stray), null, 'the rest of its process group is killed')
 })
 
@@ -124,7 +120,7 @@ test('a missed watchdog is reported and restarts a committed app', async (t) => 
   await host.waitFor('healthy', 'a')
   // The app keeps missing its watchdog, so it may be between restarts.
   const now = async (): Promise<number | null> => (await host.view()).slots.a?.pid ?? null
-  while ([null, first].includes(await now())) await later(5)
+  while ([null, first].includes(await now())) await sleep(5)
   t.pass('another process')
 })
 
@@ -135,7 +131,7 @@ test('the app log is rotated and bounded', async (t) => {
   const folder = join(host.home.path, 'log')
   for (;;) {
     if (readdirSync(folder).includes('app.log.2')) break
-    await later(50)
+    await sleep(50)
   }
   // A rotation may rename a file between the listing and the stat.
   const sizes = readdirSync(folder).map(

@@ -4,20 +4,15 @@ import { once } from 'node:events'
 import { cp, writeFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import test, { type TestContext } from 'brittle'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { encodeParams } from '../../../../lib/core/records/ota-json/params.ts'
 import { startTime } from '../../../../lib/host/launcher/pid-files.ts'
 import { httpGet, startLoad } from '../../../support/host/http-load.ts'
-import { later, LauncherRig } from '../../../support/host/launcher-rig.ts'
+import { LauncherRig, openRig } from '../../../support/host/launcher-rig.ts'
 import { reservePort } from '../../../support/ports.ts'
 
 const [v1, v2] = ['1'.repeat(52), '2'.repeat(52)]
 const hasPython = spawnSync('python3', ['--version']).status === 0
-
-async function open(t: TestContext): Promise<LauncherRig> {
-  const rig = await LauncherRig.open(await t.tmp())
-  t.teardown(async () => await rig.close())
-  return rig
-}
 
 async function installClient(
   rig: LauncherRig,
@@ -41,7 +36,7 @@ async function paramsFile(
 }
 
 test('the Python client hands over without losing a request', { skip: !hasPython }, async (t) => {
-  const rig = await open(t)
+  const rig = await openRig(t)
   for (const release of [v1, v2]) {
     await installClient(rig, release, ['python3', 'python.py', release.charAt(0)])
   }
@@ -62,7 +57,7 @@ test('the Python client hands over without losing a request', { skip: !hasPython
 })
 
 test('the shell client is activated, released and drained', async (t) => {
-  const rig = await open(t)
+  const rig = await openRig(t)
   await installClient(rig, v1, ['sh', 'shell.sh'])
   await rig.start('a', v1)
   await rig.waitFor('healthy', 'a')
@@ -80,7 +75,7 @@ test('the shell client is activated, released and drained', async (t) => {
 })
 
 test('the shell and Python clients track active eras', async (t) => {
-  const rig = await open(t)
+  const rig = await openRig(t)
   const starts = [['sh', 'shell.sh'], ...(hasPython ? [['python3', 'python.py']] : [])]
   for (const [index, start] of starts.entries()) {
     const release = index === 0 ? v1 : v2
@@ -94,7 +89,7 @@ test('the shell and Python clients track active eras', async (t) => {
     for (;;) {
       const { slots } = await rig.view()
       if (slots[slot]?.word?.status.endsWith('eras= mesh-1 mesh-2') === true) break
-      await later(20)
+      await sleep(20)
     }
   }
   t.pass(`${starts.length} clients`)
@@ -112,8 +107,7 @@ test('a new launcher stops orphans of a killed one and binds the same port', asy
   rig.launcher.kill('SIGKILL')
   await once(rig.launcher, 'exit')
   t.ok(startTime(pid) !== null, 'the app outlives the launcher')
-  const next = await LauncherRig.open(folder)
-  t.teardown(async () => await next.close())
+  const next = await openRig(t, folder)
   t.is(startTime(pid), null, 'the orphan is stopped first')
   await next.install(v1, 'steady', { listen })
   await next.serve('a', v1)

@@ -5,10 +5,11 @@ import { mkdir, readFile, rename, rm, symlink } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import test from 'brittle'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { startTime } from '../../../../lib/host/launcher/pid-files.ts'
 import { copyNode } from '../../../support/host/copy-node.ts'
 import { httpGet } from '../../../support/host/http-load.ts'
-import { later, LauncherRig } from '../../../support/host/launcher-rig.ts'
+import { LauncherRig, openRig } from '../../../support/host/launcher-rig.ts'
 import { removeTree } from '../../../support/remove-tree.ts'
 
 const [v1, v2] = ['1'.repeat(52), '2'.repeat(52)]
@@ -21,7 +22,7 @@ async function daemonPid({ home }: LauncherRig): Promise<number> {
     // The launcher wrote this pid file.
     const { pid } = JSON.parse(text === '' ? '{}' : text) as { readonly pid?: number }
     if (pid !== undefined && startTime(pid) !== null) return pid
-    await later(20)
+    await sleep(20)
   }
 }
 
@@ -46,7 +47,7 @@ test('an executable deleted, linked or moved while it runs does no harm', slow, 
   t.is(await httpGet(port), 'one', 'the running app is unaffected')
   const before = await daemonPid(rig)
   process.kill(before, 'SIGKILL')
-  while ((await daemonPid(rig)) === before) await later(20)
+  while ((await daemonPid(rig)) === before) await sleep(20)
   t.pass('a daemon that exited is restarted')
   await rig.overlap('b', v2)
   t.is(await httpGet(port), 'two', 'handover still works')
@@ -63,8 +64,7 @@ test('an executable deleted, linked or moved while it runs does no harm', slow, 
   t.is(code, 1, 'the moved home is still locked')
   await rig.close()
 
-  const movedRig = await LauncherRig.open(moved)
-  t.teardown(async () => await movedRig.close())
+  const movedRig = await openRig(t, moved)
   await movedRig.serve('a', v2)
   t.is(await httpGet(await movedRig.port()), 'two', 'the node starts at the new path')
 })

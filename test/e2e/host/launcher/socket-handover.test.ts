@@ -3,17 +3,13 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { startTime } from '../../../../lib/host/launcher/pid-files.ts'
 import { httpGet, startLoad } from '../../../support/host/http-load.ts'
-import { later, LauncherRig, type OtaOverrides } from '../../../support/host/launcher-rig.ts'
+import type { LauncherRig } from '../../../support/host/launcher-rig.ts'
+import { type OtaOverrides, openRig } from '../../../support/host/launcher-rig.ts'
 
 const [v1, v2] = ['1'.repeat(52), '2'.repeat(52)]
-
-async function openRig(t: TestContext): Promise<LauncherRig> {
-  const opened = await LauncherRig.open(await t.tmp())
-  t.teardown(async () => await opened.close())
-  return opened
-}
 
 /** Serves `v1` of the level 2 app, with `v2` installed. */
 async function served(t: TestContext, change: OtaOverrides = {}): Promise<LauncherRig> {
@@ -166,8 +162,8 @@ test('twenty hand-overs leave no descriptor and no process behind', async (t) =>
     pids.push(await host.pid(to))
   }
   // A leak makes these loops time out.
-  while (countFds(launcher) > before) await later(50)
-  while (pids.slice(0, -1).some((pid) => startTime(pid) !== null)) await later(50)
+  while (countFds(launcher) > before) await sleep(50)
+  while (pids.slice(0, -1).some((pid) => startTime(pid) !== null)) await sleep(50)
   t.is(await httpGet(await host.port()), 'two')
 })
 
@@ -233,7 +229,7 @@ async function passesOn(t: TestContext, app: string, change: OtaOverrides): Prom
   t.teardown(() => client.destroy())
   let received = ''
   client.setEncoding('utf8').on('data', (text: string) => (received += text))
-  while ((await host.view()).traffic.a.open === 0) await later(10)
+  while ((await host.view()).traffic.a.open === 0) await sleep(10)
   await host.serve('b', v2)
   // The route must be in effect when the drain first looks at the connection.
   await host.view()
@@ -241,7 +237,7 @@ async function passesOn(t: TestContext, app: string, change: OtaOverrides): Prom
   await host.waitFor('ended', 'a')
   for (const count of [1, 2]) {
     client.write('GET / HTTP/1.1\r\nHost: x\r\n\r\n')
-    while (received.split('\r\n\r\ntwo').length <= count) await later(10)
+    while (received.split('\r\n\r\ntwo').length <= count) await sleep(10)
   }
   t.is(client.destroyed, false)
   t.is((await host.view()).traffic.a.lost, 0)

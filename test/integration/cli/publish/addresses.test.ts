@@ -2,8 +2,8 @@
 import { cpSync, readFileSync, writeFileSync } from 'node:fs'
 import test from 'brittle'
 import { Signers } from '../../../support/cli/signers.ts'
+import { loopback } from '../../../support/cli/in-process-cli.ts'
 
-const local = ['--bootstrap', 'none', '--host', '127.0.0.1']
 const signing = ['--passphrase-fd', '3', '--yes']
 
 test('a needed version is named only if there may be an older node', async (t) => {
@@ -17,7 +17,7 @@ test('a needed version is named only if there may be an older node', async (t) =
     return stdout + stderr
   }
   t.ok((await output('--alone')).includes('release needs Upswell 0.5.0'))
-  const online = await output(...local)
+  const online = await output(...loopback)
   t.ok(online.includes('plan ') && !online.includes('0.5.0'), online)
 })
 
@@ -25,11 +25,19 @@ test('a home keeps its address, and others remember it', { timeout: 240_000 }, a
   const signers = new Signers(await t.tmp())
   const join = await signers.createSoloNetwork('a')
   signers.writeBuild('build', '1.0.0')
-  const first = await signers.run('a', 'release', 'build', ...signing, ...local, '--timeout', '1s')
+  const first = await signers.run(
+    'a',
+    'release',
+    'build',
+    ...signing,
+    ...loopback,
+    '--timeout',
+    '1s'
+  )
   t.ok(first.stderr.includes('this machine has the only copy'), first.stderr)
   const [, printed = ''] = /seeding at (\S+);/.exec(first.stdout) ?? []
   cpSync(signers.file('home-a'), signers.file('home-copy'), { recursive: true })
-  const seed = await signers.start('a', 'seed', 'seed', ...local)
+  const seed = await signers.start('a', 'seed', 'seed', ...loopback)
   t.teardown(seed.stop)
   t.is(seed.line.data['address'], printed)
 
@@ -40,11 +48,11 @@ test('a home keeps its address, and others remember it', { timeout: 240_000 }, a
     1,
     'a copy has another key'
   )
-  await signers.must('b', 'join', join, '--peers', printed, ...local)
+  await signers.must('b', 'join', join, '--peers', printed, ...loopback)
   t.is(await peersOf('b'), 1, 'join saves its peers')
-  await signers.must('c', 'join', join, ...local)
+  await signers.must('c', 'join', join, ...loopback)
   await peersOf('c', '--peers', printed)
   t.is(await peersOf('c'), 1, 'a peer that answered is dialled again')
-  const alone = await signers.run('c', 'nodes', ...local, '--timeout', '1s')
+  const alone = await signers.run('c', 'nodes', ...loopback, '--timeout', '1s')
   t.ok(alone.stderr.includes('no peer answered'), 'but not if flags say where to connect')
 })

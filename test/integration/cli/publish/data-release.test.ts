@@ -17,10 +17,7 @@ const data = { ota: 1, name: 'app' }
 const release = (folder: string) => ['release', `file:${folder}`, '--alone', '--no-patches', '-y']
 
 async function solo(t: TestContext): Promise<InProcessSigners> {
-  const signers = new InProcessSigners(await t.tmp())
-  const loopback = ['--bootstrap', 'none', '--host', '127.0.0.1']
-  await signers.must('a', 'init', '--name', 'demo', '--solo', ...loopback)
-  signers.writeBuild('build', '1.0.0')
+  const signers = await InProcessSigners.solo(t)
   await writeTree(signers.file('site'), { 'index.html': '1', 'ota.json': JSON.stringify(data) })
   return signers
 }

@@ -6,9 +6,14 @@ import { generateKeyPairSync, type KeyObject } from 'node:crypto'
 import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
-import { InProcessSigners, useFastKeyDerivation } from '../../../support/cli/in-process-cli.ts'
-import { errorOf, hintOf } from '../../../support/cli/signers.ts'
+import {
+  InProcessSigners,
+  useFastKeyDerivation,
+  errorOf,
+  hintOf
+} from '../../../support/cli/in-process-cli.ts'
 
 useFastKeyDerivation()
 
@@ -233,7 +238,7 @@ async function sshAgent(
     spawnSync('ssh-add', ['-q', file], { env: { ...process.env, SSH_AUTH_SOCK: socketPath } })
   }
   const listening = async (): Promise<void> => {
-    while (!existsSync(socketPath)) await new Promise((resolve) => setTimeout(resolve, 20))
+    while (!existsSync(socketPath)) await sleep(20)
   }
   await Promise.race([listening(), failed])
   return { socketPath, add }

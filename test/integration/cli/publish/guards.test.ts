@@ -12,8 +12,11 @@ import { requireAuthority } from '../../../../lib/publisher/trust-store.ts'
 import type { KnownRelease } from '../../../../lib/core/trust/state/known-statement.ts'
 import { admittedReleases } from '../../../../lib/core/trust/state/release-order.ts'
 import { toShortZ32, toZ32 } from '../../../../lib/core/trust/z32.ts'
-import { InProcessSigners, useFastKeyDerivation } from '../../../support/cli/in-process-cli.ts'
-import { errorOf } from '../../../support/cli/signers.ts'
+import {
+  InProcessSigners,
+  useFastKeyDerivation,
+  errorOf
+} from '../../../support/cli/in-process-cli.ts'
 
 useFastKeyDerivation()
 

@@ -1,7 +1,7 @@
 // Inputs that are normalised while packing, refused, or kept from older nodes.
 import { execFileSync } from 'node:child_process'
 import { chmodSync, cpSync, existsSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
-import test, { type TestContext } from 'brittle'
+import test from 'brittle'
 import { findNormalisedPath } from '../../../../lib/host/builder/older-builders.ts'
 import { packBuilt } from '../../../../lib/host/builder/build.ts'
 import { openContext } from '../../../../lib/publisher/open-context.ts'
@@ -20,21 +20,13 @@ const slow = { timeout: 180_000 }
 const release = ['release', 'file:build', '--alone', '-y']
 const pack = ['pack', 'file:build', '-o', 'file:r.pack']
 
-async function solo(t: TestContext): Promise<InProcessSigners> {
-  const signers = new InProcessSigners(await t.tmp())
-  const loopback = ['--bootstrap', 'none', '--host', '127.0.0.1']
-  await signers.must('a', 'init', '--name', 'demo', '--solo', ...loopback)
-  signers.writeBuild('build', '1.0.0')
-  return signers
-}
-
 async function requiredDaemon(signers: InProcessSigners, channel = 'stable') {
   const { trustState } = await requireAuthority(openContext(signers.person('a').home, {}))
   return admittedReleases(trustState, channel)[0]?.body.policy.targeting.requires.daemon
 }
 
 test('comments and links are normalised at every step', slow, async (t) => {
-  const signers = await solo(t)
+  const signers = await InProcessSigners.solo(t)
   writeFileSync(signers.file('build/data'), noise(60_000))
   await signers.must('a', ...release)
   signers.writeBuild('build', '1.0.1')
@@ -56,7 +48,7 @@ test('comments and links are normalised at every step', slow, async (t) => {
 })
 
 test('a field that older nodes reject requires its version, and says so', slow, async (t) => {
-  const signers = await solo(t)
+  const signers = await InProcessSigners.solo(t)
   signers.writeBuild('build', '1.0.0', {
     listen: [{ name: 'http', default: '127.0.0.1:8080' }],
     health: { probe: { http: 'http:/', headers: { Host: 'shop.test' } } }
@@ -68,7 +60,7 @@ test('a field that older nodes reject requires its version, and says so', slow, 
 })
 
 test('a tree that older nodes reject requires 0.4.0, and says so', slow, async (t) => {
-  const signers = await solo(t)
+  const signers = await InProcessSigners.solo(t)
   signers.writeBuild('build', '1.0.0', { requires: { daemon: '0.2' } })
   symlinkSync('.', signers.file('build/top'))
   t.ok((await signers.run('a', ...pack)).stderr.includes('needs Upswell 0.4.0'))
@@ -81,7 +73,7 @@ test('a tree that older nodes reject requires 0.4.0, and says so', slow, async (
 })
 
 test('all refused paths are reported at once', slow, async (t) => {
-  const signers = await solo(t)
+  const signers = await InProcessSigners.solo(t)
   await writeTree(signers.file('build'), {
     'a:b/1': '',
     'a:b/2': '',
@@ -104,7 +96,7 @@ test('all refused paths are reported at once', slow, async (t) => {
 })
 
 test('release suggests an ota.json beside a single program', slow, async (t) => {
-  const signers = await solo(t)
+  const signers = await InProcessSigners.solo(t)
   await writeTree(signers.file('out'), {
     'relay-1.2-linux': '#!/bin/sh\nserve $PORT',
     'a.bin': 'a'

@@ -4,8 +4,11 @@ import { execFileSync } from 'node:child_process'
 import { generateKeyPairSync, sign } from 'node:crypto'
 import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { InProcessSigners, useFastKeyDerivation } from '../../../support/cli/in-process-cli.ts'
-import { errorOf } from '../../../support/cli/signers.ts'
+import {
+  InProcessSigners,
+  useFastKeyDerivation,
+  errorOf
+} from '../../../support/cli/in-process-cli.ts'
 
 useFastKeyDerivation()
 

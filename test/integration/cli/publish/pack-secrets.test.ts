@@ -5,8 +5,11 @@ import { execFileSync } from 'node:child_process'
 import { dirname } from 'node:path'
 import test, { type TestContext } from 'brittle'
 import { makeBundle } from '../../../../lib/host/builder/git.ts'
-import { InProcessSigners, useFastKeyDerivation } from '../../../support/cli/in-process-cli.ts'
-import { errorOf } from '../../../support/cli/signers.ts'
+import {
+  InProcessSigners,
+  useFastKeyDerivation,
+  errorOf
+} from '../../../support/cli/in-process-cli.ts'
 
 useFastKeyDerivation()
 

@@ -1,7 +1,8 @@
 // Invalid plan files are rejected before signing.
 import test from 'brittle'
 import { writeFileSync } from 'node:fs'
-import { errorOf, Signers } from '../../../support/cli/signers.ts'
+import { Signers } from '../../../support/cli/signers.ts'
+import { errorOf } from '../../../support/cli/in-process-cli.ts'
 
 test('a policy that could widen by mistake is refused with its path (S57)', async (t) => {
   const signers = new Signers(await t.tmp())

@@ -6,15 +6,18 @@ import { join } from 'node:path'
 import { createPublisher } from '../../../../lib/publisher/api/publisher.ts'
 import { subscribe } from '../../../../lib/library/subscribe/subscribe.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
-import { InProcessCli, useFastKeyDerivation } from '../../../support/cli/in-process-cli.ts'
+import {
+  InProcessCli,
+  useFastKeyDerivation,
+  loopback,
+  errorOf
+} from '../../../support/cli/in-process-cli.ts'
 import {
   filesWith,
-  loopback,
   PrivateTeam,
   secretName,
   secretText
 } from '../../../support/cli/private-team.ts'
-import { errorOf } from '../../../support/cli/signers.ts'
 import { codeOf } from '../../../support/error-code.ts'
 import { reservePort } from '../../../support/ports.ts'
 import { removeTree } from '../../../support/remove-tree.ts'

@@ -1,6 +1,6 @@
 // `release`, `promote` and `rollback` without nodes.
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import test, { type TestContext } from 'brittle'
+import test from 'brittle'
 import { createPublisher } from '../../../../lib/publisher/api/index.ts'
 import { openContext } from '../../../../lib/publisher/open-context.ts'
 import { treesKey } from '../../../../lib/publisher/release/select.ts'
@@ -9,7 +9,8 @@ import { admittedReleases } from '../../../../lib/core/trust/state/release-order
 import {
   InProcessCli,
   InProcessSigners,
-  useFastKeyDerivation
+  useFastKeyDerivation,
+  loopback
 } from '../../../support/cli/in-process-cli.ts'
 import { reservePort } from '../../../support/ports.ts'
 
@@ -17,14 +18,6 @@ useFastKeyDerivation()
 
 const slow = { timeout: 180_000 }
 const release = ['release', 'file:build', '--alone', '--no-patches', '-y']
-const loopback = ['--bootstrap', 'none', '--host', '127.0.0.1']
-
-async function solo(t: TestContext, ...flags: readonly string[]): Promise<InProcessSigners> {
-  const signers = new InProcessSigners(await t.tmp())
-  await signers.must('a', 'init', '--name', 'demo', '--solo', ...loopback, ...flags)
-  signers.writeBuild('build', '1.0.0')
-  return signers
-}
 
 /** The trees of a channel's releases, oldest first. */
 async function trees(signers: InProcessSigners, channel = 'stable'): Promise<readonly string[]> {
@@ -35,7 +28,7 @@ async function trees(signers: InProcessSigners, channel = 'stable'): Promise<rea
 }
 
 test('release refuses bad input, and a repeat publishes only once', slow, async (t) => {
-  const signers = await solo(t)
+  const signers = await InProcessSigners.solo(t)
   const { home } = signers.person('a')
   for (const flags of [['--wait'], ['--plan', 'quick'], ['--channel', '../x'], ['--key', 'b']]) {
     t.is((await signers.run('a', ...release, ...flags)).exit, 2, flags.join(' '))
@@ -86,7 +79,7 @@ test('release waits for a second signer and continues the same draft', slow, asy
 })
 
 test('promote and rollback publish the same files, without their folder', slow, async (t) => {
-  const signers = await solo(t)
+  const signers = await InProcessSigners.solo(t)
   const exitOf = async (...args: readonly string[]) =>
     (await signers.run('a', ...args, '--alone', '-y')).exit
   await signers.must('a', ...release)
@@ -120,7 +113,7 @@ test('promote and rollback publish the same files, without their folder', slow, 
 })
 
 test('a home publishes while a view and a seeder share its port', slow, async (t) => {
-  const signers = await solo(t, '--port', String(await reservePort()))
+  const signers = await InProcessSigners.solo(t, '--port', String(await reservePort()))
   const cli = signers.person('a')
   const publisher = createPublisher({ home: cli.home })
   const offline = createPublisher({ home: cli.home, network: false })

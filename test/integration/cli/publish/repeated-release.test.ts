@@ -10,8 +10,8 @@ import { createPublisher } from '../../../../lib/publisher/api/publisher.ts'
 import { pathsInHome } from '../../../../lib/publisher/context.ts'
 import { requireAuthority } from '../../../../lib/publisher/trust-store.ts'
 import { releaseCores } from '../../../../lib/core/records/authority/privacy.ts'
-import { useFastKeyDerivation } from '../../../support/cli/in-process-cli.ts'
-import { loopback, PrivateTeam } from '../../../support/cli/private-team.ts'
+import { useFastKeyDerivation, loopback } from '../../../support/cli/in-process-cli.ts'
+import { PrivateTeam } from '../../../support/cli/private-team.ts'
 
 useFastKeyDerivation()
 

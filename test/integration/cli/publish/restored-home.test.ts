@@ -8,11 +8,14 @@ import { realRandom } from '../../../../lib/host/system/random.ts'
 import { pathsInHome } from '../../../../lib/publisher/context.ts'
 import { PublisherPeer } from '../../../../lib/publisher/network/publisher-peer.ts'
 import { requireAuthority } from '../../../../lib/publisher/trust-store.ts'
-import { InProcessSigners, useFastKeyDerivation } from '../../../support/cli/in-process-cli.ts'
-import { until } from '../../../support/net/test-network.ts'
+import {
+  InProcessSigners,
+  useFastKeyDerivation,
+  loopback
+} from '../../../support/cli/in-process-cli.ts'
+import { waitFor } from '../../../support/wait.ts'
 
 useFastKeyDerivation()
-const isolated = ['--bootstrap', 'none', '--host', '127.0.0.1']
 const options = { timeout: 120_000 }
 
 /** A peer has releases 1 and 2. The home of signer `a` is a backup made between them. */
@@ -62,7 +65,7 @@ async function restore(t: TestContext) {
   t.teardown(() => peer.close(), { order: -1 })
   await peer.ready()
   await peer.connect({ network, feeds: true })
-  const online = [...isolated, '--peers', peer.gossip?.address() ?? '']
+  const online = [...loopback, '--peers', peer.gossip?.address() ?? '']
   return { signers, join, draft, peer, authority, online }
 }
 
@@ -72,13 +75,13 @@ test('a taken number is refused, and the next release continues the feed', optio
     (await signers.run('a', ...args, '-y', '--json')).lines.at(-1)?.code
   const stale = await draft('3.0.0')
   t.is(stale.seq, 2)
-  t.is(await codeOf(...stale.commit, ...isolated), 'NO_PEERS')
+  t.is(await codeOf(...stale.commit, ...loopback), 'NO_PEERS')
   t.is(await codeOf(...stale.commit, ...online), 'EQUIVOCATION')
   t.is(await codeOf(...stale.commit, '--alone'), 'EQUIVOCATION')
 
   const committed = signers.must('a', ...(await draft('3.0.0')).commit, ...online, '--seeds', '1')
-  await until('the feed to grow', () => peer.store.feeds()[0]?.length === 4)
-  await until('the release', () => authority.trustState.releases.length === 3)
+  await waitFor('the feed to grow', () => peer.store.feeds()[0]?.length === 4)
+  await waitFor('the release', () => authority.trustState.releases.length === 3)
   await peer.store.fetchCore(authority.trustState.releases[0]!.body.artifacts[0]!.tree)
   t.is((await committed)['feeds'], 1)
   t.alike(
@@ -110,7 +113,7 @@ test('seed downloads lost trees although their folder has changed', options, asy
   for (const name of ['store', 'cache']) rmSync(`${cli.home}/${name}`, { recursive: true })
   const stop = await cli.start('seeding', 'seed', ...online)
   const trees = authority.trustState.releases.map(({ body }) => body.artifacts[0]!.tree)
-  await until('both trees', () => trees.every((tree) => peer.store.holders(tree) === 1))
+  await waitFor('both trees', () => trees.every((tree) => peer.store.holders(tree) === 1))
   await stop()
   t.is((await signers.run('a', 'export', '1.0.0', '-o', 'file:r.bundle')).exit, 0)
 })

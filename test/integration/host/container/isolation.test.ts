@@ -14,13 +14,13 @@ import { forwarding } from '../../../../lib/host/launcher/forwarding.ts'
 import { NetworkNamespace } from '../../../../lib/host/launcher/network-namespace.ts'
 import { noLimits } from '../../../../lib/host/sandbox/privileges/limits.ts'
 import type { Isolation } from '../../../../lib/core/records/image/isolation.ts'
-import { until } from '../../../support/feed/stores.ts'
 import {
   busyboxFiles,
   cannotRunContainers,
   writeImageTree
 } from '../../../support/host/image-tree.ts'
 import { enterOwnNetwork } from '../../../support/own-network.ts'
+import { until } from '../../../support/wait.ts'
 
 const skip = cannotRunContainers || !enterOwnNetwork(['ip', 'slirp4netns'])
 const lacksFirewall =

@@ -2,20 +2,15 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import test from 'brittle'
 import { startTime } from '../../../../lib/host/launcher/pid-files.ts'
-import { dataId, type DataNode } from '../../../support/host/data-node.ts'
-import { later } from '../../../support/host/launcher-rig.ts'
-import { ServiceNode } from '../../../support/host/service-node.ts'
+import { dataId, type DataNode, ServiceNode } from '../../../support/host/data-node.ts'
 import { releases } from '../../../support/host/test-daemon.ts'
+import { until } from '../../../support/wait.ts'
 
 const slow = { timeout: 120_000 }
 /** For a release that is expected never to become healthy. */
 const shortStart = { startTimeout: 1 }
 const hour = 3_600_000
 const [a, b, c, d] = [dataId('a'), dataId('b'), dataId('c'), dataId('d')]
-
-async function until(condition: () => boolean | Promise<boolean>): Promise<void> {
-  while (!(await condition())) await later(20)
-}
 
 function lastReport({ daemon }: DataNode): readonly unknown[] {
   const { result, why, reason } = daemon.reports.at(-1) ?? {}

@@ -5,6 +5,7 @@ import { chmod, mkdtemp, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import test from 'brittle'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { parseResponsibility } from '../../../../lib/host/deploy/supervisor/responsibility-probe.ts'
 import { AppCommandRunner } from '../../../../lib/host/sandbox/privileges/app-command-runner.ts'
 import {
@@ -13,7 +14,6 @@ import {
 } from '../../../../lib/host/deploy/requirements/memory-check.ts'
 import { runBounded, type CommandResult } from '../../../../lib/host/system/run-bounded.ts'
 import { startTime } from '../../../../lib/host/launcher/pid-files.ts'
-import { later } from '../../../support/host/launcher-rig.ts'
 import { signalGroup } from '../../../../lib/host/system/signal-group.ts'
 import { detectConfinement, dropPrivileges } from '../../../../lib/host/sandbox/privileges/drop.ts'
 import { noLimits } from '../../../../lib/host/sandbox/privileges/limits.ts'
@@ -95,7 +95,7 @@ test('no wrapper gets the variables of a command, which gets them unchanged', as
 test('a command is killed on flood or timeout, and its children with it', async (t) => {
   const left = await runBounded(['/bin/sh', '-c', 'sleep 600 & echo $!'], bounds)
   t.is(left.end.exit, 0)
-  while (startTime(Number(left.output)) !== null) await later(5)
+  while (startTime(Number(left.output)) !== null) await sleep(5)
   t.pass('the child process has exited')
   const flood = await runBounded(['/bin/sh', '-c', 'yes'], bounds)
   t.ok(flood.end.overflowed)

@@ -14,16 +14,12 @@ import test from 'brittle'
 import { linkedRelease, readDataView } from '../../../../lib/host/deploy/runners/data/data-link.ts'
 import { disk } from '../../../support/artifact/trees.ts'
 import { dataId, DataNode } from '../../../support/host/data-node.ts'
-import { later } from '../../../support/host/launcher-rig.ts'
 import { releases } from '../../../support/host/test-daemon.ts'
+import { until } from '../../../support/wait.ts'
 
 const slow = { timeout: 120_000 }
 const hour = 3_600_000
 const [a, b, c] = [dataId('a'), dataId('b'), dataId('c')]
-
-async function until(condition: () => boolean): Promise<void> {
-  while (!condition()) await later(20)
-}
 
 test('data is switched, rolled back and cleaned up', slow, async (t) => {
   // The second validation also checks that it runs before the switch.

@@ -8,7 +8,7 @@ import { FailureStore } from '../../../../lib/host/deploy/diagnostics/failure-st
 import { realDisk } from '../../../../lib/host/system/disk.ts'
 import { TestDaemon } from '../../../support/host/test-daemon.ts'
 import { inlineOtaJson, skip } from '../../../support/host/shadow-fixture.ts'
-import { home } from '../../../support/host/live-app.ts'
+import { launchedHome } from '../../../support/host/live-app.ts'
 
 const timeout = 90_000
 const [old, next] = ['i'.repeat(52), 'j'.repeat(52)]
@@ -34,7 +34,7 @@ async function failedUpgrade(t: TestContext, change: object, local: Partial<Loca
     return [release, { folder, kind: 'code' }] as const
   }
   const customReleases = new Map([await lay(old, {}), await lay(next, change)])
-  const path = await home(t)
+  const path = await launchedHome(t)
   const daemon = await TestDaemon.open(path, {
     laid: customReleases,
     local: { ...noLocalApp, ...local }

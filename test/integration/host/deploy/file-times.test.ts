@@ -7,7 +7,7 @@ import { realClock } from '../../../../lib/host/system/clock.ts'
 import type { Pointer } from '../../../../lib/core/records/current-pointer.ts'
 import { updateLink } from '../../../../lib/library/updater/updater.ts'
 import { dataId, DataNode } from '../../../support/host/data-node.ts'
-import { until } from '../../../support/host/proxies.ts'
+import { until } from '../../../support/wait.ts'
 
 const longAgo = 1_000_000
 /** As in `Last-Modified`. */

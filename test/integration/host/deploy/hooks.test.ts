@@ -3,11 +3,11 @@ import { readFileSync } from 'node:fs'
 import { chmod, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test from 'brittle'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { reasonCode } from '../../../../lib/core/cutover/failure-reasons.ts'
 import { noLocalApp, type LocalApp } from '../../../../lib/host/deploy/spec/runspec.ts'
 import { interpretHookExit } from '../../../../lib/host/deploy/state/hook-verdict.ts'
 import { runLocalHook } from '../../../../lib/host/deploy/state/local-hook.ts'
-import { later } from '../../../support/host/launcher-rig.ts'
 import { StateFixture, release1, release2 } from '../../../support/host/state-fixture.ts'
 import type { ProcessExit } from '../../../../lib/host/system/run-bounded.ts'
 
@@ -106,7 +106,7 @@ test('an operator hook has time and output limits, and its children are killed',
   t.is((await run(hooks(hangs, { timeoutMs: 6_000 })))?.text, 'timed out')
   const pid = Number(readFileSync(join(folder, 'pid'), 'utf8'))
   // The kill may take a moment on a busy machine. Without it, the test times out.
-  while (isRunning(pid)) await later(20)
+  while (isRunning(pid)) await sleep(20)
   t.is(await runLocalHook(noLocalApp.hooks, 'before', {}), null, 'no hook configured')
 })
 

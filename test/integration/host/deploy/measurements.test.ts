@@ -3,6 +3,7 @@ import { writeFile } from 'node:fs/promises'
 import { createServer } from 'node:http'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { formatPrometheus } from '../../../../lib/core/base/prometheus.ts'
 import { measuredMetrics } from '../../../../lib/cli/node/views/metrics.ts'
 import { AppMeasurements } from '../../../../lib/host/deploy/measure/app-measurements.ts'
@@ -10,8 +11,9 @@ import { fetchMetrics } from '../../../../lib/host/deploy/measure/metric-scraper
 import { realClock } from '../../../../lib/host/system/clock.ts'
 import { realDisk } from '../../../../lib/host/system/disk.ts'
 import type { AppMeasurement } from '../../../../lib/core/records/measurement.ts'
-import { later, LauncherRig, type OtaOverrides } from '../../../support/host/launcher-rig.ts'
-import { listen, RawClient, until } from '../../../support/host/proxies.ts'
+import { LauncherRig, type OtaOverrides } from '../../../support/host/launcher-rig.ts'
+import { listen, RawClient } from '../../../support/host/proxies.ts'
+import { until } from '../../../support/wait.ts'
 
 const [one, two] = ['1'.repeat(52), '2'.repeat(52)]
 /** Matches paths anywhere in its input, so that it also accepts a PROXY protocol header. */
@@ -43,7 +45,7 @@ async function setUp(t: TestContext, overrides: OtaOverrides) {
   const ask = async (path: string, from?: string) =>
     (await new RawClient(t, port, `GET ${path} HTTP/1.0\r\n\r\n`, from).all()).at(-1)
   const when = async (index: number, holds: (measured: AppMeasurement) => boolean) => {
-    for (; ; await later(20)) {
+    for (; ; await sleep(20)) {
       const measured = (await traffic.read()).apps[index]!
       if (holds(measured)) return measured
     }

@@ -9,12 +9,13 @@ import { runners } from '../../../../lib/host/deploy/runners/registry.ts'
 import { mergeRunSpec, noLocalApp } from '../../../../lib/host/deploy/spec/runspec.ts'
 import { skippedShadow } from '../../../../lib/host/deploy/shadow/jail-run.ts'
 import { runHook } from '../../../../lib/host/deploy/state/jailed-hook.ts'
-import { Launcher } from '../../../../lib/host/launcher/launcher.ts'
 import { disk as testDisk, writeTree } from '../../../support/artifact/trees.ts'
-import { TestDaemon, type CustomRelease } from '../../../support/host/test-daemon.ts'
+import type { TestDaemon } from '../../../support/host/test-daemon.ts'
+import { type CustomRelease } from '../../../support/host/test-daemon.ts'
 import { decodeOtaJson } from '../../../../lib/core/records/ota-json/decode.ts'
 import { fromText } from '../../../../lib/core/base/bytes.ts'
 import { readShadowReport } from '../../../../lib/host/deploy/shadow/report.ts'
+import { TestHost } from '../../../support/host/live-app.ts'
 
 const slow = { timeout: 120_000 }
 const idOf = (letter: string): string => `${'r'.repeat(51)}${letter}`
@@ -125,16 +126,14 @@ async function setUp(t: TestContext) {
     const folder = await writeTree(join(root, letter), { 'ota.json': JSON.stringify(ota) })
     laid.set(idOf(letter), { folder, kind: 'code' })
   }
-  const launcher = new Launcher({ home, daemon: ['sleep', '600'], output: 'ignore' }, noop)
-  await launcher.start()
-  const open = async () => await TestDaemon.open(home, { laid, runners: extended })
+  const host = new TestHost(t, home, { laid, runners: extended })
+  await host.start()
   const node = {
     home,
-    daemon: await open(),
-    async restart(): Promise<void> {
-      await node.daemon.close()
-      node.daemon = await open()
+    get daemon(): TestDaemon {
+      return host.daemon
     },
+    restart: async (): Promise<void> => await host.start(),
     async settleOn(letter: string): Promise<void> {
       await node.daemon.until(
         ({ op, pointer, slots }) =>
@@ -151,11 +150,6 @@ async function setUp(t: TestContext) {
       return [a, b].flatMap((slot) => slot?.pid ?? [])
     }
   }
-  const stop = async (): Promise<void> => {
-    await node.daemon.close()
-    await launcher.stop()
-  }
-  t.teardown(stop, { order: -1 })
   return node
 }
 

@@ -16,8 +16,8 @@ import { processRunner } from '../../../../lib/host/deploy/runners/process/proce
 import { noLocalApp } from '../../../../lib/host/deploy/spec/runspec.ts'
 import { SimClock } from '../../../../lib/publisher/sim/tick-scheduler.ts'
 import { disk } from '../../../support/artifact/trees.ts'
-import { until } from '../../../support/host/proxies.ts'
 import { a as release, TreeHome } from '../../../support/host/tree-home.ts'
+import { until } from '../../../support/wait.ts'
 
 const exited = { tag: 'exited', slot: 'a', restarting: false } as const
 const missing = { kind: 'library', name: 'libnot-installed.so.1' } as const

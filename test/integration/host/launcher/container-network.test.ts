@@ -18,9 +18,10 @@ import { NetworkNamespace } from '../../../../lib/host/launcher/network-namespac
 import { encodeDnsAnswer, parseDnsQuestion } from '../../../../lib/host/sandbox/egress/dns.ts'
 import { listPids, readProc } from '../../../../lib/host/system/proc.ts'
 import { httpGet, startLoad } from '../../../support/host/http-load.ts'
-import { LauncherRig } from '../../../support/host/launcher-rig.ts'
-import { until } from '../../../support/feed/stores.ts'
+import type { LauncherRig } from '../../../support/host/launcher-rig.ts'
+import { openRig } from '../../../support/host/launcher-rig.ts'
 import { enterOwnNetwork } from '../../../support/own-network.ts'
+import { until } from '../../../support/wait.ts'
 
 const skip = !enterOwnNetwork(['ip', 'slirp4netns'])
 // As under systemd with a separate /tmp.
@@ -32,8 +33,7 @@ const serving = (answer: string): string =>
   `require('http').createServer(async (q, r) => r.end(${answer})).listen(80, '0.0.0.0')`
 
 async function open(t: TestContext, how: 'relay' | 'hold' = 'relay'): Promise<LauncherRig> {
-  const rig = await LauncherRig.open(await t.tmp())
-  t.teardown(async () => await rig.close())
+  const rig = await openRig(t)
   await rig.client.request('listen', { name: 'http', addr: '127.0.0.1:0', how, waitMs: 0 })
   return rig
 }

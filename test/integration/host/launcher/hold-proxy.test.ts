@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { Agent, createServer, request, type RequestListener } from 'node:http'
 import * as net from 'node:net'
 import test, { type TestContext } from 'brittle'
+import { setTimeout as sleep } from 'node:timers/promises'
 import {
   HoldProxy,
   defaultHoldBounds,
@@ -10,9 +11,10 @@ import {
 } from '../../../../lib/host/launcher/hold/proxy.ts'
 import { waitOf } from '../../../../lib/host/launcher/requests.ts'
 import { startLoad } from '../../../support/host/http-load.ts'
-import { later, LauncherRig } from '../../../support/host/launcher-rig.ts'
-import { listen, stopClock, until } from '../../../support/host/proxies.ts'
+import { openRig } from '../../../support/host/launcher-rig.ts'
+import { listen, stopClock } from '../../../support/host/proxies.ts'
 import { reservePort, listenOnFreePort } from '../../../support/ports.ts'
+import { until } from '../../../support/wait.ts'
 
 async function startApp(t: TestContext, listener: RequestListener): Promise<number> {
   const server = createServer(listener)
@@ -79,7 +81,7 @@ test('held requests reach the next version intact', async (t) => {
   await holdProxy.hold(1_000)
   const kept = send(port, { agent, method: 'POST', body: 'one' })
   const large = send(port, { method: 'POST', body: 'x'.repeat(300_000) })
-  while (holdProxy.counts.held < 2) await later(5)
+  while (holdProxy.counts.held < 2) await sleep(5)
   holdProxy.flow({ key: 'b', ports: { http: next } })
   t.is((await kept).body, 'next POST 3')
   t.is((await large).body, 'next POST 300000')
@@ -91,7 +93,7 @@ test('requests over the count, size or time limit get 503 and are counted', asyn
   const { proxy: holdProxy, port } = await startProxy(t, { requests: 2, bytes: 10_000, ms: 100 })
   const clock = stopClock(t)
   const waiting = [send(port), send(port)]
-  while (holdProxy.counts.held < 2) await later(5)
+  while (holdProxy.counts.held < 2) await sleep(5)
   const third = await send(port)
   t.is(third.status, 503)
   t.is(third.retryAfter, '1')
@@ -157,18 +159,17 @@ test('a WebSocket upgrade is held, then relayed both ways', async (t) => {
   const all: string[] = []
   client.setEncoding('latin1').on('data', (part: string) => all.push(part))
   client.write('GET / HTTP/1.1\r\nhost: x\r\nupgrade: x\r\nconnection: upgrade\r\n\r\n')
-  while (holdProxy.counts.held === 0) await later(5)
+  while (holdProxy.counts.held === 0) await sleep(5)
   holdProxy.flow({ key: 'a', ports: { http: appPort } })
-  while (!all.join('').includes('101')) await later(10)
+  while (!all.join('').includes('101')) await sleep(10)
   client.write('echo')
-  while (!all.join('').includes('echo')) await later(10)
+  while (!all.join('').includes('echo')) await sleep(10)
   t.is(await holdProxy.drain('a', 100), 1, 'cut off at the end of a drain, and counted')
   await once(client, 'close')
 })
 
 test('an exclusive handover behind the hold proxy loses no request', async (t) => {
-  const rig = await LauncherRig.open(await t.tmp())
-  t.teardown(async () => await rig.close())
+  const rig = await openRig(t)
   const [one, two] = ['1'.repeat(52), '2'.repeat(52)]
   const handover = { class: 'exclusive', proxy: 'hold' }
   for (const release of [one, two]) {
@@ -190,6 +191,6 @@ test('an exclusive handover behind the hold proxy loses no request', async (t) =
   t.is(load.lost(), 0)
   t.ok((load.answers.get('1') ?? 0) > 0 && (load.answers.get('2') ?? 0) > 0)
   // The proxy process reports its counters with a delay.
-  while (((await rig.view()).hold?.held ?? 0) === 0) await later(20)
+  while (((await rig.view()).hold?.held ?? 0) === 0) await sleep(20)
   t.is((await rig.view()).hold?.lost, 0)
 })

@@ -5,7 +5,8 @@ import * as net from 'node:net'
 import * as tls from 'node:tls'
 import test, { type TestContext } from 'brittle'
 import { unansweredAfterMs } from '../../../../lib/core/records/measurement.ts'
-import { holdFor, RawClient, relayFor, until } from '../../../support/host/proxies.ts'
+import { holdFor, RawClient, relayFor } from '../../../support/host/proxies.ts'
+import { until } from '../../../support/wait.ts'
 
 const hour = 3_600_000
 const get = (path: string, lines = ''): string => `GET ${path} HTTP/1.1\r\nHost: x\r\n${lines}\r\n`

@@ -12,9 +12,9 @@ import {
   RawClient,
   relayFor,
   stall,
-  stopClock,
-  until
+  stopClock
 } from '../../../support/host/proxies.ts'
+import { until } from '../../../support/wait.ts'
 
 /** Longer than any test may run. */
 const hour = 3_600_000

@@ -2,7 +2,8 @@
 import * as net from 'node:net'
 import test, { type TestContext } from 'brittle'
 import { TrustedProxies } from '../../../../lib/host/launcher/hold/forwarding.ts'
-import { holdFor, RawClient, until } from '../../../support/host/proxies.ts'
+import { holdFor, RawClient } from '../../../support/host/proxies.ts'
+import { until } from '../../../support/wait.ts'
 
 const claims = [
   'X-Forwarded-Proto: claim',

@@ -3,14 +3,13 @@ import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test from 'brittle'
 import { RawClient } from '../../../support/host/proxies.ts'
-import { LauncherRig } from '../../../support/host/launcher-rig.ts'
+import { openRig } from '../../../support/host/launcher-rig.ts'
 
 const [one, two] = ['1'.repeat(52), '2'.repeat(52)]
 const get = 'GET / HTTP/1.1\r\nHost: x\r\n\r\n'
 
 test('an app that requires the PROXY protocol passes its probe and sees the client', async (t) => {
-  const rig = await LauncherRig.open(await t.tmp())
-  t.teardown(async () => await rig.close())
+  const rig = await openRig(t)
   const listen = [{ name: 'http', default: '127.0.0.1:0', proxyProtocol: 'v1' }]
   await rig.install(one, 'good', { listen })
   const app = String.raw`require('net').createServer((c) => c.on('error', () => {}).once('data',
@@ -24,8 +23,7 @@ test('an app that requires the PROXY protocol passes its probe and sees the clie
 })
 
 test('the trusted proxies of a release reach the hold proxy', async (t) => {
-  const rig = await LauncherRig.open(await t.tmp())
-  t.teardown(async () => await rig.close())
+  const rig = await openRig(t)
   const install = async (...trustedProxies: string[]) =>
     await rig.install(one, 'good', { handover: { proxy: 'hold', trustedProxies } })
   for (const entry of ['lb.test', '192.0.2.256', '192.0.2.0/33', '192.0.2', '1::2::3', '::/129'])
@@ -41,8 +39,7 @@ test('the trusted proxies of a release reach the hold proxy', async (t) => {
 })
 
 test('an endless response is cut at the stall limit; held clients reach a bytes release', async (t) => {
-  const rig = await LauncherRig.open(await t.tmp())
-  t.teardown(async () => await rig.close())
+  const rig = await openRig(t)
   const handover = { class: 'exclusive', proxy: 'hold', drainMax: undefined, maxPause: 1 }
   await rig.install(one, 'good', { handover })
   await rig.install(two, 'good')

@@ -4,7 +4,8 @@ import { createServer, type ServerResponse } from 'node:http'
 import * as net from 'node:net'
 import { text as readText } from 'node:stream/consumers'
 import test from 'brittle'
-import { holdFor, RawClient, relayFor, stopClock, until } from '../../../support/host/proxies.ts'
+import { holdFor, RawClient, relayFor, stopClock } from '../../../support/host/proxies.ts'
+import { until } from '../../../support/wait.ts'
 
 const request = (start: string, lines = ''): string =>
   `${start} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n${lines}\r\n`

@@ -9,7 +9,8 @@ import test from 'brittle'
 import { RouteMemory } from '../../../../lib/host/launcher/measure/route-memory.ts'
 import { SlotMeter } from '../../../../lib/host/launcher/measure/slot-meter.ts'
 import { unansweredAfterMs } from '../../../../lib/core/records/measurement.ts'
-import { holdFor, RawClient, relayFor, until } from '../../../support/host/proxies.ts'
+import { holdFor, RawClient, relayFor } from '../../../support/host/proxies.ts'
+import { until } from '../../../support/wait.ts'
 
 /** Successes, failures, refusals, unanswered and late, by route. */
 function summary(meter: SlotMeter): Record<string, string> {

@@ -5,7 +5,8 @@ import { createServer, request, type IncomingMessage } from 'node:http'
 import * as net from 'node:net'
 import { buffer, text } from 'node:stream/consumers'
 import test from 'brittle'
-import { holdFor, RawClient, relayFor, until } from '../../../support/host/proxies.ts'
+import { holdFor, RawClient, relayFor } from '../../../support/host/proxies.ts'
+import { until } from '../../../support/wait.ts'
 
 const get = (path: string, lines = ''): string => `GET ${path} HTTP/1.1\r\nHost: x\r\n${lines}\r\n`
 const last = get('/last', 'Connection: close\r\n')

@@ -1,8 +1,10 @@
 import { once } from 'node:events'
 import test, { type TestContext } from 'brittle'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { startTime } from '../../../../lib/host/launcher/pid-files.ts'
 import { httpGet } from '../../../support/host/http-load.ts'
-import { later, LauncherRig, type OtaOverrides } from '../../../support/host/launcher-rig.ts'
+import type { LauncherRig } from '../../../support/host/launcher-rig.ts'
+import { type OtaOverrides, openRig } from '../../../support/host/launcher-rig.ts'
 
 /** `ota-node quit --keep-app` stops the launcher and daemon but leaves the app running. */
 const release = '1'.repeat(52)
@@ -13,8 +15,7 @@ async function served(
   change: OtaOverrides = {}
 ): Promise<[string, LauncherRig]> {
   const folder = await t.tmp()
-  const rig = await LauncherRig.open(folder)
-  t.teardown(async () => await rig.close())
+  const rig = await openRig(t, folder)
   await rig.install(release, app, change)
   await rig.serve('a', release)
   return [folder, rig]
@@ -28,8 +29,7 @@ test('an app that holds its sockets outlives its launcher; the next launcher sto
   t.is((await rig.client.request('quit', { app: 'keep' }))['pid'], pid)
   t.alike(await ended, [0, null])
   for (let count = 0; count < 20; count++) t.is(await httpGet(port), 'odd')
-  const next = await LauncherRig.open(folder)
-  t.teardown(async () => await next.close())
+  const next = await openRig(t, folder)
   t.is(startTime(pid), null, 'the next launcher stopped it')
   await next.install(release, 'odd', { start: ['node', 'server.mjs', 'none'] })
   await next.serve('a', release)
@@ -45,6 +45,6 @@ test('keep-app is refused for an app behind the proxy', async (t) => {
   const ended = once(rig.launcher, 'exit')
   await rig.client.request('quit')
   t.alike(await ended, [0, null])
-  while (startTime(pid) !== null) await later(10)
+  while (startTime(pid) !== null) await sleep(10)
   t.pass('the app exited with the launcher')
 })

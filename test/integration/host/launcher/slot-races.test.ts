@@ -5,7 +5,7 @@ import test, { type TestContext } from 'brittle'
 import type { LauncherEventDraft, SpawnOrder } from '../../../../lib/host/launcher/types.ts'
 import { AppSlot, type SlotOptions } from '../../../../lib/host/launcher/slot.ts'
 import { RouteMemory } from '../../../../lib/host/launcher/measure/route-memory.ts'
-import { LauncherRig } from '../../../support/host/launcher-rig.ts'
+import { openRig } from '../../../support/host/launcher-rig.ts'
 
 const idleScript = 'setInterval(() => {}, 60000)'
 
@@ -120,8 +120,7 @@ test('an interrupted drain does not stop the next process', async (t) => {
 })
 
 test('a start adopts the process that an earlier daemon started', async (t) => {
-  const rig = await LauncherRig.open(await t.tmp())
-  t.teardown(async () => await rig.close())
+  const rig = await openRig(t)
   await rig.install('r', 'good')
   await rig.serve('a', 'r')
   const pid = await rig.pid('a')

@@ -4,7 +4,8 @@ import { writeFile } from 'node:fs/promises'
 import { createServer, type Server } from 'node:http'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
-import { later, LauncherRig } from '../../../support/host/launcher-rig.ts'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { openRig } from '../../../support/host/launcher-rig.ts'
 import { RawClient } from '../../../support/host/proxies.ts'
 
 const release = '1'.repeat(52)
@@ -18,8 +19,7 @@ const slowApp = `const timer = setInterval(() => {
 }, 10)`
 
 async function open(t: TestContext, proxy: string, app = slowApp) {
-  const rig = await LauncherRig.open(await t.tmp())
-  t.teardown(async () => await rig.close())
+  const rig = await openRig(t)
   await rig.install(release, 'good', { handover: { proxy } })
   const write = async (name: string, text = ''): Promise<void> =>
     await writeFile(join(rig.home.tree(release), name), text)
@@ -28,7 +28,7 @@ async function open(t: TestContext, proxy: string, app = slowApp) {
   const taken = new Set<number>()
   /** The private port of a process that has not been disturbed yet. */
   const nextPort = async (): Promise<number> => {
-    for (; ; await later(10)) {
+    for (; ; await sleep(10)) {
       const slot = (await rig.view()).slots.a
       const port = slot?.ports['http'] ?? 0
       if (slot?.status === 'up' && !taken.has(port)) return port
@@ -89,7 +89,7 @@ test('ports that are taken again and again are a fault of the host', options, as
     await take(port)
     await write(String(port))
   }
-  while (rig.events.length === 0) await later(10)
+  while (rig.events.length === 0) await sleep(10)
   t.alike(rig.events, [{ tag: 'start-failed', slot: 'a', reason: 'port' }])
 })
 
@@ -103,7 +103,7 @@ test(
     const { rig, write } = await open(t, 'bytes', failOnce)
     await write('go')
     await rig.start('a', release)
-    while (rig.events.length === 0) await later(10)
+    while (rig.events.length === 0) await sleep(10)
     t.alike(rig.events, [{ tag: 'healthy', slot: 'a' }])
     await write('server.js', fail)
     await rig.start('b', release)

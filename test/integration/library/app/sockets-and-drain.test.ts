@@ -4,12 +4,11 @@ import type { ServerHttp2Stream } from 'node:http2'
 import { once } from 'node:events'
 import { Agent, createServer, get, type Server } from 'node:http'
 import * as net from 'node:net'
-import { setImmediate } from 'node:timers/promises'
+import { setImmediate, setTimeout as sleep } from 'node:timers/promises'
 import test, { type TestContext } from 'brittle'
 import { Door, drain, ota, sockets, track, watchdog } from '../../../../lib/library/app/index.ts'
 import { canBind, isRaw, rawOfServer } from '../../../../lib/host/launcher/raw-socket.ts'
 import { ListeningSockets } from '../../../../lib/host/launcher/listening-sockets.ts'
-import { later } from '../../../support/host/launcher-rig.ts'
 import { stall, stopClock } from '../../../support/host/proxies.ts'
 import { listenOnFreePort } from '../../../support/ports.ts'
 
@@ -138,7 +137,7 @@ test('idle connections close after the linger; partial requests may finish', asy
   const silent = await raw(port, '')
   const slow = await raw(port, half)
   await seen
-  while (!idle.all.join('').includes('answer')) await later(5)
+  while (!idle.all.join('').includes('answer')) await sleep(5)
   const begun = performance.now()
   const drained = drain(server, { lingerMs: 300, drainMaxMs: 60_000 })
   // A keep-alive connection may still send a request during the linger.
@@ -155,7 +154,7 @@ test('idle connections close after the linger; partial requests may finish', asy
 test('a request that arrives while the app is stalled is answered', async (t) => {
   const { server, port } = await listening(t, 1)
   const { socket, all } = await raw(port, plain)
-  while (!all.join('').includes('answer')) await later(5)
+  while (!all.join('').includes('answer')) await sleep(5)
   // Timers are the next phase of the event loop after this.
   await setImmediate()
   const clock = stopClock(t)
@@ -178,14 +177,14 @@ test('a WebSocket and a long download last until drainMax and are counted', asyn
   })
   const tunnel = await raw(port, 'GET / HTTP/1.1\r\nupgrade: x\r\nconnection: upgrade\r\n\r\n')
   const long = await raw(port, 'GET /long HTTP/1.1\r\nhost: x\r\n\r\n')
-  while (!tunnel.all.join('').includes('101')) await later(5)
-  while (!long.all.join('').includes('begun')) await later(5)
+  while (!tunnel.all.join('').includes('101')) await sleep(5)
+  while (!long.all.join('').includes('begun')) await sleep(5)
   const clock = stopClock(t)
   const drained = drain(server, { lingerMs: 50, drainMaxMs: 4_000 })
   clock.advance(3_900)
-  await later(300)
+  await sleep(300)
   tunnel.socket.write('still here')
-  while (!tunnel.all.join('').includes('still here')) await later(5)
+  while (!tunnel.all.join('').includes('still here')) await sleep(5)
   clock.advance(101)
   t.is(await drained, 2)
   t.absent(server.listening)

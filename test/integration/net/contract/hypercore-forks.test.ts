@@ -1,42 +1,15 @@
 /** Pins the hypercore fork behaviour that the feed reader relies on. */
 import test, { type TestContext } from 'brittle'
-import Corestore from 'corestore'
-import Hypercore from 'hypercore'
+import type Corestore from 'corestore'
+import type Hypercore from 'hypercore'
 import { fromText } from '../../../../lib/core/base/bytes.ts'
-import { MIB } from '../../../../lib/core/base/units.ts'
-import { noop } from '../../../../lib/core/base/noop.ts'
-import { signer, until } from '../../../support/feed/stores.ts'
-
-interface PipedStream {
-  pipe(other: PipedStream): PipedStream
-  destroy(): void
-  on(event: 'error', fn: () => void): void
-  readonly noiseStream: { on(event: 'error', fn: () => void): void }
-}
+import { signer } from '../../../support/feed/stores.ts'
+import { until } from '../../../support/wait.ts'
+import { open, pipe } from './corestores.ts'
 
 const pair = signer(1)
 const manifest = { version: 1, signers: [{ publicKey: pair.key }] }
 const keyPair = { publicKey: pair.key, secretKey: pair.secret }
-
-async function open(t: TestContext, folder: string): Promise<Corestore> {
-  const store = new Corestore(Hypercore.defaultStorage(folder, { writeBufferSize: MIB }))
-  await store.ready()
-  t.teardown(async () => await store.close(), { order: 2 })
-  return store
-}
-
-function pipe(t: TestContext, a: Corestore, b: Corestore): void {
-  const initiator = Hypercore.createProtocolStream(true) as PipedStream
-  const responder = Hypercore.createProtocolStream(false) as PipedStream
-  for (const stream of [initiator, responder]) {
-    stream.on('error', noop)
-    stream.noiseStream.on('error', noop)
-    t.teardown(() => stream.destroy(), { order: 1 })
-  }
-  initiator.pipe(responder).pipe(initiator)
-  a.replicate(initiator)
-  b.replicate(responder)
-}
 
 /** Opens two writers with the same key and a third store for the reader. */
 async function setup(t: TestContext): Promise<{ a: Hypercore; b: Hypercore; stores: Corestore[] }> {

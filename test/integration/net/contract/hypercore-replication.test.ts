@@ -1,13 +1,14 @@
 /** Pins the undocumented hypercore behaviour that fetching and serving static cores rely on. */
-import test, { type TestContext } from 'brittle'
-import Corestore from 'corestore'
+import test from 'brittle'
+import type Corestore from 'corestore'
 import Hypercore from 'hypercore'
 import type { HypercorePeer, InnerCore } from 'hypercore'
 import { toHex, type Bytes } from '../../../../lib/core/base/bytes.ts'
-import { KIB, MIB } from '../../../../lib/core/base/units.ts'
+import { KIB } from '../../../../lib/core/base/units.ts'
 import { CoreHasher } from '../../../../lib/core/artifact/core-hasher.ts'
 import { ReplicatorAdapter } from '../../../../lib/net/feed/peers/replicator-adapter.ts'
-import { until } from '../../../support/feed/stores.ts'
+import { until } from '../../../support/wait.ts'
+import { open, pipe } from './corestores.ts'
 
 const blocks = Array.from({ length: 24 }, (_, i) => Buffer.alloc(4 * KIB, i + 1))
 
@@ -18,42 +19,12 @@ function manifestOf(all: readonly Bytes[]) {
   return { version: 1, quorum: 0, signers: [], prologue }
 }
 
-async function open(t: TestContext, folder: string): Promise<Corestore> {
-  const store = new Corestore(Hypercore.defaultStorage(folder, { writeBufferSize: MIB }))
-  await store.ready()
-  t.teardown(async () => await store.close(), { order: 2 })
-  return store
-}
-
 async function createFullCore(store: Corestore): Promise<Hypercore> {
   const core = store.get({ manifest: manifestOf(blocks) })
   await core.ready()
   await core.append(blocks, { signature: Buffer.alloc(0) })
   return core
 }
-
-interface Piped {
-  pipe(other: Piped): Piped
-  destroy(): void
-  on(event: 'error', fn: () => void): void
-  readonly noiseStream: { on(event: 'error', fn: () => void): void }
-}
-
-function pipe(t: TestContext, a: Corestore, b: Corestore): Piped {
-  const first = Hypercore.createProtocolStream(true) as Piped
-  const second = Hypercore.createProtocolStream(false) as Piped
-  for (const stream of [first, second]) {
-    stream.on('error', noop)
-    stream.noiseStream.on('error', noop)
-    t.teardown(() => stream.destroy(), { order: 1 })
-  }
-  first.pipe(second).pipe(first)
-  a.replicate(first)
-  b.replicate(second)
-  return second
-}
-
-function noop(): void {}
 
 async function openInactive(store: Corestore, key: Bytes, streams: readonly object[]) {
   const core = store.session({ active: false }).get({ key })
@@ -129,7 +100,7 @@ test('peer state is readable and a channel can be closed permanently', async (t)
   const root = await t.tmp()
   const [full, client] = await Promise.all([open(t, `${root}/f`), open(t, `${root}/a`)])
   const { key } = await createFullCore(full)
-  const core = await openInactive(client, key, [pipe(t, full, client)])
+  const core = await openInactive(client, key, [pipe(t, full, client).stream])
   t.ok(await core.get(3, { timeout: 60_000 }))
   const [peer] = core.peers
   if (peer === undefined) return t.fail('expected a peer')
@@ -153,9 +124,9 @@ test('a sparse peer advertises individual blocks', async (t) => {
   const stores = await Promise.all(['f', 's', 'a'].map((name) => open(t, `${root}/${name}`)))
   const [full, sparse, client] = stores as [Corestore, Corestore, Corestore]
   const { key } = await createFullCore(full)
-  const some = await openInactive(sparse, key, [pipe(t, full, sparse)])
+  const some = await openInactive(sparse, key, [pipe(t, full, sparse).stream])
   for (const index of [3, 7]) await some.get(index, { timeout: 60_000 })
-  const core = await openInactive(client, key, [pipe(t, sparse, client)])
+  const core = await openInactive(client, key, [pipe(t, sparse, client).stream])
   const range = core.download({ blocks: [3, 5] })
   await until(async () => await core.has(3))
   const [peer] = core.peers
@@ -183,7 +154,7 @@ test('an invalid block emits verification-error without dropping the peer', asyn
   core.on('verification-error', (_error, request, _data, from) => {
     errors.push({ block: request?.block?.index, from })
   })
-  core.replicate(pipe(t, liar, client))
+  core.replicate(pipe(t, liar, client).stream)
   const range = core.download({ blocks: [4] })
   await until(() => errors.length > 0)
   range.destroy()
@@ -230,7 +201,7 @@ test('cores can be watched as they load, and requests can be deferred', async (t
     }
   })
   /* oxlint-enable no-underscore-dangle */
-  const core = await openInactive(client, key, [pipe(t, again, client)])
+  const core = await openInactive(client, key, [pipe(t, again, client).stream])
   t.ok(await core.get(2, { timeout: 60_000 }))
   t.is(seen.length, 1)
   t.alike(sent, [4 * KIB])

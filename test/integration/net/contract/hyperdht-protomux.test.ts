@@ -3,7 +3,8 @@ import HyperDHT from 'hyperdht'
 import Protomux from 'protomux'
 import test from 'brittle'
 import { alloc, equal, type Bytes } from '../../../../lib/core/base/bytes.ts'
-import { until } from '../../../support/net/test-network.ts'
+import { noop } from '../../../../lib/core/base/noop.ts'
+import { waitFor } from '../../../support/wait.ts'
 
 interface Stream {
   readonly handshakeHash: Bytes
@@ -32,7 +33,7 @@ test('a dial to a known address needs no other DHT node; both ends share a hash'
   const address = { host: '127.0.0.1', port: server.localAddress()!.port }
   const stream = client.connect(listener.publicKey, { relayAddresses: [address] }) as Stream
   stream.on('error', noop)
-  await until('both ends', () => accepted.length === 1 && stream.handshakeHash !== null)
+  await waitFor('both ends', () => accepted.length === 1 && stream.handshakeHash !== null)
   t.ok(equal(accepted[0]!.handshakeHash, stream.handshakeHash), 'one handshake hash')
   t.is(stream.handshakeHash.byteLength, 64)
   t.alike([stream.isInitiator, accepted[0]!.isInitiator], [true, false])
@@ -56,7 +57,3 @@ interface Listening {
 }
 
 const encoding = { preencode: noop, encode: noop, decode: () => alloc(0) }
-
-function noop(): void {
-  // Intentionally empty.
-}

@@ -1,7 +1,8 @@
 /** Pins the undocumented Node socket behaviour that data connections rely on. */
-import { connect, createServer, type AddressInfo, type Socket } from 'node:net'
+import { connect, createServer, type Socket } from 'node:net'
 import test from 'brittle'
-import { until } from '../../../support/net/test-network.ts'
+import { waitFor } from '../../../support/wait.ts'
+import { listenOnFreePort } from '../../../support/ports.ts'
 
 interface Handle {
   readonly reading: boolean
@@ -12,9 +13,9 @@ interface Handle {
 test('the handle of a socket stops and starts reading at once', async (t) => {
   const accepted: Socket[] = []
   const server = createServer((socket) => accepted.push(socket))
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
-  const dialled = connect((server.address() as AddressInfo).port, '127.0.0.1')
-  await until('connected', () => accepted.length === 1 && !dialled.connecting)
+  const port = await listenOnFreePort(server)
+  const dialled = connect(port, '127.0.0.1')
+  await waitFor('connected', () => accepted.length === 1 && !dialled.connecting)
   t.teardown(() => {
     for (const socket of [dialled, ...accepted]) socket.destroy()
     server.close()
@@ -26,7 +27,7 @@ test('the handle of a socket stops and starts reading at once', async (t) => {
     let received = ''
     socket.on('data', (bytes) => (received += bytes.toString()))
     other.write('a')
-    await until('first byte', () => received === 'a')
+    await waitFor('first byte', () => received === 'a')
     // oxlint-disable-next-line no-underscore-dangle -- ReadCoalescer uses this handle
     const handle = (socket as unknown as { readonly _handle: Handle })._handle
     t.is(handle.reading, true)
@@ -38,6 +39,6 @@ test('the handle of a socket stops and starts reading at once', async (t) => {
     await echo
     t.is(received, 'a', 'nothing is read while stopped')
     t.is(handle.readStart(), 0)
-    await until('second byte', () => received === 'ab')
+    await waitFor('second byte', () => received === 'ab')
   }
 })

@@ -1,17 +1,19 @@
 /**
  * Pins undocumented static-core behaviour of hypercore and corestore. Run when upgrading either.
  */
-import test, { type TestContext } from 'brittle'
-import Corestore from 'corestore'
+import test from 'brittle'
+import type Corestore from 'corestore'
 import Hypercore from 'hypercore'
 import { execFile } from 'node:child_process'
 import { readFile } from 'node:fs/promises'
 import { promisify } from 'node:util'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { CoreHasher } from '../../../../lib/core/artifact/core-hasher.ts'
 import { fromHex, toHex, type Bytes } from '../../../../lib/core/base/bytes.ts'
-import { KIB, MIB } from '../../../../lib/core/base/units.ts'
+import { KIB } from '../../../../lib/core/base/units.ts'
 import { CoreManager } from '../../../../lib/net/feed/core-manager.ts'
 import { signer } from '../../../support/feed/stores.ts'
+import { open, pipe } from './corestores.ts'
 
 /** Block count, tree hash and core key. */
 const vectors: readonly (readonly [number, string, string])[] = [
@@ -59,13 +61,6 @@ function buffers(blocks: readonly Bytes[]): Bytes[] {
   return blocks.map((block) => Buffer.from(block))
 }
 
-async function open(t: TestContext, folder: string): Promise<Corestore> {
-  const store = new Corestore(Hypercore.defaultStorage(folder, { writeBufferSize: MIB }))
-  await store.ready()
-  t.teardown(async () => await store.close(), { order: 2 })
-  return store
-}
-
 async function atOnce(store: Corestore, blocks: readonly Bytes[], as = blocks): Promise<Hypercore> {
   const core = store.get({ manifest: manifestOf(as) as never })
   await core.ready()
@@ -89,33 +84,6 @@ async function inBatches(store: Corestore, blocks: readonly Bytes[]): Promise<Hy
   await core.close()
   return built
 }
-
-function pipe(t: TestContext, a: Corestore, b: Corestore): { destroy(): void } {
-  const initiator = Hypercore.createProtocolStream(true) as PipedStream
-  const responder = Hypercore.createProtocolStream(false) as PipedStream
-  for (const stream of [initiator, responder]) {
-    stream.on('error', noop)
-    stream.noiseStream.on('error', noop)
-  }
-  initiator.pipe(responder).pipe(initiator)
-  a.replicate(initiator)
-  b.replicate(responder)
-  const destroy = (): void => {
-    initiator.destroy()
-    responder.destroy()
-  }
-  t.teardown(destroy, { order: 1 })
-  return { destroy }
-}
-
-interface PipedStream {
-  pipe(other: PipedStream): PipedStream
-  destroy(): void
-  on(event: 'error', fn: () => void): void
-  readonly noiseStream: { on(event: 'error', fn: () => void): void }
-}
-
-function noop(): void {}
 
 test('one hypercore is installed, and it is the version these tests passed on', async (t) => {
   const lock = JSON.parse(await readFile('package-lock.json', 'utf8')) as {
@@ -253,23 +221,13 @@ test('an inactive session replicates only on the given streams', async (t) => {
   for (let i = 0; i < 11; i += 1) {
     const store = await open(t, `${root}/${i}`)
     await (await atOnce(store, blocks)).close()
-    const initiator = Hypercore.createProtocolStream(true) as PipedStream
-    const responder = Hypercore.createProtocolStream(false) as PipedStream
-    for (const stream of [initiator, responder]) {
-      stream.on('error', noop)
-      stream.noiseStream.on('error', noop)
-      t.teardown(() => stream.destroy(), { order: 1 })
-    }
-    initiator.pipe(responder).pipe(initiator)
-    store.replicate(initiator)
-    client.replicate(responder)
-    streams.push(responder)
+    streams.push(pipe(t, store, client).stream)
   }
   const core = client.session({ active: false }).get({ key: hashed(blocks).core().key })
   await core.ready()
   t.is(core.peers.length, 0)
   for (const stream of streams.slice(0, 8)) core.replicate(stream)
   t.ok(await core.get(0, { timeout: 60_000 }))
-  while (core.peers.length < 8) await new Promise((resolve) => setTimeout(resolve, 10))
+  while (core.peers.length < 8) await sleep(10)
   t.is(core.peers.length, 8)
 })

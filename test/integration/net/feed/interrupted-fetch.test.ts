@@ -7,8 +7,9 @@ import { KIB, MIB, SECOND } from '../../../../lib/core/base/units.ts'
 import type { DownloadProgress } from '../../../../lib/net/feed/download/progress.ts'
 import { codeOf, disk, noise } from '../../../support/artifact/trees.ts'
 import { baseOf, publish, release, spec } from '../../../support/feed/releases.ts'
-import { link, openStore, signer, until, type TestStore } from '../../../support/feed/stores.ts'
+import { link, openStore, signer, type TestStore } from '../../../support/feed/stores.ts'
 import { DrivenClock } from '../../../support/net/clocks.ts'
+import { until } from '../../../support/wait.ts'
 
 /** A disk that calls `before` with the number of the call, from 1 on. */
 function countingDisk(before: (call: number) => void): Disk {

@@ -14,7 +14,8 @@ import { realRandom } from '../../../../lib/host/system/random.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
 import { DrivenClock } from '../../../support/net/clocks.ts'
 import { MemoryDisk } from '../../../support/memory-disk.ts'
-import { link, openStore, signer, until } from '../../../support/feed/stores.ts'
+import { link, openStore, signer } from '../../../support/feed/stores.ts'
+import { until } from '../../../support/wait.ts'
 
 const quiet = { elapsedMs: 30 * SECOND, hasPeers: true, hasResponded: false }
 

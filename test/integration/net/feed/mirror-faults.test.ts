@@ -12,7 +12,6 @@ import { coreTableBytes } from '../../../../lib/core/records/mirror.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
 import { codeOf, disk } from '../../../support/artifact/trees.ts'
 import { release, spec, type Release } from '../../../support/feed/releases.ts'
-import { until } from '../../../support/feed/stores.ts'
 import {
   client,
   fetchInto,
@@ -24,6 +23,7 @@ import {
   type RequestHandler
 } from './mirror-server.ts'
 import { DrivenClock } from '../../../support/net/clocks.ts'
+import { until } from '../../../support/wait.ts'
 
 const idleConsumer = {
   wants: () => [],

@@ -4,8 +4,9 @@ import { verifyTree } from '../../../../lib/core/artifact/verify.ts'
 import { SECOND } from '../../../../lib/core/base/units.ts'
 import { disk } from '../../../support/artifact/trees.ts'
 import { baseOf, publish, release, spec } from '../../../support/feed/releases.ts'
-import { link, openStore, swarmEnd, until } from '../../../support/feed/stores.ts'
+import { link, openStore, swarmEnd } from '../../../support/feed/stores.ts'
 import { DrivenClock } from '../../../support/net/clocks.ts'
+import { until } from '../../../support/wait.ts'
 
 async function setUp(t: TestContext) {
   const root = await t.tmp()
@@ -71,7 +72,7 @@ test('a seeder that returns is noticed, once for each connection', async (t) => 
     await until(async () => {
       await clock.advance(SECOND)
       return noticed >= count
-    })
+    }, 20)
     await clock.advance(30 * SECOND)
     t.is(noticed, count)
     await connection.cut()

@@ -9,8 +9,9 @@ import { KIB, MIB, SECOND } from '../../../../lib/core/base/units.ts'
 import type { PeerAlarm } from '../../../../lib/net/feed/peers/peer-selector.ts'
 import type { DownloadProgress } from '../../../../lib/net/feed/download/progress.ts'
 import { artifactOf, codeOf, disk, noise, writeTree } from '../../../support/artifact/trees.ts'
-import { link, openStore, until } from '../../../support/feed/stores.ts'
+import { link, openStore } from '../../../support/feed/stores.ts'
 import { DrivenClock } from '../../../support/net/clocks.ts'
+import { until } from '../../../support/wait.ts'
 
 async function packed(root: string, size: number) {
   const pack = await packTree(disk, await writeTree(`${root}/from`, { app: noise(size, 5) }))

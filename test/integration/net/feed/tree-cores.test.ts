@@ -14,8 +14,9 @@ import {
   prose,
   writeTree
 } from '../../../support/artifact/trees.ts'
-import { link, openStore, until } from '../../../support/feed/stores.ts'
+import { link, openStore } from '../../../support/feed/stores.ts'
 import { DrivenClock } from '../../../support/net/clocks.ts'
+import { until } from '../../../support/wait.ts'
 
 const old = prose(3 * MIB, 41)
 

@@ -9,11 +9,11 @@ import {
   item,
   makeNetwork,
   makeNode,
-  until,
   type Node,
   type NodeOptions
 } from '../../../support/net/test-network.ts'
 import { reservePort } from '../../../support/ports.ts'
+import { waitFor } from '../../../support/wait.ts'
 
 const network = makeNetwork()
 
@@ -49,7 +49,7 @@ async function assertConnected(
 ): Promise<void> {
   const sizes = nodes.map(({ pool }) => pool.items.size)
   const published = nodes.map(({ gossip }, index) => gossip.publish(item(1, index)).answer)
-  await until(what, () =>
+  await waitFor(what, () =>
     nodes.every(({ pool }, i) => pool.items.size >= (sizes[i] ?? 0) + nodes.length)
   )
   t.alike(new Set(published), new Set(['accepted']), what)
@@ -59,12 +59,12 @@ test('evidence still spreads after the only static peer has left', async (t) => 
   const hub = await startNode(t)
   const peers = [addressOf(hub)]
   const nodes = await Promise.all([1, 2, 3].map(() => startNode(t, { peers })))
-  await until('a full mesh', () => nodes.every(({ gossip }) => gossip.peers().length === 3))
+  await waitFor('a full mesh', () => nodes.every(({ gossip }) => gossip.peers().length === 3))
   await hub.gossip.close()
   await assertConnected(t, nodes, 'all three have all evidence')
 
   const late = await startNode(t, { peers: nodes.slice(0, 1).map(addressOf) })
-  await until('a later node finds the rest', () => nodes.every((node) => isLinked(late, node)))
+  await waitFor('a later node finds the rest', () => nodes.every((node) => isLinked(late, node)))
   t.is(late.gossip.peers().length, 3)
 })
 
@@ -77,7 +77,7 @@ test('nodes that all restart with new keys find each other at their saved ports'
   const before = await Promise.all(
     stores.map((passive, i) => startNode(t, { peers, passive, port: ports[i] ?? null }))
   )
-  await until('saved addresses', () => stores.every(({ saved }) => saved.length === 3))
+  await waitFor('saved addresses', () => stores.every(({ saved }) => saved.length === 3))
   await Promise.all([hub, ...before].map(({ gossip }) => gossip.close()))
 
   const after = await Promise.all(stores.map((passive) => startNode(t, { peers, passive })))
@@ -94,7 +94,7 @@ test('a node whose port is taken after a restart is found at its new one', async
   const staying = await startNode(t, { passive: stayingStore })
   const port = await reservePort()
   const moving = await startNode(t, { peers: [addressOf(staying)], passive: movingStore, port })
-  await until('a saved address', () => movingStore.saved.length === 2)
+  await waitFor('a saved address', () => movingStore.saved.length === 2)
   await moving.gossip.close()
   const squatter = createSocket('udp4').bind(port, '127.0.0.1')
   t.teardown(() => squatter.close())
@@ -102,7 +102,7 @@ test('a node whose port is taken after a restart is found at its new one', async
 
   const moved = await startNode(t, { passive: movingStore })
   t.not(parsePeer(addressOf(moved)).port, port)
-  await until('the new address is saved', () => stayingStore.saved.includes(addressOf(moved)))
+  await waitFor('the new address is saved', () => stayingStore.saved.includes(addressOf(moved)))
   t.ok(isLinked(staying, moved))
 })
 
@@ -110,11 +110,11 @@ test('nodes that learn no addresses are dialled, whether they joined earlier or 
   const hub = await startNode(t)
   const peers = [addressOf(hub)]
   const earlier = await startNode(t, { peers, exchangesAddresses: false })
-  await until('the first connection', () => isLinked(hub, earlier))
+  await waitFor('the first connection', () => isLinked(hub, earlier))
   const learner = await startNode(t, { peers })
-  await until('the earlier node is dialled', () => isLinked(learner, earlier))
+  await waitFor('the earlier node is dialled', () => isLinked(learner, earlier))
   const later = await startNode(t, { peers, exchangesAddresses: false })
-  await until('the later node is dialled', () => isLinked(learner, later))
+  await waitFor('the later node is dialled', () => isLinked(learner, later))
   await hub.gossip.close()
   await assertConnected(t, [earlier, learner, later], 'all three have all evidence')
 })
@@ -123,9 +123,9 @@ test('a node that a full peer refuses is sent to others', async (t) => {
   const hub = await startNode(t, { inboundMax: 1 })
   const peers = [addressOf(hub)]
   const first = await startNode(t, { peers })
-  await until('the hub is full', () => isLinked(hub, first))
+  await waitFor('the hub is full', () => isLinked(hub, first))
   const refused = await startNode(t, { peers })
-  await until('the referral', () => isLinked(refused, first))
+  await waitFor('the referral', () => isLinked(refused, first))
   t.ok(isLinked(refused, first))
 })
 
@@ -133,7 +133,7 @@ test('outbound connections stay limited in a larger fleet', async (t) => {
   const hub = await startNode(t)
   const nodes: Node[] = []
   for (let i = 0; i < 10; i++) nodes.push(await startNode(t, { peers: [addressOf(hub)] }))
-  await until('several peers each', () => nodes.every(({ gossip }) => gossip.peers().length >= 4))
+  await waitFor('several peers each', () => nodes.every(({ gossip }) => gossip.peers().length >= 4))
   await hub.gossip.close()
   await assertConnected(t, nodes, 'all ten have all evidence')
   for (const { gossip } of nodes) t.ok(gossip.peers().filter((peer) => peer.outbound).length <= 7)
@@ -151,6 +151,6 @@ test('invalid and dead entries in the cache do not keep a node from the live one
     stale(parsePeer(addressOf(live)).port)
   ]
   const node = await startNode(t, { passive: { saved, keep: () => undefined } })
-  await until('the live node', () => isLinked(node, live))
+  await waitFor('the live node', () => isLinked(node, live))
   t.is(node.gossip.peers().length, 1)
 })

@@ -5,7 +5,7 @@ import { toHex, type Bytes } from '../../../../lib/core/base/bytes.ts'
 import { encodePush } from '../../../../lib/core/records/frames/evidence.ts'
 import { FRAME } from '../../../../lib/core/records/frames/frame-numbers.ts'
 import { BYE } from '../../../../lib/core/records/frames/connection.ts'
-import { pairOf, sameTrustState, until } from '../../../support/net/test-network.ts'
+import { pairOf, sameTrustState } from '../../../support/net/test-network.ts'
 import {
   actNetwork,
   actNode,
@@ -24,6 +24,7 @@ import {
   rejects
 } from '../../../support/net/rogue-peer.ts'
 import { nodePair, person, testNowMs } from '../../../support/statements.ts'
+import { waitFor } from '../../../support/wait.ts'
 
 const { performance } = globalThis
 
@@ -39,15 +40,15 @@ test('S104 a brake reaches a chain of eight nodes and a late joiner', async (t) 
   const [head] = nodes
   const joined = (): boolean =>
     nodes.every(({ gossip }) => gossip.peers().some(({ ready }) => ready))
-  await until('everybody has a peer', joined)
+  await waitFor('everybody has a peer', joined)
   const sinceMs = performance.now()
   t.is(head!.gossip.publish(brakeBy(network, person(1))).answer, 'accepted')
-  await until('braked everywhere', () => nodes.every((node) => liveBrakes(node, network) === 1))
+  await waitFor('braked everywhere', () => nodes.every((node) => liveBrakes(node, network) === 1))
   t.comment(`seven hops in ${Math.round(performance.now() - sinceMs)} ms`)
   const acting = nodes.map(({ pool }) => pool.brakes(toHex(network.release), testNowMs))
   t.ok(acting.every(({ acts, live }) => acts && live[0]?.label === 'p1'))
   const late = await actNode(t, network, { peers: [nodes.at(-1)!.gossip.address()!] })
-  await until('the late node syncs', () => liveBrakes(late, network) === 1)
+  await waitFor('the late node syncs', () => liveBrakes(late, network) === 1)
 })
 
 test('brakes, beacons and an attestation of several keys cross a mesh of eight', async (t) => {
@@ -59,15 +60,15 @@ test('brakes, beacons and an attestation of several keys cross a mesh of eight',
     nodes.push(await actNode(t, network, { knows: [first, release], peers }))
   }
   const isMeshed = (): boolean => nodes.every(({ gossip }) => gossip.peers().length >= 3)
-  await until('a mesh', isMeshed)
+  await waitFor('a mesh', isMeshed)
   for (const n of [1, 2, 3]) nodes[n]!.gossip.publish(brakeBy(network, person(n)))
   const named = beaconBodyFor(nodes[0]!.authority)
   for (const n of [5, 6, 7]) nodes[n]!.gossip.publish(beaconBy(network, n, named))
   nodes[4]!.gossip.publish(attestBy(network, person(8)))
-  await until('three brakes, three beacons and one attestation everywhere', () =>
+  await waitFor('three brakes, three beacons and one attestation everywhere', () =>
     nodes.every((node) => liveBrakes(node, network) === 3 && beacons(node) === 3)
   )
-  await until('built by one organisation, seen everywhere', () =>
+  await waitFor('built by one organisation, seen everywhere', () =>
     nodes.every(({ pool }) => {
       const seen = pool.attestations(toHex(network.release), 0, testNowMs)
       return seen.organisations.join() === 'org-8'
@@ -94,7 +95,7 @@ test('S104 anti-entropy delivers evidence published while a node was offline', a
   two.gossip.publish(beaconBy(network, 5, beaconBodyFor(two.authority)))
   const peers = [one, two].map(({ gossip }) => gossip.address()!)
   const three = await actNode(t, network, { knows, peers })
-  await until('both brakes and the beacon on all sides', () =>
+  await waitFor('both brakes and the beacon on all sides', () =>
     [one, two, three].every((node) => liveBrakes(node, network) === 2 && beacons(node) === 1)
   )
   t.pass()
@@ -107,7 +108,7 @@ async function setupWithRogue(t: Parameters<typeof actNode>[0]) {
   const node = await actNode(t, network, { knows: [first, release] })
   const address = node.gossip.address()!
   const behind = await actNode(t, network, { knows: [first, release], peers: [address] })
-  await until('a neighbour', () => behind.gossip.peers().some(({ ready }) => ready))
+  await waitFor('a neighbour', () => behind.gossip.peers().some(({ ready }) => ready))
   const rogue = await dialAsRogue(t, network, { address })
   await greeted(rogue)
   const push = (items: readonly Bytes[]): void => rogue.channel.send(FRAME.push, encodePush(items))
@@ -123,7 +124,7 @@ test('evidence from an unauthorized key is ignored and not forwarded', async (t)
   ])
   // Frames are handled in order, so this one marks the earlier ones as processed.
   push([brakeBy(network, person(1))])
-  await until('the good one has arrived', () => liveBrakes(behind, network) === 1)
+  await waitFor('the good one has arrived', () => liveBrakes(behind, network) === 1)
   t.is(rejects(node.events), 0)
   t.is(node.pool.offers, 4)
   t.is(node.pool.verified.count, 1, 'unauthorized keys cost no signature check')
@@ -138,17 +139,17 @@ test('S114 a bad signature, a wrong network and a truncated item lead to a ban',
   forged[forged.length - 1]! ^= 1
   const wrongNetwork = brakeBy({ ...actNetwork([5]), release: network.release }, person(1))
   push([forged])
-  await until('the first', () => rejects(node.events) === 1)
+  await waitFor('the first', () => rejects(node.events) === 1)
   push([wrongNetwork])
-  await until('the second', () => rejects(node.events) === 2)
+  await waitFor('the second', () => rejects(node.events) === 2)
   t.is(rogue.gone, false)
   push([good.slice(0, -1)])
-  await until('banned', () => rogue.gone)
+  await waitFor('banned', () => rogue.gone)
   t.alike(byes(rogue), [BYE.banned])
   t.is(behind.pool.offers, 0, 'nothing was forwarded')
   t.is(liveBrakes(node, network), 0)
   behind.gossip.publish(good)
-  await until('the good copy comes after the bad one', () => liveBrakes(node, network) === 1)
+  await waitFor('the good copy comes after the bad one', () => liveBrakes(node, network) === 1)
 })
 
 test('S48 a future-dated beacon is logged once and its sender is not penalized', async (t) => {
@@ -156,7 +157,7 @@ test('S48 a future-dated beacon is logged once and its sender is not penalized',
   const ahead = testNowMs / 1_000 + 10 * 365 * 86_400
   const named = beaconBodyFor(node.authority)
   push([beaconBy(network, 5, named, { tsS: ahead }), brakeBy(network, person(1))])
-  await until('the brake arrives', () => liveBrakes(behind, network) === 1)
+  await waitFor('the brake arrives', () => liveBrakes(behind, network) === 1)
   const skewed = node.events.filter(
     ({ event, facts }) =>
       event === 'gossip-evidence' && 'code' in facts && facts.code === 'CLOCK_SKEW'
@@ -178,9 +179,9 @@ test('S79 S114 a flood of 10,000 unauthorized items does not block other peers',
   const sinceMs = performance.now()
   for (const frame of frames) push(frame)
   const fresh = await actNode(t, network, { peers: [address] })
-  await until('a newcomer is greeted and served', () => sameTrustState(fresh, node))
+  await waitFor('a newcomer is greeted and served', () => sameTrustState(fresh, node))
   behind.gossip.publish(brakeBy(network, person(1)))
-  await until('a brake gets through', () => liveBrakes(fresh, network) === 1)
+  await waitFor('a brake gets through', () => liveBrakes(fresh, network) === 1)
   t.is(node.pool.verified.count, 1, 'only the brake signature was verified')
   const processed = node.pool.offers - node.pool.verified.count
   t.ok(processed <= pushAllowance(sinceMs), `${processed} of 10,000 were processed`)

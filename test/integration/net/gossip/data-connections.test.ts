@@ -12,7 +12,8 @@ import { HELLO_FEATURE } from '../../../../lib/core/records/frames/hello.ts'
 import { decodeData } from '../../../../lib/core/records/frames/connection.ts'
 import type { KeyPair } from '../../../../lib/core/trust/keys.ts'
 import { slowedClock, DrivenClock } from '../../../support/net/clocks.ts'
-import { pairOf, until } from '../../../support/net/test-network.ts'
+import { pairOf } from '../../../support/net/test-network.ts'
+import { waitFor } from '../../../support/wait.ts'
 
 interface Closer {
   teardown(fn: () => unknown): void
@@ -74,11 +75,11 @@ test('a data connection opens on demand and closes when the peer leaves', async 
   const [a, b] = [await createEndpoint(t, 'a'), await createEndpoint(t, 'b')]
   const { atA, atB } = introduce(a, b)
   t.is(a.data.getOrDial(atA), null, 'the caller does not wait')
-  await until('open at both ends', () => firstStream(a) !== null && firstStream(b) !== null)
+  await waitFor('open at both ends', () => firstStream(a) !== null && firstStream(b) !== null)
   t.is(a.data.getOrDial(atA), firstStream(a))
   t.is(b.data.getOrDial(atB), firstStream(b), 'one for both directions')
   a.data.left(atA)
-  await until('gone at the other end', () => firstStream(b) === null)
+  await waitFor('gone at the other end', () => firstStream(b) === null)
   t.is(a.data.open.length, 0)
 })
 
@@ -87,13 +88,13 @@ test('an idle connection is closed and reopened on demand', async (t) => {
   const [a, b] = [await createEndpoint(t, 'a', clock), await createEndpoint(t, 'b')]
   const { atA } = introduce(a, b)
   a.data.getOrDial(atA)
-  await until('open', () => firstStream(a) !== null)
+  await waitFor('open', () => firstStream(a) !== null)
   await clock.advance(MINUTE)
   t.ok(firstStream(a) !== null)
   await clock.advance(MINUTE)
-  await until('closed', () => firstStream(a) === null && firstStream(b) === null)
+  await waitFor('closed', () => firstStream(a) === null && firstStream(b) === null)
   a.data.getOrDial(atA)
-  await until('open again', () => firstStream(a) !== null && firstStream(b) !== null)
+  await waitFor('open again', () => firstStream(a) !== null && firstStream(b) !== null)
   t.is(a.failed, 0)
 })
 
@@ -104,7 +105,7 @@ test('simultaneous dials leave one connection', async (t) => {
   b.data.getOrDial(atB)
   const portsOf = (end: Endpoint, side: 'localPort' | 'remotePort'): number =>
     (firstStream(end) as unknown as { rawStream: Socket } | null)?.rawStream[side] ?? 0
-  await until('the same one at both ends', () => {
+  await waitFor('the same one at both ends', () => {
     return portsOf(a, 'localPort') !== 0 && portsOf(a, 'localPort') === portsOf(b, 'remotePort')
   })
   t.is(firstStream(a)!.destroyed, false)
@@ -117,8 +118,8 @@ test('only current peers are accepted', async (t) => {
   const atStranger = addPeer(stranger, node)
   stranger.data.handlePort(atStranger, node.port)
   stranger.data.getOrDial(atStranger)
-  await until('heard', () => stranger.opened === 1)
-  await until('hung up', () => stranger.data.open.length === 0)
+  await waitFor('heard', () => stranger.opened === 1)
+  await waitFor('hung up', () => stranger.data.open.length === 0)
   t.is(node.opened, 0, 'its key is not that of a peer')
   // The same from an address at which there is no peer at all, as after a ban.
   node.data.left(atNode)
@@ -139,14 +140,14 @@ test('an unresponsive port is retried only after a backoff', async (t) => {
   const peer = addPeer(node, { pair: pairOf('mute') })
   node.data.handlePort(peer, (mute.address() as AddressInfo).port)
   t.is(node.data.getOrDial(peer), null)
-  await until('dialled', () => sockets.length === 1)
+  await waitFor('dialled', () => sockets.length === 1)
   await clock.advance(2 * SECOND)
-  await until('given up', () => node.failed === 1)
+  await waitFor('given up', () => node.failed === 1)
   t.is(node.data.getOrDial(peer), null)
   await clock.advance(5 * MINUTE)
   t.is(sockets.length, 1, 'dialled only once')
   node.data.getOrDial(peer)
-  await until('dialled again', () => sockets.length === 2)
+  await waitFor('dialled again', () => sockets.length === 2)
 })
 
 test('a flood of half-open connections does not lock out peers', async (t) => {
@@ -160,10 +161,10 @@ test('a flood of half-open connections does not lock out peers', async (t) => {
     socket.once('close', () => (flood.closed += 1))
     t.teardown(() => socket.destroy())
   }
-  await until('the flood is there', () => flood.open === 300)
-  await until('all but a few are cut', () => flood.closed >= 300 - 32)
+  await waitFor('the flood is there', () => flood.open === 300)
+  await waitFor('all but a few are cut', () => flood.closed >= 300 - 32)
   peer.data.getOrDial(atB)
-  await until(
+  await waitFor(
     'the peer has its connection',
     () => firstStream(node) !== null && firstStream(peer) !== null
   )

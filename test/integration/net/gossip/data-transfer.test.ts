@@ -4,8 +4,9 @@ import { verifyTree } from '../../../../lib/core/artifact/verify.ts'
 import { KIB, MIB, MINUTE } from '../../../../lib/core/base/units.ts'
 import { disk } from '../../../support/artifact/trees.ts'
 import { bytesOver, createStoreNode, publishNoise, type StoreNode } from './store-node.ts'
-import { makeNetwork, until } from '../../../support/net/test-network.ts'
+import { makeNetwork } from '../../../support/net/test-network.ts'
 import { DrivenClock } from '../../../support/net/clocks.ts'
+import { waitFor } from '../../../support/wait.ts'
 
 const timeout = 150_000
 
@@ -42,9 +43,9 @@ test('a fetch switches to a data connection and back when it breaks', { timeout 
   const node = await createStoreNode(t, network, { knows, peers }, { stallMs: 2 * MINUTE })
   const into = `${node.folder}/into`
   const fetching = node.store.fetchTree(artifact, { into })
-  await until('blocks come over the swarm', () => bytesOver(node.swarm) > 64 * KIB)
+  await waitFor('blocks come over the swarm', () => bytesOver(node.swarm) > 64 * KIB)
   await node.dial()
-  await until('the core is open there', () => bytesOver(node.data) > 64)
+  await waitFor('the core is open there', () => bytesOver(node.data) > 64)
   while (bytesOver(node.data) < 256 * KIB) await clock.advance(50)
   const before = bytesOver(node.swarm)
   for (const stream of seed.data) stream.destroy()

@@ -18,9 +18,9 @@ import {
   makeNode,
   nowMs,
   pairOf,
-  until,
   type Node
 } from '../../../support/net/test-network.ts'
+import { waitFor } from '../../../support/wait.ts'
 
 const network = makeNetwork()
 const knows = [network.first]
@@ -30,7 +30,7 @@ const greeting = encodeHello({ ...hello, features: HELLO_FEATURE.privacy })
 
 async function join(t: TestContext, { gossip }: Node): Promise<Node> {
   const node = await makeNode(t, network, { knows, peers: [gossip.address()!] })
-  await until('a peer', () => node.gossip.peers().some(({ ready }) => ready))
+  await waitFor('a peer', () => node.gossip.peers().some(({ ready }) => ready))
   return node
 }
 
@@ -55,10 +55,10 @@ test('a report or a refusal crosses two relays, and older peers see neither', as
 test('an answer counts only if the node signed it for this request', async (t) => {
   const publisher = await makeNode(t, network, { knows })
   const rogue = await dialAsRogue(t, network, { address: publisher.gossip.address()!, greeting })
-  await until('a peer', () => publisher.gossip.peers().some(({ ready }) => ready))
+  await waitFor('a peer', () => publisher.gossip.peers().some(({ ready }) => ready))
   const answers: FailureAnswer[] = []
   publisher.gossip.failures.request(pair.key, (answer) => answers.push(answer))
-  await until('the request', () => received(rogue, FRAME.failuresWant).length === 1)
+  await waitFor('the request', () => received(rogue, FRAME.failuresWant).length === 1)
   const request = failureRequestFrame.decode(received(rogue, FRAME.failuresWant)[0]!)
   const send = (text: string, signer = pair, signedId = request.id): void => {
     const fields = { ...request, sealed: fromText(text) }
@@ -69,7 +69,7 @@ test('an answer counts only if the node signed it for this request', async (t) =
   send('replayed', pair, alloc(16))
   send('real')
   send('repeated')
-  await until('an answer', () => answers.length > 0)
+  await waitFor('an answer', () => answers.length > 0)
   t.alike(
     answers.map((answer) => answer.sealed?.byteLength),
     ['real'.length]
@@ -91,7 +91,7 @@ test('a node answers at most 8 requests of one peer, and 16 in all, at once', as
       const id = Uint8Array.from({ length: 16 }, (_, at) => (at === 0 ? peer : index))
       rogue.channel.send(FRAME.failuresWant, failureRequestFrame.encode({ id, node: pair.key }))
     }
-    await until('the requests', () => node.gossip.traffic.framesIn >= before + 50)
+    await waitFor('the requests', () => node.gossip.traffic.framesIn >= before + 50)
     counts.push(reads)
   }
   t.alike(counts, [8, 16, 16])

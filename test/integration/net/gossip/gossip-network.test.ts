@@ -19,10 +19,10 @@ import {
   nowMs,
   pairOf,
   sameTrustState,
-  until,
   type Node
 } from '../../../support/net/test-network.ts'
 import { reservePort } from '../../../support/ports.ts'
+import { waitFor } from '../../../support/wait.ts'
 
 const steadyMs = (): number => realClock().steadyMs()
 
@@ -32,8 +32,8 @@ test('a node with only the network id syncs statements and evidence from a peer'
   const old = await makeNode(t, network, { knows: [first, second, era] })
   for (let number = 0; number < 100; number++) old.pool.offer(item(2, number))
   const fresh = await makeNode(t, network, { peers: [old.gossip.address()!] })
-  await until('equal trust state', () => sameTrustState(old, fresh))
-  await until('all evidence', () => fresh.pool.items.size === 100)
+  await waitFor('equal trust state', () => sameTrustState(old, fresh))
+  await waitFor('all evidence', () => fresh.pool.items.size === 100)
   t.is(fresh.authority.trustState.trust?.body.version, 2)
   t.is(fresh.authority.trustState.eras.length, 1)
   t.ok(fresh.gossip.peers().every(({ outbound, ready }) => outbound && ready))
@@ -45,17 +45,17 @@ test('three nodes that know one address find each other without any other DHT no
   const byName = middle.gossip.address()!.replace('127.0.0.1', 'localhost')
   const left = await makeNode(t, network, { peers: [byName] })
   const right = await makeNode(t, network, { peers: [middle.gossip.address()!] })
-  await until(
+  await waitFor(
     'trust everywhere',
     () => sameTrustState(middle, left) && sameTrustState(middle, right)
   )
   left.gossip.publish(item(1, 1))
   right.gossip.publish(item(2, 2))
-  await until('both items everywhere', () =>
+  await waitFor('both items everywhere', () =>
     [left, middle, right].every(({ pool }) => pool.items.size === 2)
   )
   await right.authority.intake(network.second, 'test')
-  await until('second trust at the far end', () => sameTrustState(left, right))
+  await waitFor('second trust at the far end', () => sameTrustState(left, right))
   t.is(left.authority.trustState.trust?.body.version, 2)
 })
 
@@ -68,7 +68,7 @@ test('S37 a cached peer is reached without static peers or a DHT', async (t) => 
   const saved = [known.gossip.address()!, `127.0.0.1:${dead.address().port}#${'y'.repeat(52)}`]
   const passive = { saved, keep: () => undefined }
   const back = await makeNode(t, network, { passive })
-  await until('trust', () => sameTrustState(known, back))
+  await waitFor('trust', () => sameTrustState(known, back))
   t.is(back.gossip.peers().length, 1)
 })
 
@@ -80,7 +80,7 @@ test('a static peer that starts late is reached', async (t) => {
     peers: [`127.0.0.1:${port}#${Buffer.from(keyPair.key).toString('hex')}`]
   })
   const late = await makeNode(t, network, { knows: [network.first], port, keyPair })
-  await until('trust', () => sameTrustState(early, late))
+  await waitFor('trust', () => sameTrustState(early, late))
   t.is(late.gossip.address()?.startsWith(`127.0.0.1:${port}#`), true)
 })
 
@@ -92,11 +92,13 @@ test('statements and evidence reach all eight nodes of a DHT', async (t) => {
   const nodes: Node[] = [await makeNode(t, network, { ...options, knows: [network.first] })]
   while (nodes.length < 8) nodes.push(await makeNode(t, network, options))
   const [head, ...rest] = nodes
-  await until('trust everywhere', () => rest.every((node) => sameTrustState(head!, node)))
+  await waitFor('trust everywhere', () => rest.every((node) => sameTrustState(head!, node)))
   nodes.forEach(({ gossip }, number) => gossip.publish(item(1 + (number % 2), number)))
-  await until('every statement everywhere', () => nodes.every(({ pool }) => pool.items.size === 8))
+  await waitFor('every statement everywhere', () =>
+    nodes.every(({ pool }) => pool.items.size === 8)
+  )
   await nodes[5]!.authority.intake(network.second, 'test')
-  await until('second trust everywhere', () => rest.every((node) => sameTrustState(head!, node)))
+  await waitFor('second trust everywhere', () => rest.every((node) => sameTrustState(head!, node)))
   t.is(head!.authority.trustState.trust?.body.version, 2)
 })
 
@@ -114,10 +116,10 @@ test('anti-entropy reconciles in both directions and then settles', async (t) =>
     knows,
     peers: [one.gossip.address()!, two.gossip.address()!]
   })
-  await until('300 everywhere', () =>
+  await waitFor('300 everywhere', () =>
     [one, two, three].every(({ pool }) => pool.items.size === 300)
   )
-  await until('settled', () => three.gossip.settled(sinceMs))
+  await waitFor('settled', () => three.gossip.settled(sinceMs))
   t.is(three.gossip.settled(steadyMs() + 1), false, 'not from now on')
   t.is(one.gossip.settled(sinceMs), false, 'inbound strangers do not count')
   t.is(three.gossip.coverage(new Uint8Array(32).fill(2), 0), 1_000_000)
@@ -164,8 +166,8 @@ async function countEachOther(t: TestContext, places?: PoolOptions['places']): P
     node.authority.onChange((trustState) => node.pool.setContext({ trustState }))
     nodes.push(node)
   }
-  await until('all nodes are enrolled', () => nodes.every(isEnrolled))
-  await until('slots everywhere', () =>
+  await waitFor('all nodes are enrolled', () => nodes.every(isEnrolled))
+  await waitFor('slots everywhere', () =>
     nodes.every(({ pool }) =>
       pool.sets().some(({ ref, count }) => ref.type === 0 && count === (places?.common ?? 3))
     )
@@ -182,11 +184,11 @@ async function countEachOther(t: TestContext, places?: PoolOptions['places']): P
     const evidence = signEvidence(network.id, pairOf(`node ${slot}`), draft, nowMs / 1_000)
     t.is(gossip.publish(evidence.wire).answer, 'accepted')
   })
-  await until('three in the census everywhere', () =>
+  await waitFor('three in the census everywhere', () =>
     nodes.every(({ pool }) => pool.members(nowMs).length === 3)
   )
   t.ok(nodes.every((node) => nodes.every((_, slot) => isEnrolled(node, slot))))
-  await until('certificates are shown', () =>
+  await waitFor('certificates are shown', () =>
     nodes[1]!.gossip.peers().every(({ member }) => member !== null)
   )
   t.absent(nodes.some(({ events }) => events.some(({ event }) => event === 'gossip-reject')))

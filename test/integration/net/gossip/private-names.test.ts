@@ -20,10 +20,10 @@ import {
   pairOf,
   revokeOf,
   seal,
-  until,
   type Node,
   type NodeOptions
 } from '../../../support/net/test-network.ts'
+import { waitFor } from '../../../support/wait.ts'
 
 const feedPair = pairOf('feed')
 const privately = { feeds: [feedKey(feedPair.key)], ext: [privacyExtension([])] }
@@ -63,16 +63,16 @@ test('members and signers learn names and labels, and other peers only the state
   const other = await join(t, publisher, member(1))
   const stranger = await join(t, publisher, { feedPairs: [pairOf('unlisted')] })
   const ci = await join(t, other)
-  await until(
+  await waitFor(
     'the name',
     () => nameAt(other) === 'secret-name' && hasStatus(stranger) && hasStatus(ci)
   )
-  await until('the invite', () => other.pool.has(member(0).membership))
+  await waitFor('the invite', () => other.pool.has(member(0).membership))
   t.alike(publisher.gossip.names.list()[0]?.report.labels, labels)
   t.is(other.gossip.status.table.nameOf(web.key), null, 'a member does not quote it in its status')
   t.is(nameAt(ci), null)
   ci.gossip.names.proveReader(boxPairOf(network.signer))
-  await until('the name for a signing key', () => nameAt(ci) === 'secret-name')
+  await waitFor('the name for a signing key', () => nameAt(ci) === 'secret-name')
 
   // Asking by id does not help, nor does a proof made for another connection.
   const id = fromHex(node.gossip.names.records.table.idOf(web.key))
@@ -82,11 +82,11 @@ test('members and signers learn names and labels, and other peers only the state
   const statusId = fromHex(node.gossip.status.table.idOf(web.key))
   const before = rogue.frames.filter(({ number }) => number === FRAME.status).length
   rogue.channel.send(FRAME.statusWant, statusWantFrame.encode([statusId]))
-  await until(
+  await waitFor(
     'the status',
     () => rogue.frames.filter(({ number }) => number === FRAME.status).length > before
   )
-  await until('the proof is rejected', () => rejects(node.events) > 0)
+  await waitFor('the proof is rejected', () => rejects(node.events) > 0)
   t.is(rejects(node.events), 1)
   t.absent(rogue.frames.some(({ bytes }) => mentions(bytes, 'secret-')))
   t.alike(
@@ -102,7 +102,7 @@ test('a revoked node and a removed feed learn no further names', async (t) => {
   report(node, () => name)
   const [kept, revoked] = [await join(t, node, member(1)), await join(t, node, member(2))]
   const publisher = await join(t, node, { feedPairs: [feedPair] })
-  await until('the name', () =>
+  await waitFor('the name', () =>
     [kept, revoked, publisher].every((peer) => nameAt(peer) === 'first')
   )
   const trust = { ...network.trust, version: 2, feeds: [] }
@@ -110,7 +110,7 @@ test('a revoked node and a removed feed learn no further names', async (t) => {
   await node.authority.intake(revokeOf(network, [2]), 'test')
   name = 'second'
   node.gossip.status.refresh()
-  await until('the new name', () => nameAt(kept) === 'second')
+  await waitFor('the new name', () => nameAt(kept) === 'second')
   t.alike([nameAt(revoked), nameAt(publisher)], ['first', 'first'])
 })
 
@@ -119,11 +119,11 @@ test('a name is public only while the trust is known to be', async (t) => {
   const node = await join(t, null, { ...member(0, open), knows: [] }, open)
   const stranger = await join(t, node, { knows: [] }, open)
   report(node)
-  await until('a status before the first trust', () => hasStatus(stranger))
+  await waitFor('a status before the first trust', () => hasStatus(stranger))
   t.is(nameAt(stranger), null)
   await node.authority.intake(open.first, 'test')
-  await until('the public name', () => nameAt(stranger) === 'secret-name')
+  await waitFor('the public name', () => nameAt(stranger) === 'secret-name')
   const trust = { ...open.trust, version: 2, ...privately }
   await node.authority.intake(seal(open.id, { tag: 'trust', trust }, [open.signer]), 'test')
-  await until('its withdrawal', () => nameAt(stranger) === null)
+  await waitFor('its withdrawal', () => nameAt(stranger) === null)
 })

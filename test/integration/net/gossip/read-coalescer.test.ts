@@ -2,9 +2,9 @@
 import { connect, createServer, type Socket } from 'node:net'
 import test from 'brittle'
 import { ReadCoalescer } from '../../../../lib/net/gossip/data/read-coalescer.ts'
-import { until } from '../../../support/net/test-network.ts'
 import { listenOnFreePort } from '../../../support/ports.ts'
 import { DrivenClock } from '../../../support/net/clocks.ts'
+import { waitFor } from '../../../support/wait.ts'
 
 interface Closer {
   teardown(fn: () => unknown): void
@@ -26,7 +26,7 @@ async function createPair(t: Closer): Promise<SocketPair> {
   const server = createServer({ noDelay: true }, (socket) => accepted.push(socket))
   const port = await listenOnFreePort(server)
   const socket = connect(port, '127.0.0.1')
-  await until('connected', () => accepted.length === 1 && !socket.connecting)
+  await waitFor('connected', () => accepted.length === 1 && !socket.connecting)
   const [other] = accepted as [Socket]
   let received = 0
   socket.on('data', ({ length }) => (received += length))
@@ -47,7 +47,7 @@ async function createPair(t: Closer): Promise<SocketPair> {
 async function exchange({ send, received }: SocketPair, bytes: number): Promise<void> {
   const before = received()
   send(bytes)
-  await until('delivery', () => received() === before + bytes)
+  await waitFor('delivery', () => received() === before + bytes)
 }
 
 test('a busy connection is read in batches without loss', async (t) => {
@@ -90,7 +90,7 @@ test('a socket that closes while paused is dropped', async (t) => {
   await pair.clock.advance(250)
   await exchange(pair, 1_000)
   pair.socket.destroy()
-  await until('closed', () => pair.socket.closed)
+  await waitFor('closed', () => pair.socket.closed)
   await pair.clock.advance(1_000)
   t.is(pair.received(), 21_000)
 })

@@ -22,12 +22,12 @@ import {
   pairOf,
   revokeOf,
   seal,
-  until,
   type Node,
   type NodeOptions,
   type TestNetwork
 } from '../../../support/net/test-network.ts'
 import { bytesOver, createStoreNode, publishNoise } from './store-node.ts'
+import { waitFor } from '../../../support/wait.ts'
 
 const network = makeNetwork('members')
 
@@ -51,7 +51,7 @@ async function dialAsMember(t: TestContext, server: Node, membership: Bytes): Pr
   const linkKey = hash([linkKeyInput(rogue.stream.handshakeHash)])
   const input = concat([fromText('upswell/gossip/cert'), linkKey, Uint8Array.of(0)])
   rogue.channel.send(FRAME.proof, encodeProof({ membership, signature: sign(input, pairOf('n1')) }))
-  await until('the proof', () => server.gossip.peers().some((peer) => peer.member !== null))
+  await waitFor('the proof', () => server.gossip.peers().some((peer) => peer.member !== null))
   return rogue
 }
 
@@ -73,7 +73,7 @@ test('a revoked slot loses its swarm and data connections, and others keep their
   t.not(await fetching, null)
   t.ok(bytesOver([...revoked.swarm, ...revoked.data]) < 16 * KIB)
   t.is(other.swarm.length, 1)
-  await until('it has its revocation', () => revoked.authority.trustState.revokes.length === 1)
+  await waitFor('it has its revocation', () => revoked.authority.trustState.revokes.length === 1)
 })
 
 test('revoking an invite cuts off all its nodes, and its expiry none', async (t) => {
@@ -83,7 +83,7 @@ test('revoking an invite cuts off all its nodes, and its expiry none', async (t)
   await join(member(1, { name: 'stolen' }))
   await join(member(2, { name: 'stolen' }))
   const enrolledInTime = await join(member(3, { name: 'expiring', notAfterMs: nowMs + 1 }))
-  await until('three members', () => readyPeers(server).length === 3)
+  await waitFor('three members', () => readyPeers(server).length === 3)
   wallMs += DAY
   await server.authority.intake(revokeOf(network, [], 'stolen'), 'test')
   t.is(readyPeers(server).length, 1)
@@ -94,14 +94,14 @@ test('a trust that removes the enrol key reaches the peers that it cuts off', as
   const first = await makeNode(t, network, member(0))
   const second = await makeNode(t, network, { ...member(1), ...via(first) })
   const third = await makeNode(t, network, { ...member(2), ...via(second) })
-  await until('a line', () => readyPeers(second).length === 2 && isLinked(first, second))
+  await waitFor('a line', () => readyPeers(second).length === 2 && isLinked(first, second))
   const replacement = { key: pairOf('new').key, label: 'new', draw: null, organisation: null }
   const roles = network.trust.roles.map((role) =>
     role.role === ROLE.enrol ? { ...role, members: [replacement] } : role
   )
   await first.authority.intake(nextTrust(network, { roles }), 'test')
   t.is(first.gossip.expelledWithTrust, 1)
-  await until('the trust', () => third.authority.trustState.trust?.body.version === 2)
+  await waitFor('the trust', () => third.authority.trustState.trust?.body.version === 2)
   t.alike(
     [first, second, third].map((node) => readyPeers(node).length),
     [0, 0, 0]
@@ -115,7 +115,7 @@ test('a switch to members-only access cuts off peers without a slot', async (t) 
   const revoked = await makeNode(t, open, { ...member(2, {}, open), ...via(server) })
   await makeNode(t, open, { knows: [open.first], ...via(server) })
   const proven = (): number => readyPeers(server).filter((peer) => peer.member !== null).length
-  await until('three peers', () => readyPeers(server).length === 3 && proven() === 2)
+  await waitFor('three peers', () => readyPeers(server).length === 3 && proven() === 2)
   await server.authority.intake(revokeOf(open, [2]), 'test')
   t.ok(isLinked(server, revoked), 'anyone may stay connected')
   t.is(proven(), 1, 'but not as a member')
@@ -131,7 +131,7 @@ test('a certificate accepted before the first trust is verified when it arrives'
   })
   const rogue = await dialAsMember(t, server, forged)
   await server.authority.intake(network.first, 'test')
-  await until('the cut', () => rogue.gone)
+  await waitFor('the cut', () => rogue.gone)
   t.absent(rogue.frames.some(({ number }) => number === FRAME.auth))
 })
 
@@ -139,10 +139,10 @@ test('closing the gossip channel does not keep replication open', async (t) => {
   const server = await makeNode(t, network, member(0))
   const rogue = await dialAsMember(t, server, member(1).membership)
   rogue.channel.close()
-  await until('replication only', () => readyPeers(server).length === 0)
+  await waitFor('replication only', () => readyPeers(server).length === 0)
   t.absent(rogue.stream.destroyed)
   await server.authority.intake(revokeOf(network, [1]), 'test')
-  await until('the cut', () => rogue.stream.destroyed)
+  await waitFor('the cut', () => rogue.stream.destroyed)
 })
 
 test("a revoked peer stops replicating on an app's own swarm", async (t) => {
@@ -162,8 +162,8 @@ test("a revoked peer stops replicating on an app's own swarm", async (t) => {
   // Cast: the library's streams are untyped.
   app.gossip.onStream((stream) => streams.push(stream as { readonly destroyed: boolean }))
   await makeNode(t, network, { ...member(1), bootstrap: testnet.bootstrap })
-  await until('a member', () => readyPeers(app).length === 1)
+  await waitFor('a member', () => readyPeers(app).length === 1)
   await app.authority.intake(revokeOf(network, [1]), 'test')
   t.is(readyPeers(app).length, 0)
-  await until('the cut', () => streams.every(({ destroyed }) => destroyed))
+  await waitFor('the cut', () => streams.every(({ destroyed }) => destroyed))
 })

@@ -15,13 +15,13 @@ import {
   makeNode,
   pairOf,
   sameTrustState,
-  until,
   type Node
 } from '../../../support/net/test-network.ts'
 import { encodeHello, HELLO_ROLE } from '../../../../lib/core/records/frames/hello.ts'
 import { FRAME } from '../../../../lib/core/records/frames/frame-numbers.ts'
 import { BYE } from '../../../../lib/core/records/frames/connection.ts'
 import { decodeBuckets } from '../../../../lib/core/records/frames/anti-entropy.ts'
+import { waitFor } from '../../../support/wait.ts'
 
 /** Shortens each five-minute step to 300 ms. */
 const fastTimers = () => fastForwardTimers(5 * MINUTE)
@@ -41,24 +41,24 @@ test('S40 a search runs every step and reconnects to its peers under a new key',
     peers: [fixed.gossip.address()!],
     timers: fastTimers()
   })
-  await until('a peer', () => node.gossip.peers().some(({ ready }) => ready))
+  await waitFor('a peer', () => node.gossip.peers().some(({ ready }) => ready))
   const { key } = node.gossip
   node.gossip.search(true)
   node.gossip.search(true)
-  await until('a new key', () => hasLogged(node, 'search-renewed'))
+  await waitFor('a new key', () => hasLogged(node, 'search-renewed'))
   t.absent(equal(node.gossip.key, key))
-  await until('the static peer again', () => node.gossip.peers().some(({ ready }) => ready))
-  await until('it is known by the new key alone', () => {
+  await waitFor('the static peer again', () => node.gossip.peers().some(({ ready }) => ready))
+  await waitFor('it is known by the new key alone', () => {
     const [peer, ...more] = fixed.gossip.peers()
     return more.length === 0 && peer !== undefined && equal(peer.key, node.gossip.key)
   })
-  await until('the last step', () => hasLogged(node, 'out-of-band'))
+  await waitFor('the last step', () => hasLogged(node, 'out-of-band'))
   t.alike(loggedSteps(node).slice(0, 6), [1, 2, 3, 4, 5, 6], 'each once, in order')
   node.gossip.search(false)
   t.is(node.gossip.searchStep, 0)
-  await until('statements pass as before', () => sameTrustState(node, fixed))
+  await waitFor('statements pass as before', () => sameTrustState(node, fixed))
   await fixed.authority.intake(network.second, 'test')
-  await until('second trust', () => sameTrustState(node, fixed))
+  await waitFor('second trust', () => sameTrustState(node, fixed))
 })
 
 test('S37 a search drops half the inbound peers and keeps a configured key', async (t) => {
@@ -72,9 +72,9 @@ test('S37 a search drops half the inbound peers and keeps a configured key', asy
     await greeted(rogue)
     rogues.push(rogue)
   }
-  await until('four inbound', () => node.gossip.peers().length === 4)
+  await waitFor('four inbound', () => node.gossip.peers().length === 4)
   node.gossip.search(true)
-  await until('two are dropped', () => rogues.filter(({ gone }) => gone).length === 2)
+  await waitFor('two are dropped', () => rogues.filter(({ gone }) => gone).length === 2)
   t.alike(
     rogues.flatMap((rogue) => byes(rogue)),
     [BYE.full, BYE.full]
@@ -153,7 +153,9 @@ test('S37 HELLO advertises the newest beacon, and a newer one is requested at on
   const connect = async (beaconTsS: number): Promise<Rogue> => {
     const greeting = encodeHello({ ...hello, beaconTsS, beaconSeq: 8 })
     const rogue = await dialAsRogue(t, network, { address, greeting })
-    await until('the first summary', () => rogue.frames.some(({ number }) => number === FRAME.sums))
+    await waitFor('the first summary', () =>
+      rogue.frames.some(({ number }) => number === FRAME.sums)
+    )
     return rogue
   }
   const [newer, same, ahead] = [

@@ -8,9 +8,9 @@ import {
   makeNode,
   nowMs,
   pairOf,
-  until,
   type Node
 } from '../../../support/net/test-network.ts'
+import { waitFor } from '../../../support/wait.ts'
 
 const network = makeNetwork()
 const knows = [network.first]
@@ -27,21 +27,24 @@ test('status reaches an observer through a relay, whatever the clocks', timeout,
   let state = 'waiting'
   const read = () => makeReport({ state })
   ahead.gossip.status.report({ pair, read })
-  await until('the announcement', () => seenBy(observer)?.report.state === 'waiting')
+  await waitFor('the announcement', () => seenBy(observer)?.report.state === 'waiting')
   state = 'upgrading'
   observer.gossip.status.poll()
-  await until('the answer', () => seenBy(observer)?.report.state === 'upgrading')
+  await waitFor('the answer', () => seenBy(observer)?.report.state === 'upgrading')
   t.ok(seenBy(observer)!.ageMs < MINUTE)
   state = 'trial'
   ahead.gossip.status.refresh()
-  await until('the change', () => seenBy(observer)?.report.state === 'trial')
+  await waitFor('the change', () => seenBy(observer)?.report.state === 'trial')
 
   await ahead.gossip.close()
   state = 'running'
   const reset = await makeNode(t, network, { ...via(relay), wallMs: () => 0 })
-  await until('its earlier record', () => seenBy(reset) !== undefined)
+  await waitFor('its earlier record', () => seenBy(reset) !== undefined)
   reset.gossip.status.report({ pair, read })
-  await until('a record after the clock reset', () => seenBy(observer)?.report.state === 'running')
+  await waitFor(
+    'a record after the clock reset',
+    () => seenBy(observer)?.report.state === 'running'
+  )
   t.is(observer.gossip.status.table.nameOf(pair.key), 'web')
   t.ok(older.frames.length > 0 && !older.gone)
   t.ok(
@@ -56,6 +59,6 @@ test('a new peer receives the records of 1,000 nodes with their ages', timeout, 
     relay.gossip.status.table.add({ ...makeRecord(`web-${index}`, 1, network.id), ageMs: DAY })
   }
   const { table } = (await makeNode(t, network, via(relay))).gossip.status
-  await until('all records', () => table.size === 1_000)
+  await waitFor('all records', () => table.size === 1_000)
   t.ok(table.list().every(({ ageMs }) => ageMs >= DAY && ageMs < DAY + MINUTE))
 })

@@ -7,11 +7,11 @@ import { openStore, type TestStore } from '../../../support/feed/stores.ts'
 import { slowedClock } from '../../../support/net/clocks.ts'
 import {
   makeNode,
-  until,
   type Node,
   type NodeOptions,
   type TestNetwork
 } from '../../../support/net/test-network.ts'
+import { waitFor } from '../../../support/wait.ts'
 
 /** The stream members that data connection tests use. */
 export interface DataStream {
@@ -49,7 +49,7 @@ export async function createStoreNode(
     store.replicate(stream, { isBehind, isData, data: () => (mayDial ? info.data() : null) })
   })
   const dial = async (): Promise<void> => {
-    await until('a data connection', () => (dials[0]?.() ?? null) !== null)
+    await waitFor('a data connection', () => (dials[0]?.() ?? null) !== null)
     mayDial = true
   }
   return { ...node, store, log, folder, data, swarm, dial }

@@ -7,9 +7,9 @@ import {
   makeNetwork,
   makeNode,
   sameTrustState,
-  until,
   type Node
 } from '../../../support/net/test-network.ts'
+import { waitFor } from '../../../support/wait.ts'
 
 const hasLogged = ({ events }: Pick<Node, 'events'>, name: string): boolean =>
   events.some(({ event }) => event === name)
@@ -18,13 +18,13 @@ test('a suspended node disconnects and catches up on resume', async (t) => {
   const network = makeNetwork()
   const fixed = await makeNode(t, network, { knows: [network.first] })
   const node = await makeNode(t, network, { peers: [fixed.gossip.address()!] })
-  await until('a peer', () => sameTrustState(node, fixed))
+  await waitFor('a peer', () => sameTrustState(node, fixed))
   await node.gossip.suspend()
-  await until('gone', () => fixed.gossip.peers().length === 0)
+  await waitFor('gone', () => fixed.gossip.peers().length === 0)
   await fixed.authority.intake(network.second, 'test')
   t.absent(sameTrustState(node, fixed))
   await node.gossip.resume()
-  await until('the second trust', () => sameTrustState(node, fixed))
+  await waitFor('the second trust', () => sameTrustState(node, fixed))
   t.is(node.gossip.peers().length, 1)
 })
 
@@ -57,9 +57,9 @@ test('statements reach all nodes after the fleet moves into shards', async (t) =
     }
     nodes.push(await makeNode(t, network, options))
   }
-  await until('all have moved', () => nodes.every((node) => hasLogged(node, 'gossip-shards')))
+  await waitFor('all have moved', () => nodes.every((node) => hasLogged(node, 'gossip-shards')))
   await nodes[0]!.authority.intake(network.second, 'test')
-  await until('all nodes sync', () => nodes.every((node) => sameTrustState(node, nodes[0]!)))
+  await waitFor('all nodes sync', () => nodes.every((node) => sameTrustState(node, nodes[0]!)))
   t.ok(nodes.every(({ authority }) => authority.trustState.trust?.body.version === 2))
 })
 
@@ -70,6 +70,6 @@ test('a node knows whether it reaches the DHT', async (t) => {
   await down.destroy()
   const nodes = await Promise.all(choices.map((options) => makeNode(t, makeNetwork(), options)))
   const states = () => nodes.map(({ gossip }) => gossip.reachesDht())
-  await until('both have tried', () => !states().slice(0, 2).includes(null))
+  await waitFor('both have tried', () => !states().slice(0, 2).includes(null))
   t.alike(states(), [true, false, undefined])
 })

@@ -18,7 +18,8 @@ import {
   type ActNode
 } from '../../../support/net/signer-evidence.ts'
 import { rejects } from '../../../support/net/rogue-peer.ts'
-import { sameTrustState, until } from '../../../support/net/test-network.ts'
+import { sameTrustState } from '../../../support/net/test-network.ts'
+import { waitFor } from '../../../support/wait.ts'
 
 const network = actNetwork()
 const { first, release, pause } = network.statements
@@ -45,9 +46,9 @@ test('S79 a node with both protocol versions bridges versions 1 and 2', async (t
   const streams: string[] = []
   const two = await actNode(t, network, { peers, versions: { low: 2, high: 2 } })
   two.gossip.onStream((_, { key }) => streams.push(toHex(key)))
-  await until('the oldest and newest nodes sync', () => sameTrustState(two, one))
+  await waitFor('the oldest and newest nodes sync', () => sameTrustState(two, one))
   // That takes only one of the three connections.
-  await until(
+  await waitFor(
     'the other connections',
     () => seenBy(both, one)?.ready === true && loggedRangeError(one) && loggedRangeError(two)
   )
@@ -59,9 +60,9 @@ test('S79 a node with both protocol versions bridges versions 1 and 2', async (t
     ]
   )
   one.gossip.publish(brakeBy(network, person(1)))
-  await until('a brake of the oldest reaches the newest', () => liveBrakes(two, network) === 1)
+  await waitFor('a brake of the oldest reaches the newest', () => liveBrakes(two, network) === 1)
   await two.authority.intake(pause, 'test')
-  await until('a pause of the newest reaches the oldest', () => sameTrustState(one, two))
+  await waitFor('a pause of the newest reaches the oldest', () => sameTrustState(one, two))
   t.is(seenBy(two, one)?.ready, false, 'they have no version in common')
   t.ok(loggedRangeError(one) && loggedRangeError(two), 'both log PROTOCOL_RANGE')
   t.ok(streams.includes(toHex(one.gossip.key)), 'the connection stays open for replication')
@@ -83,20 +84,20 @@ test('S79 an outdated peer is notified, stays connected and is re-evaluated', as
     running: () => old,
     versions: { low: 1, high: 1 }
   })
-  await until('both are seen as behind', () =>
+  await waitFor('both are seen as behind', () =>
     [late, legacy].every((node) => verdictOf(ahead, node) === 'behind')
   )
-  await until('told of the newest', () => advisedRelease(late) !== null)
+  await waitFor('told of the newest', () => advisedRelease(late) !== null)
   t.is(toHex(advisedRelease(late)!), toHex(newest.release))
-  await until('statements come all the same', () =>
+  await waitFor('statements come all the same', () =>
     [late, legacy].every((node) => sameTrustState(node, ahead))
   )
   t.is(advisedRelease(legacy), null, 'version 1 has no BEHIND frame')
   late.gossip.publish(brakeBy(network, person(1)))
-  await until('its evidence is heard', () => liveBrakes(ahead, network) === 1)
+  await waitFor('its evidence is heard', () => liveBrakes(ahead, network) === 1)
   now.running = fresh
-  await until('it upgraded and says so', () => verdictOf(ahead, late) === 'current')
-  await until('the notice is cleared', () => advisedRelease(late) === null)
+  await waitFor('it upgraded and says so', () => verdictOf(ahead, late) === 'current')
+  await waitFor('the notice is cleared', () => advisedRelease(late) === null)
   t.is(verdictOf(ahead, legacy), 'behind')
   t.is(rejects([...ahead.events, ...late.events, ...legacy.events]), 0)
 })
@@ -109,16 +110,16 @@ test('S79 evidence from a peer is ignored unless its release is admitted', async
     peers,
     running: unknownRelease
   })
-  await until('judged', () => verdictOf(node, unadmitted) === 'unadmitted')
+  await waitFor('judged', () => verdictOf(node, unadmitted) === 'unadmitted')
   unadmitted.gossip.publish(brakeBy(network, person(1)))
   // This peer upgraded while disconnected and brings the release statement with it.
   const knows = [first, release, wireOf(second)]
   const upgraded = await actNode(t, network, { knows, peers, running: () => fresh })
   upgraded.gossip.publish(brakeBy(network, person(2)))
-  await until('heard', () => liveBrakes(node, network) === 1)
-  await until('its release came along', () => verdictOf(node, upgraded) === 'current')
+  await waitFor('heard', () => liveBrakes(node, network) === 1)
+  await waitFor('its release came along', () => verdictOf(node, upgraded) === 'current')
   t.is(liveBrakes(node, network), 1, 'the unadmitted peer is still ignored')
   await unadmitted.authority.intake(pause, 'test')
-  await until('its statements pass', () => sameTrustState(node, unadmitted))
+  await waitFor('its statements pass', () => sameTrustState(node, unadmitted))
   t.is(rejects([...node.events, ...unadmitted.events, ...upgraded.events]), 0)
 })

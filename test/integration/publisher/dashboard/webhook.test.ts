@@ -12,8 +12,8 @@ import { pathsInHome } from '../../../../lib/publisher/context.ts'
 import { runInProcess } from '../../../support/cli/in-process-cli.ts'
 import { chatServices, type Reply } from '../../../support/dashboard/chat-services.ts'
 import { makeFleet } from '../../../support/dashboard/samples.ts'
-import { until } from '../../../support/net/test-network.ts'
 import { listenOnFreePort } from '../../../support/ports.ts'
+import { waitFor } from '../../../support/wait.ts'
 
 const halted = makeFleet('halted')
 const event = currentEvents(halted, halted)[0]!
@@ -78,7 +78,7 @@ async function startReceiver(
   async function send(events: readonly FleetEvent[], count: number, options = {}): Promise<void> {
     const webhook = await open(options)
     for (const item of events) webhook.send(item)
-    await until(`${count} requests`, () => requests.length >= count)
+    await waitFor(`${count} requests`, () => requests.length >= count)
     await webhook.close()
   }
   return { requests, warnings, open, send }
@@ -233,7 +233,7 @@ test('a deleted Discord webhook is not called again', async (t) => {
   const webhook = await open()
   webhook.send(event)
   webhook.send(second)
-  await until('the warning', () => warnings.length > 0)
+  await waitFor('the warning', () => warnings.length > 0)
   await webhook.close()
   t.is(requests.length, 1)
   t.alike(warnings, ['does not exist; no more events will be sent'])

@@ -1,8 +1,12 @@
 // Tests signing on an offline machine that has only a request file and a build.
 import test from 'brittle'
 import { copyFileSync, cpSync, mkdirSync, readdirSync } from 'node:fs'
-import { InProcessSigners, useFastKeyDerivation } from '../../../support/cli/in-process-cli.ts'
-import { errorOf, hintOf } from '../../../support/cli/signers.ts'
+import {
+  InProcessSigners,
+  useFastKeyDerivation,
+  errorOf,
+  hintOf
+} from '../../../support/cli/in-process-cli.ts'
 
 useFastKeyDerivation()
 

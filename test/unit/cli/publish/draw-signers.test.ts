@@ -4,8 +4,12 @@ import { decodeEntry } from '../../../../lib/core/records/authority/signature-en
 import { decodeAnswer } from '../../../../lib/core/records/signer-exchange.ts'
 import { readLineFile } from '../../../../lib/core/trust/z32-file.ts'
 import { realDisk } from '../../../../lib/host/system/disk.ts'
-import { InProcessSigners, useFastKeyDerivation } from '../../../support/cli/in-process-cli.ts'
-import { errorOf, hintOf } from '../../../support/cli/signers.ts'
+import {
+  InProcessSigners,
+  useFastKeyDerivation,
+  errorOf,
+  hintOf
+} from '../../../support/cli/in-process-cli.ts'
 
 useFastKeyDerivation()
 

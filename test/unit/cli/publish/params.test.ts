@@ -1,8 +1,11 @@
 // Tests how the publisher validates, diffs and displays parameters before signing.
 import { rmSync, writeFileSync } from 'node:fs'
 import test from 'brittle'
-import { InProcessSigners, useFastKeyDerivation } from '../../../support/cli/in-process-cli.ts'
-import { errorOf } from '../../../support/cli/signers.ts'
+import {
+  InProcessSigners,
+  useFastKeyDerivation,
+  errorOf
+} from '../../../support/cli/in-process-cli.ts'
 
 useFastKeyDerivation()
 

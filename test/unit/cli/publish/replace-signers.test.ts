@@ -1,7 +1,11 @@
 // Tests replacing some or all signers while a release is live.
 import test from 'brittle'
-import { InProcessSigners, useFastKeyDerivation } from '../../../support/cli/in-process-cli.ts'
-import { errorOf, hintOf } from '../../../support/cli/signers.ts'
+import {
+  InProcessSigners,
+  useFastKeyDerivation,
+  errorOf,
+  hintOf
+} from '../../../support/cli/in-process-cli.ts'
 
 useFastKeyDerivation()
 

@@ -1,8 +1,12 @@
 // Tests the review shown before signing, which is derived from the signed bytes.
 import test from 'brittle'
 import { chmodSync, cpSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
-import { InProcessSigners, useFastKeyDerivation } from '../../../support/cli/in-process-cli.ts'
-import { errorOf, hintOf } from '../../../support/cli/signers.ts'
+import {
+  InProcessSigners,
+  useFastKeyDerivation,
+  errorOf,
+  hintOf
+} from '../../../support/cli/in-process-cli.ts'
 
 useFastKeyDerivation()
 

@@ -5,9 +5,10 @@ import {
   InProcessCli,
   InProcessSigners,
   useFastKeyDerivation,
-  type PublishCliResult
+  type PublishCliResult,
+  errorOf,
+  hintOf
 } from '../../../support/cli/in-process-cli.ts'
-import { errorOf, hintOf } from '../../../support/cli/signers.ts'
 
 useFastKeyDerivation()
 

@@ -1,7 +1,12 @@
 import test from 'brittle'
 import { HOUR } from '../../../../lib/core/base/units.ts'
-import { releaseA, releaseB } from '../../../support/cutover/simulated-host.ts'
-import { installed, replay, upgrade } from '../../../support/cutover/upgrades.ts'
+import {
+  releaseA,
+  releaseB,
+  installed,
+  upgrade,
+  replay
+} from '../../../support/cutover/simulated-host.ts'
 
 const about = { tag: 'analysis', release: releaseB } as const
 

@@ -8,9 +8,10 @@ import {
   releaseA,
   releaseB,
   releaseC,
-  SimulatedHost
+  SimulatedHost,
+  installed,
+  upgrade
 } from '../../../support/cutover/simulated-host.ts'
-import { installed, upgrade } from '../../../support/cutover/upgrades.ts'
 
 type Outcome = 'exit' | 'timeout'
 

@@ -5,9 +5,15 @@ import * as fc from 'fast-check'
 import { HOUR, MINUTE } from '../../../../lib/core/base/units.ts'
 import type { Report } from '../../../../lib/core/cutover/commands.ts'
 import { mayRestart } from '../../../../lib/core/cutover/edges/control-restart.ts'
-import { installed, replay, upgrade } from '../../../support/cutover/upgrades.ts'
-import type { HostBehavior } from '../../../support/cutover/host-behavior.ts'
-import { releaseA, releaseB, type SimulatedHost } from '../../../support/cutover/simulated-host.ts'
+import {
+  releaseA,
+  releaseB,
+  type SimulatedHost,
+  type HostBehavior,
+  installed,
+  upgrade,
+  replay
+} from '../../../support/cutover/simulated-host.ts'
 
 const overlap = { level: 2 } as const
 const exclusive = { handover: 'exclusive', level: 2 } as const

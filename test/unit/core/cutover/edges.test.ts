@@ -6,12 +6,14 @@ import { loggedTag, type Event } from '../../../../lib/core/cutover/events.ts'
 import { isQuarantined } from '../../../../lib/core/cutover/quarantine.ts'
 import type { HandoverPlan } from '../../../../lib/core/cutover/state.ts'
 import { upgradeScenarios, playScenario } from '../../../support/crash/upgrade-scenarios.ts'
-import { installed, replay, upgrade } from '../../../support/cutover/upgrades.ts'
 import {
   releaseA,
   releaseB,
   releaseC,
-  SimulatedHost
+  SimulatedHost,
+  installed,
+  upgrade,
+  replay
 } from '../../../support/cutover/simulated-host.ts'
 import { toText } from '../../../../lib/core/base/bytes.ts'
 

@@ -1,7 +1,12 @@
 // An app that does not support the current era is stopped until a release that does arrives.
 import test from 'brittle'
-import { installed, upgrade } from '../../../support/cutover/upgrades.ts'
-import { releaseA, releaseB, releaseC } from '../../../support/cutover/simulated-host.ts'
+import {
+  releaseA,
+  releaseB,
+  releaseC,
+  installed,
+  upgrade
+} from '../../../support/cutover/simulated-host.ts'
 
 test('a suspended app exits, is not restarted, and is replaced by the next release', (t) => {
   const sim = installed(releaseA)

@@ -8,8 +8,7 @@ import {
   encodePointer,
   type Pointer
 } from '../../../../lib/core/records/current-pointer.ts'
-import { installed, upgrade } from '../../../support/cutover/upgrades.ts'
-import { releaseA, releaseB } from '../../../support/cutover/simulated-host.ts'
+import { releaseA, releaseB, installed, upgrade } from '../../../support/cutover/simulated-host.ts'
 
 const pointer: Pointer = {
   v: 1,

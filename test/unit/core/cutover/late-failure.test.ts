@@ -3,9 +3,14 @@ import test from 'brittle'
 import { HOUR, MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import type { Reason } from '../../../../lib/core/cutover/failure-reasons.ts'
 import { appHealth, lateFailureAlarm } from '../../../../lib/daemon/node/app-health.ts'
-import type { HostBehavior } from '../../../support/cutover/host-behavior.ts'
-import { releaseA, releaseB, type SimulatedHost } from '../../../support/cutover/simulated-host.ts'
-import { installed, upgrade } from '../../../support/cutover/upgrades.ts'
+import {
+  releaseA,
+  releaseB,
+  type SimulatedHost,
+  type HostBehavior,
+  installed,
+  upgrade
+} from '../../../support/cutover/simulated-host.ts'
 
 /** `releaseB` has passed its trial. */
 function committed(rules: HostBehavior = {}): SimulatedHost {

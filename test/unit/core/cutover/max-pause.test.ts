@@ -2,8 +2,13 @@ import test from 'brittle'
 import { HOUR } from '../../../../lib/core/base/units.ts'
 import { isQuarantined } from '../../../../lib/core/cutover/quarantine.ts'
 import type { HandoverPlan } from '../../../../lib/core/cutover/state.ts'
-import { installed, upgrade } from '../../../support/cutover/upgrades.ts'
-import { releaseA, releaseB, type SimulatedHost } from '../../../support/cutover/simulated-host.ts'
+import {
+  releaseA,
+  releaseB,
+  type SimulatedHost,
+  installed,
+  upgrade
+} from '../../../support/cutover/simulated-host.ts'
 
 /**
  * Tests `handover.maxPause`, the downtime limit of an exclusive handover, against both the

@@ -3,9 +3,10 @@ import {
   releaseA,
   releaseB,
   releaseC,
-  type SimulatedHost
+  type SimulatedHost,
+  installed,
+  upgrade
 } from '../../../support/cutover/simulated-host.ts'
-import { installed, upgrade } from '../../../support/cutover/upgrades.ts'
 
 const plans = [{}, { handover: 'exclusive' }, { shadow: 'prefer' }] as const
 

@@ -9,15 +9,17 @@ import {
   upgradeScenarios as allStories,
   playScenario as tellStory
 } from '../../../support/crash/upgrade-scenarios.ts'
-import { installed, replay, upgrade } from '../../../support/cutover/upgrades.ts'
 import {
   Killed,
   releaseA,
   releaseB,
   releaseC,
-  type SimulatedHost
+  type SimulatedHost,
+  type HostBehavior,
+  installed,
+  upgrade,
+  replay
 } from '../../../support/cutover/simulated-host.ts'
-import type { HostBehavior } from '../../../support/cutover/host-behavior.ts'
 
 /** Drives one upgrade to its end. */
 function drive(sim: SimulatedHost, scenario: 'good' | 'fleet-rollback'): void {

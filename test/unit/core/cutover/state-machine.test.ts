@@ -9,12 +9,13 @@ import {
 } from '../../../../lib/core/cutover/failure-reasons.ts'
 import { step } from '../../../../lib/core/cutover/state-machine.ts'
 import type { Event } from '../../../../lib/core/cutover/events.ts'
-import { installed, upgrade } from '../../../support/cutover/upgrades.ts'
 import {
   releaseA,
   releaseB,
   releaseC,
-  SimulatedHost
+  SimulatedHost,
+  installed,
+  upgrade
 } from '../../../support/cutover/simulated-host.ts'
 
 test('a first install passes each stage and commits', (t) => {

@@ -4,8 +4,7 @@ import type { Event } from '../../../../lib/core/cutover/events.ts'
 import type { Op, CutoverState } from '../../../../lib/core/cutover/state.ts'
 import { step } from '../../../../lib/core/cutover/state-machine.ts'
 import { upgradeScenarios, playScenario } from '../../../support/crash/upgrade-scenarios.ts'
-import { installed } from '../../../support/cutover/upgrades.ts'
-import { releaseA, releaseB, releaseC } from '../../../support/cutover/simulated-host.ts'
+import { releaseA, releaseB, releaseC, installed } from '../../../support/cutover/simulated-host.ts'
 
 /** `built` is never entered: building is part of fetching. */
 type StateName = Exclude<Op['state'], 'built'> | 'idle'

@@ -27,8 +27,7 @@ test('when the fleet size is unknown, nodes with the lowest tickets report first
 const censusCounts = (nodes: number): readonly number[] => {
   const policy = compilePlan('standard', { nodes })
   const fleet = new TestFleet({ nodes: 30 })
-  fleet.installed(fleet.release(1, policy))
-  fleet.run(2 * MINUTE)
+  fleet.installFirst(policy, 2 * MINUTE)
   for (const node of fleet.nodes) node.off = true
   fleet.nowMs += 5 * HOUR
   for (const node of fleet.nodes) {
@@ -55,8 +54,7 @@ test('a census reports whether the node can migrate its state to the release', (
   const plan = compilePlan('small', { nodes: 3 })
   const requires = { ...plan.targeting.requires, schemas: [3, 5] }
   const fleet = new TestFleet({ nodes: 3 })
-  fleet.installed(fleet.release(1, plan))
-  fleet.run(MINUTE)
+  fleet.installFirst(plan, MINUTE)
   const id = fleet.release(2, { ...plan, targeting: { ...plan.targeting, requires } })
   const [node] = fleet.nodes
   const reportFor = (schema: number | null): readonly unknown[] => {

@@ -12,8 +12,7 @@ function fourNodeFleet(behaves: () => 'good' | 'crash' = () => 'good'): {
   next: Bytes
 } {
   const fleet = new TestFleet({ nodes: 4, behaves })
-  fleet.installed(fleet.release(1, small))
-  fleet.run(5 * SECOND)
+  fleet.installFirst(small, 5 * SECOND)
   return { fleet, next: fleet.release(2, small) }
 }
 

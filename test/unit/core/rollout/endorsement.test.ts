@@ -27,9 +27,7 @@ interface EndorseOptions {
 
 function setup() {
   const fleet = new TestFleet({ nodes: 3 })
-  const first = fleet.release(1, policy(null))
-  fleet.installed(first)
-  fleet.run(5 * SECOND)
+  const first = fleet.installFirst(policy(null), 5 * SECOND)
   const release = fleet.release(2, policy(auditor))
   const endorse = (about: Bytes, options: EndorseOptions = {}) => {
     const { by = auditor, network = fleet.network.id, given = true, seq = 1, ttlMs = 0 } = options

@@ -17,9 +17,7 @@ test('the fast plan is valid and takes minutes at any size', (t) => {
 test('a small fleet completes a release that fixes the one it runs', (t) => {
   const policy = compilePlan('fast', { nodes: 3 })
   const fleet = new TestFleet({ nodes: 3 })
-  const first = fleet.release(1, policy)
-  fleet.installed(first)
-  fleet.run(5 * SECOND)
+  const first = fleet.installFirst(policy, 5 * SECOND)
   const fix = fleet.release(2, policy, { fixes: first })
   const isCompleted = (): boolean =>
     fleet.nodes.every(({ decision }) => decision?.completed.some((id) => equal(id, fix)))

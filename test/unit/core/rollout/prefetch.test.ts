@@ -9,8 +9,7 @@ import { fiveMinutePlan } from '../../../support/rollout/quick-plan.ts'
 test('a lagging node does not alternate between fetching two releases', longTimeout, (t) => {
   const nodes = 60
   const fleet = new TestFleet({ nodes, latencyMs: 10_000 })
-  fleet.installed(fleet.release(1, fiveMinutePlan(nodes)))
-  fleet.run(MINUTE)
+  fleet.installFirst(fiveMinutePlan(nodes), MINUTE)
   // The default hold-back of 3 % is empty in one of six fleets of this size.
   const second = fleet.release(2, fiveMinutePlan(nodes, { holdBack: 10 }))
   const isCompleted = () =>

@@ -20,8 +20,7 @@ const plans = [
 function begin(plan: object, seq = 2) {
   const fleet = new TestFleet({ nodes, latencyMs: 500 })
   const { policy } = readPolicyFile(plan, { nodes })
-  fleet.installed(fleet.release(1, policy))
-  fleet.run(2 * MINUTE)
+  fleet.installFirst(policy, 2 * MINUTE)
   const release = fleet.release(seq, { ...policy, ext: withReleaseCommand(policy.ext) })
   const started = () => fleet.nodes.filter(({ attempts }) => attempts.length > 0)
   fleet.run(2 * HOUR, () => started().length > 0)

@@ -20,8 +20,7 @@ class Fleet extends TestFleet {
     super({ nodes: size })
     const file = { plan: 'fast', stages: stagesOf([30, 100], '30s') }
     const { policy } = readPolicyFile(file, { nodes: size })
-    this.installed(this.release(1, policy))
-    this.run(MINUTE)
+    this.installFirst(policy, MINUTE)
     this.id = this.release(2, policy)
     const members = assignedNodes(this, this.pool.rollout(toHex(this.id))!, 1)!
     this.canaries = this.nodes.filter((node) => members.some(({ hex }) => hex === node.hex))

@@ -26,9 +26,7 @@ function createFleet(options: TestFleetOptions): {
   first: ReturnType<TestFleet['release']>
 } {
   const fleet = new TestFleet(options)
-  const first = fleet.release(1, quickPlan(options.nodes))
-  fleet.installed(first)
-  fleet.run(5 * SECOND)
+  const first = fleet.installFirst(quickPlan(options.nodes), 5 * SECOND)
   return { fleet, first }
 }
 

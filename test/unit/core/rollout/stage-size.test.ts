@@ -12,8 +12,7 @@ import { TestFleet } from '../../../support/rollout/test-fleet.ts'
 test('the stage size is known unless the census misses too many nodes', longTimeout, (t) => {
   const policy = compilePlan('short', { nodes: 100 })
   const fleet = new TestFleet({ nodes: 100 })
-  fleet.installed(fleet.release(1, policy))
-  fleet.run(5 * MINUTE)
+  fleet.installFirst(policy, 5 * MINUTE)
   const rollout = fleet.pool.rollout(toHex(fleet.release(2, policy)))!
   const { bands, draw } = rollout
   const at = { trustState: fleet.trustState, pool: fleet.pool, nowMs: fleet.nowMs }

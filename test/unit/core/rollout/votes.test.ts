@@ -30,8 +30,7 @@ interface Fixture {
 function setup(terms: object = { votes }, options: Partial<TestFleetOptions> = {}): Fixture {
   const fleet = new TestFleet({ nodes: 0, ...options })
   for (let i = 0; i < 5; i++) fleet.addNode({ mayVote: true, operator: `o${i % 2}` })
-  fleet.installed(fleet.release(1, policy({})))
-  fleet.run(5 * SECOND)
+  fleet.installFirst(policy({}), 5 * SECOND)
   return { fleet, release: fleet.release(2, policy(terms)) }
 }
 

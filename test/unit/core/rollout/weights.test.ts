@@ -98,8 +98,7 @@ test('equal weights defer no node, and input order does not matter', (t) => {
 test('nodes with half of the fleet weight are deferred and report the reason', longTimeout, (t) => {
   const weights = Array.from({ length: 20 }, (_, i) => (i === 5 ? 19 : 1))
   const fleet = new TestFleet({ nodes: 80, latencyMs: 10_000, weights })
-  fleet.installed(fleet.release(1, plan))
-  fleet.run(MINUTE)
+  fleet.installFirst(plan, MINUTE)
   const release = fleet.release(2, plan)
   const heavies = fleet.nodes.filter(({ index }) => index % 20 === 5)
   const texts = new Map<number, string>()

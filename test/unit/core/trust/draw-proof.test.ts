@@ -6,7 +6,6 @@ import type { TrustState } from '../../../../lib/core/trust/state/trust-state.ts
 import { releaseSeed } from '../../../../lib/core/trust/state/release-draw.ts'
 import { emptyTrustState, findHeldRelease } from '../../../../lib/core/trust/state/derive-state.ts'
 import { drawHash, deriveSeed } from '../../../../lib/core/trust/draw.ts'
-import { admit } from '../../../../lib/core/trust/intake/admit.ts'
 import { drawProof } from '../../../../lib/core/trust/queries/draw-proof.ts'
 import {
   drawEntry,
@@ -19,9 +18,9 @@ import {
   signed,
   signRelease,
   signTrust,
-  testNowMs,
   unsigned
 } from '../../../support/statements.ts'
+import { applyStatement } from '../../../support/role-evidence.ts'
 
 // Signers 1 and 2 are draw signers. Releases need two of signers 1 to 3.
 const anchors = [makeAnchor(1), makeAnchor(2)]
@@ -35,10 +34,7 @@ const entries = [drawEntry(bare, 1, anchors[0]!, 5), drawEntry(bare, 2, anchors[
 const drawn = { ...bare, entries }
 
 function after(...statements: readonly Statement[]): TrustState {
-  return statements.reduce((trustState, statement) => {
-    const verdict = admit(trustState, statement, testNowMs)
-    return 'trustState' in verdict && verdict.trustState !== null ? verdict.trustState : trustState
-  }, emptyTrustState(network.id))
+  return statements.reduce(applyStatement, emptyTrustState(network.id))
 }
 
 test('a draw proof can be verified with hashes alone', (t) => {

@@ -4,7 +4,6 @@ import type { Statement } from '../../../../lib/core/records/authority/statement
 import type { TrustState } from '../../../../lib/core/trust/state/trust-state.ts'
 import { emptyTrustState } from '../../../../lib/core/trust/state/derive-state.ts'
 import { hash } from '../../../../lib/core/trust/hash.ts'
-import { admit } from '../../../../lib/core/trust/intake/admit.ts'
 import { authorityDigest } from '../../../../lib/core/trust/queries/state-digest.ts'
 import {
   foundNetwork,
@@ -15,18 +14,15 @@ import {
   nodePair,
   signControl,
   signRelease,
-  signRevoke,
-  testNowMs
+  signRevoke
 } from '../../../support/statements.ts'
+import { applyStatement } from '../../../support/role-evidence.ts'
 
 const network = foundNetwork()
 const empty = emptyTrustState(network.id)
 
 function after(...statements: readonly Statement[]): TrustState {
-  return statements.reduce((trustState, statement) => {
-    const verdict = admit(trustState, statement, testNowMs)
-    return 'trustState' in verdict && verdict.trustState !== null ? verdict.trustState : trustState
-  }, empty)
+  return statements.reduce(applyStatement, empty)
 }
 
 /** An independent implementation of the authority digest. */

@@ -7,7 +7,6 @@ import type { TrustState } from '../../../../lib/core/trust/state/trust-state.ts
 import { admittedReleases } from '../../../../lib/core/trust/state/release-order.ts'
 import { hasKey } from '../../../../lib/core/trust/state/quorum.ts'
 import { emptyTrustState, isTrustExpired } from '../../../../lib/core/trust/state/derive-state.ts'
-import { admit } from '../../../../lib/core/trust/intake/admit.ts'
 import { verifyMembership } from '../../../../lib/core/trust/membership.ts'
 import { SlotRegistry } from '../../../../lib/core/trust/slot-registry.ts'
 import { permission } from '../../../../lib/core/trust/queries/release-permission.ts'
@@ -29,6 +28,7 @@ import {
   testNowMs,
   type TrustSpec
 } from '../../../support/statements.ts'
+import { applyStatement } from '../../../support/role-evidence.ts'
 
 // Equivalents of the TUF conformance cases other than rotation, named after the originals.
 const network = foundNetwork()
@@ -38,10 +38,7 @@ function trustOf(version: number, spec: TrustSpec = {}): Trust {
 }
 
 function after(...statements: readonly Statement[]): TrustState {
-  return statements.reduce((trustState, statement) => {
-    const verdict = admit(trustState, statement, testNowMs)
-    return 'trustState' in verdict && verdict.trustState !== null ? verdict.trustState : trustState
-  }, emptyTrustState(network.id))
+  return statements.reduce(applyStatement, emptyTrustState(network.id))
 }
 
 /** Root keys change at every version, so that each trust is needed to reach the next. */

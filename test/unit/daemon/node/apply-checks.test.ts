@@ -30,9 +30,7 @@ function createFleet(): {
   readonly next: Bytes
 } {
   const fleet = new TestFleet({ nodes: 3 })
-  const first = fleet.release(1, policy)
-  fleet.installed(first)
-  fleet.run(5 * SECOND)
+  const first = fleet.installFirst(policy, 5 * SECOND)
   return { testFleet: fleet, first, next: fleet.release(2, policy) }
 }
 

@@ -14,7 +14,6 @@ import type { Statement } from '../../../../lib/core/records/authority/statement
 import type { RolloutAction, Decision } from '../../../../lib/core/rollout/decide/decision.ts'
 import type { TrustState } from '../../../../lib/core/trust/state/trust-state.ts'
 import { emptyTrustState } from '../../../../lib/core/trust/state/derive-state.ts'
-import { admit } from '../../../../lib/core/trust/intake/admit.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
 import {
   foundNetwork,
@@ -25,8 +24,8 @@ import {
   signRelease,
   testNowMs
 } from '../../../support/statements.ts'
-import { installed, upgrade } from '../../../support/cutover/upgrades.ts'
-import { SimulatedHost } from '../../../support/cutover/simulated-host.ts'
+import { SimulatedHost, installed, upgrade } from '../../../support/cutover/simulated-host.ts'
+import { admitAll } from '../../../support/role-evidence.ts'
 
 const network = foundNetwork()
 
@@ -41,11 +40,7 @@ const [idA, idB, idC] = ids
 const [nameA, nameB, nameC] = names
 
 function trustStateOf(...more: readonly Statement[]): TrustState {
-  return [network.first, ...statements, ...more].reduce((trustState, statement) => {
-    const verdict = admit(trustState, statement, testNowMs)
-    if ('trustState' in verdict && verdict.trustState) return verdict.trustState
-    throw new Error(`not admitted: ${JSON.stringify(verdict)}`)
-  }, emptyTrustState(network.id))
+  return admitAll(emptyTrustState(network.id), [network.first, ...statements, ...more])
 }
 
 const plain = trustStateOf()

@@ -4,19 +4,15 @@ import test, { type TestContext } from 'brittle'
 import { DAY, HOUR, MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import type { EraPorts } from '../../../../lib/daemon/node/eras/ports.ts'
 import type { Era } from '../../../../lib/core/records/authority/era.ts'
-import type { Release } from '../../../../lib/core/records/authority/release.ts'
 import type { Statement } from '../../../../lib/core/records/authority/statement.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
 import {
-  foundNetwork,
   headUnder,
   idOfStatement,
   makeEra,
-  makeRelease,
   nodePair,
   signEra,
-  signRelease,
   testNowMs
 } from '../../../support/statements.ts'
 import {
@@ -24,14 +20,7 @@ import {
   openNode,
   type NodeHarness
 } from '../../../support/node/node-harness.ts'
-
-const network = foundNetwork({ membership: 'open' })
-const { policy } = readPolicyFile({ plan: 'small' }, { nodes: 1 })
-
-function release(seq: number, fields: Partial<Release> = {}): Statement {
-  const body = makeRelease(network.id, { seq, label: `${seq}.0.0`, policy, ...fields })
-  return signRelease(network.id, body)
-}
+import { network, release } from '../../../support/node/upgraded-node.ts'
 
 const first = release(1)
 const second = release(2)

@@ -14,8 +14,12 @@ import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-fi
 import { admit } from '../../../../lib/core/trust/intake/admit.ts'
 import { emptyTrustState } from '../../../../lib/core/trust/state/derive-state.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
-import { SimulatedHost } from '../../../support/cutover/simulated-host.ts'
-import { installed, replay, upgrade } from '../../../support/cutover/upgrades.ts'
+import {
+  SimulatedHost,
+  installed,
+  upgrade,
+  replay
+} from '../../../support/cutover/simulated-host.ts'
 import {
   foundNetwork,
   idOfStatement,

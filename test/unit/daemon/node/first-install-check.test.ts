@@ -6,15 +6,14 @@ import { FirstInstallCheck, type Observation } from '../../../../lib/net/replica
 import type { TrustState } from '../../../../lib/core/trust/state/trust-state.ts'
 import type { Checkpoint } from '../../../../lib/core/trust/state/chain.ts'
 import { emptyTrustState } from '../../../../lib/core/trust/state/derive-state.ts'
-import { admit } from '../../../../lib/core/trust/intake/admit.ts'
 import {
   foundNetwork,
   idOf,
   idOfStatement,
   makeTrust,
-  signTrust,
-  testNowMs
+  signTrust
 } from '../../../support/statements.ts'
+import { admitAll } from '../../../support/role-evidence.ts'
 
 const network = foundNetwork()
 const second = signTrust(network.id, makeTrust({ version: 2 }), [1, 2])
@@ -25,14 +24,7 @@ function trustStateOf(
   statements: readonly (typeof second)[],
   checkpoint: Checkpoint | null = null
 ): TrustState {
-  return statements.reduce(
-    (trustState, statement) => {
-      const verdict = admit(trustState, statement, testNowMs)
-      if ('trustState' in verdict && verdict.trustState) return verdict.trustState
-      throw new Error(`not admitted: ${verdict.tag}`)
-    },
-    emptyTrustState(network.id, checkpoint)
-  )
+  return admitAll(emptyTrustState(network.id, checkpoint), statements)
 }
 
 function peers(count: number, trustVersion = 1): Observation {

@@ -2,32 +2,20 @@
 import test, { type TestContext } from 'brittle'
 import { isOtaError, OtaError } from '../../../../lib/core/base/errors.ts'
 import { HOUR, MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
-import type { Release } from '../../../../lib/core/records/authority/release.ts'
 import type { Statement } from '../../../../lib/core/records/authority/statement.ts'
-import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
 import {
-  foundNetwork,
   idOf,
   idOfStatement,
   makeControl,
-  makeRelease,
   makeTrust,
   signControl,
-  signRelease,
   signTrust,
   wire
 } from '../../../support/statements.ts'
 import { settle, openNode, type NodeHarness } from '../../../support/node/node-harness.ts'
 import { codeOf } from '../../../support/error-code.ts'
-
-const network = foundNetwork({ membership: 'open' })
-const { policy } = readPolicyFile({ plan: 'small' }, { nodes: 1 })
-
-function release(seq: number, fields: Partial<Release> = {}): Statement {
-  const body = makeRelease(network.id, { seq, label: `${seq}.0.0`, policy, ...fields })
-  return signRelease(network.id, body)
-}
+import { network, release } from '../../../support/node/upgraded-node.ts'
 
 const first = release(1)
 const second = release(2)

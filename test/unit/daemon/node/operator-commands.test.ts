@@ -4,42 +4,22 @@ import { DAY, HOUR, MINUTE } from '../../../../lib/core/base/units.ts'
 import { zoneOffset } from '../../../../lib/host/config/time-zone.ts'
 import type { NodeOptions } from '../../../../lib/daemon/node/dependencies.ts'
 import type { Window } from '../../../../lib/core/records/authority/policy.ts'
-import type { Release } from '../../../../lib/core/records/authority/release.ts'
 import type { Statement } from '../../../../lib/core/records/authority/statement.ts'
-import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
-import {
-  foundNetwork,
-  idOfStatement,
-  makeRelease,
-  signRelease,
-  testNowMs
-} from '../../../support/statements.ts'
-import { NodeHarness, type NodeHarnessOptions } from '../../../support/node/node-harness.ts'
+import { idOfStatement, testNowMs } from '../../../support/statements.ts'
+import type { NodeHarness } from '../../../support/node/node-harness.ts'
+import { openNode } from '../../../support/node/node-harness.ts'
 import { codeOf } from '../../../support/error-code.ts'
-
-const network = foundNetwork({ membership: 'open' })
-const { policy } = readPolicyFile({ plan: 'small' }, { nodes: 1 })
-
-function release(seq: number, fields: Partial<Release> = {}): Statement {
-  const body = makeRelease(network.id, { seq, label: `${seq}.0.0`, policy, ...fields })
-  return signRelease(network.id, body)
-}
+import { network, release } from '../../../support/node/upgraded-node.ts'
 
 const [first, second] = [release(1), release(2)]
 /** Supersedes `second`, so it does not queue behind it. */
 const third = release(3, { supersedes: idOfStatement(second) })
 const nameOf = (statement: Statement): string => toZ32(idOfStatement(statement))
 
-async function openNode(t: TestContext, options: NodeHarnessOptions = {}): Promise<NodeHarness> {
-  const opened = await NodeHarness.open(network, options)
-  t.teardown(() => opened.close())
-  return opened
-}
-
 /** A node running the first release with these options. */
 async function running(t: TestContext, wants: Partial<NodeOptions> = {}): Promise<NodeHarness> {
-  const harness = await openNode(t, { wants })
+  const harness = await openNode(t, network, { wants })
   await harness.deliver(network.first, first)
   await harness.node.attach()
   await harness.run(20 * MINUTE)
@@ -55,7 +35,7 @@ async function restartNode(
 ): Promise<NodeHarness> {
   await harness.close()
   harness.deployer.recover(true)
-  const after = await openNode(t, { before: harness, wants })
+  const after = await openNode(t, network, { before: harness, wants })
   await after.node.attach()
   return after
 }

@@ -9,14 +9,14 @@ import { defaultHandoverPlan } from '../../../../lib/core/cutover/state.ts'
 import { step } from '../../../../lib/core/cutover/state-machine.ts'
 import { changedNotes, readPersistedState } from '../../../../lib/daemon/node/journal-notes.ts'
 import { afterStep, type PersistedState } from '../../../../lib/daemon/node/persisted-state.ts'
-import { installed } from '../../../support/cutover/upgrades.ts'
 import {
   releaseA,
   releaseB,
   releaseC,
-  type SimulatedHost
+  type SimulatedHost,
+  type HostBehavior,
+  installed
 } from '../../../support/cutover/simulated-host.ts'
-import type { HostBehavior } from '../../../support/cutover/host-behavior.ts'
 
 const initial: PersistedState = {
   treatment: null,

@@ -12,7 +12,6 @@ import type { AuthorityCheckInput } from '../../../../lib/core/rollout/decide/au
 import type { TrustState } from '../../../../lib/core/trust/state/trust-state.ts'
 import type { KnownRelease } from '../../../../lib/core/trust/state/known-statement.ts'
 import { emptyTrustState, findHeldRelease } from '../../../../lib/core/trust/state/derive-state.ts'
-import { admit } from '../../../../lib/core/trust/intake/admit.ts'
 import {
   foundNetwork,
   headUnder,
@@ -26,6 +25,7 @@ import {
   signTrust,
   testNowMs
 } from '../../../support/statements.ts'
+import { admitAll } from '../../../support/role-evidence.ts'
 
 const network = foundNetwork()
 const first = signRelease(network.id, makeRelease(network.id))
@@ -33,11 +33,7 @@ const next = signRelease(network.id, makeRelease(network.id, { seq: 2, label: '2
 const nextId = idOfStatement(next)
 
 function trustStateOf(...statements: readonly Statement[]): TrustState {
-  return statements.reduce((trustState, statement) => {
-    const result = admit(trustState, statement, testNowMs)
-    if ('trustState' in result && result.trustState) return result.trustState
-    throw new Error(`not admitted: ${JSON.stringify(result)}`)
-  }, emptyTrustState(network.id))
+  return admitAll(emptyTrustState(network.id), statements)
 }
 
 interface Overrides {

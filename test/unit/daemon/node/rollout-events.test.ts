@@ -6,8 +6,11 @@ import { alarmCode, decisionEvents } from '../../../../lib/daemon/node/rollout-e
 import type { Decision } from '../../../../lib/core/rollout/decide/decision.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
-import { upgrade } from '../../../support/cutover/upgrades.ts'
-import { releaseA, SimulatedHost as Machine } from '../../../support/cutover/simulated-host.ts'
+import {
+  releaseA,
+  SimulatedHost as Machine,
+  upgrade
+} from '../../../support/cutover/simulated-host.ts'
 import { TestFleet } from '../../../support/rollout/test-fleet.ts'
 
 /** Codes of the alarms raised on a simulated host. */

@@ -17,7 +17,7 @@ import {
   nodePair,
   signRelease
 } from '../../../support/statements.ts'
-import { NodeHarness } from '../../../support/node/node-harness.ts'
+import { openNode } from '../../../support/node/node-harness.ts'
 
 const anchors = [makeAnchor(1), makeAnchor(2)]
 const network = foundNetwork({
@@ -39,8 +39,7 @@ function rootOf({ key, index, value, path }: NonNullable<PositionView['proof']>[
 }
 
 test('S59 the rollout position can be recomputed from the output of why', async (t) => {
-  const harness = await NodeHarness.open(network)
-  t.teardown(() => harness.close())
+  const harness = await openNode(t, network)
   const bare = signRelease(
     network.id,
     makeRelease(network.id, { policy, drawSigners, drawNumber: 41 }),
@@ -72,8 +71,7 @@ test('S59 the rollout position can be recomputed from the output of why', async 
 })
 
 test('without draw signers the seed derives from the release and the proof is null', async (t) => {
-  const harness = await NodeHarness.open(network)
-  t.teardown(() => harness.close())
+  const harness = await openNode(t, network)
   const statement = signRelease(network.id, makeRelease(network.id, { policy }))
   await harness.deliver(network.first, statement)
   await harness.node.attach()
@@ -84,8 +82,7 @@ test('without draw signers the seed derives from the release and the proof is nu
 })
 
 test('a node without a release has no position and explains its wait', async (t) => {
-  const harness = await NodeHarness.open(network)
-  t.teardown(() => harness.close())
+  const harness = await openNode(t, network)
   await harness.node.attach()
   await harness.run(MINUTE)
   const why = await harness.node.why(null)

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { noop } from '../../../../lib/core/base/noop.ts'
 import { DaemonSupervisor } from '../../../../lib/host/launcher/daemon-supervisor.ts'
 import { startTime } from '../../../../lib/host/launcher/pid-files.ts'
-import { until } from '../../../support/net/test-network.ts'
+import { waitFor } from '../../../support/wait.ts'
 
 /** At SIGTERM, it sends its first helper another signal and records which one ended it. */
 const daemon = `const fs = require('fs')
@@ -21,9 +21,9 @@ test("a stopping daemon's helpers are signalled only after it has exited", async
     { pids: join(home, 'pids'), onFatalExit: noop, onUnexpectedExit: noop, own: null }
   )
   supervisor.start()
-  await until('the daemon', () => existsSync(join(home, 'ready')))
+  await waitFor('the daemon', () => existsSync(join(home, 'ready')))
   await supervisor.stop()
   t.is(readFileSync(join(home, 'signal'), 'utf8'), 'SIGKILL')
   const left = Number(readFileSync(join(home, 'left'), 'utf8'))
-  await until('the other helper to end', () => startTime(left) === null)
+  await waitFor('the other helper to end', () => startTime(left) === null)
 })

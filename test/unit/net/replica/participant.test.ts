@@ -8,7 +8,7 @@ import { Participant } from '../../../../lib/net/replica/participant.ts'
 import type { VoteChoice } from '../../../../lib/core/rollout/approval/draft-vote.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
-import { NodeHarness } from '../../../support/node/node-harness.ts'
+import { openNode } from '../../../support/node/node-harness.ts'
 import { codeOf } from '../../../support/subscribe/subscription-helpers.ts'
 import { trustStateWith } from '../../../support/role-evidence.ts'
 import { TestFleet } from '../../../support/rollout/test-fleet.ts'
@@ -99,8 +99,7 @@ test('a decision that waits for a sync starts one, at most every ten seconds', a
 })
 
 test('a refused vote does not stop the daemon', async (t) => {
-  const box = await NodeHarness.open(network)
-  t.teardown(() => box.close())
+  const box = await openNode(t, network)
   await box.deliver(network.first, statement)
   t.is(await codeOf(box.node.vote(toZ32(release), 'yes', '')), 'NOT_ELIGIBLE')
   t.alike(box.failures, [])

@@ -46,8 +46,7 @@ export class ChannelRunner {
       return this.#crashes.has(name) ? 'crash' : 'good'
     }
     this.#fleet = new TestFleet({ nodes, latencyMs: 5_000, behaves })
-    this.#fleet.installed(this.#fleet.release(1, policy))
-    this.#fleet.run(MINUTE)
+    this.#fleet.installFirst(policy, MINUTE)
   }
 
   play({ do: action, after, until }: ChannelStep): void {
