@@ -75,7 +75,7 @@ export const current: Build = {
 /** Where a build keeps a module, given its path below `lib` in the released builds. */
 export function modulePath(root: string, path: string): string {
   const layered = ['core', 'net', 'host', 'library'].map((layer) => `${layer}/${path}`)
-  const candidates = [...layered, path.replace(/^publish\//, 'publisher/')]
+  const candidates = [path, ...layered, path.replace(/^publish\//, 'publisher/')]
   return candidates.find((moved) => existsSync(join(root, 'lib', `${moved}.ts`))) ?? path
 }
 
