@@ -11,7 +11,7 @@ import {
 import { decodeBody } from './authority/statement-body.ts'
 import type { CoreRef } from './authority/release.ts'
 import { decodeStatement, STATEMENT } from './authority/statement.ts'
-import { decodeWhole, encodeWhole, struct, type Codec } from './codec/codec.ts'
+import { struct, encodeAndDecode, type Codec, type Infer } from './codec/codec.ts'
 import { list } from './codec/collections.ts'
 import { id, key, uint, within } from './codec/primitives.ts'
 
@@ -23,15 +23,6 @@ export const frameHeadBytes = 4
 /** The last bytes of a bundle: BLAKE2b-256 of everything before them. */
 export const bundleSumBytes = 32
 
-/** A bundle's table of contents. It is untrusted. */
-export interface BundleHead {
-  readonly network: Bytes
-  /** The number of statement and evidence frames, which come first. */
-  readonly records: number
-  /** The cores whose blocks follow in this order, one block per frame. */
-  readonly cores: readonly CoreRef[]
-}
-
 /** A reference to a static core. Its key can be recomputed from the blocks. */
 export const coreRef: Codec<CoreRef> = struct({
   key,
@@ -39,30 +30,29 @@ export const coreRef: Codec<CoreRef> = struct({
   bytes: within(uint, { min: 1 })
 })
 
-const head: Codec<BundleHead> = struct({
+/** A bundle's table of contents. It is untrusted. */
+export type BundleHead = Infer<typeof head>
+const head = struct({
   network: id,
+  /** The number of statement and evidence frames, which come first. */
   records: within(uint, { min: 0, max: offlineRecordsMax, code: 'OVER_LIMIT' }),
+  /** The cores whose blocks follow in this order, one block per frame. */
   cores: list(offlineCoresMax, coreRef)
 })
 
-const headOptions = { what: 'bundle', bytesMax: 128 + offlineCoresMax * 64 }
-
 /** The maximum frame size per section, checked before allocating. */
 export const frameBytesMaxOf = {
-  head: headOptions.bytesMax,
+  head: 128 + offlineCoresMax * 64,
   paper: statementBytesMax,
   block: coreBlockBytesMax
 } as const
 
-/** Sorts the cores by key. Throws `OVER_LIMIT` for too many records or cores. */
-export function encodeBundleHead(value: BundleHead): Bytes {
-  return encodeWhole(head, value, headOptions.what)
-}
-
-/** Throws `NOT_CANONICAL` and `OVER_LIMIT`. */
-export function decodeBundleHead(bytes: Bytes): BundleHead {
-  return decodeWhole(head, bytes, headOptions)
-}
+/** Sorts the cores by key. */
+export const [encodeBundleHead, decodeBundleHead] = encodeAndDecode(
+  'bundle',
+  head,
+  frameBytesMaxOf.head
+)
 
 /** Encodes a frame's length prefix. */
 export function encodeFrameHead(size: number): Bytes {

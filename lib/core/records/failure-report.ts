@@ -1,8 +1,8 @@
 /** A node's last failures, as its signers read them. All text is untrusted. */
 import { fromText, toText, type Bytes } from '../base/bytes.ts'
 import { KIB } from '../base/units.ts'
-import { decodeWhole, encodeWhole, struct, type Codec } from './codec/codec.ts'
-import { ext, inOrder, opt, type Ext } from './codec/collections.ts'
+import { decodeWhole, encodeWhole, struct, type Codec, type Infer } from './codec/codec.ts'
+import { ext, inOrder, opt } from './codec/collections.ts'
 import { blob, id, key, ms, uint } from './codec/primitives.ts'
 import { clipped } from './status-report.ts'
 
@@ -10,41 +10,6 @@ export const failureReportBytesMax = 16 * KIB
 const failuresMax = 5
 export const failingRoutesMax = 10
 const outputBytesMax = 4 * KIB
-
-/** What one version did on a route. */
-export interface RouteResult {
-  readonly requests: number
-  /** Requests that failed, were refused or went unanswered. */
-  readonly failed: number
-  /** Of the successes, in microseconds. */
-  readonly p95Us: number | null
-}
-
-export interface FailingRoute {
-  readonly name: string
-  readonly old: RouteResult
-  readonly new: RouteResult
-}
-
-export interface ReportedFailure {
-  readonly release: Bytes
-  readonly atMs: number
-  /** `app`, `shadow`, `hook`, `install`, `traffic`, or a source added by a later version. */
-  readonly source: string
-  readonly message: string
-  readonly probe: string | null
-  readonly fault: { readonly text: string; readonly remedy: string } | null
-  readonly routes: readonly FailingRoute[]
-  /** The end of stdout and stderr. */
-  readonly output: string
-}
-
-export interface FailureReport {
-  /** The author, so that no node can pass on another's report as its own. */
-  readonly node: Bytes
-  /** Newest first. */
-  readonly failures: readonly ReportedFailure[]
-}
 
 const outputBytes = blob(outputBytesMax)
 /** UTF-8 with any characters, of which the last are kept. */
@@ -57,22 +22,38 @@ const output: Codec<string> = {
   }
 }
 
-const result = struct<RouteResult>({ requests: uint, failed: uint, p95Us: opt(uint) })
-const route = struct<FailingRoute>({ name: clipped(128), old: result, new: result })
-const failure = struct<ReportedFailure>({
+/** What one version did on a route. */
+export type RouteResult = Infer<typeof result>
+const result = struct({
+  requests: uint,
+  /** Requests that failed, were refused or went unanswered. */
+  failed: uint,
+  /** Of the successes, in microseconds. */
+  p95Us: opt(uint)
+})
+
+export type FailingRoute = Infer<typeof route>
+const route = struct({ name: clipped(128), old: result, new: result })
+
+export type ReportedFailure = Infer<typeof failure>
+const failure = struct({
   release: id,
   atMs: ms,
+  /** `app`, `shadow`, `hook`, `install`, `traffic`, or a source added by a later version. */
   source: clipped(16),
   message: clipped(512),
   probe: opt(clipped(512)),
-  fault: opt(
-    struct<NonNullable<ReportedFailure['fault']>>({ text: clipped(256), remedy: clipped(256) })
-  ),
+  fault: opt(struct({ text: clipped(256), remedy: clipped(256) })),
   routes: inOrder(failingRoutesMax, route),
+  /** The end of stdout and stderr. */
   output
 })
-const report = struct<FailureReport & { readonly ext: readonly Ext[] }>({
+
+export type FailureReport = Omit<Infer<typeof report>, 'ext'>
+const report = struct({
+  /** The author, so that no node can pass on another's report as its own. */
   node: key,
+  /** Newest first. */
   failures: inOrder(failuresMax, failure),
   ext
 })

@@ -4,21 +4,10 @@ import { OtaError } from '../base/errors.ts'
 import { coreBlockBytesMax, offlineCoresMax, offlineRecordsMax } from '../base/limits.ts'
 import type { CoreRef } from './authority/release.ts'
 import { coreRef } from './bundle.ts'
-import { decodeWhole, encodeWhole, struct, tagged, type Codec } from './codec/codec.ts'
+import { struct, tagged, encodeAndDecode, type Codec, type Infer } from './codec/codec.ts'
 import { list } from './codec/collections.ts'
 import { id, u8, uint } from './codec/primitives.ts'
 import type { AuthId } from './frames/authority.ts'
-
-/** The list of a mirror's files. File names are the ids in z-base-32. */
-export interface MirrorIndex {
-  readonly network: Bytes
-  /** Files `statements/<id>`, and how many signatures each has. */
-  readonly statements: readonly AuthId[]
-  /** Files `evidence/<id>`. */
-  readonly evidence: readonly Bytes[]
-  /** Files `cores/<key>`. */
-  readonly cores: readonly CoreRef[]
-}
 
 const authId: Codec<AuthId> = struct({ type: u8, id, a: uint, b: uint, sigs: uint })
 
@@ -27,33 +16,30 @@ const tagText = 'upswell/mirror/1'
 /** The first bytes of an index. */
 export const mirrorTag = fromText(tagText)
 
-const index: Codec<MirrorIndex> = tagged(
+/** The list of a mirror's files. File names are the ids in z-base-32. */
+export type MirrorIndex = Infer<typeof index>
+const index = tagged(
   tagText,
   struct({
     network: id,
+    /** Files `statements/<id>`, and how many signatures each has. */
     statements: list(offlineRecordsMax, authId),
+    /** Files `evidence/<id>`. */
     evidence: list(offlineRecordsMax, id),
+    /** Files `cores/<key>`. */
     cores: list(offlineCoresMax, coreRef)
   })
 )
 
 /** The size limit covers the tag, the network, three counts and the largest possible entries. */
-const indexOptions = {
-  what: 'mirror index',
-  bytesMax: 64 + offlineRecordsMax * (60 + 32) + offlineCoresMax * 50
-}
+export const mirrorIndexBytesMax = 64 + offlineRecordsMax * (60 + 32) + offlineCoresMax * 50
 
-export const mirrorIndexBytesMax = indexOptions.bytesMax
-
-/** Sorts all lists. Throws `OVER_LIMIT` for too many entries. */
-export function encodeMirrorIndex(value: MirrorIndex): Bytes {
-  return encodeWhole(index, value, indexOptions.what)
-}
-
-/** Throws `NOT_CANONICAL` and `OVER_LIMIT`. */
-export function decodeMirrorIndex(bytes: Bytes): MirrorIndex {
-  return decodeWhole(index, bytes, indexOptions)
-}
+/** Sorts all lists. */
+export const [encodeMirrorIndex, decodeMirrorIndex] = encodeAndDecode(
+  'mirror index',
+  index,
+  mirrorIndexBytesMax
+)
 
 /** An entry in the block table of a core file. */
 export interface BlockEntry {

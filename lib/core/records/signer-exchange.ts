@@ -1,15 +1,22 @@
 import { concat, fromText, type Bytes } from '../base/bytes.ts'
 import { entryBytesMax, membershipBytesMax, statementBytesMax } from '../base/limits.ts'
-import { signedInvite, type Invite } from './authority/membership.ts'
+import { signedInvite } from './authority/membership.ts'
 import {
   decodeStatement,
   encodeStatement,
   entry as entryCodec,
-  type Entry,
   type Statement,
   type StatementParts
 } from './authority/statement.ts'
-import { decodeWhole, encodeWhole, struct, tagged, type Codec } from './codec/codec.ts'
+import {
+  decodeWhole,
+  encodeWhole,
+  struct,
+  tagged,
+  encodeAndDecode,
+  type Codec,
+  type Infer
+} from './codec/codec.ts'
 import { opt } from './codec/collections.ts'
 import { fixed, id, key, text, u32, uint, within } from './codec/primitives.ts'
 
@@ -38,29 +45,13 @@ export function decodeRequest(bytes: Bytes): Statement {
 }
 
 /** One signer's entry for the statement of that id. */
-export interface Answer {
-  readonly statement: Bytes
-  readonly entry: Entry
-}
+export type Answer = Infer<typeof answer>
+const answer = tagged(ANSWER_TAG, struct({ statement: id, entry: entryCodec }))
 
-const answer: Codec<Answer> = tagged(ANSWER_TAG, struct({ statement: id, entry: entryCodec }))
-
-/** Throws `OVER_LIMIT` for an oversized entry. */
-export function encodeAnswer(value: Answer): Bytes {
-  return encodeWhole(answer, value, 'answer')
-}
-
-/** Throws `NOT_CANONICAL` or `OVER_LIMIT`. */
-export function decodeAnswer(bytes: Bytes): Answer {
-  return decodeWhole(answer, bytes, { what: 'answer', bytesMax: 64 + entryBytesMax })
-}
+export const [encodeAnswer, decodeAnswer] = encodeAndDecode('answer', answer, 64 + entryBytesMax)
 
 /** A signer's public keys, as collected by the founder of a network. */
-export interface Card {
-  readonly label: string
-  readonly key: Bytes
-  readonly feed: Bytes
-  readonly draw: { readonly root: Bytes; readonly first: number } | null
+export interface Card extends Infer<typeof commonFields> {
   /** The X25519 key with which an external signer reads private releases. */
   readonly reader?: Bytes
   /** Made by `key` over `cardCanonical`. */
@@ -69,13 +60,8 @@ export interface Card {
 
 export type CardFields = Omit<Card, 'signature'>
 
-const cardFields = {
-  label: text(32),
-  key,
-  feed: key,
-  draw: opt(struct<NonNullable<Card['draw']>>({ root: id, first: u32 }))
-}
-const commonFields = tagged(CARD_TAG, struct<Omit<CardFields, 'reader'>>(cardFields))
+const draw = opt(struct({ root: id, first: u32 }))
+const commonFields = tagged(CARD_TAG, struct({ label: text(32), key, feed: key, draw }))
 const signature = fixed(64)
 
 /** A reader key is present if more than the signature remains. */
@@ -108,25 +94,16 @@ export function decodeCard(bytes: Bytes): Card {
 }
 
 /** The secret a new node joins with: an invite, its key seed and a trust checkpoint. */
-export interface InviteFile {
-  readonly invite: Invite
-  readonly seed: Bytes
-  /** The checkpoint of the join string. For version 1, `trustId` is the network id. */
-  readonly join: { readonly version: number; readonly trustId: Bytes }
-}
-
-const inviteFile: Codec<InviteFile> = struct({
+export type InviteFile = Infer<typeof inviteFile>
+const inviteFile = struct({
   invite: signedInvite,
   seed: fixed(32),
-  join: struct<InviteFile['join']>({ version: within(uint, { min: 1 }), trustId: id })
+  /** The checkpoint of the join string. For version 1, `trustId` is the network id. */
+  join: struct({ version: within(uint, { min: 1 }), trustId: id })
 })
 
-export function encodeInviteFile(value: InviteFile): Bytes {
-  return encodeWhole(inviteFile, value, 'invite file')
-}
-
-/** Throws `NOT_CANONICAL` or `OVER_LIMIT`. */
-export function decodeInviteFile(bytes: Bytes): InviteFile {
-  const bytesMax = membershipBytesMax + 128
-  return decodeWhole(inviteFile, bytes, { what: 'invite file', bytesMax })
-}
+export const [encodeInviteFile, decodeInviteFile] = encodeAndDecode(
+  'invite file',
+  inviteFile,
+  membershipBytesMax + 128
+)

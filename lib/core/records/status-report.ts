@@ -1,8 +1,7 @@
 /** What a node tells the fleet about itself. For display only; no rollout decision uses it. */
 import { alloc, fromText, type Bytes } from '../base/bytes.ts'
-import type { Label } from './authority/membership.ts'
-import { decodeWhole, encodeWhole, struct, type Codec } from './codec/codec.ts'
-import { ext, inOrder, opt, type Ext } from './codec/collections.ts'
+import { decodeWhole, encodeWhole, struct, type Codec, type Infer } from './codec/codec.ts'
+import { ext, inOrder, opt } from './codec/collections.ts'
 import { id, oneOf, text, u8, uint } from './codec/primitives.ts'
 import { statusBodyBytesMax } from './frames/status.ts'
 
@@ -10,25 +9,6 @@ const labelsMax = 32
 const sharesFailuresTag = 129
 const versionTag = 131
 const hasInviteTag = 130
-
-/** The traffic that one version served. */
-export interface VersionRates {
-  readonly requests: number
-  readonly errors: number
-  /** Latency quantiles in microseconds. */
-  readonly p50Us: number | null
-  readonly p95Us: number | null
-}
-
-/** Why a node waits or failed. */
-export interface StatusReason {
-  /** An error code, or the id of an unmet condition. */
-  readonly code: string
-  /** Written by Upswell, never by the app or the operator. */
-  readonly text: string
-  readonly exitCode: number | null
-  readonly signal: string | null
-}
 
 /** The codes with which a node that serves a release qualifies its canary analysis. */
 export const analysisCodes = { hold: 'resources', unmeasured: 'not-measured' } as const
@@ -47,33 +27,6 @@ export const nodeStates = [
 ] as const
 export type NodeState = (typeof nodeStates)[number]
 
-export interface StatusReport {
-  /** Empty if the node is anonymous. */
-  readonly name: string
-  readonly labels: readonly Label[]
-  readonly kind: 'daemon' | 'library'
-  readonly channel: string
-  /** A `NodeState`, or a state added by a later version. */
-  readonly state: string
-  readonly running: Bytes | null
-  /** The release that `state` and `reason` refer to. */
-  readonly target: Bytes | null
-  readonly reason: StatusReason | null
-  readonly rollout: { readonly release: Bytes; readonly phase: string } | null
-  /** The node's last comparison of `release` with its predecessor. */
-  readonly rates: {
-    readonly release: Bytes
-    readonly old: VersionRates
-    readonly new: VersionRates
-  } | null
-  /** Whether it answers its signers' requests for its failures. */
-  readonly sharesFailures?: boolean
-  /** The node's version of Upswell. Older nodes omit it. */
-  readonly version?: string
-  /** Whether a reusable invite file is on its machine. Sent only where its name is. */
-  readonly hasInvite?: boolean | undefined
-}
-
 /** Text that is cleaned and shortened on writing, so that no name or message prevents a report. */
 export function clipped(bytesMax: number): Codec<string> {
   const codec = text(bytesMax)
@@ -88,32 +41,51 @@ export function clipped(bytesMax: number): Codec<string> {
   }
 }
 
-const rates = struct<VersionRates>({
+/** The traffic that one version served. */
+export type VersionRates = Infer<typeof rates>
+const rates = struct({
   requests: uint,
   errors: uint,
+  /** Latency quantiles in microseconds. */
   p50Us: opt(uint),
   p95Us: opt(uint)
 })
-const report = struct<
-  Omit<StatusReport, 'version' | 'sharesFailures' | 'hasInvite'> & { readonly ext: readonly Ext[] }
->({
+
+/** Why a node waits or failed. */
+export type StatusReason = Infer<typeof reason>
+const reason = struct({
+  /** An error code, or the id of an unmet condition. */
+  code: clipped(32),
+  /** Written by Upswell, never by the app or the operator. */
+  text: clipped(200),
+  exitCode: opt(u8),
+  signal: opt(clipped(16))
+})
+
+export interface StatusReport extends Omit<Infer<typeof report>, 'ext'> {
+  /** Whether it answers its signers' requests for its failures. */
+  readonly sharesFailures?: boolean
+  /** The node's version of Upswell. Older nodes omit it. */
+  readonly version?: string
+  /** Whether a reusable invite file is on its machine. Sent only where its name is. */
+  readonly hasInvite?: boolean | undefined
+}
+
+const report = struct({
+  /** Empty if the node is anonymous. */
   name: clipped(64),
-  labels: inOrder(labelsMax, struct<Label>({ name: clipped(32), value: clipped(64) })),
+  labels: inOrder(labelsMax, struct({ name: clipped(32), value: clipped(64) })),
   kind: oneOf(['daemon', 'library']),
   channel: clipped(32),
+  /** A `NodeState`, or a state added by a later version. */
   state: clipped(16),
   running: opt(id),
+  /** The release that `state` and `reason` refer to. */
   target: opt(id),
-  reason: opt(
-    struct<StatusReason>({
-      code: clipped(32),
-      text: clipped(200),
-      exitCode: opt(u8),
-      signal: opt(clipped(16))
-    })
-  ),
-  rollout: opt(struct<NonNullable<StatusReport['rollout']>>({ release: id, phase: clipped(16) })),
-  rates: opt(struct<NonNullable<StatusReport['rates']>>({ release: id, old: rates, new: rates })),
+  reason: opt(reason),
+  rollout: opt(struct({ release: id, phase: clipped(16) })),
+  /** The node's last comparison of `release` with its predecessor. */
+  rates: opt(struct({ release: id, old: rates, new: rates })),
   ext
 })
 

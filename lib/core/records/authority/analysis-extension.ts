@@ -1,25 +1,10 @@
 /** The policy extension that configures each node's canary analysis. */
 import { equal } from '../../base/bytes.ts'
-import { encodeWhole, struct, type Codec } from '../codec/codec.ts'
+import { encodeWhole, struct, type Infer } from '../codec/codec.ts'
 import { list, type Ext } from '../codec/collections.ts'
 import { bool, ms, oneOf, ppm, text, uint, within } from '../codec/primitives.ts'
 import { readPolicyExtension } from './approval-extensions.ts'
 import { policyTags } from './statement-body.ts'
-
-/** Ratios are in thousandths. A regression must exceed both the ratio and the absolute margin. */
-export interface AnalysisTerms {
-  /** With `require`, a node without enough data neither upgrades nor reports success. */
-  readonly policy: 'off' | 'prefer' | 'require'
-  readonly errorRatio: number
-  readonly errorMarginPpm: number
-  readonly latencyRatio: number
-  readonly latencyMarginMs: number
-  /** The new version's share of the traffic; 0 for no split. */
-  readonly splitPpm: number
-  readonly sticky: boolean
-  /** Absolute margins of named metrics, in millionths of their unit. */
-  readonly metricMargins: readonly { readonly name: string; readonly margin: number }[]
-}
 
 export const defaultAnalysisTerms: AnalysisTerms = {
   policy: 'prefer',
@@ -34,14 +19,19 @@ export const defaultAnalysisTerms: AnalysisTerms = {
 
 const ratio = within(uint, { min: 1_000, max: 1_000_000 })
 
-const codec: Codec<AnalysisTerms> = struct({
+/** Ratios are in thousandths. A regression must exceed both the ratio and the absolute margin. */
+export type AnalysisTerms = Infer<typeof codec>
+const codec = struct({
+  /** With `require`, a node without enough data neither upgrades nor reports success. */
   policy: oneOf(['off', 'prefer', 'require']),
   errorRatio: ratio,
   errorMarginPpm: ppm,
   latencyRatio: ratio,
   latencyMarginMs: ms,
+  /** The new version's share of the traffic; 0 for no split. */
   splitPpm: ppm,
   sticky: bool,
+  /** Absolute margins of named metrics, in millionths of their unit. */
   metricMargins: list(5, struct({ name: text(32), margin: uint }))
 })
 

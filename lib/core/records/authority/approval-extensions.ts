@@ -1,25 +1,9 @@
 /** The policy extensions for operator votes and external endorsement. */
-import type { Bytes } from '../../base/bytes.ts'
-import { isOtaError } from '../../base/errors.ts'
-import { decodeWhole, encodeWhole, refine, struct, type Codec } from '../codec/codec.ts'
+import { orNull } from '../../base/errors.ts'
+import { decodeWhole, encodeWhole, refine, struct, type Codec, type Infer } from '../codec/codec.ts'
 import type { Ext } from '../codec/collections.ts'
 import { key, ppm, text, within, uint } from '../codec/primitives.ts'
 import { policyTags } from './statement-body.ts'
-
-/** Vote parameters in addition to the policy's `approvals.votes…` fields. */
-export interface Ballot {
-  /** The share of the total weight that must vote, including abstentions. */
-  readonly turnoutPpm: number
-  /** The total voting weight when the release was drafted. */
-  readonly weight: number
-}
-
-/** A key outside the trust that must endorse a release before it is installed. */
-export interface Endorser {
-  readonly key: Bytes
-  /** Display name, such as that of an auditor. */
-  readonly name: string
-}
 
 /** A decoded policy extension. An unreadable one holds the release. */
 export type ExtensionValue<T> = T | 'none' | 'unreadable'
@@ -27,14 +11,27 @@ export type ExtensionValue<T> = T | 'none' | 'unreadable'
 /** The maximum total voting weight of a network. */
 export const ballotWeightMax = 16_777_216
 
-const ballot: Codec<Ballot> = struct({
+/** Vote parameters in addition to the policy's `approvals.votes…` fields. */
+export type Ballot = Infer<typeof ballot>
+const ballot = struct({
+  /** The share of the total weight that must vote, including abstentions. */
   turnoutPpm: ppm,
+  /** The total voting weight when the release was drafted. */
   weight: within(uint, { min: 1, max: ballotWeightMax })
 })
 
-const endorser: Codec<Endorser> = refine(struct({ key, name: text(32) }), ({ name }, fail) => {
-  if (name === '') fail('NOT_CANONICAL', 'endorser name must not be empty')
-})
+/** A key outside the trust that must endorse a release before it is installed. */
+export type Endorser = Infer<typeof endorser>
+const endorser = refine(
+  struct({
+    key,
+    /** Display name, such as that of an auditor. */
+    name: text(32)
+  }),
+  ({ name }, fail) => {
+    if (name === '') fail('NOT_CANONICAL', 'endorser name must not be empty')
+  }
+)
 
 export function ballotOf(ext: readonly Ext[]): ExtensionValue<Ballot> {
   return readPolicyExtension(ext, policyTags.ballot, ballot)
@@ -73,10 +70,6 @@ export function readPolicyExtension<T>(
 ): ExtensionValue<T> {
   const found = ext.find((extension) => extension.tag === tag)
   if (found === undefined) return 'none'
-  try {
-    return decodeWhole(codec, found.bytes, { what: 'policy extension', bytesMax: 1_024 })
-  } catch (error) {
-    if (isOtaError(error)) return 'unreadable'
-    throw error
-  }
+  const options = { what: 'policy extension', bytesMax: 1_024 }
+  return orNull(() => decodeWhole(codec, found.bytes, options)) ?? 'unreadable'
 }

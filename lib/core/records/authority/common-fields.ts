@@ -1,24 +1,19 @@
 /** Fields shared by several statement bodies. */
 import { unreachable } from '../../base/assert.ts'
 import type { Bytes } from '../../base/bytes.ts'
-import { struct, type Codec } from '../codec/codec.ts'
+import { struct, type Codec, type Infer } from '../codec/codec.ts'
 import { id, ms, uint, within } from '../codec/primitives.ts'
-
-/** The start of every body except a trust: the trust it was signed under and its issue time. */
-export interface Head {
-  readonly trustVersion: number
-  /** For trust version 1, this is the network id. */
-  readonly trustId: Bytes
-  readonly issuedMs: number
-}
 
 export type Floor =
   | { readonly tag: 'none' }
   | { readonly tag: 'self' }
   | { readonly tag: 'release'; readonly id: Bytes }
 
-export const head: Codec<Head> = struct({
+/** The start of every body except a trust: the trust it was signed under and its issue time. */
+export type Head = Infer<typeof head>
+export const head = struct({
   trustVersion: within(uint, { min: 1 }),
+  /** For trust version 1, this is the network id. */
   trustId: id,
   issuedMs: ms
 })

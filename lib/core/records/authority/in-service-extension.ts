@@ -2,9 +2,8 @@
  * The extension in which a release or a revocation names the outcomes that its author knew of.
  * Unlike verdicts, it survives the loss or revocation of every node.
  */
-import type { Bytes } from '../../base/bytes.ts'
 import { channelsMax } from '../../base/limits.ts'
-import { encodeWhole, struct, type Codec } from '../codec/codec.ts'
+import { encodeWhole, struct, type Infer } from '../codec/codec.ts'
 import { list, type Ext } from '../codec/collections.ts'
 import { id } from '../codec/primitives.ts'
 import { readPolicyExtension } from './approval-extensions.ts'
@@ -12,15 +11,11 @@ import { readPolicyExtension } from './approval-extensions.ts'
 /** Not critical: older nodes ignore it. */
 export const inServiceTag = 129
 
-export interface NamedOutcomes {
+export type NamedOutcomes = Infer<typeof outcomes>
+const outcomes = struct({
   /** Each channel's release in service. */
-  readonly completed: readonly Bytes[]
-  /** Each channel's newest halted release, if it is newer than that. */
-  readonly halted: readonly Bytes[]
-}
-
-const outcomes: Codec<NamedOutcomes> = struct({
   completed: list(channelsMax, id),
+  /** Each channel's newest halted release, if it is newer than that. */
   halted: list(channelsMax, id)
 })
 const none: NamedOutcomes = { completed: [], halted: [] }

@@ -1,22 +1,22 @@
 /** The invite extension that tells a new node how to reach the network. */
-import { encodeWhole, struct } from '../codec/codec.ts'
+import { encodeWhole, struct, type Infer } from '../codec/codec.ts'
 import { inOrder, opt, type Ext } from '../codec/collections.ts'
 import { text } from '../codec/primitives.ts'
 import { readPolicyExtension } from './approval-extensions.ts'
 import type { Invite } from './membership.ts'
 
-export interface InviteAddresses {
-  /** `HOST:PORT#KEY` each. */
-  readonly peers: readonly string[]
-  /** `HOST:PORT` of DHT nodes. Empty disables the DHT, and null selects the public one. */
-  readonly bootstrap: readonly string[] | null
-}
-
 /** Not critical, so 0.2.0+253e776 accepts the invite and ignores the addresses. */
 const TAG = 128
 export const inviteAddressesMax = 16
 const addressList = inOrder(inviteAddressesMax, text(330))
-const codec = struct<InviteAddresses>({ peers: addressList, bootstrap: opt(addressList) })
+
+export type InviteAddresses = Infer<typeof codec>
+const codec = struct({
+  /** `HOST:PORT#KEY` each. */
+  peers: addressList,
+  /** `HOST:PORT` of DHT nodes. Empty disables the DHT, and null selects the public one. */
+  bootstrap: opt(addressList)
+})
 
 export function addressesExtension(addresses: InviteAddresses): Ext {
   return { tag: TAG, bytes: encodeWhole(codec, addresses, 'addresses') }

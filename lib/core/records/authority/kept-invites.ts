@@ -1,10 +1,10 @@
 /** The extension in which a trust keeps the invites of enrol keys that were rotated. */
-import { concat, type Bytes } from '../../base/bytes.ts'
-import { isOtaError } from '../../base/errors.ts'
-import { decodeWhole, encodeWhole, struct } from '../codec/codec.ts'
+import { concat } from '../../base/bytes.ts'
+import { orNull } from '../../base/errors.ts'
+import { decodeWhole, encodeWhole, struct, type Infer } from '../codec/codec.ts'
 import { list, type Ext } from '../codec/collections.ts'
 import { bool, key, u16 } from '../codec/primitives.ts'
-import { slotClaim, type SlotClaim } from './revoked-claims.ts'
+import { slotClaim } from './revoked-claims.ts'
 import type { Trust } from './trust.ts'
 
 /** The first version that counts the members of a kept invite. */
@@ -15,28 +15,21 @@ const partBytes = 1_024
 const bytesMax = partBytes * keptInvitesTags.length
 
 /** An invite with its revocations, whose statements end with the key that signed them. */
-export interface KeptInvite {
-  readonly invite: Bytes
-  readonly revoked: readonly number[]
-  readonly claims: readonly SlotClaim[]
-}
-
-export interface RotatedKey {
-  readonly enrol: Bytes
-  /** The root signers state that nobody else has the key. */
-  readonly isPlanned: boolean
-  readonly invites: readonly KeptInvite[]
-}
-
-const keptInvite = struct<KeptInvite>({
+export type KeptInvite = Infer<typeof keptInvite>
+const keptInvite = struct({
   invite: key,
   revoked: list(65_535, u16),
   claims: list(4_096, slotClaim)
 })
-const rotatedKeys = list(
-  4_096,
-  struct<RotatedKey>({ enrol: key, isPlanned: bool, invites: list(65_535, keptInvite) })
-)
+
+export type RotatedKey = Infer<typeof rotatedKey>
+const rotatedKey = struct({
+  enrol: key,
+  /** The root signers state that nobody else has the key. */
+  isPlanned: bool,
+  invites: list(65_535, keptInvite)
+})
+const rotatedKeys = list(4_096, rotatedKey)
 
 const decoded = new WeakMap<readonly Ext[], readonly RotatedKey[]>()
 
@@ -62,10 +55,6 @@ export function withRotatedKeys(trust: Trust, keys: readonly RotatedKey[]): Trus
 function decode(ext: readonly Ext[]): readonly RotatedKey[] {
   const parts = keptInvitesTags.flatMap((tag) => ext.find((part) => part.tag === tag)?.bytes ?? [])
   if (parts.length === 0) return []
-  try {
-    return decodeWhole(rotatedKeys, concat(parts), { what: 'kept invites', bytesMax })
-  } catch (error) {
-    if (isOtaError(error)) return []
-    throw error
-  }
+  const options = { what: 'kept invites', bytesMax }
+  return orNull(() => decodeWhole(rotatedKeys, concat(parts), options)) ?? []
 }

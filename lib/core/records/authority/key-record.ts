@@ -1,10 +1,10 @@
 /** The key record of a private network, and the statements that carry it in parts. */
-import { alloc, concat, isZero, type Bytes } from '../../base/bytes.ts'
+import { alloc, concat, isZero } from '../../base/bytes.ts'
 import { authorityBytesMax } from '../../base/limits.ts'
-import { decodeWhole, encodeWhole, refine, struct, type Codec } from '../codec/codec.ts'
+import { encodeWhole, refine, struct, encodeAndDecode, type Infer } from '../codec/codec.ts'
 import { inOrder, list } from '../codec/collections.ts'
 import { blob, fixed, id, key, u16, u32, u8, within } from '../codec/primitives.ts'
-import { head, type Head } from './common-fields.ts'
+import { head } from './common-fields.ts'
 
 /** Not critical, so older nodes ignore it. */
 export const keyPartType = 128
@@ -16,50 +16,13 @@ const enrollersMax = 64
 export const recordBytesMax = keyPartBytes * keyPartsMax
 
 /** A slice of an encoded record, signed by `author`, who holds an enrol key. */
-export interface KeyPart {
-  readonly head: Head
-  readonly author: Bytes
-  readonly generation: number
-  /** The hash of the whole record. */
-  readonly digest: Bytes
-  readonly index: number
-  readonly count: number
-  readonly bytes: Bytes
-}
-
-export interface ReaderBox {
-  readonly reader: Bytes
-  readonly box: Bytes
-}
-
-export interface InviteEntry {
-  readonly invite: Bytes
-  readonly enrol: Bytes
-  readonly slots: number
-  readonly revoked: readonly number[]
-  /** The group secret, once for each tree node that covers the other slots. */
-  readonly boxes: readonly Bytes[]
-}
-
-/** Gives the secret of a group key to everyone who may read releases. */
-export interface KeyRecord {
-  readonly group: Bytes
-  /** The one-time key from which all boxes are sent. */
-  readonly sender: Bytes
-  /** The secrets of earlier groups, boxed to `group`. */
-  readonly earlier: Bytes
-  /** The group secret, for each signer. */
-  readonly signers: readonly ReaderBox[]
-  readonly invites: readonly InviteEntry[]
-  /** The seeds of the invites' key trees, in their order, for each enrol key. */
-  readonly enrollers: readonly ReaderBox[]
-}
-
-const part: Codec<KeyPart> = refine(
+export type KeyPart = Infer<typeof part>
+const part = refine(
   struct({
     head,
     author: key,
     generation: within(u32, { min: 1 }),
+    /** The hash of the whole record. */
     digest: id,
     index: u8,
     count: within(u8, { min: 1, max: keyPartsMax }),
@@ -72,12 +35,14 @@ const part: Codec<KeyPart> = refine(
 
 const secretBox = fixed(48)
 
-const inviteEntry: Codec<InviteEntry> = refine(
+export type InviteEntry = Infer<typeof inviteEntry>
+const inviteEntry = refine(
   struct({
     invite: key,
     enrol: key,
     slots: within(u16, { min: 1 }),
     revoked: list(65_535, u16),
+    /** The group secret, once for each tree node that covers the other slots. */
     boxes: inOrder(32_768, secretBox)
   }),
   ({ slots, revoked }, fail) => {
@@ -85,13 +50,21 @@ const inviteEntry: Codec<InviteEntry> = refine(
   }
 )
 
-const record = struct<KeyRecord>({
+export type ReaderBox = KeyRecord['signers'][number]
+
+/** Gives the secret of a group key to everyone who may read releases. */
+export type KeyRecord = Infer<typeof record>
+const record = struct({
   group: key,
+  /** The one-time key from which all boxes are sent. */
   sender: key,
+  /** The secrets of earlier groups, boxed to `group`. */
   earlier: blob(16 + 32 * earlierGroupsMax),
-  signers: list(256, struct<ReaderBox>({ reader: key, box: secretBox })),
+  /** The group secret, for each signer. */
+  signers: list(256, struct({ reader: key, box: secretBox })),
   invites: inOrder(invitesMax, inviteEntry),
-  enrollers: list(enrollersMax, struct<ReaderBox>({ reader: key, box: blob(16 + 32 * invitesMax) }))
+  /** The seeds of the invites' key trees, in their order, for each enrol key. */
+  enrollers: list(enrollersMax, struct({ reader: key, box: blob(16 + 32 * invitesMax) }))
 })
 
 /**
@@ -112,20 +85,13 @@ export function issueVersionsOf({ invites, enrollers }: KeyRecord): readonly num
   return invites.map((_, index) => view.getUint32(4 * index, true))
 }
 
-export function encodeKeyPart(value: KeyPart): Bytes {
-  return encodeWhole(part, value, 'key record part')
-}
-
-/** Throws `NOT_CANONICAL` or `OVER_LIMIT`. */
-export function decodeKeyPart(body: Bytes): KeyPart {
-  return decodeWhole(part, body, { what: 'key record part', bytesMax: authorityBytesMax })
-}
-
-export function encodeKeyRecord(value: KeyRecord): Bytes {
-  return encodeWhole(record, value, 'key record')
-}
-
-/** Throws `NOT_CANONICAL` or `OVER_LIMIT`. */
-export function decodeKeyRecord(bytes: Bytes): KeyRecord {
-  return decodeWhole(record, bytes, { what: 'key record', bytesMax: recordBytesMax })
-}
+export const [encodeKeyPart, decodeKeyPart] = encodeAndDecode(
+  'key record part',
+  part,
+  authorityBytesMax
+)
+export const [encodeKeyRecord, decodeKeyRecord] = encodeAndDecode(
+  'key record',
+  record,
+  recordBytesMax
+)

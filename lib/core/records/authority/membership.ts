@@ -10,9 +10,10 @@ import {
   tagged,
   checkSize,
   type Codec,
-  type Fail
+  type Fail,
+  type Infer
 } from '../codec/codec.ts'
-import { ext, list, type Ext } from '../codec/collections.ts'
+import { ext, list } from '../codec/collections.ts'
 import { Reader } from '../codec/reader.ts'
 import { fixed, key, ms, name, text, u16, u8, within } from '../codec/primitives.ts'
 
@@ -20,39 +21,18 @@ import { fixed, key, ms, name, text, u16, u8, within } from '../codec/primitives
 const INVITE_TAG = 'upswell/invite/1'
 const CERTIFICATE_TAG = 'upswell/certificate/1'
 
-export interface Label {
-  readonly name: string
-  readonly value: string
+/** A signature, and the bytes that it covers. */
+interface Signed {
+  readonly canonical: Bytes
+  readonly signature: Bytes
 }
 
 /** A public key that an enrol key has authorized to certify a number of slots. */
-export interface Invite {
-  readonly network: Bytes
-  readonly invite: Bytes
-  readonly issuedMs: number
-  /** The last time at which it can issue certificates; 0 for no expiry. */
-  readonly notAfterMs: number
-  readonly slots: number
-  readonly weight: number
-  /** Bit 0: may vote. */
-  readonly rights: number
-  readonly labels: readonly Label[]
-  readonly enrol: Bytes
-  readonly ext: readonly Ext[]
-  readonly canonical: Bytes
-  readonly signature: Bytes
-}
+export type Invite = InviteFields & Signed
+export type Label = Invite['labels'][number]
 
 /** A reporting key in one slot of an invite, signed by the invite key. */
-export interface Certificate {
-  readonly network: Bytes
-  readonly invite: Bytes
-  readonly slot: number
-  readonly node: Bytes
-  readonly issuedMs: number
-  readonly canonical: Bytes
-  readonly signature: Bytes
-}
+export type Certificate = CertificateFields & Signed
 
 /** An invite and certificate with their combined encoding of at most 1,024 bytes. */
 export interface Membership {
@@ -61,29 +41,25 @@ export interface Membership {
   readonly wire: Bytes
 }
 
-/** The fields signed by the enrol key. */
-export type InviteFields = Omit<Invite, 'canonical' | 'signature'>
-/** The fields signed by the invite key. */
-export type CertificateFields = Omit<Certificate, 'canonical' | 'signature'>
-
 const decodeOptions = { what: 'membership', bytesMax: membershipBytesMax }
 const signatureField = fixed(64)
 
-const inviteFields: Codec<InviteFields> = refine(
-  struct({
-    network: fixed(32),
-    invite: key,
-    issuedMs: ms,
-    notAfterMs: ms,
-    slots: within(u16, { min: 1 }),
-    weight: within(u16, { min: 1 }),
-    rights: u8,
-    labels: list(16, struct({ name, value: text(64) })),
-    enrol: key,
-    ext
-  }),
-  checkInvite
-)
+/** The fields signed by the enrol key. */
+export type InviteFields = Infer<typeof inviteFields>
+const inviteFields = struct({
+  network: fixed(32),
+  invite: key,
+  issuedMs: ms,
+  /** The last time at which it can issue certificates; 0 for no expiry. */
+  notAfterMs: ms,
+  slots: within(u16, { min: 1 }),
+  weight: within(u16, { min: 1 }),
+  /** Bit 0: may vote. */
+  rights: u8,
+  labels: list(16, struct({ name, value: text(64) })),
+  enrol: key,
+  ext
+})
 
 function checkInvite({ labels, issuedMs, notAfterMs }: InviteFields, fail: Fail): void {
   // Different readers could resolve a duplicate label differently.
@@ -94,7 +70,9 @@ function checkInvite({ labels, issuedMs, notAfterMs }: InviteFields, fail: Fail)
     fail('NOT_CANONICAL', 'expires before it is issued')
 }
 
-const certificateFields: Codec<CertificateFields> = struct({
+/** The fields signed by the invite key. */
+export type CertificateFields = Infer<typeof certificateFields>
+const certificateFields = struct({
   network: fixed(32),
   invite: key,
   slot: u16,
@@ -103,9 +81,7 @@ const certificateFields: Codec<CertificateFields> = struct({
 })
 
 /** A record followed by the signature over it. */
-function signed<T, S extends T & { readonly canonical: Bytes; readonly signature: Bytes }>(
-  codec: Codec<T>
-): Codec<S> {
+function signed<T>(codec: Codec<T>): Codec<T & Signed> {
   return {
     write(writer, value) {
       codec.write(writer, value)
@@ -116,12 +92,12 @@ function signed<T, S extends T & { readonly canonical: Bytes; readonly signature
       const fields = codec.read(reader)
       const canonical = copy(reader.since(start))
       const signature = reader.field('signature', () => signatureField.read(reader))
-      return { ...fields, canonical, signature } as S // Cast: S adds just these two.
+      return { ...fields, canonical, signature }
     }
   }
 }
 
-const invite = tagged(INVITE_TAG, inviteFields)
+const invite = tagged(INVITE_TAG, refine(inviteFields, checkInvite))
 const certificate = tagged(CERTIFICATE_TAG, certificateFields)
 /** An invite and its signature, as part of another record. */
 export const signedInvite: Codec<Invite> = signed(invite)
@@ -148,8 +124,6 @@ export function encodeCertificate(fields: CertificateFields): Bytes {
 export function decodeCertificate(bytes: Bytes): Certificate {
   return decodeWhole(signedCertificate, bytes, { ...decodeOptions, what: 'certificate' })
 }
-
-type Signed = Pick<Invite, 'canonical' | 'signature'>
 
 /** Combines a signed invite and certificate. Throws like `decodeMembership`. */
 export function encodeMembership(invitePart: Signed, certificatePart: Signed): Membership {
@@ -179,7 +153,7 @@ export function decodeMembership(bytes: Bytes, network?: Bytes): Membership {
   ) {
     throw new OtaError('WRONG_NETWORK', 'membership: made for another network')
   }
-  checkMatch(invitePart, certificatePart, (code, reason) => reader.fail(code, reason))
+  checkMatch(invitePart, certificatePart, reader.reject)
   return { invite: invitePart, certificate: certificatePart, wire: copy(bytes) }
 }
 

@@ -1,6 +1,6 @@
 /** The extensions that mark a trust or a release as private. See spec/private-releases.md. */
 import { equal, type Bytes } from '../../base/bytes.ts'
-import { decodeWhole, encodeWhole, struct } from '../codec/codec.ts'
+import { decodeWhole, encodeWhole, struct, type Infer } from '../codec/codec.ts'
 import { list, type Ext } from '../codec/collections.ts'
 import { blob, key } from '../codec/primitives.ts'
 import { readPolicyExtension } from './approval-extensions.ts'
@@ -14,21 +14,16 @@ export const privacyTag = 128
 export const privacySince = '0.6.0'
 
 /** The X25519 key of a signer whose Ed25519 key is external and so cannot decrypt. */
-export interface ExternalReader {
-  readonly signer: Bytes
-  readonly reader: Bytes
-}
-
-/** The keys of a private release's cores, sealed to a group key. */
-export interface Envelope {
-  readonly group: Bytes
-  readonly sealed: Bytes
-}
+export type ExternalReader = Infer<typeof externalReader>
+const externalReader = struct({ signer: key, reader: key })
 
 /** Both limits follow from the size of an extension. */
-const externalReaders = list(15, struct<ExternalReader>({ signer: key, reader: key }))
+const externalReaders = list(15, externalReader)
 export const privateCoresMax = 28
-const envelope = struct<Envelope>({ group: key, sealed: blob(80 + 32 * privateCoresMax) })
+
+/** The keys of a private release's cores, sealed to a group key. */
+export type Envelope = Infer<typeof envelope>
+const envelope = struct({ group: key, sealed: blob(80 + 32 * privateCoresMax) })
 
 export function isPrivate({ ext }: Pick<Trust | Release, 'ext'>): boolean {
   return ext.some(({ tag }) => tag === privacyTag)

@@ -1,22 +1,17 @@
 /** The extension in which a revoke ends a node's claim to a slot, but not the slot. */
-import type { Bytes } from '../../base/bytes.ts'
-import { encodeWhole, struct, type Codec } from '../codec/codec.ts'
+import { encodeWhole, struct, type Infer } from '../codec/codec.ts'
 import { list, type Ext } from '../codec/collections.ts'
 import { key, u16 } from '../codec/primitives.ts'
 import { readPolicyExtension } from './approval-extensions.ts'
-
-/** One node's certificate for a slot that another node keeps. */
-export interface SlotClaim {
-  readonly invite: Bytes
-  readonly slot: number
-  readonly node: Bytes
-}
 
 /** Not critical: older nodes ignore it. */
 export const revokedClaimsTag = 130
 /** Follows from the size of an extension. */
 export const revokedClaimsMax = 15
-export const slotClaim: Codec<SlotClaim> = struct({ invite: key, slot: u16, node: key })
+
+/** One node's certificate for a slot that another node keeps. */
+export type SlotClaim = Infer<typeof slotClaim>
+export const slotClaim = struct({ invite: key, slot: u16, node: key })
 const claims = list(revokedClaimsMax, slotClaim)
 
 export function revokedClaimsExtension(values: readonly SlotClaim[]): readonly Ext[] {

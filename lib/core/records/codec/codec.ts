@@ -11,6 +11,9 @@ export interface Codec<T> {
   read(reader: Reader): T
 }
 
+/** The type that a codec reads and writes. */
+export type Infer<C extends Codec<unknown>> = ReturnType<C['read']>
+
 /** Rejects a value during reading or writing. */
 export type Fail = (code: Code, reason: string) => never
 
@@ -21,6 +24,8 @@ export function encodeWhole<T>(codec: Codec<T>, value: T, what: string): Bytes {
   return writer.finish()
 }
 
+const scratchWriter = new Writer('record', 4_096)
+
 /** Whether `value` re-encodes to `bytes`. Calls never nest, so they share one writer. */
 function encodesTo<T>(codec: Codec<T>, value: T, bytes: Bytes): boolean {
   scratchWriter.truncate(0)
@@ -28,8 +33,6 @@ function encodesTo<T>(codec: Codec<T>, value: T, bytes: Bytes): boolean {
   codec.write(scratchWriter, value)
   return equal(scratchWriter.since(0), bytes)
 }
-
-const scratchWriter = new Writer('record', 4_096)
 
 interface DecodeOptions {
   /** Names the record in errors. */
@@ -42,13 +45,9 @@ interface DecodeOptions {
  * Decodes all of `bytes`. Throws `OVER_LIMIT` above `bytesMax`, `NOT_CANONICAL` if the value would
  * encode differently, or a field's error.
  */
-export function decodeWhole<T>(
-  codec: Codec<T>,
-  bytes: Bytes,
-  { what, bytesMax }: DecodeOptions
-): T {
-  checkSize(bytes.byteLength, { what, bytesMax })
-  const reader = new Reader(bytes, what)
+export function decodeWhole<T>(codec: Codec<T>, bytes: Bytes, options: DecodeOptions): T {
+  checkSize(bytes.byteLength, options)
+  const reader = new Reader(bytes, options.what)
   const value = codec.read(reader)
   reader.end()
   if (!encodesTo(codec, value, bytes)) {
@@ -69,6 +68,20 @@ export function readWhole<T>(codec: Codec<T>, bytes: Bytes, { what, bytesMax }: 
   return value
 }
 
+/**
+ * A record's encoder and decoder. Both throw `NOT_CANONICAL`, `OVER_LIMIT`, or a field's own code,
+ * such as `UNSUPPORTED` for an unlisted value. Only the decoder checks `bytesMax`.
+ */
+export function encodeAndDecode<T>(
+  what: string,
+  codec: Codec<T>,
+  bytesMax: number,
+  decode = decodeWhole
+): readonly [encode: (value: T) => Bytes, decode: (bytes: Bytes) => T] {
+  const options = { what, bytesMax }
+  return [(value) => encodeWhole(codec, value, what), (bytes) => decode(codec, bytes, options)]
+}
+
 /** Throws `OVER_LIMIT` if `size` bytes are more than `bytesMax`. */
 export function checkSize(size: number, { what, bytesMax }: DecodeOptions): void {
   if (size <= bytesMax) return
@@ -78,9 +91,10 @@ export function checkSize(size: number, { what, bytesMax }: DecodeOptions): void
 }
 
 /** A codec for an object. Fields are encoded in declaration order. */
-export function struct<T extends object>(fields: {
-  readonly [K in keyof T]-?: Codec<T[K]>
-}): Codec<T> {
+export function struct<F extends Record<keyof F, Codec<unknown>>>(
+  fields: F
+): Codec<{ readonly [K in keyof F]: Infer<F[K]> }> {
+  type T = { [K in keyof F]: Infer<F[K]> }
   // Cast: every key of T is there, and a field's codec is of the field's own type.
   const entries = Object.entries(fields) as [keyof T & string, Codec<T[keyof T & string]>][]
   return {

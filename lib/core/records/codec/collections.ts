@@ -1,7 +1,7 @@
 /** Codecs for optional values, lists and extension fields. */
 import { compare, type Bytes } from '../../base/bytes.ts'
 import type { Code } from '../../base/error-codes.ts'
-import { type Codec, encodeWhole } from './codec.ts'
+import { type Codec, encodeWhole, refine } from './codec.ts'
 import type { Reader } from './reader.ts'
 import { blob, u8 } from './primitives.ts'
 import type { Writer } from './writer.ts'
@@ -45,7 +45,7 @@ export function list<T>(
       }
       if (isAscending) return
       writer.truncate(start)
-      writeSorted(writer, { values, codec, repeated })
+      writeSorted(writer, values, codec, repeated)
     },
     read(reader) {
       const values: T[] = []
@@ -64,13 +64,12 @@ export function list<T>(
   }
 }
 
-interface Unsorted<T> {
-  readonly values: readonly T[]
-  readonly codec: Codec<T>
-  readonly repeated: Code
-}
-
-function writeSorted<T>(writer: Writer, { values, codec, repeated }: Unsorted<T>): void {
+function writeSorted<T>(
+  writer: Writer,
+  values: readonly T[],
+  codec: Codec<T>,
+  repeated: Code
+): void {
   const parts = values.map((value) => encodeWhole(codec, value, writer.what)).toSorted(compare)
   let last: Bytes | null = null
   for (const part of parts) {
@@ -128,27 +127,15 @@ const extensions = list<Ext>(16, {
 })
 
 /** The last field of an authority body and of an invite: at most 16, one per tag. */
-export const ext: Codec<readonly Ext[]> = {
-  write(writer, values) {
-    checkTags(writer, values)
-    extensions.write(writer, values)
-  },
-  read(reader) {
-    const values = extensions.read(reader)
-    checkTags(reader, values)
-    return values
-  }
-}
+export const ext = refine(extensions, (values, fail) => {
+  if (values.length < 2) return
+  const tags = new Set(values.map(({ tag }) => tag))
+  if (tags.size < values.length) fail('NOT_CANONICAL', 'duplicate extension tag')
+})
 
 /** Whether a reader that does not know these tags must not act on the record. */
 export function isCritical(extensionFields: readonly Ext[]): boolean {
   return extensionFields.some(({ tag }) => tag < 128)
-}
-
-function checkTags(stream: Reader | Writer, values: readonly Ext[]): void {
-  if (values.length < 2) return
-  const tags = new Set(values.map(({ tag }) => tag))
-  if (tags.size < values.length) stream.fail('NOT_CANONICAL', 'duplicate extension tag')
 }
 
 /** Reads a count and checks it against `max` before anything is allocated. */

@@ -1,23 +1,8 @@
 /** The ADDRS frame, with which nodes that have no DHT tell each other where their peers are. */
-import type { Bytes } from '../../base/bytes.ts'
-import { decodeWhole, encodeWhole, struct, type Codec } from '../codec/codec.ts'
+import { struct, encodeAndDecode, type Codec, type Infer } from '../codec/codec.ts'
 import { inOrder } from '../codec/collections.ts'
 import { bool, fixed, key, u16, within } from '../codec/primitives.ts'
 import { exchangeMax } from './connection.ts'
-
-/** Where the sender's packets from a peer come from. */
-export interface ObservedAddress {
-  /** An IPv4 address in dotted form. */
-  readonly host: string
-  readonly port: number
-  readonly key: Bytes
-}
-
-export interface Addresses {
-  /** The peers do not learn addresses, so they stay unconnected unless the receiver dials them. */
-  readonly cannotDial: boolean
-  readonly peers: readonly ObservedAddress[]
-}
 
 const octets = fixed(4)
 const ipv4: Codec<string> = {
@@ -25,16 +10,20 @@ const ipv4: Codec<string> = {
   read: (reader) => octets.read(reader).join('.')
 }
 
-const addresses = struct<Addresses>({
-  cannotDial: bool,
-  peers: inOrder(exchangeMax, struct({ host: ipv4, port: within(u16, { min: 1 }), key }))
+/** Where the sender's packets from a peer come from. */
+export type ObservedAddress = Infer<typeof observed>
+const observed = struct({
+  /** An IPv4 address in dotted form. */
+  host: ipv4,
+  port: within(u16, { min: 1 }),
+  key
 })
 
-export function encodeAddresses(value: Addresses): Bytes {
-  return encodeWhole(addresses, value, 'addrs')
-}
+export type Addresses = Infer<typeof addresses>
+const addresses = struct({
+  /** The peers do not learn addresses, so they stay unconnected unless the receiver dials them. */
+  cannotDial: bool,
+  peers: inOrder(exchangeMax, observed)
+})
 
-/** Throws `NOT_CANONICAL` or `OVER_LIMIT`. */
-export function decodeAddresses(bytes: Bytes): Addresses {
-  return decodeWhole(addresses, bytes, { what: 'addrs', bytesMax: 1_024 })
-}
+export const [encodeAddresses, decodeAddresses] = encodeAndDecode('addrs', addresses, 1_024)

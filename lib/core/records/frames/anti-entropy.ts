@@ -1,10 +1,9 @@
 /** Gossip frames that reconcile evidence sets: SUM, BUCKETS and IDS. */
-import type { Bytes } from '../../base/bytes.ts'
 import { frameBytesMax } from '../../base/limits.ts'
-import { encodeWhole, readWhole, struct } from '../codec/codec.ts'
+import { readWhole, struct, encodeAndDecode, type Infer } from '../codec/codec.ts'
 import { inOrder, times } from '../codec/collections.ts'
 import { fixed, uint } from '../codec/primitives.ts'
-import { setRef, sid, type SetRef } from './set-ref.ts'
+import { setRef, sid } from './set-ref.ts'
 
 /** Sets in one SUM. */
 export const sumMax = 24
@@ -14,56 +13,32 @@ export const bucketCount = 64
 export const idsMax = 4_096
 
 /** The summary of a set. Equal counts and fingerprints mean equal sets. */
-export interface Sum {
-  readonly set: SetRef
-  readonly count: number
+export type Sum = Infer<typeof sum>
+const sum = struct({
+  set: setRef,
+  count: uint,
   /** Rank of the last member, all ones while the set is not full. */
-  readonly kthRank: Bytes
+  kthRank: fixed(8),
   /** XOR of the short ids. */
-  readonly fingerprint: Bytes
-}
+  fingerprint: fixed(8)
+})
+const sums = inOrder(sumMax, sum)
 
-export interface Buckets {
-  readonly set: SetRef
+export type Buckets = Infer<typeof buckets>
+const buckets = struct({
+  set: setRef,
   /** 64 fingerprints, one per bucket. */
-  readonly fingerprints: readonly Bytes[]
-}
+  fingerprints: times(bucketCount, fixed(8))
+})
 
-export interface Ids {
-  readonly set: SetRef
+export type Ids = Infer<typeof ids>
+const ids = struct({
+  set: setRef,
   /** Bit b of byte b >> 3: bucket b is listed. */
-  readonly mask: Bytes
-  readonly sids: readonly Bytes[]
-}
+  mask: fixed(8),
+  sids: inOrder(idsMax, sid)
+})
 
-const sums = inOrder(
-  sumMax,
-  struct<Sum>({ set: setRef, count: uint, kthRank: fixed(8), fingerprint: fixed(8) })
-)
-const buckets = struct<Buckets>({ set: setRef, fingerprints: times(bucketCount, fixed(8)) })
-const ids = struct<Ids>({ set: setRef, mask: fixed(8), sids: inOrder(idsMax, sid) })
-
-export function encodeSums(values: readonly Sum[]): Bytes {
-  return encodeWhole(sums, values, 'sum')
-}
-
-/** Throws `NOT_CANONICAL` or `OVER_LIMIT`, as the two below. */
-export function decodeSums(bytes: Bytes): readonly Sum[] {
-  return readWhole(sums, bytes, { what: 'sum', bytesMax: 4_096 })
-}
-
-export function encodeBuckets(value: Buckets): Bytes {
-  return encodeWhole(buckets, value, 'buckets')
-}
-
-export function decodeBuckets(bytes: Bytes): Buckets {
-  return readWhole(buckets, bytes, { what: 'buckets', bytesMax: 1_024 })
-}
-
-export function encodeIds(value: Ids): Bytes {
-  return encodeWhole(ids, value, 'ids')
-}
-
-export function decodeIds(bytes: Bytes): Ids {
-  return readWhole(ids, bytes, { what: 'ids', bytesMax: frameBytesMax })
-}
+export const [encodeSums, decodeSums] = encodeAndDecode('sum', sums, 4_096, readWhole)
+export const [encodeBuckets, decodeBuckets] = encodeAndDecode('buckets', buckets, 1_024, readWhole)
+export const [encodeIds, decodeIds] = encodeAndDecode('ids', ids, frameBytesMax, readWhole)

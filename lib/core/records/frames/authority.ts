@@ -1,6 +1,5 @@
 /** Gossip frames that synchronise authority statements: HEADS, AUTH_IDS and AUTH_WANT. */
-import type { Bytes } from '../../base/bytes.ts'
-import { decodeWhole, encodeWhole, struct } from '../codec/codec.ts'
+import { struct, encodeAndDecode, type Infer } from '../codec/codec.ts'
 import { inOrder } from '../codec/collections.ts'
 import { id, u8, uint } from '../codec/primitives.ts'
 
@@ -10,51 +9,31 @@ export const authIdsMax = 256
 export const authWantMax = 16
 
 /** A summary of a node's trust state. */
-export interface Heads {
+export type Heads = Infer<typeof heads>
+const heads = struct({
   /** 0: no trust yet. */
-  readonly trustVersion: number
-  readonly digest: Bytes
-}
+  trustVersion: uint,
+  digest: id
+})
 
 /** A statement that a node has and can serve. */
-export interface AuthId {
+export type AuthId = Infer<typeof authId>
+const authId = struct({
   /** Number of the statement type. */
-  readonly type: number
-  readonly id: Bytes
+  type: u8,
+  id,
   /** Trust: version. Release: epoch. Else 0. */
-  readonly a: number
+  a: uint,
   /** Release: seq. Else 0. */
-  readonly b: number
+  b: uint,
   /** The signature count, which reveals signatures added after a key rotation. */
-  readonly sigs: number
-}
-
-const heads = struct<Heads>({ trustVersion: uint, digest: id })
-const authIds = inOrder(authIdsMax, struct<AuthId>({ type: u8, id, a: uint, b: uint, sigs: u8 }))
+  sigs: u8
+})
+const authIds = inOrder(authIdsMax, authId)
 const authWant = inOrder(authWantMax, id)
 
-export function encodeHeads(value: Heads): Bytes {
-  return encodeWhole(heads, value, 'heads')
-}
-
-/** Throws `NOT_CANONICAL` or `OVER_LIMIT`, as the two below. */
-export function decodeHeads(bytes: Bytes): Heads {
-  return decodeWhole(heads, bytes, { what: 'heads', bytesMax: 64 })
-}
+export const [encodeHeads, decodeHeads] = encodeAndDecode('heads', heads, 64)
 
 /** An empty list requests the peer's list. */
-export function encodeAuthIds(ids: readonly AuthId[]): Bytes {
-  return encodeWhole(authIds, ids, 'auth-ids')
-}
-
-export function decodeAuthIds(bytes: Bytes): readonly AuthId[] {
-  return decodeWhole(authIds, bytes, { what: 'auth-ids', bytesMax: 16_384 })
-}
-
-export function encodeAuthWant(ids: readonly Bytes[]): Bytes {
-  return encodeWhole(authWant, ids, 'auth-want')
-}
-
-export function decodeAuthWant(bytes: Bytes): readonly Bytes[] {
-  return decodeWhole(authWant, bytes, { what: 'auth-want', bytesMax: 1_024 })
-}
+export const [encodeAuthIds, decodeAuthIds] = encodeAndDecode('auth-ids', authIds, 16_384)
+export const [encodeAuthWant, decodeAuthWant] = encodeAndDecode('auth-want', authWant, 1_024)

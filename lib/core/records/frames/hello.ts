@@ -1,6 +1,6 @@
 /** The HELLO frame, which opens a gossip channel. */
-import { concat, type Bytes } from '../../base/bytes.ts'
-import { decodeWhole, encodeWhole, struct, type Codec } from '../codec/codec.ts'
+import { concat } from '../../base/bytes.ts'
+import { decodeWhole, struct, encodeAndDecode, type Codec, type Infer } from '../codec/codec.ts'
 import { id, name, u32, u8, uint } from '../codec/primitives.ts'
 
 /** Bits of `roles` in HELLO. */
@@ -21,27 +21,6 @@ export interface Running {
   readonly channel: string
   readonly epoch: number
   readonly seq: number
-}
-
-/** The handshake of the gossip channel. */
-export interface Hello {
-  /** Lowest and highest version of this channel that the sender speaks. */
-  readonly low: number
-  readonly high: number
-  /** `HELLO_FEATURE` bits. Unknown ones are ignored. */
-  readonly features: number
-  /** Sum of `HELLO_ROLE` bits. */
-  readonly roles: number
-  /** 0 until topics are sharded. */
-  readonly shardBits: number
-  /** Unix seconds of the sender's clock. */
-  readonly clockS: number
-  /** 0: no trust yet. */
-  readonly trustVersion: number
-  readonly digest: Bytes
-  readonly running: Running | null
-  readonly beaconTsS: number
-  readonly beaconSeq: number
 }
 
 /** Null is encoded as an empty name and two zeros. */
@@ -66,13 +45,21 @@ export const running: Codec<Running | null> = {
   }
 }
 
-const hello = struct<Hello>({
+/** The handshake of the gossip channel. */
+export type Hello = Infer<typeof hello>
+const hello = struct({
+  /** Lowest and highest version of this channel that the sender speaks. */
   low: u8,
   high: u8,
+  /** `HELLO_FEATURE` bits. Unknown ones are ignored. */
   features: u32,
+  /** Sum of `HELLO_ROLE` bits. */
   roles: u8,
+  /** 0 until topics are sharded. */
   shardBits: u8,
+  /** Unix seconds of the sender's clock. */
   clockS: u32,
+  /** 0: no trust yet. */
   trustVersion: uint,
   digest: id,
   running,
@@ -80,13 +67,5 @@ const hello = struct<Hello>({
   beaconSeq: uint
 })
 
-const options = { what: 'hello', bytesMax: 256 }
-
-export function encodeHello(value: Hello): Bytes {
-  return encodeWhole(hello, value, options.what)
-}
-
-/** Throws `NOT_CANONICAL` or `OVER_LIMIT`. The caller must check that low ≤ high. */
-export function decodeHello(bytes: Bytes): Hello {
-  return decodeWhole(hello, bytes, options)
-}
+/** The caller must check that low ≤ high. */
+export const [encodeHello, decodeHello] = encodeAndDecode('hello', hello, 256)

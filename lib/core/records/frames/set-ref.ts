@@ -21,7 +21,7 @@ export interface SetRef {
 /** A short id: 8 bytes that only the two ends of one connection can compute. */
 export const sid = fixed(8)
 
-export const setRef: Codec<SetRef> = struct<SetRef>({
+export const setRef: Codec<SetRef> = struct({
   type: u8,
   subject: fixed(8),
   a: uint,

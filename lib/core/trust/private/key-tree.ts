@@ -58,7 +58,7 @@ export function cover(slots: number, revoked: readonly number[]): readonly numbe
 
 const slotKeys = tagged(
   'upswell/slot-keys/1',
-  struct<SlotKeys>({ invite: key, slot: u16, seeds: times(depth + 1, fixed(32)) })
+  struct({ invite: key, slot: u16, seeds: times(depth + 1, fixed(32)) })
 )
 
 export function encodeSlotKeys(keys: SlotKeys): Bytes {
