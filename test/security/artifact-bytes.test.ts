@@ -9,7 +9,7 @@ import { treeDigest } from '../../lib/core/artifact/manifest.ts'
 import { packTree } from '../../lib/core/artifact/pack.ts'
 import { unpackTree } from '../../lib/core/artifact/unpack.ts'
 import { encodeHead } from '../../lib/core/artifact/tree-head.ts'
-import { ByteWriter } from '../../lib/core/artifact/byte-codec.ts'
+import { ByteSink } from '../../lib/core/artifact/byte-codec.ts'
 import { concat, fromText, type Bytes } from '../../lib/core/base/bytes.ts'
 import type { Disk } from '../../lib/core/base/ports.ts'
 import { KIB } from '../../lib/core/base/units.ts'
@@ -28,22 +28,31 @@ import {
 
 type ManifestEntry = readonly [type: number, path: string, body?: string]
 
+function beginManifest(entries: number): ByteSink {
+  const out = new ByteSink()
+  out.bytes(Uint8Array.of(...fromText('OTAM'), 1, 1))
+  out.varint(entries)
+  return out
+}
+
 /** Builds a tree core from arbitrary entries, without validation. */
 async function forge(lines: readonly ManifestEntry[]): Promise<Packed> {
-  const out = new ByteWriter().bytes(fromText('OTAM')).u8(1).u8(1).varint(lines.length)
+  const out = beginManifest(lines.length)
   const bodies = new Map<string, Bytes>()
   let bytes = 0
   for (const [type, path, body = ''] of lines) {
-    out.u8(type).sized(fromText(path))
+    out.u8(type)
+    out.text(path)
     const content = fromText(body)
     if (type < 2) {
-      out.varint(content.byteLength).bytes(hash([content]))
+      out.varint(content.byteLength)
+      out.bytes(hash([content]))
       bytes += content.byteLength
       if (body !== '') bodies.set(body, content)
-    } else if (type === 2) out.sized(content)
+    } else if (type === 2) out.text(body)
   }
   const raw = concat([...bodies.values()])
-  const manifest = out.join()
+  const manifest = out.toBytes()
   const hash8 = hash([raw]).subarray(0, 8)
   const chunks = raw.byteLength === 0 ? [] : [{ rawSize: raw.byteLength, codec: 0 as const, hash8 }]
   const packed = await compress(manifest)
@@ -175,7 +184,7 @@ test('S33 trees with more entries or bytes than signed, or a million entries, ar
   const packed = await forge([[0, 'a', 'x'], [0, 'b', 'y']]) // prettier-ignore
   t.is(await unpackError(packed, dir, { entries: 1 }, readOnly), 'BAD_TREE')
   t.is(await unpackError(packed, dir, { bytes: 1 }, readOnly), 'BAD_TREE')
-  const count = new ByteWriter().bytes(fromText('OTAM')).u8(1).u8(1).varint(1_000_000).join()
+  const count = beginManifest(1_000_000).toBytes()
   const head = encodeHead({ raw: count.byteLength, packed: { codec: 0, bytes: count } }, [], [])
   const changed = {
     tree: new CoreHasher().push(head).core(),

@@ -1,9 +1,9 @@
 /** Finds the files of a tree that its `assets` section names. */
 import { imageRootFolder } from '../records/image/metadata.ts'
 import type { AssetFolder } from '../records/ota-json/types.ts'
-import type { Manifest, TreeEntry } from './manifest.ts'
+import type { Manifest, FileEntry } from './manifest.ts'
 
-export type AssetFile = Extract<TreeEntry, { tag: 'file' }> & { readonly url: string }
+export type AssetFile = FileEntry & { readonly url: string }
 
 /** Web servers refuse hidden files, and a page belongs to the version that runs. */
 const unserved = /\/\.|\.x?html?(?:\.gz|\.br)?$/i

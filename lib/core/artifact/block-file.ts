@@ -1,5 +1,5 @@
 /** Stores the blocks of a static core in a single file until they are added to a core store. */
-import { alloc, concat, equal, type Bytes } from '../base/bytes.ts'
+import { concat, equal, u32le, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import type { Disk } from '../base/ports.ts'
 import type { CoreRef } from '../records/authority/release.ts'
@@ -23,11 +23,7 @@ export async function writeBlockFile(
   blocks: AsyncIterable<Bytes>
 ): Promise<void> {
   const parts: Bytes[] = []
-  for await (const block of blocks) {
-    const size = alloc(lengthBytes)
-    new DataView(size.buffer, size.byteOffset).setUint32(0, block.byteLength, true)
-    parts.push(size, block)
-  }
+  for await (const block of blocks) parts.push(u32le(block.byteLength), block)
   await disk.writeDurable(path, concat(parts))
 }
 

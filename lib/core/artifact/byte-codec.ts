@@ -1,56 +1,18 @@
 /** Binary reader and writer for manifests, tree heads and patches. */
-import { concat, type Bytes } from '../base/bytes.ts'
+import { alloc, textBytes, writeText, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
-
-/** Shortest-form unsigned LEB128, up to 2^53 - 1. Statements use a different integer encoding. */
-function encodeVarint(value: number): Bytes {
-  const out: number[] = []
-  let rest = value
-  while (rest >= 0x80) {
-    out.push((rest % 0x80) + 0x80)
-    rest = Math.floor(rest / 0x80)
-  }
-  out.push(rest)
-  return Uint8Array.from(out)
-}
-
-/** Collects parts and joins them once. */
-export class ByteWriter {
-  readonly #parts: Bytes[] = []
-
-  bytes(part: Bytes): this {
-    this.#parts.push(part)
-    return this
-  }
-
-  u8(value: number): this {
-    return this.bytes(Uint8Array.of(value))
-  }
-
-  varint(value: number): this {
-    return this.bytes(encodeVarint(value))
-  }
-
-  /** Writes length-prefixed bytes. */
-  sized(part: Bytes): this {
-    return this.varint(part.byteLength).bytes(part)
-  }
-
-  join(): Bytes {
-    return concat(this.#parts)
-  }
-}
+import { assert } from '../base/assert.ts'
 
 /**
  * Throws `BAD_TREE` on truncated input or non-minimal integers. `label` names the data in errors.
  */
 export class ByteReader {
-  readonly #bytes: Bytes
+  readonly input: Bytes
   readonly #label: string
   #offset = 0
 
   constructor(bytes: Bytes, label: string) {
-    this.#bytes = bytes
+    this.input = bytes
     this.#label = label
   }
 
@@ -59,16 +21,13 @@ export class ByteReader {
   }
 
   get remaining(): number {
-    return this.#bytes.byteLength - this.#offset
+    return this.input.byteLength - this.#offset
   }
 
   /** Returns a view of the next `size` bytes. */
   bytes(size: number): Bytes {
-    if (size > this.remaining)
-      throw this.error(`needs ${size} more bytes and has ${this.remaining}`)
-    const part = this.#bytes.subarray(this.#offset, this.#offset + size)
-    this.#offset += size
-    return part
+    const from = this.skip(size)
+    return this.input.subarray(from, from + size)
   }
 
   /** Skips `size` bytes and returns their offset. Avoids allocating a view in hot loops. */
@@ -81,7 +40,7 @@ export class ByteReader {
   }
 
   u8(): number {
-    const byte = this.#bytes[this.#offset]
+    const byte = this.input[this.#offset]
     if (byte === undefined) throw this.error('ends early')
     this.#offset += 1
     return byte
@@ -111,4 +70,72 @@ export class ByteReader {
   error(reason: string): OtaError {
     return new OtaError('BAD_TREE', `${this.#label} ${reason}`, { facts: { at: this.#offset } })
   }
+}
+
+/** A growable buffer for streams that are written a few bytes at a time. */
+export class ByteSink {
+  #bytes: Bytes = alloc(1_024)
+  #size = 0
+
+  get size(): number {
+    return this.#size
+  }
+
+  u8(value: number): void {
+    this.#reserve(1)
+    this.#bytes[this.#size++] = value
+  }
+
+  bytes(part: Bytes): void {
+    this.#reserve(part.byteLength)
+    this.#bytes.set(part, this.#size)
+    this.#size += part.byteLength
+  }
+
+  /** UTF-8 after its length. */
+  text(value: string): void {
+    const size = textBytes(value)
+    this.varint(size)
+    this.#reserve(size)
+    this.#size += writeText(this.#bytes, value, this.#size)
+  }
+
+  /** Shortest-form unsigned LEB128. Statements use a different integer encoding. */
+  varint(value: number): void {
+    assert(value >= 0 && Number.isSafeInteger(value), 'a varint is a non-negative integer')
+    let rest = value
+    while (rest >= 0x80) {
+      this.u8((rest % 0x80) + 0x80)
+      rest = Math.floor(rest / 0x80)
+    }
+    this.u8(rest)
+  }
+
+  /** 2v for v ≥ 0, else −2v − 1. */
+  zigzag(value: number): void {
+    this.varint(value >= 0 ? 2 * value : -2 * value - 1)
+  }
+
+  /** Returns a view of the bytes written. */
+  toBytes(): Bytes {
+    return this.#bytes.subarray(0, this.#size)
+  }
+
+  #reserve(extraBytes: number): void {
+    const required = this.#size + extraBytes
+    if (required <= this.#bytes.byteLength) return
+    const grown = alloc(Math.max(required, this.#bytes.byteLength * 2))
+    grown.set(this.#bytes.subarray(0, this.#size))
+    this.#bytes = grown
+  }
+}
+
+/** Inverse of `ByteSink.zigzag`. */
+export function unzigzag(value: number): number {
+  return value % 2 === 0 ? value / 2 : -(value + 1) / 2
+}
+
+/** The error for an invalid patch. The downloader then tries another route. */
+export function badPatch(reason: string): OtaError {
+  return new OtaError('PATCH_FAILED', `the patch ${reason}`)
 }

@@ -1,7 +1,7 @@
 /** The chunk table in a tree head: the distinct chunks and their run-length encoded order. */
 import { copy, type Bytes } from '../base/bytes.ts'
 import { chunkBytesMax } from '../base/limits.ts'
-import { ByteReader, ByteWriter } from './byte-codec.ts'
+import { ByteReader, ByteSink } from './byte-codec.ts'
 import type { Codec } from './compression.ts'
 
 /** One distinct chunk of a tree core. */
@@ -14,8 +14,11 @@ export interface Chunk {
 }
 
 export function encodeChunkTable(chunks: readonly Chunk[], order: readonly number[]): Bytes {
-  const out = new ByteWriter()
-  for (const chunk of chunks) out.varint(chunk.rawSize * 2 + chunk.codec).bytes(chunk.hash8)
+  const out = new ByteSink()
+  for (const chunk of chunks) {
+    out.varint(chunk.rawSize * 2 + chunk.codec)
+    out.bytes(chunk.hash8)
+  }
   let seen = 0
   let run = 0
   for (const index of order) {
@@ -29,7 +32,7 @@ export function encodeChunkTable(chunks: readonly Chunk[], order: readonly numbe
     out.varint(index * 2 + 1)
   }
   if (run > 0) out.varint(run * 2)
-  return out.join()
+  return out.toBytes()
 }
 
 /**
@@ -51,59 +54,35 @@ export function decodeChunkTable(
     if (rawSize === 0) throw reader.error('has an empty chunk')
     chunks.push({ rawSize, codec: encoded % 2 === 0 ? 0 : 1, hash8: copy(reader.bytes(8)) })
   }
-  const order = new OrderReader(reader, chunks, sequenceSize).read()
+  const order = readOrder(reader, chunks, sequenceSize)
   reader.end()
   return { chunks, order }
 }
 
 /** Reads ops until the sequence is complete. */
-class OrderReader {
-  readonly order: number[] = []
-  readonly #reader: ByteReader
-  readonly #chunks: readonly Chunk[]
-  readonly #size: number
-  #produced = 0
-  #seen = 0
-  #wasRun = false
-
-  constructor(reader: ByteReader, chunks: readonly Chunk[], size: number) {
-    this.#reader = reader
-    this.#chunks = chunks
-    this.#size = size
+function readOrder(reader: ByteReader, chunks: readonly Chunk[], size: number): number[] {
+  const order: number[] = []
+  let produced = 0
+  let seen = 0
+  const append = (index: number): void => {
+    produced += chunks[index]?.rawSize ?? 0
+    if (produced > size) throw reader.error('exceeds the total size of the files in the manifest')
+    order.push(index)
   }
-
-  read(): number[] {
-    while (this.#produced < this.#size) this.#applyOp(this.#reader.varint())
-    if (this.#seen !== this.#chunks.length) throw this.#reader.error('has chunks that no file uses')
-    return this.order
-  }
-
-  #applyOp(encoded: number): void {
+  for (let wasRun = false; produced < size;) {
+    const encoded = reader.varint()
     const value = Math.floor(encoded / 2)
-    if (encoded % 2 === 1) {
-      if (value >= this.#seen) {
-        throw this.#reader.error(`uses chunk ${value} again before its first use`)
-      }
-      this.#appendChunk(value)
-      this.#wasRun = false
-      return
+    const isRun = encoded % 2 === 0
+    if (isRun) {
+      if (value === 0 || wasRun) throw reader.error('has a run that is empty or not maximal')
+      if (seen + value > chunks.length) throw reader.error('uses more chunks than it has')
+      for (const end = seen + value; seen < end; seen += 1) append(seen)
+    } else {
+      if (value >= seen) throw reader.error(`uses chunk ${value} again before its first use`)
+      append(value)
     }
-    if (value === 0 || this.#wasRun) {
-      throw this.#reader.error('has a run that is empty or not maximal')
-    }
-    if (this.#seen + value > this.#chunks.length) {
-      throw this.#reader.error('uses more chunks than it has')
-    }
-    for (const end = this.#seen + value; this.#seen < end; this.#seen += 1)
-      this.#appendChunk(this.#seen)
-    this.#wasRun = true
+    wasRun = isRun
   }
-
-  #appendChunk(index: number): void {
-    this.#produced += this.#chunks[index]?.rawSize ?? 0
-    if (this.#produced > this.#size) {
-      throw this.#reader.error('exceeds the total size of the files in the manifest')
-    }
-    this.order.push(index)
-  }
+  if (seen !== chunks.length) throw reader.error('has chunks that no file uses')
+  return order
 }

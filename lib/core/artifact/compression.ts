@@ -23,9 +23,11 @@ export interface Compressed {
   readonly bytes: Bytes
 }
 
-type ZlibFunction = typeof brotliCompress
-
-async function runZlib(coder: ZlibFunction, bytes: Bytes, options: BrotliOptions): Promise<Bytes> {
+export async function runZlib(
+  coder: typeof brotliCompress,
+  bytes: Bytes,
+  options: BrotliOptions
+): Promise<Bytes> {
   return await new Promise<Bytes>((resolve, reject) => {
     coder(bytes, options, (error, out) => {
       if (error === null) resolve(out)

@@ -2,7 +2,9 @@ import { assert } from '../base/assert.ts'
 import { equal, toHex, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import { chunkBytesMax } from '../base/limits.ts'
+import { lowerBound } from '../base/sorted-list.ts'
 import type { Artifact } from '../records/authority/release.ts'
+import type { Chunk } from './chunk-table.ts'
 import { decompress } from './compression.ts'
 import type { TreeHead } from './tree-head.ts'
 import type { LocalTreeIndex } from './local-tree-index.ts'
@@ -47,9 +49,7 @@ export class ContentReader {
     const blocks = new Set<number>()
     for (const content of contents) {
       for (const { index } of this.#spansFor(content)) {
-        const chunk = head.chunks[index]
-        assert(chunk !== undefined, 'the order refers to known chunks')
-        if (!local.has(chunk)) blocks.add(head.blocks + index)
+        if (!local.has(this.#chunk(index))) blocks.add(head.blocks + index)
       }
     }
     return [...blocks].toSorted((a, b) => a - b)
@@ -67,30 +67,24 @@ export class ContentReader {
 
   *#spansFor(content: FileContent): Generator<ChunkSpan> {
     const end = content.start + content.size
-    for (let i = this.#spanIndexAt(content.start); i < this.#spans.length; i += 1) {
+    const first = lowerBound(this.#spans, ({ start }) => start <= content.start) - 1
+    for (let i = first; i < this.#spans.length; i += 1) {
       const span = this.#spans[i]
       if (span === undefined || span.start >= end) return
       yield span
     }
   }
 
-  #spanIndexAt(start: number): number {
-    let low = 0
-    let high = this.#spans.length - 1
-    while (low < high) {
-      const middle = (low + high + 1) >> 1
-      if ((this.#spans[middle]?.start ?? 0) <= start) low = middle
-      else high = middle - 1
-    }
-    return low
+  #chunk(index: number): Chunk {
+    const chunk = this.#source.head.chunks[index]
+    assert(chunk !== undefined, 'the order refers to known chunks')
+    return chunk
   }
 
   async #readChunk(index: number, coreOnly: boolean): Promise<Bytes> {
     const last = this.#lastChunk
     if (last !== null && last.index === index && (last.fromCore || !coreOnly)) return last.raw
-    const chunk = this.#source.head.chunks[index]
-    assert(chunk !== undefined, 'the order refers to known chunks')
-    const local = coreOnly ? null : await this.#source.local.readChunk(chunk)
+    const local = coreOnly ? null : await this.#source.local.readChunk(this.#chunk(index))
     const raw = local ?? (await this.#readFromCore(index))
     this.#lastChunk = { index, fromCore: local === null, raw }
     return raw
@@ -98,8 +92,7 @@ export class ContentReader {
 
   async #readFromCore(index: number): Promise<Bytes> {
     const { head, artifact, readBlock } = this.#source
-    const chunk = head.chunks[index]
-    assert(chunk !== undefined, 'the order refers to known chunks')
+    const chunk = this.#chunk(index)
     const blockIndex = head.blocks + index
     const block = await readBlock(blockIndex)
     if (!this.#sizes.has(blockIndex)) {

@@ -6,6 +6,8 @@ import { assert } from '../base/assert.ts'
 import { alloc, equal, hashKey, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import { chunkBytesMax } from '../base/limits.ts'
+import { lowerBound } from '../base/sorted-list.ts'
+import { memoize } from '../base/memoize.ts'
 import { MIB } from '../base/units.ts'
 import type { Disk } from '../base/ports.ts'
 import { hash, Hasher } from '../trust/hash.ts'
@@ -35,11 +37,7 @@ export interface RawChunk {
 
 const windowBytes = MIB
 
-const sequences = new WeakMap<Manifest, ContentSequence>()
-
-export function buildContentSequence(manifest: Manifest): ContentSequence {
-  const known = sequences.get(manifest)
-  if (known !== undefined) return known
+export const buildContentSequence = memoize((manifest: Manifest): ContentSequence => {
   const seen = new Set<string>()
   const contents: FileContent[] = []
   let size = 0
@@ -51,9 +49,8 @@ export function buildContentSequence(manifest: Manifest): ContentSequence {
     contents.push({ path: entry.path, size: entry.size, hash: entry.hash, start: size })
     size += entry.size
   }
-  sequences.set(manifest, { contents, size })
   return { contents, size }
-}
+})
 
 /** Reads a range of the sequence from the files in `folder`. */
 export async function readSequence(
@@ -65,7 +62,8 @@ export async function readSequence(
   const raw = alloc(range.size)
   const end = range.start + range.size
   let position = range.start
-  for (let i = contentAt(sequence, position); position < end; i += 1) {
+  const first = lowerBound(sequence.contents, ({ start }) => start <= range.start) - 1
+  for (let i = first; position < end; i += 1) {
     const content = sequence.contents[i]
     assert(content !== undefined, 'a range lies inside its sequence')
     const next = Math.min(content.start + content.size, end)
@@ -74,18 +72,6 @@ export async function readSequence(
     position = next
   }
   return raw
-}
-
-/** Binary search for the content that contains `position`. */
-function contentAt(sequence: ContentSequence, position: number): number {
-  let low = 0
-  let high = sequence.contents.length - 1
-  while (low < high) {
-    const middle = (low + high + 1) >> 1
-    if ((sequence.contents[middle]?.start ?? 0) <= position) low = middle
-    else high = middle - 1
-  }
-  return low
 }
 
 /** Splits a sequence into parts that are chunked separately: a large file, or a group of small ones. */

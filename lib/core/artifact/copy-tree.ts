@@ -3,7 +3,7 @@ import { treeEntriesMax } from '../base/limits.ts'
 import type { Disk } from '../base/ports.ts'
 import type { Artifact } from '../records/authority/release.ts'
 import { Hasher } from '../trust/hash.ts'
-import { encodeManifest, treeDigest, type Manifest, type TreeEntry } from './manifest.ts'
+import { encodeManifest, treeDigest, type Manifest, type FileEntry } from './manifest.ts'
 import { badPath } from './path-rules.ts'
 import { scanTree } from './scan.ts'
 import { readExactly } from './content-sequence.ts'
@@ -16,22 +16,16 @@ import {
   sealStagingFolder
 } from './staging-folder.ts'
 
-/** The expected artifact and the destination folder, which is removed on error. */
-export interface CopyTreeOptions {
-  readonly artifact: Artifact
-  readonly into: string
-}
-
 /**
  * Copies a signed tree from an untrusted folder on this machine. Reads no more than the signed
  * size, follows no links, opens only regular files and hashes each byte as it is written. The copy
  * shares no files with the source. Throws `BAD_TREE` or `HASH_MISMATCH` if the folder is not the
- * signed tree.
+ * signed tree. Removes `into` on error.
  */
 export async function copyTree(
   disk: Disk,
   from: string,
-  { artifact, into }: CopyTreeOptions
+  { artifact, into }: { readonly artifact: Artifact; readonly into: string }
 ): Promise<void> {
   await checkSize(disk, from, artifact)
   const manifest = await scanTree(disk, from)
@@ -39,7 +33,7 @@ export async function copyTree(
   if (!equal(digest, artifact.treeDigest)) throw badPath(from, 'is not the signed tree')
   await prepareStagingFolder(disk, into, artifact)
   try {
-    await writeTree(disk, { from, into }, manifest)
+    await writeTree(disk, from, into, manifest)
   } catch (error) {
     await disk.remove(into)
     throw error
@@ -48,38 +42,28 @@ export async function copyTree(
 
 async function writeTree(
   disk: Disk,
-  { from, into }: { readonly from: string; readonly into: string },
+  from: string,
+  into: string,
   { entries }: Manifest
 ): Promise<void> {
   await makeFolders(disk, into, entries)
   for (const entry of entries) {
     if (entry.tag !== 'file') continue
-    const at = `${into}/${entry.path}`
-    const hash = await copyFile(disk, { from: `${from}/${entry.path}`, at }, entry)
+    const source = `${from}/${entry.path}`
+    const hash = await copyFile(disk, source, `${into}/${entry.path}`, entry)
     // The file may have changed since the scan.
-    if (!equal(hash, entry.hash))
-      throw badPath(`${from}/${entry.path}`, 'changed while it was read')
+    if (!equal(hash, entry.hash)) throw badPath(source, 'changed while it was read')
   }
   await makeLinks(disk, into, entries)
   await sealStagingFolder(disk, into, entries)
 }
 
-type FileEntry = Extract<TreeEntry, { readonly tag: 'file' }>
-
-async function copyFile(
-  disk: Disk,
-  { from, at }: { readonly from: string; readonly at: string },
-  entry: FileEntry
-): Promise<Bytes> {
+async function copyFile(disk: Disk, from: string, at: string, entry: FileEntry): Promise<Bytes> {
   const hasher = new Hasher()
   await disk.create(at, alloc(0), 0o600)
   for (let offset = 0; offset < entry.size; offset += writeBufferBytes) {
-    const piece = await readExactly(
-      disk,
-      from,
-      offset,
-      Math.min(writeBufferBytes, entry.size - offset)
-    )
+    const size = Math.min(writeBufferBytes, entry.size - offset)
+    const piece = await readExactly(disk, from, offset, size)
     hasher.update(piece)
     await disk.append(at, piece)
   }

@@ -50,10 +50,7 @@ export function rankRoutes(input: RouteInput): readonly DownloadRoute[] {
     chunkRoute(input),
     ...solidRoutes(input)
   ]
-  return routes
-    .map((route, index) => ({ route, index }))
-    .toSorted((a, b) => a.route.cost - b.route.cost || a.index - b.index)
-    .map(({ route }) => route)
+  return routes.toSorted((a, b) => a.cost - b.cost)
 }
 
 function patchRoutes({ items, local, lgwinMax }: RouteInput): readonly DownloadRoute[] {
@@ -82,26 +79,14 @@ function chunkRoute({ artifact, items, local }: RouteInput): DownloadRoute {
   return { tag: 'chunks', cost: bytes + blocks * blockOverheadBytes }
 }
 
-interface Path {
-  readonly steps: readonly ChainStep[]
-  readonly cost: number
-}
-
 /** The cheapest chain of two to four patches that starts from a local tree. */
-function chainRoutes({
-  artifact,
-  items,
-  local,
-  others,
-  lgwinMax
-}: RouteInput): readonly DownloadRoute[] {
-  let frontier: { readonly from: Bytes; readonly path: Path }[] = [
-    { from: artifact.treeDigest, path: { steps: [{ artifact, items }], cost: 0 } }
-  ]
+function chainRoutes(input: RouteInput): readonly DownloadRoute[] {
+  const { artifact, items, local, others, lgwinMax } = input
+  let frontier = [{ steps: [{ artifact, items }], cost: 0 }]
   const candidates: DownloadRoute[] = []
   for (let length = 1; length <= maxChainLength; length += 1) {
     const next: typeof frontier = []
-    for (const { path } of frontier) {
+    for (const path of frontier) {
       const [first] = path.steps
       for (const item of first?.items ?? []) {
         if (item.kind !== 'patch' || item.place.lgwin > lgwinMax) continue
@@ -112,7 +97,7 @@ function chainRoutes({
         const previous = others.find((step) => equal(step.artifact.treeDigest, item.from))
         const isCycle = path.steps.some((step) => equal(step.artifact.treeDigest, item.from))
         if (previous === undefined || isCycle) continue
-        next.push({ from: item.from, path: { steps: [previous, ...path.steps], cost } })
+        next.push({ steps: [previous, ...path.steps], cost })
       }
     }
     frontier = next

@@ -1,5 +1,5 @@
 /** Presents a build folder as the tree that is published. */
-import { isOtaError } from '../base/errors.ts'
+import { orNull } from '../base/errors.ts'
 import { otaJsonBytesMax } from '../base/limits.ts'
 import type { Disk } from '../base/ports.ts'
 import { decodeOtaJson } from '../records/ota-json/decode.ts'
@@ -50,11 +50,6 @@ async function readValidOtaJson(disk: Disk, folder: string): Promise<OtaJson | n
   const found = await disk.stat(path)
   const bytes =
     found?.type === 'file' && found.size <= otaJsonBytesMax ? await disk.read(path) : null
-  try {
-    return bytes && decodeOtaJson(bytes)
-  } catch (error) {
-    // Whoever reads the file for the release reports the error.
-    if (isOtaError(error, 'BAD_TREE')) return null
-    throw error
-  }
+  // Whoever reads the file for the release reports the error.
+  return bytes && orNull(() => decodeOtaJson(bytes), 'BAD_TREE')
 }

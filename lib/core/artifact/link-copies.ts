@@ -2,16 +2,14 @@
 import { equal } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import { pathDepthMax, treeEntriesMax } from '../base/limits.ts'
-import type { TreeEntry } from './manifest.ts'
+import type { TreeEntry, LinkEntry } from './manifest.ts'
 import { ancestorFolders } from './path-rules.ts'
 import { linkTarget } from './symlink-rules.ts'
-
-type Link = Extract<TreeEntry, { readonly tag: 'link' }>
 
 /** A file or empty folder at `path` that duplicates `original`. */
 export interface LinkCopy {
   readonly path: string
-  readonly original: Exclude<TreeEntry, Link>
+  readonly original: Exclude<TreeEntry, LinkEntry>
 }
 
 /** Lists the copies that replace all links. Throws `UNSUPPORTED` for a cycle or too many. */
@@ -25,7 +23,7 @@ export function planLinkCopies(entries: readonly TreeEntry[]): readonly LinkCopy
     }
   }
   const copies: LinkCopy[] = []
-  const expand = (link: Link, at: string, depth: number): void => {
+  const expand = (link: LinkEntry, at: string, depth: number): void => {
     const target = linkTarget(link)
     if (target === '') throw cannotCopy(link)
     for (const entry of atOrBelow.get(target) ?? []) {
@@ -66,7 +64,7 @@ function hasSameContent(original: LinkCopy['original'], copy: TreeEntry | undefi
   return copy?.tag === 'file' && equal(original.hash, copy.hash)
 }
 
-function cannotCopy({ path }: Link): OtaError {
+function cannotCopy({ path }: LinkEntry): OtaError {
   const text = `the link ${JSON.stringify(path)} is circular or too large to be replaced by a copy`
   return new OtaError('UNSUPPORTED', text, {
     hint: 'turn on Developer Mode in Windows, which allows symbolic links',

@@ -14,8 +14,7 @@ import {
   ancestorFolders,
   pathFromBytes
 } from './path-rules.ts'
-import { ByteReader } from './byte-codec.ts'
-import { ByteSink } from './patch/byte-sink.ts'
+import { ByteReader, ByteSink } from './byte-codec.ts'
 
 export type TreeEntry =
   | {
@@ -29,6 +28,9 @@ export type TreeEntry =
     }
   | { readonly tag: 'link'; readonly path: string; readonly target: string }
   | { readonly tag: 'folder'; readonly path: string }
+
+export type FileEntry = Extract<TreeEntry, { tag: 'file' }>
+export type LinkEntry = Extract<TreeEntry, { tag: 'link' }>
 
 /** Entries sorted by the bytes of their full path. Folders are listed only if empty. */
 export interface Manifest {
@@ -62,22 +64,26 @@ export function manifestsEqualExcept(
   right: Manifest,
   paths: readonly string[]
 ): boolean {
-  const [a, b] = [left, right].map(({ entries }) =>
-    entries.filter(({ path }) => !paths.includes(path)).toSorted(byPath)
-  )
+  const compared = ({ entries }: Manifest): readonly TreeEntry[] =>
+    entries
+      .filter(({ path }) => !paths.includes(path))
+      .toSorted((a, b) => (a.path < b.path ? -1 : 1))
+  return isSameList(compared(left), compared(right))
+}
+
+/** Whether two lists have the same entries in the same order. */
+export function isSameList(a: readonly TreeEntry[], b: readonly TreeEntry[]): boolean {
   return (
-    a?.length === b?.length && (a ?? []).every((entry, index) => isSameEntry(entry, b?.[index]))
+    a.length === b.length &&
+    a.every((entry, i) => entry.path === b[i]?.path && isSameEntry(entry, b[i]))
   )
 }
 
-function byPath(a: TreeEntry, b: TreeEntry): number {
-  return a.path < b.path ? -1 : 1
-}
-
-function isSameEntry(a: TreeEntry, b: TreeEntry | undefined): boolean {
-  if (a.path !== b?.path) return false
-  if (a.tag === 'file') return b.tag === 'file' && a.exec === b.exec && equal(a.hash, b.hash)
-  return a.tag === b.tag && (a.tag !== 'link' || b.tag !== 'link' || a.target === b.target)
+/** Compares two entries of the same path. */
+export function isSameEntry(a: TreeEntry, b: TreeEntry | undefined): boolean {
+  if (a.tag === 'file') return b?.tag === 'file' && a.exec === b.exec && equal(a.hash, b.hash)
+  if (a.tag === 'link') return b?.tag === 'link' && a.target === b.target
+  return b?.tag === 'folder'
 }
 
 /**

@@ -3,9 +3,8 @@ import { concat, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import type { CoreRef } from '../records/authority/release.ts'
 import { hash } from '../trust/hash.ts'
-import { ByteReader } from './byte-codec.ts'
+import { ByteReader, ByteSink } from './byte-codec.ts'
 import type { Compressed } from './compression.ts'
-import { ByteSink } from './patch/byte-sink.ts'
 import { headBlocks } from './tree-head.ts'
 import { cacheKey, type WorkCache } from './work-cache.ts'
 
@@ -49,11 +48,8 @@ export class PackCache {
     const reader = new ByteReader(value, 'a cache entry')
     const chunks: EncodedChunk[] = []
     while (reader.remaining > 0) {
-      const [id, rawSize, codec] = [
-        reader.bytes(32),
-        reader.varint(),
-        reader.u8() === 0 ? 0 : 1
-      ] as const
+      const [id, rawSize] = [reader.bytes(32), reader.varint()]
+      const codec = reader.u8() === 0 ? 0 : 1
       if (!(await this.#cache.keep(cacheKey('block', [id])))) return null
       chunks.push({ id, rawSize, codec, leaf: reader.bytes(32), size: reader.varint() })
     }
@@ -76,7 +72,11 @@ export class PackCache {
     const out = new ByteSink()
     out.varint(head.byteLength)
     out.bytes(head)
-    await this.#cache.put(cacheKey('core', [key]), writeChunkIds(out, chunks))
+    for (const { id, rawSize } of chunks) {
+      out.bytes(id)
+      out.varint(rawSize)
+    }
+    await this.#cache.put(cacheKey('core', [key]), out.toBytes())
   }
 
   /** The blocks of a packed tree, without its files. They throw `INCOMPLETE` if one is missing. */
@@ -87,24 +87,11 @@ export class PackCache {
 
   async *#blocks(reader: ByteReader): AsyncGenerator<Bytes> {
     yield* headBlocks(reader.bytes(reader.varint()))
-    for (const { id } of readChunkIds(reader)) {
+    while (reader.remaining > 0) {
+      const [id] = [reader.bytes(32), reader.varint()]
       const block = await this.getBlock(id)
       if (block === null) throw new OtaError('INCOMPLETE', 'a block is not in the cache')
       yield block.bytes
     }
   }
-}
-
-function writeChunkIds(out: ByteSink, chunks: readonly ChunkId[]): Bytes {
-  for (const { id, rawSize } of chunks) {
-    out.bytes(id)
-    out.varint(rawSize)
-  }
-  return out.toBytes()
-}
-
-function readChunkIds(reader: ByteReader): readonly ChunkId[] {
-  const chunks: ChunkId[] = []
-  while (reader.remaining > 0) chunks.push({ id: reader.bytes(32), rawSize: reader.varint() })
-  return chunks
 }

@@ -20,8 +20,7 @@ import type { Chunk } from './chunk-table.ts'
 import { PackCache, type ChunkId, type EncodedChunk } from './pack-cache.ts'
 import { TaskPool } from './task-pool.ts'
 import { noCache, cacheKey, type WorkCache } from './work-cache.ts'
-import { ByteReader } from './byte-codec.ts'
-import { ByteSink } from './patch/byte-sink.ts'
+import { ByteReader, ByteSink } from './byte-codec.ts'
 
 /** A packed folder: its digest, its core key and lazy access to its blocks. */
 export interface Pack {
@@ -225,7 +224,7 @@ export async function scanWithCache(
   cache: WorkCache
 ): Promise<Manifest> {
   const key = cacheKey('stamps', [fromText(folder)])
-  const before = decode(await cache.get(key))
+  const before = decodeStampIndex(await cache.get(key))
   const now = new Map<string, Bytes>()
   let hasNew = false
   const manifest = await scanTree(disk, folder, {
@@ -250,7 +249,7 @@ function encodeStampIndex(hashes: ReadonlyMap<string, Bytes>): Bytes {
   return out.toBytes()
 }
 
-function decode(value: Bytes | null): ReadonlyMap<string, Bytes> {
+function decodeStampIndex(value: Bytes | null): ReadonlyMap<string, Bytes> {
   if (value === null) return new Map()
   const reader = new ByteReader(value, 'a cache entry')
   const stamps = toText(reader.bytes(reader.varint())).split('\n')

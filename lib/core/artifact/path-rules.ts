@@ -1,5 +1,5 @@
 /** Rules that keep the paths in a release tree safe and portable. */
-import { fromText, toText, type Bytes } from '../base/bytes.ts'
+import { fromText, toText, equal, textBytes, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import { fileBytesMax, pathBytesMax, pathDepthMax, pathPartBytesMax } from '../base/limits.ts'
 import { GIB } from '../base/units.ts'
@@ -14,7 +14,7 @@ const nfcHint = 'macOS creates such names: rename it, or run "convmv -f utf8 -t 
 const renameHint = 'such names are special on some systems: rename or exclude them'
 const shortenHint = 'shorten or exclude long paths'
 export const forbiddenOnWindows = /[<>"|?*]/u
-/** Fast path: printable ASCII has one byte per character and needs no normalisation. */
+/** Fast path: printable ASCII needs no normalisation. */
 const printableAscii = /^[\u0020-\u007e]*$/u
 const ordinaryPart = `(?!(?:${[...windowsDeviceNames].join('|')})(?:[./]|$))[\\w.@+-]*[\\w@+-]`
 /** Most paths match this, and then break no rule except perhaps a length limit. */
@@ -41,12 +41,8 @@ export function fileTooLarge(path: string): OtaError {
 export function pathFromBytes(bytes: Bytes): string {
   const path = toText(bytes)
   // Invalid bytes decode to this character.
-  if (!path.includes('\ufffd')) return path
-  const reencoded = fromText(path)
-  if (reencoded.byteLength !== bytes.byteLength || reencoded.some((byte, i) => byte !== bytes[i])) {
-    throw badPath(path, 'is not UTF-8')
-  }
-  return path
+  if (!path.includes('\ufffd') || equal(fromText(path), bytes)) return path
+  throw badPath(path, 'is not UTF-8')
 }
 
 /**
@@ -56,11 +52,10 @@ export function pathFromBytes(bytes: Bytes): string {
  */
 export function checkPath(path: string, platform: string): void {
   if (path.length <= pathPartBytesMax && ordinaryPath.test(path)) return
-  const isAscii = printableAscii.test(path)
-  if (utf8Length(path, isAscii) > pathBytesMax) {
+  if (textBytes(path) > pathBytesMax) {
     throw badPath(path, `is a path of more than ${pathBytesMax} bytes`, shortenHint)
   }
-  if (!isAscii && path.normalize('NFC') !== path) {
+  if (path.normalize('NFC') !== path) {
     throw badPath(path, 'has a decomposed character (not Unicode normal form C)', nfcHint)
   }
   if (forbiddenChars.test(path)) {
@@ -71,19 +66,15 @@ export function checkPath(path: string, platform: string): void {
   }
   const parts = path.split('/')
   if (parts.length > pathDepthMax) throw tooDeep(path)
-  for (const part of parts) checkPart(path, part, isAscii)
+  for (const part of parts) checkPart(path, part)
 }
 
-function utf8Length(text: string, isAscii: boolean): number {
-  return isAscii ? text.length : fromText(text).byteLength
-}
-
-function checkPart(path: string, part: string, isAscii: boolean): void {
+function checkPart(path: string, part: string): void {
   if (part === '') throw badPath(path, 'has an empty part: it must be relative and normalised')
   if (part === '.' || part === '..') throw badPath(path, `has the part "${part}"`)
   if (part.endsWith('.') || part.endsWith(' '))
     throw badPath(path, 'has a part ending in dot or space', renameHint)
-  if (utf8Length(part, isAscii) > pathPartBytesMax) {
+  if (textBytes(part) > pathPartBytesMax) {
     throw badPath(path, `has a part of more than ${pathPartBytesMax} bytes`, shortenHint)
   }
   const dot = part.indexOf('.')

@@ -1,6 +1,6 @@
 /** `ota.json` is published as strict JSON, which nodes of every version accept. */
 import { fromText, type Bytes } from '../base/bytes.ts'
-import { isOtaError } from '../base/errors.ts'
+import { orNull } from '../base/errors.ts'
 import { otaJsonBytesMax } from '../base/limits.ts'
 import type { Disk, Stat } from '../base/ports.ts'
 import { detectEncoding } from '../base/user-text.ts'
@@ -12,14 +12,8 @@ export function plainOtaJson(bytes: Bytes): Bytes {
   const text = new TextDecoder(detectEncoding(bytes)).decode(bytes)
   const plain = withoutEditorForms(text)
   if (plain === text) return bytes
-  try {
-    decodeOtaJson(bytes)
-    return fromText(plain)
-  } catch (error) {
-    // Whoever decodes the file reports the error, with a position in the user's text.
-    if (isOtaError(error, 'BAD_TREE')) return bytes
-    throw error
-  }
+  // Whoever decodes the file reports the error, with a position in the user's text.
+  return orNull(() => decodeOtaJson(bytes), 'BAD_TREE') === null ? bytes : fromText(plain)
 }
 
 /** A disk on which the `ota.json` of `folder` has its published content. */

@@ -1,5 +1,5 @@
 /** Collects the entries that break the tree rules, so that all can be reported at once. */
-import { isOtaError, OtaError } from '../base/errors.ts'
+import { isOtaError, OtaError, attempt } from '../base/errors.ts'
 import { ancestorFolders } from './path-rules.ts'
 
 /** Its message stays short enough for a node's log; `ota-publish` prints the whole list. */
@@ -31,13 +31,10 @@ export class Refusals {
 
   /** Returns null if `check` refuses a path. */
   attempt<T>(check: () => T): T | null {
-    try {
-      return check()
-    } catch (error) {
-      if (!isOtaError(error, 'BAD_TREE')) throw error
-      this.add(error)
-      return null
-    }
+    const result = attempt(check, 'BAD_TREE')
+    if (!isOtaError(result)) return result
+    this.add(result)
+    return null
   }
 
   throwIfAny(): void {

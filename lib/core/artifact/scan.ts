@@ -71,14 +71,11 @@ export async function scanTree(
   } finally {
     await walk.pool.settle()
   }
-  const entries = sortEntries(windows?.withLinks(walk.entries) ?? walk.entries)
+  const found = windows?.withLinks(walk.entries) ?? walk.entries
+  // Manifest order is by the bytes of the full path: `a-b` comes before `a/b`.
+  const entries = found.toSorted((a, b) => compareText(a.path, b.path))
   if (!refusals.isEmpty) checkTree(entries, '', refusals)
   return { entries }
-}
-
-/** Sorts in manifest order, by the bytes of the full path: `a-b` comes before `a/b`. */
-function sortEntries(entries: readonly TreeEntry[]): readonly TreeEntry[] {
-  return entries.toSorted((a, b) => compareText(a.path, b.path))
 }
 
 interface Walk {

@@ -4,11 +4,10 @@ import { OtaError } from '../base/errors.ts'
 import type { Disk } from '../base/ports.ts'
 import { formatSize, MIB } from '../base/units.ts'
 import type { Artifact } from '../records/authority/release.ts'
-import { Hasher } from '../trust/hash.ts'
+import { hashFile } from './scan.ts'
 import { forEachConcurrent } from './task-pool.ts'
-import type { TreeEntry } from './manifest.ts'
+import type { TreeEntry, LinkEntry } from './manifest.ts'
 import { ancestorFolders, forbiddenOnWindows } from './path-rules.ts'
-import { readExactly } from './content-sequence.ts'
 import { looksExecutable, magicBytes } from './executables.ts'
 import { planLinkCopies } from './link-copies.ts'
 import { linkTarget } from './symlink-rules.ts'
@@ -112,19 +111,11 @@ export async function copyVerified(
 ): Promise<boolean> {
   await disk.clone(destination, from, content.mode)
   const stat = await disk.stat(destination)
-  if (stat?.size === content.size) {
-    const hasher = new Hasher()
-    for (let offset = 0; offset < content.size; offset += writeBufferBytes) {
-      const size = Math.min(writeBufferBytes, content.size - offset)
-      hasher.update(await readExactly(disk, destination, offset, size))
-    }
-    if (equal(hasher.final(), content.hash)) return true
-  }
+  const { size, hash } = content
+  if (stat?.size === size && equal(await hashFile(disk, destination, size), hash)) return true
   await disk.remove(destination)
   return false
 }
-
-type Link = Extract<TreeEntry, { readonly tag: 'link' }>
 
 /** Throws `UNSUPPORTED` for a name that a tree packed for another platform may have. */
 function checkWindowsNames(entries: readonly TreeEntry[]): void {
@@ -166,9 +157,9 @@ async function finishWindowsTree(
 }
 
 /** Returns false, having created none, if the user or the file system cannot create links. */
-async function tryLinks(disk: Disk, into: string, links: readonly Link[]): Promise<boolean> {
+async function tryLinks(disk: Disk, into: string, links: readonly LinkEntry[]): Promise<boolean> {
   const byPath = new Map(links.map((link) => [link.path, link]))
-  const hops = (link: Link | undefined): number =>
+  const hops = (link: LinkEntry | undefined): number =>
     link === undefined ? 0 : 1 + hops(byPath.get(linkTarget(link)))
   // A Windows link is for a file or for a folder, so its target must exist first.
   for (const [index, { path, target }] of links.toSorted((a, b) => hops(a) - hops(b)).entries()) {

@@ -1,5 +1,5 @@
 /** Encodes and validates the head of a tree core: a prefix, the manifest and the chunk table. */
-import { equal, fromText, type Bytes } from '../base/bytes.ts'
+import { equal, fromText, concat, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import { headBytesMax, manifestBytesMax } from '../base/limits.ts'
 import { KIB, MIB } from '../base/units.ts'
@@ -14,7 +14,7 @@ import {
 } from './manifest.ts'
 import { buildContentSequence, type ContentSequence } from './content-sequence.ts'
 import { decodeChunkTable, encodeChunkTable, type Chunk } from './chunk-table.ts'
-import { ByteReader, ByteWriter } from './byte-codec.ts'
+import { ByteReader, ByteSink } from './byte-codec.ts'
 
 /** Block size of the head. The last block may be shorter. */
 const headBlockBytes = 64 * KIB
@@ -52,17 +52,12 @@ export function encodeHead(
   order: readonly number[]
 ): Bytes {
   const table = encodeChunkTable(chunks, order)
-  const bytes = new ByteWriter()
-    .bytes(magic)
-    .u8(encoderId)
-    .u8(manifest.packed.codec)
-    .varint(manifest.raw)
-    .varint(manifest.packed.bytes.byteLength)
-    .varint(table.byteLength)
-    .varint(chunks.length)
-    .bytes(manifest.packed.bytes)
-    .bytes(table)
-    .join()
+  const { codec, bytes: packed } = manifest.packed
+  const prefix = new ByteSink()
+  prefix.bytes(Uint8Array.of(...magic, encoderId, codec))
+  for (const size of [manifest.raw, packed.byteLength, table.byteLength, chunks.length])
+    prefix.varint(size)
+  const bytes = concat([prefix.toBytes(), packed, table])
   if (bytes.byteLength > headBytesMax) {
     throw treeTooLarge(`a compressed index of more than ${headBytesMax / MIB} MiB`)
   }
@@ -89,8 +84,8 @@ export async function readHead(
   artifact: Artifact,
   readBlock: (index: number) => Promise<Bytes>
 ): Promise<TreeHead> {
-  const parts: Bytes[] = [await readBlock(0)]
-  const first = parts[0] ?? new Uint8Array(0)
+  const first = await readBlock(0)
+  const parts = [first]
   const prefix = decodePrefix(first, artifact)
   const total = prefix.size + prefix.manifestPacked + prefix.tableBytes
   const count = Math.ceil(total / headBlockBytes)
@@ -103,13 +98,7 @@ export async function readHead(
       throw new OtaError('LENGTH_EXCEEDED', `head block ${i} is not ${need} bytes long`, { facts })
     }
   })
-  return await decodeHead(joinBlocks(parts, total), artifact)
-}
-
-function joinBlocks(parts: readonly Bytes[], total: number): Bytes {
-  const bytes = new Uint8Array(total)
-  parts.forEach((part, i) => bytes.set(part, i * headBlockBytes))
-  return bytes
+  return await decodeHead(concat(parts), artifact)
 }
 
 function checkLengths(artifact: Artifact, headBytes: number, blocks: number): void {

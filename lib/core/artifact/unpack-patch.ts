@@ -11,11 +11,11 @@ import {
   encodeManifest,
   treeDigest,
   type Manifest,
-  type StoredTree
+  type StoredTree,
+  type FileEntry
 } from './manifest.ts'
 import { matchesDigestPrefix } from './patch/apply-window.ts'
 import { completeManifest, decodeDelta, type NewTree } from './patch/tree-delta-reader.ts'
-import type { FileEntry } from './patch/tree-delta.ts'
 import { ConcatenatedFiles } from './patch/concatenated-files.ts'
 import { readStream, readTargets, type PatchSource } from './patch/read-patch.ts'
 import {
@@ -24,7 +24,7 @@ import {
   maxPatchHeaderBytes,
   type PatchHeader
 } from './patch/format.ts'
-import { badPatch } from './patch/byte-sink.ts'
+import { badPatch } from './byte-codec.ts'
 import { hashesOfManifest, scanTree } from './scan.ts'
 import {
   makeFolders,

@@ -19,7 +19,7 @@ import {
   writeBufferBytes,
   sealStagingFolder
 } from './staging-folder.ts'
-import type { TreeEntry } from './manifest.ts'
+import type { FileEntry } from './manifest.ts'
 import { verifyTree } from './verify.ts'
 
 export interface UnpackOptions {
@@ -130,10 +130,7 @@ class TreeUnpacker {
   }
 
   /** Chunks are read sequentially, while files are written concurrently. */
-  async #createFile(
-    entry: Extract<TreeEntry, { tag: 'file' }>,
-    content: FileContent | null
-  ): Promise<void> {
+  async #createFile(entry: FileEntry, content: FileContent | null): Promise<void> {
     const path = `${this.#into}/${entry.path}`
     const mode = installedFileMode(entry)
     if (content === null) {

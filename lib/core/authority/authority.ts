@@ -1,5 +1,5 @@
 import { equal, toHex, type Bytes } from '../base/bytes.ts'
-import { isOtaError, OtaError, type Facts } from '../base/errors.ts'
+import { isOtaError, OtaError, attempt, type Facts } from '../base/errors.ts'
 import type { Disk, Log } from '../base/ports.ts'
 import type { AuthId } from '../records/frames/authority.ts'
 import type { TrustState, HeldStatement } from '../trust/state/trust-state.ts'
@@ -7,14 +7,10 @@ import { advanceChain } from '../trust/state/derive-state.ts'
 import { statementId } from '../trust/ids.ts'
 import { Admission, type AdmissionResult } from '../trust/intake/admission.ts'
 import { toAdmissionVerdict, type AdmissionVerdict } from '../trust/intake/admit.ts'
-import {
-  restoreTrustState,
-  type StoredStatement,
-  type TrustRoots
-} from '../trust/intake/restore.ts'
+import { restoreTrustState } from '../trust/intake/restore.ts'
 import { parseJoin, type Join } from '../trust/join-string.ts'
 import { toZ32 } from '../trust/z32.ts'
-import { decodeStatement, type Statement } from '../records/authority/statement.ts'
+import { decodeStatement } from '../records/authority/statement.ts'
 import { unlinkedAncestors } from '../trust/state/unlinked-ancestors.ts'
 import { compareOrder } from '../trust/state/release-order.ts'
 import { authorityDigest } from '../trust/queries/state-digest.ts'
@@ -73,7 +69,7 @@ export class Authority {
     const { join: joinOption } = options
     const { network, checkpoint } =
       typeof joinOption === 'string' ? parseJoin(joinOption) : joinOption
-    const files = new StatementStore(disk, log, { folder: options.folder, network })
+    const files = new StatementStore(disk, log, options.folder, network)
     const { join, heights } = await files.readSeen()
     const adopted = join?.checkpoint ?? null
     const storedFiles = await files.read()
@@ -81,7 +77,12 @@ export class Authority {
       statement,
       settled: place === 'trusted'
     }))
-    const trustState = restoreState({ network, checkpoint, adopted }, stored, files)
+    const roots = { network, checkpoint, adopted }
+    const restored = attempt(() => restoreTrustState(roots, stored), 'BOOTSTRAP_MISMATCH')
+    if (isOtaError(restored)) {
+      throw files.mismatchError(`trusted/${toZ32(network)}`, 'is damaged', restored)
+    }
+    const { trustState } = restored
     assertSameBranch(trustState, { network, checkpoint })
     const digests = await files.readDigests()
     const past = new TrustStateHistory(files, heights, digests)
@@ -292,19 +293,6 @@ const maxBatchSize = 64
 /** The set of logged refusals is cleared at this size, at the cost of some repeated lines. */
 const maxLoggedRefusals = 1_024
 
-function restoreState(
-  roots: TrustRoots,
-  stored: readonly StoredStatement[],
-  files: StatementStore
-): TrustState {
-  try {
-    return restoreTrustState(roots, stored).trustState
-  } catch (error) {
-    if (!isOtaError(error, 'BOOTSTRAP_MISMATCH')) throw error
-    throw files.mismatchError(`trusted/${toZ32(roots.network)}`, 'is damaged', error)
-  }
-}
-
 interface InitialState {
   readonly trustState: TrustState
   readonly history: TrustStateHistory
@@ -430,12 +418,9 @@ export class IntakeBatch {
   }
 
   #takeOne({ bytes, from }: IncomingStatement): AdmissionResult {
-    let statement: Statement
-    try {
-      statement = decodeStatement(bytes)
-    } catch (error) {
-      if (!isOtaError(error)) throw error
-      const { code, message } = error
+    const statement = attempt(() => decodeStatement(bytes))
+    if (isOtaError(statement)) {
+      const { code, message } = statement
       return this.#record({ tag: 'refused', code, message, id: null }, from)
     }
     const result = this.#admission.take(statement, this.#nowMs)
@@ -448,15 +433,12 @@ export class IntakeBatch {
     this.#senders.set(hex, from)
     const isNewlyPending = result.tag === 'pending' && result.isNew
     const earlier = isNewlyPending ? this.#deferred.takeById(id) : []
-    if (shouldDefer({ hex, result }, statement, view)) this.#deferred.add({ id, bytes, from })
+    if (shouldDefer(hex, result, statement, view)) this.#deferred.add({ id, bytes, from })
     return this.#mergeDeferred(result, earlier)
   }
 
   /** Merges deferred copies into a newly pending statement and returns the best result. */
-  #mergeDeferred(
-    result: AdmissionResult,
-    earlier: ReturnType<DeferredStatements['takeById']>
-  ): AdmissionResult {
+  #mergeDeferred(result: AdmissionResult, earlier: readonly IncomingStatement[]): AdmissionResult {
     let best = result
     for (const arrival of earlier) {
       const next = this.#takeOne(arrival)
@@ -476,13 +458,13 @@ const maxDigests = 64
 
 /** Durable history of the trust state: recent digests and the height of each channel. */
 class TrustStateHistory {
-  readonly #files: Pick<StatementStore, 'writeSeen' | 'writeDigests'>
+  readonly #files: StatementStore
   #heights: ReadonlyMap<string, ChannelHeight>
   /** Oldest first. */
   #digests: readonly string[]
 
   constructor(
-    files: Pick<StatementStore, 'writeSeen' | 'writeDigests'>,
+    files: StatementStore,
     heights: ReadonlyMap<string, ChannelHeight>,
     digests: readonly string[]
   ) {

@@ -72,18 +72,13 @@ function busiestSender(arrivals: readonly Arrival[]): string {
   return first?.[0] ?? ''
 }
 
-/** A statement's hex id and admission result. */
-interface Evaluated {
-  readonly hex: string
-  readonly result: AdmissionResult
-}
-
 /**
  * Whether a statement should be retried under a later trust: it failed for a reason a trust can
  * resolve, or it carries signatures by keys not listed yet, such as those of incoming signers.
  */
 export function shouldDefer(
-  { hex, result }: Evaluated,
+  hex: string,
+  result: AdmissionResult,
   { entries }: Statement,
   { held }: Pick<TrustState, 'held'>
 ): boolean {

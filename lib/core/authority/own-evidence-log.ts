@@ -1,5 +1,5 @@
 import { concat, equal, type Bytes } from '../base/bytes.ts'
-import { OtaError } from '../base/errors.ts'
+import { orNull } from '../base/errors.ts'
 import type { Disk } from '../base/ports.ts'
 import { decodeEvidence } from '../records/evidence/envelope.ts'
 import type { Evidence, EvidenceDraft } from '../records/evidence/types.ts'
@@ -87,24 +87,15 @@ export class OwnEvidenceLog {
     let offset = 0
     while (offset + 2 <= bytes.byteLength) {
       const end = offset + 2 + view.getUint16(offset, true)
-      const evidence =
-        end <= bytes.byteLength ? this.#decode(bytes.subarray(offset + 2, end)) : null
+      if (end > bytes.byteLength) break
+      const wire = bytes.subarray(offset + 2, end)
+      const evidence = orNull(() => decodeEvidence(wire, this.#network))
       if (evidence === null) break
       // Records of an earlier key must not stand in for those of the current one.
       if (equal(evidence.signer, this.#pair.key)) this.#byKey.set(draftKey(evidence), evidence)
       offset = end
     }
     if (offset < bytes.byteLength) await this.#disk.truncate(this.#path, offset)
-  }
-
-  /** Returns null for a partially written record. */
-  #decode(wire: Bytes): Evidence | null {
-    try {
-      return decodeEvidence(wire, this.#network)
-    } catch (error) {
-      if (error instanceof OtaError) return null
-      throw error
-    }
   }
 }
 

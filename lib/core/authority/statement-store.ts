@@ -1,5 +1,5 @@
 import { equal, fromText, toHex, toText, type Bytes } from '../base/bytes.ts'
-import { isOtaError, OtaError } from '../base/errors.ts'
+import { isOtaError, OtaError, orNull } from '../base/errors.ts'
 import type { Disk, Log } from '../base/ports.ts'
 import { decodeStatement, encodeStatement, type Statement } from '../records/authority/statement.ts'
 import type { TrustState, HeldStatement } from '../trust/state/trust-state.ts'
@@ -39,11 +39,11 @@ export class StatementStore {
   readonly #folder: string
   readonly #network: Bytes
 
-  constructor(disk: Disk, log: Log, place: { readonly folder: string; readonly network: Bytes }) {
+  constructor(disk: Disk, log: Log, folder: string, network: Bytes) {
     this.#disk = disk
     this.#log = log
-    this.#folder = place.folder
-    this.#network = place.network
+    this.#folder = folder
+    this.#network = network
   }
 
   /**
@@ -58,7 +58,8 @@ export class StatementStore {
     // Read `trusted` last: if a crash left two copies, that one has more signatures.
     for (const place of ['pending', 'trusted'] as const) {
       for (const name of await this.#disk.list(`${this.#folder}/${place}`)) {
-        const id = parseFileName(name)
+        // Other files, such as temporary ones, are left alone.
+        const id = orNull(() => fromZ32(name), 'USAGE')
         if (id === null) continue
         const statement = await this.#readOne(place, id)
         if (statement === null) continue
@@ -96,7 +97,7 @@ export class StatementStore {
 
   async writeSeen(trustState: TrustState, heights: SeenFile['heights']): Promise<void> {
     const lines = [formatJoin(trustState.network, trustState.adopted)]
-    for (const [channel, { epoch, seq }] of [...heights].toSorted(byChannel)) {
+    for (const [channel, { epoch, seq }] of [...heights].toSorted(([a], [b]) => (a < b ? -1 : 1))) {
       lines.push(`${channel} ${epoch} ${seq}`)
     }
     const bytes = fromText(`${lines.join('\n')}\n`)
@@ -155,20 +156,13 @@ export class StatementStore {
     return new OtaError('BOOTSTRAP_MISMATCH', `${this.#folder}/${file} ${reason}`, {
       hint: `move ${this.#folder} away and import a bundle, or correct the network id`,
       facts: { file: `${this.#folder}/${file}`, network: toHex(this.#network) },
-      ...(cause === undefined ? {} : { cause })
+      cause
     })
   }
 
   #path(place: StatementFolder, id: Bytes): string {
     return `${this.#folder}/${place}/${toZ32(id)}`
   }
-}
-
-function byChannel(
-  [a]: readonly [string, ChannelHeight],
-  [b]: readonly [string, ChannelHeight]
-): number {
-  return a < b ? -1 : 1
 }
 
 /** A statement is stored in `trusted` once it has reached its quorum. */
@@ -185,16 +179,6 @@ function versionOf(parsed: ParsedStatement): number {
   return parsed.tag === 'trust' ? parsed.known.body.version : Number.MAX_SAFE_INTEGER
 }
 
-/** Parses a file name as an id. Returns null for other files, such as temporary ones. */
-function parseFileName(name: string): Bytes | null {
-  try {
-    return fromZ32(name)
-  } catch (error) {
-    if (isOtaError(error, 'USAGE')) return null
-    throw error
-  }
-}
-
 function parseSeen(text: string): SeenFile | null {
   const [first = '', ...rest] = text.split('\n')
   const heights = new Map<string, ChannelHeight>()
@@ -206,10 +190,5 @@ function parseSeen(text: string): SeenFile | null {
     if (channel === undefined || !isValid || extra.length > 0) return null
     heights.set(channel, height)
   }
-  try {
-    return { join: parseJoin(first), heights }
-  } catch (error) {
-    if (isOtaError(error, 'USAGE')) return null
-    throw error
-  }
+  return orNull(() => ({ join: parseJoin(first), heights }), 'USAGE')
 }

@@ -117,6 +117,11 @@ export function isZero(bytes: Bytes): boolean {
   return true
 }
 
+/** Encodes a 32-bit unsigned integer, little-endian. */
+export function u32le(value: number): Bytes {
+  return Uint8Array.of(value, value >>> 8, value >>> 16, value >>> 24)
+}
+
 /** Reads the bytes as a big-endian unsigned integer. */
 export function toBigInt(bytes: Bytes): bigint {
   return bytes.byteLength === 0 ? 0n : BigInt('0x' + toHex(bytes))

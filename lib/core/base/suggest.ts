@@ -8,9 +8,7 @@ function distance(a: string, b: string): number {
   for (let i = 1; i <= a.length; i++) {
     const row = [i]
     for (let j = 1; j <= b.length; j++) {
-      const same = a[i - 1] === b[j - 1]
-      const cost = same ? 0 : 1
-      const substitution = at(previous, j - 1) + cost
+      const substitution = at(previous, j - 1) + (a[i - 1] === b[j - 1] ? 0 : 1)
       let best = Math.min(substitution, at(previous, j) + 1, at(row, j - 1) + 1)
       if (i > 1 && j > 1 && a[i - 1] === b[j - 2] && a[i - 2] === b[j - 1]) {
         best = Math.min(best, at(before, j - 2) + 1)

@@ -1,5 +1,5 @@
 /** The format of an offline bundle: a tag, length-prefixed frames and a checksum. */
-import { alloc, compare, fromText, type Bytes } from '../base/bytes.ts'
+import { compare, fromText, u32le, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import {
   coreBlockBytesMax,
@@ -55,11 +55,7 @@ export const [encodeBundleHead, decodeBundleHead] = encodeAndDecode(
 )
 
 /** Encodes a frame's length prefix. */
-export function encodeFrameHead(size: number): Bytes {
-  const bytes = alloc(frameHeadBytes)
-  new DataView(bytes.buffer, bytes.byteOffset).setUint32(0, size, true)
-  return bytes
-}
+export const encodeFrameHead = u32le
 
 export function decodeFrameHead(bytes: Bytes): number {
   return new DataView(bytes.buffer, bytes.byteOffset, frameHeadBytes).getUint32(0, true)

@@ -1,7 +1,7 @@
 /** The format of the file `current`, which names the active release. */
 import { assert } from '../base/assert.ts'
 import { fromText, toText, type Bytes } from '../base/bytes.ts'
-import { isOtaError, OtaError } from '../base/errors.ts'
+import { isOtaError, OtaError, orNull } from '../base/errors.ts'
 import { crc32 } from './crc.ts'
 
 /** A release id in z-base-32, as used in the node's files. */
@@ -56,13 +56,7 @@ export function decodePointer(bytes: Bytes): Pointer {
 
 /** Like `decodePointer`, but returns null for a missing or unreadable file. */
 export function tryDecodePointer(bytes: Bytes | null): Pointer | null {
-  if (bytes === null) return null
-  try {
-    return decodePointer(bytes)
-  } catch (error) {
-    if (isOtaError(error)) return null
-    throw error
-  }
+  return bytes && orNull(() => decodePointer(bytes))
 }
 
 /** Validates a parsed pointer. Throws `JOURNAL_NEWER` or `JOURNAL_DAMAGED`. */

@@ -2,19 +2,10 @@
 import { OtaError } from '../base/errors.ts'
 
 /** A local folder, or a base URL that ends in a slash. */
-export type MirrorLocation = Folder | Web
-
-interface Folder {
-  readonly tag: 'folder'
-  readonly path: string
-}
-
-interface Web {
-  readonly tag: 'web'
-  readonly url: string
-  /** `USER:PASSWORD`, removed from `url`; "" for none. */
-  readonly login: string
-}
+export type MirrorLocation =
+  | { readonly tag: 'folder'; readonly path: string }
+  /** `login` is `USER:PASSWORD`, removed from `url`; "" for none. */
+  | { readonly tag: 'web'; readonly url: string; readonly login: string }
 
 /** Accepts `http:`, `https:`, `file:` or an absolute path. Throws `CONFIG_INVALID` otherwise. */
 export function parseMirrorLocation(address: string): MirrorLocation {

@@ -1,5 +1,5 @@
 /** The file formats of a mirror: its index and the block table of each core file. */
-import { concat, alloc, fromText, type Bytes } from '../base/bytes.ts'
+import { concat, fromText, u32le, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import { coreBlockBytesMax, offlineCoresMax, offlineRecordsMax } from '../base/limits.ts'
 import type { CoreRef } from './authority/release.ts'
@@ -58,13 +58,7 @@ export function coreTableBytes(blocks: number): number {
 
 /** The table of a core file; the blocks follow it back to back. */
 export function encodeCoreTable(entries: readonly BlockEntry[]): Bytes {
-  return concat(
-    entries.flatMap(({ size, leaf }) => {
-      const bytes = alloc(4)
-      new DataView(bytes.buffer, bytes.byteOffset).setUint32(0, size, true)
-      return [bytes, leaf]
-    })
-  )
+  return concat(entries.flatMap(({ size, leaf }) => [u32le(size), leaf]))
 }
 
 /**

@@ -62,18 +62,11 @@ export function claimSlot(
 ): Bytes {
   checkInvite(file, options)
   const slot = options.slot ?? Math.floor(random.next() * file.invite.slots)
-  return issueMembership(file, { ...options, slot })
-}
-
-/** Signs a certificate for the slot and encodes it with the invite. `nowMs` is the node's clock. */
-function issueMembership(
-  { invite, seed }: InviteFile,
-  options: { readonly pair: KeyPair; readonly slot: number; readonly nowMs: number }
-): Bytes {
+  const { invite, seed } = file
   const canonical = encodeCertificate({
     network: invite.network,
     invite: invite.invite,
-    slot: options.slot,
+    slot,
     node: options.pair.key,
     issuedMs: Math.max(options.nowMs, invite.issuedMs)
   })

@@ -79,7 +79,8 @@ export async function openSecret(
     return secret
   } catch (error) {
     wipe(secret)
-    if (isAuthFailure(error)) return null
+    // sodium reports an authentication failure only through this message.
+    if (error instanceof Error && /could not verify data/i.test(error.message)) return null
     throw error
   } finally {
     wipe(key)
@@ -89,11 +90,6 @@ export async function openSecret(
 /** Overwrites a secret in place, in a way no compiler removes. */
 export function wipe(bytes: Bytes): void {
   sodium.sodium_memzero(bytes)
-}
-
-/** sodium reports an authentication failure only through this message. */
-function isAuthFailure(error: unknown): boolean {
-  return error instanceof Error && /could not verify data/i.test(error.message)
 }
 
 async function deriveKey(passphrase: Bytes, { salt, cost }: BoxOptions): Promise<Bytes> {

@@ -3,13 +3,9 @@
 declare module 'sodium-native' {
   const sodium: {
     readonly crypto_generichash_STATEBYTES: number
-    readonly crypto_pwhash_SALTBYTES: number
     readonly crypto_pwhash_ALG_ARGON2ID13: number
     readonly crypto_pwhash_OPSLIMIT_MODERATE: number
     readonly crypto_pwhash_MEMLIMIT_MODERATE: number
-    readonly crypto_pwhash_OPSLIMIT_INTERACTIVE: number
-    readonly crypto_pwhash_MEMLIMIT_INTERACTIVE: number
-    readonly crypto_aead_xchacha20poly1305_ietf_NPUBBYTES: number
     readonly crypto_aead_xchacha20poly1305_ietf_ABYTES: number
     crypto_generichash(out: Uint8Array, input: Uint8Array, key?: Uint8Array): void
     crypto_generichash_batch(out: Uint8Array, parts: Uint8Array[], key?: Uint8Array): void
@@ -28,14 +24,6 @@ declare module 'sodium-native' {
       mem: number,
       alg: number
     ): Promise<void>
-    crypto_pwhash(
-      out: Uint8Array,
-      password: Uint8Array,
-      salt: Uint8Array,
-      ops: number,
-      mem: number,
-      alg: number
-    ): void
     crypto_aead_xchacha20poly1305_ietf_encrypt(
       out: Uint8Array,
       message: Uint8Array,
@@ -83,7 +71,6 @@ declare module 'sodium-native' {
       key: Uint8Array
     ): void
     sodium_memzero(bytes: Uint8Array): void
-    sodium_malloc(size: number): Uint8Array
   }
   export default sodium
 }

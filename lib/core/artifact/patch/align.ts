@@ -160,7 +160,7 @@ class Alignment {
     let backward = isEnd ? 0 : this.#backward(scan, matchAt)
     const overlap = this.#lastScan + forward - (scan - backward)
     if (overlap > 0) {
-      const split = this.#split({ scan, at: matchAt, forward, backward, overlap })
+      const split = this.#split(scan, matchAt, forward, backward)
       forward -= overlap - split
       backward -= split
     }
@@ -230,15 +230,9 @@ class Alignment {
   }
 
   /** How much of an overlap stays with the old alignment. */
-  #split(join: {
-    readonly scan: number
-    readonly at: number
-    readonly forward: number
-    readonly backward: number
-    readonly overlap: number
-  }): number {
+  #split(scan: number, matchAt: number, forward: number, backward: number): number {
     const { source, target } = this.#matches
-    const { scan, at: matchAt, forward, backward, overlap } = join
+    const overlap = this.#lastScan + forward - (scan - backward)
     const from = this.#lastScan + forward - overlap
     const oldPos = this.#lastSourcePos + forward - overlap
     const newPos = matchAt - backward

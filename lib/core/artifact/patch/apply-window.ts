@@ -1,9 +1,8 @@
 /** Applies one window of a patch to its source bytes. */
 import { equal, type Bytes } from '../../base/bytes.ts'
 import { KIB, MIB } from '../../base/units.ts'
-import { ByteReader } from '../byte-codec.ts'
+import { ByteReader, badPatch, unzigzag } from '../byte-codec.ts'
 import type { Literals } from './literals.ts'
-import { badPatch, unzigzag } from './byte-sink.ts'
 
 /** The decompressed streams of a window. Their output is bounded by `targetSize`. */
 export interface WindowStreams {
@@ -41,11 +40,7 @@ export async function* applyWindow(
     const seek = unzigzag(control.varint())
     if (copy + literals === 0) throw badPatch('has a step with no output')
     if (sourceOffset + copy > sourceSize) throw badPatch('copies from outside its source')
-    const runs = new DifferenceRuns(
-      zeros,
-      { reader: differences, bytes: streams.differences },
-      copy
-    )
+    const runs = new DifferenceRuns(zeros, differences, copy)
     for (let remaining = copy; remaining > 0;) {
       const next = source.next(sourceOffset, Math.min(remaining, pieceBytes - buffered))
       // Most reads are cached, and awaiting would cost more than the copy.
@@ -83,22 +78,16 @@ export async function* applyWindow(
   await extra.end()
 }
 
-/** The differences stream: a reader that tracks the position, and the underlying bytes. */
-interface Differences {
-  readonly reader: ByteReader
-  readonly bytes: Bytes
-}
-
 /** Adds the differences of one copy operation to its source bytes, across piece boundaries. */
 class DifferenceRuns {
   readonly #zeros: ByteReader
-  readonly #differences: Differences
+  readonly #differences: ByteReader
   #remaining: number
   #equal = 0
   #different = 0
   #isFirst = true
 
-  constructor(zeros: ByteReader, differences: Differences, copy: number) {
+  constructor(zeros: ByteReader, differences: ByteReader, copy: number) {
     this.#zeros = zeros
     this.#differences = differences
     this.#remaining = copy
@@ -112,8 +101,8 @@ class DifferenceRuns {
       this.#equal -= equalBytes
       const changedBytes = Math.min(this.#different, piece.byteLength - offset)
       if (this.#equal > 0 || changedBytes === 0) continue
-      const { reader, bytes } = this.#differences
-      const from = reader.skip(changedBytes)
+      const bytes = this.#differences.input
+      const from = this.#differences.skip(changedBytes)
       for (let i = 0; i < changedBytes; i += 1) {
         const add = bytes[from + i] as number
         if (add === 0) throw badPatch('has a zero difference')

@@ -1,9 +1,10 @@
 import { assert } from '../../base/assert.ts'
 import { concat, fromText, hashKey, type Bytes } from '../../base/bytes.ts'
 import type { Disk } from '../../base/ports.ts'
+import { lowerBound } from '../../base/sorted-list.ts'
 import { hash } from '../../trust/hash.ts'
 import { readInto } from '../content-sequence.ts'
-import type { FileEntry } from './tree-delta.ts'
+import type { FileEntry } from '../manifest.ts'
 import type { ByteRange } from './windows.ts'
 
 export interface FilePart {
@@ -75,7 +76,8 @@ export class ConcatenatedFiles {
 
   #partsOf({ start, end }: ByteRange): { entry: FileEntry; offset: number; size: number }[] {
     const parts = []
-    for (let index = this.#indexAt(start), at = start; at < end; index += 1) {
+    const first = lowerBound(this.starts, (offset) => offset <= start) - 1
+    for (let index = first, at = start; at < end; index += 1) {
       const entry = this.#entries[index]
       const entryStart = this.starts[index]
       assert(entry !== undefined && entryStart !== undefined, 'a range lies inside its contents')
@@ -84,17 +86,5 @@ export class ConcatenatedFiles {
       at += size
     }
     return parts
-  }
-
-  /** Binary search for the file that contains `offset`. */
-  #indexAt(offset: number): number {
-    let low = 0
-    let high = this.starts.length - 1
-    while (low < high) {
-      const middle = (low + high + 1) >> 1
-      if ((this.starts[middle] ?? 0) <= offset) low = middle
-      else high = middle - 1
-    }
-    return low
   }
 }

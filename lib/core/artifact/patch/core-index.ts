@@ -1,8 +1,7 @@
 /** The index in block 0 of a patch core, which lists its routes: patches and the solid stream. */
 import { equal, fromText, type Bytes } from '../../base/bytes.ts'
 import { KIB } from '../../base/units.ts'
-import { ByteReader } from '../byte-codec.ts'
-import { badPatch, ByteSink } from './byte-sink.ts'
+import { ByteReader, badPatch, ByteSink } from '../byte-codec.ts'
 
 const magic = fromText('OPC1')
 const indexBytesMax = 4 * KIB

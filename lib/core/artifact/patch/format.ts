@@ -1,14 +1,14 @@
 /** The binary patch format: a header, the tree delta and four streams per window. */
 import { concat, equal, fromText, type Bytes } from '../../base/bytes.ts'
 import { MIB } from '../../base/units.ts'
-import { ByteReader } from '../byte-codec.ts'
+import { ByteReader, badPatch, ByteSink } from '../byte-codec.ts'
 import {
   readStreamDescriptor,
   writeStreamDescriptor,
   type StreamDescriptor,
   type PackedStream
 } from './stream-descriptor.ts'
-import { badPatch, ByteSink } from './byte-sink.ts'
+import { streamNames } from './streams.ts'
 import type { ByteRange } from './windows.ts'
 
 const magic = fromText('ODP1')
@@ -120,11 +120,6 @@ function readWindow(reader: ByteReader, sourceSize: number): WindowDescriptor {
 
 /** Total size of the compressed streams after the header. */
 export function payloadSize({ delta, windows }: PatchHeader): number {
-  const streams = windows.flatMap(({ control, zeros, differences, extra }) => [
-    control,
-    zeros,
-    differences,
-    extra
-  ])
+  const streams = windows.flatMap((window) => streamNames.map((name) => window[name]))
   return [delta, ...streams].reduce((sum, { packedSize }) => sum + packedSize, 0)
 }

@@ -1,12 +1,11 @@
 /** Readers for the literal bytes of a patch window: in memory, uncompressed or streamed. */
 import { constants, createBrotliDecompress, type BrotliDecompress } from 'node:zlib'
 import type { Bytes } from '../../base/bytes.ts'
-import { OtaError } from '../../base/errors.ts'
 import { noop } from '../../base/noop.ts'
 import { KIB, MIB } from '../../base/units.ts'
-import { ByteReader } from '../byte-codec.ts'
+import { ByteReader, badPatch } from '../byte-codec.ts'
+import { decompressionError } from './stream-compression.ts'
 import type { StreamDescriptor } from './stream-descriptor.ts'
-import { badPatch } from './byte-sink.ts'
 
 /** Streams up to this size are decompressed at once, which is faster for many short steps. */
 export const maxBufferedLiteralBytes = 2 * MIB
@@ -131,7 +130,3 @@ export class StreamedLiterals implements Literals {
 }
 
 const emptyBytes = new Uint8Array(0)
-
-function decompressionError(cause: unknown): OtaError {
-  return new OtaError('PATCH_FAILED', 'cannot decompress a stream of the patch', { cause })
-}

@@ -5,11 +5,16 @@ import { noop } from '../../base/noop.ts'
 import type { Disk } from '../../base/ports.ts'
 import { MIB, KIB } from '../../base/units.ts'
 import { Hasher } from '../../trust/hash.ts'
-import { ByteReader } from '../byte-codec.ts'
-import { encodeManifest, treeDigest, type Manifest } from '../manifest.ts'
+import { ByteReader, ByteSink } from '../byte-codec.ts'
+import {
+  encodeManifest,
+  treeDigest,
+  isSameList,
+  type Manifest,
+  type FileEntry
+} from '../manifest.ts'
 import { cacheKey, noCache, type WorkCache } from '../work-cache.ts'
 import { hashFile } from '../scan.ts'
-import { ByteSink } from './byte-sink.ts'
 import { ConcatenatedFiles } from './concatenated-files.ts'
 import { encodeWindow, type WindowEncoder, type WindowStreams } from './encode-window.ts'
 import {
@@ -25,7 +30,7 @@ import {
 import { packStream, requiredWindowBits, type Effort } from './stream-compression.ts'
 import { readStreamDescriptor, writeStreamDescriptor } from './stream-descriptor.ts'
 import { isTextAt, textBlockBytes } from './text-detection.ts'
-import { encodeDelta, isSameEntry, type TreeDelta, type FileEntry } from './tree-delta.ts'
+import { encodeDelta, type TreeDelta } from './tree-delta.ts'
 import { splitIntoWindows, type FilePair, type PatchWindow, type ByteRange } from './windows.ts'
 import { readStream, readTargets, type PatchSource } from './read-patch.ts'
 import { completeManifest, decodeDelta } from './tree-delta-reader.ts'
@@ -227,8 +232,6 @@ function decodeCached(value: Bytes): WindowStreams {
   return [read(control), read(zeros), read(differences), read(extra)]
 }
 
-// Chooses windows that stay the same while their files do, so that later releases reuse them.
-
 const largeFileBytes = 8 * MIB
 /** More new bytes than this may have moved from anywhere, and are compared with all old files. */
 const maxUnpairedBytes = 64 * KIB
@@ -239,8 +242,8 @@ function isLargePair({ target, partner }: FilePair): boolean {
 }
 
 /**
- * Like `splitIntoWindows`, but the `separate` files get windows of their own, so that a change to
- * another file does not diff them again.
+ * Like `splitIntoWindows`, but the `separate` files get windows of their own, which later releases
+ * reuse as long as those files stay the same.
  */
 export function splitAround(
   pairs: readonly FilePair[],
@@ -284,8 +287,6 @@ function sizeOf({ start, end }: ByteRange): number {
   return end - start
 }
 
-// Applies a generated patch without writing files, so that a generator bug cannot break a release.
-
 interface Check {
   readonly from: { readonly folder: string; readonly manifest: Manifest }
   readonly to: Manifest
@@ -297,7 +298,10 @@ interface Check {
   readonly signal?: AbortSignal | undefined
 }
 
-/** Whether `bytes` turns one tree into the other. Reads only the old files that it replaces. */
+/**
+ * Whether `bytes` turns one tree into the other, so that a generator bug cannot break a release.
+ * Writes no files, and reads only the old ones that it replaces.
+ */
 async function verifyPatch(disk: Disk, bytes: Bytes, check: Check): Promise<boolean> {
   try {
     return await reproducesTree(disk, bytes, check)
@@ -332,12 +336,7 @@ async function reproducesTree(
   if (computed?.length !== sizes.length) return false
   const rest = computed.values()
   const hashes = tree.sizes.flatMap((_, index) => known.get(index)?.hash ?? rest.next().value ?? [])
-  const { entries } = completeManifest(tree, hashes)
-  const matches = to.entries.every((entry, index) => {
-    const produced = entries[index]
-    return produced?.path === entry.path && isSameEntry(produced, entry)
-  })
-  return matches && entries.length === to.entries.length
+  return isSameList(to.entries, completeManifest(tree, hashes).entries)
 }
 
 /** The verified windows that hold only whole files, and those files by their index. */

@@ -9,12 +9,7 @@ import type { CoreRef } from '../../records/authority/release.ts'
 import { CoreHasher } from '../core-hasher.ts'
 import type { Pack } from '../pack.ts'
 import { chunkDownloadBytes, type BaseTree } from './chunk-download.ts'
-import {
-  routeBlockCount,
-  encodePatchIndex,
-  routeBlockBytes,
-  type PatchIndexItem
-} from './core-index.ts'
+import { encodePatchIndex, routeBlockBytes, type PatchIndexItem } from './core-index.ts'
 import type { WindowEncoder, WindowStreams } from './encode-window.ts'
 import { digestOf, inTurn, makePatch, type MakePatchOptions, type Patch } from './make-patch.ts'
 
@@ -80,7 +75,7 @@ export async function packPatches(
   const { compression = 'best', solidMax = solidBytesMax[compression] } = options
   const hasSolid = pack.bytes <= solidMax
   const patches = await makeAll(disk, hasSolid ? [...bases, null] : bases, options)
-  const routes: { item: PendingItem; bytes: Bytes | null }[] = []
+  const routes: PendingItem[] = []
   const costs: BaseCost[] = []
   for (const [index, base] of bases.entries()) {
     const digest = digestOf(base)
@@ -97,13 +92,12 @@ export async function packPatches(
     }
     costs.push(cost)
     options.onCost?.(cost)
-    if (isWorthwhile)
-      routes.push({ item: { kind: 'patch', from: digest, chunkBytes, patch }, bytes: patch.bytes })
-    else routes.push({ item: { kind: 'base', from: digest, chunkBytes }, bytes: null })
+    if (isWorthwhile) routes.push({ kind: 'patch', from: digest, chunkBytes, patch })
+    else routes.push({ kind: 'base', from: digest, chunkBytes })
   }
   const solid = worthwhileSolid(patches[bases.length] ?? null, pack)
-  if (solid !== null) routes.push({ item: { kind: 'solid', patch: solid }, bytes: solid.bytes })
-  if (!routes.some(({ bytes }) => bytes !== null)) return null
+  if (solid !== null) routes.push({ kind: 'solid', patch: solid })
+  if (routes.every(({ kind }) => kind === 'base')) return null
   const blocks = layOutBlocks(routes)
   const hasher = new CoreHasher()
   for (const block of blocks) hasher.push(block)
@@ -155,26 +149,19 @@ function worthwhileSolid(solid: Patch | null, { core }: Pack): Patch | null {
 }
 
 /** Splits the index and routes into blocks. Each route starts a new block. */
-function layOutBlocks(
-  routes: readonly { readonly item: PendingItem; readonly bytes: Bytes | null }[]
-): readonly Bytes[] {
-  let nextBlock = 1
-  const items = routes.map(({ item }): PatchIndexItem => {
+function layOutBlocks(routes: readonly PendingItem[]): readonly Bytes[] {
+  const blocks: Bytes[] = []
+  const items = routes.map((item): PatchIndexItem => {
     if (item.kind === 'base') return item
-    const { bytes, lgwin } = item.patch
-    const place = { startBlock: nextBlock, bytes: bytes.byteLength, lgwin }
-    nextBlock += routeBlockCount(bytes.byteLength)
-    if (item.kind === 'solid') return { kind: 'solid', place }
-    return { kind: 'patch', from: item.from, chunkBytes: item.chunkBytes, place }
-  })
-  const blocks: Bytes[] = [encodePatchIndex(items)]
-  for (const { bytes } of routes) {
-    if (bytes === null) continue
+    const { patch, ...fields } = item
+    const { bytes, lgwin } = patch
+    const place = { startBlock: 1 + blocks.length, bytes: bytes.byteLength, lgwin }
     for (let at = 0; at < bytes.byteLength; at += routeBlockBytes) {
       blocks.push(bytes.subarray(at, at + routeBlockBytes))
     }
-  }
-  return blocks
+    return { ...fields, place }
+  })
+  return [encodePatchIndex(items), ...blocks]
 }
 
 async function* toAsyncIterable(blocks: readonly Bytes[]): AsyncGenerator<Bytes> {

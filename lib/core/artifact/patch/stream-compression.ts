@@ -1,11 +1,12 @@
 /** Brotli compression for the streams of a patch. */
-import { brotliDecompress, constants, createBrotliCompress, type BrotliOptions } from 'node:zlib'
+import { brotliDecompress, constants, createBrotliCompress } from 'node:zlib'
 import { concat, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import { noop } from '../../base/noop.ts'
 import { KIB, MIB } from '../../base/units.ts'
+import { runZlib } from '../compression.ts'
 import type { StreamDescriptor, PackedStream, StreamCodec } from './stream-descriptor.ts'
-import { badPatch } from './byte-sink.ts'
+import { badPatch } from '../byte-codec.ts'
 import { isMostlyText } from './text-detection.ts'
 
 /** `high` is for patches so small that slow settings cost little time. */
@@ -62,7 +63,7 @@ function quickSettings(raw: Bytes, effort: 'fast' | 'high'): Settings {
   if (size <= MIB) return { quality: 9, bits }
   if (size <= longStreamBytes) return { quality: 6, bits }
   // At low qualities, brotli searches for distant repeats only with a large window.
-  const { share, totalShare } = new DistantRepeats().add(raw)
+  const { share, totalShare } = estimateRepeats(raw)
   const hasRepeats = share >= minDistantShare
   if (!isMostlyText(raw)) return { quality: 5, bits: hasRepeats ? usedBits.large : usedBits.small }
   return hasRepeats || totalShare >= minRepetitiveShare
@@ -117,10 +118,14 @@ async function inflate(bytes: Bytes, rawSize: number): Promise<Bytes> {
   // Use one output buffer, since concatenating pieces would double the memory.
   const chunkSize = rawSize + spareBytes
   try {
-    return await decompress(bytes, { params, maxOutputLength: rawSize, chunkSize })
+    return await runZlib(brotliDecompress, bytes, { params, maxOutputLength: rawSize, chunkSize })
   } catch (cause) {
-    throw new OtaError('PATCH_FAILED', 'cannot decompress a stream of the patch', { cause })
+    throw decompressionError(cause)
   }
+}
+
+export function decompressionError(cause: unknown): OtaError {
+  return new OtaError('PATCH_FAILED', 'cannot decompress a stream of the patch', { cause })
 }
 
 async function brotli(
@@ -145,15 +150,6 @@ async function brotli(
   return concat(parts)
 }
 
-async function decompress(bytes: Bytes, options: BrotliOptions): Promise<Bytes> {
-  return await new Promise<Bytes>((resolve, reject) => {
-    brotliDecompress(bytes, options, (error, out) => {
-      if (error === null) resolve(out)
-      else reject(error)
-    })
-  })
-}
-
 function toPackedStream(bytes: Bytes, codec: StreamCodec, rawSize: number): PackedStream {
   return { desc: { rawSize, codec, packedSize: bytes.byteLength }, bytes }
 }
@@ -163,36 +159,24 @@ const anchorShift = 20
 const minGap = 256
 const fingerprintBytes = 32
 
-/** Estimates how much of some data repeats an earlier part, but none within the last MiB. */
-class DistantRepeats {
-  /** Offsets by fingerprint. */
-  readonly #lastSeen = new Map<number, number>()
-  #offset = 0
-  #anchors = 0
-  #repeats = 0
-
-  get share(): number {
-    return this.#anchors === 0 ? 0 : this.#repeats / this.#anchors
+/**
+ * Estimates how much of the data repeats an earlier part: `share` counts only parts more than a MiB
+ * back, and `totalShare` any.
+ */
+function estimateRepeats(bytes: Bytes): { readonly share: number; readonly totalShare: number } {
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+  const end = bytes.byteLength - fingerprintBytes
+  const lastSeenAt = new Map<number, number>()
+  let anchors = 0
+  let distant = 0
+  for (let at = nextAnchor(view, 0, end); at < end; at = nextAnchor(view, at + minGap, end)) {
+    const fingerprint = fingerprintAt(view, at)
+    anchors += 1
+    if (at - (lastSeenAt.get(fingerprint) ?? at) > MIB) distant += 1
+    lastSeenAt.set(fingerprint, at)
   }
-
-  /** The share that repeats any earlier part, near or distant. */
-  get totalShare(): number {
-    return this.#anchors === 0 ? 0 : 1 - this.#lastSeen.size / this.#anchors
-  }
-
-  add(bytes: Bytes): this {
-    const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-    const end = bytes.byteLength - fingerprintBytes
-    for (let at = nextAnchor(view, 0, end); at < end; at = nextAnchor(view, at + minGap, end)) {
-      const fingerprint = fingerprintAt(view, at)
-      const offset = this.#offset + at
-      this.#anchors += 1
-      if (offset - (this.#lastSeen.get(fingerprint) ?? offset) > MIB) this.#repeats += 1
-      this.#lastSeen.set(fingerprint, offset)
-    }
-    this.#offset += bytes.byteLength
-    return this
-  }
+  if (anchors === 0) return { share: 0, totalShare: 0 }
+  return { share: distant / anchors, totalShare: 1 - lastSeenAt.size / anchors }
 }
 
 function fingerprintAt(view: DataView, at: number): number {

@@ -1,7 +1,6 @@
 /** Encodes the codec and sizes of one stream in a patch. */
 import type { Bytes } from '../../base/bytes.ts'
-import { badPatch, type ByteSink } from './byte-sink.ts'
-import type { ByteReader } from '../byte-codec.ts'
+import { badPatch, type ByteSink, type ByteReader } from '../byte-codec.ts'
 
 /** 0: raw. 1: brotli, window up to 2^24. 2: large-window brotli, up to 2^27. */
 export type StreamCodec = 0 | 1 | 2

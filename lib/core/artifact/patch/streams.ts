@@ -1,6 +1,6 @@
 /** Serialises patch operations into four streams. */
 import type { Bytes } from '../../base/bytes.ts'
-import { ByteSink } from './byte-sink.ts'
+import { ByteSink } from '../byte-codec.ts'
 import type { PatchOp } from './align.ts'
 
 /** The streams of one window. Each is compressed separately. */
@@ -28,14 +28,8 @@ export function encodeStreams(source: Bytes, target: Bytes, ops: readonly PatchO
     control.varint(op.copy)
     control.varint(op.extra)
     control.zigzag(op.seek)
-    encodeCopy(
-      source.subarray(sourceOffset, sourceOffset + op.copy),
-      target.subarray(offset, offset + op.copy),
-      {
-        zeros,
-        differences
-      }
-    )
+    const from = source.subarray(sourceOffset, sourceOffset + op.copy)
+    encodeCopy(from, target.subarray(offset, offset + op.copy), zeros, differences)
     extra.bytes(target.subarray(offset + op.copy, offset + op.copy + op.extra))
     offset += op.copy + op.extra
     sourceOffset += op.copy + op.seek
@@ -57,11 +51,7 @@ export function literalStreams(target: Bytes): PatchStreams {
 }
 
 /** Writes (equal, differing) run lengths for one copy. Only the first equal run may be empty. */
-function encodeCopy(
-  source: Bytes,
-  target: Bytes,
-  { zeros, differences }: { readonly zeros: ByteSink; readonly differences: ByteSink }
-): void {
+function encodeCopy(source: Bytes, target: Bytes, zeros: ByteSink, differences: ByteSink): void {
   const size = target.byteLength
   for (let offset = 0; offset < size;) {
     let end = offset

@@ -38,7 +38,7 @@ function sort(text: Text, symbols: number, array: Int32Array): void {
   }
   const buckets = new Buckets(counts)
   const count = sortLmsSuffixes(text, buckets, array)
-  if (count > 1) placeLmsSuffixes(text, buckets, { array, count })
+  if (count > 1) placeLmsSuffixes(text, buckets, array, count)
   induce(text, buckets, array)
 }
 
@@ -103,7 +103,7 @@ function sortLmsSuffixes(text: Text, buckets: Buckets, array: Int32Array): numbe
   sortLmsSubstrings(text, buckets, array)
   compactLms(array, count)
   const names = nameLmsSubstrings(text, array, count)
-  if (names < count) recurse(text, array, { count, names })
+  if (names < count) recurse(text, array, count, names)
   return count
 }
 
@@ -190,11 +190,7 @@ function nameLmsSubstrings(text: Text, array: Int32Array, count: number): number
 }
 
 /** Sorts the LMS suffixes by recursing on their names, a text of at most half the size. */
-function recurse(
-  text: Text,
-  array: Int32Array,
-  { count, names }: { readonly count: number; readonly names: number }
-): void {
+function recurse(text: Text, array: Int32Array, count: number, names: number): void {
   const n = text.length
   const reduced = array.subarray(n - count)
   for (let i = count + ((n - 1) >> 1), pos = count - 1; pos >= 0; i -= 1) {
@@ -214,11 +210,7 @@ function recurse(
 }
 
 /** Moves the sorted LMS suffixes to the ends of their buckets. */
-function placeLmsSuffixes(
-  text: Text,
-  buckets: Buckets,
-  { array, count }: { readonly array: Int32Array; readonly count: number }
-): void {
+function placeLmsSuffixes(text: Text, buckets: Buckets, array: Int32Array, count: number): void {
   const ends = buckets.ends()
   array.fill(0, count)
   for (let i = count - 1; i >= 0; i -= 1) {

@@ -1,11 +1,10 @@
 /** Decodes a tree delta: the changes to the file list between two trees. */
 import { compareText, concat, fromText, hashKey, type Bytes } from '../../base/bytes.ts'
 import { fileBytesMax, pathBytesMax, treeEntriesMax } from '../../base/limits.ts'
-import type { Manifest, TreeEntry } from '../manifest.ts'
+import type { Manifest, TreeEntry, FileEntry } from '../manifest.ts'
 import { pathFromBytes } from '../path-rules.ts'
-import { ByteReader } from '../byte-codec.ts'
-import { DROP, EDIT, KEEP, PUT, deltaSources, type FileEntry } from './tree-delta.ts'
-import { badPatch, unzigzag } from './byte-sink.ts'
+import { ByteReader, badPatch, unzigzag } from '../byte-codec.ts'
+import { DROP, EDIT, KEEP, PUT, deltaSources } from './tree-delta.ts'
 
 /** An entry of the new tree. A target's hash is unknown until its content has been produced. */
 type NewEntry =
@@ -72,7 +71,7 @@ class DeltaReader {
         throw badPatch('repeats an op')
       if ((op === EDIT || op === PUT) && count !== 0) throw badPatch('has an unexpected count')
       if (op === KEEP) this.#keep(count)
-      else if (op === DROP) this.#skip(count)
+      else if (op === DROP) this.#take(count)
       else if (op === EDIT) this.#edit()
       else this.#put()
       lastOp = op
@@ -93,10 +92,6 @@ class DeltaReader {
     }
   }
 
-  #skip(count: number): void {
-    this.#take(count)
-  }
-
   #take(count: number): readonly TreeEntry[] {
     if (count > this.#from.length - this.#oldIndex)
       throw badPatch('runs past the end of the old tree')
@@ -110,12 +105,7 @@ class DeltaReader {
     const size = (old?.tag === 'file' ? old.size : Number.NaN) + unzigzag(this.#reader.varint())
     if (old?.tag !== 'file') throw badPatch('edits an entry that is not a file')
     const { path, exec } = old
-    this.#emit(path, {
-      tag: 'target',
-      path,
-      exec,
-      target: this.#addTarget(size)
-    })
+    this.#emit(path, { tag: 'target', path, exec, target: this.#addTarget(size) })
   }
 
   #put(): void {

@@ -1,14 +1,19 @@
 /** Encodes the changes to the file list between two trees. */
-import { compareText, equal, fromText, hashKey, type Bytes } from '../../base/bytes.ts'
-import { typeCode, type Manifest, type TreeEntry } from '../manifest.ts'
-import { ByteSink } from './byte-sink.ts'
+import { compareText, fromText, hashKey, type Bytes } from '../../base/bytes.ts'
+import { memoize } from '../../base/memoize.ts'
+import {
+  typeCode,
+  isSameEntry,
+  type Manifest,
+  type TreeEntry,
+  type FileEntry
+} from '../manifest.ts'
+import { ByteSink } from '../byte-codec.ts'
 
 export const KEEP = 0
 export const DROP = 1
 export const EDIT = 2
 export const PUT = 3
-
-export type FileEntry = Extract<TreeEntry, { tag: 'file' }>
 
 /** A delta contains no hashes. It is verified by the digest of the resulting tree. */
 export interface TreeDelta {
@@ -62,7 +67,7 @@ class DeltaWriter {
     return {
       bytes: this.#out.toBytes(),
       targets: this.#targets,
-      sources: this.#sources(),
+      sources: deltaSources(this.#from, this.#newHashes),
       partners: this.#partners
     }
   }
@@ -145,10 +150,6 @@ class DeltaWriter {
     if (this.#run !== null) this.#out.varint(this.#run.count * 4 + this.#run.op)
     this.#run = null
   }
-
-  #sources(): readonly FileEntry[] {
-    return deltaSources(this.#from, this.#newHashes)
-  }
 }
 
 /** The distinct contents of the old tree that are not in `used`. Shared by writer and reader. */
@@ -166,16 +167,8 @@ export function deltaSources(
   })
 }
 
-const indices = new WeakMap<Manifest, ReadonlyMap<string, number>>()
-
 /** The index of the first entry with each content, by `hashKey`. */
-export function contentHashes(manifest: Manifest): ReadonlyMap<string, number> {
-  const index = indices.get(manifest) ?? indexByHash(manifest.entries)
-  indices.set(manifest, index)
-  return index
-}
-
-function indexByHash(entries: readonly TreeEntry[]): ReadonlyMap<string, number> {
+export const contentHashes = memoize(({ entries }: Manifest): ReadonlyMap<string, number> => {
   const first = new Map<string, number>()
   for (const [index, entry] of entries.entries()) {
     if (entry.tag !== 'file') continue
@@ -183,20 +176,13 @@ function indexByHash(entries: readonly TreeEntry[]): ReadonlyMap<string, number>
     if (!first.has(key)) first.set(key, index)
   }
   return first
-}
+})
 
 /** Negative if the path is only in the old tree, positive if only in the new one, 0 if in both. */
 function comparePaths(old: TreeEntry | null, next: TreeEntry | null): number {
   if (old === null) return 1
   if (next === null) return -1
   return old.path === next.path ? 0 : compareText(old.path, next.path)
-}
-
-/** Compares two entries of the same path. */
-export function isSameEntry(a: TreeEntry, b: TreeEntry): boolean {
-  if (a.tag === 'file' && b.tag === 'file') return a.exec === b.exec && equal(a.hash, b.hash)
-  if (a.tag === 'link' && b.tag === 'link') return a.target === b.target
-  return a.tag === 'folder' && b.tag === 'folder'
 }
 
 function commonPrefixLength(a: Bytes, b: Bytes): number {

@@ -66,32 +66,19 @@ function sliceLargeFile({ target, partner }: FilePair, max: number): readonly Fi
   if (size <= max && partnerSize <= max) return [{ target, partner }]
   const step = Math.max(1, Math.floor(max / 2))
   const margin = Math.floor(max / 4)
+  const sourceOf = (from: number, to: number): ByteRange | null => {
+    if (partner === null) return null
+    const start = Math.max(0, Math.floor((from * partnerSize) / size) - margin)
+    const end = Math.min(partnerSize, Math.ceil((to * partnerSize) / size) + margin)
+    return { start: partner.start + start, end: partner.start + Math.min(end, start + max) }
+  }
   const slices: FilePair[] = []
   for (let from = 0; from < size; from += step) {
     const to = Math.min(size, from + step)
-    slices.push({
-      target: { start: target.start + from, end: target.start + to },
-      partner: partner === null ? null : proportionalRange(partner, { from, to, size, margin, max })
-    })
+    const slice = { start: target.start + from, end: target.start + to }
+    slices.push({ target: slice, partner: sourceOf(from, to) })
   }
   return slices
-}
-
-function proportionalRange(
-  partner: ByteRange,
-  slice: {
-    readonly from: number
-    readonly to: number
-    readonly size: number
-    readonly margin: number
-    readonly max: number
-  }
-): ByteRange {
-  const { from, to, size, margin, max } = slice
-  const partnerSize = partner.end - partner.start
-  const start = Math.max(0, Math.floor((from * partnerSize) / size) - margin)
-  const end = Math.min(partnerSize, Math.ceil((to * partnerSize) / size) + margin)
-  return { start: partner.start + start, end: partner.start + Math.min(end, start + max) }
 }
 
 /** Expands `centre` evenly to a full window within `source`. */

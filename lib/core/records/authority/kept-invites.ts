@@ -1,6 +1,7 @@
 /** The extension in which a trust keeps the invites of enrol keys that were rotated. */
 import { concat } from '../../base/bytes.ts'
 import { orNull } from '../../base/errors.ts'
+import { memoize } from '../../base/memoize.ts'
 import { decodeWhole, encodeWhole, struct, type Infer } from '../codec/codec.ts'
 import { list, type Ext } from '../codec/collections.ts'
 import { bool, key, u16 } from '../codec/primitives.ts'
@@ -31,13 +32,9 @@ const rotatedKey = struct({
 })
 const rotatedKeys = list(4_096, rotatedKey)
 
-const decoded = new WeakMap<readonly Ext[], readonly RotatedKey[]>()
-
 /** Empty if the extension is missing or malformed. */
 export function rotatedKeysOf({ ext }: Pick<Trust, 'ext'>): readonly RotatedKey[] {
-  const keys = decoded.get(ext) ?? decode(ext)
-  decoded.set(ext, keys)
-  return keys
+  return decode(ext)
 }
 
 /** Null if they do not fit. */
@@ -52,9 +49,9 @@ export function withRotatedKeys(trust: Trust, keys: readonly RotatedKey[]): Trus
   return { ...trust, ext: [...others, ...parts] }
 }
 
-function decode(ext: readonly Ext[]): readonly RotatedKey[] {
+const decode = memoize((ext: readonly Ext[]): readonly RotatedKey[] => {
   const parts = keptInvitesTags.flatMap((tag) => ext.find((part) => part.tag === tag)?.bytes ?? [])
   if (parts.length === 0) return []
   const options = { what: 'kept invites', bytesMax }
   return orNull(() => decodeWhole(rotatedKeys, concat(parts), options)) ?? []
-}
+})

@@ -1,8 +1,9 @@
 import { equal, toHex, type Bytes } from '../../base/bytes.ts'
 import type { Code } from '../../base/error-codes.ts'
-import { isOtaError } from '../../base/errors.ts'
+import { isOtaError, attempt } from '../../base/errors.ts'
 import { channelsMax, trustForksMax } from '../../base/limits.ts'
 import type { Statement } from '../../records/authority/statement.ts'
+import type { StatementStatus } from '../state/statement-status.ts'
 import type { TrustState, HeldStatement } from '../state/trust-state.ts'
 import { countUnderCurrent } from '../state/evaluate-statement.ts'
 import type { ParsedStatement, KnownRelease } from '../state/known-statement.ts'
@@ -10,7 +11,7 @@ import { Ledger } from '../state/ledger.ts'
 import { conflictingReleases } from '../state/release-order.ts'
 import { trustKeys } from '../state/quorum.ts'
 import { isTrustExpired } from '../state/derive-state.ts'
-import { lowerBound } from '../state/sorted-list.ts'
+import { lowerBound } from '../../base/sorted-list.ts'
 import { evictStatements, exceedsQuota } from './eviction.ts'
 import {
   eligibleKeys,
@@ -31,30 +32,11 @@ export type AdmissionResult =
   | { readonly tag: 'improved'; readonly id: Bytes }
   | { readonly tag: 'known'; readonly id: Bytes }
   /** Has its quorum and is stored and relayed, but not acted on. */
-  | {
-      readonly tag: 'kept'
-      readonly code: Code
-      readonly message: string
-      readonly id: Bytes
-    }
-  /** Waits for more signatures, draw values or trusts. */
-  | {
-      readonly tag: 'pending'
-      readonly code: Code
-      readonly message: string
-      readonly have: number
-      readonly need: number
-      readonly id: Bytes
-      /** False if this copy added nothing. */
-      readonly isNew: boolean
-    }
+  | (Extract<StatementStatus, { tag: 'kept' }> & { readonly id: Bytes })
+  /** Waits for more signatures, draw values or trusts. `isNew` is false if this copy added nothing. */
+  | (Extract<StatementStatus, { tag: 'pending' }> & { readonly id: Bytes; readonly isNew: boolean })
   /** Discarded. `id` is null if it could not be decoded. */
-  | {
-      readonly tag: 'refused'
-      readonly code: Code
-      readonly message: string
-      readonly id: Bytes | null
-    }
+  | (Extract<StatementStatus, { tag: 'refused' }> & { readonly id: Bytes | null })
 
 export interface AdmissionOptions {
   /** Releases this node runs, retains or is fetching. They are exempt from eviction. */
@@ -98,13 +80,9 @@ export class Admission {
   /** Validates and applies one statement; see `admit`. */
   take(statement: Statement, nowMs: number): AdmissionResult {
     const ledger = this.#ledger
-    let parsed: ParsedStatement
-    try {
-      parsed = readStatement(ledger.network, statement)
-    } catch (error) {
-      if (!isOtaError(error)) throw error
-      return { tag: 'refused', code: error.code, message: error.message, id: null }
-    }
+    const parsed = attempt(() => readStatement(ledger.network, statement))
+    if (isOtaError(parsed))
+      return { tag: 'refused', code: parsed.code, message: parsed.message, id: null }
     const { id } = parsed.known
     const hex = toHex(id)
     const before = ledger.held.get(hex) ?? null
@@ -126,15 +104,15 @@ export class Admission {
     const possessionError = checkPossession(ledger, start, merged)
     if (possessionError !== null)
       return { tag: 'refused', code: 'BAD_TRUST', message: possessionError, id }
-    return this.#store({ parsed: withEntries(start, merged), hex, before, merged }, nowMs)
+    return this.#store(withEntries(start, merged), { hex, id, before, merged }, nowMs)
   }
 
-  #store({ parsed, hex, before, merged }: Change, nowMs: number): AdmissionResult {
-    const { id, signers } = parsed.known
+  #store(parsed: ParsedStatement, change: Change, nowMs: number): AdmissionResult {
+    const { hex, id, before } = change
     const ledger = this.#ledger
     // A statement with no eligible signer is never stored.
-    if (signers.length === 0)
-      return this.#toResult({ before, merged, held: ledger.preview(parsed), isHeld: false, id })
+    if (parsed.known.signers.length === 0)
+      return this.#toResult(change, ledger.preview(parsed), false)
     const limitError = before === null ? checkLimits(ledger, parsed) : null
     if (limitError !== null) return overLimit(id, limitError)
     const { trust } = ledger
@@ -147,10 +125,15 @@ export class Admission {
     const isHeld = ledger.held.has(hex)
     const isAdmitted = held.status.tag === 'admitted'
     const alarm = isAdmitted ? detectAlarm(ledger, parsed, nowMs) : null
-    return this.#toResult({ before, merged, held, isHeld, id, alarm })
+    return this.#toResult(change, held, isHeld, alarm)
   }
 
-  #toResult({ before, merged, held, isHeld, id, alarm = null }: Outcome): AdmissionResult {
+  #toResult(
+    { id, before, merged }: Change,
+    held: HeldStatement,
+    isHeld: boolean,
+    alarm: Code | null = null
+  ): AdmissionResult {
     const { status } = held
     switch (status.tag) {
       case 'admitted':
@@ -182,19 +165,10 @@ const minEntryLimit = 4
 export const evictedMessage = 'older than all retained statements'
 
 interface Change {
-  readonly parsed: ParsedStatement
   readonly hex: string
-  readonly before: HeldStatement | null
-  readonly merged: MergedSignatures
-}
-
-interface Outcome {
-  readonly before: HeldStatement | null
-  readonly merged: MergedSignatures
-  readonly held: HeldStatement
-  readonly isHeld: boolean
   readonly id: Bytes
-  readonly alarm?: Code | null
+  readonly before: HeldStatement | null
+  readonly merged: MergedSignatures
 }
 
 function overLimit(id: Bytes, message: string): AdmissionResult {
@@ -256,7 +230,7 @@ function countChannels(releases: readonly KnownRelease[]): number {
 
 /** The index after the last release of a channel. */
 function channelEnd(releases: readonly KnownRelease[], channel: string): number {
-  return lowerBound(releases, channel, ({ body }, name) => (body.channel <= name ? -1 : 1))
+  return lowerBound(releases, ({ body }) => body.channel <= channel)
 }
 
 function unchanged(before: HeldStatement, merged: MergedSignatures, id: Bytes): AdmissionResult {

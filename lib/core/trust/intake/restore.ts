@@ -1,9 +1,9 @@
-import { toHex, type Bytes } from '../../base/bytes.ts'
+import { toHex } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import { keyPartType } from '../../records/authority/key-record.ts'
 import type { Statement } from '../../records/authority/statement.ts'
+import type { StatementItem } from '../state/statement-status.ts'
 import type { TrustStateInput, TrustState } from '../state/trust-state.ts'
-import type { ParsedStatement } from '../state/known-statement.ts'
 import { Ledger } from '../state/ledger.ts'
 import { trustKeys } from '../state/quorum.ts'
 import { toStateInput, deriveTrustState, advanceChain } from '../state/derive-state.ts'
@@ -69,13 +69,14 @@ export function restoreTrustState(
   return { trustState: ledger.snapshot(), dropped }
 }
 
-interface DecodedItem {
-  readonly parsed: ParsedStatement
+interface DecodedItem extends StatementItem {
   readonly entries: Statement['entries']
-  readonly settled: boolean
 }
 
-function verifyItem(trustState: TrustState, { parsed, entries, settled }: DecodedItem): Item {
+function verifyItem(
+  trustState: TrustState,
+  { parsed, entries, settled }: DecodedItem
+): StatementItem {
   // The key record of a former enroller still opens releases, and its successor builds on it.
   const isKeyPart = settled && parsed.tag === 'other' && parsed.known.body.type === keyPartType
   const eligible = isKeyPart ? enrolKeysOfChain(trustState) : eligibleKeys(trustState, parsed)
@@ -83,21 +84,12 @@ function verifyItem(trustState: TrustState, { parsed, entries, settled }: Decode
   return { parsed: withEntries(parsed, merged), settled }
 }
 
-interface Item {
-  readonly parsed: ParsedStatement
-  readonly settled: boolean
-}
-
 function checkFirstTrust({ network, held }: TrustState): void {
   const parsed = held.get(toHex(network))?.parsed
   if (parsed?.tag !== 'trust') return
   const missing = trustKeys(parsed.known.body).length - parsed.known.signers.length
-  if (missing > 0) throw mismatchError(network, `lacks ${missing} signatures`)
-}
-
-/** The startup error for a first trust that is damaged or another network's. */
-function mismatchError(network: Bytes, reason: string): OtaError {
-  return new OtaError('BOOTSTRAP_MISMATCH', `the stored first trust ${reason}`, {
+  if (missing <= 0) return
+  throw new OtaError('BOOTSTRAP_MISMATCH', `the stored first trust lacks ${missing} signatures`, {
     hint: 'remove the stored trusts, or import them again with the correct network id',
     facts: { network: toHex(network) }
   })

@@ -1,7 +1,7 @@
 /** Verifies statement files without network access. */
 import { isZero, toHex, type Bytes } from '../../base/bytes.ts'
 import type { Code } from '../../base/error-codes.ts'
-import { isOtaError } from '../../base/errors.ts'
+import { isOtaError, attempt } from '../../base/errors.ts'
 import { decodeStatement, STATEMENT, type Statement } from '../../records/authority/statement.ts'
 import type { TrustState } from '../state/trust-state.ts'
 import { isSuccessor } from '../state/chain.ts'
@@ -9,7 +9,7 @@ import { countUnderCurrent } from '../state/evaluate-statement.ts'
 import type { ParsedStatement, KnownTrust } from '../state/known-statement.ts'
 import { countSigners, hasQuorum, trustKeys, type QuorumCount } from '../state/quorum.ts'
 import { toStateInput, emptyTrustState, deriveTrustState } from '../state/derive-state.ts'
-import { networkIdOf, statementId } from '../ids.ts'
+import { networkIdOf } from '../ids.ts'
 import { admit } from './admit.ts'
 import { eligibleKeys, mergeSignatures, withEntries } from './signatures.ts'
 import { readStatement } from './read-statement.ts'
@@ -37,27 +37,9 @@ export interface OfflineVerification {
  * reported in the result, not thrown.
  */
 export function verifyOffline(bytes: Bytes, trustState: TrustState | null): OfflineVerification {
-  try {
-    return verifyStatement(decodeStatement(bytes), trustState)
-  } catch (error) {
-    if (!isOtaError(error)) throw error
-    return { ...undecoded, code: error.code, message: error.message, trustState }
-  }
-}
-
-/**
- * Verifies each file against the state built from all of them, so trusts may appear anywhere in the
- * list. Results are in input order.
- */
-export function verifyAllOffline(
-  files: readonly Bytes[],
-  trustState: TrustState | null
-): readonly OfflineVerification[] {
-  const combined = files.toSorted(trustsFirst).reduce<TrustState | null>((before, bytes) => {
-    const after = verifyOffline(bytes, before)
-    return after.trustState ?? before
-  }, trustState)
-  return files.map((bytes) => verifyOffline(bytes, combined))
+  const result = attempt(() => verifyStatement(decodeStatement(bytes), trustState))
+  if (!isOtaError(result)) return result
+  return { ...undecoded, code: result.code, message: result.message, trustState }
 }
 
 const undecoded = { id: null, tag: null, have: 0, need: 1, signers: [], trustState: null }
@@ -81,9 +63,7 @@ function verifyStatement(statement: Statement, initial: TrustState | null): Offl
   )
   const { have, need, signers } = countValidSigners(fileOnly, combined)
   const counted = { have, need, signers: signers.map(({ label }) => label), trustState: combined }
-  const details = { id, tag, ...counted }
-  const verdict = verifyAsNew(fileOnly, statement, combined)
-  return { ...details, ...verdict }
+  return { id, tag, ...counted, ...verifyAsNew(fileOnly, statement, combined) }
 }
 
 type Outcome = Pick<OfflineVerification, 'code' | 'message'>
@@ -140,21 +120,4 @@ function countValidSigners(parsed: ParsedStatement, { trust }: TrustState): Quor
 function bootstrapState(statement: Statement): TrustState | null {
   if (statement.type !== STATEMENT.trust || !isZero(statement.network)) return null
   return emptyTrustState(networkIdOf(statement))
-}
-
-function trustsFirst(a: Bytes, b: Bytes): number {
-  return versionOf(a) - versionOf(b)
-}
-
-/** Sort key: a trust's version, with all other statements last. */
-function versionOf(bytes: Bytes): number {
-  try {
-    const statement = decodeStatement(bytes)
-    const network = isZero(statement.network) ? statementId(statement.canonical) : statement.network
-    const parsed = readStatement(network, statement)
-    if (parsed.tag === 'trust') return parsed.known.body.version
-  } catch (error) {
-    if (!isOtaError(error)) throw error
-  }
-  return Number.MAX_SAFE_INTEGER
 }

@@ -1,6 +1,7 @@
 /** Assembles key records from the statements that a node holds, and decides which to keep. */
 import { compare, concat, equal, toHex, type Bytes } from '../../base/bytes.ts'
-import { isOtaError } from '../../base/errors.ts'
+import { orNull } from '../../base/errors.ts'
+import { memoize } from '../../base/memoize.ts'
 import {
   decodeKeyPart,
   decodeKeyRecord,
@@ -31,14 +32,12 @@ interface HeldPart extends KeyPart {
 
 type Held = Pick<TrustState, 'held' | 'trust'>
 
-const decodedParts = new WeakMap<Bytes, KeyPart | null>()
+const decodePart = memoize((body: Bytes) => orNull(() => decodeKeyPart(body)))
 
 /** Null for any other statement, including a part that is malformed or not signed by its author. */
 export function keyPartOf({ tag, known }: ParsedStatement): KeyPart | null {
   if (tag !== 'other' || known.body.type !== keyPartType) return null
-  const { body } = known.statement
-  if (!decodedParts.has(body)) decodedParts.set(body, tryDecode(decodeKeyPart, body))
-  const part = decodedParts.get(body) ?? null
+  const part = decodePart(known.statement.body)
   return part !== null && known.signers.some((key) => equal(key, part.author)) ? part : null
 }
 
@@ -89,14 +88,5 @@ function assemble(parts: readonly KeyPart[]): KeyRecord | null {
   const bytes = concat(parts.map((part) => part.bytes))
   const digest = hash([bytes])
   const isWhole = parts.every((part) => part.count === parts.length && equal(part.digest, digest))
-  return isWhole ? tryDecode(decodeKeyRecord, bytes) : null
-}
-
-function tryDecode<T>(decode: (bytes: Bytes) => T, bytes: Bytes): T | null {
-  try {
-    return decode(bytes)
-  } catch (error) {
-    if (isOtaError(error)) return null
-    throw error
-  }
+  return isWhole ? orNull(() => decodeKeyRecord(bytes)) : null
 }

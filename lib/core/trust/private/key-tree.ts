@@ -3,8 +3,8 @@
  * children of node n are 2n and 2n + 1, and slot s is node 65,536 + s.
  */
 import { concat, equal, fromText, type Bytes } from '../../base/bytes.ts'
-import { isOtaError } from '../../base/errors.ts'
-import { decodeWhole, encodeWhole, struct, tagged } from '../../records/codec/codec.ts'
+import { orNull } from '../../base/errors.ts'
+import { decodeWhole, encodeWhole, struct, tagged, type Infer } from '../../records/codec/codec.ts'
 import { times } from '../../records/codec/collections.ts'
 import { fixed, key, u16, u32 } from '../../records/codec/primitives.ts'
 import type { InviteFile } from '../../records/signer-exchange.ts'
@@ -15,14 +15,6 @@ const depth = 16
 const leaves = 2 ** depth
 const treeTag = fromText('upswell/key-tree/1')
 const nodeTag = fromText('upswell/tree-node/1')
-
-/** All that a node keeps. No seed can be derived from another. */
-export interface SlotKeys {
-  readonly invite: Bytes
-  readonly slot: number
-  /** The seeds of the key pairs from the root to the slot. */
-  readonly seeds: readonly Bytes[]
-}
 
 /** Yields every key of the tree, but not the invite's signing key. */
 export function treeSeedOf(inviteSeed: Bytes): Bytes {
@@ -56,9 +48,16 @@ export function cover(slots: number, revoked: readonly number[]): readonly numbe
   return below(1, leaves)
 }
 
+/** All that a node keeps. No seed can be derived from another. */
+export type SlotKeys = Infer<typeof slotKeys>
 const slotKeys = tagged(
   'upswell/slot-keys/1',
-  struct({ invite: key, slot: u16, seeds: times(depth + 1, fixed(32)) })
+  struct({
+    invite: key,
+    slot: u16,
+    /** The seeds of the key pairs from the root to the slot. */
+    seeds: times(depth + 1, fixed(32))
+  })
 )
 
 export function encodeSlotKeys(keys: SlotKeys): Bytes {
@@ -70,10 +69,5 @@ export function encodeSlotKeys(keys: SlotKeys): Bytes {
 export function decodeSlotKeys(stored: Bytes): SlotKeys | null {
   const bytes = stored.subarray(0, -32)
   if (!equal(hash([bytes]), stored.subarray(-32))) return null
-  try {
-    return decodeWhole(slotKeys, bytes, { what: 'slot keys', bytesMax: 1_024 })
-  } catch (error) {
-    if (isOtaError(error)) return null
-    throw error
-  }
+  return orNull(() => decodeWhole(slotKeys, bytes, { what: 'slot keys', bytesMax: 1_024 }))
 }

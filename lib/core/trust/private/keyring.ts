@@ -1,5 +1,5 @@
 import { toHex } from '../../base/bytes.ts'
-import { isOtaError, OtaError } from '../../base/errors.ts'
+import { isOtaError, OtaError, attempt } from '../../base/errors.ts'
 import { isPrivate } from '../../records/authority/privacy.ts'
 import type { CoreRef, Release } from '../../records/authority/release.ts'
 import type { TrustState } from '../state/trust-state.ts'
@@ -44,11 +44,8 @@ export class Keyring {
 
   #decrypt(trustState: TrustState, release: Release): ReleaseCiphers | string {
     if (this.#slotKeys === null) return noSlotKeys
-    try {
-      return openRelease(trustState, release, this.#slotKeys) ?? notListed
-    } catch (error) {
-      if (isOtaError(error)) return error.message
-      throw error
-    }
+    const keys = this.#slotKeys
+    const opened = attempt(() => openRelease(trustState, release, keys))
+    return isOtaError(opened) ? opened.message : (opened ?? notListed)
   }
 }

@@ -1,6 +1,6 @@
 /** Drafts the next key record from the held ones. */
 import { alloc, equal, toHex, type Bytes } from '../../base/bytes.ts'
-import { isOtaError, OtaError } from '../../base/errors.ts'
+import { OtaError, orNull } from '../../base/errors.ts'
 import type { Random } from '../../base/ports.ts'
 import {
   earlierGroupsMax,
@@ -173,13 +173,8 @@ function selectEarlier({ releases }: TrustState, secrets: readonly Bytes[]): rea
 
 /** A malformed envelope must not prevent a revocation. */
 function groupOf({ body }: KnownRelease): readonly string[] {
-  try {
-    const envelope = envelopeOf(body)
-    return envelope === null ? [] : [toHex(envelope.group)]
-  } catch (error) {
-    if (isOtaError(error)) return []
-    throw error
-  }
+  const envelope = orNull(() => envelopeOf(body))
+  return envelope === null ? [] : [toHex(envelope.group)]
 }
 
 function toParts(

@@ -7,7 +7,7 @@ import type { Floor } from '../../records/authority/common-fields.ts'
 import type { KnownControl, KnownRelease } from '../state/known-statement.ts'
 import { compareOrder } from '../state/release-order.ts'
 import { countSigners, hasQuorum } from '../state/quorum.ts'
-import { namedTrust } from '../state/derive-state.ts'
+import { namedTrust, findHeldRelease } from '../state/derive-state.ts'
 
 export interface Permission {
   readonly have: number
@@ -43,8 +43,7 @@ export interface Refusals {
  * release is not held, every refusal that names it applies.
  */
 export function refusals(trustState: TrustState, releaseId: Bytes): Refusals {
-  const statement = trustState.held.get(toHex(releaseId))?.parsed
-  const release = statement?.tag === 'release' ? statement.known : null
+  const release = findHeldRelease(trustState, releaseId)
   const applicable = activeRefusals(trustState).filter(
     ({ body }) => equal(body.release, releaseId) && appliesTo(body.head.trustVersion, release)
   )
@@ -149,6 +148,5 @@ function setsFloor(trustState: TrustState, { id, body, signers }: KnownRelease):
 
 function floorRelease(trustState: TrustState, floor: Floor, self: Bytes): KnownRelease | null {
   if (floor.tag === 'none') return null
-  const parsed = trustState.held.get(toHex(floor.tag === 'self' ? self : floor.id))?.parsed
-  return parsed?.tag === 'release' ? parsed.known : null
+  return findHeldRelease(trustState, floor.tag === 'self' ? self : floor.id)
 }

@@ -1,5 +1,4 @@
 import type { TrustState } from '../state/trust-state.ts'
-import type { KnownStatement } from '../state/known-statement.ts'
 import { countSigners, hasQuorum } from '../state/quorum.ts'
 
 /**
@@ -10,11 +9,7 @@ import { countSigners, hasQuorum } from '../state/quorum.ts'
 export function signedDateMs(trustState: TrustState): number {
   const { trust, releases, controls, eras } = trustState
   if (trust === null) return 0
-  let newestMs = trust.body.issuedMs
-  const consider = (known: KnownStatement<unknown>, issuedMs: number): void => {
-    if (hasQuorum(countSigners(trust.body, 'release', known)))
-      newestMs = Math.max(newestMs, issuedMs)
-  }
-  for (const known of [...releases, ...controls, ...eras]) consider(known, known.body.head.issuedMs)
-  return newestMs
+  return [...releases, ...controls, ...eras]
+    .filter((known) => hasQuorum(countSigners(trust.body, 'release', known)))
+    .reduce((newestMs, { body }) => Math.max(newestMs, body.head.issuedMs), trust.body.issuedMs)
 }

@@ -1,4 +1,4 @@
-import { alloc, compare, concat, fromText, toHex, type Bytes } from '../../base/bytes.ts'
+import { alloc, compare, concat, fromText, toHex, u32le, type Bytes } from '../../base/bytes.ts'
 import type { TrustState } from '../state/trust-state.ts'
 import { hash } from '../hash.ts'
 import type { KnownEra, KnownRelease } from '../state/known-statement.ts'
@@ -25,7 +25,7 @@ export function authorityDigest(trustState: TrustState): Bytes {
     parts.push(Uint8Array.of(bytes.byteLength), bytes, channelHeadId(trustState, release))
   }
   const live = liveIds(trustState)
-  parts.push(u32(live.length), ...live)
+  parts.push(u32le(live.length), ...live)
   return hash([concat(parts)])
 }
 
@@ -78,10 +78,4 @@ export function isLiveControl(
 /** Whether no era of the same name has a higher sequence number. */
 export function isNewestEra({ eras }: TrustState, era: KnownEra): boolean {
   return !eras.some(({ body }) => body.name === era.body.name && body.seq > era.body.seq)
-}
-
-function u32(value: number): Bytes {
-  const bytes = new Uint8Array(4)
-  new DataView(bytes.buffer).setUint32(0, value, true)
-  return bytes
 }

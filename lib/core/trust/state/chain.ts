@@ -1,6 +1,7 @@
 /** Follows the chain of trust statements to the newest valid one and detects forks. */
 import { compare, equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { trustStepsMax } from '../../base/limits.ts'
+import { memoize } from '../../base/memoize.ts'
 import { hasUnknownCritical } from '../../records/authority/statement-body.ts'
 import type { KnownTrust } from './known-statement.ts'
 import { countSigners, hasQuorum, type QuorumCount } from './quorum.ts'
@@ -38,16 +39,13 @@ export function countRotationSigners(previous: KnownTrust, next: KnownTrust): Ro
  * and meets the root thresholds of both trusts. Versions may be skipped.
  */
 export function isSuccessor(previous: KnownTrust, next: KnownTrust): boolean {
-  const cached = successorCache.get(previous)?.get(next)
-  if (cached !== undefined) return cached
-  const result = checkSuccessor(previous, next)
-  const results = successorCache.get(previous) ?? new WeakMap<KnownTrust, boolean>()
-  successorCache.set(previous, results.set(next, result))
-  return result
+  return successorTest(previous)(next)
 }
 
 // Trusts are immutable and the chain is walked again for each new one, so cache the results.
-const successorCache = new WeakMap<KnownTrust, WeakMap<KnownTrust, boolean>>()
+const successorTest = memoize((previous: KnownTrust) =>
+  memoize((next: KnownTrust) => checkSuccessor(previous, next))
+)
 
 function checkSuccessor(previous: KnownTrust, next: KnownTrust): boolean {
   if (next.body.version <= previous.body.version) return false
@@ -85,7 +83,7 @@ export function walkChain(input: ChainInput): TrustChain {
     current = next
   }
   const path = pathTo(current, first ?? start, trusts)
-  return { current, path, fork: findFork(current, { path, trusts, checkpoint: input.checkpoint }) }
+  return { current, path, fork: findFork(current, path, trusts, input.checkpoint) }
 }
 
 /** A trust known by its id alone must still be signed by its own roots. */
@@ -144,19 +142,15 @@ function pathTo(
   return leading.toReversed()
 }
 
-interface ForkContext {
-  readonly path: readonly KnownTrust[]
-  readonly trusts: readonly KnownTrust[]
-  readonly checkpoint: Checkpoint | null
-}
-
 /**
  * Finds conflicting successors at or above the current version. Older forks are ignored, so that
  * keys retired since then cannot stop the node.
  */
 function findFork(
   current: KnownTrust,
-  { path, trusts, checkpoint }: ForkContext
+  path: readonly KnownTrust[],
+  trusts: readonly KnownTrust[],
+  checkpoint: Checkpoint | null
 ): readonly KnownTrust[] {
   const isCheckpoint = checkpoint !== null && equal(checkpoint.id, current.id)
   const previous = path.findLast((trust) => trust !== current && isSuccessor(trust, current))
@@ -180,10 +174,10 @@ export function findTrust(trusts: readonly KnownTrust[], id: Bytes): KnownTrust 
     for (const trust of trusts) if (equal(trust.id, id)) return trust
     return null
   }
-  const cached = indexCache.get(trusts) ?? new Map(trusts.map((trust) => [toHex(trust.id), trust]))
-  indexCache.set(trusts, cached)
-  return cached.get(toHex(id)) ?? null
+  return indexById(trusts).get(toHex(id)) ?? null
 }
 
 // Trust lists are immutable and searched for every statement, so index them.
-const indexCache = new WeakMap<readonly KnownTrust[], ReadonlyMap<string, KnownTrust>>()
+const indexById = memoize(
+  (trusts: readonly KnownTrust[]) => new Map(trusts.map((trust) => [toHex(trust.id), trust]))
+)

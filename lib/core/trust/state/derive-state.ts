@@ -95,9 +95,14 @@ function collectInForce(held: ReadonlyMap<string, HeldStatement>): InForce {
     if (parsed.tag === 'era') eras.push(parsed.known)
     if (parsed.tag === 'revoke') revokes.push(parsed.known)
   }
-  const lifts = controls.flatMap(({ body }) => (body.action === 'resume' ? body.lifts : []))
-  const lifted = new Set(lifts.map(toHex))
+  const lifted = liftedBy(controls)
   return { releases: releases.toSorted(byChannel), controls, eras, revokes, lifted }
+}
+
+/** Hex ids lifted by the resumes among `controls`. */
+export function liftedBy(controls: readonly KnownControl[]): ReadonlySet<string> {
+  const resumes = controls.filter(({ body }) => body.action === 'resume')
+  return new Set(resumes.flatMap(({ body }) => body.lifts.map(toHex)))
 }
 
 /** Sorts by channel name, then newest first, then by id. */

@@ -18,8 +18,8 @@ export function markReusedDraws(entries: readonly Entry[], context: EvaluationCo
   for (const [, item] of entries) {
     if (item.parsed.tag !== 'release' || !hasDrawn(item.parsed.known, item, context)) continue
     const { drawNumber } = item.parsed.known.body
-    const holder = drawNumber === null ? undefined : first.get(drawNumber)
     if (drawNumber === null) continue
+    const holder = first.get(drawNumber)
     if (holder === undefined || compareDraw(item.parsed.known, holder) < 0) {
       first.set(drawNumber, item.parsed.known)
     }

@@ -42,7 +42,7 @@ export function evaluateStatement(
   if (failure !== null) return failure
   switch (parsed.tag) {
     case 'release':
-      return evaluateRelease(parsed.known, { count, current }, context)
+      return evaluateRelease(parsed.known, count, current, context)
     case 'control':
       return evaluateControl(parsed.known, item.settled, context)
     case 'era':
@@ -105,14 +105,10 @@ function checkTrustReference(
   return { tag: 'refused', code: 'BAD_TRUST', message }
 }
 
-interface Quorum {
-  readonly count: QuorumCount
-  readonly current: KnownTrust
-}
-
 function evaluateRelease(
   known: KnownRelease,
-  { count, current }: Quorum,
+  count: QuorumCount,
+  current: KnownTrust,
   context: EvaluationContext
 ): StatementStatus {
   const { body } = known
@@ -207,14 +203,17 @@ function evaluateTrust(
     return isCurrent ? admitted : forked(version)
   }
   if (!settled && unlinkedAncestors(network, chain.path, context.items).includes(trust)) {
-    return pendingGap(`trust ${version} is not known to lead to the current trust`, 0, 1)
+    return trustGap(
+      { have: 0, need: 1 },
+      `trust ${version} is not known to lead to the current trust`
+    )
   }
   const refusal = checkCheckpoint(trust, context)
   if (refusal !== null) return refusal
   const { current } = chain
   if (current === null) {
     const own = countSigners(trust.body, 'root', trust)
-    return pendingGap(`trust ${version} has no known predecessor`, own.have, own.need)
+    return trustGap(own, `trust ${version} has no known predecessor`)
   }
   if (!isSupportedTrust(trust) && (settled || isSuccessor(current, trust))) {
     return unsupported(`trust ${version}`)
@@ -259,8 +258,4 @@ function evaluateNewerTrust(trust: KnownTrust, current: KnownTrust): StatementSt
 function forked(version: number): StatementStatus {
   const message = `trust ${version} conflicts with another valid trust`
   return { tag: 'kept', code: 'TRUST_FORK', message }
-}
-
-function pendingGap(message: string, have: number, need: number): StatementStatus {
-  return { tag: 'pending', code: 'TRUST_GAP', message, have, need }
 }

@@ -8,34 +8,37 @@ import type {
   KnownEra,
   KnownRelease,
   KnownRevoke,
-  KnownTrust
+  KnownTrust,
+  KnownStatement
 } from './known-statement.ts'
 import { markReusedDraws } from './draw-reuse.ts'
-import { insertSorted, removeSorted } from './sorted-list.ts'
-import { toStateInput, byChannel, withStatus, deriveTrustState } from './derive-state.ts'
+import { insertSorted, removeSorted } from '../../base/sorted-list.ts'
+import { toStateInput, byChannel, withStatus, deriveTrustState, liftedBy } from './derive-state.ts'
 import type { StatementItem, EvaluationContext } from './statement-status.ts'
 
 /**
  * A mutable trust state, updated incrementally with the same result as `deriveTrustState`. A change
  * of trusts recomputes everything. Otherwise there are only two dependencies: a widen depends on
- * its release, and a release on others with the same draw number.
+ * its release, and a release on others with the same draw number. Only its methods change its fields.
  */
 export class Ledger implements TrustState {
   readonly network: Bytes
   readonly checkpoint: Checkpoint | null
-  #adopted: Checkpoint | null = null
-  #trust: KnownTrust | null = null
-  #trusts: readonly KnownTrust[] = []
-  #fork: readonly KnownTrust[] = []
-  #held = new Map<string, HeldStatement>()
-  #releases: KnownRelease[] = []
-  #controls: KnownControl[] = []
-  #eras: KnownEra[] = []
-  #revokes: KnownRevoke[] = []
-  #lifted: ReadonlySet<string> = new Set()
-  readonly #waiting = new Set<string>()
+  adopted: Checkpoint | null = null
+  trust: KnownTrust | null = null
+  trusts: readonly KnownTrust[] = []
+  fork: readonly KnownTrust[] = []
+  held = new Map<string, HeldStatement>()
+  releases: KnownRelease[] = []
+  controls: KnownControl[] = []
+  eras: KnownEra[] = []
+  revokes: KnownRevoke[] = []
+  lifted: ReadonlySet<string> = new Set()
+  /** Hex ids of the statements that have never reached their quorum. */
+  readonly waiting = new Set<string>()
   readonly #widens = new Set<string>()
-  #bytes = 0
+  /** Approximate size of the settled statements on disk, excluding length prefixes. */
+  settledBytes = 0
   #snapshot: TrustState | null
 
   constructor(start: TrustState) {
@@ -52,59 +55,9 @@ export class Ledger implements TrustState {
     return last ?? new Ledger(start)
   }
 
-  get adopted(): Checkpoint | null {
-    return this.#adopted
-  }
-
-  get trust(): KnownTrust | null {
-    return this.#trust
-  }
-
-  get trusts(): readonly KnownTrust[] {
-    return this.#trusts
-  }
-
-  get fork(): readonly KnownTrust[] {
-    return this.#fork
-  }
-
-  get held(): ReadonlyMap<string, HeldStatement> {
-    return this.#held
-  }
-
-  get releases(): readonly KnownRelease[] {
-    return this.#releases
-  }
-
-  get controls(): readonly KnownControl[] {
-    return this.#controls
-  }
-
-  get eras(): readonly KnownEra[] {
-    return this.#eras
-  }
-
-  get revokes(): readonly KnownRevoke[] {
-    return this.#revokes
-  }
-
-  get lifted(): ReadonlySet<string> {
-    return this.#lifted
-  }
-
-  /** Hex ids of the statements that have never reached their quorum. */
-  get waiting(): ReadonlySet<string> {
-    return this.#waiting
-  }
-
   /** Number of statements that have reached their quorum. */
   get settledCount(): number {
-    return this.#held.size - this.#waiting.size
-  }
-
-  /** Approximate size of the settled statements on disk, excluding length prefixes. */
-  get settledBytes(): number {
-    return this.#bytes
+    return this.held.size - this.waiting.size
   }
 
   /** An immutable snapshot. Returns the same object until something changes. */
@@ -119,11 +72,11 @@ export class Ledger implements TrustState {
       trusts,
       fork,
       lifted,
-      releases: [...this.#releases],
-      controls: [...this.#controls],
-      eras: [...this.#eras],
-      revokes: [...this.#revokes],
-      held: new Map(this.#held)
+      releases: [...this.releases],
+      controls: [...this.controls],
+      eras: [...this.eras],
+      revokes: [...this.revokes],
+      held: new Map(this.held)
     }
     return this.#snapshot
   }
@@ -137,30 +90,28 @@ export class Ledger implements TrustState {
 
   /** Adds or replaces a statement under its hex id and returns it with its status. */
   put(hex: string, parsed: ParsedStatement): HeldStatement {
-    const before = this.#held.get(hex)
+    const before = this.held.get(hex)
     const item: StatementItem = { parsed, settled: before?.settled ?? false }
     if (parsed.tag === 'trust') {
-      const items = new Map<string, StatementItem>(this.#held)
+      const items = new Map<string, StatementItem>(this.held)
       this.#reset(deriveTrustState({ ...toStateInput(this), items: items.set(hex, item) }))
-      return this.#held.get(hex) ?? withStatus(item, this.#context())
-    }
-    this.#set(hex, withStatus(item, this.#context()))
+    } else this.#set(hex, withStatus(item, this.#context()))
     if (parsed.tag === 'release') this.#updateDependents(parsed.known, before === undefined)
-    return this.#held.get(hex) ?? withStatus(item, this.#context())
+    return this.held.get(hex) ?? withStatus(item, this.#context())
   }
 
   /** Removes statements by hex id. */
   drop(hexIds: Iterable<string>): void {
     const trusts: string[] = []
     for (const hex of hexIds) {
-      const entry = this.#held.get(hex)
+      const entry = this.held.get(hex)
       if (entry === undefined) continue
       if (entry.parsed.tag === 'trust') trusts.push(hex)
       this.#unset(hex)
       if (entry.parsed.tag === 'release') this.#updateDependents(entry.parsed.known, true)
     }
     if (trusts.length > 0)
-      this.#reset(deriveTrustState({ ...toStateInput(this), items: this.#held }))
+      this.#reset(deriveTrustState({ ...toStateInput(this), items: this.held }))
   }
 
   /** Evaluates a statement without storing it. */
@@ -170,8 +121,8 @@ export class Ledger implements TrustState {
   }
 
   #context(): EvaluationContext {
-    const chain = { current: this.#trust, path: this.#trusts, fork: this.#fork }
-    return { network: this.network, checkpoint: this.checkpoint, chain, items: this.#held }
+    const chain = { current: this.trust, path: this.trusts, fork: this.fork }
+    return { network: this.network, checkpoint: this.checkpoint, chain, items: this.held }
   }
 
   /** Re-evaluates dependent statements after a release is added, removed or signed again. */
@@ -179,7 +130,7 @@ export class Ledger implements TrustState {
     if (body.drawNumber !== null) this.#updateDrawGroup(body.drawNumber)
     if (!addedOrRemoved) return
     const widens = [...this.#widens].flatMap((hex) => {
-      const entry = this.#held.get(hex)
+      const entry = this.held.get(hex)
       const targetsRelease =
         entry?.parsed.tag === 'control' && equal(entry.parsed.known.body.release, id)
       return targetsRelease ? [[hex, entry] as const] : []
@@ -190,7 +141,7 @@ export class Ledger implements TrustState {
   #updateDrawGroup(drawNumber: number): void {
     const context = this.#context()
     const group: [string, HeldStatement][] = []
-    for (const [hex, entry] of this.#held) {
+    for (const [hex, entry] of this.held) {
       if (entry.parsed.tag !== 'release' || entry.parsed.known.body.drawNumber !== drawNumber)
         continue
       group.push([hex, withStatus(entry, context)])
@@ -201,85 +152,79 @@ export class Ledger implements TrustState {
   #set(hex: string, entry: HeldStatement): void {
     this.#unset(hex)
     this.#snapshot = null
-    this.#held.set(hex, entry)
+    this.held.set(hex, entry)
     this.#track(hex, entry)
     if (entry.status.tag === 'admitted') this.#addAdmitted(entry.parsed)
   }
 
   #unset(hex: string): void {
-    const entry = this.#held.get(hex)
+    const entry = this.held.get(hex)
     if (entry === undefined) return
     this.#snapshot = null
-    this.#held.delete(hex)
+    this.held.delete(hex)
     this.#widens.delete(hex)
-    if (!this.#waiting.delete(hex)) this.#bytes -= sizeOf(entry.parsed)
+    if (!this.waiting.delete(hex)) this.settledBytes -= sizeOf(entry.parsed)
     if (entry.status.tag === 'admitted') this.#removeAdmitted(entry.parsed)
   }
 
   #addAdmitted(parsed: ParsedStatement): void {
-    if (parsed.tag === 'release') insertSorted(this.#releases, parsed.known, byChannel)
-    if (parsed.tag === 'era') insertSorted(this.#eras, parsed.known, byId)
-    if (parsed.tag === 'revoke') insertSorted(this.#revokes, parsed.known, byId)
+    if (parsed.tag === 'release') insertSorted(this.releases, parsed.known, byChannel)
+    if (parsed.tag === 'era') insertSorted(this.eras, parsed.known, byId)
+    if (parsed.tag === 'revoke') insertSorted(this.revokes, parsed.known, byId)
     if (parsed.tag !== 'control') return
-    insertSorted(this.#controls, parsed.known, byId)
+    insertSorted(this.controls, parsed.known, byId)
     const { action, lifts } = parsed.known.body
-    if (action === 'resume') this.#lifted = new Set([...this.#lifted, ...lifts.map(toHex)])
+    if (action === 'resume') this.lifted = new Set([...this.lifted, ...lifts.map(toHex)])
   }
 
   #removeAdmitted(parsed: ParsedStatement): void {
-    if (parsed.tag === 'release') removeSorted(this.#releases, parsed.known, byChannel)
-    if (parsed.tag === 'era') removeSorted(this.#eras, parsed.known, byId)
-    if (parsed.tag === 'revoke') removeSorted(this.#revokes, parsed.known, byId)
+    if (parsed.tag === 'release') removeSorted(this.releases, parsed.known, byChannel)
+    if (parsed.tag === 'era') removeSorted(this.eras, parsed.known, byId)
+    if (parsed.tag === 'revoke') removeSorted(this.revokes, parsed.known, byId)
     if (parsed.tag !== 'control') return
-    removeSorted(this.#controls, parsed.known, byId)
-    if (parsed.known.body.action === 'resume') this.#lifted = liftedBy(this.#controls)
+    removeSorted(this.controls, parsed.known, byId)
+    if (parsed.known.body.action === 'resume') this.lifted = liftedBy(this.controls)
   }
 
   /** Preserves the identity of an unchanged chain, which callers compare to detect changes. */
   #reset(state: TrustState): void {
-    const before = this.#trusts
+    const before = this.trusts
     this.#copy(state)
     if (
       before.length === state.trusts.length &&
       before.every((trust, i) => trust === state.trusts[i])
     ) {
-      this.#trusts = before
+      this.trusts = before
     }
-    this.#snapshot = { ...state, trusts: this.#trusts }
+    this.#snapshot = { ...state, trusts: this.trusts }
   }
 
   #copy(from: TrustState): void {
-    this.#adopted = from.adopted
-    this.#trust = from.trust
-    this.#trusts = from.trusts
-    this.#fork = from.fork
-    this.#lifted = from.lifted
-    this.#held = new Map(from.held)
-    this.#releases = [...from.releases]
-    this.#controls = [...from.controls]
-    this.#eras = [...from.eras]
-    this.#revokes = [...from.revokes]
-    this.#waiting.clear()
+    this.adopted = from.adopted
+    this.trust = from.trust
+    this.trusts = from.trusts
+    this.fork = from.fork
+    this.lifted = from.lifted
+    this.held = new Map(from.held)
+    this.releases = [...from.releases]
+    this.controls = [...from.controls]
+    this.eras = [...from.eras]
+    this.revokes = [...from.revokes]
+    this.waiting.clear()
     this.#widens.clear()
-    this.#bytes = 0
-    this.#held.forEach((entry, hex) => this.#track(hex, entry))
+    this.settledBytes = 0
+    this.held.forEach((entry, hex) => this.#track(hex, entry))
   }
 
   #track(hex: string, entry: HeldStatement): void {
     const { parsed } = entry
-    if (isWaiting(entry)) this.#waiting.add(hex)
-    else this.#bytes += sizeOf(parsed)
+    if (isWaiting(entry)) this.waiting.add(hex)
+    else this.settledBytes += sizeOf(parsed)
     if (parsed.tag === 'control' && parsed.known.body.action === 'widen') this.#widens.add(hex)
   }
 }
 
 const reusableLedgers = new WeakMap<TrustState, Ledger>()
-
-/** Hex ids lifted by the resumes among `controls`. */
-function liftedBy(controls: readonly KnownControl[]): ReadonlySet<string> {
-  const resumes = controls.filter(({ body }) => body.action === 'resume')
-  return new Set(resumes.flatMap(({ body }) => body.lifts.map(toHex)))
-}
 
 function isWaiting({ settled, status }: HeldStatement): boolean {
   return !settled && status.tag !== 'admitted' && status.tag !== 'kept'
@@ -292,10 +237,6 @@ function sizeOf({ known }: ParsedStatement): number {
   return size
 }
 
-interface Identified {
-  readonly id: Bytes
-}
-
-function byId(a: Identified, b: Identified): number {
+function byId(a: KnownStatement<unknown>, b: KnownStatement<unknown>): number {
   return compare(a.id, b.id)
 }

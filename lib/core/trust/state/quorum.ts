@@ -1,5 +1,6 @@
 /** Role lookups and k-of-n threshold counting. */
 import { equal, toHex, type Bytes } from '../../base/bytes.ts'
+import { memoize } from '../../base/memoize.ts'
 import { ROLE, type Member, type Role, type RoleName } from '../../records/authority/roles.ts'
 import type { Trust } from '../../records/authority/trust.ts'
 import type { KnownStatement } from './known-statement.ts'
@@ -72,17 +73,5 @@ function includes(keys: readonly Bytes[], key: Bytes): boolean {
 }
 
 // Both lists are immutable and recounted on every state change, so cache their hex forms.
-const signerCache = new WeakMap<readonly Bytes[], ReadonlySet<string>>()
-const memberCache = new WeakMap<readonly Member[], readonly string[]>()
-
-function signerHexKeys(keys: readonly Bytes[]): ReadonlySet<string> {
-  const hexKeys = signerCache.get(keys) ?? new Set(keys.map(toHex))
-  signerCache.set(keys, hexKeys)
-  return hexKeys
-}
-
-function memberHexKeys(members: readonly Member[]): readonly string[] {
-  const hexKeys = memberCache.get(members) ?? members.map(({ key }) => toHex(key))
-  memberCache.set(members, hexKeys)
-  return hexKeys
-}
+const signerHexKeys = memoize((keys: readonly Bytes[]) => new Set(keys.map(toHex)))
+const memberHexKeys = memoize((members: readonly Member[]) => members.map(({ key }) => toHex(key)))

@@ -3,7 +3,7 @@ import { equal } from '../../base/bytes.ts'
 import type { Release } from '../../records/authority/release.ts'
 import type { TrustState } from './trust-state.ts'
 import type { KnownRelease } from './known-statement.ts'
-import { lowerBound } from './sorted-list.ts'
+import { lowerBound } from '../../base/sorted-list.ts'
 
 type Numbered = Pick<Release, 'epoch' | 'seq'>
 
@@ -27,7 +27,8 @@ export function conflictingReleases(
 ): readonly KnownRelease[] {
   const { releases } = trustState
   const found: KnownRelease[] = []
-  for (let i = lowerBound(releases, release, byNumber); i < releases.length; i++) {
+  const first = lowerBound(releases, (other) => byNumber(other, release) < 0)
+  for (let i = first; i < releases.length; i++) {
     const other = releases[i]
     if (other === undefined || byNumber(other, release) !== 0) break
     if (!equal(other.id, release.id)) found.push(other)

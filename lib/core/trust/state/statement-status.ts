@@ -28,6 +28,10 @@ export interface EvaluationContext {
 
 export interface StatementItem {
   readonly parsed: ParsedStatement
+  /**
+   * True once it has reached its quorum on this node. Past effects are permanent: a resume's lifts
+   * stay lifted and a proof stays a proof. Permission to install is still recounted.
+   */
   readonly settled: boolean
 }
 

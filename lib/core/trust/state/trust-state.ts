@@ -2,7 +2,6 @@
 import type { Bytes } from '../../base/bytes.ts'
 import type { Checkpoint } from './chain.ts'
 import type {
-  ParsedStatement,
   KnownControl,
   KnownEra,
   KnownRelease,
@@ -12,13 +11,7 @@ import type {
 import type { StatementItem, StatementStatus } from './statement-status.ts'
 
 /** A statement this node holds, with its current status. */
-export interface HeldStatement {
-  readonly parsed: ParsedStatement
-  /**
-   * True once it has reached its quorum on this node. Past effects are permanent: a resume's lifts
-   * stay lifted and a proof stays a proof. Permission to install is still recounted.
-   */
-  readonly settled: boolean
+export interface HeldStatement extends StatementItem {
   readonly status: StatementStatus
 }
 
