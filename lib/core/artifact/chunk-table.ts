@@ -62,25 +62,22 @@ export function decodeChunkTable(
 /** Reads ops until the sequence is complete. */
 function readOrder(reader: ByteReader, chunks: readonly Chunk[], size: number): number[] {
   const order: number[] = []
-  let produced = 0
   let seen = 0
-  const append = (index: number): void => {
-    produced += chunks[index]?.rawSize ?? 0
-    if (produced > size) throw reader.error('exceeds the total size of the files in the manifest')
-    order.push(index)
-  }
-  for (let wasRun = false; produced < size;) {
+  for (let produced = 0, wasRun = false; produced < size;) {
     const encoded = reader.varint()
     const value = Math.floor(encoded / 2)
     const isRun = encoded % 2 === 0
     if (isRun) {
       if (value === 0 || wasRun) throw reader.error('has a run that is empty or not maximal')
       if (seen + value > chunks.length) throw reader.error('uses more chunks than it has')
-      for (const end = seen + value; seen < end; seen += 1) append(seen)
-    } else {
-      if (value >= seen) throw reader.error(`uses chunk ${value} again before its first use`)
-      append(value)
+    } else if (value >= seen) throw reader.error(`uses chunk ${value} again before its first use`)
+    const [first, end] = isRun ? [seen, seen + value] : [value, value + 1]
+    for (let index = first; index < end; index += 1) {
+      produced += chunks[index]?.rawSize ?? 0
+      if (produced > size) throw reader.error('exceeds the total size of the files in the manifest')
+      order.push(index)
     }
+    if (isRun) seen = end
     wasRun = isRun
   }
   if (seen !== chunks.length) throw reader.error('has chunks that no file uses')

@@ -14,7 +14,7 @@ import { id, key, ms, name, oneOf, text, u32, u8, uint } from '../codec/primitiv
 import { ROLE, type Member, type Role } from './roles.ts'
 
 const draw: Codec<NonNullable<Member['draw']>> = struct({ root: id, first: u32 })
-const label = text(32)
+const labelCodec = text(32)
 
 /** Members of unknown roles have only a key and a label. New data must go into `ext`. */
 function member(role: number): Codec<Member> {
@@ -30,7 +30,7 @@ function member(role: number): Codec<Member> {
         )
       }
       key.write(writer, value.key)
-      label.write(writer, value.label)
+      labelCodec.write(writer, value.label)
       if (value.draw !== null) draw.write(writer, value.draw)
       if (value.organisation === null) return
       writer.field = 'organisation'
@@ -38,14 +38,14 @@ function member(role: number): Codec<Member> {
     },
     read: (reader) => ({
       key: key.read(reader),
-      label: label.read(reader),
+      label: labelCodec.read(reader),
       draw: role === ROLE.draw ? draw.read(reader) : null,
       organisation: role === ROLE.build ? name.read(reader) : null
     })
   }
 }
 
-const role: Codec<Role> = {
+const roleCodec: Codec<Role> = {
   write(writer, value) {
     writer.u8(value.role)
     writer.uint(value.threshold)
@@ -67,7 +67,7 @@ const fields = struct({
   epoch: uint,
   issuedMs: ms,
   expiresMs: ms,
-  roles: list(16, role),
+  roles: list(16, roleCodec),
   membership: oneOf(['open', 'enrolled']),
   access: oneOf(['any', 'members']),
   /** Public keys of up to four hypercores. */
@@ -76,10 +76,10 @@ const fields = struct({
   protoHigh: u8,
   ext
 })
-const trust = refine(fields, checkTrust)
+const codec = refine(fields, checkTrust)
 
 /** Both also throw `BAD_TRUST`. The trust module checks that keys are curve points. */
-export const [encodeTrust, decodeTrust] = encodeAndDecode('trust', trust, trustBytesMax)
+export const [encodeTrust, decodeTrust] = encodeAndDecode('trust', codec, trustBytesMax)
 
 /** Checks a trust document's internal consistency, not its signatures. Fails with `BAD_TRUST`. */
 function checkTrust(trust: Trust, fail: Fail): void {
