@@ -12,6 +12,7 @@ import { imagesSince, isImageRelease } from '../core/records/ota-json/image-sect
 import type { OtaJson } from '../core/records/ota-json/types.ts'
 import { isolationSince } from '../core/records/image/isolation.ts'
 import { isPlainEnv } from '../core/records/ota-json/commands.ts'
+import { probeKinds } from '../core/records/ota-json/probes.ts'
 
 interface Tree {
   readonly folder: string
@@ -28,7 +29,7 @@ interface NewerField {
   readonly isUsed: (ota: OtaJson) => boolean
 }
 
-/** Newest version first. */
+/** Of two fields of one version, the first is named. */
 const newerFields: readonly NewerField[] = [
   {
     version: isolationSince,
@@ -69,8 +70,14 @@ const newerFields: readonly NewerField[] = [
 
 /** The newest field that the file uses; null if nodes of every version know all its fields. */
 export function newestField(ota: OtaJson): Omit<NewerField, 'isUsed'> | null {
-  const found = newerFields.find(({ isUsed }) => isUsed(ota))
-  return found === undefined ? null : { version: found.version, feature: found.feature }
+  const { tag } = ota.health.probe
+  const { since } = probeKinds[tag]
+  const used = newerFields.filter(({ isUsed }) => isUsed(ota))
+  let newest = since === null ? null : { version: since, feature: `health.probe.${tag}` }
+  for (const { version, feature } of used) {
+    if (newest === null || !isAtLeast(newest.version, version)) newest = { version, feature }
+  }
+  return newest
 }
 
 /** What the first build of 0.2.0 would reject in a tree after downloading it, or null. */

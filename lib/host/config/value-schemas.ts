@@ -6,11 +6,11 @@ import type { Window } from '../../core/records/authority/policy.ts'
 import { parseMirrorLocation } from '../../core/records/mirror-location.ts'
 import { isReservedEnv } from '../../core/records/ota-json/commands.ts'
 import { headerProblem } from '../../core/records/ota-json/probe-headers.ts'
-import type { Probe } from '../../core/records/ota-json/types.ts'
 import { dayNames, parseWeekdays, parseTimeOfDay } from '../../core/rollout/plan/read-windows.ts'
 import { parseJoin } from '../../core/trust/join-string.ts'
 import { parseDuration, parseSize } from '../../core/base/quantities.ts'
 import { zoneOffset } from './time-zone.ts'
+import type { Probe } from '../../core/records/ota-json/probes.ts'
 
 /** Wraps a string parser as a schema. An `OtaError` from it becomes a validation issue. */
 function parsedString<T>(parse: (text: string) => T, expectation?: string) {
@@ -135,10 +135,16 @@ export const windows = v.pipe(v.array(window), v.maxLength(32))
 
 const name = v.pipe(v.string(), v.regex(/^[a-z0-9][a-z0-9.-]{0,31}$/))
 
-/** `{ http = "web:/healthz", expect = 200 }`, `{ tcp = "web" }` or `{ command = ["prog"] }`. */
-const probe = v.union(
-  [
-    v.pipe(
+interface ProbeForm {
+  readonly example: string
+  readonly schema: v.GenericSchema<unknown, Probe>
+}
+
+/** How an operator writes each kind of probe; null if only a release can have it. */
+const probeForms: Readonly<Record<Probe['tag'], ProbeForm | null>> = {
+  http: {
+    example: '{ http = "NAME:/path" }',
+    schema: v.pipe(
       v.strictObject({
         http: v.pipe(v.string(), v.regex(/^[a-z0-9][a-z0-9.-]{0,31}:\//)),
         expect: v.optional(v.pipe(v.number(), v.integer(), v.minValue(100), v.maxValue(599)), 200),
@@ -149,17 +155,30 @@ const probe = v.union(
         const [listen, path] = [http.slice(0, colon), http.slice(colon + 1)]
         return { tag: 'http', listen, path, expect, ...(headers !== undefined && { headers }) }
       })
-    ),
-    v.pipe(
+    )
+  },
+  tcp: {
+    example: '{ tcp = "NAME" }',
+    schema: v.pipe(
       v.strictObject({ tcp: name }),
       v.transform(({ tcp }): Probe => ({ tag: 'tcp', listen: tcp }))
-    ),
-    v.pipe(
+    )
+  },
+  command: {
+    example: '{ command = ["PROGRAM"] }',
+    schema: v.pipe(
       v.strictObject({ command: v.pipe(v.array(v.string()), v.minLength(1)) }),
       v.transform(({ command }): Probe => ({ tag: 'command', run: command }))
     )
-  ],
-  'a probe must be { http = "NAME:/path" }, { tcp = "NAME" } or { command = ["PROGRAM"] }'
+  },
+  alive: null
+}
+
+const forms = Object.values(probeForms).filter((form) => form !== null)
+const examples = forms.map(({ example }) => example)
+const probe = v.union(
+  forms.map(({ schema }) => schema),
+  `a probe must be ${examples.slice(0, -1).join(', ')} or ${examples.at(-1)}`
 )
 
 const checkedProbe = v.pipe(

@@ -1,5 +1,5 @@
 import { isIPv4, type Socket } from 'node:net'
-import type { ProxyProtocol } from '../../core/records/ota-json/types.ts'
+import type { ProxyProtocol } from '../../core/records/ota-json/probes.ts'
 
 /** One end of a TCP connection as a socket reports it: undefined once it is closed. */
 interface Endpoint {

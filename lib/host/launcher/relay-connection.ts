@@ -1,11 +1,11 @@
 import type { Socket } from 'node:net'
-import type { ProxyProtocol } from '../../core/records/ota-json/types.ts'
 import { ConnectionObserver } from './measure/connection-observer.ts'
 import type { Activity } from './measure/protocol-observer.ts'
 import type { RequestMeter } from './measure/request-meter.ts'
 import { proxyHeader } from './proxy-protocol.ts'
 import { AppSocket, withSharedReads, type Chunk, type ProxySocket } from './socket-io.ts'
 import { batchTimeMs, flushSoon } from './write-batch.ts'
+import type { ProxyProtocol } from '../../core/records/ota-json/probes.ts'
 
 /** A process that receives relayed connections. */
 export interface RelayTarget {

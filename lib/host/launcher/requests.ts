@@ -1,12 +1,12 @@
 /** Validates requests from the daemon, which the launcher does not trust. */
 import type { TrafficSplit } from '../../core/records/measurement.ts'
-import type { ProxyProtocol } from '../../core/records/ota-json/types.ts'
 import type { Limits } from '../sandbox/privileges/limits.ts'
 import { stopSignals } from './types.ts'
 import type { ContainerOrder, PassOptions, ServingMode, SpawnOrder } from './types.ts'
 import { defaultPassOptions } from './start-process.ts'
 import type { ShutdownOptions } from './slot.ts'
 import type { Isolation } from '../../core/records/image/isolation.ts'
+import type { ProxyProtocol } from '../../core/records/ota-json/probes.ts'
 
 export type Request = Readonly<Record<string, unknown>>
 

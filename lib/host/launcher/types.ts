@@ -7,12 +7,12 @@ import type {
   TrafficSplit,
   UnmeasuredReason
 } from '../../core/records/measurement.ts'
-import type { ProxyProtocol } from '../../core/records/ota-json/types.ts'
 import type { ImageOptions } from '../container/job.ts'
 import type { Limits } from '../sandbox/privileges/limits.ts'
 import type { AppUser } from '../sandbox/privileges/app-user.ts'
 import type { HoldCounts } from './hold/proxy.ts'
 import type { AppMessage, AppReport } from './app-messages.ts'
+import type { ProxyProtocol } from '../../core/records/ota-json/probes.ts'
 
 /** Also written to `run/launch.json`, with `containers: true` if the launcher can run them. */
 export interface LaunchConfig {

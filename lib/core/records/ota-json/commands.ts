@@ -1,6 +1,5 @@
 /** Reads the command lines, paths and environment variables of `ota.json`. */
 import type { Field } from './field.ts'
-import type { Argv } from './types.ts'
 
 const argumentsMax = 64
 const argumentBytesMax = 1_024
@@ -60,7 +59,7 @@ export interface CommandScope {
 }
 
 /** Reads a start or probe command and checks its placeholders. */
-export function readStart(field: Field, { ports, isImage }: CommandScope): Argv {
+export function readStart(field: Field, { ports, isImage }: CommandScope): readonly string[] {
   const argv = readArgv(field, isImage)
   if (isImage) return argv
   for (const argument of argv) {
@@ -80,7 +79,7 @@ export function readStart(field: Field, { ports, isImage }: CommandScope): Argv 
 }
 
 /** Reads a hook command. It may refer only to files in the tree, so that a review covers them. */
-export function readHook(field: Field, isImage = false): Argv {
+export function readHook(field: Field, isImage = false): readonly string[] {
   const argv = readArgv(field, isImage)
   if (isImage) return argv
   for (const argument of argv.slice(1)) {
@@ -98,7 +97,7 @@ export function readTreePath(field: Field): string {
   return clean ? path : field.fail(`"${path}" is not a path inside the tree`)
 }
 
-function readArgv(field: Field, isImage: boolean): Argv {
+function readArgv(field: Field, isImage: boolean): readonly string[] {
   const argv = field.list(argumentsMax).map((item) => item.text(argumentBytesMax))
   const program = argv[0] ?? ''
   if (program === '') field.fail('must start with a program name')

@@ -17,7 +17,7 @@ export function hookCommands(otaJson: OtaJson): readonly HookCommand[] {
     ['snapshot', typeof state.snapshot === 'string' ? null : state.snapshot],
     ['check', check?.run ?? null],
     ['shadow probe', shadow.probe],
-    ['health', health.probe.tag === 'command' ? health.probe.run : null],
+    ['health', 'run' in health.probe ? health.probe.run : null],
     ['responsibility', responsibility.tag === 'command' ? responsibility.run : null]
   ]
   return hooks.flatMap(([name, run]) => (run === null ? [] : [{ name, run }]))

@@ -1,6 +1,8 @@
 /** The request headers of HTTP probes and metric scrapes. */
 import type { Field } from './field.ts'
-import type { Probe, RequestHeaders } from './types.ts'
+
+/** HTTP header values by name. */
+export type RequestHeaders = Readonly<Record<string, string>>
 
 const headersMax = 16
 const headerBytesMax = 1_024
@@ -32,13 +34,4 @@ export function mergeHeaders(...layers: readonly (RequestHeaders | undefined)[])
   return Object.fromEntries(
     new Map(entries.map((entry) => [entry[0].toLowerCase(), entry])).values()
   )
-}
-
-/** An app that needs headers from the release's probe needs them from every request to that port. */
-export function withInheritedHeaders<
-  T extends { readonly listen: string; readonly headers?: RequestHeaders }
->(request: T, probe: Probe): T {
-  if (probe.tag !== 'http' || probe.listen !== request.listen || probe.headers === undefined)
-    return request
-  return { ...request, headers: mergeHeaders(probe.headers, request.headers) }
 }

@@ -1,9 +1,8 @@
 /** Reads the `listen`, `health` and `handover` sections of `ota.json`. Errors are `BAD_TREE`. */
-import { unreachable } from '../../base/assert.ts'
-import { portVariable, readStart, type CommandScope } from './commands.ts'
+import { portVariable } from './commands.ts'
 import { namePattern, orEmpty, type Field } from './field.ts'
-import { readHeaders } from './probe-headers.ts'
-import type { Handover, Listen, OtaJson, Probe } from './types.ts'
+import type { Handover, Listen, OtaJson } from './types.ts'
+import { defaultProbe, readProbe, type ProbeScope } from './probes.ts'
 
 const DAY_S = 86_400
 
@@ -39,12 +38,7 @@ function readAddress(field: Field): Pick<Listen, 'host' | 'port'> {
   return { host, port }
 }
 
-/** The listen entries and port variables that a probe may refer to. */
-interface Ports extends CommandScope {
-  readonly listen: readonly Listen[]
-}
-
-export function readHealth(field: Field, known: Ports): OtaJson['health'] {
+export function readHealth(field: Field, known: ProbeScope): OtaJson['health'] {
   const get = orEmpty(field).object('probe', 'interval', 'timeout', 'badFor', 'watchdog')
   return {
     probe: get('probe').or(defaultProbe(known.listen), (value) => readProbe(value, known)),
@@ -52,46 +46,6 @@ export function readHealth(field: Field, known: Ports): OtaJson['health'] {
     ...get('timeout').or({}, (value) => ({ timeoutMs: value.seconds(0.1, 3_600) })),
     badForMs: get('badFor').or(10_000, (value) => value.seconds(0.1, 3_600)),
     watchdogMs: get('watchdog').or(0, (value) => value.seconds(0, 3_600))
-  }
-}
-
-/** By default the first port must accept connections. Without ports, the app must stay alive. */
-function defaultProbe(listen: readonly Listen[]): Probe {
-  const first = listen[0]
-  return first === undefined
-    ? { tag: 'alive', aliveMs: 20_000 }
-    : { tag: 'tcp', listen: first.name }
-}
-
-function readProbe(field: Field, { listen, ...scope }: Ports): Probe {
-  const get = field.object('http', 'tcp', 'command', 'alive', 'expect', 'headers')
-  const found = (['http', 'tcp', 'command', 'alive'] as const).filter((key) =>
-    get(key).or(false, () => true)
-  )
-  const [tag] = found
-  if (tag === undefined || found.length > 1) {
-    return field.fail('expected exactly one of http, tcp, command, alive')
-  }
-  for (const key of tag === 'http' ? [] : (['expect', 'headers'] as const))
-    get(key).or(null, (value) => value.fail('is only valid for an http probe'))
-  const checkListenName = (name: string): string =>
-    listen.some((value) => value.name === name) ? name : get(tag).fail(`no listen entry "${name}"`)
-  switch (tag) {
-    case 'http': {
-      const [, name = '', path = ''] = /^([^:]*):(.*)$/.exec(get(tag).text(512)) ?? []
-      if (!path.startsWith('/')) get(tag).fail('expected LISTEN:/path')
-      const expect = get('expect').or(200, (value) => value.integer(100, 599))
-      const headers = get('headers').or({}, (value) => ({ headers: readHeaders(value) }))
-      return { tag, listen: checkListenName(name), path, expect, ...headers }
-    }
-    case 'tcp':
-      return { tag, listen: checkListenName(get(tag).text(32)) }
-    case 'command':
-      return { tag, run: readStart(get(tag), scope) }
-    case 'alive':
-      return { tag, aliveMs: get(tag).seconds(0.1, 3_600) }
-    default:
-      return unreachable(tag)
   }
 }
 

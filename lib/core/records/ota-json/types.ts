@@ -1,32 +1,10 @@
-import type { Isolation } from '../image/isolation.ts'
 /** The types of a parsed `ota.json`. */
+import type { Isolation } from '../image/isolation.ts'
+import type { Probe, ProxyProtocol } from './probes.ts'
+import type { RequestHeaders } from './probe-headers.ts'
 
 /** A program and its arguments, no shell; the program is a name on PATH or a path in the tree. */
 export type Argv = readonly string[]
-
-/** Version of the PROXY protocol: text or binary. */
-export type ProxyProtocol = 'v1' | 'v2'
-
-/** HTTP header values by name. */
-export type RequestHeaders = Readonly<Record<string, string>>
-
-/** A health probe. It targets the app's own address, never the public one. */
-export type Probe =
-  | {
-      readonly tag: 'http'
-      /** Name of a `listen` entry. */
-      readonly listen: string
-      /** Begins with "/". */
-      readonly path: string
-      readonly expect: number
-      readonly headers?: RequestHeaders
-      /** Copied from the `listen` entry when the run spec is made. */
-      readonly proxyProtocol?: ProxyProtocol
-    }
-  | { readonly tag: 'tcp'; readonly listen: string; readonly proxyProtocol?: ProxyProtocol }
-  | { readonly tag: 'command'; readonly run: Argv }
-  /** Healthy once the process has stayed alive this long. */
-  | { readonly tag: 'alive'; readonly aliveMs: number }
 
 export interface Listen {
   readonly name: string

@@ -84,7 +84,7 @@ export class HealthMonitor {
     const timeoutMs = probeTimeoutMs(this.#spec)
     this.#polling = true
     const { isReady, isOpen } = this.#gate()
-    const activeProbes = probes.filter(({ tag }) => isOpen || tag === 'alive' || tag === 'command')
+    const activeProbes = probes.filter((probe) => isOpen || !('listen' in probe))
     const failures = await Promise.all(
       activeProbes.map(async (probe) =>
         isReady ? await probeFailure(this.#clock, probe, this.#target, timeoutMs) : notReady

@@ -3,9 +3,9 @@ import { connect } from 'node:net'
 import { unreachable } from '../../../core/base/assert.ts'
 import type { Clock } from '../../../core/base/ports.ts'
 import { mergeHeaders } from '../../../core/records/ota-json/probe-headers.ts'
-import type { Probe } from '../../../core/records/ota-json/types.ts'
 import type { CommandResult } from '../../system/run-bounded.ts'
 import { sendProxyHeader } from '../../launcher/proxy-protocol.ts'
+import type { Probe, ProbeOf } from '../../../core/records/ota-json/probes.ts'
 
 /** How the process to be probed can be reached. */
 export interface ProbeTarget {
@@ -18,7 +18,7 @@ export interface ProbeTarget {
   readonly run: (argv: readonly string[], timeMs: number) => Promise<CommandResult>
 }
 
-type HttpProbe = Extract<Probe, { tag: 'http' }>
+type HttpProbe = ProbeOf<'http'>
 
 const answerBytesMax = 4_096
 const excerptMax = 200
@@ -77,7 +77,7 @@ export function commandFailure({ end, output: rawOutput }: CommandResult): strin
 
 async function socketFailure(
   address: string,
-  probe: Extract<Probe, { tag: 'http' | 'tcp' }>,
+  probe: ProbeOf<'http' | 'tcp'>,
   timeoutMs: number
 ): Promise<string | null> {
   const http = probe.tag === 'http' ? probe : null

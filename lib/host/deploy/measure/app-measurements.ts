@@ -10,7 +10,6 @@ import type {
   TrafficPort,
   TrafficSplit
 } from '../../../core/records/measurement.ts'
-import { withInheritedHeaders } from '../../../core/records/ota-json/probe-headers.ts'
 import type { MetricsEndpoint } from '../../../core/records/ota-json/types.ts'
 import type { RoutePage } from '../../launcher/measure/route-counters.ts'
 import type { LauncherView, SlotRequests, SlotView } from '../../launcher/types.ts'
@@ -21,6 +20,7 @@ import { readOtaJson, readRunSpec } from '../spec/runspec.ts'
 import type { ExternalApp } from '../runner/runner.ts'
 import type { Home } from '../home/home.ts'
 import type { MetricScraper } from './metric-scraper.ts'
+import { withInheritedHeaders } from '../../../core/records/ota-json/probes.ts'
 
 type Launcher = Pick<LauncherClient, 'view' | 'request'>
 

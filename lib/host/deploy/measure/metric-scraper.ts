@@ -2,11 +2,7 @@ import { get, type IncomingMessage } from 'node:http'
 import { connect } from 'node:net'
 import type { Clock, Log } from '../../../core/base/ports.ts'
 import { inBackground } from '../../../core/base/resource.ts'
-import type {
-  MetricsEndpoint,
-  ProxyProtocol,
-  RequestHeaders
-} from '../../../core/records/ota-json/types.ts'
+import type { MetricsEndpoint } from '../../../core/records/ota-json/types.ts'
 import {
   isPresent,
   readingOf,
@@ -14,13 +10,14 @@ import {
   type Scraped
 } from '../../../core/records/prometheus-text.ts'
 import { MIB } from '../../../core/base/units.ts'
-import { mergeHeaders } from '../../../core/records/ota-json/probe-headers.ts'
+import { mergeHeaders, type RequestHeaders } from '../../../core/records/ota-json/probe-headers.ts'
 import type { LauncherView } from '../../launcher/types.ts'
 import { splitAddress } from '../../launcher/listening-sockets.ts'
 import { sendProxyHeader } from '../../launcher/proxy-protocol.ts'
 import { toLoopback } from '../supervisor/app-process.ts'
 import type { MetricListener } from '../supervisor/process-executor.ts'
 import type { RunSpec } from '../spec/runspec-format.ts'
+import type { ProxyProtocol } from '../../../core/records/ota-json/probes.ts'
 
 /** Where to scrape now. `shared`: an answer could be another version's. */
 export type ScrapeTarget =

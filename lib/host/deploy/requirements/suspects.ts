@@ -40,7 +40,7 @@ export function appProgram({ spec, paths }: Installation, name: string): Require
 
 /** The host's programs that `argv` and the probes run, except those that the app itself creates. */
 export function programsOf(app: Installation, argv: readonly string[]): readonly Requirement[] {
-  return [argv, ...app.spec.probes.flatMap((probe) => (probe.tag === 'command' ? [probe.run] : []))]
+  return [argv, ...app.spec.probes.flatMap((probe) => ('run' in probe ? [probe.run] : []))]
     .flatMap((command) => command.slice(0, 1).map((name) => appProgram(app, name)))
     .filter(({ name }) => !isWithin(name, app.paths.state) && !isWithin(name, app.paths.tmp))
 }

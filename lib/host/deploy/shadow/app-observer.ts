@@ -272,7 +272,7 @@ export class AppObserver {
       probes.map(async (probe) => await probeFailure(this.#clock, probe, target, timeoutMs))
     )
     // A command may connect any number of times, so all failures while it ran count as its own.
-    this.#refusedProbes += probes.some(({ tag }) => tag === 'command')
+    this.#refusedProbes += probes.some((probe) => 'run' in probe)
       ? failedConnections() - refusedBefore
       : failures.filter((failure) => failure?.endsWith(': connect ECONNREFUSED') === true).length
     this.#probe = failures.find((failure) => failure !== null) ?? null

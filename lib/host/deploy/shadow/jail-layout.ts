@@ -11,7 +11,6 @@ import { resolverAddress } from '../../sandbox/egress/resolver.ts'
 import { listeningSockets, socketsMax } from '../../sandbox/egress/unix-sockets.ts'
 import type { Decoy, EgressMonitorOptions } from '../../sandbox/egress/monitor.ts'
 import { readProc } from '../../system/proc.ts'
-import type { Probe } from '../../../core/records/ota-json/types.ts'
 import type { Installation } from '../spec/installation.ts'
 import type { ShadowJob } from './messages.ts'
 import type { RunSpec } from '../spec/runspec-format.ts'
@@ -148,7 +147,9 @@ export function observerJob(
     cwd,
     pass: { level: spec.level, mode: 'live', sockets, watchdogMs: spec.watchdogMs },
     listen,
-    probes: spec.probes.map((probe) => filledProbe(probe, fill)),
+    probes: spec.probes.map((probe) =>
+      'run' in probe ? { ...probe, run: probe.run.map(fill) } : probe
+    ),
     shadowProbe: spec.shadowProbe?.map(fill) ?? null,
     startTimeoutMs: spec.startTimeoutMs,
     isOptional,
@@ -159,10 +160,6 @@ export function observerJob(
     stop: { signal: spec.signal, graceMs: spec.stopTimeoutMs + spec.lingerMs + signalSlackMs },
     limits: spec.limits
   }
-}
-
-function filledProbe(probe: Probe, fill: (text: string) => string): Probe {
-  return probe.tag === 'command' ? { ...probe, run: probe.run.map(fill) } : probe
 }
 
 /** The same port on the jail's private loopback interface. */

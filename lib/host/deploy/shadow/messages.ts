@@ -1,11 +1,12 @@
 /** Messages between the daemon and the observer process in a shadow's jail. */
-import type { Argv, Probe } from '../../../core/records/ota-json/types.ts'
+import type { Argv } from '../../../core/records/ota-json/types.ts'
 import type { Destination } from '../../sandbox/egress/destination.ts'
 import type { ObservedEgress } from '../../sandbox/egress/verdict.ts'
 import type { EgressMonitorOptions } from '../../sandbox/egress/monitor.ts'
 import type { PassOptions, SpawnOrder } from '../../launcher/types.ts'
 import type { Limits } from '../spec/runspec-format.ts'
 import { probeTimeoutMs } from '../health/health-probe.ts'
+import type { Probe } from '../../../core/records/ota-json/probes.ts'
 
 /** Everything the observer needs to run a release. */
 export interface ShadowJob {

@@ -6,12 +6,12 @@ import { isAtLeast } from '../../../core/base/parse.ts'
 import type { Disk } from '../../../core/base/ports.ts'
 import { isReservedEnv } from '../../../core/records/ota-json/commands.ts'
 import { decodeOtaJson } from '../../../core/records/ota-json/decode.ts'
-import { withInheritedHeaders } from '../../../core/records/ota-json/probe-headers.ts'
-import type { Argv, OtaJson, Probe } from '../../../core/records/ota-json/types.ts'
+import type { Argv, OtaJson } from '../../../core/records/ota-json/types.ts'
 import type { CheckRequirement } from '../../../core/cutover/state.ts'
 import { stopSignals } from '../../launcher/types.ts'
 import * as json from '../../../core/records/json-format.ts'
 import { runSpecFormat, type Limits, type RunSpec } from './runspec-format.ts'
+import { type Probe, withInheritedHeaders } from '../../../core/records/ota-json/probes.ts'
 
 /** Operator commands that run before and after a version change, outside the jail. */
 export interface LocalHooks {
@@ -154,7 +154,7 @@ export function mergeRunSpec(candidate: Candidate, local: LocalApp): RunSpec {
 
 /** A port that expects a PROXY protocol header also expects it from probes. */
 function withProxyProtocol(probe: Probe, { listen }: OtaJson): Probe {
-  if (probe.tag !== 'http' && probe.tag !== 'tcp') return probe
+  if (!('listen' in probe)) return probe
   const proxyProtocol = listen.find(({ name }) => name === probe.listen)?.proxyProtocol
   return proxyProtocol === undefined ? probe : { ...probe, proxyProtocol }
 }

@@ -10,12 +10,12 @@ import { runSpecFormat } from '../../../../lib/host/deploy/spec/runspec-format.t
 import { fetchMetrics } from '../../../../lib/host/deploy/measure/metric-scraper.ts'
 import { parse, stringify } from '../../../../lib/core/records/json-format.ts'
 import { decodeOtaJson } from '../../../../lib/core/records/ota-json/decode.ts'
-import { withInheritedHeaders } from '../../../../lib/core/records/ota-json/probe-headers.ts'
 import type { OtaJson } from '../../../../lib/core/records/ota-json/types.ts'
 import { listen } from '../../../support/host/proxies.ts'
 import { probeFailure } from '../../../../lib/host/deploy/health/health-probe.ts'
 import { realClock } from '../../../../lib/host/system/clock.ts'
 import { listenOnFreePort } from '../../../support/ports.ts'
+import { withInheritedHeaders } from '../../../../lib/core/records/ota-json/probes.ts'
 
 const noCommand = async () => await Promise.reject(new Error('not a command probe'))
 

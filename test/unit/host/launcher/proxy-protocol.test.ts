@@ -4,8 +4,8 @@ import { Listeners } from '../../../../lib/host/deploy/supervisor/listeners.ts'
 import { mergeRunSpec, noLocalApp } from '../../../../lib/host/deploy/spec/runspec.ts'
 import { proxyHeader } from '../../../../lib/host/launcher/proxy-protocol.ts'
 import { decodeOtaJson } from '../../../../lib/core/records/ota-json/decode.ts'
-import type { ProxyProtocol } from '../../../../lib/core/records/ota-json/types.ts'
 import type { RunSpec } from '../../../../lib/host/deploy/spec/runspec-format.ts'
+import type { ProxyProtocol } from '../../../../lib/core/records/ota-json/probes.ts'
 
 function header(version: ProxyProtocol, from: string | undefined, to: string): string | undefined {
   const bytes = proxyHeader(version, { address: from, port: 258 }, { address: to, port: 80 })
