@@ -74,9 +74,13 @@ async function kill(state: RuncState | null): Promise<void> {
   for (let polls = 0; isAlive(); polls++) await sleep(polls < 500 ? pollMs : slowPollMs)
 }
 
-/** Whether the kernel killed a process of the container for exceeding its own memory limit. */
+/**
+ * Whether the kernel killed a process of the container for exceeding its own memory limit. False if
+ * that cannot be read.
+ */
 export async function hasHitMemoryLimit(container: ContainerName): Promise<boolean> {
-  const state = await readState(container)
+  const state = await readState(container).catch(() => null)
+  if (state === null) return false
   for (const folder of cgroupsOf(container, state)) {
     const read = async (name: string): Promise<string> => await readCgroupFile(folder, name)
     // The first file of each pair is that of cgroup v2.

@@ -3,7 +3,7 @@
  * connections leave through slirp4netns, which needs nothing from the host's firewall, or for an
  * isolated container over the veth pair while the host forwards them.
  */
-import { spawn, type ChildProcessWithoutNullStreams } from 'node:child_process'
+import { spawn, type ChildProcess } from 'node:child_process'
 import { randomInt } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import {
@@ -98,7 +98,7 @@ export class NetworkNamespace {
   readonly host: string
   /** Resolves with the last error message once the network is gone. */
   readonly ended: Promise<string>
-  readonly #holder: ChildProcessWithoutNullStreams
+  readonly #holder: ChildProcess
 
   private constructor(index: number, isolation: Isolated | undefined) {
     this.host = `169.254.${64 + (index >> 8)}.${index & 0xff}`
@@ -115,10 +115,14 @@ export class NetworkNamespace {
       `${process.pid}`,
       ...(isolation ? [gatewayScript, isolation.hostPorts.join(' ')] : [''])
     ]
-    const holder = spawn('unshare', args, { detached: true, env: { PATH: systemPath } })
+    const holder: ChildProcess = spawn('unshare', args, {
+      detached: true,
+      env: { PATH: systemPath }
+    })
     this.#holder = holder
     let errors = ''
-    holder.stderr.setEncoding('utf8').on('data', (text: string) => {
+    // For lack of descriptors, `spawn` can return a child without streams, which then emits an error.
+    holder.stderr?.setEncoding('utf8').on('data', (text: string) => {
       errors = (errors + text).slice(-1_024)
     })
     // Node then closes stdin, which ends slirp4netns if only the shell was killed.
@@ -173,7 +177,7 @@ export class NetworkNamespace {
   async #setupFailure(): Promise<string | null> {
     const timer = setTimeout(() => this.close(), setupMs)
     const ready = new Promise<null>((resolve) => {
-      this.#holder.stdout.on('data', () => resolve(null))
+      this.#holder.stdout?.on('data', () => resolve(null))
     })
     return await Promise.race([ready, this.ended]).finally(() => clearTimeout(timer))
   }

@@ -103,7 +103,8 @@ export function startProcess(options: StartOptions): Started {
   )
   // Output errors of an exiting app are ignored.
   for (const stream of output) stream.on('data', options.output).on('error', noop)
-  const stream = child.stdio[firstSocket + count]
+  // For lack of descriptors, `spawn` can return a child without streams, which then emits an error.
+  const stream = child.pid === undefined ? null : child.stdio[firstSocket + count]
   return { child, output, tag, stream: hasStream && stream instanceof Socket ? stream : null }
 }
 

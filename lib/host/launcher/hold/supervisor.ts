@@ -130,10 +130,12 @@ export class HoldSupervisor {
       this.#scheduleRestart()
       return
     }
-    this.#child = child
-    if (child.pid !== undefined) writePidFile(this.#pids, 'p', child.pid)
     // Sending to an exited process fails; the `exit` handler deals with it.
     child.on('error', () => undefined)
+    // A process that could not be started emits no `exit`, and may lack `send`.
+    if (child.pid === undefined) return this.#scheduleRestart()
+    this.#child = child
+    writePidFile(this.#pids, 'p', child.pid)
     child.on('message', (message) => this.#onMessage(message))
     child.once('exit', () => this.#ended(child))
     if (this.#assetFolder !== null) this.loadAssets(this.#assetFolder)
