@@ -1,4 +1,4 @@
-/** A launcher and a test daemon that install data releases. */
+/** A test host that installs data releases, alone or beside a service that they activate. */
 import { existsSync, readFileSync, chmodSync, writeFileSync } from 'node:fs'
 import { chmod, mkdir } from 'node:fs/promises'
 import { join } from 'node:path'

@@ -29,24 +29,28 @@ import {
   encodeMembership,
   type InviteFields
 } from '../../../lib/core/records/authority/membership.ts'
-import { ROLE, type Role } from '../../../lib/core/records/authority/roles.ts'
-import {
-  decodeStatement,
-  encodeCanonical,
-  encodeStatement
-} from '../../../lib/core/records/authority/statement.ts'
+import { encodeCanonical, encodeStatement } from '../../../lib/core/records/authority/statement.ts'
 import type { Trust } from '../../../lib/core/records/authority/trust.ts'
 import { setKey } from '../../../lib/core/records/frames/set-ref.ts'
 import { hash } from '../../../lib/core/trust/hash.ts'
-import { networkIdOf, zeroNetworkId } from '../../../lib/core/trust/ids.ts'
 import { keyPairFromSeed, sign, type KeyPair } from '../../../lib/core/trust/keys.ts'
 import { signStatement } from '../../../lib/core/trust/sign.ts'
 
 import { MemoryDisk } from '../memory-disk.ts'
+import {
+  foundNetwork,
+  makeEra,
+  makeRevoke,
+  person,
+  signEra,
+  signTrust,
+  testNowMs,
+  type TrustSpec
+} from '../statements.ts'
 
 /** Derives a deterministic key pair from a name. */
 export const pairOf = (name: string): KeyPair => keyPairFromSeed(hash([fromText(name)]))
-export const nowMs = 1_760_000_000_000
+export const nowMs = testNowMs
 
 export interface TestNetwork {
   readonly id: Bytes
@@ -60,60 +64,29 @@ export interface TestNetwork {
   readonly era: Bytes
 }
 
-const role = (number: number, key: Bytes, label: string): Role => ({
-  role: number,
-  threshold: 1,
-  members: [{ key, label, draw: null, organisation: null }]
-})
-
 /** Creates a network with one signer, two trust versions and an announced era. */
 export function makeNetwork(
   access: Trust['access'] = 'any',
-  fields: Partial<Trust> = {}
+  fields: Omit<TrustSpec, 'roles'> = {}
 ): TestNetwork {
-  const [signer, enrol] = [pairOf('signer'), pairOf('enrol')]
-  const trust: Trust = {
-    name: 'demo',
-    version: 1,
-    epoch: 1,
+  const one = { members: [1] }
+  const roles = { root: one, release: one, brake: one }
+  const { id, trust, first } = foundNetwork({
     issuedMs: nowMs,
-    expiresMs: nowMs + 365 * DAY,
-    roles: [
-      role(ROLE.root, signer.key, 'a'),
-      role(ROLE.release, signer.key, 'a'),
-      role(ROLE.brake, signer.key, 'a'),
-      role(ROLE.enrol, enrol.key, 'e')
-    ],
-    membership: 'enrolled',
     access,
     feeds: [],
-    protoLow: 1,
-    protoHigh: 1,
-    ext: [],
-    ...fields
+    ...fields,
+    roles
+  })
+  const second = signTrust(id, { ...trust, version: 2 }, [1])
+  const era = signEra(id, makeEra(id, { name: 'next', noticeMs: 3 * DAY }), [1])
+  const statements = {
+    first: encodeStatement(first),
+    second: encodeStatement(second),
+    era: encodeStatement(era)
   }
-  const first = seal(zeroNetworkId, { tag: 'trust', trust }, [signer, enrol])
-  const id = networkIdOf(decodeStatement(first))
-  const second = seal(id, { tag: 'trust', trust: { ...trust, version: 2 } }, [signer])
-  const head = { trustVersion: 1, trustId: id, issuedMs: nowMs }
-  const era = seal(id, { tag: 'era', era: { ...announced, head } }, [signer])
-  return { id, signer, enrol, trust, first, second, era }
+  return { id, signer: person(1), enrol: person(4), trust, ...statements }
 }
-
-const announced = {
-  action: 'announce',
-  name: 'next',
-  bit: 0,
-  seq: 1,
-  source: 'time',
-  counter: '',
-  at: 0,
-  noticeMs: 3 * DAY,
-  thresholdPpm: 950_000,
-  censuses: 3,
-  onShort: 'postpone',
-  ext: []
-} as const
 
 export function seal(network: Bytes, body: KnownBody, pairs: readonly KeyPair[]): Bytes {
   const { type, bytes } = encodeBody(body)
@@ -162,8 +135,7 @@ export function revokeOf(
   slots: readonly number[],
   name = 'invite'
 ): Bytes {
-  const head = { trustVersion: 1, trustId: id, issuedMs: nowMs }
-  const revoke = { head, invite: pairOf(name).key, slots, ext: [] }
+  const revoke = makeRevoke(id, pairOf(name).key, { slots })
   return seal(id, { tag: 'revoke', revoke }, [enrol])
 }
 
