@@ -20,7 +20,7 @@ export interface FileChanges {
 }
 
 /** A changed value, identified by its dotted path. */
-export interface Difference {
+export type Difference = {
   readonly path: string
   readonly from: string
   readonly to: string

@@ -1,5 +1,5 @@
 /** Lists the invites that a home knows to be in use. */
-import { equal, toHex } from '../core/base/bytes.ts'
+import { toHex } from '../core/base/bytes.ts'
 import { listedInvites } from '../core/trust/private/current-group.ts'
 import { heldRecords } from '../core/trust/private/held-records.ts'
 import { revokedSlotsOf } from '../core/trust/revocations.ts'
@@ -16,15 +16,12 @@ export async function knownInvites(
   trustState: TrustState
 ): Promise<readonly KnownInvite[]> {
   const slots = (await readKnownNodes(publisher)).flatMap((node) => node.slots)
-  const issued = await listIssuedInvites(publisher)
+  const issued = await listIssuedInvites(publisher, trustState.network)
   const recorded = heldRecords(trustState).flatMap(({ read }) => read()?.invites ?? [])
   const signers = new Map(recorded.map(({ invite, enrol }) => [toHex(invite), enrol]))
   const all = [
     ...slots.map(({ invite }) => fromZ32(invite)),
-    ...listedInvites(trustState).map(({ invite }) => invite),
-    ...issued
-      .filter(({ network }) => equal(network, trustState.network))
-      .map(({ invite }) => invite)
+    ...[...listedInvites(trustState), ...issued].map(({ invite }) => invite)
   ]
   return [...new Map(all.map((invite) => [toHex(invite), invite]))]
     .filter(([, invite]) => revokedSlotsOf(trustState, invite) !== null)

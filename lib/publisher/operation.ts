@@ -7,7 +7,8 @@ export interface OperationOptions {
     progress(activity: string, status: string): void
     /** Receives verbose diagnostics. */
     detail(message: string): void
-    warn(message: string): void
+    /** `forOthers` names the commands in the message that someone else must run. */
+    warn(message: string, forOthers?: readonly string[]): void
   }
 }
 

@@ -11,16 +11,11 @@ import type { Operation } from './operation.ts'
 /** A dry run only reads the cache. Without `out`, nothing is reported. */
 export type PackOperation = Pick<Operation, 'dryRun'> & Partial<Pick<Operation, 'out' | 'signal'>>
 
-export async function withWorkCache<T>(
-  { paths }: PublisherContext,
-  { dryRun, out }: PackOperation,
-  use: (cache: FileCache) => Promise<T>
-): Promise<T> {
-  const cache = new FileCache(`${paths.home}/cache`, {
+export function workCache({ paths }: PublisherContext, { dryRun, out }: PackOperation): FileCache {
+  return new FileCache(`${paths.home}/cache`, {
     isReadOnly: dryRun,
     onError: (error) => out?.warn(`cannot use the cache: ${errorMessage(error)}`)
   })
-  return await use(cache)
 }
 
 /** The hashes of the files in staged images, which their layers record. */
@@ -42,27 +37,20 @@ export async function packWithCache(
   operation: PackOperation
 ): Promise<Pack> {
   const pool = new CompressPool()
-  const { signal } = operation
-  const onProgress = byteProgress(publisher, operation, 'packing')
+  const cache = workCache(publisher, operation)
   try {
-    return await withWorkCache(publisher, operation, async (cache) => {
-      const options = {
-        cache,
-        known: stagedHashes.get(publisher.paths)?.get(folder) ?? null,
-        encode: pool.compress,
-        concurrency: pool.concurrency,
-        signal,
-        onProgress
-      }
-      try {
-        return await packTree(publisher.disk, folder, platform, options)
-      } finally {
-        // Only packing uses enough of the cache to tell how large it must be.
-        cache.prune()
-      }
+    return await packTree(publisher.disk, folder, platform, {
+      cache,
+      known: stagedHashes.get(publisher.paths)?.get(folder) ?? null,
+      encode: pool.compress,
+      concurrency: pool.concurrency,
+      signal: operation.signal,
+      onProgress: byteProgress(publisher, operation, 'packing')
     })
   } finally {
     await pool.close()
+    // Only packing uses enough of the cache to tell how large it must be.
+    cache.prune()
   }
 }
 

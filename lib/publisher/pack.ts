@@ -182,31 +182,17 @@ export async function cachedOtaJson(
   publisher: PublisherContext,
   digest: Bytes
 ): Promise<OtaJson | null> {
-  const bytes = await cachedFile(publisher, digest, { path: 'ota.json', extension: 'ota' })
+  const bytes = await cachedFile(publisher, digest, 'ota')
   return bytes === null ? null : decodeOtaJson(bytes)
 }
 
-/** Returns the cached `params.json`, or null. */
-export async function cachedParams(
-  publisher: PublisherContext,
-  digest: Bytes
-): Promise<Bytes | null> {
-  return await cachedFile(publisher, digest, { path: paramsFile, extension: 'params' })
-}
-
-/** Returns the cached `image.json`, or null. */
-export async function cachedImageMetadata(
-  publisher: PublisherContext,
-  digest: Bytes
-): Promise<Bytes | null> {
-  return await cachedFile(publisher, digest, { path: imageMetadataFile, extension: 'image' })
-}
-
-async function cachedFile(
+/** Returns a cached file of a tree, verified against the manifest. */
+export async function cachedFile(
   publisher: PublisherContext,
   digest: Bytes,
-  { path, extension }: { readonly path: string; readonly extension: string }
+  extension: 'ota' | 'params' | 'image'
 ): Promise<Bytes | null> {
+  const path = { ota: 'ota.json', params: paramsFile, image: imageMetadataFile }[extension]
   const manifest = await cachedManifest(publisher, digest)
   const entry = manifest?.entries.find((item) => item.path === path)
   const bytes = await publisher.disk.read(`${publisher.paths.packs}/${toZ32(digest)}.${extension}`)
@@ -338,7 +324,7 @@ export function decodePackFile(bytes: Bytes, path: string): readonly PackFile[] 
   }))
 }
 
-function artifactOf(pack: Pack, platform: string): Artifact {
+export function artifactOf(pack: Pack, platform: string): Artifact {
   return {
     component: '',
     platform,

@@ -6,7 +6,7 @@ import { isOtaError, OtaError } from '../core/base/errors.ts'
 import type { Artifact } from '../core/records/authority/release.ts'
 import type { PublisherContext } from './context.ts'
 import { loadExcludePatterns } from './exclusions.ts'
-import { packWithCache, withWorkCache } from './pack-work.ts'
+import { packWithCache, workCache } from './pack-work.ts'
 import { packedFolder } from './pack.ts'
 
 type Blocks = () => AsyncIterable<Bytes>
@@ -18,11 +18,9 @@ export async function withPackedBlocks<T>(
   use: (blocks: Blocks) => Promise<T>
 ): Promise<T> {
   try {
-    const done = await withWorkCache(publisher, { dryRun: true }, async (cache) => {
-      const blocks = await new PackCache(cache).getCore(artifact.tree)
-      return blocks === null ? null : { result: await use(blocks) }
-    })
-    if (done !== null) return done.result
+    const cache = new PackCache(workCache(publisher, { dryRun: true }))
+    const blocks = await cache.getCore(artifact.tree)
+    if (blocks !== null) return await use(blocks)
   } catch (error) {
     if (!isOtaError(error, 'INCOMPLETE') && !isOtaError(error, 'HASH_MISMATCH')) throw error
   }

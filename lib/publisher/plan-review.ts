@@ -16,7 +16,9 @@ import {
 import { toShortZ32 } from '../core/trust/z32.ts'
 import { diffDocuments, type Difference } from './diff.ts'
 import { withAssetPrefetch } from './asset-rollout.ts'
-import { expandPolicy } from './expand-policy.ts'
+import { metricsOf, stopsOf } from '../core/rollout/plan/gate-extensions.ts'
+import { strataOf } from '../core/records/authority/strata-extension.ts'
+import { unknownInPolicy } from '../core/records/authority/statement-body.ts'
 
 export interface PlanReview {
   /** The preset that is most like the plan. */
@@ -63,6 +65,20 @@ function withDerived(base: Policy, { time, targeting }: Policy, otaJson: OtaJson
 
 export function diffPlans(from: Policy, to: Policy): readonly Difference[] {
   return diffDocuments(planSettings(from), planSettings(to))
+}
+
+/** Decodes a policy's extensions for review. Votes and the endorser are displayed separately. */
+export function expandPolicy(policy: Policy): object {
+  const unreadable = 'unreadable list: no node will install this release'
+  const strata = strataOf(policy.ext)
+  return {
+    ...policy,
+    metrics: metricsOf(policy) ?? unreadable,
+    analysis: analysisTermsOf(policy.ext) ?? unreadable,
+    extraStop: stopsOf(policy) ?? unreadable,
+    strata: strata === 'none' ? [] : strata === 'unreadable' ? unreadable : strata.join('; '),
+    ext: unknownInPolicy(policy.ext)
+  }
 }
 
 /** Says what nodes do under this plan instead of what `ota.json` asks for. */

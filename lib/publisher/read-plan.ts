@@ -1,5 +1,5 @@
 import type { Bytes } from '../core/base/bytes.ts'
-import { isOtaError, OtaError } from '../core/base/errors.ts'
+import { OtaError, orNull } from '../core/base/errors.ts'
 import {
   decodeLossy,
   formatParseError,
@@ -40,7 +40,7 @@ export async function readPlan(
     planValues(bytes, arg),
     { nodes },
     (await createReleaseResolver(publisher)) ?? fallback,
-    (text) => parsePlanTime(text, nowMs)
+    (text) => orNull(() => parseDateTime(text, 'it', nowMs), 'USAGE')
   )
   const zones = file.policy.time.windows.map(({ tz }) => tz)
   const unknown = zones.find((tz) => zoneOffset(tz, nowMs) === null)
@@ -82,16 +82,6 @@ async function createReleaseResolver(
   return (arg) => {
     const { id, body } = requireRelease(trustState, resolveRelease(trustState, arg))
     return { id, order: { epoch: body.epoch, seq: body.seq } }
-  }
-}
-
-/** Parses a plan's `start` or `end`: a time or a duration from now. Returns null if invalid. */
-function parsePlanTime(text: string, nowMs: number): number | null {
-  try {
-    return parseDateTime(text, 'it', nowMs)
-  } catch (error) {
-    if (isOtaError(error, 'USAGE')) return null
-    throw error
   }
 }
 

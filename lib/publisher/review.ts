@@ -20,27 +20,26 @@ import { roleMembers } from '../core/trust/state/quorum.ts'
 import { assetWarnings } from './asset-rollout.ts'
 import { compareManifests, diffDocuments, type Difference, type FileChanges } from './diff.ts'
 import type { PublisherContext } from './context.ts'
-import type { ImageContent, ImageReview } from './image/review.ts'
+import type { ImageReview } from './image/review.ts'
 import { saveExcludePatterns } from './exclusions.ts'
 import { matchingArtifact, previousRelease } from './previous-release.ts'
 import {
   cachePack,
   packedFolder,
-  cachedImageMetadata,
   cachedManifest,
   cachedOtaJson,
-  cachedParams,
   matchBuild,
   readOtaJson,
-  readParams
+  readParams,
+  cachedFile
 } from './pack.ts'
-import { reviewParams, type TreeParams, type ParamsReview } from './params-review.ts'
+import { reviewParams, type ParamsReview } from './params-review.ts'
 import { cachedRecipe } from './source-cache.ts'
-import { expandPolicy } from './expand-policy.ts'
 import { readDownloadSizes, type Downloads } from './patches/download-sizes.ts'
 import { findSecrets, type SuspectedSecret } from './secrets.ts'
 import { artifactsFor } from '../core/records/authority/platforms.ts'
 import { isPrivate } from '../core/records/authority/privacy.ts'
+import { expandPolicy } from './plan-review.ts'
 
 /** Locally available information about one artifact. */
 export interface ArtifactReview {
@@ -132,13 +131,12 @@ export async function reviewRelease(
     }
     builds.set(artifact, build)
   }
+  const isEncrypted = isPrivate(release)
   const artifacts: ArtifactReview[] = []
   for (const artifact of release.artifacts) {
     const build = builds.get(artifact) ?? null
-    const { remember } = options
-    const isEncrypted = isPrivate(release)
     artifacts.push(
-      await reviewArtifact(publisher, artifact, { last, build, remember, trustState, isEncrypted })
+      await reviewArtifact(publisher, artifact, { ...options, last, build, isEncrypted })
     )
   }
   return {
@@ -189,12 +187,10 @@ function drawSignersOf({ drawSigners }: Release, trust: Trust | null): readonly 
   })
 }
 
-interface ArtifactReviewOptions {
+interface ArtifactReviewOptions extends ReviewOptions {
   readonly last: KnownRelease | null
   readonly build: OwnBuild | null
-  readonly remember: boolean
   readonly isEncrypted: boolean
-  readonly trustState: TrustState | null
 }
 
 async function reviewArtifact(
@@ -202,64 +198,58 @@ async function reviewArtifact(
   artifact: Artifact,
   { last, build, remember, trustState, isEncrypted }: ArtifactReviewOptions
 ): Promise<ArtifactReview> {
-  const pack =
-    build === null ? null : await packBuild(publisher, build, artifact, { remember, isEncrypted })
-  const manifest = pack?.manifest ?? (await cachedManifest(publisher, artifact.treeDigest))
-  const otaJson = await otaJsonIn(publisher, artifact, build)
+  const pack = build && (await packBuild(publisher, build, artifact, { remember, isEncrypted }))
+  const now = await readTree(
+    publisher,
+    artifact,
+    build && pack && { ...build, manifest: pack.manifest }
+  )
+  const { manifest, otaJson } = now
   const before = matchingArtifact(last, artifact)
-  const old = before === null ? null : await cachedManifest(publisher, before.treeDigest)
+  const previous = before && (await readTree(publisher, before, null))
+  const [old, oldJson] = [previous?.manifest ?? null, previous?.otaJson ?? null]
   // Without the old manifest, every file appears to be new.
   const isUncompared = manifest !== null && before !== null && old === null
-  const oldJson = before === null ? null : await cachedOtaJson(publisher, before.treeDigest)
-  const bytes = await (build === null
-    ? cachedParams(publisher, artifact.treeDigest)
-    : readParams(publisher, build.folder))
-  const oldBytes = before === null ? null : await cachedParams(publisher, before.treeDigest)
-  const lastParams: TreeParams | null = oldJson && { otaJson: oldJson, bytes: oldBytes }
-  const image = await reviewIfImage(
-    await imageIn(publisher, before, { manifest: old, otaJson: oldJson, build: null }),
-    await imageIn(publisher, artifact, { manifest, otaJson, build })
-  )
+  const image =
+    now.image && (await import('./image/review.ts')).reviewImage(previous?.image ?? null, now.image)
+  const folder = build?.folder ?? (await packedFolder(publisher, artifact.treeDigest))
   const files = image?.files ?? (manifest === null ? null : compareManifests(old, manifest))
   return {
     artifact,
     image,
-    secrets: await secretsIn(publisher, artifact, manifest, build),
+    secrets: manifest && (await findSecrets(publisher.disk, folder, manifest)),
     ownBuild: build?.name ?? null,
     files,
     isUncompared,
     otaJson,
     changes: otaJson === null || oldJson === null ? [] : diffDocuments(oldJson, otaJson),
     isComparedOtaJson: otaJson !== null && oldJson !== null,
-    params: otaJson && reviewParams(lastParams, { otaJson, bytes }),
+    params: now.params && reviewParams(previous?.params ?? null, now.params),
     stateFaults: otaJson === null || oldJson === null ? [] : findStateErrors(oldJson, otaJson),
     assetWarnings: otaJson && manifest && files ? assetWarnings(otaJson, manifest, files) : [],
     downloads: await readDownloadSizes(publisher, artifact, trustState)
   }
 }
 
-async function imageIn(
+/** What is known here of a tree's files. The signer's `own` build may not be cached. */
+async function readTree(
   publisher: PublisherContext,
-  artifact: Artifact | null,
-  {
-    manifest,
-    otaJson,
-    build
-  }: Pick<ArtifactReviewOptions, 'build'> &
-    Pick<ArtifactReview, 'otaJson'> & { readonly manifest: Manifest | null }
-): Promise<ImageContent | null> {
-  if (artifact === null || manifest === null || otaJson?.image === undefined) return null
-  const metadata = await (build === null
-    ? cachedImageMetadata(publisher, artifact.treeDigest)
-    : publisher.disk.read(`${build.folder}/${imageMetadataFile}`))
-  return metadata && { manifest, otaJson, metadata }
-}
-
-async function reviewIfImage(
-  old: ImageContent | null,
-  now: ImageContent | null
-): Promise<ImageReview | null> {
-  return now && (await import('./image/review.ts')).reviewImage(old, now)
+  { treeDigest }: Artifact,
+  own: { readonly folder: string; readonly manifest: Manifest } | null
+) {
+  const manifest = own?.manifest ?? (await cachedManifest(publisher, treeDigest))
+  const otaJson = await (own
+    ? readOtaJson(publisher, own.folder)
+    : cachedOtaJson(publisher, treeDigest))
+  const bytes = await (own
+    ? readParams(publisher, own.folder)
+    : cachedFile(publisher, treeDigest, 'params'))
+  const known = { manifest, otaJson, params: otaJson && { otaJson, bytes }, image: null }
+  if (manifest === null || otaJson?.image === undefined) return known
+  const metadata = await (own
+    ? publisher.disk.read(`${own.folder}/${imageMetadataFile}`)
+    : cachedFile(publisher, treeDigest, 'image'))
+  return { ...known, image: metadata && { manifest, otaJson, metadata } }
 }
 
 async function packBuild(
@@ -278,29 +268,8 @@ async function packBuild(
   return pack
 }
 
-async function secretsIn(
-  publisher: PublisherContext,
-  { treeDigest }: Artifact,
-  manifest: Manifest | null,
-  build: OwnBuild | null
-): Promise<ArtifactReview['secrets']> {
-  if (manifest === null) return null
-  const folder = build?.folder ?? (await packedFolder(publisher, treeDigest))
-  return await findSecrets(publisher.disk, folder, manifest)
-}
-
 function findStateErrors({ state }: OtaJson, next: OtaJson): readonly string[] {
   return stateIncompatibilities({ schema: state.schema, rules: state }, next.state)
-}
-
-/** Prefers the local build, which may not be cached. */
-async function otaJsonIn(
-  publisher: PublisherContext,
-  artifact: Artifact,
-  build: OwnBuild | null
-): Promise<OtaJson | null> {
-  if (build === null) return await cachedOtaJson(publisher, artifact.treeDigest)
-  return await readOtaJson(publisher, build.folder)
 }
 
 /** The default policy with this policy's plan, which is displayed separately. */

@@ -2,7 +2,7 @@
 import { equal, type Bytes } from '../core/base/bytes.ts'
 import { OtaError } from '../core/base/errors.ts'
 import { encodeEntry } from '../core/records/authority/signature-entries.ts'
-import { ROLE, type Member } from '../core/records/authority/roles.ts'
+import type { Member } from '../core/records/authority/roles.ts'
 import { encodeStatement, type Entry } from '../core/records/authority/statement.ts'
 import type { Trust } from '../core/records/authority/trust.ts'
 import { buildAnchor, drawValues, proofAt } from '../core/trust/draw.ts'
@@ -10,10 +10,11 @@ import { toZ32 } from '../core/trust/z32.ts'
 import type { PublisherContext } from './context.ts'
 import { journalSignature, signingSlots } from './keys/signing-journal.ts'
 import type { KeyInfo } from './keys/key-codec.ts'
-import { listKeys, type SigningKey } from './keys/key-store.ts'
+import { listKeys, requireKeys, type SigningKey } from './keys/key-store.ts'
 import { draftName, type Draft } from './drafts/request.ts'
 import { eligibleSigners } from './tally.ts'
 import { isPrivate, privacySince } from '../core/records/authority/privacy.ts'
+import { roleMembers } from '../core/trust/state/quorum.ts'
 
 /**
  * Returns the eligible local keys, optionally limited to `label`. An unlisted key may sign a
@@ -25,14 +26,7 @@ export async function selectSigningKeys(
   draft: Draft,
   options: { readonly trust: Trust | null; readonly label: string | null }
 ): Promise<readonly KeyInfo[]> {
-  const local = await listKeys(publisher)
-  const candidates =
-    options.label === null ? local : local.filter(({ label }) => label === options.label)
-  if (candidates.length === 0) {
-    const message =
-      options.label === null ? 'no local keys found' : `there is no key "${options.label}"`
-    throw new OtaError('USAGE', message, { hint: 'see: ota-publish keys list' })
-  }
+  const candidates = await requireKeys(publisher, options.label)
   const signers = eligibleSigners(draft, options.trust)
   // Eligibility is unknown without the trust, and an extra signature is harmless.
   if (signers.length === 0) return requireSingleKey(candidates)
@@ -40,6 +34,15 @@ export async function selectSigningKeys(
   if (eligible.length > 0) return eligible
   if (draft.body.tag === 'release' && candidates.length === 1) return candidates
   throw ineligibleKeyError(draft, signers, options.label)
+}
+
+/** The keys with which a command signs by itself: that of `label`, or else all local ones. */
+export async function candidateKeys(
+  { publisher, draft, trust }: { publisher: PublisherContext; draft: Draft; trust: Trust | null },
+  label: string | null
+): Promise<readonly KeyInfo[]> {
+  if (label === null) return await listKeys(publisher)
+  return await selectSigningKeys(publisher, draft, { trust, label })
 }
 
 /** Whether a key counts on `draft` under `trust`, or is a draw signer it names. */
@@ -128,8 +131,7 @@ function proofFor(draft: Draft, key: SigningKey, trust: Trust | null): Bytes | n
 /** Returns the anchor in the trust, or the key's own if the trust is unknown. */
 function anchorOf(key: SigningKey, trust: Trust | null): { root: Bytes; first: number } {
   if (trust === null) return { root: key.drawRoot, first: 0 }
-  const listed = trust.roles.find(({ role }) => role === ROLE.draw)?.members ?? []
-  const anchor = listed.find((member) => equal(member.key, key.key))?.draw
+  const anchor = roleMembers(trust, 'draw').find((member) => equal(member.key, key.key))?.draw
   if (anchor !== undefined && anchor !== null) return anchor
   throw new OtaError(
     'DRAW_INVALID',

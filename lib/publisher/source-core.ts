@@ -25,12 +25,9 @@ export async function requireJail(): Promise<Jail> {
  */
 export async function packSource(
   publisher: PublisherContext,
-  {
-    bundle,
-    folder,
-    jail
-  }: { readonly bundle: string; readonly folder: string; readonly jail: Jail }
+  workspace: { readonly bundle: string; readonly folder: string; readonly jail: Jail }
 ): Promise<{ readonly source: Source; readonly opened: VerifiedSource }> {
+  const { bundle, folder, jail } = workspace
   const opened = await openSource({ disk: publisher.disk, jail, folder }, bundle, null)
   const core = await bundleCore(publisher.disk, bundle)
   return { source: { core, ...opened.facts }, opened }

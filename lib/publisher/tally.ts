@@ -2,13 +2,13 @@
 import { equal, toHex, type Bytes } from '../core/base/bytes.ts'
 import { OtaError } from '../core/base/errors.ts'
 import { decodeEntry, normaliseEntries } from '../core/records/authority/signature-entries.ts'
-import { ROLE, type Member } from '../core/records/authority/roles.ts'
+import type { Member, RoleName } from '../core/records/authority/roles.ts'
 import type { Entry, Signature } from '../core/records/authority/statement.ts'
 import type { Trust } from '../core/records/authority/trust.ts'
-import { trustKeys } from '../core/trust/state/quorum.ts'
+import { trustKeys, countSigners, roleMembers } from '../core/trust/state/quorum.ts'
 import { checkProof } from '../core/trust/draw.ts'
-import { verify } from '../core/trust/keys.ts'
-import { draftName, roleNumberOf, type Draft } from './drafts/request.ts'
+import { draftName, isValidEntry, type Draft } from './drafts/request.ts'
+import { DelegatingError } from '../core/base/delegating-error.ts'
 
 export interface TallyOptions {
   /** The newest known trust, which determines the signers. */
@@ -41,9 +41,10 @@ export interface Tally {
 /** Counts distinct eligible keys whose signature verifies over the draft. */
 export function tally(draft: Draft, entries: readonly Entry[], options: TallyOptions): Tally {
   const { trust } = options
-  const valid = entries.filter((entry) => isValid(draft, entry))
+  const valid = entries.filter((entry) => isValidEntry(draft.statement, entry))
   const signatures = valid.map(decodeEntry).filter((item) => item !== null)
-  const sides = requiredQuorums(draft, trust).map(({ of, need, members }) => {
+  const required = requiredQuorums(draft, trust)
+  const sides = required.map(({ of, need, members }) => {
     const signed = new Set(signatures.map(hexKey))
     const sorted = members.toSorted(byLabel)
     const signers = sorted.filter((member) => signed.has(hexKey(member)))
@@ -51,10 +52,8 @@ export function tally(draft: Draft, entries: readonly Entry[], options: TallyOpt
     return { of, need, have: signers.length, signers, missing }
   })
   const drawSigners = namedDrawSigners(draft, options.named ?? trust)
-  const eligible = new Set(
-    requiredQuorums(draft, trust).flatMap(({ members }) => members.map(hexKey))
-  )
-  for (const drawSigner of drawSigners) eligible.add(hexKey(drawSigner))
+  const members = [...required.flatMap((quorum) => quorum.members), ...drawSigners]
+  const eligible = new Set(members.map(hexKey))
   const counted =
     trust === null && sides.length === 0 ? valid : valid.filter(isSignedByAny(eligible))
   return {
@@ -91,11 +90,12 @@ export function requireQuorum(draft: Draft, count: Tally, arg: string): void {
   if (quorum.have < quorum.need) throw thresholdError(draft, quorum, arg)
   const drawSigner = count.drawSigners[0]
   if (drawSigner === undefined) return
-  throw new OtaError(
+  throw new DelegatingError(
     'DRAW_INCOMPLETE',
     `${draftName(draft)} lacks the draw value of ${drawSigner.label}`,
     {
-      hint: `ask ${drawSigner.label} to run: ota-publish sign ${arg}`
+      hint: `ask ${drawSigner.label} to run: ota-publish sign ${arg}`,
+      forOthers: ['sign']
     }
   )
 }
@@ -104,8 +104,9 @@ function thresholdError(draft: Draft, quorum: QuorumProgress, arg: string): OtaE
   const signedBy = quorum.signers.length === 0 ? '' : ` (${labels(quorum.signers, ', ')})`
   const of = quorum.of === '' ? '' : ` ${quorum.of}`
   const have = `${quorum.have} of ${quorum.need} signatures${of}`
-  return new OtaError('THRESHOLD_NOT_MET', `${draftName(draft)} has ${have}${signedBy}`, {
+  return new DelegatingError('THRESHOLD_NOT_MET', `${draftName(draft)} has ${have}${signedBy}`, {
     hint: `ask ${labels(quorum.missing, ' or ')} to run: ota-publish sign ${arg}`,
+    forOthers: ['sign'],
     facts: { have: quorum.have, need: quorum.need }
   })
 }
@@ -127,7 +128,7 @@ function requiredQuorums(draft: Draft, trust: Trust | null): readonly Group[] {
   const { body } = draft
   if (body.tag === 'trust') return trustQuorums(body.trust, trust)
   if (trust === null) return []
-  return [groupOf(trust, roleNumberOf(draft), '')]
+  return [groupOf(trust, body.tag === 'revoke' ? 'enrol' : 'release', '')]
 }
 
 /**
@@ -136,28 +137,24 @@ function requiredQuorums(draft: Draft, trust: Trust | null): readonly Group[] {
 function trustQuorums(next: Trust, before: Trust | null): readonly Group[] {
   if (next.version === 1) {
     const keys = trustKeys(next)
-    const members = keys.map((key) => memberOf(next, key)).filter((item) => item !== null)
+    const all = next.roles.flatMap((role) => role.members)
+    const members = keys.flatMap((key) => all.find((member) => equal(member.key, key)) ?? [])
     return [{ of: '', need: keys.length, members }]
   }
-  const own = groupOf(next, ROLE.root, 'of its own root')
+  const own = groupOf(next, 'root', 'of its own root')
   if (before === null) return []
-  return [groupOf(before, ROLE.root, `of the root of trust ${before.version}`), own]
+  return [groupOf(before, 'root', `of the root of trust ${before.version}`), own]
 }
 
-function groupOf(trust: Trust, role: number, of: string): Group {
-  const found = trust.roles.find((item) => item.role === role)
-  return { of, need: Math.max(1, found?.threshold ?? 1), members: found?.members ?? [] }
-}
-
-function memberOf(trust: Trust, key: Bytes): Member | null {
-  const all = trust.roles.flatMap(({ members }) => members)
-  return all.find((member) => equal(member.key, key)) ?? null
+function groupOf(trust: Trust, role: RoleName, of: string): Group {
+  const { need } = countSigners(trust, role, { signers: [] })
+  return { of, need, members: roleMembers(trust, role) }
 }
 
 function namedDrawSigners(draft: Draft, trust: Trust | null): readonly Member[] {
   if (draft.body.tag !== 'release' || trust === null) return []
   const { drawSigners } = draft.body.release
-  const listed = trust.roles.find(({ role }) => role === ROLE.draw)?.members ?? []
+  const listed = roleMembers(trust, 'draw')
   return listed.filter(({ key }) => drawSigners.some((named) => equal(named, key)))
 }
 
@@ -168,12 +165,6 @@ function hasValue(draft: Draft, drawSigner: Member, signatures: readonly Signatu
   const local = signatures.find(({ key }) => equal(key, drawSigner.key))
   if (local === undefined || local.proof === null || drawNumber === null) return false
   return checkProof(local.proof, { key: drawSigner.key, ...drawSigner.draw, drawNumber }) !== null
-}
-
-function isValid({ statement }: Draft, entry: Entry): boolean {
-  const signature = decodeEntry(entry)
-  if (signature === null) return false
-  return verify(statement.canonical, signature.signature, signature.key)
 }
 
 function isSignedByAny(eligible: ReadonlySet<string>): (entry: Entry) => boolean {

@@ -1,6 +1,6 @@
 /** Opens a publisher home's statements and resolves drafts, trusts and releases in them. */
 import { equal, fromText, toText, type Bytes } from '../core/base/bytes.ts'
-import { OtaError, isOtaError } from '../core/base/errors.ts'
+import { OtaError, orNull } from '../core/base/errors.ts'
 import { Authority } from '../core/authority/authority.ts'
 import { noop } from '../core/base/noop.ts'
 import { decodeStatement, encodeStatement } from '../core/records/authority/statement.ts'
@@ -12,6 +12,14 @@ import type { TrustState } from '../core/trust/state/trust-state.ts'
 import { formatJoin, parseJoin, type Join } from '../core/trust/join-string.ts'
 import { findByIdPrefix } from '../core/trust/find-by-id-prefix.ts'
 import { toShortZ32, toZ32 } from '../core/trust/z32.ts'
+import { DelegatingError } from '../core/base/delegating-error.ts'
+import { heldReleases } from './drafts/control.ts'
+
+/** A home that has joined a network, with its statements. */
+export interface PublisherHome {
+  readonly publisher: PublisherContext
+  readonly authority: Authority
+}
 
 /** Reads this home's join string. Returns null before `init` or `join`. */
 export async function readJoin({ disk, paths }: PublisherContext): Promise<Join | null> {
@@ -105,9 +113,14 @@ export async function readDraft(
     return await readRequest(publisher.disk, arg)
   }
   if (trustState === null) {
-    throw new OtaError('USAGE', `there is no file ${arg}, and this home has joined no network`, {
-      hint: requestHint(arg)
-    })
+    throw new DelegatingError(
+      'USAGE',
+      `there is no file ${arg}, and this home has joined no network`,
+      {
+        hint: requestHint(arg),
+        forOthers: ['show']
+      }
+    )
   }
   return draftFromStatement(findStatement(trustState, arg))
 }
@@ -118,21 +131,14 @@ function requestHint(id: string): string {
 
 function findStatement(trustState: TrustState, arg: string) {
   const all = [...trustState.held.values()].map(({ parsed }) => parsed.known)
-  try {
-    const id = findByIdPrefix(
-      arg,
-      all.map((known) => known.id),
-      'statement'
-    )
-    const found = all.find((known) => known.id === id)
-    if (found !== undefined) return found.statement
-  } catch (error) {
-    if (!isOtaError(error, 'USAGE')) throw error
-    throw new OtaError('USAGE', `"${arg}" is neither a file nor the id of a known statement`, {
-      hint: `see: ota-publish log; or ${requestHint(arg)}`
-    })
-  }
-  throw new OtaError('USAGE', `there is no statement "${arg}"`)
+  const ids = all.map(({ id }) => id)
+  const wanted = orNull(() => findByIdPrefix(arg, ids, 'statement'), 'USAGE')
+  const found = all.find(({ id }) => id === wanted)
+  if (found !== undefined) return found.statement
+  throw new DelegatingError('USAGE', `"${arg}" is neither a file nor the id of a known statement`, {
+    hint: `see: ota-publish log; or ${requestHint(arg)}`,
+    forOthers: ['show']
+  })
 }
 
 /**
@@ -178,8 +184,6 @@ export async function referencedTrust(
 
 function referencedTrustId({ body }: Draft): Bytes | null {
   switch (body.tag) {
-    case 'trust':
-      return null
     case 'release':
       return body.release.head.trustId
     case 'control':
@@ -188,6 +192,7 @@ function referencedTrustId({ body }: Draft): Bytes | null {
       return body.era.head.trustId
     case 'revoke':
       return body.revoke.head.trustId
+    case 'trust':
     default:
       return null
   }
@@ -208,8 +213,6 @@ export function resolveRelease(trustState: TrustState, arg: string): Bytes {
       hint: `use an id: ${names.join(', ')}`
     })
   }
-  const ids = [...trustState.held.values()].flatMap(({ parsed }) =>
-    parsed.tag === 'release' ? [parsed.known.id] : []
-  )
+  const ids = heldReleases(trustState).map(({ id }) => id)
   return findByIdPrefix(arg, ids, 'release')
 }

@@ -32,8 +32,8 @@ test('hinted commands can be parsed', (t) => {
   }
 })
 
-function complete(text: string, line: string, env = {}): string {
-  return createHintCompleter(publishProgram(), { argv: line.split(' '), env })(text)
+function complete(text: string, line: string, env = {}, forOthers: string[] = []): string {
+  return createHintCompleter(publishProgram(), { argv: line.split(' '), env })(text, forOthers)
 }
 
 test('hints carry the home, the network and npx, unless they are for someone else', (t) => {
@@ -48,7 +48,9 @@ test('hints carry the home, the network and npx, unless they are for someone els
   t.is(
     complete(
       'ask ben to run: ota-publish sign r.req; then: ota-publish trust commit r.req',
-      online
+      online,
+      {},
+      ['sign']
     ),
     'ask ben to run: ota-publish sign r.req; then: ota-publish trust commit r.req --home log --peers a --peers b --bootstrap none'
   )
@@ -56,6 +58,7 @@ test('hints carry the home, the network and npx, unless they are for someone els
     ['ota-publish abort abcdefgh --reason "x"', 'ota-publish abort abcdefgh --home h --reason "x"'],
     ['ota-publish widen k3k3k3k3.', 'ota-publish widen k3k3k3k3 --home h.'],
     ['ota-publish release a/r.req SIG...', 'ota-publish release a/r.req SIG... --home h'],
+    ['each file: ota-publish sign there.req', 'each file: ota-publish sign there.req --home h'],
     ['keep ota-publish seed running.', 'keep ota-publish seed --home h running.']
   ] as const) {
     t.is(complete(text, 'log --home h'), expected)

@@ -6,7 +6,7 @@ import type { Flags } from '../shared/flags.ts'
 export function flagsToLayer(flags: Flags): ConfigLayer {
   const bootstrap = flags.text('bootstrap')
   const isKeyword = bootstrap === 'public' || bootstrap === 'none'
-  const peers = flags.list('peers').flatMap((list) => list.split(','))
+  const peers = flags.commaList('peers')
   const listen = flags.list('listen')
   const allowed = flags.list('allow-activate')
   const mirrors = flags.list('mirror')
@@ -29,9 +29,7 @@ export function flagsToLayer(flags: Flags): ConfigLayer {
       peers: peers.length === 0 ? undefined : peers,
       bootstrap: bootstrap === null || isKeyword ? (bootstrap ?? undefined) : bootstrap.split(','),
       relay: flags.has('relay') ? true : undefined,
-      relayThrough: flags.has('relay-through')
-        ? flags.list('relay-through').flatMap((list) => list.split(','))
-        : undefined,
+      relayThrough: flags.has('relay-through') ? flags.commaList('relay-through') : undefined,
       rendezvous: flags.has('rendezvous') ? true : undefined
     }
   }

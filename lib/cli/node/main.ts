@@ -1,4 +1,4 @@
-import { COMMON_FLAGS } from '../shared/flag-spec.ts'
+import { COMMON_FLAGS, splitAtTerminator } from '../shared/flag-spec.ts'
 import { runMain } from '../shared/run-main.ts'
 import { nodeProgram } from './program.ts'
 
@@ -24,7 +24,7 @@ export async function nodeMain(): Promise<void> {
 /** Where the command of `exec` begins, if no `--` marks that. The flags after it are its own. */
 function commandOfExec(argv: readonly string[]): number | null {
   const flags = { ...COMMON_FLAGS, ...nodeProgram().flags }
-  const own = argv.includes('--') ? argv.slice(0, argv.indexOf('--')) : argv
+  const { own } = splitAtTerminator(argv)
   const isValue = (index: number) => flags[own[index - 1]?.split(/^--/)[1] ?? '']?.type === 'text'
   const [name = -1, start = null] = own.flatMap((word, index) =>
     word.startsWith('-') || isValue(index) ? [] : [index]

@@ -5,6 +5,8 @@ import { join, resolve } from 'node:path'
 import { OtaError } from '../../core/base/errors.ts'
 import { bestEffort } from '../../host/system/system-errors.ts'
 import type { CommandContext } from '../shared/program.ts'
+import type { DaemonRequest } from '../../net/control/client.ts'
+import type { OutputValue } from '../shared/output.ts'
 
 /**
  * Returns `--home`, or `$XDG_STATE_HOME/upswell/node`. As in the XDG specification, an empty
@@ -31,10 +33,7 @@ function followLink(home: string): string {
  * Returns `--config`, else `ota-node.toml` in `--home`, else
  * `$XDG_CONFIG_HOME/upswell/ota-node.toml`, unless only the default home has such a file.
  */
-export function resolveConfigFile(context: CommandContext): {
-  readonly file: string
-  readonly named: boolean
-} {
+export function resolveConfigFile(context: CommandContext): { file: string; named: boolean } {
   if (context.config !== null) return { file: resolve(context.config), named: true }
   const inHome = join(resolveHome(context), 'ota-node.toml')
   if (context.home !== null) return { file: inHome, named: false }
@@ -44,10 +43,15 @@ export function resolveConfigFile(context: CommandContext): {
   return { file: !existsSync(file) && existsSync(inHome) ? inHome : file, named: false }
 }
 
-/** Returns a path to the daemon's socket that fits the length limit for socket paths. */
-export async function controlSocket(context: CommandContext): Promise<string> {
+/** Calls a route of the home's daemon, which returns a `T`. Throws `NO_PEERS` if none answers. */
+export async function askDaemon<T = OutputValue>(
+  context: CommandContext,
+  request: string | DaemonRequest
+): Promise<T> {
   const folder = join(resolveHome(context), 'run')
   // Imported on demand: the launcher loads this file and must use little memory.
   const { socketPath } = await import('../../host/launcher/socket-path.ts')
-  return socketPath(folder, 'ctl.sock')
+  const { callDaemon } = await import('../../net/control/client.ts')
+  const call = typeof request === 'string' ? { method: 'GET' as const, path: request } : request
+  return (await callDaemon(socketPath(folder, 'ctl.sock'), call)) as T
 }

@@ -5,15 +5,10 @@ import { SECOND } from '../../core/base/units.ts'
 import { sleep } from '../../core/base/sleep.ts'
 import type { PublisherContext } from '../../publisher/context.ts'
 import { requireRelease } from '../../publisher/drafts/release.ts'
-import {
-  draftFromStatement,
-  draftName,
-  encodeDraftRequest,
-  type Draft
-} from '../../publisher/drafts/request.ts'
+import { draftFromStatement, draftName, type Draft } from '../../publisher/drafts/request.ts'
 import { requireAuthority } from '../../publisher/trust-store.ts'
 import { fromZ32, toShortZ32 } from '../../core/trust/z32.ts'
-import { writeLine, wroteMessage } from './io.ts'
+import { wroteMessage, writeRequest } from './io.ts'
 import { tally } from '../../publisher/tally.ts'
 import { formatJoin } from '../../core/trust/join-string.ts'
 import type { CommandContext, CommandResult } from '../shared/program.ts'
@@ -82,8 +77,7 @@ async function writeOrphanRequests(
   for (const text of String(facts['ids']).split(' ')) {
     const { id, statement } = requireRelease(trustState, fromZ32(text))
     const path = join(dirname(requestName), `${toShortZ32(id)}.req`)
-    const bytes = encodeDraftRequest(draftFromStatement(statement))
-    await writeLine(context, publisher, { path, bytes })
+    await writeRequest(context, publisher, path, draftFromStatement(statement))
     context.out.note(`${wroteMessage(context, path)}: send it to the signers named below`)
   }
 }
@@ -93,16 +87,19 @@ interface CommitResult extends Committed {
   readonly counted: ReturnType<typeof tallyData>
 }
 
-function rekeyNote(trustState: TrustState): string | null {
+function noteRekey({ out }: CommandContext, trustState: TrustState): void {
   const [newest] = heldRecords(trustState).filter(({ isInForce }) => isInForce)
-  if (newest?.head.trustVersion === trustState.trust?.body.version) return null
+  if (newest?.head.trustVersion === trustState.trust?.body.version) return
   if (newest === undefined && heldRecords(trustState).length > 0)
-    return 'new machines can read no release until an enroller runs: ota-publish rekey'
-  if (newest === undefined)
-    return 'next, an enroller passes every invite file in use to: ota-publish rekey INVITE...'
-  return currentGroup(trustState).tag === 'stale'
-    ? 'before the next release, an enroller runs: ota-publish rekey'
-    : 'added signers can read releases once an enroller runs: ota-publish rekey'
+    out.note('new machines can read no release until an enroller runs: ota-publish rekey')
+  else if (newest === undefined)
+    out.note('next, an enroller passes every invite file in use to: ota-publish rekey INVITE...', [
+      'rekey'
+    ])
+  else if (currentGroup(trustState).tag === 'stale')
+    out.note('before the next release, an enroller runs: ota-publish rekey')
+  else
+    out.note('added signers can read releases once an enroller runs: ota-publish rekey', ['rekey'])
 }
 
 function report(
@@ -110,8 +107,7 @@ function report(
   { draft, feeds, copies, trustState, counted }: CommitResult
 ): CommandResult {
   const { network, trust } = trustState
-  const checkpoint = trust === null ? null : { version: trust.body.version, id: trust.id }
-  const joinString = formatJoin(network, checkpoint)
+  const joinString = formatJoin(network, trust && { version: trust.body.version, id: trust.id })
   const { whole, patches } = copies
   const data = {
     ...counted,
@@ -124,9 +120,7 @@ function report(
   }
   if (draft.body.tag === 'trust') {
     context.out.result('commit', data, [`network ${formatJoin(network)}`, `join    ${joinString}`])
-    const needsRecord = isPrivate(draft.body.trust) && draft.body.trust.version > 1
-    const note = needsRecord ? rekeyNote(trustState) : null
-    if (note !== null) context.out.note(note)
+    if (isPrivate(draft.body.trust) && draft.body.trust.version > 1) noteRekey(context, trustState)
     return { data }
   }
   const live = `appended to ${pluralize(feeds, 'feed')}, live`

@@ -1,7 +1,6 @@
 /** Opens an enrol key, and after a rotation the local keys that it replaces. */
 import { equal, type Bytes } from '../../core/base/bytes.ts'
 import { isOtaError } from '../../core/base/errors.ts'
-import type { PublisherContext } from '../../publisher/context.ts'
 import { currentTrust } from '../../publisher/drafts/control.ts'
 import type { KeyInfo } from '../../publisher/keys/key-codec.ts'
 import { listKeys, wipeKey, type SigningKey } from '../../publisher/keys/key-store.ts'
@@ -15,6 +14,7 @@ import { hasKey } from '../../core/trust/state/quorum.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import type { CommandContext } from '../shared/program.ts'
 import { Passphrases, openKey } from './open-key.ts'
+import type { PublisherHome } from '../../publisher/trust-store.ts'
 
 export interface EnrolKey {
   readonly key: SigningKey
@@ -25,7 +25,7 @@ export interface EnrolKey {
 /** Wipes the keys after `use`. A former key that does not open is passed over with a warning. */
 export async function withEnrolKey<T>(
   context: CommandContext,
-  { publisher, trustState }: { publisher: PublisherContext; trustState: TrustState },
+  { publisher, authority: { trustState } }: PublisherHome,
   info: KeyInfo,
   use: (key: EnrolKey) => Promise<T>
 ): Promise<T> {

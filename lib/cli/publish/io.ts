@@ -1,6 +1,5 @@
 /** Builds the publisher context and handles input paths, passphrases and output files. */
-import { resolve } from 'node:path'
-import { copy, equal, toText, type Bytes } from '../../core/base/bytes.ts'
+import { copy, equal, toText, alloc, type Bytes } from '../../core/base/bytes.ts'
 import { encodeWhole, type Codec } from '../../core/records/codec/codec.ts'
 import { isOtaError, OtaError } from '../../core/base/errors.ts'
 import type { Disk } from '../../core/base/ports.ts'
@@ -9,12 +8,14 @@ import type { PublisherContext } from '../../publisher/context.ts'
 import { toLine } from '../../core/trust/z32-file.ts'
 import { boxCostMax, boxMemoryMin } from '../../core/trust/secretbox.ts'
 import type { CommandContext } from '../shared/program.ts'
-import { firstLine } from '../shared/prompt.ts'
 import { parseSize } from '../../core/base/quantities.ts'
 import { openContext } from '../../publisher/open-context.ts'
 import { detectEncoding, stripBom } from '../../core/base/user-text.ts'
+import { encodeDraftRequest, type Draft } from '../../publisher/drafts/request.ts'
+import { userFileBytesMax } from '../../core/base/limits.ts'
 
 const PASSPHRASE_BYTES_MAX = 4_096
+const LINE_ENDINGS = [0x0a, 0x0d]
 const STDIN_BYTES_MAX = 256 * 1024
 
 /** Uses the real disk and clock. The path `-` reads standard input. */
@@ -47,20 +48,37 @@ export function checkText(flag: string, codec: Codec<string>, value: string | nu
   }
 }
 
-/** Returns a normalised absolute path. */
-export function absolute(path: string): string {
-  return resolve(path)
-}
-
 /** Reads from `--passphrase-fd` or the terminal, never from arguments or the environment. */
 async function askPassphrase(context: CommandContext, question: string): Promise<Bytes> {
   const fd = context.flags.count('passphrase-fd', 0, 1_023)
   if (fd === null) return await context.secret(question, 'passphrase-fd')
-  const bytes = await readDescriptor(fd, PASSPHRASE_BYTES_MAX)
+  const [first = alloc(0), ...others] = await readPassphraseLines(fd)
+  for (const line of others) line.fill(0)
+  if (first.byteLength === 0) throw new OtaError('USAGE', 'the passphrase is empty')
+  return first
+}
+
+/**
+ * Reads a descriptor into copied lines, including empty ones, and wipes what it read. Drops a byte
+ * order mark, which cannot be typed.
+ */
+export async function readPassphraseLines(
+  fd: number,
+  bytesMax = PASSPHRASE_BYTES_MAX
+): Promise<Bytes[]> {
+  const bytes = await readDescriptor(fd, bytesMax)
+  const lines: Bytes[] = []
   try {
-    // The same rules apply when the key is opened.
-    if (detectEncoding(bytes) === 'utf-8') return copy(firstLine(stripBom(bytes)))
-    throw new OtaError('USAGE', `descriptor ${fd} has UTF-16`, { hint: 'save it as UTF-8' })
+    if (detectEncoding(bytes) !== 'utf-8') {
+      throw new OtaError('USAGE', `descriptor ${fd} has UTF-16`, { hint: 'save it as UTF-8' })
+    }
+    let start = bytes.byteLength - stripBom(bytes).byteLength
+    for (let at = start; at <= bytes.byteLength; at++) {
+      if (at < bytes.byteLength && !LINE_ENDINGS.includes(bytes[at] ?? 0)) continue
+      lines.push(copy(bytes.subarray(start, at)))
+      start = at + 1
+    }
+    return lines
   } finally {
     bytes.fill(0)
   }
@@ -119,6 +137,23 @@ export async function writeLine(
   { path, bytes }: { readonly path: string; readonly bytes: Bytes }
 ): Promise<void> {
   await writeOutputFile(context, publisher, { path, bytes: toLine(bytes) })
+}
+
+/** Writes a draft's signing request, with the signatures that it has so far. */
+export async function writeRequest(
+  context: CommandContext,
+  publisher: PublisherContext,
+  path: string,
+  draft: Draft
+): Promise<void> {
+  await writeLine(context, publisher, { path, bytes: encodeDraftRequest(draft) })
+}
+
+/** Throws `USAGE` if the file is missing. */
+export async function readUserFile({ disk }: PublisherContext, path: string): Promise<Bytes> {
+  const bytes = await disk.read(path, userFileBytesMax)
+  if (bytes === null) throw new OtaError('USAGE', `file not found: ${path}`)
+  return bytes
 }
 
 /** Returns `wrote FILE`, or `would write FILE` in a dry run. */

@@ -11,6 +11,7 @@ import {
   toNetworkOptions,
   type SwarmConfig
 } from '../../publisher/network/settings.ts'
+import type { PublisherHome } from '../../publisher/trust-store.ts'
 
 /** Reads network options from flags, `--config` and the home. Defaults to the public DHT. */
 export async function readNetworkOptions(
@@ -22,12 +23,18 @@ export async function readNetworkOptions(
   // A command that is told where to connect goes nowhere else.
   const dialsKnownNodes = !['peers', 'bootstrap', 'config'].some((name) => context.flags.has(name))
   const peers = settings.peers ?? (dialsKnownNodes ? await readReachedPeers(publisher) : [])
-  const options = await toNetworkOptions(
-    publisher,
-    { ...settings, peers },
-    context.flags.text('invite')
-  )
-  return { ...options, dialsKnownNodes }
+  const invite = context.flags.text('invite')
+  return { ...(await toNetworkOptions(publisher, { ...settings, peers }, invite)), dialsKnownNodes }
+}
+
+/** Adds the network options to a home. */
+export async function online(context: CommandContext, home: PublisherHome) {
+  return { ...home, network: await readNetworkOptions(context, home.publisher) }
+}
+
+/** Like `online`, but `--alone` stays offline. */
+export async function onlineUnlessAlone(context: CommandContext, home: PublisherHome) {
+  return context.flags.has('alone') ? { ...home, network: null } : await online(context, home)
 }
 
 /** Adds `--peers` and `--bootstrap` to the home's saved settings. */
@@ -44,7 +51,7 @@ export async function savePeerFlags(
 }
 
 function readSwarmFlags({ flags }: CommandContext): SwarmConfig {
-  const peers = flags.list('peers').flatMap((list) => list.split(','))
+  const peers = flags.commaList('peers')
   return {
     peers: peers.length > 0 ? peers : undefined,
     bootstrap: flags.text('bootstrap') ?? undefined,

@@ -1,13 +1,10 @@
 /** Opens signing keys with a passphrase or an external signer. */
 import { copy, toText, type Bytes } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
-import { detectEncoding, stripBom } from '../../core/base/user-text.ts'
 import { MINUTE } from '../../core/base/units.ts'
-import { readDescriptor } from '../../host/system/read-descriptor.ts'
-import { signWithAgent } from '../../publisher/signer/ssh-agent.ts'
+import { signWithAgent, readSshPublicKey } from '../../publisher/signer/ssh-agent.ts'
 import { splitCommand } from '../../publisher/signer/split-command.ts'
 import { signWithCommand } from '../../publisher/signer/command.ts'
-import { readSshPublicKey } from '../../publisher/signer/ssh-public-key.ts'
 import type { PublisherContext } from '../../publisher/context.ts'
 import type { KeyInfo } from '../../publisher/keys/key-codec.ts'
 import {
@@ -19,13 +16,13 @@ import {
 import { fromZ32 } from '../../core/trust/z32.ts'
 import type { CommandContext } from '../shared/program.ts'
 import { userFileBytesMax } from '../../core/base/limits.ts'
+import { readPassphraseLines } from './io.ts'
 
 /** Allows time to find a hardware token, enter a PIN and touch it. */
 const SIGN_TIMEOUT_MS = 2 * MINUTE
 /** The agent service of Windows sets no variable. */
 const WINDOWS_AGENT = String.raw`\\.\pipe\openssh-ssh-agent`
 const PASSPHRASES_BYTES_MAX = 16_384
-const LINE_ENDINGS = [0x0a, 0x0d]
 
 /** A key that was opened to decrypt, kept so that signing need not ask for its passphrase again. */
 interface EarlyKey {
@@ -55,9 +52,11 @@ export class Passphrases {
     // The descriptor can be read only once.
     const early = earlyKeys.get(flags)?.passphrases ?? this
     if (early !== this) return await early.of(label)
-    this.#lines ??= splitLines(await readDescriptor(fd, PASSPHRASES_BYTES_MAX), fd)
+    this.#lines ??= (await readPassphraseLines(fd, PASSPHRASES_BYTES_MAX)).filter(
+      ({ length }) => length > 0
+    )
     const line = this.#lines.length === 1 ? this.#lines[0] : this.#lines[this.#used++]
-    if (line !== undefined && line.byteLength > 0) return copy(line)
+    if (line !== undefined) return copy(line)
     throw new OtaError('USAGE', `descriptor ${fd} has no passphrase for ${label}`, {
       hint: 'give one line for all keys, or one line per key in the order they are asked for'
     })
@@ -116,14 +115,13 @@ export async function openKeyEarly(
 export function externalSignerFor(
   { flags, terminal, timeoutMs, signal }: CommandContext,
   key: Bytes
-) {
+): ExternalSigner | null {
   const arg = flags.text('sign-with')
   if (arg === null) return null
   const limits = { timeoutMs: timeoutMs ?? SIGN_TIMEOUT_MS, signal }
   if (arg !== 'ssh-agent') {
     const argv = splitCommand(arg)
-    const byCommand: ExternalSigner = (message) => signWithCommand({ argv, ...limits }, message)
-    return byCommand
+    return (message) => signWithCommand({ argv, ...limits }, message)
   }
   const socketPath =
     terminal.env['SSH_AUTH_SOCK'] || (process.platform === 'win32' ? WINDOWS_AGENT : '')
@@ -132,9 +130,7 @@ export function externalSignerFor(
       hint: 'start one and add the key: eval "$(ssh-agent)" && ssh-add KEYFILE'
     })
   }
-  const byAgent: ExternalSigner = (message) =>
-    signWithAgent({ socketPath, ...limits }, key, message)
-  return byAgent
+  return (message) => signWithAgent({ socketPath, ...limits }, key, message)
 }
 
 /** `--public`: an OpenSSH public key file, or the key itself in z32. */
@@ -145,25 +141,4 @@ export async function readPublicKey(publisher: PublisherContext, arg: string): P
   throw new OtaError('USAGE', `--public: ${arg} is neither a file nor a z32 key`, {
     hint: 'pass FILE.pub from ssh-keygen -t ed25519, or the key as 52 z-base-32 characters'
   })
-}
-
-/**
- * Splits the input into copied lines and wipes it. Drops a byte order mark, which cannot be typed.
- */
-function splitLines(bytes: Bytes, fd: number): Bytes[] {
-  const lines: Bytes[] = []
-  try {
-    if (detectEncoding(bytes) !== 'utf-8') {
-      throw new OtaError('USAGE', `descriptor ${fd} has UTF-16`, { hint: 'save it as UTF-8' })
-    }
-    let start = bytes.byteLength - stripBom(bytes).byteLength
-    for (let at = start; at <= bytes.byteLength; at++) {
-      if (at < bytes.byteLength && !LINE_ENDINGS.includes(bytes[at] ?? 0)) continue
-      if (at > start) lines.push(copy(bytes.subarray(start, at)))
-      start = at + 1
-    }
-    return lines
-  } finally {
-    bytes.fill(0)
-  }
 }

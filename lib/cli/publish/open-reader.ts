@@ -1,5 +1,5 @@
 /** Opens the key with which a signer decrypts. */
-import { isOtaError } from '../../core/base/errors.ts'
+import { isOtaError, attempt, orNull } from '../../core/base/errors.ts'
 import type { PublisherContext } from '../../publisher/context.ts'
 import type { SigningKey } from '../../publisher/keys/key-store.ts'
 import { readerPairOf, selectReaderKey } from '../../publisher/keys/reader-key.ts'
@@ -29,23 +29,15 @@ export async function keepReaderKey(
   key: SigningKey
 ): Promise<void> {
   if (opened.has(flags)) return
-  try {
-    opened.set(flags, Promise.resolve(await readerPairOf(trust, key)))
-  } catch (error) {
-    if (!isOtaError(error)) throw error
-    out.detail(`no reader key: ${error.message}`)
-  }
+  const pair = await attempt(() => readerPairOf(trust, key))
+  if (isOtaError(pair)) out.detail(`no reader key: ${pair.message}`)
+  else opened.set(flags, Promise.resolve(pair))
 }
 
 /** The key that the command has already opened, or null. It asks for nothing. */
 export async function openedReaderKey({ flags }: CommandContext): Promise<BoxPair | null> {
-  try {
-    return (await opened.get(flags)) ?? null
-  } catch (error) {
-    // The step that tried to open it has dealt with that.
-    if (!isOtaError(error)) throw error
-    return null
-  }
+  // The step that tried to open it has dealt with any error.
+  return await orNull(async () => (await opened.get(flags)) ?? null)
 }
 
 async function open(

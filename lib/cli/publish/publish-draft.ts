@@ -4,36 +4,40 @@ import { OtaError } from '../../core/base/errors.ts'
 import { escapeText } from '../../core/base/format-text.ts'
 import type { PublisherContext } from '../../publisher/context.ts'
 import { findOrphans, type ReleaseAnswer } from '../../publisher/drafts/orphaned-releases.ts'
-import {
-  draftFromStatement,
-  draftName,
-  encodeDraftRequest,
-  type Draft
-} from '../../publisher/drafts/request.ts'
+import { draftFromStatement, draftName, type Draft } from '../../publisher/drafts/request.ts'
 import type { KeyInfo } from '../../publisher/keys/key-codec.ts'
-import { listKeys, wipeKey, type SigningKey } from '../../publisher/keys/key-store.ts'
-import { warnOfTrustChange, type Commit } from '../../publisher/operations/commit.ts'
+import { wipeKey, type SigningKey } from '../../publisher/keys/key-store.ts'
+import { warnOfTrustChange } from '../../publisher/operations/commit.ts'
 import { loadTrusts, type LoadedDraft } from '../../publisher/operations/sign.ts'
 import { withEntries } from '../../publisher/release/pending.ts'
-import { selectSigningKeys, signDraft } from '../../publisher/sign.ts'
+import { signDraft, candidateKeys } from '../../publisher/sign.ts'
 import { tally, type QuorumProgress } from '../../publisher/tally.ts'
 import type { Entry } from '../../core/records/authority/statement.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { roleMembers } from '../../core/trust/state/quorum.ts'
 import { shellJoin } from '../shared/command-hints.ts'
-import type { CommandContext } from '../shared/program.ts'
+import type { CommandContext, CommandResult } from '../shared/program.ts'
 import { rekeyWith } from './commands/rekey.ts'
 import { commitDraft } from './commit-draft.ts'
-import { writeLine, wroteMessage } from './io.ts'
+import { wroteMessage, writeRequest } from './io.ts'
 import { Passphrases, openKey } from './open-key.ts'
 import { readSeedCount } from './signing-helpers.ts'
+import { DelegatingError } from '../../core/base/delegating-error.ts'
+import type { OutputValue } from '../shared/output.ts'
+import { trustWarnings } from '../../publisher/drafts/initial-trust.ts'
 
 export interface Decision {
   readonly draft: Draft
-  /** Where the request has been written. */
-  readonly path: string
+  /** The name of the request file, unless `-o` gives another. */
+  readonly file: string
   /** Completes "sign and publish". */
   readonly subject: string
+  /** Printed once the request is written. */
+  readonly result: {
+    readonly tag: string
+    readonly data: Readonly<Record<string, OutputValue>>
+    readonly text: string | readonly string[]
+  }
 }
 
 /** The local keys that sign a draft, or a release that must keep its quorum under a new trust. */
@@ -47,18 +51,34 @@ interface SigningJob {
 /** Scripts that only draft a request pass none of these. */
 const publishingFlags = ['passphrase-fd', 'sign-with', 'key', 'alone', 'seeds']
 
+/** Writes and describes a draft's request, and then publishes the draft if it should. */
+export async function decide(
+  context: CommandContext,
+  publisher: PublisherContext,
+  decision: Decision
+): Promise<CommandResult> {
+  const { draft, file, result } = decision
+  const path = context.flags.text('output') ?? file
+  await writeRequest(context, publisher, path, draft)
+  const data = { ...result.data, request: path }
+  context.out.result(result.tag, data, result.text)
+  if (draft.body.tag === 'trust')
+    for (const warning of trustWarnings(draft.body.trust)) context.out.warn(warning)
+  return { data: { ...data, published: await publishDraft(context, publisher, decision, path) } }
+}
+
 /**
  * Returns whether the draft is now published. It is signed if a flag asks for that, or if a person
  * at a terminal has the keys and did not ask for a request file. Throws `THRESHOLD_NOT_MET` only in
  * the first case.
  */
-export async function publishDraft(
+async function publishDraft(
   context: CommandContext,
   publisher: PublisherContext,
-  decision: Decision
+  { draft, subject }: Decision,
+  path: string
 ): Promise<boolean> {
   const { flags, out, terminal } = context
-  const { draft, path, subject } = decision
   const wait = readSeedCount(context, 1)
   const loaded = await loadTrusts(publisher, draft)
   if (draft.body.tag === 'trust' && loaded.trustState !== null)
@@ -70,7 +90,10 @@ export async function publishDraft(
   out.note(wroteMessage(context, path))
   if (context.dryRun) return false
   if (!isAsked && (!isAttended || others !== null)) {
-    out.warn(`nothing is published yet; ${nextSteps(path, others)}`)
+    out.warn(
+      `nothing is published yet; ${nextSteps(path, others)}`,
+      others === null ? [] : ['sign']
+    )
     if (others === null && !flags.has('output'))
       out.note('with a terminal, or --yes and --passphrase-fd N, this command does both')
     return false
@@ -79,49 +102,26 @@ export async function publishDraft(
     throw new OtaError('USAGE', 'nothing was published')
   const keys: SigningKey[] = []
   try {
-    const signed = await signJobs(context, loaded, jobs, keys)
-    await publishSigned(context, publisher, decision, { ...signed, others, wait, keys })
+    const { entries, answers } = await signJobs(context, loaded, jobs, keys)
+    if (others !== null) {
+      if (path !== '-') await writeRequest(context, publisher, path, withEntries(draft, entries))
+      throw new DelegatingError('THRESHOLD_NOT_MET', `${draftName(draft)} is not published yet`, {
+        hint: nextSteps(path, others),
+        forOthers: ['sign'],
+        facts: { request: path }
+      })
+    }
+    const carryover = { dropped: [], answers }
+    const commit = { draft, entries, requestName: path, wait, carryover, isReviewed: true }
+    // Already confirmed, so skip the countdown.
+    await commitDraft({ ...context, yes: true }, publisher, commit, async () => {
+      if (draft.body.tag === 'trust') await rekeyWith(context, publisher, keys)
+    })
+    out.note(`published ${subject}`)
   } finally {
     for (const key of keys) wipeKey(key)
   }
   return true
-}
-
-interface Signed {
-  readonly entries: readonly Entry[]
-  readonly answers: readonly ReleaseAnswer[]
-}
-
-async function publishSigned(
-  context: CommandContext,
-  publisher: PublisherContext,
-  { draft, path, subject }: Decision,
-  {
-    entries,
-    answers,
-    others,
-    wait,
-    keys
-  }: Signed & Pick<SigningJob, 'others'> & Pick<Commit, 'wait'> & { keys: readonly SigningKey[] }
-): Promise<void> {
-  if (others !== null) {
-    if (path !== '-')
-      await writeLine(context, publisher, {
-        path,
-        bytes: encodeDraftRequest(withEntries(draft, entries))
-      })
-    throw new OtaError('THRESHOLD_NOT_MET', `${draftName(draft)} is not published yet`, {
-      hint: nextSteps(path, others),
-      facts: { request: path }
-    })
-  }
-  const carryover = { dropped: [], answers }
-  const commit = { draft, entries, requestName: path, wait, carryover, isReviewed: true }
-  // Already confirmed, so skip the countdown.
-  await commitDraft({ ...context, yes: true }, publisher, commit, async () => {
-    if (draft.body.tag === 'trust') await rekeyWith(context, publisher, keys)
-  })
-  context.out.note(`published ${subject}`)
 }
 
 function nextSteps(path: string, others: readonly string[] | null): string {
@@ -134,11 +134,8 @@ async function planSigning(
   { flags }: CommandContext,
   loaded: LoadedDraft
 ): Promise<readonly SigningJob[]> {
-  const { publisher, draft, trust, trustState } = loaded
-  const label = flags.text('key')
-  const local = await (label === null
-    ? listKeys(publisher)
-    : selectSigningKeys(publisher, draft, { trust, label }))
+  const { draft, trustState } = loaded
+  const local = await candidateKeys(loaded, flags.text('key'))
   const jobs = [{ release: null, ...chooseKeys(local, tally(draft, [], loaded).quorums) }]
   if (draft.body.tag !== 'trust' || trustState === null) return jobs
   const members = roleMembers(draft.body.trust, 'release')
@@ -174,7 +171,7 @@ async function signJobs(
   { publisher, draft, trustState }: LoadedDraft,
   jobs: readonly SigningJob[],
   opened: SigningKey[]
-): Promise<Signed> {
+): Promise<{ readonly entries: readonly Entry[]; readonly answers: readonly ReleaseAnswer[] }> {
   const entries: Entry[] = []
   const answers: ReleaseAnswer[] = []
   const infos = [...new Set(jobs.flatMap(({ keys }) => keys))]

@@ -1,11 +1,9 @@
 /** Builds the command lines shown in hints, so that they can be pasted into a shell. */
 
-import type { FlagTable } from './flag-spec.ts'
+import { splitAtTerminator, type FlagTable } from './flag-spec.ts'
 
 /** Flags that select the home. */
 const homeFlagNames = ['home', 'config', 'service']
-/** A clause with one of these words is about another person, machine or process. */
-const namesOthers = /\b(?:ask|have|they|there|each|every|signers?|this is)\b/
 
 /** An id, a path or a placeholder, but no ordinary word or closing punctuation. */
 const argument = String.raw` (?=[a-z]{8}\b(?! [a-z])|[\w-]*(?:[A-Z\d]|\.?\/|\.\w))[\w./][\w./:-]*(?:\w|\.{3})`
@@ -23,15 +21,18 @@ interface Invocation {
   readonly env: Readonly<Record<string, string | undefined>>
 }
 
+/** `forOthers` names the commands in `text` that are about another person, machine or process. */
+export type HintCompleter = (text: string, forOthers?: readonly string[]) => string
+
 /**
  * Returns a function that makes the commands in a text work where it is printed: they get the home
  * and network flags of this invocation, and `npx` if it was used. `--home DIR` is a placeholder.
- * Commands that name another home, or are meant for someone else, stay as they are.
+ * Commands that name another home stay as they are, and so do those listed in `forOthers`.
  */
 export function createHintCompleter(
   program: HintedProgram,
   { argv, env }: Invocation
-): (text: string) => string {
+): HintCompleter {
   const { commands, aliases = {} } = program
   const names = [...commands.map(({ name }) => name), ...Object.keys(aliases)]
   const choices = names.toSorted((a, b) => b.length - a.length).join('|')
@@ -44,21 +45,17 @@ export function createHintCompleter(
   const words = ` ${withoutFlags(argv, ['--home', '--config', '--service']).join(' ')}`
   const current = new RegExp(` (${choices})(?= |$)`).exec(words)?.[1]
   const prefix = env['npm_command'] === 'exec' ? 'npx ' : ''
-  return (text) =>
-    text.replaceAll(
-      new RegExp(pattern, 'g'),
-      (match: string, name: string, args: string, index: number) => {
-        if (namesOthers.test(text.slice(0, index).split(/[;\n]/).at(-1) ?? '')) return match
-        const shared = networkFlags(name).filter((flag) => networkFlags(current).includes(flag))
-        return `${prefix}${program.name} ${name}${args}${repeatFlags(argv, [...homeFlagNames, ...shared])}`
-      }
-    )
+  return (text, forOthers = []) =>
+    text.replaceAll(new RegExp(pattern, 'g'), (match: string, name: string, args: string) => {
+      if (forOthers.includes(name)) return match
+      const shared = networkFlags(name).filter((flag) => networkFlags(current).includes(flag))
+      return `${prefix}${program.name} ${name}${args}${repeatFlags(argv, [...homeFlagNames, ...shared])}`
+    })
 }
 
 /** Returns the given flags of `argv` as shell text, such as ` --home /srv/demo`, or "". */
 function repeatFlags(argv: readonly string[], names: readonly string[]): string {
-  const end = argv.indexOf('--')
-  const args = end < 0 ? argv : argv.slice(0, end)
+  const args = splitAtTerminator(argv).own
   const found = names.flatMap((name) =>
     args.flatMap((arg, index) => {
       const flag = `--${name}`
@@ -86,7 +83,7 @@ export function shellJoin(args: readonly string[], platform = process.platform):
   return args.map((arg) => shellQuote(arg, platform)).join(' ')
 }
 
-function shellQuote(arg: string, platform = process.platform): string {
+function shellQuote(arg: string, platform: NodeJS.Platform): string {
   // Only double quotes work in both cmd and PowerShell.
   if (platform === 'win32')
     return /^[\w./\\:+-]+$/.test(arg) ? arg : `"${arg.replaceAll('"', '""')}"`

@@ -49,6 +49,14 @@ function extend(flags: FlagTable, fields: Partial<FlagSpec>): FlagTable {
   )
 }
 
+/** Separates a program's own arguments from those after `--`. `rest` is null without one. */
+export function splitAtTerminator(argv: readonly string[]) {
+  const end = argv.indexOf('--')
+  return end < 0
+    ? { own: argv, rest: null }
+    : { own: argv.slice(0, end), rest: argv.slice(end + 1) }
+}
+
 /** Flags every command of both programs takes. A command may redeclare one to give its own help. */
 export const COMMON_FLAGS: FlagTable = {
   home: option('DIR', 'the folder that holds keys and state'),

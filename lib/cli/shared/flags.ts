@@ -4,7 +4,7 @@ import { assert } from '../../core/base/assert.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import { suggest } from '../../core/base/suggest.ts'
 import { parseCount, parseDuration, parseShare } from '../../core/base/quantities.ts'
-import { COMMON_FLAGS, type FlagTable } from './flag-spec.ts'
+import { COMMON_FLAGS, splitAtTerminator, type FlagTable } from './flag-spec.ts'
 
 type Values = Readonly<Record<string, unknown>>
 
@@ -40,6 +40,11 @@ export class Flags {
   list(name: string): readonly string[] {
     const value = this.#value(name)
     return Array.isArray(value) ? value.filter((item) => typeof item === 'string') : []
+  }
+
+  /** The values of a repeatable flag that also takes them separated by commas. */
+  commaList(name: string): readonly string[] {
+    return this.list(name).flatMap((list) => list.split(','))
   }
 
   /** Milliseconds. */
@@ -87,23 +92,18 @@ export interface ParsedArgs {
  */
 export function parseFlags(argv: readonly string[], table: FlagTable, help: string): ParsedArgs {
   const all: FlagTable = { ...COMMON_FLAGS, ...table }
-  const terminator = argv.indexOf('--')
-  const beforeTerminator = terminator < 0 ? argv : argv.slice(0, terminator)
-  const rest = terminator < 0 ? null : argv.slice(terminator + 1)
+  const { own, rest } = splitAtTerminator(argv)
   try {
     const parsed = parseArgs({
-      args: attachDashedValues(beforeTerminator, all),
+      args: attachDashedValues(own, all),
       options: toParseOptions(all),
       strict: true,
       allowPositionals: true
     })
-    return {
-      flags: new Flags(all, rejectRepeats(beforeTerminator, all, parsed.values), help),
-      args: parsed.positionals,
-      rest
-    }
+    rejectRepeats(own, all)
+    return { flags: new Flags(all, parsed.values, help), args: parsed.positionals, rest }
   } catch (cause) {
-    throw toUsageError(cause, { argv: beforeTerminator, table: all, help })
+    throw toUsageError(cause, { argv: own, table: all, help })
   }
 }
 
@@ -133,14 +133,13 @@ function toParseOptions(table: FlagTable): NonNullable<ParseArgsConfig['options'
 }
 
 /** Rejects a repeated `text` flag; `parseArgs` would silently keep the last value. */
-function rejectRepeats(argv: readonly string[], table: FlagTable, values: Values): Values {
+function rejectRepeats(argv: readonly string[], table: FlagTable): void {
   for (const [name, spec] of Object.entries(table)) {
     if (spec.type !== 'text') continue
     const occurrences = argv.filter((arg) => arg === `--${name}` || arg.startsWith(`--${name}=`))
     if (occurrences.length > 1)
       throw new OtaError('USAGE', `--${name} is given ${occurrences.length} times`)
   }
-  return values
 }
 
 interface ParseInput {

@@ -1,5 +1,6 @@
 import type { Bytes } from '../../core/base/bytes.ts'
 import { toZ32, toShortZ32 } from '../../core/trust/z32.ts'
+import type { HintCompleter } from './command-hints.ts'
 
 /** The `data` of an NDJSON line. Bytes are written as z-base-32. */
 export type OutputValue =
@@ -26,7 +27,7 @@ export interface OutputOptions {
   /** False with `--no-progress`. */
   readonly progress: boolean
   /** Adds this invocation's home and network flags to the commands in a text. */
-  readonly completeHints?: (text: string) => string
+  readonly completeHints?: HintCompleter
 }
 
 /** The last line of every `--json` command. */
@@ -68,18 +69,24 @@ export class Output {
     else if (text !== null) for (const line of asLines(text)) this.#out.write(`${line}\n`)
   }
 
+  /** Prints a result, and returns it as that of the command. */
+  conclude(tag: string, data: OutputValue, text: string | readonly string[]) {
+    this.result(tag, data, text)
+    return { data }
+  }
+
   /** Prints information to stderr, unless `--quiet` or `--json` is set. */
-  note(text: string): void {
+  note(text: string, forOthers?: readonly string[]): void {
     if (this.options.quiet || this.options.json) return
     this.clear()
-    this.#err.write(`${this.completeHints(text)}\n`)
+    this.#err.write(`${this.completeHints(text, forOthers)}\n`)
   }
 
   /** Prints to stderr even with `--quiet`, and adds a `warning` line with `--json`. */
-  warn(text: string): void {
+  warn(text: string, forOthers?: readonly string[]): void {
     this.clear()
     if (this.options.json) this.#out.write(`${stringify({ tag: 'warning', data: { text } })}\n`)
-    this.#err.write(`${this.options.program}: warning: ${this.completeHints(text)}\n`)
+    this.#err.write(`${this.options.program}: warning: ${this.completeHints(text, forOthers)}\n`)
   }
 
   /** Details for `--verbose`. */
@@ -135,14 +142,14 @@ export class Output {
   }
 
   /** Makes the commands in a result work when pasted. Notes, warnings and errors need no call. */
-  completeHints(text: string): string {
-    return this.options.completeHints?.(text) ?? text
+  completeHints(text: string, forOthers?: readonly string[]): string {
+    return this.options.completeHints?.(text, forOthers) ?? text
   }
 
   /** Ends the command: the error and its hint on stderr, and the `final` line with `--json`. */
-  end(result: FinalResult): void {
+  end(result: FinalResult, forOthers?: readonly string[]): void {
     this.clear()
-    const final = { ...result, hint: result.hint === null ? null : this.completeHints(result.hint) }
+    const final = { ...result, hint: result.hint && this.completeHints(result.hint, forOthers) }
     const { program, json } = this.options
     if (final.code !== null && final.message !== '') {
       this.#err.write(`${program}: error: ${this.completeHints(final.message)}\n`)

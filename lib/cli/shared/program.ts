@@ -2,13 +2,14 @@
 import { setImmediate } from 'node:timers/promises'
 import { EXIT, type Code } from '../../core/base/error-codes.ts'
 import { errorStack, errorMessage, OtaError, isOtaError } from '../../core/base/errors.ts'
-import { COMMON_FLAGS, type FlagTable } from './flag-spec.ts'
+import { COMMON_FLAGS, splitAtTerminator, type FlagTable } from './flag-spec.ts'
 import { parseFlags, type Flags } from './flags.ts'
 import { commandPage, overviewPage, wrapHelp, type CommandHelp } from './help.ts'
 import { createHintCompleter } from './command-hints.ts'
-import { Output, type FinalResult, type OutputStream, type OutputValue } from './output.ts'
+import { Output, type OutputStream, type OutputValue } from './output.ts'
 import { askSecret, askConfirmation, type InputStream } from './prompt.ts'
 import { suggest } from '../../core/base/suggest.ts'
+import { commandsForOthers } from '../../core/base/delegating-error.ts'
 
 /** The process environment of a program. Tests supply their own. */
 export interface Terminal {
@@ -87,10 +88,7 @@ export function versionCommand(program: string, version: string): Command {
   return {
     name: 'version',
     description: 'Prints the version.',
-    run: async ({ out }) => {
-      out.result('version', { version }, `${program} ${version}`)
-      return await Promise.resolve({ data: { version } })
-    }
+    run: async ({ out }) => out.conclude('version', { version }, `${program} ${version}`)
   }
 }
 
@@ -107,11 +105,8 @@ export async function runProgram(program: Program, terminal: Terminal): Promise<
   try {
     const invocation = parseInvocation(program, terminal.argv)
     if (invocation.tag === 'help') {
-      out.result(
-        'usage',
-        { text: `${wrapHelp(invocation.text, MAX_COLUMNS)}\n` },
-        wrapForStream(terminal.stdout, invocation.text)
-      )
+      const text = `${wrapHelp(invocation.text, MAX_COLUMNS)}\n`
+      out.result('usage', { text }, wrapForStream(terminal.stdout, invocation.text))
       return finish(out, {})
     }
     if (invocation.tag === 'none') {
@@ -119,9 +114,8 @@ export async function runProgram(program: Program, terminal: Terminal): Promise<
       throw new OtaError('USAGE', 'no command given')
     }
     if (invocation.tag === 'version') {
-      const data = { version: program.version }
-      out.result('version', data, `${program.name} ${program.version}`)
-      return finish(out, { data })
+      const { name, version } = program
+      return finish(out, out.conclude('version', { version }, `${name} ${version}`))
     }
     const outcome = await invocation.command.run(createContext(program, invocation, terminal, out))
     return terminal.signal.aborted ? reportSignal(out, terminal.signal) : finish(out, outcome ?? {})
@@ -150,16 +144,11 @@ function parseInvocation(program: Program, argv: readonly string[]): Invocation 
 }
 
 function wantsHelp(words: readonly string[]): boolean {
-  const end = words.indexOf('--')
-  const beforeTerminator = end < 0 ? words : words.slice(0, end)
-  return beforeTerminator.includes('--help') || beforeTerminator.includes('-h')
+  return splitAtTerminator(words).own.some((word) => word === '--help' || word === '-h')
 }
 
 /** Splits off the common flags that precede the command name. */
-function leadingFlags(
-  argv: readonly string[],
-  table: FlagTable
-): { before: string[]; words: string[] } {
+function leadingFlags(argv: readonly string[], table: FlagTable) {
   const before: string[] = []
   let index = 0
   for (; index < argv.length; index++) {
@@ -268,8 +257,7 @@ function createContext(
 
 /** Reads the output flags before parsing, so that usage errors also honour `--json`. */
 function createOutput(program: Program, terminal: Terminal): Output {
-  const end = terminal.argv.indexOf('--')
-  const words = end < 0 ? terminal.argv : terminal.argv.slice(0, end)
+  const words = splitAtTerminator(terminal.argv).own
   const has = (...names: readonly string[]): boolean => names.some((name) => words.includes(name))
   return new Output(terminal.stdout, terminal.stderr, {
     program: program.name,
@@ -299,8 +287,7 @@ function finish(out: Output, outcome: CommandResult): number {
 function reportSignal(out: Output, signal: AbortSignal): number {
   const name = String(signal.reason)
   const exit = name === 'SIGTERM' ? TERMINATED : INTERRUPTED
-  const final: FinalResult = { ok: false, code: null, exit, message: name, hint: null, data: {} }
-  out.end(final)
+  out.end({ ok: false, code: null, exit, message: name, hint: null, data: {} })
   return exit
 }
 
@@ -325,7 +312,7 @@ async function withRemedy(error: unknown): Promise<unknown> {
 function reportError(out: Output, error: unknown): number {
   if (isOtaError(error)) {
     const { code, exit, message, hint, facts } = error
-    out.end({ ok: false, code, exit, message, hint, data: facts })
+    out.end({ ok: false, code, exit, message, hint, data: facts }, commandsForOthers(error))
     if (out.options.verbose && error.cause !== undefined) out.detail(errorStack(error.cause))
     if (out.options.verbose && code === 'INTERNAL') out.detail(errorStack(error))
     return exit

@@ -42,7 +42,7 @@ export async function askLine(
   signal?: AbortSignal
 ): Promise<string> {
   err.write(question)
-  return toText(await readLine(input, null, signal))
+  return toText(await readLine(input, false, signal))
 }
 
 /** Reads a secret without echoing it. The caller must zero the result. */
@@ -54,27 +54,22 @@ export async function askSecret(
 ): Promise<Bytes> {
   err.write(question)
   try {
-    return await readLine(input, () => err.write(''), signal)
+    return await readLine(input, true, signal)
   } finally {
     err.write('\n')
   }
 }
 
-/** Reads one line. A non-null `hidden` turns echo off. */
-function readLine(
-  input: InputStream,
-  hidden: (() => void) | null,
-  signal?: AbortSignal
-): Promise<Bytes> {
+function readLine(input: InputStream, isHidden: boolean, signal?: AbortSignal): Promise<Bytes> {
   return new Promise((resolve, reject) => {
     if (signal?.aborted === true) throw cancelledError()
     let line = alloc(0)
-    if (hidden !== null) input.setRawMode?.(true)
+    if (isHidden) input.setRawMode?.(true)
     const end = (error: Error | null): void => {
       input.off('data', onData)
       input.off('end', onEnd)
       signal?.removeEventListener('abort', onEnd)
-      if (hidden !== null) input.setRawMode?.(false)
+      if (isHidden) input.setRawMode?.(false)
       input.pause()
       if (error === null) return resolve(line)
       line.fill(0)
@@ -84,13 +79,12 @@ function readLine(
     const onData = (chunk: Uint8Array): void => {
       consume(chunk)
       // Do not leave the secret in the stream's buffer.
-      if (hidden !== null) chunk.fill(0)
+      if (isHidden) chunk.fill(0)
     }
     const consume = (chunk: Uint8Array): void => {
       for (const byte of chunk) {
         if (ENTER.includes(byte)) return end(null)
-        if (byte === INTERRUPT || (byte === END_OF_INPUT && hidden !== null))
-          return end(cancelledError())
+        if (byte === INTERRUPT || (byte === END_OF_INPUT && isHidden)) return end(cancelledError())
         const edited = BACKSPACE.includes(byte)
           ? line.slice(0, -1)
           : concat([line, new Uint8Array([byte])])
@@ -107,12 +101,4 @@ function readLine(
 
 function cancelledError(): Error {
   return new OtaError('USAGE', 'the prompt was cancelled')
-}
-
-/** Returns the first line of a passphrase file, without its line ending. */
-export function firstLine(bytes: Bytes): Bytes {
-  const end = bytes.findIndex((byte) => ENTER.includes(byte))
-  const line = end < 0 ? bytes : bytes.subarray(0, end)
-  if (line.byteLength === 0) throw new OtaError('USAGE', 'the passphrase is empty')
-  return line
 }

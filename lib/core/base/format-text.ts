@@ -39,3 +39,9 @@ export function formatTable(rows: readonly (readonly string[])[]): string[] {
 export function pluralize(count: number, noun: string, plural = `${noun}s`): string {
   return `${count} ${count === 1 ? noun : plural}`
 }
+
+/** Joins the first `max` items, and counts the rest: `a, b and 3 more`. */
+export function listFirst(items: readonly string[], max: number): string {
+  const more = items.length > max ? ` and ${items.length - max} more` : ''
+  return `${items.slice(0, max).join(', ')}${more}`
+}

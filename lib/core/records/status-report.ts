@@ -10,6 +10,14 @@ const sharesFailuresTag = 129
 const versionTag = 131
 const hasInviteTag = 130
 
+/** Starts the text of a failure that the machine caused. Its code is like that of any other. */
+export const hostFaultPrefix = 'host fault: '
+
+/** Released nodes mark a host fault only in the text, so this is the one place that reads it. */
+export function isHostFaultReason(reason: StatusReason): boolean {
+  return reason.text.startsWith(hostFaultPrefix)
+}
+
 /** The codes with which a node that serves a release qualifies its canary analysis. */
 export const analysisCodes = { hold: 'resources', unmeasured: 'not-measured' } as const
 

@@ -7,6 +7,7 @@ import type { InviteFile } from '../records/signer-exchange.ts'
 import { keyPairFromSeed, sign, verify, type KeyPair } from './keys.ts'
 import type { MembershipRefusal } from './membership.ts'
 import { wipe } from './secretbox.ts'
+import { DelegatingError } from '../base/delegating-error.ts'
 
 /**
  * Checks an invite's signature and that its secret matches its key; returns null if both are valid.
@@ -45,8 +46,9 @@ export function checkInvite(
     })
   }
   if (notAfterMs === 0 || nowMs <= notAfterMs) return
-  throw new OtaError('NOT_ELIGIBLE', 'the invite has expired', {
+  throw new DelegatingError('NOT_ELIGIBLE', 'the invite has expired', {
     hint: 'ask for a new one: ota-publish invite',
+    forOthers: ['invite'],
     facts: { notAfterMs }
   })
 }

@@ -165,7 +165,8 @@ function checkInvite({ slot }: NodeStatus): readonly Finding[] {
 export function checkSlot({ slot: view, cloned }: NodeStatus): Finding {
   if (cloned === true) {
     const remedy = 'stop the copy and run there: ota-node reset-identity'
-    return finding('slot', 'fail', 'another machine uses the key of this node', remedy)
+    const found = finding('slot', 'fail', 'another machine uses the key of this node', remedy)
+    return { ...found, forOthers: ['reset-identity'] }
   }
   if (view === null) return finding('slot', 'ok', 'no slot: open network, or no invite')
   const name = `slot ${view.slot} of its invite`

@@ -44,4 +44,12 @@ export function inviteSlotStatus(
   return { ...base, state: 'waiting', reason: 'not yet announced to a peer' }
 }
 
+/**
+ * Whether the slot is another node's or revoked, so that another slot of the invite would do.
+ * Released daemons tell a revoked slot from other refusals only in `reason`.
+ */
+export function isSlotTaken({ state, slot, reason }: SlotView): boolean {
+  return state === 'doubled' || (state === 'refused' && reason.startsWith(`slot ${slot} `))
+}
+
 type PoolMethods = 'memberOf' | 'doubledSlots'

@@ -12,6 +12,7 @@ import { describeFailureReason } from '../../core/cutover/failure-descriptions.t
 import type { Failure, FailureStore } from '../../host/deploy/diagnostics/failure-store.ts'
 import {
   analysisCodes,
+  hostFaultPrefix,
   type StatusReason,
   type StatusReport
 } from '../../core/records/status-report.ts'
@@ -158,7 +159,7 @@ function faultState(
   const finding = isRegression && analysis.finding ? `: ${analysis.finding}` : ''
   const text = describeFailureReason(entry.reason ?? entry.why) + finding
   if (entry.reason === 'operator') return { state: 'held', reason: plainReason('operator', text) }
-  const cause = entry.why === 'host' ? `host fault: ${text}` : text
+  const cause = entry.why === 'host' ? hostFaultPrefix + text : text
   return { state: 'failed', reason: reason(entry.release, entry.code, cause) }
 }
 

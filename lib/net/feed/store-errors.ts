@@ -27,6 +27,8 @@ export class StoreFault extends OtaError {
   }
 }
 
+class StoreFull extends OtaError {}
+
 /** An `OtaError` is returned unchanged. `operation` prefixes the message. */
 export function translateStoreError(error: unknown, operation: string): unknown {
   if (isOtaError(error) || !(error instanceof Error)) return error
@@ -39,7 +41,8 @@ export function translateStoreError(error: unknown, operation: string): unknown 
   }
   for (const [fragment, otaCode, text] of knownMessages) {
     if (!error.message.includes(fragment)) continue
-    return new OtaError(otaCode, `${operation}: ${text}`, {
+    const kind = otaCode === 'NO_SPACE' ? StoreFull : OtaError
+    return new kind(otaCode, `${operation}: ${text}`, {
       cause: error,
       hint: hints[otaCode] ?? ''
     })
@@ -49,7 +52,7 @@ export function translateStoreError(error: unknown, operation: string): unknown 
 
 /** Whether the storage hit a full disk. It then rejects writes until it is reopened. */
 export function isStoreFull(error: unknown): boolean {
-  return isOtaError(error, 'NO_SPACE') && error.message.endsWith(writeFailedMessage)
+  return error instanceof StoreFull
 }
 
 /** Runs `action` and translates any error it throws. */

@@ -22,7 +22,8 @@ import {
   checkFileKind,
   draftFromStatement,
   draftName,
-  encodeDraftRequest
+  encodeDraftRequest,
+  type Draft
 } from '../drafts/request.ts'
 import { decodePackFile, encodePackFile } from '../pack.ts'
 import { draftRelease, withOtaJson } from '../operations/propose.ts'
@@ -104,13 +105,8 @@ export function createPublisher(options: PublisherOptions = {}): Publisher {
 
 async function pack(home: Home, path: string, options: PackOptions): Promise<PackedTree> {
   const { operation, publisher } = home
-  const {
-    platform = null,
-    exclude = [],
-    allowSecrets = false,
-    patchFrom = [],
-    compression = 'fast'
-  } = options
+  const { platform = null, exclude = [], allowSecrets = false } = options
+  const { patchFrom = [], compression = 'fast' } = options
   const changes = exclude.length === 0 ? [] : ['exclude']
   const trees = (await stageImage(operation, publisher, { input: path, platform, changes })) ?? [
     { folder: await unpackInput(publisher.disk, resolve(path), publisher.paths.laid), platform }
@@ -126,9 +122,7 @@ async function pack(home: Home, path: string, options: PackOptions): Promise<Pac
     memoryBytes: null,
     compression
   }
-  const finish = async (
-    finder: Pick<PatchSettings, 'findTrees'>
-  ): Promise<readonly PackResult[]> => {
+  const finish = async (finder: Pick<PatchSettings, 'findTrees'>) => {
     const results: PackResult[] = []
     for (const tree of scanned)
       results.push(await finishPack(operation, publisher, tree, { ...settings, ...finder }))
@@ -166,21 +160,19 @@ async function propose(
   options: ProposeOptions
 ): Promise<ReleaseRequest> {
   const { operation, publisher } = home
-  const { plan = null, nodes = null, label = null, notes = '' } = options
-  const { supersedes = null, fixes = null, floor = null, draw: drawSigners = [] } = options
+  const { nodes = null } = options
   if (nodes !== null) parseCount(String(nodes), 'nodes', { min: 1, max: 100_000_000 })
-  const { channel = null, kind = null } = options
   const settings = await withChannel(publisher, {
-    channel,
-    kind,
-    plan,
+    channel: options.channel ?? null,
+    kind: options.kind ?? null,
+    plan: options.plan ?? null,
     nodes,
-    label,
-    notes,
-    supersedes,
-    fixes,
-    floor,
-    drawSigners,
+    label: options.label ?? null,
+    notes: options.notes ?? '',
+    supersedes: options.supersedes ?? null,
+    fixes: options.fixes ?? null,
+    floor: options.floor ?? null,
+    drawSigners: options.draw ?? [],
     seq: null,
     force: options.force === true
   })
@@ -213,13 +205,8 @@ async function propose(
     return proposed
   })
   const text = toText(toLine(encodeDraftRequest(draft)))
-  return {
-    text,
-    id: toZ32(draft.id),
-    channel: release.channel,
-    seq: release.seq,
-    label: release.label
-  }
+  const { channel, seq, label } = release
+  return { text, id: toZ32(draft.id), channel, seq, label }
 }
 
 async function sign(
@@ -228,24 +215,16 @@ async function sign(
   options: SignOptions = {}
 ): Promise<RequestSignature> {
   const { key: label = null } = options
-  const loaded = await loadTrusts(
-    publisher,
-    draftFromStatement(decodeRequest(decodeFile(request, 'request')))
-  )
-  const [info, ...others] = await selectSigningKeys(publisher, loaded.draft, {
-    trust: loaded.trust,
-    label
-  })
+  const loaded = await loadTrusts(publisher, decodeDraft(request))
+  const { draft, trust } = loaded
+  const [info, ...others] = await selectSigningKeys(publisher, draft, { trust, label })
   if (info === undefined || others.length > 0) {
     throw new OtaError('USAGE', 'several local keys are eligible', {
       hint: 'select one with the key option'
     })
   }
   const entry = await signWithKey(loaded, info, () => openKey(publisher, info.label, options))
-  return {
-    text: toText(toLine(encodeAnswer({ statement: loaded.draft.id, entry }))),
-    key: info.label
-  }
+  return { text: toText(toLine(encodeAnswer({ statement: draft.id, entry }))), key: info.label }
 }
 
 async function commit(
@@ -258,7 +237,7 @@ async function commit(
   const operation = { ...home.operation, timeoutMs: timeoutMs ?? null }
   parseCount(String(seeds), 'seeds', { min: 0, max: 64 })
   if (seeds > 0 && home.network === null) throw new OtaError('USAGE', 'seeds needs a network')
-  const draft = draftFromStatement(decodeRequest(decodeFile(request, 'request')))
+  const draft = decodeDraft(request)
   const answers = [signatures].flat().map((file) => decodeAnswer(decodeFile(file, 'answer')))
   if (answers.some(({ statement }) => !equal(statement, draft.id))) {
     throw new OtaError('BAD_SIGNATURE', `a signature is not for ${draftName(draft)}`)
@@ -284,6 +263,10 @@ async function resolveNetwork(
   const seeder = await readSeederRecord(publisher)
   const settings = await resolveSettings(publisher, { ...network, bootstrap }, null, seeder)
   return await toNetworkOptions(publisher, settings, null)
+}
+
+function decodeDraft(request: FileText): Draft {
+  return draftFromStatement(decodeRequest(decodeFile(request, 'request')))
 }
 
 function decodeFile(file: FileText, kind: 'request' | 'answer'): Bytes {

@@ -115,13 +115,10 @@ export async function serveDashboard(options: ServerOptions): Promise<DashboardS
     // DNS rebinding needs a name, so a public listener accepts any address, for example behind NAT.
     const isAllowed =
       names.some((allowed) => allowed.toLowerCase() === name) || (!isLoopback && isIP(name) !== 0)
-    const {
-      status = 200,
-      type,
-      body
-    } = isAllowed
+    const reply = isAllowed
       ? respond(request, assets, options.read)
       : refusal(403, 'unknown host name; allow it with --allow-host NAME')
+    const { status = 200, type, body } = reply
     response.writeHead(status, { ...headers, 'content-type': `${type}; charset=utf-8` }).end(body)
   })
   const shown = address === '0.0.0.0' || address === '::' ? '127.0.0.1' : address

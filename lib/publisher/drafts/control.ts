@@ -117,19 +117,10 @@ function toBlocker(
   what: ReleaseBlocker['what']
 ): ReleaseBlocker {
   const parsed = trustState.held.get(toHex(id))?.parsed
-  const untilMs = null
-  if (parsed?.tag === 'control') {
-    const by = signerLabels(trustState, parsed.known.signers)
-    return { id, what, by, reason: parsed.known.body.reason, untilMs }
-  }
+  const by = signerLabels(trustState, parsed?.known.signers ?? [])
   // A floor set by a release has no reason text.
-  return {
-    id,
-    what,
-    by: parsed === undefined ? [] : signerLabels(trustState, parsed.known.signers),
-    reason: '',
-    untilMs
-  }
+  const reason = parsed?.tag === 'control' ? parsed.known.body.reason : ''
+  return { id, what, by, reason, untilMs: null }
 }
 
 /** Looks up each key's label in the newest trust that lists it. Unknown keys are omitted. */
@@ -150,6 +141,11 @@ export function currentTrust({ trust }: TrustState): KnownTrust {
   throw new OtaError('TRUST_GAP', 'this home has no trust yet', {
     hint: 'join a network first: ota-publish join JOIN'
   })
+}
+
+/** Every stored release, with or without a quorum. */
+export function heldReleases({ held }: TrustState): readonly KnownRelease[] {
+  return [...held.values()].flatMap(({ parsed }) => (parsed.tag === 'release' ? parsed.known : []))
 }
 
 /** Builds the header shared by statement types 2 to 5. */

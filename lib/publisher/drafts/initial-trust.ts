@@ -2,12 +2,14 @@
 import { toHex, type Bytes } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import { DAY } from '../../core/base/units.ts'
-import { ROLE, type Member, type Role } from '../../core/records/authority/roles.ts'
+import { ROLE, type Member, type Role, type RoleName } from '../../core/records/authority/roles.ts'
 import type { Trust } from '../../core/records/authority/trust.ts'
 import { wireVersions } from '../../core/records/frames/version-exchange.ts'
 import type { Card } from '../../core/records/signer-exchange.ts'
 import { createDraft, type Draft } from './request.ts'
 import { withPrivacy } from './privacy.ts'
+import { pluralize } from '../../core/base/format-text.ts'
+import { roleMembers } from '../../core/trust/state/quorum.ts'
 
 /** A party that builds from source and attests the result. */
 export interface Builder {
@@ -104,9 +106,7 @@ export function checkThresholds(
 ): void {
   checkUniqueLabels(trust)
   for (const name of ['root', 'release', 'brake'] as const) {
-    const role = trust.roles.find((entry) => entry.role === ROLE[name])
-    const size = role?.members.length ?? 0
-    const need = role?.threshold ?? 0
+    const { need, size } = quorumOf(trust, name)
     if (need < 1 || need > size) {
       throw new OtaError('USAGE', `role ${name} needs ${need} of ${size} keys`, {
         hint:
@@ -141,24 +141,23 @@ function checkUniqueLabels({ roles }: Trust): void {
 
 /** Summarises permissions and tolerance of key loss for `init` and `trust show`. */
 export function explainTrust(trust: Trust): readonly string[] {
-  const quorum = (name: 'root' | 'release' | 'brake'): { k: number; n: number } => {
-    const role = trust.roles.find((entry) => entry.role === ROLE[name])
-    return { k: role?.threshold ?? 0, n: role?.members.length ?? 0 }
-  }
-  const [root, release, brake] = [quorum('root'), quorum('release'), quorum('brake')]
+  const [root, release] = [quorumOf(trust, 'root'), quorumOf(trust, 'release')]
   const days = Math.floor((trust.expiresMs - trust.issuedMs) / DAY)
   const renewalDay = Math.max(0, days - 60)
   const sentences = [
-    `any ${root.k} of ${root.n} may change keys`,
-    `any ${release.k} of ${release.n} may release`,
-    `any ${brake.k} of ${brake.n} may brake for a day`,
+    `${anyOf(root)} may change keys`,
+    `${anyOf(release)} may release`,
+    `${anyOf(quorumOf(trust, 'brake'))} may brake for a day`,
     describeEnrolment(trust)
+  ]
+  const risks = [
+    describeKeyLoss(release, root),
+    ...describeAttestation(trust),
+    describeBeacons(trust)
   ]
   return [
     sentences.join(', '),
-    [describeKeyLoss(release, root), ...describeAttestation(trust), describeBeacons(trust)].join(
-      '; '
-    ),
+    risks.join('; '),
     `trust ${trust.version} expires in ${days} days, re-sign from day ${renewalDay}`
   ]
 }
@@ -167,8 +166,7 @@ export function explainTrust(trust: Trust): readonly string[] {
 export function trustWarnings(trust: Trust): readonly string[] {
   const warnings: string[] = []
   for (const name of ['root', 'release'] as const) {
-    const role = trust.roles.find((entry) => entry.role === ROLE[name])
-    const [need, size] = [role?.threshold ?? 0, role?.members.length ?? 0]
+    const { need, size } = quorumOf(trust, name)
     if (size === 1) warnings.push(`role ${name} has a single key: its holder can sign alone`)
     else if (need === size) {
       warnings.push(`role ${name} needs all ${size} keys: losing one disables it permanently`)
@@ -195,7 +193,7 @@ export function drawSignerOf(card: Card): Member {
 
 function describeEnrolment(trust: Trust): string {
   if (trust.membership === 'open') return 'anyone may join'
-  const enrollers = trust.roles.find((entry) => entry.role === ROLE.enrol)?.members ?? []
+  const enrollers = roleMembers(trust, 'enrol')
   const labels = enrollers.map(({ label }) => label).join(' or ')
   return `${labels} ${enrollers.length === 1 ? 'invites' : 'invite'}`
 }
@@ -204,22 +202,29 @@ function describeAttestation(trust: Trust): readonly string[] {
   const build = trust.roles.find(({ role }) => role === ROLE.build)
   if (build === undefined) return []
   const all = new Set(build.members.map(({ organisation }) => organisation)).size
-  return [`${build.threshold} of ${all} organisation${all === 1 ? '' : 's'} must attest`]
+  return [`${build.threshold} of ${pluralize(all, 'organisation')} must attest`]
 }
 
 function describeBeacons(trust: Trust): string {
   const beacon = trust.roles.find(({ role }) => role === ROLE.beacon)
   if (beacon === undefined) return 'no beacon: only trust expiry limits staleness'
   const { threshold, members } = beacon
-  return `freshness needs ${threshold} of ${members.length} beacon${members.length === 1 ? '' : 's'}`
+  return `freshness needs ${threshold} of ${pluralize(members.length, 'beacon')}`
 }
 
-type Quorum = { readonly k: number; readonly n: number }
+type Quorum = { readonly need: number; readonly size: number }
+
+const anyOf = ({ need, size }: Quorum): string => `any ${need} of ${size}`
+
+function quorumOf(trust: Trust, name: RoleName): Quorum {
+  const role = trust.roles.find((entry) => entry.role === ROLE[name])
+  return { need: role?.threshold ?? 0, size: role?.members.length ?? 0 }
+}
 
 function describeKeyLoss(release: Quorum, root: Quorum): string {
-  const signers = release.n - release.k
-  const roots = root.n - root.k
-  const text = `you may lose ${signers} signer${signers === 1 ? '' : 's'}`
+  const signers = release.size - release.need
+  const roots = root.size - root.need
+  const text = `you may lose ${pluralize(signers, 'signer')}`
   return signers === roots ? text : `${text}, ${roots} of root`
 }
 

@@ -26,9 +26,9 @@ import { wipe } from '../../core/trust/secretbox.ts'
 import { currentTrust } from './control.ts'
 import type { PublisherContext } from '../context.ts'
 import type { SigningKey } from '../keys/key-store.ts'
-import { readLineFile, toLine } from '../../core/trust/z32-file.ts'
-import { checkFileKind } from './request.ts'
+import { toLine } from '../../core/trust/z32-file.ts'
 import { normalizeLine } from '../../core/base/user-text.ts'
+import { readFileOfKind } from './request.ts'
 
 const LABELS_MAX = 16
 const SIGNATURE_BYTES = 64
@@ -121,31 +121,22 @@ export async function refuseExisting({ disk }: PublisherContext, path: string): 
   throw new OtaError('USAGE', `${path} already exists`, { hint: 'choose another file with -o' })
 }
 
-export interface IssuedInvite {
-  readonly network: Bytes
-  readonly invite: Bytes
-  readonly slots: number
-}
-
-/** Lists invites issued from this home, oldest first. */
+/** Lists the invites of a network that this home has issued, oldest first. */
 export async function listIssuedInvites(
-  publisher: PublisherContext
-): Promise<readonly IssuedInvite[]> {
+  publisher: PublisherContext,
+  network: Bytes
+): Promise<readonly Pick<Invite, 'invite' | 'slots'>[]> {
   const bytes = await publisher.disk.read(invitesPath(publisher))
   const lines = bytes === null ? [] : toText(bytes).split('\n')
   return lines.flatMap((line) => {
-    const match = /^(\w{52}) (\w{52}) (\d+)$/.exec(line)
-    if (match === null) return []
-    const [, network = '', invite = '', slots] = match
-    return [{ network: fromZ32(network), invite: fromZ32(invite), slots: Number(slots) }]
+    const [, id, invite = '', slots] = /^(\w{52}) (\w{52}) (\d+)$/.exec(line) ?? []
+    return id === toZ32(network) ? [{ invite: fromZ32(invite), slots: Number(slots) }] : []
   })
 }
 
 /** Reads an invite file and discards its secret. Throws `WRONG_TYPE` for other files. */
 export async function readInvite(disk: Disk, path: string): Promise<Invite> {
-  const bytes = await readLineFile(disk, path)
-  checkFileKind(bytes, 'invite', path)
-  const { invite, seed } = decodeInviteFile(bytes)
+  const { invite, seed } = decodeInviteFile(await readFileOfKind(disk, 'invite', path))
   wipe(seed)
   return invite
 }

@@ -1,6 +1,5 @@
 /** Finds releases and eras that would lose their quorum under a new trust. */
 import { equal, toHex, type Bytes } from '../../core/base/bytes.ts'
-import { OtaError } from '../../core/base/errors.ts'
 import { decodeEntry, normaliseEntries } from '../../core/records/authority/signature-entries.ts'
 import type { Member } from '../../core/records/authority/roles.ts'
 import { encodeStatement, type Entry } from '../../core/records/authority/statement.ts'
@@ -12,11 +11,13 @@ import {
   countSigners,
   hasQuorum,
   roleMembers,
+  hasKey,
   type QuorumCount
 } from '../../core/trust/state/quorum.ts'
 import { toZ32, toShortZ32 } from '../../core/trust/z32.ts'
 import { isNewestEra } from '../../core/trust/queries/state-digest.ts'
 import { refusals } from '../../core/trust/queries/release-permission.ts'
+import { DelegatingError } from '../../core/base/delegating-error.ts'
 
 /** An extra signature on a known release, to count under the next trust. */
 export interface ReleaseAnswer {
@@ -66,8 +67,10 @@ export function checkNoOrphans(
   const names = orphaned.map(({ release }) => nameOfRelease(release)).join(', ')
   const instructions = orphaned.map((orphan) => `have ${signingHint(next, orphan)}`).join('; ')
   const drops = orphaned.map(({ release }) => `--drop ${toShortZ32(release.id)}`).join(' ')
-  throw new OtaError('ORPHANS_RELEASE', `trust ${next.version} leaves ${names} without quorum`, {
+  const message = `trust ${next.version} leaves ${names} without quorum`
+  throw new DelegatingError('ORPHANS_RELEASE', message, {
     hint: `${instructions}; add their answers to this commit, or abandon the release with ${drops}`,
+    forOthers: ['sign'],
     facts: {
       releases: orphaned.length,
       ids: orphaned.map(({ release }) => toZ32(release.id)).join(' ')
@@ -81,11 +84,9 @@ export function mergeReleaseSignatures(
   answers: readonly ReleaseAnswer[]
 ): readonly Bytes[] {
   const releases = new Map(answers.map(({ release }) => [toHex(release.id), release]))
-  const listed = new Set(roleMembers(next, 'release').map(({ key }) => toHex(key)))
   return [...releases.values()].flatMap(({ id, statement }) => {
     const added = answers
-      .filter(({ release }) => equal(release.id, id))
-      .filter(({ entry }) => listed.has(signerOf(entry)))
+      .filter(({ release, entry }) => equal(release.id, id) && isListed(next, entry))
       .map(({ entry }) => entry)
     if (added.length === 0) return []
     const { network, type, body } = statement
@@ -96,8 +97,7 @@ export function mergeReleaseSignatures(
 
 /** Counts signatures from keys without the release role in `next`. */
 export function countUnlistedAnswers(next: Trust, answers: readonly ReleaseAnswer[]): number {
-  const listed = new Set(roleMembers(next, 'release').map(({ key }) => toHex(key)))
-  return answers.filter(({ entry }) => !listed.has(signerOf(entry))).length
+  return answers.filter(({ entry }) => !isListed(next, entry)).length
 }
 
 /** Lists the in-use releases that lack a quorum under `next`. */
@@ -111,9 +111,7 @@ export function findOrphans(
     .filter(({ id }) => !givenUp.some((dropped) => equal(dropped, id)))
     .map((release) => {
       const own = answers.filter((answer) => equal(answer.release.id, release.id))
-      const keys = own
-        .map(({ entry }) => decodeEntry(entry)?.key)
-        .filter((key) => key !== undefined)
+      const keys = own.flatMap(({ entry }) => decodeEntry(entry) ?? []).map(({ key }) => key)
       const signers = [...release.signers, ...keys]
       return { release, count: countSigners(next, 'release', { signers }) }
     })
@@ -147,7 +145,7 @@ function nameOfRelease({ id, body }: KnownRelease): string {
   return `${toShortZ32(id)} (${body.channel})`
 }
 
-function signerOf(entry: Entry): string {
+function isListed(next: Trust, entry: Entry): boolean {
   const key = decodeEntry(entry)?.key
-  return key === undefined ? '' : toHex(key)
+  return key !== undefined && hasKey(next, 'release', key)
 }

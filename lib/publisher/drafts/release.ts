@@ -1,5 +1,5 @@
 /** Validates a release proposal and turns it into a draft. */
-import { equal, toHex, type Bytes } from '../../core/base/bytes.ts'
+import { equal, type Bytes } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import type { Floor } from '../../core/records/authority/common-fields.ts'
 import { withReleaseCommand } from '../../core/records/authority/pace-extension.ts'
@@ -13,7 +13,7 @@ import { roleMembers } from '../../core/trust/state/quorum.ts'
 import { toShortZ32 } from '../../core/trust/z32.ts'
 import { selectArtifact } from '../../core/rollout/decide/select-artifact.ts'
 import { checkPolicy } from '../../core/rollout/plan/validate-policy.ts'
-import { currentTrust, statementHead } from './control.ts'
+import { currentTrust, statementHead, heldReleases } from './control.ts'
 import { withOldestVersion } from '../older-nodes.ts'
 import type { PackFile } from '../pack.ts'
 import { createDraft, type Draft } from './request.ts'
@@ -24,6 +24,7 @@ import {
   inServiceExtension,
   type NamedOutcomes
 } from '../../core/records/authority/in-service-extension.ts'
+import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
 
 export interface Proposal {
   readonly packs: readonly { readonly file: PackFile; readonly otaJson: OtaJson }[]
@@ -61,16 +62,10 @@ export function proposeRelease(trustState: TrustState, proposal: Proposal): Draf
   checkOnePackPerPlatform(packs, proposal.source !== null)
   checkComponents(packs)
   refusePreRelease(channel, label)
-  const policy = withOldestVersion(
-    withRequirements(
-      withAssetPrefetch(
-        planOf(proposal),
-        packs.map(({ otaJson }) => otaJson)
-      ),
-      packs.map(({ otaJson }) => otaJson)
-    ),
-    packs.flatMap(({ file }) => file.daemon ?? [])
-  )
+  const otaJsons = packs.map(({ otaJson }) => otaJson)
+  const planned = withRequirements(withAssetPrefetch(planOf(proposal), otaJsons), otaJsons)
+  const daemons = packs.flatMap(({ file }) => file.daemon ?? [])
+  const policy = withOldestVersion(planned, daemons)
   checkPolicy(policy, proposal.kind)
   const drawSigners = drawSignerKeys(trustState, proposal.drawSigners)
   const { epoch } = trust.body
@@ -78,7 +73,7 @@ export function proposeRelease(trustState: TrustState, proposal: Proposal): Draf
     head: statementHead(trust, proposal.nowMs),
     channel,
     epoch,
-    seq: seqFor(trustState, { channel, epoch }, proposal),
+    seq: seqFor(trustState, epoch, proposal),
     label,
     notes: normalizeNote(proposal.notes),
     kind: proposal.kind,
@@ -106,12 +101,10 @@ export function precedingRollout(trustState: TrustState, release: Release): Know
  * Uses the requested number or the next unused one. A corrected draft needs a new number, because a
  * key never signs one twice.
  */
-function seqFor(
-  trustState: TrustState,
-  { channel, epoch }: ChannelEpoch,
-  { seq, signed }: Proposal
-): number {
-  const seen = highestSeq(trustState, { channel, epoch })
+function seqFor(trustState: TrustState, epoch: number, { channel, seq, signed }: Proposal): number {
+  const seen = heldReleases(trustState)
+    .filter(({ body }) => body.channel === channel && body.epoch === epoch)
+    .reduce((highest, { body }) => Math.max(highest, body.seq), 0)
   if (seq === null) return Math.max(seen, signed.seq) + 1
   if (seq > seen) return seq
   throw new OtaError('USAGE', `--seq ${seq}: ${channel} already has a release with seq ${seen}`, {
@@ -119,29 +112,10 @@ function seqFor(
   })
 }
 
-interface ChannelEpoch {
-  readonly channel: string
-  readonly epoch: number
-}
-
-function highestSeq({ held }: TrustState, { channel, epoch }: ChannelEpoch): number {
-  let highest = 0
-  for (const { parsed } of held.values()) {
-    if (parsed.tag !== 'release') continue
-    const { body } = parsed.known
-    if (body.channel === channel && body.epoch === epoch) highest = Math.max(highest, body.seq)
-  }
-  return highest
-}
-
 /** Draw numbers are never reused in a network, even across channels. */
-function nextDraw({ held }: TrustState): number {
-  let next = 0
-  for (const { parsed } of held.values()) {
-    if (parsed.tag !== 'release' || parsed.known.body.drawNumber === null) continue
-    next = Math.max(next, parsed.known.body.drawNumber + 1)
-  }
-  return next
+function nextDraw(trustState: TrustState): number {
+  const used = heldReleases(trustState).map(({ body }) => body.drawNumber ?? -1)
+  return used.reduce((highest, number) => Math.max(highest, number), -1) + 1
 }
 
 function drawSignerKeys(trustState: TrustState, labels: readonly string[]): readonly Bytes[] {
@@ -169,7 +143,7 @@ function withRequirements(policy: Policy, all: readonly OtaJson[]): Policy {
   const daemon = all[0]?.requires.daemon ?? ''
   const schemas = [...(all[0]?.state.from ?? [])]
   for (const otaJson of all) {
-    if (otaJson.requires.daemon === daemon && sameNumbers(otaJson.state.from, schemas)) continue
+    if (otaJson.requires.daemon === daemon && otaJson.state.from.join() === schemas.join()) continue
     throw new OtaError('USAGE', 'the packs require different daemon versions or state schemas', {
       hint: 'use the same requires.daemon and state.from in every ota.json'
     })
@@ -216,10 +190,6 @@ function extendTimeouts(time: Policy['time'], all: readonly OtaJson[]): Policy['
   }
 }
 
-function sameNumbers(a: readonly number[], b: readonly number[]): boolean {
-  return a.length === b.length && a.every((number, index) => number === b[index])
-}
-
 function checkOnePackPerPlatform(packs: Proposal['packs'], hasSource: boolean): void {
   if (packs.length === 0) {
     // Without a signed tree digest, nodes could not verify a build.
@@ -261,7 +231,7 @@ function refusePreRelease(channel: string, label: string): void {
 
 /** Returns a stored release. Throws `USAGE` if it is unknown. */
 export function requireRelease(trustState: TrustState, id: Bytes): KnownRelease {
-  const parsed = trustState.held.get(toHex(id))?.parsed
-  if (parsed?.tag === 'release') return parsed.known
+  const release = findHeldRelease(trustState, id)
+  if (release !== null) return release
   throw new OtaError('USAGE', `no release "${toShortZ32(id)}" is known`)
 }

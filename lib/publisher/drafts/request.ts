@@ -9,7 +9,6 @@ import {
   type KnownBody
 } from '../../core/records/authority/statement-body.ts'
 import { decodeEntry } from '../../core/records/authority/signature-entries.ts'
-import { ROLE } from '../../core/records/authority/roles.ts'
 import {
   encodeCanonical,
   type Body,
@@ -65,9 +64,7 @@ export function encodeDraftRequest({ statement }: Draft): Bytes {
 
 /** Reads a request file. Throws `WRONG_TYPE` for other files. */
 export async function readRequest(disk: Disk, path: string): Promise<Draft> {
-  const bytes = await readLineFile(disk, path)
-  checkFileKind(bytes, 'request', path)
-  return draftFromStatement(decodeRequest(bytes))
+  return draftFromStatement(decodeRequest(await readFileOfKind(disk, 'request', path)))
 }
 
 export interface Answers {
@@ -91,9 +88,7 @@ export async function readAnswers(
   const own: Entry[] = []
   const releases: ReleaseAnswer[] = []
   for (const path of paths) {
-    const bytes = await readLineFile(publisher.disk, path)
-    checkFileKind(bytes, 'answer', path)
-    const { statement, entry } = decodeAnswer(bytes)
+    const { statement, entry } = decodeAnswer(await readFileOfKind(publisher.disk, 'answer', path))
     if (equal(statement, draft.id)) {
       own.push(entry)
       continue
@@ -101,7 +96,10 @@ export async function readAnswers(
     const release = knownReleases.find(({ id }) => equal(id, statement))
     if (draft.body.tag !== 'trust' || release === undefined)
       throw wrongStatementError(path, statement, draft)
-    verifyReleaseAnswer(path, release, entry)
+    if (!isValidEntry(release.statement, entry)) {
+      const text = `${path} is not a valid signature of release ${toShortZ32(release.id)}`
+      throw new OtaError('BAD_SIGNATURE', text)
+    }
     releases.push({ release, entry })
   }
   return { own, releases }
@@ -117,15 +115,9 @@ function wrongStatementError(path: string, signed: Bytes, draft: Draft): OtaErro
   })
 }
 
-function verifyReleaseAnswer(path: string, { id, statement }: KnownRelease, entry: Entry): void {
+export function isValidEntry({ canonical }: Statement, entry: Entry): boolean {
   const signature = decodeEntry(entry)
-  const isValid =
-    signature !== null && verify(statement.canonical, signature.signature, signature.key)
-  if (isValid) return
-  throw new OtaError(
-    'BAD_SIGNATURE',
-    `${path} is not a valid signature of release ${toShortZ32(id)}`
-  )
+  return signature !== null && verify(canonical, signature.signature, signature.key)
 }
 
 /** File headers, used to report when the wrong kind of file is given. */
@@ -135,6 +127,12 @@ const KINDS: Readonly<Record<string, string>> = {
   card: 'upswell/card/1',
   invite: 'upswell/invite/1',
   key: 'upswell/key/1'
+}
+
+export async function readFileOfKind(disk: Disk, kind: string, path: string): Promise<Bytes> {
+  const bytes = await readLineFile(disk, path)
+  checkFileKind(bytes, kind, path)
+  return bytes
 }
 
 /** Throws `WRONG_TYPE` for an Upswell file of a different kind. */
@@ -162,15 +160,4 @@ export function draftName(draft: Draft): string {
     default:
       return unreachable(draft.body)
   }
-}
-
-/** The role whose quorum the draft needs. */
-function roleOf(draft: Draft): 'root' | 'release' | 'enrol' {
-  if (draft.body.tag === 'trust') return 'root'
-  return draft.body.tag === 'revoke' ? 'enrol' : 'release'
-}
-
-/** Wire number of the role that must sign the draft. */
-export function roleNumberOf(draft: Draft): number {
-  return ROLE[roleOf(draft)]
 }

@@ -1,5 +1,5 @@
 /** Endorsements: approval of a release by a key outside the trust. */
-import { equal, type Bytes } from '../../core/base/bytes.ts'
+import type { Bytes } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import { SECOND } from '../../core/base/units.ts'
 import { endorserOf, type Endorser } from '../../core/records/authority/approval-extensions.ts'
@@ -56,8 +56,4 @@ export async function signEndorse(
   throw new OtaError('BAD_SIGNATURE', `the signature is not from the required endorser ${name}`, {
     hint: 'the program must sign exactly the bytes of its stdin with that Ed25519 key'
   })
-}
-
-export function isEndorser(release: KnownRelease, key: Bytes): boolean {
-  return equal(requireEndorser(release).key, key)
 }

@@ -1,8 +1,9 @@
 /** Per-key records of signed evidence, which prevent sequence numbers from being reused. */
-import { fromText, toText, type Bytes } from '../../core/base/bytes.ts'
+import { fromText, toText, equal, type Bytes } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import { fromZ32, toZ32 } from '../../core/trust/z32.ts'
 import type { PublisherContext } from '../context.ts'
+import { readCompleteLines } from '../keys/signing-journal.ts'
 
 /** A brake or attestation recorded in the key's `.acts` file. */
 export interface EvidenceJournalEntry {
@@ -26,14 +27,7 @@ export async function readEvidenceJournal(
   label: string
 ): Promise<readonly EvidenceJournalEntry[]> {
   const path = journalPath(publisher, label)
-  const bytes = await publisher.disk.read(path)
-  if (bytes === null) return []
-  const text = toText(bytes)
-  // A partial last line (after a power cut) is safe to drop: signing follows the write.
-  const completeLines = text.slice(0, text.lastIndexOf('\n') + 1)
-  if (completeLines.length < text.length)
-    await publisher.disk.truncate(path, fromText(completeLines).byteLength)
-  return completeLines.split('\n').slice(0, -1).map(readLine(path))
+  return (await readCompleteLines(publisher.disk, path)).map((line) => readLine(line, path))
 }
 
 /** Appends an entry. Must be called before signing. */
@@ -52,9 +46,7 @@ export function nextSeq(
   entries: readonly EvidenceJournalEntry[],
   { kind, network }: { readonly kind: EvidenceJournalEntry['kind']; readonly network: Bytes }
 ): number {
-  const matching = entries.filter(
-    (entry) => entry.kind === kind && toZ32(entry.network) === toZ32(network)
-  )
+  const matching = entries.filter((entry) => entry.kind === kind && equal(entry.network, network))
   return Math.max(0, ...matching.map(({ seq }) => seq)) + 1
 }
 
@@ -83,21 +75,19 @@ export async function reserveBeaconSeq(
   return seq
 }
 
-function readLine(path: string): (line: string) => EvidenceJournalEntry {
-  return (line) => {
-    const match = LINE.exec(line)
-    if (match === null) throw damagedError(path)
-    const [, kind, network = '', release = '', epoch, seq, fromMs, untilMs, id = ''] = match
-    return {
-      kind: kind === 'brake' ? 'brake' : 'attest',
-      network: fromZ32(network),
-      release: fromZ32(release),
-      epoch: Number(epoch),
-      seq: Number(seq),
-      fromMs: Number(fromMs),
-      untilMs: Number(untilMs),
-      id: fromZ32(id)
-    }
+function readLine(line: string, path: string): EvidenceJournalEntry {
+  const match = LINE.exec(line)
+  if (match === null) throw damagedError(path)
+  const [, kind, network = '', release = '', epoch, seq, fromMs, untilMs, id = ''] = match
+  return {
+    kind: kind === 'brake' ? 'brake' : 'attest',
+    network: fromZ32(network),
+    release: fromZ32(release),
+    epoch: Number(epoch),
+    seq: Number(seq),
+    fromMs: Number(fromMs),
+    untilMs: Number(untilMs),
+    id: fromZ32(id)
   }
 }
 

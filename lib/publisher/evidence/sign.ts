@@ -14,7 +14,13 @@ import { authorityDigest } from '../../core/trust/queries/state-digest.ts'
 import type { PublisherContext } from '../context.ts'
 import type { SigningKey } from '../keys/key-store.ts'
 import { currentTrust } from '../drafts/control.ts'
-import { nextSeq, appendEvidenceJournal, readEvidenceJournal, reserveBeaconSeq } from './journal.ts'
+import {
+  nextSeq,
+  appendEvidenceJournal,
+  readEvidenceJournal,
+  reserveBeaconSeq,
+  type EvidenceJournalEntry
+} from './journal.ts'
 import { draftAttest, type BuildComparison } from './attest.ts'
 import { draftBrake, checkBrakeLimits, type BrakeRequest } from './brake.ts'
 
@@ -23,53 +29,48 @@ interface SignOptions {
   readonly nowMs: number
 }
 
-/**
- * Journals the brake before signing it, so sequence numbers and limits survive restarts. Throws
- * like `checkBrakeLimits` and `checkBrakeTime`.
- */
+/** Throws like `checkBrakeLimits` and `checkBrakeTime`. */
 export async function signBrake(
   publisher: PublisherContext,
   trustState: TrustState,
-  subject: { readonly release: KnownRelease; readonly request: BrakeRequest },
-  { key, nowMs }: SignOptions
+  { release, request }: { readonly release: KnownRelease; readonly request: BrakeRequest },
+  options: SignOptions
 ): Promise<Evidence> {
   const { network } = trustState
-  const { release, request } = subject
-  const journal = await readEvidenceJournal(publisher, key.label)
-  checkBrakeLimits(journal, { network, release, nowMs })
-  const seq = nextSeq(journal, { kind: 'brake', network })
-  const draft = draftBrake(trustState, release, { request, seq })
-  const unsigned = encodeEvidence(network, key.key, inSeconds(nowMs), draft)
-  await appendEvidenceJournal(publisher, key.label, {
-    kind: 'brake',
-    network,
-    release: release.id,
-    epoch: release.body.epoch,
-    seq,
-    fromMs: nowMs,
-    untilMs: nowMs + request.forMs,
-    id: evidenceId(unsigned)
+  const entry = { kind: 'brake', network, release, forMs: request.forMs } as const
+  return await signJournalled(publisher, entry, options, (seq, journal) => {
+    checkBrakeLimits(journal, { network, release, nowMs: options.nowMs })
+    return draftBrake(trustState, release, { request, seq })
   })
-  return await seal(unsigned, key)
 }
 
 /** Signs an attestation, matching or not, with the key's next sequence number. */
 export async function signAttest(
   publisher: PublisherContext,
   network: Bytes,
-  subject: { readonly release: KnownRelease; readonly compared: BuildComparison },
-  { key, nowMs }: SignOptions
+  { release, compared }: { readonly release: KnownRelease; readonly compared: BuildComparison },
+  options: SignOptions
 ): Promise<Evidence> {
-  const { release, compared } = subject
+  const entry = { kind: 'attest', network, release, forMs: 0 } as const
+  return await signJournalled(publisher, entry, options, (seq) =>
+    draftAttest(release, compared, seq)
+  )
+}
+
+/** Writes the journal before signing, so that sequence numbers and limits survive restarts. */
+async function signJournalled(
+  publisher: PublisherContext,
+  entry: Pick<EvidenceJournalEntry, 'kind' | 'network'> & { release: KnownRelease; forMs: number },
+  { key, nowMs }: SignOptions,
+  draft: (seq: number, journal: readonly EvidenceJournalEntry[]) => EvidenceDraft
+): Promise<Evidence> {
+  const { kind, network, release, forMs } = entry
   const journal = await readEvidenceJournal(publisher, key.label)
-  const seq = nextSeq(journal, { kind: 'attest', network })
-  const draft = draftAttest(release, compared, seq)
-  const unsigned = encodeEvidence(network, key.key, inSeconds(nowMs), draft)
-  const id = evidenceId(unsigned)
-  const { epoch } = release.body
-  const times = { fromMs: nowMs, untilMs: nowMs }
-  const entry = { kind: 'attest', network, release: release.id, epoch, seq, ...times, id } as const
-  await appendEvidenceJournal(publisher, key.label, entry)
+  const seq = nextSeq(journal, entry)
+  const unsigned = encodeEvidence(network, key.key, inSeconds(nowMs), draft(seq, journal))
+  const subject = { release: release.id, epoch: release.body.epoch, id: evidenceId(unsigned) }
+  const times = { fromMs: nowMs, untilMs: nowMs + forMs }
+  await appendEvidenceJournal(publisher, key.label, { kind, network, seq, ...subject, ...times })
   return await seal(unsigned, key)
 }
 

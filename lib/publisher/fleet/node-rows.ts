@@ -4,7 +4,7 @@ import { HOUR } from '../../core/base/units.ts'
 import type { CensusMember } from '../../core/evidence/census/census-set.ts'
 import type { PoolView } from '../../core/evidence/pool-view.ts'
 import type { KnownStatus } from '../../net/gossip/status/status-table.ts'
-import type { VersionRates } from '../../core/records/status-report.ts'
+import type { VersionRates, StatusReason } from '../../core/records/status-report.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { toShortZ32, toZ32 } from '../../core/trust/z32.ts'
 import type { Comparison, NodeRow, Rates } from './types.ts'
@@ -112,12 +112,7 @@ function toRates({ requests, errors, p50Us, p95Us }: VersionRates): Rates {
   return { requests, errors, p50Ms: p50Us && p50Us / 1_000, p95Ms: p95Us && p95Us / 1_000 }
 }
 
-export function describeReason({
-  code,
-  text,
-  exitCode,
-  signal
-}: NonNullable<NodeRow['reason']>): string {
+export function describeReason({ code, text, exitCode, signal }: StatusReason): string {
   // Condition ids are lower case and add nothing to their text.
   const facts = code === code.toUpperCase() ? [code] : []
   if (exitCode !== null) facts.push(`exit status ${exitCode}`)

@@ -3,7 +3,7 @@ import { pluralize } from '../../core/base/format-text.ts'
 import type { ApprovalsView } from '../../core/rollout/approval/summary.ts'
 import type { RolloutView } from '../../core/rollout/decide/decision.ts'
 import type { Phase } from '../../core/rollout/decide/memory.ts'
-import { analysisCodes } from '../../core/records/status-report.ts'
+import { analysisCodes, isHostFaultReason } from '../../core/records/status-report.ts'
 import { describeRates, describeReason } from './node-rows.ts'
 import type { NodeList, NodeRow } from './types.ts'
 
@@ -137,7 +137,7 @@ function isUnable({ state, target, reason }: NodeRow, release: string): boolean 
   if (target !== release) return false
   // A node that the selector excludes has nothing to wait for.
   if (state === 'running') return true
-  if (state === 'failed') return reason?.text.startsWith('host fault') === true
+  if (state === 'failed') return reason !== null && isHostFaultReason(reason)
   return state === 'waiting' && lastingConditions.has(reason?.code ?? '')
 }
 

@@ -1,4 +1,3 @@
-import type { Authority } from '../../core/authority/authority.ts'
 import { pluralize } from '../../core/base/format-text.ts'
 import { sleep } from '../../core/base/sleep.ts'
 import { SECOND } from '../../core/base/units.ts'
@@ -8,14 +7,13 @@ import type { PublisherNetworkOptions, PublisherPeer } from '../network/publishe
 import { RolloutObserver } from '../network/rollout-observer.ts'
 import { withPeer } from '../network/with-peer.ts'
 import type { OperationOptions } from '../operation.ts'
+import type { PublisherHome } from '../trust-store.ts'
 
 /** By default, allowed once for finding a peer and once more for the sync. */
 const timeoutMs = 10 * SECOND
 const quietMs = 2 * SECOND
 
-interface ObserverOptions {
-  readonly publisher: PublisherContext
-  readonly authority: Authority
+export interface ObserverOptions extends PublisherHome {
   readonly network: PublisherNetworkOptions
   /** Lets a short command restore a lost evidence file from the feeds, if the store is free. */
   readonly mayOpenStore?: boolean

@@ -1,6 +1,5 @@
 /** Remembers the releases that this home saw fail, since peers forget them or may be offline. */
 import { equal, fromText, toText } from '../../core/base/bytes.ts'
-import { isOtaError } from '../../core/base/errors.ts'
 import * as json from '../../core/records/json-format.ts'
 import { channelReleases } from '../../core/rollout/decide/release-facts.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
@@ -10,6 +9,7 @@ import { toZ32 } from '../../core/trust/z32.ts'
 import type { PublisherContext } from '../context.ts'
 import { countedNodes } from '../fleet/rollout-state.ts'
 import type { ChannelStatus, RolloutObserver } from '../network/rollout-observer.ts'
+import { orNull } from '../../core/base/errors.ts'
 
 export interface ReleaseFailure {
   /** `failed`: on every node that tried it. */
@@ -93,14 +93,10 @@ export async function readFailure(
   const bytes = await publisher.disk.read(`${folderOf(publisher)}/${name}`)
   if (bytes === null) return null
   const resume = resumeOf(trustState, release)
-  try {
-    const failure = json.parse(format, toText(bytes), name)
-    return failure.resume < resume ? null : failure
-  } catch (error) {
-    if (!isOtaError(error)) throw error
-    // A damaged record still shows that the release failed.
-    return { result: 'failed', resume, seenMs: release.body.head.issuedMs }
-  }
+  const failure = orNull(() => json.parse(format, toText(bytes), name))
+  // A damaged record still shows that the release failed.
+  if (failure === null) return { result: 'failed', resume, seenMs: release.body.head.issuedMs }
+  return failure.resume < resume ? null : failure
 }
 
 function resumeOf(trustState: TrustState, { id, body }: KnownRelease): number {

@@ -162,14 +162,8 @@ function programPaths(otaJson: OtaJson, manifest: Manifest): ReadonlySet<string>
  * Returns a test for the files that the commands call through a wrapper, a shell or a script. It
  * recognises only paths that are written out.
  */
-async function findCalls(
-  disk: Disk,
-  {
-    folder,
-    manifest,
-    otaJson
-  }: { readonly folder: string; readonly manifest: Manifest; readonly otaJson: OtaJson }
-): Promise<(path: string) => boolean> {
+async function findCalls(disk: Disk, tree: PackedFolder): Promise<(path: string) => boolean> {
+  const { folder, manifest, otaJson } = tree
   const resolve = pathResolver(manifest)
   const files = new Set(manifest.entries.flatMap(({ tag, path }) => (tag === 'file' ? [path] : [])))
   const called = new Set<string>()

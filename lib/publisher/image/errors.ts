@@ -1,5 +1,5 @@
 import { fromChars, toText } from '../../core/base/bytes.ts'
-import { OtaError } from '../../core/base/errors.ts'
+import { OtaError, isOtaError } from '../../core/base/errors.ts'
 import { escapeText } from '../../core/base/format-text.ts'
 
 /** Thrown by the readers of archives and layers. `readingImage` adds which one it was. */
@@ -12,15 +12,14 @@ export async function readingImage<T>(subject: string, read: () => Promise<T>): 
   try {
     return await read()
   } catch (cause) {
-    if (!(cause instanceof OtaError) || !['BAD_TREE', 'HASH_MISMATCH'].includes(cause.code))
-      throw cause
-    const { code, message, hint, facts } = cause
-    throw new OtaError(code, `${subject}: ${message}`, {
-      ...(hint !== null && { hint }),
-      facts,
-      cause
-    })
+    if (!isOtaError(cause, 'BAD_TREE') && !isOtaError(cause, 'HASH_MISMATCH')) throw cause
+    throw withMessage(cause, `${subject}: ${cause.message}`)
   }
+}
+
+export function withMessage(cause: OtaError, message: string): OtaError {
+  const { code, hint, facts } = cause
+  return new OtaError(code, message, { ...(hint !== null && { hint }), facts, cause })
 }
 
 /** For a message. Paths in this folder are relative, and have one character per byte. */

@@ -19,10 +19,8 @@ const imageMember =
 const maxOtherFiles = 16
 
 export function folderFiles(folder: string): ImageFiles {
-  return async (name) => {
-    // The name comes from the image, and must not lead out of it.
-    return await fileAt(join(folder, clean(name.replaceAll('\\', '/'))))
-  }
+  // The name comes from the image, and must not lead out of it.
+  return (name) => fileAt(join(folder, clean(name.replaceAll('\\', '/'))))
 }
 
 /** Follows links. Null unless there is a regular file. */

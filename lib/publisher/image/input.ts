@@ -1,7 +1,7 @@
 /** Turns an image that a user names into one folder for each platform. */
 import { basename, dirname, join, resolve } from 'node:path'
 import { copyFileSync, linkSync } from 'node:fs'
-import { OtaError, isOtaError } from '../../core/base/errors.ts'
+import { OtaError, isOtaError, attempt } from '../../core/base/errors.ts'
 import { markStagedInput } from '../../host/builder/staged-inputs.ts'
 import { fromText, toHex, type Bytes } from '../../core/base/bytes.ts'
 import { decodeOtaJson } from '../../core/records/ota-json/decode.ts'
@@ -19,15 +19,15 @@ import type { SuggestedOtaJson } from '../release/suggest-ota-json.ts'
 import { withWorkFolder } from '../work-folder.ts'
 import { paramsFile } from '../pack.ts'
 import { rememberHashes } from '../pack-work.ts'
-import { readingImage, showPath, badImage } from './errors.ts'
+import { readingImage, showPath, badImage, withMessage } from './errors.ts'
 import { archiveFiles, fileAt, folderFiles, type ImageFiles } from './image-files.ts'
 import { pullImage } from './pull.ts'
 import { holdsImage, selectImage, type SelectedImage, type Build } from './select.ts'
 import { planTree, type Losses, type TreePlan } from './tree-plan.ts'
 import { readSmall, toImageConfig } from './documents.ts'
 import { RootFileSystem } from './flatten.ts'
-import { loadLayer } from './layers.ts'
-import { moveIntoPlace } from './move-into-place.ts'
+import { loadLayer, moveIntoPlace } from './layers.ts'
+import { listFirst } from '../../core/base/format-text.ts'
 
 const maxShownPaths = 20
 const lossNames: Readonly<Record<keyof Losses, string>> = {
@@ -94,15 +94,8 @@ export async function stageImage(
     const trees: ImageTree[] = []
     let lastLayer: string | undefined
     for (const [name, build] of image.builds) {
-      const staged = await readingImage(input, () =>
-        stageBuild(operation, publisher, {
-          files,
-          build,
-          sidecars,
-          isIsolated,
-          scratch: `${work}/new`
-        })
-      )
+      const stage = { files, build, sidecars, isIsolated, scratch: `${work}/new` }
+      const staged = await readingImage(input, () => stageBuild(operation, publisher, stage))
       lastLayer = staged.layers.at(-1)
       trees.push({
         folder: staged.folder,
@@ -210,10 +203,8 @@ function reportLosses(
     paths.length === 0 ? [] : [[kind, paths.map(showPath)] as const]
   )
   for (const [kind, paths] of dropped) {
-    const more = paths.length > maxShownPaths ? ` and ${paths.length - maxShownPaths} more` : ''
-    out.warn(
-      `${lossNames[kind as keyof Losses]} are dropped from the ${platform} image: ${paths.slice(0, maxShownPaths).join(', ')}${more}`
-    )
+    const shown = listFirst(paths, maxShownPaths)
+    out.warn(`${lossNames[kind as keyof Losses]} are dropped from the ${platform} image: ${shown}`)
   }
   return Object.fromEntries(dropped)
 }
@@ -235,15 +226,14 @@ interface LocalImage {
 
 /** Looks inside a layout or archive, then beside it, then in the current folder. */
 async function findOtaJson(image: LocalImage | null): Promise<FoundOtaJson | null> {
-  const places = [
-    ...(image === null
+  const places =
+    image === null
       ? []
       : [
           { folder: image.path, files: image.files, isOwn: true },
           inFolder(dirname(image.path), image.isArchive)
-        ]),
-    inFolder(process.cwd(), false)
-  ]
+        ]
+  places.push(inFolder(process.cwd(), false))
   let other: FoundOtaJson | null = null
   for (const { folder, files, isOwn } of places) {
     const found = await readOtaJsonFrom(files, join(folder, 'ota.json'), isOwn)
@@ -253,10 +243,7 @@ async function findOtaJson(image: LocalImage | null): Promise<FoundOtaJson | nul
   return other
 }
 
-function inFolder(
-  folder: string,
-  isOwn: boolean
-): { folder: string; files: ImageFiles; isOwn: boolean } {
+function inFolder(folder: string, isOwn: boolean) {
   return { folder, files: folderFiles(folder), isOwn }
 }
 
@@ -268,26 +255,16 @@ async function readOtaJsonFrom(
   const range = await from('ota.json')
   if (range === null) return null
   const bytes = await readSmall(range, path)
-  const otaJson = decodeAt(bytes, path)
+  const otaJson = attempt(() => decodeOtaJson(bytes))
+  if (isOtaError(otaJson)) {
+    // Say which of the possible files it was.
+    const message = otaJson.message.replace('ota.json', () => path)
+    throw withMessage(otaJson, message)
+  }
   const files = new Map([['ota.json', bytes]])
   const params = otaJson.params.size === 0 ? null : await from(paramsFile)
   if (params !== null) files.set(paramsFile, await readSmall(params, paramsFile))
   return { path, otaJson, files, isOwn }
-}
-
-/** The error says which file it was. */
-function decodeAt(bytes: Bytes, path: string): OtaJson {
-  try {
-    return decodeOtaJson(bytes)
-  } catch (cause) {
-    if (!isOtaError(cause)) throw cause
-    const { code, message, hint, facts } = cause
-    throw new OtaError(
-      code,
-      message.replace('ota.json', () => path),
-      { ...(hint !== null && { hint }), facts, cause }
-    )
-  }
 }
 
 type ImageLocation =

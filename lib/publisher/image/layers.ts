@@ -1,6 +1,7 @@
 /** Unpacks each layer once, as numbered files and a list, so that no name from it reaches the disk. */
 import { createHash } from 'node:crypto'
 import { utimes } from 'node:fs/promises'
+import { dirname } from 'node:path'
 import { alloc, concat, fromText, toHex, toText, type Bytes } from '../../core/base/bytes.ts'
 import { fileBytesMax, treeEntriesMax } from '../../core/base/limits.ts'
 import type { Disk } from '../../core/base/ports.ts'
@@ -15,7 +16,6 @@ import { badImage } from './errors.ts'
 import type { ImageFiles } from './image-files.ts'
 import { decompress, StreamReader, tap, type FileRange } from './streams.ts'
 import { readTar, type TarHeader } from './tar-reader.ts'
-import { moveIntoPlace } from './move-into-place.ts'
 
 export interface Layer {
   /** The content of a file is at `FOLDER/INDEX`, unless it is too large for a release. */
@@ -128,4 +128,16 @@ async function store(disk: Disk, path: string, parts: AsyncGenerator<Bytes>): Pr
     await disk.append(path, part)
   }
   return hasher.final()
+}
+
+/** Renames a complete folder to a name that its content determines. */
+export async function moveIntoPlace(disk: Disk, from: string, to: string): Promise<void> {
+  await disk.makeFolder(dirname(to))
+  try {
+    await disk.rename(from, to)
+  } catch (error) {
+    // Another command may have been quicker.
+    if ((await disk.stat(to)) === null) throw error
+    await disk.remove(from)
+  }
 }

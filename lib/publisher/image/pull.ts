@@ -48,17 +48,9 @@ export async function pullImage(
   const isSaved =
     name !== undefined &&
     (await run(operation, 'docker', ['save', '-o', saved, '--', name])) !== null
+  const source = name === undefined ? reference : `docker-daemon:${name}`
   if (!isSaved)
-    await skopeo(
-      operation,
-      [
-        'copy',
-        '--quiet',
-        name === undefined ? reference : `docker-daemon:${name}`,
-        'docker-archive:saved.tar'
-      ],
-      work
-    )
+    await skopeo(operation, ['copy', '--quiet', source, 'docker-archive:saved.tar'], work)
   const range = await fileAt(saved)
   const files = range && (await archiveFiles(range, `${work}/expanded.tar`, operation.signal))
   if (files === null) throw badImage('the saved file is not an image')
@@ -78,11 +70,8 @@ async function pullFromRegistry(
     ? repository + reference.slice(reference.indexOf('@'))
     : reference
   const isLocal = loopback.test(reference)
-  const top = await skopeo(
-    operation,
-    ['inspect', '--raw', ...(isLocal ? ['--tls-verify=false'] : []), source],
-    work
-  )
+  const inspect = ['inspect', '--raw', ...(isLocal ? ['--tls-verify=false'] : []), source]
+  const top = await skopeo(operation, inspect, work)
   const listed = parseDocument(top, 'its manifest', manifestSchema).manifests.flatMap((item) =>
     item.platform === null || isAttachment(item)
       ? []
@@ -100,18 +89,11 @@ async function pullFromRegistry(
   for (const from of sources) {
     await disk.remove(`${work}/layout/index.json`)
     // A conversion would drop the health check.
-    const flags = [
-      '--quiet',
-      '--preserve-digests',
-      '--remove-signatures',
-      '--retry-times=3',
-      ...(isLocal ? ['--src-tls-verify=false'] : [])
-    ]
+    const flags = ['--quiet', '--preserve-digests', '--remove-signatures', '--retry-times=3']
+    if (isLocal) flags.push('--src-tls-verify=false')
     await skopeo(operation, ['copy', ...flags, from, 'oci:layout'], work)
-    manifests.push(
-      ...(await readDocument(layout, { name: 'index.json', digest: null }, manifestSchema))
-        .manifests
-    )
+    const index = await readDocument(layout, { name: 'index.json', digest: null }, manifestSchema)
+    manifests.push(...index.manifests)
   }
   await disk.writeDurable(`${work}/layout/index.json`, fromText(JSON.stringify({ manifests })))
   const used = new Set<string>()
@@ -159,14 +141,8 @@ async function run(
   cwd?: string
 ): Promise<string | null> {
   try {
-    return (
-      await promisify(execFile)(program, args, {
-        cwd,
-        signal,
-        maxBuffer: 16 * MIB,
-        windowsHide: true
-      })
-    ).stdout
+    const options = { cwd, signal, maxBuffer: 16 * MIB, windowsHide: true }
+    return (await promisify(execFile)(program, args, options)).stdout
   } catch (cause) {
     signal.throwIfAborted()
     if (errorCode(cause) === 'ENOENT') return null

@@ -41,11 +41,7 @@ export function reviewImage(old: ImageContent | null, now: ImageContent): ImageR
   }
 }
 
-function describe({ manifest, otaJson, metadata }: ImageContent): {
-  readonly settings: ImageSettings
-  readonly own: object
-  readonly files: readonly DescribedFile[]
-} {
+function describe({ manifest, otaJson, metadata }: ImageContent) {
   const { config, entries } = decodeOnce(manifest, metadata)
   const stored = new Map(manifest.entries.map((entry) => [entry.path, entry]))
   const inImage = entries.flatMap((entry): readonly DescribedFile[] => {

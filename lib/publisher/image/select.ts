@@ -1,5 +1,5 @@
 /** Finds the image that a user means in a layout or archive, and its build for each platform. */
-import { OtaError } from '../../core/base/errors.ts'
+import { OtaError, orNull } from '../../core/base/errors.ts'
 import { escapeText } from '../../core/base/format-text.ts'
 import {
   blobOf,
@@ -46,22 +46,14 @@ interface Candidate {
 export async function holdsImage(files: ImageFiles): Promise<boolean> {
   if ((await files('oci-layout')) !== null) return true
   if ((await files('manifest.json')) === null) return false
-  try {
-    return (await readDocument(files, named('manifest.json'), dockerManifestSchema)).length > 0
-  } catch (error) {
-    if (error instanceof OtaError && error.code === 'BAD_TREE') return false
-    throw error
-  }
+  const read = () => readDocument(files, named('manifest.json'), dockerManifestSchema)
+  return ((await orNull(read, 'BAD_TREE')) ?? []).length > 0
 }
 
 /** Throws `USAGE` unless `tag` and `platform` leave one image that nodes can run. */
 export async function selectImage(
   files: ImageFiles,
-  {
-    path,
-    tag,
-    platform
-  }: { readonly path: string; readonly tag: string | null; readonly platform: string | null }
+  { path, tag, platform }: { path: string; tag: string | null; platform: string | null }
 ): Promise<SelectedImage> {
   const all = await listCandidates(files)
   if (all.length === 0) throw badImage('it holds no image')

@@ -1,7 +1,7 @@
 /** Decides how a flattened image is stored in a release tree. */
 import { ancestorFolders, checkPath } from '../../core/artifact/path-rules.ts'
 import { fromChars, toHex } from '../../core/base/bytes.ts'
-import { isOtaError } from '../../core/base/errors.ts'
+import { isOtaError, attempt } from '../../core/base/errors.ts'
 import { fileBytesMax } from '../../core/base/limits.ts'
 import { GIB } from '../../core/base/units.ts'
 import {
@@ -123,11 +123,5 @@ class StoredNames {
 /** Only ASCII is, because the rules for other names depend on the version of Unicode. */
 function isPortable(path: string): boolean {
   if (path.startsWith('%') || /[^ -~]/.test(path)) return false
-  try {
-    checkPath(`${imageRootFolder}/${path}`, 'win32')
-    return true
-  } catch (error) {
-    if (isOtaError(error, 'BAD_TREE')) return false
-    throw error
-  }
+  return !isOtaError(attempt(() => checkPath(`${imageRootFolder}/${path}`, 'win32'), 'BAD_TREE'))
 }

@@ -10,8 +10,7 @@ import {
 import { isKey, verify } from '../../core/trust/keys.ts'
 import type { PublisherContext } from '../context.ts'
 import type { KeyInfo } from './key-codec.ts'
-import { readLineFile } from '../../core/trust/z32-file.ts'
-import { checkFileKind } from '../drafts/request.ts'
+import { readFileOfKind } from '../drafts/request.ts'
 
 export async function createCard(
   info: Omit<KeyInfo, 'isExternal'>,
@@ -26,9 +25,7 @@ export async function createCard(
 
 /** Reads and verifies a card. Throws `WRONG_TYPE` for another kind of Upswell file. */
 export async function readCard(publisher: PublisherContext, path: string): Promise<Card> {
-  const bytes = await readLineFile(publisher.disk, path)
-  checkFileKind(bytes, 'card', path)
-  const card = decodeCard(bytes)
+  const card = decodeCard(await readFileOfKind(publisher.disk, 'card', path))
   if (!isKey(card.key)) throw new OtaError('BAD_KEY', `${path} contains an invalid key`)
   if (!verify(cardCanonical(card), card.signature, card.key)) {
     throw new OtaError('BAD_SIGNATURE', `the card ${path} is not signed by the key it names`)

@@ -82,24 +82,17 @@ export async function createKey(
     return { key: pair.key, seed, sign: async (message) => sign(message, pair) }
   }
   try {
-    const {
-      key,
-      seed,
-      sign: signer
-    } = external === null ? generateKey() : { ...external, seed: null }
+    const source = external === null ? generateKey() : { ...external, seed: null }
+    const { key, seed } = source
     if (!isKey(key)) throw new OtaError('BAD_KEY', `key "${label}" is not a valid Ed25519 key`)
     const [feedSeed, drawSecret] = [random(), random()]
     const feed = feedKeyOf(pairOf(feedSeed).key)
     const drawRoot = buildAnchor(key, drawSecret).root
     const info = { label, key, feed, drawRoot, isExternal: seed === null }
-    const card = await createCard(info, verified(info, signer))
+    const card = await createCard(info, verified(info, source.sign))
     const secret = concat(seed === null ? [drawSecret] : [seed, drawSecret])
     secrets.push(secret)
-    const file = await seal(publisher, info, {
-      secret,
-      passphrase,
-      memory: memory ?? boxCost.memory
-    })
+    const file = await seal(publisher, info, { secret, passphrase, memory })
     await publisher.disk.makeFolder(publisher.paths.keys, 0o700)
     await publisher.disk.makeFolder(publisher.paths.feeds, 0o700)
     const line = toLine(feedSeed)
@@ -118,6 +111,22 @@ export async function listKeys(publisher: PublisherContext): Promise<readonly Ke
   const found: KeyInfo[] = []
   for (const label of labels) found.push(await readKeyFile(publisher, label))
   return found.map(toKeyInfo)
+}
+
+/** The key with this label, or all local keys. Throws `USAGE` if there is none. */
+export async function requireKeys(
+  publisher: PublisherContext,
+  label: string | null
+): Promise<readonly [KeyInfo, ...KeyInfo[]]> {
+  const local = await listKeys(publisher)
+  const [first, ...others] = local.filter((key) => label === null || key.label === label)
+  if (first === undefined) throw missingKeyError(label)
+  return [first, ...others]
+}
+
+function missingKeyError(label: string | null): OtaError {
+  const message = label === null ? 'no local keys found' : `there is no key "${label}"`
+  return new OtaError('USAGE', message, { hint: 'see: ota-publish keys list' })
 }
 
 /**
@@ -241,22 +250,14 @@ async function checkLabelFree(publisher: PublisherContext, label: string): Promi
 async function seal(
   publisher: PublisherContext,
   info: KeyInfo,
-  input: { secret: Bytes; passphrase: Bytes; memory: number }
+  input: { secret: Bytes; passphrase: Bytes; memory: number | null }
 ): Promise<Bytes> {
   const salt = publisher.random.fill(alloc(boxSaltBytes))
   const nonce = publisher.random.fill(alloc(boxNonceBytes))
-  const options = {
-    salt,
-    nonce,
-    cost: { ...boxCost, memory: input.memory },
-    associatedData: alloc(0)
-  }
-  const beside = encodePublic(info, options)
-  const box = await sealSecret(input.secret, input.passphrase, {
-    ...options,
-    associatedData: beside
-  })
-  return concat([beside, box])
+  const options = { salt, nonce, cost: { ...boxCost, memory: input.memory ?? boxCost.memory } }
+  const associatedData = encodePublic(info, { ...options, associatedData: alloc(0) })
+  const box = await sealSecret(input.secret, input.passphrase, { ...options, associatedData })
+  return concat([associatedData, box])
 }
 
 async function openBox(file: KeyFile, passphrase: Bytes): Promise<Bytes> {
@@ -269,11 +270,7 @@ async function readKeyFile(publisher: PublisherContext, label: string): Promise<
   checkLabel(label)
   const path = keyPath(publisher, label)
   const line = await publisher.disk.read(path, userFileBytesMax)
-  if (line === null) {
-    throw new OtaError('USAGE', `there is no key "${label}"`, {
-      hint: 'see: ota-publish keys list'
-    })
-  }
+  if (line === null) throw missingKeyError(label)
   return decodeKeyFile(fromLine(line, path), path)
 }
 

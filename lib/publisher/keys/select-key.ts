@@ -5,7 +5,7 @@ import type { Trust } from '../../core/records/authority/trust.ts'
 import { roleMembers } from '../../core/trust/state/quorum.ts'
 import type { PublisherContext } from '../context.ts'
 import type { KeyInfo } from './key-codec.ts'
-import { listKeys } from './key-store.ts'
+import { requireKeys } from './key-store.ts'
 
 const ROLE_ACTIONS: Readonly<Partial<Record<RoleName, string>>> = {
   brake: 'brake',
@@ -24,12 +24,7 @@ export async function selectKeyForRole(
   trust: Trust,
   { role, label }: { readonly role: RoleName; readonly label: string | null }
 ): Promise<KeyInfo> {
-  const local = await listKeys(publisher)
-  const candidates = label === null ? local : local.filter((key) => key.label === label)
-  if (candidates.length === 0) {
-    const message = label === null ? 'no local keys found' : `there is no key "${label}"`
-    throw new OtaError('USAGE', message, { hint: 'see: ota-publish keys list' })
-  }
+  const candidates = await requireKeys(publisher, label)
   const members = roleMembers(trust, role)
   const eligible = candidates.filter(({ key }) => members.some((member) => equal(member.key, key)))
   const [first] = eligible

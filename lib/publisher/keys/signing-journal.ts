@@ -4,6 +4,7 @@ import { OtaError } from '../../core/base/errors.ts'
 import type { Body } from '../../core/records/authority/statement.ts'
 import { toZ32, toShortZ32 } from '../../core/trust/z32.ts'
 import type { PublisherContext } from '../context.ts'
+import type { Disk } from '../../core/base/ports.ts'
 
 /** A number that a key may sign only once, such as a release sequence or trust version. */
 export interface SigningSlot {
@@ -114,23 +115,23 @@ function checkSlotsFree(
   }
 }
 
-/**
- * Maps each slot to the first id that used it. A partial last line is safe to drop, because signing
- * follows the write.
- */
+/** A partial last line, from a power cut, is safe to drop, because signing follows the write. */
+export async function readCompleteLines(disk: Disk, path: string): Promise<readonly string[]> {
+  const bytes = await disk.read(path)
+  const text = bytes === null ? '' : toText(bytes)
+  const complete = text.slice(0, text.lastIndexOf('\n') + 1)
+  if (complete.length < text.length) await disk.truncate(path, fromText(complete).byteLength)
+  return complete.split('\n').slice(0, -1)
+}
+
+/** Maps each slot to the first id that used it. */
 async function readJournal(
   publisher: PublisherContext,
   label: string
 ): Promise<ReadonlyMap<string, string>> {
   const path = pathOf(publisher, label)
   const signed = new Map<string, string>()
-  const bytes = await publisher.disk.read(path)
-  if (bytes === null) return signed
-  const text = toText(bytes)
-  const completeLines = text.slice(0, text.lastIndexOf('\n') + 1)
-  if (completeLines.length < text.length)
-    await publisher.disk.truncate(path, fromText(completeLines).byteLength)
-  for (const line of completeLines.split('\n').slice(0, -1)) {
+  for (const line of await readCompleteLines(publisher.disk, path)) {
     const space = line.indexOf(' ')
     if (space < 1) throw new OtaError('JOURNAL_DAMAGED', `${path} contains an invalid line`)
     const slot = line.slice(space + 1)

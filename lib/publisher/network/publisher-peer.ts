@@ -30,6 +30,7 @@ import { isUnsynced, markSynced, recoverRestoredHome } from '../restored-home.ts
 import { temporaryPorts, type HomeEndpoint } from './home-address.ts'
 import { assert } from '../../core/base/assert.ts'
 import { publisherCiphers } from '../private/core-keys.ts'
+import { DelegatingError } from '../../core/base/delegating-error.ts'
 
 const STOP_SEED = 'this is usually "ota-publish seed": stop it, and restart it afterwards'
 
@@ -164,7 +165,7 @@ export class PublisherPeer extends Resource {
         }
         if (!isOtaError(cause, 'LOCKED')) throw cause
         const text = 'another ota-publish command has the core store of this home open'
-        throw new OtaError('LOCKED', text, { cause, hint: STOP_SEED })
+        throw new DelegatingError('LOCKED', text, { cause, hint: STOP_SEED, forOthers: ['seed'] })
       })
   }
 

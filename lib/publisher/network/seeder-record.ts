@@ -1,9 +1,9 @@
 /** Tells the other commands of a home where its running seeder listens. */
 import * as json from '../../core/records/json-format.ts'
 import { fromText, toText } from '../../core/base/bytes.ts'
-import { OtaError } from '../../core/base/errors.ts'
 import type { PublisherContext } from '../context.ts'
 import { tryHomeLock } from '../home-locks.ts'
+import { DelegatingError } from '../../core/base/delegating-error.ts'
 
 export interface SeederRecord {
   /** `HOST:PORT#KEY`, reachable from this machine. */
@@ -53,7 +53,8 @@ export async function readSeederRecord(publisher: PublisherContext): Promise<See
 export async function refuseRunningSeeder(publisher: PublisherContext): Promise<void> {
   const record = await readSeederRecord(publisher)
   if (record === null) return
-  throw new OtaError('LOCKED', `this home is already seeding at ${record.address}`, {
-    hint: 'this is "ota-publish release" or "ota-publish seed": stop it first'
+  throw new DelegatingError('LOCKED', `this home is already seeding at ${record.address}`, {
+    hint: 'this is "ota-publish release" or "ota-publish seed": stop it first',
+    forOthers: ['release', 'seed']
   })
 }

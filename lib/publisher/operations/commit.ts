@@ -48,7 +48,7 @@ export interface Commit {
   /** `alone`, or how many other peers must hold it. */
   readonly wait: 'alone' | number
   /** For a trust: releases to drop and extra release signatures. */
-  readonly carryover: TrustCarryover
+  readonly carryover?: TrustCarryover
   /** True if the caller has synced with peers and is still connected. */
   readonly isSynced?: boolean
   /** True if the caller has called `warnOfTrustChange`. */
@@ -92,8 +92,7 @@ export async function verifySigned(
   draft: Draft,
   entries: readonly Entry[]
 ): Promise<Commit> {
-  const carryover = { dropped: [], answers: [] }
-  const commit = { draft, entries, requestName: 'REQ', wait: 'alone', carryover } as const
+  const commit = { draft, entries, requestName: 'REQ', wait: 'alone' } as const
   const count = tally(draft, entries, await loadTrusts(publisher, draft))
   return await verifyCommit(operation, publisher, commit, count)
 }
@@ -109,10 +108,8 @@ export async function publishCommit(
   const authority = isZero(draft.statement.network)
     ? await joinNewNetwork(publisher, draft)
     : await requireAuthority(publisher)
-  return await withPeer(
-    operation,
-    { publisher, authority, network },
-    async (peer) => await commitWithPeer(operation, publisher, { peer, authority }, commit)
+  return await withPeer(operation, { publisher, authority, network }, (peer) =>
+    commitWithPeer(operation, publisher, { peer, authority }, commit)
   )
 }
 
@@ -147,7 +144,7 @@ async function addReleaseSignatures(
   { draft, carryover }: Commit
 ): Promise<readonly Bytes[]> {
   if (draft.body.tag !== 'trust') return []
-  const { answers } = carryover
+  const answers = carryover?.answers ?? []
   const unlisted = countUnlistedAnswers(draft.body.trust, answers)
   if (unlisted > 0)
     out.warn(
@@ -167,7 +164,7 @@ async function addReleaseSignatures(
 async function validateCommit(
   operation: Operation,
   publisher: PublisherContext,
-  { draft, carryover, isReviewed }: Commit,
+  { draft, carryover = { dropped: [], answers: [] }, isReviewed }: Commit,
   entries: readonly Entry[]
 ): Promise<void> {
   const { trustState } = await requireAuthority(publisher)
@@ -191,7 +188,8 @@ export function warnOfTrustChange(operation: Operation, trustState: TrustState, 
   for (const { id, body } of lapsingEras(trustState, next)) {
     const name = operation.out.id(id)
     operation.out.warn(
-      `era "${escapeText(body.name)}" loses its quorum; write its request: ota-publish show ${name} -o ${name}.req; its new signers run: ota-publish sign ${name}.req`
+      `era "${escapeText(body.name)}" loses its quorum; write its request: ota-publish show ${name} -o ${name}.req; its new signers run: ota-publish sign ${name}.req`,
+      ['sign']
     )
   }
 }

@@ -1,8 +1,8 @@
 /** Packs a folder in two steps, so that callers can inspect it before the slow one. */
 import { withPlainOtaJson } from '../../core/artifact/plain-ota-json.ts'
-import { isOtaError, OtaError } from '../../core/base/errors.ts'
+import { OtaError, orNull } from '../../core/base/errors.ts'
 import { needsUpswell } from '../../core/base/package-version.ts'
-import { escapeText } from '../../core/base/format-text.ts'
+import { escapeText, listFirst } from '../../core/base/format-text.ts'
 import { clientAddressWarning } from '../../core/records/ota-json/client-address.ts'
 import { isDataRelease } from '../../core/records/ota-json/data-release.ts'
 import { anyPlatform } from '../../core/records/authority/platforms.ts'
@@ -13,7 +13,6 @@ import type { PublisherContext } from '../context.ts'
 import { packIncluded, saveExcludePatterns } from '../exclusions.ts'
 import { foreignBinaryWarning } from '../guards/foreign-binary.ts'
 import type { Operation } from '../operation.ts'
-import { withWorkCache } from '../pack-work.ts'
 import { cachePack, readOtaJson, type PackFile, type Packed } from '../pack.ts'
 import type { MissingTree } from '../patches/base-trees.ts'
 import {
@@ -31,6 +30,7 @@ import { thisPlatform } from '../platform.ts'
 import { checkLineEndings, defaultPlatformWarning } from '../portability.ts'
 import { findSecrets, type SuspectedSecret } from '../secrets.ts'
 import { openAuthority, requireAuthority, resolveRelease } from '../trust-store.ts'
+import { workCache } from '../pack-work.ts'
 
 export interface ScannedFolder extends Packed {
   /** The patterns given besides `.otaignore`, and the paths left out. */
@@ -102,21 +102,16 @@ export async function scanFolder(
   if (nested !== undefined && image === null) {
     out.warn(`${escapeText(nested.path)} has no effect: only the top-level .otaignore is read`)
   }
-  const secrets = await withWorkCache(publisher, operation, (cache) =>
-    findSecrets(withPlainOtaJson(publisher.disk, folder), folder, packed.pack.manifest, cache)
-  )
+  const disk = withPlainOtaJson(publisher.disk, folder)
+  const secrets = await findSecrets(disk, folder, program.manifest, workCache(publisher, operation))
   return { ...packed, exclude, secrets }
 }
 
 /** `any` for a data release, and otherwise this machine's platform. */
 async function defaultPlatform(publisher: PublisherContext, folder: string): Promise<string> {
-  try {
-    return isDataRelease(await readOtaJson(publisher, folder)) ? anyPlatform : thisPlatform()
-  } catch (error) {
-    // Packing reports the problem.
-    if (isOtaError(error)) return thisPlatform()
-    throw error
-  }
+  // Packing reports an invalid file.
+  const otaJson = await orNull(() => readOtaJson(publisher, folder))
+  return otaJson !== null && isDataRelease(otaJson) ? anyPlatform : thisPlatform()
 }
 
 /** Throws `BAD_TREE` for likely secrets outside the `allowed` files and folders. */
@@ -130,9 +125,8 @@ export function refuseSecrets(
     ({ path }) => !prefixes.some((prefix) => `${path}/`.startsWith(prefix))
   )
   if (found.length === 0) return
-  const shown = found.slice(0, 10).map(({ path, kind }) => `${escapeText(path)} (${kind})`)
-  const more = found.length > shown.length ? ` and ${found.length - shown.length} more` : ''
-  throw new OtaError('BAD_TREE', `refusing to publish likely secrets: ${shown.join(', ')}${more}`, {
+  const names = found.map(({ path, kind }) => `${escapeText(path)} (${kind})`)
+  throw new OtaError('BAD_TREE', `refusing to publish likely secrets: ${listFirst(names, 10)}`, {
     hint: `every node could read them: list them in ${image === null ? '.otaignore' : '.dockerignore'}, or ${remedy}`,
     facts: { secrets: found.length }
   })
@@ -159,31 +153,26 @@ export async function finishPack(
 async function buildPatchCore(
   operation: Operation,
   publisher: PublisherContext,
-  { file, pack: target }: Packed,
+  { file, pack }: Packed,
   settings: PatchSettings & { readonly missing: MissingTree[] }
 ): Promise<PatchCoreResult> {
-  const { platform, treeDigest } = file.artifact
-  const { from: baseArgs, memoryBytes, compression, missing, findTrees } = settings
+  const { from: baseArgs, missing } = settings
   if (!settings.enabled) {
     if (baseArgs.length === 0) return { core: null, updates: [], solidBytes: null, lint: [] }
     throw new OtaError('USAGE', '--patch-from and --no-patches are mutually exclusive')
   }
-  const bases = await selectPatchBases(publisher, baseArgs, { platform, treeDigest })
-  const request = {
+  return await makePatchCore(operation, publisher, {
+    ...settings,
     folder: file.folder,
-    platform,
-    pack: target,
-    bases,
-    memoryBytes,
-    findTrees,
-    compression,
-    onMissing: (trees: readonly MissingTree[]) => {
+    platform: file.artifact.platform,
+    pack,
+    bases: await selectPatchBases(publisher, baseArgs, file.artifact),
+    onMissing: (trees) => {
       const [first] = trees
       if (baseArgs.length > 0 && first !== undefined) throw missingTreeError(operation, first)
       missing.push(...trees)
     }
-  }
-  return await makePatchCore(operation, publisher, request)
+  })
 }
 
 /** Uses `--patch-from`, or else the last three releases of each channel, if there is a network. */
@@ -217,12 +206,9 @@ function missingTreeError({ out }: Operation, { base, why: reason }: MissingTree
 }
 
 function reportMissing({ out }: Operation, { base, why: reason }: MissingTree): void {
-  const text = `no patch from ${out.id(base.release.id)}: its tree is not on this machine`
-  if (reason === 'gone') out.note(text)
-  else
-    out.warn(
-      `no patch from ${out.id(base.release.id)}: ${reason === 'locked' ? STORE_BUSY : NO_KEY}`
-    )
+  const subject = `no patch from ${out.id(base.release.id)}`
+  if (reason === 'gone') out.note(`${subject}: its tree is not on this machine`)
+  else out.warn(`${subject}: ${reason === 'locked' ? STORE_BUSY : NO_KEY}`)
 }
 
 /** Extensions that identify an argument as a script. */

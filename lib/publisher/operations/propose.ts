@@ -72,13 +72,9 @@ export async function draftRelease(
   trustState: TrustState,
   request: DraftRequest
 ): Promise<ProposedRelease> {
-  const {
-    nodes,
-    warning,
-    ageMs = 0
-  }: FleetSize = request.nodes === null
-    ? await estimateFleetSize(publisher, trustState)
-    : { nodes: request.nodes, warning: null }
+  const given = request.nodes === null ? null : { nodes: request.nodes, warning: null }
+  const size: FleetSize = given ?? (await estimateFleetSize(publisher, trustState))
+  const { nodes, warning, ageMs = 0 } = size
   const plain = proposeRelease(trustState, await toProposal(publisher, trustState, request, nodes))
   const release = releaseOf(plain)
   // A rollback returns to files that the channel has carried.
@@ -86,7 +82,11 @@ export async function draftRelease(
     await refuseOtherApp(operation, publisher, trustState, { ...request, channel: release.channel })
     for (const pack of request.packs) await refuseForeignBinary(publisher, pack)
   }
-  await validateParams(operation, publisher, trustState, release)
+  if (release.kind === 'params' && !(await checkParamsOnly(publisher, trustState, release))) {
+    operation.out.warn(
+      'cannot compare: the last release is not available; nodes restart if code differs'
+    )
+  }
   await warnOfChangedKind(operation, publisher, trustState, { release, packs: request.packs })
   const { policy } = release
   if (request.plan !== 'fast') warnShortBakes(operation, policy)
@@ -97,21 +97,12 @@ export async function draftRelease(
   warnEarlyEnd(operation, policy, publisher.clock.wallMs())
   warnOfExpiry(operation, publisher, trustState)
   const otaJsons = request.packs.map(({ otaJson }) => otaJson)
-  const draft = isPrivateNetwork(trustState)
-    ? await draftPrivate(operation, publisher, trustState, release)
-    : plain
-  return { draft, release: releaseOf(draft), nodes, overrides: planOverrides(policy, otaJsons) }
-}
-
-async function draftPrivate(
-  operation: Operation,
-  publisher: PublisherContext,
-  trustState: TrustState,
-  plain: Release
-): Promise<Draft> {
+  const proposed = { draft: plain, release, nodes, overrides: planOverrides(policy, otaJsons) }
+  if (!isPrivateNetwork(trustState)) return proposed
   const { encryptRelease } = await import('../private/encrypt-release.ts')
-  const release = await encryptRelease(operation, publisher, trustState, plain)
-  return createDraft(trustState.network, { tag: 'release', release })
+  const encrypted = await encryptRelease(operation, publisher, trustState, release)
+  const draft = createDraft(trustState.network, { tag: 'release', release: encrypted })
+  return { ...proposed, draft, release: encrypted }
 }
 
 /** Throws `USAGE` for a draft of another type. */
@@ -145,6 +136,8 @@ async function toProposal(
       hint: '--fixes also ends the other rollout, and upgrades its nodes first'
     })
   }
+  const { network } = trustState
+  const epoch = trustState.trust?.body.epoch ?? 1
   const { storedInService } = await import('../stored-evidence.ts')
   return {
     ...request,
@@ -155,7 +148,10 @@ async function toProposal(
     fixes,
     inService: await storedInService(publisher, trustState, channel),
     floor: parseFloor(trustState, request.floor ?? plan.floor),
-    signed: await signedNumbers(publisher, trustState, channel),
+    signed: {
+      seq: (await highestSigned(publisher, network, { tag: 'release', channel, epoch })) ?? 0,
+      draw: (await highestSigned(publisher, network, { tag: 'draw' })) ?? -1
+    },
     nowMs: publisher.clock.wallMs()
   }
 }
@@ -185,18 +181,6 @@ export async function withOtaJson(
   return { file, otaJson }
 }
 
-/** Checks that a `params` release has the previous release's code. */
-async function validateParams(
-  { out }: Operation,
-  publisher: PublisherContext,
-  trustState: TrustState,
-  release: Release
-): Promise<void> {
-  if (release.kind === 'params' && !(await checkParamsOnly(publisher, trustState, release))) {
-    out.warn('cannot compare: the last release is not available; nodes restart if code differs')
-  }
-}
-
 /** Leaving `start` or `activate` out of `ota.json` by mistake would affect every node. */
 async function warnOfChangedKind(
   { out }: Operation,
@@ -214,19 +198,6 @@ async function warnOfChangedKind(
     out.warn('ota.json has no "start": nodes will stop the program of the previous release')
   } else if (before.activate !== undefined && pack.otaJson.activate === undefined) {
     out.warn('ota.json has no "activate": nodes will no longer reload the service, nor stop it')
-  }
-}
-
-/** Returns the highest locally signed numbers, which must not be reused. */
-async function signedNumbers(
-  publisher: PublisherContext,
-  { network, trust }: TrustState,
-  channel: string
-): Promise<Proposal['signed']> {
-  const epoch = trust?.body.epoch ?? 1
-  return {
-    seq: (await highestSigned(publisher, network, { tag: 'release', channel, epoch })) ?? 0,
-    draw: (await highestSigned(publisher, network, { tag: 'draw' })) ?? -1
   }
 }
 

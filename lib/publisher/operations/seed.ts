@@ -1,16 +1,13 @@
 /** Serves a home's releases to peers. */
-import type { Authority } from '../../core/authority/authority.ts'
 import { equal, type Bytes } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import { escapeText } from '../../core/base/format-text.ts'
 import { inBackground } from '../../core/base/resource.ts'
 import { sleep } from '../../core/base/sleep.ts'
 import { SECOND } from '../../core/base/units.ts'
-import type { PublisherContext } from '../context.ts'
 import { createMirrorUpdater, type MirrorUpdater } from '../network/mirror-updater.ts'
 import { whileFetchingMissingTrees } from '../network/missing-cores.ts'
 import type { PeerSession } from '../network/peer-session.ts'
-import type { PublisherPeer } from '../network/publisher-peer.ts'
 import {
   buildPatches,
   buildSourceCore,
@@ -50,7 +47,7 @@ export async function startSeeding(
   let mirror: MirrorUpdater | null = null
   await session.connect({
     async prepare() {
-      cores ??= await serveCores(operation, publisher, peer, home)
+      cores ??= await serveCores(operation, session, wanted)
       for (const { body } of servedReleases(authority.trustState)) {
         for (const artifact of body.artifacts) {
           if (await peer.store.hasWhole(artifact.tree)) countCoreCopies(peer, [artifact])
@@ -77,30 +74,27 @@ export async function startSeeding(
 }
 
 async function serveCores(
-  operation: Operation,
-  publisher: PublisherContext,
-  peer: PublisherPeer,
-  { authority, wanted }: { readonly authority: Authority; readonly wanted: readonly Bytes[] }
+  { out }: Operation,
+  { publisher, peer, authority }: PeerSession,
+  wanted: readonly Bytes[]
 ): Promise<number> {
   const { trustState } = authority
   let cores = 0
   for (const { body } of releasesFor(trustState, wanted)) {
     await recoverKeys(publisher, peer, body)
     if (!(await buildSourceCore(publisher, peer, body.source))) {
-      operation.out.note(`the source of ${escapeText(body.label)} is not on this machine`)
+      out.note(`the source of ${escapeText(body.label)} is not on this machine`)
     }
     for (const artifact of body.artifacts) {
       if (wanted.length === 0 && !(await isTreeAvailable(publisher, peer, artifact))) continue
       if (!(await peer.store.hasWhole(artifact.tree)))
-        operation.out.progress('building cores', artifact.platform)
+        out.progress('building cores', artifact.platform)
       if (!(await tryBuildTree(publisher, peer, artifact))) {
-        operation.out.note(
-          `the tree of ${escapeText(body.label)} is not on this machine: asking peers`
-        )
+        out.note(`the tree of ${escapeText(body.label)} is not on this machine: asking peers`)
         continue
       }
       if (!(await buildPatches(publisher, peer, artifact))) {
-        operation.out.note(`the patches of ${escapeText(body.label)} are not on this machine`)
+        out.note(`the patches of ${escapeText(body.label)} are not on this machine`)
       }
       cores += 1
     }

@@ -8,6 +8,7 @@ import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { admittedReleases } from '../../core/trust/state/release-order.ts'
 import { toShortZ32 } from '../../core/trust/z32.ts'
 import { findArtifact } from '../../core/records/authority/platforms.ts'
+import { requireRelease } from '../drafts/release.ts'
 
 /** Patches from older releases are rarely used but just as costly to make. */
 const BASES_PER_CHANNEL = 3
@@ -29,11 +30,8 @@ export interface PatchBaseQuery {
  * Selects the releases that nodes most likely run: the last three of each channel for this
  * platform. Returns at most eight distinct trees, newest first.
  */
-export function defaultPatchBases({
-  trustState,
-  platform,
-  treeDigest
-}: PatchBaseQuery): readonly PatchBase[] {
+export function defaultPatchBases(query: PatchBaseQuery): readonly PatchBase[] {
+  const { trustState, platform, treeDigest } = query
   const channels = [...new Set(trustState.releases.map(({ body }) => body.channel))]
   const found = channels.flatMap((channel) =>
     onPlatform(admittedReleases(trustState, channel), platform)
@@ -64,12 +62,10 @@ export function namedBases(query: PatchBaseQuery, ids: readonly Bytes[]): readon
 }
 
 function resolveBase(trustState: TrustState, id: Bytes, platform: string): PatchBase {
-  const parsed = trustState.held.get(toHex(id))?.parsed
-  if (parsed?.tag !== 'release')
-    throw new OtaError('USAGE', `no release "${toShortZ32(id)}" is known`)
-  const [base] = onPlatform([parsed.known], platform)
+  const release = requireRelease(trustState, id)
+  const [base] = onPlatform([release], platform)
   if (base !== undefined) return base
-  const platforms = parsed.known.body.artifacts.map((artifact) => artifact.platform).join(', ')
+  const platforms = release.body.artifacts.map((artifact) => artifact.platform).join(', ')
   const name = toShortZ32(id)
   throw new OtaError('USAGE', `--patch-from ${name}: it has no build for ${platform}`, {
     hint: platforms === '' ? 'it is a source release' : `it has ${platforms}`
@@ -89,9 +85,6 @@ function newestFirst(bases: readonly PatchBase[]): readonly PatchBase[] {
 
 /** Removes duplicate trees, which channels often share. */
 function distinct(bases: readonly PatchBase[]): readonly PatchBase[] {
-  return bases.filter(
-    ({ artifact }, index) =>
-      bases.findIndex((candidate) => equal(candidate.artifact.treeDigest, artifact.treeDigest)) ===
-      index
-  )
+  const digests = bases.map(({ artifact }) => toHex(artifact.treeDigest))
+  return bases.filter((_, index) => digests.indexOf(digests[index] ?? '') === index)
 }

@@ -12,7 +12,7 @@ import type { TreeEntry } from '../../core/artifact/manifest.ts'
 import { contentHashes, deltaSources } from '../../core/artifact/patch/tree-delta.ts'
 import type { PublisherContext } from '../context.ts'
 import type { Operation } from '../operation.ts'
-import { byteProgress, withWorkCache } from '../pack-work.ts'
+import { byteProgress, workCache } from '../pack-work.ts'
 import type { Lint } from '../size-lint.ts'
 import { removeAbandonedWorkFolders, withWorkFolder } from '../work-folder.ts'
 import type { PatchBase } from './bases.ts'
@@ -58,17 +58,15 @@ export async function makePatchCore(
     request.onMissing(missing)
     const costs: BaseCost[] = []
     const phase = trees.length === 0 ? 'making the solid stream' : 'making patches'
-    const patches = await withWorkCache(publisher, operation, async (cache) => {
-      return await makePatches(disk, {
-        to: { folder, pack },
-        bases: trees.map(({ tree }) => tree),
-        memoryBytes,
-        compression,
-        cache,
-        signal,
-        onProgress: byteProgress(publisher, operation, phase),
-        onCost: (cost) => costs.push(cost)
-      })
+    const patches = await makePatches(disk, {
+      to: { folder, pack },
+      bases: trees.map(({ tree }) => tree),
+      memoryBytes,
+      compression,
+      cache: workCache(publisher, operation),
+      signal,
+      onProgress: byteProgress(publisher, operation, phase),
+      onCost: (cost) => costs.push(cost)
     })
     if (patches !== null && !operation.dryRun) {
       await writeBlockFile(disk, `${work}/patches`, patches.blocks())
@@ -103,7 +101,6 @@ const BITS = 2 ** 27
 
 type FileEntry = Extract<TreeEntry, { tag: 'file' }>
 
-/** Finds the files that make a patch ineffective, using n-gram similarity. */
 function isPatchIneffective({ madeBytes, chunkBytes }: BaseCost): boolean {
   if (chunkBytes < REPORT_BYTES_MIN) return false
   return madeBytes === null || 100 * madeBytes >= INEFFECTIVE_PERCENT * chunkBytes

@@ -1,11 +1,11 @@
 /** Caches patch cores between `pack` and `commit`. */
 import { fromText, toText, type Bytes } from '../../core/base/bytes.ts'
-import { isOtaError } from '../../core/base/errors.ts'
 import { readBlockFile, type BlockFile } from '../../core/artifact/block-file.ts'
 import { decodePatchIndex, type PatchIndexItem } from '../../core/artifact/patch/core-index.ts'
 import type { CoreRef } from '../../core/records/authority/release.ts'
 import { toZ32 } from '../../core/trust/z32.ts'
 import type { PublisherContext } from '../context.ts'
+import { orNull } from '../../core/base/errors.ts'
 
 /** Cached patch cores per platform. */
 const CORES_KEPT = 10
@@ -19,12 +19,8 @@ export async function cachedPatches(
   publisher: PublisherContext,
   core: CoreRef
 ): Promise<BlockFile | null> {
-  try {
-    return await readBlockFile(publisher.disk, patchFile(publisher, core.key), core)
-  } catch (error) {
-    if (isOtaError(error, 'HASH_MISMATCH')) return null
-    throw error
-  }
+  const path = patchFile(publisher, core.key)
+  return await orNull(() => readBlockFile(publisher.disk, path, core), 'HASH_MISMATCH')
 }
 
 /** Returns the cached index, or an empty list. */
@@ -50,10 +46,9 @@ export async function cachePatches(
   const all = [...before, added]
   const old = all.filter((entry) => entry.platform === platform).slice(0, -CORES_KEPT)
   for (const { name } of old) await removeFiles(publisher, name)
-  await writeLedger(
-    publisher,
-    all.filter((entry) => !old.includes(entry))
-  )
+  const kept = all.filter((entry) => !old.includes(entry))
+  const text = kept.map((entry) => `${entry.platform} ${entry.name}\n`).join('')
+  await publisher.disk.writeDurable(`${publisher.paths.packs}/patches`, fromText(text))
 }
 
 /** Removes the blocks once the store has them. The index stays. */
@@ -74,14 +69,6 @@ async function readLedger({ disk, paths }: PublisherContext): Promise<readonly L
     const [platform, name] = line.split(' ')
     return platform === undefined || name === undefined ? [] : [{ platform, name }]
   })
-}
-
-async function writeLedger(
-  { disk, paths }: PublisherContext,
-  lines: readonly LedgerEntry[]
-): Promise<void> {
-  const text = lines.map(({ platform, name }) => `${platform} ${name}\n`).join('')
-  await disk.writeDurable(`${paths.packs}/patches`, fromText(text))
 }
 
 async function removeFiles({ disk, paths }: PublisherContext, name: string): Promise<void> {

@@ -1,6 +1,5 @@
 /** Finds the keys of private cores for a publisher. */
 import { toHex } from '../../core/base/bytes.ts'
-import { OtaError } from '../../core/base/errors.ts'
 import { escapeText } from '../../core/base/format-text.ts'
 import { isPrivate } from '../../core/records/authority/privacy.ts'
 import type { CoreRef, Release } from '../../core/records/authority/release.ts'
@@ -11,6 +10,7 @@ import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import type { PublisherContext } from '../context.ts'
 import { requireAuthority } from '../trust-store.ts'
 import { cachedCipher, saveCipher } from './cipher-cache.ts'
+import { DelegatingError } from '../../core/base/delegating-error.ts'
 
 /**
  * Null if the release is public. Tries the cache, the home's own slot and then a signer's key, which
@@ -32,8 +32,9 @@ export async function openCipher(
   const cipher = ciphers?.get(toHex(core.key))
   if (cipher === undefined) {
     const name = `${release.channel} ${release.seq} "${escapeText(release.label)}"`
-    throw new OtaError('NO_KEY', `this home has no key for release ${name}`, {
-      hint: 'for a signer who was added since, an enroller runs: ota-publish rekey'
+    throw new DelegatingError('NO_KEY', `this home has no key for release ${name}`, {
+      hint: 'for a signer who was added since, an enroller runs: ota-publish rekey',
+      forOthers: ['rekey']
     })
   }
   await saveCipher(publisher, core, cipher)

@@ -1,6 +1,6 @@
 /** Warns of invites that cannot read releases, that a removed key can use, or that fill the key record. */
 import { equal, type Bytes } from '../../core/base/bytes.ts'
-import { escapeText, pluralize } from '../../core/base/format-text.ts'
+import { escapeText, pluralize, listFirst } from '../../core/base/format-text.ts'
 import { recordBytesMax } from '../../core/records/authority/key-record.ts'
 import {
   currentGroup,
@@ -28,9 +28,8 @@ export const replaceInviteSteps =
   'run "ota-publish invite", on each machine "ota-node reset-identity --keep-key --invite NEW", and then "ota-publish revoke OLD"'
 
 export function nameInvites({ out }: Out, invites: readonly { readonly invite: Bytes }[]): string {
-  const ids = invites.slice(0, shownMax).map(({ invite }) => out.id(invite))
-  const more = invites.length > shownMax ? ` and ${invites.length - shownMax} more` : ''
-  return `${invites.length === 1 ? 'invite' : 'invites'} ${ids.join(', ')}${more}`
+  const ids = invites.map(({ invite }) => out.id(invite))
+  return `${invites.length === 1 ? 'invite' : 'invites'} ${listFirst(ids, shownMax)}`
 }
 
 export async function warnOfKeyRecord(
@@ -42,7 +41,8 @@ export async function warnOfKeyRecord(
   const unlisted = await unlistedInvites(publisher, trustState)
   if (unlisted.length > 0) {
     operation.out.warn(
-      `the nodes of ${nameInvites(operation, unlisted)} cannot read releases: pass each invite's file to "ota-publish rekey", or revoke it`
+      `the nodes of ${nameInvites(operation, unlisted)} cannot read releases: pass each invite's file to "ota-publish rekey", or revoke it`,
+      ['rekey']
     )
   }
   warnOfExposure(operation, trustState)
@@ -93,9 +93,7 @@ async function unlistedInvites(
   const trust = currentTrust(trustState).body
   const recorded = heldRecords(trustState).flatMap(({ read }) => read()?.invites ?? [])
   const known = [...current.record.invites, ...recorded.filter((one) => !isInviteOf(trust, one))]
-  const issued = (await listIssuedInvites(publisher)).filter(({ network }) =>
-    equal(network, trustState.network)
-  )
+  const issued = await listIssuedInvites(publisher, trustState.network)
   return [...keptInvitesOf(trust), ...issued].filter(
     ({ invite }, index, all) =>
       !known.some((other) => equal(other.invite, invite)) &&

@@ -2,7 +2,6 @@
 import * as json from '../../core/records/json-format.ts'
 import { presets } from '../../core/rollout/plan/presets.ts'
 import { alloc, equal, fromText, toHex, toText, type Bytes } from '../../core/base/bytes.ts'
-import { isOtaError } from '../../core/base/errors.ts'
 import { HOUR } from '../../core/base/units.ts'
 import type { PublisherContext } from '../context.ts'
 import { currentTrust } from '../drafts/control.ts'
@@ -16,6 +15,7 @@ import { hash } from '../../core/trust/hash.ts'
 import { admittedReleases, compareOrder } from '../../core/trust/state/release-order.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { hasCurrentKey } from '../private/usable-record.ts'
+import { orNull } from '../../core/base/errors.ts'
 
 export interface PendingRelease {
   /** Includes the signatures collected so far. */
@@ -90,14 +90,10 @@ export async function findReusable(
 async function listPending(publisher: PublisherContext): Promise<readonly PendingRelease[]> {
   const found: PendingRelease[] = []
   for (const name of await publisher.disk.list(folderOf(publisher))) {
-    const bytes = name.endsWith('.json')
-      ? await publisher.disk.read(`${folderOf(publisher)}/${name}`)
-      : null
-    try {
-      if (bytes !== null) found.push(json.parse(format, toText(bytes), name))
-    } catch (error) {
-      if (!isOtaError(error)) throw error
-    }
+    if (!name.endsWith('.json')) continue
+    const bytes = await publisher.disk.read(`${folderOf(publisher)}/${name}`)
+    const pending = bytes && orNull(() => json.parse(format, toText(bytes), name))
+    if (pending !== null) found.push(pending)
   }
   return found
 }

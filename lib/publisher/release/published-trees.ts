@@ -1,7 +1,7 @@
 /** Recovers the files of published releases from the home's store or from peers. */
 import { scanTree } from '../../core/artifact/scan.ts'
 import { equal } from '../../core/base/bytes.ts'
-import { OtaError, errorMessage, isOtaError } from '../../core/base/errors.ts'
+import { OtaError, errorMessage, isOtaError, attempt } from '../../core/base/errors.ts'
 import { SECOND, formatSize } from '../../core/base/units.ts'
 import type { ReleaseStore } from '../../net/feed/release-store.ts'
 import type { PeerSession } from '../network/peer-session.ts'
@@ -30,11 +30,8 @@ export function baseTreeFinder(operation: Operation, session: PeerSession): type
   return async (publisher, bases, options) => {
     if (bases.length === 0) return { trees: [], missing: [] }
     const cores = bases.map(({ artifact }) => artifact.tree)
-    return await withCores(
-      operation,
-      session,
-      cores,
-      async (store) => await findBaseTrees(publisher, bases, { ...options, store })
+    return await withCores(operation, session, cores, (store) =>
+      findBaseTrees(publisher, bases, { ...options, store })
     )
   }
 }
@@ -51,6 +48,7 @@ export async function publishedContent(
   release: KnownRelease,
   check?: (pack: ReleaseContent['packs'][number]) => Promise<void>
 ): Promise<ReleaseContent> {
+  const { signal } = operation
   const { publisher } = session
   const { artifacts, source } = release.body
   const isRepacked = isPrivateNetwork(session.authority.trustState)
@@ -68,10 +66,7 @@ export async function publishedContent(
         )
       }
       for (const [index, artifact] of artifacts.entries()) {
-        await store.fetchTree(
-          { ...artifact, patch: null },
-          { into: `${work}/${index}`, signal: operation.signal }
-        )
+        await store.fetchTree({ ...artifact, patch: null }, { into: `${work}/${index}`, signal })
         if (artifact.patch !== null && (isRepacked || !(await store.hasWhole(artifact.patch))))
           withoutPatches.add(artifact)
       }
@@ -117,16 +112,6 @@ async function keepSource(
   return { ...source, core: (await store.cipherOf(source.core))?.plain ?? source.core }
 }
 
-async function isReadable(store: ReleaseStore, core: CoreRef): Promise<boolean> {
-  try {
-    await store.cipherOf(core)
-    return true
-  } catch (error) {
-    if (isOtaError(error, 'NO_KEY')) return false
-    throw error
-  }
-}
-
 /** Returns the `ota.json` of a published tree, or null if its files are unavailable. */
 export async function publishedOtaJson(
   operation: Operation,
@@ -137,20 +122,15 @@ export async function publishedOtaJson(
   const cached = await cachedOtaJson(publisher, artifact.treeDigest)
   if (cached !== null) return cached
   return await withCores(operation, session, [artifact.tree], async (store) => {
-    if (!(await store.hasWhole(artifact.tree)) || !(await isReadable(store, artifact.tree)))
-      return null
+    if (!(await store.hasWhole(artifact.tree))) return null
+    if (isOtaError(await attempt(() => store.cipherOf(artifact.tree), 'NO_KEY'))) return null
     return await withWorkFolder(publisher, async (work) => {
       const folder = `${work}/tree`
-      await store.fetchTree(
-        { ...artifact, patch: null },
-        { into: folder, signal: operation.signal }
-      )
+      const { signal } = operation
+      await store.fetchTree({ ...artifact, patch: null }, { into: folder, signal })
+      const manifest = await scanTree(publisher.disk, folder)
       // The review compares the new release with this one.
-      await cachePack(
-        publisher,
-        { artifact, folder },
-        { manifest: await scanTree(publisher.disk, folder) }
-      )
+      await cachePack(publisher, { artifact, folder }, { manifest })
       return await readOtaJson(publisher, folder)
     })
   })

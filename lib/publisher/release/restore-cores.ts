@@ -28,9 +28,9 @@ export async function restoreCores(
     if (!isOtaError(error)) throw error
     operation.out.warn(`cannot restore the files of ${name}: ${error.message}`)
   }
-  const stored = await session.withStore('offline', async () => {
-    return await Promise.all(cores.map((core) => peer.store.hasWhole(core)))
-  })
+  const stored = await session.withStore('offline', () =>
+    Promise.all(cores.map((core) => peer.store.hasWhole(core)))
+  )
   if (!stored.includes(false)) return
   await pack().catch(report)
   const build = async (): Promise<void> => {

@@ -3,6 +3,7 @@ import { concat, copy, equal, fromText, toText, type Bytes } from '../../core/ba
 import { OtaError } from '../../core/base/errors.ts'
 import { KIB } from '../../core/base/units.ts'
 import { errnoOf } from '../../host/system/system-errors.ts'
+import { pluralize } from '../../core/base/format-text.ts'
 
 /**
  * A minimal OpenSSH agent client (draft-miller-ssh-agent) that lists keys and signs. It supports
@@ -53,8 +54,22 @@ function parseIdentities(response: Bytes): readonly Bytes[] {
   return keys
 }
 
+/**
+ * Parses an OpenSSH public key file: `ssh-ed25519 BASE64 COMMENT`. Throws `BAD_KEY` for other key
+ * types, including `sk-` keys, which do not produce plain Ed25519 signatures.
+ */
+export function readSshPublicKey(line: string, fileName: string): Bytes {
+  const [kind = '', base64 = ''] = line.trim().split(/\s+/)
+  const key = ed25519Key(new Uint8Array(Buffer.from(base64, 'base64')))
+  if (kind === ED25519 && key !== null) return key
+  const found = /^[a-z0-9@.-]{1,64}$/.test(kind) ? `a key of kind ${kind}` : 'no OpenSSH public key'
+  throw new OtaError('BAD_KEY', `${fileName} holds ${found}, need ssh-ed25519`, {
+    hint: 'create one with ssh-keygen -t ed25519 -f FILE, then pass --public FILE.pub'
+  })
+}
+
 /** The 32 bytes in an OpenSSH public key blob; null for any other kind of key. */
-export function ed25519Key(blob: Bytes): Bytes | null {
+function ed25519Key(blob: Bytes): Bytes | null {
   const head = text(ED25519)
   const isEd25519 = blob.byteLength === head.byteLength + 36 && equal(blob.subarray(0, 15), head)
   return isEd25519 ? blob.slice(head.byteLength + 4) : null
@@ -177,8 +192,7 @@ function text(arg: string): Bytes {
 }
 
 function keyNotFoundError(count: number): OtaError {
-  const have =
-    count === 0 ? 'no Ed25519 key' : `${count} other Ed25519 ${count === 1 ? 'key' : 'keys'}`
+  const have = count === 0 ? 'no Ed25519 key' : pluralize(count, 'other Ed25519 key')
   return new OtaError('SIGNER_FAILED', `ssh-agent does not hold this key; it holds ${have}`, {
     hint: 'add it: ssh-add KEYFILE'
   })

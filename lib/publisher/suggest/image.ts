@@ -2,7 +2,6 @@
 import { posix } from 'node:path'
 import { assert } from '../../core/base/assert.ts'
 import { fromText } from '../../core/base/bytes.ts'
-import { isOtaError } from '../../core/base/errors.ts'
 import type { ImageConfig } from '../../core/records/image/types.ts'
 import { decodeOtaJson } from '../../core/records/ota-json/decode.ts'
 import { toImageConfig, type ConfigDocument } from '../image/documents.ts'
@@ -10,6 +9,7 @@ import type { SelectedImage } from '../image/select.ts'
 import { appName, formatOtaJson, type SuggestedOtaJson } from '../release/suggest-ota-json.ts'
 import { publicAssetsNote } from './assets.ts'
 import { escapeText } from '../../core/base/format-text.ts'
+import { orNull } from '../../core/base/errors.ts'
 
 const httpPorts = new Set([80, 3000, 4000, 4567, 5000, 8000, 8008, 8080, 8081, 8888, 9292])
 const tlsPorts = new Set([443, 8443])
@@ -52,23 +52,18 @@ export function suggestForImage(
     state: { class: volumes.length === 0 ? 'none' : 'external' }
   })
   const health = healthFields(document, config, listen[0]?.name === 'http')
-  const fits = isValid(formatOtaJson(fields(health)))
+  const withHealth = fromText(formatOtaJson(fields(health)))
+  const fits = orNull(() => decodeOtaJson(withHealth), 'BAD_TREE') !== null
   const otherPorts = document.config.ExposedPorts.filter((text) => !ports.includes(tcpPort(text)))
   const notes = [
     ...notesOf(config, ports),
     'To let it reach a service on the node, such as a database at host.docker.internal:5432, list the port in "image.hostPorts".',
-    ...(otherPorts.length > 0
-      ? [
-          `Nodes publish only TCP ports, at most ${maxListen}: nothing reaches ${escapeText(otherPorts.join(', '))}.`
-        ]
-      : []),
-    ...(hasAssets ? [publicAssetsNote] : []),
-    ...(fits
-      ? []
-      : [
-          'Its HEALTHCHECK does not fit in ota.json: move it to a script, and name that in "health".'
-        ])
-  ]
+    otherPorts.length > 0 &&
+      `Nodes publish only TCP ports, at most ${maxListen}: nothing reaches ${escapeText(otherPorts.join(', '))}.`,
+    hasAssets && publicAssetsNote,
+    !fits &&
+      'Its HEALTHCHECK does not fit in ota.json: move it to a script, and name that in "health".'
+  ].filter((note) => note !== false)
   return {
     text: formatOtaJson(fields(fits ? health : {})),
     isComplete: hasCommand,
@@ -150,14 +145,4 @@ function notesOf(config: ImageConfig, ports: readonly number[]): readonly string
     config.volumes.length === 0 &&
       `Files that it writes are lost at each start. To keep a folder${example} list it in "image.volumes", with state "external" and handover "exclusive".`
   ].filter((note) => note !== false)
-}
-
-function isValid(text: string): boolean {
-  try {
-    decodeOtaJson(fromText(text))
-    return true
-  } catch (error) {
-    if (isOtaError(error, 'BAD_TREE')) return false
-    throw error
-  }
 }

@@ -4,7 +4,7 @@ import { formatDuration } from '../../../core/base/quantities.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { resolveConfigFile } from '../paths.ts'
 import { envFileWarnings } from '../../../host/config/env-file.ts'
-import { dropInWarnings, type ConfigError } from '../../../host/config/layers.ts'
+import { dropInWarnings } from '../../../host/config/layers.ts'
 import {
   formatConfigError,
   validateConfig,
@@ -13,6 +13,7 @@ import {
 } from '../../../host/config/read-config.ts'
 import type { NodeConfig } from '../../../host/config/schema.ts'
 import { windowText } from '../../../host/config/value-schemas.ts'
+import { pluralize } from '../../../core/base/format-text.ts'
 
 export async function show(context: CommandContext): Promise<CommandResult> {
   const { file, named } = resolveConfigFile(context)
@@ -23,13 +24,9 @@ export async function show(context: CommandContext): Promise<CommandResult> {
     const origin = originOf(key, origins) ?? 'default'
     const text =
       key === 'policy.windows' ? windowsText(values) : JSON.stringify(value, redactCredentials)
-    const readable =
-      isDuration(key) && typeof value === 'number' ? ` = ${formatDuration(value)}` : ''
-    context.out.result(
-      'config',
-      { key, value: text, origin },
-      `${key} = ${text}${readable}  (${origin})`
-    )
+    const isDuration = durations.has(key) && typeof value === 'number'
+    const line = `${key} = ${text}${isDuration ? ` = ${formatDuration(value)}` : ''}  (${origin})`
+    context.out.result('config', { key, value: text, origin }, line)
   }
   return { data: {} }
 }
@@ -52,29 +49,20 @@ function windowsText({ policy }: NodeConfig): string {
 export async function check(context: CommandContext): Promise<CommandResult> {
   const { file, named } = resolveConfigFile(context)
   for (const warning of await dropInWarnings(file)) context.out.warn(warning)
-  const { loaded, errors } = await validateConfig({
-    file,
-    named,
-    env: context.terminal.env,
-    flags: {},
-    strict: true
-  })
+  const { env } = context.terminal
+  const { loaded, errors } = await validateConfig({ file, named, env, flags: {}, strict: true })
   const envFile = loaded?.config.app.envFile ?? null
   for (const warning of await envFileWarnings(file, envFile)) context.out.warn(warning)
   for (const warning of loaded?.warnings ?? []) context.out.warn(formatConfigError(warning))
-  for (const error of errors) printError(context, error)
+  for (const error of errors) context.out.result('fault', { ...error }, formatConfigError(error))
   if (errors.length === 0) {
     const isEmpty = loaded?.origins.size === 0
     const text = isEmpty ? `nothing is configured in ${file}` : 'the configuration is valid'
     context.out.result('config', { file }, text)
     return { data: { faults: 0 } }
   }
-  const count = errors.length === 1 ? '1 error' : `${errors.length} errors`
+  const count = pluralize(errors.length, 'error')
   return { data: { faults: errors.length }, code: 'CONFIG_INVALID', message: `${count} in ${file}` }
-}
-
-function printError({ out }: CommandContext, error: ConfigError): void {
-  out.result('fault', { ...error }, formatConfigError(error))
 }
 
 const durations = new Set([
@@ -85,10 +73,6 @@ const durations = new Set([
   'policy.jitter',
   'hooks.timeout'
 ])
-
-function isDuration(key: string): boolean {
-  return durations.has(key)
-}
 
 function flatten(values: object, path = ''): (readonly [string, unknown])[] {
   return Object.entries(values).flatMap(([key, value]: [string, unknown]) => {

@@ -3,13 +3,12 @@ import { inspectMachine } from '../../../daemon/doctor/inspect-machine.ts'
 import { diagnoseMachine } from '../../../daemon/doctor/machine-checks.ts'
 import { checkJailedNode } from '../../../daemon/doctor/sandbox-check.ts'
 import { SourceBuilder } from '../../../host/builder/source-builder.ts'
-import { isOtaError } from '../../../core/base/errors.ts'
-import { callDaemon } from '../../../net/control/client.ts'
+import { isOtaError, orNull } from '../../../core/base/errors.ts'
 import type { CommandContext } from '../../shared/program.ts'
 import { envFileWarnings } from '../../../host/config/env-file.ts'
 import { dropInWarnings } from '../../../host/config/layers.ts'
 import { formatConfigError, validateConfig } from '../../../host/config/read-config.ts'
-import { resolveConfigFile, controlSocket, resolveHome } from '../paths.ts'
+import { resolveConfigFile, resolveHome, askDaemon } from '../paths.ts'
 import type { NodeStatus } from '../../../daemon/status/node-status.ts'
 import { readHomeAuthority } from '../../../net/offline/read-trust-state.ts'
 import { checkDht } from '../../../daemon/doctor/dht-check.ts'
@@ -22,21 +21,12 @@ export async function runChecks(context: CommandContext): Promise<readonly Findi
   const home = resolveHome(context)
   const disk = realDisk()
   const { file, named } = resolveConfigFile(context)
-  const { loaded, errors } = await validateConfig({
-    file,
-    named,
-    env: context.terminal.env,
-    flags: {}
-  })
-  const configFindings = errors.map((error) =>
-    finding(
-      'config',
-      'fail',
-      formatConfigError(error),
-      'fix that line, then run: ota-node config check'
-    )
-  )
-  if (loaded === null) return configFindings
+  const { env } = context.terminal
+  const { loaded, errors } = await validateConfig({ file, named, env, flags: {} })
+  if (loaded === null) {
+    const remedy = 'fix that line, then run: ota-node config check'
+    return errors.map((error) => finding('config', 'fail', formatConfigError(error), remedy))
+  }
   const config = await withInviteSettings(home, loaded, { save: false })
   const configOk = finding('config', 'ok', 'the configuration is valid')
   if ((await disk.stat(home)) === null) {
@@ -50,15 +40,10 @@ export async function runChecks(context: CommandContext): Promise<readonly Findi
   const jailed = jail === null ? [] : [await checkJailedNode(jail, shadow)]
   const machine = diagnoseMachine(facts, { user, shadow, phoneHome })
   const builds = config.policy.build ? [await checkBuildTools()] : []
-  const { status, feeds } = await queryDaemon(context)
+  const report = await orNull(() => queryDaemon(context), 'NO_PEERS')
+  const { status = null, feeds = [] } = report ?? {}
   const trustState = (await readHomeAuthority(disk, home))?.trustState ?? null
-  const network = diagnoseNetwork({
-    nowMs: Date.now(),
-    status,
-    feeds,
-    trustState,
-    config
-  })
+  const network = diagnoseNetwork({ nowMs: Date.now(), status, feeds, trustState, config })
   const ignored = (await dropInWarnings(file)).map((text) =>
     finding('config', 'warn', text, 'rename or remove the file')
   )
@@ -82,22 +67,8 @@ async function checkBuildTools(): Promise<Finding> {
   }
 }
 
-interface DaemonReport {
-  readonly status: NodeStatus | null
-  readonly feeds: readonly { readonly key: string; readonly state: string }[]
-}
-
-/** Returns a null status if no daemon is running. */
-async function queryDaemon(context: CommandContext): Promise<DaemonReport> {
-  const socket = await controlSocket(context)
-  try {
-    const status = await callDaemon(socket, { method: 'GET', path: '/status' })
-    const trust = await callDaemon(socket, { method: 'GET', path: '/trust' })
-    // These routes return a `NodeStatus` and a `TrustDump`.
-    const { feeds } = trust as Pick<DaemonReport, 'feeds'>
-    return { status: status as NodeStatus, feeds }
-  } catch (error) {
-    if (isOtaError(error, 'NO_PEERS')) return { status: null, feeds: [] }
-    throw error
-  }
+async function queryDaemon(context: CommandContext) {
+  const status = await askDaemon<NodeStatus>(context, '/status')
+  const { feeds } = await askDaemon<{ feeds: { key: string; state: string }[] }>(context, '/trust')
+  return { status, feeds }
 }

@@ -1,6 +1,6 @@
 import { checkPackages } from '../../../daemon/doctor/package-checks.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
-import { escapeText } from '../../../core/base/format-text.ts'
+import { escapeText, pluralize } from '../../../core/base/format-text.ts'
 import type { Finding } from '../../../host/deploy/diagnostics/finding.ts'
 
 /** `ota-node doctor`: prints the findings, and fails with `FAULTS_FOUND` if any check failed. */
@@ -10,16 +10,19 @@ export async function run(context: CommandContext): Promise<CommandResult> {
   const findings = packages.some(({ state }) => state === 'fail')
     ? packages
     : [...(await (await import('./doctor-checks.ts')).runChecks(context)), ...packages]
-  for (const finding of findings) {
-    const next = finding.next === null ? null : context.out.completeHints(finding.next)
+  for (const { forOthers, ...finding } of findings) {
+    const next = finding.next && context.out.completeHints(finding.next, forOthers)
     context.out.result('finding', { ...finding, next }, formatFinding({ ...finding, next }))
   }
   const countByState = (state: Finding['state']): number =>
     findings.filter((finding) => finding.state === state).length
   const data = { ok: countByState('ok'), warn: countByState('warn'), fail: countByState('fail') }
   if (data.fail === 0) return { data }
-  const count = data.fail === 1 ? '1 check failed' : `${data.fail} checks failed`
-  return { data, code: 'FAULTS_FOUND', message: `${count}, see above` }
+  return {
+    data,
+    code: 'FAULTS_FOUND',
+    message: `${pluralize(data.fail, 'check')} failed, see above`
+  }
 }
 
 function formatFinding({ id, state, text, next }: Finding): readonly string[] {

@@ -1,7 +1,6 @@
 /** Read-only commands: `quarantine ls`, `versions`, `history` and `metrics`. */
 import { join } from 'node:path'
-import { isOtaError, OtaError } from '../../../core/base/errors.ts'
-import { callDaemon } from '../../../net/control/client.ts'
+import { OtaError, orNull } from '../../../core/base/errors.ts'
 import { realDisk } from '../../../host/system/disk.ts'
 import { readShadowReports } from '../../../host/deploy/shadow/report.ts'
 import type { OutputValue } from '../../shared/output.ts'
@@ -11,18 +10,13 @@ import { formatTime } from '../../../host/system/date-time.ts'
 import { formatFleet } from '../views/fleet-versions.ts'
 import type { FleetView } from '../../../daemon/status/fleet-versions.ts'
 import { parseHistory } from '../views/history.ts'
-import { controlSocket, resolveHome } from '../paths.ts'
+import { resolveHome, askDaemon } from '../paths.ts'
 import { formatMetrics } from '../views/metrics.ts'
 import type { NodeStatus } from '../../../daemon/status/node-status.ts'
 import { describeFailureReason } from '../../../core/cutover/failure-descriptions.ts'
 
-async function fetchStatus(context: CommandContext): Promise<NodeStatus> {
-  const view = await callDaemon(await controlSocket(context), { method: 'GET', path: '/status' })
-  return view as NodeStatus
-}
-
 export async function quarantine(context: CommandContext): Promise<CommandResult> {
-  const { quarantine: entries } = await fetchStatus(context)
+  const { quarantine: entries } = await askDaemon<NodeStatus>(context, '/status')
   const rows = entries.map(({ release, why, code, reason, retryMs }) => [
     context.out.options.long ? release : release.slice(0, 8),
     why,
@@ -37,24 +31,21 @@ export async function quarantine(context: CommandContext): Promise<CommandResult
 
 export async function versions(context: CommandContext): Promise<CommandResult> {
   const request = { method: 'POST', path: '/command/versions' } as const
-  const view = (await callDaemon(await controlSocket(context), request)) as FleetView
-  context.out.result('versions', view as unknown as OutputValue, formatFleet(view))
+  const view = await askDaemon<FleetView & OutputValue>(context, request)
+  context.out.result('versions', view, formatFleet(view))
   return { data: {} }
 }
 
 export async function history(context: CommandContext): Promise<CommandResult> {
-  const path = join(resolveHome(context), 'journal')
-  const bytes = await realDisk().read(path)
+  const home = resolveHome(context)
+  const bytes = await realDisk().read(join(home, 'journal'))
   if (bytes === null) {
-    throw new OtaError('NOTHING_TO_DO', `there is no journal in ${resolveHome(context)}`, {
+    throw new OtaError('NOTHING_TO_DO', `there is no journal in ${home}`, {
       hint: 'specify the home of a node that has run: --home DIR'
     })
   }
-  const { rows, fault } = parseHistory(
-    bytes,
-    await readShadowReports(realDisk(), resolveHome(context))
-  )
-  const labelOf = await loadLabels(resolveHome(context))
+  const { rows, fault } = parseHistory(bytes, await readShadowReports(realDisk(), home))
+  const labelOf = await loadLabels(home)
   const labelled = rows.map((row) => ({ ...row, label: labelOf(row.release) }))
   const width = Math.max(0, ...labelled.map(({ label }) => escapeText(label).length))
   for (const row of labelled) {
@@ -64,12 +55,9 @@ export async function history(context: CommandContext): Promise<CommandResult> {
     const text = `${formatTime(row.atMs)}  ${subject}  ${escapeText(row.text)}`
     context.out.result('history', row, text)
   }
-  if (fault === null) return { data: { lines: rows.length } }
-  return {
-    data: { lines: rows.length },
-    code: fault,
-    message: 'the rest of the journal is unreadable'
-  }
+  const data = { lines: rows.length }
+  if (fault === null) return { data }
+  return { data, code: fault, message: 'the rest of the journal is unreadable' }
 }
 
 /** Returns a lookup from release id to label, which gives "" for unknown releases. */
@@ -77,14 +65,8 @@ async function loadLabels(home: string): Promise<(release: string | null) => str
   const { readHomeAuthority } = await import('../../../net/offline/read-trust-state.ts')
   const { fromZ32 } = await import('../../../core/trust/z32.ts')
   const { findHeldRelease } = await import('../../../core/trust/state/derive-state.ts')
-  const trustState = await readHomeAuthority(realDisk(), home).then(
-    (authority) => authority?.trustState ?? null,
-    (error: unknown) => {
-      // The history is still useful without labels.
-      if (isOtaError(error)) return null
-      throw error
-    }
-  )
+  // The history is still useful without labels.
+  const trustState = (await orNull(() => readHomeAuthority(realDisk(), home)))?.trustState ?? null
   return (release) => {
     if (release === null || trustState === null) return ''
     return findHeldRelease(trustState, fromZ32(release))?.body.label ?? ''
@@ -92,7 +74,7 @@ async function loadLabels(home: string): Promise<(release: string | null) => str
 }
 
 export async function metrics(context: CommandContext): Promise<CommandResult> {
-  const text = formatMetrics(await fetchStatus(context))
+  const text = formatMetrics(await askDaemon<NodeStatus>(context, '/status'))
   context.out.result('metrics', { text }, text.trimEnd())
   return { data: {} }
 }

@@ -87,8 +87,10 @@ async function install(context: CommandContext): Promise<CommandResult> {
   const done = changed.length === 0 ? 'is already installed' : 'is installed'
   const data = { name, folder, files: units, wrote: changed.map(({ file }) => file), next: start }
   const nextSteps = isLiveSystem ? [`start it with: ${start}`] : []
-  context.out.result('install', data, [`ota-node@${name} ${done} in ${folder}`, ...nextSteps])
-  return { data }
+  return context.out.conclude('install', data, [
+    `ota-node@${name} ${done} in ${folder}`,
+    ...nextSteps
+  ])
 }
 
 async function uninstall(context: CommandContext): Promise<CommandResult> {
@@ -113,8 +115,7 @@ async function uninstall(context: CommandContext): Promise<CommandResult> {
   const stop = `stop it with: systemctl stop ota-node@${name}; then: systemctl daemon-reload`
   const nextSteps = isLiveSystem && !stops ? [stop] : []
   const homeNote = `the home ${resolveHome(context)} is unchanged`
-  context.out.result('uninstall', data, [`removed ${list}; ${homeNote}`, ...nextSteps])
-  return { data }
+  return context.out.conclude('uninstall', data, [`removed ${list}; ${homeNote}`, ...nextSteps])
 }
 
 /** Validates the configuration, to avoid installing a service that exits immediately. */

@@ -25,20 +25,12 @@ export async function run(context: CommandContext): Promise<CommandResult> {
   const data = { network: joinText, config: file, invite: request.invite?.path ?? null, slot }
   const short = toShortZ32(network)
   await checkHomeAccepts({ disk, out: context.out }, resolveHome(context), request)
-  const exists = (await disk.stat(file)) !== null
-  if (exists) {
+  const next = `start with: ${context.out.completeHints('ota-node run')}`
+  if ((await disk.stat(file)) !== null) {
     await checkExistingConfig(context, request)
-    context.out.result(
-      'join',
-      data,
-      `joined ${short} already; start with: ${context.out.completeHints('ota-node run')}`
-    )
-    return { data }
+    return context.out.conclude('join', data, `joined ${short} already; ${next}`)
   }
-  if (context.dryRun) {
-    context.out.result('join', data, `would write ${file}`)
-    return { data }
-  }
+  if (context.dryRun) return context.out.conclude('join', data, `would write ${file}`)
   const lines = [
     `network = "${joinText}"`,
     ...(request.invite === null ? [] : [`invite = ${JSON.stringify(request.invite.path)}`]),
@@ -47,48 +39,34 @@ export async function run(context: CommandContext): Promise<CommandResult> {
   if (context.home !== null) await createHome(resolve(context.home))
   await disk.makeFolder(resolve(file, '..'))
   await disk.writeDurable(file, fromText(`${lines.join('\n')}\n`))
-  context.out.result(
-    'join',
-    data,
-    `joined ${short}; start with: ${context.out.completeHints('ota-node run')}`
-  )
-  return { data }
+  return context.out.conclude('join', data, `joined ${short}; ${next}`)
 }
 
 /** An existing configuration is never rewritten, so it must already match the request. */
-async function checkExistingConfig(
-  context: CommandContext,
-  { requested, invite, slot }: JoinRequest
-): Promise<void> {
+async function checkExistingConfig(context: CommandContext, request: JoinRequest): Promise<void> {
   const { file, named } = resolveConfigFile(context)
   const { config } = await readConfig({ file, named, env: {}, flags: {} })
   const existing = config.network === null ? null : parseJoin(config.network)
-  if (existing === null || !equal(existing.network, requested.network)) {
+  if (existing === null || !equal(existing.network, request.requested.network)) {
     const other = existing === null ? 'names no network' : 'names another network'
     throw new OtaError('CONFIG_INVALID', `${file} ${other}`, {
       hint: 'use a separate home for each network (--home DIR), or remove that file'
     })
   }
-  const missing = findMissingLine(config, { path: invite?.path ?? null, slot, requested, existing })
+  const missing = findMissingLine(config, request, existing)
   if (missing === null) return
   throw new OtaError('CONFIG_INVALID', `${file} already exists and lacks ${missing}`, {
     hint: 'add that line, or remove the file and join again'
   })
 }
 
-interface ExpectedSettings {
-  readonly path: string | null
-  readonly slot: number | null
-  readonly requested: Join
-  readonly existing: Join
-}
-
 /** Returns a requested line that the configuration lacks. An older checkpoint does not count. */
 function findMissingLine(
   config: NodeConfig,
-  { path, slot, requested, existing }: ExpectedSettings
+  { requested, invite, slot }: JoinRequest,
+  existing: Join
 ): string | null {
-  if (path !== null && config.invite !== path) return `invite = ${JSON.stringify(path)}`
+  if (invite && config.invite !== invite.path) return `invite = ${JSON.stringify(invite.path)}`
   if (slot !== null && config.slot !== slot) return `slot = ${slot}`
   const requestedVersion = requested.checkpoint?.version ?? 0
   const joinText = formatJoin(requested.network, requested.checkpoint)

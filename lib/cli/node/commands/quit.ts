@@ -24,8 +24,7 @@ export async function quit(context: CommandContext): Promise<CommandResult> {
     await systemctl(['stop', ...(await unitsOf(name))], signal)
     const message = `stopped ${unit} until the next boot, or: systemctl start ${unit}`
     const data = { pid: null, message }
-    out.result('quit', data, message)
-    return { data }
+    return out.conclude('quit', data, message)
   }
   const environment = await readFile(`/proc/${launcher}/environ`, 'utf8').catch(() => '')
   if (environment.split('\0').includes(`SYSTEMD_EXEC_PID=${launcher}`))

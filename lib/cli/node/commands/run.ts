@@ -24,6 +24,7 @@ import { withoutFlags } from '../../shared/command-hints.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { resolveConfigFile, resolveHome } from '../paths.ts'
 import { flagsToLayer } from '../flag-settings.ts'
+import { splitAtTerminator } from '../../shared/flag-spec.ts'
 
 const envFilePollMs = 500
 
@@ -127,9 +128,7 @@ const pathFlags = ['--home', '--service', '--config', '--invite']
 
 /** Converts the arguments of `run` to those of `daemon`. */
 function daemonArgs(context: CommandContext, home: string): readonly string[] {
-  const { argv } = context.terminal
-  const end = argv.indexOf('--')
-  const args = end < 0 ? argv : argv.slice(0, end)
+  const { own: args, rest } = splitAtTerminator(context.terminal.argv)
   const runIndex = args.indexOf('run')
   const others = withoutFlags([...args.slice(0, runIndex), ...args.slice(runIndex + 1)], pathFlags)
   const invite = context.flags.text('invite')
@@ -138,7 +137,7 @@ function daemonArgs(context: CommandContext, home: string): readonly string[] {
   const isOutside = existsSync(file) && !existsSync(join(home, 'ota-node.toml'))
   const config = named || isOutside ? ['--config', file] : []
   const inviteArgs = invite === null ? [] : ['--invite', resolve(invite)]
-  const command = end < 0 ? [] : argv.slice(end)
+  const command = rest === null ? [] : ['--', ...rest]
   return [...others, '--home', home, ...config, ...inviteArgs, ...command]
 }
 

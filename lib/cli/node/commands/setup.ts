@@ -5,7 +5,6 @@ import { OtaError } from '../../../core/base/errors.ts'
 import { formatTable } from '../../../core/base/format-text.ts'
 import type { Disk } from '../../../core/base/ports.ts'
 import { validateConfig } from '../../../host/config/read-config.ts'
-import { callDaemon } from '../../../net/control/client.ts'
 import { checkSlot } from '../../../daemon/doctor/network-checks.ts'
 import type { NodeStatus } from '../../../daemon/status/node-status.ts'
 import {
@@ -31,7 +30,7 @@ import { parseJoin } from '../../../core/trust/join-string.ts'
 import { toZ32 } from '../../../core/trust/z32.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { readJoinRequest, type JoinRequest } from '../join-request.ts'
-import { controlSocket, resolveHome } from '../paths.ts'
+import { resolveHome, askDaemon } from '../paths.ts'
 import { applySettings, type SettingsChange } from '../setup/apply-settings.ts'
 import { leaveTakenSlot } from '../setup/leave-taken-slot.ts'
 import { chooseService, userName, type ExistingService } from '../setup/choose-service.ts'
@@ -69,7 +68,7 @@ export async function run(given: CommandContext): Promise<CommandResult> {
   const started = await startService(context, disk, unit, { plan, revert })
   const first = await waitForDaemon(context, started)
   const setLabels = { method: 'POST', path: '/command/label', args: { labels } } as const
-  if (labels !== '') await callDaemon(await controlSocket(context), setLabels)
+  if (labels !== '') await askDaemon(context, setLabels)
   const { status: last, message } = flags.has('no-wait')
     ? { status: first, message: 'the node is running' }
     : await waitForApp(context, started)
@@ -205,6 +204,6 @@ function printWarnings({ out }: CommandContext, status: NodeStatus): void {
   const closed = status.machine?.data?.closedFolder ?? null
   if (closed !== null)
     out.warn(`other users cannot read the data; admit one with: setfacl -m u:USER:x ${closed}`)
-  const { state, text, next } = checkSlot(status)
-  if (state === 'fail') out.warn(`${text}; ${next}`)
+  const { state, text, next, forOthers } = checkSlot(status)
+  if (state === 'fail') out.warn(`${text}; ${next}`, forOthers)
 }

@@ -1,21 +1,21 @@
 import type { Bytes } from '../../../core/base/bytes.ts'
-import { OtaError, isOtaError } from '../../../core/base/errors.ts'
+import { OtaError, orNull } from '../../../core/base/errors.ts'
 import { noop } from '../../../core/base/noop.ts'
 import type { Disk } from '../../../core/base/ports.ts'
 import { Pool } from '../../../core/evidence/pool.ts'
-import { callDaemon } from '../../../net/control/client.ts'
 import { EvidenceStore } from '../../../net/replica/evidence-store.ts'
 import type { OutputValue } from '../../shared/output.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
-import { controlSocket, resolveHome } from '../paths.ts'
+import { resolveHome, askDaemon } from '../paths.ts'
 import { readHomeAuthority, readOnlyDisk } from '../../../net/offline/read-trust-state.ts'
 import { createTrustDump } from '../../../daemon/trust-dump/create-dump.ts'
 import type { TrustDump } from '../../../daemon/trust-dump/types.ts'
+import { realDisk } from '../../../host/system/disk.ts'
 
 /** `ota-node trust`: prints the trust state from the daemon, or else from the home's files. */
 export async function trust(context: CommandContext): Promise<CommandResult> {
-  const { realDisk } = await import('../../../host/system/disk.ts')
-  const dump = (await dumpFromDaemon(context)) ?? (await dumpFromFiles(context, realDisk()))
+  const fromDaemon = await orNull(() => askDaemon<TrustDump>(context, '/trust'), 'NO_PEERS')
+  const dump = fromDaemon ?? (await dumpFromFiles(context, realDisk()))
   // The dump is plain JSON, but its type has no index signature.
   const data = dump as unknown as OutputValue
   context.out.result('trust', data, asciiJson(dump))
@@ -27,19 +27,6 @@ function asciiJson(dump: TrustDump): string {
   return JSON.stringify(dump, null, 2).replace(/[^\n -~]/g, (unit) => {
     return `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`
   })
-}
-
-async function dumpFromDaemon(context: CommandContext): Promise<TrustDump | null> {
-  try {
-    const response = await callDaemon(await controlSocket(context), {
-      method: 'GET',
-      path: '/trust'
-    })
-    return response as TrustDump
-  } catch (error) {
-    if (isOtaError(error, 'NO_PEERS')) return null
-    throw error
-  }
 }
 
 async function dumpFromFiles(context: CommandContext, disk: Disk): Promise<TrustDump> {

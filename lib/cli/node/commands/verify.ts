@@ -22,21 +22,19 @@ import {
 } from '../../../net/offline/verify/verify-records.ts'
 import { readRecords } from '../../../net/offline/verify/read-records.ts'
 import { isVersionFolder, verifyVersionFolder } from '../../../net/offline/verify/version-folder.ts'
+import { realDisk } from '../../../host/system/disk.ts'
 
 /**
  * `ota-node verify`: verifies files offline and writes nothing. Fails with the code of the first
  * invalid record in trust order.
  */
 export async function verify(context: CommandContext): Promise<CommandResult> {
-  // Imported on demand to keep the launcher's memory use low.
-  const { realDisk } = await import('../../../host/system/disk.ts')
   const disk = realDisk()
   const path = resolve(context.args[0] ?? '')
   if (await isVersionFolder(disk, path)) return await verifyTree(context, disk, path)
   const { records, cores } = await readRecords(disk, path)
   const fromFlags = await trustStateFromFlags(context, disk)
-  const initial = fromFlags ?? null
-  const first = verifyRecords(records, initial)
+  const first = verifyRecords(records, fromFlags ?? null)
   // If neither the flags nor the records identify a network, use the default home.
   const needsHome = first.trustState === null && fromFlags === undefined
   const home = needsHome
@@ -77,7 +75,7 @@ function printReport(
     escapeText(row.source)
   ])
   const invalid = rows.filter(({ code }) => code !== null)
-  const trees = artifactData(artifacts)
+  const trees = artifacts.map((artifact) => ({ ...artifact }))
   const data = { judged: rows.length, refused: invalid.length, trees, ...networkData(trustState) }
   const count = `${pluralize(rows.length, 'record')}, ${invalid.length} refused`
   const last = `${count}  ${formatNetwork(out, trustState)}`
@@ -157,8 +155,7 @@ async function verifyTree(
     const number = `${channel} ${epoch}.${seq} "${escapeText(label)}"`
     return `ok  tree ${out.id(digest)}  is release ${out.id(release)}  ${number}  ${platform}`
   })
-  out.result('tree', data, lines)
-  return { data }
+  return out.conclude('tree', data, lines)
 }
 
 function formatArtifacts(artifacts: readonly IncludedArtifact[]): readonly string[] {
@@ -166,8 +163,4 @@ function formatArtifacts(artifacts: readonly IncludedArtifact[]): readonly strin
     const contents = hasPatches ? 'tree and patches' : 'tree'
     return `holds "${escapeText(label)}" for ${platform}: ${contents}, ${formatSize(bytes)}`
   })
-}
-
-function artifactData(artifacts: readonly IncludedArtifact[]): OutputValue {
-  return artifacts.map((artifact) => ({ ...artifact }))
 }

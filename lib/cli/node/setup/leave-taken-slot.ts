@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { MINUTE } from '../../../core/base/units.ts'
 import { readMembership } from '../../../daemon/identity/key-backup.ts'
 import { resetIdentity } from '../../../daemon/identity/reset-identity.ts'
-import type { SlotView } from '../../../daemon/status/invite-slot.ts'
+import { isSlotTaken, type SlotView } from '../../../daemon/status/invite-slot.ts'
 import { isLastingFile, type HomePlan } from './prepare-home.ts'
 
 const attempts = 3
@@ -28,7 +28,7 @@ export async function leaveTakenSlot(
   if (invite === null || assigned !== null || own === null) return slot
   if (own.invite.slots === 1 || own.certificate.issuedMs < sinceMs) return slot
   let current = slot
-  for (let attempt = 0; attempt < attempts && current !== null && isTaken(current); attempt++) {
+  for (let attempt = 0; attempt < attempts && current !== null && isSlotTaken(current); attempt++) {
     // A daemon that can read the file moves by itself.
     if (!isLastingFile(invite.path)) {
       const config = { invite: null, slot: null }
@@ -42,16 +42,15 @@ export async function leaveTakenSlot(
   return current
 }
 
-function isTaken({ state, slot, reason }: SlotView): boolean {
-  return state === 'doubled' || (state === 'refused' && reason.startsWith(`slot ${slot} `))
-}
-
 async function waitForChange(ports: Ports, before: SlotView): Promise<SlotView | null> {
   const { clock, signal, readSlot } = ports
   for (const untilMs = clock.steadyMs() + MINUTE; clock.steadyMs() < untilMs;) {
     await sleep(pollMs, undefined, { signal })
     const view = await readSlot()
-    if (view?.state === 'held' || (view?.slot !== before.slot && view !== null && isTaken(view)))
+    if (
+      view?.state === 'held' ||
+      (view?.slot !== before.slot && view !== null && isSlotTaken(view))
+    )
       return view
   }
   return null

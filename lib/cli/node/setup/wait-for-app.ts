@@ -1,8 +1,7 @@
 /** Follows a started service until its app serves, or the reason why it does not is known. */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { isOtaError, OtaError } from '../../../core/base/errors.ts'
+import { OtaError, orNull } from '../../../core/base/errors.ts'
 import { MINUTE, SECOND } from '../../../core/base/units.ts'
-import { callDaemon } from '../../../net/control/client.ts'
 import { checkDht } from '../../../daemon/doctor/dht-check.ts'
 import { printable } from '../../../daemon/status/failure-details.ts'
 import type { NodeStatus } from '../../../daemon/status/node-status.ts'
@@ -13,7 +12,7 @@ import { escapeText } from '../../../core/base/format-text.ts'
 import { isServing } from '../../../daemon/status/app-state.ts'
 import type { WhyView } from '../../../daemon/node/status/views.ts'
 import type { CommandContext } from '../../shared/program.ts'
-import { controlSocket, resolveHome } from '../paths.ts'
+import { resolveHome, askDaemon } from '../paths.ts'
 import { formatDownloadProgress } from '../views/download-progress.ts'
 import { formatWhy, type NodeWhy } from '../views/why.ts'
 import { describeAlarm } from '../views/alarms.ts'
@@ -64,7 +63,8 @@ export async function waitForApp(
     const dht = checkDht(status)
     if (dht?.state === 'warn' && !hasWarned) out.warn(`${dht.text}; ${dht.next}`)
     hasWarned ||= dht?.state === 'warn'
-    const why = await queryWhy(context)
+    // Null if the daemon has just restarted.
+    const why = await orNull(() => askDaemon<NodeWhy>(context, '/why/'), 'NO_PEERS')
     if (why === null) continue
     const state = judgeStart(status, why)
     const nowMs = performance.now()
@@ -80,11 +80,8 @@ export async function waitForApp(
     if (state.code === null) return { status, message: state.message }
     const causes = { ...why, failures: status.failures ?? [] }
     const lines = why.release === null ? [] : formatWhy(causes, { long: false })
-    out.result(
-      'why',
-      { lines },
-      lines.map((line) => out.completeHints(line))
-    )
+    const text = lines.map((line) => out.completeHints(line))
+    out.result('why', { lines }, text)
     const hint = state.hint ?? 'see: ota-node why'
     throw new OtaError(state.code, state.message, {
       hint: `${hint}; the service ${started.unit} keeps running`
@@ -96,17 +93,6 @@ export async function waitForApp(
 function patienceMs({ finalAfterMs, code }: StartState, hasTimeout: boolean): number {
   if (hasTimeout && (finalAfterMs === null || code === 'NO_PEERS')) return Infinity
   return finalAfterMs ?? withoutProgressMs
-}
-
-/** Null if the daemon has just restarted. */
-async function queryWhy(context: CommandContext): Promise<NodeWhy | null> {
-  try {
-    const request = { method: 'GET', path: '/why/' } as const
-    return (await callDaemon(await controlSocket(context), request)) as NodeWhy
-  } catch (error) {
-    if (isOtaError(error, 'NO_PEERS')) return null
-    throw error
-  }
 }
 
 /** The state of a starting node. It becomes the result once it has lasted for `finalAfterMs`. */

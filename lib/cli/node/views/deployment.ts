@@ -3,12 +3,19 @@ import { showParam } from '../../../core/records/ota-json/params.ts'
 import { formatSize } from '../../../core/base/units.ts'
 import { escapeText } from '../../../core/base/format-text.ts'
 import type { DeploymentView } from '../../../daemon/status/deployment.ts'
-import type { ParamsChange, ActiveParams } from '../../../daemon/status/app-params.ts'
+import type { ParamsChange } from '../../../daemon/status/app-params.ts'
+
+/** A row without a name continues the one before it. */
+export type Row = readonly [name: string, text: string]
+
+export function namedRows(name: string, texts: readonly string[]): Row[] {
+  return texts.map((text, index) => [index === 0 ? name : '', text])
+}
 
 /** Formats the `status` rows for the app's isolation, limits, parameters and last shadow. */
-export function deploymentRows(view: DeploymentView): (readonly [string, string])[] {
+export function deploymentRows(view: DeploymentView): Row[] {
   const { user, limits, shadow, overridden, configFault = null } = view
-  const rows: (readonly [string, string])[] = []
+  const rows: Row[] = []
   if (view.data !== undefined) {
     const { path, closedFolder } = view.data
     rows.push(['data', escapeText(path)])
@@ -22,9 +29,7 @@ export function deploymentRows(view: DeploymentView): (readonly [string, string]
   if (configFault !== null) {
     rows.push(['config', `not applied, the app uses the previous one: ${escapeText(configFault)}`])
   }
-  for (const [index, path] of (view.written ?? []).entries()) {
-    rows.push([index === 0 ? 'app wrote' : '', escapeText(path)])
-  }
+  rows.push(...namedRows('app wrote', (view.written ?? []).map(escapeText)))
   if (view.releaseCommand !== undefined) {
     rows.push(['upgrade', `the release command is ${escapeText(view.releaseCommand)}`])
   }
@@ -33,11 +38,22 @@ export function deploymentRows(view: DeploymentView): (readonly [string, string]
   const byUser = user === null ? 'none: app and daemon share a user' : `user ${user}`
   rows.push(['isolation', escapeText(view.isolation ?? byUser)])
   if (limits !== null) rows.push(['limits', limitsText(limits)])
-  rows.push(...paramsRows(view.params))
-  for (const [index, line] of shadow.entries()) {
-    rows.push([index === 0 ? 'shadow' : '', escapeText(line)])
-  }
-  return rows
+  const params = Object.entries(view.params ?? {}).map(
+    ([name, value]) => `${name} ${escapeText(showParam(value))}`
+  )
+  return [
+    ...rows,
+    ...namedRows('parameters', params),
+    ...namedRows('shadow', shadow.map(escapeText))
+  ]
+}
+
+/**
+ * A skipped and an inconclusive shadow run have the same verdict. The status of released daemons
+ * tells them apart only in the first line of the report.
+ */
+export function isShadowInconclusive({ shadow }: DeploymentView): boolean {
+  return shadow[0]?.startsWith('shadow inconclusive') === true
 }
 
 function limitsText({ memory, pids, nofile }: LimitsView): string {
@@ -55,13 +71,6 @@ function formatLimit(
   format: (value: number) => string
 ): readonly string[] {
   return value === null ? [] : [`${name} ${format(value)} by ${by}`]
-}
-
-function paramsRows(params: ActiveParams | null): (readonly [string, string])[] {
-  return Object.entries(params ?? {}).map(([name, value], index) => [
-    index === 0 ? 'parameters' : '',
-    `${name} ${escapeText(showParam(value))}`
-  ])
 }
 
 /** Formats parameter changes for `why`. */

@@ -19,20 +19,17 @@ import { successText } from '../../shared/success-text.ts'
 import { failureRows, formatQueuedRelease } from './why.ts'
 import { formatDownloadProgress } from './download-progress.ts'
 import { describeAlarm } from './alarms.ts'
-import { deploymentRows } from './deployment.ts'
+import { deploymentRows, isShadowInconclusive, namedRows, type Row } from './deployment.ts'
 
 /** Formats the output of `ota-node status --long`, one fact per line. */
 export function formatStatus(view: NodeStatus, nowMs: number): readonly string[] {
   return formatTable(statusRows(view, nowMs))
 }
 
-/** A row without a name continues the one before it. */
-export function statusRows(view: NodeStatus, nowMs: number): (readonly [string, string])[] {
-  const rows: (readonly [string, string])[] = [
-    [
-      'network',
-      `${view.name === null ? 'not known yet' : escapeText(view.name)}  ${shortId(view.network)}`
-    ],
+export function statusRows(view: NodeStatus, nowMs: number): Row[] {
+  const network = view.name === null ? 'not known yet' : escapeText(view.name)
+  const rows: Row[] = [
+    ['network', `${network}  ${shortId(view.network)}`],
     ['running', formatRelease(view.running)],
     ['state', view.hold === null ? view.state : `${view.state}, ${holdText(view.hold)}`]
   ]
@@ -48,8 +45,7 @@ export function statusRows(view: NodeStatus, nowMs: number): (readonly [string, 
   }
   if (view.rehearsal !== null) {
     const { shadow, phoneHome } = view.rehearsal
-    // The verdict is `unavailable` in both cases; only the report tells them apart.
-    const inconclusive = view.machine?.shadow[0]?.startsWith('shadow inconclusive') === true
+    const inconclusive = view.machine !== undefined && isShadowInconclusive(view.machine)
     const outcome = shadow !== 'unavailable' ? shadow : inconclusive ? 'inconclusive' : 'skipped'
     rows.push(['rehearsal', `shadow ${outcome}, egress ${phoneHome}`])
   }
@@ -60,9 +56,7 @@ export function statusRows(view: NodeStatus, nowMs: number): (readonly [string, 
   if (view.machine !== undefined) rows.push(...deploymentRows(view.machine))
   if (view.self) rows.push(...selfUpdateRows(view.self))
   rows.push(...rolloutRows(view))
-  for (const [index, text] of (view.analysis?.text.split('; ') ?? []).entries()) {
-    rows.push([index === 0 ? 'analysis' : '', escapeText(text)])
-  }
+  rows.push(...namedRows('analysis', view.analysis?.text.split('; ').map(escapeText) ?? []))
   if (view.queued) rows.push(['queued', formatQueuedRelease(view.queued)])
   if (view.restarted) rows.push(['restarted', restartedText(view.restarted)])
   if (view.pinned !== null) rows.push(['pinned', `${shortId(view.pinned)}: no other is installed`])
@@ -70,9 +64,8 @@ export function statusRows(view: NodeStatus, nowMs: number): (readonly [string, 
   const labels = Object.entries(view.labels).map(([name, value]) => `${name}=${value}`)
   if (labels.length > 0) rows.push(['labels', labels.join(' ')])
   for (const entry of view.quarantine) rows.push(['quarantine', quarantineText(entry, nowMs)])
-  for (const [index, era] of view.eras.entries()) {
-    rows.push([index === 0 ? 'eras' : '', formatEra(era, nowMs)])
-  }
+  const eras = view.eras.map((era) => formatEra(era, nowMs))
+  rows.push(...namedRows('eras', eras))
   rows.push(['trust', trustLine(view, nowMs)])
   if (view.trust !== null) rows.push(['freshness', freshnessLine(view)])
   rows.push(['peers', String(view.peers)])
@@ -93,7 +86,7 @@ export function statusRows(view: NodeStatus, nowMs: number): (readonly [string, 
   return [...rows, ...failureRows(view.failures)]
 }
 
-function rolloutRows({ rollout, peers }: StatusView): (readonly [string, string])[] {
+function rolloutRows({ rollout, peers }: StatusView): Row[] {
   if (rollout === null) return []
   const { label, phase, aborted, treated, failed, controls, reasons } = rollout
   const counts = `${treated} canary, ${successText(rollout)}, ${failed} failed, ${controls} baseline`
@@ -135,7 +128,7 @@ function appText({ pid, restarts, lost, health }: NonNullable<StatusView['app']>
 
 /** Rows for the shadow results, votes and endorsements of the release being rolled out. */
 function approvalRows({ shadows, votes, endorsement }: Partial<ApprovalsView>) {
-  const rows: (readonly [string, string])[] = []
+  const rows: Row[] = []
   if (shadows) {
     const { ok, failed, unable } = shadows
     rows.push(['first shadows', `${ok} passed, ${failed} failed, ${unable} without a result`])
@@ -275,16 +268,14 @@ function formatNewerRelease({ release, label, sinceMs, by }: BehindView): string
 }
 
 /** Formats the self-update rows of `status`. */
-function selfUpdateRows(view: SelfUpdateView): readonly (readonly [string, string])[] {
+function selfUpdateRows(view: SelfUpdateView): readonly Row[] {
   const { home, network, running, state, next, quarantine, fault } = view
   if (fault !== null) return [['daemon', `self-update is not working: ${escapeText(fault)}`]]
   const from = network === null ? 'the self-update network' : `network ${escapeText(network)}`
   const version = running === null ? 'as installed' : formatShortRelease(running)
   const stateText = state === 'idle' ? '' : `, ${state}`
   const nextText = next === null ? '' : `, next ${formatShortRelease(next)}`
-  const rows: (readonly [string, string])[] = [
-    ['daemon', `${version}, from ${from}${stateText}${nextText}`]
-  ]
+  const rows: Row[] = [['daemon', `${version}, from ${from}${stateText}${nextText}`]]
   for (const { release, why, code } of quarantine) {
     rows.push(['', `quarantine ${release.slice(0, 8)} ${why}, ${code}`])
   }

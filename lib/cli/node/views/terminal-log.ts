@@ -9,17 +9,8 @@ import { describeEdge } from './history.ts'
 const formatters: Readonly<Record<string, (facts: Facts) => string>> = {
   ready: ({ address }) => (address === '' ? 'ready' : `ready, reachable at ${address}`),
   listening: ({ name, address }) => `app listener "${name}" is served at ${address}`,
-  'client-address-hidden': ({ text }) => `warning: ${text}`,
-  'private-port-exposed': ({ text }) => `warning: ${text}`,
-  'every-proxy-trusted': ({ text }) => `warning: ${text}`,
-  'assets-not-served': ({ text }) => `warning: ${text}`,
-  'trust-expiry': ({ text }) => `warning: ${text}`,
   relay: ({ address }) => `relaying at ${address}`,
-  'address-not-found': ({ text }) => `warning: ${text}`,
-  'env-file-ambiguous': ({ text }) => `warning: ${text}`,
-  'env-file-not-found': ({ text }) => `warning: ${text}`,
   'settings-changed': ({ text }) => `${text}`,
-  'drop-in-ignored': ({ text }) => `warning: ${text}`,
   edge: ({ edge, state, release }) => `${shortId(release)} ${describeEdge(Number(edge)) ?? state}`,
   built: ({ release, commit }) =>
     `${shortId(release)} was built here, from commit ${shortId(commit)}`,
@@ -48,8 +39,6 @@ const formatters: Readonly<Record<string, (facts: Facts) => string>> = {
   'file-repaired': ({ path, text }) => `${path} was damaged: ${text}`,
   'membership-renewed': ({ text }) => `${text}`,
   'owner-not-changed': ({ message }) => `${message}`,
-  'files-not-persisted': ({ path }) =>
-    `warning: the app wrote ${path}, which the next release will not see: list it under "persist" in ota.json`,
   'files-rescued': ({ release, path }) => `files that ${shortId(release)} wrote are now in ${path}`,
   'files-adopted': ({ release, path }) => `${shortId(release)} now keeps ${path} in persist/`,
   'paths-not-linked': ({ message }) => `persistent paths are not ready: ${message}`,
@@ -69,9 +58,26 @@ const formatters: Readonly<Record<string, (facts: Facts) => string>> = {
   'no-jail': ({ why }) => `the migration needs a jail: ${why}`,
   'mirror-dropped': ({ mirror, text }) => `the mirror ${mirror} is suspended: ${text}`,
   'own-daemon-next': ({ release }) => `switching to daemon ${shortId(release)}`,
-  'own-daemon-left': ({ release, why }) => `daemon ${shortId(release)} was rolled back: ${why}`,
-  'config-not-saved': ({ text }) => `warning: ${text}`,
-  'notify-failed': ({ text }) => `warning: ${text}`
+  'own-daemon-left': ({ release, why }) => `daemon ${shortId(release)} was rolled back: ${why}`
+}
+
+const ownText = ({ text }: Facts): string => `${text}`
+
+/** Like `formatters`, for events that are shown as warnings. */
+const warnings: typeof formatters = {
+  'client-address-hidden': ownText,
+  'private-port-exposed': ownText,
+  'every-proxy-trusted': ownText,
+  'assets-not-served': ownText,
+  'trust-expiry': ownText,
+  'address-not-found': ownText,
+  'env-file-ambiguous': ownText,
+  'env-file-not-found': ownText,
+  'drop-in-ignored': ownText,
+  'config-not-saved': ownText,
+  'notify-failed': ownText,
+  'files-not-persisted': ({ path }) =>
+    `the app wrote ${path}, which the next release will not see: list it under "persist" in ota.json`
 }
 
 /** Events that `journalctl -p warning` shows. */
@@ -88,12 +94,13 @@ export function journalLog(out: OutputStream): Log {
   return (event, facts = {}) => {
     const line = describeEvent(event, facts) ?? describeOther(event, facts)
     if (line === null) return
-    const priority = problems.test(event) || line.startsWith('warning: ') ? '<4>' : ''
+    const priority = problems.test(event) || Object.hasOwn(warnings, event) ? '<4>' : ''
     out.write(`${priority}upswell: ${facts['of'] === 'self' ? 'self-update: ' : ''}${line}\n`)
   }
 }
 
 function describeEvent(event: string, facts: Facts): string | null {
+  if (Object.hasOwn(warnings, event)) return escapeText(`warning: ${warnings[event]?.(facts)}`)
   const format = Object.hasOwn(formatters, event) ? formatters[event] : undefined
   return format === undefined ? null : escapeText(format(facts))
 }

@@ -9,7 +9,7 @@ import { escapeText, formatTable } from '../../../core/base/format-text.ts'
 import type { ParamsChange } from '../../../daemon/status/app-params.ts'
 import { printable, detailLines } from '../../../daemon/status/failure-details.ts'
 import { concat, equal, fromHex, toHex } from '../../../core/base/bytes.ts'
-import { isOtaError } from '../../../core/base/errors.ts'
+import { isOtaError, orNull } from '../../../core/base/errors.ts'
 import { drawPosition } from '../../../core/evidence/draws.ts'
 import { checkProof, deriveSeed } from '../../../core/trust/draw.ts'
 import { fromZ32 } from '../../../core/trust/z32.ts'
@@ -100,13 +100,8 @@ export function verifyPosition(release: string, place: PositionView): PositionCh
 function isProven({ key, value, index, path, root }: DrawView): boolean {
   const proof = concat([value, ...path].map(fromHex))
   const claim = { root: fromHex(root), first: 0, drawNumber: index }
-  try {
-    const found = checkProof(proof, { ...claim, key: fromZ32(key) })
-    return found !== null && toHex(found) === value
-  } catch (error) {
-    if (!isOtaError(error)) throw error
-    return false
-  }
+  const found = orNull(() => checkProof(proof, { ...claim, key: fromZ32(key) }))
+  return found !== null && toHex(found) === value
 }
 
 function mark(ok: boolean): string {

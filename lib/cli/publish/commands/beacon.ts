@@ -9,16 +9,15 @@ import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { pluralize } from '../../../core/base/format-text.ts'
 import { formatDuration } from '../../../core/base/quantities.ts'
 import { selectRoleKey, openRoleKey } from '../signing-helpers.ts'
-import { requireAuthority } from '../../../publisher/trust-store.ts'
-import { createPublisherContext } from '../io.ts'
 import type { KeyInfo } from '../../../publisher/keys/key-codec.ts'
-import type { SessionOptions } from '../../../publisher/network/peer-session.ts'
 import { withPeer } from '../../../publisher/network/with-peer.ts'
 import { beaconEveryMs, runBeacon } from '../../../publisher/network/beacon-loop.ts'
 import { waitForInitialSync } from '../../../publisher/network/evidence-sync.ts'
 import { readNetworkOptions } from '../network-options.ts'
 import type { PublisherPeer } from '../../../publisher/network/publisher-peer.ts'
 import { tryHomeLock } from '../../../publisher/home-locks.ts'
+import type { PublisherHome } from '../../../publisher/trust-store.ts'
+import { openHome } from '../home.ts'
 
 /** With a longer interval, one missed beacon makes nodes stale. */
 const EVERY_MAX_MS = 30 * MINUTE
@@ -26,8 +25,8 @@ const EVERY_MAX_MS = 30 * MINUTE
 /** `beacon run`: publishes the trust state periodically until stopped. */
 export async function beaconRun(context: CommandContext): Promise<CommandResult> {
   const { flags } = context
-  const publisher = createPublisherContext(context)
-  const authority = await requireAuthority(publisher)
+  const home = await openHome(context)
+  const { publisher, authority } = home
   const trust = currentTrust(authority.trustState).body
   const everyMs = flags.duration('every') ?? beaconEveryMs
   if (everyMs < MINUTE || everyMs > EVERY_MAX_MS) {
@@ -43,7 +42,7 @@ export async function beaconRun(context: CommandContext): Promise<CommandResult>
   const lock = await tryHomeLock(publisher, `beacon-${label}`)
   if (lock === null) throw new OtaError('LOCKED', `this home already runs a beacon as ${label}`)
   try {
-    await publishBeacons(context, { publisher, authority }, keyInfo, everyMs)
+    await publishBeacons(context, home, keyInfo, everyMs)
   } finally {
     lock.close()
   }
@@ -52,7 +51,7 @@ export async function beaconRun(context: CommandContext): Promise<CommandResult>
 
 async function publishBeacons(
   context: CommandContext,
-  { publisher, authority }: Pick<SessionOptions, 'publisher' | 'authority'>,
+  { publisher, authority }: PublisherHome,
   keyInfo: KeyInfo,
   everyMs: number
 ): Promise<void> {

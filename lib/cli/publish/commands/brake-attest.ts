@@ -1,9 +1,7 @@
 import type { Bytes } from '../../../core/base/bytes.ts'
 import { OtaError } from '../../../core/base/errors.ts'
 import { DAY } from '../../../core/base/units.ts'
-import type { Authority } from '../../../core/authority/authority.ts'
-import { ROLE, type RoleName } from '../../../core/records/authority/roles.ts'
-import type { Trust } from '../../../core/records/authority/trust.ts'
+import { ROLE } from '../../../core/records/authority/roles.ts'
 import type { Evidence } from '../../../core/records/evidence/types.ts'
 import { readEvidenceJournal } from '../../../publisher/evidence/journal.ts'
 import {
@@ -13,7 +11,6 @@ import {
 } from '../../../publisher/evidence/attest.ts'
 import { checkBrakeTime, parseReason, checkBrakeLimits } from '../../../publisher/evidence/brake.ts'
 import { signAttest, signBrake } from '../../../publisher/evidence/sign.ts'
-import type { PublisherContext } from '../../../publisher/context.ts'
 import { currentTrust } from '../../../publisher/drafts/control.ts'
 import { wipeKey, type SigningKey } from '../../../publisher/keys/key-store.ts'
 import type { KnownRelease } from '../../../core/trust/state/known-statement.ts'
@@ -23,14 +20,15 @@ import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { pluralize, escapeText } from '../../../core/base/format-text.ts'
 import { formatDuration } from '../../../core/base/quantities.ts'
 import { selectRoleKey, confirmSigning, openRoleKey } from '../signing-helpers.ts'
-import { requireAuthority } from '../../../publisher/trust-store.ts'
-import { createPublisherContext } from '../io.ts'
 import { withPeer } from '../../../publisher/network/with-peer.ts'
 import { findAdmittedRelease } from '../find-release.ts'
-import { readNetworkOptions } from '../network-options.ts'
 import { ownsFeed } from '../../../publisher/network/local-feeds.ts'
 import { publishOrThrow, waitForPeers } from '../../../publisher/network/broadcast.ts'
 import { thisPlatform } from '../../../publisher/platform.ts'
+import type { PublisherHome } from '../../../publisher/trust-store.ts'
+import { onlineUnlessAlone } from '../network-options.ts'
+import { openHome } from '../home.ts'
+import { roleMembers } from '../../../core/trust/state/quorum.ts'
 
 const REACH_MAX = 8
 /** How long to wait for a longer copy of a local feed from peers before appending to it. */
@@ -39,9 +37,9 @@ const SETTLE_MS = 2_000
 /** `brake`: holds a rollout immediately with a single key, for at most a day. */
 export async function brake(context: CommandContext): Promise<CommandResult> {
   const { out, flags } = context
-  const publisher = createPublisherContext(context)
-  const authority = await requireAuthority(publisher)
-  const release = await findAdmittedRelease(context, publisher, authority, context.args[0] ?? '')
+  const home = await openHome(context)
+  const { publisher, authority } = home
+  const release = await findAdmittedRelease(context, home)
   const { trustState } = authority
   const trust = currentTrust(trustState).body
   const request = { ...parseReason(flags.required('reason')), forMs: flags.duration('for') ?? DAY }
@@ -52,45 +50,30 @@ export async function brake(context: CommandContext): Promise<CommandResult> {
   const { network } = trustState
   const nowMs = publisher.clock.wallMs()
   checkBrakeLimits(await readEvidenceJournal(publisher, label), { network, release, nowMs })
-  const need = roleThreshold(trust, 'brake')
+  const need = trust.roles.find(({ role }) => role === ROLE.brake)?.threshold ?? 1
   const forText = formatDuration(request.forMs)
-  const data = {
-    release: release.id,
-    key: label,
-    reason: request.reason,
-    note: request.note,
-    forMs: request.forMs,
-    need
-  }
+  const data = { release: release.id, key: label, ...request, need }
   if (context.dryRun) return { data: { ...data, dryRun: true } }
   const subject = `release ${out.id(release.id)} of ${escapeText(trust.name)}`
   await confirmSigning(context, `brake ${subject} for ${forText} on every node?`)
   const key = await openRoleKey(context, publisher, keyInfo)
-  const published = await signAndPublish(context, publisher, authority, {
+  const { id, peers } = await signAndPublish(context, home, {
     key,
     delivery,
     feeds: false,
-    sign: async () =>
-      await signBrake(
-        publisher,
-        trustState,
-        { release, request },
-        { key, nowMs: publisher.clock.wallMs() }
-      )
+    sign: (now) => signBrake(publisher, trustState, { release, request }, { key, nowMs: now })
   })
-  const { id, peers } = published
   const pending = need === 1 ? '' : `; takes effect once ${need} brake keys have signed`
   const text = `brake ${out.id(id)} by ${label}: ${subject} is on hold for ${forText}${pending}`
-  out.result('brake', { ...data, brake: id, peers }, [text, deliveryMessage(peers)])
-  return { data: { ...data, brake: id, peers } }
+  return out.conclude('brake', { ...data, brake: id, peers }, [text, deliveryMessage(peers)])
 }
 
 /** `attest`: publishes the digest a builder obtained for a release. */
 export async function attest(context: CommandContext): Promise<CommandResult> {
   const { out, flags } = context
-  const publisher = createPublisherContext(context)
-  const authority = await requireAuthority(publisher)
-  const release = await findAdmittedRelease(context, publisher, authority, context.args[0] ?? '')
+  const home = await openHome(context)
+  const { publisher, authority } = home
+  const release = await findAdmittedRelease(context, home)
   const { trustState } = authority
   const trust = currentTrust(trustState).body
   checkBuildFlags(context)
@@ -98,8 +81,9 @@ export async function attest(context: CommandContext): Promise<CommandResult> {
   const delivery = readDeliveryOptions(context)
   const keyInfo = await selectRoleKey(context, publisher, trust, 'build')
   const { label } = keyInfo
-  const organisation = organisationOf(trust, label)
-  const { compared, name } = await compareLocalBuild(context, publisher, { authority, release })
+  const member = roleMembers(trust, 'build').find((one) => one.label === label)
+  const organisation = member?.organisation ?? label
+  const { compared, name } = await compareLocalBuild(context, home, release)
   checkAttestIntent(compared, { folder: name, dispute })
   const { artifact, treeDigest } = compared
   const data = {
@@ -116,33 +100,20 @@ export async function attest(context: CommandContext): Promise<CommandResult> {
   const subject = `release ${out.id(release.id)} of ${escapeText(trust.name)}`
   if (dispute) await confirmSigning(context, `dispute ${subject} and block its installation?`)
   const key = await openRoleKey(context, publisher, keyInfo)
-  const published = await signAndPublish(context, publisher, authority, {
+  const { id, peers, appended } = await signAndPublish(context, home, {
     key,
     delivery,
     feeds: await ownsFeed(publisher, trustState),
-    sign: async () =>
-      await signAttest(
-        publisher,
-        trustState.network,
-        { release, compared },
-        {
-          key,
-          nowMs: publisher.clock.wallMs()
-        }
-      )
+    sign: (nowMs) =>
+      signAttest(publisher, trustState.network, { release, compared }, { key, nowMs })
   })
-  const { id, peers, appended } = published
   const verb = compared.isEqual ? 'attests' : 'DISPUTES'
   const builder = `${escapeText(organisation)} (${label})`
   const tree = `for ${artifact.platform}: tree ${out.id(treeDigest)}`
   const text = `${builder} ${verb} ${subject} ${tree}`
   const feedLines = appended === 0 ? [] : [`appended to ${pluralize(appended, 'feed')}`]
-  out.result('attest', { ...data, attest: id, peers, feeds: appended }, [
-    text,
-    ...feedLines,
-    deliveryMessage(peers)
-  ])
-  return { data: { ...data, attest: id, peers, feeds: appended } }
+  const lines = [text, ...feedLines, deliveryMessage(peers)]
+  return out.conclude('attest', { ...data, attest: id, peers, feeds: appended }, lines)
 }
 
 function checkBuildFlags({ flags }: CommandContext): void {
@@ -156,11 +127,11 @@ function checkBuildFlags({ flags }: CommandContext): void {
 /** Compares the release with `--build`, or with a fresh build of its source. */
 async function compareLocalBuild(
   context: CommandContext,
-  publisher: PublisherContext,
-  request: { readonly authority: Authority; readonly release: KnownRelease }
+  home: PublisherHome,
+  release: KnownRelease
 ): Promise<{ readonly compared: BuildComparison; readonly name: string }> {
   const { out, flags } = context
-  const { authority, release } = request
+  const { publisher } = home
   const { source } = release.body
   const build = { platform: flags.text('platform'), localPlatform: thisPlatform() }
   if (!flags.has('recipe')) {
@@ -174,15 +145,13 @@ async function compareLocalBuild(
       released.find((tree) => tree.platform === build.localPlatform) ?? released[0] ?? trees[0]
     out.progress('packing', folder)
     const exclude = flags.list('exclude')
-    return {
-      compared: await compareBuild(publisher, release, { ...build, folder, platform, exclude }),
-      name
-    }
+    const compared = await compareBuild(publisher, release, { ...build, folder, platform, exclude })
+    return { compared, name }
   }
   const { withRecipe } = await import('./pack-source.ts')
-  const compared = await withRecipe(context, publisher, { authority, source }, async (folder) => {
-    return await compareBuild(publisher, release, { ...build, folder })
-  })
+  const compared = await withRecipe(context, home, source, (folder) =>
+    compareBuild(publisher, release, { ...build, folder })
+  )
   const recipe = source?.recipeHash
   return {
     compared: recipe === undefined ? compared : { ...compared, recipe },
@@ -195,30 +164,35 @@ interface PublishRequest {
   readonly delivery: DeliveryOptions
   /** Whether to also append the evidence to the local feeds. */
   readonly feeds: boolean
-  readonly sign: () => Promise<Evidence>
+  readonly sign: (nowMs: number) => Promise<Evidence>
 }
 
 /** Connects, signs, wipes the key, then waits until peers have the evidence. */
 export async function signAndPublish(
   context: CommandContext,
-  publisher: PublisherContext,
-  authority: Authority,
+  home: PublisherHome,
   { key, delivery, feeds, sign }: PublishRequest
 ): Promise<{ readonly id: Bytes; readonly peers: number; readonly appended: number }> {
+  const { publisher } = home
   try {
-    const network = delivery.alone ? null : await readNetworkOptions(context, publisher)
-    return await withPeer(context, { publisher, authority, network, feeds }, async (peer) => {
-      const evidence = await sign()
-      wipeKey(key)
-      const id = evidenceId(evidence)
-      const subject = `${evidence.body.tag} ${toShortZ32(id)}`
-      const sinceSteadyMs = publisher.clock.steadyMs()
-      await publishOrThrow(peer, subject, evidence)
-      const appended = feeds ? await peer.append(evidence.wire, delivery.alone ? 0 : SETTLE_MS) : 0
-      const since = { what: subject, reach: delivery.reach, sinceSteadyMs }
-      const peers = await waitForPeers(context, publisher, peer, since)
-      return { id, peers, appended }
-    })
+    return await withPeer(
+      context,
+      { ...(await onlineUnlessAlone(context, home)), feeds },
+      async (peer) => {
+        const evidence = await sign(publisher.clock.wallMs())
+        wipeKey(key)
+        const id = evidenceId(evidence)
+        const subject = `${evidence.body.tag} ${toShortZ32(id)}`
+        const sinceSteadyMs = publisher.clock.steadyMs()
+        await publishOrThrow(peer, subject, evidence)
+        const appended = feeds
+          ? await peer.append(evidence.wire, delivery.alone ? 0 : SETTLE_MS)
+          : 0
+        const since = { what: subject, reach: delivery.reach, sinceSteadyMs }
+        const peers = await waitForPeers(context, publisher, peer, since)
+        return { id, peers, appended }
+      }
+    )
   } finally {
     wipeKey(key)
   }
@@ -241,13 +215,4 @@ export function deliveryMessage(peers: number): string {
   return peers === 0
     ? 'stored locally, no peer has it: keep `ota-publish seed` running until nodes do'
     : `delivered to ${pluralize(peers, 'peer')}`
-}
-
-function roleThreshold(trust: Trust, role: RoleName): number {
-  return trust.roles.find((entry) => entry.role === ROLE[role])?.threshold ?? 1
-}
-
-function organisationOf(trust: Trust, label: string): string {
-  const members = trust.roles.find(({ role }) => role === ROLE.build)?.members ?? []
-  return members.find((member) => member.label === label)?.organisation ?? label
 }

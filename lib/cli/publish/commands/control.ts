@@ -12,18 +12,17 @@ import {
 } from '../../../publisher/drafts/control.ts'
 import { requireRelease } from '../../../publisher/drafts/release.ts'
 import { highestSigned } from '../../../publisher/keys/signing-journal.ts'
-import { draftName, encodeDraftRequest } from '../../../publisher/drafts/request.ts'
-import type { Authority } from '../../../core/authority/authority.ts'
+import { draftName } from '../../../publisher/drafts/request.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { escapeText } from '../../../core/base/format-text.ts'
 import { findByIdPrefix } from '../../../core/trust/find-by-id-prefix.ts'
 import { formatDuration } from '../../../core/base/quantities.ts'
-import { requireAuthority, resolveRelease } from '../../../publisher/trust-store.ts'
-import { createPublisherContext, writeLine } from '../io.ts'
-import { publishDraft } from '../publish-draft.ts'
+import { resolveRelease, type PublisherHome } from '../../../publisher/trust-store.ts'
 import { releaseName } from '../../../publisher/release/select.ts'
 import { parseFloor } from '../../../publisher/operations/propose.ts'
 import { normalizeNote } from '../../../core/base/user-text.ts'
+import { decide } from '../publish-draft.ts'
+import { openHome } from '../home.ts'
 
 /** Maximum number of stages in a plan. */
 const STAGES_MAX = 64
@@ -36,14 +35,12 @@ const EFFECTS: Readonly<Record<ControlOptions['action'], string>> = {
   widen: 'the rollout advances to a later stage'
 }
 
-const emptyRequest = { floor: null, stage: 0, lifts: [], exclude: [] }
-
 export async function pauseRelease(context: CommandContext): Promise<CommandResult> {
-  return await control(context, 'pause', emptyRequest)
+  return await control(context, 'pause')
 }
 
 export async function abortRelease(context: CommandContext): Promise<CommandResult> {
-  return await control(context, 'abort', { ...emptyRequest, floor: context.flags.text('floor') })
+  return await control(context, 'abort', { floor: context.flags.text('floor') })
 }
 
 /**
@@ -51,75 +48,67 @@ export async function abortRelease(context: CommandContext): Promise<CommandResu
  */
 export async function widenRelease(context: CommandContext): Promise<CommandResult> {
   const text = context.flags.text('to')
-  if (text === null) return await control(context, 'widen', emptyRequest)
+  if (text === null) return await control(context, 'widen')
   const stage = /^\d+$/.test(text) ? Number(text) : 0
   if (stage < 1 || stage > STAGES_MAX) {
     throw new OtaError('USAGE', `--to must be a stage number, got "${escapeText(text)}"`, {
       hint: 'to see the stages, run: ota-publish watch --once'
     })
   }
-  return await control(context, 'widen', { ...emptyRequest, stage })
+  return await control(context, 'widen', { stage })
 }
 
 export async function resumeRelease(context: CommandContext): Promise<CommandResult> {
   const lifts = context.flags.list('lift')
   const exclude = context.flags.list('exclude').map(fromZ32)
-  return await control(context, 'resume', { ...emptyRequest, lifts, exclude })
+  return await control(context, 'resume', { lifts, exclude })
 }
 
 interface ControlRequest {
-  readonly floor: string | null
-  readonly stage: number
+  readonly floor?: string | null
+  readonly stage?: number
   /** Ids or id prefixes. If empty, the user is prompted for each blocker. */
-  readonly lifts: readonly string[]
-  readonly exclude: readonly Bytes[]
+  readonly lifts?: readonly string[]
+  readonly exclude?: readonly Bytes[]
 }
 
 async function control(
   context: CommandContext,
   action: ControlOptions['action'],
-  request: ControlRequest
+  request: ControlRequest = {}
 ): Promise<CommandResult> {
   const { out, flags, args } = context
-  const publisher = createPublisherContext(context)
-  const authority = await requireAuthority(publisher)
+  const home = await openHome(context)
+  const { publisher, authority } = home
   const { trustState } = authority
   const release = requireRelease(trustState, resolveRelease(trustState, args[0] ?? ''))
   const isResume = action === 'resume'
-  const blockers = isResume ? await loadBlockers(context, publisher, authority, release) : []
-  const lifts = isResume ? await chooseLifts(context, publisher, blockers, request.lifts) : []
+  const blockers = isResume ? await loadBlockers(context, home, release) : []
+  const lifts = isResume ? await chooseLifts(context, publisher, blockers, request.lifts ?? []) : []
   const { network } = trustState
   const signed = await highestSigned(publisher, network, { tag: 'resume', release: release.id })
   const draft = draftControl(trustState, release, {
     action,
     signed: signed ?? 0,
     reason: normaliseReason(flags.text('reason')),
-    floor: parseFloor(trustState, request.floor),
-    stage: request.stage,
+    floor: parseFloor(trustState, request.floor ?? null),
+    stage: request.stage ?? 0,
     lifts,
     inForce: blockers,
-    exclude: request.exclude,
+    exclude: request.exclude ?? [],
     nowMs: publisher.clock.wallMs()
   })
-  const path = flags.text('output') ?? `${action}-${out.id(release.id)}.req`
-  await writeLine(context, publisher, { path, bytes: encodeDraftRequest(draft) })
   const lifted = lifts.length === 0 ? '' : `  lifts ${lifts.map((id) => out.id(id)).join(', ')}`
   const { resume: number = 0, stage = 0 } = draft.body.tag === 'control' ? draft.body.control : {}
-  const data = {
-    control: draft.id,
-    action,
-    release: release.id,
-    number,
-    stage,
-    lifts,
-    request: path
-  }
+  const data = { control: draft.id, action, release: release.id, number, stage, lifts }
   const to = action === 'widen' ? `  to stage ${stage}` : ''
   const text = `${draftName(draft)} of release ${out.id(release.id)}${to}${lifted}: ${EFFECTS[action]}`
-  out.result(action, data, text)
-  const subject = `the ${action} of ${releaseName(release)}`
-  const published = await publishDraft(context, publisher, { draft, path, subject })
-  return { data: { ...data, published } }
+  return await decide(context, publisher, {
+    draft,
+    file: `${action}-${out.id(release.id)}.req`,
+    subject: `the ${action} of ${releaseName(release)}`,
+    result: { tag: action, data, text }
+  })
 }
 
 function normaliseReason(text: string | null): string {
@@ -132,15 +121,14 @@ function normaliseReason(text: string | null): string {
 /** Loads the release's blockers, querying peers if any are configured. */
 async function loadBlockers(
   context: CommandContext,
-  publisher: PublisherContext,
-  authority: Authority,
+  home: PublisherHome,
   release: KnownRelease
 ): Promise<readonly ReleaseBlocker[]> {
   const { releaseObjections } = await import('../../../publisher/network/evidence-sync.ts')
   const { loadEvidence } = await import('../query-evidence.ts')
-  const pool = await loadEvidence(context, publisher, authority)
-  const objections = releaseObjections(pool, release, publisher.clock.wallMs())
-  return activeBlockers(authority.trustState, release.id, objections)
+  const pool = await loadEvidence(context, home)
+  const objections = releaseObjections(pool, release, home.publisher.clock.wallMs())
+  return activeBlockers(home.authority.trustState, release.id, objections)
 }
 
 /** Lists the blockers and returns those named or confirmed for lifting. */

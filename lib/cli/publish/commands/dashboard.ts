@@ -11,10 +11,9 @@ import { takeSnapshot } from '../../../publisher/fleet/snapshot.ts'
 import type { DashboardData } from '../../../publisher/fleet/types.ts'
 import { recordFailures } from '../../../publisher/guards/failed-releases.ts'
 import { withObserver } from '../../../publisher/fleet/with-observer.ts'
-import { requireAuthority } from '../../../publisher/trust-store.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
-import { createPublisherContext } from '../io.ts'
-import { readNetworkOptions } from '../network-options.ts'
+import { online } from '../network-options.ts'
+import { openHome } from '../home.ts'
 
 /** Events wait this long after startup, so that they do not describe an outdated home. */
 const syncMs = 8 * SECOND
@@ -24,14 +23,13 @@ export async function dashboard(context: CommandContext): Promise<CommandResult>
   const { out, signal } = context
   const listen = readListenOptions(context)
   const webhookOptions = readWebhookOptions(context)
-  const publisher = createPublisherContext(context)
+  const home = await online(context, await openHome(context))
+  const { publisher, authority } = home
   const { clock } = publisher
-  const authority = await requireAuthority(publisher)
-  const network = await readNetworkOptions(context, publisher)
   if (context.dryRun) return {}
   const warn = (text: string): void => out.warn(text)
   const webhook = webhookOptions && (await Webhook.open({ ...publisher, warn }, webhookOptions))
-  return await withObserver(context, { publisher, authority, network }, async ({ observer }) => {
+  return await withObserver(context, home, async ({ observer }) => {
     let data: DashboardData = { ...takeSnapshot(observer, authority.trustState), adoption: {} }
     const server = await serveDashboard({ ...listen, read: () => data })
     const { url } = server
@@ -63,7 +61,7 @@ function readListenOptions({ flags }: CommandContext): Omit<ServerOptions, 'read
   if (digits === undefined || Number(digits) > 65_535) {
     throw new OtaError('USAGE', `--listen must be PORT or HOST:PORT, got "${text}"`)
   }
-  const allowedHosts = flags.list('allow-host').flatMap((list) => list.split(','))
+  const allowedHosts = flags.commaList('allow-host')
   const invalid = allowedHosts.find((host) => !/^[\w.-]+$/.test(host))
   if (invalid !== undefined) {
     throw new OtaError('USAGE', `--allow-host must be a host name without a port, got "${invalid}"`)

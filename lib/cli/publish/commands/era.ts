@@ -1,6 +1,5 @@
 import { OtaError } from '../../../core/base/errors.ts'
 import { MINUTE } from '../../../core/base/units.ts'
-import type { PublisherContext } from '../../../publisher/context.ts'
 import {
   draftAnnounce,
   draftCancel,
@@ -8,7 +7,7 @@ import {
   defaultEraTerms
 } from '../../../publisher/drafts/era.ts'
 import { highestSigned } from '../../../publisher/keys/signing-journal.ts'
-import { draftName, encodeDraftRequest, type Draft } from '../../../publisher/drafts/request.ts'
+import { draftName, type Draft } from '../../../publisher/drafts/request.ts'
 import type { Authority } from '../../../core/authority/authority.ts'
 import {
   collectEraReports,
@@ -18,12 +17,14 @@ import {
 import { eraPlans, type EraDate } from '../../../core/rollout/eras/plans.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { escapeText, formatTable } from '../../../core/base/format-text.ts'
-import { formatAge, parseDuration, parseShare } from '../../../core/base/quantities.ts'
+import { formatAge } from '../../../core/base/quantities.ts'
 import { parseDateTime } from '../../../host/system/date-time.ts'
-import { requireAuthority } from '../../../publisher/trust-store.ts'
-import { createPublisherContext, writeLine } from '../io.ts'
-import { publishDraft } from '../publish-draft.ts'
+import { createPublisherContext } from '../io.ts'
 import { eraData, eraRow } from '../review/era.ts'
+import type { Pool } from '../../../core/evidence/pool.ts'
+import type { PublisherHome } from '../../../publisher/trust-store.ts'
+import { decide } from '../publish-draft.ts'
+import { openHome } from '../home.ts'
 
 /** Longer than for `watch`, since the date affects the whole fleet. */
 const CENSUS_TIMEOUT_MS = MINUTE
@@ -33,11 +34,9 @@ const CENSUS_TIMEOUT_MS = MINUTE
  */
 export async function eraAnnounce(context: CommandContext): Promise<CommandResult> {
   const { flags } = context
-  const notice = flags.text('notice')
-  const share = flags.text('share')
   const terms = {
-    noticeMs: notice === null ? defaultEraTerms.noticeMs : parseDuration(notice, '--notice'),
-    thresholdPpm: share === null ? defaultEraTerms.thresholdPpm : parseShare(share, '--share'),
+    noticeMs: flags.duration('notice') ?? defaultEraTerms.noticeMs,
+    thresholdPpm: flags.share('share') ?? defaultEraTerms.thresholdPpm,
     censuses: flags.count('censuses', 1, 4) ?? defaultEraTerms.censuses
   }
   return await writeEraDraft(context, ({ trustState }, name, drafting) =>
@@ -58,7 +57,7 @@ export async function eraDate(context: CommandContext): Promise<CommandResult> {
   return await writeEraDraft(context, async (authority, name, drafting) => {
     const { trustState } = authority
     const plan = eraPlans(trustState).find((candidate) => candidate.name === name)
-    const reports = await collectCensuses(context, publisher, authority)
+    const reports = await collectCensuses(context, { publisher, authority })
     const readiness = eraReadiness(plan ?? { bit: 0, ...defaultEraTerms }, reports)
     return draftDate(trustState, name, { date, onShort, forced, readiness, ...drafting })
   })
@@ -75,15 +74,14 @@ export async function eraCancel(context: CommandContext): Promise<CommandResult>
 /** `era show`: lists each era with its start date and fleet support. */
 export async function eraShow(context: CommandContext): Promise<CommandResult> {
   const { out } = context
-  const publisher = createPublisherContext(context)
-  const authority = await requireAuthority(publisher)
-  const plans = eraPlans(authority.trustState)
+  const home = await openHome(context)
+  const plans = eraPlans(home.authority.trustState)
   if (plans.length === 0) {
     out.note('no era is announced')
     return { data: { eras: 0 } }
   }
-  const reports = await collectCensuses(context, publisher, authority)
-  const nowMs = publisher.clock.wallMs()
+  const reports = await collectCensuses(context, home)
+  const nowMs = home.publisher.clock.wallMs()
   const rows = plans.map((plan) => {
     const readiness = eraReadiness(plan, reports)
     out.result('era', eraData(plan, readiness, nowMs), null)
@@ -102,39 +100,29 @@ type Drafter = (
 ) => Draft | Promise<Draft>
 
 async function writeEraDraft(context: CommandContext, drafter: Drafter): Promise<CommandResult> {
-  const { out, args, flags } = context
-  const [name = ''] = args
-  const publisher = createPublisherContext(context)
-  const authority = await requireAuthority(publisher)
+  const [name = ''] = context.args
+  const { publisher, authority } = await openHome(context)
   const signed = await highestSigned(publisher, authority.trustState.network, { tag: 'era', name })
   const drafting = { nowMs: publisher.clock.wallMs(), signed: signed ?? 0 }
   const draft = await drafter(authority, name, drafting)
   if (draft.body.tag !== 'era') throw new Error('expected an era draft')
   const { action, seq, bit } = draft.body.era
-  const path = flags.text('output') ?? `era-${name}-${seq}.req`
-  await writeLine(context, publisher, { path, bytes: encodeDraftRequest(draft) })
-  const data = { era: name, action, seq, bit, statement: draft.id, request: path }
-  out.result(
-    `era-${action}`,
-    data,
-    `${draftName(draft)}: ${action} ${escapeText(name)}, seq ${seq}`
-  )
-  const subject = `${draftName(draft)}, "${action} ${escapeText(name)}"`
-  const published = await publishDraft(context, publisher, { draft, path, subject })
-  return { data: { ...data, published } }
+  const data = { era: name, action, seq, bit, statement: draft.id }
+  const change = `${action} ${escapeText(name)}`
+  return await decide(context, publisher, {
+    draft,
+    file: `era-${name}-${seq}.req`,
+    subject: `${draftName(draft)}, "${change}"`,
+    result: { tag: `era-${action}`, data, text: `${draftName(draft)}: ${change}, seq ${seq}` }
+  })
 }
 
-async function collectCensuses(
-  context: CommandContext,
-  publisher: PublisherContext,
-  authority: Authority
-): Promise<EraReports> {
+async function collectCensuses(context: CommandContext, home: PublisherHome): Promise<EraReports> {
   const { queryPeers } = await import('../query-evidence.ts')
   const timeoutMs = context.timeoutMs ?? CENSUS_TIMEOUT_MS
-  const nowMs = (): number => publisher.clock.wallMs()
-  const pool = await queryPeers({ ...context, timeoutMs }, publisher, authority, (synced) => {
-    return synced.eraCensus(nowMs()).now.length
-  })
+  const nowMs = (): number => home.publisher.clock.wallMs()
+  const counted = (synced: Pool): number => synced.eraCensus(nowMs()).now.length
+  const pool = await queryPeers({ ...context, timeoutMs }, home, counted)
   return collectEraReports(pool, nowMs())
 }
 

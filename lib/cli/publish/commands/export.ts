@@ -1,13 +1,9 @@
 import { checkOutputPath } from '../../../net/offline/check-output-path.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { exportBundle, selectExportRelease } from '../../../net/offline/export-bundle.ts'
-import { resolveBundleOutput } from '../../shared/bundle-path.ts'
 import { exportMirror } from '../../../net/offline/export-mirror.ts'
-import { OtaError } from '../../../core/base/errors.ts'
 import type { PublisherContext } from '../../../publisher/context.ts'
 import type { KnownRelease } from '../../../core/trust/state/known-statement.ts'
-import { requireAuthority } from '../../../publisher/trust-store.ts'
-import { absolute, createPublisherContext } from '../io.ts'
 import { withPeer } from '../../../publisher/network/with-peer.ts'
 import {
   tryBuildTree,
@@ -18,19 +14,15 @@ import {
 import { createExportDeps } from '../../../publisher/network/export-deps.ts'
 import type { PublisherPeer } from '../../../publisher/network/publisher-peer.ts'
 import { warnOfExpiry } from '../../../publisher/trust-expiry.ts'
+import { exportPath } from '../../shared/bundle-path.ts'
+import { openHome } from '../home.ts'
 
 /** `export`: writes statements and release data to a bundle or mirror, for nodes without peers. */
 export async function exportRelease(context: CommandContext): Promise<CommandResult> {
   const { out, flags, args, signal } = context
-  const publisher = createPublisherContext(context)
-  const authority = await requireAuthority(publisher)
+  const { publisher, authority } = await openHome(context)
   const mirror = flags.text('mirror')
-  if (mirror !== null && flags.text('output') !== null) {
-    throw new OtaError('USAGE', 'cannot export a file and a mirror at the same time', {
-      hint: 'give either -o FILE or --mirror DIR'
-    })
-  }
-  const file = mirror === null ? resolveBundleOutput(flags.text('output')) : absolute(mirror)
+  const file = exportPath(flags, 'give either -o FILE or --mirror DIR')
   const release = selectExportRelease(authority.trustState, args[0] ?? '')
   if (mirror === null) await checkOutputPath(publisher.disk, file)
   warnOfExpiry(context, publisher, authority.trustState)
@@ -39,24 +31,14 @@ export async function exportRelease(context: CommandContext): Promise<CommandRes
     const deps = createExportDeps(publisher, peer, authority)
     const onBytes = (bytes: number): void => out.progress('writing', `${bytes} bytes`)
     const served = servedReleases(authority.trustState)
-    if (mirror !== null) {
-      const releases = release === null ? served : [release]
-      await buildMissingCores(context, publisher, peer, releases)
-      const request = { folder: file, releases, kept: served, signal, onBytes }
-      const view = await exportMirror(deps, request)
-      out.result('mirror', { ...view }, [view.message, `join    ${view.join}`])
-      return { data: { ...view } }
-    }
-    await buildMissingCores(
-      context,
-      publisher,
-      peer,
-      release === null ? newestPerChannel(served) : [release]
-    )
-    const noFilter = { channel: null, platform: null }
-    const view = await exportBundle(deps, { file, release, ...noFilter, signal, onBytes })
-    out.result('export', { ...view }, [view.message, `join    ${view.join}`])
-    return { data: { ...view } }
+    const usual = mirror === null ? newestPerChannel(served) : served
+    const releases = release === null ? usual : [release]
+    await buildMissingCores(context, publisher, peer, releases)
+    const view = await (mirror === null
+      ? exportBundle(deps, { file, release, channel: null, platform: null, signal, onBytes })
+      : exportMirror(deps, { folder: file, releases, kept: served, signal, onBytes }))
+    const lines = [view.message, `join    ${view.join}`]
+    return out.conclude(mirror === null ? 'export' : 'mirror', { ...view }, lines)
   })
 }
 

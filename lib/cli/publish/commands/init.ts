@@ -6,7 +6,8 @@ import {
   explainTrust,
   draftInitialTrust,
   trustWarnings,
-  type Builder
+  type Builder,
+  type InitialTrustOptions
 } from '../../../publisher/drafts/initial-trust.ts'
 import { readCard } from '../../../publisher/keys/card.ts'
 import {
@@ -16,7 +17,7 @@ import {
   wipeKey,
   type SigningKey
 } from '../../../publisher/keys/key-store.ts'
-import { encodeDraftRequest, type Draft } from '../../../publisher/drafts/request.ts'
+import type { Draft } from '../../../publisher/drafts/request.ts'
 import { signDraft } from '../../../publisher/sign.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { refuseOtherNetwork, requireAuthority } from '../../../publisher/trust-store.ts'
@@ -26,10 +27,9 @@ import {
   createPublisherContext,
   keyMemory,
   newPassphrase,
-  writeLine,
-  wroteMessage
+  wroteMessage,
+  writeRequest
 } from '../io.ts'
-import { Passphrases, openKey } from '../open-key.ts'
 import {
   addressesForInvite,
   advertisedAddress,
@@ -40,6 +40,8 @@ import {
 import { readAddressFlags } from '../network-options.ts'
 import { issueInvites } from './invite.ts'
 import { externalReaderKey } from '../../../publisher/keys/reader-key.ts'
+import { DelegatingError } from '../../../core/base/delegating-error.ts'
+import { openRoleKey } from '../signing-helpers.ts'
 
 const MEMBERS_MAX = 64
 /** Flags that cannot be combined with `--solo`. */
@@ -66,8 +68,9 @@ async function initMultiSigner(context: CommandContext): Promise<CommandResult> 
   }
   const cards = await readCards(publisher, flags.list('card'))
   if (cards.length === 0) {
-    throw new OtaError('USAGE', 'init needs a --card for every signer', {
-      hint: 'each signer runs: ota-publish keys new --label NAME; for a single signer, use --solo'
+    throw new DelegatingError('USAGE', 'init needs a --card for every signer', {
+      hint: 'each signer runs: ota-publish keys new --label NAME; for a single signer, use --solo',
+      forOthers: ['keys new']
     })
   }
   const draft = draftTrust(context, publisher, {
@@ -78,12 +81,11 @@ async function initMultiSigner(context: CommandContext): Promise<CommandResult> 
     builders: await readBuilders(publisher, flags.list('builder'))
   })
   const path = flags.text('output') ?? 't1.req'
-  await writeLine(context, publisher, { path, bytes: encodeDraftRequest(draft) })
+  await writeRequest(context, publisher, path, draft)
   const data = reportTrust(context, draft)
   await saveAddressFlags(context, publisher)
-  context.out.note(
-    `${wroteMessage(context, path)}: every listed key must sign: ota-publish sign ${path}`
-  )
+  const next = `every listed key must sign: ota-publish sign ${path}`
+  context.out.note(`${wroteMessage(context, path)}: ${next}`, ['sign'])
   return { data: { ...data, request: path } }
 }
 
@@ -91,8 +93,7 @@ async function initMultiSigner(context: CommandContext): Promise<CommandResult> 
 async function initSolo(context: CommandContext): Promise<CommandResult> {
   const { flags, out } = context
   for (const name of MULTI_SIGNER_FLAGS) {
-    const isSet = flags.has(name) && (flags.list(name).length > 0 || flags.text(name) !== null)
-    if (isSet) throw new OtaError('USAGE', `--solo and --${name} are mutually exclusive`)
+    if (flags.has(name)) throw new OtaError('USAGE', `--solo and --${name} are mutually exclusive`)
   }
   const publisher = createPublisherContext(context)
   // Fail before prompting for a passphrase.
@@ -120,13 +121,13 @@ async function initSolo(context: CommandContext): Promise<CommandResult> {
     const entry = await signDraft(publisher, draft, { key, trust: null })
     const { commitDraft } = await import('../commit-draft.ts')
     await saveAddressFlags(context, publisher)
-    const result = await commitDraft(context, publisher, {
+    const commit = {
       draft,
       entries: [entry],
       requestName: 'the first trust',
-      wait: 'alone',
-      carryover: { dropped: [], answers: [] }
-    })
+      wait: 'alone'
+    } as const
+    const result = await commitDraft(context, publisher, commit)
     out.note(`back up ${publisher.paths.keys} and the passphrase: nothing can replace this key`)
     if (invite !== null) await writeFirstInvite(context, publisher, key, invite)
     else if (flags.has('private')) {
@@ -191,14 +192,9 @@ async function soloKey(context: CommandContext, publisher: PublisherContext): Pr
   const label = requested ?? keys[0]?.label ?? 'me'
   const existing = keys.find((key) => key.label === label)
   if (existing === undefined) return await newSoloKey(context, publisher, label)
-  const passphrases = new Passphrases(context)
-  try {
-    if (context.flags.has('private') && context.flags.has('sign-with') && !existing.isExternal)
-      throw new OtaError('USAGE', `key "${label}" decrypts with its passphrase: omit --sign-with`)
-    return await openKey(context, publisher, existing, { passphrases, draws: false })
-  } finally {
-    passphrases.wipe()
-  }
+  if (context.flags.has('private') && context.flags.has('sign-with') && !existing.isExternal)
+    throw new OtaError('USAGE', `key "${label}" decrypts with its passphrase: omit --sign-with`)
+  return await openRoleKey(context, publisher, existing)
 }
 
 async function newSoloKey(
@@ -215,26 +211,18 @@ async function newSoloKey(
   const passphrase = await newPassphrase(context, label)
   try {
     const { feedKey } = await import('../../../net/feed/core-manager.ts')
-    await createKey(publisher, {
-      label,
-      passphrase,
-      memory: keyMemory(context),
-      feedKeyOf: feedKey,
-      external: null
-    })
+    const memory = keyMemory(context)
+    await createKey(publisher, { label, passphrase, memory, feedKeyOf: feedKey, external: null })
     return await unlockKey(publisher, label, passphrase)
   } finally {
     passphrase.fill(0)
   }
 }
 
-interface Signers {
-  readonly cards: readonly Card[]
-  readonly enrollers: readonly Card[]
-  readonly beacons: readonly Card[]
-  readonly drawSigners: readonly Card[]
-  readonly builders: readonly Builder[]
-}
+type Signers = Pick<
+  InitialTrustOptions,
+  'cards' | 'enrollers' | 'beacons' | 'drawSigners' | 'builders'
+>
 
 function draftTrust(context: CommandContext, publisher: PublisherContext, signers: Signers): Draft {
   const { flags } = context
@@ -277,10 +265,7 @@ function reportTrust(context: CommandContext, draft: Draft) {
   return data
 }
 
-async function readCards(
-  publisher: PublisherContext,
-  paths: readonly string[]
-): Promise<readonly Card[]> {
+async function readCards(publisher: PublisherContext, paths: readonly string[]): Promise<Card[]> {
   const cards: Card[] = []
   for (const path of paths) cards.push(await readCard(publisher, path))
   return cards

@@ -19,8 +19,7 @@ import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { pluralize } from '../../../core/base/format-text.ts'
 import { withEnrolKey, type EnrolKey } from '../enrol-key.ts'
 import { selectRoleKey } from '../signing-helpers.ts'
-import { requireAuthority } from '../../../publisher/trust-store.ts'
-import { createPublisherContext, wroteMessage } from '../io.ts'
+import { wroteMessage } from '../io.ts'
 import {
   addressesForInvite,
   resolveSettings,
@@ -31,12 +30,13 @@ import type { Authority } from '../../../core/authority/authority.ts'
 import { readSeederRecord } from '../../../publisher/network/seeder-record.ts'
 import { isPrivateNetwork } from '../../../publisher/private/usable-record.ts'
 import { decodeInviteFile } from '../../../core/records/signer-exchange.ts'
+import { openHome } from '../home.ts'
 
 /** `invite`: writes an invite signed by one enrol key. The file is a secret. */
 export async function invite(context: CommandContext): Promise<CommandResult> {
   const { flags } = context
-  const publisher = createPublisherContext(context)
-  const authority = await requireAuthority(publisher)
+  const home = await openHome(context)
+  const { publisher, authority } = home
   const { trustState } = authority
   const slots = flags.count('slots', 1, 65_535) ?? 1
   const weight = flags.count('weight', 1, 65_535) ?? 1
@@ -56,7 +56,7 @@ export async function invite(context: CommandContext): Promise<CommandResult> {
     : await addressesForInvite(publisher, settings)
   const options = { slots, labels, notAfterMs, nowMs, mayVote, weight, addresses }
   const keyInfo = await selectRoleKey(context, publisher, currentTrust(trustState).body, 'enrol')
-  await withEnrolKey(context, { publisher, trustState }, keyInfo, async (key) => {
+  await withEnrolKey(context, home, keyInfo, async (key) => {
     const issue = (): Promise<void> =>
       issueInvites(context, publisher, paths, { ...key, options, authority })
     // Before the first release, the key record can travel with it.
@@ -66,7 +66,7 @@ export async function invite(context: CommandContext): Promise<CommandResult> {
     const seeder = await readSeederRecord(publisher)
     const own = await resolveSettings(publisher, readAddressFlags(context), null, seeder)
     const network = await toNetworkOptions(publisher, own, null)
-    await shareKeyRecord(context, publisher, { authority, network }, issue)
+    await shareKeyRecord(context, { ...home, network }, issue)
   })
   return { data }
 }

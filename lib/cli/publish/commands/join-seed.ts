@@ -1,25 +1,22 @@
-import type { Bytes } from '../../../core/base/bytes.ts'
 import { OtaError } from '../../../core/base/errors.ts'
 import { SECOND } from '../../../core/base/units.ts'
-import type { Authority } from '../../../core/authority/authority.ts'
 import { sleep } from '../../../core/base/sleep.ts'
 import { formatJoin, parseJoin } from '../../../core/trust/join-string.ts'
-import type { PublisherContext } from '../../../publisher/context.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { pluralize } from '../../../core/base/format-text.ts'
 import { parseSize } from '../../../core/base/quantities.ts'
 import {
-  requireAuthority,
   openAuthorityFor,
   readJoin,
-  writeJoin
+  writeJoin,
+  type PublisherHome
 } from '../../../publisher/trust-store.ts'
 import { createPublisherContext } from '../io.ts'
 import { readNetworkOptions, savePeerFlags } from '../network-options.ts'
 import { warnOfExpiry } from '../../../publisher/trust-expiry.ts'
 import { syncHome } from '../../../publisher/network/sync.ts'
-import { syncIfConfigured } from '../sync-option.ts'
 import { openSeeder, uploadBytesPerSecondMin } from '../../../publisher/api/seeder.ts'
+import { syncIfConfigured, openHome } from '../home.ts'
 
 /** How long `join` looks for a peer that has the trust. */
 const JOIN_MS = 10 * SECOND
@@ -27,16 +24,16 @@ const POLL_MS = SECOND
 
 /** `join`: follows a network; without JOIN it prints the newest join string. */
 export async function join(context: CommandContext): Promise<CommandResult> {
-  const publisher = createPublisherContext(context)
   const text = context.args[0]
-  if (text === undefined) return await printJoin(context, publisher)
+  if (text === undefined) return await printJoin(context)
+  const publisher = createPublisherContext(context)
   const wanted = parseJoin(text)
   if (context.dryRun) return { data: { join: text } }
   await writeJoin(publisher, wanted)
   await savePeerFlags(context, publisher)
   const authority = await openAuthorityFor(publisher, wanted)
-  if (authority.trustState.trust === null) await fetchTrust(context, publisher, authority)
-  else await syncIfConfigured(context, publisher, authority)
+  if (authority.trustState.trust === null) await fetchTrust(context, { publisher, authority })
+  else await syncIfConfigured(context, { publisher, authority })
   warnOfExpiry(context, publisher, authority.trustState)
   const { trust, network } = authority.trustState
   const data = { network, trust: trust?.body.version ?? null, join: text }
@@ -53,11 +50,8 @@ export async function join(context: CommandContext): Promise<CommandResult> {
 }
 
 /** Finding no peers is not an error: the trust can be fetched later. */
-async function fetchTrust(
-  context: CommandContext,
-  publisher: PublisherContext,
-  authority: Authority
-): Promise<void> {
+async function fetchTrust(context: CommandContext, home: PublisherHome): Promise<void> {
+  const { publisher, authority } = home
   const network = await readNetworkOptions(context, publisher)
   if (network.bootstrap === 'none' && network.peers.length === 0) return
   const options = { ...context, timeoutMs: context.timeoutMs ?? JOIN_MS }
@@ -67,28 +61,19 @@ async function fetchTrust(
   }
 }
 
-async function printJoin(
-  context: CommandContext,
-  publisher: PublisherContext
-): Promise<CommandResult> {
-  const authority = await requireAuthority(publisher)
+async function printJoin(context: CommandContext): Promise<CommandResult> {
+  const { publisher, authority } = await openHome(context)
   const { network, trust } = authority.trustState
-  const stored = await readJoin(publisher)
-  const checkpoint = trust === null ? (stored?.checkpoint ?? null) : toCheckpoint(trust)
-  const text = formatJoin(network, checkpoint)
-  context.out.result('join', { network, join: text }, text)
-  return { data: { network, join: text } }
-}
-
-function toCheckpoint(trust: { readonly id: Bytes; readonly body: { readonly version: number } }) {
-  return { version: trust.body.version, id: trust.id }
+  const newest = trust && { version: trust.body.version, id: trust.id }
+  const text = formatJoin(network, newest ?? (await readJoin(publisher))?.checkpoint ?? null)
+  return context.out.conclude('join', { network, join: text }, text)
 }
 
 /** `seed`: serves statements and tree cores, and follows the network, until it is stopped. */
 export async function seed(context: CommandContext): Promise<CommandResult> {
   const { out, flags, args, signal } = context
-  const publisher = createPublisherContext(context)
-  const { network } = (await requireAuthority(publisher)).trustState
+  const { publisher, authority } = await openHome(context)
+  const { network } = authority.trustState
   const mirror = flags.text('mirror')
   const seeder = await openSeeder(
     { operation: context, publisher, network: () => readNetworkOptions(context, publisher) },

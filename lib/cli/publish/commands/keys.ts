@@ -8,14 +8,21 @@ import {
   importKey,
   listKeys,
   wipeKey,
+  requireKeys,
   type NewKey
 } from '../../../publisher/keys/key-store.ts'
 import { toLine } from '../../../core/trust/z32-file.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { formatTable } from '../../../core/base/format-text.ts'
-import { createPublisherContext, keyMemory, newPassphrase, writeLine, wroteMessage } from '../io.ts'
+import {
+  createPublisherContext,
+  keyMemory,
+  newPassphrase,
+  writeLine,
+  wroteMessage,
+  readUserFile
+} from '../io.ts'
 import { externalSignerFor, readPublicKey } from '../open-key.ts'
-import { userFileBytesMax } from '../../../core/base/limits.ts'
 import { createCard } from '../../../publisher/keys/card.ts'
 import { externalReaderKey } from '../../../publisher/keys/reader-key.ts'
 import { openRoleKey } from '../signing-helpers.ts'
@@ -43,8 +50,11 @@ export async function keysNew(context: CommandContext): Promise<CommandResult> {
     const data = { ...keyData(info), card: path }
     const ids = `key ${context.out.id(info.key)}  feed ${context.out.id(info.feed)}`
     const externalNote = info.isExternal ? '  external signer' : ''
-    context.out.result('key', data, `${wroteMessage(context, path)}  ${ids}${externalNote}`)
-    return { data }
+    return context.out.conclude(
+      'key',
+      data,
+      `${wroteMessage(context, path)}  ${ids}${externalNote}`
+    )
   } finally {
     passphrase.fill(0)
   }
@@ -88,12 +98,7 @@ export async function keysCard(context: CommandContext): Promise<CommandResult> 
   const publisher = createPublisherContext(context)
   const label = context.flags.required('label')
   const path = context.flags.text('output') ?? `${label}.card`
-  const info = (await listKeys(publisher)).find((key) => key.label === label)
-  if (info === undefined) {
-    throw new OtaError('USAGE', `there is no key "${label}"`, {
-      hint: 'see: ota-publish keys list'
-    })
-  }
+  const [info] = await requireKeys(publisher, label)
   if (context.dryRun) return { data: { label, card: path } }
   const key = await openRoleKey(context, publisher, info)
   try {
@@ -115,19 +120,14 @@ export async function keysExport(context: CommandContext): Promise<CommandResult
   if ((await publisher.disk.stat(path)) !== null)
     throw new OtaError('USAGE', `${path} already exists`)
   if (!context.dryRun) await publisher.disk.create(path, bytes, 0o600)
-  context.out.result(
-    'export',
-    { label, file: path },
-    `${wroteMessage(context, path)}, still encrypted`
-  )
-  return { data: { label, file: path } }
+  const text = `${wroteMessage(context, path)}, still encrypted`
+  return context.out.conclude('export', { label, file: path }, text)
 }
 
 export async function keysImport(context: CommandContext): Promise<CommandResult> {
   const publisher = createPublisherContext(context)
   const path = context.args[0] ?? ''
-  const line = await publisher.disk.read(path, userFileBytesMax)
-  if (line === null) throw new OtaError('USAGE', `file not found: ${path}`)
+  const line = await readUserFile(publisher, path)
   if (context.dryRun) return { data: { file: path } }
   const info = await importKey(publisher, line, path)
   const id = context.out.id(info.key)

@@ -7,20 +7,18 @@ import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { pluralize, escapeText, formatTable } from '../../../core/base/format-text.ts'
 import { findByIdPrefix } from '../../../core/trust/find-by-id-prefix.ts'
 import { formatTime } from '../../../host/system/date-time.ts'
-import type { Authority } from '../../../core/authority/authority.ts'
-import type { PublisherContext } from '../../../publisher/context.ts'
 import { signerLabels } from '../../../publisher/drafts/control.ts'
-import { draftFromStatement, encodeDraftRequest } from '../../../publisher/drafts/request.ts'
-import { requireAuthority } from '../../../publisher/trust-store.ts'
-import { createPublisherContext, writeLine, wroteMessage } from '../io.ts'
+import { draftFromStatement } from '../../../publisher/drafts/request.ts'
+import { wroteMessage, writeRequest } from '../io.ts'
 import { evidenceViews, type EvidenceView } from '../output/evidence.ts'
 import { keyPartOf } from '../../../core/trust/private/held-records.ts'
+import type { Output } from '../../shared/output.ts'
+import type { PublisherHome } from '../../../publisher/trust-store.ts'
+import { openHome } from '../home.ts'
 
 /** Loads the evidence, which no other offline command needs. */
-async function storedEvidence(
-  publisher: PublisherContext,
-  authority: Authority
-): Promise<readonly EvidenceView[]> {
+async function storedEvidence(home: PublisherHome): Promise<readonly EvidenceView[]> {
+  const { publisher, authority } = home
   const { loadStoredEvidence } = await import('../../../publisher/stored-evidence.ts')
   const pool = await loadStoredEvidence(publisher, authority)
   return evidenceViews(authority.trustState, pool.kept(), publisher.clock.wallMs())
@@ -35,15 +33,10 @@ interface Line {
 /** `log`: lists stored statements and evidence, oldest first. */
 export async function log(context: CommandContext): Promise<CommandResult> {
   const { out } = context
-  const publisher = createPublisherContext(context)
-  const authority = await requireAuthority(publisher)
-  const { trustState } = authority
-  const statements = [...trustState.held.values()].map((entry) =>
-    statementLine(context, trustState, entry)
-  )
-  const views = (await storedEvidence(publisher, authority)).map((view) =>
-    evidenceLine(context, view)
-  )
+  const home = await openHome(context)
+  const { trustState } = home.authority
+  const statements = [...trustState.held.values()].map((one) => statementLine(out, trustState, one))
+  const views = (await storedEvidence(home)).map((view) => evidenceLine(out, view))
   const lines = [...statements, ...views].toSorted((a, b) => a.issued - b.issued)
   for (const { emit } of lines) emit()
   const rows = lines.map(({ cells }) => cells)
@@ -51,20 +44,14 @@ export async function log(context: CommandContext): Promise<CommandResult> {
   return { data: { statements: statements.length, acts: views.length } }
 }
 
-function statementLine(
-  { out }: CommandContext,
-  trustState: TrustState,
-  entry: HeldStatement
-): Line {
+function statementFacts({ parsed, status }: HeldStatement) {
+  return { id: parsed.known.id, type: parsed.tag, issued: issuedAt(parsed), standing: status.tag }
+}
+
+function statementLine(out: Output, trustState: TrustState, entry: HeldStatement): Line {
   const { id, statement } = entry.parsed.known
-  const data = {
-    id,
-    type: entry.parsed.tag,
-    issued: issuedAt(entry.parsed),
-    standing: entry.status.tag,
-    signatures: statement.entries.length,
-    text: summarise(entry.parsed)
-  }
+  const text = summarise(entry.parsed)
+  const data = { ...statementFacts(entry), signatures: statement.entries.length, text }
   const signatures = pluralize(data.signatures, 'signature')
   const standing = statusText(trustState, entry)
   const cells = [out.id(id), data.type, formatTime(data.issued), standing, signatures, data.text]
@@ -72,7 +59,7 @@ function statementLine(
 }
 
 function evidenceLine(
-  { out }: CommandContext,
+  out: Output,
   { id, type, label, issued, standing, text }: EvidenceView
 ): Line {
   const data = { id, type, issued, standing, signer: label, text }
@@ -84,63 +71,49 @@ function evidenceLine(
 /** `show ID`: prints a statement or piece of evidence with its signers. */
 export async function show(context: CommandContext): Promise<CommandResult> {
   const { args } = context
-  const publisher = createPublisherContext(context)
-  const authority = await requireAuthority(publisher)
-  const { trustState } = authority
+  const home = await openHome(context)
+  const { trustState } = home.authority
   const all = [...trustState.held.values()]
-  const views = await storedEvidence(publisher, authority)
+  const views = await storedEvidence(home)
   const ids = [...all.map(({ parsed }) => parsed.known.id), ...views.map((view) => view.id)]
   const id = findByIdPrefix(args[0] ?? '', ids, 'statement')
   const view = views.find((entry) => entry.id === id)
-  if (view !== undefined) return showEvidence(context, view)
+  if (view !== undefined) return showEvidence(context.out, view)
   const found = all.find(({ parsed }) => parsed.known.id === id)
   if (found === undefined) throw new OtaError('USAGE', `unknown statement "${args[0] ?? ''}"`)
-  const outcome = showStatement(context, trustState, found)
+  const outcome = showStatement(context.out, trustState, found)
   const path = context.flags.text('output')
   if (path === null) return outcome
   // Export a request, with its existing signatures, for another signer.
-  await writeLine(context, publisher, {
+  await writeRequest(
+    context,
+    home.publisher,
     path,
-    bytes: encodeDraftRequest(draftFromStatement(found.parsed.known.statement))
-  })
+    draftFromStatement(found.parsed.known.statement)
+  )
   context.out.note(wroteMessage(context, path))
   return outcome
 }
 
-function showEvidence({ out }: CommandContext, view: EvidenceView): CommandResult {
+function showEvidence(out: Output, view: EvidenceView): CommandResult {
   const { id, type, label, key, issued, standing, text, facts } = view
   const data = { id, type, issued, standing, signer: label, key, text, ...facts }
-  out.result('act', data, [
+  return out.conclude('act', data, [
     `${type} ${out.id(id)}  ${standing}  ${text}`,
     `issued ${formatTime(issued)}`,
     `signed by ${escapeText(label)}  key ${out.id(key)}`
   ])
-  return { data }
 }
 
-function showStatement(
-  { out }: CommandContext,
-  trustState: TrustState,
-  found: HeldStatement
-): CommandResult {
-  const { id } = found.parsed.known
-  const signers = found.parsed.known.signers.map(
-    (key) => signerLabels(trustState, [key])[0] ?? out.id(key)
-  )
-  const data = {
-    id,
-    type: found.parsed.tag,
-    issued: issuedAt(found.parsed),
-    standing: found.status.tag,
-    signers,
-    text: summarise(found.parsed)
-  }
-  out.result('statement', data, [
-    `${found.parsed.tag} ${out.id(id)}  ${statusText(trustState, found)}  ${summarise(found.parsed)}`,
+function showStatement(out: Output, trustState: TrustState, found: HeldStatement): CommandResult {
+  const { id, signers: keys } = found.parsed.known
+  const signers = keys.map((key) => signerLabels(trustState, [key])[0] ?? out.id(key))
+  const data = { ...statementFacts(found), signers, text: summarise(found.parsed) }
+  return out.conclude('statement', data, [
+    `${data.type} ${out.id(id)}  ${statusText(trustState, found)}  ${data.text}`,
     `issued ${formatTime(data.issued)}`,
     `signed by ${signers.map(escapeText).join(', ') || 'no eligible signer'}`
   ])
-  return { data }
 }
 
 function issuedAt(parsed: ParsedStatement): number {

@@ -1,7 +1,7 @@
+import { resolve } from 'node:path'
 import { OtaError, isOtaError } from '../../../core/base/errors.ts'
 import { MINUTE, formatSize } from '../../../core/base/units.ts'
 import type { Pack } from '../../../core/artifact/pack.ts'
-import type { Authority } from '../../../core/authority/authority.ts'
 import type { Jail } from '../../../host/sandbox/jail/jail.ts'
 import { buildRelease, buildSource, openSource, packBuilt } from '../../../host/builder/build.ts'
 import { writeSource } from '../../../host/builder/source-builder.ts'
@@ -12,18 +12,11 @@ import { cachedBundle, requireJail, packSource } from '../../../publisher/source
 import { encodeSourceFile, cacheSource } from '../../../publisher/source-cache.ts'
 import { unreproducibleError } from '../../../publisher/unreproducible.ts'
 import { withWorkFolder } from '../../../publisher/work-folder.ts'
-import type { Artifact, Source } from '../../../core/records/authority/release.ts'
+import type { Source } from '../../../core/records/authority/release.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { escapeText } from '../../../core/base/format-text.ts'
-import {
-  absolute,
-  createPublisherContext,
-  writeOutputFile,
-  wroteMessage,
-  withReader
-} from '../io.ts'
+import { createPublisherContext, writeOutputFile, wroteMessage, withReader } from '../io.ts'
 import { withPeer } from '../../../publisher/network/with-peer.ts'
-import { readNetworkOptions } from '../network-options.ts'
 import { recipeData, recipeLines, sourceData } from '../review/source.ts'
 import { thisPlatform } from '../../../publisher/platform.ts'
 import { applyExclusions } from '../../../core/artifact/exclude.ts'
@@ -32,6 +25,9 @@ import { needsUpswell } from '../../../core/base/package-version.ts'
 import { findNormalisedPath } from '../../../host/builder/older-builders.ts'
 import { findSecrets } from '../../../publisher/secrets.ts'
 import { noteExcluded, warnOfSecrets } from '../output/secret-warnings.ts'
+import type { PublisherHome } from '../../../publisher/trust-store.ts'
+import { artifactOf } from '../../../publisher/pack.ts'
+import { onlineUnlessAlone } from '../network-options.ts'
 
 /**
  * `pack --source` and `pack --git`: bundles a source and validates it as builders will. `--into`
@@ -59,9 +55,9 @@ export async function packFromSource(context: CommandContext): Promise<CommandRe
     const built =
       into === null
         ? null
-        : await withBuildOutput(context, async () => {
-            return await buildInto(context, publisher, { jail, work, source, into })
-          })
+        : await withBuildOutput(context, () =>
+            buildInto(context, publisher, { jail, work, source, into })
+          )
     const path = flags.text('output') ?? `source-${source.commit.slice(0, 8)}.source`
     await writeOutputFile(context, publisher, { path, bytes: encodeSourceFile(source) })
     const data = { ...sourceData(source), ...recipeData(opened.recipe), source: path, ...built }
@@ -126,11 +122,11 @@ function addCommitHint(error: unknown): unknown {
  */
 export async function withRecipe<T>(
   context: CommandContext,
-  publisher: PublisherContext,
-  request: { readonly source: Source | null; readonly authority: Authority },
+  home: PublisherHome,
+  source: Source | null,
   use: (folder: string) => Promise<T>
 ): Promise<T> {
-  const { source, authority } = request
+  const { publisher } = home
   const { out, signal } = context
   if (source === null) {
     throw new OtaError('USAGE', 'the release carries no source to build', {
@@ -140,18 +136,13 @@ export async function withRecipe<T>(
   const jail = await requireJail()
   return await withWorkFolder(publisher, async (work) => {
     const bundle = (await cachedBundle(publisher, source)) ?? `${work}/bundle`
-    if (bundle.startsWith(work))
-      await fetchBundle(context, publisher, { source, authority, bundle })
+    if (bundle.startsWith(work)) await fetchBundle(context, home, source, bundle)
     const workspace = { disk: publisher.disk, jail, folder: `${work}/shop`, signal }
     try {
       out.progress('opening', source.commit)
       const opened = await openSource(workspace, bundle, source)
       out.progress('building', source.commit)
-      const folder = await withBuildOutput(
-        context,
-        async () => await buildSource(workspace, opened)
-      )
-      return await use(folder)
+      return await use(await withBuildOutput(context, () => buildSource(workspace, opened)))
     } finally {
       await removeWorkspace(workspace)
     }
@@ -160,21 +151,14 @@ export async function withRecipe<T>(
 
 async function fetchBundle(
   context: CommandContext,
-  publisher: PublisherContext,
-  {
-    source,
-    authority,
-    bundle
-  }: {
-    readonly source: Source
-    readonly authority: Authority
-    readonly bundle: string
-  }
+  home: PublisherHome,
+  source: Source,
+  bundle: string
 ): Promise<void> {
-  const network = context.flags.has('alone') ? null : await readNetworkOptions(context, publisher)
+  const publisher = withReader(context, home.publisher)
   await withPeer(
     context,
-    { publisher: withReader(context, publisher), authority, network },
+    await onlineUnlessAlone(context, { ...home, publisher }),
     async (peer) => {
       context.out.progress('fetching the source', formatSize(source.core.bytes))
       const timeout = AbortSignal.timeout(context.timeoutMs ?? 10 * MINUTE)
@@ -190,12 +174,7 @@ async function fetchBundle(
 async function buildInto(
   context: CommandContext,
   publisher: PublisherContext,
-  build: {
-    readonly jail: Jail
-    readonly work: string
-    readonly source: Source
-    readonly into: string
-  }
+  build: { jail: Jail; work: string; source: Source; into: string }
 ): Promise<{ readonly into: string; readonly treeDigest: Uint8Array }> {
   const { jail, work, source, into } = build
   const platform = thisPlatform()
@@ -204,21 +183,12 @@ async function buildInto(
   const first = { disk: publisher.disk, jail, folder: `${work}/first`, signal }
   context.out.progress('building', source.commit)
   const pack = await packOnce(context, publisher, first, { bundle, source, platform })
-  const { treeDigest, entries, bytes, core } = pack
-  const artifact: Artifact = {
-    component: '',
-    platform,
-    treeDigest,
-    entries,
-    bytes,
-    tree: core,
-    patch: null
-  }
+  const artifact = artifactOf(pack, platform)
   context.out.progress('building again', source.commit)
   const second = { disk: publisher.disk, jail, folder: `${work}/second`, signal }
   const mismatch = (built: Pack): OtaError => unreproducibleError(pack, built, platform)
-  await buildRelease(second, { source, bundle, artifact, into: absolute(into), mismatch })
-  return { into, treeDigest }
+  await buildRelease(second, { source, bundle, artifact, into: resolve(into), mismatch })
+  return { into, treeDigest: pack.treeDigest }
 }
 
 async function packOnce(
@@ -264,8 +234,8 @@ function readBundleSource({ flags, args }: CommandContext): GitBundleSource {
   if (folder !== null && repository !== null) {
     throw new OtaError('USAGE', '--source and --git are mutually exclusive')
   }
-  if (repository !== null) return { tag: 'git', repository: absolute(repository), name }
+  if (repository !== null) return { tag: 'git', repository: resolve(repository), name }
   if (name !== null) throw new OtaError('USAGE', '--tag requires --git REPO')
-  if (folder !== null) return { tag: 'folder', folder: absolute(folder) }
+  if (folder !== null) return { tag: 'folder', folder: resolve(folder) }
   throw new OtaError('USAGE', '--into requires --source DIR or --git REPO')
 }

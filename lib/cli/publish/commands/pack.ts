@@ -1,3 +1,4 @@
+import { resolve } from 'node:path'
 import { assert } from '../../../core/base/assert.ts'
 import { OtaError } from '../../../core/base/errors.ts'
 import { checkPatchMemory } from '../../../host/workers/make-patches.ts'
@@ -6,7 +7,7 @@ import { encodePackFile } from '../../../publisher/pack.ts'
 import { checkOutputPath } from '../../../net/offline/check-output-path.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { parseSize } from '../../../core/base/quantities.ts'
-import { absolute, createPublisherContext, writeOutputFile, wroteMessage } from '../io.ts'
+import { createPublisherContext, writeOutputFile, wroteMessage } from '../io.ts'
 import { resolveTrees } from '../input-trees.ts'
 import { lintText, packData, packLines } from '../output/pack.ts'
 import { noteExcluded, warnOfSecrets } from '../output/secret-warnings.ts'
@@ -30,7 +31,7 @@ export async function pack(context: CommandContext): Promise<CommandResult> {
     platform: flags.text('platform')
   })
   const output = flags.text('output')
-  if (output !== null) await checkOutputPath(publisher.disk, absolute(output))
+  if (output !== null) await checkOutputPath(publisher.disk, resolve(output))
   const exclude = flags.list('exclude')
   const results = []
   let path = output
@@ -41,10 +42,8 @@ export async function pack(context: CommandContext): Promise<CommandResult> {
     results.push({ ...(await finishPack(context, publisher, packed, settings)), packed, dropped })
   }
   assert(path !== null, 'there is a tree')
-  await writeOutputFile(context, publisher, {
-    path,
-    bytes: encodePackFile(results.map(({ file }) => file))
-  })
+  const bytes = encodePackFile(results.map(({ file }) => file))
+  await writeOutputFile(context, publisher, { path, bytes })
   const platforms = []
   for (const { file, patches, missing, packed, dropped } of results) {
     const lint = [
@@ -62,10 +61,8 @@ export async function pack(context: CommandContext): Promise<CommandResult> {
     platforms.push(data)
   }
   out.note(wroteMessage(context, path))
-  warnOfSecrets(
-    out,
-    results.flatMap(({ packed }) => packed.secrets)
-  )
+  const secrets = results.flatMap(({ packed }) => packed.secrets)
+  warnOfSecrets(out, secrets)
   return { data: { ...platforms[0], ...(platforms.length > 1 && { platforms }) } }
 }
 
@@ -91,7 +88,7 @@ export function readPatchSettings(context: CommandContext): PatchSettings {
   const { flags } = context
   return {
     enabled: !flags.has('no-patches'),
-    from: flags.list('patch-from').flatMap((list) => list.split(',')),
+    from: flags.commaList('patch-from'),
     memoryBytes: patchMemory(context),
     compression: flags.choice('compression', ['fast', 'best']) ?? 'fast'
   }

@@ -8,15 +8,12 @@ import {
 import type { PublisherContext } from '../../../publisher/context.ts'
 import { precedingRollout, type Proposal } from '../../../publisher/drafts/release.ts'
 import { decodePackFile } from '../../../publisher/pack.ts'
-import { encodeDraftRequest } from '../../../publisher/drafts/request.ts'
 import { readSourceFile } from '../../../publisher/source-cache.ts'
 import { minPlanDurationMs } from '../../../core/rollout/plan/duration.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
-import { requireAuthority } from '../../../publisher/trust-store.ts'
 import { name } from '../../../core/records/codec/primitives.ts'
-import { releaseTexts } from '../../../core/records/authority/release.ts'
-import { checkText, createPublisherContext, writeLine, wroteMessage } from '../io.ts'
-import { headLine } from '../review/head-line.ts'
+import { releaseTexts, type Release } from '../../../core/records/authority/release.ts'
+import { checkText, wroteMessage, readUserFile, writeRequest } from '../io.ts'
 import { planSentence, planSummary } from '../output/plan.ts'
 import {
   draftRelease,
@@ -24,8 +21,10 @@ import {
   type ReleaseContent,
   type ReleaseSettings
 } from '../../../publisher/operations/propose.ts'
-import { syncIfConfigured } from '../sync-option.ts'
-import { userFileBytesMax } from '../../../core/base/limits.ts'
+import { syncIfConfigured, openHome } from '../home.ts'
+import type { Bytes } from '../../../core/base/bytes.ts'
+import type { Output } from '../../shared/output.ts'
+import { escapeText } from '../../../core/base/format-text.ts'
 
 /** A sequence number is a u32. */
 const SEQ_MAX = 0xffff_ffff
@@ -33,16 +32,15 @@ const SEQ_MAX = 0xffff_ffff
 /** `propose`: drafts a release and writes its signing request. */
 export async function propose(context: CommandContext): Promise<CommandResult> {
   const { out, flags } = context
-  const publisher = createPublisherContext(context)
-  const authority = await requireAuthority(publisher)
-  await syncIfConfigured(context, publisher, authority)
+  const { publisher, authority } = await openHome(context)
+  await syncIfConfigured(context, { publisher, authority })
   const { trustState } = authority
   const { draft, release, nodes, overrides } = await draftRelease(context, publisher, trustState, {
     ...(await readReleaseSettings(context, publisher)),
     ...(await readPacks(publisher, context.args))
   })
   const path = flags.text('output') ?? `${release.channel}-${release.seq}.req`
-  await writeLine(context, publisher, { path, bytes: encodeDraftRequest(draft) })
+  await writeRequest(context, publisher, path, draft)
   const preceding = precedingRollout(trustState, release)
   const data = {
     request: path,
@@ -66,9 +64,16 @@ export async function propose(context: CommandContext): Promise<CommandResult> {
       : `starts when ${before}, if it is still under way; --supersedes ${out.id(preceding.id)} ends it`
   ])
   out.note(
-    `${wroteMessage(context, path)}: nothing is published yet; signers run: ota-publish sign ${path}; then run: ota-publish commit ${path} SIG...`
+    `${wroteMessage(context, path)}: nothing is published yet; signers run: ota-publish sign ${path}; then run: ota-publish commit ${path} SIG...`,
+    ['sign']
   )
   return { data }
+}
+
+function headLine(out: Output, id: Bytes, release: Release): string {
+  const { channel, epoch, seq, label, kind, head } = release
+  const order = `channel ${channel}  epoch ${epoch} seq ${seq}  label "${escapeText(label)}"`
+  return `release ${out.id(id)}  ${order}  kind ${kind}  trust ${head.trustVersion}`
 }
 
 export async function readReleaseSettings(
@@ -105,8 +110,7 @@ export async function readPacks(
   let source: Proposal['source'] = null
   const packs: Proposal['packs'][number][] = []
   for (const path of paths) {
-    const bytes = await publisher.disk.read(path, userFileBytesMax)
-    if (bytes === null) throw new OtaError('USAGE', `file not found: ${path}`)
+    const bytes = await readUserFile(publisher, path)
     const parsed = readSourceFile(bytes, path)
     if (parsed !== null && source !== null) {
       throw new OtaError('USAGE', `${path}: a release can have only one source`)
@@ -120,8 +124,7 @@ export async function readPacks(
 
 async function readNotes(publisher: PublisherContext, path: string | null): Promise<string> {
   if (path === null) return ''
-  const bytes = await publisher.disk.read(path, userFileBytesMax)
-  if (bytes === null) throw new OtaError('USAGE', `file not found: ${path}`)
+  const bytes = await readUserFile(publisher, path)
   const text = decodeUserText(bytes)
   if (typeof text === 'string') return text.trimEnd()
   throw new OtaError('USAGE', `${path}, ${formatParseError(text)}`, { hint: text.hint })

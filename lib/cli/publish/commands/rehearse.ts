@@ -52,7 +52,8 @@ export async function rehearse(context: CommandContext): Promise<CommandResult> 
   if (seed + runs - 1 > SEED_MAX) {
     throw new OtaError('USAGE', `--seed ${seed} with --runs ${runs} exceeds ${SEED_MAX}`)
   }
-  const signed = await readSignedPolicy(context, requestedNodes)
+  const publisher = createPublisherContext(context)
+  const signed = (await readPlan(publisher, flags.text('plan'), requestedNodes, anyRelease)).policy
   const { policy: simulated, given } = toSimulatedPolicy(signed)
   const requestRate = readRequestRate(context, signed)
   // Modelled traffic has its own background failures.
@@ -62,14 +63,11 @@ export async function rehearse(context: CommandContext): Promise<CommandResult> 
   const nodes = signed.targeting.selector === '' ? requestedNodes : signed.plan.nodes
   const plan = flags.text('plan') ?? 'auto'
   const { partition, offlinePpm, lie, shadows } = faults
-  const cut = partition === null ? null : { ...partition }
-  const lies = lie === null ? null : { ...lie }
-  const shadowFaults = shadows === null ? null : { ...shadows }
   const others = {
     offlinePpm,
-    cut,
-    lies,
-    shadows: shadowFaults,
+    cut: partition && { ...partition },
+    lies: lie && { ...lie },
+    shadows: shadows && { ...shadows },
     ...(requestRate > 0 && { requestRate })
   }
   const facts = { nodes, plan, basePpm, effect: formatEffect(effect), runs, seed, given, ...others }
@@ -105,7 +103,7 @@ export async function rehearse(context: CommandContext): Promise<CommandResult> 
     const argv = withoutFlags(context.terminal.argv, ['--html'])
     const command = shellJoin(['ota-publish', ...argv])
     const bytes = fromText(rehearsalPage({ facts: headings, command, results, summary }))
-    await writeOutputFile(context, createPublisherContext(context), { path: page, bytes })
+    await writeOutputFile(context, publisher, { path: page, bytes })
     out.result('page', { path: page }, `${wroteMessage(context, page)}: open it in a browser`)
   }
   return { data: { ...summary } }
@@ -133,16 +131,13 @@ function reportRun({ out }: CommandContext, result: SimulationResult, runs: numb
       ...adoptionChart(result)
     )
   }
-  out.result(
-    'run',
-    {
-      ...facts,
-      shadows: { ...result.shadows, causes: [...result.shadows.causes] },
-      curve: curve.map((point) => ({ ...point })),
-      exposedPpm: Math.round((result.exposed * PPM) / result.nodes)
-    },
-    lines
-  )
+  const data = {
+    ...facts,
+    shadows: { ...result.shadows },
+    curve: curve.map((point) => ({ ...point })),
+    exposedPpm: Math.round((result.exposed * PPM) / result.nodes)
+  }
+  out.result('run', data, lines)
   if (runs > 1) return
   for (const moment of moments) out.result('moment', { ...moment }, null)
 }
@@ -166,9 +161,4 @@ function withLatencyMetric(policy: Policy, { effect }: InjectedFaults): Policy {
   if (effect.tag !== 'latency' || (metricsOf(policy) ?? []).length > 0) return policy
   const p95 = { name: 'p95', kind: 'latency', margin: 100, bad: 'up', denMin: 100 } as const
   return withGateExtensions(policy, { metrics: [p95], stops: [] })
-}
-
-async function readSignedPolicy(context: CommandContext, nodes: number): Promise<Policy> {
-  const publisher = createPublisherContext(context)
-  return (await readPlan(publisher, context.flags.text('plan'), nodes, anyRelease)).policy
 }

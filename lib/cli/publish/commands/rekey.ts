@@ -1,22 +1,18 @@
 /** `rekey`, and the same step for other commands that change who may read releases. */
-import type { Authority } from '../../../core/authority/authority.ts'
 import { equal } from '../../../core/base/bytes.ts'
 import { isOtaError, OtaError } from '../../../core/base/errors.ts'
 import { escapeText, pluralize } from '../../../core/base/format-text.ts'
 import { SECOND } from '../../../core/base/units.ts'
 import type { PublisherContext } from '../../../publisher/context.ts'
 import { currentTrust } from '../../../publisher/drafts/control.ts'
-import { checkFileKind } from '../../../publisher/drafts/request.ts'
 import type { SigningKey } from '../../../publisher/keys/key-store.ts'
 import { readerPairOf } from '../../../publisher/keys/reader-key.ts'
-import type { PublisherNetworkOptions } from '../../../publisher/network/publisher-peer.ts'
 import { syncStatements } from '../../../publisher/network/sync.ts'
 import { syncUntil, withPeer } from '../../../publisher/network/with-peer.ts'
 import { writeKeyRecord, type KeyChange } from '../../../publisher/private/key-record.ts'
 import { warnOfKeyRecord } from '../../../publisher/private/record-warnings.ts'
 import { isPrivateNetwork } from '../../../publisher/private/usable-record.ts'
 import { requireAuthority } from '../../../publisher/trust-store.ts'
-import { readLineFile } from '../../../core/trust/z32-file.ts'
 import { decodeInviteFile, type InviteFile } from '../../../core/records/signer-exchange.ts'
 import { findInviteError } from '../../../core/trust/invites.ts'
 import type { BoxPair } from '../../../core/trust/private/box.ts'
@@ -27,16 +23,16 @@ import { hasKey } from '../../../core/trust/state/quorum.ts'
 import type { TrustState } from '../../../core/trust/state/trust-state.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { lastTrustOf, withEnrolKey, type EnrolKey } from '../enrol-key.ts'
-import { createPublisherContext } from '../io.ts'
-import { readNetworkOptions } from '../network-options.ts'
 import { selectRoleKey } from '../signing-helpers.ts'
+import type { SessionOptions } from '../../../publisher/network/peer-session.ts'
+import { onlineUnlessAlone } from '../network-options.ts'
+import { openHome } from '../home.ts'
+import { readFileOfKind } from '../../../publisher/drafts/request.ts'
 
 const DELIVERY_MS = 10 * SECOND
 
 export async function rekey(context: CommandContext): Promise<CommandResult> {
-  const { flags } = context
-  const publisher = createPublisherContext(context)
-  const authority = await requireAuthority(publisher)
+  const { publisher, authority } = await openHome(context)
   const trust = currentTrust(authority.trustState).body
   if (!isPrivateNetwork(authority.trustState)) {
     throw new OtaError('USAGE', `${escapeText(trust.name)} is not private`, {
@@ -48,10 +44,9 @@ export async function rekey(context: CommandContext): Promise<CommandResult> {
     added.push(await readLiveInvite(publisher, authority.trustState, path))
   const keyInfo = await selectRoleKey(context, publisher, trust, 'enrol')
   if (context.dryRun) return { data: { dryRun: true } }
-  const network = flags.has('alone') ? null : await readNetworkOptions(context, publisher)
-  const home = { publisher, trustState: authority.trustState }
+  const home = await onlineUnlessAlone(context, { publisher, authority })
   return await withEnrolKey(context, home, keyInfo, (key) =>
-    publishKeyRecord(context, publisher, { authority, network }, { ...key, added })
+    publishKeyRecord(context, home, { ...key, added })
   )
 }
 
@@ -71,8 +66,8 @@ export async function rekeyWith(
       const trust = lastTrustOf(trustState, other.key)
       if (trust !== null) formerReaders.push(await readerPairOf(trust, other))
     }
-    const network = context.flags.has('alone') ? null : await readNetworkOptions(context, publisher)
-    await publishKeyRecord(context, publisher, { authority, network }, { key, formerReaders })
+    const home = await onlineUnlessAlone(context, { publisher, authority })
+    await publishKeyRecord(context, home, { key, formerReaders })
   } catch (error) {
     if (!isOtaError(error)) throw error
     context.out.warn(`${error.message}; an enroller must run: ota-publish rekey`)
@@ -83,32 +78,31 @@ export async function rekeyWith(
 
 async function publishKeyRecord(
   context: CommandContext,
-  publisher: PublisherContext,
-  home: Parameters<typeof shareKeyRecord>[2],
+  home: SessionOptions,
   { key, ...change }: EnrolKey & KeyChange
 ): Promise<CommandResult> {
-  const { record, isRotated } = await shareKeyRecord(context, publisher, home, () =>
-    writeKeyRecord(publisher, home.authority, key, change)
+  const { record, isRotated } = await shareKeyRecord(context, home, () =>
+    writeKeyRecord(home.publisher, home.authority, key, change)
   )
   const [signers, invites] = [record.signers.length, record.invites.length]
   const data = { signers, invites, rotated: isRotated }
   const readers = `${pluralize(signers, 'signer')} and the nodes of ${pluralize(invites, 'invite')}`
   const text = `${readers} can read releases${isRotated ? ', with a new key' : ''}`
   context.out.result('rekey', data, text)
-  await warnOfKeyRecord(context, publisher, home.authority.trustState)
+  await warnOfKeyRecord(context, home.publisher, home.authority.trustState)
   return { data }
 }
 
 /** Runs `write` on the newest statements, and hands its record to a peer. Null stays offline. */
 export async function shareKeyRecord<T>(
   context: CommandContext,
-  publisher: PublisherContext,
-  home: { readonly authority: Authority; readonly network: PublisherNetworkOptions | null },
+  home: SessionOptions,
   write: () => Promise<T>
 ): Promise<T> {
   if (home.network === null) return await write()
-  return await withPeer(context, { publisher, ...home, feeds: false }, async (peer) => {
-    const isSynced = await syncStatements(context, publisher, { peer, authority: home.authority })
+  const { publisher, authority } = home
+  return await withPeer(context, { ...home, feeds: false }, async (peer) => {
+    const isSynced = await syncStatements(context, publisher, { peer, authority })
     const result = await write()
     const isDone = (): boolean => peer.countSyncedPeers() > 0
     const request = { what: 'sending the key record', withinMs: DELIVERY_MS, isDone }
@@ -124,9 +118,7 @@ async function readLiveInvite(
   trustState: TrustState,
   path: string
 ): Promise<InviteFile> {
-  const bytes = await readLineFile(disk, path)
-  checkFileKind(bytes, 'invite', path)
-  const file = decodeInviteFile(bytes)
+  const file = decodeInviteFile(await readFileOfKind(disk, 'invite', path))
   if (!equal(file.invite.network, trustState.network))
     throw new OtaError('WRONG_NETWORK', `${path} is an invite for another network`)
   const error = findInviteError(file)

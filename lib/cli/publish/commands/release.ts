@@ -5,7 +5,6 @@ import { MIB } from '../../../core/base/units.ts'
 import { readPatchSettings } from './pack.ts'
 import { readPacks } from './propose.ts'
 import { resolveTrees, type InputTree } from '../input-trees.ts'
-import { absolute } from '../io.ts'
 import { noteExcluded } from '../output/secret-warnings.ts'
 import { offerForImage, offerOtaJson } from '../release/offer-ota-json.ts'
 import {
@@ -18,11 +17,11 @@ import {
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import type { PublisherContext } from '../../../publisher/context.ts'
 import {
-  checkFileKind,
   draftFromStatement,
   draftName,
   readAnswers,
   readRequest,
+  readFileOfKind,
   type Draft
 } from '../../../publisher/drafts/request.ts'
 import { warnOfOlderNodes } from '../../../publisher/fleet/node-versions.ts'
@@ -46,7 +45,6 @@ import {
 import { baseTreeFinder } from '../../../publisher/release/published-trees.ts'
 import { AppFolder } from '../../../publisher/suggest/app-folder.ts'
 import { requireAuthority } from '../../../publisher/trust-store.ts'
-import { readLineFile } from '../../../core/trust/z32-file.ts'
 import { decodeAnswer } from '../../../core/records/signer-exchange.ts'
 import { toShortZ32 } from '../../../core/trust/z32.ts'
 
@@ -69,7 +67,7 @@ export async function release(context: CommandContext): Promise<CommandResult> {
     input,
     platform: flags.text('platform'),
     offer: (suggestion, path) => offerForImage(context, publisher, suggestion, path),
-    beforeUnpack: () => offerOtaJson(context, publisher, absolute(input))
+    beforeUnpack: () => offerOtaJson(context, publisher, resolve(input))
   })
   const scanned = await scanInput(context, publisher, first, settings.channel)
   const all = [scanned]
@@ -101,16 +99,12 @@ export async function release(context: CommandContext): Promise<CommandResult> {
     (scanned.otaJson.version ||
       first.label ||
       (await new AppFolder(publisher.disk, scanned.file.folder).packageJson()).version)
-  return await publishRelease(
-    context,
-    publisher,
-    'files',
-    async (session) =>
-      await draftCandidate(context, session, {
-        artifacts: [...all, ...others.packs].map(({ file }) => file.artifact),
-        settings: { ...settings, label },
-        prepare: async () => ({ ...others, packs: [...(await finish(session)), ...others.packs] })
-      })
+  return await publishRelease(context, publisher, 'files', (session) =>
+    draftCandidate(context, session, {
+      artifacts: [...all, ...others.packs].map(({ file }) => file.artifact),
+      settings: { ...settings, label },
+      prepare: async () => ({ ...others, packs: [...(await finish(session)), ...others.packs] })
+    })
   )
 }
 
@@ -118,11 +112,9 @@ async function resume(
   context: CommandContext,
   publisher: PublisherContext,
   settings: ReleaseSettings,
-  {
-    finish,
-    ...pending
-  }: PendingRelease & { readonly finish?: (session: PeerSession) => Promise<unknown> }
+  pending: PendingRelease & { readonly finish?: (session: PeerSession) => Promise<unknown> }
 ): Promise<CommandResult> {
+  const { finish, ...stored } = pending
   const { trustState } = await requireAuthority(publisher)
   if (!hasSameOrder(trustState, { body: releaseOf(pending.draft) }, settings)) {
     throw new OtaError(
@@ -136,7 +128,7 @@ async function resume(
   const { own } = await readAnswers(publisher, context.args.slice(1), pending.draft, [])
   const draft = withEntries(pending.draft, [...pending.draft.statement.entries, ...own])
   return await publishRelease(context, publisher, 'request', (session) =>
-    Promise.resolve({ ...pending, draft, ...(finish && { prepare: () => finish(session) }) })
+    Promise.resolve({ ...stored, draft, ...(finish && { prepare: () => finish(session) }) })
   )
 }
 
@@ -158,9 +150,7 @@ async function findAnswered(
   path: string,
   { file }: ScannedFolder
 ): Promise<PendingRelease> {
-  const bytes = await readLineFile(publisher.disk, path)
-  checkFileKind(bytes, 'answer', path)
-  const { statement: id } = decodeAnswer(bytes)
+  const { statement: id } = decodeAnswer(await readFileOfKind(publisher.disk, 'answer', path))
   const { trustState } = await requireAuthority(publisher)
   const published = trustState.releases.find((known) => equal(known.id, id))
   const pending =
@@ -176,11 +166,8 @@ async function findAnswered(
       }
     )
   }
-  if (
-    releaseOf(pending.draft).artifacts.some(({ treeDigest }) =>
-      equal(treeDigest, file.artifact.treeDigest)
-    )
-  )
+  const { artifacts } = releaseOf(pending.draft)
+  if (artifacts.some(({ treeDigest }) => equal(treeDigest, file.artifact.treeDigest)))
     return pending
   throw new OtaError(
     'HASH_MISMATCH',
@@ -205,12 +192,8 @@ async function scanInput(
     .filter((path) => !path.startsWith('..') && !isAbsolute(path))
     .map((path) => `/${path.replaceAll(sep, '/')}`)
   const exclude = [...flags.list('exclude'), ...own]
-  const scanned = await scanFolder(context, publisher, {
-    folder,
-    platform,
-    exclude,
-    checksNodes: true
-  })
+  const input = { folder, platform, exclude, checksNodes: true }
+  const scanned = await scanFolder(context, publisher, input)
   noteExcluded(out, scanned.excluded)
   return scanned
 }

@@ -2,7 +2,7 @@ import { currentTrust } from '../../../publisher/drafts/control.ts'
 import { draftRevoke, type RevokeTarget } from '../../../publisher/drafts/revoke.ts'
 import type { Draft } from '../../../publisher/drafts/request.ts'
 import { signDraft } from '../../../publisher/sign.ts'
-import { escapeText } from '../../../core/base/format-text.ts'
+import { escapeText, listFirst } from '../../../core/base/format-text.ts'
 import {
   nodeLabel,
   findNode,
@@ -11,15 +11,14 @@ import {
   slotsToRevoke,
   type NodeSlots
 } from '../../../publisher/fleet/find-node.ts'
-import { requireAuthority } from '../../../publisher/trust-store.ts'
-import { isOtaError, OtaError } from '../../../core/base/errors.ts'
+import { requireAuthority, type PublisherHome } from '../../../publisher/trust-store.ts'
+import { isOtaError, OtaError, attempt } from '../../../core/base/errors.ts'
 import { writeKeyRecord } from '../../../publisher/private/key-record.ts'
 import { warnOfExposure, warnOfRecordSize } from '../../../publisher/private/record-warnings.ts'
 import { listedInvites } from '../../../core/trust/private/current-group.ts'
 import { equal, type Bytes } from '../../../core/base/bytes.ts'
 import { isPrivateNetwork } from '../../../publisher/private/usable-record.ts'
 import { storedInService } from '../../../publisher/stored-evidence.ts'
-import type { Authority } from '../../../core/authority/authority.ts'
 import type { PublisherContext } from '../../../publisher/context.ts'
 import { listIssuedInvites, readInvite } from '../../../publisher/drafts/invite.ts'
 import { readKnownNodes, type KnownNode } from '../../../publisher/fleet/known-nodes.ts'
@@ -31,18 +30,19 @@ import type { TrustState } from '../../../core/trust/state/trust-state.ts'
 import { fromZ32, toZ32 } from '../../../core/trust/z32.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { selectRoleKey, confirmSigning, readSeedCount } from '../signing-helpers.ts'
-import { createPublisherContext } from '../io.ts'
 import { withEnrolKey } from '../enrol-key.ts'
 import { commitDraft } from '../commit-draft.ts'
-import { readNetworkOptions } from '../network-options.ts'
+import type { Entry } from '../../../core/records/authority/statement.ts'
+import { online } from '../network-options.ts'
+import { openHome } from '../home.ts'
 
 /** `revoke`: revokes nodes, invites or single slots immediately, with one enrol key. */
 export async function revoke(context: CommandContext): Promise<CommandResult> {
   const { out, flags } = context
-  const publisher = createPublisherContext(context)
-  const authority = await requireAuthority(publisher)
+  const home = await openHome(context)
+  const { publisher, authority } = home
   const wait = readSeedCount(context, 1)
-  const { targets, nodes } = await resolveRevokeTargets(context, publisher, authority)
+  const { targets, nodes } = await resolveRevokeTargets(context, home)
   const { trustState } = authority
   const trust = currentTrust(trustState).body
   // A second enrol key may repeat a revocation, so that it outlasts the first.
@@ -66,34 +66,22 @@ export async function revoke(context: CommandContext): Promise<CommandResult> {
   if (context.dryRun) return { data: { revoked: data, dryRun: true } }
   const name = escapeText(trust.name)
   await confirmSigning(context, `revoke ${names} of ${name} and end the membership of those nodes?`)
-  const signed: { draft: Draft; entry: Awaited<ReturnType<typeof signDraft>> }[] = []
-  await withEnrolKey(
-    context,
-    { publisher, trustState },
-    keyInfo,
-    async ({ key, formerReaders }) => {
-      for (const draft of drafts) {
-        signed.push({ draft, entry: await signDraft(publisher, draft, { key, trust }) })
-      }
-      if (!isPrivateNetwork(trustState)) return
-      // The revocation stands even so, and no release can be encrypted for the old key.
-      await writeKeyRecord(publisher, authority, key, { revoked: ended, formerReaders }).catch(
-        (error: unknown) => {
-          if (!isOtaError(error)) throw error
-          out.warn(`${error.message}; releases are refused until "ota-publish rekey" succeeds`)
-        }
-      )
+  const signed: { draft: Draft; entry: Entry }[] = []
+  await withEnrolKey(context, home, keyInfo, async ({ key, formerReaders }) => {
+    for (const draft of drafts) {
+      signed.push({ draft, entry: await signDraft(publisher, draft, { key, trust }) })
     }
-  )
+    if (!isPrivateNetwork(trustState)) return
+    const change = { revoked: ended, formerReaders }
+    const written = await attempt(() => writeKeyRecord(publisher, authority, key, change))
+    // The revocation stands even so, and no release can be encrypted for the old key.
+    if (isOtaError(written))
+      out.warn(`${written.message}; releases are refused until "ota-publish rekey" succeeds`)
+  })
   for (const { draft, entry } of signed) {
+    const commit = { draft, entries: [entry], requestName: 'the revoke', wait }
     // Already confirmed, so skip the countdown.
-    await commitDraft({ ...context, yes: true }, publisher, {
-      draft,
-      entries: [entry],
-      requestName: 'the revoke',
-      wait,
-      carryover: { dropped: [], answers: [] }
-    })
+    await commitDraft({ ...context, yes: true }, publisher, commit)
   }
   const revokes = signed.map(({ draft }) => draft.id)
   out.result('revoke', { revoked: data, revokes, key: label }, `revoked ${names}`)
@@ -126,9 +114,9 @@ interface Unresolved {
 /** Resolves the arguments of `revoke`: nodes, invites and slots. */
 async function resolveRevokeTargets(
   context: CommandContext,
-  publisher: PublisherContext,
-  authority: Authority
+  home: PublisherHome
 ): Promise<{ readonly targets: readonly RevokeTarget[]; readonly nodes: readonly KnownNode[] }> {
+  const { publisher, authority } = home
   const targets: Target[] = []
   const unresolved: Unresolved[] = []
   let known = await readKnownNodes(publisher)
@@ -141,7 +129,7 @@ async function resolveRevokeTargets(
   const hasMembers = targets.some(({ invite, slot }) =>
     known.some(({ slots }) => slot === null && slots.some((one) => one.invite === invite))
   )
-  if (unresolved.length > 0 || hasMembers) known = await lookUpNodes(context, publisher, authority)
+  if (unresolved.length > 0 || hasMembers) known = await lookUpNodes(context, home)
   const { trustState } = authority
   const nodes = new Set<KnownNode>()
   for (const { text, error } of unresolved) {
@@ -198,25 +186,22 @@ function warnOfMembers(
     return slots.length > 0 && slots.every(({ invite }) => whole.has(invite))
   })
   if (members.length === 0) return
-  const names = members.slice(0, shownMax).map((node) => nodeLabel(node))
-  const more = members.length > shownMax ? ` and ${members.length - shownMax} more` : ''
-  out.warn(`no other invite is known for ${names.join(', ')}${more}`)
+  const names = members.map((node) => nodeLabel(node))
+  out.warn(`no other invite is known for ${listFirst(names, shownMax)}`)
 }
 
 /** Asks the peers, which updates the known nodes. `--alone` does so only beside a running seeder. */
 async function lookUpNodes(
   context: CommandContext,
-  publisher: PublisherContext,
-  authority: Authority
+  home: PublisherHome
 ): Promise<readonly KnownNode[]> {
-  if (!context.flags.has('alone') || (await readSeederRecord(publisher)) !== null) {
-    const network = await readNetworkOptions(context, publisher)
+  if (!context.flags.has('alone') || (await readSeederRecord(home.publisher)) !== null) {
     // `--timeout` is for the copies of the revocation.
     const operation = { ...context, timeoutMs: null }
-    await withObserver(operation, { publisher, authority, network }, ({ sync }) => sync('rollouts'))
+    await withObserver(operation, await online(context, home), ({ sync }) => sync('rollouts'))
     context.signal.throwIfAborted()
   }
-  return await readKnownNodes(publisher)
+  return await readKnownNodes(home.publisher)
 }
 
 /** A node must not get an invite revoked by taking its name. */
@@ -240,9 +225,7 @@ async function resolveInviteArgument(
     ((await publisher.disk.stat(path))?.type ?? 'folder') !== 'folder'
   const match = (await isFile(text)) ? null : /^(.+):(\d{1,5})$/.exec(text)
   const [name, slot] = match === null ? [text, null] : [match[1] ?? '', Number(match[2])]
-  const own = (await listIssuedInvites(publisher)).filter(({ network }) =>
-    equal(network, trustState.network)
-  )
+  const own = await listIssuedInvites(publisher, trustState.network)
   const isOther = ({ invite }: { invite: Bytes }) => !own.some((one) => equal(one.invite, invite))
   const issued = [...own, ...listedInvites(trustState).filter(isOther)]
   if (await isFile(name)) {
@@ -256,15 +239,11 @@ async function resolveInviteArgument(
       ? { text, error: null }
       : toTarget({ invite: fromZ32(name), slots: 65_536 }, slot)
   }
-  let key: Bytes
-  try {
-    if (/[./\\]/.test(name)) throw new OtaError('USAGE', `there is no file ${name}`)
-    const keys = issued.map(({ invite }) => invite)
-    key = findByIdPrefix(name, keys, 'locally issued invite')
-  } catch (cause) {
-    if (!isOtaError(cause)) throw cause
-    return { text, error: unknownTarget(text, cause) }
-  }
+  const keys = issued.map(({ invite }) => invite)
+  const key = /[./\\]/.test(name)
+    ? new OtaError('USAGE', `there is no file ${name}`)
+    : attempt(() => findByIdPrefix(name, keys, 'locally issued invite'))
+  if (isOtaError(key)) return { text, error: unknownTarget(text, key) }
   return toTarget(matching[0] ?? { invite: key, slots: 65_536 }, slot)
 }
 

@@ -1,9 +1,8 @@
 /** The `review`, `sign`, `verify` and `commit` commands. */
-import { toHex, type Bytes } from '../../../core/base/bytes.ts'
+import { toHex } from '../../../core/base/bytes.ts'
 import { OtaError } from '../../../core/base/errors.ts'
 import type { Entry } from '../../../core/records/authority/statement.ts'
 import { encodeAnswer } from '../../../core/records/signer-exchange.ts'
-import type { PublisherContext } from '../../../publisher/context.ts'
 import type { KeyInfo } from '../../../publisher/keys/key-codec.ts'
 import {
   draftName,
@@ -13,9 +12,6 @@ import {
 } from '../../../publisher/drafts/request.ts'
 import { isEligibleSigner, selectSigningKeys } from '../../../publisher/sign.ts'
 import { quorumOfSigner, requireQuorum, tally } from '../../../publisher/tally.ts'
-import type { TrustState } from '../../../core/trust/state/trust-state.ts'
-import type { KnownRelease } from '../../../core/trust/state/known-statement.ts'
-import { findHeldRelease } from '../../../core/trust/state/derive-state.ts'
 import { shellJoin } from '../../shared/command-hints.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { pluralize } from '../../../core/base/format-text.ts'
@@ -28,6 +24,7 @@ import { tallyData } from '../output/tally.ts'
 import { loadTrusts, signWithKey, type LoadedDraft } from '../../../publisher/operations/sign.ts'
 import { warnOfExpiry } from '../../../publisher/trust-expiry.ts'
 import { isPrivate, listedReaderKey } from '../../../core/records/authority/privacy.ts'
+import { heldReleases } from '../../../publisher/drafts/control.ts'
 
 /** `review`: prints a request, decoded from the bytes that will be signed. */
 export async function review(context: CommandContext): Promise<CommandResult> {
@@ -36,7 +33,7 @@ export async function review(context: CommandContext): Promise<CommandResult> {
 }
 
 /** `sign`: shows the review, asks for confirmation and writes one answer file per key. */
-export async function sign(context: CommandContext): Promise<CommandResult> {
+export async function sign(context: CommandContext) {
   const { flags } = context
   const loaded = await loadDraft(context)
   const { publisher, draft, trust } = loaded
@@ -55,15 +52,19 @@ export async function sign(context: CommandContext): Promise<CommandResult> {
   const files = keys.map(
     ({ label }) => output ?? `${requestBaseName(context.args[0] ?? '')}.${label}.sig`
   )
-  if (context.dryRun) return { data: { [draft.body.tag]: draft.id, files } }
+  const data = { [draft.body.tag]: draft.id, files }
+  if (context.dryRun) return { data }
   const entries = await signAll(context, loaded, { keys, files })
-  if (flags.has('append')) await appendToLocalFeeds(context, publisher, draft, entries)
-  else if (loaded.trustState?.held.has(toHex(draft.id)) !== true) {
+  if (flags.has('append')) {
+    const { appendAnswer } = await import('../../../publisher/network/local-feeds.ts')
+    const feeds = await appendAnswer(context, publisher, draft, entries)
+    context.out.note(`appended to ${pluralize(feeds, 'local feed')}: keep ota-publish seed running`)
+  } else if (loaded.trustState?.held.has(toHex(draft.id)) !== true) {
     const [request = ''] = context.args
     const args = shellJoin([request, ...files])
     context.out.note(`not published yet; with enough signatures, run: ota-publish commit ${args}`)
   }
-  return { data: { [draft.body.tag]: draft.id, files } }
+  return { data }
 }
 
 function warnOfUnlistedReaders(
@@ -107,7 +108,7 @@ async function signAll(
 /** Reports progress towards the quorum, or why the signature does not count yet. */
 function reportSignature(
   context: CommandContext,
-  { draft, trust, named }: Pick<LoadedDraft, 'draft' | 'trust' | 'named'>,
+  { draft, trust, named }: LoadedDraft,
   { entries, info, path }: { entries: readonly Entry[]; info: KeyInfo; path: string }
 ): void {
   const { out } = context
@@ -125,14 +126,16 @@ function reportSignature(
   out.warn(
     `"${info.label}" is not eligible under trust ${version}: it counts once a trust lists it`
   )
-  out.note(`have its committer add ${path}: ota-publish trust commit REQ SIG... ${path}`)
+  const command = `ota-publish trust commit REQ SIG... ${path}`
+  out.note(`have its committer add ${path}: ${command}`, ['trust commit'])
 }
 
 /** `verify`: lists present and missing signatures. Exits 10 without a quorum. */
 export async function verify(context: CommandContext): Promise<CommandResult> {
-  const { publisher, draft, trustState, trust, named } = await loadDraft(context)
-  const { own } = await readAnswerArgs(context, publisher, draft, trustState)
-  const count = tally(draft, [...draft.statement.entries, ...own], { trust, named })
+  const loaded = await loadDraft(context)
+  const { draft } = loaded
+  const { own } = await readAnswerArgs(context, loaded)
+  const count = tally(draft, [...draft.statement.entries, ...own], loaded)
   const data = tallyData(draft, count)
   const lines = count.quorums.map(({ of, have, need, signers }) => {
     const labels = signers.map(({ label }) => label).join(', ') || 'none'
@@ -148,14 +151,15 @@ export async function verify(context: CommandContext): Promise<CommandResult> {
 /** `commit`: publishes a statement that has its quorum. */
 export async function commit(context: CommandContext): Promise<CommandResult> {
   const { flags } = context
-  const { publisher, draft, trustState } = await loadDraft(context)
+  const loaded = await loadDraft(context)
+  const { publisher, draft, trustState } = loaded
   const wait = readSeedCount(context, 2)
   const dropped = flags.list('drop')
   if (dropped.length > 0 && draft.body.tag !== 'trust') {
     throw new OtaError('USAGE', `--drop applies only to a trust, not to ${draftName(draft)}`)
   }
   const givenUp = trustState === null ? [] : dropped.map((arg) => resolveRelease(trustState, arg))
-  const { own, releases } = await readAnswerArgs(context, publisher, draft, trustState)
+  const { own, releases } = await readAnswerArgs(context, loaded)
   // Imported lazily because it loads the network stack.
   const { commitDraft } = await import('../commit-draft.ts')
   return await commitDraft(context, publisher, {
@@ -175,31 +179,14 @@ async function loadDraft(context: CommandContext): Promise<LoadedDraft> {
   return await loadTrusts(publisher, draft, trustState)
 }
 
-async function readAnswerArgs(
-  context: CommandContext,
-  publisher: PublisherContext,
-  draft: Draft,
-  trustState: TrustState | null
-): Promise<Answers> {
-  return await readAnswers(publisher, context.args.slice(1), draft, heldReleases(trustState))
-}
-
-function heldReleases(trustState: TrustState | null): readonly KnownRelease[] {
-  if (trustState === null) return []
-  const ids: readonly Bytes[] = [...trustState.held.values()].map(({ parsed }) => parsed.known.id)
-  return ids.map((id) => findHeldRelease(trustState, id)).filter((known) => known !== null)
-}
-
-/** `--append`: also publishes the answer on the signer's feed. */
-async function appendToLocalFeeds(
-  context: CommandContext,
-  publisher: PublisherContext,
-  draft: Draft,
-  entries: readonly Entry[]
-): Promise<void> {
-  const { appendAnswer } = await import('../../../publisher/network/local-feeds.ts')
-  const feeds = await appendAnswer(context, publisher, draft, entries)
-  context.out.note(`appended to ${pluralize(feeds, 'local feed')}: keep ota-publish seed running`)
+async function readAnswerArgs({ args }: CommandContext, loaded: LoadedDraft): Promise<Answers> {
+  const { publisher, draft, trustState } = loaded
+  return await readAnswers(
+    publisher,
+    args.slice(1),
+    draft,
+    trustState ? heldReleases(trustState) : []
+  )
 }
 
 function requestBaseName(arg: string): string {

@@ -1,39 +1,31 @@
-import { OtaError } from '../../../core/base/errors.ts'
 import { escapeText, formatTable, pluralize } from '../../../core/base/format-text.ts'
 import { takeSnapshot } from '../../../publisher/fleet/snapshot.ts'
 import type { FleetSnapshot, RolloutSummary } from '../../../publisher/fleet/types.ts'
 import { withObserver } from '../../../publisher/fleet/with-observer.ts'
 import { warnOfKeyRecord } from '../../../publisher/private/record-warnings.ts'
-import { requireAuthority } from '../../../publisher/trust-store.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { stateName } from '../../shared/success-text.ts'
-import { createPublisherContext } from '../io.ts'
-import { readNetworkOptions } from '../network-options.ts'
-import { countLine } from '../output/nodes.ts'
+import { countLine, requirePeers } from '../output/nodes.ts'
 import { timeLeftText } from '../output/plan.ts'
+import { online } from '../network-options.ts'
+import { openHome } from '../home.ts'
 
 type Row = readonly [string, string]
 
 /** `status`: what is in service, what is rolling out and what that waits for, as on the dashboard. */
 export async function status(context: CommandContext): Promise<CommandResult> {
   const { out } = context
-  const publisher = createPublisherContext(context)
-  const authority = await requireAuthority(publisher)
-  const network = await readNetworkOptions(context, publisher)
-  const fleet = await withObserver(context, { publisher, authority, network }, async (view) => {
+  const home = await online(context, await openHome(context))
+  const { publisher, authority } = home
+  const fleet = await withObserver(context, home, async (view) => {
     await view.sync('rollouts')
     return takeSnapshot(view.observer, authority.trustState)
   })
   context.signal.throwIfAborted()
   if (fleet.trust?.warning) out.warn(fleet.trust.warning)
   await warnOfKeyRecord(context, publisher, authority.trustState)
-  if (fleet.peers === 0) {
-    throw new OtaError('NO_PEERS', 'the state of the fleet is unknown: no peer answered', {
-      hint: 'check --peers and --bootstrap, or wait longer with --timeout'
-    })
-  }
-  out.result('status', fleet, out.completeHints(statusLines(fleet).join('\n')))
-  return { data: fleet }
+  requirePeers(fleet, 'fleet')
+  return out.conclude('status', fleet, out.completeHints(statusLines(fleet).join('\n')))
 }
 
 export function statusLines(fleet: FleetSnapshot): readonly string[] {

@@ -6,7 +6,7 @@ import { ROLE, type RoleName } from '../../../core/records/authority/roles.ts'
 import type { Card } from '../../../core/records/signer-exchange.ts'
 import type { PublisherContext } from '../../../publisher/context.ts'
 import { currentTrust } from '../../../publisher/drafts/control.ts'
-import { explainTrust, trustWarnings } from '../../../publisher/drafts/initial-trust.ts'
+import { explainTrust } from '../../../publisher/drafts/initial-trust.ts'
 import {
   dropEverywhere,
   diffRoleMembers,
@@ -18,24 +18,23 @@ import { knownInvites } from '../../../publisher/known-invites.ts'
 import { warnOfExposure } from '../../../publisher/private/record-warnings.ts'
 import { readCard } from '../../../publisher/keys/card.ts'
 import { highestSigned } from '../../../publisher/keys/signing-journal.ts'
-import { draftName, encodeDraftRequest } from '../../../publisher/drafts/request.ts'
-import type { TrustState } from '../../../core/trust/state/trust-state.ts'
+import { draftName } from '../../../publisher/drafts/request.ts'
 import { formatJoin } from '../../../core/trust/join-string.ts'
 import { fromZ32 } from '../../../core/trust/z32.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
-import { requireAuthority } from '../../../publisher/trust-store.ts'
-import { createPublisherContext, writeLine } from '../io.ts'
 import { roleName, trustChanges, trustLines } from '../review/trust.ts'
 import { warnOfExpiry } from '../../../publisher/trust-expiry.ts'
 import { isPrivate } from '../../../core/records/authority/privacy.ts'
+import type { PublisherHome } from '../../../publisher/trust-store.ts'
+import { openHome } from '../home.ts'
 
 const EXPIRES_MS = 365 * DAY
 const FEEDS_MAX = 4
 
 /** `trust show`: prints the current roles and thresholds. */
 export async function trustShow(context: CommandContext): Promise<CommandResult> {
-  const publisher = createPublisherContext(context)
-  const { trustState } = await requireAuthority(publisher)
+  const { publisher, authority } = await openHome(context)
+  const { trustState } = authority
   warnOfExpiry(context, publisher, trustState)
   const { body, id } = currentTrust(trustState)
   const join = formatJoin(trustState.network, { version: body.version, id })
@@ -45,18 +44,8 @@ export async function trustShow(context: CommandContext): Promise<CommandResult>
     members: members.map(({ label, key }) => ({ label, key }))
   }))
   const { version, epoch, membership, expiresMs, feeds, name } = body
-  const data = {
-    trust: id,
-    name,
-    version,
-    epoch,
-    membership,
-    expiresMs,
-    roles,
-    feeds,
-    join,
-    private: isPrivate(body)
-  }
+  const terms = { name, version, epoch, membership, expiresMs }
+  const data = { trust: id, ...terms, roles, feeds, join, private: isPrivate(body) }
   const lines = [...trustLines(context.out, body), ...explainTrust(body), `join ${join}`]
   context.out.result('trust', data, lines)
   warnOfExposure(context, trustState)
@@ -65,8 +54,8 @@ export async function trustShow(context: CommandContext): Promise<CommandResult>
 
 /** `trust propose`: drafts the next trust, which the root keys of both trusts must sign. */
 export async function trustPropose(context: CommandContext): Promise<CommandResult> {
-  const publisher = createPublisherContext(context)
-  const { trustState } = await requireAuthority(publisher)
+  const home = await openHome(context)
+  const { publisher } = home
   const { flags } = context
   const add = []
   for (const text of flags.list('add')) add.push(await readNewMember(publisher, text))
@@ -77,47 +66,35 @@ export async function trustPropose(context: CommandContext): Promise<CommandResu
   const feeds = readFeeds(context)
   const cards = await Promise.all(flags.list('card').map((path) => readCard(publisher, path)))
   const edits = { add, drop, feeds, cards, isPrivate: flags.has('private') }
-  return await writeTrustDraft(context, { publisher, trustState }, edits)
+  return await writeTrustDraft(context, home, edits)
 }
 
 /** `trust rotate`: replaces a signer in every role. */
 export async function trustRotate(context: CommandContext): Promise<CommandResult> {
-  const publisher = createPublisherContext(context)
-  const { trustState } = await requireAuthority(publisher)
-  const { body } = currentTrust(trustState)
+  const home = await openHome(context)
+  const { publisher, authority } = home
+  const { body } = currentTrust(authority.trustState)
   const label = context.flags.required('drop')
   const card = await readCard(publisher, context.flags.required('add'))
   const feeds = readFeeds(context) ?? feedsWith(context, body.feeds, card)
-  const invites = await knownInvites(publisher, trustState)
+  const invites = await knownInvites(publisher, authority.trustState)
   const keep = { invites, isPlanned: context.flags.has('planned') }
-  return await writeTrustDraft(
-    context,
-    { publisher, trustState },
-    { ...replaceSigner(body, label, card), feeds, keep }
-  )
+  return await writeTrustDraft(context, home, { ...replaceSigner(body, label, card), feeds, keep })
 }
 
 /** `trust revoke`: removes signers from every role. */
 export async function trustRevoke(context: CommandContext): Promise<CommandResult> {
-  const publisher = createPublisherContext(context)
-  const { trustState } = await requireAuthority(publisher)
-  const { body } = currentTrust(trustState)
+  const home = await openHome(context)
+  const { body } = currentTrust(home.authority.trustState)
   const drop = context.args.flatMap((label) => dropEverywhere(body, label))
-  return await writeTrustDraft(
-    context,
-    { publisher, trustState },
-    { add: [], drop, feeds: readFeeds(context) }
-  )
+  return await writeTrustDraft(context, home, { add: [], drop, feeds: readFeeds(context) })
 }
 
 type TrustEdits = Pick<Rotation, 'add' | 'drop' | 'feeds' | 'cards' | 'isPrivate' | 'keep'>
 
 async function writeTrustDraft(
   context: CommandContext,
-  {
-    publisher,
-    trustState
-  }: { readonly publisher: PublisherContext; readonly trustState: TrustState },
+  { publisher, authority: { trustState } }: PublisherHome,
   edits: TrustEdits
 ): Promise<CommandResult> {
   const { flags, out } = context
@@ -135,21 +112,16 @@ async function writeTrustDraft(
   })
   if (request.body.tag !== 'trust') throw new OtaError('INTERNAL', 'expected a trust draft')
   const next = request.body.trust
-  const path = flags.text('output') ?? `t${next.version}.req`
-  await writeLine(context, publisher, { path, bytes: encodeDraftRequest(request) })
-  const data = {
-    trust: request.id,
-    version: next.version,
-    ...diffRoleMembers(before, next),
-    request: path
-  }
-  out.result('propose', data, [...trustChanges(out, before, next), ...explainTrust(next)])
-  for (const warning of trustWarnings(next)) out.warn(warning)
+  const data = { trust: request.id, version: next.version, ...diffRoleMembers(before, next) }
+  const text = [...trustChanges(out, before, next), ...explainTrust(next)]
   // Imported lazily because it loads the network stack.
-  const { publishDraft } = await import('../publish-draft.ts')
-  const subject = `${draftName(request)} of ${escapeText(next.name)}`
-  const published = await publishDraft(context, publisher, { draft: request, path, subject })
-  return { data: { ...data, published } }
+  const { decide } = await import('../publish-draft.ts')
+  return await decide(context, publisher, {
+    draft: request,
+    file: `t${next.version}.req`,
+    subject: `${draftName(request)} of ${escapeText(next.name)}`,
+    result: { tag: 'propose', data, text }
+  })
 }
 
 /** Parses `--feed`. Null keeps the current feeds. */

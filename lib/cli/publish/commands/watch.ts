@@ -1,28 +1,20 @@
 import { equal, toHex } from '../../../core/base/bytes.ts'
 import { OtaError, isOtaError } from '../../../core/base/errors.ts'
 import { SECOND } from '../../../core/base/units.ts'
-import type { Authority } from '../../../core/authority/authority.ts'
 import { sleep } from '../../../core/base/sleep.ts'
-import type { PublisherContext } from '../../../publisher/context.ts'
 import { draftControl } from '../../../publisher/drafts/control.ts'
-import {
-  draftName,
-  readAnswers,
-  encodeDraftRequest,
-  type Draft
-} from '../../../publisher/drafts/request.ts'
+import { draftName, readAnswers, type Draft } from '../../../publisher/drafts/request.ts'
 import { weakestQuorum, tally } from '../../../publisher/tally.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { escapeText } from '../../../core/base/format-text.ts'
-import { requireAuthority, resolveRelease } from '../../../publisher/trust-store.ts'
-import { createPublisherContext, writeLine, wroteMessage } from '../io.ts'
+import { resolveRelease, type PublisherHome } from '../../../publisher/trust-store.ts'
+import { wroteMessage, writeRequest } from '../io.ts'
 import { releaseState } from '../../../publisher/fleet/snapshot.ts'
 import type { NodeList } from '../../../publisher/fleet/types.ts'
 import { withObserver } from '../../../publisher/fleet/with-observer.ts'
 import { recordFailures } from '../../../publisher/guards/failed-releases.ts'
 import { ChangeFilter } from '../output/change-filter.ts'
 import { coverageLine } from '../output/nodes.ts'
-import { readNetworkOptions } from '../network-options.ts'
 import type { RolloutObserver, ChannelStatus } from '../../../publisher/network/rollout-observer.ts'
 import {
   abortCommand,
@@ -33,6 +25,9 @@ import {
   freshnessLine,
   type HaltedRollout
 } from '../output/rollout.ts'
+import { commandsForOthers } from '../../../core/base/delegating-error.ts'
+import { online } from '../network-options.ts'
+import { openHome } from '../home.ts'
 
 const POLL_MS = SECOND
 
@@ -42,14 +37,13 @@ const POLL_MS = SECOND
  */
 export async function watch(context: CommandContext): Promise<CommandResult> {
   const { signal, flags } = context
-  const publisher = createPublisherContext(context)
-  const authority = await requireAuthority(publisher)
+  const home = await openHome(context)
+  const { publisher, authority } = home
   const releaseId =
     context.args[0] === undefined ? null : resolveRelease(authority.trustState, context.args[0])
-  const printer = new StatusPrinter(context, publisher, authority)
+  const printer = new StatusPrinter(context, home)
   const prompted = new Set<string>()
-  const network = await readNetworkOptions(context, publisher)
-  const options = { publisher, authority, network, mayOpenStore: flags.has('once') }
+  const options = { ...(await online(context, home)), mayOpenStore: flags.has('once') }
   return await withObserver(context, options, async ({ observer, sync }) => {
     await sync('rollouts')
     do {
@@ -72,7 +66,7 @@ export async function watch(context: CommandContext): Promise<CommandResult> {
       for (const row of rows) {
         if (!isOpenHalt(row) || prompted.has(toHex(row.release.id))) continue
         prompted.add(toHex(row.release.id))
-        await offerAbort(context, publisher, authority, row)
+        await offerAbort(context, home, row)
       }
       await sleep(publisher.clock, POLL_MS, signal)
     } while (!signal.aborted)
@@ -84,8 +78,7 @@ export async function watch(context: CommandContext): Promise<CommandResult> {
 /** Redraws the status on a terminal, and otherwise prints it when it changes. */
 class StatusPrinter {
   readonly #context: CommandContext
-  readonly #publisher: PublisherContext
-  readonly #authority: Authority
+  readonly #home: PublisherHome
   readonly #changes = new ChangeFilter()
   #rows: string | null = null
   /** The status that a terminal shows in place. */
@@ -93,10 +86,9 @@ class StatusPrinter {
   #note = ''
   #freshness = ''
 
-  constructor(context: CommandContext, publisher: PublisherContext, authority: Authority) {
+  constructor(context: CommandContext, home: PublisherHome) {
     this.#context = context
-    this.#publisher = publisher
-    this.#authority = authority
+    this.#home = home
   }
 
   noteOnce(text: string): void {
@@ -108,7 +100,7 @@ class StatusPrinter {
     const { nodes: _, ...coverage } = list
     const { out } = this.#context
     const beacons = observer.freshness()
-    const trust = this.#authority.trustState.trust?.body ?? null
+    const trust = this.#home.authority.trustState.trust?.body ?? null
     const lines = rows.map((row) => rolloutLines(this.#context, row))
     const text = [list.peers > 0, ...lines.flat()].join('\n')
     const next = rows
@@ -131,7 +123,7 @@ class StatusPrinter {
     const summary = `${beacons.freshness.state} ${beacons.claim?.code ?? ''} ${beacons.claim?.by.join() ?? ''}`
     if (summary !== this.#freshness) {
       this.#freshness = summary
-      const line = freshnessLine(beacons, trust, this.#publisher.clock.wallMs())
+      const line = freshnessLine(beacons, trust, this.#home.publisher.clock.wallMs())
       out.result('freshness', freshnessData(beacons), line)
     }
     return { rollouts: rows.map(rolloutData), freshness: freshnessData(beacons), coverage }
@@ -161,8 +153,7 @@ function hasTerminal({ terminal, out }: CommandContext): boolean {
  */
 export async function offerAbort(
   context: CommandContext,
-  publisher: PublisherContext,
-  authority: Authority,
+  { publisher, authority }: PublisherHome,
   row: HaltedRollout
 ): Promise<void> {
   if (!hasTerminal(context)) return
@@ -187,43 +178,31 @@ export async function offerAbort(
     nowMs: publisher.clock.wallMs()
   })
   const path = `abort-${out.id(release.id)}.req`
-  await writeLine(context, publisher, { path, bytes: encodeDraftRequest(draft) })
+  await writeRequest(context, publisher, path, draft)
   out.note(wroteMessage(context, path))
   const files = await signLocally(context, path)
-  out.result(
-    'abort',
-    { release: release.id, control: draft.id, request: path, files: [...files] },
-    null
-  )
-  await printNextSteps(context, publisher, { draft, path, files, authority })
+  out.result('abort', { release: release.id, control: draft.id, request: path, files }, null)
+  await printNextSteps(context, { publisher, authority }, { draft, path, files })
 }
 
 /** Returns the answer files written; none if the user cannot or does not sign. */
 async function signLocally(context: CommandContext, path: string): Promise<readonly string[]> {
   const { sign } = await import('./sign.ts')
   try {
-    const { data } = await sign({ ...context, args: [path] })
-    const files = typeof data === 'object' && data !== null && 'files' in data ? data['files'] : []
-    return Array.isArray(files) ? files.filter((file) => typeof file === 'string') : []
+    return (await sign({ ...context, args: [path] })).data.files
   } catch (error) {
     // Keep watching; the request can still be sent to other signers.
     if (!isOtaError(error)) throw error
-    context.out.warn(error.hint === null ? error.message : `${error.message}: ${error.hint}`)
+    const text = error.hint === null ? error.message : `${error.message}: ${error.hint}`
+    context.out.warn(text, commandsForOthers(error))
     return []
   }
 }
 
-interface Signed {
-  readonly draft: Draft
-  readonly path: string
-  readonly files: readonly string[]
-  readonly authority: Authority
-}
-
 async function printNextSteps(
   context: CommandContext,
-  publisher: PublisherContext,
-  { draft, path, files, authority }: Signed
+  { publisher, authority }: PublisherHome,
+  { draft, path, files }: { draft: Draft; path: string; files: readonly string[] }
 ): Promise<void> {
   const trust = authority.trustState.trust?.body ?? null
   const written = context.dryRun ? [] : files
@@ -238,5 +217,6 @@ async function printNextSteps(
   }
   const others = quorum.missing.map(({ label }) => escapeText(label)).join(' or ')
   context.out.note(`${quorum.have} of ${quorum.need} signatures: send ${path} to ${others}`)
-  context.out.note(`they run: ota-publish sign ${path}; with their answers: ${commit} SIG...`)
+  const next = `they run: ota-publish sign ${path}; with their answers: ${commit} SIG...`
+  context.out.note(next, ['sign'])
 }

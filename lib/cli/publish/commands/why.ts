@@ -6,44 +6,37 @@ import { openFailures, requestFailures } from '../../../publisher/fleet/fetch-fa
 import { findNode } from '../../../publisher/fleet/find-node.ts'
 import type { NodeList, NodeRow } from '../../../publisher/fleet/types.ts'
 import { withObserver } from '../../../publisher/fleet/with-observer.ts'
-import { requireAuthority } from '../../../publisher/trust-store.ts'
 import { isPrivate } from '../../../core/records/authority/privacy.ts'
 import type { TrustState } from '../../../core/trust/state/trust-state.ts'
 import { fromZ32 } from '../../../core/trust/z32.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
-import { createPublisherContext } from '../io.ts'
-import { readNetworkOptions } from '../network-options.ts'
 import { openReaderKey } from '../open-reader.ts'
 import { failureData, failureLines } from '../output/failures.ts'
-import { nodeTable } from '../output/nodes.ts'
+import { nodeTable, requirePeers } from '../output/nodes.ts'
+import { online } from '../network-options.ts'
+import { openHome } from '../home.ts'
 
 const answerMs = 10 * SECOND
 
 /** `why`: shows a node's state, then asks it for its last failures and decrypts them. */
 export async function why(context: CommandContext): Promise<CommandResult> {
   const { out, args, signal } = context
-  const publisher = createPublisherContext(context)
+  const home = await online(context, await openHome(context))
+  const { publisher, authority } = home
   const { clock } = publisher
-  const authority = await requireAuthority(publisher)
-  const network = await readNetworkOptions(context, publisher)
   const trust = currentTrust(authority.trustState).body
   // A private network shows names only to a signer. Elsewhere the key may not be needed at all.
   const early = isPrivate(trust) ? await openReaderKey(context, publisher, trust) : null
-  const options = { publisher, authority, network }
-  const { node, answer } = await withObserver(
-    context,
-    options,
-    async ({ observer, peer, sync }) => {
-      if (early !== null) peer.proveReader(early)
-      await sync('nodes')
-      signal.throwIfAborted()
-      const row = selectNode(observer.nodes.read(), args[0] ?? '', authority.trustState)
-      out.result('node', row, nodeTable([row], out.options.long))
-      if (row.kind === 'library') throw refusal(row, 'the library does not record output')
-      const query = { node: fromZ32(row.key), withinMs: context.timeoutMs ?? answerMs, signal }
-      return { node: row, answer: await requestFailures(clock, peer, query) }
-    }
-  )
+  const { node, answer } = await withObserver(context, home, async ({ observer, peer, sync }) => {
+    if (early !== null) peer.proveReader(early)
+    await sync('nodes')
+    signal.throwIfAborted()
+    const row = selectNode(observer.nodes.read(), args[0] ?? '', authority.trustState)
+    out.result('node', row, nodeTable([row], out.options.long))
+    if (row.kind === 'library') throw refusal(row, 'the library does not record output')
+    const query = { node: fromZ32(row.key), withinMs: context.timeoutMs ?? answerMs, signal }
+    return { node: row, answer: await requestFailures(clock, peer, query) }
+  })
   signal.throwIfAborted()
   if (answer === null) {
     throw new OtaError('TIMEOUT', `${escapeText(node.name)} did not send its failures`, {
@@ -60,23 +53,15 @@ export async function why(context: CommandContext): Promise<CommandResult> {
     ...failureLines(failure, authority.trustState, clock.wallMs())
   ])
   const data = { node, failures: failures.map(failureData) }
-  out.result('why', data, failures.length === 0 ? 'no failures recorded' : lines)
-  return { data }
+  return out.conclude('why', data, failures.length === 0 ? 'no failures recorded' : lines)
 }
 
-function selectNode({ peers, nodes }: NodeList, text: string, trustState: TrustState): NodeRow {
-  if (peers === 0) {
-    throw new OtaError('NO_PEERS', 'the state of the nodes is unknown: no peer answered', {
-      hint: 'check --peers and --bootstrap, or wait longer with --timeout'
-    })
-  }
+function selectNode(list: NodeList, text: string, trustState: TrustState): NodeRow {
+  requirePeers(list, 'nodes')
+  const { nodes } = list
   const find = (rows: readonly NodeRow[]): string | undefined => {
-    const known = rows.map(({ key, name }) => ({
-      key,
-      names: [{ name, seenMs: 0 }],
-      slots: [],
-      seenMs: 0
-    }))
+    const unseen = { slots: [], seenMs: 0 }
+    const known = rows.map(({ key, name }) => ({ ...unseen, key, names: [{ name, seenMs: 0 }] }))
     return findNode(known, text, trustState)?.key
   }
   // A replaced machine stays listed for a week, often under the same name.

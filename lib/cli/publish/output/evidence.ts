@@ -2,7 +2,7 @@ import { unreachable } from '../../../core/base/assert.ts'
 import { equal, type Bytes } from '../../../core/base/bytes.ts'
 import { HOUR, SECOND } from '../../../core/base/units.ts'
 import type { PersistedRecord } from '../../../core/evidence/roles/types.ts'
-import { signerLabels } from '../../../publisher/drafts/control.ts'
+import { signerLabels, heldReleases } from '../../../publisher/drafts/control.ts'
 import { decodeEvidence } from '../../../core/records/evidence/envelope.ts'
 import type { Evidence } from '../../../core/records/evidence/types.ts'
 import type { TrustState } from '../../../core/trust/state/trust-state.ts'
@@ -12,6 +12,7 @@ import { isLifted } from '../../../core/trust/queries/release-permission.ts'
 import type { OutputValue } from '../../shared/output.ts'
 import { escapeText } from '../../../core/base/format-text.ts'
 import { formatDuration } from '../../../core/base/quantities.ts'
+import type { KnownRelease } from '../../../core/trust/state/known-statement.ts'
 
 /** Single-key evidence as displayed by `log` and `show`. */
 export interface EvidenceView {
@@ -124,10 +125,7 @@ function describeAttestation(trustState: TrustState, evidence: Evidence, release
   return { standing, text, facts: { release: release?.id ?? null, artifact: stage, treeDigest } }
 }
 
-function findRelease({ held }: TrustState, subject: Bytes) {
-  for (const { parsed } of held.values()) {
-    if (parsed.tag !== 'release') continue
-    if (equal(parsed.known.id.subarray(0, subject.byteLength), subject)) return parsed.known
-  }
-  return null
+function findRelease(trustState: TrustState, subject: Bytes): KnownRelease | null {
+  const isSubject = ({ id }: KnownRelease) => equal(id.subarray(0, subject.byteLength), subject)
+  return heldReleases(trustState).find(isSubject) ?? null
 }

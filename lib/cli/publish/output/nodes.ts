@@ -3,11 +3,20 @@ import { escapeText, formatTable, pluralize } from '../../../core/base/format-te
 import { formatAge } from '../../../core/base/quantities.ts'
 import { formatTime } from '../../../host/system/date-time.ts'
 import type { Coverage, NodeList, NodeRow } from '../../../publisher/fleet/types.ts'
+import { OtaError } from '../../../core/base/errors.ts'
 
 export function coverageLine({ atMs, peers, ageMs }: Coverage): string {
   const source = peers === 0 ? 'no peer answered' : pluralize(peers, 'peer')
   const age = ageMs === null ? 'no node report' : `newest node report ${formatAge(ageMs)}`
   return `as of ${formatTime(atMs)}: ${source}, ${age}`
+}
+
+/** Throws `NO_PEERS` if there was nobody to ask about `subject`. */
+export function requirePeers({ peers }: Coverage, subject: 'nodes' | 'fleet'): void {
+  if (peers > 0) return
+  throw new OtaError('NO_PEERS', `the state of the ${subject} is unknown: no peer answered`, {
+    hint: 'check --peers and --bootstrap, or wait longer with --timeout'
+  })
 }
 
 export function nodeTable(nodes: readonly NodeRow[], isLong: boolean): readonly string[] {

@@ -64,11 +64,7 @@ export function packLines(out: Output, artifact: Artifact, result: PatchCoreResu
 export function packData(
   artifact: Artifact,
   result: PatchCoreResult,
-  details: {
-    readonly path: string
-    readonly lint: readonly Lint[]
-    readonly missing: readonly MissingTree[]
-  }
+  details: { path: string; lint: readonly Lint[]; missing: readonly MissingTree[] }
 ) {
   const { platform, entries, bytes, tree, patch, treeDigest } = artifact
   return {
@@ -81,10 +77,7 @@ export function packData(
     coreBytes: tree.bytes,
     patch: patch === null ? null : { ...patch },
     ...downloadData(artifact, result),
-    withoutPatch: details.missing.map(({ base, why: reason }) => ({
-      from: base.release.id,
-      why: reason
-    })),
+    withoutPatch: details.missing.map(({ base, why }) => ({ from: base.release.id, why })),
     pack: details.path,
     warnings: details.lint.map((warning) => ({ ...warning }))
   } satisfies OutputValue

@@ -16,6 +16,7 @@ import { planSummary } from './plan.ts'
 export function rolloutData(row: ChannelStatus) {
   const { channel, release, view, nodes, running } = row
   const { body, id } = release
+  const { shadows, votes, endorsement } = row.approvals
   const { phase, stage, stages, widthPpm, canaries, controls, failures, good, e, reasons } = view
   return {
     channel,
@@ -46,17 +47,10 @@ export function rolloutData(row: ChannelStatus) {
       organisations: organisationsOf(row),
       disputes: disputesData(row)
     },
-    ...approvalData(row),
-    next: row.halted && !row.aborted ? abortCommand(row) : null
-  }
-}
-
-function approvalData({ approvals }: ChannelStatus): { readonly [key: string]: OutputValue } {
-  const { shadows, votes, endorsement } = approvals
-  return {
     shadows: shadows && { ...shadows },
     votes: votes && { ...votes },
-    endorsement: endorsement && { ...endorsement }
+    endorsement: endorsement && { ...endorsement },
+    next: row.halted && !row.aborted ? abortCommand(row) : null
   }
 }
 
@@ -96,12 +90,11 @@ export function haltReason({ view, approvals }: HaltedRollout): string {
 /** Formats a rollout as one line, plus lines for its verdict, votes, brakes and disputes. */
 export function rolloutLines(context: CommandContext, row: ChannelStatus): readonly string[] {
   const { out } = context
-  const { channel, release, view, nodes, running } = row
-  const { state } = row
+  const { channel, release, view, nodes, running, state } = row
   const title = `${channel}  ${out.id(release.id)}  "${escapeText(release.body.label)}"`
   const details = [
     `  ${out.completeHints(escapeText(row.summary))}`,
-    ...approvalLines(row),
+    ...approvalLines(row.approvals),
     ...blockerLines(context, row)
   ]
   if (state === 'unknown') return [`${title}  unknown`, ...details]
@@ -128,9 +121,7 @@ export function rolloutLines(context: CommandContext, row: ChannelStatus): reado
 }
 
 /** Shows any shadow results, votes and endorsement. */
-function approvalLines({
-  approvals: { shadows, votes, endorsement }
-}: ChannelStatus): readonly string[] {
+function approvalLines({ shadows, votes, endorsement }: ChannelStatus['approvals']): string[] {
   const lines: string[] = []
   if (shadows !== null) {
     const { ok, failed, unable } = shadows
@@ -156,9 +147,7 @@ function blockerLines({ out }: CommandContext, row: ChannelStatus): readonly str
 }
 
 /** Freshness for `--json`. */
-export function freshnessData({ freshness, claim }: BeaconStatus): {
-  readonly [key: string]: OutputValue
-} {
+export function freshnessData({ freshness, claim }: BeaconStatus): OutputValue {
   const age = freshness.state === 'none' ? null : freshness.ageMs
   const claimInfo =
     claim === null

@@ -106,8 +106,8 @@ function parsePartition(arg: string | null): Partition | null {
 /** Parses the shares of normal and critical nodes, such as `30%,10%`. */
 function parseTiers(arg: string | null): Tiers {
   const shares = (arg ?? '0,0').split(',').map((item) => parseShare(item, '--tiers'))
-  const [normal = 0, critical = 0, ...more] = shares
-  if (shares.length !== 2 || more.length > 0 || normal + critical > PPM) {
+  const [normal = 0, critical = 0] = shares
+  if (shares.length !== 2 || normal + critical > PPM) {
     throw new OtaError('USAGE', `--tiers must be two shares, normal and critical, got "${arg}"`, {
       hint: 'write them like 30%,10%'
     })

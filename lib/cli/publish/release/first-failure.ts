@@ -31,30 +31,19 @@ export class FirstFailure {
   readonly #context: CommandContext
   readonly #session: PeerSession
   readonly #release: KnownRelease
-  readonly #reader: BoxPair | null
+  #reader: BoxPair | null = null
   #asked = 0
 
-  private constructor(
-    context: CommandContext,
-    session: PeerSession,
-    release: KnownRelease,
-    reader: BoxPair | null
-  ) {
+  constructor(context: CommandContext, session: PeerSession, release: KnownRelease) {
     this.#context = context
     this.#session = session
     this.#release = release
-    this.#reader = reader
   }
 
   /** Also proves the command's key to peers, so that a private network shows it the node names. */
-  static async open(
-    context: CommandContext,
-    session: PeerSession,
-    release: KnownRelease
-  ): Promise<FirstFailure> {
-    const reader = await openedReaderKey(context)
-    if (reader !== null) session.peer.proveReader(reader)
-    return new FirstFailure(context, session, release, reader)
+  async open(): Promise<void> {
+    this.#reader = await openedReaderKey(this.#context)
+    if (this.#reader !== null) this.#session.peer.proveReader(this.#reader)
   }
 
   /** Asks each of `failed` at most once, and prints at most one failure in all. */

@@ -56,17 +56,14 @@ export async function followRelease(
     return { data: { ...data, copies: whole } }
   }
   const address = peer.gossip?.address() ?? null
+  const at = address === null ? '' : ` at ${address}`
   if (!session.isSeeder) out.note('another command of this home is seeding it')
-  else
-    out.result(
-      'seed',
-      { address },
-      `seeding${address === null ? '' : ` at ${address}`}; Ctrl-C stops seeding, not the rollout`
-    )
+  else out.result('seed', { address }, `seeding${at}; Ctrl-C stops seeding, not the rollout`)
   const release = requireRelease(authority.trustState, draft.id)
   const progress = new ReleaseProgress(context, session, release, origin)
   const endMs = clock.steadyMs() + (context.timeoutMs ?? Infinity)
-  const firstFailure = await FirstFailure.open(context, session, release)
+  const firstFailure = new FirstFailure(context, session, release)
+  await firstFailure.open()
   let verdict: RolloutVerdict | null = null
   while (!signal.aborted && clock.steadyMs() < endMs) {
     verdict = await progress.update()
@@ -85,11 +82,8 @@ export async function followRelease(
     await firstFailure.show(progress.failedNodes)
   }
   progress.end()
-  if (
-    session.isSeeder &&
-    !progress.isCopied &&
-    (verdict === null || verdict.result === 'stalled')
-  ) {
+  const isUnfinished = verdict === null || verdict.result === 'stalled'
+  if (session.isSeeder && !progress.isCopied && isUnfinished) {
     out.warn(
       'this machine has the only copy of the release; nodes cannot install it until you run: ota-publish seed'
     )

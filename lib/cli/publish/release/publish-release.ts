@@ -1,13 +1,12 @@
 /** The steps that `release`, `promote` and `rollback` share. */
 import { basename, dirname, join, relative, resolve } from 'node:path'
 import { equal, type Bytes } from '../../../core/base/bytes.ts'
-import { OtaError, isOtaError } from '../../../core/base/errors.ts'
+import { OtaError, isOtaError, attempt } from '../../../core/base/errors.ts'
 import type { Disk } from '../../../core/base/ports.ts'
 import type { PublisherContext } from '../../../publisher/context.ts'
 import {
   draftFromStatement,
   draftName,
-  encodeDraftRequest,
   readAnswers,
   type Draft
 } from '../../../publisher/drafts/request.ts'
@@ -53,9 +52,8 @@ import { isPrivateNetwork, requireUsableRecord } from '../../../publisher/privat
 import { escapeText } from '../../../core/base/format-text.ts'
 import { refuseTakenNumber } from '../../../publisher/drafts/taken-number.ts'
 import type { KeyInfo } from '../../../publisher/keys/key-codec.ts'
-import { listKeys, type SigningKey } from '../../../publisher/keys/key-store.ts'
-import { loadTrusts, signWithKey, type LoadedDraft } from '../../../publisher/operations/sign.ts'
-import { selectSigningKeys } from '../../../publisher/sign.ts'
+import type { SigningKey } from '../../../publisher/keys/key-store.ts'
+import { loadTrusts, signWithKey } from '../../../publisher/operations/sign.ts'
 import { tally, type Tally } from '../../../publisher/tally.ts'
 import type { Member } from '../../../core/records/authority/roles.ts'
 import type { Entry } from '../../../core/records/authority/statement.ts'
@@ -65,8 +63,7 @@ import { isPrivate } from '../../../core/records/authority/privacy.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { shellJoin } from '../../shared/command-hints.ts'
 import { readReleaseSettings } from '../commands/propose.ts'
-import { createPublisherContext, withReader, writeLine } from '../io.ts'
-import { readNetworkOptions } from '../network-options.ts'
+import { createPublisherContext, withReader, writeRequest } from '../io.ts'
 import { readSeedCount } from '../signing-helpers.ts'
 import { Passphrases, openKey } from '../open-key.ts'
 import { keepReaderKey, openReaderKey } from '../open-reader.ts'
@@ -74,6 +71,8 @@ import { tallyData } from '../output/tally.ts'
 import { showReview } from '../review/show-review.ts'
 import { expectsFailureReports } from './first-failure.ts'
 import { followRelease, skipQueueHint, type ReleaseOrigin } from './follow-release.ts'
+import { candidateKeys } from '../../../publisher/sign.ts'
+import { onlineUnlessAlone } from '../network-options.ts'
 
 /** What a command wants to publish. */
 export interface Candidate {
@@ -119,10 +118,10 @@ export async function publishRelease(
   origin: ReleaseOrigin,
   select: (session: PeerSession) => Promise<Selection>
 ): Promise<CommandResult> {
-  const { out, flags } = context
+  const { out } = context
   const authority = await requireAuthority(publisher)
-  const network = flags.has('alone') ? null : await readNetworkOptions(context, publisher)
-  return await withSession(context, { publisher, authority, network }, async (session) => {
+  const home = await onlineUnlessAlone(context, { publisher, authority })
+  return await withSession(context, home, async (session) => {
     await proveSigner(context, session)
     await startSeeding(context, session)
     await syncFleet(context, session)
@@ -132,18 +131,7 @@ export async function publishRelease(
     const { channel, seq, label } = body
     const published = authority.trustState.releases.find((known) => equal(known.id, id))
     const isNew = published === undefined
-    const draft = isNew
-      ? await collectSignatures(context, publisher, pending, {
-          keepsReaderKey: expectsFailureReports(session),
-          areNodesNewEnough:
-            (await countOlderNodes(
-              context,
-              session,
-              channel,
-              body.policy.targeting.requires.daemon
-            )) === 0
-        })
-      : pending.draft
+    const draft = isNew ? await collectSignatures(context, session, pending) : pending.draft
     const data = { release: id, channel, seq, label, published: isNew && !context.dryRun }
     if (context.dryRun) return { data: { ...data, dryRun: true } }
     if (!isNew) await restoreCores(context, session, published, prepare)
@@ -151,12 +139,9 @@ export async function publishRelease(
     if (isNew || (await findPending(publisher, id)) !== null)
       await commitSigned(context, session, draft)
     const name = releaseName({ id, body })
-    out.result(
-      'release',
-      data,
-      isNew ? `published ${name} on ${channel}` : `${name} is already published on ${channel}`
-    )
-    if (network !== null) return await followRelease(context, session, { draft, origin }, data)
+    const text = isNew ? `published ${name}` : `${name} is already published`
+    out.result('release', data, `${text} on ${channel}`)
+    if (home.network !== null) return await followRelease(context, session, { draft, origin }, data)
     const earlier = likelyBlocking(authority.trustState, { body }, publisher.clock.wallMs())
     if (earlier !== null) {
       out.note(`if ${releaseName(earlier)} is still rolling out, this release waits for it`)
@@ -255,10 +240,13 @@ async function commitSigned(
  */
 async function collectSignatures(
   context: CommandContext,
-  publisher: PublisherContext,
-  pending: PendingRelease,
-  { keepsReaderKey, areNodesNewEnough }: { keepsReaderKey: boolean; areNodesNewEnough: boolean }
+  session: PeerSession,
+  pending: PendingRelease
 ): Promise<Draft> {
+  const { publisher } = session
+  const { channel, policy } = releaseOf(pending.draft)
+  const keepsReaderKey = expectsFailureReports(session)
+  const older = await countOlderNodes(context, session, channel, policy.targeting.requires.daemon)
   const loaded = await loadTrusts(publisher, pending.draft)
   if (loaded.trustState !== null) refuseTakenNumber(loaded.trustState, pending.draft)
   const entries = [
@@ -269,12 +257,9 @@ async function collectSignatures(
   const signed = (): Draft => withEntries(pending.draft, count().entries)
   const isNeeded = ({ key }: KeyInfo): boolean =>
     neededSigners(count()).some((member) => equal(member.key, key))
-  const keys = (await localKeys(context, loaded)).filter(isNeeded)
-  const { sentence } = await showReview(
-    context,
-    { ...loaded, draft: signed(), areNodesNewEnough },
-    []
-  )
+  const keys = (await candidateKeys(loaded, context.flags.text('key'))).filter(isNeeded)
+  const input = { ...loaded, draft: signed(), areNodesNewEnough: older === 0 }
+  const { sentence } = await showReview(context, input, [])
   if (context.dryRun) return signed()
   if (keys.length > 0 || neededSigners(count()).length === 0) {
     const question = `${keys.length > 0 ? 'sign and publish' : 'publish'} ${sentence}?`
@@ -307,16 +292,6 @@ function neededSigners(count: Tally): readonly Member[] {
   return [...count.drawSigners, ...open.flatMap(({ missing }) => missing)]
 }
 
-async function localKeys(
-  { flags }: CommandContext,
-  { publisher, draft, trust }: LoadedDraft
-): Promise<readonly KeyInfo[]> {
-  const label = flags.text('key')
-  return label === null
-    ? await listKeys(publisher)
-    : await selectSigningKeys(publisher, draft, { trust, label })
-}
-
 /** Reads the files that `sign` names after the request, such as `stable-2.ben.sig`. */
 async function answersBesideRequest(
   { out }: CommandContext,
@@ -327,12 +302,11 @@ async function answersBesideRequest(
   const entries: Entry[] = []
   for (const name of await publisher.disk.list(dirname(request))) {
     if (!name.startsWith(`${basename(request, '.req')}.`) || !name.endsWith('.sig')) continue
-    try {
-      entries.push(...(await readAnswers(publisher, [join(dirname(request), name)], draft, [])).own)
-    } catch (error) {
-      if (!isOtaError(error)) throw error
-      out.warn(`ignored: ${error.message}`)
-    }
+    const read = await attempt(() =>
+      readAnswers(publisher, [join(dirname(request), name)], draft, [])
+    )
+    if (isOtaError(read)) out.warn(`ignored: ${read.message}`)
+    else entries.push(...read.own)
   }
   return entries
 }
@@ -349,7 +323,7 @@ async function requestSignatures(
   const path =
     context.flags.text('output') ??
     (request === null ? `${channel}-${seq}.req` : relative('.', request))
-  await writeLine(context, publisher, { path, bytes: encodeDraftRequest(draft) })
+  await writeRequest(context, publisher, path, draft)
   await savePending(publisher, { ...pending, request: resolve(path) })
   const missing = [...new Set(neededSigners(count).map(({ label }) => escapeText(label)))]
   const { have, need } = tallyData(draft, count)

@@ -51,9 +51,7 @@ export function releaseLines(
   const source = release.source === null ? [] : sourceLines(out, release.source, review.recipe)
   const rows = [
     ...headRows(out, draft, review, nowMs),
-    ...source.map((line, i) =>
-      main(i === 0 ? 'source' : '', line.replace(/^(?:source | {2})/, ''))
-    ),
+    ...source.map((line, i) => main(i === 0 ? 'source' : '', i === 0 ? line : line.slice(2))),
     ...artifacts.flatMap((artifact) => artifactRows(out, review, artifact)),
     ...(isPrivate(release) ? [main('private', 'encrypted for signers and enrolled nodes')] : []),
     ...planRows(review),
@@ -177,9 +175,11 @@ function appRows(review: ArtifactReview, kind: Release['kind']): readonly Row[] 
   const { start, state, network, listen, env, requires, persist, assets = [] } = otaJson
   // After a comparison, the warnings show any change to these.
   const setting = isComparedOtaJson ? detail : main
-  const list = (label: string, items: readonly string[], row = setting): readonly Row[] =>
-    items.length === 0 ? [] : [row(label, items.map(escapeText).join(', '))]
+  const list = (label: string, items: readonly string[]): readonly Row[] =>
+    items.length === 0 ? [] : [setting(label, items.map(escapeText).join(', '))]
   const ports = listen.map(({ host, port }) => `${escapeText(host)}:${port}`).join(', ')
+  const variables = [...env].map(([name, value]) => `${name}=${value}`)
+  const assetFolders = assets.map(({ url, folder }) => `${folder} at ${url}/`)
   const command =
     (image?.settings.argv ?? start).map(escapeText).join(' ') +
     (ports === '' ? '' : `, serving ${ports}`)
@@ -187,18 +187,12 @@ function appRows(review: ArtifactReview, kind: Release['kind']): readonly Row[] 
     ...(isDataRelease(otaJson) ? dataRows(otaJson) : [main('runs', command)]),
     ...(image === null ? [] : [...imageRows(image), ...exposureRows(otaJson)]),
     ...listHooks(otaJson).map((hook, i) => main(i === 0 ? 'hooks' : '', escapeText(hook))),
-    ...list(
-      'env',
-      [...env].map(([name, value]) => `${name}=${value}`)
-    ),
+    ...list('env', variables),
     ...list('egress', network.expect),
     ...list('requires', [requires.node, ...requires.os, ...requires.arch].filter(Boolean)),
     ...(state.class === 'none' ? [] : [main('state', stateText(otaJson))]),
     ...list('persists', [...(persist?.folders ?? []), ...(persist?.files ?? [])]),
-    ...list(
-      'assets',
-      assets.map(({ url, folder }) => `${folder} at ${url}/`)
-    ),
+    ...list('assets', assetFolders),
     ...(params === null ? [] : paramsRows(params, kind === 'params' && otaJson.level === 2)),
     ...list('retires', state.retired),
     ...(state.lossOk ? [warning('a rollback may lose state')] : []),

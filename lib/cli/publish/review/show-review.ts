@@ -1,14 +1,14 @@
 import { unreachable } from '../../../core/base/assert.ts'
 import { OtaError } from '../../../core/base/errors.ts'
 import type { Trust } from '../../../core/records/authority/trust.ts'
-import type { PublisherContext } from '../../../publisher/context.ts'
 import { explainTrust } from '../../../publisher/drafts/initial-trust.ts'
 import { draftName, type Draft } from '../../../publisher/drafts/request.ts'
 import {
   reviewRelease,
   listHooks,
   type OwnBuild,
-  type ReleaseReview
+  type ReleaseReview,
+  type ArtifactReview
 } from '../../../publisher/review.ts'
 import type { TrustState } from '../../../core/trust/state/trust-state.ts'
 import { pluralize, escapeText } from '../../../core/base/format-text.ts'
@@ -26,7 +26,6 @@ import {
 } from '../../../core/records/authority/revoked-claims.ts'
 import { inServiceTag } from '../../../core/records/authority/in-service-extension.ts'
 import type { FileLine } from '../../../publisher/diff.ts'
-import type { ImageReview } from '../../../publisher/image/review.ts'
 import type { OutputValue, Output } from '../../shared/output.ts'
 import type { CommandContext } from '../../shared/program.ts'
 import { createPublisherContext } from '../io.ts'
@@ -36,6 +35,7 @@ import { eraLines } from './era.ts'
 import { releaseLines } from './release.ts'
 import { trustChanges, trustLines, extLines } from './trust.ts'
 import { recipeData, sourceData } from './source.ts'
+import type { LoadedDraft } from '../../../publisher/operations/sign.ts'
 
 export interface ReviewResult {
   readonly data: { readonly [key: string]: OutputValue | undefined }
@@ -43,22 +43,14 @@ export interface ReviewResult {
   readonly sentence: string
 }
 
-export interface ReviewInput {
-  readonly publisher: PublisherContext
-  readonly draft: Draft
-  /** Null if this home follows no network. */
-  readonly trustState: TrustState | null
-  /** Null if the trust is unknown. */
-  readonly trust: Trust | null
+export interface ReviewInput extends LoadedDraft {
   /** Whether every node is known to have the version that a release needs. */
   readonly areNodesNewEnough?: boolean
 }
 
-interface RenderedReview {
-  readonly data: ReviewResult['data']
+interface RenderedReview extends ReviewResult {
   readonly lines: readonly string[]
   readonly secrets?: readonly SuspectedSecret[]
-  readonly sentence: string
 }
 
 /**
@@ -318,61 +310,40 @@ function releaseData(draft: Draft, review: ReleaseReview) {
     drawers: review.drawSigners,
     attest: review.attest,
     build: own?.artifact.treeDigest ?? null,
-    artifacts: review.artifacts.map(
-      ({
-        artifact,
-        downloads,
-        files,
-        ownBuild,
-        otaJson,
-        image,
-        changes,
-        params,
-        stateFaults,
-        secrets
-      }) => ({
-        platform: artifact.platform,
-        treeDigest: artifact.treeDigest,
-        core: artifact.tree.key,
-        entries: artifact.entries,
-        bytes: artifact.bytes,
-        patch: artifact.patch === null ? null : { ...artifact.patch },
-        ...(downloads === null ? {} : downloadData(artifact, downloads)),
-        built: ownBuild !== null,
-        files:
-          files === null
-            ? null
-            : {
-                added: files.added.map(fileData),
-                removed: files.removed.map(fileData),
-                changed: files.changed.map(({ was, now }) => ({
-                  ...fileData(now),
-                  was: fileData(was)
-                }))
-              },
-        hooks: otaJson === null ? null : listHooks(otaJson),
-        egress: otaJson?.network.expect ?? null,
-        otaJson: changes.map((change) => ({ ...change })),
-        params:
-          params === null
-            ? null
-            : {
-                named: params.named,
-                values: Object.fromEntries(params.values),
-                changes: params.changes.map((change) => ({ ...change })),
-                restart: params.restart
-              },
-        ...(image && { image: imageData(image) }),
-        stateFaults,
-        secrets: secrets?.map((secret) => ({ ...secret })) ?? null
-      })
-    ),
+    artifacts: review.artifacts.map(artifactData),
     policy: review.policy.map((change) => ({ ...change, path: releasedPath(change.path) }))
   }
 }
 
-function imageData({ settings, changes }: ImageReview) {
-  return { ...settings, changes: (changes ?? []).map((change) => ({ ...change })) }
+function artifactData(review: ArtifactReview) {
+  const { artifact, downloads, files, otaJson, image, params } = review
+  return {
+    platform: artifact.platform,
+    treeDigest: artifact.treeDigest,
+    core: artifact.tree.key,
+    entries: artifact.entries,
+    bytes: artifact.bytes,
+    patch: artifact.patch && { ...artifact.patch },
+    ...(downloads && downloadData(artifact, downloads)),
+    built: review.ownBuild !== null,
+    files: files && {
+      added: files.added.map(fileData),
+      removed: files.removed.map(fileData),
+      changed: files.changed.map(({ was, now }) => ({ ...fileData(now), was: fileData(was) }))
+    },
+    hooks: otaJson && listHooks(otaJson),
+    egress: otaJson?.network.expect ?? null,
+    otaJson: review.changes,
+    params: params && {
+      named: params.named,
+      values: Object.fromEntries(params.values),
+      changes: params.changes,
+      restart: params.restart
+    },
+    ...(image && { image: { ...image.settings, changes: image.changes ?? [] } }),
+    stateFaults: review.stateFaults,
+    secrets: review.secrets?.map((secret) => ({ ...secret })) ?? null
+  }
 }
 
 function releasedPath(path: string): string {

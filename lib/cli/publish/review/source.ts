@@ -7,9 +7,10 @@ import { pluralize, escapeText } from '../../../core/base/format-text.ts'
 
 const DEPENDENCIES_SHOWN = 24
 
+/** Lines after the first are indented by two spaces. */
 export function sourceLines(out: Output, source: Source, recipe: Recipe | null): string[] {
   const lines = [
-    `source commit ${escapeText(source.commit)}  core ${out.id(source.core.key)}`,
+    `commit ${escapeText(source.commit)}  core ${out.id(source.core.key)}`,
     `  listing ${out.id(source.listingHash)}  recipe ${out.id(source.recipeHash)}  ` +
       `tools ${escapeText(source.toolchain)}`
   ]

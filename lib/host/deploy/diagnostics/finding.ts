@@ -5,6 +5,8 @@ export interface Finding {
   readonly text: string
   /** The suggested fix, if any. */
   readonly next: string | null
+  /** The commands in `next` that must be run on another machine. */
+  readonly forOthers?: readonly string[]
 }
 
 export function finding(

@@ -46,7 +46,7 @@ async function promptAbort(signers: InProcessSigners, release: string, input: re
     const publisher = createPublisherContext(context)
     const authority = await requireAuthority(publisher)
     const known = requireRelease(authority.trustState, fromZ32(release))
-    await offerAbort(context, publisher, authority, haltedRow(known))
+    await offerAbort(context, { publisher, authority }, haltedRow(known))
   }
   const cwd = process.cwd()
   process.chdir(signers.folder)

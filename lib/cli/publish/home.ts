@@ -1,7 +1,14 @@
-import type { Authority } from '../../core/authority/authority.ts'
-import type { PublisherContext } from '../../publisher/context.ts'
+/** Opens the home of a command, and syncs it with peers if that is asked for or due. */
 import { isUnsynced, recoverRestoredHome } from '../../publisher/restored-home.ts'
 import type { CommandContext } from '../shared/program.ts'
+import { requireAuthority, type PublisherHome } from '../../publisher/trust-store.ts'
+import { createPublisherContext } from './io.ts'
+
+/** Throws `TRUST_GAP` if the home has joined no network. */
+export async function openHome(context: CommandContext): Promise<PublisherHome> {
+  const publisher = createPublisherContext(context)
+  return { publisher, authority: await requireAuthority(publisher) }
+}
 
 /**
  * Syncs if network options were given, or if a new or restored home has saved ones. Otherwise stays
@@ -9,10 +16,10 @@ import type { CommandContext } from '../shared/program.ts'
  */
 export async function syncIfConfigured(
   context: CommandContext,
-  publisher: PublisherContext,
-  authority: Authority
+  home: PublisherHome
 ): Promise<void> {
   const { flags, out } = context
+  const { publisher, authority } = home
   await recoverRestoredHome(publisher)
   const isGiven = ['peers', 'bootstrap', 'port', 'config'].some((name) => flags.has(name))
   if (!isGiven && !(await isUnsynced(publisher, 'statements'))) return
