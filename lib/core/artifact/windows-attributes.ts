@@ -6,15 +6,11 @@ import * as json from '../records/json-format.ts'
 /** At the top of the folder. It is not an entry of the tree, but the tree digest covers its facts. */
 export const attributesFile = '.upswell-attributes.json'
 
-export interface Attributes {
-  readonly executables: readonly string[]
+export type Attributes = json.Infer<typeof format>
+const format = json.struct({
+  executables: json.array(json.string),
   /** Path and target of each link that was replaced by a copy. */
-  readonly copiedLinks: readonly [string, string][]
-}
-
-const format = json.object<Attributes>({
-  executables: ['executables', json.array(json.string)],
-  copiedLinks: ['copiedLinks', json.array(json.tuple<[string, string]>(json.string, json.string))]
+  copiedLinks: json.array(json.tuple<[string, string]>(json.string, json.string))
 })
 
 /** Null if the file is missing or damaged. */

@@ -9,3 +9,17 @@ export function memoize<K extends object, V>(compute: (key: K) => V): (key: K) =
     return result
   }
 }
+
+/** Holds one value until the version of its inputs changes. */
+export class VersionCache<T> {
+  #entry: { readonly version: number; readonly value: T } | null = null
+
+  get(version: number, compute: () => T): T {
+    if (this.#entry?.version !== version) this.#entry = { version, value: compute() }
+    return this.#entry.value
+  }
+
+  clear(): void {
+    this.#entry = null
+  }
+}

@@ -8,7 +8,18 @@ import { BatchHasher } from '../trust/batch-hasher.ts'
 /** A rank or position: the first eight bytes of a hash, big-endian. */
 export type U64 = bigint
 
-const rankSpace = 1n << 64n
+export const rankSpace = 1n << 64n
+
+/** A node's rank in some draw, with its hex key, which breaks ties. */
+export interface Ranked {
+  readonly rank: U64
+  readonly hex: string
+}
+
+export function byRank(a: Ranked, b: Ranked): number {
+  if (a.rank !== b.rank) return a.rank < b.rank ? -1 : 1
+  return a.hex < b.hex ? -1 : a.hex > b.hex ? 1 : 0
+}
 
 /** A node's position in the rollout order. No input can be varied freely to bias it. */
 export function drawPosition(seed: Bytes, nodeKey: Bytes): U64 {

@@ -1,6 +1,6 @@
 /** Selects the evidence that is kept on disk, so that an outcome outlives the nodes that saw it. */
 import type { Bytes } from '../base/bytes.ts'
-import { isOtaError } from '../base/errors.ts'
+import { orNull } from '../base/errors.ts'
 import { decodeEvidence } from '../records/evidence/envelope.ts'
 import { EVIDENCE, type Evidence } from '../records/evidence/types.ts'
 import { compareOrder } from '../trust/state/release-order.ts'
@@ -69,14 +69,9 @@ export function splitRecords(
   readonly others: readonly PersistedRecord[]
 } {
   const wires = records.map(({ wire }) => wire)
-  const verdicts = wires.filter(isVerdict).flatMap((wire) => {
-    try {
-      return [decodeEvidence(wire, network)]
-    } catch (error) {
-      if (isOtaError(error)) return []
-      throw error
-    }
-  })
+  const verdicts = wires
+    .filter(isVerdict)
+    .flatMap((wire) => orNull(() => decodeEvidence(wire, network)) ?? [])
   return {
     memberships: wires.filter((wire) => wire[0] === membershipPrefix),
     verdicts,

@@ -1,5 +1,5 @@
 import { equal, toHex, type Bytes } from '../base/bytes.ts'
-import { isOtaError } from '../base/errors.ts'
+import { isOtaError, attempt } from '../base/errors.ts'
 import { decodeEvidence } from '../records/evidence/envelope.ts'
 import type { Evidence } from '../records/evidence/types.ts'
 import type { TrustState } from '../trust/state/trust-state.ts'
@@ -15,7 +15,7 @@ import type {
   Freshness,
   PersistedRecord
 } from './roles/types.ts'
-import { ignored, rejected, maxClockSkewMs } from './offer-results.ts'
+import { ignored, rejected, maxClockSkewMs, duplicate, type Candidate } from './offer-results.ts'
 import {
   EvidenceBudget,
   OVERHEAD_BYTES,
@@ -36,12 +36,11 @@ import { noTiers, type Tiers } from './stage-bands.ts'
 import { emptyAggregate, type Aggregate } from './reports/aggregator.ts'
 import { MembershipStore } from './membership/membership-store.ts'
 import type { PoolOptions, PoolView } from './pool-view.ts'
-import { PreflightStore } from './preflight/preflight-store.ts'
-import type { ShadowSummary } from './preflight/shadow-results.ts'
+import { type ShadowSummary, noShadows } from './preflight/shadow-results.ts'
 import type { VoteTally } from './preflight/votes.ts'
 import type { EvidencePool, OfferResult, SetView } from './gossip-interface.ts'
 import type { Reporter } from './reports/reporter.ts'
-import type { ReporterKey, ReportPosition, RolloutEvidence } from './reports/rollout-evidence.ts'
+import type { ReportPosition, RolloutEvidence } from './reports/rollout-evidence.ts'
 import { ReportStore } from './reports/report-store.ts'
 import type { Rollout } from './rollouts.ts'
 import { openMember, type PoolMember } from './membership/pool-member.ts'
@@ -54,6 +53,7 @@ import {
 import { heldByWeight, isHeavy, totalWeight, type MemberNode } from './weight-delays.ts'
 import { PresenceStore, type PresenceView } from './presence-store.ts'
 import { DurableRecords, splitRecords } from './durable-records.ts'
+import { evidenceId } from '../trust/ids.ts'
 
 const noMembers: readonly MemberNode[] = []
 
@@ -66,6 +66,7 @@ const maxDeferred = 256
  */
 export class Pool implements EvidencePool, PoolView {
   readonly #options: PoolOptions
+  readonly #verify: (evidence: Evidence) => boolean
   #trustState: TrustState
   readonly #memberships: MembershipStore
   readonly #census: CensusStore
@@ -73,7 +74,6 @@ export class Pool implements EvidencePool, PoolView {
   readonly #eraCensus: CensusStore
   readonly #roles: RoleEvidence
   readonly #rollouts: ReportStore
-  readonly #preflight: PreflightStore
   readonly #presence = new PresenceStore()
   readonly #durable = new DurableRecords()
   #deferred: Evidence[] = []
@@ -86,14 +86,9 @@ export class Pool implements EvidencePool, PoolView {
     this.#memberships = new MembershipStore(trustState, options.own, options.places)
     this.#census = new CensusStore(trustState.network)
     this.#eraCensus = new CensusStore(trustState.network, tenMinutes)
-    this.#roles = new RoleEvidence({ trustState, verify: (evidence) => this.#verify(evidence) })
-    const checks = {
-      verify: (evidence: Evidence) => this.#verify(evidence),
-      isMember: (node: ReporterKey) => this.#isMember(node),
-      memberOf: ({ hex, key }: ReporterKey) => this.#member(hex, key)
-    }
-    this.#preflight = new PreflightStore(trustState, checks)
-    this.#rollouts = new ReportStore(trustState, checks)
+    this.#verify = options.verify ?? verifyEvidence
+    this.#roles = new RoleEvidence(trustState, this.#verify)
+    this.#rollouts = new ReportStore(trustState, ({ hex, key }) => this.#member(hex, key))
   }
 
   /**
@@ -108,19 +103,18 @@ export class Pool implements EvidencePool, PoolView {
     this.#trustState = trustState
     this.#memberships.setTrustState(trustState)
     this.#rollouts.setTrustState(trustState)
-    this.#preflight.setTrustState(trustState)
     this.#dropNonMembers()
   }
 
   offer(item: Bytes, nowMs: number): OfferResult {
-    try {
-      if (item[0] === 0x75) return this.#offerMembership(item, nowMs)
-      return this.add(decodeEvidence(item, this.#trustState.network), nowMs)
-    } catch (error) {
-      // Undecodable input is the peer's fault, unless it comes from a newer version.
-      if (!isOtaError(error)) throw error
-      return isOtaError(error, 'UNSUPPORTED') ? ignored : rejected
-    }
+    const result = attempt(() =>
+      item[0] === 0x75
+        ? this.#offerMembership(item, nowMs)
+        : this.add(decodeEvidence(item, this.#trustState.network), nowMs)
+    )
+    if (!isOtaError(result)) return result
+    // Undecodable input is the peer's fault, unless it comes from a newer version.
+    return result.code === 'UNSUPPORTED' ? ignored : rejected
   }
 
   /** Adds evidence that is already decoded: this node's own, or a simulated node's. */
@@ -133,26 +127,37 @@ export class Pool implements EvidencePool, PoolView {
     const hex = toHex(evidence.signer)
     const member = this.#member(hex, evidence.signer)
     if (member === null) {
-      this.#defer(evidence)
+      this.#deferred.push(evidence)
+      if (this.#deferred.length > maxDeferred) this.#deferred.shift()
       return ignored
     }
     if (tag !== 'verdict' && this.#budget.isFull()) return ignored
+    if (tag === 'census') return this.#store(evidence, this.#readCensus(evidence, nowMs))
+    const entry = this.#rollouts.entryFor(evidence, hex)
     const isShadow = tag === 'outcome' && evidence.stage === 0
-    if (isShadow || tag === 'vote') return this.#preflight.add(evidence, member)
+    if (isShadow || tag === 'vote')
+      return this.#store(evidence, entry?.preflight.read(evidence, member))
     if (tag === 'enrol' || tag === 'outcome') {
-      return this.#rollouts.addReport(evidence, hex, member, nowMs)
+      return this.#store(evidence, entry?.readReport(evidence, hex, member, nowMs))
     }
-    if (tag === 'census') return this.#addCensus(evidence, nowMs)
     // Open membership has no slots to limit the number of voters, so ignore the rest.
     if (this.isOpen) return ignored
-    if (tag === 'verdict') return this.#rollouts.addVerdict(evidence, hex)
-    return this.#presence.offer(evidence, nowMs, (record) => this.#verify(record))
+    if (tag === 'verdict') return this.#store(evidence, entry?.readVerdict(evidence, hex))
+    return this.#presence.offer(evidence, nowMs, this.#verify)
   }
 
   sets(): readonly SetView[] {
     const censuses = [...this.#census.views(), ...this.#eraCensus.views(), this.#presence.view()]
-    const others = [...this.#preflight.views(), ...censuses, ...this.#roles.views()]
-    const views = [this.#memberships.view(), ...this.#rollouts.views(), ...others]
+    const rollouts = this.#rollouts.all
+    const reports = rollouts.flatMap((entry) => entry.views())
+    const preflights = rollouts.flatMap(({ preflight }) => preflight.views())
+    const views = [
+      this.#memberships.view(),
+      ...reports,
+      ...preflights,
+      ...censuses,
+      ...this.#roles.views()
+    ]
     return views.filter((view) => view.count > 0)
   }
 
@@ -259,23 +264,20 @@ export class Pool implements EvidencePool, PoolView {
   lacksVerdict(hex: string, kind: VerdictKind, nodeKey: Bytes): boolean {
     const evidence = this.#rollouts.get(hex)
     if (evidence === undefined) return false
-    return evidence.verdicts.canStore(
-      kind,
-      verdictRank(evidence.rollout.draw, nodeKey),
-      toHex(nodeKey)
-    )
+    const rank = verdictRank(evidence.rollout.draw, nodeKey)
+    return evidence.verdicts.canStore(kind, rank, toHex(nodeKey))
   }
 
   shadows(hex: string): ShadowSummary {
-    return this.#preflight.shadows(hex)
+    return this.#rollouts.get(hex)?.preflight.shadows() ?? noShadows
   }
 
   lacksShadow(hex: string, position: U64): boolean {
-    return this.#preflight.lacksShadow(hex, position)
+    return this.#rollouts.get(hex)?.preflight.lacksShadow(position) ?? false
   }
 
   votes(hex: string): VoteTally | null {
-    return this.#preflight.votes(hex)
+    return this.#rollouts.get(hex)?.preflight.votes() ?? null
   }
 
   brakes(hex: string, nowMs: number): Brakes {
@@ -283,7 +285,7 @@ export class Pool implements EvidencePool, PoolView {
   }
 
   attestations(hex: string, artifactIndex: number, nowMs: number): Attestations {
-    return this.#roles.attestations({ hex, index: artifactIndex }, nowMs)
+    return this.#roles.attestations(hex, artifactIndex, nowMs)
   }
 
   endorsement(hex: string, nowMs: number): Endorsement {
@@ -314,17 +316,29 @@ export class Pool implements EvidencePool, PoolView {
     const { memberships, verdicts, others } = splitRecords(records, this.#trustState.network)
     this.#roles.restore(others, nowMs)
     for (const wire of memberships) this.offer(wire, nowMs)
-    for (const verdict of verdicts) this.#rollouts.addVerdict(verdict, toHex(verdict.signer))
+    for (const verdict of verdicts) {
+      const hex = toHex(verdict.signer)
+      this.#store(verdict, this.#rollouts.entryFor(verdict, hex)?.readVerdict(verdict, hex))
+    }
   }
 
-  #addCensus(evidence: Evidence, nowMs: number): OfferResult {
+  /** Stores a record that a store has found eligible, verifying the signature last. */
+  #store(evidence: Evidence, candidate: Candidate | null = null): OfferResult {
+    if (candidate === null) return ignored
+    const { ref, spread } = candidate
+    const id = evidenceId(evidence)
+    if (candidate.has(toHex(id))) return { ...duplicate, id, ref }
+    if (!this.#verify(evidence)) return { ...rejected, id }
+    return candidate.add(id) ? { answer: 'accepted', id, spread, ref } : { ...ignored, id, ref }
+  }
+
+  #readCensus(evidence: Evidence, nowMs: number): Candidate | null {
     const { seq, ttlS, tsS } = evidence
     const [store, schedule] = seq === 0 ? [this.#census, hourly] : [this.#eraCensus, tenMinutes]
     const staleMs = Math.min(ttlS * 1_000, censusTtlMs(schedule)) + maxClockSkewMs
-    if (ttlS === 0 || tsS * 1_000 + staleMs < nowMs) return ignored
+    if (ttlS === 0 || tsS * 1_000 + staleMs < nowMs) return null
     const anchor = this.#anchor(evidence.subject)
-    if (anchor === null) return ignored
-    return store.offer(evidence, anchor, { nowMs, verify: (record) => this.#verify(record) })
+    return anchor && store.read(evidence, anchor, nowMs)
   }
 
   #offerMembership(item: Bytes, nowMs: number): OfferResult {
@@ -349,13 +363,14 @@ export class Pool implements EvidencePool, PoolView {
 
   #measure(): EvidenceUsage {
     const rollouts = this.#rollouts.all
+    // Verdicts and role evidence are bounded by the number of keys and never evicted.
     const permanent = [
       ...rollouts.flatMap((evidence) => evidence.verdictViews()),
       ...this.#roles.views()
     ]
     const censuses = [this.#census, this.#eraCensus]
     const { channel = null } = this.#options
-    return measureEvidence({ rollouts, preflight: this.#preflight, censuses, permanent, channel })
+    return measureEvidence(rollouts, censuses, permanent, channel)
   }
 
   #anchor(subject: Bytes): Bytes | null {
@@ -370,48 +385,23 @@ export class Pool implements EvidencePool, PoolView {
     return this.#memberships.memberOf(hex, nodeKey)
   }
 
-  #verify(evidence: Evidence): boolean {
-    return (this.#options.verify ?? verifyEvidence)(evidence)
-  }
-
-  #defer(evidence: Evidence): void {
-    this.#deferred.push(evidence)
-    if (this.#deferred.length > maxDeferred) this.#deferred.shift()
-  }
-
-  #isMember({ hex, key }: ReporterKey): boolean {
-    return this.#member(hex, key) !== null
-  }
-
   #dropNonMembers(): void {
-    this.#rollouts.dropNonMembers()
-    this.#preflight.dropNonMembers()
-    this.#presence.retain((node) => this.#isMember(node))
+    for (const entry of this.#rollouts.all) entry.dropNonMembers()
+    this.#presence.retain(({ hex, key }) => this.#member(hex, key) !== null)
   }
-}
-
-interface EvidenceStores {
-  readonly rollouts: readonly RolloutEvidence[]
-  readonly preflight: PreflightStore
-  readonly censuses: readonly CensusStore[]
-  /** Verdicts and role evidence. These are bounded by the number of keys and never evicted. */
-  readonly permanent: readonly SetView[]
-  /** The channel this node follows, or null to treat all channels alike. */
-  readonly channel: string | null
 }
 
 /**
  * Measures the memory used by evidence and lists what may be evicted, in order: replaced records,
  * evidence on releases whose successor has reports, finished censuses, and reports on other
- * channels. Current evidence for this node's channel is never evicted.
+ * channels. Current evidence for `channel` is never evicted; null treats all channels alike.
  */
-function measureEvidence({
-  rollouts,
-  preflight,
-  censuses,
-  permanent,
-  channel
-}: EvidenceStores): EvidenceUsage {
+function measureEvidence(
+  rollouts: readonly RolloutEvidence[],
+  censuses: readonly CensusStore[],
+  permanent: readonly SetView[],
+  channel: string | null
+): EvidenceUsage {
   const ordered = rollouts.toSorted((a, b) => issuedMs(a) - issuedMs(b))
   const superseded = ordered.filter((evidence) =>
     ordered.some((other) => isSuperseded(evidence, other))
@@ -419,8 +409,6 @@ function measureEvidence({
   const otherChannels = ordered.filter(
     (evidence) => channel !== null && channelOf(evidence) !== channel
   )
-  const preflightOf = (subset: readonly RolloutEvidence[]): readonly Evictable[] =>
-    subset.flatMap(({ rollout }) => preflight.evictable(rollout.hex) ?? [])
   const reports = ordered.map((evidence) => evidence.reports())
   const all = [...reports, ...preflightOf(ordered), ...censuses]
   const permanentBytes = permanent.reduce(
@@ -447,6 +435,10 @@ function* lazily(groups: readonly (() => readonly Evictable[])[]): Iterable<Evic
 function isSuperseded(evidence: RolloutEvidence, other: RolloutEvidence): boolean {
   const [release, next] = [evidence.rollout.known.body, other.rollout.known.body]
   return release.channel === next.channel && compareOrder(release, next) < 0 && other.isReported
+}
+
+function preflightOf(rollouts: readonly RolloutEvidence[]): readonly Evictable[] {
+  return rollouts.map(({ preflight }) => preflight.evictable())
 }
 
 function channelOf({ rollout }: RolloutEvidence): string {

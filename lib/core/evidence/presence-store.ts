@@ -5,8 +5,7 @@ import { EVIDENCE, type Evidence, type Presence } from '../records/evidence/type
 import { evidenceId } from '../trust/ids.ts'
 import type { OfferResult, SetRef, SetView } from './gossip-interface.ts'
 import { duplicate, ignored, maxClockSkewMs, rejected } from './offer-results.ts'
-import { maxRankBytes } from './reports/stage-set.ts'
-import { viewMember } from './set-view-index.ts'
+import { viewMember, setView } from './set-view-index.ts'
 
 const ref: SetRef = { type: EVIDENCE.presence, subject: alloc(8), a: 0, b: 0, c: 0 }
 const recordsMax = 1_024
@@ -84,12 +83,7 @@ export class PresenceStore {
       this.#entries.delete(oldest.hex)
     }
     if (!this.#entries.has(hex)) return { ...ignored, id, ref }
-    return {
-      answer: 'accepted',
-      id,
-      spread: body.presence.state === 'left' ? 'eager' : 'lazy',
-      ref
-    }
+    return { answer: 'accepted', id, spread: entry.state === 'left' ? 'eager' : 'lazy', ref }
   }
 
   retain(keeps: (entry: Entry) => boolean): void {
@@ -98,8 +92,6 @@ export class PresenceStore {
   }
 
   view(): SetView {
-    if (this.#view !== null) return this.#view
-    const members = Array.from(this.#entries.values(), viewMember)
-    return (this.#view = { ref, count: members.length, kthRank: maxRankBytes(), members })
+    return (this.#view ??= setView(ref, Array.from(this.#entries.values(), viewMember)))
   }
 }

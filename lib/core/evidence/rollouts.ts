@@ -1,5 +1,6 @@
 /** Derives the parameters of each rollout from the trust state. */
 import { toHex, type Bytes } from '../base/bytes.ts'
+import { memoize } from '../base/memoize.ts'
 import { DAY, HOUR } from '../base/units.ts'
 import type { Policy } from '../records/authority/policy.ts'
 import { strataOf } from '../records/authority/strata-extension.ts'
@@ -8,8 +9,8 @@ import { releaseSeed } from '../trust/state/release-draw.ts'
 import type { KnownRelease } from '../trust/state/known-statement.ts'
 import { admittedReleases, compareOrder } from '../trust/state/release-order.ts'
 import { excludedKeys, resumeNumber } from '../trust/queries/release-permission.ts'
-import { computeBands, type Bands } from './stage-bands.ts'
-import type { RolloutDraw } from './draws.ts'
+import { computeBands, type Bands, populationOf, type NodePosition } from './stage-bands.ts'
+import { type RolloutDraw, drawPosition } from './draws.ts'
 import type { PoolMember } from './membership/pool-member.ts'
 
 /** The parameters for interpreting evidence on a release: its draw, plan and eligibility rules. */
@@ -38,19 +39,10 @@ export interface Rollout {
 }
 
 /** The rollouts of all admitted releases, by hex id. Memoised per trust state. */
-export function rolloutsOf(trustState: TrustState): ReadonlyMap<string, Rollout> {
-  const cached = memo.get(trustState)
-  if (cached !== undefined) return cached
-  const rollouts = new Map<string, Rollout>()
-  for (const known of trustState.releases) {
-    const rollout = buildRollout(trustState, known)
-    rollouts.set(rollout.hex, rollout)
-  }
-  memo.set(trustState, rollouts)
-  return rollouts
-}
-
-const memo = new WeakMap<TrustState, ReadonlyMap<string, Rollout>>()
+export const rolloutsOf = memoize((trustState: TrustState): ReadonlyMap<string, Rollout> => {
+  const rollouts = trustState.releases.map((known) => buildRollout(trustState, known))
+  return new Map(rollouts.map((rollout) => [rollout.hex, rollout]))
+})
 
 /** Certificate age requirements are waived in networks younger than this. */
 const youngNetworkMs = 7 * DAY
@@ -105,6 +97,17 @@ export function groupCount({ platforms, strata }: Pick<Rollout, 'platforms' | 's
 /** Stages by which a node is delayed: its tier, or 0 if the plan's order is purely random. */
 export function stageLag({ policy }: Rollout, { lag }: Pick<PoolMember, 'lag'>): 0 | 1 | 2 {
   return policy.mode.order === 'random' ? 0 : lag
+}
+
+/** Where a member that reports this stratum stands in the rollout order. */
+export function positionOf(
+  rollout: Rollout,
+  nodeKey: Bytes,
+  member: PoolMember,
+  stratum: number
+): NodePosition {
+  const u = drawPosition(rollout.draw.seed, nodeKey)
+  return { u, population: populationOf(stratum), lag: stageLag(rollout, member) }
 }
 
 /** The date of trust 1, or 0 if it is not held. */

@@ -1,5 +1,6 @@
-import { copy, fromChars, fromHex, toHex, type Bytes } from '../base/bytes.ts'
-import type { SetView } from './gossip-interface.ts'
+import { copy, fromChars, fromHex, toHex, type Bytes, alloc } from '../base/bytes.ts'
+import { memoize } from '../base/memoize.ts'
+import type { SetView, SetRef } from './gossip-interface.ts'
 
 type Member = SetView['members'][number]
 
@@ -24,28 +25,27 @@ class CompactMember implements Member {
   }
 }
 
-/** Indexes a view's members by hex id, for gossip requests. Cached per view. */
-export function indexSetView(view: SetView): ReadonlyMap<string, Member> {
-  const cached = indexes.get(view)
-  if (cached !== undefined) return cached
+/** `worstRank` is the rank of the last member if the set is full. */
+export function setView(
+  ref: SetRef,
+  members: readonly Member[],
+  worstRank = 2n ** 64n - 1n
+): SetView {
+  const kthRank = alloc(8)
+  new DataView(kthRank.buffer).setBigUint64(0, worstRank, false)
+  return { ref, count: members.length, kthRank, members }
+}
+
+/** Indexes a view's members by hex id, for gossip requests. */
+export const indexSetView = memoize((view: SetView): ReadonlyMap<string, Member> => {
   const index = new Map<string, Member>()
   for (const member of view.members)
     index.set(member instanceof CompactMember ? member.record.idHex : toHex(member.id), member)
-  indexes.set(view, index)
   return index
-}
+})
 
 /**
  * A stored record as the same member in every view. Gossip recognises the ids that it has hashed by
  * identity, and would otherwise hash a whole set for each peer whenever one record changes.
  */
-export function viewMember(record: CompactRecord): Member {
-  const known = members.get(record)
-  if (known !== undefined) return known
-  const member = new CompactMember(record)
-  members.set(record, member)
-  return member
-}
-
-const members = new WeakMap<CompactRecord, Member>()
-const indexes = new WeakMap<SetView, ReadonlyMap<string, Member>>()
+export const viewMember = memoize((record: CompactRecord): Member => new CompactMember(record))

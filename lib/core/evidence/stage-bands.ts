@@ -2,23 +2,16 @@
  * Maps the stages of a plan to ranges (bands) of the rollout order, and nodes to stages and arms.
  */
 import { PPM } from '../base/units.ts'
-import type { Policy } from '../records/authority/policy.ts'
-import { reporterCutoff, shareBound, type U64 } from './draws.ts'
+import type { Policy, Stage } from '../records/authority/policy.ts'
+import { reporterCutoff, shareBound, type U64, rankSpace } from './draws.ts'
 
 export type Arm = 'canary' | 'control'
 
 /** One stage of the signed plan as a range of positions. Stages count from 1; 0 is the shadow. */
-export interface Band {
+export interface Band extends Omit<Stage, 'sharePpm'> {
   readonly stage: number
-  readonly population: number
   /** Index among the stages with the same population, from 1. */
   readonly step: number
-  readonly bakeMs: number
-  readonly maxCanaries: number
-  readonly maxControls: number
-  readonly minCanaries: number
-  readonly minControls: number
-  readonly approve: number
   /** Fleet shares in ppm: this stage alone, and all stages up to and including it. */
   readonly widthPpm: number
   readonly reachPpm: number
@@ -42,7 +35,6 @@ export interface Bands {
   readonly ends: readonly (readonly U64[])[]
 }
 
-const rankSpace = 1n << 64n
 /** In a small plan every node reports. This bounds the set if more members join later. */
 const smallReportersMax = 256
 /** Maximum reporters per stage, and maximum extra reporters over a whole rollout. */

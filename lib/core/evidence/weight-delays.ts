@@ -1,5 +1,6 @@
 /** Delays heavily weighted nodes so that a stage does not expose too much of the fleet's weight. */
 import { toHex, type Bytes } from '../base/bytes.ts'
+import { memoize } from '../base/memoize.ts'
 import { PPM } from '../base/units.ts'
 import { stageOf } from './stage-bands.ts'
 import { drawPosition, type U64 } from './draws.ts'
@@ -26,21 +27,15 @@ export function isHeavy(weight: number, total: Totals): boolean {
 }
 
 /** The total weight and node count, cached per list. */
-export function totalWeight(memberList: readonly MemberNode[]): Totals {
-  const cached = totalsCache.get(memberList)
-  if (cached !== undefined) return cached
-  const weight = memberList.reduce((total, { member }) => total + (member.weight ?? 1), 0)
-  const sum = { weight, nodes: memberList.length }
-  totalsCache.set(memberList, sum)
-  return sum
-}
+export const totalWeight = memoize((memberList: readonly MemberNode[]): Totals => ({
+  weight: memberList.reduce((total, { member }) => total + (member.weight ?? 1), 0),
+  nodes: memberList.length
+}))
 
 interface Totals {
   readonly weight: number
   readonly nodes: number
 }
-
-const totalsCache = new WeakMap<readonly MemberNode[], Totals>()
 
 /**
  * Maps the hex key of each delayed node to the stage it waits for (Infinity: completion). Heavy

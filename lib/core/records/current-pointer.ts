@@ -82,20 +82,22 @@ export function checkPair(value: unknown): Pair {
   return { release, gen }
 }
 
-/** Whether `value` is 52 characters of z-base-32. */
+/** 52 characters of z-base-32. */
+export const releaseNamePattern = /^[a-km-uw-z13-9]{52}$/
+
 export function isReleaseName(value: unknown): value is ReleaseName {
-  return typeof value === 'string' && /^[a-km-uw-z13-9]{52}$/.test(value)
+  return typeof value === 'string' && releaseNamePattern.test(value)
 }
 
 /** A JSON object; throws `JOURNAL_DAMAGED`. */
-export function asRecord(value: unknown): Readonly<Record<string, unknown>> {
+function asRecord(value: unknown): Readonly<Record<string, unknown>> {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) throw invalid('object')
   // Objects from JSON.parse have only string keys.
   return value as Readonly<Record<string, unknown>>
 }
 
 /** A non-negative integer; throws `JOURNAL_DAMAGED`. */
-export function asCount(value: unknown): number {
+function asCount(value: unknown): number {
   if (typeof value !== 'number' || !Number.isSafeInteger(value) || value < 0)
     throw invalid('number')
   return value

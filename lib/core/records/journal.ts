@@ -32,8 +32,7 @@ export function decodeJournal(bytes: Bytes): Journal {
   const lines: JournalLine[] = []
   let goodBytes = 0
   let torn = false
-  for (const { start, end } of rawLines(bytes)) {
-    const line = readLine(bytes.subarray(start, end))
+  for (const { line, end } of readLines(bytes)) {
     if (line === 'newer') return { lines, goodBytes, torn: false, fault: 'JOURNAL_NEWER' }
     if (line === null) {
       torn = true
@@ -50,25 +49,23 @@ export function decodeJournal(bytes: Bytes): Journal {
 
 /** Every line with a valid checksum, including those after a damaged one. */
 export function intactLines(bytes: Bytes): readonly JournalLine[] {
-  return [...rawLines(bytes)]
-    .map(({ start, end }) => readLine(bytes.subarray(start, end)))
-    .filter((line) => line !== null && line !== 'newer')
+  return Array.from(readLines(bytes), ({ line }) => line).filter(
+    (line) => line !== null && line !== 'newer'
+  )
 }
 
 /** Whether a newer version wrote any line, even after a damaged one. */
 export function hasNewerLine(bytes: Bytes): boolean {
-  return [...rawLines(bytes)].some(
-    ({ start, end }) => readLine(bytes.subarray(start, end)) === 'newer'
-  )
+  return [...readLines(bytes)].some(({ line }) => line === 'newer')
 }
 
-/** Yields each line's byte range, including the line feed if there is one. */
-function* rawLines(bytes: Bytes): Generator<{ start: number; end: number }> {
+/** Yields each line and the offset after it. */
+function* readLines(bytes: Bytes): Generator<{ line: ReturnType<typeof readLine>; end: number }> {
   const lineFeed = 10
   for (let start = 0; start < bytes.byteLength;) {
     const found = bytes.indexOf(lineFeed, start)
     const end = found === -1 ? bytes.byteLength : found + 1
-    yield { start, end }
+    yield { line: readLine(bytes.subarray(start, end)), end }
     start = end
   }
 }

@@ -3,7 +3,7 @@
  * with a Merkle root (the anchor) and reveals one value per release.
  */
 import { assert } from '../base/assert.ts'
-import { alloc, concat, equal, fromText, type Bytes } from '../base/bytes.ts'
+import { alloc, concat, equal, fromText, u32le, type Bytes } from '../base/bytes.ts'
 import { hash } from './hash.ts'
 import { BatchHasher } from './batch-hasher.ts'
 import { wipe } from './secretbox.ts'
@@ -83,7 +83,8 @@ const inputParts: Bytes[] = []
 function tagBytes(tag: string): Bytes {
   const cached = tagCache.get(tag)
   if (cached !== undefined) return cached
-  const bytes = lengthPrefixed(fromText(`upswell/1/crowd/${tag}`))
+  const text = fromText(`upswell/1/crowd/${tag}`)
+  const bytes = concat([u32le(text.byteLength), text])
   tagCache.set(tag, bytes)
   return bytes
 }
@@ -187,14 +188,4 @@ function parentLevel(level: readonly Bytes[]): readonly Bytes[] {
     parents.push(hashNode(left, right))
   }
   return parents
-}
-
-function u32(value: number): Bytes {
-  const bytes = alloc(4)
-  new DataView(bytes.buffer, bytes.byteOffset, 4).setUint32(0, value, true)
-  return bytes
-}
-
-function lengthPrefixed(bytes: Bytes): Bytes {
-  return concat([u32(bytes.byteLength), bytes])
 }

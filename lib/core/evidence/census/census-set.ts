@@ -1,11 +1,11 @@
 /** A census samples the nodes with the smallest tickets, and estimates the fleet size from them. */
 import { toChars, toHex, type Bytes } from '../../base/bytes.ts'
+import { VersionCache } from '../../base/memoize.ts'
 import { HOUR, MINUTE } from '../../base/units.ts'
 import type { Census, Evidence } from '../../records/evidence/types.ts'
 import { log2q } from '../fixed-point.ts'
 import type { SetRef, SetView } from '../gossip-interface.ts'
-import { viewMember } from '../set-view-index.ts'
-import { maxRankBytes, rankBytes } from '../reports/stage-set.ts'
+import { viewMember, setView } from '../set-view-index.ts'
 
 /** Sample size of a census. */
 export const censusMax = 1_000
@@ -72,7 +72,7 @@ export class CensusSet {
   /** Nodes that signed two records in this census. They are not listed as members. */
   readonly #equivocations = new Map<string, readonly Entry[]>()
   version = 0
-  #view: { readonly version: number; readonly view: SetView } | null = null
+  readonly #view = new VersionCache<SetView>()
 
   constructor(ref: SetRef) {
     this.ref = ref
@@ -123,16 +123,13 @@ export class CensusSet {
   }
 
   view(): SetView {
-    if (this.#view?.version === this.version) return this.#view.view
-    const members = this.#order.flatMap((entry) =>
-      (this.#equivocations.get(entry.hex) ?? [entry]).map(viewMember)
-    )
-    const worst = this.#order[censusMax - 1]
-    const kthRank =
-      worst === undefined ? maxRankBytes() : rankBytes((censusRank(worst.ticket) << 16n) | 1n)
-    const view = { ref: this.ref, count: members.length, kthRank, members }
-    this.#view = { version: this.version, view }
-    return view
+    return this.#view.get(this.version, () => {
+      const members = this.#order.flatMap((entry) =>
+        (this.#equivocations.get(entry.hex) ?? [entry]).map(viewMember)
+      )
+      const worst = this.#order[censusMax - 1]
+      return setView(this.ref, members, worst && (censusRank(worst.ticket) << 16n) | 1n)
+    })
   }
 }
 

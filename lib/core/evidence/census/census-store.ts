@@ -9,12 +9,11 @@ import {
   type CensusMember,
   type CensusSchedule
 } from './census-set.ts'
-import { evidenceId } from '../../trust/ids.ts'
-import { duplicate, ignored, rejected } from '../offer-results.ts'
+import type { Candidate } from '../offer-results.ts'
 import { censusSalt, censusTicket } from '../draws.ts'
 import type { CensusRecord } from './fleet-summary.ts'
 import { OVERHEAD_BYTES, type Evictable } from '../evidence-budget.ts'
-import type { OfferResult, SetView } from '../gossip-interface.ts'
+import type { SetView } from '../gossip-interface.ts'
 
 /** Estimated fleet size, now and in the preceding intervals. */
 export interface CensusEstimate {
@@ -26,11 +25,6 @@ export interface CensusEstimate {
 export interface CensusPlacement {
   readonly set: CensusSet
   readonly ticket: bigint
-}
-
-interface OfferContext {
-  readonly nowMs: number
-  readonly verify: (evidence: Evidence) => boolean
 }
 
 /** Enough sets for three intervals of the anchors in use. Unknown anchors create none. */
@@ -68,19 +62,20 @@ export class CensusStore {
     return { set, ticket }
   }
 
-  /** Validates and adds a member's census record, verifying the signature last. */
-  offer(evidence: Evidence, anchor: Bytes, { nowMs, verify }: OfferContext): OfferResult {
-    const { interval, signer } = evidence
-    const placement = this.place(anchor, interval, signer, nowMs)
-    const hex = toHex(signer)
-    if (placement === null || !placement.set.canStore(placement.ticket, hex)) return ignored
-    const id = evidenceId(evidence)
-    const { ref } = placement.set
-    if (placement.set.holds(toHex(id), hex)) return { ...duplicate, id, ref }
-    if (!verify(evidence)) return { ...rejected, id }
-    this.expire(nowMs)
-    const isNew = this.add(evidence, id, placement, anchor)
-    return { answer: isNew ? 'accepted' : 'ignored', id, spread: isNew ? 'lazy' : 'none', ref }
+  /** Returns null if a member's record is not current, or outranked. */
+  read(evidence: Evidence, anchor: Bytes, nowMs: number): Candidate | null {
+    const placement = this.place(anchor, evidence.interval, evidence.signer, nowMs)
+    const hex = toHex(evidence.signer)
+    if (placement === null || !placement.set.canStore(placement.ticket, hex)) return null
+    return {
+      ref: placement.set.ref,
+      spread: 'lazy',
+      has: (idHex) => placement.set.holds(idHex, hex),
+      add: (id) => {
+        this.expire(nowMs)
+        return this.add(evidence, id, placement, anchor)
+      }
+    }
   }
 
   /** Adds a verified record. */

@@ -1,14 +1,15 @@
 import { alloc, copy, fromHex, toHex, fromText, type Bytes } from '../../base/bytes.ts'
+import { lowerBound } from '../../base/sorted-list.ts'
 import { decodeMembership } from '../../records/authority/membership.ts'
 import { signerIn } from '../../records/evidence/envelope.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
 import { certificateId, type VerifiedMember } from '../../trust/membership.ts'
 import { SlotRegistry } from '../../trust/slot-registry.ts'
 import { hash } from '../../trust/hash.ts'
+import { setView } from '../set-view-index.ts'
 import type { Tiers } from '../stage-bands.ts'
 import type { MemberNode } from '../weight-delays.ts'
 import type { OfferResult, SetRef, SetView } from '../gossip-interface.ts'
-import { maxRankBytes } from '../reports/stage-set.ts'
 import { toPoolMember, type PoolMember } from './pool-member.ts'
 
 /** The gossip set that holds the memberships of the common slots. */
@@ -158,8 +159,7 @@ export class MembershipStore {
     const members = [...this.#wires]
       .filter(([, { slotId }]) => this.#common.has(slotId))
       .map(([hex, stored]) => ({ id: (stored.id ??= copy(fromHex(hex))), wire: stored.wire }))
-    this.#view = { ref: membershipRef, count: members.length, kthRank: maxRankBytes(), members }
-    return this.#view
+    return (this.#view = setView(membershipRef, members))
   }
 
   #isCounted({ slotId, certificate }: VerifiedMember): boolean {
@@ -223,7 +223,7 @@ class CommonSlots {
   /** Records a slot and returns whether it is in the common set. */
   add(slotId: string): boolean {
     const rank = this.#rankOf(slotId)
-    const index = this.#lowerBound(rank)
+    const index = lowerBound(this.#ranks, (other) => other < rank)
     if (this.#ranks[index] === rank) return true
     this.#ranks.splice(index, 0, rank)
     if (this.#ranks.length <= this.#max) return true
@@ -250,16 +250,5 @@ class CommonSlots {
     if (this.#rankCache.size >= maxCachedRanks) this.#rankCache.clear()
     this.#rankCache.set(slotId, rank)
     return rank
-  }
-
-  /** The index of a rank, or its insertion point. */
-  #lowerBound(rank: string): number {
-    let [low, high] = [0, this.#ranks.length]
-    while (low < high) {
-      const middle = (low + high) >> 1
-      if ((this.#ranks[middle] ?? maxRank) < rank) low = middle + 1
-      else high = middle
-    }
-    return low
   }
 }

@@ -1,4 +1,3 @@
-import type { Bytes } from '../../base/bytes.ts'
 import type { VerifiedMember } from '../../trust/membership.ts'
 
 /** The attributes of a node's membership that determine how its evidence counts. */
@@ -25,14 +24,10 @@ export function toPoolMember({ invite, certificate }: VerifiedMember): PoolMembe
   const tier = label('tier')
   return {
     issuedMs: certificate.issuedMs,
-    operator: label('operator') ?? `invite ${keyText(invite.invite)}`,
+    operator: label('operator') ?? `invite ${invite.invite.join('.')}`,
     lag: tier === 'critical' ? 2 : tier === 'normal' ? 1 : 0,
     weight: invite.weight,
     mayVote: (invite.rights & 1) === 1,
     labels: Object.fromEntries(invite.labels.map(({ name, value }) => [name, value]))
   }
-}
-
-function keyText(key: Bytes): string {
-  return key.join('.')
 }

@@ -1,9 +1,9 @@
 import { toHex, type Bytes } from '../../base/bytes.ts'
 import type { Evidence } from '../../records/evidence/types.ts'
-import type { U64 } from '../draws.ts'
+import { type U64, byRank } from '../draws.ts'
 import type { SetRef, SetView } from '../gossip-interface.ts'
 import { OVERHEAD_BYTES } from '../evidence-budget.ts'
-import { maxRankBytes, rankBytes } from '../reports/stage-set.ts'
+import { setView } from '../set-view-index.ts'
 
 /** A verified record and its parsed payload. */
 export interface VerifiedRecord<T> {
@@ -52,7 +52,7 @@ export class RankedRecords<T> {
     const existing = this.#find(hex)
     if (existing !== undefined) return seq >= seqOf(existing)
     const worst = this.#order[this.#max - 1]
-    return worst === undefined || compare({ rank, hex }, worst) < 0
+    return worst === undefined || byRank({ rank, hex }, worst) < 0
   }
 
   /** Adds a verified record. Returns whether it should be relayed. */
@@ -69,7 +69,7 @@ export class RankedRecords<T> {
     if (!records.includes(record)) return false
     const signer = { hex, key: evidence.signer, rank: details.rank, records }
     const others = this.#order.filter((other) => other !== existing)
-    const order = [...others, signer].toSorted(compare).slice(0, this.#max)
+    const order = [...others, signer].toSorted(byRank).slice(0, this.#max)
     this.#setOrder(order)
     return order.includes(signer)
   }
@@ -91,17 +91,10 @@ export class RankedRecords<T> {
 
   view(ref: SetRef): SetView {
     if (this.#view !== null) return this.#view
-    const worst = this.#order[this.#max - 1]
     const members = this.#order.flatMap(({ records }) =>
       records.map(({ id, wire }) => ({ id, wire }))
     )
-    this.#view = {
-      ref,
-      count: members.length,
-      kthRank: worst === undefined ? maxRankBytes() : rankBytes(worst.rank),
-      members
-    }
-    return this.#view
+    return (this.#view = setView(ref, members, this.#order[this.#max - 1]?.rank))
   }
 
   #find(hex: string): SignerRecords<T> | undefined {
@@ -133,12 +126,4 @@ function newest<T>(records: readonly VerifiedRecord<T>[]): readonly VerifiedReco
     )
     .toSorted((a, b) => (a.idHex < b.idHex ? -1 : 1))
     .slice(0, 2)
-}
-
-function compare(
-  a: { readonly rank: U64; readonly hex: string },
-  b: { readonly rank: U64; readonly hex: string }
-): number {
-  if (a.rank !== b.rank) return a.rank < b.rank ? -1 : 1
-  return a.hex < b.hex ? -1 : a.hex > b.hex ? 1 : 0
 }

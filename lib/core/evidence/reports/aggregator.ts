@@ -1,8 +1,10 @@
 /** Aggregates a rollout's reports into the counts that the gate tests. */
+import { lowerBound } from '../../base/sorted-list.ts'
 import type { Rollout } from '../rollouts.ts'
 import { collectReadings, type MetricReadings } from './metric-readings.ts'
 import type { Reporter } from './reporter.ts'
 import type { ReportDeadlines, TallyExclusions, StageSet, StageTally } from './stage-set.ts'
+import { byRank } from '../draws.ts'
 
 /** Enrolled and failed nodes of one operator, in both arms of a rollout. */
 interface OperatorCount {
@@ -250,7 +252,7 @@ function failedReporters(
     .filter((set) => set.options.arm === arm)
     .flatMap((set) => set.counted().filter((reporter) => reporter.operator === operator))
     .filter(({ live }) => live.result === 'fail')
-    .toSorted((a, b) => (a.rank < b.rank ? -1 : a.rank > b.rank ? 1 : a.hex < b.hex ? -1 : 1))
+    .toSorted(byRank)
 }
 
 function countOperators(tallies: ReadonlyMap<StageSet, StageTally>): readonly OperatorCount[] {
@@ -412,12 +414,5 @@ function countDistinctControls(
 
 /** Number of elements of an ascending list that are below `value`. */
 function countBelow(sorted: readonly number[], value: number): number {
-  let low = 0
-  let high = sorted.length
-  while (low < high) {
-    const middle = (low + high) >> 1
-    if ((sorted[middle] ?? Infinity) < value) low = middle + 1
-    else high = middle
-  }
-  return low
+  return lowerBound(sorted, (element) => element < value)
 }

@@ -1,27 +1,17 @@
 import { toHex, type Bytes } from '../../base/bytes.ts'
 import type { Evidence } from '../../records/evidence/types.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
-import { evidenceId } from '../../trust/ids.ts'
-import { duplicate, ignored, rejected } from '../offer-results.ts'
-import { verdictCutoff, verdictRank } from '../draws.ts'
-import type { OfferResult, SetView } from '../gossip-interface.ts'
 import { rolloutsOf, type Rollout } from '../rollouts.ts'
-import { RolloutEvidence, type ReporterKey } from './rollout-evidence.ts'
-import type { PoolMember } from '../membership/pool-member.ts'
+import { RolloutEvidence, type MemberLookup } from './rollout-evidence.ts'
 
-export interface ReportStoreDeps {
-  readonly verify: (evidence: Evidence) => boolean
-  readonly memberOf: (node: ReporterKey) => PoolMember | null
-}
-
-/** Validates stage reports and verdicts, and stores them by rollout. */
+/** Holds the evidence of every rollout. */
 export class ReportStore {
-  readonly #deps: ReportStoreDeps
+  readonly #memberOf: MemberLookup
   #byRelease = new Map<string, RolloutEvidence>()
   #bySubject = new Map<string, RolloutEvidence>()
 
-  constructor(trustState: TrustState, deps: ReportStoreDeps) {
-    this.#deps = deps
+  constructor(trustState: TrustState, memberOf: MemberLookup) {
+    this.#memberOf = memberOf
     this.setTrustState(trustState)
   }
 
@@ -31,8 +21,9 @@ export class ReportStore {
     for (const [hex, rollout] of rolloutsOf(trustState)) {
       const existing = this.#byRelease.get(hex)
       const same = existing !== undefined && existing.rollout.resume === rollout.resume
-      if (same) existing.rollout = rollout
-      byRelease.set(hex, same ? existing : new RolloutEvidence(rollout, this.#deps.memberOf))
+      const entry = same ? existing : new RolloutEvidence(rollout, this.#memberOf)
+      entry.setRollout(trustState, rollout)
+      byRelease.set(hex, entry)
     }
     for (const [hex, entry] of this.#byRelease) {
       // A new trust may arrive just before the release's signatures under it. Keep the evidence in
@@ -59,59 +50,10 @@ export class ReportStore {
     return this.#bySubject.get(toHex(subject))?.rollout
   }
 
-  /** Removes reporters whose slot is no longer valid. */
-  dropNonMembers(): void {
-    for (const entry of this.#byRelease.values()) entry.dropNonMembers()
-  }
-
-  views(): readonly SetView[] {
-    return this.all.flatMap((entry) => entry.views())
-  }
-
-  /** Adds an enrolment or outcome, verifying the signature last. `hex` is the signer's key. */
-  addReport(evidence: Evidence, hex: string, member: PoolMember, nowMs: number): OfferResult {
-    const entry = this.#entryFor(evidence)
-    if (entry === null || entry.rollout.excluded.has(hex)) return ignored
-    const { body } = evidence
-    if (body.tag !== 'enrol' && body.tag !== 'outcome') return ignored
-    // Recompute the arm, so that a node cannot report out of turn.
-    const arm = entry.armOf(evidence, member)
-    const claimedArm = body.tag === 'enrol' ? body.enrol.arm : body.outcome.arm
-    if (arm === null || arm !== claimedArm) return ignored
-    if (!entry.canStore(evidence, arm, hex)) return ignored
-    const id = evidenceId(evidence)
-    const ref = entry.refOf(evidence, arm)
-    if (entry.holds(evidence, arm, hex, toHex(id))) return { ...duplicate, id, ref }
-    if (!this.#deps.verify(evidence)) return { ...rejected, id }
-    const isNew = entry.add({ evidence, hex, member, id, nowMs }, arm)
-    return isNew
-      ? { answer: 'accepted', id, spread: 'lazy', ref }
-      : { answer: 'ignored', id, spread: 'none', ref }
-  }
-
-  /** Adds a drawn voter's verdict on the rollout. */
-  addVerdict(evidence: Evidence, hex: string): OfferResult {
-    const entry = this.#entryFor(evidence)
-    if (entry === null || evidence.body.tag !== 'verdict') return ignored
-    const { rollout, verdicts } = entry
-    if (rollout.excluded.has(hex)) return ignored
-    const { word } = evidence.body.verdict
-    const rank = verdictRank(rollout.draw, evidence.signer)
-    // The cutoff uses the signed fleet size, so nodes that join late compute the same one.
-    if (rank >= verdictCutoff(rollout.bands.nodes) || !verdicts.canStore(word, rank, hex)) {
-      return ignored
-    }
-    const id = evidenceId(evidence)
-    const ref = entry.verdictRef(word)
-    if (verdicts.holds(toHex(id), hex)) return { ...duplicate, id, ref }
-    if (!this.#deps.verify(evidence)) return { ...rejected, id }
-    const isNew = verdicts.add(evidence, id, rank)
-    return { answer: isNew ? 'accepted' : 'ignored', id, spread: isNew ? 'eager' : 'none', ref }
-  }
-
-  #entryFor({ subject, interval }: Evidence): RolloutEvidence | null {
+  /** The rollout that a record counts towards, or null. `hex` is its signer's key. */
+  entryFor({ subject, interval }: Evidence, hex: string): RolloutEvidence | null {
     const entry = this.#bySubject.get(toHex(subject))
     // Ignore evidence for an earlier resume number, or for a later one not known yet.
-    return entry !== undefined && entry.rollout.resume === interval ? entry : null
+    return entry?.rollout.resume === interval && !entry.rollout.excluded.has(hex) ? entry : null
   }
 }

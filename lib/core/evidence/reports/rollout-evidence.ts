@@ -1,21 +1,19 @@
-import type { Bytes } from '../../base/bytes.ts'
+import { VersionCache } from '../../base/memoize.ts'
 import { isPaced } from '../../records/authority/pace-extension.ts'
 import type { Evidence } from '../../records/evidence/types.ts'
-import { armOf, stageOf, populationOf, type Arm } from '../stage-bands.ts'
-import { drawPosition, reporterRank } from '../draws.ts'
+import { armOf, stageOf, type Arm } from '../stage-bands.ts'
+import { reporterRank, verdictRank, verdictCutoff } from '../draws.ts'
 import { Aggregator, type Aggregate } from './aggregator.ts'
 import type { Evictable } from '../evidence-budget.ts'
 import type { SetRef, SetView } from '../gossip-interface.ts'
-import { recordReport, toStageReport, type Reporter } from './reporter.ts'
-import { groupCount, stageLag, type Rollout } from '../rollouts.ts'
+import { recordReport, toStageReport, type Reporter, type StageReport } from './reporter.ts'
+import { groupCount, positionOf, type Rollout } from '../rollouts.ts'
 import type { PoolMember } from '../membership/pool-member.ts'
 import { StageSet } from './stage-set.ts'
-import {
-  VerdictSet,
-  verdictKindIndex,
-  type MajorityVerdict,
-  type VerdictKind
-} from './verdict-set.ts'
+import { VerdictSet, verdictKindIndex, type MajorityVerdict, type Voter } from './verdict-set.ts'
+import type { Candidate } from '../offer-results.ts'
+import { PreflightEvidence } from '../preflight/preflight-evidence.ts'
+import type { TrustState } from '../../trust/state/trust-state.ts'
 
 /** The set and rank that a report would have. */
 export interface ReportPosition {
@@ -27,134 +25,106 @@ export interface ReportPosition {
   readonly reservesActive?: boolean
 }
 
-/** A reporting key, as bytes and in hex. */
-export interface ReporterKey {
-  readonly hex: string
-  readonly key: Bytes
-}
+/** Finds the membership of a reporting key, given as bytes and in hex. */
+export type MemberLookup = (node: Voter) => PoolMember | null
 
-/** A report to add, with its signer's hex key and membership. */
-export interface IncomingReport {
-  readonly evidence: Evidence
-  readonly hex: string
-  readonly member: PoolMember
-  readonly id: Bytes
-  readonly nowMs: number
-}
-
-/** The evidence for one release and resume number: stage sets, verdicts and their aggregate. */
+/** The evidence for one release and resume number: stage sets, verdicts, shadows and votes. */
 export class RolloutEvidence {
   rollout: Rollout
   readonly verdicts = new VerdictSet()
+  readonly preflight: PreflightEvidence
   readonly #sets = new Map<string, StageSet>()
   readonly #aggregator: Aggregator
-  readonly #memberOf: (node: ReporterKey) => PoolMember | null
-  #verdictCache: { readonly version: number; readonly reading: MajorityVerdict } | null = null
-  #aggregateCache: { readonly version: number; readonly aggregate: Aggregate } | null = null
-  #reporterCache: { readonly version: number; readonly list: readonly Reporter[] } | null = null
+  readonly #memberOf: MemberLookup
+  readonly #verdictCache = new VersionCache<MajorityVerdict>()
+  readonly #aggregateCache = new VersionCache<Aggregate>()
+  readonly #reporterCache = new VersionCache<readonly Reporter[]>()
+  /** Incremented on every change to the stage sets. */
   #version = 0
   /** Set once the reports are evicted, so that peers cannot fill the sets again. */
   #isEvicted = false
 
-  constructor(rollout: Rollout, memberOf: (node: ReporterKey) => PoolMember | null) {
+  constructor(rollout: Rollout, memberOf: MemberLookup) {
     this.rollout = rollout
+    this.preflight = new PreflightEvidence(rollout)
     this.#aggregator = new Aggregator(rollout)
     this.#memberOf = memberOf
   }
 
-  /** Incremented on every change to the stage sets. */
-  get version(): number {
-    return this.#version
+  /** Applies a new trust state in which the resume number is the same. */
+  setRollout(trustState: TrustState, rollout: Rollout): void {
+    this.rollout = rollout
+    this.preflight.setRollout(trustState, rollout)
   }
 
-  /** The arm drawn for the signer in the report's stage, or null if it is in neither. */
-  armOf(evidence: Evidence, member: PoolMember): Arm | null {
-    const { body, stage } = evidence
+  /** Returns null unless an enrolment or outcome has a rank among the k of its set. */
+  readReport(evidence: Evidence, hex: string, member: PoolMember, nowMs: number): Candidate | null {
+    const { body, stage, signer: key } = evidence
     if (body.tag !== 'enrol' && body.tag !== 'outcome') return null
-    const { stratum } = body.tag === 'enrol' ? body.enrol : body.outcome
-    const { draw, bands } = this.rollout
-    const u = drawPosition(draw.seed, evidence.signer)
-    return armOf(bands, stage, {
-      u,
-      population: populationOf(stratum),
-      lag: stageLag(this.rollout, member)
-    })
-  }
-
-  /** The stage in which a control upgrades, after which it may stop reporting as a control. */
-  #ownStage({ body, signer }: Evidence, arm: Arm, member: PoolMember): number {
-    if (arm === 'canary' || (body.tag !== 'enrol' && body.tag !== 'outcome')) return 0
-    const { stratum } = body.tag === 'enrol' ? body.enrol : body.outcome
-    const { draw, bands } = this.rollout
-    const u = drawPosition(draw.seed, signer)
-    return (
-      stageOf(bands, {
-        u,
-        population: populationOf(stratum),
-        lag: stageLag(this.rollout, member)
-      }) ?? Infinity
-    )
-  }
-
-  /** Whether a report has a rank among the k of its set. */
-  canStore(evidence: Evidence, arm: Arm, hex: string): boolean {
-    const set = this.#setFor(evidence, arm)
-    return set?.canStore(this.#rank(evidence), hex) ?? false
-  }
-
-  /** Whether this exact report is stored. */
-  holds(evidence: Evidence, arm: Arm, hex: string, idHex: string): boolean {
-    const existing = this.#setFor(evidence, arm)?.reporters.get(hex)
-    return existing?.reports.some((report) => report.idHex === idHex) ?? false
-  }
-
-  /** Adds a verified report. Returns whether it should be relayed. */
-  add({ evidence, hex, member, id, nowMs }: IncomingReport, arm: Arm): boolean {
-    const set = this.#setFor(evidence, arm)
-    const report = toStageReport(evidence, id)
-    if (set === null || report === null) return false
+    const { arm, stratum } = body.tag === 'enrol' ? body.enrol : body.outcome
+    const { bands, draw } = this.rollout
+    const place = positionOf(this.rollout, key, member, stratum)
+    // Recompute the arm, so that a node cannot report out of turn.
+    const set = armOf(bands, stage, place) === arm ? this.#setFor(stage, arm, stratum) : null
+    if (set === null) return null
+    const rank = reporterRank(draw, stage, key)
+    if (!set.canStore(rank, hex)) return null
     const existing = set.reporters.get(hex)
-    if (existing !== undefined) {
-      const changed = recordReport(existing, report)
-      if (changed) this.#touch(set)
-      return changed
-    }
-    const reporter: Reporter = {
+    const newReporter = (report: StageReport): Reporter => ({
       hex,
-      key: evidence.signer,
+      key,
       arm,
-      stage: evidence.stage,
-      rank: this.#rank(evidence),
-      ownStage: this.#ownStage(evidence, arm, member),
+      stage,
+      rank,
+      ownStage: arm === 'canary' ? 0 : (stageOf(bands, place) ?? Infinity),
       operator: member.operator,
       receivedMs: nowMs,
       reports: [report],
       live: report,
       conflict: false
+    })
+    return {
+      ref: set.options.ref,
+      spread: 'lazy',
+      has: (idHex) => existing?.reports.some((report) => report.idHex === idHex) ?? false,
+      add: (id) => {
+        const report = toStageReport(evidence, id)
+        if (report === null) return false
+        const isNew = existing ? recordReport(existing, report) : set.insert(newReporter(report))
+        if (isNew) this.#touch(set)
+        return isNew
+      }
     }
-    const isInserted = set.insert(reporter)
-    if (isInserted) this.#touch(set)
-    return isInserted
+  }
+
+  /** Returns null unless the signer of a verdict is a drawn voter whose rank is low enough. */
+  readVerdict(evidence: Evidence, hex: string): Candidate | null {
+    if (evidence.body.tag !== 'verdict') return null
+    const { word } = evidence.body.verdict
+    const { rollout, verdicts } = this
+    const rank = verdictRank(rollout.draw, evidence.signer)
+    // The cutoff uses the signed fleet size, so nodes that join late compute the same one.
+    if (rank >= verdictCutoff(rollout.bands.nodes) || !verdicts.canStore(word, rank, hex))
+      return null
+    return {
+      ref: this.#ref(35, verdictKindIndex(word), 0),
+      spread: 'eager',
+      has: (idHex) => verdicts.holds(idHex, hex),
+      add: (id) => verdicts.add(evidence, id, rank)
+    }
   }
 
   aggregate(): Aggregate {
-    if (this.#aggregateCache?.version !== this.#version) {
-      this.#aggregateCache = {
-        version: this.#version,
-        aggregate: this.#aggregator.aggregate([...this.#sets.values()])
-      }
-    }
-    return this.#aggregateCache.aggregate
+    return this.#aggregateCache.get(this.#version, () =>
+      this.#aggregator.aggregate([...this.#sets.values()])
+    )
   }
 
   /** All reporters. In a small plan, that is every enrolled node. */
   reporters(): readonly Reporter[] {
-    if (this.#reporterCache?.version !== this.#version) {
-      const list: Reporter[] = []
-      for (const set of this.#sets.values()) list.push(...set.byRank())
-      this.#reporterCache = { version: this.#version, list }
-    }
-    return this.#reporterCache.list
+    return this.#reporterCache.get(this.#version, () =>
+      [...this.#sets.values()].flatMap((set) => set.byRank())
+    )
   }
 
   /** Whether a report is still needed: its set has fewer than k reporters of lower rank. */
@@ -184,45 +154,33 @@ export class RolloutEvidence {
     const bytes = this.#sizes().reduce((sum, size) => sum + size.bytes, 0)
     const drop = (): void => {
       this.#sets.clear()
-      this.#reporterCache = null
+      this.#reporterCache.clear()
       this.#isEvicted = true
       this.#version++
     }
     return { bytes, drop }
   }
 
-  /** Removes reporters whose slot is unknown, contested or revoked. */
+  /** Removes the records of nodes whose slot is unknown, contested or revoked. */
   dropNonMembers(): void {
     for (const set of this.#sets.values()) {
       const before = set.version
       set.retain((node) => this.#memberOf(node) !== null)
       if (set.version !== before) this.#version++
     }
-    this.#verdictCache = null
+    this.#verdictCache.clear()
+    this.preflight.retain((node) => this.#memberOf(node) !== null)
   }
 
   /** The majority verdict of the drawn voters, cached until it changes. */
   reading(): MajorityVerdict {
-    const { version } = this.verdicts
-    if (this.#verdictCache?.version !== version) {
+    return this.#verdictCache.get(this.verdicts.version, () => {
       const { bands, policy, votersBeforeMs } = this.rollout
-      const plan = { nodes: bands.nodes, isPaced: isPaced(policy) }
-      const reading = this.verdicts.read(
-        plan,
+      return this.verdicts.read(
+        { nodes: bands.nodes, isPaced: isPaced(policy) },
         (voter) => (this.#memberOf(voter)?.issuedMs ?? Infinity) < votersBeforeMs
       )
-      this.#verdictCache = { version, reading }
-    }
-    return this.#verdictCache.reading
-  }
-
-  verdictRef(kind: VerdictKind): SetRef {
-    const { id, resume } = this.rollout
-    return { type: 35, subject: id.slice(0, 8), a: resume, b: verdictKindIndex(kind), c: 0 }
-  }
-
-  refOf(evidence: Evidence, arm: Arm): SetRef | null {
-    return this.#setFor(evidence, arm)?.options.ref ?? null
+    })
   }
 
   views(): readonly SetView[] {
@@ -230,8 +188,7 @@ export class RolloutEvidence {
   }
 
   verdictViews(): readonly SetView[] {
-    const { id, resume } = this.rollout
-    return this.verdicts.views({ type: 35, subject: id.slice(0, 8), a: resume })
+    return this.verdicts.views(this.#ref(35, 0, 0))
   }
 
   #sizes(): readonly ReturnType<StageSet['size']>[] {
@@ -243,14 +200,8 @@ export class RolloutEvidence {
     this.#version++
   }
 
-  #rank(evidence: Evidence): bigint {
-    return reporterRank(this.rollout.draw, evidence.stage, evidence.signer)
-  }
-
-  #setFor(evidence: Evidence, arm: Arm): StageSet | null {
-    const { body, stage } = evidence
-    if (this.#isEvicted || (body.tag !== 'enrol' && body.tag !== 'outcome')) return null
-    const { stratum } = body.tag === 'enrol' ? body.enrol : body.outcome
+  #setFor(stage: number, arm: Arm, stratum: number): StageSet | null {
+    if (this.#isEvicted) return null
     const key = setKey(stage, arm, stratum)
     const existing = this.#sets.get(key)
     if (existing !== undefined) return existing
@@ -258,7 +209,7 @@ export class RolloutEvidence {
     // Do not create sets for stages or strata that cannot exist.
     if (band === undefined || !isValidStratum(this.rollout, stratum)) return null
     const set = new StageSet({
-      ref: this.#setRef(stage, arm, stratum),
+      ref: this.#ref(32, 2 * stage + (arm === 'canary' ? 1 : 0), stratum),
       stage,
       arm,
       stratum,
@@ -272,10 +223,8 @@ export class RolloutEvidence {
     return set
   }
 
-  #setRef(stage: number, arm: Arm, stratum: number): SetRef {
-    const { id, resume } = this.rollout
-    const b = 2 * stage + (arm === 'canary' ? 1 : 0)
-    return { type: 32, subject: id.slice(0, 8), a: resume, b, c: stratum }
+  #ref(type: number, b: number, c: number): SetRef {
+    return { type, subject: this.rollout.id.slice(0, 8), a: this.rollout.resume, b, c }
   }
 }
 

@@ -1,6 +1,8 @@
-import { alloc, type Bytes } from '../../base/bytes.ts'
+import { VersionCache } from '../../base/memoize.ts'
+import { setView } from '../set-view-index.ts'
+import { insertSorted } from '../../base/sorted-list.ts'
 import type { Arm } from '../stage-bands.ts'
-import type { U64 } from '../draws.ts'
+import { type U64, byRank, type Ranked } from '../draws.ts'
 import type { SetRef, SetView } from '../gossip-interface.ts'
 import { OVERHEAD_BYTES } from '../evidence-budget.ts'
 import { announcesRetry, markOf } from './analysis-mark.ts'
@@ -66,8 +68,8 @@ export class StageSet {
   /** Incremented on every change, to invalidate caches. */
   version = 0
   readonly #order: Reporter[] = []
-  #conflicts: { readonly version: number; readonly hexes: readonly string[] } | null = null
-  #view: { readonly version: number; readonly view: SetView } | null = null
+  readonly #conflicts = new VersionCache<readonly string[]>()
+  readonly #view = new VersionCache<SetView>()
 
   constructor(options: StageSetOptions) {
     this.options = options
@@ -79,15 +81,15 @@ export class StageSet {
   }
 
   /** Whether a rank would be among the k smallest. */
-  isAmong(k: number, candidate: { readonly rank: U64; readonly hex: string }): boolean {
+  isAmong(k: number, candidate: Ranked): boolean {
     const worst = this.#order[k - 1]
-    return worst === undefined || ranksBefore(candidate, worst) || worst.hex === candidate.hex
+    return worst === undefined || byRank(candidate, worst) < 0 || worst.hex === candidate.hex
   }
 
   /** Adds a reporter. Returns false if the set is full of lower ranks. */
   insert(reporter: Reporter): boolean {
     this.reporters.set(reporter.hex, reporter)
-    this.#order.splice(this.#insertionIndex(reporter), 0, reporter)
+    insertSorted(this.#order, reporter, byRank)
     const dropped = this.#order.length > this.options.more ? this.#order.pop() : undefined
     if (dropped !== undefined) this.reporters.delete(dropped.hex)
     return dropped !== reporter
@@ -95,11 +97,9 @@ export class StageSet {
 
   /** Hex keys of the reporters that equivocated. */
   conflicts(): readonly string[] {
-    if (this.#conflicts?.version !== this.version) {
-      const hexes = this.#order.filter(({ conflict }) => conflict).map(({ hex }) => hex)
-      this.#conflicts = { version: this.version, hexes }
-    }
-    return this.#conflicts.hexes
+    return this.#conflicts.get(this.version, () =>
+      this.#order.filter(({ conflict }) => conflict).map(({ hex }) => hex)
+    )
   }
 
   /** Removes reporters whose slot is no longer valid. */
@@ -151,13 +151,10 @@ export class StageSet {
   }
 
   view(): SetView {
-    if (this.#view?.version === this.version) return this.#view.view
-    const members = this.#order.flatMap(advertisedReports)
-    const worst = this.#order[this.options.more - 1]
-    const kthRank = worst === undefined ? maxRankBytes() : rankBytes(worst.rank)
-    const view = { ref: this.options.ref, count: members.length, kthRank, members }
-    this.#view = { version: this.version, view }
-    return view
+    const { ref, more } = this.options
+    return this.#view.get(this.version, () =>
+      setView(ref, this.#order.flatMap(advertisedReports), this.#order[more - 1]?.rank)
+    )
   }
 
   tally(exclusions: TallyExclusions, deadlines: ReportDeadlines): StageTally {
@@ -196,26 +193,6 @@ export class StageSet {
     silentFrom.sort((a, b) => a - b)
     return { enrolled, failedAt, atRisk, done, failed, ...counts, silentFrom, operators }
   }
-
-  #insertionIndex(reporter: Reporter): number {
-    let low = 0
-    let high = this.#order.length
-    while (low < high) {
-      const middle = (low + high) >> 1
-      const other = this.#order[middle]
-      if (other !== undefined && ranksBefore(other, reporter)) low = middle + 1
-      else high = middle
-    }
-    return low
-  }
-}
-
-/** Orders by rank, then by key. */
-function ranksBefore(
-  a: { readonly rank: bigint; readonly hex: string },
-  b: { readonly rank: bigint; readonly hex: string }
-): boolean {
-  return a.rank < b.rank || (a.rank === b.rank && a.hex < b.hex)
 }
 
 /**
@@ -232,15 +209,4 @@ function nextDeadline(
   { checkpointsMs, graceMs }: ReportDeadlines
 ): number {
   return receivedMs + (checkpointsMs[live.seq] ?? Infinity) + graceMs
-}
-
-/** Encodes a rank as eight big-endian bytes, which preserves order. */
-export function rankBytes(rank: bigint): Bytes {
-  const bytes = alloc(8)
-  new DataView(bytes.buffer, bytes.byteOffset, 8).setBigUint64(0, rank, false)
-  return bytes
-}
-
-export function maxRankBytes(): Bytes {
-  return alloc(8).fill(0xff)
 }

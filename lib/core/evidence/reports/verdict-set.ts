@@ -1,8 +1,10 @@
 /** Verdicts are signed by a drawn sample of nodes, so that others can catch up on a rollout. */
 import { toHex, type Bytes } from '../../base/bytes.ts'
+import { VersionCache } from '../../base/memoize.ts'
 import type { Evidence } from '../../records/evidence/types.ts'
 import type { SetRef, SetView } from '../gossip-interface.ts'
-import { maxRankBytes, rankBytes } from './stage-set.ts'
+import { setView } from '../set-view-index.ts'
+import { byRank } from '../draws.ts'
 
 export type VerdictKind = 'widen-to' | 'halted' | 'completed'
 
@@ -53,9 +55,8 @@ export class VerdictSet {
     completed: []
   }
   version = 0
-  #views: { readonly version: number; readonly views: readonly SetView[] } | null = null
-
-  #finals: { readonly version: number; readonly finals: FinalVerdicts } | null = null
+  readonly #views = new VersionCache<readonly SetView[]>()
+  readonly #finals = new VersionCache<FinalVerdicts>()
 
   canStore(kind: VerdictKind, rank: bigint, hex: string): boolean {
     const worst = this.#order[kind][verdictsMax - 1]
@@ -85,7 +86,7 @@ export class VerdictSet {
       hex,
       key: evidence.signer,
       rank,
-      ballots: emptyBallots()
+      ballots: { 'widen-to': [], halted: [], completed: [] }
     }
     const added = { id, idHex: toHex(id), wire: evidence.wire, stage: evidence.stage }
     const retained = strongest([...voter.ballots[kind], added])
@@ -95,7 +96,7 @@ export class VerdictSet {
     const order = this.#order[kind]
     if (!order.includes(voter)) {
       order.push(voter)
-      order.sort((a, b) => (a.rank < b.rank ? -1 : a.rank > b.rank ? 1 : a.hex < b.hex ? -1 : 1))
+      order.sort(byRank)
       const dropped = order.length > verdictsMax ? order.pop() : undefined
       if (dropped !== undefined) dropped.ballots[kind] = []
     }
@@ -115,7 +116,7 @@ export class VerdictSet {
       .filter((voter) => effectiveKind(voter) !== null && counts(voter))
       // Only a paced rollout can halt after it has completed.
       .filter(({ ballots }) => isPaced || ballots.halted.length * ballots.completed.length === 0)
-      .toSorted((a, b) => (a.rank < b.rank ? -1 : a.rank > b.rank ? 1 : a.hex < b.hex ? -1 : 1))
+      .toSorted(byRank)
       .slice(0, verdictsMax)
     const electorate = nodes < votersMin ? nodes : voters.length
     const enough = nodes < votersMin || voters.length >= votersMin
@@ -137,28 +138,25 @@ export class VerdictSet {
   }
 
   finals(): FinalVerdicts {
-    if (this.#finals?.version === this.version) return this.#finals.finals
     const of = (kind: 'completed' | 'halted'): FinalVerdicts['halted'] =>
       this.#order[kind]
         .filter((voter) => effectiveKind(voter) === kind)
         .flatMap(({ hex, key, ballots }) => ballots[kind].map(({ wire }) => ({ hex, key, wire })))
-    const finals = { completed: of('completed'), halted: of('halted') }
-    this.#finals = { version: this.version, finals }
-    return finals
+    return this.#finals.get(this.version, () => ({
+      completed: of('completed'),
+      halted: of('halted')
+    }))
   }
 
-  views(base: Pick<SetRef, 'type' | 'subject' | 'a'>): readonly SetView[] {
-    if (this.#views?.version === this.version) return this.#views.views
-    const views = verdictKinds.flatMap((kind, b): readonly SetView[] => {
-      const order = this.#order[kind]
-      const members = order.flatMap((voter) => voter.ballots[kind])
-      if (members.length === 0) return []
-      const worst = order[verdictsMax - 1]
-      const kthRank = worst === undefined ? maxRankBytes() : rankBytes(worst.rank)
-      return [{ ref: { ...base, b, c: 0 }, count: members.length, kthRank, members }]
-    })
-    this.#views = { version: this.version, views }
-    return views
+  views(base: SetRef): readonly SetView[] {
+    return this.#views.get(this.version, () =>
+      verdictKinds.flatMap((kind, b) => {
+        const order = this.#order[kind]
+        const members = order.flatMap((voter) => voter.ballots[kind])
+        if (members.length === 0) return []
+        return [setView({ ...base, b }, members, order[verdictsMax - 1]?.rank)]
+      })
+    )
   }
 }
 
@@ -182,7 +180,6 @@ function stageOf({ ballots }: StoredVoter, kind: VerdictKind): number {
 /** The stage that the rollout has reached according to a voter. */
 function reachedStage(voter: StoredVoter): number {
   const kind = effectiveKind(voter)
-  if (kind === 'completed') return stageOf(voter, 'completed')
   return kind === null ? 0 : stageOf(voter, kind)
 }
 
@@ -193,8 +190,4 @@ function strongest(ballots: readonly Ballot[]): readonly Ballot[] {
     ballots.filter(({ stage }) => stage === highest).map((ballot) => [ballot.idHex, ballot])
   )
   return [...unique.values()].toSorted((a, b) => (a.idHex < b.idHex ? -1 : 1)).slice(0, 2)
-}
-
-function emptyBallots(): Record<VerdictKind, readonly Ballot[]> {
-  return { 'widen-to': [], halted: [], completed: [] }
 }

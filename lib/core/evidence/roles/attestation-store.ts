@@ -1,8 +1,8 @@
-import { equal, toHex, type Bytes } from '../../base/bytes.ts'
+import { equal, toHex, type Bytes, copy } from '../../base/bytes.ts'
 import { DAY } from '../../base/units.ts'
 import type { Evidence } from '../../records/evidence/types.ts'
 import type { SetRef } from '../gossip-interface.ts'
-import { toRoleRecord, detach, type RoleRecord, type RoleStore } from './role-record.ts'
+import { toRoleRecord, type RoleRecord, type RoleStore } from './role-record.ts'
 import type { RoleContext } from './role-context.ts'
 
 export interface AttestationPayload {
@@ -53,7 +53,7 @@ export class AttestationStore implements RoleStore<AttestationPayload> {
     const release = this.#context.releases.get(toHex(subject))
     const artifact = release?.body.artifacts[index]
     if (release === undefined || artifact === undefined || ttlS * 1_000 > maxTtlMs) return null
-    const treeDigest = detach(body.attest.treeDigest)
+    const treeDigest = copy(body.attest.treeDigest)
     const ttlMs = ttlS === 0 ? Infinity : ttlS * 1_000
     const payload = {
       release: release.id,

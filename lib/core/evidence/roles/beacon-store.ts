@@ -1,14 +1,8 @@
-import { alloc, toHex } from '../../base/bytes.ts'
+import { alloc, toHex, copy } from '../../base/bytes.ts'
 import { DAY } from '../../base/units.ts'
 import type { Beacon, Evidence } from '../../records/evidence/types.ts'
 import type { SetRef } from '../gossip-interface.ts'
-import {
-  toRoleRecord,
-  detach,
-  conflictProof,
-  type RoleRecord,
-  type RoleStore
-} from './role-record.ts'
+import { toRoleRecord, conflictProof, type RoleRecord, type RoleStore } from './role-record.ts'
 import type { RoleContext } from './role-context.ts'
 
 type BeaconRecord = RoleRecord<Beacon>
@@ -39,7 +33,7 @@ export class BeaconStore implements RoleStore<Beacon> {
     const ttlMs = ttlS === 0 ? maxTtlMs : ttlS * 1_000
     if (ttlMs > maxTtlMs) return null
     const { trustVersion, trustId, digest } = body.beacon
-    const payload = { trustVersion, trustId: detach(trustId), digest: detach(digest) }
+    const payload = { trustVersion, trustId: copy(trustId), digest: copy(digest) }
     return toRoleRecord(evidence, { payload, ttlMs, receivedMs: nowMs })
   }
 

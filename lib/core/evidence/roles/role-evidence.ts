@@ -1,5 +1,6 @@
-import { toHex, equal, type Bytes } from '../../base/bytes.ts'
-import { isOtaError } from '../../base/errors.ts'
+import { toHex, equal, type Bytes, copy } from '../../base/bytes.ts'
+import { orNull } from '../../base/errors.ts'
+import { VersionCache } from '../../base/memoize.ts'
 import { decodeEvidence } from '../../records/evidence/envelope.ts'
 import type { Evidence } from '../../records/evidence/types.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
@@ -9,14 +10,8 @@ import { SECOND } from '../../base/units.ts'
 import { endorserOf } from '../../records/authority/approval-extensions.ts'
 import { duplicate, ignored, rejected, maxClockSkewMs } from '../offer-results.ts'
 import type { OfferResult, SetRef, SetView } from '../gossip-interface.ts'
-import { maxRankBytes } from '../reports/stage-set.ts'
-import {
-  toRoleRecord,
-  detach,
-  conflictProof,
-  type RoleRecord,
-  type RoleStore
-} from './role-record.ts'
+import { setView } from '../set-view-index.ts'
+import { toRoleRecord, conflictProof, type RoleRecord, type RoleStore } from './role-record.ts'
 import { AttestationStore, slotRecords, type AttestationSlot } from './attestation-store.ts'
 import { BeaconStore } from './beacon-store.ts'
 import { BrakeStore, type BrakeGroup } from './brake-store.ts'
@@ -33,11 +28,6 @@ import type {
   Dispute,
   BrakeView
 } from './types.ts'
-
-export interface RoleEvidenceOptions {
-  readonly trustState: TrustState
-  readonly verify: (evidence: Evidence) => boolean
-}
 
 /** Digests remembered in memory, in addition to those that `Authority` stores on disk. */
 const maxDigests = 64
@@ -61,13 +51,12 @@ export class RoleEvidence {
   #waitingSinceMs: number | null = null
   #nowMs = 0
   #version = 0
-  #persistCache: { readonly version: number; readonly list: readonly PersistedRecord[] } | null =
-    null
+  readonly #persisted = new VersionCache<readonly PersistedRecord[]>()
   #views: ViewCache | null = null
   /** The last future-dated beacon id of each key, so that it is reported once. */
   readonly #futureBeacons = new Map<string, string>()
 
-  constructor({ trustState, verify }: RoleEvidenceOptions) {
+  constructor(trustState: TrustState, verify: (evidence: Evidence) => boolean) {
     this.#context = buildRoleContext(trustState)
     this.#verify = verify
     this.#brakes = new BrakeStore(this.#context)
@@ -108,9 +97,13 @@ export class RoleEvidence {
     return evaluateBrakes(this.#brakes, this.#context, hex, nowMs)
   }
 
-  attestations(artifact: ArtifactRef, nowMs: number): Attestations {
+  attestations(hex: string, artifactIndex: number, nowMs: number): Attestations {
     this.#observeTime(nowMs)
-    return summariseAttestations(this.#attestations, this.#context, artifact, nowMs)
+    return summariseAttestations(
+      this.#attestations.slotsOf(hex, artifactIndex),
+      this.#context,
+      nowMs
+    )
   }
 
   endorsement(hex: string, nowMs: number): Endorsement {
@@ -131,14 +124,12 @@ export class RoleEvidence {
 
   /** The records to persist. Returns the same array until something changes. */
   kept(): readonly PersistedRecord[] {
-    if (this.#persistCache?.version !== this.#version) {
+    return this.#persisted.get(this.#version, () => {
       const records = this.#stores.flatMap((store) => store.persistent())
       const list = records.map(({ wire, receivedMs }) => ({ wire, receivedMs }))
       const mark = { wire: Uint8Array.of(waitingMark), receivedMs: this.#waitingSinceMs ?? 0 }
-      const all = this.#waitingSinceMs === null ? list : [...list, mark]
-      this.#persistCache = { version: this.#version, list: all }
-    }
-    return this.#persistCache.list
+      return this.#waitingSinceMs === null ? list : [...list, mark]
+    })
   }
 
   /** Loads persisted records. Roles and signatures are checked again; dates are not. */
@@ -188,16 +179,15 @@ export class RoleEvidence {
   }
 
   #restoreOne(wire: Bytes, receivedMs: number): void {
-    const evidence = readEvidence(wire, this.#context.trustState.network)
+    // The record may be damaged, or from another network.
+    const evidence = orNull(() => decodeEvidence(wire, this.#context.trustState.network))
     if (evidence === null) return
-    for (const store of this.#stores) this.#restoreInto(store, evidence, receivedMs)
-  }
-
-  #restoreInto(store: RoleStore<unknown>, evidence: Evidence, receivedMs: number): void {
-    const record = store.read(evidence, receivedMs)
-    if (record === null || !store.canStore(record) || !this.#verify(evidence)) return
-    store.add(record)
-    this.#version++
+    for (const store of this.#stores) {
+      const record = store.read(evidence, receivedMs)
+      if (record === null || !store.canStore(record) || !this.#verify(evidence)) continue
+      store.add(record)
+      this.#version++
+    }
   }
 
   #observeTime(nowMs: number): void {
@@ -260,36 +250,17 @@ function buildView({ ref, members }: RecordSet, previous: SetView | undefined): 
     members.every(({ id }, i) => previous.members[i]?.id === id)
   if (previous !== undefined && isSame) return previous
   const items = members.map(({ id, wire }) => ({ id, wire }))
-  return { ref, count: items.length, kthRank: maxRankBytes(), members: items }
-}
-
-/** Returns null for a record that is damaged or from another network. */
-function readEvidence(wire: Bytes, network: Bytes): Evidence | null {
-  try {
-    return decodeEvidence(wire, network)
-  } catch (error) {
-    if (isOtaError(error)) return null
-    throw error
-  }
+  return setView(ref, items)
 }
 
 const noAttestations: Attestations = { organisations: [], builders: [], conflicts: [] }
 
-interface ArtifactRef {
-  /** The release id, in hex. */
-  readonly hex: string
-  /** Index of the artifact in the release. */
-  readonly index: number
-}
-
 /** Lists the builders that reproduced an artifact and those that dispute it. */
 function summariseAttestations(
-  store: AttestationStore,
+  slots: readonly AttestationSlot[],
   context: RoleContext,
-  { hex, index }: ArtifactRef,
   nowMs: number
 ): Attestations {
-  const slots = store.slotsOf(hex, index)
   if (slots.length === 0) return noAttestations
   const conflicts = slots.flatMap((slot) => openDisputes(slot, context, nowMs))
   const agreeing = slots.filter((slot) => isAgreed(slot, context, nowMs))
@@ -358,7 +329,7 @@ class EndorsementStore implements RoleStore<EndorsementPayload> {
     if (!equal(body.endorse.release, release.id)) return null
     const ttlMs = ttlS === 0 ? Infinity : ttlS * SECOND
     const payload = {
-      subject: detach(release.id.subarray(0, 8)),
+      subject: copy(release.id.subarray(0, 8)),
       hex: toHex(release.id),
       given: body.endorse.given,
       untilMs: tsS * SECOND + ttlMs

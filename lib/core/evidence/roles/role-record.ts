@@ -1,5 +1,5 @@
 /** The record type and store interface shared by brakes, beacons, attestations and endorsements. */
-import { concat, toHex, type Bytes } from '../../base/bytes.ts'
+import { toHex, type Bytes } from '../../base/bytes.ts'
 import type { Evidence } from '../../records/evidence/types.ts'
 import { evidenceId } from '../../trust/ids.ts'
 import type { SetRef } from '../gossip-interface.ts'
@@ -29,7 +29,7 @@ export interface RoleStore<T> {
   has(record: RoleRecord<T>): boolean
   /** Whether the record would be stored. Called before the signature is verified. */
   canStore(record: RoleRecord<T>): boolean
-  /** Adds a verified record. Returns `news` if it should be relayed. */
+  /** Adds a verified record. Returns `fresh` if it should be relayed. */
   add(record: RoleRecord<T>): 'fresh' | 'stale'
   /** Drops records whose key or release is no longer in the trust state. */
   setContext(context: RoleContext): void
@@ -57,11 +57,6 @@ export function toRoleRecord<T>(
     receivedMs,
     payload
   }
-}
-
-/** Copies decoded bytes, which would otherwise keep their whole network frame in memory. */
-export function detach(bytes: Bytes): Bytes {
-  return concat([bytes])
 }
 
 /** The two distinct records with the smallest ids, which suffice to prove a contradiction. */

@@ -1,6 +1,6 @@
 /** Encodes, decodes and normalises the signature entries of a statement. */
-import { compare, concat, type Bytes } from '../../base/bytes.ts'
-import { encodeWhole, decodeWhole } from '../codec/codec.ts'
+import { compare, concat } from '../../base/bytes.ts'
+import { encodeAndDecode } from '../codec/codec.ts'
 import { entry as entryCodec, type Entry, type Signature } from './statement.ts'
 
 /** The only algorithm in version 1. */
@@ -27,15 +27,8 @@ export function encodeEntry({ key, signature, proof }: Signature): Entry {
   return { alg: ALG_ED25519, bytes: concat(proof ? [key, signature, proof] : [key, signature]) }
 }
 
-/** Encodes a standalone entry, as exchanged between signers. Throws `OVER_LIMIT`. */
-export function entryBytes(entry: Entry): Bytes {
-  return encodeWhole(entryCodec, entry, 'signature entry')
-}
-
-/** The reverse of `entryBytes`. Throws `OVER_LIMIT`, `NOT_CANONICAL`. */
-export function parseEntry(bytes: Bytes): Entry {
-  return decodeWhole(entryCodec, bytes, { what: 'signature entry', bytesMax: 604 })
-}
+/** A standalone entry, as exchanged between signers. */
+export const [entryBytes, parseEntry] = encodeAndDecode('signature entry', entryCodec, 604)
 
 /**
  * Returns the supported entries sorted by their encoding, one per key. For duplicates, the one with

@@ -9,7 +9,14 @@ import {
   trustBytesMax,
   trustEntriesMax
 } from '../../base/limits.ts'
-import { checkSize, encodeWhole, readWhole, struct, type Codec } from '../codec/codec.ts'
+import {
+  checkSize,
+  encodeWhole,
+  readWhole,
+  struct,
+  type Codec,
+  type Infer
+} from '../codec/codec.ts'
 import { inOrder } from '../codec/collections.ts'
 import type { Reader } from '../codec/reader.ts'
 import { blob, fixed, u8 } from '../codec/primitives.ts'
@@ -25,12 +32,6 @@ const STATEMENT_TAG = 'upswell/statement/1'
 
 /** Wire numbers of authority statements. 128 to 255 must be ignored when unknown. */
 export const STATEMENT = { trust: 1, release: 2, control: 3, era: 4, revoke: 5 } as const
-
-/** A raw, unverified signature entry. */
-export interface Entry {
-  readonly alg: number
-  readonly bytes: Bytes
-}
 
 /** Alg 1: Ed25519, with a draw proof of 416 bytes where the signer is a named draw signer. */
 export interface Signature {
@@ -63,7 +64,9 @@ export type Body =
 /** The fields from which a statement is encoded. */
 export type StatementParts = Pick<Statement, 'network' | 'type' | 'body' | 'entries'>
 
-export const entry: Codec<Entry> = struct({ alg: u8, bytes: blob(entryBytesMax) })
+/** A raw, unverified signature entry. */
+export type Entry = Infer<typeof entry>
+export const entry = struct({ alg: u8, bytes: blob(entryBytesMax) })
 
 /** Reads length-prefixed bytes as a view. All parts of a statement share one copy of its bytes. */
 function readView(reader: Reader, bytesMax: number): Bytes {

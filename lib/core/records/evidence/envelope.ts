@@ -2,12 +2,18 @@
 import { concat, equal, isZero, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import { evidenceBodyBytesMax, evidenceBytesMax } from '../../base/limits.ts'
-import { checkSize, decodeWhole, struct, type Codec, type Fail } from '../codec/codec.ts'
+import { checkSize, decodeWhole, struct, encodeWhole, type Fail } from '../codec/codec.ts'
 import { Reader } from '../codec/reader.ts'
 import { blob, fixed, uint } from '../codec/primitives.ts'
 import { Writer } from '../codec/writer.ts'
-import { decodeEvidenceBody, encodeEvidenceBody } from './bodies.ts'
-import { EVIDENCE, type Evidence, type EvidenceDraft, type EvidenceName } from './types.ts'
+import {
+  EVIDENCE,
+  type Evidence,
+  type EvidenceDraft,
+  type EvidenceName,
+  type EvidenceBody
+} from './types.ts'
+import { bodies } from './bodies.ts'
 
 /** Domain tag of evidence; 18 bytes, no terminator. */
 const EVIDENCE_TAG = 'upswell/evidence/1'
@@ -29,16 +35,15 @@ const names = new Map<number, EvidenceName>(
 )
 
 /** The fields shared by the canonical and wire forms. */
-const tail: Codec<Omit<EvidenceDraft, 'body'> & { readonly tsS: number; readonly body: Bytes }> =
-  struct({
-    subject: fixed(16),
-    stage: uint,
-    interval: uint,
-    seq: uint,
-    tsS: uint,
-    ttlS: uint,
-    body: blob(evidenceBodyBytesMax)
-  })
+const tail = struct({
+  subject: fixed(16),
+  stage: uint,
+  interval: uint,
+  seq: uint,
+  tsS: uint,
+  ttlS: uint,
+  body: blob(evidenceBodyBytesMax)
+})
 
 /**
  * Builds the canonical bytes for `signer` at `tsS` (unix seconds). Throws `NOT_CANONICAL` or
@@ -51,11 +56,11 @@ export function encodeEvidence(
   draft: EvidenceDraft
 ): UnsignedEvidence {
   const writer = new Writer(draft.body.tag)
-  checkEvidenceHeader(draft, (code, reason) => writer.fail(code, reason))
-  writeHead(writer, { network, signer, type: EVIDENCE[draft.body.tag] })
+  checkEvidenceHeader(draft, writer.reject)
+  writeHead(writer, network, draft.body.tag, signer)
   // Fields are listed because V8 is slow to add to an object made by a spread.
   const { subject, stage, interval, seq, ttlS, body } = draft
-  tail.write(writer, { subject, stage, interval, seq, tsS, ttlS, body: encodeEvidenceBody(body) })
+  tail.write(writer, { subject, stage, interval, seq, tsS, ttlS, body: encodeBody(body) })
   const canonical = writer.finish()
   return { subject, stage, interval, seq, ttlS, body, network, signer, tsS, canonical }
 }
@@ -137,35 +142,38 @@ export function decodeEvidenceBy(
   if (signer === null) return null
   const rest = reader.raw(Math.max(0, reader.remaining - SIGNATURE_BYTES))
   const signature = reader.raw(SIGNATURE_BYTES)
-  return sealEvidence(readParts(name, { network, signer, rest }), signature)
+  return sealEvidence(readParts(name, network, signer, rest), signature)
 }
 
-interface Parts {
-  readonly network: Bytes
-  readonly signer: Bytes
-  readonly rest: Bytes
-}
-
-function readParts(name: EvidenceName, { network, signer, rest }: Parts): UnsignedEvidence {
+function readParts(
+  name: EvidenceName,
+  network: Bytes,
+  signer: Bytes,
+  rest: Bytes
+): UnsignedEvidence {
   const fields = decodeWhole(tail, rest, { what: name, bytesMax: evidenceBytesMax })
-  const draft: EvidenceDraft = { ...fields, body: decodeEvidenceBody(name, fields.body) }
+  const draft: EvidenceDraft = { ...fields, body: decodeBody(name, fields.body) }
   const writer = new Writer(name)
-  checkEvidenceHeader(draft, (code, reason) => writer.fail(code, reason))
-  writeHead(writer, { network, signer, type: EVIDENCE[name] })
+  checkEvidenceHeader(draft, writer.reject)
+  writeHead(writer, network, name, signer)
   writer.raw(rest)
   return { ...draft, network, signer, tsS: fields.tsS, canonical: writer.finish() }
 }
 
-interface Head {
-  readonly network: Bytes
-  readonly signer: Bytes
-  readonly type: number
+function encodeBody(body: EvidenceBody): Bytes {
+  return encodeWhole<unknown>(bodies[body.tag], Reflect.get(body, body.tag), body.tag)
 }
 
-function writeHead(writer: Writer, { network, signer, type }: Head): void {
+function decodeBody(tag: EvidenceName, bytes: Bytes): EvidenceBody {
+  const options = { what: tag, bytesMax: evidenceBodyBytesMax }
+  // Cast: the codec of that tag has read the body.
+  return { tag, [tag]: decodeWhole<unknown>(bodies[tag], bytes, options) } as EvidenceBody
+}
+
+function writeHead(writer: Writer, network: Bytes, name: EvidenceName, signer: Bytes): void {
   writer.tag(EVIDENCE_TAG)
   fixed(32).write(writer, network)
-  writer.u8(type)
+  writer.u8(EVIDENCE[name])
   fixed(32).write(writer, signer)
 }
 

@@ -1,6 +1,9 @@
-import { equal, fromHex, toHex, type Bytes } from '../../base/bytes.ts'
-import { struct, type Codec } from '../codec/codec.ts'
+import { equal, fromHex, toHex } from '../../base/bytes.ts'
+import { struct, type Infer } from '../codec/codec.ts'
 import { fixed, u8, uint } from '../codec/primitives.ts'
+
+/** A short id: 8 bytes that only the two ends of one connection can compute. */
+export const sid = fixed(8)
 
 /**
  * Names one live set of evidence. Stage sets (type 32 for enrol and outcome alike): `a` resume
@@ -9,20 +12,10 @@ import { fixed, u8, uint } from '../codec/primitives.ts'
  * Votes (49): `a` resume number. Attestations (48), brakes (50) and endorsements (52): the release
  * and zeros. Presence (37), beacons (51) and memberships (0): zeros throughout.
  */
-export interface SetRef {
-  readonly type: number
-  /** First 8 bytes of the release (census: of the anchor). */
-  readonly subject: Bytes
-  readonly a: number
-  readonly b: number
-  readonly c: number
-}
-
-/** A short id: 8 bytes that only the two ends of one connection can compute. */
-export const sid = fixed(8)
-
-export const setRef: Codec<SetRef> = struct({
+export type SetRef = Infer<typeof setRef>
+export const setRef = struct({
   type: u8,
+  /** First 8 bytes of the release (census: of the anchor). */
   subject: fixed(8),
   a: uint,
   b: uint,

@@ -7,7 +7,7 @@ import { fromChars, fromText, toChars, toText, type Bytes } from '../../base/byt
 import { OtaError } from '../../base/errors.ts'
 import { manifestBytesMax, pathPartBytesMax, treeEntriesMax } from '../../base/limits.ts'
 import * as json from '../json-format.ts'
-import type { ImageConfig, ImageEntry, ImageMetadata } from './types.ts'
+import type { ImageEntry, ImageMetadata } from './types.ts'
 
 export const imageMetadataFile = 'image.json'
 /** The folder of a release that holds the image's regular files. */
@@ -20,14 +20,14 @@ export const imageTimeMax = 2 ** 33
 export const imageModeBits = 0o1777
 
 const text = json.matching(/^[^\0]*$/)
-const configFormat = json.object<ImageConfig>({
-  entrypoint: ['entrypoint', json.array(text)],
-  cmd: ['cmd', json.array(text)],
-  env: ['env', json.array(json.matching(/^[^=\0]+=[^\0]*$/))],
-  workdir: ['workdir', json.matching(/^(?:\/[^\0]*)?$/)],
-  user: ['user', text],
-  stopSignal: ['stopSignal', json.matching(/^(?:SIG[A-Z0-9+-]+)?$/)],
-  volumes: ['volumes', json.array(json.matching(/^(?:\/(?!\.\.?(?:\/|$))[^/\0]+)+$/))]
+const configFormat = json.struct({
+  entrypoint: json.array(text),
+  cmd: json.array(text),
+  env: json.array(json.matching(/^[^=\0]+=[^\0]*$/)),
+  workdir: json.matching(/^(?:\/[^\0]*)?$/),
+  user: text,
+  stopSignal: json.matching(/^(?:SIG[A-Z0-9+-]+)?$/),
+  volumes: json.array(json.matching(/^(?:\/(?!\.\.?(?:\/|$))[^/\0]+)+$/))
 })
 
 const integer = (min: number, max: number): v.GenericSchema<unknown, number> =>
@@ -48,11 +48,8 @@ const rowSchema = v.union([
 ])
 type Row = v.InferOutput<typeof rowSchema>
 
-const fileFormat = json.object<{ config: ImageConfig; rows: readonly Row[] }>(
-  {
-    config: ['config', configFormat],
-    rows: ['entries', json.array<Row>({ schema: rowSchema, toJson: (row) => row })]
-  },
+const fileFormat = json.struct(
+  { config: configFormat, entries: json.array<Row>({ schema: rowSchema, toJson: (row) => row }) },
   { v: 1 }
 )
 
@@ -77,7 +74,7 @@ export function encodeImageMetadata({ config, entries }: ImageMetadata): Bytes {
 /** Throws `BAD_TREE`. */
 export function decodeImageMetadata(bytes: Bytes): ImageMetadata {
   if (bytes.byteLength > manifestBytesMax) fail('the file is too large')
-  const { config, rows } = json.parseOr(fileFormat, toText(bytes), fail)
+  const { config, entries: rows } = json.parseOr(fileFormat, toText(bytes), fail)
   if (rows.length > treeEntriesMax) fail(`more than ${treeEntriesMax} entries`)
   let time = 0
   const entries = rows.map((row): ImageEntry => {

@@ -92,12 +92,12 @@ export class Admission {
       return { tag: 'refused', code: 'TRUST_GAP', message, id }
     }
     // Limit the number of signatures before verifying any.
-    const parts = eligibleKeys(ledger, start)
-    const max = Math.max(minEntryLimit, 2 * parts.size)
+    const eligible = eligibleKeys(ledger, start)
+    const max = Math.max(minEntryLimit, 2 * eligible.size)
     if (statement.entries.length > max) {
       return overLimit(id, `${statement.entries.length} signatures, at most ${max} allowed`)
     }
-    const merged = mergeSignatures(ledger, start, { entries: statement.entries, eligible: parts })
+    const merged = mergeSignatures(ledger, start, statement.entries, eligible)
     if (before !== null && sameEntries(merged.entries, before.parsed.known.statement.entries)) {
       return unchanged(before, merged, id)
     }

@@ -80,7 +80,7 @@ function verifyItem(
   // The key record of a former enroller still opens releases, and its successor builds on it.
   const isKeyPart = settled && parsed.tag === 'other' && parsed.known.body.type === keyPartType
   const eligible = isKeyPart ? enrolKeysOfChain(trustState) : eligibleKeys(trustState, parsed)
-  const merged = mergeSignatures(trustState, parsed, { entries, eligible })
+  const merged = mergeSignatures(trustState, parsed, entries, eligible)
   return { parsed: withEntries(parsed, merged), settled }
 }
 

@@ -1,5 +1,6 @@
 /** Verifies incoming signatures and merges them with those already held. */
 import { copy, equal, toHex, type Bytes } from '../../base/bytes.ts'
+import { memoize } from '../../base/memoize.ts'
 import {
   decodeEntry,
   encodeEntry,
@@ -38,22 +39,19 @@ export function eligibleKeys(trustState: TrustState, parsed: ParsedStatement): K
     case 'trust':
       return keySet(trustKeys(parsed.known.body), ...chainTrusts(trustState).map(roleKeys('root')))
     case 'other':
-      if (parsed.known.body.type === keyPartType)
-        return keySet(trust ? roleKeys('enrol')(trust) : [])
+      if (parsed.known.body.type === keyPartType) return keySet(roleKeys('enrol')(trust))
       return parsed.known.body.type === STATEMENT.trust
         ? keySet(...chainTrusts(trustState).map(roleKeys('root')))
-        : keySet(trust ? roleKeys('release')(trust) : [])
+        : keySet(roleKeys('release')(trust))
     case 'revoke':
-      return keySet(trust ? roleKeys('enrol')(trust) : [])
+      return keySet(roleKeys('enrol')(trust))
     case 'release':
     case 'control':
     case 'era': {
       const named = namedTrust(trustState, parsed.known.body.head.trustId)
       const trusts = named === trust || named === null ? [trust] : [trust, named]
       const drawSigners = parsed.tag === 'release' ? parsed.known.body.drawSigners : []
-      const lists = trusts.map((candidate) =>
-        candidate === null ? [] : roleKeys('release')(candidate)
-      )
+      const lists = trusts.map(roleKeys('release'))
       return drawSigners.length > 0 ? keySet(...lists, drawSigners) : keySet(...lists)
     }
     default:
@@ -81,22 +79,11 @@ function keySet(...lists: readonly (readonly Bytes[])[]): KeySet {
 }
 
 // Key lists are immutable and needed for every statement, so cache them.
-const keyCache = new WeakMap<readonly Member[], readonly Bytes[]>()
-const hexCache = new WeakMap<readonly Bytes[], readonly string[]>()
+const keysOf = memoize((members: readonly Member[]) => members.map(({ key }) => key))
+const toHexKeys = memoize((keys: readonly Bytes[]) => keys.map(toHex))
 
-function toHexKeys(keys: readonly Bytes[]): readonly string[] {
-  const list = hexCache.get(keys) ?? keys.map(toHex)
-  hexCache.set(keys, list)
-  return list
-}
-
-function roleKeys(name: RoleName): (trust: KnownTrust) => readonly Bytes[] {
-  return ({ body }) => {
-    const members = roleMembers(body, name)
-    const list = keyCache.get(members) ?? members.map(({ key }) => key)
-    keyCache.set(members, list)
-    return list
-  }
+function roleKeys(name: RoleName): (trust: KnownTrust | null) => readonly Bytes[] {
+  return (trust) => (trust === null ? [] : keysOf(roleMembers(trust.body, name)))
 }
 
 /** The result of merging untrusted signature entries. */
@@ -112,12 +99,6 @@ export interface MergedSignatures {
   readonly badProofs: number
 }
 
-/** Untrusted entries, and the keys returned by `eligibleKeys`. */
-export interface IncomingSignatures {
-  readonly entries: readonly Entry[]
-  readonly eligible: KeySet
-}
-
 /**
  * Merges valid entries with those already held, which are not verified again. Entries with unknown
  * keys or algorithms are dropped without verification.
@@ -125,7 +106,8 @@ export interface IncomingSignatures {
 export function mergeSignatures(
   trustState: TrustState,
   parsed: ParsedStatement,
-  { entries, eligible }: IncomingSignatures
+  entries: readonly Entry[],
+  eligible = eligibleKeys(trustState, parsed)
 ): MergedSignatures {
   const { statement } = parsed.known
   const valid: Entry[] = [...statement.entries]

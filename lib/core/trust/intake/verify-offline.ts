@@ -11,7 +11,7 @@ import { countSigners, hasQuorum, trustKeys, type QuorumCount } from '../state/q
 import { toStateInput, emptyTrustState, deriveTrustState } from '../state/derive-state.ts'
 import { networkIdOf } from '../ids.ts'
 import { admit } from './admit.ts'
-import { eligibleKeys, mergeSignatures, withEntries } from './signatures.ts'
+import { mergeSignatures, withEntries } from './signatures.ts'
 import { readStatement } from './read-statement.ts'
 
 /** The result of verifying a statement using only the signatures in its file. */
@@ -56,11 +56,7 @@ function verifyStatement(statement: Statement, initial: TrustState | null): Offl
   const after = admit(trustState, statement, 0)
   const combined =
     'trustState' in after && after.trustState !== null ? after.trustState : trustState
-  const parts = eligibleKeys(combined, parsed)
-  const fileOnly = withEntries(
-    parsed,
-    mergeSignatures(combined, parsed, { entries: statement.entries, eligible: parts })
-  )
+  const fileOnly = withEntries(parsed, mergeSignatures(combined, parsed, statement.entries))
   const { have, need, signers } = countValidSigners(fileOnly, combined)
   const counted = { have, need, signers: signers.map(({ label }) => label), trustState: combined }
   return { id, tag, ...counted, ...verifyAsNew(fileOnly, statement, combined) }
