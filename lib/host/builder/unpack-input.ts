@@ -24,6 +24,21 @@ import { markStagedInput } from './staged-inputs.ts'
 const sidecarNames = ['ota.json', 'params.json']
 const executable = 0o755
 
+type ArchiveFormat = 'tar' | 'zip' | '7z' | 'rar'
+
+const tarName = /\.(?:tar(?:\.[a-z0-9]+)?|tgz|tbz2?|txz|tzst)$/i
+/** Zip files that a runtime starts as they are. */
+const programName = /\.(?:jar|war|ear|pyz|pex|phar)$/i
+const appleDoubleMagic = '00051607'
+
+/** Matched against the start of the file in hexadecimal. A compressed file is taken for a tar. */
+const signatures: readonly (readonly [RegExp, ArchiveFormat])[] = [
+  [/^504b(?:0304|0506)/, 'zip'],
+  [/^(?:1f8b08|fd377a585a00|28b52ffd|425a683[1-9]|.{514}7573746172)/, 'tar'],
+  [/^377abcaf271c/, '7z'],
+  [/^526172211a07/, 'rar']
+]
+
 /** A file as the user named it, with links resolved in `path`. */
 interface NamedFile {
   readonly name: string
@@ -192,19 +207,6 @@ async function treeRoot(disk: Disk, folder: string, words: readonly string[]): P
   return isNamed ? folder : join(folder, first)
 }
 
-type ArchiveFormat = 'tar' | 'zip' | '7z' | 'rar'
-
-const tarName = /\.(?:tar(?:\.[a-z0-9]+)?|tgz|tbz2?|txz|tzst)$/i
-/** Zip files that a runtime starts as they are. */
-const programName = /\.(?:jar|war|ear|pyz|pex|phar)$/i
-/** Matched against the start of the file in hexadecimal. A compressed file is taken for a tar. */
-const signatures: readonly (readonly [RegExp, ArchiveFormat])[] = [
-  [/^504b(?:0304|0506)/, 'zip'],
-  [/^(?:1f8b08|fd377a585a00|28b52ffd|425a683[1-9]|.{514}7573746172)/, 'tar'],
-  [/^377abcaf271c/, '7z'],
-  [/^526172211a07/, 'rar']
-]
-
 /** Null for any other file. */
 async function detectArchive(disk: Disk, path: string): Promise<ArchiveFormat | null> {
   if (programName.test(path)) return null
@@ -214,11 +216,10 @@ async function detectArchive(disk: Disk, path: string): Promise<ArchiveFormat | 
   return format ?? (tarName.test(path) ? 'tar' : /\.zip$/i.test(path) ? 'zip' : null)
 }
 
-// Undoes what macOS adds to an archive, so that it gives the tree of its folder.
-
-const appleDoubleMagic = '00051607'
-
-/** Deletes extended attributes (`._NAME`, `__MACOSX`), and composes the accents in names. */
+/**
+ * Makes an archive from macOS give the tree of its folder: deletes extended attributes (`._NAME`,
+ * `__MACOSX`), and composes the accents in names.
+ */
 async function removeMacosTraces(disk: Disk, folder: string): Promise<void> {
   await disk.remove(join(folder, '__MACOSX'))
   await visit(disk, folder)

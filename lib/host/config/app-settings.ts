@@ -11,6 +11,8 @@ export function localApp(
   origins: ReadonlyMap<string, string>
 ): LocalApp {
   const { app, limits, policy, hooks } = config
+  const { memory, pids, nofile, disk } = limits
+  const { dialect, before, after, timeout: timeoutMs } = hooks
   const listen = app.listen.map((text) => {
     const separator = text.indexOf('=')
     return [text.slice(0, separator), text.slice(separator + 1).replace(/^tcp:/, '')] as const
@@ -28,21 +30,11 @@ export function localApp(
     lingerMs: app.linger,
     probes: app.health,
     healthIntervalMs: app.healthInterval,
-    limits: {
-      memory: limits.memory,
-      pids: limits.pids,
-      nofile: limits.nofile,
-      disk: limits.disk
-    },
+    limits: { memory, pids, nofile, disk },
     shadow: origins.has('policy.shadow') ? policy.shadow : null,
     phoneHome: origins.has('policy.phoneHome') ? policy.phoneHome : null,
     strike: policy.strike,
     migrations: policy.migrations,
-    hooks: {
-      dialect: hooks.dialect,
-      before: hooks.before,
-      after: hooks.after,
-      timeoutMs: hooks.timeout
-    }
+    hooks: { dialect, before, after, timeoutMs }
   }
 }

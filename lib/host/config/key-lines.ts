@@ -23,17 +23,10 @@ export function indexKeyLines(text: string): ReadonlyMap<string, number> {
   return lines
 }
 
-/** Returns the line of `path` or of its nearest parent, or null if neither appears. */
-export function findKeyLine(lines: ReadonlyMap<string, number>, path: string): number | null {
-  for (
-    let prefix = path;
-    prefix !== '';
-    prefix = prefix.slice(0, Math.max(0, prefix.lastIndexOf('.')))
-  ) {
-    const line = lines.get(prefix)
-    if (line !== undefined) return line
-  }
-  return null
+/** The value for a dotted key, or else for its nearest parent; null if neither has one. */
+export function findNearest<T>(values: ReadonlyMap<string, T>, key: string): T | null {
+  if (key === '') return null
+  return values.get(key) ?? findNearest(values, key.slice(0, Math.max(0, key.lastIndexOf('.'))))
 }
 
 function recordFirst(lines: Map<string, number>, path: string, line: number): void {

@@ -14,7 +14,7 @@ import {
   type ConfigSource,
   type ConfigError
 } from './layers.ts'
-import { findKeyLine, indexKeyLines } from './key-lines.ts'
+import { findNearest, indexKeyLines } from './key-lines.ts'
 import { knownKeys, schema, type NodeConfig } from './schema.ts'
 
 /** The configuration, and the origin of each explicitly set key. */
@@ -124,7 +124,7 @@ function toConfigError(
   const key = v.getDotPath(issue) ?? ''
   const origin = originOf(key, context.origins) ?? 'configuration'
   const source = context.sources.findLast((item) => item.origin === origin)
-  const line = source === undefined ? null : findKeyLine(indexKeyLines(source.text), key)
+  const line = source === undefined ? null : findNearest(indexKeyLines(source.text), key)
   const text = issueText(issue)
   const isSecret = key === 'app.env' || key.startsWith('app.env.')
   return { key, origin, line, text: isSecret ? text.replace(/, got .*/s, '') : text }
@@ -165,15 +165,11 @@ function issueText({ type, message, expected, received }: v.BaseIssue<unknown>):
 
 /** Returns the origin of a key, else of its nearest parent, else of a child. Null if unset. */
 export function originOf(key: string, origins: ReadonlyMap<string, string>): string | null {
-  for (
-    let prefix = key;
-    prefix !== '';
-    prefix = prefix.slice(0, Math.max(0, prefix.lastIndexOf('.')))
-  ) {
-    const origin = origins.get(prefix)
-    if (origin !== undefined) return origin
-  }
-  return [...origins].find(([name]) => name.startsWith(`${key}.`))?.[1] ?? null
+  return (
+    findNearest(origins, key) ??
+    [...origins].find(([name]) => name.startsWith(`${key}.`))?.[1] ??
+    null
+  )
 }
 
 function findUnknownKeys({ layer, origin, text }: ConfigSource): readonly ConfigError[] {
@@ -189,7 +185,7 @@ function findUnknownKeys({ layer, origin, text }: ConfigSource): readonly Config
         continue
       }
       const message = `unknown key${suggestKey(key, known)}`
-      errors.push({ key: path, origin, line: findKeyLine(lines, path), text: message })
+      errors.push({ key: path, origin, line: findNearest(lines, path), text: message })
     }
   }
   visit('', layer)

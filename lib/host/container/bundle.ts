@@ -30,6 +30,15 @@ import { deniedToContainer } from './permissions.ts'
 import type { Command } from '../sandbox/privileges/app-environment.ts'
 import { systemPath } from '../sandbox/jail/system-mounts.ts'
 
+/** Waits for the command, and meanwhile for any orphan. `exit` keeps the shell from using `exec`. */
+const shellInit = ['/bin/sh', '-c', '"$@"; exit', 'init']
+const exportPid = ['/bin/sh', '-c', 'LISTEN_PID=$$; export LISTEN_PID; exec "$@"', 'init']
+const initPrograms = /^(?:(?:dumb-|my_)?init|tini(?:-static)?|catatonit|systemd|s6-svscan)$/
+/** s6-overlay refuses to run as any other process, even behind an entrypoint script. */
+const s6Overlay = '/package/admin/s6-overlay'
+/** libc ignores any further name servers. */
+const nameServersMax = 3
+
 /** Returns whether the container's first process will be the shell that `withInit` added. */
 export async function createBundle(job: ContainerJob, command: Command): Promise<boolean> {
   const { isolation } = job.image
@@ -123,18 +132,11 @@ function copyIfChanged(from: string, to: string): void {
   fs.renameSync(`${to}.new`, to)
 }
 
-// Chooses a container's first process. Linux discards the signals that process 1 does not handle,
-// and makes it the parent of every orphan, which few programs expect.
-
-/** Waits for the command, and meanwhile for any orphan. `exit` keeps the shell from using `exec`. */
-const shellInit = ['/bin/sh', '-c', '"$@"; exit', 'init']
-const exportPid = ['/bin/sh', '-c', 'LISTEN_PID=$$; export LISTEN_PID; exec "$@"', 'init']
-
-const initPrograms = /^(?:(?:dumb-|my_)?init|tini(?:-static)?|catatonit|systemd|s6-svscan)$/
-/** s6-overlay refuses to run as any other process, even behind an entrypoint script. */
-const s6Overlay = '/package/admin/s6-overlay'
-
-/** Puts the image's own shell in front of a command, unless that would change how it runs. */
+/**
+ * Puts the image's own shell in front of a command, unless that would change how it runs. Linux
+ * discards the signals that process 1 does not handle, and makes it the parent of every orphan, which
+ * few programs expect.
+ */
 export function withInit(
   { argv, env }: Command,
   imageHas: (path: string) => boolean
@@ -148,9 +150,6 @@ export function withInit(
   }
   return { argv: [...shellInit, ...(hasSockets ? exportPid : []), ...argv], env, hasShell: true }
 }
-
-/** libc ignores any further ones. */
-const nameServersMax = 3
 
 interface HostNetwork {
   readonly resolvConf: string

@@ -1,4 +1,8 @@
-/** Usage: `layer-main.js TREE FOLDER`. Builds the metadata layer of an image in `FOLDER/layer`. */
+/**
+ * Usage: `layer-main.js TREE FOLDER`. Writes the metadata layer of an image to `FOLDER/layer`, in the
+ * format of Linux's overlay file system. Applying the metadata through a mount would be slower, and
+ * would record each file's origin, which costs a disk block on ext4.
+ */
 import * as fs from 'node:fs'
 import { lstatSync, mkdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -13,9 +17,6 @@ import { toChars } from '../../core/base/bytes.ts'
 import type { ImageEntry, Inode } from '../../core/records/image/types.ts'
 import { runHelper } from './helper.ts'
 import { setAttribute } from './syscalls.ts'
-
-// Writes a metadata layer in the format of Linux's overlay file system. Applying the metadata through
-// a mount would be slower, and would record each file's origin, which costs a disk block on ext4.
 
 type FileEntry = Extract<ImageEntry, { tag: 'file' }>
 

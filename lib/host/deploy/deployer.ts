@@ -256,7 +256,7 @@ export class Deployer extends Resource {
       read: this.traffic.addMetric
     })
     this.#processes = this.own(processes)
-    this.#jobs = this.own(createJobs({ ...this.#parts(), control: processes.control }))
+    this.#jobs = this.own(new BackgroundJobs({ ...this.#parts(), control: processes.control }))
     await processes.adopt(view)
     this.own(this.traffic).startScraping()
     this.own(this.services)
@@ -402,37 +402,9 @@ interface JobParts extends Pick<DeployerOptions, 'capabilities' | 'local'> {
   readonly files: FileExecutor
   readonly failures: FailureStore
   readonly control: AppControl
+  readonly verify: (release: string) => Promise<Reason | null>
   readonly state: () => CutoverState
   readonly emit: (event: Event) => void
-}
-
-/** Assembles the rehearsals and migrations of a deployer. */
-function createJobs(parts: JobParts): BackgroundJobs {
-  const { clock, disk, log, home, runners, files, failures, local, emit } = parts
-  const { capabilities: sandbox = shadowCapabilities() } = parts
-  const verify = async (release: string) => await files.verifyInstalled(release)
-  const state = new Migrator(clock, disk, log, {
-    ...sandbox,
-    home,
-    local,
-    verify,
-    failures,
-    sandboxOf: (spec) => runners.programOf(spec)
-  })
-  const rehearsal = new Rehearsal(clock, disk, log, {
-    ...sandbox,
-    home,
-    state,
-    failures,
-    verify,
-    sandboxOf: (spec) => runners.find(spec)?.program,
-    app: () => freezerOf(parts),
-    onEvent: emit
-  })
-  const discard = async (op: number): Promise<void> => {
-    await files.perform({ tag: 'discard', op })
-  }
-  return new BackgroundJobs({ rehearsal, state, discard, emit })
 }
 
 /** Pauses the writes of the live process; null if none runs. */
@@ -472,48 +444,57 @@ export function shadowCapabilities(path?: string): Pick<RehearsalOptions, 'jail'
 
 type BackgroundCommand = RehearsalCommand | StateCommand | Extract<Command, { tag: 'discard' }>
 
-interface BackgroundJobsDeps {
-  readonly rehearsal: Pick<Rehearsal, 'perform' | 'end'>
-  readonly state: Pick<Migrator, 'perform'>
-  readonly discard: (op: number) => Promise<void>
-  readonly emit: (event: Event) => void
-}
-
 /**
  * Runs rehearsals and migrations, which can take minutes and must not delay a start or a rollback.
  * Migrations and discards share one queue.
  */
 class BackgroundJobs {
-  readonly #deps: BackgroundJobsDeps
+  readonly #parts: JobParts
+  readonly #migrator: Migrator
+  readonly #rehearsal: Rehearsal
   /** Incremented when a rehearsal ends, so that late results are dropped. */
   #round = 0
   readonly #queue = new SerialQueue()
 
-  constructor(deps: BackgroundJobsDeps) {
-    this.#deps = deps
+  constructor(parts: JobParts) {
+    const { clock, disk, log, home, runners, failures, local, verify, emit } = parts
+    const common = { ...(parts.capabilities ?? shadowCapabilities()), home, verify, failures }
+    this.#parts = parts
+    this.#migrator = new Migrator(clock, disk, log, {
+      ...common,
+      local,
+      sandboxOf: (spec) => runners.programOf(spec)
+    })
+    this.#rehearsal = new Rehearsal(clock, disk, log, {
+      ...common,
+      state: this.#migrator,
+      sandboxOf: (spec) => runners.find(spec)?.program,
+      app: () => freezerOf(parts),
+      onEvent: emit
+    })
   }
 
   /** Resolves when finished or cancelled. A release's failure is an event, not a rejection. */
   async perform(command: BackgroundCommand): Promise<void> {
-    const { rehearsal, state, discard } = this.#deps
+    const { files, emit } = this.#parts
     switch (command.tag) {
       case 'migrate':
       case 'down':
-        await this.#queue.run(async () => this.#deps.emit(await state.perform(command)))
+        await this.#queue.run(async () => emit(await this.#migrator.perform(command)))
         break
       case 'discard':
-        await this.#queue.run(async () => await discard(command.op))
+        await this.#queue.run(async () => await files.perform(command))
         break
       case 'end-shadow':
         this.#round++
-        await rehearsal.perform(command)
+        await this.#rehearsal.perform(command)
         break
       case 'snapshot':
       case 'rehearse':
       case 'shadow': {
         const round = this.#round
-        const answer = await rehearsal.perform(command)
-        if (answer !== null && round === this.#round) this.#deps.emit(answer)
+        const answer = await this.#rehearsal.perform(command)
+        if (answer !== null && round === this.#round) emit(answer)
         break
       }
       default:
@@ -523,6 +504,6 @@ class BackgroundJobs {
 
   async close(): Promise<void> {
     this.#round++
-    await this.#deps.rehearsal.end(null)
+    await this.#rehearsal.end(null)
   }
 }

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { compareText } from '../../core/base/bytes.ts'
-import { isOtaError } from '../../core/base/errors.ts'
+import { isOtaError, orNull, attempt } from '../../core/base/errors.ts'
 import type { Clock, Log } from '../../core/base/ports.ts'
 import { SECOND } from '../../core/base/units.ts'
 import { mayApplySettings } from '../../core/cutover/edges/new-settings.ts'
@@ -86,12 +86,8 @@ export class SettingsHandover {
   async reapply(release: string): Promise<void> {
     const { files, state } = this.#deps
     if (this.#rejected !== null && state().pointer?.release === release) {
-      const wanted = await files.currentSpec(release).catch(ignoreFault)
-      if (
-        wanted !== null &&
-        processSettings(wanted, this.#deps.runners) === this.#rejected.settings
-      )
-        return
+      const wanted = await orNull(() => files.currentSpec(release))
+      if (wanted !== null && this.#settingsOf(wanted) === this.#rejected.settings) return
     }
     await files.reapplyConfig(release)
     this.#settledSeq = null
@@ -104,13 +100,10 @@ export class SettingsHandover {
 
   #run(task: () => Promise<void>): void {
     this.#deps.enqueue(async () => {
-      try {
-        await task()
-      } catch (error) {
-        if (!isOtaError(error)) throw error
-        const isInvalid = error.code === 'CONFIG_INVALID'
-        this.view = isInvalid ? { state: 'failed', fault: error.message } : { state: 'restart' }
-      }
+      const error = await attempt(task)
+      if (!isOtaError(error)) return
+      const isInvalid = error.code === 'CONFIG_INVALID'
+      this.view = isInvalid ? { state: 'failed', fault: error.message } : { state: 'restart' }
     })
   }
 
@@ -119,10 +112,7 @@ export class SettingsHandover {
     const spec = await files.currentSpec(release)
     // So that a full disk causes no second handover.
     const fault = 'the run spec cannot be written'
-    this.#rejected = {
-      settings: processSettings(spec, this.#deps.runners),
-      view: { state: 'failed', fault }
-    }
+    this.#rejected = { settings: this.#settingsOf(spec), view: { state: 'failed', fault } }
     await writeRunSpec(disk, this.#backup, await readRunSpec(disk, home.runSpec(release)))
     await writeRunSpec(disk, home.runSpec(release), spec)
     this.#rejected = null
@@ -133,7 +123,7 @@ export class SettingsHandover {
     const { disk, home, failures, log } = this.#deps
     if ((await disk.stat(this.#backup)) === null) return
     const { release } = await readRunSpec(disk, this.#backup)
-    const tried = await readRunSpec(disk, home.runSpec(release)).catch(ignoreFault)
+    const tried = await orNull(() => readRunSpec(disk, home.runSpec(release)))
     await disk.rename(this.#backup, home.runSpec(release))
     if (!hasFailed || tried === null) return
     await failures.settled()
@@ -142,7 +132,7 @@ export class SettingsHandover {
     failures.clear(release)
     const fault = `the app failed with the new settings: ${failure?.message ?? 'it did not take over'}`
     const view = { state: 'failed', fault, ...(failure && { failure }) } as const
-    this.#rejected = { settings: processSettings(tried, this.#deps.runners), view }
+    this.#rejected = { settings: this.#settingsOf(tried), view }
     log('config-not-in-force', { release, message: fault })
   }
 
@@ -167,14 +157,11 @@ export class SettingsHandover {
     const wanted = await files.currentSpec(pointer.release)
     const isOwn = op !== null && isSettingsHandover(op)
     if (movesListener(running, wanted)) return needsRestart
-    if (
-      processSettings(wanted, this.#deps.runners) === processSettings(running, this.#deps.runners)
-    ) {
+    if (this.#settingsOf(wanted) === this.#settingsOf(running)) {
       if (!isOwn) return applied
       return { state: op.state === 'trial' && state.routed === op.slot ? 'trial' : 'pending' }
     }
-    if (!isOwn && this.#rejected?.settings === processSettings(wanted, this.#deps.runners))
-      return this.#rejected.view
+    if (!isOwn && this.#rejected?.settings === this.#settingsOf(wanted)) return this.#rejected.view
     if (fault !== null || op?.state === 'stuck') return needsRestart
     if (mayApplySettings(state, clock.wallMs())) {
       const { handover, warmMs, level, split, maxPauseMs } = wanted
@@ -183,16 +170,16 @@ export class SettingsHandover {
     }
     return { state: 'pending' }
   }
-}
 
-/**
- * The operator's settings that a process is started or checked with. The rest of a run spec is left
- * out, because another version of the daemon may derive it differently.
- */
-function processSettings(spec: RunSpec, runners: RunnerSet): string {
-  const { env, overridden, argv, umask, limits, probes } = spec
-  const own = runners.find(spec)?.localSettings?.(spec)
-  return JSON.stringify([env, overridden && argv, own, umask, limits, probes.slice(1)], sortKeys)
+  /**
+   * The operator's settings that a process is started or checked with. The rest of a run spec is left
+   * out, because another version of the daemon may derive it differently.
+   */
+  #settingsOf(spec: RunSpec): string {
+    const { env, overridden, argv, umask, limits, probes } = spec
+    const own = this.#deps.runners.find(spec)?.localSettings?.(spec)
+    return JSON.stringify([env, overridden && argv, own, umask, limits, probes.slice(1)], sortKeys)
+  }
 }
 
 function sortKeys(_key: string, value: unknown): unknown {
@@ -204,9 +191,4 @@ function sortKeys(_key: string, value: unknown): unknown {
 function movesListener(running: RunSpec, wanted: RunSpec): boolean {
   const isMoved = running.listen.some((old, index) => old.address !== wanted.listen[index]?.address)
   return isMoved || running.proxy !== wanted.proxy
-}
-
-function ignoreFault(error: unknown): null {
-  if (isOtaError(error)) return null
-  throw error
 }

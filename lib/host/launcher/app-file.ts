@@ -1,3 +1,4 @@
+/** The format of `run/app.json`, written without a schema library: the launcher loads no packages. */
 import type { Limits } from '../sandbox/privileges/limits.ts'
 import { parseShutdownOptions, fieldsOf, parseSpawnOrder, type Request } from './requests.ts'
 import type { ContainerOrder, PassOptions, SpawnOrder } from './types.ts'
@@ -11,8 +12,6 @@ export interface SavedApp {
   readonly listens: readonly Request[]
   readonly ending: ShutdownOptions
 }
-
-// The format of `run/app.json`, written without a schema library: the launcher loads no packages.
 
 /** The stored name of every property of `T`. These strings must never change. */
 type Names<T> = Readonly<Record<keyof T, string>>

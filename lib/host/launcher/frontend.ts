@@ -22,6 +22,13 @@ export interface FrontendOptions {
   readonly failed: (name: string, error: Error) => void
 }
 
+interface ListenOptions {
+  readonly how: ServingMode
+  readonly backlog?: number | undefined
+  /** With `hold`: how long a request may be queued. Absent: unchanged. */
+  readonly waitMs?: number | undefined
+}
+
 /**
  * Owns the public addresses and decides whether the relay, the hold proxy or the app accepts on
  * them. A change of mode duplicates the socket and never rebinds it.
@@ -76,16 +83,7 @@ export class Frontend {
   async listen(
     name: string,
     address: string,
-    {
-      how,
-      backlog = defaultBacklog,
-      waitMs
-    }: {
-      readonly how: ServingMode
-      readonly backlog?: number | undefined
-      /** With `hold`: how long a request may be queued. Absent: unchanged. */
-      readonly waitMs?: number | undefined
-    }
+    { how, backlog = defaultBacklog, waitMs }: ListenOptions
   ): Promise<string> {
     if (how === 'hold' && llhttp() === null) {
       throw new OtaError('UNSUPPORTED', `cannot run proxy "hold": ${unmeasuredText['no-parser']}`)

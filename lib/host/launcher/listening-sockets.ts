@@ -32,10 +32,6 @@ export class ListeningSockets {
     for (const key of ['LISTEN_FDS', 'LISTEN_FDNAMES', 'LISTEN_PID']) delete env[key]
   }
 
-  get addresses(): Readonly<Record<string, string>> {
-    return Object.fromEntries([...this.#listeners].map(([name, { address }]) => [name, address]))
-  }
-
   /** Whether the service manager passed a socket with this name. */
   isInherited(name: string): boolean {
     return this.#inherited.has(name)

@@ -29,10 +29,6 @@ export class Relay {
     this.#target = target
   }
 
-  get names(): readonly string[] {
-    return [...this.#servers.keys()]
-  }
-
   /** The socket of `name`; null if it is not open here. */
   socket(name: string): RawSocket | null {
     const server = this.#servers.get(name)

@@ -1,37 +1,28 @@
 import { fromText, toText, type Bytes } from '../../../core/base/bytes.ts'
 import * as json from '../../../core/records/json-format.ts'
-import type { StateRules } from '../../../core/records/ota-json/types.ts'
-
-/** The content of `state/<gen>.meta`, which the app never sees. */
-export interface GenMeta {
-  readonly schema: number
-  readonly class: StateRules['class']
-  /** The generation it was made from; null: it began empty. */
-  readonly from: string | null
-  /** The upgrade that made it. */
-  readonly op: number
-  /** All data is on disk. An unsealed generation is garbage. */
-  readonly sealed: boolean
-  /** A rolled-back version wrote to it; only the operator removes it. */
-  readonly rejected: boolean
-  /** Digest of the check result at creation, if the check reported hashes. */
-  readonly digest?: string | null
-}
 
 const GENERATION = /^\d{1,10}-\d{1,15}$/
 
-const metaFormat = json.object<GenMeta>(
+const metaFormat = json.struct(
   {
-    schema: ['schema', json.count],
-    class: ['class', json.oneOf('none', 'snapshot', 'append-only', 'external')],
-    from: ['from', json.nullable(json.matching(GENERATION))],
-    op: ['op', json.count],
-    sealed: ['sealed', json.boolean],
-    rejected: ['rejected', json.boolean],
-    digest: ['digest', json.optional(json.nullable(json.string))]
+    schema: json.count,
+    class: json.oneOf('none', 'snapshot', 'append-only', 'external'),
+    /** The generation it was made from; null: it began empty. */
+    from: json.nullable(json.matching(GENERATION)),
+    /** The upgrade that made it. */
+    op: json.count,
+    /** All data is on disk. An unsealed generation is garbage. */
+    sealed: json.boolean,
+    /** A rolled-back version wrote to it; only the operator removes it. */
+    rejected: json.boolean,
+    /** Digest of the check result at creation, if the check reported hashes. */
+    digest: json.optional(json.nullable(json.string))
   },
   { v: 1 }
 )
+
+/** The content of `state/<gen>.meta`, which the app never sees. */
+export type GenMeta = json.Infer<typeof metaFormat>
 
 export function encodeMeta(meta: GenMeta): Bytes {
   return fromText(json.stringify(metaFormat, meta) + '\n')

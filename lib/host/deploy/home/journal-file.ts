@@ -1,5 +1,5 @@
 import { alloc, concat, type Bytes } from '../../../core/base/bytes.ts'
-import { isOtaError } from '../../../core/base/errors.ts'
+import { isOtaError, attempt } from '../../../core/base/errors.ts'
 import { journalBytesMax } from '../../../core/base/limits.ts'
 import type { Disk } from '../../../core/base/ports.ts'
 import type { JournalDraft } from '../../../core/records/journal-line.ts'
@@ -117,13 +117,12 @@ export class JournalFile {
   async #ensureReserve(): Promise<void> {
     const path = `${this.#folder}/reserve`
     if ((await this.#disk.stat(path)) !== null) return
-    try {
-      await this.#disk.create(path, alloc(reserveBytes), 0o600)
-    } catch (error) {
-      // A disk that is full already has no room for a reserve; the next start tries again.
-      if (!isOtaError(error, 'NO_SPACE')) throw error
-      await this.#disk.remove(path)
-    }
+    const error = await attempt(
+      () => this.#disk.create(path, alloc(reserveBytes), 0o600),
+      'NO_SPACE'
+    )
+    // A disk that is full already has no room for a reserve; the next start tries again.
+    if (isOtaError(error)) await this.#disk.remove(path)
   }
 }
 

@@ -52,11 +52,9 @@ export async function checkRequirement(
   }
 }
 
-// Checks whether an app can listen on an address. Without `/proc`, no port fault is found.
-
 /**
  * A port that the launcher or another version of the app holds is no fault of the host: the release
- * ignores the port it was given, or cannot overlap. `run` is the home's `run` folder.
+ * ignores the port it was given, or cannot overlap. Without `/proc`, no fault is found.
  */
 function checkPort(requirement: RequirementOf<'port'>, run: string): HostFault | null {
   const sockets = listenersOn(requirement)

@@ -51,6 +51,4 @@ export interface RehearsalOptions {
   readonly watches: (jail: Jail) => Promise<'full' | 'count' | null>
   /** Time allowed beyond the shadow's own timeouts; two minutes by default. */
   readonly slackMs?: number
-  /** Size limit for a full copy of the state. */
-  readonly copyMax?: number
 }

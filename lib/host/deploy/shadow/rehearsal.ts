@@ -16,6 +16,7 @@ import { ShadowRunner, type ShadowResult } from './runner.ts'
 import { prepareShadowState, type PreparedState } from './state.ts'
 import type { RehearsalOptions } from './options.ts'
 import { journalReasonOf } from '../diagnostics/journal-reason.ts'
+import { orNull } from '../../../core/base/errors.ts'
 
 /** Commands that precede a hand-over. `from` is the running version, if any. */
 export type RehearsalCommand = Extract<
@@ -110,11 +111,12 @@ export class Rehearsal {
     if (this.#snapshotState?.op === op) return { tag: 'snapshot-taken', op }
     // Remove the leftovers of other ops.
     await this.#drop(null)
-    const folder = await this.#folder(op)
     const { home, sandboxOf, app } = this.#options
+    const folder = home.snapshots(op)
+    await this.#disk.makeFolder(folder, 0o700)
     const prepared = await prepareShadowState(
       { clock: this.#clock, disk: this.#disk, home, sandboxOf, app: app() },
-      { release, from, folder, maxBytes: this.#options.copyMax, jail: this.#options.jail }
+      { release, from, folder, jail: this.#options.jail }
     )
     if (prepared.tag === 'unavailable') {
       this.#log('snapshot-unavailable', { op, why: prepared.why })
@@ -175,14 +177,12 @@ export class Rehearsal {
 
   /** Records why no shadow ran. A full disk is a likely cause, so the write may fail too. */
   async #saveSkipped(subject: Pick<ShadowReport, 'op' | 'release'>, why: string): Promise<void> {
-    try {
+    await orNull(async () => {
       const spec = await readRunSpec(this.#disk, this.#options.home.runSpec(subject.release))
       const end = skippedShadow(why)
       const verdict = evaluateShadow(end, { ...spec, shadow: spec.shadow.policy, before: [] })
       await this.#saveReport(subject, { end, verdict, prepared: null })
-    } catch (error) {
-      if (journalReasonOf(error) === null) throw error
-    }
+    })
   }
 
   /** Null after a daemon restart, when the rehearsal starts over. */
@@ -208,12 +208,6 @@ export class Rehearsal {
     const home = this.#options.home.path
     await saveShadowReport(this.#disk, home, report)
     await pruneShadowReports(this.#disk, home, await this.#disk.list(join(home, 'versions')))
-  }
-
-  async #folder(op: number): Promise<string> {
-    const folder = this.#options.home.snapshots(op)
-    await this.#disk.makeFolder(folder, 0o700)
-    return folder
   }
 }
 

@@ -123,14 +123,14 @@ export class ShadowRunner {
   /** Replaces all copies of this operation, so that a second run needs no more disk space. */
   async #freshState(release: string, writable: boolean): Promise<PreparedState | null> {
     if (this.#signal.aborted) return null
-    const { clock, disk, home, app, jail, sandboxOf, copyMax: maxBytes } = this.#deps
+    const { clock, disk, home, app, jail, sandboxOf } = this.#deps
     const { op, from } = this.#command
     const folder = home.snapshots(op)
     await disk.remove(folder)
     await disk.makeFolder(folder, 0o700)
     const prepared = await prepareShadowState(
       { clock, disk, home, sandboxOf, app: app() },
-      { release, from, folder, maxBytes, jail, writable }
+      { release, from, folder, jail, writable }
     )
     return prepared.tag === 'shown' ? prepared : null
   }
@@ -173,12 +173,8 @@ export class ShadowRunner {
     const onReady = (): void => {
       if (role === 'candidate') onEvent({ tag: 'shadow-ready', op })
     }
-    return await sandbox.runShadow(found.jail, staging, {
-      log,
-      signal: this.#signal,
-      slackMs,
-      onReady
-    })
+    const options = { log, signal: this.#signal, slackMs, onReady }
+    return await sandbox.runShadow(found.jail, staging, options)
   }
 
   /** The jail's user is never root, so it gets a readable copy of root's configuration files. */

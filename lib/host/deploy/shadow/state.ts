@@ -47,7 +47,6 @@ export interface ShadowStateRequest {
   readonly folder: string
   /** Copy append-only state too, instead of mounting it read-only. */
   readonly writable?: boolean
-  readonly maxBytes?: number | undefined
   readonly jail: () => Promise<JailLookup>
 }
 
@@ -125,8 +124,7 @@ async function snapshot(
   return await takeSnapshot(clock, live, into, {
     asked: mode,
     ...(needsCopy && { methods: ['reflink', 'copy'] }),
-    app,
-    ...(request.maxBytes === undefined ? {} : { maxBytes: request.maxBytes })
+    app
   })
 }
 

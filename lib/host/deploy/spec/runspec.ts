@@ -12,6 +12,7 @@ import { stopSignals } from '../../launcher/types.ts'
 import * as json from '../../../core/records/json-format.ts'
 import { runSpecFormat, type Limits, type RunSpec } from './runspec-format.ts'
 import { type Probe, withInheritedHeaders } from '../../../core/records/ota-json/probes.ts'
+import { minLimit, stricter as lowerLimits } from '../../sandbox/privileges/limits.ts'
 
 /** Operator commands that run before and after a version change, outside the jail. */
 export interface LocalHooks {
@@ -142,7 +143,10 @@ export function mergeRunSpec(candidate: Candidate, local: LocalApp): RunSpec {
     ...handoverSettings(candidate, local),
     schema: ota.state.schema,
     stateClass: ota.state.class,
-    limits: smaller(ota.limits, local.limits),
+    limits: {
+      ...lowerLimits(ota.limits, local.limits),
+      disk: minLimit(ota.limits.disk, local.limits.disk)
+    },
     shadow: { policy: stricter(shadow.policy, local.shadow), windowMs: shadow.windowMs },
     shadowProbe: shadow.probe,
     egress: stricter(network.policy, local.phoneHome),
@@ -213,19 +217,6 @@ function handoverSettings(
     drainMaxMs: local.drainMaxMs ?? handover.drainMaxMs,
     stallMaxMs: local.drainMaxMs ?? handover.stallMaxMs,
     maxPauseMs: handover.maxPauseMs
-  }
-}
-
-function smaller(signed: Limits, local: Limits): Limits {
-  const min = (key: keyof Limits): number | null => {
-    const both = [signed[key], local[key]].filter((limit) => limit !== null)
-    return both.length === 0 ? null : Math.min(...both)
-  }
-  return {
-    memory: min('memory'),
-    pids: min('pids'),
-    nofile: min('nofile'),
-    disk: min('disk')
   }
 }
 

@@ -22,7 +22,6 @@ export interface AppRequest {
 
 const frozenMs = 1_000
 const paramsMs = 10_000
-const checkMs = 10_000
 
 /** Sends requests to level 2 apps through the launcher, which holds their control streams. */
 export class AppControl {
@@ -94,13 +93,6 @@ export class AppControl {
   ): Promise<string | null> {
     const line = `OTA=restart:${parts.join(',')}`
     return failureReason(await this.ask(slot, { line, isAnswer: isTag('restarted'), timeoutMs }))
-  }
-
-  /** Runs the app's self-check. Returns the failure reason, or null. */
-  async check(slot: SlotName): Promise<string | null> {
-    const isAnswer = isTag('health')
-    const line = 'OTA=shadow-check'
-    return failureReason(await this.ask(slot, { line, isAnswer, timeoutMs: checkMs }))
   }
 
   /** Sends a line that needs no answer. Returns false if it was not delivered. */

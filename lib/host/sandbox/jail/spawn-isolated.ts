@@ -1,6 +1,7 @@
 import { spawn, type ChildProcess } from 'node:child_process'
 import { listDescriptors, readDescriptorFlags } from '../../system/proc.ts'
 import { withFileSync } from '../../system/files.ts'
+import type { OutputPipes } from '../../system/output-pipes.ts'
 
 /** `O_CLOEXEC`, as `/proc/PID/fdinfo` shows it. */
 const closeOnExec = 0o2_000_000
@@ -11,15 +12,7 @@ const closeOnExec = 0o2_000_000
  */
 export function spawnIsolated(
   [name = '', ...args]: readonly string[],
-  {
-    path,
-    pipes,
-    output = []
-  }: {
-    readonly path: string
-    readonly pipes: number
-    readonly output?: readonly (number | 'pipe')[]
-  }
+  { path, pipes, output = [] }: { path: string; pipes: number; output?: OutputPipes['stdio'] }
 ): ChildProcess {
   const inherited = new Set(inheritableDescriptors())
   return withFileSync('/dev/null', 'r', (devNull) => {

@@ -102,7 +102,7 @@ function enforced(value: number | null, by: LimitMechanism | null): EnforcedLimi
   return value === null || by === null ? unlimited : { value, by }
 }
 
-function minLimit(a: number | null, b: number | null): number | null {
+export function minLimit(a: number | null, b: number | null): number | null {
   const both = [a, b].filter((value) => value !== null)
   return both.length === 0 ? null : Math.min(...both)
 }

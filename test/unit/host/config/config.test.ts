@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
 import { isOtaError } from '../../../../lib/core/base/errors.ts'
 import { dropInWarnings } from '../../../../lib/host/config/layers.ts'
-import { findKeyLine, indexKeyLines } from '../../../../lib/host/config/key-lines.ts'
+import { findNearest, indexKeyLines } from '../../../../lib/host/config/key-lines.ts'
 import { localApp } from '../../../../lib/host/config/app-settings.ts'
 import { validateConfig, readConfig } from '../../../../lib/host/config/read-config.ts'
 import { windowText } from '../../../../lib/host/config/value-schemas.ts'
@@ -208,7 +208,7 @@ test('the shadow policy of a node counts only if the operator set it', async (t)
 
 test('line numbers are found in tables, arrays of tables and inline values', (t) => {
   const lines = indexKeyLines('a = 1\n[b."c"]\n# d = 2\nd = 3\n[[e]]\nf = 1\n[[e]]\nf = 2\n')
-  const of = (path: string) => findKeyLine(lines, path)
+  const of = (path: string) => findNearest(lines, path)
   t.alike(['a', 'b.c.d', 'e.0.f', 'e.1.f', 'e.1', 'b.c.x.y', 'z'].map(of), [1, 4, 6, 8, 7, 2, null])
 })
 

@@ -2,7 +2,6 @@
 import { join } from 'node:path'
 import { OtaError } from '../../../../core/base/errors.ts'
 import { containerPaths } from '../../../container/job.ts'
-import type { ContainerOrder } from '../../../launcher/types.ts'
 import { decodeImageMetadata, imageMetadataFile } from '../../../../core/records/image/metadata.ts'
 import { imageSettings } from '../../../../core/records/image/settings.ts'
 import type { ImageConfig } from '../../../../core/records/image/types.ts'
@@ -13,41 +12,39 @@ import type { Site } from '../../spec/installation.ts'
 import type { RunSpec } from '../../spec/runspec-format.ts'
 import { mergeRunSpec, type Candidate, type LocalApp } from '../../spec/runspec.ts'
 import type { OtaJson } from '../../../../core/records/ota-json/types.ts'
-import type { HostMount, Isolation } from '../../../../core/records/image/isolation.ts'
+import type { Isolation } from '../../../../core/records/image/isolation.ts'
 import { hostNames } from '../../../../core/base/container-addresses.ts'
 
 export const runnerName = 'container'
 
-interface ContainerSettings extends ContainerOrder {
-  /** The image's own variables, which those of the run spec override. */
-  readonly env: Readonly<Record<string, string>>
-  /** Fixed ports by listen name. With them, the container has a network of its own. */
-  readonly ports?: Readonly<Record<string, number>>
-}
-
 const strings = json.array(json.string)
-const mountFormat = json.object<HostMount>({
-  source: ['source', json.string],
-  destination: ['destination', json.string],
-  isWritable: ['isWritable', json.boolean]
+const mountFormat = json.struct({
+  source: json.string,
+  destination: json.string,
+  isWritable: json.boolean
 })
-export const isolationFormat = json.object<Isolation>({
-  hostPorts: ['hostPorts', json.array(json.number)],
-  capabilities: ['capabilities', strings],
-  devices: ['devices', strings],
-  mounts: ['mounts', json.array(mountFormat)],
-  shmBytes: ['shmBytes', json.number]
+
+export const isolationFormat: json.Format<Isolation> = json.struct({
+  hostPorts: json.array(json.number),
+  capabilities: strings,
+  devices: strings,
+  mounts: json.array(mountFormat),
+  shmBytes: json.number
 })
-const settingsFormat = json.object<ContainerSettings>({
-  argv: ['argv', strings],
-  env: ['env', json.record(json.string)],
-  ports: ['ports', json.optional(json.record(json.number))],
-  user: ['user', json.string],
-  workdir: ['workdir', json.string],
-  volumes: ['volumes', strings],
-  stopSignal: ['stopSignal', json.string],
-  isolation: ['isolation', json.optional(isolationFormat)]
+const settingsFormat = json.struct({
+  argv: strings,
+  /** The image's own variables, which those of the run spec override. */
+  env: json.record(json.string),
+  /** Fixed ports by listen name. With them, the container has a network of its own. */
+  ports: json.optional(json.record(json.number)),
+  user: json.string,
+  workdir: json.string,
+  volumes: strings,
+  stopSignal: json.string,
+  isolation: json.optional(isolationFormat)
 })
+
+type ContainerSettings = json.Infer<typeof settingsFormat>
 
 /** What an older daemon or launcher would try to run on the host. Its error shows the name. */
 const placeholderArgv = ['/container-images-need-upswell-0.7.0']

@@ -80,9 +80,7 @@ async function findRefusal(
     : { reason, message: 'the files could not be read after the validation' }
 }
 
-// Recognizes an `activate` command that failed because this host lacks its systemd unit.
-
-/** The unit that `systemctl` reports as missing in `output`. */
+/** The systemd unit that the `output` of an `activate` command reports as missing. */
 function unitSuspects(output: string): readonly Requirement[] {
   const subject = /\bUnit (\w[\w@:.\\-]*) not found\./.exec(output)?.[1]
   return subject === undefined ? [] : [{ kind: 'runner', check: 'unit', subject }]
