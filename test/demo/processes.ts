@@ -4,6 +4,7 @@ import { once } from 'node:events'
 import { closeSync, openSync } from 'node:fs'
 import { join } from 'node:path'
 import { binPath } from '../support/paths.ts'
+import { outputOf } from '../support/child-output.ts'
 
 export interface DemoSigner {
   /** Holds this signer's keys and store. */
@@ -46,16 +47,7 @@ export async function run(
     stdio: ['ignore', 'pipe', 'pipe', 'pipe']
   })
   running.add(child)
-  const secret = child.stdio[3]
-  if (secret !== null && secret !== undefined && 'end' in secret) {
-    secret.on('error', () => undefined) // a command that needs no key closes it unread
-    secret.end(options.passphrase ?? '')
-  }
-  let stdout = ''
-  let stderr = ''
-  child.stdout?.on('data', (part) => (stdout += String(part)))
-  child.stderr?.on('data', (part) => (stderr += String(part)))
-  const [exit] = (await once(child, 'close')) as [number | null]
+  const { exit, stdout, stderr } = await outputOf(child, { passphrase: options.passphrase ?? '' })
   running.delete(child)
   return { exit, final: parseFinal(stdout.trim().split('\n').at(-1) ?? ''), stderr }
 }

@@ -17,7 +17,6 @@ import type { Artifact } from '../../lib/core/records/authority/release.ts'
 import { hash } from '../../lib/core/trust/hash.ts'
 import {
   artifactOf,
-  codeOf,
   disk,
   noise,
   packFolder,
@@ -25,6 +24,7 @@ import {
   writeTree,
   type Packed
 } from '../support/artifact/trees.ts'
+import { codeOf } from '../support/error-code.ts'
 
 type ManifestEntry = readonly [type: number, path: string, body?: string]
 

@@ -8,7 +8,6 @@ import type { Statement } from '../../lib/core/records/authority/statement.ts'
 import { quickPlan, stagesOf } from '../support/rollout/quick-plan.ts'
 import { toZ32 } from '../../lib/core/trust/z32.ts'
 import type { NodeHarness } from '../support/node/node-harness.ts'
-import { openNode } from '../support/node/node-harness.ts'
 import { TestFleet } from '../support/rollout/test-fleet.ts'
 import {
   headUnder,
@@ -20,7 +19,7 @@ import {
   signTrust,
   testNowMs
 } from '../support/statements.ts'
-import { network, release } from '../support/node/upgraded-node.ts'
+import { network, release, runningNode } from '../support/node/upgraded-node.ts'
 
 const first = release(1)
 const second = release(2)
@@ -45,11 +44,7 @@ function control(fields: Partial<Control>, minutes = 1): Statement {
 
 /** A node that runs the first release. */
 async function upgradable(t: TestContext): Promise<NodeHarness> {
-  const ctx = await openNode(t, network)
-  await ctx.deliver(network.first, first)
-  await ctx.node.attach()
-  await ctx.run(20 * MINUTE)
-  t.is(ctx.node.runs(), nameOf(first))
+  const ctx = await runningNode(t)
   ctx.actions.length = 0
   ctx.store.fetched = 0
   return ctx

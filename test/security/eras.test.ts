@@ -2,7 +2,6 @@
 // on signed statements, and activation is permanent.
 import test from 'brittle'
 import { assert, asyncProperty, shuffledSubarray } from 'fast-check'
-import { isOtaError } from '../../lib/core/base/errors.ts'
 import { DAY, HOUR, PPM } from '../../lib/core/base/units.ts'
 import {
   draftAnnounce,
@@ -27,6 +26,7 @@ import {
   testNowMs
 } from '../support/statements.ts'
 import type { EraMemory } from '../../lib/core/rollout/eras/memory.ts'
+import { codeOf } from '../support/error-code.ts'
 
 const network = foundNetwork()
 const atMs = testNowMs + 8 * DAY
@@ -66,16 +66,6 @@ function phaseOf({ eras }: ReturnType<typeof step>): EraPhase | undefined {
 
 function signals(have: number, of: number): readonly EraReport[] {
   return Array.from({ length: of }, (_, n) => ({ bits: n < have ? 1 : 0, weight: 1 }))
-}
-
-async function codeOf(fn: () => unknown): Promise<string> {
-  try {
-    await fn()
-  } catch (error) {
-    if (isOtaError(error)) return error.code
-    throw error
-  }
-  return 'accepted'
 }
 
 test('S81: the era list is independent of statement order and repetition', async (t) => {
@@ -147,14 +137,14 @@ test('S82: dates too soon, too late to be moved, or beyond the trust', async (t)
     'ERA_TOO_SOON',
     'the trust has expired by then'
   )
-  t.is(await codeOf(draft(atMs)), 'accepted')
+  t.is(await codeOf(draft(atMs)), null)
   await node.take(dated)
   const late = atMs - 47 * HOUR
   t.is(await codeOf(draft(late + 9 * DAY, late)), 'ERA_TOO_SOON', 'moved in the last 48 hours')
   const cancel = (nowMs: number, isLate: boolean) => () =>
     draftCancel(authority.trustState, 'mesh-2', { nowMs, signed: 0, late: isLate })
   t.is(await codeOf(cancel(late, false)), 'ERA_TOO_SOON')
-  t.is(await codeOf(cancel(late, true)), 'accepted')
+  t.is(await codeOf(cancel(late, true)), null)
   t.is(await codeOf(cancel(atMs, true)), 'ERA_TOO_SOON', 'an active era cannot be cancelled')
 
   // Nodes ignore a date that is too soon even if a quorum signs it.
@@ -231,9 +221,9 @@ test('S83: no date is set below the required share unless a quorum forces it', a
       draftDate(authority.trustState, 'mesh-2', { date: { source: 'time', atMs }, ...request })
     })
   t.is(await draft(94, false), 'ERA_SHARE_LOW')
-  t.is(await draft(95, false), 'accepted')
+  t.is(await draft(95, false), null)
   t.is(await draft(100, false, 1), 'ERA_SHARE_LOW', 'three censuses in a row, not two')
-  t.is(await draft(50, true), 'accepted')
+  t.is(await draft(50, true), null)
   const half = eraReadiness(
     { bit: 0, thresholdPpm: 960_000, censuses: 1 },
     { now: signals(970, 1_000), hours: [], nodes: 1_000_000 }

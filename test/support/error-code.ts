@@ -7,21 +7,18 @@ export function refusalOf(run: () => unknown): Code | null {
     run()
     return null
   } catch (error) {
-    return codeOrThrow(error)
+    if (isOtaError(error)) return error.code
+    throw error
   }
 }
 
-/** Like `refusalOf`, for a promise. */
-export async function codeOf(promise: Promise<unknown>): Promise<Code | null> {
+/** The code with which the work fails, or null. An error without a code is returned as text. */
+export async function codeOf(work: Promise<unknown> | (() => unknown)): Promise<string | null> {
   try {
-    await promise
+    await (typeof work === 'function' ? work() : work)
     return null
   } catch (error) {
-    return codeOrThrow(error)
+    const code = error instanceof Error && 'code' in error ? error.code : null
+    return typeof code === 'string' ? code : String(error)
   }
-}
-
-function codeOrThrow(error: unknown): Code {
-  if (isOtaError(error)) return error.code
-  throw error
 }

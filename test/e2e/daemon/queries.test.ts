@@ -4,15 +4,14 @@ import { once } from 'node:events'
 import { readFile, readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { TrustDump } from '../../../lib/daemon/trust-dump/types.ts'
-import { callDaemon } from '../../../lib/net/control/client.ts'
-import { socketPath } from '../../../lib/host/launcher/socket-path.ts'
 import type { StatusView } from '../../../lib/daemon/node/status/views.ts'
 import { toZ32 } from '../../../lib/core/trust/z32.ts'
 import { LoopbackPublisher } from '../../support/subscribe/loopback-publisher.ts'
 import { runNodeCli, type NodeCliResult } from '../../support/cli/node-cli.ts'
 import { binPath } from '../../support/paths.ts'
+import { until } from '../../support/wait.ts'
+import { readStatus } from '../../support/running-node.ts'
 
 const bin = binPath('ota-node')
 const apps = 'fixtures/apps/good'
@@ -40,14 +39,12 @@ function start(t: TestContext, home: string, publisher: LoopbackPublisher): () =
 }
 
 /** Polls the status until it matches. Relies on the test timeout. */
-async function until(home: string, matches: (status: StatusView) => boolean): Promise<void> {
-  for (;;) {
-    const socket = socketPath(join(home, 'run'), 'ctl.sock')
-    const status = await callDaemon(socket, { method: 'GET', path: '/status' }).catch(() => null)
-    // The daemon is from this build.
-    if (status !== null && matches(status as StatusView)) return
-    await sleep(100)
+async function untilStatus(home: string, matches: (status: StatusView) => boolean): Promise<void> {
+  const isReached = async (): Promise<boolean> => {
+    const status = await readStatus(home).catch(() => null)
+    return status !== null && matches(status)
   }
+  await until(isReached, 100)
 }
 
 function dumpIn({ lines }: NodeCliResult): TrustDump {
@@ -61,7 +58,7 @@ test('queries work against a running daemon, and against its files once it stops
   const release = await publisher.release(1, files)
   const home = join(await t.tmp(), 'home')
   const stop = start(t, home, publisher)
-  await until(home, ({ running }) => running?.label === '1.0.1')
+  await untilStatus(home, ({ running }) => running?.label === '1.0.1')
   const query = async (...args: readonly string[]): Promise<NodeCliResult> =>
     await runNodeCli([...args, '--home', home, '--json'])
 

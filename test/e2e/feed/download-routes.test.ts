@@ -7,10 +7,11 @@ import { verifyTree } from '../../../lib/core/artifact/verify.ts'
 import type { Bytes } from '../../../lib/core/base/bytes.ts'
 import { KIB } from '../../../lib/core/base/units.ts'
 import type { DownloadProgress } from '../../../lib/net/feed/download/progress.ts'
-import { codeOf, disk, noise, type TreeSpec } from '../../support/artifact/trees.ts'
+import { disk, noise, type TreeSpec } from '../../support/artifact/trees.ts'
 import { baseOf, publish, release, spec, type Release } from '../../support/feed/releases.ts'
 import { link, openStore, type TestStore } from '../../support/feed/stores.ts'
 import { DrivenClock } from '../../support/net/clocks.ts'
+import { codeOf } from '../../support/error-code.ts'
 
 /** The routes taken by the store's completed fetches. */
 function routesTaken({ log }: TestStore): unknown[] {

@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { closeSync, openSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { stop } from '../../demo/processes.ts'
+import { outputOf } from '../../support/child-output.ts'
 
 interface ShellOptions {
   /** The working directory and `HOME`. */
@@ -48,10 +49,7 @@ export class Shell {
     const passphrase = openSync(join(this.folder, 'passphrase'), 'r')
     const child = this.#spawn(command, [...args, '--json'], ['ignore', 'pipe', 'pipe', passphrase])
     closeSync(passphrase)
-    let [stdout, stderr] = ['', '']
-    child.stdout?.on('data', (part) => (stdout += String(part)))
-    child.stderr?.on('data', (part) => (stderr += String(part)))
-    await once(child, 'close', { signal: this.signal })
+    const { stdout, stderr } = await outputOf(child, { signal: this.signal })
     if (child.exitCode !== 0)
       throw new CommandError([command, ...args].join(' '), child, stdout + stderr)
     return (stdout.match(/.+/g) ?? []).map((line) => JSON.parse(line) as JsonLine)

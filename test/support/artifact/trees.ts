@@ -74,13 +74,3 @@ export async function packFolder(folder: string): Promise<Packed> {
   for await (const block of pack.blocks()) blocks.push(block)
   return { pack, artifact: artifactOf(pack), blocks, readBlock: async (i) => blocks[i]! }
 }
-
-/** Returns the error code the promise rejects with, or null if it resolves. */
-export async function codeOf(promise: Promise<unknown>): Promise<string | null> {
-  try {
-    await promise
-    return null
-  } catch (error) {
-    return error instanceof Error && 'code' in error ? String(error.code) : String(error)
-  }
-}

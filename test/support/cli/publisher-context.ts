@@ -1,22 +1,10 @@
 /** In-memory fixtures for publisher unit tests. */
-import { isOtaError } from '../../../lib/core/base/errors.ts'
 import { pathsInHome, type PublisherContext } from '../../../lib/publisher/context.ts'
 import type { SigningKey } from '../../../lib/publisher/keys/key-store.ts'
 import { SimClock } from '../../../lib/publisher/sim/tick-scheduler.ts'
 import { sign } from '../../../lib/core/trust/keys.ts'
 import type { MemoryDisk } from '../memory-disk.ts'
 import { person, testNowMs } from '../statements.ts'
-
-/** The code that `fn` throws, or null. */
-export async function codeOf(fn: () => unknown): Promise<string | null> {
-  try {
-    await fn()
-    return null
-  } catch (error) {
-    if (isOtaError(error)) return error.code
-    throw error
-  }
-}
 
 /** A publisher context with an in-memory disk and a simulated clock. */
 export function memoryContext(disk: MemoryDisk, clock = new SimClock(testNowMs)): PublisherContext {

@@ -13,6 +13,7 @@ import {
   SignerGroup,
   jsonLines
 } from './in-process-cli.ts'
+import { outputOf } from '../child-output.ts'
 
 const bin = binPath('ota-publish')
 
@@ -49,18 +50,8 @@ export class Signers extends SignerGroup {
   }
 
   async #runSpawned(label: string, args: readonly string[]): Promise<PublishCliResult> {
-    const child = this.#spawn(label, args)
-    const secret = child.stdio[3]
-    if (secret !== null && secret !== undefined && 'end' in secret) {
-      secret.on('error', () => undefined) // a command that needs no key closes it unread
-      secret.end(passphraseOf(label))
-    }
-    let stdout = ''
-    let stderr = ''
-    child.stdout?.on('data', (part) => (stdout += String(part)))
-    child.stderr?.on('data', (part) => (stderr += String(part)))
-    const [exit] = (await once(child, 'close')) as [number | null]
-    return { exit, stdout, stderr, lines: jsonLines(stdout) }
+    const output = await outputOf(this.#spawn(label, args), { passphrase: passphraseOf(label) })
+    return { ...output, lines: jsonLines(output.stdout) }
   }
 
   /** Starts a command that runs until it is stopped; resolves with its first JSON line of `tag`. */

@@ -13,7 +13,7 @@ import {
   makeRelease,
   signRelease
 } from '../statements.ts'
-import { openNode, type NodeHarness } from './node-harness.ts'
+import { openNode, type NodeHarness, type NodeHarnessOptions } from './node-harness.ts'
 
 export const network = foundNetwork({ membership: 'open' })
 export const { policy } = readPolicyFile({ plan: 'small' }, { nodes: 1 })
@@ -48,5 +48,18 @@ export async function upgradedNode(t: TestContext, count: number): Promise<NodeH
     await harness.deliver(releaseOf(seq))
     await harness.run(2 * HOUR)
   }
+  return harness
+}
+
+/** A node that has installed `release(1)`. */
+export async function runningNode(
+  t: TestContext,
+  options: NodeHarnessOptions = {}
+): Promise<NodeHarness> {
+  const harness = await openNode(t, network, options)
+  await harness.deliver(network.first, release(1))
+  await harness.node.attach()
+  await harness.run(20 * MINUTE)
+  t.is(harness.node.runs(), toZ32(idOfStatement(release(1))))
   return harness
 }

@@ -1,12 +1,6 @@
 /** Helpers for creating subscriptions and awaiting their events. */
 import type { TestContext } from 'brittle'
-import { isOtaError } from '../../../lib/core/base/errors.ts'
-import {
-  subscribe,
-  type SubscribeOptions,
-  type Subscription,
-  type SubscriptionEvent
-} from '../../../lib/index.ts'
+import { subscribe, type SubscribeOptions, type Subscription } from '../../../lib/index.ts'
 import type { LoopbackPublisher } from './loopback-publisher.ts'
 
 /** Allows for real sockets on a busy machine. */
@@ -33,24 +27,14 @@ export function subscribeTo(
 }
 
 /** Returns the next event with this tag, skipping others. */
-export async function nextEvent<T extends SubscriptionEvent['tag']>(
-  events: AsyncIterator<SubscriptionEvent>,
+export async function nextEvent<Event extends { readonly tag: string }, T extends Event['tag']>(
+  events: AsyncIterator<Event>,
   tag: T
-): Promise<Extract<SubscriptionEvent, { tag: T }>> {
+): Promise<Extract<Event, { tag: T }>> {
   for (;;) {
     const { value, done } = await events.next()
     if (done === true) throw new Error(`no ${tag} before the end`)
     // The tag identifies the union member.
-    if (value.tag === tag) return value as Extract<SubscriptionEvent, { tag: T }>
-  }
-}
-
-/** Returns the error code a promise rejects with, or `none`. */
-export async function codeOf(promise: Promise<unknown>): Promise<string> {
-  try {
-    await promise
-    return 'none'
-  } catch (error) {
-    return isOtaError(error) ? error.code : String(error)
+    if (value.tag === tag) return value as Extract<Event, { tag: T }>
   }
 }

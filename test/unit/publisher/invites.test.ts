@@ -18,7 +18,8 @@ import {
   signRevoke,
   testNowMs
 } from '../../support/statements.ts'
-import { codeOf, memoryContext, testSigningKey } from '../../support/cli/publisher-context.ts'
+import { memoryContext, testSigningKey } from '../../support/cli/publisher-context.ts'
+import { codeOf } from '../../support/error-code.ts'
 
 const makeLabels = (count: number, value: string) =>
   Array.from({ length: count }, (_, n) => ({ name: `label-${n}`, value }))

@@ -7,12 +7,9 @@ import {
   immediatePolicy,
   LoopbackPublisher
 } from '../../../support/subscribe/loopback-publisher.ts'
-import {
-  codeOf,
-  socketTimeout,
-  subscribeTo
-} from '../../../support/subscribe/subscription-helpers.ts'
+import { socketTimeout, subscribeTo } from '../../../support/subscribe/subscription-helpers.ts'
 import { appOptions, longBakePolicy, startApp } from '../../../support/subscribe/updater-helpers.ts'
+import { codeOf } from '../../../support/error-code.ts'
 
 /** `script` is the validation. */
 function site(page: string, script: string): TreeSpec {
@@ -44,7 +41,7 @@ test('fetch replaces a folder only with data that passes', socketTimeout, async 
   await t.exception(install(writing), /changed the files/)
   const signal = AbortSignal.timeout(1_000)
   const code = await codeOf(subscription.fetch(hanging.name, path, { signal }))
-  t.absent(['none', 'HEALTH_FAILED'].includes(code), 'an interruption is not a failure')
+  t.absent([null, 'HEALTH_FAILED'].includes(code), 'an interruption is not a failure')
   t.alike([page(), readdirSync(`${path}/..`)], ['one', ['site']])
   await install(second)
   t.is(page(), 'two')
@@ -64,14 +61,14 @@ test('an activate command is refused unless the program opts out', socketTimeout
   const ota = { ota: 1, name: 'site', activate: { run: ['mkdir', marker] } }
   const { name } = await publisher.release(1, { 'ota.json': JSON.stringify(ota), page: 'one' })
   const path = publisher.folder('app/site')
-  const fetch = async (folder: string, options: Partial<SubscribeOptions>): Promise<string> => {
+  const fetch = async (folder: string, options: Partial<SubscribeOptions>) => {
     const subscription = subscribeTo(t, publisher, { folder: publisher.folder(folder), ...options })
     while (subscription.releases().length === 0) await subscription.once('release')
     return await codeOf(subscription.fetch(name, path))
   }
   t.is(await fetch('refusing', { runValidation: false }), 'NOT_ELIGIBLE')
   t.absent(existsSync(path))
-  t.is(await fetch('accepting', { ignoreActivate: true }), 'none')
+  t.is(await fetch('accepting', { ignoreActivate: true }), null)
   t.alike([readFileSync(`${path}/page`, 'utf8'), existsSync(marker)], ['one', false])
 })
 

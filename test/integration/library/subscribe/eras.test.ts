@@ -3,7 +3,6 @@ import test from 'brittle'
 import { makeEra, signEra } from '../../../support/statements.ts'
 import { testPolicy } from '../../../support/policy.ts'
 import {
-  codeOf,
   subscribeTo,
   nextEvent,
   socketTimeout
@@ -12,6 +11,7 @@ import {
   immediatePolicy,
   LoopbackPublisher
 } from '../../../support/subscribe/loopback-publisher.ts'
+import { codeOf } from '../../../support/error-code.ts'
 
 test('an era is announced, dated, and activated by its counter', socketTimeout, async (t) => {
   const publisher = await LoopbackPublisher.create(t)

@@ -3,11 +3,11 @@ import test from 'brittle'
 import { makeArtifact } from '../../../support/statements.ts'
 import { LoopbackPublisher } from '../../../support/subscribe/loopback-publisher.ts'
 import {
-  codeOf,
   platform,
   socketTimeout,
   subscribeTo
 } from '../../../support/subscribe/subscription-helpers.ts'
+import { codeOf } from '../../../support/error-code.ts'
 
 test('fetch follows the umask and replaces only unmodified releases', socketTimeout, async (t) => {
   const publisher = await LoopbackPublisher.create(t)
@@ -28,7 +28,7 @@ test('fetch follows the umask and replaces only unmodified releases', socketTime
   t.alike(modes, [0o750, 0o750, 0o750, 0o440, 0o700])
 
   const signal = AbortSignal.timeout(200)
-  t.not(await codeOf(subscription.fetch(unseeded.name, path('site'), { signal })), 'none')
+  t.not(await codeOf(subscription.fetch(unseeded.name, path('site'), { signal })), null)
   t.is(page('site'), 'one', 'an interrupted fetch changes nothing')
   symlinkSync('site', path('link'))
   await subscription.fetch(second.name, path('link'))

@@ -5,12 +5,9 @@ import {
   immediatePolicy,
   LoopbackPublisher
 } from '../../../support/subscribe/loopback-publisher.ts'
-import {
-  codeOf,
-  socketTimeout,
-  subscribeTo
-} from '../../../support/subscribe/subscription-helpers.ts'
+import { socketTimeout, subscribeTo } from '../../../support/subscribe/subscription-helpers.ts'
 import { appOptions, longBakePolicy, startApp } from '../../../support/subscribe/updater-helpers.ts'
+import { codeOf } from '../../../support/error-code.ts'
 
 const site = { 'ota.json': '{ "ota": 1, "name": "web" }', page: 'one' }
 const container = { 'ota.json': JSON.stringify(imageOtaJson), 'rootfs/a': '' }

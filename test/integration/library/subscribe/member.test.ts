@@ -6,7 +6,6 @@ import type { SubscriptionState } from '../../../../lib/library/subscribe/state-
 import { emptyMemory } from '../../../../lib/core/rollout/decide/memory.ts'
 import { noEras } from '../../../../lib/core/rollout/eras/state-machine.ts'
 import {
-  codeOf,
   subscribeTo,
   nextEvent,
   socketTimeout
@@ -15,6 +14,7 @@ import {
   immediatePolicy,
   LoopbackPublisher
 } from '../../../support/subscribe/loopback-publisher.ts'
+import { codeOf } from '../../../support/error-code.ts'
 
 test("a member's failure report reaches the fleet", socketTimeout, async (t) => {
   const publisher = await LoopbackPublisher.create(t)
@@ -54,7 +54,7 @@ test('a malformed invite or out-of-range slot is rejected', socketTimeout, async
   t.is(await ready('not an invite'), 'NOT_CANONICAL')
   t.is(await ready(invite.slice(0, -8)), 'NOT_CANONICAL')
   t.is(await ready(invite, 2), 'USAGE')
-  t.is(await ready(invite, 1), 'none')
+  t.is(await ready(invite, 1), null)
 })
 
 const emptyState: SubscriptionState = {

@@ -3,7 +3,6 @@
 import { existsSync } from 'node:fs'
 import test from 'brittle'
 import {
-  codeOf,
   subscribeTo,
   nextEvent,
   socketTimeout
@@ -12,6 +11,7 @@ import {
   immediatePolicy,
   LoopbackPublisher
 } from '../../../support/subscribe/loopback-publisher.ts'
+import { codeOf } from '../../../support/error-code.ts'
 
 const size = { type: 'integer', min: 1, max: 9, default: 2 }
 const otaJson = (params: object): string =>

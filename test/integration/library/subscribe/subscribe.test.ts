@@ -12,7 +12,6 @@ import { keyPairFromSeed } from '../../../../lib/core/trust/keys.ts'
 import { subscribe } from '../../../../lib/index.ts'
 import { makeArtifact } from '../../../support/statements.ts'
 import {
-  codeOf,
   subscribeTo,
   nextEvent,
   socketTimeout,
@@ -23,6 +22,7 @@ import {
   LoopbackPublisher
 } from '../../../support/subscribe/loopback-publisher.ts'
 import { longBakePolicy } from '../../../support/subscribe/updater-helpers.ts'
+import { codeOf } from '../../../support/error-code.ts'
 
 /** Creates a swarm owned by the embedding app. */
 function appSwarm(dht: unknown): Hyperswarm {
@@ -152,7 +152,7 @@ test('abort ends the subscription, its iterator and a pending fetch', socketTime
   await nextEvent(events, 'release')
   const fetching = codeOf(subscription.fetch(unseeded.name, publisher.folder('x')))
   controller.abort()
-  t.ok((await fetching).includes('Abort'), 'the pending fetch was aborted')
+  t.ok(/abort/i.test(String(await fetching)), 'the pending fetch was aborted')
   let last = await events.next()
   while (last.done !== true) last = await events.next()
   t.pass('the iteration ended')

@@ -1,12 +1,12 @@
 /** Tests suspending and resuming a subscription. */
 import test from 'brittle'
 import {
-  codeOf,
   subscribeTo,
   nextEvent,
   socketTimeout
 } from '../../../support/subscribe/subscription-helpers.ts'
 import { LoopbackPublisher } from '../../../support/subscribe/loopback-publisher.ts'
+import { codeOf } from '../../../support/error-code.ts'
 
 test(
   'a suspended subscription drops its peers and catches up on resume',

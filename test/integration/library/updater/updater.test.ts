@@ -5,13 +5,14 @@ import { check, openUpdater } from '../../../../lib/library/updater/open.ts'
 import type { Updater } from '../../../../lib/library/updater/types.ts'
 import { writeTree } from '../../../support/artifact/trees.ts'
 import { LoopbackPublisher } from '../../../support/subscribe/loopback-publisher.ts'
-import { codeOf, socketTimeout } from '../../../support/subscribe/subscription-helpers.ts'
+import { socketTimeout } from '../../../support/subscribe/subscription-helpers.ts'
 import {
   appOptions,
   publishVersion,
   runApp,
   startApp
 } from '../../../support/subscribe/updater-helpers.ts'
+import { codeOf } from '../../../support/error-code.ts'
 
 async function nextUpdate(updater: Updater): Promise<[string, boolean]> {
   return await new Promise((resolve) => {

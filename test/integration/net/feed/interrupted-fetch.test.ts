@@ -5,11 +5,12 @@ import { fromText, toText } from '../../../../lib/core/base/bytes.ts'
 import type { Disk } from '../../../../lib/core/base/ports.ts'
 import { KIB, MIB, SECOND } from '../../../../lib/core/base/units.ts'
 import type { DownloadProgress } from '../../../../lib/net/feed/download/progress.ts'
-import { codeOf, disk, noise } from '../../../support/artifact/trees.ts'
+import { disk, noise } from '../../../support/artifact/trees.ts'
 import { baseOf, publish, release, spec } from '../../../support/feed/releases.ts'
 import { link, openStore, signer, type TestStore } from '../../../support/feed/stores.ts'
 import { DrivenClock } from '../../../support/net/clocks.ts'
 import { until } from '../../../support/wait.ts'
+import { codeOf } from '../../../support/error-code.ts'
 
 /** A disk that calls `before` with the number of the call, from 1 on. */
 function countingDisk(before: (call: number) => void): Disk {

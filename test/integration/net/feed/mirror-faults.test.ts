@@ -10,7 +10,7 @@ import { realClock } from '../../../../lib/host/system/clock.ts'
 import { realRandom } from '../../../../lib/host/system/random.ts'
 import { coreTableBytes } from '../../../../lib/core/records/mirror.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
-import { codeOf, disk } from '../../../support/artifact/trees.ts'
+import { disk } from '../../../support/artifact/trees.ts'
 import { release, spec, type Release } from '../../../support/feed/releases.ts'
 import {
   client,
@@ -24,6 +24,7 @@ import {
 } from './mirror-server.ts'
 import { DrivenClock } from '../../../support/net/clocks.ts'
 import { until } from '../../../support/wait.ts'
+import { codeOf } from '../../../support/error-code.ts'
 
 const idleConsumer = {
   wants: () => [],

@@ -8,10 +8,11 @@ import type { Bytes } from '../../../../lib/core/base/bytes.ts'
 import { KIB, MIB, SECOND } from '../../../../lib/core/base/units.ts'
 import type { PeerAlarm } from '../../../../lib/net/feed/peers/peer-selector.ts'
 import type { DownloadProgress } from '../../../../lib/net/feed/download/progress.ts'
-import { artifactOf, codeOf, disk, noise, writeTree } from '../../../support/artifact/trees.ts'
+import { artifactOf, disk, noise, writeTree } from '../../../support/artifact/trees.ts'
 import { link, openStore } from '../../../support/feed/stores.ts'
 import { DrivenClock } from '../../../support/net/clocks.ts'
 import { until } from '../../../support/wait.ts'
+import { codeOf } from '../../../support/error-code.ts'
 
 async function packed(root: string, size: number) {
   const pack = await packTree(disk, await writeTree(`${root}/from`, { app: noise(size, 5) }))

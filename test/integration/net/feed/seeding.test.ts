@@ -4,11 +4,12 @@ import { packTree } from '../../../../lib/core/artifact/pack.ts'
 import { verifyTree } from '../../../../lib/core/artifact/verify.ts'
 import { KIB, MIB, SECOND } from '../../../../lib/core/base/units.ts'
 import { shouldSeedFully } from '../../../../lib/net/feed/seeding-policy.ts'
-import { artifactOf, codeOf, disk, noise, writeTree } from '../../../support/artifact/trees.ts'
+import { artifactOf, disk, noise, writeTree } from '../../../support/artifact/trees.ts'
 import { baseOf, publish, release, spec } from '../../../support/feed/releases.ts'
 import { link, openStore, type Link } from '../../../support/feed/stores.ts'
 import { DrivenClock } from '../../../support/net/clocks.ts'
 import { until } from '../../../support/wait.ts'
+import { codeOf } from '../../../support/error-code.ts'
 
 test('uploads respect the rate limit and are shared fairly', async (t) => {
   const root = await t.tmp()

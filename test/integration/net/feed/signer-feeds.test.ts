@@ -5,9 +5,10 @@ import type { ReleaseStore } from '../../../../lib/net/feed/release-store.ts'
 import { feedKey } from '../../../../lib/net/feed/core-manager.ts'
 import { fromText, toHex, toText } from '../../../../lib/core/base/bytes.ts'
 import { KIB } from '../../../../lib/core/base/units.ts'
-import { codeOf, disk } from '../../../support/artifact/trees.ts'
+import { disk } from '../../../support/artifact/trees.ts'
 import { link, openStore, signer } from '../../../support/feed/stores.ts'
 import { until } from '../../../support/wait.ts'
+import { codeOf } from '../../../support/error-code.ts'
 
 /** Collects the blocks a store reads; the listener returns `useful`. */
 function collect(store: ReleaseStore, useful = true): string[] {

@@ -2,11 +2,12 @@
 import test, { type TestContext } from 'brittle'
 import Corestore from 'corestore'
 import { verifyTree } from '../../../../lib/core/artifact/verify.ts'
-import { codeOf, disk } from '../../../support/artifact/trees.ts'
+import { disk } from '../../../support/artifact/trees.ts'
 import { baseOf, publish, release, spec } from '../../../support/feed/releases.ts'
 import { link, openStore, type TestStore } from '../../../support/feed/stores.ts'
 import { DrivenClock } from '../../../support/net/clocks.ts'
 import { until } from '../../../support/wait.ts'
+import { codeOf } from '../../../support/error-code.ts'
 
 function logged({ log }: TestStore, name: string): number {
   return log.filter(({ event }) => event === name).length

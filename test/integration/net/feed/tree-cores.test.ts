@@ -6,17 +6,11 @@ import { verifyTree } from '../../../../lib/core/artifact/verify.ts'
 import { fromHex, fromText, toHex, type Bytes } from '../../../../lib/core/base/bytes.ts'
 import { KIB, MIB } from '../../../../lib/core/base/units.ts'
 import type { DownloadProgress } from '../../../../lib/net/feed/download/progress.ts'
-import {
-  artifactOf,
-  codeOf,
-  disk,
-  noise,
-  prose,
-  writeTree
-} from '../../../support/artifact/trees.ts'
+import { artifactOf, disk, noise, prose, writeTree } from '../../../support/artifact/trees.ts'
 import { link, openStore } from '../../../support/feed/stores.ts'
 import { DrivenClock } from '../../../support/net/clocks.ts'
 import { until } from '../../../support/wait.ts'
+import { codeOf } from '../../../support/error-code.ts'
 
 const old = prose(3 * MIB, 41)
 

@@ -12,7 +12,6 @@ import { threadedTreeWork } from '../../../../lib/host/workers/tree-worker.ts'
 import { windowBits } from '../../../../lib/host/workers/decoder-window.ts'
 import {
   artifactOf,
-  codeOf,
   disk,
   noise,
   packFolder,
@@ -20,6 +19,7 @@ import {
   writeTree
 } from '../../../support/artifact/trees.ts'
 import { link, openStore } from '../../../support/feed/stores.ts'
+import { codeOf } from '../../../support/error-code.ts'
 
 /** Uses the worker even for small trees. */
 const work = threadedTreeWork(disk, { smallBytes: 0 })

@@ -12,7 +12,7 @@ import { linkKeyInput } from '../../../../lib/net/gossip/channel.ts'
 import { encodeProof } from '../../../../lib/core/records/frames/connection.ts'
 import { hash } from '../../../../lib/core/trust/hash.ts'
 import { sign } from '../../../../lib/core/trust/keys.ts'
-import { codeOf } from '../../../support/error-code.ts'
+import { isOtaError } from '../../../../lib/core/base/errors.ts'
 import { dialAsRogue, hello, type Rogue } from '../../../support/net/rogue-peer.ts'
 import {
   makeNetwork,
@@ -68,9 +68,11 @@ test('a revoked slot loses its swarm and data connections, and others keep their
   await seed.authority.intake(revokeOf(network, [1]), 'test')
   t.absent(isLinked(seed, revoked), 'at once')
   const artifact = await publishNoise(t, seed, 256 * KIB)
-  const fetching = codeOf(revoked.store.fetchTree(artifact, { into: `${revoked.folder}/into` }))
+  const fetching = revoked.store
+    .fetchTree(artifact, { into: `${revoked.folder}/into` })
+    .catch(isOtaError)
   await other.store.fetchTree(artifact, { into: `${other.folder}/into` })
-  t.not(await fetching, null)
+  t.ok(await fetching)
   t.ok(bytesOver([...revoked.swarm, ...revoked.data]) < 16 * KIB)
   t.is(other.swarm.length, 1)
   await waitFor('it has its revocation', () => revoked.authority.trustState.revokes.length === 1)

@@ -36,7 +36,8 @@ import {
   testNowMs
 } from '../../../support/statements.ts'
 import { testPolicy } from '../../../support/policy.ts'
-import { codeOf, memoryContext, testSigningKey } from '../../../support/cli/publisher-context.ts'
+import { memoryContext, testSigningKey } from '../../../support/cli/publisher-context.ts'
+import { codeOf } from '../../../support/error-code.ts'
 
 const at = (nowMs: number) => ({ key: testSigningKey(1), nowMs })
 const beaconRole = { beacon: { members: [5] }, build: { members: [6, 7], threshold: 1 } }

@@ -19,7 +19,7 @@ import {
 } from '../../../../lib/core/base/bytes.ts'
 import { isOtaError } from '../../../../lib/core/base/errors.ts'
 import { hash } from '../../../../lib/core/trust/hash.ts'
-import { codeOf } from '../../../support/artifact/trees.ts'
+import { codeOf } from '../../../support/error-code.ts'
 
 const vectorHex = [
   '4f54414d010104',

@@ -9,7 +9,6 @@ import { packTree } from '../../../../lib/core/artifact/pack.ts'
 import { equal, fromText, toHex, type Bytes } from '../../../../lib/core/base/bytes.ts'
 import { KIB } from '../../../../lib/core/base/units.ts'
 import {
-  codeOf,
   disk,
   noise,
   packFolder,
@@ -17,6 +16,7 @@ import {
   writeTree,
   type TreeSpec
 } from '../../../support/artifact/trees.ts'
+import { codeOf } from '../../../support/error-code.ts'
 
 const spec: TreeSpec = {
   'bin/run': { exec: '#!/bin/sh\n' },

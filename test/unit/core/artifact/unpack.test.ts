@@ -9,7 +9,6 @@ import type { Disk } from '../../../../lib/core/base/ports.ts'
 import { KIB, MIB } from '../../../../lib/core/base/units.ts'
 import {
   artifactOf,
-  codeOf,
   disk,
   noise,
   packFolder,
@@ -18,6 +17,7 @@ import {
   type Packed,
   type TreeSpec
 } from '../../../support/artifact/trees.ts'
+import { codeOf } from '../../../support/error-code.ts'
 
 const spec: TreeSpec = {
   'bin/run': { exec: '#!/bin/sh\n' },

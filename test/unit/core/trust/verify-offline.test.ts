@@ -3,7 +3,6 @@ import test from 'brittle'
 import type { Statement } from '../../../../lib/core/records/authority/statement.ts'
 import type { TrustState } from '../../../../lib/core/trust/state/trust-state.ts'
 import { emptyTrustState } from '../../../../lib/core/trust/state/derive-state.ts'
-import { admit } from '../../../../lib/core/trust/intake/admit.ts'
 import {
   verifyOffline,
   type OfflineVerification
@@ -19,10 +18,10 @@ import {
   signed,
   signRelease,
   signTrust,
-  testNowMs,
   unsigned,
   wire
 } from '../../../support/statements.ts'
+import { applyStatement } from '../../../support/role-evidence.ts'
 
 // Releases need two of signers 1 to 3.
 const network = foundNetwork()
@@ -31,10 +30,7 @@ const release = makeRelease(network.id)
 const bare = unsigned(network.id, { tag: 'release', release })
 
 function after(...statements: readonly Statement[]): TrustState {
-  return statements.reduce((trustState, statement) => {
-    const verdict = admit(trustState, statement, testNowMs)
-    return 'trustState' in verdict && verdict.trustState !== null ? verdict.trustState : trustState
-  }, emptyTrustState(network.id))
+  return statements.reduce(applyStatement, emptyTrustState(network.id))
 }
 
 function summary({ code, have, need, signers }: OfflineVerification): string {

@@ -15,7 +15,6 @@ import type { Evidence } from '../../../../lib/core/records/evidence/types.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
 import { signEvidence } from '../../../../lib/core/trust/sign.ts'
 import { trustStateWith } from '../../../support/role-evidence.ts'
-import { codeOf } from '../../../support/cli/publisher-context.ts'
 import {
   foundNetwork,
   idOf,
@@ -25,6 +24,7 @@ import {
   signRelease,
   testNowMs
 } from '../../../support/statements.ts'
+import { codeOf } from '../../../support/error-code.ts'
 
 const node = person(30)
 

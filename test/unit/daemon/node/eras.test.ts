@@ -20,7 +20,7 @@ import {
   openNode,
   type NodeHarness
 } from '../../../support/node/node-harness.ts'
-import { network, release } from '../../../support/node/upgraded-node.ts'
+import { network, release, runningNode } from '../../../support/node/upgraded-node.ts'
 
 const first = release(1)
 const second = release(2)
@@ -68,11 +68,7 @@ async function running(
   eras: FakeEraPorts,
   options: NodeHarnessOptions = {}
 ): Promise<NodeHarness> {
-  const harness = await openNode(t, network, { eras, ...options })
-  await harness.deliver(network.first, first)
-  await harness.node.attach()
-  await harness.run(20 * MINUTE)
-  t.is(harness.node.runs(), nameOf(first))
+  const harness = await runningNode(t, { eras, ...options })
   return harness
 }
 

@@ -15,7 +15,7 @@ import {
 } from '../../../support/statements.ts'
 import { settle, openNode, type NodeHarness } from '../../../support/node/node-harness.ts'
 import { codeOf } from '../../../support/error-code.ts'
-import { network, release } from '../../../support/node/upgraded-node.ts'
+import { network, release, runningNode } from '../../../support/node/upgraded-node.ts'
 
 const first = release(1)
 const second = release(2)
@@ -23,11 +23,7 @@ const nameOf = (statement: Statement): string => toZ32(idOfStatement(statement))
 
 /** A node that runs the first release. */
 async function running(t: TestContext): Promise<NodeHarness> {
-  const harness = await openNode(t, network)
-  await harness.deliver(network.first, first)
-  await harness.node.attach()
-  await harness.run(20 * MINUTE)
-  t.is(harness.node.runs(), nameOf(first))
+  const harness = await runningNode(t)
   harness.actions.length = 0
   return harness
 }

@@ -7,10 +7,9 @@ import type { Window } from '../../../../lib/core/records/authority/policy.ts'
 import type { Statement } from '../../../../lib/core/records/authority/statement.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
 import { idOfStatement, testNowMs } from '../../../support/statements.ts'
-import type { NodeHarness } from '../../../support/node/node-harness.ts'
-import { openNode } from '../../../support/node/node-harness.ts'
+import { openNode, type NodeHarness } from '../../../support/node/node-harness.ts'
 import { codeOf } from '../../../support/error-code.ts'
-import { network, release } from '../../../support/node/upgraded-node.ts'
+import { network, release, runningNode } from '../../../support/node/upgraded-node.ts'
 
 const [first, second] = [release(1), release(2)]
 /** Supersedes `second`, so it does not queue behind it. */
@@ -19,11 +18,7 @@ const nameOf = (statement: Statement): string => toZ32(idOfStatement(statement))
 
 /** A node running the first release with these options. */
 async function running(t: TestContext, wants: Partial<NodeOptions> = {}): Promise<NodeHarness> {
-  const harness = await openNode(t, network, { wants })
-  await harness.deliver(network.first, first)
-  await harness.node.attach()
-  await harness.run(20 * MINUTE)
-  t.is(harness.node.runs(), nameOf(first))
+  const harness = await runningNode(t, { wants })
   harness.actions.length = 0
   return harness
 }

@@ -2,7 +2,7 @@ import { readFileSync, rmSync, statSync, symlinkSync } from 'node:fs'
 import test from 'brittle'
 import { fromText } from '../../../../lib/core/base/bytes.ts'
 import { batchDisk } from '../../../../lib/host/system/batch-disk.ts'
-import { codeOf } from '../../../support/artifact/trees.ts'
+import { codeOf } from '../../../support/error-code.ts'
 
 const text = fromText('text')
 

@@ -1,12 +1,13 @@
 // Tests connect() against a real node behind a control socket.
 import test from 'brittle'
 import { HOUR } from '../../../../lib/core/base/units.ts'
-import { connect, type NodeEvent, type NodeStatus, type NodeWhy } from '../../../../lib/index.ts'
+import { connect, type NodeStatus, type NodeWhy } from '../../../../lib/index.ts'
 import type { StatusView, WhyView } from '../../../../lib/daemon/node/status/views.ts'
 import { idOfStatement } from '../../../support/statements.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
 import { second, serveNode } from '../../../support/cli/served-node.ts'
-import { codeOf, socketTimeout } from '../../../support/subscribe/subscription-helpers.ts'
+import { socketTimeout, nextEvent } from '../../../support/subscribe/subscription-helpers.ts'
+import { codeOf } from '../../../support/error-code.ts'
 
 /** Compile-time check that the daemon's responses satisfy the public types. */
 export const typeChecks = {
@@ -37,7 +38,7 @@ test('a client queries the node, sends commands and receives events', socketTime
   const applied = await client.apply(name)
   t.ok(applied.includes('still waiting: window closed'), applied)
 
-  const stateEvent = next(events, 'state')
+  const stateEvent = nextEvent(events, 'state')
   await box.run(15 * HOUR)
   t.ok((await stateEvent).release !== null, 'the upgrade emits state events')
 })
@@ -50,15 +51,3 @@ test('without a daemon, calls fail and abort ends the iterator', socketTimeout, 
   controller.abort()
   t.is((await waiting).done, true)
 })
-
-async function next<T extends NodeEvent['tag']>(
-  events: AsyncIterator<NodeEvent>,
-  tag: T
-): Promise<Extract<NodeEvent, { readonly tag: T }>> {
-  for (;;) {
-    const { value, done } = await events.next()
-    if (done === true) throw new Error(`no ${tag} before the end`)
-    // The tag identifies the union member.
-    if (value.tag === tag) return value as Extract<NodeEvent, { readonly tag: T }>
-  }
-}

@@ -18,8 +18,9 @@ import {
   encodeFrameHead
 } from '../../../../lib/core/records/bundle.ts'
 import { hash } from '../../../../lib/core/trust/hash.ts'
-import { codeOf, disk, noise } from '../../../support/artifact/trees.ts'
+import { disk, noise } from '../../../support/artifact/trees.ts'
 import { foundNetwork, makeRelease, signRelease, wire } from '../../../support/statements.ts'
+import { codeOf } from '../../../support/error-code.ts'
 
 const network = foundNetwork()
 const release = signRelease(network.id, makeRelease(network.id), [1, 2])

@@ -9,7 +9,6 @@ import type { VoteChoice } from '../../../../lib/core/rollout/approval/draft-vot
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
 import { openNode } from '../../../support/node/node-harness.ts'
-import { codeOf } from '../../../support/subscribe/subscription-helpers.ts'
 import { trustStateWith } from '../../../support/role-evidence.ts'
 import { TestFleet } from '../../../support/rollout/test-fleet.ts'
 import { MemoryDisk } from '../../../support/memory-disk.ts'
@@ -21,6 +20,7 @@ import {
   signRelease,
   testNowMs
 } from '../../../support/statements.ts'
+import { codeOf } from '../../../support/error-code.ts'
 
 const network = foundNetwork({ issuedMs: testNowMs - 900 * HOUR })
 const { policy } = readPolicyFile(
