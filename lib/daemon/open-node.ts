@@ -1,8 +1,7 @@
 /** Wires a node together: deployer, store, network, control socket and mirrors. */
 import { join, dirname } from 'node:path'
-import { OtaError, isOtaError } from '../core/base/errors.ts'
+import { OtaError, orNull } from '../core/base/errors.ts'
 import type { Disk } from '../core/base/ports.ts'
-import type { ControlApi } from '../net/control/api.ts'
 import { ControlServer } from '../net/control/server.ts'
 import { readOtaJson, type LocalApp } from '../host/deploy/spec/runspec.ts'
 import { blockingDisk } from '../host/system/blocking-disk.ts'
@@ -35,7 +34,7 @@ import { isReleaseName } from '../core/records/current-pointer.ts'
 import { noop } from '../core/base/noop.ts'
 import { Node } from './node/node.ts'
 import type { NodeOptions, NodeDeps } from './node/dependencies.ts'
-import { BundleService } from './bundles/bundle-service.ts'
+import { createBundleService } from './bundles/bundle-service.ts'
 import { platform, createHomeStorage } from './bundles/home-storage.ts'
 import type { ControlDeps } from './control/deps.ts'
 import { createControlHandlers } from './control/handlers.ts'
@@ -49,9 +48,10 @@ import { previewParamsChange } from './status/app-params.ts'
 import { explainIncompatibility } from './status/incompatibility.ts'
 import type { EraPorts } from './node/eras/ports.ts'
 import { suspendedAtStart } from './node/eras/startup-check.ts'
+import type { Own } from '../net/replica/replication.ts'
 
 export interface OpenNodeOptions {
-  readonly own: <T extends { close(): unknown }>(resource: T) => T
+  readonly own: Own
   readonly local: LocalApp
   readonly onFatal: (error: unknown) => void
   /** The app's user, an extra check for trees, and capability overrides. */
@@ -71,12 +71,13 @@ export async function openNode(context: DaemonContext, options: OpenNodeOptions)
   const { user = null } = options.deployer
   const readings = await MetricHistory.open(disk, log, join(home, 'daemon', 'readings'))
   const store = createNodeStore(context)
-  const repairSource = new RepairSource(context, store, (name) => releaseFacts(context, name))
+  let onOpened = noop
+  const opened = new Promise<void>((resolve) => (onOpened = resolve))
   // A daemon release runs on the daemon's Node.
   const facts = options.isSelfUpdate ? hostFacts : { ...hostFacts, node: appNodeVersion() }
-  const deployer = createDeployer(context, { ...options, facts }, readings, repairSource.fetch)
-  own(deployer)
-  await deployer.ready()
+  const source = createRepairSource(context, store, opened)
+  const deployer = createDeployer(context, { ...options, facts }, readings, source)
+  await own(deployer).ready()
   const ownEvidence = await OwnEvidenceLog.open(disk, join(home, 'daemon', 'said'), {
     network: context.join.network,
     pair: identity.pair
@@ -97,7 +98,8 @@ export async function openNode(context: DaemonContext, options: OpenNodeOptions)
       alarms: () => hostAlarms(deployer, gossip),
       store,
       gossip,
-      ...(await localSources(config, disk)),
+      homes: config.mirrors.homes,
+      builder: config.policy.build ? await loadSourceBuilder(disk) : null,
       eras: createEraAdapter(disk, deployer)
     },
     nodeOptions(context, options),
@@ -107,31 +109,33 @@ export async function openNode(context: DaemonContext, options: OpenNodeOptions)
   const storage = createHomeStorage(context, store, (bytes) => gossip.publish(bytes))
   const onImported = async (names: readonly string[]) => await node.onImported(names)
   const onImport = (done: Promise<unknown>) => deployer.repair.trees?.pauseUntil(done)
-  const bundles = new BundleService(storage, { channel: config.channel, onImport, onImported })
+  const bundles = createBundleService(storage, {
+    channel: config.channel,
+    opened,
+    onImport,
+    onImported
+  })
   const readDeployment = createDeploymentReader(disk, deployer, user)
   const params: ControlDeps['params'] = async (release, current) =>
     await previewParamsChange(disk, deployer.home, { release, running: current })
   const quit: ControlDeps['quit'] = async (quitOptions) => await deployer.quit(quitOptions)
   const callbacks = { machine: readDeployment, params, self, quit, traffic: deployer.traffic }
   const controlDeps = { ...context, store, gossip, inviteFiles: () => findInviteCopies(context) }
-  const control: ControlApi = createControlHandlers(node, { ...controlDeps, ...callbacks }, bundles)
+  const control = createControlHandlers(node, { ...controlDeps, ...callbacks }, bundles)
   const server = new ControlServer(control, socketPath(join(home, 'run'), 'ctl.sock'))
   await own(server).ready()
   await own(store).ready()
   await options.beforeNetwork?.(node.runs() !== null)
-  own(gossip)
-  await gossip.ready()
+  await own(gossip).ready()
   own({ close: followWithdrawals(context, node, deployer) })
   await node.attach()
   own({ close: () => node.leave() })
   own(publishStatus(context, node, gossip, deployer))
-  bundles.open()
-  own(mirrors)
-  await mirrors.ready()
+  await own(mirrors).ready()
   mirrors.follow(createMirrorReceiver(context, gossip))
   // Owned again, so that its downloads end before the store closes.
   own(deployer.repair)
-  repairSource.open()
+  onOpened()
   log('ready', { address: gossip.address() ?? '', release: node.runs() })
   return node
 }
@@ -207,18 +211,7 @@ async function loadSourceBuilder(disk: Disk): Promise<NonNullable<NodeDeps['buil
 }
 
 /** The dependencies of the `Node` that the deployer provides. */
-function deployerDeps(
-  deployer: Deployer
-): Pick<
-  NodeDeps,
-  | 'deployer'
-  | 'responsibility'
-  | 'isMemoryLow'
-  | 'needsReleaseCommand'
-  | 'describeDiskShortfall'
-  | 'verify'
-  | 'traffic'
-> {
+function deployerDeps(deployer: Deployer) {
   return {
     deployer,
     traffic: deployer.traffic,
@@ -229,7 +222,7 @@ function deployerDeps(
       (await deployer.folders.command.isDue(op, release)),
     describeDiskShortfall: async (release) => await deployer.describeDiskShortfall(release),
     verify: async (release) => await deployer.verify(release)
-  }
+  } satisfies Partial<NodeDeps>
 }
 
 /** The host properties that a release's requirements are checked against. */
@@ -278,14 +271,6 @@ function releaseFacts(
   return { ...found, kind, policy, isPrivate: isPrivate(known.body) }
 }
 
-/** Local sources of trees: other homes, and building from source. */
-async function localSources(
-  { mirrors, policy }: DaemonContext['config'],
-  disk: DaemonContext['disk']
-) {
-  return { homes: mirrors.homes, builder: policy.build ? await loadSourceBuilder(disk) : null }
-}
-
 /** Maps the states in the `eras` file to control stream messages. */
 const messageNames: Readonly<Record<string, string>> = {
   announced: 'era',
@@ -323,30 +308,16 @@ function createEraAdapter(disk: Disk, deployer: Deployer): EraPorts {
 
 /** Returns the eras a release supports, or null if its `ota.json` is unreadable. */
 async function readSupportedEras(disk: Disk, tree: string): Promise<readonly string[] | null> {
-  try {
-    return (await readOtaJson(disk, tree)).eras
-  } catch (error) {
-    if (isOtaError(error)) return null
-    throw error
-  }
+  return (await orNull(() => readOtaJson(disk, tree)))?.eras ?? null
 }
 
 /** Creates the startup check that keeps a release from running in an era it does not support. */
-function createEraStartupCheck({
-  authority,
-  clock,
-  disk,
-  home
-}: DaemonContext): NonNullable<DeployerOptions['suspended']> {
-  const supportedBy = async (name: string) =>
-    await readSupportedEras(disk, join(home, 'versions', name))
+function createEraStartupCheck(context: DaemonContext): NonNullable<DeployerOptions['suspended']> {
+  const { authority, clock, disk, home } = context
+  const supportedBy = (name: string) => readSupportedEras(disk, join(home, 'versions', name))
   return async (notes, releases) => {
-    const { trustState } = authority
-    return await suspendedAtStart(notes, releases, {
-      trustState,
-      nowMs: clock.wallMs(),
-      supportedBy
-    })
+    const facts = { trustState: authority.trustState, nowMs: clock.wallMs(), supportedBy }
+    return await suspendedAtStart(notes, releases, facts)
   }
 }
 
@@ -354,27 +325,19 @@ function createEraStartupCheck({
  * Fetches a tree from the store, peers or mirrors, reusing every intact local chunk. The release is
  * installed already, so no rollout condition applies.
  */
-class RepairSource {
-  readonly fetch: TreeSource
-  /** Call it once the store, the network and the mirrors are open. */
-  open: () => void = noop
-
-  constructor(
-    { disk, home }: DaemonContext,
-    store: ReleaseStore,
-    artifactOf: (release: string) => Artifact | null
-  ) {
-    const opened = new Promise<void>((resolve) => {
-      this.open = resolve
-    })
-    this.fetch = async (release, into, signal) => {
-      await opened
-      const artifact = artifactOf(release)
-      if (artifact === null) throw new OtaError('INCOMPLETE', 'the release statement is missing')
-      const names = (await disk.list(`${home}/versions`)).filter(isReleaseName)
-      const reuse = names.map((name) => `${home}/versions/${name}`)
-      await disk.makeFolder(dirname(into))
-      await store.fetchTree(artifact, { into, reuse, signal })
-    }
+function createRepairSource(
+  context: DaemonContext,
+  store: ReleaseStore,
+  opened: Promise<void>
+): TreeSource {
+  const { disk, home } = context
+  return async (release, into, signal) => {
+    await opened
+    const artifact = releaseFacts(context, release)
+    if (artifact === null) throw new OtaError('INCOMPLETE', 'the release statement is missing')
+    const names = (await disk.list(`${home}/versions`)).filter(isReleaseName)
+    const reuse = names.map((name) => `${home}/versions/${name}`)
+    await disk.makeFolder(dirname(into))
+    await store.fetchTree(artifact, { into, reuse, signal })
   }
 }

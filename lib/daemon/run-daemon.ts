@@ -10,8 +10,8 @@ import { openDaemonContext, withResources } from './context.ts'
 import { SelfUpdater } from './self-update/self-updater.ts'
 import { statementBackupPath } from './open-authority.ts'
 import { openNode } from './open-node.ts'
-import { monitorMembership } from './identity/membership-monitor.ts'
 import { waitForAddress } from './late-address.ts'
+import { renewMembership } from './identity/membership-monitor.ts'
 
 const checkIntervalMs = 10 * SECOND
 
@@ -58,7 +58,10 @@ export async function runDaemon(
       const { peers, alarms } = await node.status()
       return peers > 0 && !alarms.includes('CLOCK_SKEW')
     }
-    own(monitorMembership(context, isClockConfirmed, () => restart.abort()))
+    const checkMembership = async (): Promise<void> => {
+      if (await renewMembership(context, isClockConfirmed)) restart.abort()
+    }
+    own(repeat(context.clock, checkIntervalMs, checkMembership))
     // Changed settings apply at once only while the app cannot run. One that works is not disturbed.
     const checkSettings = async (): Promise<void> => {
       const loaded = node.awaitsNewSettings() ? await options.readConfig() : null

@@ -112,7 +112,7 @@ function findNewerRelease(
 export function createControlHandlers(
   node: Node,
   deps: ControlDeps,
-  bundles: Pick<BundleService, 'exportBundle' | 'importBundle'>
+  bundles: BundleService
 ): ControlApi {
   return {
     status: async () => {

@@ -1,7 +1,5 @@
 import { join } from 'node:path'
 import { alloc, equal, fromText } from '../../core/base/bytes.ts'
-import { inBackground, type Closable } from '../../core/base/resource.ts'
-import { SECOND } from '../../core/base/units.ts'
 import { maxClockSkewMs } from '../../core/evidence/offer-results.ts'
 import { decodeMembership, type Membership } from '../../core/records/authority/membership.ts'
 import { checkInvite, claimSlot } from '../../core/trust/invites.ts'
@@ -12,41 +10,30 @@ import { configuredInvite } from './open-identity.ts'
 import { openSlotKeys } from '../../net/replica/slot-keys.ts'
 import { revokedAtMs } from '../../core/trust/revocations.ts'
 
-const intervalMs = 10 * SECOND
-
 /**
  * Replaces a certificate that does not count, as long as the invite file is there: one for a random
  * slot that another node drew too or that was already revoked, or one dated by a clock that was
- * ahead. After that or `reset-identity --keep-key`, the daemon must restart, which
- * `onRenewed` requests.
+ * ahead. Returns true after that or `reset-identity --keep-key`: the daemon must then restart.
  */
-export function monitorMembership(
+export async function renewMembership(
   context: DaemonContext,
-  isClockConfirmed: () => Promise<boolean>,
-  onRenewed: () => void
-): Closable {
-  const { clock, identity, pool } = context
-  const check = async (): Promise<void> => {
-    cancel = schedule()
-    const stored = await readMembership(context.disk, context.home)
-    if (stored !== null && !equal(stored.wire, identity.membership ?? alloc(0))) {
-      const { slot } = stored.certificate
-      context.log('membership-renewed', {
-        slot,
-        text: `the node now uses slot ${slot}: its operator chose it`
-      })
-      return onRenewed()
-    }
-    if (identity.membership === null) return
-    // The pool keeps a certificate that it accepted before the clock was corrected.
-    const own = decodeMembership(identity.membership)
-    const isCounted = pool.memberOf(identity.pair.key) !== null && !isPostdated(own, clock.wallMs())
-    if (isCounted || !(await isClockConfirmed())) return
-    if (await renew(context, own)) onRenewed()
+  isClockConfirmed: () => Promise<boolean>
+): Promise<boolean> {
+  const { clock, disk, log, home, identity, pool } = context
+  const stored = await readMembership(disk, home)
+  if (stored !== null && !equal(stored.wire, identity.membership ?? alloc(0))) {
+    const { slot } = stored.certificate
+    log('membership-renewed', {
+      slot,
+      text: `the node now uses slot ${slot}: its operator chose it`
+    })
+    return true
   }
-  const schedule = () => clock.after(intervalMs, () => void check().catch(inBackground))
-  let cancel = schedule()
-  return { close: () => cancel() }
+  if (identity.membership === null) return false
+  // The pool keeps a certificate that it accepted before the clock was corrected.
+  const own = decodeMembership(identity.membership)
+  const isCounted = pool.memberOf(identity.pair.key) !== null && !isPostdated(own, clock.wallMs())
+  return !isCounted && (await isClockConfirmed()) && (await renew(context, own))
 }
 
 function isPostdated({ invite, certificate }: Membership, nowMs: number): boolean {

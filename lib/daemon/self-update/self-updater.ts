@@ -1,5 +1,5 @@
 import { join, resolve } from 'node:path'
-import { toText } from '../../core/base/bytes.ts'
+import { toText, alloc } from '../../core/base/bytes.ts'
 import { errorMessage, isOtaError } from '../../core/base/errors.ts'
 import type { Log } from '../../core/base/ports.ts'
 import { realDisk } from '../../host/system/disk.ts'
@@ -11,6 +11,7 @@ import type { Node } from '../node/node.ts'
 import { ResourceGroup, openDaemonContext } from '../context.ts'
 import { hostFacts, openNode } from '../open-node.ts'
 import { selfUpdateView, type SelfUpdateView } from './status.ts'
+import type { Own } from '../../net/replica/replication.ts'
 
 const noJail = { tag: 'none', why: 'a daemon is not run in a jail' } as const
 
@@ -53,12 +54,10 @@ export class SelfUpdater {
     return { ...(view ?? { ...openingView, home: this.#home }), fault: this.#error }
   }
 
-  async #open(own: <T extends { close(): unknown }>(resource: T) => T): Promise<void> {
+  async #open(own: Own): Promise<void> {
     const disk = realDisk()
     await prepareSelfUpdateHome(disk, this.#home, hostFacts)
-    this.#packaged = toText(
-      (await disk.read(join(this.#home, 'packaged'))) ?? new Uint8Array()
-    ).trim()
+    this.#packaged = toText((await disk.read(join(this.#home, 'packaged'))) ?? alloc(0)).trim()
     const config = selfUpdateConfig(join(this.#home, '..'), this.#config)
     const context = await openDaemonContext(this.#home, config, this.#log)
     this.#node = await openNode(context, {
@@ -68,12 +67,9 @@ export class SelfUpdater {
       onFatal: (error) => this.#onError(error),
       deployer: {
         check: async (tree) => await checkDaemon(disk, tree),
-        capabilities: {
-          jail: async () => await Promise.resolve(noJail),
-          watches: () => Promise.resolve(null)
-        }
+        capabilities: { jail: async () => noJail, watches: async () => null }
       },
-      self: async () => await Promise.resolve(null)
+      self: async () => null
     })
   }
 

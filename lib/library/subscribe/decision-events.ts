@@ -46,28 +46,21 @@ export class DecisionEvents {
     if (act.tag !== 'rollback' && act.tag !== 'upgrade') return
     const known = admitted.find(({ id }) => equal(id, act.release))
     if (known === undefined) return
-    if (act.tag === 'upgrade') this.#emitTurn(known, act.first)
+    const hex = toHex(known.id)
+    const release = toReleaseInfo(known, this.#platform)
+    if (act.tag === 'upgrade' && !this.#turns.has(hex)) {
+      this.#turns.add(hex)
+      this.#events.emit({ tag: 'turn', release, first: act.first })
+    }
     // Rollbacks are staggered so that the fleet does not restart all at once.
-    else if (act.atMs <= context.nowMs) this.#emitRollback(known, context.previous)
+    if (act.tag === 'rollback' && act.atMs <= context.nowMs && this.#isNew(`rollback ${hex}`))
+      this.#events.emit({ tag: 'halted', release, undo: true, back: context.previous })
   }
 
   /** Allows `turn` to be emitted again for one release, or for all if `id` is null. */
   resetTurn(id: Bytes | null): void {
     if (id === null) this.#turns.clear()
     else this.#turns.delete(toHex(id))
-  }
-
-  #emitTurn(known: KnownRelease, first: boolean): void {
-    const hex = toHex(known.id)
-    if (this.#turns.has(hex)) return
-    this.#turns.add(hex)
-    this.#events.emit({ tag: 'turn', release: toReleaseInfo(known, this.#platform), first })
-  }
-
-  #emitRollback(known: KnownRelease, back: string | null): void {
-    if (!this.#isNew(`rollback ${toHex(known.id)}`)) return
-    const release = toReleaseInfo(known, this.#platform)
-    this.#events.emit({ tag: 'halted', release, undo: true, back })
   }
 
   #isNew(key: string): boolean {
@@ -112,11 +105,8 @@ export class EvidenceEvents {
     const { acts, untilMs } = pool.brakes(hex, nowMs)
     const until = acts ? untilMs : null
     if (!this.#hasChanged(`brake ${hex}`, String(until), 'null')) return
-    this.#events.emit({
-      tag: 'brake',
-      release: toReleaseInfo(known, this.#platform),
-      untilMs: until
-    })
+    const release = toReleaseInfo(known, this.#platform)
+    this.#events.emit({ tag: 'brake', release, untilMs: until })
   }
 
   #checkAttestations(pool: EvidenceView, known: KnownRelease, nowMs: number): void {

@@ -8,12 +8,13 @@ import type { DecideInput } from '../../core/rollout/decide/input.ts'
 import type { Components } from './components.ts'
 import type { SubscribeOptions } from './subscribe-types.ts'
 
+type Decided = { readonly input: DecideInput; readonly decision: Decision }
 type StatusOptions = Pick<SubscribeOptions, 'name' | 'labels' | 'shareStatus'>
 
 /** Gossips a subscription's status, from its first decision on. */
 export class SubscriptionStatus {
   readonly #identity: Pick<StatusReport, 'name' | 'labels'> | null
-  #latest: { input: DecideInput; decision: Decision } | null = null
+  #latest: Decided | null = null
 
   constructor({ name = '', labels = {}, shareStatus = true }: StatusOptions) {
     const texts = typeof labels === 'object' && labels !== null ? Object.values(labels) : [null]
@@ -37,13 +38,7 @@ export class SubscriptionStatus {
   }
 }
 
-function buildReport({
-  input,
-  decision
-}: {
-  input: DecideInput
-  decision: Decision
-}): Omit<StatusReport, 'name' | 'labels'> {
+function buildReport({ input, decision }: Decided): Omit<StatusReport, 'name' | 'labels'> {
   const { release, phase } = decision.view
   return {
     kind: 'library',

@@ -3,14 +3,8 @@ import { errorMessage, isOtaError, OtaError } from '../../core/base/errors.ts'
 import { MINUTE, SECOND } from '../../core/base/units.ts'
 import { inBackground, Resource } from '../../core/base/resource.ts'
 import { FirstInstallCheck } from '../../net/replica/first-install.ts'
-import { Replication } from '../../net/replica/replication.ts'
 import type { VoteChoice } from '../../core/rollout/approval/draft-vote.ts'
-import type {
-  DecideInput,
-  EraFacts,
-  NodeFacts,
-  Treatment
-} from '../../core/rollout/decide/input.ts'
+import type { DecideInput, EraFacts } from '../../core/rollout/decide/input.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { admittedReleases } from '../../core/trust/state/release-order.ts'
 import { toZ32, fromZ32 } from '../../core/trust/z32.ts'
@@ -20,9 +14,6 @@ import type { Decision } from '../../core/rollout/decide/decision.ts'
 import { FirstInstallSources } from '../../net/replica/first-install-sources.ts'
 import type { Clock } from '../../core/base/ports.ts'
 import { VERSION } from '../../core/base/package-version.ts'
-import type { Pool } from '../../core/evidence/pool.ts'
-import type { GossipNetwork } from '../../net/gossip/gossip-network.ts'
-import type { Identity } from '../../net/replica/identity.ts'
 import { absentFor } from '../../core/rollout/reporting/absence.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import type { DownloadProgress } from '../../net/feed/download/progress.ts'
@@ -54,6 +45,7 @@ import type {
 } from './subscribe-types.ts'
 import { validateData } from './validate-data.ts'
 import type { SubscriptionState, SubscriptionStateFile } from './state-file.ts'
+import { type Own, connectReplica } from '../../net/replica/replication.ts'
 
 /** Delay that coalesces a burst of events into one reconcile. */
 const debounceMs = 200
@@ -61,6 +53,7 @@ const debounceMs = 200
 const maxIntervalMs = MINUTE
 /** Delay before `turn` is emitted again after a failed fetch. */
 const fetchRetryMs = MINUTE
+const maxFailedReleases = 8
 
 /**
  * The node behind a subscription. It replicates statements and evidence and makes the same rollout
@@ -109,30 +102,27 @@ export class SubscriptionNode extends Resource {
   }
 
   protected override async start(): Promise<void> {
-    this.#components = await openComponents(this.#io, this.#options, (child) => this.own(child))
+    const own: Own = (child) => this.own(child)
+    this.#components = await openComponents(this.#io, this.#options, own)
     const { authority, memory } = this.#components
     this.#nowMs = subscriptionTime(this.#io.clock.follow(authority), memory)
     this.own(this.#timer)
-    await this.#connect(this.#components)
+    const hooks = {
+      onChange: () => this.#scheduleReconcile(debounceMs),
+      sourceName: (feed: Bytes) => `feed ${toZ32(feed)}`,
+      onFeedStatement: (feed: Bytes, id: Bytes) => this.#firstInstall.fromFeed(feed, id)
+    }
+    await connectReplica({ ...this.#components, clock: this.#io.clock }, hooks, own)
     this.#scheduleReconcile(0)
   }
 
-  async #connect({ authority, pool, store, gossip }: Components): Promise<void> {
-    const replication = new Replication(
-      { clock: this.#io.clock, authority, pool, store, gossip },
-      {
-        onChange: () => this.#scheduleReconcile(debounceMs),
-        sourceName: (feed) => `feed ${toZ32(feed)}`,
-        onFeedStatement: (feed, id) => this.#firstInstall.fromFeed(feed, id)
-      }
-    )
-    await this.own(replication).ready()
-    await gossip.ready()
-  }
-
-  /** Throws `USAGE` unless the node is open. */
   get components(): Components {
-    return this.#requireOpen()
+    if (this.#components === null || this.closing) {
+      throw new OtaError('USAGE', 'the subscription is not open', {
+        hint: 'await ready() first, and do not use the subscription after close()'
+      })
+    }
+    return this.#components
   }
 
   releases(): readonly ReleaseInfo[] {
@@ -151,7 +141,7 @@ export class SubscriptionNode extends Resource {
 
   /** Returns false if it repeats the current vote. Throws as `draftVote`. */
   async vote(release: string, choice: VoteChoice, reason: string): Promise<boolean> {
-    const { participant } = this.#requireOpen()
+    const { participant } = this.components
     return await participant.vote({ release: fromZ32(release), choice, reason }, this.#nowMs())
   }
 
@@ -160,7 +150,7 @@ export class SubscriptionNode extends Resource {
   }
 
   peers(): readonly PeerInfo[] {
-    return this.#components === null ? [] : this.#components.gossip.peers().map(peerInfo)
+    return this.#components?.gossip.peers().map(peerInfo) ?? []
   }
 
   params(): ReleaseParams {
@@ -170,7 +160,7 @@ export class SubscriptionNode extends Resource {
 
   /** Suspends or resumes all network activity. */
   async setSuspended(isSuspended: boolean): Promise<void> {
-    const { gossip } = this.#requireOpen()
+    const { gossip } = this.components
     await (isSuspended ? gossip.suspend() : gossip.resume())
   }
 
@@ -182,7 +172,7 @@ export class SubscriptionNode extends Resource {
   /** Records the running release. Throws `USAGE` for an invalid id. */
   running(release: string | null, sinceMs?: number): void {
     if (release !== null) fromZ32(release)
-    const { memory } = this.#requireOpen()
+    const { memory } = this.components
     if (release === memory.value.running) return
     const context = this.#trialContext(release)
     memory.set(afterRunning(memory.value, release, { ...context, nowMs: sinceMs ?? context.nowMs }))
@@ -192,7 +182,7 @@ export class SubscriptionNode extends Resource {
 
   /** Records that a release failed. Throws `USAGE` for an invalid id. */
   failed(release: string, cause: FailureCause): void {
-    const { memory } = this.#requireOpen()
+    const { memory } = this.components
     const id = fromZ32(release)
     const context = this.#trialContext(release)
     memory.set(afterFailed(memory.value, { release, cause }, context))
@@ -200,8 +190,8 @@ export class SubscriptionNode extends Resource {
     this.#scheduleReconcile(0)
   }
 
-  #trialContext(release: string | null): { readonly nowMs: number; readonly resume: number } {
-    const { trustState } = this.#requireOpen().authority
+  #trialContext(release: string | null): TrialContext {
+    const { trustState } = this.components.authority
     const resume = release === null ? 0 : resumeNumber(trustState, fromZ32(release))
     return { nowMs: this.#nowMs(), resume }
   }
@@ -211,10 +201,9 @@ export class SubscriptionNode extends Resource {
     folder: string,
     options: Omit<TreeRequest, 'release' | 'artifact' | 'folder'>
   ): Promise<void> {
-    const { authority, store, memory } = this.#requireOpen()
+    const { authority, store, memory } = this.components
     const { trustState } = authority
-    const context = { trustState, admitted: this.#admitted(), halted: this.#halted }
-    const known = requirePermitted(name, context)
+    const known = requirePermitted(name, trustState, this.#admitted(), this.#halted)
     const artifact = requireArtifact(known, this.#platform)
     const release = toReleaseInfo(known, this.#platform)
     const onProgress = createProgressReporter(this.#io.clock, this.#events, release)
@@ -252,21 +241,11 @@ export class SubscriptionNode extends Resource {
   }
 
   #admitted(): readonly KnownRelease[] {
-    const { authority } = this.#requireOpen()
-    return admittedReleases(authority.trustState, this.#channel)
+    return admittedReleases(this.components.authority.trustState, this.#channel)
   }
 
   get #channel(): string {
     return this.#options.channel ?? 'stable'
-  }
-
-  #requireOpen(): Components {
-    if (this.#components === null || this.closing) {
-      throw new OtaError('USAGE', 'the subscription is not open', {
-        hint: 'await ready() first, and do not use the subscription after close()'
-      })
-    }
-    return this.#components
   }
 
   #scheduleReconcile(delayMs: number): void {
@@ -276,7 +255,7 @@ export class SubscriptionNode extends Resource {
   /** Decides now, publishes the resulting evidence and emits events. */
   reconcile(): Reconciled {
     const nowMs = this.#nowMs()
-    const { authority, memory, pool, gossip, participant, search } = this.#requireOpen()
+    const { authority, memory, pool, gossip, participant, search } = this.components
     const { trustState } = authority
     const clockSkewMs = gossip.clockSkewMs()
     const isSettled = gossip.settled(0)
@@ -317,25 +296,52 @@ export class SubscriptionNode extends Resource {
   }
 
   #input(nowMs: number, eras: EraFacts): DecideInput {
-    const { identity, memory, authority, pool, gossip } = this.#requireOpen()
+    const { identity, memory, authority, pool, gossip } = this.components
     const { trustState } = authority
     const steadyMs = this.#io.clock.steadyMs()
-    const observed = { peers: gossip.peers(), isInstalled: memory.value.running !== null }
-    const state = {
-      identity,
+    const { running, previous, failed, rollout, trial } = memory.value
+    const { key } = identity.pair
+    const observed = { peers: gossip.peers(), isInstalled: running !== null }
+    return {
+      nowMs,
       trustState,
       pool,
-      gossip,
-      persisted: memory.value,
-      staged: this.#staged,
-      eras,
-      platform: this.#platform,
-      channel: this.#channel,
-      sources: this.#sources.observe(observed.peers.length),
-      highest: authority.height(this.#channel),
-      trustSettled: this.#firstInstall.leftMs(trustState, observed, steadyMs) === 0
+      self: {
+        nodeKey: key,
+        // An app with no running release has nothing to report.
+        member: running !== null && pool.memberOf(key) !== null,
+        platform: this.#platform,
+        channel: this.#channel,
+        daemon: VERSION,
+        keyring: identity.keyring,
+        tier: 0,
+        level: 'auto',
+        hold: false,
+        pinned: null,
+        skipped: [],
+        applied: [],
+        absentFor: absentFor(rollout, nowMs),
+        eras
+      },
+      node: {
+        running: running === null ? null : fromZ32(running),
+        previous: previous === null ? null : fromZ32(previous),
+        quarantine: failed.map((name) => ({ release: fromZ32(name), why: 'own', retryAtMs: null })),
+        staged: this.#staged,
+        busy: null,
+        sources: this.#sources.observe(observed.peers.length),
+        highest: authority.height(this.#channel),
+        treatment: trial && { ...trial, release: fromZ32(trial.release) }
+      },
+      network: {
+        peers: observed.peers.length,
+        settledSince: (sinceMs, peers) => gossip.settled(steadyMs - (nowMs - sinceMs), peers),
+        coverage: (release, resume) => gossip.coverage(release, resume),
+        clockSkewMs: gossip.clockSkewMs(),
+        trustSettled: this.#firstInstall.leftMs(trustState, observed, steadyMs) === 0
+      },
+      memory: rollout
     }
-    return buildSubscriptionInput(state, { nowMs, steadyMs })
   }
 }
 
@@ -389,84 +395,15 @@ class CoalescingTimer {
   }
 }
 
-interface DecisionState extends Pick<NodeFacts, 'sources' | 'highest'> {
-  readonly identity: Identity
-  readonly trustState: TrustState
-  readonly pool: Pool
-  readonly gossip: GossipNetwork
-  readonly persisted: SubscriptionState
-  readonly staged: Bytes | null
-  readonly eras: EraFacts
-  readonly platform: string
-  readonly channel: string
-  readonly trustSettled: boolean
-}
-
-/** Builds the input for a subscription's rollout decision. */
-function buildSubscriptionInput(
-  state: DecisionState,
-  { nowMs, steadyMs }: { readonly nowMs: number; readonly steadyMs: number }
-): DecideInput {
-  const { identity, trustState, pool, gossip, persisted, eras } = state
-  const { running, previous, failed, rollout } = persisted
-  const { key } = identity.pair
-  return {
-    nowMs,
-    trustState,
-    pool,
-    self: {
-      nodeKey: key,
-      // An app with no running release has nothing to report.
-      member: running !== null && pool.memberOf(key) !== null,
-      platform: state.platform,
-      channel: state.channel,
-      daemon: VERSION,
-      keyring: identity.keyring,
-      tier: 0,
-      level: 'auto',
-      hold: false,
-      pinned: null,
-      skipped: [],
-      applied: [],
-      absentFor: absentFor(rollout, nowMs),
-      eras
-    },
-    node: {
-      running: running === null ? null : fromZ32(running),
-      previous: previous === null ? null : fromZ32(previous),
-      quarantine: failed.map((name) => ({ release: fromZ32(name), why: 'own', retryAtMs: null })),
-      staged: state.staged,
-      busy: null,
-      sources: state.sources,
-      highest: state.highest,
-      treatment: toTreatment(persisted)
-    },
-    network: {
-      peers: gossip.peers().length,
-      settledSince: (sinceMs, peers) => gossip.settled(steadyMs - (nowMs - sinceMs), peers),
-      coverage: (release, resume) => gossip.coverage(release, resume),
-      clockSkewMs: gossip.clockSkewMs(),
-      trustSettled: state.trustSettled
-    },
-    memory: rollout
-  }
-}
-
-interface PermissionContext {
-  readonly trustState: TrustState
-  /** The channel's admitted releases. */
-  readonly admitted: readonly KnownRelease[]
-  /** Ids of halted releases. */
-  readonly halted: readonly Bytes[]
-}
-
 /**
  * Returns the release if it may be fetched under the current trust. Throws
  * `THRESHOLD_NOT_MET`, or `HALTED` if the fleet or a quorum stopped it.
  */
 function requirePermitted(
   name: string,
-  { trustState, admitted, halted }: PermissionContext
+  trustState: TrustState,
+  admitted: readonly KnownRelease[],
+  halted: readonly Bytes[]
 ): KnownRelease {
   const id = fromZ32(name)
   const known = admitted.find((candidate) => equal(candidate.id, id))
@@ -529,8 +466,6 @@ export function subscriptionTime(
   }
 }
 
-const maxFailedReleases = 8
-
 interface TrialContext {
   readonly nowMs: number
   /** The rollout's resume number. */
@@ -578,9 +513,4 @@ export function afterFailed(
     },
     ...(running === release ? { running: previous, previous: null } : {})
   }
-}
-
-/** Converts the trial to the form that rollout decisions use. */
-function toTreatment({ trial }: SubscriptionState): Treatment | null {
-  return trial && { ...trial, release: fromZ32(trial.release) }
 }

@@ -12,9 +12,8 @@ import { fromZ32, toZ32 } from '../../core/trust/z32.ts'
 import { selectArtifact } from '../../core/rollout/decide/select-artifact.ts'
 import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
 import { admittedReleases, compareOrder } from '../../core/trust/state/release-order.ts'
-import { errorMessage, isOtaError, OtaError } from '../../core/base/errors.ts'
-import type { Artifact, CoreRef } from '../../core/records/authority/release.ts'
-import { authorityDigest } from '../../core/trust/queries/state-digest.ts'
+import { errorMessage, isOtaError, OtaError, attempt } from '../../core/base/errors.ts'
+import type { Artifact } from '../../core/records/authority/release.ts'
 import { createIo, type Components } from '../subscribe/components.ts'
 import { EventStream } from '../subscribe/event-stream.ts'
 import { restoreReceipts } from '../subscribe/report-receipts.ts'
@@ -34,11 +33,20 @@ import {
 } from './state.ts'
 import type { CheckResult } from './types.ts'
 import type { SessionDeps } from './dependencies.ts'
+import { coresOf } from '../../core/records/authority/platforms.ts'
+import { peerAgreement } from '../../net/replica/network.ts'
 
 /** A turn can take several decisions, each of which needs a sync after the one before. */
 const syncsMax = 6
 /** A program that has been online this long can rely on the normal timers. */
 const briefMs = 2 * MINUTE
+const pollMs = 50
+/** Evidence arrives in bursts. A pause of this length suggests that the last one has ended. */
+const quietMs = 300
+/** Bounds each wait, since a peer may never agree and a busy network is never quiet. */
+const stepMsMax = 3 * SECOND
+/** Longer than the time that gossip allows a round's pushes to arrive. */
+const roundsMsMax = 6 * SECOND
 
 /** One period online: reports the shared state to the fleet and applies the fleet's decisions. */
 export class Session extends Resource {
@@ -103,7 +111,7 @@ export class Session extends Resource {
   async poll(state: UpdaterState, signal: AbortSignal): Promise<CheckResult> {
     const isDue = this.#isDecisionDue || this.#metrics.isObserving
     if (!isDue && this.#decidedFor === JSON.stringify(state)) return this.#result
-    const agreement = peerAgreement(this.#node.components)
+    const agreement = agreementOf(this.#node.components)
     if (agreement.includes(true) && this.#result.status === 'offline') {
       return await this.check(signal)
     }
@@ -121,8 +129,8 @@ export class Session extends Resource {
     if (result.status !== 'available' || result.release.id !== id) return
     const lock = await store.locked(() => store.hold(id))
     try {
-      const deps = { ...this.#deps, node: this.#node, platform: this.#platform }
-      const failure = await downloadVersion(deps, release, signal)
+      const source = { node: this.#node, platform: this.#platform }
+      const failure = await downloadVersion(this.#deps, source, release, signal)
       await this.#decide((state) => {
         if (failure !== null) return afterFailure(state, failure, options.bundled !== undefined)
         if (state.current?.id === id) return state
@@ -285,14 +293,10 @@ function isBlocked({ decision }: Reconciled, release: string): boolean {
   return decision.conditions.some((entry) => entry.ok === false && blocking.includes(entry.id))
 }
 
-interface DownloadDeps extends SessionDeps {
-  readonly node: SubscriptionNode
-  readonly platform: string
-}
-
 /** Returns a failure if the app or the release's own command rejects it. Throws as `fetch`. */
 async function downloadVersion(
-  { store, options, emit, node, platform }: DownloadDeps,
+  { store, options, emit }: SessionDeps,
+  { node, platform }: { readonly node: SubscriptionNode; readonly platform: string },
   { id, label, channel }: ReleaseInfo,
   signal: AbortSignal
 ): Promise<Failure | null> {
@@ -310,18 +314,15 @@ async function downloadVersion(
   const reuse = current === null && options.bundled !== undefined ? [options.bundled] : []
   const others = [...artifacts].flatMap(([name, artifact]) => (name === id ? [] : [artifact]))
   const path = store.path('versions', id)
-  const reject = (error: OtaError): Failure => {
-    emit({ tag: 'error', error })
+  const reject = (cause: OtaError): Failure => {
+    emit({ tag: 'error', error: cause })
     return { id: randomUUID(), release: id, cause: 'health' }
   }
-  try {
-    await node.fetch(id, path, { signal, bases, reuse, others, overwrite: true })
-  } catch (error) {
-    if (isOtaError(error, 'HEALTH_FAILED')) return reject(error)
-    throw error
-  }
+  const request = { signal, bases, reuse, others, overwrite: true }
+  const error = await attempt(() => node.fetch(id, path, request), 'HEALTH_FAILED')
+  if (isOtaError(error)) return reject(error)
 
-  const kept = [id, ...local].flatMap((name) => coresOf(artifacts.get(name)))
+  const kept = [id, ...local].flatMap((name) => artifacts.get(name) ?? []).flatMap(coresOf)
   const keptKeys = new Set(kept.map(({ key }) => toHex(key)))
   for (const core of others.flatMap(coresOf)) {
     if (!keptKeys.has(toHex(core.key))) await node.components.store.drop(core)
@@ -335,21 +336,6 @@ async function downloadVersion(
     return reject(new OtaError('HEALTH_FAILED', text, { cause }))
   }
 }
-
-function coresOf(artifact: Artifact | undefined): readonly CoreRef[] {
-  if (artifact === undefined) return []
-  return artifact.patch === null ? [artifact.tree] : [artifact.tree, artifact.patch]
-}
-
-// Synchronises with peers on demand, because periodic rounds are too slow for a short run.
-
-const pollMs = 50
-/** Evidence arrives in bursts. A pause of this length suggests that the last one has ended. */
-const quietMs = 300
-/** Bounds each wait, since a peer may never agree and a busy network is never quiet. */
-const stepMsMax = 3 * SECOND
-/** Longer than the time that gossip allows a round's pushes to arrive. */
-const roundsMsMax = 6 * SECOND
 
 /** Polls `condition`. Returns false on abort or after `limitMs`. */
 async function waitUntil(
@@ -366,23 +352,23 @@ async function waitUntil(
 }
 
 /** For each connected peer, whether it has the same statements. Empty until a trust is known. */
-function peerAgreement({ authority: { trustState }, gossip }: Components): readonly boolean[] {
-  const peers = gossip.peers().filter(({ ready }) => ready)
-  if (trustState.trust === null || peers.length === 0) return []
-  const own = authorityDigest(trustState)
-  return peers.map(({ digest }) => digest !== null && equal(digest, own))
+function agreementOf({ authority: { trustState }, gossip }: Components): readonly boolean[] {
+  return trustState.trust === null ? [] : peerAgreement(gossip, trustState)
 }
 
-/** Exchanges statements and evidence in both directions. Returns false if `signal` aborts first. */
+/**
+ * Exchanges statements and evidence in both directions, because periodic rounds are too slow for a
+ * short run. Returns false if `signal` aborts first.
+ */
 async function syncWithPeers(components: Components, signal: AbortSignal): Promise<boolean> {
   const { gossip } = components
-  if (!(await waitUntil(() => peerAgreement(components).includes(true), signal))) return false
+  if (!(await waitUntil(() => agreementOf(components).includes(true), signal))) return false
   let changedMs = performance.now()
   const unsubscribe = gossip.onChange(() => {
     changedMs = performance.now()
   })
   const isQuiet = (): boolean =>
-    performance.now() >= changedMs + quietMs && !peerAgreement(components).includes(false)
+    performance.now() >= changedMs + quietMs && !agreementOf(components).includes(false)
   await waitUntil(isQuiet, signal, stepMsMax)
   unsubscribe()
   const sinceMs = Math.floor(performance.now())

@@ -1,32 +1,24 @@
 import { alloc, equal, toHex, type Bytes } from '../../core/base/bytes.ts'
-import { isOtaError } from '../../core/base/errors.ts'
 import { decodeMembership } from '../../core/records/authority/membership.ts'
 import { isPrivate } from '../../core/records/authority/privacy.ts'
 import type { Trust } from '../../core/records/authority/trust.ts'
-import type { Heads } from '../../core/records/frames/authority.ts'
+import type { Heads, AuthId } from '../../core/records/frames/authority.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { verifyMembership } from '../../core/trust/membership.ts'
 import { findRevoke } from '../../core/trust/revocations.ts'
 import { readerKeys, signerRoles } from '../../core/trust/private/readers.ts'
 import { isBelowCheckpoint } from '../../core/trust/state/derive-state.ts'
 import { authorityDigest } from '../../core/trust/queries/state-digest.ts'
-import type { AuthoritySource } from './context.ts'
+import type { Authority } from '../../core/authority/authority.ts'
+import { orNull } from '../../core/base/errors.ts'
 
 /** The members of the authority that gossip uses. */
-export interface GossipAuthority extends Omit<
-  AuthoritySource,
-  | 'heads'
-  | 'access'
-  | 'privacy'
-  | 'isSignerKey'
-  | 'isOpen'
-  | 'protoLow'
-  | 'member'
-  | 'membershipRules'
-  | 'grounds'
-> {
-  readonly trustState: TrustState
-}
+export type GossipAuthority = Pick<
+  Authority,
+  'trustState' | 'intake' | 'list' | 'read' | 'wants' | 'hadDigest' | 'height' | 'onChange'
+>
+
+export type AuthoritySource = ReturnType<typeof createAuthoritySource>
 
 const emptyHeads: Heads = { trustVersion: 0, digest: alloc(32) }
 
@@ -41,8 +33,8 @@ function signerKeysOf({ trust }: TrustState): ReadonlySet<string> {
   return keys
 }
 
-/** Adapts the authority to `AuthoritySource`, computing the digest once per trust state. */
-export function createAuthoritySource(authority: GossipAuthority): AuthoritySource {
+/** The view of the authority that gossip needs. It computes the digest once per trust state. */
+export function createAuthoritySource(authority: GossipAuthority) {
   let cachedState: TrustState | null = null
   let heads = emptyHeads
   const currentHeads = (): Heads => {
@@ -55,31 +47,36 @@ export function createAuthoritySource(authority: GossipAuthority): AuthoritySour
     return heads
   }
   return {
+    /** Version of the trust (0: none yet) and authority digest. */
     heads: currentHeads,
     access: () => authority.trustState.trust?.body.access ?? 'any',
-    privacy() {
+    /** `unknown` until there is a trust, and until it has reached the join string's checkpoint. */
+    privacy(): 'unknown' | 'public' | 'private' {
       const { trustState } = authority
       if (trustState.trust === null || isBelowCheckpoint(trustState)) return 'unknown'
       return isPrivate(trustState.trust.body) ? 'private' : 'public'
     },
-    isSignerKey: (key) => signerKeysOf(authority.trustState).has(toHex(key)),
+    /** Whether the trust lists this feed, or a signer with this reader key. */
+    isSignerKey: (key: Bytes) => signerKeysOf(authority.trustState).has(toHex(key)),
+    /** Whether nodes report without an invite. */
     isOpen: () => authority.trustState.trust?.body.membership === 'open',
+    /** Minimum protocol version required by the trust. */
     protoLow: () => authority.trustState.trust?.body.protoLow ?? 0,
-    member(wire, nowMs) {
-      try {
-        const result = verifyMembership(authority.trustState, decodeMembership(wire), nowMs)
-        return result.tag === 'member' ? result.certificate.node : null
-      } catch (error) {
-        if (!isOtaError(error)) throw error
-        return null
-      }
+    /** Returns the reporting key of an encoded membership, or null if the trust rejects it. */
+    member(wire: Bytes, nowMs: number): Bytes | null {
+      const result = orNull(() =>
+        verifyMembership(authority.trustState, decodeMembership(wire), nowMs)
+      )
+      return result?.tag === 'member' ? result.certificate.node : null
     },
-    membershipRules() {
+    /** Changes whenever a membership may have ended. Empty until there is a trust. */
+    membershipRules(): string {
       const { trust, revokes } = authority.trustState
       // Under one trust, revokes are only ever added.
       return trust === null ? '' : `${toHex(trust.id)} ${revokes.length}`
     },
-    grounds(membership, peerTrust) {
+    /** What a peer needs to learn that its access has ended: the current trust and its revoke. */
+    grounds(membership: Bytes | null, peerTrust: number): readonly AuthId[] {
       const { trustState } = authority
       const { trust } = trustState
       const ids: (Bytes | undefined)[] = [
@@ -91,12 +88,13 @@ export function createAuthoritySource(authority: GossipAuthority): AuthoritySour
       const offered = authority.list(peerTrust)
       return ids.flatMap((id) => offered.filter((offer) => id !== undefined && equal(offer.id, id)))
     },
-    intake: (bytes, from) => authority.intake(bytes, from),
-    list: (peerTrust) => authority.list(peerTrust),
-    read: (id) => authority.read(id),
-    wants: (ids) => authority.wants(ids),
-    hadDigest: (digest) => equal(currentHeads().digest, digest) || authority.hadDigest(digest),
-    height: (channel) => authority.height(channel),
-    onChange: (fn) => authority.onChange(fn)
+    intake: (bytes: Bytes, from: string) => authority.intake(bytes, from),
+    list: (peerTrust: number) => authority.list(peerTrust),
+    read: (id: Bytes) => authority.read(id),
+    wants: (ids: readonly AuthId[]) => authority.wants(ids),
+    hadDigest: (digest: Bytes) =>
+      equal(currentHeads().digest, digest) || authority.hadDigest(digest),
+    height: (channel: string) => authority.height(channel),
+    onChange: (fn: () => void) => authority.onChange(fn)
   }
 }

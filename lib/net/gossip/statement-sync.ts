@@ -101,16 +101,14 @@ export class StatementSync {
 
   joined(peer: Peer): void {
     const { clock } = this.#context
-    const rate = (burst: number, perSecond: number): TokenBucket =>
-      new TokenBucket(clock, { burst, perSecond: () => perSecond })
     this.#requests.joined(peer)
     this.#states.set(peer, {
       serveQueue: [],
       serveSinceMs: 0,
-      idsOut: rate(3, 0.2),
-      idsIn: rate(5, 0.25),
-      authOut: rate(16, 0.4),
-      headsOut: rate(3, 1),
+      idsOut: new TokenBucket(clock, 3, 0.2),
+      idsIn: new TokenBucket(clock, 5, 0.25),
+      authOut: new TokenBucket(clock, 16, 0.4),
+      headsOut: new TokenBucket(clock, 3, 1),
       sentDigest: toHex(this.#heads.digest),
       lastPair: '',
       lastPairMs: 0,
@@ -291,9 +289,7 @@ export class StatementSync {
   /** Whether a low-priority peer should still yield to others. The wait is bounded. */
   #shouldYield({ serveSinceMs }: State): boolean {
     if (this.#context.clock.steadyMs() >= serveSinceMs + maxLowPriorityWaitMs) return false
-    return [...this.#states].some(([peer, { serveQueue }]) => {
-      return serveQueue.length > 0 && !peer.isBehind
-    })
+    return [...this.#states].some(([peer, state]) => state.serveQueue.length > 0 && !peer.isBehind)
   }
 
   #serve(peer: Peer, state: State): void {

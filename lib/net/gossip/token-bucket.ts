@@ -1,23 +1,18 @@
 import type { Clock } from '../../core/base/ports.ts'
 
-export interface TokenRate {
-  /** Capacity and initial number of tokens. */
-  readonly burst: number
-  /** Refill rate. A function, because rates scale with the rollout's `settle` time. */
-  readonly perSecond: () => number
-}
-
 /** A token bucket rate limiter. */
 export class TokenBucket {
   readonly #clock: Clock
-  readonly #rate: TokenRate
+  readonly #burst: number
+  readonly #perSecond: () => number
   #tokens: number
   #refilledMs: number
 
-  constructor(clock: Clock, rate: TokenRate) {
+  /** Starts with `burst` tokens. A rate that scales with the plan's `settle` is a function. */
+  constructor(clock: Clock, burst: number, perSecond: number | (() => number)) {
     this.#clock = clock
-    this.#rate = rate
-    this.#tokens = rate.burst
+    this.#burst = this.#tokens = burst
+    this.#perSecond = typeof perSecond === 'number' ? () => perSecond : perSecond
     this.#refilledMs = clock.steadyMs()
   }
 
@@ -40,14 +35,14 @@ export class TokenBucket {
   /** Time until `count` tokens, capped at the burst, are available. */
   waitMs(count = 1): number {
     this.#refill()
-    const missing = Math.max(0, Math.min(count, this.#rate.burst) - this.#tokens)
-    return Math.ceil((missing / this.#rate.perSecond()) * 1_000)
+    const missing = Math.max(0, Math.min(count, this.#burst) - this.#tokens)
+    return Math.ceil((missing / this.#perSecond()) * 1_000)
   }
 
   #refill(): void {
     const nowMs = this.#clock.steadyMs()
-    const gained = ((nowMs - this.#refilledMs) / 1_000) * this.#rate.perSecond()
-    this.#tokens = Math.min(this.#rate.burst, this.#tokens + gained)
+    const gained = ((nowMs - this.#refilledMs) / 1_000) * this.#perSecond()
+    this.#tokens = Math.min(this.#burst, this.#tokens + gained)
     this.#refilledMs = nowMs
   }
 }

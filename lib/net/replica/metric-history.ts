@@ -1,5 +1,5 @@
 import { fromText, toText } from '../../core/base/bytes.ts'
-import { isOtaError } from '../../core/base/errors.ts'
+import { isOtaError, attempt, orNull } from '../../core/base/errors.ts'
 import type { Disk, Log } from '../../core/base/ports.ts'
 import { HOUR } from '../../core/base/units.ts'
 import type { MetricMeasurements } from '../../core/rollout/decide/input.ts'
@@ -56,27 +56,22 @@ export class MetricHistory {
   /** Spans that began before this time take no more readings. */
   #openFromMs: number
 
-  private constructor(disk: Disk, log: Log, file: { path: string; spans: Span[] }) {
+  private constructor(disk: Disk, log: Log, path: string, spans: Span[]) {
     this.#disk = disk
     this.#log = log
-    this.#path = file.path
-    this.#spans = file.spans
-    this.#openFromMs = file.spans.at(-1)?.fromMs ?? 0
+    this.#path = path
+    this.#spans = spans
+    this.#openFromMs = spans.at(-1)?.fromMs ?? 0
   }
 
   /** An unreadable file is logged and treated as empty. */
   static async open(disk: Disk, log: Log, path: string): Promise<MetricHistory> {
-    try {
+    const spans = await orNull(async () => {
       const bytes = await disk.read(path)
-      return new MetricHistory(disk, log, {
-        path,
-        spans: bytes === null ? [] : decodeSpans(toText(bytes))
-      })
-    } catch (error) {
-      if (!isOtaError(error)) throw error
-      log('readings-unread', { path })
-      return new MetricHistory(disk, log, { path, spans: [] })
-    }
+      return bytes === null ? [] : decodeSpans(toText(bytes))
+    })
+    if (spans === null) log('readings-unread', { path })
+    return new MetricHistory(disk, log, path, spans ?? [])
   }
 
   /** Moves the spans along with the enrolments after a clock jump. */
@@ -118,12 +113,11 @@ export class MetricHistory {
 
   /** A failed write is logged. */
   async save(): Promise<void> {
-    try {
-      await this.#disk.writeDurable(this.#path, fromText(encodeSpans(this.#spans)))
-    } catch (error) {
-      if (!isOtaError(error)) throw error
-      this.#log('readings-not-kept', { path: this.#path, code: error.code })
-    }
+    const path = this.#path
+    const error = await attempt(() =>
+      this.#disk.writeDurable(path, fromText(encodeSpans(this.#spans)))
+    )
+    if (isOtaError(error)) this.#log('readings-not-kept', { path, code: error.code })
   }
 
   /**

@@ -118,7 +118,7 @@ export class RolloutObserver {
   poll(list: NodeList = this.nodes.read()): readonly ChannelStatus[] {
     const { releases } = this.#authority.trustState
     const channels = [...new Set(releases.map(({ body }) => body.channel))]
-    const rows = channels.flatMap((channel) => this.#pollChannel(channel, list))
+    const rows = channels.flatMap((channel) => this.#pollChannel(channel, list) ?? [])
     const steadyMs = this.#publisher.clock.steadyMs()
     const isOpen = rows.some(({ release }) => this.outcomeOf(release) === null)
     if (isOpen && list.peers > 0 && steadyMs >= this.#syncedMs + syncIntervalMs) {
@@ -179,10 +179,10 @@ export class RolloutObserver {
     }
   }
 
-  #pollChannel(channel: string, list: NodeList): readonly ChannelStatus[] {
+  #pollChannel(channel: string, list: NodeList): ChannelStatus | null {
     const { atMs: nowMs } = list
     const evaluated = this.#evaluate(channel, nowMs)
-    if (evaluated === null) return []
+    if (evaluated === null) return null
     const { trustState } = this.#authority
     const { pool } = this.#peer
     const { facts, view } = evaluated
@@ -209,27 +209,25 @@ export class RolloutObserver {
       ...describeProgress(observed, evaluated, state, this.#ratesOf(observed)),
       inService
     }
-    return [
-      {
-        channel,
-        release,
-        view,
-        state,
-        stateAgeMs: this.#stateAgeMs(channel, `${hex} ${state}`),
-        summary: progress.summary,
-        progress,
-        nodeRows,
-        nodes: progress.nodes,
-        running: progress.running,
-        halted: state === 'halted' || state === 'aborted',
-        completed: state === 'completed',
-        aborted: state === 'aborted',
-        brakes: pool.brakes(hex, nowMs),
-        attested: artifacts.map((_, index) => pool.attestations(hex, index, nowMs)),
-        attestNeed: Math.max(attestNeeded(trustState), policy.approvals.attest),
-        approvals
-      }
-    ]
+    return {
+      channel,
+      release,
+      view,
+      state,
+      stateAgeMs: this.#stateAgeMs(channel, `${hex} ${state}`),
+      summary: progress.summary,
+      progress,
+      nodeRows,
+      nodes: progress.nodes,
+      running: progress.running,
+      halted: state === 'halted' || state === 'aborted',
+      completed: state === 'completed',
+      aborted: state === 'aborted',
+      brakes: pool.brakes(hex, nowMs),
+      attested: artifacts.map((_, index) => pool.attestations(hex, index, nowMs)),
+      attestNeed: Math.max(attestNeeded(trustState), policy.approvals.attest),
+      approvals
+    }
   }
 
   /** Nodes stop reporting a comparison when they retry, restart or hear of a newer release. */

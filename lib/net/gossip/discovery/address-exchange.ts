@@ -120,8 +120,7 @@ export class AddressExchange {
   handleAddresses(sender: Peer, { cannotDial, peers }: Addresses): void {
     if (!this.#isRunning) return
     const { clock } = this.#context
-    const bucket =
-      this.#buckets.get(sender) ?? new TokenBucket(clock, { burst: 64, perSecond: () => 0.2 })
+    const bucket = this.#buckets.get(sender) ?? new TokenBucket(clock, 64, 0.2)
     this.#buckets.set(sender, bucket)
     for (const peer of peers.slice(0, bucket.takeSome(peers.length))) {
       const host = hostToDial(peer.host, sender.host)

@@ -48,10 +48,7 @@ export class PeerExchange {
   }
 
   joined(peer: Peer): void {
-    this.#buckets.set(
-      peer,
-      new TokenBucket(this.#context.clock, { burst: 2, perSecond: () => 0.1 })
-    )
+    this.#buckets.set(peer, new TokenBucket(this.#context.clock, 2, 0.1))
     if (this.#needsPeers()) peer.send(FRAME.exchange, encodeExchange([]))
   }
 

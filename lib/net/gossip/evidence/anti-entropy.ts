@@ -109,13 +109,10 @@ export class AntiEntropy {
 
   joined(peer: Peer): void {
     this.noteActivity()
-    const scaledBucket = (burst: number, perTenSeconds: number): TokenBucket =>
-      new TokenBucket(this.#context.clock, {
-        burst,
-        perSecond: () => (perTenSeconds * SECOND) / this.#context.scaled(10 * SECOND)
-      })
-    const sums = scaledBucket(2 * firstFrames, 1)
-    const steps = scaledBucket(4 * firstFrames * sumMax, sumMax)
+    const { clock } = this.#context
+    const perSecond = (): number => SECOND / this.#context.scaled(10 * SECOND)
+    const sums = new TokenBucket(clock, 2 * firstFrames, perSecond)
+    const steps = new TokenBucket(clock, 4 * firstFrames * sumMax, () => sumMax * perSecond())
     const initial = { hasBegun: false, offset: 0, startedMs: null, differs: false }
     this.#states.set(peer, { sums, steps, ...initial })
   }
@@ -163,9 +160,8 @@ export class AntiEntropy {
   }
 
   /** Reconciles one set that is known to differ, skipping the SUM step. */
-  syncSet(peer: Peer, set: SetRef): void {
-    const local = bucketFingerprints(peer, this.#view(set))
-    peer.send(FRAME.buckets, encodeBuckets({ set, fingerprints: local }))
+  syncSet(peer: Peer, set: SetRef, view = this.#view(set)): void {
+    peer.send(FRAME.buckets, encodeBuckets({ set, fingerprints: bucketFingerprints(peer, view) }))
   }
 
   /** Handles SUM. Returns false if the frame was dropped by the rate limit. */
@@ -177,10 +173,7 @@ export class AntiEntropy {
       const view = views.get(setKey(remote.set)) ?? emptySet(remote.set)
       const local = summarizeSet(peer, view)
       if (local.count === remote.count && equal(local.fingerprint, remote.fingerprint)) continue
-      peer.send(
-        FRAME.buckets,
-        encodeBuckets({ set: remote.set, fingerprints: bucketFingerprints(peer, view) })
-      )
+      this.syncSet(peer, remote.set, view)
     }
     return true
   }
@@ -285,8 +278,7 @@ export class AntiEntropy {
       this.#slowdown = Math.min(maxSlowdown, this.#slowdown * backoffFactor)
       const counted = [...this.#states.keys()].filter((peer) => peer.counted)
       // Half of the rounds go to peers that count towards settling, preferring members.
-      const [peer] =
-        this.#context.random.next() < 0.5 ? samplePeers(this.#context.random, counted, 1) : []
+      const [peer] = random.next() < 0.5 ? samplePeers(random, counted, 1) : []
       if (peer === undefined) this.startSome(1)
       else this.start(peer)
       this.#schedule()

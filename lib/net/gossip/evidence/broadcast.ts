@@ -16,7 +16,6 @@ import {
 } from '../../../core/records/frames/evidence.ts'
 import { FRAME } from '../../../core/records/frames/frame-numbers.ts'
 import { fromSetKey, setKey } from '../../../core/records/frames/set-ref.ts'
-import type { Clock } from '../../../core/base/ports.ts'
 import { TokenBucket } from '../token-bucket.ts'
 import { TimerGroup } from '../timer-group.ts'
 import { storesEvidence, type Peer } from '../peer.ts'
@@ -34,6 +33,9 @@ const advertisedMax = 2_048
 const recentMs = 10 * SECOND
 const recentMax = 512
 const inboxMax = 1_024
+/** How many ignored items are kept for a retry, and for how long. */
+const ignoredMax = 64
+const ignoredMs = MINUTE
 /** Items a peer may push beyond its rate limit in reply to one IDS frame. */
 const idsCredit = 1_024
 /** Limit on the memberships remembered as sent to a peer. */
@@ -65,7 +67,8 @@ export class Broadcast {
   readonly #penalize: (peer: Peer, reason: string) => void
   readonly #states = new Map<Peer, State>()
   readonly #verifyLimit: TokenBucket
-  readonly #retryBuffer: RetryBuffer
+  /** Items that the pool ignored. They may precede the trust, release or membership they need. */
+  readonly #ignored: { readonly item: Bytes; readonly atMs: number }[] = []
   readonly #timers: TimerGroup
   /** The ids of items that the pool holds, by their bytes. */
   readonly #recent = new Map<string, Bytes>()
@@ -76,8 +79,7 @@ export class Broadcast {
   constructor(context: GossipContext, penalize: (peer: Peer, reason: string) => void) {
     this.#context = context
     this.#penalize = penalize
-    this.#verifyLimit = fixedRateBucket(context, verifyPerSecondMax, verifyPerSecondMax)
-    this.#retryBuffer = new RetryBuffer(context.clock)
+    this.#verifyLimit = new TokenBucket(context.clock, verifyPerSecondMax, verifyPerSecondMax)
     this.#timers = new TimerGroup(context.clock)
     this.wantList = new WantList(context, (peer, count) => this.grantCredit(peer, count))
   }
@@ -91,7 +93,7 @@ export class Broadcast {
   joined(peer: Peer): void {
     this.wantList.joined(peer)
     this.#batchPeers = null
-    const listed = { burst: 2_048, perSecond: () => 2_048_000 / this.#context.scaled(10 * SECOND) }
+    const { clock } = this.#context
     this.#states.set(peer, {
       advertised: new Map(),
       haves: new Map(),
@@ -99,14 +101,10 @@ export class Broadcast {
       sentMemberships: new Set(),
       inbox: [],
       credit: 0,
-      statements: fixedRateBucket(this.#context, 200, 40),
-      listed: new TokenBucket(this.#context.clock, listed),
-      served: fixedRateBucket(this.#context, 2 * haveMax, haveMax),
-      verified: fixedRateBucket(
-        this.#context,
-        2 * verifyPerPeerPerSecondMax,
-        verifyPerPeerPerSecondMax
-      )
+      statements: new TokenBucket(clock, 200, 40),
+      listed: new TokenBucket(clock, 2_048, () => 2_048_000 / this.#context.scaled(10 * SECOND)),
+      served: new TokenBucket(clock, 2 * haveMax, haveMax),
+      verified: new TokenBucket(clock, 2 * verifyPerPeerPerSecondMax, verifyPerPeerPerSecondMax)
     })
   }
 
@@ -207,7 +205,9 @@ export class Broadcast {
     this.wantList.clearIgnored()
     this.#recent.clear()
     this.#timers.once('deferred', 50, () => {
-      for (const item of this.#retryBuffer.takeAll()) this.#offer(null, item)
+      const nowMs = this.#context.clock.steadyMs()
+      for (const { item, atMs } of this.#ignored.splice(0))
+        if (nowMs < atMs + ignoredMs) this.#offer(null, item)
     })
   }
 
@@ -255,7 +255,8 @@ export class Broadcast {
         break
       case 'ignored':
         if (peer === null) break
-        this.#retryBuffer.add(item)
+        this.#ignored.push({ item, atMs: this.#context.clock.steadyMs() })
+        if (this.#ignored.length > ignoredMax) this.#ignored.shift()
         if (id !== null) this.wantList.markIgnored(peer, id)
         break
       case 'rejected':
@@ -324,37 +325,5 @@ export class Broadcast {
       return fromHex(sid)
     })
     peer.send(FRAME.have, encodeHave({ set: fromSetKey(name), sids }))
-  }
-}
-
-function fixedRateBucket(context: GossipContext, burst: number, perSecond: number): TokenBucket {
-  return new TokenBucket(context.clock, { burst, perSecond: () => perSecond })
-}
-
-const maxItems = 64
-const maxAgeMs = MINUTE
-
-/**
- * Evidence can arrive before the trust, release or membership needed to validate it. Items that the
- * pool ignored are kept here for a minute and retried when any of those changes.
- */
-class RetryBuffer {
-  readonly #clock: Clock
-  readonly #entries: { readonly item: Bytes; readonly atMs: number }[] = []
-
-  constructor(clock: Clock) {
-    this.#clock = clock
-  }
-
-  add(item: Bytes): void {
-    this.#entries.push({ item, atMs: this.#clock.steadyMs() })
-    if (this.#entries.length > maxItems) this.#entries.shift()
-  }
-
-  /** Empties the buffer and returns the items that have not expired. */
-  takeAll(): readonly Bytes[] {
-    const nowMs = this.#clock.steadyMs()
-    const entries = this.#entries.splice(0)
-    return entries.filter(({ atMs }) => nowMs < atMs + maxAgeMs).map(({ item }) => item)
   }
 }

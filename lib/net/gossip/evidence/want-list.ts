@@ -62,10 +62,7 @@ export class WantList {
   }
 
   joined(peer: Peer): void {
-    const requestLimit = new TokenBucket(this.#context.clock, {
-      burst: haveMax,
-      perSecond: () => haveMax
-    })
+    const requestLimit = new TokenBucket(this.#context.clock, haveMax, haveMax)
     this.#states.set(peer, { wants: new Map(), ignored: new Map(), requestLimit })
   }
 

@@ -1,7 +1,7 @@
 import { SECOND, HOUR, MINUTE } from '../../../core/base/units.ts'
 import { toHex, type Bytes } from '../../../core/base/bytes.ts'
 import type { SetRef } from '../../../core/records/frames/set-ref.ts'
-import type { GossipContext, AuthoritySource } from '../context.ts'
+import type { GossipContext } from '../context.ts'
 import type { PeerCache } from '../discovery/peer-cache.ts'
 import type { SwarmAdapter } from '../discovery/swarm.ts'
 import type { ConnectionManager } from '../connection-manager.ts'
@@ -11,6 +11,7 @@ import type { FrameHandlers } from '../frame-dispatch.ts'
 import type { OnError } from '../discovery/joined-topics.ts'
 import { decodeEvidence } from '../../../core/records/evidence/envelope.ts'
 import { orNull } from '../../../core/base/errors.ts'
+import type { AuthoritySource } from '../authority-source.ts'
 
 /** A whole fleet goes stale at the same moment and must not reconnect all at once. */
 const jitterMs = 30 * SECOND

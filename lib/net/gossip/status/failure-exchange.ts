@@ -16,9 +16,6 @@ import type { Peer } from '../peer.ts'
 import { TokenBucket } from '../token-bucket.ts'
 
 const knownRequestsMax = 256
-/** Limits on the requests that a node relays or answers. */
-const peerRate = { burst: 8, perSecond: () => 0.5 }
-const totalRate = { burst: 16, perSecond: () => 2 }
 
 export interface FailureSource {
   readonly pair: KeyPair
@@ -37,12 +34,13 @@ export class FailureExchange {
   readonly #links = new Map<Peer, TokenBucket>()
   /** Where the answer to each recent request goes; null once it has gone. */
   readonly #requests = new Map<string, Receiver | null>()
+  /** Limits the requests that a node relays or answers, as `#links` does for each peer. */
   readonly #limit: TokenBucket
   #source: FailureSource | null = null
 
   constructor(context: GossipContext) {
     this.#context = context
-    this.#limit = new TokenBucket(context.clock, totalRate)
+    this.#limit = new TokenBucket(context.clock, 16, 2)
   }
 
   /** Starts to answer the requests for this node. */
@@ -59,7 +57,7 @@ export class FailureExchange {
 
   joined(peer: Peer): void {
     if (((peer.hello?.features ?? 0) & HELLO_FEATURE.privacy) === 0) return
-    this.#links.set(peer, new TokenBucket(this.#context.clock, peerRate))
+    this.#links.set(peer, new TokenBucket(this.#context.clock, 8, 0.5))
   }
 
   left(peer: Peer): void {

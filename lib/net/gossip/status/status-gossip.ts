@@ -81,8 +81,8 @@ export class StatusGossip {
     this.#context = context
     this.#routing = routing
     this.#timers = new TimerGroup(clock)
-    this.#pollLimit = this.#bucket(32, 2)
-    this.#verifyLimit = this.#bucket(4 * statusRecordsMax, 500)
+    this.#pollLimit = new TokenBucket(clock, 32, 2)
+    this.#verifyLimit = new TokenBucket(clock, 4 * statusRecordsMax, 500)
     this.table = new StatusTable(clock, network, (key) => pool.memberOf?.(key) !== null)
   }
 
@@ -119,8 +119,8 @@ export class StatusGossip {
       offered: 0,
       forwardUntilMs: -Infinity,
       outbox: new Set(),
-      records: this.#bucket(3 * statusRecordsMax, 200),
-      polls: this.#bucket(16, 1)
+      records: new TokenBucket(this.#context.clock, 3 * statusRecordsMax, 200),
+      polls: new TokenBucket(this.#context.clock, 16, 1)
     })
     this.offer(peer)
     this.#scheduleOffer()
@@ -217,10 +217,8 @@ export class StatusGossip {
     if (!this.#routing.mayReceive(peer)) return
     const records = ids.flatMap((id) => this.table.get(id) ?? [])
     for (let start = 0; start < records.length; start += statusBatchMax) {
-      peer.send(
-        this.#routing.frames.records,
-        statusFrame.encode(records.slice(start, start + statusBatchMax))
-      )
+      const batch = records.slice(start, start + statusBatchMax)
+      peer.send(this.#routing.frames.records, statusFrame.encode(batch))
     }
   }
 
@@ -229,32 +227,21 @@ export class StatusGossip {
     const link = this.#links.get(peer)
     if (link === undefined || link.offered === this.table.version) return
     if (!this.#routing.mayReceive(peer)) return
-    peer.send(
-      this.#routing.frames.have,
-      statusHaveFrame.encode(this.table.changesSince(link.offered))
-    )
+    const changes = this.table.changesSince(link.offered)
+    peer.send(this.#routing.frames.have, statusHaveFrame.encode(changes))
     link.offered = this.table.version
   }
 
   #scheduleOffer(): void {
     this.#timers.once('offer', offerIntervalMs, () => {
       this.table.prune()
-      for (const peer of this.#sample(1)) {
-        this.offer(peer)
-      }
+      for (const peer of this.#sample(1)) this.offer(peer)
       if (this.#links.size > 0) this.#scheduleOffer()
     })
   }
 
-  #bucket(burst: number, perSecond: number): TokenBucket {
-    return new TokenBucket(this.#context.clock, { burst, perSecond: () => perSecond })
-  }
-
   #sample(count: number): readonly Peer[] {
-    return sampleItems(
-      this.#context.random,
-      [...this.#links.keys()].filter(this.#routing.mayReceive),
-      count
-    )
+    const peers = [...this.#links.keys()].filter(this.#routing.mayReceive)
+    return sampleItems(this.#context.random, peers, count)
   }
 }

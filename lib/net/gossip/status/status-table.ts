@@ -88,27 +88,21 @@ export class StatusTable {
   }
 
   add(record: StatusRecord): 'accepted' | 'ignored' | 'rejected' {
-    const { key, seq, ageMs } = record
+    const { key, seq, ageMs, body, signature } = record
     const id = this.idOf(key)
     const known = this.#entries.get(id)
     if (ageMs >= retentionMs || seq <= (known?.record.seq ?? -1)) return 'ignored'
     const entry: Entry = {
       id,
       // Copied, so that a record does not keep its whole frame in memory.
-      record: {
-        seq,
-        ageMs,
-        key: copy(key),
-        body: copy(record.body),
-        signature: copy(record.signature)
-      },
+      record: { seq, ageMs, key: copy(key), body: copy(body), signature: copy(signature) },
       signedMs: this.#clock.steadyMs() - ageMs,
       version: this.#version + 1,
       isMember: this.#isMember(key)
     }
     const evicted = known === undefined ? this.#nextEvicted() : null
     if (evicted !== null && !this.#isPreferred(entry, evicted)) return 'ignored'
-    if (!verify(statusSigningInput(this.#network, record), record.signature, key)) return 'rejected'
+    if (!verify(statusSigningInput(this.#network, record), signature, key)) return 'rejected'
     if (evicted !== null) this.#entries.delete(evicted.id)
     this.#entries.set(id, entry)
     this.#version += 1

@@ -73,10 +73,7 @@ export class VersionExchange {
   }
 
   joined(peer: Peer): void {
-    const limit = new TokenBucket(this.#context.clock, {
-      burst: 8,
-      perSecond: () => SECOND / MINUTE
-    })
+    const limit = new TokenBucket(this.#context.clock, 8, SECOND / MINUTE)
     this.#states.set(peer, { rateLimit: limit, notifiedRelease: '' })
     this.#noteChange()
     this.#classifyPeers()

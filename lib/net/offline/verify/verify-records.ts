@@ -1,6 +1,6 @@
 /** Verifies a set of signed records offline. */
 import { compare, equal, isZero, toHex, type Bytes } from '../../../core/base/bytes.ts'
-import { isOtaError } from '../../../core/base/errors.ts'
+import { isOtaError, orNull } from '../../../core/base/errors.ts'
 import { decodeBody } from '../../../core/records/authority/statement-body.ts'
 import { decodeEntry, normaliseEntries } from '../../../core/records/authority/signature-entries.ts'
 import {
@@ -39,6 +39,26 @@ import { verifyMembership } from '../../../core/trust/membership.ts'
 import { verifyEvidence } from '../../../core/trust/sign.ts'
 import { idInName, type InputRecord } from './read-records.ts'
 
+/** The result of verifying one record. */
+export interface VerificationRow {
+  /** File, or file and line, that it came from. */
+  readonly source: string
+  /** A description with untrusted text escaped: `trust 2`, `release stable 1.3 "1.2.0"`. */
+  readonly what: string
+  /** Null if the record is unreadable or has no id. */
+  readonly id: Bytes | null
+  /** `kept`: has a quorum but is not applied. `pending`: may still become valid. */
+  readonly verdict: 'admitted' | 'kept' | 'pending' | 'refused'
+  /** Null if the record is valid. */
+  readonly code: Code | null
+  readonly reason: string
+  /** The number of valid signatures, out of `need` required. */
+  readonly have: number
+  readonly need: number
+  readonly signers: readonly string[]
+  readonly hint: string | null
+}
+
 /** The results in trust order, and the trust state that the records produce together. */
 export interface VerificationReport {
   readonly rows: readonly VerificationRow[]
@@ -63,10 +83,7 @@ export function verifyRecords(
   )
   const others = records.flatMap((record) => verifySingleSigner(record, trustState))
   const statements = rows.toSorted((a, b) => compareSortKeys(a.order, b.order))
-  return {
-    rows: [...statements.map(({ row }) => row), ...answers, ...others],
-    trustState
-  }
+  return { rows: [...statements.map(({ row }) => row), ...answers, ...others], trustState }
 }
 
 /** A statement with the signatures from all records that contain it. */
@@ -104,22 +121,12 @@ function parseStatements(records: readonly InputRecord[]): readonly ParsedStatem
 }
 
 function parseStatement(source: string, bytes: Bytes): ParsedStatement {
-  const none = { source, bytes, statement: null, id: null, body: null, misnamed: false }
-  try {
-    const statement = decodeStatement(bytes)
-    const id = statementId(statement.canonical)
-    const named = idInName(source)
-    return {
-      ...none,
-      statement,
-      id,
-      body: tryDecodeBody(statement),
-      misnamed: named !== null && !equal(named, id)
-    }
-  } catch (error) {
-    if (!isOtaError(error)) throw error
-    return none
-  }
+  const statement = orNull(() => decodeStatement(bytes))
+  if (statement === null) return { source, bytes, statement, id: null, body: null, misnamed: false }
+  const id = statementId(statement.canonical)
+  const named = idInName(source)
+  const body = orNull(() => decodeBody(statement))
+  return { source, bytes, statement, id, body, misnamed: named !== null && !equal(named, id) }
 }
 
 function mergeSignatures(
@@ -132,22 +139,9 @@ function mergeSignatures(
     return signature !== null && verify(statement.canonical, signature.signature, signature.key)
   })
   const merged = { ...statement, entries: normaliseEntries(valid) }
-  try {
-    return { ...item, statement: merged, bytes: encodeStatement(merged) }
-  } catch (error) {
-    // The merged signatures exceed the limit, so use only this file's.
-    if (!isOtaError(error, 'OVER_LIMIT')) throw error
-    return item
-  }
-}
-
-function tryDecodeBody(statement: Statement): Body | null {
-  try {
-    return decodeBody(statement)
-  } catch (error) {
-    if (!isOtaError(error)) throw error
-    return null
-  }
+  // If the merged signatures exceed the limit, only this file's are used.
+  const bytes = orNull(() => encodeStatement(merged), 'OVER_LIMIT')
+  return bytes === null ? item : { ...item, statement: merged, bytes }
 }
 
 /** Infers the network from a first trust, preferring one that other statements refer to. */
@@ -214,23 +208,15 @@ function compareSortKeys(a: SortKey, b: SortKey): number {
 function statementRow(item: ParsedStatement, trustState: TrustState | null): VerificationRow {
   const result = verifyOffline(item.bytes, trustState)
   const { have, need, signers, id } = result
-  const base = {
-    source: item.source,
-    what: describeStatement(item),
-    id: item.id ?? id,
-    have,
-    need,
-    signers
-  }
+  const what = describeStatement(item)
+  const base = { source: item.source, what, id: item.id ?? id, have, need, signers }
   if (item.misnamed) {
     const reason = 'the file name does not match the statement id'
     return { ...base, verdict: 'refused', code: 'NOT_CANONICAL', reason, hint: null }
   }
-  const hint = result.code === 'TRUST_GAP' && trustState === null ? noTrustHint : null
+  const hint = result.code === 'TRUST_GAP' && trustState === null ? noTrust.hint : null
   return { ...base, verdict: verdictOf(result), code: result.code, reason: result.message, hint }
 }
-
-const noTrustHint = 'pass --network JOIN, --home DIR, or a folder that also contains the trusts'
 
 function verdictOf({ code, id, trustState }: OfflineVerification): VerificationRow['verdict'] {
   if (code === null) return 'admitted'
@@ -301,18 +287,12 @@ function verifySingleSigner(
   if (record.tag === 'statement' || record.tag === 'answer') return []
   const { source } = record
   const result =
-    record.tag === 'unreadable' ? unreadableResult(record) : checkRecord(record, trustState)
+    record.tag === 'unreadable'
+      ? { what: 'file', code: record.code, reason: record.message, hint: record.hint }
+      : checkRecord(record, trustState)
   const have = result.code === null ? 1 : 0
   const verdict = result.code === null ? 'admitted' : 'refused'
   return [{ source, verdict, have, need: 1, id: null, signers: [], hint: null, ...result }]
-}
-
-function unreadableResult({
-  code,
-  message,
-  hint
-}: Extract<InputRecord, { readonly tag: 'unreadable' }>): CheckResult {
-  return { what: 'file', code, reason: message, hint }
 }
 
 type DecodableRecord = Exclude<InputRecord, { readonly tag: 'answer' | 'unreadable' }>
@@ -428,24 +408,4 @@ function findKeyLabel(trustState: TrustState | null, key: Bytes): string | null 
     if (found !== undefined) return found.label
   }
   return null
-}
-
-/** The result of verifying one record. */
-export interface VerificationRow {
-  /** File, or file and line, that it came from. */
-  readonly source: string
-  /** A description with untrusted text escaped: `trust 2`, `release stable 1.3 "1.2.0"`. */
-  readonly what: string
-  /** Null if the record is unreadable or has no id. */
-  readonly id: Bytes | null
-  /** `kept`: has a quorum but is not applied. `pending`: may still become valid. */
-  readonly verdict: 'admitted' | 'kept' | 'pending' | 'refused'
-  /** Null if the record is valid. */
-  readonly code: Code | null
-  readonly reason: string
-  /** The number of valid signatures, out of `need` required. */
-  readonly have: number
-  readonly need: number
-  readonly signers: readonly string[]
-  readonly hint: string | null
 }

@@ -8,7 +8,7 @@ import { BanList, subnetOf } from '../../../../lib/net/gossip/connection-manager
 import { TokenBucket } from '../../../../lib/net/gossip/token-bucket.ts'
 import { BeaconDigestTracker } from '../../../../lib/net/gossip/search/statement-search.ts'
 import { PeerExchange } from '../../../../lib/net/gossip/discovery/peer-exchange.ts'
-import type { AuthoritySource, GossipContext } from '../../../../lib/net/gossip/context.ts'
+import type { GossipContext } from '../../../../lib/net/gossip/context.ts'
 import type { Peer } from '../../../../lib/net/gossip/peer.ts'
 import {
   formatPeer,
@@ -17,6 +17,7 @@ import {
 } from '../../../../lib/net/gossip/discovery/peer-address.ts'
 import { discoveryTopic } from '../../../../lib/net/gossip/discovery/topic-shards.ts'
 import { actNetwork, beaconBy } from '../../../support/net/signer-evidence.ts'
+import type { AuthoritySource } from '../../../../lib/net/gossip/authority-source.ts'
 
 /** A manually set clock without timers. */
 class ManualClock implements Clock {
@@ -71,7 +72,7 @@ test('each network has its own fixed topic', (t) => {
 
 test('a token bucket allows a burst and then limits the rate', (t) => {
   const clock = new ManualClock()
-  const bucket = new TokenBucket(clock, { burst: 10, perSecond: () => 2 })
+  const bucket = new TokenBucket(clock, 10, 2)
   t.ok(bucket.take(10))
   t.absent(bucket.take())
   t.is(bucket.waitMs(4), 2_000)
