@@ -10,7 +10,6 @@ import { socketPath } from '../host/launcher/socket-path.ts'
 import { Deployer } from '../host/deploy/deployer.ts'
 import { canMigrateDown } from '../host/deploy/state/down-migration-check.ts'
 import type { ReleaseFacts } from '../host/deploy/install/file-executor.ts'
-import type { AppUser } from '../host/sandbox/privileges/app-user.ts'
 import { describeRunningRelease } from '../net/gossip/versions/running-release.ts'
 import { OwnEvidenceLog } from '../core/authority/own-evidence-log.ts'
 import { MetricHistory } from '../net/replica/metric-history.ts'
@@ -39,7 +38,7 @@ import { platform, createHomeStorage } from './bundles/home-storage.ts'
 import type { ControlDeps } from './control/deps.ts'
 import { createControlHandlers } from './control/handlers.ts'
 import { createMirrorReceiver } from './mirror-receiver.ts'
-import { readDeploymentView, type DeploymentReleases } from './status/deployment.ts'
+import { readDeploymentView } from './status/deployment.ts'
 import { createNodeStore, createNodeNetwork, type DaemonContext } from './context.ts'
 import type { SelfUpdateView } from './self-update/status.ts'
 import { findInviteCopies } from './identity/invite-copies.ts'
@@ -66,9 +65,8 @@ export interface OpenNodeOptions {
 
 /** Opens a home's components in dependency order and returns its `Node`. */
 export async function openNode(context: DaemonContext, options: OpenNodeOptions): Promise<Node> {
-  const { own, local, onFatal, self } = options
+  const { own, local, onFatal } = options
   const { clock, disk, log, home, authority, pool, identity, config, mirrors } = context
-  const { user = null } = options.deployer
   const readings = await MetricHistory.open(disk, log, join(home, 'daemon', 'readings'))
   const store = createNodeStore(context)
   let onOpened = noop
@@ -106,23 +104,7 @@ export async function openNode(context: DaemonContext, options: OpenNodeOptions)
     onFatal
   )
   await own(node).ready()
-  const storage = createHomeStorage(context, store, (bytes) => gossip.publish(bytes))
-  const onImported = async (names: readonly string[]) => await node.onImported(names)
-  const onImport = (done: Promise<unknown>) => deployer.repair.trees?.pauseUntil(done)
-  const bundles = createBundleService(storage, {
-    channel: config.channel,
-    opened,
-    onImport,
-    onImported
-  })
-  const readDeployment = createDeploymentReader(disk, deployer, user)
-  const params: ControlDeps['params'] = async (release, current) =>
-    await previewParamsChange(disk, deployer.home, { release, running: current })
-  const quit: ControlDeps['quit'] = async (quitOptions) => await deployer.quit(quitOptions)
-  const callbacks = { machine: readDeployment, params, self, quit, traffic: deployer.traffic }
-  const controlDeps = { ...context, store, gossip, inviteFiles: () => findInviteCopies(context) }
-  const control = createControlHandlers(node, { ...controlDeps, ...callbacks }, bundles)
-  const server = new ControlServer(control, socketPath(join(home, 'run'), 'ctl.sock'))
+  const server = createControlServer(context, options, { node, deployer, store, gossip, opened })
   await own(server).ready()
   await own(store).ready()
   await options.beforeNetwork?.(node.runs() !== null)
@@ -138,6 +120,41 @@ export async function openNode(context: DaemonContext, options: OpenNodeOptions)
   onOpened()
   log('ready', { address: gossip.address() ?? '', release: node.runs() })
   return node
+}
+
+function createControlServer(
+  context: DaemonContext,
+  { self, deployer: { user = null } }: OpenNodeOptions,
+  parts: {
+    node: Node
+    deployer: Deployer
+    store: ReleaseStore
+    gossip: GossipNetwork
+    opened: Promise<void>
+  }
+): ControlServer {
+  const { disk, home, config } = context
+  const { node, deployer, store, gossip, opened } = parts
+  const storage = createHomeStorage(context, store, (bytes) => gossip.publish(bytes))
+  const bundles = createBundleService(storage, {
+    channel: config.channel,
+    opened,
+    onImport: (done) => deployer.repair.trees?.pauseUntil(done),
+    onImported: (names) => node.onImported(names)
+  })
+  const deps: ControlDeps = {
+    ...context,
+    store,
+    gossip,
+    self,
+    traffic: deployer.traffic,
+    inviteFiles: () => findInviteCopies(context),
+    machine: (names) => readDeploymentView(disk, deployer, user, names),
+    params: (release, running) => previewParamsChange(disk, deployer.home, { release, running }),
+    quit: (quitOptions) => deployer.quit(quitOptions)
+  }
+  const handlers = createControlHandlers(node, deps, bundles)
+  return new ControlServer(handlers, socketPath(join(home, 'run'), 'ctl.sock'))
 }
 
 function createDeployer(
@@ -179,22 +196,6 @@ function followWithdrawals(
     const [halted, running] = [bodyOf(release), bodyOf(node.runs())]
     if (halted === undefined || running === undefined || compareOrder(halted, running) <= 0) return
     deployer.fileTimes.onWithdrawn(String(release)).catch(inBackground)
-  })
-}
-
-function createDeploymentReader(
-  disk: Disk,
-  deployer: Deployer,
-  user: AppUser | null
-): ControlDeps['machine'] {
-  const failures = () => deployer.failures.all
-  const warningsOf = (release: string) => deployer.warningsOf(release)
-  const settings = () => deployer.settings.view
-  const deps = { disk, home: deployer.home, user, launcherPid: process.ppid, settings }
-  const { folders, services } = deployer
-  return async (names: DeploymentReleases) => ({
-    ...(await readDeploymentView({ ...deps, failures, warningsOf, folders }, names)),
-    ...services.status()
   })
 }
 

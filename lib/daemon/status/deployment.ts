@@ -4,7 +4,6 @@ import { readRunSpec } from '../../host/deploy/spec/runspec.ts'
 import type { Failure } from '../../host/deploy/diagnostics/failure-store.ts'
 import { managesCgroup } from '../doctor/inspect-machine.ts'
 import type { CommandPhase } from '../../host/deploy/install/release-command.ts'
-import type { ReleaseFolders } from '../../host/deploy/install/release-folders.ts'
 import type { Home } from '../../host/deploy/home/home.ts'
 import { detectConfinement } from '../../host/sandbox/privileges/drop.ts'
 import { enforcedLimits, type LimitsView } from '../../host/sandbox/privileges/limits.ts'
@@ -15,6 +14,7 @@ import { detailLines } from './failure-details.ts'
 import { runners, type RunnerStatus } from '../../host/deploy/runners/registry.ts'
 import type { SettingsView } from '../../host/deploy/settings-handover.ts'
 import type { RunSpec } from '../../host/deploy/spec/runspec-format.ts'
+import type { Deployer } from '../../host/deploy/deployer.ts'
 
 /** The `machine` field of the status response. */
 export interface DeploymentView extends RunnerStatus {
@@ -44,17 +44,6 @@ export interface DeploymentView extends RunnerStatus {
   readonly warnings?: readonly string[]
 }
 
-export interface DeploymentViewDeps {
-  readonly disk: Disk
-  readonly home: Home
-  readonly user: AppUser | null
-  readonly launcherPid: number
-  readonly failures: () => readonly Failure[]
-  readonly settings: () => SettingsView
-  readonly folders?: ReleaseFolders
-  readonly warningsOf?: (release: string) => readonly string[]
-}
-
 export interface DeploymentReleases {
   readonly running: string | null
   readonly next: string | null
@@ -64,24 +53,23 @@ export interface DeploymentReleases {
 let cachedCapabilities: ReturnType<typeof detectConfinement> | null = null
 
 export async function readDeploymentView(
-  { disk, home, user, launcherPid, settings, failures, folders, warningsOf }: DeploymentViewDeps,
-  releases: DeploymentReleases
+  disk: Disk,
+  deployer: Deployer,
+  user: AppUser | null,
+  { running, next }: DeploymentReleases
 ): Promise<DeploymentView> {
-  const { running, next } = releases
+  const { home, folders, settings } = deployer
   const subject = next ?? running
   const spec = running === null ? null : await readSpecIfPresent(disk, home, running)
   const capabilities = await (cachedCapabilities ??= detectConfinement({ readOnly: true }))
   const isolation = spec === null ? null : runners.find(spec)?.program?.describeIsolation?.(spec)
   const isIsolated = typeof isolation === 'string'
-  const group = isIsolated || managesCgroup(launcherPid) ? home.path : null
+  const group = isIsolated || managesCgroup(process.ppid) ? home.path : null
   const added: RunnerStatus = {}
   for (const runner of runners.all) Object.assign(added, await runner.status?.({ disk, home }))
-  const paths = folders?.written.paths ?? []
-  const phase = folders?.command.phase ?? null
-  const warnings = [
-    ...(running === null ? [] : (warningsOf?.(running) ?? [])),
-    ...(folders?.warnings ?? [])
-  ]
+  const { paths } = folders.written
+  const { phase } = folders.command
+  const warnings = [...(running === null ? [] : deployer.warningsOf(running)), ...folders.warnings]
   return {
     ...added,
     ...(isIsolated && { isolation }),
@@ -90,15 +78,16 @@ export async function readDeploymentView(
     ...(paths.length > 0 && { written: paths }),
     user: user?.name ?? null,
     overridden: spec?.overridden ?? false,
-    configFault: settings().fault ?? null,
-    settings: settings(),
+    configFault: settings.view.fault ?? null,
+    settings: settings.view,
     limits:
       spec === null || !hasProgram(spec)
         ? null
         : enforcedLimits(spec.limits, { ...capabilities, cgroup: group }, user),
     shadow: subject === null ? [] : await shadowLines(disk, home, subject, next !== null),
-    failures: failures(),
-    params: await readActiveParams(disk, home, running)
+    failures: deployer.failures.all,
+    params: await readActiveParams(disk, home, running),
+    ...deployer.services.status()
   }
 }
 

@@ -10,7 +10,7 @@ import {
 import type { Home } from '../../host/deploy/home/home.ts'
 import { runners } from '../../host/deploy/runners/registry.ts'
 
-export interface IncompatibilityDeps {
+interface IncompatibilityDeps {
   readonly disk: Disk
   readonly home: Home
   readonly local: LocalApp

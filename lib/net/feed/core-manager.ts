@@ -43,11 +43,6 @@ export class CoreManager {
     store.watch((core) => cleanUpAfter(store, core))
   }
 
-  /** Serves cores over a connection without opening any channel on it. */
-  replicate(stream: object): void {
-    this.passiveStore.replicate(stream)
-  }
-
   /** Opens a passive session. The caller must close it, unless `erase` or `replace` does. */
   async open(key: Bytes): Promise<Hypercore> {
     return await this.#locked(key, 'open core', async () => await this.#session(key))

@@ -322,9 +322,8 @@ export class ReleaseStore extends Resource {
    * watching and returns 0.
    */
   holders(core: Pick<CoreRef, 'key' | 'blocks'>): number {
-    return this.#reopening === null && !this.#isDown
-      ? this.#requireSession().trees.presence.holders(core)
-      : 0
+    if (this.#reopening !== null || this.#isDown) return 0
+    return this.#requireSession().trees.presence.holders(core)
   }
 
   /**

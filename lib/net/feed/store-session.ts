@@ -112,7 +112,7 @@ export class StoreSession {
 
   /** Replicates over a connection. On a data connection, cores are opened only on demand. */
   replicate(stream: object, isData: boolean): void {
-    if (isData) this.cores.replicate(stream)
+    if (isData) this.cores.passiveStore.replicate(stream)
     else this.cores.store.replicate(stream)
   }
 

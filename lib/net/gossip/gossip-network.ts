@@ -394,8 +394,7 @@ export class GossipNetwork extends Resource {
   }
 
   #startAntiEntropyIfInSync(peer: Peer): void {
-    const { statements, antiEntropy } = this.#handlers
-    if (statements.isInSync(peer)) antiEntropy.startInitial(peer)
+    if (this.#handlers.statements.isInSync(peer)) this.#handlers.antiEntropy.startInitial(peer)
   }
 
   /** A new trust state can end memberships and activate more evidence sets. */

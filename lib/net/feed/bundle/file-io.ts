@@ -90,6 +90,7 @@ export async function writeAtomically(
 export class HashingFileWriter {
   readonly #disk: Disk
   readonly #path: string
+  readonly #tempPath: string
   readonly #hasher = new Hasher()
   #parts: Bytes[] = []
   #bufferedBytes = 0
@@ -98,10 +99,7 @@ export class HashingFileWriter {
   constructor(disk: Disk, path: string) {
     this.#disk = disk
     this.#path = path
-  }
-
-  get #tempPath(): string {
-    return `${this.#path}.part`
+    this.#tempPath = `${path}.part`
   }
 
   async write(bytes: Bytes): Promise<void> {

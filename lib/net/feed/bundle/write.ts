@@ -90,11 +90,10 @@ function sortRecords(all: readonly Bytes[]): readonly SignedRecord[] {
 
 function sortCores(all: readonly CoreSource[]): readonly CoreSource[] {
   const sorted = all.toSorted((a, b) => compare(a.core.key, b.core.key))
-  return sorted.filter(({ core }, index) => !hasKey(sorted[index - 1]?.core, core.key))
-}
-
-function hasKey(core: CoreRef | undefined, key: Bytes): boolean {
-  return core !== undefined && equal(core.key, key)
+  return sorted.filter(({ core }, index) => {
+    const previous = sorted[index - 1]
+    return previous === undefined || !equal(previous.core.key, core.key)
+  })
 }
 
 /** Yields the blocks of a core, then throws `HASH_MISMATCH` if they did not match its key. */
@@ -114,7 +113,5 @@ async function* verifiedBlocks(source: CoreSource): AsyncGenerator<Bytes> {
 
 export function coreMismatchError(core: CoreRef): OtaError {
   const facts = { core: toHex(core.key), blocks: core.blocks, bytes: core.bytes }
-  return new OtaError('HASH_MISMATCH', 'the blocks do not match the core key', {
-    facts
-  })
+  return new OtaError('HASH_MISMATCH', 'the blocks do not match the core key', { facts })
 }

@@ -71,8 +71,9 @@ export class MirrorFallback {
   async #downloadRange(mirror: MirrorClient, missing: ReadonlySet<number>): Promise<void> {
     const mirrors = this.#mirrors
     try {
-      this.#tree ??= await mirrors.readMerkleTree(mirror, this.#ref)
-      if (this.#tree === null || this.#closed) return
+      this.#tree ??= await mirror.tree(this.#ref)
+      if (this.#tree === null) return mirrors.markMissing(mirror, this.#ref)
+      if (this.#closed) return
       const [first, last] = nextRange(this.#tree, missing)
       let count = 0
       for await (const [index, block] of mirror.blocks(this.#tree, first, last)) {

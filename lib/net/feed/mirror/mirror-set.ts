@@ -9,7 +9,6 @@ import type { AuthId } from '../../../core/records/frames/authority.ts'
 import { withoutLogin } from '../../../core/records/mirror-location.ts'
 import { createMirrorTransport } from './transport.ts'
 import { MirrorClient } from './mirror-client.ts'
-import type { CoreMerkleTree } from './merkle-tree.ts'
 import { noop } from '../../../core/base/noop.ts'
 
 /** Poll intervals. A node without peers polls more often. */
@@ -118,13 +117,6 @@ export class MirrorSet extends Resource {
         this.#activeCooldown(mirror) === null && this.#missingCores.get(mirror)?.has(name) !== true
     )
     return candidates[Math.floor(this.#deps.random.next() * candidates.length)] ?? null
-  }
-
-  /** Reads a core's Merkle tree from a mirror. Returns null if the mirror lacks the core. */
-  async readMerkleTree(mirror: MirrorClient, core: CoreRef): Promise<CoreMerkleTree | null> {
-    const tree = await mirror.tree(core)
-    if (tree === null) this.markMissing(mirror, core)
-    return tree
   }
 
   markMissing(mirror: MirrorClient, core: CoreRef): void {

@@ -69,10 +69,8 @@ export class BlockScheduler {
   /** Replaces the wanted blocks. `blocks` is ascending; `average` is the mean block size. */
   want(blocks: readonly number[], average: number): void {
     this.#missing.reset(blocks)
-    this.#maxWindow = Math.max(
-      2,
-      Math.min(maxInflightRequests, Math.floor(maxInflightBytes / Math.max(1, average)))
-    )
+    const fitting = Math.floor(maxInflightBytes / Math.max(1, average))
+    this.#maxWindow = Math.max(minWindow, Math.min(maxInflightRequests, fitting))
     this.#fillAll()
   }
 
@@ -98,8 +96,7 @@ export class BlockScheduler {
     this.#fillAll()
     const nowMs = this.#deps.clock.steadyMs()
     const isEndgame = this.#pending.size >= this.#missing.all.size + this.#priority.size
-    for (const [index, request] of this.#pending)
-      this.#hedge(index, request, { nowMs, isEnd: isEndgame })
+    for (const [index, request] of this.#pending) this.#hedge(index, request, nowMs, isEndgame)
   }
 
   close(): void {
@@ -114,10 +111,8 @@ export class BlockScheduler {
     this.#pending.delete(index)
     this.markStored(index)
     if (request?.peer === from) {
-      this.#windowFor(from).recordResponse(
-        this.#deps.clock.steadyMs() - request.ms,
-        request.inflight
-      )
+      const elapsedMs = this.#deps.clock.steadyMs() - request.ms
+      this.#windowFor(from).recordResponse(elapsedMs, request.inflight)
     }
     this.#deps.onBlock(index, block, from)
   }
@@ -189,36 +184,22 @@ export class BlockScheduler {
     )
   }
 
-  #hedge(
-    index: number,
-    request: PendingRequest,
-    context: { readonly nowMs: number; readonly isEnd: boolean }
-  ) {
+  #hedge(index: number, request: PendingRequest, nowMs: number, isEndgame: boolean): void {
     const { peer: originalPeer, ms, tries } = request
-    const first = {
-      elapsedMs: context.nowMs - ms,
-      answerMs: this.#windowFor(originalPeer).answerMs,
-      tries
-    }
+    const first = { elapsedMs: nowMs - ms, answerMs: this.#windowFor(originalPeer).answerMs, tries }
     // At most two requests per block.
     if (this.#requests.count(index) > 1) return
     for (const peer of this.#core.peers) {
       if (peer === originalPeer || peer.inflight > 0 || !this.#canRequest(peer)) continue
       if (index >= peer.remoteContiguousLength && !peer.remoteBitfield.get(index)) continue
-      const decision = decideHedge(first, this.#windowFor(peer), context.isEnd)
+      const decision = decideHedge(first, this.#windowFor(peer), isEndgame)
       if (decision === 'no') continue
       // The first request also fetches the core's length and can go to only one peer at a time.
       const isMoved = decision === 'move' || this.#core.length === 0
       if (!isMoved && !this.#requests.duplicate(index, peer)) continue
+      const sent = isMoved ? { peer, ms: nowMs } : request
       if (isMoved && !this.#requests.move(index, peer)) this.#pending.delete(index)
-      else if (isMoved) {
-        this.#pending.set(index, {
-          peer,
-          ms: context.nowMs,
-          inflight: peer.inflight,
-          tries: tries + 1
-        })
-      } else this.#pending.set(index, { ...request, tries: tries + 1 })
+      else this.#pending.set(index, { inflight: peer.inflight, ...sent, tries: tries + 1 })
       return
     }
   }
@@ -260,15 +241,12 @@ class DownloadingPeers {
     const nowMs = this.#clock.steadyMs()
     if (nowMs - this.#refreshedMs >= refreshIntervalMs) {
       this.#refreshedMs = nowMs
-      this.#downloaders = this.#core.peers
-        .filter((other) => this.#isFetching(other))
+      const { peers, length } = this.#core
+      this.#downloaders = peers
+        .filter((other) => other.remoteDownloading && other.remoteContiguousLength < length)
         .map(toDownloader)
     }
     return { id: idFromKey(peer.stream.publicKey), downloaders: this.#downloaders }
-  }
-
-  #isFetching(peer: HypercorePeer): boolean {
-    return peer.remoteDownloading && peer.remoteContiguousLength < this.#core.length
   }
 }
 
@@ -392,9 +370,9 @@ interface PeerLatency {
 
 /**
  * Decides whether a pending request should also go to an idle peer.
- * - `beside`: it is overdue, so race both peers. Keeping the original loses nothing when all peers
+ * - `duplicate`: it is overdue, so race both peers. Keeping the original loses nothing when all peers
  * are slow. The delay doubles with each try.
- * - `instead`: all blocks are requested and the idle peer is clearly faster, so move it.
+ * - `move`: all blocks are requested and the idle peer is clearly faster, so move it.
  */
 export function decideHedge(
   pending: PeerLatency & { readonly elapsedMs: number; readonly tries: number },

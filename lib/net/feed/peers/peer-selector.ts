@@ -233,19 +233,17 @@ export class PeerSelector {
       )
       const isSlow = nowMs - sinceMs >= slowAfterMs && rate < slowBytes
       if (isSlow && (isFull || best > fasterFactor * Math.max(rate, 1))) {
-        this.#drop(peer, 'slow', { rate, best })
+        this.#dropSlow(peer, rate, best)
       } else if (nowMs - Math.max(sinceMs, blockMs) >= silentAfterMs) {
-        this.#drop(peer, 'silent', { rate, best })
+        this.#startCooldown(peer, 'silent')
       }
     }
   }
 
-  #drop(peer: HypercorePeer, reason: DropReason, facts: { rate: number; best: number }): void {
-    const name = this.#startCooldown(peer, reason)
-    if (reason !== 'slow') return
-    const { rate, best } = facts
+  #dropSlow(peer: HypercorePeer, rate: number, best: number): void {
+    const name = this.#startCooldown(peer, 'slow')
     const text = `peer ${name} sends ${rate} bytes/s, another ${best}; skipping it for now`
-    this.#deps.log('SLOW_PEER', { peer: name, ...facts, core: toHex(this.#core.key) })
+    this.#deps.log('SLOW_PEER', { peer: name, rate, best, core: toHex(this.#core.key) })
     this.#deps.onAlarm?.({ code: 'SLOW_PEER', peer: name, text })
   }
 

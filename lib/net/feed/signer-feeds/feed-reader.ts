@@ -60,8 +60,7 @@ export class FeedReader {
     this.#clock = clock
     this.#store = store
     this.#events = events
-    const { key } = feed
-    this.#core = store.get({ key, allowFork: false })
+    this.#core = store.get({ key: feed.key, allowFork: false })
   }
 
   get state(): State {
@@ -80,8 +79,7 @@ export class FeedReader {
     this.#core.on('append', () => this.#pump())
     this.#core.on('peer-add', () => this.#pump())
     this.#core.on('conflict', (length, _fork, proof) => {
-      const text = `two signed branches exist at length ${length}`
-      this.#end('forked', { code: 'FEED_FORK', feed: this.key, text }, proof)
+      this.#end('FEED_FORK', `two signed branches exist at length ${length}`, proof)
     })
     await this.#core.ready()
     this.#poll()
@@ -112,7 +110,7 @@ export class FeedReader {
     if (forkedPeer === undefined || this.#state !== 'reading') return
     const text = `its owner truncated it and continued as fork ${forkedPeer.remoteFork}`
     const proof = { remoteFork: forkedPeer.remoteFork, peer: forkedPeer.remotePublicKey }
-    this.#end('forked', { code: 'FEED_FORK', feed: this.key, text }, proof)
+    this.#end('FEED_FORK', text, proof)
   }
 
   #pump(): void {
@@ -176,7 +174,7 @@ export class FeedReader {
     if (block !== null && block.byteLength > feedBlockBytesMax) {
       await this.#core.clear(index, index + 1)
       const text = `block ${index} has ${block.byteLength} bytes, at most ${feedBlockBytesMax}`
-      this.#end('junk', { code: 'FEED_JUNK', feed: this.key, text }, { index })
+      this.#end('FEED_JUNK', text, { index })
       return
     }
     if (block !== null) this.#hasRead = true
@@ -184,19 +182,19 @@ export class FeedReader {
     this.#useless = useful ? 0 : this.#useless + 1
     if (this.#useless < feedJunkBlocksMax) return
     const text = `${this.#useless} consecutive blocks were unusable`
-    this.#end('junk', { code: 'FEED_JUNK', feed: this.key, text }, { index })
+    this.#end('FEED_JUNK', text, { index })
   }
 
-  #end(state: 'forked' | 'junk', alarm: FatalAlarm, proof: unknown): void {
+  #end(code: FatalAlarm['code'], text: string, proof: unknown): void {
     if (this.#state !== 'reading') return
-    this.#state = state
+    this.#state = code === 'FEED_FORK' ? 'forked' : 'junk'
     this.#cancelPoll()
-    this.#finish(state, alarm, proof).catch(inBackground)
+    this.#finish({ code, feed: this.key, text }, proof).catch(inBackground)
   }
 
-  async #finish(state: 'forked' | 'junk', alarm: FatalAlarm, proof: unknown): Promise<void> {
+  async #finish(alarm: FatalAlarm, proof: unknown): Promise<void> {
     await this.#core.close()
-    if (state === 'forked') await this.#deliverStored()
+    if (alarm.code === 'FEED_FORK') await this.#deliverStored()
     await this.#events.ended(alarm, proof)
   }
 

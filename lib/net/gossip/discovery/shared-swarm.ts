@@ -80,7 +80,7 @@ export class SharedSwarm implements SwarmAdapter {
 
   /** An app's swarm dials by key alone. */
   async requestKey(): Promise<null> {
-    return await Promise.resolve(null)
+    return null
   }
 
   port(): number {

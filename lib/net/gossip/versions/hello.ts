@@ -26,11 +26,12 @@ export function buildHello(
       HELLO_FEATURE.privacy |
       HELLO_FEATURE.presence |
       HELLO_FEATURE.longNonce |
-      (supportsDataConnections(options) ? HELLO_FEATURE.data : 0) |
+      // Data connections are unavailable on an app's swarm.
+      (options.swarm === undefined && options.dataPort !== 'off' ? HELLO_FEATURE.data : 0) |
       (learnsAddresses(options) ? HELLO_FEATURE.addresses : 0),
     roles,
     shardBits,
-    clockS: clampSeconds(context.clock.wallMs()),
+    clockS: Math.min(0xffffffff, Math.max(0, Math.floor(context.clock.wallMs() / SECOND))),
     trustVersion,
     digest,
     running: running?.() ?? null,
@@ -43,13 +44,4 @@ function isBehindFleet({ running, newest }: GossipOptions): boolean {
   const local = running?.() ?? null
   const completed = local === null ? null : (newest?.(local.channel) ?? null)
   return local !== null && completed !== null && compareOrder(local, completed) < 0
-}
-
-/** Data connections are unavailable on an app's swarm. */
-function supportsDataConnections({ swarm, dataPort }: GossipOptions): boolean {
-  return swarm === undefined && dataPort !== 'off'
-}
-
-function clampSeconds(ms: number): number {
-  return Math.min(0xffffffff, Math.max(0, Math.floor(ms / SECOND)))
 }
