@@ -277,23 +277,19 @@ export async function readParams(
 
 const z32 = json.converted(json.string, (name) => fromZ32(name), toZ32)
 
-const coreFormat = json.object<CoreRef>({
-  key: ['key', z32],
-  blocks: ['blocks', json.count],
-  bytes: ['bytes', json.count]
-})
+const coreFormat = json.struct({ key: z32, blocks: json.count, bytes: json.count })
 
-const packFormat = json.object<Artifact & Pick<PackFile, 'folder' | 'daemon'>>(
+const packFormat = json.struct(
   {
-    folder: ['folder', json.string],
-    component: ['component', json.string],
-    platform: ['platform', json.string],
-    treeDigest: ['treeDigest', z32],
-    entries: ['entries', json.count],
-    bytes: ['bytes', json.count],
-    tree: ['tree', coreFormat],
-    patch: ['patch', json.withDefault(json.nullable(coreFormat), null)],
-    daemon: ['daemon', json.optional(json.string)]
+    folder: json.string,
+    component: json.string,
+    platform: json.string,
+    treeDigest: z32,
+    entries: json.count,
+    bytes: json.count,
+    tree: coreFormat,
+    patch: json.withDefault(json.nullable(coreFormat), null),
+    daemon: json.optional(json.string)
   },
   { head: HEAD }
 )

@@ -6,6 +6,8 @@ import { createHintCompleter } from '../../lib/cli/shared/command-hints.ts'
 import { COMMON_FLAGS } from '../../lib/cli/shared/flag-spec.ts'
 import { repoRoot } from '../support/paths.ts'
 import { readCode, sourceFiles } from '../support/sources.ts'
+import { DelegatingError } from '../../lib/core/base/delegating-error.ts'
+import { runProgram } from '../../lib/cli/shared/program.ts'
 
 /** A command is suggested after a colon or one of these words, and ends with its clause. */
 const hint = /(?:: +|\b(?:see|run|with) )(ota-node|ota-publish) ((?:\$\{[^}]*\}|[^'"`;,)\n])+)/g
@@ -63,4 +65,25 @@ test('hints carry the home, the network and npx, unless they are for someone els
   ] as const) {
     t.is(complete(text, 'log --home h'), expected)
   }
+})
+
+test('an error says which commands of its hint are for someone else', async (t) => {
+  const steps = 'ben runs: ota-publish sign r.req; you run: ota-publish log'
+  const error = new DelegatingError('USAGE', 'failed', { hint: steps, forOthers: ['sign'] })
+  const program = publishProgram()
+  const commands = program.commands.map((one) => ({ ...one, run: () => Promise.reject(error) }))
+  let text = ''
+  const stream = { write: (part: string) => (text += part) }
+  await runProgram(
+    { ...program, commands },
+    {
+      argv: ['log', '--home', 'h'],
+      env: {},
+      stdin: process.stdin,
+      stdout: stream,
+      stderr: stream,
+      signal: new AbortController().signal
+    }
+  )
+  t.ok(text.endsWith(`hint: ${steps} --home h\n`), text)
 })

@@ -9,9 +9,9 @@ import {
   setupCommand,
   joinCommand,
   resetIdentityCommand,
-  doctorCommand
+  doctorCommand,
+  serviceCommands
 } from './definitions/local.ts'
-import { serviceCommands } from './commands/install.ts'
 import { withService, type ServiceSource } from './select-service.ts'
 import { controlCommands } from './definitions/control.ts'
 

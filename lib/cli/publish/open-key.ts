@@ -1,5 +1,5 @@
-/** Opens signing keys with a passphrase or an external signer. */
-import { copy, toText, type Bytes } from '../../core/base/bytes.ts'
+/** Reads passphrases, and opens signing keys with one or with an external signer. */
+import { copy, toText, alloc, equal, type Bytes } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import { MINUTE } from '../../core/base/units.ts'
 import { signWithAgent, readSshPublicKey } from '../../publisher/signer/ssh-agent.ts'
@@ -16,12 +16,17 @@ import {
 import { fromZ32 } from '../../core/trust/z32.ts'
 import type { CommandContext } from '../shared/program.ts'
 import { userFileBytesMax } from '../../core/base/limits.ts'
-import { readPassphraseLines } from './io.ts'
+import { boxCostMax, boxMemoryMin } from '../../core/trust/secretbox.ts'
+import { detectEncoding, stripBom } from '../../core/base/user-text.ts'
+import { parseSize } from '../../core/base/quantities.ts'
+import { readDescriptor } from '../../host/system/read-descriptor.ts'
 
 /** Allows time to find a hardware token, enter a PIN and touch it. */
 const SIGN_TIMEOUT_MS = 2 * MINUTE
 /** The agent service of Windows sets no variable. */
 const WINDOWS_AGENT = String.raw`\\.\pipe\openssh-ssh-agent`
+const PASSPHRASE_BYTES_MAX = 4_096
+const LINE_ENDINGS = [0x0a, 0x0d]
 const PASSPHRASES_BYTES_MAX = 16_384
 
 /** A key that was opened to decrypt, kept so that signing need not ask for its passphrase again. */
@@ -141,4 +146,63 @@ export async function readPublicKey(publisher: PublisherContext, arg: string): P
   throw new OtaError('USAGE', `--public: ${arg} is neither a file nor a z32 key`, {
     hint: 'pass FILE.pub from ssh-keygen -t ed25519, or the key as 52 z-base-32 characters'
   })
+}
+
+/** Reads from `--passphrase-fd` or the terminal, never from arguments or the environment. */
+async function askPassphrase(context: CommandContext, question: string): Promise<Bytes> {
+  const fd = context.flags.count('passphrase-fd', 0, 1_023)
+  if (fd === null) return await context.secret(question, 'passphrase-fd')
+  const [first = alloc(0), ...others] = await readPassphraseLines(fd, PASSPHRASE_BYTES_MAX)
+  for (const line of others) line.fill(0)
+  if (first.byteLength === 0) throw new OtaError('USAGE', 'the passphrase is empty')
+  return first
+}
+
+/**
+ * Reads a descriptor into copied lines, including empty ones, and wipes what it read. Drops a byte
+ * order mark, which cannot be typed.
+ */
+async function readPassphraseLines(fd: number, bytesMax: number): Promise<Bytes[]> {
+  const bytes = await readDescriptor(fd, bytesMax)
+  const lines: Bytes[] = []
+  try {
+    if (detectEncoding(bytes) !== 'utf-8') {
+      throw new OtaError('USAGE', `descriptor ${fd} has UTF-16`, { hint: 'save it as UTF-8' })
+    }
+    let start = bytes.byteLength - stripBom(bytes).byteLength
+    for (let at = start; at <= bytes.byteLength; at++) {
+      if (at < bytes.byteLength && !LINE_ENDINGS.includes(bytes[at] ?? 0)) continue
+      lines.push(copy(bytes.subarray(start, at)))
+      start = at + 1
+    }
+    return lines
+  } finally {
+    bytes.fill(0)
+  }
+}
+
+/** Parses `--memory`, the key derivation cost in bytes; null selects the default. */
+export function keyMemory(context: CommandContext): number | null {
+  const text = context.flags.text('memory')
+  if (text === null) return null
+  const bytes = parseSize(text, '--memory')
+  if (bytes >= boxMemoryMin && bytes <= boxCostMax.memory) return bytes
+  throw new OtaError('USAGE', `--memory must be 64MiB to 1GiB, got "${text}"`)
+}
+
+/** Reads a new passphrase, prompting twice on a terminal. */
+export async function newPassphrase(context: CommandContext, label: string): Promise<Bytes> {
+  const first = await askPassphrase(context, `new passphrase for ${label}: `)
+  if (context.flags.has('passphrase-fd')) return first
+  try {
+    if (first.byteLength === 0) throw new OtaError('USAGE', 'the passphrase is empty')
+    const second = await context.secret('repeat it: ', 'passphrase-fd')
+    const isSame = equal(first, second)
+    second.fill(0)
+    if (!isSame) throw new OtaError('USAGE', 'the two passphrases differ')
+    return first
+  } catch (error) {
+    first.fill(0)
+    throw error
+  }
 }

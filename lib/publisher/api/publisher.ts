@@ -68,6 +68,9 @@ import { openKey, openReader } from './open-key.ts'
 import { sessionOptions, type Home } from './home.ts'
 import { openSeeder } from './seeder.ts'
 
+/** Without the fleet's verdicts, a completed release that has a successor would seem replaced. */
+const syncMsMax = 30 * SECOND
+
 /** Opens nothing until a method is called. */
 export function createPublisher(options: PublisherOptions = {}): Publisher {
   const { onEvent = noop, network = {}, signal = new AbortController().signal } = options
@@ -291,9 +294,6 @@ async function keepAlive<T>(signal: AbortSignal, work: () => Promise<T>): Promis
     clearInterval(timer)
   }
 }
-
-/** Without the fleet's verdicts, a completed release that has a successor would seem replaced. */
-const syncMsMax = 30 * SECOND
 
 /** Implements `Publisher.wait`. */
 async function waitForRollout(

@@ -104,11 +104,11 @@ export function countUnlistedAnswers(next: Trust, answers: readonly ReleaseAnswe
 export function findOrphans(
   trustState: TrustState,
   next: Trust,
-  { dropped: givenUp, answers }: TrustCarryover
+  { dropped, answers }: TrustCarryover
 ): readonly Orphan[] {
   return releasesInUse(trustState)
     .filter(({ body }) => body.epoch >= next.epoch)
-    .filter(({ id }) => !givenUp.some((dropped) => equal(dropped, id)))
+    .filter(({ id }) => !dropped.some((other) => equal(other, id)))
     .map((release) => {
       const own = answers.filter((answer) => equal(answer.release.id, release.id))
       const keys = own.flatMap(({ entry }) => decodeEntry(entry) ?? []).map(({ key }) => key)

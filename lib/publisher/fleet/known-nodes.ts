@@ -14,28 +14,6 @@ const maxSlots = 256
 /** How long former names, and nodes without an invite, are remembered. */
 const retentionMs = 7 * DAY
 
-export interface KnownSlot {
-  /** The invite's key, z32. */
-  readonly invite: string
-  readonly slot: number
-}
-
-interface KnownName {
-  readonly name: string
-  readonly seenMs: number
-}
-
-export interface KnownNode {
-  readonly key: string
-  /** Newest first. */
-  readonly names: readonly KnownName[]
-  /** Every slot that was certified for the key, revoked or not. */
-  readonly slots: readonly KnownSlot[]
-  /** Whether its last status said that its invite file is still on the machine. */
-  readonly hasInvite?: boolean | undefined
-  readonly seenMs: number
-}
-
 export interface Sighting {
   readonly statuses: readonly Pick<KnownStatus, 'key' | 'ageMs' | 'report'>[]
   /** Already verified. */
@@ -43,22 +21,21 @@ export interface Sighting {
 }
 
 const key = json.matching(/^[ybndrfg8ejkmcpqxot1uwisza345h769]{51}[yo]$/)
-const name = json.object<KnownName>({
-  name: ['name', json.string],
-  seenMs: ['seenMs', json.number]
+const slotFormat = json.struct({ invite: key, slot: json.count })
+const nodeFormat = json.struct({
+  key,
+  /** Newest first. */
+  names: json.array(json.struct({ name: json.string, seenMs: json.number })),
+  /** Every slot that was certified for the key, revoked or not. */
+  slots: json.array(slotFormat),
+  /** Whether its last status said that its invite file is still on the machine. */
+  hasInvite: json.optional(json.boolean),
+  seenMs: json.number
 })
-const slot = json.object<KnownSlot>({ invite: ['invite', key], slot: ['slot', json.count] })
-const node = json.object<KnownNode>({
-  key: ['key', key],
-  names: ['names', json.array(name)],
-  slots: ['slots', json.array(slot)],
-  hasInvite: ['hasInvite', json.optional(json.boolean)],
-  seenMs: ['seenMs', json.number]
-})
-const file = json.object<{ nodes: readonly KnownNode[] }>(
-  { nodes: ['nodes', json.array(node)] },
-  { v: 1 }
-)
+const file = json.struct({ nodes: json.array(nodeFormat) }, { v: 1 })
+
+export type KnownSlot = json.Infer<typeof slotFormat>
+export type KnownNode = json.Infer<typeof nodeFormat>
 
 const pathOf = ({ paths }: PublisherContext): string => `${paths.home}/nodes.json`
 

@@ -11,19 +11,14 @@ import { countedNodes } from '../fleet/rollout-state.ts'
 import type { ChannelStatus, RolloutObserver } from '../network/rollout-observer.ts'
 import { orNull } from '../../core/base/errors.ts'
 
-export interface ReleaseFailure {
+const format = json.struct({
   /** `failed`: on every node that tried it. */
-  readonly result: 'halted' | 'failed'
+  result: json.oneOf('halted', 'failed'),
   /** The rollout's resume number. A later `resume` voids the record. */
-  readonly resume: number
-  readonly seenMs: number
-}
-
-const format = json.object<ReleaseFailure>({
-  result: ['result', json.oneOf('halted', 'failed')],
-  resume: ['resume', json.count],
-  seenMs: ['seenMs', json.count]
+  resume: json.count,
+  seenMs: json.count
 })
+export type ReleaseFailure = json.Infer<typeof format>
 
 /** How many of a channel's newest releases are checked. Nodes no longer report on older ones. */
 const recentReleases = 3

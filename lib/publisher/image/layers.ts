@@ -27,27 +27,18 @@ export interface Layer {
 
 export const hashBytes = 32
 
-const listFormat = json.object<Pick<Layer, 'entries'>>(
-  {
-    entries: [
-      'entries',
-      json.array(
-        json.object<TarHeader>({
-          type: ['type', json.oneOf('file', 'folder', 'symlink', 'hardlink', 'special')],
-          name: ['name', json.string],
-          target: ['target', json.string],
-          mode: ['mode', json.number],
-          uid: ['uid', json.number],
-          gid: ['gid', json.number],
-          mtime: ['mtime', json.number],
-          size: ['size', json.count],
-          attributes: ['attributes', json.array(json.string)]
-        })
-      )
-    ]
-  },
-  { v: 1 }
-)
+const headerFormat = json.struct({
+  type: json.oneOf('file', 'folder', 'symlink', 'hardlink', 'special'),
+  name: json.string,
+  target: json.string,
+  mode: json.number,
+  uid: json.number,
+  gid: json.number,
+  mtime: json.number,
+  size: json.count,
+  attributes: json.array(json.string)
+})
+const listFormat = json.struct({ entries: json.array(headerFormat) }, { v: 1 })
 
 export function layersFolder({ paths }: PublisherContext): string {
   return `${paths.home}/layers`

@@ -75,11 +75,11 @@ export function decodeKeyFile(bytes: Bytes, fileName: string): KeyFile {
   if (cost.ops > boxCostMax.ops || cost.memory > boxCostMax.memory) {
     reader.fail('OVER_LIMIT', 'exceeds the key derivation cost limit')
   }
-  const beside = copy(reader.since(0))
+  const associatedData = copy(reader.since(0))
   if (reader.remaining > BOX_BYTES_MAX) reader.fail('OVER_LIMIT', 'is too long')
   const box = reader.raw(reader.remaining)
   if (!isKey(key)) reader.fail('BAD_KEY', 'contains an invalid key')
-  const isElsewhere = box.byteLength === DRAW_BOX_BYTES
-  const options = { salt, nonce, cost, associatedData: beside }
-  return { label, key, feed, drawRoot, isExternal: isElsewhere, options, box, bytes }
+  const isExternal = box.byteLength === DRAW_BOX_BYTES
+  const options = { salt, nonce, cost, associatedData }
+  return { label, key, feed, drawRoot, isExternal, options, box, bytes }
 }

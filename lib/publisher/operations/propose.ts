@@ -3,6 +3,14 @@ import type { Bytes } from '../../core/base/bytes.ts'
 import { OtaError } from '../../core/base/errors.ts'
 import { formatAge, formatDuration } from '../../core/base/quantities.ts'
 import { SECOND } from '../../core/base/units.ts'
+import type { Floor } from '../../core/records/authority/common-fields.ts'
+import type { Policy } from '../../core/records/authority/policy.ts'
+import type { Release } from '../../core/records/authority/release.ts'
+import { withFixes } from '../../core/rollout/plan/presets.ts'
+import { minPlanDurationMs } from '../../core/rollout/plan/duration.ts'
+import type { TrustState } from '../../core/trust/state/trust-state.ts'
+import { isDataRelease } from '../../core/records/ota-json/data-release.ts'
+import { admittedReleases } from '../../core/trust/state/release-order.ts'
 import type { PublisherContext } from '../context.ts'
 import { proposeRelease, type Proposal } from '../drafts/release.ts'
 import { createDraft, draftName, type Draft } from '../drafts/request.ts'
@@ -12,19 +20,11 @@ import { refuseForeignBinary } from '../guards/foreign-binary.ts'
 import { highestSigned } from '../keys/signing-journal.ts'
 import type { Operation } from '../operation.ts'
 import { cachedOtaJson, packedFolder, readOtaJson, type PackFile } from '../pack.ts'
-import { checkParamsOnly } from '../params-review.ts'
+import { checkParamsOnly, changesOnlyParams } from '../params-review.ts'
 import { planOverrides } from '../plan-review.ts'
 import { readPlan } from '../read-plan.ts'
-import { inferKind } from '../release/infer-kind.ts'
 import { resolveRelease } from '../trust-store.ts'
-import type { Floor } from '../../core/records/authority/common-fields.ts'
-import type { Policy } from '../../core/records/authority/policy.ts'
-import type { Release } from '../../core/records/authority/release.ts'
-import { withFixes } from '../../core/rollout/plan/presets.ts'
-import { minPlanDurationMs } from '../../core/rollout/plan/duration.ts'
-import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { warnOfExpiry } from '../trust-expiry.ts'
-import { isDataRelease } from '../../core/records/ota-json/data-release.ts'
 import { matchingArtifact, previousRelease } from '../previous-release.ts'
 import { isPrivateNetwork } from '../private/usable-record.ts'
 
@@ -148,6 +148,7 @@ async function toProposal(
     fixes,
     inService: await storedInService(publisher, trustState, channel),
     floor: parseFloor(trustState, request.floor ?? plan.floor),
+    // A key never signs one number twice.
     signed: {
       seq: (await highestSigned(publisher, network, { tag: 'release', channel, epoch })) ?? 0,
       draw: (await highestSigned(publisher, network, { tag: 'draw' })) ?? -1
@@ -223,4 +224,28 @@ function warnShortBakes({ out }: Operation, { plan }: Policy): void {
   const shortest = Math.min(...plan.stages.map(({ bakeMs }) => bakeMs))
   if (shortest >= 60 * SECOND) return
   out.warn(`bakes as short as ${formatDuration(shortest)} are for tests and demos`)
+}
+
+/**
+ * Compares the packs with the channel's newest release: `stateful` if the state's schema changes,
+ * `params` if only parameters do, else `code`. Null if that release's files are not in this home.
+ */
+async function inferKind(
+  publisher: PublisherContext,
+  trustState: TrustState,
+  { channel, packs, policy }: Pick<Proposal, 'channel' | 'packs' | 'policy'>
+): Promise<Release['kind'] | null> {
+  const [newest = null] = admittedReleases(trustState, channel)
+  // A plan that restarts the controls is invalid for a `params` release.
+  let isParams = packs.length > 0 && policy.mode.control === 'observe'
+  let isKnown = true
+  for (const { file, otaJson } of packs) {
+    const before = matchingArtifact(newest, file.artifact)
+    const old = before === null ? null : await cachedOtaJson(publisher, before.treeDigest)
+    if (old !== null && old.state.schema !== otaJson.state.schema) return 'stateful'
+    isKnown &&= before === null || old !== null
+    isParams &&= before !== null && (await changesOnlyParams(publisher, before, file.artifact))
+  }
+  if (!isKnown) return null
+  return isParams ? 'params' : 'code'
 }

@@ -17,30 +17,22 @@ import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { hasCurrentKey } from '../private/usable-record.ts'
 import { orNull } from '../../core/base/errors.ts'
 
-export interface PendingRelease {
-  /** Includes the signatures collected so far. */
-  readonly draft: Draft
-  /** A hash of the files and settings it was drafted from. */
-  readonly fingerprint: string
-  /** The request file, once one has been written for other signers. */
-  readonly request: string | null
-}
-
 /** After this time a draft is made anew, for the current fleet, unless others may be signing it. */
 const REUSE_MS = HOUR
 
-const format = json.object<PendingRelease>({
-  draft: [
-    'draft',
-    json.converted(
-      json.hex,
-      (bytes) => draftFromStatement(decodeRequest(bytes)),
-      encodeDraftRequest
-    )
-  ],
-  fingerprint: ['fingerprint', json.string],
-  request: ['request', json.nullable(json.string)]
+const format = json.struct({
+  /** Includes the signatures collected so far. */
+  draft: json.converted(
+    json.hex,
+    (bytes) => draftFromStatement(decodeRequest(bytes)),
+    encodeDraftRequest
+  ),
+  /** A hash of the files and settings it was drafted from. */
+  fingerprint: json.string,
+  /** The request file, once one has been written for other signers. */
+  request: json.nullable(json.string)
 })
+export type PendingRelease = json.Infer<typeof format>
 
 const folderOf = ({ paths }: PublisherContext): string => `${paths.home}/releases`
 const pathOf = (publisher: PublisherContext, draft: Draft): string =>

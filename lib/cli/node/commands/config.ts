@@ -15,6 +15,15 @@ import type { NodeConfig } from '../../../host/config/schema.ts'
 import { windowText } from '../../../host/config/value-schemas.ts'
 import { pluralize } from '../../../core/base/format-text.ts'
 
+const durations = new Set([
+  'app.startTimeout',
+  'app.drain',
+  'app.linger',
+  'app.healthInterval',
+  'policy.jitter',
+  'hooks.timeout'
+])
+
 export async function show(context: CommandContext): Promise<CommandResult> {
   const { file, named } = resolveConfigFile(context)
   for (const warning of await dropInWarnings(file)) context.out.warn(warning)
@@ -64,15 +73,6 @@ export async function check(context: CommandContext): Promise<CommandResult> {
   const count = pluralize(errors.length, 'error')
   return { data: { faults: errors.length }, code: 'CONFIG_INVALID', message: `${count} in ${file}` }
 }
-
-const durations = new Set([
-  'app.startTimeout',
-  'app.drain',
-  'app.linger',
-  'app.healthInterval',
-  'policy.jitter',
-  'hooks.timeout'
-])
 
 function flatten(values: object, path = ''): (readonly [string, unknown])[] {
   return Object.entries(values).flatMap(([key, value]: [string, unknown]) => {

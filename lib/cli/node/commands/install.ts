@@ -1,42 +1,26 @@
+/** `ota-node install` and `uninstall`, which manage a home's systemd units. */
 import { basename, join, resolve } from 'node:path'
 import { OtaError } from '../../../core/base/errors.ts'
 import type { Disk } from '../../../core/base/ports.ts'
-import type { UnitFile, UnitOptions } from '../../../daemon/systemd/unit-files.ts'
-import { option, toggle } from '../../shared/flag-spec.ts'
-import type { Command, CommandContext, CommandResult } from '../../shared/program.ts'
+import {
+  isOutdatedUnit,
+  isUnitOf,
+  logFormatOf,
+  serviceFile,
+  serviceName,
+  unitFiles,
+  type UnitFile,
+  type UnitOptions
+} from '../../../daemon/systemd/unit-files.ts'
+import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import type { NodeConfig } from '../../../host/config/schema.ts'
 import { resolveConfigFile, resolveHome } from '../paths.ts'
-
-const nameFlag = option('NAME', "the name of the service; default the home's folder name")
-const rootFlag = option('DIR', 'use DIR/etc/systemd/system')
-
-/** `ota-node install` and `uninstall`, which manage a home's systemd units. */
-export const serviceCommands: readonly Command[] = [
-  {
-    name: 'install',
-    description: `Writes the systemd unit ota-node@NAME.service for this home, and prints the command
-that starts it. For a new node, use setup.`,
-    flags: {
-      name: nameFlag,
-      socket:
-        toggle(`add a socket unit for each [app] listen address, so that connections queue while
-        the launcher restarts`),
-      root: rootFlag,
-      force: toggle('replace existing units that differ'),
-      'dry-run': toggle('print the units')
-    },
-    examples: ['--home /var/lib/upswell/demo --dry-run'],
-    run: install
-  },
-  {
-    name: 'uninstall',
-    description: `Removes the units that setup or install wrote for this home. The home, including its keys, state and
-installed versions, is left unchanged.`,
-    flags: { now: toggle('also stop the node and its app'), name: nameFlag, root: rootFlag },
-    examples: ['--now'],
-    run: uninstall
-  }
-]
+import { formatConfigError, validateConfig } from '../../../host/config/read-config.ts'
+import { installedServices, unitFolder } from '../../../daemon/systemd/installed-services.ts'
+import { numericAddress } from '../../../daemon/systemd/socket-address.ts'
+import { ownProgram, readUnit, writeUnit } from '../../../daemon/systemd/write-units.ts'
+import { realDisk } from '../../../host/system/disk.ts'
+import { systemctl } from '../../../daemon/systemd/service-manager.ts'
 
 interface Target {
   readonly name: string
@@ -45,9 +29,6 @@ interface Target {
 }
 
 async function resolveTarget(context: CommandContext): Promise<Target> {
-  const { serviceName } = await import('../../../daemon/systemd/unit-files.ts')
-  const { installedServices, unitFolder } =
-    await import('../../../daemon/systemd/installed-services.ts')
   const root = context.flags.text('root')
   const folder = root === null ? unitFolder : join(resolve(root), unitFolder)
   const home = resolveHome(context)
@@ -56,11 +37,7 @@ async function resolveTarget(context: CommandContext): Promise<Target> {
   return { name, folder, isLiveSystem: root === null }
 }
 
-async function install(context: CommandContext): Promise<CommandResult> {
-  const { realDisk } = await import('../../../host/system/disk.ts')
-  const { logFormatOf, serviceFile, unitFiles } =
-    await import('../../../daemon/systemd/unit-files.ts')
-  const { ownProgram, readUnit, writeUnit } = await import('../../../daemon/systemd/write-units.ts')
+export async function install(context: CommandContext): Promise<CommandResult> {
   const config = await requireValidConfig(context)
   const { name, folder, isLiveSystem } = await resolveTarget(context)
   const disk = realDisk()
@@ -93,9 +70,7 @@ async function install(context: CommandContext): Promise<CommandResult> {
   ])
 }
 
-async function uninstall(context: CommandContext): Promise<CommandResult> {
-  const { isUnitOf } = await import('../../../daemon/systemd/unit-files.ts')
-  const { realDisk } = await import('../../../host/system/disk.ts')
+export async function uninstall(context: CommandContext): Promise<CommandResult> {
   const { name, folder, isLiveSystem } = await resolveTarget(context)
   const disk = realDisk()
   const files = (await disk.list(folder)).filter((file) => isUnitOf(file, name))
@@ -106,7 +81,6 @@ async function uninstall(context: CommandContext): Promise<CommandResult> {
   }
   const list = files.join(', ')
   if (context.dryRun) return { message: `would remove ${list}` }
-  const { systemctl } = await import('../../../daemon/systemd/service-manager.ts')
   const stops = isLiveSystem && context.flags.has('now')
   if (stops) await systemctl(['disable', '--now', ...files], context.signal)
   for (const file of files) await disk.remove(join(folder, file))
@@ -120,7 +94,6 @@ async function uninstall(context: CommandContext): Promise<CommandResult> {
 
 /** Validates the configuration, to avoid installing a service that exits immediately. */
 async function requireValidConfig(context: CommandContext): Promise<NodeConfig> {
-  const { formatConfigError, validateConfig } = await import('../../../host/config/read-config.ts')
   const { file, named } = resolveConfigFile(context)
   const { loaded, errors } = await validateConfig({ file, named, env: {}, flags: {} })
   if (loaded === null) {
@@ -140,7 +113,6 @@ async function resolveSockets({ app }: NodeConfig): Promise<UnitOptions['sockets
       hint: 'write it as: listen = ["http=tcp:0.0.0.0:8080"]'
     })
   }
-  const { numericAddress } = await import('../../../daemon/systemd/socket-address.ts')
   const sockets = app.listen.map(async (text) => {
     const [name = '', address = ''] = text.split('=')
     return { name, address: await numericAddress(address.replace(/^tcp:/, '')) }
@@ -154,8 +126,6 @@ async function unitsToWrite(
   folder: string,
   { files, force }: { readonly files: readonly UnitFile[]; readonly force: boolean }
 ): Promise<readonly UnitFile[]> {
-  const { isOutdatedUnit } = await import('../../../daemon/systemd/unit-files.ts')
-  const { readUnit } = await import('../../../daemon/systemd/write-units.ts')
   const changed: UnitFile[] = []
   for (const file of files) {
     const existing = await readUnit(disk, folder, file.file)

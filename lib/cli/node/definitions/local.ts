@@ -155,3 +155,34 @@ fail, with a suggested fix. Exits with 1 if any check fails. The checks create t
 copies and sockets, but leave the home unchanged.`,
   run: async (context) => (await import('../commands/doctor.ts')).run(context)
 }
+
+const nameFlag = option('NAME', "the name of the service; default the home's folder name")
+const rootFlag = option('DIR', 'use DIR/etc/systemd/system')
+
+/** Help and flags of `install` and `uninstall`. */
+export const serviceCommands: readonly Command[] = [
+  {
+    name: 'install',
+    description: `Writes the systemd unit ota-node@NAME.service for this home, and prints the command
+that starts it. For a new node, use setup.`,
+    flags: {
+      name: nameFlag,
+      socket:
+        toggle(`add a socket unit for each [app] listen address, so that connections queue while
+        the launcher restarts`),
+      root: rootFlag,
+      force: toggle('replace existing units that differ'),
+      'dry-run': toggle('print the units')
+    },
+    examples: ['--home /var/lib/upswell/demo --dry-run'],
+    run: async (context) => (await import('../commands/install.ts')).install(context)
+  },
+  {
+    name: 'uninstall',
+    description: `Removes the units that setup or install wrote for this home. The home, including its keys, state and
+installed versions, is left unchanged.`,
+    flags: { now: toggle('also stop the node and its app'), name: nameFlag, root: rootFlag },
+    examples: ['--now'],
+    run: async (context) => (await import('../commands/install.ts')).uninstall(context)
+  }
+]

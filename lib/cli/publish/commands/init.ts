@@ -22,14 +22,7 @@ import { signDraft } from '../../../publisher/sign.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { refuseOtherNetwork, requireAuthority } from '../../../publisher/trust-store.ts'
 import { name as nameCodec } from '../../../core/records/codec/primitives.ts'
-import {
-  checkText,
-  createPublisherContext,
-  keyMemory,
-  newPassphrase,
-  wroteMessage,
-  writeRequest
-} from '../io.ts'
+import { checkText, createPublisherContext, wroteMessage, writeRequest } from '../io.ts'
 import {
   addressesForInvite,
   advertisedAddress,
@@ -42,6 +35,7 @@ import { issueInvites } from './invite.ts'
 import { externalReaderKey } from '../../../publisher/keys/reader-key.ts'
 import { DelegatingError } from '../../../core/base/delegating-error.ts'
 import { openRoleKey } from '../signing-helpers.ts'
+import { keyMemory, newPassphrase } from '../open-key.ts'
 
 const MEMBERS_MAX = 64
 /** Flags that cannot be combined with `--solo`. */

@@ -14,15 +14,8 @@ import {
 import { toLine } from '../../../core/trust/z32-file.ts'
 import type { CommandContext, CommandResult } from '../../shared/program.ts'
 import { formatTable } from '../../../core/base/format-text.ts'
-import {
-  createPublisherContext,
-  keyMemory,
-  newPassphrase,
-  writeLine,
-  wroteMessage,
-  readUserFile
-} from '../io.ts'
-import { externalSignerFor, readPublicKey } from '../open-key.ts'
+import { createPublisherContext, writeLine, wroteMessage, readUserFile } from '../io.ts'
+import { externalSignerFor, readPublicKey, keyMemory, newPassphrase } from '../open-key.ts'
 import { createCard } from '../../../publisher/keys/card.ts'
 import { externalReaderKey } from '../../../publisher/keys/reader-key.ts'
 import { openRoleKey } from '../signing-helpers.ts'

@@ -36,6 +36,8 @@ import type { Entry } from '../../../core/records/authority/statement.ts'
 import { online } from '../network-options.ts'
 import { openHome } from '../home.ts'
 
+const shownMax = 8
+
 /** `revoke`: revokes nodes, invites or single slots immediately, with one enrol key. */
 export async function revoke(context: CommandContext): Promise<CommandResult> {
   const { out, flags } = context
@@ -94,8 +96,6 @@ function formatTarget({ out }: CommandContext, { invite, slots }: RevokeTarget):
   if (slots.length === 0) return `invite ${out.id(invite)}`
   return `slot ${slots.join(', ')} of invite ${out.id(invite)}`
 }
-
-const shownMax = 8
 
 interface Target {
   /** The invite's key, z32. */

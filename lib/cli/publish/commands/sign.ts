@@ -158,7 +158,7 @@ export async function commit(context: CommandContext): Promise<CommandResult> {
   if (dropped.length > 0 && draft.body.tag !== 'trust') {
     throw new OtaError('USAGE', `--drop applies only to a trust, not to ${draftName(draft)}`)
   }
-  const givenUp = trustState === null ? [] : dropped.map((arg) => resolveRelease(trustState, arg))
+  const ids = trustState === null ? [] : dropped.map((arg) => resolveRelease(trustState, arg))
   const { own, releases } = await readAnswerArgs(context, loaded)
   // Imported lazily because it loads the network stack.
   const { commitDraft } = await import('../commit-draft.ts')
@@ -167,7 +167,7 @@ export async function commit(context: CommandContext): Promise<CommandResult> {
     entries: [...draft.statement.entries, ...own],
     requestName: context.args[0] ?? 'REQ',
     wait,
-    carryover: { dropped: givenUp, answers: releases }
+    carryover: { dropped: ids, answers: releases }
   })
 }
 

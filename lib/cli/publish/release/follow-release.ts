@@ -36,6 +36,11 @@ const POLL_MS = SECOND / 2
 const REASONS_MS = 2 * SECOND
 /** Time for a node that is still rolling back to report its failure. */
 const ROLLBACK_MS = 15 * SECOND
+/** Time for nodes to redial a seeder that has paused. */
+const CONNECT_MS = 15 * SECOND
+/** Time for the first status report, before nodes are listed from the census alone. */
+const STATUS_MS = 3 * SECOND
+const FAILURES_SHOWN = 10
 
 /**
  * Runs until it is stopped or `--timeout` passes. It also ends with the rollout if `--wait` is set
@@ -136,12 +141,6 @@ async function seedUntilCopied(
     }
   )
 }
-
-/** Time for nodes to redial a seeder that has paused. */
-const CONNECT_MS = 15 * SECOND
-/** Time for the first status report, before nodes are listed from the census alone. */
-const STATUS_MS = 3 * SECOND
-const FAILURES_SHOWN = 10
 
 /**
  * Shows the channel's state: in place on a terminal, and otherwise when it changes. Prints each
