@@ -12,7 +12,7 @@ import type { Archive } from './homes.ts'
 import { at, LOOPBACK, type Workspace } from './workspace.ts'
 
 /** Each name is a service, its home and its channel. `shop` runs a process, `box` a container. */
-const services = ['shop', 'box'] as const
+export const services = ['shop', 'box'] as const
 type Service = (typeof services)[number]
 
 export function serverArchive({ fixtures }: Release): Archive {
@@ -25,7 +25,7 @@ export function serverArchive({ fixtures }: Release): Archive {
 let isMocked = false
 
 /** Gives this namespace the services' users, and a systemctl that calls every unit running. */
-function mockSystemd(w: Workspace): void {
+export function mockSystemd(w: Workspace): void {
   if (!hasOwnNetwork) throw new Error('the mounts need a namespace of their own')
   const script = `
     mount -t tmpfs -o mode=755 none /run; mkdir -p /run/systemd/system /run/upper /run/work /run/bin
@@ -97,14 +97,22 @@ function writeBox(w: Workspace, n: number): void {
 
 const publishFlags = '--plan fast --nodes 1 --alone +key'
 
-async function release(w: Workspace, build: Build, name: Service, n: number): Promise<void> {
+export async function release(
+  w: Workspace,
+  build: Build,
+  name: Service,
+  { n, ...overrides }: { readonly n: number; readonly handover?: object }
+): Promise<void> {
   const write = { shop: writeShop, box: writeBox }[name]
   write(w, n)
+  const manifest = `${name}-files/ota.json`
+  const changed = { ...(JSON.parse(w.read(manifest)) as object), ...overrides }
+  fs.writeFileSync(w.path(manifest), JSON.stringify(changed))
   await w.publish(build, `release @${name}-files --channel ${name} ${publishFlags}`)
 }
 
 /** Hands every release to both nodes, and waits until they run these versions. */
-async function install(
+export async function install(
   w: Workspace,
   build: Build,
   versions: Record<Service, number>
@@ -132,7 +140,7 @@ export async function runServers(w: Workspace, build: Build): Promise<void> {
   }
   fs.rmSync(w.path('fleet.invite'))
   for (const n of [1, 2]) {
-    for (const name of services) await release(w, build, name, n)
+    for (const name of services) await release(w, build, name, { n })
     await install(w, build, { shop: n, box: n })
     for (const name of services) await w.app(name, '/', 'add')
     for (const name of n === 1 ? [] : services) await w.completed(name)
@@ -179,7 +187,7 @@ export async function readServers(w: Workspace, build: Build): Promise<Contract>
   await w.publish(build, 'invite --slots 1 -o @more.invite +key')
   await w.publish(build, 'rekey --alone +key')
   await w.publish(build, 'trust show')
-  await release(w, build, 'shop', 3)
+  await release(w, build, 'shop', { n: 3 })
   await w.publish(build, `rollback --to box-1 --channel box ${publishFlags}`)
   await install(w, build, { shop: 3, box: 1 })
   add('later answers', await answers(w))

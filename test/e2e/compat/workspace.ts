@@ -145,6 +145,11 @@ export class Workspace {
     return String(at(this.events(home, 'ready'), '0.address'))
   }
 
+  /** What `systemctl reload` does. */
+  reload(home: string): void {
+    this.#launchers.get(home)?.kill('SIGUSR2')
+  }
+
   async stop(home: string): Promise<void> {
     const child = this.#launchers.get(home)
     if (child?.kill() === true) await once(child, 'exit')
