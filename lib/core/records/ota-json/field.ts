@@ -88,18 +88,21 @@ export class Field {
   }
 
   integer(min: number, max: number): number {
-    const value = this.#number(min, max)
+    const value = this.number(min, max)
     if (!Number.isInteger(value)) return this.#failExpected('an integer')
     return value
   }
 
   number(min: number, max: number): number {
-    return this.#number(min, max)
+    const value = this.#value
+    if (typeof value !== 'number') return this.#failExpected('a number')
+    if (value < min || value > max) this.fail(`expected ${min} to ${max}, got ${value}`)
+    return value
   }
 
   /** Reads seconds and returns milliseconds. */
   seconds(min: number, max: number): number {
-    return Math.round(this.#number(min, max) * SECOND)
+    return Math.round(this.number(min, max) * SECOND)
   }
 
   bool(): boolean {
@@ -111,13 +114,6 @@ export class Field {
     const location = this.path === '' ? this.file : `${this.file}: ${this.path}`
     const hint = customHint ?? `correct ${this.file} at the top of the tree and pack again`
     throw new OtaError('BAD_TREE', `${location}: ${reason}`, { hint, facts: { path: this.path } })
-  }
-
-  #number(min: number, max: number): number {
-    const value = this.#value
-    if (typeof value !== 'number') return this.#failExpected('a number')
-    if (value < min || value > max) this.fail(`expected ${min} to ${max}, got ${value}`)
-    return value
   }
 
   #map(): ReadonlyMap<string, Json> {

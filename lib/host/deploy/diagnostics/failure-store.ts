@@ -1,43 +1,44 @@
+import * as json from '../../../core/records/json-format.ts'
 import { dirname, join } from 'node:path'
-import * as v from 'valibot'
 import { fromText, toHex, toText } from '../../../core/base/bytes.ts'
 import { inBackground } from '../../../core/base/resource.ts'
 import type { Clock, Disk } from '../../../core/base/ports.ts'
 import { hash } from '../../../core/trust/hash.ts'
-import { hostFaultSchema } from '../requirements/requirement.ts'
+import { hostFaultFormat } from '../requirements/requirement.ts'
 import { orNull } from '../../../core/base/errors.ts'
+import { assert } from '../../../core/base/assert.ts'
 
 const failuresMax = 32
 const outputMax = 4_096
 
-const failureSchema = v.object({
-  release: v.string(),
-  atMs: v.number(),
-  source: v.picklist(['app', 'shadow', 'hook', 'install']),
-  message: v.string(),
-  exitCode: v.nullish(v.number(), null),
-  signal: v.nullish(v.string(), null),
-  errno: v.nullish(v.string(), null),
+const failureFormat = json.struct({
+  release: json.string,
+  atMs: json.number,
+  source: json.oneOf('app', 'shadow', 'hook', 'install'),
+  message: json.string,
+  exitCode: json.withDefault(json.nullable(json.number), null),
+  signal: json.withDefault(json.nullable(json.string), null),
+  errno: json.withDefault(json.nullable(json.string), null),
   /** The answer to the last health probe, if that probe failed. */
-  probe: v.nullish(v.string(), null),
+  probe: json.withDefault(json.nullable(json.string), null),
   /** The end of stdout and stderr. */
-  output: v.optional(v.string(), ''),
+  output: json.withDefault(json.string, ''),
   /** The fault of this host that explains the failure. */
-  fault: v.optional(hostFaultSchema)
+  fault: json.optional(hostFaultFormat)
 })
-const fileSchema = v.pipe(
-  v.string(),
-  v.parseJson(),
-  v.object({
-    v: v.literal(1),
-    failures: v.array(failureSchema),
-    /** A hash of the app's settings when the file was written. */
-    settings: v.optional(v.string())
-  })
-)
+const fileFormat = json.struct({
+  v: json.oneOf(1),
+  failures: json.array(failureFormat),
+  /** A hash of the app's settings when the file was written. */
+  settings: json.optional(json.string)
+})
 
-export type Failure = v.InferOutput<typeof failureSchema>
-export type FailureInput = Omit<v.InferInput<typeof failureSchema>, 'atMs'>
+export type Failure = json.Infer<typeof failureFormat>
+export type FailureInput = Pick<Failure, 'release' | 'source' | 'message'> & {
+  readonly [K in 'exitCode' | 'signal' | 'errno' | 'probe' | 'output' | 'fault']?:
+    | Failure[K]
+    | undefined
+}
 export type FailureRecorder = Pick<FailureStore, 'record' | 'recordLater' | 'clear'>
 
 /**
@@ -70,16 +71,16 @@ export class FailureStore {
   async load(settings?: object): Promise<void> {
     this.#settings = settings && toHex(hash([fromText(JSON.stringify(settings))]))
     const bytes = await orNull(() => this.#disk.read(this.#path))
-    const parsed = v.safeParse(fileSchema, bytes === null ? '' : toText(bytes))
-    if (!parsed.success) return
-    this.#failures = parsed.output.failures
-    this.haveSettingsChanged =
-      this.#failures.length > 0 && parsed.output.settings !== this.#settings
+    const parsed = bytes && json.parseOr(fileFormat, toText(bytes), () => null)
+    if (parsed === null) return
+    this.#failures = parsed.failures
+    this.haveSettingsChanged = this.#failures.length > 0 && parsed.settings !== this.#settings
   }
 
   record(input: FailureInput): void {
     const output = input.output?.slice(-outputMax)
-    const failure = v.parse(failureSchema, { ...input, output, atMs: this.#clock.wallMs() })
+    const failure = json.validate(failureFormat, { ...input, output, atMs: this.#clock.wallMs() })
+    assert(failure !== null, 'a failure has its format')
     const others = this.#failures.filter(
       ({ release, source }) => release !== failure.release || source !== failure.source
     )

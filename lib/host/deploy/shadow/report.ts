@@ -1,13 +1,14 @@
 /** Stores, reads and formats shadow reports. */
+import * as json from '../../../core/records/json-format.ts'
 import { basename, join } from 'node:path'
-import * as v from 'valibot'
 import { fromText, toText } from '../../../core/base/bytes.ts'
 import type { Disk } from '../../../core/base/ports.ts'
 import { MIB } from '../../../core/base/units.ts'
 import { formatDestination } from '../../sandbox/egress/destination.ts'
+import { assert } from '../../../core/base/assert.ts'
 
 /** The result of a release's shadow, kept until that version is removed. */
-export type ShadowReport = Readonly<v.InferOutput<typeof reportSchema>>
+export type ShadowReport = json.Infer<typeof reportFormat>
 /** `off`: not wanted; `unavailable`: skipped or inconclusive. Neither is a pass. */
 export type ShadowAnswer = ShadowReport['shadow']
 /** How the state of a shadow was made. */
@@ -27,7 +28,8 @@ export async function saveShadowReport(
   report: ShadowReport
 ): Promise<void> {
   await disk.makeFolder(join(home, 'daemon', 'shadow'), 0o700)
-  const short = v.parse(reportSchema, { ...report, output: report.output.slice(-outputMax) })
+  const short = json.validate(reportFormat, { ...report, output: report.output.slice(-outputMax) })
+  assert(short !== null, 'a report has its format')
   await disk.writeDurable(reportPath(home, report.release), fromText(`${JSON.stringify(short)}\n`))
 }
 
@@ -41,7 +43,8 @@ export async function readShadowReport(
   const found = await disk.stat(path)
   if (found?.type !== 'file' || found.size > bytesMax) return null
   const bytes = await disk.read(path)
-  return bytes === null ? null : decode(toText(bytes))
+  // Reports are only a cache, so an invalid one counts as missing.
+  return bytes && json.parseOr(reportFormat, toText(bytes), () => null)
 }
 
 /** All valid reports of a home. */
@@ -62,17 +65,6 @@ export async function pruneShadowReports(
   const folder = join(home, 'daemon', 'shadow')
   for (const name of await disk.list(folder)) {
     if (!keep.includes(name.replace(/\.json(?:\.tmp)?$/, ''))) await disk.remove(join(folder, name))
-  }
-}
-
-/** Reports are only a cache, so an invalid one counts as missing. */
-function decode(text: string): ShadowReport | null {
-  try {
-    const parsed = v.safeParse(reportSchema, JSON.parse(text))
-    return parsed.success ? parsed.output : null
-  } catch (error) {
-    if (error instanceof SyntaxError) return null
-    throw error
   }
 }
 
@@ -106,13 +98,12 @@ export function formatShadowReport(report: ShadowReport): readonly string[] {
   return lines
 }
 
-const list = <T extends v.GenericSchema>(item: T) => v.pipe(v.array(item), v.readonly())
-const answer = v.picklist(['off', 'unavailable', 'pass', 'fail'])
-const destinations = list(
-  v.object({
-    proto: v.picklist(['tcp', 'udp', 'dns', 'unix', 'ip']),
-    host: v.string(),
-    port: v.number()
+const answer = json.oneOf('off', 'unavailable', 'pass', 'fail')
+const destinations = json.array(
+  json.struct({
+    proto: json.oneOf('tcp', 'udp', 'dns', 'unix', 'ip'),
+    host: json.string,
+    port: json.number
   })
 )
 
@@ -120,52 +111,52 @@ const destinations = list(
  * Format of `daemon/shadow/<release>.json`. Older daemons read these files too, so keys and values
  * never change, and new keys are optional.
  */
-const reportSchema = v.object({
-  v: v.literal(1),
-  release: v.string(),
-  op: v.number(),
-  atMs: v.number(),
+const reportFormat = json.struct({
+  v: json.oneOf(1),
+  release: json.string,
+  op: json.number,
+  atMs: json.number,
   shadow: answer,
   phoneHome: answer,
   /** With `unavailable`: the shadow ran but proved nothing, as opposed to being skipped. */
-  inconclusive: v.optional(v.boolean(), false),
+  inconclusive: json.withDefault(json.boolean, false),
   /** The journal's name for the failure; null if there was none. */
-  reason: v.nullable(v.string()),
+  reason: json.nullable(json.string),
   /** Explanations of the answers other than `pass`. */
-  why: list(v.string()),
-  state: v.nullable(
-    v.object({
+  why: json.array(json.string),
+  state: json.nullable(
+    json.struct({
       /** `none`: an empty directory; `live`: the live state, read-only. */
-      how: v.picklist(['reflink', 'overlay', 'copy', 'none', 'live']),
-      consistency: v.nullable(v.picklist(['crash', 'freeze', 'still'])),
-      bytes: v.number(),
-      ms: v.number(),
+      how: json.oneOf('reflink', 'overlay', 'copy', 'none', 'live'),
+      consistency: json.nullable(json.oneOf('crash', 'freeze', 'still')),
+      bytes: json.number,
+      ms: json.number,
       /** Corestore directories that were not copied. */
-      excluded: list(v.string())
+      excluded: json.array(json.string)
     })
   ),
-  meters: v.object({
-    rssBytes: v.number(),
-    cpuMs: v.number(),
-    pids: v.number(),
-    fds: v.number(),
-    writtenBytes: v.number()
+  meters: json.struct({
+    rssBytes: json.number,
+    cpuMs: json.number,
+    pids: json.number,
+    fds: json.number,
+    writtenBytes: json.number
   }),
-  readyMs: v.nullable(v.number()),
-  selfCheck: v.picklist(['ok', 'bad', 'silent']),
+  readyMs: json.nullable(json.number),
+  selfCheck: json.oneOf('ok', 'bad', 'silent'),
   /** Paths of the live state that the app tried to write. */
-  written: list(v.string()),
+  written: json.array(json.string),
   /** Null if the network was not monitored. */
-  seen: v.nullable(
-    v.variant('how', [
-      v.object({ how: v.literal('full'), destinations, more: v.number(), missed: v.number() }),
-      v.object({ how: v.literal('count'), destinations, packets: v.number() })
-    ])
+  seen: json.nullable(
+    json.tagged('how', {
+      full: { destinations, more: json.number, missed: json.number },
+      count: { destinations, packets: json.number }
+    })
   ),
   /** Destinations neither declared nor used by the running version; at most 64. */
   unexpected: destinations,
   /** The answer to the last health probe, if that probe failed. */
-  probe: v.optional(v.nullable(v.string()), null),
+  probe: json.withDefault(json.nullable(json.string), null),
   /** The end of the app's stdout and stderr. */
-  output: v.string()
+  output: json.string
 })
