@@ -1,6 +1,6 @@
 import type { Bytes } from '../../core/base/bytes.ts'
 import type { Code } from '../../core/base/error-codes.ts'
-import { OtaError, type Facts } from '../../core/base/errors.ts'
+import { orNull, OtaError, type Facts } from '../../core/base/errors.ts'
 import { Resource, inBackground } from '../../core/base/resource.ts'
 import { awaitsNewSettings } from '../../core/cutover/edges/new-settings.ts'
 import { EvidenceStore } from '../../net/replica/evidence-store.ts'
@@ -266,8 +266,8 @@ export class Node extends Resource {
    * Rolls back to the previous version. Throws `ROLLBACK_REFUSED` if there is none, it does not
    * match `to`, it is below a floor, or data would be lost without `acceptLoss`.
    */
-  async rollback(options: RollbackOptions = {}): Promise<RollbackResult> {
-    return await rollBack(this.#executor, options)
+  async rollback({ to = null, ...options }: RollbackOptions = {}): Promise<RollbackResult> {
+    return await rollBack(this.#executor, { ...options, to: to && this.#idOf(to) })
   }
 
   /**
@@ -284,7 +284,7 @@ export class Node extends Resource {
 
   /** Lifts every quarantine of a release. Throws `NOTHING_TO_DO`. */
   async clear(release: string): Promise<string> {
-    const name = await clearQuarantine(this.#executor, release)
+    const name = await clearQuarantine(this.#executor, this.#idOf(release))
     this.#controller.scheduleReconcile()
     return name
   }
@@ -320,6 +320,11 @@ export class Node extends Resource {
 
   #resolveRelease(text: string): Bytes {
     return resolveRelease(this.#services.authority.trustState, text)
+  }
+
+  /** Other text is kept: it may be the id of an installed release whose statement is gone. */
+  #idOf(text: string): string {
+    return orNull(() => toZ32(this.#resolveRelease(text))) ?? text
   }
 
   #dateMs(): number {

@@ -255,6 +255,16 @@ test('an inapplicable rollback, keep or clear is refused with a code', async (t)
   t.is(harness.node.runs(), nameOf(second), 'reinstalled once cleared')
 })
 
+test('rollback and clear accept labels', async (t) => {
+  const harness = await running(t)
+  await harness.deliver(second)
+  await harness.run(HOUR)
+  t.is(await codeOf(harness.node.rollback({ to: '2.0.0' })), 'ROLLBACK_REFUSED')
+  t.is((await harness.node.rollback({ to: '1.0.0' })).to, nameOf(first))
+  await harness.run(HOUR)
+  t.is(await harness.node.clear('2.0.0'), nameOf(second))
+})
+
 test('a release can be selected by unique label or by id', async (t) => {
   const harness = await running(t)
   const twin = release(4, { label: '2.0.0', supersedes: idOfStatement(second) })
