@@ -1,7 +1,18 @@
 import type { QuarantineReason } from '../records/journal-line.ts'
 import type { Pair, Pointer, ReleaseName } from '../records/current-pointer.ts'
 import type { Reason } from './failure-reasons.ts'
-import type { CheckRequirement, SlotName, Verdicts } from './state.ts'
+import type { SlotName, Verdicts, HandoverPlan } from './state.ts'
+
+interface OpCommand<Tag> {
+  readonly tag: Tag
+  readonly op: number
+  readonly release: ReleaseName
+}
+
+/** `from` is the version being replaced; null for a first install. */
+interface UpgradeCommand<Tag, From = Pair | null> extends OpCommand<Tag> {
+  readonly from: From
+}
 
 /**
  * Side effects requested by the cutover state machine. All are idempotent, because recovery repeats
@@ -9,69 +20,31 @@ import type { CheckRequirement, SlotName, Verdicts } from './state.ts'
  */
 export type Command =
   /** Check disk space for the artifact → `preflighted`, `failed` */
-  | { readonly tag: 'preflight'; readonly op: number; readonly release: ReleaseName }
+  | OpCommand<'preflight'>
   /** Download into `tmp/<op>` → `fetched`, `no-source`, `failed` */
-  | { readonly tag: 'fetch'; readonly op: number; readonly release: ReleaseName }
+  | OpCommand<'fetch'>
   /** Check file hashes and the tree digest on disk → `verified`, `hash-differs`, `failed` */
-  | { readonly tag: 'verify'; readonly op: number; readonly release: ReleaseName }
+  | OpCommand<'verify'>
   /** Move `tmp/<op>` to `versions/<release>` → `placed`, `failed` */
-  | { readonly tag: 'place'; readonly op: number; readonly release: ReleaseName }
+  | OpCommand<'place'>
   /** Validate `ota.json`, write the run spec, queue seeding → `prepared`, `failed` */
-  | {
-      readonly tag: 'prepare'
-      readonly op: number
-      readonly release: ReleaseName
-      readonly from: Pair | null
-    }
+  | UpgradeCommand<'prepare'>
   /** Copy the live state if needed → `snapshot-taken`, `unavailable`, `failed` */
-  | {
-      readonly tag: 'snapshot'
-      readonly op: number
-      readonly release: ReleaseName
-      readonly from: Pair | null
-    }
+  | UpgradeCommand<'snapshot'>
   /** Migrate and check the copy → `rehearsed`, `retry-later`, `unavailable`, `failed` */
-  | {
-      readonly tag: 'rehearse'
-      readonly op: number
-      readonly release: ReleaseName
-      readonly from: Pair | null
-    }
+  | UpgradeCommand<'rehearse'>
   /** Run the release in a sandbox on the copy → `shadow-ready`, then `shadowed`; `failed` */
-  | {
-      readonly tag: 'shadow'
-      readonly op: number
-      readonly release: ReleaseName
-      readonly from: Pair | null
-      readonly shadow: CheckRequirement
-      readonly egress: CheckRequirement
-    }
+  | (UpgradeCommand<'shadow'> & Pick<HandoverPlan, 'shadow' | 'egress'>)
   /** Stop the shadow and delete the copies. Neither this nor the stopped work replies. */
   | { readonly tag: 'end-shadow'; readonly op: number }
   /** Migrate the live state while it has no writer → `sealed`, `failed` */
-  | {
-      readonly tag: 'migrate'
-      readonly op: number
-      readonly release: ReleaseName
-      readonly from: Pair
-    }
+  | UpgradeCommand<'migrate', Pair>
   /** Migrate the state of `from` down for `to` → `sealed`, `failed` */
-  | {
-      readonly tag: 'down'
-      readonly op: number
-      readonly release: ReleaseName
-      readonly from: Pair
-      readonly to: Pair
-    }
+  | (UpgradeCommand<'down', Pair> & { readonly to: Pair })
   /** Re-evaluate the guards → `confirmed`, `withhold`, `halted` */
-  | { readonly tag: 'confirm'; readonly op: number; readonly release: ReleaseName }
+  | OpCommand<'confirm'>
   /** Run the release's `release` command → `release-command-done`, `failed` */
-  | {
-      readonly tag: 'release-command'
-      readonly op: number
-      readonly release: ReleaseName
-      readonly gen: string
-    }
+  | (OpCommand<'release-command'> & { readonly gen: string })
   /** Start a process in a free slot → `healthy`, `start-timeout`, `start-failed`, `exited` */
   | {
       readonly tag: 'start'
@@ -120,10 +93,7 @@ export type Command =
       readonly release: ReleaseName
     }
 
-export interface Report {
-  readonly tag: 'report'
-  readonly op: number
-  readonly release: ReleaseName
+export interface Report extends OpCommand<'report'> {
   /** Only `failed` with `why: 'own'` counts against the release. */
   readonly result: 'committed' | 'failed' | 'undone' | 'dropped' | 'shadowed' | 'blocked'
   readonly why: QuarantineReason | null

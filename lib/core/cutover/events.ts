@@ -177,21 +177,3 @@ export type ExternalEvent = Extract<
       | 'retry'
   }
 >
-
-/** Events that start or advance a rehearsal. */
-export type RehearsalEvent = Extract<
-  Event,
-  {
-    tag:
-      | 'upgrade'
-      | 'restart'
-      | 'shadow'
-      | 'confirmed'
-      | 'snapshot-taken'
-      | 'rehearsed'
-      | 'retry-later'
-      | 'unavailable'
-      | 'shadow-ready'
-      | 'shadowed'
-  }
->

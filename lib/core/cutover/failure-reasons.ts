@@ -1,124 +1,89 @@
 import type { Code } from '../base/error-codes.ts'
 import type { QuarantineReason } from '../records/journal-line.ts'
 
-/**
- * The reasons an attempt can end, each with the party at fault: the release (`own`), the host or
- * the fleet. Null causes no quarantine.
- */
-const QUARANTINE_KINDS = {
-  'start-timeout': 'own',
-  'stop-timeout': 'own',
-  exit: 'own',
-  'crash-loop': 'own',
-  watchdog: 'own',
-  health: 'own',
-  migrate: 'own',
-  'release-command': 'own',
-  check: 'own',
-  'kind-lost': 'own',
-  'phone-home': 'own',
-  'shadow-write': 'own',
-  params: 'own',
-  'over-limit': 'own',
-  pause: 'own',
-  'tree-rule': 'own',
-  unreproducible: 'own',
-  'rehearsal-loop': 'own',
-  regression: 'own',
-  validation: 'own',
-  activate: 'own',
-  operator: 'own',
-  disk: 'host',
-  denied: 'host',
-  port: 'host',
-  runtime: 'host',
-  mount: 'host',
-  memory: 'host',
-  neighbour: 'host',
-  unavailable: 'host',
-  'cannot-build': 'host',
-  command: 'host',
-  hook: 'host',
-  'hook-retries': 'host',
-  'baseline-bad': 'host',
-  'host-lost': 'host',
-  'slow-host': 'host',
-  inconclusive: 'host',
-  halted: 'fleet',
-  aborted: 'fleet',
-  floor: 'fleet',
-  'suspected-regression': null,
-  held: null,
-  superseded: null,
-  'no-source': null,
-  'fetch-budget': null,
-  'not-eligible': null
-} as const satisfies Readonly<Record<string, QuarantineReason | null>>
+/** The party at fault is the release (`own`), the host or the fleet. Null causes no quarantine. */
+type ReasonFacts = readonly [fault: QuarantineReason | null, description: string, code?: Code]
 
-export type Reason = keyof typeof QUARANTINE_KINDS
+/** The reasons for which an attempt can end, by the names that the journal stores. */
+const REASONS = {
+  'start-timeout': ['own', 'it did not become healthy in time', 'HEALTH_FAILED'],
+  'stop-timeout': ['own', 'it did not stop in time', 'HEALTH_FAILED'],
+  exit: ['own', 'it exited unexpectedly', 'CRASH_LOOP'],
+  'crash-loop': ['own', 'it crashed repeatedly', 'CRASH_LOOP'],
+  watchdog: ['own', 'it missed its watchdog deadline', 'HEALTH_FAILED'],
+  health: ['own', 'its probes failed', 'HEALTH_FAILED'],
+  migrate: ['own', 'its state migration failed', 'MIGRATION_FAILED'],
+  'release-command': ['own', 'its release command failed', 'MIGRATION_FAILED'],
+  check: ['own', 'its state check failed', 'MIGRATION_FAILED'],
+  'kind-lost': ['own', 'a part of the state would have been lost', 'MIGRATION_FAILED'],
+  'phone-home': ['own', 'it tried to reach an undeclared destination', 'EGRESS'],
+  'shadow-write': ['own', 'it tried to write the live state', 'SHADOW_WRITE'],
+  params: ['own', 'it rejected its parameters', 'HEALTH_FAILED'],
+  'over-limit': ['own', 'it exceeded its limits', 'HEALTH_FAILED'],
+  pause: ['own', 'service was interrupted for too long', 'HEALTH_FAILED'],
+  'tree-rule': ['own', 'it contains files that are not allowed in a release', 'BAD_TREE'],
+  unreproducible: ['own', 'its source does not reproduce the signed build', 'BUILD_MISMATCH'],
+  'rehearsal-loop': ['own', 'the machine went down three times during its rehearsal', 'CRASH_LOOP'],
+  regression: ['own', 'it repeatedly measured worse than the previous version', 'HEALTH_FAILED'],
+  validation: ['own', 'its validation command failed', 'HEALTH_FAILED'],
+  activate: ['own', 'its activate command failed', 'HEALTH_FAILED'],
+  operator: ['own', 'an operator rolled it back'],
+  disk: ['host', 'the disk was full', 'NO_SPACE'],
+  denied: ['host', 'a permission is missing, or a disk is read-only', 'NO_PERMISSION'],
+  port: ['host', 'its address is in use by another program'],
+  runtime: ['host', 'a program or library that it needs is not installed'],
+  mount: ['host', 'a file or folder that it needs is missing on this machine'],
+  memory: ['host', 'there was not enough memory to start it'],
+  neighbour: ['host', 'other programs used up the memory'],
+  unavailable: ['host', 'this machine lacks a required capability'],
+  'cannot-build': ['host', 'it cannot be built here', 'CANNOT_BUILD'],
+  command: ['host', 'the [app] command was not found'],
+  hook: ['host', 'a [hooks] command rejected it', 'HOOK_FAILED'],
+  'hook-retries': ['host', 'a hook requested too many retries', 'HOOK_RETRIES_SPENT'],
+  'baseline-bad': ['host', 'the previous version was already unhealthy'],
+  'host-lost': ['host', 'the machine went down'],
+  'slow-host': ['host', 'it failed, and this machine was too slow to check whether it is at fault'],
+  inconclusive: ['host', 'both versions measured worse than the baseline'],
+  halted: ['fleet', 'the fleet halted it', 'HALTED'],
+  aborted: ['fleet', 'its signers aborted it', 'HALTED'],
+  floor: ['fleet', 'it is below a version floor'],
+  'suspected-regression': [null, 'it measured worse than the previous version'],
+  held: [null, 'it was held', 'HELD'],
+  superseded: [null, 'a newer release superseded it', 'HELD'],
+  'no-source': [null, 'no source has its content', 'HELD'],
+  'fetch-budget': [null, 'it exceeded the download budget', 'HELD'],
+  'not-eligible': [null, 'it is incompatible with this machine', 'NOT_ELIGIBLE']
+} satisfies Readonly<Record<string, ReasonFacts>>
 
-const CODES: Readonly<Partial<Record<Reason, Code>>> = {
-  'start-timeout': 'HEALTH_FAILED',
-  'stop-timeout': 'HEALTH_FAILED',
-  watchdog: 'HEALTH_FAILED',
-  health: 'HEALTH_FAILED',
-  regression: 'HEALTH_FAILED',
-  validation: 'HEALTH_FAILED',
-  activate: 'HEALTH_FAILED',
-  params: 'HEALTH_FAILED',
-  'over-limit': 'HEALTH_FAILED',
-  pause: 'HEALTH_FAILED',
-  exit: 'CRASH_LOOP',
-  'crash-loop': 'CRASH_LOOP',
-  'rehearsal-loop': 'CRASH_LOOP',
-  'tree-rule': 'BAD_TREE',
-  unreproducible: 'BUILD_MISMATCH',
-  'cannot-build': 'CANNOT_BUILD',
-  migrate: 'MIGRATION_FAILED',
-  'release-command': 'MIGRATION_FAILED',
-  check: 'MIGRATION_FAILED',
-  'kind-lost': 'MIGRATION_FAILED',
-  'phone-home': 'EGRESS',
-  'shadow-write': 'SHADOW_WRITE',
-  hook: 'HOOK_FAILED',
-  'hook-retries': 'HOOK_RETRIES_SPENT',
-  disk: 'NO_SPACE',
-  denied: 'NO_PERMISSION',
-  halted: 'HALTED',
-  aborted: 'HALTED',
-  'not-eligible': 'NOT_ELIGIBLE',
-  held: 'HELD',
-  superseded: 'HELD',
-  'no-source': 'HELD',
-  'fetch-budget': 'HELD'
-}
+export type Reason = keyof typeof REASONS
 
 /** Which quarantine a reason sets, or null for none. */
 export function quarantineKind(reason: Reason): QuarantineReason | null {
-  return QUARANTINE_KINDS[reason]
+  return REASONS[reason][0]
 }
 
 /** The user-facing error code for a reason. */
 export function reasonCode(reason: Reason): Code {
-  return CODES[reason] ?? 'QUARANTINED'
+  return REASONS[reason][2] ?? 'QUARANTINED'
 }
 
 /** Whether `text`, read from a journal, is a reason this version knows. */
 export function isReason(text: string | null): text is Reason {
-  return text !== null && Object.hasOwn(QUARANTINE_KINDS, text)
+  return text !== null && Object.hasOwn(REASONS, text)
 }
 
-/** Whether a defect was found or suspected on the host, so that the release may run once it is repaired. */
+/** Describes a reason. An unknown one, written by another version, is returned unchanged. */
+export function describeFailureReason(reason: string): string {
+  return isReason(reason) ? REASONS[reason][1] : reason
+}
+
+/**
+ * Whether a defect was found or suspected on the host, so that the release may run once it is
+ * repaired.
+ */
 export function isRepairable(reason: Reason | null): boolean {
-  const reasons: readonly (Reason | null)[] = [
-    'disk',
-    'denied',
-    'port',
-    'runtime',
-    'mount',
-    'slow-host'
-  ]
-  return reasons.includes(reason)
+  const reasons: readonly Reason[] = ['disk', 'denied', 'port', 'runtime', 'mount', 'slow-host']
+  return reason !== null && reasons.includes(reason)
 }
 
 /** Whether the release cannot stay running, which permits a rollback even below a floor. */

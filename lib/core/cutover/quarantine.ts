@@ -11,8 +11,18 @@ const hostRetriesMs = [30 * MINUTE, HOUR, 2 * HOUR]
 /** Attempts allowed for a release that fails by its own fault: the first and one retry. */
 const ownTriesMax = 2
 
-export function isQuarantined(state: CutoverState, release: ReleaseName): boolean {
-  return state.quarantine.some((entry) => entry.active && entry.release === release)
+/** How long the previous version is kept after its successor is completed or superseded. */
+export const previousRetentionMs = DAY
+
+/** Whether a quarantine of the release is active, optionally of one kind. */
+export function isQuarantined(
+  state: CutoverState,
+  release: ReleaseName,
+  why?: QuarantineReason
+): boolean {
+  return state.quarantine.some(
+    (entry) => entry.active && entry.release === release && entry.why === (why ?? entry.why)
+  )
 }
 
 /** The line that quarantines `release`; null if such a quarantine is already active. */
@@ -45,33 +55,20 @@ export function retriesDue(state: CutoverState, nowMs: number): readonly Unquara
     .map(({ release, why }) => ({ tag: 'unquarantine', release, why, by: 'retry' }))
 }
 
-/** A resume lifts the `fleet` quarantine, never one from a local failure. */
-export function liftedByResume(
+/** The line that lifts one kind of quarantine, if it is active. */
+export function lifted(
   state: CutoverState,
   release: ReleaseName,
+  why: QuarantineReason,
   by: string
 ): readonly UnquarantineLine[] {
-  const entry = find(state, release, 'fleet')
-  return entry?.active === true ? [{ tag: 'unquarantine', release, why: 'fleet', by }] : []
+  return isQuarantined(state, release, why) ? [{ tag: 'unquarantine', release, why, by }] : []
 }
 
-/** A release that failed here is tried once more when the fleet completed it. */
-export function liftedByCompletion(
-  state: CutoverState,
-  release: ReleaseName
-): readonly UnquarantineLine[] {
-  return liftedOnce(state, release, 'completed')
-}
-
-/** A fail-fast plan retries a first failure once. */
-export function liftedByPlan(
-  state: CutoverState,
-  release: ReleaseName
-): readonly UnquarantineLine[] {
-  return liftedOnce(state, release, 'plan')
-}
-
-function liftedOnce(
+/**
+ * A release that failed here gets one retry: when the fleet completes it, or by a fail-fast plan.
+ */
+export function liftedOnce(
   state: CutoverState,
   release: ReleaseName,
   by: 'completed' | 'plan'
@@ -91,26 +88,6 @@ export function liftedByClear(
     .map(({ why }) => ({ tag: 'unquarantine', release, why, by: 'operator' }))
 }
 
-/** `apply` lifts a `host` quarantine, assuming that the operator has fixed the cause. */
-export function liftedByApply(
-  state: CutoverState,
-  release: ReleaseName
-): readonly UnquarantineLine[] {
-  const entry = find(state, release, 'host')
-  const lifted = { tag: 'unquarantine', release, why: 'host', by: 'operator' } as const
-  return entry?.active === true ? [lifted] : []
-}
-
-/** A repair, such as freed disk space, lifts a `host` quarantine before its scheduled retry. */
-export function liftedByRepair(
-  state: CutoverState,
-  release: ReleaseName
-): readonly UnquarantineLine[] {
-  const entry = find(state, release, 'host')
-  const lifted = { tag: 'unquarantine', release, why: 'host', by: 'retry' } as const
-  return entry?.active === true ? [lifted] : []
-}
-
 /** Applies a journal line to the quarantine list. */
 export function applyQuarantine(
   list: readonly Quarantine[],
@@ -127,9 +104,6 @@ export function applyQuarantine(
     ? list
     : [...others, { ...existing, active: false, nextMs: null, by: line.by }]
 }
-
-/** How long the previous version is kept after its successor is completed or superseded. */
-export const previousRetentionMs = DAY
 
 function find(
   state: CutoverState,

@@ -8,8 +8,8 @@ import { isCompleted } from './edges/late-failure.ts'
 import { isControlRestart, isBefore, rehearsalsMax } from './edges/operation.ts'
 import { resendParams, beginParamsTrial } from './edges/params-update.ts'
 import { commit, finishCommit, staysWarm, startOnTrial } from './edges/trial.ts'
-import type { Op, Slot, SlotName, CutoverState } from './state.ts'
-import { isUp, otherSlot, StepBuilder, type Step } from './step-builder.ts'
+import type { Op, SlotName, CutoverState } from './state.ts'
+import { isUp, otherSlot, StepBuilder, type Step, slotHolding } from './step-builder.ts'
 
 /** The stored state and running processes found at daemon startup. */
 export interface RecoveryInput {
@@ -36,11 +36,11 @@ export interface RecoveryInput {
  * installed app starts without a signature check.
  */
 export function recover(input: RecoveryInput, nowMs: number): Step {
-  const { suspended = [], isDaemon = false, fault, pointer } = input
+  const { suspended = [], isDaemon = false, fault, pointer, slots, routed } = input
   const step = new StepBuilder(input.lines.reduce(applyLine, emptyState), nowMs)
   if (fault === null) resetStaleJournal(step, input)
   const live = restartSlot(step.state.op, pointer) ?? liveSlot(input, pointer)
-  step.set({ fault, suspended, isDaemon, ...processes(input), pointer, live })
+  step.set({ fault, suspended, isDaemon, slots, routed, pointer, live })
   if (fault !== null) step.set({ op: null, scheduledRollback: null })
   const { op } = step.state
   if (op !== null) recoverOp(step, op, input.alive)
@@ -69,10 +69,6 @@ function resetStaleJournal(
   )
 }
 
-function processes({ slots, routed }: RecoveryInput): Pick<CutoverState, 'slots' | 'routed'> {
-  return { slots, routed }
-}
-
 /** The active slot during a control restart, when both hold the same release; otherwise null. */
 function restartSlot(op: Op | null, pointer: Pointer | null): SlotName | null {
   if (op === null || op.slot === null || pointer === null) return null
@@ -81,16 +77,17 @@ function restartSlot(op: Op | null, pointer: Pointer | null): SlotName | null {
 }
 
 function liveSlot({ slots, routed }: RecoveryInput, pointer: Pointer | null): SlotName {
-  if (pointer !== null && slots.a?.release === pointer.release) return 'a'
-  if (pointer !== null && slots.b?.release === pointer.release) return 'b'
-  return routed ?? (slots.a === null ? 'a' : slots.b === null ? 'b' : 'a')
+  const holder = pointer && slotHolding({ slots }, pointer.release)
+  return holder ?? routed ?? (slots.a === null ? 'a' : slots.b === null ? 'b' : 'a')
 }
 
 function recoverOp(step: StepBuilder, op: Op, alive: boolean): void {
   const { release } = op
   const isEarly = isBefore(op.state, 'trial') && step.state.pointer?.op !== op.op
   if (isControlRestart(op) && isEarly) {
-    abandonRestart(step, op)
+    // An interrupted control restart is abandoned, and the old process kept.
+    markIfReleased(step, op)
+    step.drop(0, 'host-lost')
     return
   }
   switch (op.state) {
@@ -138,40 +135,29 @@ function recoverOp(step: StepBuilder, op: Op, alive: boolean): void {
   }
 }
 
-/** Abandons an interrupted control restart and keeps the old process. */
-function abandonRestart(step: StepBuilder, op: Op): void {
-  const { live, slots } = step.state
-  const mayHaveReleased =
-    op.state === 'cutover' && op.handover === 'exclusive' && bothUseControlStream(op)
-  if (mayHaveReleased && isUp(slots[live]?.status)) markReleased(step, live)
-  step.drop(0, 'host-lost')
-}
-
 /** The pointer was not flipped: keeps the old version and waits for another turn. */
 function backToWaiting(step: StepBuilder, op: Op, alive: boolean): void {
   for (const name of ['a', 'b'] as const) {
     const slot = step.state.slots[name]
     if (slot?.release === op.release) step.end(name, false)
   }
-  const { live, slots } = step.state
-  const mayHaveReleased =
-    op.state === 'cutover' && op.handover === 'exclusive' && bothUseControlStream(op)
-  if (mayHaveReleased && isUp(slots[live]?.status)) markReleased(step, live)
+  markIfReleased(step, op)
   // A daemon crash is not the release's fault, but a host crash may be.
   const rehearsals = alive ? Math.max(0, op.rehearsals - 1) : op.rehearsals
   const gen = op.transition ? (op.from?.gen ?? op.gen) : op.gen
-  const waiting = {
-    state: 'waiting',
-    turn: 'no',
-    next: null,
-    reason: null,
-    deadline: null
-  } as const
-  step.edge(0, { ...op, ...waiting, rehearsals, gen })
+  const cleared = { next: null, reason: null, deadline: null }
+  step.edge(0, { ...op, ...cleared, state: 'waiting', turn: 'no', rehearsals, gen })
   step.command({ tag: 'end-shadow', op: op.op })
   // Discard the unreferenced generation.
   if (op.state === 'cutover') step.command({ tag: 'discard', op: op.op })
   if (rehearsals >= rehearsalsMax) step.drop(29, 'rehearsal-loop')
+}
+
+/** In an interrupted exclusive handover, the old process may have released its lock. */
+function markIfReleased(step: StepBuilder, op: Op): void {
+  const { live, slots } = step.state
+  const isExclusive = op.state === 'cutover' && op.handover === 'exclusive'
+  if (isExclusive && bothUseControlStream(op) && isUp(slots[live]?.status)) markReleased(step, live)
 }
 
 /** Marks a process that may have released its lock, so that it is resumed explicitly. */
@@ -253,7 +239,7 @@ function recoverRollback(step: StepBuilder, op: Op): void {
     const { live, slots } = step.state
     const current = slots[live]
     // The process may have restored the old parameters without that being journaled.
-    const isNamed = slotHolding(step, op.release) !== null
+    const isNamed = slotHolding(step.state, op.release) !== null
     if (current !== null && !isNamed) step.slot(live, { ...current, release: op.release })
     step.flip(next)
     return
@@ -304,11 +290,6 @@ function isWarm(step: StepBuilder, op: Op): boolean {
 }
 
 function targetSlot(step: StepBuilder, { slot }: Op, release: string): SlotName | null {
-  if (slot === null) return slotHolding(step, release)
+  if (slot === null) return slotHolding(step.state, release)
   return step.state.slots[otherSlot(slot)] === null ? null : otherSlot(slot)
-}
-
-function slotHolding(step: StepBuilder, release: string): SlotName | null {
-  const holds = (slot: Slot | null): boolean => slot?.release === release
-  return holds(step.state.slots.a) ? 'a' : holds(step.state.slots.b) ? 'b' : null
 }

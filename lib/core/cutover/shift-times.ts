@@ -19,12 +19,8 @@ export function shiftCutoverTimes(
     quarantine: quarantine.map((entry) => mapTimes(entry, shift, ['nextMs'])),
     slots: { a: shiftSlot(slots.a), b: shiftSlot(slots.b) }
   }
-  const stored = [
-    op?.deadline,
-    scheduledRollback?.atMs,
-    gcAt,
-    ...quarantine.map(({ nextMs }) => nextMs)
-  ]
+  const retries = quarantine.map(({ nextMs }) => nextMs)
+  const stored = [op?.deadline, scheduledRollback?.atMs, gcAt, ...retries]
   const isDurable = fault === null && stored.some((ms) => typeof ms === 'number')
   return { state, lines: isDurable ? compactLines(state) : [] }
 }

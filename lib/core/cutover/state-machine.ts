@@ -24,19 +24,13 @@ import {
   onManualRollback,
   scheduleRollback
 } from './edges/rollback-requests.ts'
-import {
-  liftedByCompletion,
-  liftedByClear,
-  liftedByPlan,
-  liftedByRepair,
-  liftedByApply,
-  previousRetentionMs
-} from './quarantine.ts'
+import { liftedByClear, previousRetentionMs, lifted, liftedOnce } from './quarantine.ts'
 import type { ReleaseName } from '../records/current-pointer.ts'
-import type { Event, ExternalEvent, RehearsalEvent } from './events.ts'
+import type { Event, ExternalEvent } from './events.ts'
 import type { CutoverState } from './state.ts'
 import { dropPrevious, tick } from './edges/deadlines.ts'
 import { versionsInUse, StepBuilder, type Step } from './step-builder.ts'
+import type { UnquarantineLine } from '../records/journal-line.ts'
 
 /**
  * The cutover state machine's pure transition function. Returns the new state, the journal lines to
@@ -91,41 +85,6 @@ function dispatch(builder: StepBuilder, event: DispatchedEvent): boolean {
     case 'tick':
       return tick(builder)
     case 'upgrade':
-    case 'restart':
-    case 'shadow':
-    case 'snapshot-taken':
-    case 'rehearsed':
-    case 'retry-later':
-    case 'unavailable':
-    case 'shadow-ready':
-    case 'shadowed':
-    case 'confirmed':
-      return dispatchRehearsal(builder, event)
-    case 'release-command-done':
-      return rehearsal.onReleaseCommandDone(builder, event.op)
-    case 'sealed':
-      return onSealed(builder, event.op, event.gen)
-    case 'halted':
-    case 'fleet-rollback':
-    case 'resume':
-    case 'completed':
-    case 'superseded':
-    case 'hold':
-    case 'floor':
-    case 'rollback':
-    case 'keep':
-    case 'clear':
-    case 'apply':
-    case 'retry':
-      return dispatchExternal(builder, event)
-    default:
-      return unreachable(event)
-  }
-}
-
-function dispatchRehearsal(builder: StepBuilder, event: RehearsalEvent): boolean {
-  switch (event.tag) {
-    case 'upgrade':
     case 'shadow':
       return rehearsal.beginTurn(builder, event.release, event.tag)
     case 'restart':
@@ -144,6 +103,23 @@ function dispatchRehearsal(builder: StepBuilder, event: RehearsalEvent): boolean
       return rehearsal.onShadowReady(builder, event.op)
     case 'shadowed':
       return rehearsal.onShadowed(builder, event)
+    case 'release-command-done':
+      return rehearsal.onReleaseCommandDone(builder, event.op)
+    case 'sealed':
+      return onSealed(builder, event.op, event.gen)
+    case 'halted':
+    case 'fleet-rollback':
+    case 'resume':
+    case 'completed':
+    case 'superseded':
+    case 'hold':
+    case 'floor':
+    case 'rollback':
+    case 'keep':
+    case 'clear':
+    case 'apply':
+    case 'retry':
+      return dispatchExternal(builder, event)
     default:
       return unreachable(event)
   }
@@ -180,24 +156,28 @@ function dispatchExternal(builder: StepBuilder, event: ExternalEvent): boolean {
     case 'keep':
       return keepInstalled(builder)
     case 'clear':
-    case 'apply':
+      return lift(builder, liftedByClear(builder.state, event.release))
+    case 'apply': {
+      // The operator is assumed to have fixed the cause of a `host` quarantine.
+      const isLifted = lift(builder, lifted(builder.state, event.release, 'host', 'operator'))
+      return rehearsal.unblock(builder, event.release) || isLifted
+    }
     case 'retry': {
-      const isRepaired = event.tag === 'retry' && event.isRepaired === true
-      const lifted = lifts[isRepaired ? 'repair' : event.tag](builder.state, event.release)
-      builder.lines(lifted)
-      const isUnblocked = event.tag === 'apply' && rehearsal.unblock(builder, event.release)
-      return lifted.length > 0 || isUnblocked
+      // A repair, such as freed disk space, lifts a `host` quarantine before its scheduled retry.
+      const lines =
+        event.isRepaired === true
+          ? lifted(builder.state, event.release, 'host', 'retry')
+          : liftedOnce(builder.state, event.release, 'plan')
+      return lift(builder, lines)
     }
     default:
       return unreachable(event)
   }
 }
 
-const lifts = {
-  clear: liftedByClear,
-  apply: liftedByApply,
-  retry: liftedByPlan,
-  repair: liftedByRepair
+function lift(builder: StepBuilder, lines: readonly UnquarantineLine[]): boolean {
+  builder.lines(lines)
+  return lines.length > 0
 }
 
 function onFlipped(builder: StepBuilder, seq: number): boolean {
@@ -243,10 +223,9 @@ function stopCutover(builder: StepBuilder, release: ReleaseName | null): boolean
 }
 
 function onCompleted(builder: StepBuilder, release: ReleaseName): boolean {
-  const lifted = liftedByCompletion(builder.state, release)
-  builder.lines(lifted)
+  const isLifted = lift(builder, liftedOnce(builder.state, release, 'completed'))
   const { pointer, lastGood } = builder.state
-  if (pointer?.release !== release || lastGood === release) return lifted.length > 0
+  if (pointer?.release !== release || lastGood === release) return isLifted
   recordRolloutEnd(builder, release, 'completed')
   return true
 }

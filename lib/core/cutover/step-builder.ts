@@ -3,7 +3,7 @@ import type { JournalDraft } from '../records/journal-line.ts'
 import type { Pair, Pointer, ReleaseName } from '../records/current-pointer.ts'
 import type { Edge } from './edges/edge-numbers.ts'
 import { applyLine, edgeLine } from './journal-replay.ts'
-import { isControlRestart, isSettingsHandover } from './edges/operation.ts'
+import { isControlRestart, isSettingsHandover, needsRehearsal } from './edges/operation.ts'
 import { quarantineLine } from './quarantine.ts'
 import { quarantineKind, type Reason } from './failure-reasons.ts'
 import type { Command, Report } from './commands.ts'
@@ -173,9 +173,8 @@ export class StepBuilder {
 }
 
 /** Whether a shadow or state copy may exist and need cleanup. */
-function isRehearsing({ turn, state, transition, shadow, egress }: Op): boolean {
-  const hasChecks = transition || shadow !== 'off' || egress !== 'off'
-  return hasChecks && turn !== 'no' && state !== 'cutover'
+function isRehearsing(op: Op): boolean {
+  return needsRehearsal(op) && op.turn !== 'no' && op.state !== 'cutover'
 }
 
 /** Whether the process exists and is not being stopped. */
@@ -204,4 +203,17 @@ export function versionsInUse({
   ]
   const running = [slots.a, slots.b].flatMap((slot) => [slot?.release, slot?.tree])
   return [...new Set([...referenced, ...running])].filter((name) => typeof name === 'string')
+}
+
+/** When the scheduled rollback is due; null if there is none, or it is impossible. */
+export function rollbackDueMs({ scheduledRollback }: CutoverState): number | null {
+  return scheduledRollback?.atMs ?? null
+}
+
+/** The slot whose process runs `release`, or null. */
+export function slotHolding(
+  { slots }: Pick<CutoverState, 'slots'>,
+  release: string
+): SlotName | null {
+  return slots.a?.release === release ? 'a' : slots.b?.release === release ? 'b' : null
 }

@@ -1,21 +1,19 @@
-import { toHex, type Bytes } from '../../core/base/bytes.ts'
+import { toHex } from '../../core/base/bytes.ts'
 import type { Code } from '../../core/base/error-codes.ts'
 import type { WithholdingClaim } from '../../core/evidence/roles/types.ts'
-import type { PoolView } from '../../core/evidence/pool-view.ts'
 import { beaconAlarm, SearchTrigger } from '../../net/replica/search-trigger.ts'
 import type { TrustState } from '../../core/trust/state/trust-state.ts'
 import { fromZ32 } from '../../core/trust/z32.ts'
 import { refusals } from '../../core/trust/queries/release-permission.ts'
-import type { NodeDeps } from './dependencies.ts'
+import type { NodeDeps, NodeOptions } from './dependencies.ts'
 import type { EventPublisher } from './event-publisher.ts'
 import { ExpiryReminder } from '../../core/trust/queries/expiry.ts'
 import { artifactIndex } from '../../core/records/authority/platforms.ts'
 
 export interface AlarmMonitorDeps {
-  readonly pool: Pick<PoolView, 'freshness' | 'claim' | 'attestations'>
-  readonly gossip: Pick<NodeDeps['gossip'], 'search'>
+  readonly services: Pick<NodeDeps, 'pool' | 'gossip'>
+  readonly options: Pick<NodeOptions, 'platform'>
   readonly events: EventPublisher
-  readonly platform: string
 }
 
 /**
@@ -31,7 +29,7 @@ export class AlarmMonitor {
 
   constructor(deps: AlarmMonitorDeps) {
     this.#deps = deps
-    this.#search = new SearchTrigger(deps.pool, deps.gossip)
+    this.#search = new SearchTrigger(deps.services.pool, deps.services.gossip)
   }
 
   /** Active alarm codes. */
@@ -40,7 +38,8 @@ export class AlarmMonitor {
   }
 
   update(trustState: TrustState, nowMs: number, installed: InstalledReleases): void {
-    const { pool, events } = this.#deps
+    const { events } = this.#deps
+    const { pool } = this.#deps.services
     const active = new Map<Code, string>()
     const beaconCode = beaconAlarm(pool, nowMs)
     const claim = pool.claim(nowMs)
@@ -60,19 +59,16 @@ export class AlarmMonitor {
   }
 
   #conflicts({ releases }: TrustState, nowMs: number): readonly string[] {
+    const { services, options } = this.#deps
     return releases.flatMap(({ id, body }) => {
-      const index = artifactIndex(body.artifacts, this.#deps.platform)
-      return index < 0
-        ? []
-        : this.#artifactConflicts(id, index, nowMs).map((conflict) => `${body.label}: ${conflict}`)
+      const index = artifactIndex(body.artifacts, options.platform)
+      if (index < 0) return []
+      const { conflicts } = services.pool.attestations(toHex(id), index, nowMs)
+      return conflicts.map(
+        ({ label, organisation }) =>
+          `${body.label}: ${label} of ${organisation} attests another tree`
+      )
     })
-  }
-
-  #artifactConflicts(id: Bytes, index: number, nowMs: number): readonly string[] {
-    const { conflicts } = this.#deps.pool.attestations(toHex(id), index, nowMs)
-    return conflicts.map(
-      ({ label, organisation }) => `${label} of ${organisation} attests another tree`
-    )
   }
 }
 

@@ -1,6 +1,6 @@
 import { equal } from '../../core/base/bytes.ts'
 import { mayRestart } from '../../core/cutover/edges/control-restart.ts'
-import { isControlRestart } from '../../core/cutover/edges/operation.ts'
+import { isControlRestart, isBefore } from '../../core/cutover/edges/operation.ts'
 import { isHealthyTrial } from '../../core/cutover/edges/rollback-requests.ts'
 import { isFastPlan } from '../../core/rollout/plan/presets.ts'
 import { isPaced } from '../../core/records/authority/pace-extension.ts'
@@ -12,6 +12,7 @@ import { compareOrder } from '../../core/trust/state/release-order.ts'
 import { findHeldRelease } from '../../core/trust/state/derive-state.ts'
 import { fromZ32, toZ32 } from '../../core/trust/z32.ts'
 import { refusals } from '../../core/trust/queries/release-permission.ts'
+import { isQuarantined, liftedOnce } from '../../core/cutover/quarantine.ts'
 
 /**
  * Translates a rollout decision into ordered events for the cutover state machine. Events that
@@ -60,29 +61,19 @@ function haltEvents(
     const release = toZ32(id)
     const why = refusals(trustState, id).aborted.length > 0 ? 'aborted' : 'halted'
     const isOp = state.op?.release === release && !isControlRestart(state.op)
-    const isQuarantined = state.quarantine.some(
-      (entry) => entry.active && entry.why === 'fleet' && entry.release === release
-    )
     const hasEffect = isOp
       ? isStoppable(state)
-      : !isQuarantined && state.pointer?.release !== release
-    if (hasEffect) {
-      events.push({ tag: 'halted', release, why })
-    }
+      : !isQuarantined(state, release, 'fleet') && state.pointer?.release !== release
+    if (hasEffect) events.push({ tag: 'halted', release, why })
   }
   for (const { release, why, active } of state.quarantine) {
     // A quorum's resume lifts only the fleet quarantine, not local ones.
     const isLifted = active && why === 'fleet' && !names.includes(release)
     if (isLifted) events.push({ tag: 'resume', release, by: 'quorum' })
   }
-  const { scheduledRollback } = state
-  if (
-    scheduledRollback !== null &&
-    scheduledRollback.why !== 'operator' &&
-    !names.includes(scheduledRollback.release)
-  ) {
-    events.push({ tag: 'resume', release: scheduledRollback.release, by: 'quorum' })
-  }
+  const rollback = state.scheduledRollback
+  if (rollback !== null && rollback.why !== 'operator' && !names.includes(rollback.release))
+    events.push({ tag: 'resume', release: rollback.release, by: 'quorum' })
   return events
 }
 
@@ -95,15 +86,7 @@ function completionEvents(
   for (const id of completed) {
     const release = toZ32(id)
     const isRunning = state.pointer?.release === release && state.lastGood !== release
-    const mayRetry = state.quarantine.some(
-      (entry) =>
-        entry.active &&
-        entry.why === 'own' &&
-        entry.release === release &&
-        entry.code !== 'operator' &&
-        entry.nextMs === null &&
-        entry.tries < 2
-    )
+    const mayRetry = liftedOnce(state, release, 'completed').length > 0
     if (isRunning || mayRetry) events.push({ tag: 'completed', release })
   }
   for (const release of supersededReleases(trustState)) {
@@ -172,9 +155,7 @@ function actionEvents(
       const isReady = op?.release === release && op.state === 'waiting' && op.turn === 'no'
       // Blocked until the op's own deadline.
       if (isReady && op.deadline !== null) return []
-      return isReady
-        ? [{ tag: action.tag === 'shadow' ? 'shadow' : 'upgrade', release }]
-        : fetchEvents(release, state, trustState)
+      return isReady ? [{ tag: action.tag, release }] : fetchEvents(release, state, trustState)
     }
     case 'restart':
       return mayRestart(state) ? [{ tag: 'restart' }] : []
@@ -197,17 +178,14 @@ function fetchEvents(
   state: CutoverState,
   trustState: TrustState
 ): readonly Event[] {
-  const { op, pointer, quarantine } = state
+  const { op, pointer } = state
   if (pointer?.release === release || op?.release === release) return []
   if (op !== null && op.state !== 'stuck' && !isBeforeHandover(state)) return []
   const known = findHeldRelease(trustState, fromZ32(release))
   if (known === null) return []
   const events: Event[] = []
   // The plan grants one retry after a first failure.
-  const isOwn = quarantine.some(
-    (entry) => entry.active && entry.why === 'own' && entry.release === release
-  )
-  if (isOwn) events.push({ tag: 'retry', release })
+  if (isQuarantined(state, release, 'own')) events.push({ tag: 'retry', release })
   // Drop an older release that was staged but never installed.
   if (op !== null && op.state !== 'stuck') events.push({ tag: 'superseded', release: op.release })
   return [...events, { tag: 'set-target', release, kind: known.body.kind }]
@@ -220,6 +198,5 @@ function isStoppable(state: CutoverState): boolean {
 
 /** Whether the current op has not yet begun its handover. */
 function isBeforeHandover({ op }: CutoverState): boolean {
-  const later = ['cutover', 'trial', 'committed', 'back', 'stuck']
-  return op !== null && !later.includes(op.state)
+  return op !== null && isBefore(op.state, 'cutover')
 }

@@ -1,5 +1,4 @@
 import type { Bytes } from '../../core/base/bytes.ts'
-import type { Facts } from '../../core/base/errors.ts'
 import type { Command } from '../../core/cutover/commands.ts'
 import { isControlRestart } from '../../core/cutover/edges/operation.ts'
 import type { Step } from '../../core/cutover/step-builder.ts'
@@ -59,9 +58,7 @@ export class CutoverExecutor {
     this.#state = services.deployer.recovered.state
     this.#persisted = readPersistedState(services.deployer.notes)
     this.#fetcher = new ReleaseFetcher({
-      clock: ports.clock,
-      disk: ports.disk,
-      log: ports.log,
+      ...ports,
       store: services.store,
       builder: services.builder ?? null,
       deployer: services.deployer,
@@ -185,8 +182,7 @@ export class CutoverExecutor {
     else if (tag === 'confirm') this.#confirm(command)
     else if (tag === 'report') {
       const { release, result, why, reason, again } = command
-      const facts: Facts = { release, result, why, reason }
-      events.publish(again ? 'restarted' : 'report', facts)
+      events.publish(again ? 'restarted' : 'report', { release, result, why, reason })
     } else if (tag === 'alarm') events.alarm(alarmCode(command), command.what)
   }
 

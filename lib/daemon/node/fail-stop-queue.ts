@@ -22,7 +22,8 @@ export class FailStopQueue {
       try {
         return await task()
       } catch (error) {
-        this.#fail(error)
+        this.#failure = { error }
+        if (!this.#closed) this.#onFatal(error)
         throw error
       }
     })
@@ -39,10 +40,5 @@ export class FailStopQueue {
   async close(): Promise<void> {
     this.#closed = true
     await this.#queue.idle()
-  }
-
-  #fail(error: unknown): void {
-    this.#failure = { error }
-    if (!this.#closed) this.#onFatal(error)
   }
 }

@@ -8,7 +8,7 @@ import {
 import { emptyMemory } from '../../core/rollout/decide/memory.ts'
 import { eraMemoryFormat } from '../../core/rollout/eras/memory-format.ts'
 import { noEras } from '../../core/rollout/eras/state-machine.ts'
-import { noOverrides, type OperatorOverrides } from './operator/overrides.ts'
+import { noOverrides, type OperatorOverrides, type HoldOptions } from './operator/overrides.ts'
 import type {
   RehearsalRecord,
   PersistedState,
@@ -38,7 +38,7 @@ function note<T>(key: string, format: json.Format<T>, absent: NoInfer<T>): Note<
 const releases = json.array(json.string)
 const verdict = json.oneOf('off', 'unavailable', 'pass', 'fail')
 
-const hold = json.object<NonNullable<OperatorOverrides['hold']>>({
+const hold = json.object<HoldOptions>({
   untilMs: ['untilMs', json.nullable(json.number)],
   reason: ['reason', json.string]
 })

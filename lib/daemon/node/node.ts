@@ -1,6 +1,5 @@
 import type { Bytes } from '../../core/base/bytes.ts'
-import type { Code } from '../../core/base/error-codes.ts'
-import { orNull, OtaError, type Facts } from '../../core/base/errors.ts'
+import { orNull, OtaError } from '../../core/base/errors.ts'
 import { Resource, inBackground } from '../../core/base/resource.ts'
 import { awaitsNewSettings } from '../../core/cutover/edges/new-settings.ts'
 import { EvidenceStore } from '../../net/replica/evidence-store.ts'
@@ -10,23 +9,17 @@ import type { AuthorityCheckInput } from '../../core/rollout/decide/authority-ch
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
 import { fromZ32, toZ32 } from '../../core/trust/z32.ts'
 import { resolveRelease } from '../../core/trust/queries/resolve-release.ts'
-import type { Clock } from '../../core/base/ports.ts'
 import { MINUTE } from '../../core/base/units.ts'
 import { EraController } from './eras/era-controller.ts'
-import type {
-  ApplyResult,
-  ApplyOptions,
-  ChangeResult,
-  HoldOptions,
-  RollbackOptions,
-  RollbackResult
-} from './operator/command-types.ts'
 import {
   clearQuarantine,
   removePrevious,
   rollBack,
   keepStuckRelease,
-  applyRelease
+  applyRelease,
+  type RollbackOptions,
+  type RollbackResult,
+  type ApplyResult
 } from './operator/cutover-commands.ts'
 import { evaluateGuards, type GuardResult } from './release-guards.ts'
 import { CutoverExecutor } from './cutover-executor.ts'
@@ -38,9 +31,20 @@ import { FailStopQueue } from './fail-stop-queue.ts'
 import { NodeTime } from './node-time.ts'
 import type { NodeSnapshot } from './status/snapshot.ts'
 import { buildStatus } from './status/status.ts'
-import { EventPublisher } from './event-publisher.ts'
+import { EventPublisher, type Listener } from './event-publisher.ts'
 import type { StatusView, WhyView } from './status/views.ts'
 import { explainRelease } from './status/why.ts'
+import type { HoldOptions, ApplyOptions } from './operator/overrides.ts'
+
+/** The release a command referred to, and whether the command changed anything. */
+interface ChangeResult {
+  readonly release: string | null
+  readonly changed: boolean
+}
+
+/** Lets the app and the network start first. */
+const integrityDelayMs = MINUTE
+const defaultApplyOptions: ApplyOptions = { now: false, skipWindow: false }
 
 /**
  * Connects the rollout controller to the cutover executor, and routes network input and operator
@@ -63,68 +67,40 @@ export class Node extends Resource {
   /** `onFatal` receives errors that require the process to exit. The next start recovers. */
   constructor(
     ports: NodePorts,
-    parts: NodeDeps,
+    services: NodeDeps,
     options: NodeOptions,
     onFatal: (error: unknown) => void
   ) {
     super()
     this.#ports = ports
-    this.#services = parts
+    this.#services = services
     this.#options = options
     const queue = (this.#queue = new FailStopQueue(onFatal))
     const events = (this.#events = new EventPublisher(ports.log))
-    const { pool, gossip } = parts
-    const { platform } = options
     const time = (this.#time = new NodeTime(ports, {
-      services: parts,
+      services,
       queue,
       onJump: async (shift) => await this.#controller.shiftTimes(shift)
     }))
-    const nowMs = () => time.nowMs()
-    this.#alarms = new AlarmMonitor({ pool, gossip, events, platform })
+    const onChange = () => this.#controller.scheduleReconcile()
+    const common = { ports, services, options, queue, events, onChange }
+    const alarms = (this.#alarms = new AlarmMonitor(common))
     const executor = (this.#executor = new CutoverExecutor({
-      ports,
-      services: parts,
-      options,
-      queue,
-      events,
-      nowMs,
+      ...common,
+      nowMs: () => time.nowMs(),
       checkRelease: (known) => this.#checkRelease(known),
       checkRestart: () => this.#controller.checkRestart(),
-      mayPause: (release) => this.#controller.mayPause(release),
-      onChange: () => this.#controller.scheduleReconcile()
+      mayPause: (release) => this.#controller.mayPause(release)
     }))
-    const { deployer, explainIneligible = noText } = parts
-    const changed = () => this.#controller.scheduleReconcile()
-    const operator = new OperatorSettings({
-      deployer,
-      queue,
-      executor,
-      events,
-      explainIneligible,
-      onChange: changed
-    })
-    this.#operator = operator
-    this.#eras = new EraController({
-      clock: ports.clock,
-      services: parts,
-      queue,
-      executor,
-      events,
-      nowMs: () => this.#dateMs(),
-      onChange: changed
-    })
+    const deps = { ...common, executor }
+    const operator = (this.#operator = new OperatorSettings(deps))
+    const eras = (this.#eras = new EraController({ ...deps, nowMs: () => this.#dateMs() }))
     const saveEvidence = async () => await this.#evidence?.write()
     this.#controller = new RolloutController({
-      ports,
-      services: parts,
-      options,
-      queue,
-      executor,
-      events,
-      alarms: this.#alarms,
+      ...deps,
+      alarms,
       operator,
-      eras: this.#eras,
+      eras,
       time,
       saveEvidence
     })
@@ -175,9 +151,17 @@ export class Node extends Resource {
     await this.#queue.add(() => replication.ready())
     this.#controller.scheduleReconcile()
     this.#executor.open()
-    const alarm = (code: Code, text: string): void => this.#events.alarm(code, text)
-    const checkDeps = { verify: this.#services.verify, runs: () => this.runs(), alarm }
-    this.own({ close: scheduleIntegrityCheck(this.#ports.clock, checkDeps) })
+    const check = () => void this.#checkIntegrity().catch(inBackground)
+    this.own({ close: this.#ports.clock.after(integrityDelayMs, check) })
+  }
+
+  /** Checks that the running release's files still match the signed tree. */
+  async #checkIntegrity(): Promise<void> {
+    const release = this.runs()
+    const reason = release === null ? null : await this.#services.verify?.(release)
+    if (release === null || reason !== 'tree-rule' || this.runs() !== release) return
+    const text = `files of release ${release.slice(0, 8)} are not what was signed`
+    this.#events.alarm('HASH_MISMATCH', text)
   }
 
   /** Call it before the network closes, so that no rollout waits for this node. */
@@ -219,7 +203,7 @@ export class Node extends Resource {
   }
 
   /** Subscribes to events. Returns a function that unsubscribes. */
-  onEvent(listener: (event: string, facts: Facts) => void): () => void {
+  onEvent(listener: Listener): () => void {
     return this.#events.onEvent(listener)
   }
 
@@ -343,19 +327,12 @@ export class Node extends Resource {
     }
   }
 
-  #guardContext(release: Bytes): { readonly first: boolean; readonly halted: boolean } {
-    return {
-      first: this.#executor.state.pointer === null,
-      halted: this.#controller.isHalted(release)
-    }
-  }
-
   /** Checks eras and release guards and, just before a handover, the operator's policy. */
   #checkRelease(known: KnownRelease): GuardResult {
     const era = this.#eras.checkRelease(toZ32(known.id))
-    const result =
-      era ?? evaluateGuards(this.#authorityInput(), known, this.#guardContext(known.id))
-    const { op } = this.#executor.state
+    const { op, pointer } = this.#executor.state
+    const context = { first: pointer === null, halted: this.#controller.isHalted(known.id) }
+    const result = era ?? evaluateGuards(this.#authorityInput(), known, context)
     const isHandoverNext = op?.turn === 'upgrade' && op.release === toZ32(known.id)
     const blocker =
       isHandoverNext && result.tag === 'confirmed' ? this.#controller.policyBlocker(known.id) : null
@@ -393,37 +370,4 @@ export class Node extends Resource {
       ]
     }
   }
-}
-
-const defaultApplyOptions: ApplyOptions = { now: false, skipWindow: false }
-
-async function noText(): Promise<string> {
-  return await Promise.resolve('')
-}
-
-/** Delay that lets the app and the network start first. */
-const delayMs = MINUTE
-
-interface IntegrityCheckDeps {
-  readonly verify: NodeDeps['verify']
-  /** The id of the running release, or null. */
-  readonly runs: () => string | null
-  readonly alarm: (code: Code, text: string) => void
-}
-
-/**
- * Checks once after startup that the running release's files still match the signed tree. Returns a
- * function that cancels the check.
- */
-function scheduleIntegrityCheck(
-  clock: Clock,
-  { verify, runs, alarm }: IntegrityCheckDeps
-): () => void {
-  const check = async (): Promise<void> => {
-    const release = runs()
-    const reason = release === null ? null : await verify?.(release)
-    if (release === null || reason !== 'tree-rule' || runs() !== release) return
-    alarm('HASH_MISMATCH', `files of release ${release.slice(0, 8)} are not what was signed`)
-  }
-  return clock.after(delayMs, () => void check().catch(inBackground))
 }

@@ -5,20 +5,13 @@ import type { Report } from '../../core/cutover/commands.ts'
 import type { Step } from '../../core/cutover/step-builder.ts'
 import type { Verdicts } from '../../core/cutover/state.ts'
 import type { Cause } from '../../core/records/evidence/types.ts'
-import type { ControlRestart } from '../../core/rollout/decide/input.ts'
+import type { ControlRestart, Treatment, ShadowRunResult } from '../../core/rollout/decide/input.ts'
+
+/** A result, with its release as a z32 id. */
+type Stored<T> = Omit<T, 'release'> & { readonly release: string }
 
 /** This node's result as a canary in a rollout. */
-export interface TreatmentRecord {
-  /** The z32 release id. */
-  readonly release: string
-  readonly resume: number
-  /** When the new version became active, or failed before that. */
-  readonly startedMs: number
-  readonly state: 'running' | 'failed'
-  readonly cause: Cause
-  /** Failed attempts, excluding those caused by the host. */
-  readonly tries: number
-}
+export type TreatmentRecord = Stored<Treatment>
 
 /** State beyond the cutover state machine's own. Each field is stored as a journal note. */
 export interface PersistedState {
@@ -43,19 +36,10 @@ export interface RestartRecord extends ControlRestart {
 }
 
 /** A shadow result to be published as evidence. */
-export interface ShadowRecord {
-  /** The z32 release id. */
-  readonly release: string
-  readonly resume: number
-  readonly result: 'ok' | 'fail' | 'unable'
-  readonly cause: Cause
-}
+export type ShadowRecord = Stored<ShadowRunResult>
 
 /** Rehearsal results. `unavailable` means that the check could not run; it is not a pass. */
-export interface RehearsalRecord extends Verdicts {
-  /** The z32 release id. */
-  readonly release: string
-}
+export type RehearsalRecord = Stored<Verdicts>
 
 /** Edge numbers of the cutover state machine. */
 const CUTOVER = 13
@@ -87,24 +71,18 @@ export function afterStep(
     if (line.edge === TRIAL && from !== null) {
       const tries = failedTries(after, release)
       const resume = now.resumeOf(release)
-      const running = {
-        release,
-        resume,
-        startedMs: now.ms,
-        state: 'running',
-        cause: 'none'
-      } as const
-      after = { ...after, treatment: { ...running, tries } }
+      const started = { release, resume, startedMs: now.ms, tries }
+      after = { ...after, treatment: { ...started, state: 'running', cause: 'none' } }
     }
   }
   for (const command of commands) {
-    if (command.tag === 'report' && command.again) {
-      after = afterRestart(after, command, now.ms)
-      continue
+    if (command.tag !== 'report') continue
+    if (command.again) after = afterRestart(after, command, now.ms)
+    else {
+      after = afterRehearsal(after, command)
+      after = afterShadow(after, command, now.resumeOf)
+      after = afterReport(after, command, now)
     }
-    if (command.tag === 'report') after = afterRehearsal(after, command)
-    if (command.tag === 'report') after = afterShadow(after, command, now.resumeOf)
-    if (command.tag === 'report') after = afterReport(after, command, now)
   }
   const applied = after.applied.filter((release) => release !== state.pointer?.release)
   return applied.length === after.applied.length ? after : { ...after, applied }
@@ -176,11 +154,8 @@ function afterShadow(
 /** Restores the earlier failure when a retry ends through no fault of the release. */
 function restoreFailure(existing: TreatmentRecord, reason: Report['reason']): TreatmentRecord {
   if (existing.state === 'failed') return existing
-  return {
-    ...existing,
-    state: 'failed',
-    cause: reason === null ? 'taken-back' : evidenceCause(reason)
-  }
+  const cause = reason === null ? 'taken-back' : evidenceCause(reason)
+  return { ...existing, state: 'failed', cause }
 }
 
 function failedTries({ treatment }: PersistedState, release: string): number {

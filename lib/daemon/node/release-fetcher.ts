@@ -1,7 +1,6 @@
 import { equal } from '../../core/base/bytes.ts'
 import { isOtaError, OtaError, type Facts } from '../../core/base/errors.ts'
 import { SECOND } from '../../core/base/units.ts'
-import type { Clock, Disk, Log } from '../../core/base/ports.ts'
 import { copyTree } from '../../core/artifact/copy-tree.ts'
 import type { Event } from '../../core/cutover/events.ts'
 import type { DownloadProgress } from '../../net/feed/download/progress.ts'
@@ -16,6 +15,7 @@ import { toZ32 } from '../../core/trust/z32.ts'
 import type { GuardResult } from './release-guards.ts'
 import type { FetchView } from './status/views.ts'
 import { inBackground } from '../../core/base/resource.ts'
+import type { NodePorts } from './dependencies.ts'
 
 const progressIntervalMs = SECOND
 /** Build errors after which the prebuilt tree is downloaded instead. */
@@ -29,10 +29,7 @@ const mismatchCodes = [
   'BAD_TREE'
 ] as const
 
-export interface ReleaseFetcherDeps {
-  readonly clock: Clock
-  readonly disk: Disk
-  readonly log: Log
+export interface ReleaseFetcherDeps extends NodePorts {
   readonly store: Pick<
     ReleaseStore,
     'fetchTree' | 'fetchCore' | 'plainBlocks' | 'rebuild' | 'drop' | 'waitForHolder'

@@ -2,7 +2,8 @@ import type { Code } from '../../core/base/error-codes.ts'
 import {
   firstFailedCheck,
   runAuthorityChecks,
-  type AuthorityCheckInput
+  type AuthorityCheckInput,
+  type AuthorityCheckOptions
 } from '../../core/rollout/decide/authority-checks.ts'
 import { releaseAuthorization } from '../../core/rollout/decide/release-facts.ts'
 import type { KnownRelease } from '../../core/trust/state/known-statement.ts'
@@ -21,7 +22,7 @@ export type GuardResult =
 export function evaluateGuards(
   input: AuthorityCheckInput,
   release: KnownRelease,
-  context: { readonly first: boolean; readonly halted: boolean }
+  context: AuthorityCheckOptions
 ): GuardResult {
   const status = releaseAuthorization(input.trustState, release)
   if (status.aborted) return { tag: 'halted', why: 'aborted' }

@@ -7,7 +7,7 @@ import { FirstInstallSources } from '../../net/replica/first-install-sources.ts'
 import { Participant } from '../../net/replica/participant.ts'
 import type { VoteRequest } from '../../core/rollout/approval/draft-vote.ts'
 import type { Condition, Decision } from '../../core/rollout/decide/decision.ts'
-import type { DecideInput } from '../../core/rollout/decide/input.ts'
+import { type DecideInput, includesId } from '../../core/rollout/decide/input.ts'
 import type { RolloutMemory } from '../../core/rollout/decide/memory.ts'
 import { mapRolloutTimes } from '../../core/rollout/decide/memory-times.ts'
 import {
@@ -43,7 +43,7 @@ const debounceMs = 20
 /** Longest time between reconciles. */
 const maxIntervalMs = 60_000
 /** Time for the last record to leave the socket. */
-const farewellMs = 100
+const leaveFlushMs = 100
 
 export interface RolloutControllerDeps {
   readonly ports: NodePorts
@@ -99,7 +99,7 @@ export class RolloutController {
     })
     this.#diskSpace = new DiskSpaceMonitor({
       executor,
-      describeShortfall: services.describeDiskShortfall ?? noShortfall
+      describeShortfall: services.describeDiskShortfall ?? (() => Promise.resolve(''))
     })
     this.#memory = rolloutNote.read(deps.services.deployer.notes)
   }
@@ -115,8 +115,7 @@ export class RolloutController {
 
   /** Whether the latest decision found the release halted or aborted. */
   isHalted(release: Bytes): boolean {
-    const name = toZ32(release)
-    return this.#decision?.halted.some((id) => toZ32(id) === name) ?? false
+    return includesId(release, this.#decision?.halted)
   }
 
   /** The operator policy condition that blocks a release, or null. */
@@ -145,7 +144,7 @@ export class RolloutController {
   async leave(): Promise<void> {
     const { ports, services } = this.#deps
     if (this.#presence.leave() && services.gossip.peers().length > 0)
-      await sleep(ports.clock, farewellMs)
+      await sleep(ports.clock, leaveFlushMs)
   }
 
   close(): void {
@@ -230,10 +229,8 @@ export class RolloutController {
     await this.analysis.reconcile()
     await this.#diskSpace.poll(steadyMs)
     await this.#deps.saveEvidence()
-    const input = buildDecisionInput(services, options, this.#decisionState(leftMs === 0), {
-      nowMs,
-      steadyMs
-    })
+    const state = this.#decisionState(leftMs === 0)
+    const input = buildDecisionInput(services, options, state, { nowMs, steadyMs })
     const { decision, published } = this.#participant.step(input)
     const hasPublished = (await published) > 0
     for (const { event, facts } of decisionEvents(this.#decision, decision))
@@ -338,10 +335,6 @@ export class RolloutController {
     if (this.#isOpen) await this.#reconcile()
     else this.#armTimer(nowMs(), null)
   }
-}
-
-async function noShortfall(): Promise<string> {
-  return await Promise.resolve('')
 }
 
 /** Polling is throttled because it measures the size of the app's state. */

@@ -8,7 +8,6 @@ import { decodeMembership } from '../../core/records/authority/membership.ts'
 import { plainReason, waitingState, type ReportedState } from '../../net/replica/wait-reason.ts'
 import { checkMembershipTerms } from '../../core/trust/membership.ts'
 import { isBelowCheckpoint } from '../../core/trust/state/derive-state.ts'
-import { describeFailureReason } from '../../core/cutover/failure-descriptions.ts'
 import type { Failure, FailureStore } from '../../host/deploy/diagnostics/failure-store.ts'
 import {
   analysisCodes,
@@ -28,6 +27,7 @@ import { countNodesAhead, withCommandPhase } from '../first-install-order.ts'
 import { findInviteCopies } from '../identity/invite-copies.ts'
 import type { StatusView, WhyView } from '../node/status/views.ts'
 import { readLastRegression } from '../node/analysis/last-regression.ts'
+import { describeFailureReason } from '../../core/cutover/failure-reasons.ts'
 
 /** Gossips the node's status and serves its failures, as far as its policy allows. */
 export function publishStatus(

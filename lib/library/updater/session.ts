@@ -4,8 +4,7 @@ import { equal, toHex } from '../../core/base/bytes.ts'
 import { Resource } from '../../core/base/resource.ts'
 import { MINUTE, SECOND } from '../../core/base/units.ts'
 import * as json from '../../core/records/json-format.ts'
-import type { DecideInput } from '../../core/rollout/decide/input.ts'
-import type { ProgramFacts } from '../../core/rollout/decide/short-lived.ts'
+import type { DecideInput, SelfFacts } from '../../core/rollout/decide/input.ts'
 import { rolloutMemoryFormat } from '../../core/rollout/decide/memory-format.ts'
 import { refusals, permission } from '../../core/trust/queries/release-permission.ts'
 import { fromZ32, toZ32 } from '../../core/trust/z32.ts'
@@ -217,7 +216,7 @@ export class Session extends Resource {
   #prepareInput(input: DecideInput): DecideInput {
     const { memory, pool } = this.#node.components
     memory.set({ receipts: restoreReceipts(pool, input.memory, memory.value.receipts ?? {}) })
-    const self: ProgramFacts = {
+    const self: SelfFacts = {
       ...input.self,
       skipped: this.#metrics.suspended,
       shortLived: performance.now() < this.#startedMs + briefMs

@@ -1,7 +1,6 @@
 import { equal, toHex, type Bytes } from '../../core/base/bytes.ts'
 import type { RolloutAction, Decision } from '../../core/rollout/decide/decision.ts'
 import type {
-  DecideInput,
   NodeFacts,
   ControlRestart,
   ShadowRunResult,
@@ -83,8 +82,7 @@ export class Agent {
   }
 
   /** Carries out a decision and records when the next one is due. */
-  applyDecision(decision: Decision, input: Pick<DecideInput, 'nowMs'>, model: FailureModel): void {
-    const { nowMs } = input
+  applyDecision(decision: Decision, nowMs: number, model: FailureModel): void {
     this.memory = decision.memory
     this.#untilMs = decision.untilMs ?? Infinity
     for (const { body, stage } of decision.evidence) {
@@ -230,7 +228,7 @@ export class Agent {
       cause: 'none',
       tries
     }
-    this.#newFailure = model.newFails(this.index, { stage, tries, nowMs })
+    this.#newFailure = model.newFails(this.index, stage, tries, nowMs)
     this.#analysis?.begin(release, nowMs)
   }
 

@@ -4,7 +4,7 @@ import { checkpointsInBake } from '../../core/evidence/reports/rollout-evidence.
 import type { MetricMeasurements } from '../../core/rollout/decide/input.ts'
 import { marginBuckets } from '../../core/rollout/gate/quantile-test.ts'
 import { metricsOf } from '../../core/rollout/plan/gate-extensions.ts'
-import { noPrecedent, type Precedent } from '../../core/rollout/analysis/analysis.ts'
+import { type Precedent } from '../../core/rollout/analysis/analysis.ts'
 import { analysisSettings, type AnalysisSettings } from '../../core/rollout/analysis/settings.ts'
 import { AgentAnalysis } from './agent-analysis.ts'
 import { randomFor, randomStreams } from './random.ts'
@@ -75,6 +75,17 @@ const noiseBuckets = 8.7
 /** Bakes simulated for a held stage before it stalls. */
 const bakesMax = 4
 
+interface FailureModelOptions {
+  readonly basePpm: number
+  readonly effect: Effect
+  readonly requestRate?: number
+  readonly shadows?: ShadowFaults | null
+  /** Whether the stage is currently baking or held. */
+  readonly isCurrentStage: (stage: number) => boolean
+  /** What the nodes have reported so far. */
+  readonly precedent: () => Precedent
+}
+
 /**
  * Determines from the seed which nodes fail and when. In each bake a node fails at the base rate,
  * adjusted by the effect if it runs the new version, at a uniform time within the observed window.
@@ -83,74 +94,52 @@ const bakesMax = 4
 export class FailureModel {
   readonly #seed: number
   readonly #rollout: Rollout
+  readonly #options: FailureModelOptions
   readonly #baseRate: number
   readonly #newRate: number
   /** The failure rate added by starting either version. */
   readonly #restartRate: number
-  readonly #group: number | null
   readonly #metricCount: number
   readonly #latencyBuckets: number
-  readonly #isCurrentStage: (stage: number) => boolean
-  readonly #shadows: ShadowFaults | null
-  readonly #requestRate: number
   readonly #workload: Workload
   readonly #settings: AnalysisSettings
-  readonly #precedent: () => Precedent
 
-  constructor(
-    seed: number,
-    rollout: Rollout,
-    options: {
-      readonly basePpm: number
-      readonly effect: Effect
-      readonly requestRate?: number
-      readonly shadows?: ShadowFaults | null
-      /** Whether the stage is currently baking or held. */
-      readonly isCurrentStage: (stage: number) => boolean
-      /** What the nodes have reported so far. */
-      readonly precedent?: () => Precedent
-    }
-  ) {
+  constructor(seed: number, rollout: Rollout, options: FailureModelOptions) {
+    const { effect } = options
     this.#seed = seed
     this.#rollout = rollout
+    this.#options = options
     this.#baseRate = options.basePpm / PPM
-    this.#restartRate = options.effect.tag === 'restart' ? options.effect.addPpm / PPM : 0
-    const times = options.effect.tag === 'crash' ? options.effect.times : 1
+    this.#restartRate = effect.tag === 'restart' ? effect.addPpm / PPM : 0
+    const times = effect.tag === 'crash' ? effect.times : 1
     this.#newRate = Math.min(1, this.#baseRate * times + this.#restartRate)
-    this.#group = options.effect.tag === 'crash' ? (options.effect.group ?? null) : null
-    this.#isCurrentStage = options.isCurrentStage
-    this.#shadows = options.shadows ?? null
     this.#metricCount = metricsOf(rollout.policy)?.length ?? 0
-    const { effect } = options
-    this.#requestRate = options.requestRate ?? 0
     this.#workload = workloadOf(effect)
     // Named metrics are modelled for the fleet's gate only.
     this.#settings = { ...analysisSettings(rollout.policy), metrics: [] }
-    this.#precedent = options.precedent ?? (() => noPrecedent)
     this.#latencyBuckets =
       effect.tag === 'latency' ? marginBuckets(Math.round(effect.percent * 10)) : 0
   }
 
   /** A node's canary analysis; null without traffic or if the plan turns it off. */
   createAnalysis(node: number): AgentAnalysis | null {
-    if (this.#requestRate === 0 || this.#settings.policy === 'off') return null
-    const traffic = new TrafficModel(this.#seed, node, this.#requestRate)
+    const { requestRate = 0, precedent } = this.#options
+    if (requestRate === 0 || this.#settings.policy === 'off') return null
+    const traffic = new TrafficModel(this.#seed, node, requestRate)
     const model = new SimulatedAnalysis(traffic, this.#workload, this.#settings)
-    return new AgentAnalysis(model, this.#precedent)
+    return new AgentAnalysis(model, precedent)
   }
 
   /** When the new version fails on a node. Each attempt is drawn independently. */
-  newFails(
-    node: number,
-    { stage, tries, nowMs }: { readonly stage: number; readonly tries: number; nowMs: number }
-  ): ScheduledFailure {
+  newFails(node: number, stage: number, tries: number, nowMs: number): ScheduledFailure {
     // A release that fails in the node's shadow also fails its real start.
     if (this.shadow(node) === 'fail') return { atMs: nowMs, stage, bake: 0 }
-    const isAffected = this.#group === null || this.#group === groupOf(this.#seed, node)
+    const { effect } = this.#options
+    const group = effect.tag === 'crash' ? effect.group : undefined
+    const isAffected = group === undefined || group === groupOf(this.#seed, node)
     const rate = isAffected ? this.#newRate : this.#baseRate
-    return this.#drawFailure(node, rate, {
-      stage,
-      nowMs,
+    return this.#drawFailure(node, stage, nowMs, {
+      rate,
       stream: randomStreams.fails,
       round: tries
     })
@@ -158,27 +147,19 @@ export class FailureModel {
 
   /** When the old version fails on a control that enrols now. */
   oldFails(node: number, stage: number, nowMs: number): ScheduledFailure {
-    return this.#drawFailure(node, this.#baseRate, {
-      stage,
-      nowMs,
-      stream: randomStreams.old,
-      round: stage
-    })
+    const draw = { rate: this.#baseRate, stream: randomStreams.old, round: stage }
+    return this.#drawFailure(node, stage, nowMs, draw)
   }
 
   /** When the old version fails as a result of a control's restart. */
   restartFails(node: number, stage: number, nowMs: number): ScheduledFailure {
-    return this.#drawFailure(node, this.#restartRate, {
-      stage,
-      nowMs,
-      stream: randomStreams.restart,
-      round: stage
-    })
+    const draw = { rate: this.#restartRate, stream: randomStreams.restart, round: stage }
+    return this.#drawFailure(node, stage, nowMs, draw)
   }
 
   /** A failure drawn for a later bake happens only if its stage is still current. */
   happens({ stage, bake, atMs }: ScheduledFailure): boolean {
-    return atMs < Infinity && (bake === 0 || this.#isCurrentStage(stage))
+    return atMs < Infinity && (bake === 0 || this.#options.isCurrentStage(stage))
   }
 
   /** A node's readings of the policy's metrics. A latency effect applies to the first. */
@@ -196,8 +177,8 @@ export class FailureModel {
 
   /** The result of running the new version in a shadow on a node. */
   shadow(node: number): 'ok' | 'fail' | 'unable' {
-    if (this.#shadows === null) return 'ok'
-    const { sharePpm, how } = this.#shadows
+    if (!this.#options.shadows) return 'ok'
+    const { sharePpm, how } = this.#options.shadows
     if (randomFor(this.#seed, node, randomStreams.shadow, 0) * PPM >= sharePpm) return 'ok'
     return how === 'failed' ? 'fail' : 'unable'
   }
@@ -219,33 +200,21 @@ export class FailureModel {
 
   #drawFailure(
     node: number,
-    rate: number,
-    params: {
-      readonly stage: number
-      readonly nowMs: number
-      readonly stream: number
-      readonly round: number
-    }
+    stage: number,
+    nowMs: number,
+    { rate, stream, round }: Readonly<Record<'rate' | 'stream' | 'round', number>>
   ): ScheduledFailure {
-    const { stage, nowMs, stream, round } = params
-    const { bands } = this.#rollout
+    const { bands, policy } = this.#rollout
     const band = bands.list[stage - 1]
     const isOnce = bands.small || band === undefined
     for (let bake = 0; bake < (isOnce ? 1 : bakesMax); bake++) {
       const draw = round + 1_000 * bake
       if (randomFor(this.#seed, node, stream, draw) >= rate) continue
-      const age = this.#windowMs(stage) * randomFor(this.#seed, node, stream + 1, draw)
+      const last = isOnce ? 2 : checkpointsInBake(this.#rollout, band.bakeMs)
+      const windowMs = policy.gate.checkpointsMs[last - 1] ?? 0
+      const age = windowMs * randomFor(this.#seed, node, stream + 1, draw)
       return { atMs: nowMs + bake * (band?.bakeMs ?? 0) + age, stage, bake }
     }
     return noFailure
-  }
-
-  #windowMs(stage: number): number {
-    const { bands, policy } = this.#rollout
-    const { checkpointsMs } = policy.gate
-    const band = bands.list[stage - 1]
-    const last =
-      bands.small || band === undefined ? 2 : checkpointsInBake(this.#rollout, band.bakeMs)
-    return checkpointsMs[last - 1] ?? 0
   }
 }

@@ -22,9 +22,9 @@ export const simEpochMs = 490_000 * HOUR
 /** Age of the trust and certificates, enough to satisfy every minimum-age rule. */
 const ageMs = 300 * DAY
 const name = 'rehearsal'
-const channel = 'stable'
+
 export const simPlatform = 'linux-x64'
-export const simChannel = channel
+export const simChannel = 'stable'
 
 /** A network with one signer, a release that all nodes run, and a new one to roll out. */
 export interface SimNetwork {
@@ -92,7 +92,7 @@ function buildRelease(
 ): Statement {
   const release: Release = {
     head: { trustVersion: 1, trustId: network, issuedMs },
-    channel,
+    channel: simChannel,
     epoch: 1,
     seq,
     label: `r${seq}`,

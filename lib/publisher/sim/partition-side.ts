@@ -4,16 +4,7 @@ import type { Pool } from '../../core/evidence/pool.ts'
 import type { Rollout } from '../../core/evidence/rollouts.ts'
 import type { Evidence } from '../../core/records/evidence/types.ts'
 import type { Decision, RolloutView } from '../../core/rollout/decide/decision.ts'
-import type { RolloutMemory } from '../../core/rollout/decide/memory.ts'
-import type {
-  Attestations,
-  Brakes,
-  WithholdingClaim,
-  Endorsement,
-  Freshness
-} from '../../core/evidence/roles/types.ts'
-import type { ShadowSummary } from '../../core/evidence/preflight/shadow-results.ts'
-import type { VoteTally } from '../../core/evidence/preflight/votes.ts'
+import type { Run } from '../../core/rollout/decide/memory.ts'
 import type { PoolView } from '../../core/evidence/pool-view.ts'
 import type { CensusEstimate } from '../../core/evidence/census/census-store.ts'
 import type { CensusMember } from '../../core/evidence/census/census-set.ts'
@@ -26,8 +17,7 @@ import { WakePlanner } from './wake-planner.ts'
 import { simNodeKey, createSimPool, type SimFleet } from './fleet.ts'
 import type { SimNetwork } from './network.ts'
 import type { SimulationEnding } from './result.ts'
-
-type Run = RolloutMemory['runs'][string]
+import { cached } from '../../core/rollout/decide/memoize.ts'
 
 export interface PartitionSideDeps {
   readonly fleet: SimFleet
@@ -38,7 +28,7 @@ export interface PartitionSideDeps {
 /** The nodes that share one view of the evidence: the whole fleet, or one side of a partition. */
 export class PartitionSide {
   readonly pool: Pool
-  readonly shared: CachedPoolView
+  readonly shared: SharedView
   /** A passive agent that tracks the rollout's phase without upgrading or reporting. */
   readonly watcher: Agent
   readonly planner: WakePlanner
@@ -62,7 +52,7 @@ export class PartitionSide {
     const key = simNodeKey(deps.salt, deps.fleet.size)
     this.watcher = new Agent(deps.fleet.size, key, network.old)
     this.pool = createSimPool(network, { watcher: key, tiers: deps.tiers })
-    this.shared = new CachedPoolView(this.pool)
+    this.shared = sharedView(this.pool)
     this.planner = new WakePlanner(rollout, network.id, deps)
     this.#rollout = rollout
     this.#hex = toHex(network.release)
@@ -131,134 +121,52 @@ export class PartitionSide {
   }
 }
 
-/** The cached query results for one rollout. */
-interface RolloutCache {
-  readonly aggregate: Aggregate
-  readonly reading: MajorityVerdict
-  reporters: readonly Reporter[] | null
+interface SharedView extends PoolView {
+  /** Call after new evidence and on every tick, since some results depend on the time. */
+  invalidate(): void
 }
 
 /**
  * A pool view shared by all simulated nodes. The pool does not change within a tick, so fleet-wide
  * queries are computed once. Node-specific queries are passed through.
  */
-class CachedPoolView implements PoolView {
-  readonly isOpen: boolean
-  readonly presence: PoolView['presence']
-  readonly #pool: Pool
-  readonly #poolMembers = new Map<Bytes, PoolMember | null>()
-  #caches = new Map<string, RolloutCache>()
-  #members: readonly CensusMember[] | null = null
-  #census: CensusEstimate | null = null
-
-  constructor(pool: Pool) {
-    this.#pool = pool
-    this.isOpen = pool.isOpen
-    this.presence = pool.presence
-  }
-
-  /** Call after new evidence and on every tick, since some results depend on the time. */
-  invalidate(): void {
-    this.#caches = new Map()
-    this.#members = null
-    this.#census = null
-  }
-
-  rollout(hex: string): Rollout | null {
-    return this.#pool.rollout(hex)
-  }
-
-  aggregate(hex: string): Aggregate {
-    return this.#cacheFor(hex).aggregate
-  }
-
-  reporters(hex: string): readonly Reporter[] {
-    const cache = this.#cacheFor(hex)
-    return (cache.reporters ??= this.#pool.reporters(hex))
-  }
-
-  verdicts(hex: string): MajorityVerdict {
-    return this.#cacheFor(hex).reading
-  }
-
-  finalVerdicts(hex: string): ReturnType<PoolView['finalVerdicts']> {
-    return this.#pool.finalVerdicts(hex)
-  }
-
-  members(nowMs: number): readonly CensusMember[] {
-    return (this.#members ??= this.#pool.members(nowMs))
-  }
-
-  census(nowMs: number): CensusEstimate {
-    return (this.#census ??= this.#pool.census(nowMs))
-  }
-
-  memberOf(nodeKey: Bytes): PoolMember | null {
-    const cached = this.#poolMembers.get(nodeKey)
-    if (cached !== undefined) return cached
-    const member = this.#pool.memberOf(nodeKey)
-    this.#poolMembers.set(nodeKey, member)
-    return member
-  }
-
-  tiers(): Tiers {
-    return this.#pool.tiers()
-  }
-
-  heldByWeight(hex: string): ReadonlyMap<string, number> {
-    return this.#pool.heldByWeight(hex)
-  }
-
-  isHeavy(nodeKey: Bytes): boolean {
-    return this.#pool.isHeavy(nodeKey)
-  }
-
-  lacksReport(...args: Parameters<PoolView['lacksReport']>): boolean {
-    return this.#pool.lacksReport(...args)
-  }
-
-  lacksVerdict(...args: Parameters<PoolView['lacksVerdict']>): boolean {
-    return this.#pool.lacksVerdict(...args)
-  }
-
-  shadows(hex: string): ShadowSummary {
-    return this.#pool.shadows(hex)
-  }
-
-  lacksShadow(...args: Parameters<PoolView['lacksShadow']>): boolean {
-    return this.#pool.lacksShadow(...args)
-  }
-
-  votes(hex: string): VoteTally | null {
-    return this.#pool.votes(hex)
-  }
-
-  endorsement(hex: string, nowMs: number): Endorsement {
-    return this.#pool.endorsement(hex, nowMs)
-  }
-
-  brakes(hex: string, nowMs: number): Brakes {
-    return this.#pool.brakes(hex, nowMs)
-  }
-
-  attestations(...args: Parameters<PoolView['attestations']>): Attestations {
-    return this.#pool.attestations(...args)
-  }
-
-  freshness(nowMs: number): Freshness {
-    return this.#pool.freshness(nowMs)
-  }
-
-  claim(nowMs: number): WithholdingClaim | null {
-    return this.#pool.claim(nowMs)
-  }
-
-  #cacheFor(hex: string): RolloutCache {
-    const cached = this.#caches.get(hex)
-    if (cached !== undefined) return cached
-    const aggregate = this.#pool.aggregate(hex)
-    const cache: RolloutCache = { aggregate, reading: this.#pool.verdicts(hex), reporters: null }
-    this.#caches.set(hex, cache)
-    return cache
+function sharedView(pool: Pool): SharedView {
+  const poolMembers = new Map<Bytes, PoolMember | null>()
+  const results = new Map<string, { aggregate: Aggregate; verdict: MajorityVerdict }>()
+  const reporters = new Map<string, readonly Reporter[]>()
+  let members: readonly CensusMember[] | null = null
+  let census: CensusEstimate | null = null
+  const resultOf = (hex: string) =>
+    cached(results, hex, () => ({ aggregate: pool.aggregate(hex), verdict: pool.verdicts(hex) }))
+  return {
+    invalidate() {
+      results.clear()
+      reporters.clear()
+      members = null
+      census = null
+    },
+    aggregate: (hex) => resultOf(hex).aggregate,
+    verdicts: (hex) => resultOf(hex).verdict,
+    reporters: (hex) => cached(reporters, hex, () => pool.reporters(hex)),
+    members: (nowMs) => (members ??= pool.members(nowMs)),
+    census: (nowMs) => (census ??= pool.census(nowMs)),
+    memberOf: (nodeKey) => cached(poolMembers, nodeKey, () => pool.memberOf(nodeKey)),
+    isOpen: pool.isOpen,
+    presence: pool.presence,
+    rollout: pool.rollout.bind(pool),
+    finalVerdicts: pool.finalVerdicts.bind(pool),
+    tiers: pool.tiers.bind(pool),
+    heldByWeight: pool.heldByWeight.bind(pool),
+    isHeavy: pool.isHeavy.bind(pool),
+    lacksReport: pool.lacksReport.bind(pool),
+    lacksVerdict: pool.lacksVerdict.bind(pool),
+    shadows: pool.shadows.bind(pool),
+    lacksShadow: pool.lacksShadow.bind(pool),
+    votes: pool.votes.bind(pool),
+    endorsement: pool.endorsement.bind(pool),
+    brakes: pool.brakes.bind(pool),
+    attestations: pool.attestations.bind(pool),
+    freshness: pool.freshness.bind(pool),
+    claim: pool.claim.bind(pool)
   }
 }

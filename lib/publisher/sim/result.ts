@@ -8,15 +8,12 @@ import type { Phase } from '../../core/rollout/decide/memory.ts'
 export type SimulationEnding = 'halted' | 'completed' | 'stalled' | 'unfinished'
 
 /** A snapshot of the fleet at a change of phase or stage. */
-export interface PhaseSnapshot {
+export interface PhaseSnapshot extends FleetCounts {
   /** Since the release was issued, in ms. */
   readonly atMs: number
   readonly phase: Phase | 'none'
   readonly stage: number
-  /** Nodes that ever started the new version, that run it, and on which it failed. */
-  readonly exposed: number
-  readonly upgraded: number
-  readonly failed: number
+
   /** Reports the gate counts: canary and control, and the failures among them. */
   readonly treated: number
   readonly controls: number
@@ -77,6 +74,7 @@ export class ProgressCurve {
 
 /** The actual numbers of machines, as opposed to reported ones. */
 export interface FleetCounts {
+  /** Nodes that ever started the new version, that run it, and on which it failed. */
   readonly exposed: number
   readonly upgraded: number
   readonly failed: number

@@ -14,7 +14,7 @@ import { precedentOf } from '../../core/rollout/stages/pace.ts'
 import type { RolloutMemory } from '../../core/rollout/decide/memory.ts'
 import type { DecideInput } from '../../core/rollout/decide/input.ts'
 import type { Agent } from './agent.ts'
-import { catchUpMemory } from './wake-planner.ts'
+import { catchUpMemory, isSpent } from './wake-planner.ts'
 import { TickScheduler, type TickWork } from './tick-scheduler.ts'
 import { SeededRandom, randomFor, randomStreams } from './random.ts'
 import { FailureModel, simulatedLabels } from './failure-model.ts'
@@ -57,7 +57,7 @@ export class Simulation {
   readonly network: SimNetwork
   readonly #options: SimulationOptions
   readonly #scheduler: TickScheduler
-  readonly #context: SimContext
+
   readonly #failureModel: FailureModel
   readonly #fleet: SimFleet
   readonly #falsifier: ReportFalsifier
@@ -80,11 +80,7 @@ export class Simulation {
     this.#rollout = rollout
     const isCurrentStage = (stage: number) => this.#topology.main.view?.stage === stage
     const precedent = () => precedentOf(this.pool, this.#hex)
-    this.#failureModel = new FailureModel(seed, rollout, {
-      ...options,
-      isCurrentStage,
-      precedent
-    })
+    this.#failureModel = new FailureModel(seed, rollout, { ...options, isCurrentStage, precedent })
     this.#falsifier = new ReportFalsifier(seed, options.lie ?? null)
     const salt = random.fill(alloc(32))
     this.#fleet = new SimFleet(nodes, salt, this.network)
@@ -95,7 +91,6 @@ export class Simulation {
     const finest = Math.min(tickMsMax, settleMs / 2, (checkpointsMs[0] ?? tickMsMax) / 4)
     const tickMs = Math.max(tickMsMin, Math.floor(finest))
     this.#scheduler = new TickScheduler(tickMs, (due, nowMs) => this.#tick(due, nowMs))
-    this.#context = { network: this.network, options, tickMs, hasLabels: rollout.strata.length > 0 }
   }
 
   /** The evidence pool of the larger side. */
@@ -269,14 +264,13 @@ export class Simulation {
     if (!side.planner.isCounted(agent.index) && absentHours(this.#options, agent) === 0) {
       agent.memory = skipCensus(agent.memory, this.#rollout, nowMs)
     }
-    const roundToTick = (atMs: number): number => this.#scheduler.tickAt(atMs)
-    backdatePrefetch(agent, {
-      rollout: this.#rollout,
-      model: this.#failureModel,
-      run,
-      roundToTick,
-      nowMs
-    })
+    if (agent.starts > 0) return
+    // Backdate the prefetch that the node would have started before it was instantiated.
+    const { policy, id } = this.#rollout
+    const dueMs = run.seenMs + prefetchMs(id, agent.key, policy.plan.prefetchMs)
+    const requestedMs = this.#scheduler.tickAt(dueMs)
+    if (requestedMs < nowMs)
+      agent.fetched(id, requestedMs + this.#failureModel.fetchMs(agent.index, 0))
   }
 
   #step(agent: Agent, nowMs: number): void {
@@ -299,29 +293,14 @@ export class Simulation {
     }
     const isDone = agent.nextMs === Infinity && !agent.follows
     if (!isDone || this.#wakesAll || !equal(agent.running, this.network.release)) return
-    if (
-      agent.memory.runs[this.#hex]?.enrolments.every(
-        ({ isFinished, reserve }) => isFinished && reserve !== true
-      )
-    ) {
-      this.#fleet.free(agent)
-    }
+    if (agent.memory.runs[this.#hex]?.enrolments.every(isSpent)) this.#fleet.free(agent)
   }
 
   #decide(agent: Agent, side: PartitionSide, nowMs: number): Decision {
     if (agent.sleeps) agent.memory = catchUpMemory(agent, side.watcher, this.#hex)
-    const { trustState, pool, self, network, memory } = buildDecideInput(
-      this.#context,
-      agent,
-      side,
-      nowMs
-    )
     const decision = this.#fleet.track(agent, () => {
-      // With a spread, V8 would give each input a hidden class of its own, which slows `decide`.
-      const node = agent.facts(nowMs, this.#failureModel)
-      const input = { nowMs, trustState, pool, self, network, memory, node }
-      const result = decide(input)
-      agent.applyDecision(result, input, this.#failureModel)
+      const result = decide(this.#input(agent, side, nowMs))
+      agent.applyDecision(result, nowMs, this.#failureModel)
       return result
     })
     const isWatcher = agent === side.watcher
@@ -338,6 +317,46 @@ export class Simulation {
     const atMs = isAsleep ? planner.sleepsUntilMs(agent, run) : agent.dueMs
     this.#scheduleAgent(agent, hasRolledBack && !this.#wakesAll ? Infinity : atMs, nowMs)
     return decision
+  }
+
+  /**
+   * One literal: with a spread, V8 would give each input its own hidden class and slow `decide`.
+   */
+  #input(agent: Agent, side: PartitionSide, nowMs: number): DecideInput {
+    const options = this.#options
+    const { tickMs } = this.#scheduler
+    const isWatcher = agent === side.watcher
+    return {
+      nowMs,
+      trustState: this.network.trustState,
+      pool: side.shared,
+      self: {
+        nodeKey: agent.key,
+        member: !isWatcher,
+        platform: simPlatform,
+        channel: simChannel,
+        tier: 0,
+        level: isWatcher ? 'notify' : 'auto',
+        hold: false,
+        pinned: null,
+        skipped: [],
+        applied: [],
+        absentFor: absentHours(options, agent),
+        ...(this.#rollout.strata.length > 0
+          ? { labels: simulatedLabels(options.seed, agent.index) }
+          : {})
+      },
+      network: {
+        peers: options.nodes - 1,
+        settledSince: (sinceMs) => nowMs >= sinceMs + 2 * tickMs,
+        // A partitioned node cannot tell that evidence is missing.
+        coverage: () => PPM,
+        clockSkewMs: null,
+        trustSettled: true
+      },
+      memory: agent.memory,
+      node: agent.facts(nowMs, this.#failureModel)
+    }
   }
 
   #scheduleAgent(agent: Agent, atMs: number, nowMs: number): void {
@@ -373,8 +392,6 @@ export class Simulation {
   }
 }
 
-type Run = RolloutMemory['runs'][string]
-
 /** Marks this hour's census as done, for a node that was not drawn for it. */
 function skipCensus(memory: RolloutMemory, rollout: Rollout, nowMs: number): RolloutMemory {
   const { hex } = rollout
@@ -390,73 +407,6 @@ function windDownMs({ bands, policy }: Rollout, ending: SimulationEnding, tickMs
   const lastBakeMs = bands.list[bands.list.length - 1]?.bakeMs ?? 0
   if (ending === 'halted') return policy.halt.undoSpreadMs + 10 * tickMs
   return ending === 'completed' ? (lastBakeMs * policy.plan.jitter) / 1_000 + 30 * MINUTE : 0
-}
-
-interface PrefetchContext {
-  readonly rollout: Rollout
-  readonly model: FailureModel
-  readonly run: Run
-  readonly roundToTick: (atMs: number) => number
-  readonly nowMs: number
-}
-
-/** Backdates the prefetch that the node would have started before it was instantiated. */
-function backdatePrefetch(
-  agent: Agent,
-  { rollout, model, run, roundToTick, nowMs }: PrefetchContext
-): void {
-  if (agent.starts > 0) return
-  const { policy, id } = rollout
-  const requestedMs = roundToTick(run.seenMs + prefetchMs(id, agent.key, policy.plan.prefetchMs))
-  if (requestedMs >= nowMs) return
-  agent.fetched(id, requestedMs + model.fetchMs(agent.index, 0))
-}
-
-/** Settings shared by all nodes for the whole simulation. */
-interface SimContext {
-  readonly network: SimNetwork
-  readonly options: SimulationOptions
-  readonly tickMs: number
-  /** Whether the plan stratifies by label, so nodes need labels. */
-  readonly hasLabels: boolean
-}
-
-/** Builds the input to `decide` for a simulated node, except for its machine's facts. */
-function buildDecideInput(
-  { network, options, tickMs, hasLabels }: SimContext,
-  agent: Agent,
-  side: PartitionSide,
-  nowMs: number
-): Omit<DecideInput, 'node'> {
-  const isWatcher = agent === side.watcher
-  return {
-    nowMs,
-    trustState: network.trustState,
-    pool: side.shared,
-    self: {
-      nodeKey: agent.key,
-      member: !isWatcher,
-      platform: simPlatform,
-      channel: simChannel,
-      tier: 0,
-      level: isWatcher ? 'notify' : 'auto',
-      hold: false,
-      pinned: null,
-      skipped: [],
-      applied: [],
-      absentFor: absentHours(options, agent),
-      ...(hasLabels ? { labels: simulatedLabels(options.seed, agent.index) } : {})
-    },
-    network: {
-      peers: options.nodes - 1,
-      settledSince: (sinceMs) => nowMs >= sinceMs + 2 * tickMs,
-      // A partitioned node cannot tell that evidence is missing.
-      coverage: () => PPM,
-      clockSkewMs: null,
-      trustSettled: true
-    },
-    memory: agent.memory
-  }
 }
 
 /** Routes evidence between simulated nodes, delaying it across a network partition. */

@@ -15,13 +15,11 @@ import {
 } from '../../core/evidence/draws.ts'
 import { stageLag, type Rollout } from '../../core/evidence/rollouts.ts'
 import { censusMax } from '../../core/evidence/census/census-set.ts'
-import type { RolloutMemory } from '../../core/rollout/decide/memory.ts'
+import type { Run, OwnEnrolment } from '../../core/rollout/decide/memory.ts'
 import { shadowTicks } from '../../core/rollout/stages/shadow-phase.ts'
 import type { Agent } from './agent.ts'
 import { tierOf, type SimFleet } from './fleet.ts'
-
-type Run = RolloutMemory['runs'][string]
-type Enrolment = Run['enrolments'][number]
+import { needsRestart } from '../../core/rollout/stages/control-restart.ts'
 
 /**
  * Selects the nodes that need to run `decide`. A node that neither acts nor reports only updates
@@ -144,10 +142,7 @@ export class WakePlanner {
     if (agent.isAnalysing) return false
     if (starts === 0 || this.#votes[index] === 1 || this.#inCensus[index] === 1) return false
     const enrolments = this.#enrolments(agent)
-    return (
-      enrolments.length > 0 &&
-      enrolments.every(({ isFinished, reserve }) => isFinished && reserve !== true)
-    )
+    return enrolments.length > 0 && enrolments.every(isSpent)
   }
 
   /** Whether the node must run `decide` on every event. */
@@ -160,13 +155,9 @@ export class WakePlanner {
     if (this.#inCensus[index] === 1 && !hasReported) return true
     const enrolments = this.#enrolments(agent)
     // A hold may request a report from this reserve node.
-    if (
-      enrolments.some(
-        (entry) => entry.reserve === true && !entry.isReporter && entry.stage === run.stage
-      )
-    ) {
-      return true
-    }
+    const isReserve = (entry: OwnEnrolment) =>
+      entry.reserve === true && !entry.isReporter && entry.stage === run.stage
+    if (enrolments.some(isReserve)) return true
     if (enrolments.some(needsRestart)) return true
     // A node that failed may be waiting for its one retry.
     if (starts > 0)
@@ -193,14 +184,14 @@ export class WakePlanner {
     return Math.min(untilMs, run.seenMs + prefetchMs(id, agent.key, policy.plan.prefetchMs))
   }
 
-  #enrolments({ memory }: Agent): readonly Enrolment[] {
+  #enrolments({ memory }: Agent): readonly OwnEnrolment[] {
     return memory.runs[this.#rollout.hex]?.enrolments ?? []
   }
 }
 
-/** Whether a control has yet to restart its current version. */
-function needsRestart({ restarts, sinceMs, isFinished }: Enrolment): boolean {
-  return restarts === true && sinceMs === undefined && !isFinished
+/** Whether nothing can follow an enrolment, not even a call on reserve reporters. */
+export function isSpent({ isFinished, reserve }: OwnEnrolment): boolean {
+  return isFinished && reserve !== true
 }
 
 /** The memory of a waking node: the watcher's rollout progress plus the node's own fields. */
@@ -209,11 +200,7 @@ export function catchUpMemory(agent: Agent, watcher: Agent, hex: string): Agent[
   const observed = watcher.memory.runs[hex]
   if (observed === undefined) return memory
   const own = memory.runs[hex]
-  const { enrolments, failedMs, failedTries } = own ?? {
-    enrolments: [],
-    failedMs: null,
-    failedTries: 0
-  }
+  const { enrolments = [], failedMs = null, failedTries = 0 } = own ?? {}
   const shadowFlag = own?.isShadowReported === true ? { isShadowReported: true } : {}
   // A node with no state of its own can share the watcher's object.
   const isPlain = enrolments.length === 0 && failedTries === 0 && own?.isShadowReported !== true

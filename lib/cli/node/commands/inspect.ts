@@ -13,7 +13,7 @@ import { parseHistory } from '../views/history.ts'
 import { resolveHome, askDaemon } from '../paths.ts'
 import { formatMetrics } from '../views/metrics.ts'
 import type { NodeStatus } from '../../../daemon/status/node-status.ts'
-import { describeFailureReason } from '../../../core/cutover/failure-descriptions.ts'
+import { describeFailureReason } from '../../../core/cutover/failure-reasons.ts'
 
 export async function quarantine(context: CommandContext): Promise<CommandResult> {
   const { quarantine: entries } = await askDaemon<NodeStatus>(context, '/status')

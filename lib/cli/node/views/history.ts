@@ -6,7 +6,7 @@ import { EDGES } from '../../../core/cutover/edges/edge-numbers.ts'
 import { shadowOutcome, type ShadowReport } from '../../../host/deploy/shadow/report.ts'
 import type { JournalLine } from '../../../core/records/journal-line.ts'
 import { decodeJournal } from '../../../core/records/journal.ts'
-import { describeFailureReason } from '../../../core/cutover/failure-descriptions.ts'
+import { describeFailureReason } from '../../../core/cutover/failure-reasons.ts'
 
 export interface HistoryEntry {
   readonly atMs: number

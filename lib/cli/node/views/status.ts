@@ -11,7 +11,6 @@ import { formatTime } from '../../../host/system/date-time.ts'
 import { formatDuration, formatAge, formatShare } from '../../../core/base/quantities.ts'
 import type { NodeStatus } from '../../../daemon/status/node-status.ts'
 import type { SlotView } from '../../../daemon/status/invite-slot.ts'
-import { describeFailureReason } from '../../../core/cutover/failure-descriptions.ts'
 import { expiryWarning } from '../../../core/trust/queries/expiry.ts'
 import type { BehindView } from '../../../daemon/status/newer-release.ts'
 import type { SelfUpdateView } from '../../../daemon/self-update/status.ts'
@@ -20,6 +19,7 @@ import { failureRows, formatQueuedRelease } from './why.ts'
 import { formatDownloadProgress } from './download-progress.ts'
 import { describeAlarm } from './alarms.ts'
 import { deploymentRows, isShadowInconclusive, namedRows, type Row } from './deployment.ts'
+import { describeFailureReason } from '../../../core/cutover/failure-reasons.ts'
 
 /** Formats the output of `ota-node status --long`, one fact per line. */
 export function formatStatus(view: NodeStatus, nowMs: number): readonly string[] {

@@ -1,7 +1,7 @@
 import type { HandoverPlan, Op, CutoverState } from '../state.ts'
 import { opDefaults, isControlRestart, isBefore } from './operation.ts'
 import { beginTurn } from './rehearsal.ts'
-import { otherSlot, type StepBuilder } from '../step-builder.ts'
+import { otherSlot, type StepBuilder, rollbackDueMs } from '../step-builder.ts'
 
 /**
  * Control restarts. A rollout can ask control nodes to restart their old version while canary
@@ -10,17 +10,11 @@ import { otherSlot, type StepBuilder } from '../step-builder.ts'
  */
 
 /** Whether the app is healthy and no other operation prevents a restart. */
-export function mayRestart({
-  op,
-  pointer,
-  pending,
-  scheduledRollback,
-  ...state
-}: CutoverState): boolean {
-  const { held, fault, slots, live, suspended } = state
+export function mayRestart(state: CutoverState): boolean {
+  const { op, pointer, pending, held, fault, slots, live, suspended } = state
   // A staged release can be dropped: its files stay on disk for later.
   const isFree = op === null || (op.state === 'waiting' && op.turn === 'no')
-  const isRollbackScheduled = scheduledRollback !== null && scheduledRollback.atMs !== null
+  const isRollbackScheduled = rollbackDueMs(state) !== null
   if (!isFree || isRollbackScheduled || held || fault !== null || pending !== null) return false
   if (pointer?.phase !== 'committed' || suspended.includes(pointer.release)) return false
   return slots[live]?.status === 'healthy' && slots[otherSlot(live)] === null

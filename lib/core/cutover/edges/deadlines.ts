@@ -2,7 +2,7 @@
 import { DAY, HOUR, MINUTE, SECOND } from '../../base/units.ts'
 import { retriesDue, previousRetentionMs } from '../quarantine.ts'
 import type { Op, CutoverState } from '../state.ts'
-import { nextSeq, type StepBuilder } from '../step-builder.ts'
+import { nextSeq, type StepBuilder, rollbackDueMs } from '../step-builder.ts'
 import { releaseOldProcess } from './handover.ts'
 import { onRehearsalDeadline } from './rehearsal.ts'
 import { onGapDeadline, startOnTrial, onTrialDeadline } from './trial.ts'
@@ -15,12 +15,12 @@ import { onOutageDeadline } from './rollback.ts'
 /** Wall time at which `tick` is next needed, or null. Returns `nowMs` if the clock was set back. */
 export function nextDeadlineMs(state: CutoverState, nowMs: number | null = null): number | null {
   if (nowMs !== null && clampDeadlines(state, nowMs) !== null) return nowMs
-  const { op, scheduledRollback, restartAt, gcAt, pending, fault } = state
+  const { op, restartAt, gcAt, pending, fault } = state
   const times = [restartAt]
   if (fault === null) {
     times.push(op?.deadline ?? null, gapEndMs(state), lateFailureDeadlineMs(state))
     // A scheduled rollback waits for a handover to finish; cleanup waits for any op.
-    if (allowsRollback(op)) times.push(scheduledRollback?.atMs ?? null)
+    if (allowsRollback(op)) times.push(rollbackDueMs(state))
     if (op === null && pending === null) times.push(gcAt)
     for (const { active, nextMs } of state.quarantine) if (active) times.push(nextMs)
   }
@@ -44,13 +44,8 @@ export function tick(step: StepBuilder): boolean {
     onGapDeadline(step)
     return true
   }
-  if (
-    scheduledRollback !== null &&
-    scheduledRollback.atMs !== null &&
-    scheduledRollback.atMs <= nowMs
-  ) {
-    if (allowsRollback(op)) return rollBackNow(step, scheduledRollback) || dropRollback(step)
-  }
+  if (scheduledRollback && (scheduledRollback.atMs ?? Infinity) <= nowMs && allowsRollback(op))
+    return rollBackNow(step, scheduledRollback) || dropRollback(step)
   if (op !== null && op.deadline !== null && op.deadline <= nowMs) return onOpDeadline(step)
   if ((lateFailureDeadlineMs(step.state) ?? Infinity) <= nowMs) {
     onLateFailureDeadline(step)
@@ -123,7 +118,7 @@ export function dropPrevious(step: StepBuilder): boolean {
  * fast clock could leave deadlines years away. Returns null if none needs clamping.
  */
 function clampDeadlines(state: CutoverState, nowMs: number): CutoverState | null {
-  const { op, gap, scheduledRollback, restartAt, gcAt, quarantine, lateFailure } = state
+  const { op, gap, scheduledRollback: rollback, restartAt, gcAt, quarantine, lateFailure } = state
   let isClamped = false
   const clamp = (ms: number | null, maxMs: number): number | null => {
     if (ms === null || ms <= nowMs + maxMs) return ms
@@ -134,10 +129,7 @@ function clampDeadlines(state: CutoverState, nowMs: number): CutoverState | null
     ...state,
     op: op === null ? null : { ...op, deadline: clamp(op.deadline, maxWaitMs(op)) },
     gap: gap === null ? null : { endMs: clamp(gap.endMs, op?.maxPauseMs ?? 0) },
-    scheduledRollback:
-      scheduledRollback === null
-        ? null
-        : { ...scheduledRollback, atMs: clamp(scheduledRollback.atMs, DAY) },
+    scheduledRollback: rollback && { ...rollback, atMs: clamp(rollback.atMs, DAY) },
     lateFailure: lateFailure && {
       ...lateFailure,
       sinceMs: clamp(lateFailure.sinceMs, 0) ?? nowMs,

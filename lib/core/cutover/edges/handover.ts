@@ -6,17 +6,16 @@ import type { Reason } from '../failure-reasons.ts'
 import type { Op, SlotName } from '../state.ts'
 import { failureReason } from './failure-reason.ts'
 import { isControlRestart, isSettingsHandover } from './operation.ts'
-import { nextSeq, otherSlot, type StepBuilder } from '../step-builder.ts'
+import { nextSeq, otherSlot, type StepBuilder, slotHolding } from '../step-builder.ts'
 
 /** How long to wait for the new process to load before the old one releases its lock. */
 const loadTimeoutMs = 10_000
 
 /** The slot for the release that `op` installs. */
 export function newSlot(step: StepBuilder, op: Op): SlotName {
-  const { slots, live } = step.state
-  if (op.slot !== null) return op.slot
-  if (slots.a?.release === op.release) return 'a'
-  if (slots.b?.release === op.release) return 'b'
+  const { live } = step.state
+  const slot = op.slot ?? slotHolding(step.state, op.release)
+  if (slot !== null) return slot
   // During a trial the new release owns the live slot, even while its process is down.
   return op.from === null || op.state === 'trial' ? live : otherSlot(live)
 }
@@ -104,16 +103,8 @@ export function proposePointer(step: StepBuilder): void {
   const { release, gen, from } = op
   const prev = from === null ? null : { ...from, back: op.back }
   const seq = nextSeq(step.state)
-  const trialPointer = {
-    v: 1 as const,
-    seq,
-    op: op.op,
-    release,
-    gen,
-    phase: 'trial' as const,
-    prev
-  }
-  const next = isControlRestart(op) ? restartPointer(step, op) : trialPointer
+  const trial: Pointer = { v: 1, seq, op: op.op, release, gen, phase: 'trial', prev }
+  const next = isControlRestart(op) ? restartPointer(step, op) : trial
   step.edge(14, { ...op, next, deadline: null, quiet: false })
   step.flip(next)
 }

@@ -4,7 +4,7 @@
 import type { Event } from '../events.ts'
 import { isCrashLoop } from '../restart-backoff.ts'
 import type { CutoverState, Quarantine } from '../state.ts'
-import { otherSlot, type StepBuilder } from '../step-builder.ts'
+import { otherSlot, type StepBuilder, rollbackDueMs } from '../step-builder.ts'
 import { beginHandover } from './handover.ts'
 import { isBefore, isControlRestart, opDefaults } from './operation.ts'
 import { restartLiveSlot } from './previous-version-test.ts'
@@ -15,13 +15,9 @@ import { isHealthyTrial, keepInstalled } from './rollback-requests.ts'
  * period, while the old version can still take over at once.
  */
 export function mayApplySettings(state: CutoverState, nowMs: number): boolean {
-  const { op, pointer, pending, scheduledRollback, fault, slots, live, suspended } = state
+  const { op, pointer, pending, fault, slots, live, suspended } = state
   if (pointer === null || pending !== null || fault !== null) return false
-  if (
-    suspended.includes(pointer.release) ||
-    (scheduledRollback !== null && scheduledRollback.atMs !== null)
-  )
-    return false
+  if (suspended.includes(pointer.release) || rollbackDueMs(state) !== null) return false
   if (op !== null && isHealthyTrial(state)) {
     const isObserving = !op.warm && (op.deadline ?? nowMs) - nowMs <= op.observeMs
     return isObserving || op.from === null || isControlRestart(op)

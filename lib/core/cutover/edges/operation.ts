@@ -10,7 +10,9 @@ export function isControlRestart({ release, from }: Pick<Op, 'release' | 'from'>
   return from !== null && from.release === release
 }
 
-/** Whether the op restarts the running release for new settings, which takes no turn in a rollout. */
+/**
+ * Whether the op restarts the running release for new settings, which takes no turn in a rollout.
+ */
 export function isSettingsHandover(op: {
   readonly release: string | null
   readonly from: Op['from']
@@ -47,4 +49,8 @@ export const opDefaults: Omit<Op, 'op' | 'release' | 'from'> = {
   loss: false,
   quiet: false,
   next: null
+}
+
+export function needsRehearsal({ transition, shadow, egress }: Op): boolean {
+  return transition || shadow !== 'off' || egress !== 'off'
 }

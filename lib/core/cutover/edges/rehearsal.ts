@@ -5,7 +5,7 @@ import type { Event } from '../events.ts'
 import { isRepairable, type Reason } from '../failure-reasons.ts'
 import type { Op, OpState, Verdicts } from '../state.ts'
 import { bothUseControlStream, beginHandover } from './handover.ts'
-import { isControlRestart } from './operation.ts'
+import { isControlRestart, needsRehearsal } from './operation.ts'
 import { otherSlot, type StepBuilder } from '../step-builder.ts'
 
 /** Delay before a blocked release is retried. */
@@ -161,10 +161,10 @@ export function onShadowed(
 /** Edge 28: a rehearsal check failed. */
 export function onCheckFailed(step: StepBuilder, op: Op, reason: Reason): boolean {
   const inShadow = op.state === 'migrated' || op.state === 'shadow'
-  const phoned = reason === 'phone-home'
+  const isEgress = reason === 'phone-home'
   const failed = isRepairable(reason) ? 'unavailable' : 'fail'
   const verdicts = inShadow
-    ? ({ shadow: phoned ? 'pass' : failed, egress: phoned ? 'fail' : 'unavailable' } as const)
+    ? ({ shadow: isEgress ? 'pass' : failed, egress: isEgress ? 'fail' : 'unavailable' } as const)
     : null
   if (op.state !== 'checked') step.set({ op: { ...op, verdicts } })
   step.drop(28, reason)
@@ -202,10 +202,6 @@ export function onRehearsalDeadline(step: StepBuilder, op: Op): void {
 function resetToWaiting(op: Op): Op {
   const rehearsals = Math.max(0, op.rehearsals - 1)
   return { ...op, state: 'waiting', turn: 'no', rehearsals, deadline: null }
-}
-
-function needsRehearsal({ transition, shadow, egress }: Op): boolean {
-  return transition || shadow !== 'off' || egress !== 'off'
 }
 
 /** Takes the remaining edges up to 11, then continues to the handover or back to waiting. */

@@ -1,7 +1,7 @@
 /** Schedules, cancels and starts rollbacks requested by the fleet or the operator. */
 import type { ReleaseName } from '../../records/current-pointer.ts'
 import type { Event } from '../events.ts'
-import { liftedByResume } from '../quarantine.ts'
+import { lifted } from '../quarantine.ts'
 import type { CutoverState, Op, ScheduledRollback } from '../state.ts'
 import { cancelRestart } from './control-restart.ts'
 import { beginRollback, finishRollback, findRollbackTarget } from './rollback.ts'
@@ -33,14 +33,14 @@ export function scheduleRollback(
 
 /** Edge 36: cancels the fleet's rollback and quarantine. Local quarantines remain. */
 export function onResume(step: StepBuilder, release: ReleaseName, by: string): boolean {
-  const lifted = liftedByResume(step.state, release, by)
+  const lines = lifted(step.state, release, 'fleet', by)
   const cancels = step.state.scheduledRollback?.release === release
-  step.lines(lifted)
+  step.lines(lines)
   if (cancels) {
     step.set({ scheduledRollback: null })
     step.edge(36, step.state.op)
   }
-  return cancels || lifted.length > 0
+  return cancels || lines.length > 0
 }
 
 /** Starts an operator's rollback immediately. */

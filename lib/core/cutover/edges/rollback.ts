@@ -6,7 +6,7 @@ import { isLivenessFailure, quarantineKind, type Reason } from '../failure-reaso
 import type { Op, Slot, SlotName } from '../state.ts'
 import { restartPointer } from './handover.ts'
 import { isControlRestart } from './operation.ts'
-import { isUp, nextSeq, otherSlot, type StepBuilder } from '../step-builder.ts'
+import { isUp, nextSeq, otherSlot, type StepBuilder, slotHolding } from '../step-builder.ts'
 import { MINUTE, SECOND } from '../../base/units.ts'
 
 /**
@@ -272,15 +272,9 @@ function markStuck(
 }
 
 /** The slot of the release being rolled back. */
-function outgoingSlot(step: StepBuilder, op: Op): SlotName {
-  const { slots, live } = step.state
-  if (op.slot !== null) return op.slot
-  if (slots.a?.release === op.release) return 'a'
-  if (slots.b?.release === op.release) return 'b'
-  const targetRelease = op.from?.release
-  if (targetRelease !== undefined && slots.a?.release === targetRelease) return 'b'
-  if (targetRelease !== undefined && slots.b?.release === targetRelease) return 'a'
-  return live
+function outgoingSlot({ state }: StepBuilder, op: Op): SlotName {
+  const target = op.from && slotHolding(state, op.from.release)
+  return op.slot ?? slotHolding(state, op.release) ?? (target ? otherSlot(target) : state.live)
 }
 
 function rollbackPointer(step: StepBuilder, op: Op, pair: Pair): Pointer {

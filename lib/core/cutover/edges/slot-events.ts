@@ -77,11 +77,10 @@ function updatedSlot(slot: Slot, event: SlotEvent, nowMs: number): Slot | null {
       // A passing health check does not make the process active.
       return status === 'taking' || status === 'released' ? slot : { ...slot, status: 'healthy' }
     case 'primary':
+    case 'refused':
       return { ...slot, status: 'healthy' }
     case 'released':
       return { ...slot, status: 'released' }
-    case 'refused':
-      return { ...slot, status: 'healthy' }
     case 'loaded':
     case 'release-timeout':
       return slot
@@ -92,15 +91,13 @@ function updatedSlot(slot: Slot, event: SlotEvent, nowMs: number): Slot | null {
     case 'over-limit':
     case 'starved':
       return status === 'released' ? slot : { ...slot, status: 'bad' }
-    case 'exited': {
+    case 'exited':
       if (status === 'ending') return null
-      const isRestarting = event.restarting
       return {
         ...slot,
-        status: isRestarting ? 'starting' : 'down',
+        status: event.restarting ? 'starting' : 'down',
         exits: recordExit(exits, nowMs)
       }
-    }
     case 'start-failed':
       return { ...slot, status: 'down', exits: recordExit(exits, nowMs) }
     case 'ended':

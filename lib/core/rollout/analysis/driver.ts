@@ -157,9 +157,10 @@ function isDraining(analysis: Analysis, oldSurplus: number): boolean {
   return analysis.state === 'measuring' && !usesSplit(analysis) && oldSurplus > 0
 }
 
-// The transitions of a canary analysis. A regression may come from a dependency, so the release is
-// blamed only if, twice in a row, it regresses and the old version does not.
-
+/**
+ * A regression may come from a dependency, so the release is blamed only if, twice in a row, it
+ * regresses and the old version does not.
+ */
 const confirmationsToFail = 2
 const attemptsMax = 5
 const recoveryWindows = 6
@@ -171,12 +172,9 @@ export function beginAnalysis(
   previous: Analysis | null,
   baseline: Sample,
   settings: AnalysisSettings,
-  {
-    isFirstStage = true,
-    isFirstNode = true,
-    resources = null
-  }: Partial<Pick<Analysis, 'isFirstStage' | 'isFirstNode' | 'resources'>> = {}
+  start: Partial<Pick<Analysis, 'isFirstStage' | 'isFirstNode' | 'resources'>> = {}
 ): Analysis {
+  const { isFirstStage = true, isFirstNode = true, resources = null } = start
   const retried = previous?.state === 'retrying' ? previous : null
   const isContinued = previous !== null && previous.state !== 'failed'
   const analysis: Analysis = {
@@ -230,16 +228,11 @@ function regressedSignal(analysis: Analysis, settings: AnalysisSettings): Signal
 
 function observeOldVersion(
   before: Analysis,
-  window: AnalysisWindow,
+  { old, durationMs }: AnalysisWindow,
   settings: AnalysisSettings
 ): Analysis {
-  const control = addSamples(before.control, window.old)
-  const [analysis, recovery] = checkRecovery(
-    { ...before, control },
-    window.old,
-    window.durationMs,
-    settings
-  )
+  const control = addSamples(before.control, old)
+  const [analysis, recovery] = checkRecovery({ ...before, control }, old, durationMs, settings)
   if (analysis.state === 'verifying') {
     if (recovery === 'recovered') return confirm(analysis)
     if (recovery === 'affected') return { ...enter(analysis, 'outage'), confirmations: 0 }

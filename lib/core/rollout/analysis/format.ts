@@ -7,6 +7,7 @@ import type { Attempt, Canary } from './driver.ts'
 import type { Histogram } from './histogram.ts'
 import type { ResourceCheck, Usage } from './resources.ts'
 import type { Sample } from './sample.ts'
+import { analysisStates } from './types.ts'
 
 function map<T>(value: json.Format<T>): json.Format<ReadonlyMap<string, T>> {
   return json.converted(
@@ -84,21 +85,8 @@ function history<T>(format: json.Format<T>): json.Format<History<T>> {
   )
 }
 
-/** Older versions discard a file with any other state. */
-const state = json.oneOf(
-  'measuring',
-  'regressed',
-  'verifying',
-  'outage',
-  'retrying',
-  'passed',
-  'not-measured',
-  'failed',
-  'inconclusive'
-)
-
 export const analysisFormat = json.object<Analysis>({
-  state: ['state', state],
+  state: ['state', json.oneOf(...analysisStates)],
   method: ['method', json.oneOf('baseline', 'split')],
   attempt: ['attempt', json.count],
   confirmations: ['confirmations', json.count],

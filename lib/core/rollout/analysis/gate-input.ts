@@ -1,8 +1,9 @@
 /** How a node's canary analysis affects its reports and its turn. */
 import { equal } from '../../base/bytes.ts'
-import type { RolloutContext } from '../stages/context.ts'
+import { type RolloutContext, canariesOf } from '../stages/context.ts'
 import { analysisSettings } from './settings.ts'
 import type { AnalysisState } from './types.ts'
+import { includesId } from '../decide/input.ts'
 
 /** What a node that runs the release may report about it. */
 export function analysisOutcome(
@@ -36,10 +37,9 @@ export function analysisBlock(context: RolloutContext): string | null {
   }
   if (!requiresData(context) || hasBaseline?.(facts.rollout.policy) === true) return null
   const isCompleted = input.memory.runs[facts.hex]?.phase === 'completed'
-  const isForced = (input.self.appliedNow ?? []).some((id) => equal(id, facts.id))
-  return isCompleted || isForced
-    ? null
-    : 'the plan requires measurements, and the running version has too few'
+  const isForced = includesId(facts.id, input.self.appliedNow)
+  if (isCompleted || isForced) return null
+  return 'the plan requires measurements, and the running version has too few'
 }
 
 /**
@@ -51,11 +51,8 @@ export function awaitsAnalyses(context: RolloutContext, stage: number): boolean 
   const { policy } = facts.rollout
   if (input.pool.isOpen) return false
   const dueMs = analysisSettings(policy).extendedMs + policy.time.reportMs
-  return input.pool
-    .reporters(facts.hex)
-    .filter(
-      (reporter) => reporter.stage === stage && reporter.arm === 'canary' && reporter.live.seq === 0
-    )
+  return canariesOf(context)
+    .filter((reporter) => reporter.stage === stage && reporter.live.seq === 0)
     .some(({ receivedMs }) => requiresData(context) || !wakeup.reached(receivedMs + dueMs))
 }
 

@@ -106,7 +106,9 @@ export function measure(
   return findRegression(analysis, signals, settings) ?? conclude(analysis, signals, settings)
 }
 
-/** Ends the warm-up if it is due. A bad start is left out, or it would look worse for a long time. */
+/**
+ * Ends the warm-up if it is due. A bad start is left out, or it would look worse for a long time.
+ */
 function endWarmUp(
   analysis: Analysis,
   signals: readonly Signal[],
@@ -197,8 +199,8 @@ function conclude(
 }
 
 /**
- * Whether the node relies on those before it, and on its watch. If none of them had traffic, it does
- * so only if the whole period would not give it enough either.
+ * Whether the node relies on those before it, and on its watch. If none of them had traffic, it
+ * does so only if the whole period would not give it enough either.
  */
 function isFollower(analysis: Analysis, { periodMs }: AnalysisSettings): boolean {
   const { isFirstNode, isFirstStage, confirmations, elapsedMs, canary } = analysis
@@ -249,11 +251,8 @@ export function watch(
   { new: sample, durationMs }: AnalysisWindow,
   settings: AnalysisSettings
 ): Analysis {
-  const signals = signalsFor(
-    before.baseline,
-    settings,
-    isStillMeasuring(before, settings) ? 1 : watchSlack
-  )
+  const slack = isStillMeasuring(before, settings) ? 1 : watchSlack
+  const signals = signalsFor(before.baseline, settings, slack)
   const windows = before.windows + 1
   const maxLogRatio = watchMaxLogRatio * Math.min(1, durationMs / settings.watchWindowMs)
   const observe = (signal: Signal): Observation => signal.observe(sample)

@@ -60,7 +60,7 @@ export function userOutcomes(sample: Sample): { readonly good: number; readonly 
   return { good, bad }
 }
 
-/** Whether a version had traffic and served almost none of it, so that it is no yardstick. */
+/** Whether a version had traffic and served almost none of it, so that it is no baseline. */
 export function wasBroken(sample: Sample): boolean {
   const { good, bad } = userOutcomes(sample)
   const unserved = bad + (sample.routes.get(unmatchedRoute)?.refusals ?? 0)

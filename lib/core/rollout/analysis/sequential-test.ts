@@ -23,18 +23,16 @@ const defaultMaxLogRatio = 1.5
 /** Keeps the value finite, so that it can be stored as JSON. */
 const evidenceMax = 1e12
 
-/** Adds window number `index`, counted from 0. The alternative has `odds` times the limit's odds. */
+/**
+ * Adds window number `index`, counted from 0. The alternative has `odds` times the limit's odds.
+ */
 export function updateEvidence(
   evidence: number,
-  {
-    bad,
-    total,
-    limit,
-    maxLogRatio = defaultMaxLogRatio
-  }: Observation & { maxLogRatio?: number | undefined },
+  observed: Observation & { maxLogRatio?: number | undefined },
   odds: number,
   index: number
 ): number {
+  const { bad, total, limit, maxLogRatio = defaultMaxLogRatio } = observed
   if (total === 0) return evidence
   const logRatio = bad * ln(odds) - total * ln(1 + limit * (odds - 1))
   const weight = evidence + onsetWeight(index)

@@ -9,16 +9,20 @@
  * - `failed`: the regression is attributed to the release.
  * - `inconclusive`: repeated regressions could not be attributed.
  */
-export type AnalysisState =
-  | 'measuring'
-  | 'regressed'
-  | 'verifying'
-  | 'outage'
-  | 'retrying'
-  | 'passed'
-  | 'not-measured'
-  | 'failed'
-  | 'inconclusive'
+export type AnalysisState = (typeof analysisStates)[number]
+
+/** These are stored, and older versions discard a file with any other state. */
+export const analysisStates = [
+  'measuring',
+  'regressed',
+  'verifying',
+  'outage',
+  'retrying',
+  'passed',
+  'not-measured',
+  'failed',
+  'inconclusive'
+] as const
 
 /** One version's measurements. Rates and latencies are null without requests. */
 export interface VersionRates {

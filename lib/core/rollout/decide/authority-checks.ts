@@ -36,17 +36,21 @@ export interface AuthorityCheckInput {
   readonly attest: number
 }
 
-export type AuthorityCheckId =
-  | 'trust'
-  | 'signatures'
-  | 'equal'
-  | 'abort'
-  | 'floor'
-  | 'pause'
-  | 'brake'
-  | 'attestations'
-  | 'votes'
-  | 'endorsement'
+/** The order in which `why` lists the checks. */
+const checkOrder = [
+  'trust',
+  'signatures',
+  'equal',
+  'abort',
+  'floor',
+  'pause',
+  'brake',
+  'attestations',
+  'votes',
+  'endorsement'
+] as const
+
+export type AuthorityCheckId = (typeof checkOrder)[number]
 
 export interface AuthorityCheckOptions {
   /** Nothing is installed yet. A stale network allows a first install; a frozen one does not. */
@@ -90,20 +94,6 @@ export function runAuthorityChecks(
     endorsement: checkEndorsement(input, hex, policy)
   }
 }
-
-/** The order in which `why` lists the checks. */
-const checkOrder: readonly AuthorityCheckId[] = [
-  'trust',
-  'signatures',
-  'equal',
-  'abort',
-  'floor',
-  'pause',
-  'brake',
-  'attestations',
-  'votes',
-  'endorsement'
-]
 
 export function firstFailedCheck(
   results: Readonly<Record<AuthorityCheckId, CheckOutcome>>

@@ -8,3 +8,7 @@ export interface CheckOutcome {
   readonly need?: number
   readonly code?: Code
 }
+
+export function result(ok: boolean, text: string): CheckOutcome {
+  return { ok, text }
+}

@@ -1,5 +1,5 @@
 import { equal, fromChars } from '../../base/bytes.ts'
-import { jitterMs, rollbackDelayMs } from '../../evidence/draws.ts'
+import { rollbackDelayMs } from '../../evidence/draws.ts'
 import { markOf } from '../../evidence/reports/analysis-mark.ts'
 import { decodeEvidence } from '../../records/evidence/envelope.ts'
 import {
@@ -7,10 +7,13 @@ import {
   haltRollsBack,
   rolloutPosition,
   type RolloutContext,
-  type RolloutPosition
+  type RolloutPosition,
+  turnMs,
+  isActive,
+  bandAt
 } from '../stages/context.ts'
 import { expectedDuration } from '../plan/duration.ts'
-import { evaluateTurn, type Turn } from '../stages/upgrade-turn.ts'
+import { evaluateTurn, type Turn, uncountedTurn } from '../stages/upgrade-turn.ts'
 import { heartbeatMs, missedHeartbeats } from '../stages/liveness.ts'
 import { enrol } from '../reporting/own-evidence.ts'
 import { isInQuietPeriod, effectiveStartMs } from '../stages/returning-node.ts'
@@ -19,17 +22,18 @@ import { isShadowTurn } from '../stages/shadow-phase.ts'
 import { mustWithdraw } from '../reporting/withdrawal.ts'
 import { passesReleaseChecks, isClockOff } from './authority-checks.ts'
 import { describeQueueWait } from './queue-wait.ts'
-import { evaluateConditions, listConditions, mayRollBackTo } from './conditions.ts'
+import { evaluateConditions, listConditions } from './conditions.ts'
 import type { RolloutAction, ConditionId } from './decision.ts'
 import { actionForRelease, type DecisionState, type ChosenAction } from './release-action.ts'
 import type { ReleaseFacts } from './release-facts.ts'
 import type { Run, OwnEnrolment } from './memory.ts'
-import { once } from './once.ts'
+import { once } from './memoize.ts'
 import { isCandidateRelease } from './operator-conditions.ts'
 import { isNewer, runsNewerRelease, rolloutStatus } from './release-queue.ts'
 import { wasInService } from './in-service.ts'
-import type { DecideInput } from './input.ts'
+import { type DecideInput, includesId } from './input.ts'
 import type { DecisionBuilder } from './decision-builder.ts'
+import { refusals } from '../../trust/queries/release-permission.ts'
 
 /**
  * Chooses the node's next action. In order of priority: rollback, first install, a manually applied
@@ -94,7 +98,7 @@ function chooseManual(state: DecisionState): ChosenAction | null {
   const facts = releases.findLast(
     (candidate) =>
       candidate !== live &&
-      (input.self.appliedNow ?? []).some((id) => equal(id, candidate.id)) &&
+      includesId(candidate.id, input.self.appliedNow) &&
       isNewer(input, candidate) &&
       !['halted', 'ended'].includes(rolloutStatus(input, candidate))
   )
@@ -107,11 +111,10 @@ function chooseManual(state: DecisionState): ChosenAction | null {
 function chooseRollback(state: DecisionState): RolloutAction | null {
   const { input } = state.builder
   const { previous } = input.node
-  if (previous === null || !mayRollBackTo({ input }, previous)) return null
+  if (previous === null || refusals(input.trustState, previous).floor !== null) return null
   const rollback = dueRollback(state)
-  return rollback !== null && lacksPrevious(state) && restoreTarget(state) !== null
-    ? null
-    : rollback
+  const isRestored = rollback !== null && lacksPrevious(state) && restoreTarget(state) !== null
+  return isRestored ? null : rollback
 }
 
 function dueRollback({ builder, releases, wakeup }: DecisionState): Rollback | null {
@@ -253,20 +256,9 @@ function isUnopposed({ builder, wakeup }: DecisionState, facts: ReleaseFacts): b
 }
 
 /** A late joiner installs a completed release after its jitter delay and does not report. */
-function lateTurn({ facts, input, wakeup }: RolloutContext, run: Run | null): Turn {
-  const { draw, policy, bands } = facts.rollout
-  const last = bands.list[bands.list.length - 1]
-  const windowMs = ((last?.bakeMs ?? 0) * policy.plan.jitter) / 1_000
-  const delay = jitterMs({ draw, stage: bands.list.length, nodeKey: input.self.nodeKey }, windowMs)
-  const isJitterOver = wakeup.reached((run?.learnedMs ?? 0) + delay)
-  return {
-    isAdmitted: true,
-    isSoloWaitOver: true,
-    isJitterOver,
-    text: () => 'late joiner',
-    isCounted: false,
-    isAllowedUnderHold: false
-  }
+function lateTurn(context: RolloutContext, run: Run | null): Turn {
+  const atMs = turnMs(context, context.facts.rollout.bands.list.length, run?.learnedMs ?? 0)
+  return uncountedTurn('late joiner', context.wakeup.reached(atMs))
 }
 
 /** Waits, and explains why with the conditions of the newest release. */
@@ -300,7 +292,7 @@ function chooseObtainable(
   permitted: readonly ReleaseFacts[]
 ): ReleaseFacts {
   const { stored = [], failed = [] } = node.sources ?? {}
-  const isStored = (facts: ReleaseFacts) => stored.some((id) => equal(id, facts.id))
+  const isStored = (facts: ReleaseFacts) => includesId(facts.id, stored)
   const failureOrder = (facts: ReleaseFacts) => failed.findIndex((id) => equal(id, facts.id))
   const newer = permitted.slice(permitted.indexOf(preferred) + 1)
   const imported = permitted.findLast(isStored)
@@ -333,7 +325,7 @@ function chooseLiveAction(state: DecisionState, facts: ReleaseFacts): ChosenActi
   if (run !== stored) builder.setRun(facts.hex, run)
   const position = rolloutPosition(context)
   if (running !== null && equal(running, facts.id)) {
-    enrolRunning(context, builder, { run, position })
+    enrolRunning(context, builder, run, position)
     return null
   }
   const turn = evaluateTurn(context, run, position)
@@ -347,8 +339,7 @@ function chooseLiveAction(state: DecisionState, facts: ReleaseFacts): ChosenActi
     const enrolled = counted
       ? enrol(context, run, { arm: 'canary', stage, position })
       : { run: isCanary(run) ? run : enrolSilently(run, stage, builder.input.nowMs), evidence: [] }
-    builder.setRun(facts.hex, enrolled.run)
-    builder.addEvidence(enrolled.evidence)
+    builder.update(facts.hex, enrolled)
     return chosen
   }
   // A node that is ineligible for treatment must not be a control either.
@@ -359,10 +350,8 @@ function chooseLiveAction(state: DecisionState, facts: ReleaseFacts): ChosenActi
   const isDue = isControlDue(context, run, position.stage)
   let updated = run
   if (isDue && !isClockOff(builder.input.network.clockSkewMs) && isEligible()) {
-    const enrolled = enrol(context, run, { arm: 'control', stage: run.stage, position })
-    updated = enrolled.run
-    builder.setRun(facts.hex, updated)
-    builder.addEvidence(enrolled.evidence)
+    const request = { arm: 'control', stage: run.stage, position } as const
+    updated = builder.update(facts.hex, enrol(context, run, request))
   }
   // The host runs one operation at a time, and a pending download goes first.
   const shouldRestart = chosen.act.tag === 'wait' && mayRestartNow(context, updated) && isEligible()
@@ -406,7 +395,8 @@ function recoverEnrolment({ input, facts }: RolloutContext, run: Run): Run {
 function enrolRunning(
   context: RolloutContext,
   builder: DecisionBuilder,
-  { run, position }: { readonly run: Run; readonly position: RolloutPosition }
+  run: Run,
+  position: RolloutPosition
 ): void {
   const { facts, input } = context
   const { treatment } = input.node
@@ -417,9 +407,7 @@ function enrolRunning(
   if (run.phase !== 'filling' || run.stage < 1) return
   const stage = facts.rollout.bands.small ? 1 : position.stage
   if (stage === null || isInQuietPeriod(context, run)) return
-  const enrolled = enrol(context, run, { arm: 'canary', stage, position })
-  builder.setRun(facts.hex, enrolled.run)
-  builder.addEvidence(enrolled.evidence)
+  builder.update(facts.hex, enrol(context, run, { arm: 'canary', stage, position }))
 }
 
 function isCanary(run: Run): boolean {
@@ -442,18 +430,14 @@ function enrolSilently(run: Run, stage: number, nowMs: number): Run {
 
 /** Controls enrol after the same kind of jitter delay as canaries. */
 function isControlDue(context: RolloutContext, run: Run, stage: number | null): boolean {
-  const { facts, input, wakeup } = context
+  const { facts, wakeup } = context
   if (facts.rollout.bands.small || run.isCatchingUp || run.solo || isExcludedFromArms(context))
     return false
-  if (run.phase !== 'filling' && run.phase !== 'baking' && run.phase !== 'hold') return false
+  if (!isActive(run)) return false
   if (run.stage < 1 || (stage !== null && stage <= run.stage)) return false
   if (run.enrolments.some((enrolment) => enrolment.stage === run.stage)) return false
-  const band = facts.rollout.bands.list[run.stage - 1]
-  if (band === undefined) return false
-  const { draw, policy } = facts.rollout
-  const windowMs = (band.bakeMs * policy.plan.jitter) / 1_000
-  const delay = jitterMs({ draw, stage: run.stage, nodeKey: input.self.nodeKey }, windowMs)
-  return wakeup.reached(effectiveStartMs(context, run) + delay)
+  if (bandAt(context, run.stage) === undefined) return false
+  return wakeup.reached(turnMs(context, run.stage, effectiveStartMs(context, run)))
 }
 
 /** Conditions that make a node ineligible for the release regardless of its turn. */

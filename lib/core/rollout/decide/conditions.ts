@@ -1,6 +1,5 @@
 /** Evaluates the conditions for installing a release, which `ota-node why` lists. */
 import { equal } from '../../base/bytes.ts'
-import { refusals } from '../../trust/queries/release-permission.ts'
 import { analysisBlock } from '../analysis/gate-input.ts'
 import { runAuthorityChecks } from './authority-checks.ts'
 import { eligibilityConditions } from './eligibility.ts'
@@ -14,11 +13,17 @@ import {
   type RolloutContext
 } from '../stages/context.ts'
 import { shadowText } from '../stages/shadow-phase.ts'
-import type { Turn } from '../stages/upgrade-turn.ts'
+import { type Turn, manualText } from '../stages/upgrade-turn.ts'
 import type { ReleaseFacts } from './release-facts.ts'
-import { conditionOrder, type Condition, type ConditionId } from './decision.ts'
-import type { Quarantined } from './input.ts'
+import {
+  conditionOrder,
+  type Condition,
+  type ConditionId,
+  type ConditionResults
+} from './decision.ts'
+import { type Quarantined, includesId } from './input.ts'
 import type { Run } from './memory.ts'
+import { result, type CheckOutcome } from './check-outcome.ts'
 
 /** In its rollout, as a first install, late, manually, or in place of a stopped release. */
 export type InstallMode = 'live' | 'first' | 'catch-up' | 'by-hand' | 'restore'
@@ -31,9 +36,6 @@ export interface ConditionQuery {
   readonly behind: string | null
 }
 
-/** The evaluated conditions, by id. */
-export type ConditionResults = Partial<Record<ConditionId, Omit<Condition, 'id'>>>
-
 /** Lists all conditions in display order. Those not evaluated have `ok: null`. */
 export function listConditions(results: ConditionResults): readonly Condition[] {
   return conditionOrder.map((id) => ({ id, ...(results[id] ?? notReached) }))
@@ -43,21 +45,17 @@ export function evaluateConditions(
   context: RolloutContext,
   query: ConditionQuery
 ): ConditionResults {
-  return {
+  const results: ConditionResults = {
     ...authorityConditions(context, query),
     ...eligibilityConditions(context),
     ...evaluateOperatorConditions(context, query.mode === 'first'),
     weight: weightCondition(context, query),
     tier: result(true, `tier ${context.input.self.tier}`),
-    ...fleetConditions(context, query),
-    ...analysisCondition(context)
+    ...fleetConditions(context, query)
   }
-}
-
-/** The local analysis can close the gate for this node alone. */
-function analysisCondition(context: RolloutContext): ConditionResults {
-  const reason = analysisBlock(context)
-  return reason === null ? {} : { gate: result(false, reason) }
+  // The local analysis can close the gate for this node alone.
+  const block = analysisBlock(context)
+  return block === null ? results : { ...results, gate: result(false, block) }
 }
 
 /** Whether all conditions are met, ignoring `except` and those checked at install time. */
@@ -80,10 +78,8 @@ function authorityConditions(context: RolloutContext, query: ConditionQuery): Co
   const { network, node } = input
   const { drawSigners } = facts.known.body
   const first = query.mode === 'first'
-  const checks = runAuthorityChecks(authorityCheckInput(input), facts, {
-    first,
-    halted: isHalted(context)
-  })
+  const halted = rolloutStatus(input, facts) === 'halted'
+  const checks = runAuthorityChecks(authorityCheckInput(input), facts, { first, halted })
   const isSettled = !first || network.trustSettled
   const blocking = node.quarantine.find((entry) => isBlocking(entry, context, query))
   return {
@@ -108,13 +104,11 @@ function authorityConditions(context: RolloutContext, query: ConditionQuery): Co
 }
 
 /** The release must be the running one or newer. */
-function orderCondition({ input, facts }: RolloutContext): Omit<Condition, 'id'> {
+function orderCondition({ input, facts }: RolloutContext): CheckOutcome {
   const { running } = input.node
   if (running !== null && equal(running, facts.id)) return result(true, 'the installed release')
-  return either(isNewer(input, facts), [
-    'newer than the installed release',
-    'not newer than the installed release'
-  ])
+  const isOk = isNewer(input, facts)
+  return result(isOk, `${isOk ? '' : 'not '}newer than the installed release`)
 }
 
 const unsettled = {
@@ -123,13 +117,9 @@ const unsettled = {
   code: 'TRUST_UNSETTLED'
 } as const
 
-function isHalted({ input, facts }: RolloutContext): boolean {
-  return rolloutStatus(input, facts) === 'halted'
-}
-
 /** A `fleet` quarantine ends with a resume. An `own` one blocks unless the plan grants a retry. */
 function isBlocking(
-  entry: RolloutContext['input']['node']['quarantine'][number],
+  entry: Quarantined,
   { input, facts, wakeup }: RolloutContext,
   { run }: ConditionQuery
 ): boolean {
@@ -161,10 +151,7 @@ export function awaitsRetry(run: Run): boolean {
 }
 
 /** Heavy nodes may have to wait, so that a small stage never exposes much of the fleet's weight. */
-function weightCondition(
-  context: RolloutContext,
-  { mode, run }: ConditionQuery
-): Omit<Condition, 'id'> {
+function weightCondition(context: RolloutContext, { mode, run }: ConditionQuery): CheckOutcome {
   const weight = context.input.pool.memberOf(context.input.self.nodeKey)?.weight ?? 1
   const from = mode === 'live' && run !== null ? stageByWeight(context) : 0
   const isOk = run === null || run.stage >= from
@@ -184,15 +171,13 @@ function fleetConditions(
     busy === null ? 'not downloaded yet' : 'the previous upgrade or trial has not ended'
   const ready = result(isStaged, isStaged ? 'downloaded' : pending)
   if (mode === 'first' || mode === 'restore') {
-    const outside = result(
-      true,
-      `${mode === 'first' ? 'first install' : 'rollback'}, outside the plan`
-    )
+    const what = mode === 'first' ? 'first install' : 'rollback'
+    const outside = result(true, `${what}, outside the plan`)
     return { place: outside, shadow: outside, gate: outside, jitter: outside, ready }
   }
   if (mode === 'by-hand') {
     const reasons = suspensionReasons(context)
-    const out = result(true, 'applied manually, out of turn; its reports are not counted')
+    const out = result(true, manualText)
     const gate = reasons.length === 0 ? out : result(false, reasons.join(': '))
     return { place: out, shadow: out, gate, jitter: out, ready }
   }
@@ -205,7 +190,7 @@ function fleetConditions(
   const evidence =
     facts.rollout.bands.small || turn.isAllowedUnderHold ? [] : evidenceToHold(context, run)
   const reasons = [...suspensionReasons(context), ...evidence]
-  const isNow = includesId(facts.id, input.self.appliedNow ?? [])
+  const isNow = includesId(facts.id, input.self.appliedNow)
   // A stalled rollout does not block `apply --now`.
   const isStopped = ['pending-halt', 'halted', 'stalled', 'ended'].includes(run.phase)
   const isBlocked = isStopped && !(isNow && run.phase === 'stalled')
@@ -221,11 +206,7 @@ function fleetConditions(
   }
 }
 
-function delayCondition(
-  context: RolloutContext,
-  run: Run | null,
-  turn: Turn
-): Omit<Condition, 'id'> {
+function delayCondition(context: RolloutContext, run: Run | null, turn: Turn): CheckOutcome {
   const isOver = isOwnDelayOver(context, run)
   return result(
     turn.isJitterOver && isOver,
@@ -236,25 +217,4 @@ function delayCondition(
 function suspensionReasons(context: RolloutContext): readonly string[] {
   const reason = suspensionReason(context)
   return reason === null ? [] : [reason]
-}
-
-function result(ok: boolean, text: string): Omit<Condition, 'id'> {
-  return { ok, text }
-}
-
-/** Picks the text that matches the outcome. */
-function either(ok: boolean, [met, unmet]: readonly [string, string]): Omit<Condition, 'id'> {
-  return result(ok, ok ? met : unmet)
-}
-
-function includesId(id: Uint8Array, list: readonly Uint8Array[]): boolean {
-  return list.some((entry) => equal(entry, id))
-}
-
-/** Whether a rollback to `previous` is allowed: it must not be below a floor. */
-export function mayRollBackTo(
-  { input }: Pick<RolloutContext, 'input'>,
-  previous: Uint8Array
-): boolean {
-  return refusals(input.trustState, previous).floor === null
 }

@@ -17,7 +17,8 @@ import {
   newRun,
   haltRollsBack,
   isSettled,
-  type RolloutContext
+  type RolloutContext,
+  canariesOf
 } from '../stages/context.ts'
 import { yieldsTo } from '../stages/blocked-rollout.ts'
 import { isCensusOver, isGone, isOffline, livenessOf } from '../stages/liveness.ts'
@@ -26,7 +27,7 @@ import { isClockOff } from './authority-checks.ts'
 import { chooseAction } from './choose-action.ts'
 import { DecisionBuilder } from './decision-builder.ts'
 import { channelReleases, type ReleaseFacts } from './release-facts.ts'
-import { once } from './once.ts'
+import { once } from './memoize.ts'
 import {
   isNewer,
   findLiveRelease,
@@ -48,7 +49,6 @@ import {
   followersOf,
   type Outcome
 } from './in-service.ts'
-import { isShortLived } from './short-lived.ts'
 
 /**
  * Decides what this node should do and publish now. The function is pure, so `why` can show the
@@ -85,10 +85,7 @@ export function decide(input: DecideInput): Decision {
   const statuses = releases.map((facts) => rolloutStatus(builder.input, facts))
   const queued = queuedBehind(builder.input, releases, open)
   const view = once(() =>
-    buildRolloutView(builder.input, live ?? lastWithRun(builder, releases), {
-      wakeup,
-      queued
-    })
+    buildRolloutView(builder.input, live ?? lastWithRun(builder, releases), wakeup, queued)
   )
   return new LazyDecision(chosen.conditions, view, {
     memory: builder.memory,
@@ -269,7 +266,7 @@ function hasAskedPeers(
   wakeup: NextWakeup
 ): boolean {
   const { peers, changedMs } = network
-  if (peers === 0 || changedMs === undefined || pool.isOpen || isShortLived(self)) return true
+  if (peers === 0 || changedMs === undefined || pool.isOpen || self.shortLived === true) return true
   // Statements arrive in any order.
   const named = releases.slice(-1).flatMap(({ known }) => inServiceOf(known.body).completed)
   const isComplete =
@@ -387,7 +384,7 @@ function isInstalledEverywhere(context: RolloutContext, run: Run): boolean {
   const { input, facts } = context
   const { presence } = input.pool
   if (!isOpen(run) || run.phase === 'waiting' || presence.size === 0) return false
-  const reporters = input.pool.reporters(facts.hex).filter(({ arm }) => arm === 'canary')
+  const reporters = canariesOf(context)
   if (reporters.some((node) => node.live.tries > 0 || !isGone(livenessOf(context, run, node))))
     return false
   const running = channelMembers(input, facts.rollout)

@@ -2,11 +2,12 @@ import type { EvidenceDraft } from '../../records/evidence/types.ts'
 import type { ReleaseFacts } from './release-facts.ts'
 import type { DecideInput } from './input.ts'
 import type { EraSignalMemory, RolloutMemory, Run } from './memory.ts'
+import type { EvidenceUpdate } from '../reporting/own-evidence.ts'
 
 /** Collects a decision's evidence and memory updates. Unchanged memory keeps its identity. */
 export class DecisionBuilder {
   #input: DecideInput
-  readonly #evidence: EvidenceDraft[] = []
+  readonly evidence: EvidenceDraft[] = []
 
   constructor(input: DecideInput) {
     this.#input = input
@@ -20,12 +21,8 @@ export class DecisionBuilder {
     return this.#input.memory
   }
 
-  get evidence(): readonly EvidenceDraft[] {
-    return this.#evidence
-  }
-
   addEvidence(drafts: readonly EvidenceDraft[]): void {
-    this.#evidence.push(...drafts)
+    this.evidence.push(...drafts)
   }
 
   getRun(hex: string): Run | null {
@@ -35,6 +32,13 @@ export class DecisionBuilder {
   setRun(hex: string, run: Run): void {
     if (this.memory.runs[hex] === run) return
     this.#replace({ runs: { ...this.memory.runs, [hex]: run } })
+  }
+
+  /** Stores a run and queues the evidence that belongs to it. */
+  update(hex: string, { run, evidence }: EvidenceUpdate): Run {
+    this.setRun(hex, run)
+    this.addEvidence(evidence)
+    return run
   }
 
   dropRun(hex: string): void {

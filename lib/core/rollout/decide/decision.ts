@@ -74,6 +74,9 @@ export interface Condition {
   readonly code?: Code
 }
 
+/** The evaluated conditions, by id. */
+export type ConditionResults = Partial<Record<ConditionId, Omit<Condition, 'id'>>>
+
 /** Rollout progress as shown by `status` and `watch`. */
 export interface RolloutView {
   readonly release: Bytes | null

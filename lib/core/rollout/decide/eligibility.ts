@@ -3,15 +3,14 @@ import { isAtLeast } from '../../base/parse.ts'
 import type { Policy } from '../../records/authority/policy.ts'
 import { wireVersions } from '../../records/frames/version-exchange.ts'
 import type { RolloutContext } from '../stages/context.ts'
-import type { Condition, ConditionId } from './decision.ts'
+import type { ConditionResults } from './decision.ts'
 import { matchesSelector, unmetRequirement } from './operator-conditions.ts'
 import { selectArtifact } from './select-artifact.ts'
 import { canMigrateSchema, checkUpgradePath } from './upgrade-path.ts'
-
-type Results = Partial<Record<ConditionId, Omit<Condition, 'id'>>>
+import { result, type CheckOutcome } from './check-outcome.ts'
 
 /** Whether the release is meant for this node and can run on it. */
-export function eligibilityConditions(context: RolloutContext): Results {
+export function eligibilityConditions(context: RolloutContext): ConditionResults {
   const { input, facts } = context
   const { policy } = facts.rollout
   const { self } = input
@@ -60,7 +59,7 @@ function requiredText({ targeting }: Policy, supportsProtocol: boolean): string 
  * A release waits until the eras it requires are active. A trial must not span the start of an era,
  * because a failure could then be caused by either.
  */
-function eraCondition({ input, facts, wakeup }: RolloutContext): Omit<Condition, 'id'> {
+function eraCondition({ input, facts, wakeup }: RolloutContext): CheckOutcome {
   const { targeting, time } = facts.rollout.policy
   const active = input.self.eras?.active ?? []
   const nextMs = input.self.eras?.nextMs ?? null
@@ -69,8 +68,4 @@ function eraCondition({ input, facts, wakeup }: RolloutContext): Omit<Condition,
   const isNear = nextMs !== null && nextMs <= input.nowMs + time.trialMs
   if (isNear && !wakeup.reached(nextMs)) return result(false, 'an era would begin during its trial')
   return result(true, active.length === 0 ? 'no era' : `era ${active.at(-1) ?? ''}`)
-}
-
-function result(ok: boolean, text: string): Omit<Condition, 'id'> {
-  return { ok, text }
 }

@@ -12,6 +12,7 @@ import { noRelease } from '../../evidence/census/census-set.ts'
 import type { KnownRelease } from '../../trust/state/known-statement.ts'
 import { admittedReleases } from '../../trust/state/release-order.ts'
 import { refusals } from '../../trust/queries/release-permission.ts'
+import { cached } from './memoize.ts'
 
 export type Outcome = 'completed' | 'halted'
 
@@ -136,9 +137,7 @@ export function namedOutcome(
 function namedIn(statements: Statements): Readonly<Record<Outcome, ReadonlySet<string>>> {
   const of = (outcome: Outcome): ReadonlySet<string> =>
     new Set(statements.flatMap(({ body }) => inServiceOf(body)[outcome].map(toHex)))
-  const named = cache.get(statements) ?? { completed: of('completed'), halted: of('halted') }
-  cache.set(statements, named)
-  return named
+  return cached(cache, statements, () => ({ completed: of('completed'), halted: of('halted') }))
 }
 
 /** The releases whose files a seeder keeps: each channel's newest, and the one in service. */

@@ -1,5 +1,4 @@
-/** The input types of `decide`. */
-import type { Bytes } from '../../base/bytes.ts'
+/** The input of `decide`. */
 import type { PoolView } from '../../evidence/pool-view.ts'
 import type { Cause } from '../../records/evidence/types.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
@@ -9,6 +8,7 @@ import type { RolloutMemory } from './memory.ts'
 import type { Policy, Window } from '../../records/authority/policy.ts'
 import type { ZoneOffset } from './maintenance-windows.ts'
 import type { Keyring } from '../../trust/private/keyring.ts'
+import { equal, type Bytes } from '../../base/bytes.ts'
 
 /** Operator settings other than level, hold and pin. */
 export interface OperatorPolicy {
@@ -72,6 +72,8 @@ export interface SelfFacts {
   readonly operatorPolicy?: OperatorPolicy
   /** Hours since the last census at which the node was online. Defaults to 0. */
   readonly absentFor?: number
+  /** The program may exit within seconds. It syncs on demand instead of waiting for timers. */
+  readonly shortLived?: boolean
   /** Absent if no era is known. */
   readonly eras?: EraFacts
 }
@@ -187,7 +189,7 @@ export interface Quarantined {
 export interface Treatment {
   readonly release: Bytes
   readonly resume: number
-  /** Start of the new version, in ms. */
+  /** When the new version became active, or failed before that, in unix ms. */
   readonly startedMs: number
   readonly state: 'running' | 'failed'
   readonly cause: Cause
@@ -215,4 +217,8 @@ export interface NetworkFacts {
   readonly clockSkewMs: number | null
   /** Enough sources agree on the newest trust; true at once with a checkpoint. */
   readonly trustSettled: boolean
+}
+
+export function includesId(id: Bytes, list: readonly Bytes[] = []): boolean {
+  return list.some((other) => equal(other, id))
 }

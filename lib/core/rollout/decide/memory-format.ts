@@ -3,13 +3,14 @@ import { analysisMarks } from '../../evidence/reports/analysis-mark.ts'
 import type { Metric } from '../../records/evidence/types.ts'
 import * as json from '../../records/json-format.ts'
 import type { Treatment } from './input.ts'
-import type {
-  CensusMemory,
-  EraSignalMemory,
-  OwnEnrolment,
-  RolloutMemory,
-  Run,
-  Suspension
+import {
+  type CensusMemory,
+  type EraSignalMemory,
+  type OwnEnrolment,
+  type RolloutMemory,
+  type Run,
+  type Suspension,
+  phases
 } from './memory.ts'
 
 export const causeFormat = json.oneOf(
@@ -68,22 +69,9 @@ const suspension = json.object<Suspension>({
   isManual: ['byPeople', json.boolean]
 })
 
-const phase = json.oneOf(
-  'waiting',
-  'shadow',
-  'filling',
-  'baking',
-  'hold',
-  'pending-halt',
-  'halted',
-  'stalled',
-  'completed',
-  'ended'
-)
-
 const run = json.object<Run>({
   resume: ['resume', json.number],
-  phase: ['phase', phase],
+  phase: ['phase', json.oneOf(...phases)],
   stage: ['stage', json.number],
   seenMs: ['seenMs', json.number],
   startMs: ['startMs', json.number],

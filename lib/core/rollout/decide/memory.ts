@@ -14,17 +14,20 @@ export interface AbsenceState {
 }
 
 /** The phase of a rollout as seen by this node. */
-export type Phase =
-  | 'waiting'
-  | 'shadow'
-  | 'filling'
-  | 'baking'
-  | 'hold'
-  | 'pending-halt'
-  | 'halted'
-  | 'stalled'
-  | 'completed'
-  | 'ended'
+export type Phase = (typeof phases)[number]
+
+export const phases = [
+  'waiting',
+  'shadow',
+  'filling',
+  'baking',
+  'hold',
+  'pending-halt',
+  'halted',
+  'stalled',
+  'completed',
+  'ended'
+] as const
 
 /** One enrolment of this node, published or not. */
 export interface OwnEnrolment {

@@ -7,11 +7,12 @@ import { parseSelector } from '../plan/selector.ts'
 import { NextWakeup, nodeLabels, rolloutPosition, type RolloutContext } from '../stages/context.ts'
 import { channelReleases, type ReleaseFacts } from './release-facts.ts'
 import { findLiveRelease } from './release-queue.ts'
-import type { Condition, ConditionId } from './decision.ts'
-import type { DecideInput, OperatorPolicy } from './input.ts'
+import type { Condition, ConditionResults } from './decision.ts'
+import { type DecideInput, type OperatorPolicy, includesId } from './input.ts'
 import type { Run } from './memory.ts'
 import { windowsAt, type WindowState } from './maintenance-windows.ts'
 import { missedBarrier } from './upgrade-path.ts'
+import { result, type CheckOutcome } from './check-outcome.ts'
 
 const defaultOperatorPolicy: OperatorPolicy = {
   windows: [],
@@ -24,14 +25,14 @@ const defaultOperatorPolicy: OperatorPolicy = {
   unfit: []
 }
 
-type Result = Omit<Condition, 'id'>
-type Results = Partial<Record<ConditionId, Result>>
-
 const levels = ['notify', 'stage', 'auto'] as const
 const consents = ['none', 'notify', 'ask'] as const
 
 /** Evaluates the conditions. The stricter of the release and operator settings applies. */
-export function evaluateOperatorConditions(context: RolloutContext, first: boolean): Results {
+export function evaluateOperatorConditions(
+  context: RolloutContext,
+  first: boolean
+): ConditionResults {
   const { input, facts } = context
   const { self } = input
   const { mode } = facts.rollout.policy
@@ -86,9 +87,8 @@ const displayOrder = ['level', 'hold', 'pin', 'window', 'consent'] as const
  * because a window may have closed during the rehearsal.
  */
 export function findOperatorBlock(input: DecideInput, release: Bytes): Condition | null {
-  const facts = channelReleases(input.trustState, input.self.channel).find(({ id }) =>
-    equal(id, release)
-  )
+  const releases = channelReleases(input.trustState, input.self.channel)
+  const facts = releases.find(({ id }) => equal(id, release))
   if (facts === undefined) return null
   return firstOperatorBlock({ input, facts, wakeup: new NextWakeup(input.nowMs) })
 }
@@ -124,7 +124,7 @@ export function mayExceedMaxPause(input: DecideInput, release: Bytes): boolean {
 
 /** False if a pin, skip, requirement, selector or barrier rules the release out for this node. */
 export function isCandidateRelease(input: DecideInput, facts: ReleaseFacts): boolean {
-  const { self } = input
+  const { self, trustState, node } = input
   const isPinned = self.pinned !== null && !equal(self.pinned, facts.id)
   const { unfit } = self.operatorPolicy ?? defaultOperatorPolicy
   return (
@@ -132,10 +132,7 @@ export function isCandidateRelease(input: DecideInput, facts: ReleaseFacts): boo
     !includesId(facts.id, self.skipped) &&
     !unfit.some(({ release }) => equal(release, facts.id)) &&
     matchesSelector(input, facts) &&
-    missedBarrier(
-      { trustState: input.trustState, running: input.node.running },
-      facts.rollout.policy
-    ) === null
+    missedBarrier({ trustState, running: node.running }, facts.rollout.policy) === null
   )
 }
 
@@ -162,7 +159,7 @@ export function isOwnDelayOver(context: RolloutContext, run: Run | null): boolea
   const { self } = input
   const operator = self.operatorPolicy ?? defaultOperatorPolicy
   const { jitterMs: maxMs } = operator
-  if (maxMs === 0 || run === null || includesId(facts.id, self.appliedNow ?? [])) return true
+  if (maxMs === 0 || run === null || includesId(facts.id, self.appliedNow)) return true
   if (isExpedited(facts, operator)) return true
   const { draw, bands } = facts.rollout
   const fromMs = run.learnedMs ?? (bands.small ? run.seenMs : run.startMs)
@@ -171,7 +168,11 @@ export function isOwnDelayOver(context: RolloutContext, run: Run | null): boolea
 }
 
 /** The release's and the operator's windows must both be open. An empty list is always open. */
-function checkWindows(context: RolloutContext, operator: OperatorPolicy, first: boolean): Result {
+function checkWindows(
+  context: RolloutContext,
+  operator: OperatorPolicy,
+  first: boolean
+): CheckOutcome {
   const { input, facts, wakeup } = context
   const { mode, time } = facts.rollout.policy
   const isSkipped = includesId(facts.id, operator.skipWindow)
@@ -211,12 +212,4 @@ function closedText({ changesMs, unknownZone }: WindowState, { nowMs }: DecideIn
   const [hours, rest] = [Math.floor(minutes / 60), minutes % 60]
   const wait = hours === 0 ? `${rest} min` : `${hours} h ${rest} min`
   return `window closed, opens in ${wait}`
-}
-
-function result(ok: boolean, text: string): Result {
-  return { ok, text }
-}
-
-function includesId(id: Bytes, list: readonly Bytes[]): boolean {
-  return list.some((other) => equal(other, id))
 }

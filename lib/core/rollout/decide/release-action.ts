@@ -8,14 +8,13 @@ import {
   awaitsRetry,
   listConditions,
   areConditionsMet,
-  type ConditionResults,
   type InstallMode
 } from './conditions.ts'
-import type { RolloutAction, Condition } from './decision.ts'
+import type { RolloutAction, Condition, ConditionResults } from './decision.ts'
 import type { DecisionBuilder } from './decision-builder.ts'
 import type { ReleaseFacts } from './release-facts.ts'
 import type { Run } from './memory.ts'
-import { once } from './once.ts'
+import { once } from './memoize.ts'
 import { isCandidateRelease } from './operator-conditions.ts'
 
 /** The decision so far and the channel's releases. */
@@ -84,8 +83,7 @@ export function actionForRelease(
   if (!isTurn || !areConditionsMet(results(), [])) return wait
   const { treatment } = input.node
   const hasFailed =
-    treatment !== null &&
-    treatment.state === 'failed' &&
+    treatment?.state === 'failed' &&
     treatment.resume === facts.rollout.resume &&
     equal(treatment.release, facts.id)
   // A local failure is final, except for the single retry a plan may grant.

@@ -1,6 +1,6 @@
 /** Derives the facts about each release that follow from the trust state alone. */
 import { equal, toHex, type Bytes } from '../../base/bytes.ts'
-import { isOtaError } from '../../base/errors.ts'
+import { isOtaError, attempt } from '../../base/errors.ts'
 import { PPM } from '../../base/units.ts'
 import { rolloutsOf, type Rollout } from '../../evidence/rollouts.ts'
 import type { TrustState } from '../../trust/state/trust-state.ts'
@@ -17,6 +17,7 @@ import {
   type Permission
 } from '../../trust/queries/release-permission.ts'
 import { checkPolicy } from '../plan/validate-policy.ts'
+import { cached } from './memoize.ts'
 
 /** A release's signatures and controls, whether or not it has a quorum. */
 export interface ReleaseAuthorization {
@@ -49,16 +50,13 @@ export interface ReleaseFacts extends ReleaseAuthorization {
 
 /** The channel's admitted releases, oldest first. Cached per trust state. */
 export function channelReleases(trustState: TrustState, channel: string): readonly ReleaseFacts[] {
-  const byChannel = cache.get(trustState) ?? new Map<string, readonly ReleaseFacts[]>()
-  cache.set(trustState, byChannel)
-  const cached = byChannel.get(channel)
-  if (cached !== undefined) return cached
-  const newest = admittedReleases(trustState, channel)
-  const releases = newest
-    .map((known) => buildFacts(trustState, known, newest))
-    .toSorted((a, b) => compareOrder(a.known.body, b.known.body) || (a.hex < b.hex ? -1 : 1))
-  byChannel.set(channel, releases)
-  return releases
+  const byChannel = cached(cache, trustState, () => new Map())
+  return cached(byChannel, channel, () => {
+    const newest = admittedReleases(trustState, channel)
+    return newest
+      .map((known) => buildFacts(trustState, known, newest))
+      .toSorted((a, b) => compareOrder(a.known.body, b.known.body) || (a.hex < b.hex ? -1 : 1))
+  })
 }
 
 const cache = new WeakMap<TrustState, Map<string, readonly ReleaseFacts[]>>()
@@ -106,11 +104,8 @@ export function releaseAuthorization(
   known: KnownRelease
 ): ReleaseAuthorization {
   const admitted = admittedReleases(trustState, known.body.channel)
-  return buildAuthorization(
-    trustState,
-    known,
-    admitted.some(({ id }) => equal(id, known.id))
-  )
+  const isAdmitted = admitted.some(({ id }) => equal(id, known.id))
+  return buildAuthorization(trustState, known, isAdmitted)
 }
 
 function buildAuthorization(
@@ -133,12 +128,8 @@ function buildAuthorization(
 }
 
 function findPolicyError({ policy, known }: Rollout): string | null {
-  try {
-    checkPolicy(policy, known.body.kind)
-  } catch (error) {
-    if (isOtaError(error, 'POLICY_INVALID')) return error.message
-    throw error
-  }
+  const error = attempt(() => checkPolicy(policy, known.body.kind), 'POLICY_INVALID')
+  if (isOtaError(error)) return error.message
   const { fixes } = known.body
   const forFixed = policy.plan.stages.some(({ population }) => population === 1)
   if (!policy.plan.small && forFixed !== (fixes !== null)) {

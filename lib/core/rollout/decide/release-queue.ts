@@ -1,5 +1,4 @@
 /** Determines which release of a channel is being rolled out and which are queued. */
-import { unreachable } from '../../base/assert.ts'
 import { equal } from '../../base/bytes.ts'
 import { compareOrder } from '../../trust/state/release-order.ts'
 import { findHeldRelease } from '../../trust/state/derive-state.ts'
@@ -31,26 +30,9 @@ export function rolloutStatus(input: DecideInput, facts: ReleaseFacts): RolloutS
   return isPresumedCompleted(input, facts.known) ? 'completed' : 'new'
 }
 
-function statusOfRun(run: Run, resume: number): RolloutStatus {
-  if (resume > run.resume && run.phase !== 'completed') return 'resumed'
-  switch (run.phase) {
-    case 'completed':
-      return 'completed'
-    case 'halted':
-      return 'halted'
-    case 'ended':
-      return 'ended'
-    case 'waiting':
-    case 'shadow':
-    case 'filling':
-    case 'baking':
-    case 'hold':
-    case 'pending-halt':
-    case 'stalled':
-      return 'open'
-    default:
-      return unreachable(run.phase)
-  }
+function statusOfRun({ phase, resume }: Run, current: number): RolloutStatus {
+  if (current > resume && phase !== 'completed') return 'resumed'
+  return phase === 'completed' || phase === 'halted' || phase === 'ended' ? phase : 'open'
 }
 
 /**
@@ -70,7 +52,10 @@ export function findLiveRelease(
   return fleetRelease(input, releases, after) ?? newest ?? current ?? null
 }
 
-/** The release after index `after` that others follow. A node joins it, even if it is not the newest. */
+/**
+ * The release after index `after` that others follow. A node joins it, even if it is not the
+ * newest.
+ */
 export function fleetRelease(
   input: DecideInput,
   releases: readonly ReleaseFacts[],
@@ -101,7 +86,10 @@ function candidatesAfter(
   })
 }
 
-/** The index of the newest release whose rollout any node has begun, or -1. It ends all earlier ones. */
+/**
+ * The index of the newest release whose rollout any node has begun, or -1. It ends all earlier
+ * ones.
+ */
 export function newestBegun({ pool }: DecideInput, releases: readonly ReleaseFacts[]): number {
   const started = new Set<string>()
   for (const { state, subject } of pool.presence.values())

@@ -2,7 +2,7 @@ import { PPM } from '../../base/units.ts'
 import { toE } from '../../evidence/fixed-point.ts'
 import { evaluateGate } from '../gate/evaluate.ts'
 import type { ReleaseFacts } from './release-facts.ts'
-import type { NextWakeup } from '../stages/context.ts'
+import type { NextWakeup, RolloutContext } from '../stages/context.ts'
 import { describeAwaited } from '../stages/blocked-rollout.ts'
 import { channelMembers } from '../stages/channel-members.ts'
 import { smallReasons } from '../stages/small-plan.ts'
@@ -13,16 +13,12 @@ import type { RolloutView } from './decision.ts'
 import type { DecideInput } from './input.ts'
 import type { Run } from './memory.ts'
 
-interface ViewOptions {
-  readonly wakeup: NextWakeup
-  readonly queued: readonly ReleaseFacts[]
-}
-
 /** Summarizes the live or most recent rollout for `status` and `watch`. */
 export function buildRolloutView(
   input: DecideInput,
   live: ReleaseFacts | null,
-  { wakeup, queued }: ViewOptions
+  wakeup: NextWakeup,
+  queued: readonly ReleaseFacts[]
 ): RolloutView {
   const members = (
     live === null ? input.pool.members(input.nowMs) : channelMembers(input, live.rollout)
@@ -35,13 +31,13 @@ export function buildRolloutView(
   const { rollout } = live
   const aggregate = input.pool.aggregate(live.hex)
   const small = rollout.bands.small
-  const stall = stallReason({ input, facts: live, wakeup }, run)
-  const reasons = blockingReasons(input, live, { run, wakeup })
+  const context = { input, facts: live, wakeup }
+  const stall = stallReason(context, run)
+  const reasons = blockingReasons(context, run)
   const good = small
     ? input.pool.reporters(live.hex).filter(hasSucceeded).length
     : aggregate.done - aggregate.failed
   return {
-    ...emptyView,
     release: live.id,
     resume: run.resume,
     phase: stall === null ? run.phase : 'stalled',
@@ -61,18 +57,13 @@ export function buildRolloutView(
     e: toE(evaluateGate(aggregate, rollout).crashLg),
     reading: input.pool.verdicts(live.hex),
     reasons: stall === null ? reasons : [...new Set([stall, ...reasons])],
-    awaited: describeAwaited({ input, facts: live, wakeup }, run),
+    awaited: describeAwaited(context, run),
     queued: queued.map(({ id }) => id)
   }
 }
 
-function blockingReasons(
-  input: DecideInput,
-  facts: ReleaseFacts,
-  { run, wakeup }: { readonly run: Run; readonly wakeup: NextWakeup }
-): readonly string[] {
-  const context = { input, facts, wakeup }
-  if (facts.rollout.bands.small) return smallReasons(context, run)
+function blockingReasons(context: RolloutContext, run: Run): readonly string[] {
+  if (context.facts.rollout.bands.small) return smallReasons(context, run)
   const hard = reasonsToHold(context, run)
   const isWaiting = run.phase === 'hold' || run.phase === 'stalled'
   return isWaiting ? [...hard, ...reasonsToWait(context, run)] : hard

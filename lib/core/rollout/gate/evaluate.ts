@@ -6,6 +6,7 @@ import type { Aggregate, OverdueCounts } from '../../evidence/reports/aggregator
 import { metricsOf } from '../plan/gate-extensions.ts'
 import { absolute, liarBudget, relative, share, type Block } from './e-process.ts'
 import { metricEvidenceLg } from './quantile-test.ts'
+import { cached } from '../decide/memoize.ts'
 
 type Gate = Policy['gate']
 
@@ -32,19 +33,13 @@ export interface Thresholds {
 
 /** Evaluates aggregated reports. They are immutable, so the result is cached. */
 export function evaluateGate(aggregate: Aggregate, rollout: Rollout): GateEvaluation {
-  const cached = evaluationCache.get(aggregate)
-  if (cached !== undefined) return cached
-  const { gate } = rollout.policy
-  const crashLg = crashEvidence(aggregate, gate)
-  const parts = weighted(crashLg, aggregate, rollout)
-  const result = {
-    crashLg,
-    parts,
-    haltLg: combine(parts),
-    ceilingLg: absolute(aggregate.x, aggregate.n, share(gate.hardCeilingPpm, 1_000_000))
-  }
-  evaluationCache.set(aggregate, result)
-  return result
+  return cached(evaluationCache, aggregate, () => {
+    const { gate } = rollout.policy
+    const crashLg = crashEvidence(aggregate, gate)
+    const parts = weighted(crashLg, aggregate, rollout)
+    const ceilingLg = absolute(aggregate.x, aggregate.n, share(gate.hardCeilingPpm, 1_000_000))
+    return { crashLg, parts, haltLg: combine(parts), ceilingLg }
+  })
 }
 
 /**
@@ -101,8 +96,8 @@ export function holdLg(aggregate: Aggregate, rollout: Rollout, nowMs: number): L
   const { parts, haltLg } = evaluateGate(aggregate, rollout)
   const silent = aggregate.silence(nowMs)
   if (silent.canaries === 0) return haltLg
-  const cached = silenceCache.get(aggregate)
-  if (cached?.canaries === silent.canaries && cached.controls === silent.controls) return cached.lg
+  const known = silenceCache.get(aggregate)
+  if (known?.canaries === silent.canaries && known.controls === silent.controls) return known.lg
   const { gate } = rollout.policy
   const block = {
     x: silent.canaries,
@@ -156,23 +151,17 @@ export function isNextStepSafe(
 
 /** Halt at 1/α, hold at `holdAt`, safe at 1/β. Each is rounded up. */
 export function thresholds(rollout: Rollout): Thresholds {
-  const cached = thresholdCache.get(rollout)
-  if (cached !== undefined) return cached
   const { gate } = rollout.policy
-  const result = {
+  return cached(thresholdCache, rollout, () => ({
     halt: thresholdq(1_000_000, gate.alphaPpm),
     hold: thresholdq(gate.holdAt, 1_000),
     holdExit: log2q(BigInt(gate.holdAt), 3_000n),
     safe: thresholdq(1_000_000, gate.betaPpm),
     ceiling: thresholdq(10, 1)
-  }
-  thresholdCache.set(rollout, result)
-  return result
+  }))
 }
 
 const thresholdCache = new WeakMap<Rollout, Thresholds>()
-
-// Combines the e-values of several metrics into one. All values are logarithms.
 
 /** An e-process of one metric and its weight in thousandths. */
 interface Weighted {
@@ -200,7 +189,7 @@ export function minEvidence(rel: Lg, abs: Lg): Lg {
   return rel < abs ? rel : abs
 }
 
-/** Input of the test. Each node is counted once. */
+/** Input of the test whether the next step is safe. Each node is counted once. */
 interface SafeInput {
   /** Failed canaries, and canaries whose in-bake checkpoints are complete. */
   readonly x: number

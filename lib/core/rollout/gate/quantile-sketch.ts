@@ -1,5 +1,5 @@
 import { assert } from '../../base/assert.ts'
-import { exp2q, log2q, type Lg } from '../../evidence/fixed-point.ts'
+import { log2q, type Lg } from '../../evidence/fixed-point.ts'
 import { lnBuckets } from './quantile-test.ts'
 
 /** Width of a cell: values in one differ by at most 4 %, so a quantile is within 2 %. */
@@ -56,16 +56,6 @@ export class Sketch {
       if (seen > rank) return BigInt(cell) * cellWidth + cellWidth / 2n
     }
     return null
-  }
-
-  /** The value at a quantile, for display. */
-  quantile(quantile: number): number | null {
-    const lg = this.quantileLg(quantile)
-    if (lg === null) return null
-    const whole = lg >> 32n
-    // 2^lg = 2^(whole + 1) · 2^(fraction − 1), the last of it in Q32
-    const part = exp2q(lg - ((whole + 1n) << 32n))
-    return Number((part << (whole + 1n)) >> 32n) - 1
   }
 }
 

@@ -104,6 +104,15 @@ export function readList(value: unknown, path: string): readonly unknown[] {
   return Array.isArray(value) ? value : rejectValue(value, path, 'a list')
 }
 
+/** A reader for a list of at most `max` objects. */
+export function listOf<T>(max: number, read: (entry: Section) => T) {
+  return (value: unknown, path: string): readonly T[] => {
+    const list = readList(value, path)
+    if (list.length > max) rejectField(path, `at most ${max}, have ${list.length}`)
+    return list.map((entry, i) => read(new Section(entry, `${path}[${i}]`)))
+  }
+}
+
 /** A reader for a field that accepts only `value`. Other values are rejected with `hint`. */
 export function fixedValue<T>(
   value: T,

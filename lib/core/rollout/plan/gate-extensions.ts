@@ -32,7 +32,7 @@ export interface ExtraStop {
 }
 
 export const metricsMax = 5
-const stopsMax = 8
+export const stopsMax = 8
 const kinds = ['rate', 'latency', 'number'] as const
 
 /** The policy's metrics, or null if they cannot be decoded. */
@@ -142,13 +142,8 @@ const readStop: ReadEntry<ExtraStop> = (view, offset) => {
   const minSample = view.getUint32(offset + 6)
   if (minSample < 1 || (isShare && value > 1_000_000)) return null
   const what = view.getUint8(offset) === 0 ? ('failed' as const) : ('silent' as const)
-  const stop = {
-    what,
-    sharePpm: isShare ? value : null,
-    count: isShare ? null : value,
-    minSample
-  }
-  return { value: stop, end }
+  const limit = isShare ? { sharePpm: value, count: null } : { sharePpm: null, count: value }
+  return { value: { what, ...limit, minSample }, end }
 }
 
 /** Whether a threshold is strictly exceeded. Always false below the minimum sample. */

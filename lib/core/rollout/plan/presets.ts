@@ -13,14 +13,7 @@ export interface PlanCensus {
 }
 
 /** A stage before its quotas are computed. */
-export interface StageDraft {
-  readonly population: number
-  readonly sharePpm: number
-  readonly bakeMs: number
-  readonly maxCanaries: number
-  readonly maxControls: number
-  readonly approve: number
-}
+export type StageDraft = Omit<Stage, 'minCanaries' | 'minControls'>
 
 /** Fleets up to this size upgrade in rank order instead of in stages. */
 const smallNodesMax = 50

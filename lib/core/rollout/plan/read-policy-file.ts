@@ -14,7 +14,8 @@ import {
   isMetricName,
   metricsMax,
   type MetricSpec,
-  type ExtraStop
+  type ExtraStop,
+  stopsMax
 } from './gate-extensions.ts'
 import { readTime, type TimeParser } from './read-timing.ts'
 import { rejectReleaseLookup, readTargeting } from './read-targeting.ts'
@@ -46,7 +47,8 @@ import {
   rejectValue,
   belongsInOtaJson,
   rejectKeys,
-  readText
+  readText,
+  listOf
 } from './field-readers.ts'
 import { parseSelector } from './selector.ts'
 
@@ -73,7 +75,9 @@ export function readPolicyFile(
   parseTime: TimeParser = () => null
 ): PolicyFile {
   const file = new Section(value, '')
-  const size = file.get<number | null>('nodes', null, readSize)
+  // With a selector, this is the number of matching nodes.
+  const size = file.get('nodes', null, readCount)
+  if (size === 0) rejectField('nodes', 'must be at least 1')
   const census = { nodes: size ?? counted.nodes }
   file.get('policy', 1, (version, path) => (version === 1 ? 1 : rejectField(path, 'must be 1')))
   const head = {
@@ -90,12 +94,12 @@ export function readPolicyFile(
   )
   const base = preset === 'custom' ? defaultPolicy : compilePlan(preset, census)
   const gateFile = file.section('gate')
-  const metrics = gateFile.get('metrics', [], readMetrics)
+  const metrics = gateFile.get('metrics', [], listOf(metricsMax, readMetric))
   const analysis = readAnalysis(file.section('analysis'), metrics)
   const strata = gateFile.get('strata', [], readStrata)
   const control = gateFile.get('control', base.mode.control, oneOf(['observe', 'sham-restart']))
   const gate = readGate(gateFile, base)
-  const stops = file.get('extraStop', [], readStops)
+  const stops = file.get('extraStop', [], listOf(stopsMax, readStop))
   const draft = { ...base, mode: { ...readMode(file, base), control }, gate }
   const listed = readPlan(file, draft, {
     nodes: census.nodes,
@@ -106,7 +110,7 @@ export function readPolicyFile(
   const plain: Policy = {
     ...policy,
     halt: readHalt(file, base),
-    approvals: readOthers(file, base),
+    approvals: readApprovals(file, base),
     time: readTime(file, { ...base, gate }, parseTime),
     targeting: readTargeting(file, base, find),
     health: readHealth(file.section('health'), base)
@@ -196,15 +200,11 @@ function readGate(file: Section, base: Policy): Policy['gate'] {
   }
   file.get('haltScope', 'release', oneOf(['release']))
   file.get('history', false, (value, path) => value === false || rejectField(path, unsupported))
-  readReporters(file)
-  file.end()
-  return result
-}
-
-/** Only validates the reporter counts; `readPlan` applies them. */
-function readReporters(file: Section): void {
+  // The reporter counts are only validated here; `readPlan` applies them.
   file.get('treated', 0, readCount)
   file.get('controls', 0, readCount)
+  file.end()
+  return result
 }
 
 function readHalt(file: Section, base: Policy): Policy['halt'] {
@@ -216,7 +216,7 @@ function readHalt(file: Section, base: Policy): Policy['halt'] {
   }
 }
 
-function readOthers(file: Section, base: Policy): Policy['approvals'] {
+function readApprovals(file: Section, base: Policy): Policy['approvals'] {
   const { approvals } = base
   const shadow = file.section('shadow')
   const result: Policy['approvals'] = {
@@ -252,9 +252,8 @@ function readHealth(file: Section, base: Policy): Policy['health'] {
     ),
     boots: file.get('boots', boots, fixedValue(boots, readCount, fixedReason))
   }
-  file.get('checks', [], (value, path) =>
-    readEmptyList(value, path, belongsInOtaJson('health.probe'))
-  )
+  if (file.get('checks', [], readList).length > 0)
+    rejectField(file.at('checks'), belongsInOtaJson('health.probe'))
   loop.end()
   file.end()
   return result
@@ -274,16 +273,6 @@ function readReserved(file: Section): void {
   file.get('era', null, (_, path) =>
     rejectField(path, 'eras are published separately: use `ota-publish era`')
   )
-}
-
-function readEmptyList(value: unknown, path: string, hint = unsupported): readonly unknown[] {
-  return readList(value, path).length === 0 ? [] : rejectField(path, hint)
-}
-
-/** Reads the fleet size. With a selector, this is the number of matching nodes. */
-function readSize(value: unknown, path: string): number {
-  const nodes = readCount(value, path)
-  return nodes > 0 ? nodes : rejectField(path, 'must be at least 1')
 }
 
 /** Reads a policy file's stages: its own list, or the preset's with the file's overrides. */
@@ -459,13 +448,7 @@ function readMargin(value: unknown, path: string): number {
   return isValid ? Math.ceil(value * PPM) : rejectValue(value, path, 'a number from 0 to 1e9')
 }
 
-/** Reads `gate.metrics`: the metrics compared in addition to failures. */
-function readMetrics(value: unknown, path: string): readonly MetricSpec[] {
-  const list = readList(value, path)
-  if (list.length > metricsMax) rejectField(path, `at most ${metricsMax}, have ${list.length}`)
-  return list.map((entry, i) => readMetric(new Section(entry, `${path}[${i}]`)))
-}
-
+/** An entry of `gate.metrics`: a metric compared in addition to failures. */
 function readMetric(entry: Section): MetricSpec {
   const metric = {
     name: entry.get('name', '', readText),
@@ -481,13 +464,7 @@ function readMetric(entry: Section): MetricSpec {
   return metric
 }
 
-/** Reads `extraStop`: fixed thresholds that hold a rollout. */
-function readStops(value: unknown, path: string): readonly ExtraStop[] {
-  const list = readList(value, path)
-  if (list.length > 8) rejectField(path, `at most 8, have ${list.length}`)
-  return list.map((entry, i) => readStop(new Section(entry, `${path}[${i}]`)))
-}
-
+/** An entry of `extraStop`: a fixed threshold that holds a rollout. */
 function readStop(entry: Section): ExtraStop {
   entry.get('action', 'hold', oneOf(['hold']))
   const stop = {

@@ -2,7 +2,15 @@
 import type { Bytes } from '../../base/bytes.ts'
 import type { OrderBound, Policy, Waypoint } from '../../records/authority/policy.ts'
 import { parseSelector } from './selector.ts'
-import { readCount, readList, readText, rejectField, rejectKeys, Section } from './field-readers.ts'
+import {
+  readCount,
+  readList,
+  readText,
+  rejectField,
+  rejectKeys,
+  type Section,
+  listOf
+} from './field-readers.ts'
 import { normalizeNote } from '../../base/user-text.ts'
 
 /** A release that a policy file refers to by label or id. */
@@ -31,6 +39,7 @@ export function readTargeting(file: Section, base: Policy, find: FindRelease): P
     platform: "is determined by the release's packs"
   })
   requires.end()
+  const readWaypoints = listOf(waypointsMax, (entry) => readWaypoint(entry, find))
   return {
     selector: file.get('selector', '', (value, path) => {
       const text = readText(value, path).trim()
@@ -40,8 +49,8 @@ export function readTargeting(file: Section, base: Policy, find: FindRelease): P
         : rejectField(path, `"${text}" is not a selector like "site = a and rack in (1, 2)"`)
     }),
     from: readFrom(file, find),
-    barriers: file.get('barriers', [], (value, path) => readWaypoints(value, path, find)),
-    deadends: file.get('deadends', [], (value, path) => readWaypoints(value, path, find)),
+    barriers: file.get('barriers', [], readWaypoints),
+    deadends: file.get('deadends', [], readWaypoints),
     requires: { ...base.targeting.requires, daemon, protoLow, protoHigh, eras }
   }
 }
@@ -58,19 +67,11 @@ function readFrom(file: Section, find: FindRelease): Policy['targeting']['from']
   return { min: min ?? { epoch: 0, seq: 0 }, max: max ?? last }
 }
 
-function readWaypoints(value: unknown, path: string, find: FindRelease): readonly Waypoint[] {
-  const list = readList(value, path)
-  if (list.length > waypointsMax) rejectField(path, `at most ${waypointsMax}, have ${list.length}`)
-  return list.map((entry, i) => {
-    const item = new Section(entry, `${path}[${i}]`)
-    const reference = item.get('release', '', readText)
-    const waypoint = {
-      release: find(reference).id,
-      reason: normalizeNote(item.get('reason', '', readText))
-    }
-    item.end()
-    return waypoint
-  })
+function readWaypoint(entry: Section, find: FindRelease): Waypoint {
+  const release = find(entry.get('release', '', readText)).id
+  const reason = normalizeNote(entry.get('reason', '', readText))
+  entry.end()
+  return { release, reason }
 }
 
 /** Reads the eras that must be active because the release dropped the earlier behaviour. */

@@ -3,11 +3,11 @@ import { DAY, MINUTE } from '../../base/units.ts'
 import type { Window } from '../../records/authority/policy.ts'
 import {
   readDuration,
-  readList,
   readText,
   rejectField,
   rejectKeys,
-  Section
+  type Section,
+  listOf
 } from './field-readers.ts'
 
 /** In the bit order of `Window.days`. */
@@ -38,11 +38,7 @@ export function parseTimeOfDay(text: string): number | null {
 }
 
 /** Reads `[{ days, start, length, tz }]`. Nodes upgrade only within these windows. */
-export function readWindows(value: unknown, path: string): readonly Window[] {
-  const list = readList(value, path)
-  if (list.length > windowsMax) rejectField(path, `at most ${windowsMax}, have ${list.length}`)
-  return list.map((entry, i) => readWindow(new Section(entry, `${path}[${i}]`)))
-}
+export const readWindows = listOf(windowsMax, readWindow)
 
 function readWindow(entry: Section): Window {
   const window = {

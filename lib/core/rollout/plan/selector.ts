@@ -1,3 +1,4 @@
+import { cached } from '../decide/memoize.ts'
 /** Parses and evaluates label selectors. */
 
 /** A node's labels by name. `platform` is set automatically. */
@@ -22,18 +23,11 @@ export function parseSelector(text: string): LabelMatcher | null {
 
 /** Index of the first selector that matches the labels, or -1. */
 export function firstMatchingSelector(selectors: readonly string[], labels: Labels): number {
-  return parseAll(selectors).findIndex((matcher) => matcher?.(labels) === true)
+  const matchers = cached(cache, selectors, () => selectors.map(parseSelector))
+  return matchers.findIndex((matcher) => matcher?.(labels) === true)
 }
 
-/** Cached, because the same list is evaluated on every decision. */
-function parseAll(selectors: readonly string[]): readonly (LabelMatcher | null)[] {
-  const cached = cache.get(selectors)
-  if (cached !== undefined) return cached
-  const parsed = selectors.map(parseSelector)
-  cache.set(selectors, parsed)
-  return parsed
-}
-
+/** The same list is evaluated on every decision. */
 const cache = new WeakMap<readonly string[], readonly (LabelMatcher | null)[]>()
 
 function tokenize(text: string): readonly string[] | null {

@@ -1,5 +1,4 @@
 /** Validates policies. */
-import { OtaError } from '../../base/errors.ts'
 import { DAY, MINUTE, PPM, SECOND, HOUR } from '../../base/units.ts'
 import { policyTags } from '../../records/authority/statement-body.ts'
 import type { Policy, Stage } from '../../records/authority/policy.ts'
@@ -39,9 +38,10 @@ export function checkPolicy(policy: Policy, kind: Release['kind'] = 'code'): voi
     const reason = policy.plan.small
       ? 'plan small has no controls'
       : 'a params release does not restart nodes'
-    if (policy.plan.small || kind === 'params') fail('gate.control', reason)
+    if (policy.plan.small || kind === 'params') rejectField('gate.control', reason)
   }
-  if (time.endAtMs > 0 && time.endAtMs <= time.startAtMs) fail('end', 'must be after `start`')
+  if (time.endAtMs > 0 && time.endAtMs <= time.startAtMs)
+    rejectField('end', 'must be after `start`')
   checkReservedFields(policy)
   time.windows.forEach(({ startMinute, lengthMs }, i) => {
     checkRange(`windows[${i}].start`, startMinute, 0, 24 * 60 - 1)
@@ -77,17 +77,17 @@ function checkExtensions(policy: Policy): void {
   const known: readonly number[] = Object.values(policyTags)
   const critical = policy.ext.find(({ tag }) => tag < 128 && !known.includes(tag))
   if (critical !== undefined) failUnsupported('ext', `tag ${critical.tag}`)
-  if (metricsOf(policy) === null) fail('gate.metrics', 'the list cannot be read')
-  if (stopsOf(policy) === null) fail('extraStop', 'the list cannot be read')
-  if (analysisTermsOf(policy.ext) === null) fail('analysis', 'the settings cannot be read')
+  if (metricsOf(policy) === null) rejectField('gate.metrics', 'the list cannot be read')
+  if (stopsOf(policy) === null) rejectField('extraStop', 'the list cannot be read')
+  if (analysisTermsOf(policy.ext) === null) rejectField('analysis', 'the settings cannot be read')
   const strata = strataOf(policy.ext)
-  if (strata === 'unreadable') fail('gate.strata', 'the list cannot be read')
+  if (strata === 'unreadable') rejectField('gate.strata', 'the list cannot be read')
   const unread = strata === 'none' ? undefined : strata.find((test) => parseSelector(test) === null)
   if (unread !== undefined) failUnsupported('gate.strata', unread)
   const error = findApprovalError(policy)
-  if (error !== null) fail(...error)
+  if (error !== null) rejectField(...error)
   const names = metricsOf(policy)?.map(({ name }) => name) ?? []
-  if (new Set(names).size < names.length) fail('gate.metrics', 'duplicate metric name')
+  if (new Set(names).size < names.length) rejectField('gate.metrics', 'duplicate metric name')
 }
 
 function checkPlan(plan: Policy['plan']): void {
@@ -99,9 +99,9 @@ function checkPlan(plan: Policy['plan']): void {
   checkDuration('fillWithin', plan.fillWithinMs, 1, 90 * DAY)
   if (plan.small) {
     checkRange('plan.members', plan.members, 1, 1_000)
-    if (plan.stages.length !== 1) fail('stages', 'plan small must have exactly one stage')
+    if (plan.stages.length !== 1) rejectField('stages', 'plan small must have exactly one stage')
   } else if (plan.members !== 0) {
-    fail('plan.members', 'is only valid for plan small')
+    rejectField('plan.members', 'is only valid for plan small')
   }
   let total = 0
   let previous: Stage | null = null
@@ -112,11 +112,11 @@ function checkPlan(plan: Policy['plan']): void {
     previous = stage
   })
   if (total > reportersPerRolloutMax) {
-    fail('stages', `${total} reporters exceed the limit of ${reportersPerRolloutMax}`)
+    rejectField('stages', `${total} reporters exceed the limit of ${reportersPerRolloutMax}`)
   }
   const last = plan.stages[plan.stages.length - 1]
   if (last?.sharePpm !== PPM)
-    fail(`stages[${plan.stages.length - 1}].share`, 'the last stage must reach 100 %')
+    rejectField(`stages[${plan.stages.length - 1}].share`, 'the last stage must reach 100 %')
 }
 
 function checkStage(stage: Stage, i: number, small: boolean): void {
@@ -148,7 +148,7 @@ function checkStageOrder(stage: Stage, previous: Stage | null, i: number): void 
   const path = `stages[${i}].share`
   if (previous.population === stage.population) {
     if (stage.sharePpm <= previous.sharePpm) {
-      fail(
+      rejectField(
         path,
         `shares must increase, but ${exactShare(stage.sharePpm)} follows ${exactShare(previous.sharePpm)}`
       )
@@ -156,8 +156,11 @@ function checkStageOrder(stage: Stage, previous: Stage | null, i: number): void 
     return
   }
   if (previous.population < stage.population)
-    fail(`stages[${i}].population`, 'stages for the nodes on the fixed release must come first')
-  if (previous.sharePpm !== PPM) fail(path, 'the preceding stages must end at 100 %')
+    rejectField(
+      `stages[${i}].population`,
+      'stages for the nodes on the fixed release must come first'
+    )
+  if (previous.sharePpm !== PPM) rejectField(path, 'the preceding stages must end at 100 %')
 }
 
 function checkGate(gate: Policy['gate']): void {
@@ -174,20 +177,17 @@ function checkGate(gate: Policy['gate']): void {
   checkDuration('gate.settle', gate.settleMs, 100, DAY)
   checkDuration('gate.openHold', gate.openHoldMs, 0, 7 * DAY)
   checkDuration('gate.windowsOpen', gate.windowsOpenMs, 0, DAY)
-  if (gate.checkpointsMs.length !== 5) fail('gate.checkpoints', 'must list exactly five durations')
+  if (gate.checkpointsMs.length !== 5)
+    rejectField('gate.checkpoints', 'must list exactly five durations')
   gate.checkpointsMs.forEach((age, i) => {
     checkDuration(`gate.checkpoints[${i}]`, age, 1, 90 * DAY)
     const previous = gate.checkpointsMs[i - 1] ?? 0
-    if (age <= previous) fail(`gate.checkpoints[${i}]`, 'checkpoints must increase')
+    if (age <= previous) rejectField(`gate.checkpoints[${i}]`, 'checkpoints must increase')
   })
 }
 
 function failUnsupported(path: string, value: string): never {
-  return fail(path, `${value} is not supported by this version`)
-}
-
-function fail(path: string, reason: string): never {
-  throw new OtaError('POLICY_INVALID', `policy ${path}: ${reason}`, { facts: { path } })
+  return rejectField(path, `${value} is not supported by this version`)
 }
 
 // Range checks on policy fields. Errors show values in the units of a policy file.

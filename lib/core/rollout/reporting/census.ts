@@ -10,7 +10,6 @@ import {
   tenMinutes,
   censusTtlMs
 } from '../../evidence/census/census-set.ts'
-import { isShortLived } from '../decide/short-lived.ts'
 import type { EvidenceDraft } from '../../records/evidence/types.ts'
 import { wireVersions } from '../../records/frames/version-exchange.ts'
 import { draw64 } from '../../trust/draw.ts'
@@ -65,14 +64,15 @@ export function takeCensus(
     : {
         anchor: name,
         interval,
-        dueMs: nowMs + delayMs(input, anchor, { interval, windowMs }),
+        dueMs: nowMs + delayMs(input, anchor, interval, windowMs),
         isPublished: reported.includes(name),
         reportedAnchors: reported,
         ...absenceStateAt(input, interval)
       }
   // Wait until this node's membership is known; the entry would not count without it.
   const isReady =
-    (isShortLived(self) || wakeup.reached(due.dueMs)) && input.pool.memberOf(self.nodeKey) !== null
+    (self.shortLived === true || wakeup.reached(due.dueMs)) &&
+    input.pool.memberOf(self.nodeKey) !== null
   if (due.isPublished || !isReady) return { memory: due, evidence: [] }
   // Small fleets are counted in full, including nodes that have just returned.
   const isQuiet = isFutureInterval(due.quietUntil, interval) && fleetSize(input, newest) > censusMax
@@ -83,10 +83,7 @@ export function takeCensus(
     isPublished: true,
     reportedAnchors: [...due.reportedAnchors, due.anchor]
   }
-  return {
-    memory: updated,
-    evidence: sampled ? [draftCensus(input, anchor, { interval, seq: 0 })] : []
-  }
+  return { memory: updated, evidence: sampled ? [draftCensus(input, anchor, interval, 0)] : [] }
 }
 
 /**
@@ -108,8 +105,8 @@ export function takeEraCensus(
   const name = toHex(anchor)
   const reported = stored !== null && stored.interval === interval ? stored.reportedAnchors : []
   const isSame = stored !== null && stored.anchor === name && stored.interval === interval
-  const windowMs = eraDelayMsMax
-  const dueMs = isSame ? stored.dueMs : nowMs + uniformDelay(input, anchor, { interval, windowMs })
+
+  const dueMs = isSame ? stored.dueMs : nowMs + uniformDelay(input, anchor, interval, eraDelayMsMax)
   const isReported = reported.includes(name)
   if (isReported || !wakeup.reached(dueMs)) {
     return {
@@ -119,10 +116,7 @@ export function takeEraCensus(
   }
   const sampled = isSampled(input, trustState.network, { interval, newest })
   const after = { anchor: name, interval, dueMs, reportedAnchors: [...reported, name] }
-  return {
-    memory: after,
-    evidence: sampled ? [draftCensus(input, anchor, { interval, seq: 1 })] : []
-  }
+  return { memory: after, evidence: sampled ? [draftCensus(input, anchor, interval, 1)] : [] }
 }
 
 /** The running release if it is still admitted, otherwise the network id. */
@@ -131,15 +125,11 @@ function eraAnchor({ node, pool, trustState }: DecideInput): Bytes {
   return rollout?.id ?? trustState.network
 }
 
-interface DelayWindow {
-  readonly interval: number
-  readonly windowMs: number
-}
-
 function uniformDelay(
   { self }: DecideInput,
   anchor: Bytes,
-  { interval, windowMs }: DelayWindow
+  interval: number,
+  windowMs: number
 ): number {
   const u = draw64('census-delay', [anchor, interval, self.nodeKey])
   return Number((BigInt(Math.floor(windowMs)) * u) >> 64n)
@@ -156,7 +146,8 @@ const levels = 20n
 function delayByTicket(
   { trustState, self }: DecideInput,
   anchor: Bytes,
-  { interval, windowMs }: DelayWindow
+  interval: number,
+  windowMs: number
 ): number {
   const ticket = censusTicket(censusSalt(trustState.network, anchor, interval), self.nodeKey)
   const below = (128n << 32n) - log2q(ticket + 1n, 1n)
@@ -183,7 +174,8 @@ function isSampled(
 function draftCensus(
   { self, node, pool }: DecideInput,
   anchor: Bytes,
-  { interval, seq }: { readonly interval: number; readonly seq: 0 | 1 }
+  interval: number,
+  seq: 0 | 1
 ): EvidenceDraft {
   const { running } = node
   const policy = pool.rollout(toHex(anchor))?.policy

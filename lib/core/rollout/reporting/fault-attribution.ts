@@ -1,10 +1,15 @@
 /** Decides which local failures say nothing, or nothing yet, about a release. */
 import { equal } from '../../base/bytes.ts'
-import { MINUTE, PPM } from '../../base/units.ts'
+import { MINUTE } from '../../base/units.ts'
 import { isPaced, runsReleaseCommand } from '../../records/authority/pace-extension.ts'
 import type { Treatment } from '../decide/input.ts'
 import type { OwnEnrolment } from '../decide/memory.ts'
-import { checkpointMs, type RolloutContext } from '../stages/context.ts'
+import {
+  checkpointMs,
+  type RolloutContext,
+  isFailFastStage,
+  canariesOf
+} from '../stages/context.ts'
 
 /** Whether the release is quarantined here because of this host. */
 export function hasHostFault({ input, facts }: RolloutContext): boolean {
@@ -41,21 +46,16 @@ function mayCrashAgain(context: RolloutContext): boolean {
 /** Whether a canary retries its first failure before it counts. */
 export function allowsRetry({ facts }: RolloutContext): boolean {
   const { bands, policy } = facts.rollout
-  if (bands.small) return true
-  const first = bands.list[0]
-  if (first === undefined || policy.gate.failFast === 'off') return false
-  return Math.min(first.maxCanaries * PPM, bands.nodes * first.widthPpm) <= 4 * PPM
+  return bands.small || (policy.gate.failFast !== 'off' && isFailFastStage(bands, 1))
 }
 
 /**
  * A release command that fails on the first node is not retried: it counts as confirmed at once.
  */
-export function reportedTries({ input, facts }: RolloutContext, treatment: Treatment): number {
+export function reportedTries(context: RolloutContext, treatment: Treatment): number {
   const isFirst =
     treatment.cause === 'migration' &&
-    runsReleaseCommand(facts.rollout.policy) &&
-    !input.pool
-      .reporters(facts.hex)
-      .some(({ arm, live }) => arm === 'canary' && live.result === 'ok' && live.seq >= 2)
+    runsReleaseCommand(context.facts.rollout.policy) &&
+    !canariesOf(context).some(({ live }) => live.result === 'ok' && live.seq >= 2)
   return Math.max(isFirst ? 2 : 1, treatment.tries)
 }

@@ -6,7 +6,7 @@ import { stageLag } from '../../evidence/rollouts.ts'
 import { causeOfMark, type AnalysisMark } from '../../evidence/reports/analysis-mark.ts'
 import { checkpointsInBake } from '../../evidence/reports/rollout-evidence.ts'
 import { isPaced } from '../../records/authority/pace-extension.ts'
-import type { Cause, EvidenceBody, EvidenceDraft } from '../../records/evidence/types.ts'
+import type { Cause, EvidenceBody, EvidenceDraft, Outcome } from '../../records/evidence/types.ts'
 import { withdrawal } from '../../evidence/reports/reporter.ts'
 import { analysisOutcome, hasResourceHold, isAnalysing } from '../analysis/gate-input.ts'
 import { metricsOf } from '../plan/gate-extensions.ts'
@@ -101,8 +101,7 @@ function draftEnrolment(
   context: RolloutContext,
   { arm, stage, stratum, dataMask = 0 }: OwnEnrolment
 ): EvidenceDraft {
-  const body: EvidenceBody = { tag: 'enrol', enrol: { arm, stratum, dataMask } }
-  return draftEvidence(context, { stage, seq: 0, body })
+  return draftEvidence(context, stage, 0, { tag: 'enrol', enrol: { arm, stratum, dataMask } })
 }
 
 /** Whether a node would report on a stage, or be in reserve for it, if it enrolled now. */
@@ -140,13 +139,8 @@ function mayReport(context: RolloutContext, { arm, stage, position }: EnrolmentR
   if (!member || membership === null) return false
   if (rollout.excluded.has(toHex(nodeKey))) return false
   // Peers know only the certified tier, so a node delayed by a higher local tier is not counted.
-  return (
-    armOf(rollout.bands, stage, {
-      u,
-      population: populationOf(stratum),
-      lag: stageLag(rollout, membership)
-    }) === arm
-  )
+  const place = { u, population: populationOf(stratum), lag: stageLag(rollout, membership) }
+  return armOf(rollout.bands, stage, place) === arm
 }
 
 /** Builds the due outcomes for all of this node's enrolments in the rollout. */
@@ -157,7 +151,8 @@ export function reportOutcomes(context: RolloutContext, run: Run): EvidenceUpdat
   let next = run
   const evidence: EvidenceDraft[] = []
   run.enrolments.forEach((enrolled, i) => {
-    const update = enrolled.isFinished ? null : nextOutcome(context, next, enrolled)
+    const outcomeOf = enrolled.arm === 'canary' ? canaryOutcome : controlOutcome
+    const update = enrolled.isFinished ? null : outcomeOf(context, next, enrolled)
     if (update !== null) next = applyUpdate(next, i, update)
     const current = next.enrolments[i] ?? enrolled
     const called = callUp(context, next, current)
@@ -166,16 +161,6 @@ export function reportOutcomes(context: RolloutContext, run: Run): EvidenceUpdat
     evidence.push(...(called?.evidence ?? (current.isReporter ? (update?.evidence ?? []) : [])))
   })
   return { run: next, evidence }
-}
-
-function nextOutcome(
-  context: RolloutContext,
-  run: Run,
-  enrolled: OwnEnrolment
-): OutcomeUpdate | null {
-  return enrolled.arm === 'canary'
-    ? canaryOutcome(context, run, enrolled)
-    : controlOutcome(context, enrolled)
 }
 
 function applyUpdate(run: Run, i: number, update: OutcomeUpdate): Run {
@@ -221,31 +206,22 @@ function canaryOutcome(
   }
   const isOwn = treatment.resume === run.resume
   if (treatment.state === 'failed') {
-    return isOwn ? failedUpgradeOutcome(context, run, { enrolment: enrolled, treatment }) : null
+    return isOwn ? failedUpgradeOutcome(context, run, enrolled, treatment) : null
   }
   // After a resume, age counts from the new enrolment and earlier attempts are ignored.
   const sinceMs = isOwn ? treatment.startedMs : enrolled.enrolMs
   return checkpointOutcome(context, enrolled, { sinceMs, tries: isOwn ? treatment.tries : 0 })
 }
 
-function reserveFailure(
-  { reserve }: OwnEnrolment,
-  cause: Cause,
-  tries: number
-): Pick<OwnEnrolment, 'failed'> {
-  return reserve === true ? { failed: { cause, tries } } : {}
-}
-
 /** Allows one retry where a single node is decisive: small plans and first stages of up to four. */
 function failedUpgradeOutcome(
   context: RolloutContext,
   run: Run,
-  {
-    enrolment: enrolled,
-    treatment
-  }: { readonly enrolment: OwnEnrolment; readonly treatment: Treatment }
+  enrolled: OwnEnrolment,
+  treatment: Treatment
 ): OutcomeUpdate | null {
   const { input, facts } = context
+  const { cause } = treatment
   const tries = reportedTries(context, treatment)
   if (run.failedTries >= tries) return null
   const ownKey = toHex(input.self.nodeKey)
@@ -258,20 +234,19 @@ function failedUpgradeOutcome(
   const isFirst = tries === 1 && mayGoOn && enrolled.seq === 0 && allowsRetry(context)
   if (isFirst) {
     // An `ok` at checkpoint 0 is not a success. It means "one attempt failed, still alive".
-    const evidence = [
-      draftOutcome(context, enrolled, { seq: 1, result: 'ok', cause: treatment.cause, tries })
-    ]
+    const evidence = [draftOutcome(context, enrolled, { seq: 1, result: 'ok', cause, tries })]
     return { enrolment: { ...enrolled, seq: 1 }, evidence, run: memory }
   }
   const age = input.nowMs - treatment.startedMs
   const seq = Math.min(5, Math.max(enrolled.seq, checkpointsPassed(context, age)) + 1)
-  return {
-    ...recordFailure(context, enrolled, { seq, cause: treatment.cause, tries }),
-    run: memory
-  }
+  return { ...recordFailure(context, enrolled, { seq, cause, tries }), run: memory }
 }
 
-function controlOutcome(context: RolloutContext, enrolled: OwnEnrolment): OutcomeUpdate | null {
+function controlOutcome(
+  context: RolloutContext,
+  _: Run,
+  enrolled: OwnEnrolment
+): OutcomeUpdate | null {
   const { running } = context.input.node
   const hasSwitched = running !== null && toHex(running) === context.facts.hex
   if (hasSwitched || runsNewerRelease(context.input, context.facts))
@@ -351,10 +326,8 @@ function recordFailure(
   { seq, cause, tries }: { readonly seq: number; readonly cause: Cause; readonly tries: number }
 ): OutcomeUpdate {
   const evidence = [draftOutcome(context, enrolled, { seq, result: 'fail', cause, tries })]
-  return {
-    enrolment: { ...enrolled, seq, isFinished: true, ...reserveFailure(enrolled, cause, tries) },
-    evidence
-  }
+  const unpublished = enrolled.reserve === true ? { failed: { cause, tries } } : {}
+  return { enrolment: { ...enrolled, seq, isFinished: true, ...unpublished }, evidence }
 }
 
 function checkpointsPassed(context: RolloutContext, ageMs: number): number {
@@ -363,31 +336,26 @@ function checkpointsPassed(context: RolloutContext, ageMs: number): number {
   return count
 }
 
-function draftOutcome(
+export function draftOutcome(
   context: RolloutContext,
-  { arm, stage, stratum, dataMask = 0, metrics = [] }: OwnEnrolment,
-  options: {
-    readonly seq: number
-    readonly result: 'ok' | 'fail'
-    readonly cause: Cause
-    readonly tries: number
-  }
+  enrolled: Pick<OwnEnrolment, 'arm' | 'stage' | 'stratum' | 'dataMask' | 'metrics'>,
+  {
+    seq,
+    result,
+    cause,
+    tries
+  }: Pick<Outcome, 'result' | 'cause' | 'tries'> & { readonly seq: number }
 ): EvidenceDraft {
-  const { result, cause, tries, seq } = options
-  const body: EvidenceBody = {
-    tag: 'outcome',
-    outcome: { arm, stratum, dataMask, result, cause, tries, metrics }
-  }
-  return draftEvidence(context, { stage, seq, body })
+  const { arm, stage, stratum, dataMask = 0, metrics = [] } = enrolled
+  const outcome = { arm, stratum, dataMask, result, cause, tries, metrics }
+  return draftEvidence(context, stage, seq, { tag: 'outcome', outcome })
 }
 
 export function draftEvidence(
   { facts }: RolloutContext,
-  {
-    stage,
-    seq,
-    body
-  }: { readonly stage: number; readonly seq: number; readonly body: EvidenceBody }
+  stage: number,
+  seq: number,
+  body: EvidenceBody
 ): EvidenceDraft {
   const { id, resume } = facts.rollout
   return { subject: id.slice(0, 16), stage, interval: resume, seq, ttlS: 0, body }

@@ -32,10 +32,7 @@ export function reportVerdict(context: RolloutContext, run: Run): EvidenceUpdate
   const isInformed = run.isCatchingUp || (isSettled(context, run.seenMs) && isCovered(context, run))
   if (!isInformed) return unchanged
   const body: EvidenceBody = { tag: 'verdict', verdict: { word: due.word } }
-  return {
-    run: updated,
-    evidence: [draftEvidence(context, { stage: due.stage, seq: due.stage, body })]
-  }
+  return { run: updated, evidence: [draftEvidence(context, due.stage, due.stage, body)] }
 }
 
 function dueVerdict(

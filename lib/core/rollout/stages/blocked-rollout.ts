@@ -1,20 +1,20 @@
 /** Determines which nodes a rollout waits for, and whether a newer release should wait with it. */
 import { isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
-import { checkpointsInBake } from '../../evidence/reports/rollout-evidence.ts'
 import { equal } from '../../base/bytes.ts'
 import { HOUR } from '../../base/units.ts'
 import { requiresData } from '../analysis/gate-input.ts'
 import type { Run } from '../decide/memory.ts'
 import type { ReleaseFacts } from '../decide/release-facts.ts'
 import {
-  bandAt,
   checkpointMs,
   isSettled,
   suspensionReason,
-  type RolloutContext
+  type RolloutContext,
+  canariesOf,
+  isActive
 } from './context.ts'
 import { nodeNames } from './node-names.ts'
-import { haveTurnsPassed, nodesYetToUpgrade } from './presence.ts'
+import { haveTurnsPassed, nodesYetToUpgrade, stillBaking } from './presence.ts'
 import { resourceHolders } from './resource-hold.ts'
 import { finalReportsAwaited, reportDueMs, smallPlanProgress } from './small-plan-progress.ts'
 import { hasMissedTurn } from './small-plan-queue.ts'
@@ -46,8 +46,8 @@ export function yieldsTo(
   const hasFailedShadow = isFailureRare && failed > 0 && ok === 0
   if (run.phase === 'shadow')
     return hasFailedShadow || (!run.suspension && isShadowOverdue(context, run))
-  if (run.phase !== 'filling' && run.phase !== 'baking' && run.phase !== 'hold') return false
-  const canaries = input.pool.reporters(facts.hex).filter(({ arm }) => arm === 'canary')
+  if (!isActive(run)) return false
+  const canaries = canariesOf(context)
   const failures = canaries.filter(({ live }) => live.tries > 0)
   // Peers may have moved on before a retry succeeded.
   const hasBegun = queued.some(({ hex }) => input.pool.aggregate(hex).n > 0)
@@ -134,36 +134,24 @@ export function describeAwaited(context: RolloutContext, run: Run): string | nul
     const others = members.filter(({ key }) => !equal(key, input.self.nodeKey))
     return describe(others.filter(isHere), 'connect')
   }
-  const isActive = run.phase === 'filling' || run.phase === 'baking' || run.phase === 'hold'
-  if (!facts.rollout.bands.small && (isActive || run.phase === 'stalled')) {
+
+  if (!facts.rollout.bands.small && (isActive(run) || run.phase === 'stalled')) {
     const isFilling = run.bakeMs === null && !(run.solo && input.pool.aggregate(facts.hex).n > 0)
     const missing = (isFilling ? (nodesYetToUpgrade(context, run) ?? []) : []).filter(isHere)
     return (
       describe(missing, 'upgrade') ?? describe(stillBaking(context, run).filter(isHere), 'report')
     )
   }
-  if (!isActive) return null
+  if (!isActive(run)) return null
   const progress = smallPlanProgress(context, run)
   const { retrying, inFlight, required, waiting, silent, withdrawn, free } = progress
+  const next = required.length > 0 && run.phase !== 'hold' ? waiting.slice(0, free) : []
   return (
     describe(retrying, 'retry') ??
     describe(inFlight, 'report') ??
-    describe(
-      required.length > 0 && run.phase !== 'hold' ? waiting.slice(0, free) : [],
-      'upgrade'
-    ) ??
+    describe(next, 'upgrade') ??
     describe([...silent, ...finalReportsAwaited(context, progress)], 'report') ??
     describe(withdrawn, 'become able to run it') ??
     describe(waiting, 'upgrade')
   )
-}
-
-function stillBaking(context: RolloutContext, run: Run): readonly Reporter[] {
-  const { input, facts } = context
-  const lastSeq = checkpointsInBake(facts.rollout, bandAt(context, run.stage)?.bakeMs ?? 0)
-  return input.pool
-    .reporters(facts.hex)
-    .filter(({ arm, stage }) => arm === 'canary' && stage === run.stage)
-    .filter(({ live }) => live.result !== 'fail' && live.seq < lastSeq)
-    .filter((reporter) => !isWithdrawn(reporter))
 }

@@ -5,7 +5,7 @@
 import { isPaced } from '../../records/authority/pace-extension.ts'
 import { analysisSettings } from '../analysis/settings.ts'
 import type { Run } from '../decide/memory.ts'
-import { checkpointMs, isCovered, isSettled, type RolloutContext } from './context.ts'
+import { checkpointMs, type RolloutContext, isHaltConfirmed } from './context.ts'
 
 /**
  * Whether enough nodes failed twice, which rules out chance and outages. One suffices in a small
@@ -32,7 +32,7 @@ export function isBeyondChance(failed: number, upgraded: number): boolean {
  * time to confirm a regression, so this is checked for four hours.
  */
 export function haltIfFailedLate(context: RolloutContext, run: Run): Run {
-  const { input, facts, wakeup } = context
+  const { input, facts } = context
   const { policy, bands } = facts.rollout
   if (run.phase !== 'completed' || !isPaced(policy) || input.pool.isOpen) return run
   const { nowMs } = input
@@ -42,16 +42,11 @@ export function haltIfFailedLate(context: RolloutContext, run: Run): Run {
   // saw it has halted.
   const canDate = !run.isCatchingUp || input.pool.finalVerdicts(facts.hex).halted.length > 0
   const { x, n } = input.pool.aggregate(facts.hex)
-  if (
-    !canDate ||
-    !isWatched(context, run) ||
-    !(hasConfirmedFailures(context) || isBeyondChance(x, n))
-  ) {
-    return run.crossedMs === null ? run : { ...run, crossedMs: null }
-  }
+  const hasFailed =
+    canDate && isWatched(context, run) && (hasConfirmedFailures(context) || isBeyondChance(x, n))
+  if (!hasFailed) return run.crossedMs === null ? run : { ...run, crossedMs: null }
   const crossedMs = run.crossedMs ?? nowMs
-  const isOver = wakeup.reached(crossedMs + policy.gate.settleMs)
-  if (isOver && isSettled(context, crossedMs) && isCovered(context, run)) return halted
+  if (isHaltConfirmed(context, run, crossedMs)) return halted
   return run.crossedMs === null ? { ...run, crossedMs } : run
 }
 

@@ -1,8 +1,15 @@
 /** The context in which a rollout is evaluated, and the queries shared by all plan types. */
 import { equal, toHex } from '../../base/bytes.ts'
 import { PPM, SECOND } from '../../base/units.ts'
-import { armShares, noTiers, stageOf, populationOf, type Band } from '../../evidence/stage-bands.ts'
-import { drawPosition, type U64 } from '../../evidence/draws.ts'
+import {
+  armShares,
+  noTiers,
+  stageOf,
+  populationOf,
+  type Band,
+  type Bands
+} from '../../evidence/stage-bands.ts'
+import { drawPosition, type U64, jitterMs } from '../../evidence/draws.ts'
 import type { PoolMember } from '../../evidence/membership/pool-member.ts'
 import { compareOrder } from '../../trust/state/release-order.ts'
 import { countAssignedNodes } from './stage-size.ts'
@@ -24,6 +31,7 @@ import { defaultPolicy } from '../plan/defaults.ts'
 import { isPaced } from '../../records/authority/pace-extension.ts'
 import { anyPlatform } from '../../records/authority/platforms.ts'
 import { aloneness, hasMajority } from './liveness.ts'
+import type { Reporter } from '../../evidence/reports/reporter.ts'
 
 /** The earliest of the times a decision depends on, so that a node can sleep until then. */
 export class NextWakeup {
@@ -149,13 +157,9 @@ export function isCovered(context: RolloutContext, run: Run): boolean {
     // An empty stage may have been skipped before its controls enrolled.
     if (have === undefined || (isTiny && have.canaries === 0)) return isTiny
     const expected = Math.min(band.maxCanaries, (nodes * canariesPpm) / PPM)
+    const assigned = () => countAssignedNodes(input, rollout, band.stage) ?? expected
     return (
-      (isFilled(have.canaries, need, expected) ||
-        isFilled(
-          have.canaries,
-          need,
-          countAssignedNodes(input, rollout, band.stage) ?? expected
-        )) &&
+      (isFilled(have.canaries, need, expected) || isFilled(have.canaries, need, assigned())) &&
       isFilled(have.controls, need, Math.min(band.maxControls, (nodes * controlsPpm) / PPM))
     )
   })
@@ -167,14 +171,9 @@ function isFilled(have: number, needPpm: number, of: number): boolean {
   return have * PPM >= Math.floor(expected) * needPpm
 }
 
-export function authorityCheckInput({
-  trustState,
-  pool,
-  nowMs,
-  network,
-  self
-}: DecideInput): AuthorityCheckInput {
-  const { clockSkewMs } = network
+export function authorityCheckInput(input: DecideInput): AuthorityCheckInput {
+  const { trustState, pool, nowMs, self } = input
+  const { clockSkewMs } = input.network
   return { trustState, pool, nowMs, clockSkewMs, platform: self.platform, attest: self.attest ?? 0 }
 }
 
@@ -269,10 +268,8 @@ export function stageByWeight(context: RolloutContext): number {
 function stratumOf(context: RolloutContext): number {
   const { platforms, strata } = context.facts.rollout
   const { platform } = context.input.self
-  const platformIndex = Math.max(
-    0,
-    platforms.indexOf(platforms.includes(platform) ? platform : anyPlatform)
-  )
+  const listed = platforms.includes(platform) ? platform : anyPlatform
+  const platformIndex = Math.max(0, platforms.indexOf(listed))
   const label =
     strata.length === 0 ? 0 : 1 + firstMatchingSelector(strata, nodeLabels(context.input))
   return versionBefore(context) + 16 * Math.min(15, platformIndex * (strata.length + 1) + label)
@@ -331,4 +328,39 @@ export function haltRollsBack({ input, facts }: RolloutContext, haltStage: numbe
     return canaries * PPM <= policy.halt.undoUpToPpm * Math.max(1, policy.plan.members)
   }
   return exposedPpm(facts.rollout, haltStage) <= policy.halt.undoUpToPpm
+}
+
+/** The reporters that have upgraded, or were due to, in any stage. */
+export function canariesOf({ input, facts }: RolloutContext): readonly Reporter[] {
+  return input.pool.reporters(facts.hex).filter(({ arm }) => arm === 'canary')
+}
+
+/** Whether a stage is open: it fills, bakes or is held. */
+export function isActive({ phase }: Run): boolean {
+  return phase === 'filling' || phase === 'baking' || phase === 'hold'
+}
+
+/** The time of this node's turn in a stage that started here at `startMs`, after its jitter. */
+export function turnMs(context: RolloutContext, stage: number, startMs: number): number {
+  const { draw, policy } = context.facts.rollout
+  const bakeMs = bandAt(context, stage)?.bakeMs ?? checkpointMs(context, 1)
+  const windowMs = (bakeMs * policy.plan.jitter) / 1_000
+  return startMs + jitterMs({ draw, stage, nodeKey: context.input.self.nodeKey }, windowMs)
+}
+
+/** A subset of reports can mislead, so a halt needs synced and nearly complete evidence. */
+export function isHaltConfirmed(context: RolloutContext, run: Run, crossedMs: number): boolean {
+  const isOver = context.wakeup.reached(crossedMs + context.facts.rollout.policy.gate.settleMs)
+  return isOver && isSettled(context, crossedMs) && isCovered(context, run)
+}
+
+/** Stages with at most this many canaries halt at the second failure. */
+const failFastMax = 4
+
+export function isFailFastStage({ list, nodes }: Bands, stage: number): boolean {
+  const band = list[stage - 1]
+  return (
+    band !== undefined &&
+    Math.min(band.maxCanaries * PPM, nodes * band.widthPpm) <= failFastMax * PPM
+  )
 }

@@ -26,16 +26,14 @@ export function isExcludedFromArms(context: RolloutContext): boolean {
   return exclusionReason(context) !== null
 }
 
-/** The control enrolment whose restart is still pending. */
-function dueRestart({ enrolments }: Run): OwnEnrolment | undefined {
-  return enrolments.find(
-    ({ restarts, sinceMs, isFinished }) => restarts && sinceMs === undefined && !isFinished
-  )
+/** Whether a control has yet to restart its current version. */
+export function needsRestart({ restarts, sinceMs, isFinished }: OwnEnrolment): boolean {
+  return restarts === true && sinceMs === undefined && !isFinished
 }
 
 /** Whether a pending restart may begin. A suspension blocks it just as it blocks an upgrade. */
 export function mayRestartNow(context: RolloutContext, run: Run): boolean {
-  if (dueRestart(run) === undefined || run.suspension) return false
+  if (!run.enrolments.some(needsRestart) || run.suspension) return false
   return context.input.node.busy === null && suspensionReason(context) === null
 }
 
@@ -49,7 +47,7 @@ export function findRestartBlock(input: DecideInput): string | null {
   if (facts === null || run === undefined || rolloutStatus(input, facts) !== 'open')
     return noRollout
   const context = { input, facts, wakeup: new NextWakeup(input.nowMs) }
-  if (dueRestart(run) === undefined) return noRollout
+  if (!run.enrolments.some(needsRestart)) return noRollout
   return suspensionReason(context) ?? firstOperatorBlock(context)?.text ?? null
 }
 
@@ -59,7 +57,7 @@ const noRollout = 'no rollout requires the restart any more'
 export function armText(context: RolloutContext, run: Run): string {
   const reason = exclusionReason(context)
   if (reason !== null) return `; excluded from the comparison: ${reason}`
-  if (dueRestart(run) !== undefined) return '; control node, restart pending'
+  if (run.enrolments.some(needsRestart)) return '; control node, restart pending'
   const isDone = run.enrolments.some(({ restarts, sinceMs }) => restarts && sinceMs !== undefined)
   return isDone ? '; control node, restarted' : ''
 }

@@ -5,9 +5,9 @@ import type { Run } from '../decide/memory.ts'
 import { isSafeByMeasurement, mayEndBakeEarly } from './pace.ts'
 import { resourceReasons } from './resource-hold.ts'
 import { soloStallReason } from './solo-canary.ts'
-import { armsAt, bandAt, suspensionReason, type RolloutContext } from './context.ts'
-import { isWithdrawn } from '../../evidence/reports/reporter.ts'
-import { stageCounts } from './presence.ts'
+import { armsAt, bandAt, suspensionReason, type RolloutContext, canariesOf } from './context.ts'
+import { isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
+import { stageCounts, withdrawnNodes } from './presence.ts'
 import { hasMajority, isOffline } from './liveness.ts'
 import { lostCanaries } from './lost-canaries.ts'
 import type { Bytes } from '../../base/bytes.ts'
@@ -34,11 +34,9 @@ export function reasonsToWait(context: RolloutContext, run: Run): readonly strin
   const { canariesDone: done = 0, canaries = run.enrolledAtBake } =
     aggregate.stages[run.stage] ?? {}
   // Require 90 % of the nodes that were enrolled when the bake began and have not withdrawn.
-  const withdrawn = canaries < run.enrolledAtBake ? countWithdrawn(context, run) : 0
-  const expected = Math.min(
-    run.enrolledAtBake - withdrawn,
-    stageCounts(context, run)?.canaries ?? Infinity
-  )
+  const withdrawn = canaries < run.enrolledAtBake ? withdrawnNodes(context, run).length : 0
+  const present = stageCounts(context, run)?.canaries ?? Infinity
+  const expected = Math.min(run.enrolledAtBake - withdrawn, present)
   const need = Math.ceil((expected * 9) / 10)
   // Nodes on a broken release never wait for proof: staying is no safer.
   const needsProof = band?.population !== 1 && !isHoldExpired
@@ -73,23 +71,16 @@ export function awaitsOlderNode(context: RolloutContext, run: Run): boolean {
   if (rollout.reportersBeforeMs === Infinity) return false
   const isOlder = ({ key }: { readonly key: Bytes }): boolean =>
     (input.pool.memberOf(key)?.issuedMs ?? Infinity) < rollout.reportersBeforeMs
-  const older = input.pool
-    .reporters(facts.hex)
-    .filter((node) => node.arm === 'canary' && isOlder(node))
-  if (
-    older.some((node) => node.live.result === 'ok' && node.live.tries === 0 && !isWithdrawn(node))
-  )
-    return false
+
+  if (canariesOf(context).filter(isOlder).some(hasPassed)) return false
   const candidates = assignedNodes(input, rollout, run.stage) ?? channelMembers(input, rollout)
   return candidates.some(
     (node) => isOlder(node) && !node.heldBack && !isOffline(context, run, node)
   )
 }
 
-function countWithdrawn({ input, facts }: RolloutContext, { stage }: Run): number {
-  return input.pool
-    .reporters(facts.hex)
-    .filter((reporter) => reporter.stage === stage && isWithdrawn(reporter)).length
+function hasPassed(node: Reporter): boolean {
+  return node.live.result === 'ok' && node.live.tries === 0 && !isWithdrawn(node)
 }
 
 /** The share of the fleet exposed by the next stage, or by completing the last one, in ppm. */
@@ -115,11 +106,9 @@ export function evidenceToHold(context: RolloutContext, run: Run): readonly stri
   if (isOpenHoldOver(context, run)) return []
   const reasons: string[] = []
   if (run.held) reasons.push('treated nodes fail more often than controls')
-  const { ceilingLg } = evaluateGate(
-    context.input.pool.aggregate(context.facts.hex),
-    context.facts.rollout
-  )
-  if (ceilingLg >= thresholds(context.facts.rollout).ceiling) {
+  const { hex, rollout } = context.facts
+  const { ceilingLg } = evaluateGate(context.input.pool.aggregate(hex), rollout)
+  if (ceilingLg >= thresholds(rollout).ceiling) {
     reasons.push('the failure rate of treated nodes is above the hard ceiling')
   }
   return [...reasons, ...exceededStops(context)]

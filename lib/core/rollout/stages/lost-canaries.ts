@@ -1,7 +1,7 @@
 /** Judges the nodes that fell silent after they upgraded: the release may have taken them down. */
 import type { Reporter } from '../../evidence/reports/reporter.ts'
 import type { Run } from '../decide/memory.ts'
-import type { RolloutContext } from './context.ts'
+import { type RolloutContext, canariesOf } from './context.ts'
 import { livenessOf } from './liveness.ts'
 import { markOf } from '../../evidence/reports/analysis-mark.ts'
 import { hasSucceeded } from './small-plan-progress.ts'
@@ -12,11 +12,11 @@ import { hasSucceeded } from './small-plan-progress.ts'
  */
 export function lostCanaries(context: RolloutContext, run: Run): readonly Reporter[] {
   const { pool } = context.input
-  const { hex, rollout } = context.facts
+  const { rollout } = context.facts
   if (pool.presence.size === 0) return []
   const hasVanished = (node: Pick<Reporter, 'hex' | 'key'>): boolean =>
     livenessOf(context, run, node) === 'vanished'
-  const canaries = pool.reporters(hex).filter(({ arm }) => arm === 'canary')
+  const canaries = canariesOf(context)
   const lost = canaries.filter(hasVanished)
   if (lost.length < 2) return []
   const followers = [...pool.presence.values()].filter(({ subject }) => subject === rollout.subject)
@@ -27,9 +27,7 @@ export function lostCanaries(context: RolloutContext, run: Run): readonly Report
 
 /** Whether canary after canary has vanished, and the release has worked nowhere. */
 export function hasRepeatedSilence(context: RolloutContext, run: Run): boolean {
-  if (lostCanaries(context, run).length === 0) return false
-  const reporters = context.input.pool.reporters(context.facts.hex)
-  return !reporters.some((node) => node.arm === 'canary' && hasPassed(node))
+  return lostCanaries(context, run).length > 0 && !canariesOf(context).some(hasPassed)
 }
 
 /** In a stage, a measured pass can precede the checkpoint that counts as success. */

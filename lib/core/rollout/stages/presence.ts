@@ -3,7 +3,7 @@ import type { CensusMember } from '../../evidence/census/census-set.ts'
 import { isWithdrawn, type Reporter } from '../../evidence/reports/reporter.ts'
 import type { Run } from '../decide/memory.ts'
 import { channelMembers } from './channel-members.ts'
-import { bandAt, type RolloutContext } from './context.ts'
+import { bandAt, type RolloutContext, canariesOf } from './context.ts'
 import { assignedNodes, isCensusExact } from './stage-size.ts'
 import { hasMajority, isCensusOver, isGone, isOffline, livenessOf } from './liveness.ts'
 import { checkpointsInBake } from '../../evidence/reports/rollout-evidence.ts'
@@ -31,13 +31,12 @@ export function countOnlineNodes(context: RolloutContext, run: Run, stage: numbe
 
 /** The nodes of the current stage that have not enrolled, or null if they are unknown. */
 export function nodesYetToUpgrade(
-  { input, facts }: RolloutContext,
+  context: RolloutContext,
   { stage }: Run
 ): readonly CensusMember[] | null {
-  const assigned = assignedNodes(input, facts.rollout, stage)
+  const assigned = assignedNodes(context.input, context.facts.rollout, stage)
   if (assigned === null) return null
-  const canaries = input.pool.reporters(facts.hex).filter(({ arm }) => arm === 'canary')
-  const enrolled = new Set(canaries.map(({ hex }) => hex))
+  const enrolled = new Set(canariesOf(context).map(({ hex }) => hex))
   return assigned.filter(({ hex }) => !enrolled.has(hex))
 }
 
@@ -55,16 +54,22 @@ export function withdrawnNodes({ input, facts }: RolloutContext, run: Run): read
     .filter((reporter) => reporter.stage === run.stage && isWithdrawn(reporter))
 }
 
+/** The canaries of the current stage that have yet to report the last checkpoint of its bake. */
+export function stillBaking(context: RolloutContext, run: Run): readonly Reporter[] {
+  const lastSeq = checkpointsInBake(context.facts.rollout, bandAt(context, run.stage)?.bakeMs ?? 0)
+  return canariesOf(context)
+    .filter(
+      ({ stage, live }) => stage === run.stage && live.result !== 'fail' && live.seq < lastSeq
+    )
+    .filter((reporter) => !isWithdrawn(reporter))
+}
+
 /** The nodes of the current stage that left or vanished before they had a result. */
 export function departedNodes(context: RolloutContext, run: Run): readonly Reporter[] {
-  const { input, facts } = context
-  if (input.pool.presence.size === 0) return []
-  const lastSeq = checkpointsInBake(facts.rollout, bandAt(context, run.stage)?.bakeMs ?? 0)
-  return input.pool
-    .reporters(facts.hex)
-    .filter(({ arm, stage, live }) => arm === 'canary' && stage === run.stage && live.seq < lastSeq)
-    .filter((node) => node.live.result !== 'fail' && markOf(node.live) !== 'measured')
-    .filter((node) => !isWithdrawn(node) && isGone(livenessOf(context, run, node)))
+  if (context.input.pool.presence.size === 0) return []
+  return stillBaking(context, run).filter(
+    (node) => markOf(node.live) !== 'measured' && isGone(livenessOf(context, run, node))
+  )
 }
 
 /** The counts of the current stage, without the nodes that departed. */

@@ -2,7 +2,7 @@
 import { markOf } from '../../evidence/reports/analysis-mark.ts'
 import type { Reporter } from '../../evidence/reports/reporter.ts'
 import { toShortZ32 } from '../../trust/z32.ts'
-import type { RolloutContext } from './context.ts'
+import { type RolloutContext, canariesOf } from './context.ts'
 import { nodeNames } from './node-names.ts'
 
 /** A `widen` that only approves a stage does not accept what that stage has yet to show. */
@@ -19,9 +19,8 @@ export function resourceHolders(context: RolloutContext): readonly Reporter[] {
   const { hex } = context.facts
   const { held, n } = pool.aggregate(hex)
   if (held === 0 || pool.isOpen) return []
-  const holders = pool
-    .reporters(hex)
-    .filter(({ arm, live, conflict }) => arm === 'canary' && !conflict && markOf(live) === 'held')
+  const holders = canariesOf(context)
+    .filter(({ live, conflict }) => !conflict && markOf(live) === 'held')
     .filter(({ stage }) => !isResourceHoldOverridden(context, stage))
   return holders.length > Math.floor(n / 100) ? holders : []
 }

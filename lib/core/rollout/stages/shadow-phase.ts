@@ -3,7 +3,6 @@ import { toHex } from '../../base/bytes.ts'
 import { PPM } from '../../base/units.ts'
 import type { ShadowSummary } from '../../evidence/preflight/shadow-results.ts'
 import type { Rollout } from '../../evidence/rollouts.ts'
-import type { EvidenceDraft } from '../../records/evidence/types.ts'
 import type { Run } from '../decide/memory.ts'
 import { countOnlineNodes, isStageEmpty } from './presence.ts'
 import { hasSucceeded } from './small-plan-progress.ts'
@@ -13,8 +12,10 @@ import {
   rolloutPosition,
   suspensionReason,
   type RolloutContext,
-  type RolloutPosition
+  type RolloutPosition,
+  canariesOf
 } from './context.ts'
+import { draftOutcome, type EvidenceUpdate } from '../reporting/own-evidence.ts'
 
 /** With at least this many operators, failures must come from two different ones. */
 const operatorsMin = 5
@@ -49,7 +50,7 @@ export function hasFailedShadows(context: RolloutContext): boolean {
   const { input, facts } = context
   const results = input.pool.shadows(facts.hex)
   if (results.failed === 0 || results.ok > 0) return isFailed(context, results)
-  const canaries = input.pool.reporters(facts.hex).filter(({ arm }) => arm === 'canary')
+  const canaries = canariesOf(context)
   const failed = canaries.some(hasSucceeded) ? [] : canaries.filter(({ live }) => live.tries > 0)
   return isFailed(context, { ...results, failed: results.failed + failed.length })
 }
@@ -114,13 +115,10 @@ export function shadowTicks({ bands, policy }: Pick<Rollout, 'bands' | 'policy'>
 }
 
 /** Reports this node's shadow result, once per resume. */
-export function reportShadow(
-  context: RolloutContext,
-  run: Run
-): { readonly run: Run; readonly evidence: readonly EvidenceDraft[] } {
+export function reportShadow(context: RolloutContext, run: Run): EvidenceUpdate {
   const { input, facts } = context
   const found = input.node.shadowed ?? null
-  const { id, resume } = facts.rollout
+
   const isOwn = found !== null && toHex(found.release) === facts.hex && found.resume === run.resume
   if (!isOwn || run.isShadowReported === true) return { run, evidence: [] }
   const updated = { ...run, isShadowReported: true }
@@ -128,20 +126,10 @@ export function reportShadow(
   if (!input.self.member || !input.pool.lacksShadow(facts.hex, u))
     return { run: updated, evidence: [] }
   const { result, cause } = found
-  const outcome = {
-    arm: 'canary',
-    stratum,
-    dataMask: 0,
-    result,
-    cause,
-    tries: 0,
-    metrics: []
-  } as const
-  const body = { tag: 'outcome', outcome } as const
-  const subject = id.slice(0, 16)
+  const outcome = { seq: 1, result, cause, tries: 0 }
   return {
     run: updated,
-    evidence: [{ subject, stage: 0, interval: resume, seq: 1, ttlS: 0, body }]
+    evidence: [draftOutcome(context, { arm: 'canary', stage: 0, stratum }, outcome)]
   }
 }
 

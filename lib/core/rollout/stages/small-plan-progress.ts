@@ -16,6 +16,7 @@ import { channelReleases } from '../decide/release-facts.ts'
 import { channelMembers } from './channel-members.ts'
 import { checkpointMs, type RolloutContext } from './context.ts'
 import { isCensusOver, isOffline, isGone, livenessOf } from './liveness.ts'
+import { cached } from '../decide/memoize.ts'
 
 type ReporterState = 'good' | 'inFlight' | 'retrying' | 'failed' | 'silent' | 'withdrawn' | 'gone'
 
@@ -186,24 +187,21 @@ function upgradeOrder(
   members: readonly CensusMember[]
 ): readonly CensusMember[] {
   const { rollout } = facts
-  const byRollout = cache.get(members) ?? new Map<string, readonly CensusMember[]>()
-  cache.set(members, byRollout)
-  const cached = byRollout.get(rollout.hex)
-  if (cached !== undefined) return cached
   const { seed } = rollout.draw
-  const order = members
-    .map((member) => ({
-      member,
-      u: drawPosition(seed, member.key),
-      late: orderGroup(input.pool, rollout, member.key)
-    }))
-    .toSorted(
-      (a, b) =>
-        a.late - b.late || (a.u < b.u ? -1 : a.u > b.u ? 1 : a.member.hex < b.member.hex ? -1 : 1)
-    )
-    .map(({ member }) => member)
-  byRollout.set(rollout.hex, order)
-  return order
+  const byRollout = cached(cache, members, () => new Map())
+  return cached(byRollout, rollout.hex, () =>
+    members
+      .map((member) => ({
+        member,
+        u: drawPosition(seed, member.key),
+        late: orderGroup(input.pool, rollout, member.key)
+      }))
+      .toSorted(
+        (a, b) =>
+          a.late - b.late || (a.u < b.u ? -1 : a.u > b.u ? 1 : a.member.hex < b.member.hex ? -1 : 1)
+      )
+      .map(({ member }) => member)
+  )
 }
 
 function orderGroup(pool: PoolView, rollout: Rollout, key: Bytes): number {

@@ -16,13 +16,12 @@ import {
 } from './small-plan-progress.ts'
 import {
   checkpointMs,
-  isCovered,
   isSettled,
   suspensionReason,
   type RolloutContext,
-  mayStart
+  mayStart,
+  isHaltConfirmed
 } from './context.ts'
-import { isShortLived } from '../decide/short-lived.ts'
 import type { Run } from '../decide/memory.ts'
 import { hasRepeatedSilence, lostCanaries } from './lost-canaries.ts'
 
@@ -81,7 +80,7 @@ export function isSmallPlanTurn(context: RolloutContext, run: Run): boolean {
   const lapsedMs = run.lapsedMs ?? null
   if (lapsedMs !== null && !wakeup.reached(lapsedMs + checkpointMs(context, 1))) return false
   const { settleMs } = facts.rollout.policy.gate
-  const hasWaited = isShortLived(input.self) || wakeup.reached(run.nextMs + settleMs)
+  const hasWaited = input.self.shortLived === true || wakeup.reached(run.nextMs + settleMs)
   return hasWaited && isSettled(context, run.nextMs) && input.self.member
 }
 
@@ -108,13 +107,8 @@ function stepActive(context: RolloutContext, run: Run): Run {
     return { ...run, phase: 'stalled', nextMs: null }
   const silent = progress.silent.length + lostCanaries(context, run).length
   const isSilent = silent > (run.doubled ? progress.members : 1)
-  if (
-    run.suspension ||
-    isSilent ||
-    hasFailed ||
-    isHeld ||
-    hasHaltEvidence(context, run, progress)
-  ) {
+  const isBlocked = isSilent || hasFailed || isHeld
+  if (run.suspension || isBlocked || hasHaltEvidence(context, run, progress)) {
     // Suspended time does not count towards the hold.
     const since = run.suspension ? null : (run.heldSinceMs ?? nowMs)
     const onHold: Run =
@@ -203,11 +197,6 @@ function isCompleted(context: RolloutContext, progress: SmallPlanProgress): bool
   if (isReportAwaited || finalReportsAwaited(context, progress).length > 0) return false
   // A node that has just started knows only itself, so require synced evidence.
   return isSettled(context, Math.max(...good.map(({ receivedMs }) => receivedMs)))
-}
-
-function isHaltConfirmed(context: RolloutContext, run: Run, crossedMs: number): boolean {
-  const isOver = context.wakeup.reached(crossedMs + context.facts.rollout.policy.gate.settleMs)
-  return isOver && isSettled(context, crossedMs) && isCovered(context, run)
 }
 
 function confirmHalt(context: RolloutContext, run: Run): Run {

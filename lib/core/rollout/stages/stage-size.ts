@@ -3,6 +3,7 @@ import { drawPosition } from '../../evidence/draws.ts'
 import { stageLag, type Rollout } from '../../evidence/rollouts.ts'
 import { censusMax, type CensusMember } from '../../evidence/census/census-set.ts'
 import { channelMembers, type MembersInput } from './channel-members.ts'
+import { cached } from '../decide/memoize.ts'
 
 /**
  * Counts the nodes actually assigned to a stage's canary arm, or returns null if the census is
@@ -33,19 +34,15 @@ export function assignedNodes(
   const members = channelMembers(input, rollout)
   if (pool.members(nowMs).length >= censusMax || rollout.bands.list[stage - 1]?.population === 1)
     return null
-  const byStage = cache.get(members) ?? new Map<string, readonly CensusMember[]>()
-  cache.set(members, byStage)
-  const key = `${rollout.hex} ${stage}`
-  const cached = byStage.get(key)
-  if (cached !== undefined) return cached
-  const assigned = members.filter((member) => {
-    const membership = pool.memberOf(member.key)
-    const lag = membership === null ? 0 : stageLag(rollout, membership)
-    const u = drawPosition(rollout.draw.seed, member.key)
-    return armOf(rollout.bands, stage, { u, population: 0, lag }) === 'canary'
-  })
-  byStage.set(key, assigned)
-  return assigned
+  const byStage = cached(cache, members, () => new Map())
+  return cached(byStage, `${rollout.hex} ${stage}`, () =>
+    members.filter((member) => {
+      const membership = pool.memberOf(member.key)
+      const lag = membership === null ? 0 : stageLag(rollout, membership)
+      const u = drawPosition(rollout.draw.seed, member.key)
+      return armOf(rollout.bands, stage, { u, population: 0, lag }) === 'canary'
+    })
+  )
 }
 
 const cache = new WeakMap<readonly CensusMember[], Map<string, readonly CensusMember[]>>()

@@ -1,8 +1,7 @@
 /** The state machine of staged plans: each stage fills, bakes, and then widens, holds or halts. */
 import { unreachable } from '../../base/assert.ts'
 import { MINUTE, PPM } from '../../base/units.ts'
-import type { Band, Bands } from '../../evidence/stage-bands.ts'
-import { jitterMs } from '../../evidence/draws.ts'
+import type { Band } from '../../evidence/stage-bands.ts'
 import { runsReleaseCommand } from '../../records/authority/pace-extension.ts'
 import { awaitsAnalyses } from '../analysis/gate-input.ts'
 import { holdLg, thresholds, evaluateGate } from '../gate/evaluate.ts'
@@ -31,11 +30,13 @@ import {
   bandAt,
   checkpointMs,
   isCovered,
-  isSettled,
   suspensionReason,
   tinyNodes,
   mayStart,
-  type RolloutContext
+  type RolloutContext,
+  isHaltConfirmed,
+  canariesOf,
+  isFailFastStage
 } from './context.ts'
 import { hasMajority } from './liveness.ts'
 import { hasConfirmedFailures } from './confirmed-failures.ts'
@@ -152,14 +153,12 @@ function leaveFilling(context: RolloutContext, run: Run): Run {
   const minCanaries = isReduced
     ? Math.min(band.minCanaries, canaryQuota(band.maxCanaries, (nodes * canariesPpm) / PPM))
     : band.minCanaries
-  if (
-    !run.solo &&
-    !isStageAbandoned(context, run) &&
-    canaries >= effectiveQuota(context, run, { minCanaries, canaries }) &&
+  const mayBake = !run.solo && !isStageAbandoned(context, run)
+  const isFilled =
+    mayBake &&
+    canaries >= effectiveQuota(context, run, minCanaries, canaries) &&
     controls >= controlsQuota(context, run, band)
-  ) {
-    return { ...run, phase: 'baking', bakeMs: nowMs, enrolledAtBake: canaries }
-  }
+  if (isFilled) return { ...run, phase: 'baking', bakeMs: nowMs, enrolledAtBake: canaries }
   if (run.suspension) return run
   if (soloStallReason(context, run) !== null) return { ...run, phase: 'stalled' }
   if (canaries === 0 && maySkip(context, run, band)) {
@@ -175,8 +174,7 @@ function leaveFilling(context: RolloutContext, run: Run): Run {
     return followMajority(context, run)
   }
   const isHalfFilled =
-    !run.solo &&
-    !isStageAbandoned(context, run) &&
+    mayBake &&
     canaries * 2 >= minCanaries &&
     controls * 2 >= band.minControls &&
     aggregate.failed === 0
@@ -225,7 +223,8 @@ function controlsQuota(context: RolloutContext, run: Run, { minControls }: Band)
 function effectiveQuota(
   context: RolloutContext,
   run: Run,
-  { minCanaries, canaries }: { readonly minCanaries: number; readonly canaries: number }
+  minCanaries: number,
+  canaries: number
 ): number {
   if (canaries >= minCanaries) return minCanaries
   const drawn =
@@ -249,7 +248,7 @@ function leaveBaking(context: RolloutContext, run: Run): Run {
   const hard = evidenceToHold(context, run)
   const isBaked =
     mayEndBakeEarly(context, run) ||
-    wakeup.reached(run.bakeMs + effectiveBakeMs(context, run, band) * run.bakeTimes)
+    wakeup.reached(run.bakeMs + effectiveBakeMs(context, run, band.bakeMs) * run.bakeTimes)
   const soft = isBaked ? reasonsToWait(context, run) : []
   if (!isHeld && hard.length === 0 && soft.length === 0) {
     const baking: Run = run.phase === 'hold' ? { ...run, phase: 'baking', heldSinceMs: null } : run
@@ -272,30 +271,17 @@ function leaveBaking(context: RolloutContext, run: Run): Run {
   const hasNoFailures = hard.length === 0 && input.pool.aggregate(facts.hex).failed === 0
   const next = bandAt(context, run.stage + 1)
   // A small sample cannot pass the safety test. Continue if nothing failed, otherwise stall.
-  if (
-    hasNoFailures &&
-    next?.approve === 0 &&
-    isSmallSample(context) &&
-    !awaitsOlderNode(context, run)
-  ) {
+  const isSmallSample = facts.rollout.bands.nodes < smallSampleNodes
+  if (hasNoFailures && next?.approve === 0 && isSmallSample && !awaitsOlderNode(context, run))
     return { ...startStage(run, run.stage + 1, input.nowMs), bakeTimes: 2 }
-  }
   return { ...onHold, phase: 'stalled' }
 }
 
 /** The first non-empty stage bakes at least as long as stage 1, which tiers may leave empty. */
-function effectiveBakeMs(
-  { input, facts }: RolloutContext,
-  { stage }: Run,
-  { bakeMs }: Band
-): number {
+function effectiveBakeMs({ input, facts }: RolloutContext, { stage }: Run, bakeMs: number): number {
   const { stages } = input.pool.aggregate(facts.hex)
   const isFirst = stages.slice(0, stage).every((counts) => counts.canaries === 0)
   return isFirst ? Math.max(bakeMs, facts.rollout.bands.list[0]?.bakeMs ?? 0) : bakeMs
-}
-
-function isSmallSample({ facts }: RolloutContext): boolean {
-  return facts.rollout.bands.nodes < smallSampleNodes
 }
 
 /** A node that was offline jumps to the stage reported by the majority of voters. */
@@ -320,7 +306,6 @@ function haltWhileStalled(context: RolloutContext, run: Run): Run | null {
   return isComplete ? { ...run, phase: 'pending-halt', crossedMs: input.nowMs } : null
 }
 
-/** A subset of reports can mislead, so halt only on synced, nearly complete evidence. */
 function confirmHalt(context: RolloutContext, run: Run): Run {
   const { input, facts, wakeup } = context
   const { nowMs } = input
@@ -330,27 +315,11 @@ function confirmHalt(context: RolloutContext, run: Run): Run {
     return { ...run, phase: 'hold', crossedMs: null, heldSinceMs: nowMs, held: true }
   }
   const { settleMs } = facts.rollout.policy.gate
-  const isOver = wakeup.reached(crossedMs + settleMs)
-  if (isOver && isSettled(context, crossedMs) && isCovered(context, run)) {
-    return { ...run, phase: 'halted' }
-  }
+  if (isHaltConfirmed(context, run, crossedMs)) return { ...run, phase: 'halted' }
   const bakeMs = bandAt(context, run.stage)?.bakeMs ?? 0
   const timeoutMs = Math.max(bakeMs, 4 * settleMs)
   return wakeup.reached(crossedMs + timeoutMs) ? { ...run, phase: 'stalled' } : run
 }
-
-/** The time of this node's turn: the local start of the stage plus its jitter delay. */
-export function turnMs({ input, facts }: RolloutContext, run: Run, stage: number): number {
-  const { draw, policy } = facts.rollout
-  const bakeMs =
-    facts.rollout.bands.list[stage - 1]?.bakeMs ??
-    checkpointMs({ input, facts } as RolloutContext, 1)
-  const windowMs = (bakeMs * policy.plan.jitter) / 1_000
-  return run.startMs + jitterMs({ draw, stage, nodeKey: input.self.nodeKey }, windowMs)
-}
-
-/** Stages with at most this many canaries halt at the second failure. */
-const failFastMax = 4
 
 /** Whether the evidence calls for a halt. `confirmHalt` then checks that it is complete. */
 function hasHaltEvidence(context: RolloutContext, run: Run): boolean {
@@ -374,13 +343,9 @@ function hasFailedEverywhere(context: RolloutContext, run: Run): boolean {
   return failedAttempts(context, () => true) >= 2
 }
 
-function failedAttempts(
-  { input, facts }: RolloutContext,
-  isCounted: (stage: number) => boolean
-): number {
-  return input.pool
-    .reporters(facts.hex)
-    .filter(({ arm, stage }) => arm === 'canary' && isCounted(stage))
+function failedAttempts(context: RolloutContext, isCounted: (stage: number) => boolean): number {
+  return canariesOf(context)
+    .filter(({ stage }) => isCounted(stage))
     .reduce((sum, { live }) => sum + live.tries, 0)
 }
 
@@ -393,12 +358,4 @@ function failFast(context: RolloutContext): boolean {
   if (policy.gate.failFast === 'off') return false
   const isTiny = (stage: number) => isFailFastStage(bands, stage)
   return isTiny(1) && failedAttempts(context, isTiny) >= 2
-}
-
-function isFailFastStage({ list, nodes }: Bands, stage: number): boolean {
-  const band = list[stage - 1]
-  return (
-    band !== undefined &&
-    Math.min(band.maxCanaries * PPM, nodes * band.widthPpm) <= failFastMax * PPM
-  )
 }

@@ -1,5 +1,5 @@
 /** Determines whether it is this node's turn to upgrade in a live rollout. */
-import { equal, toHex, type Bytes } from '../../base/bytes.ts'
+import { toHex, type Bytes } from '../../base/bytes.ts'
 import { PPM } from '../../base/units.ts'
 import { jitterDraw, type U64 } from '../../evidence/draws.ts'
 import type { Aggregate } from '../../evidence/reports/aggregator.ts'
@@ -8,7 +8,10 @@ import {
   checkpointMs,
   stageByWeight,
   type RolloutContext,
-  type RolloutPosition
+  type RolloutPosition,
+  canariesOf,
+  isActive,
+  turnMs
 } from './context.ts'
 import {
   describeQuietPeriod,
@@ -22,9 +25,10 @@ import { haveTurnsPassed } from './presence.ts'
 import { isSmallPlanTurn, smallReasons } from './small-plan.ts'
 import { smallPlanProgress } from './small-plan-progress.ts'
 import { evidenceToHold } from './hold-reasons.ts'
-import { turnMs } from './staged-plan.ts'
 import type { Run } from '../decide/memory.ts'
 import { withdrawal } from '../../evidence/reports/reporter.ts'
+import { cached } from '../decide/memoize.ts'
+import { includesId } from '../decide/input.ts'
 
 /** It is the node's turn when the first three fields are true. */
 export interface Turn {
@@ -43,21 +47,23 @@ export interface Turn {
   readonly isAllowedUnderHold: boolean
 }
 
-const manualText = () => 'applied manually, out of turn; its reports are not counted'
+export const manualText = 'applied manually, out of turn; its reports are not counted'
+
+/** The turn of a node that installs outside the stages, and so does not report. */
+export function uncountedTurn(text: string, isJitterOver: boolean): Turn {
+  return {
+    isAdmitted: true,
+    isSoloWaitOver: true,
+    isJitterOver,
+    text: () => text,
+    isCounted: false,
+    isAllowedUnderHold: false
+  }
+}
 
 export function evaluateTurn(context: RolloutContext, run: Run, position: RolloutPosition): Turn {
   const { input, facts } = context
-  if ((input.self.appliedNow ?? []).some((id) => equal(id, facts.id))) {
-    const text = manualText
-    return {
-      isAdmitted: true,
-      isSoloWaitOver: true,
-      isJitterOver: true,
-      text,
-      isCounted: false,
-      isAllowedUnderHold: false
-    }
-  }
+  if (includesId(facts.id, input.self.appliedNow)) return uncountedTurn(manualText, true)
   return facts.rollout.bands.small ? smallTurn(context, run) : stagedTurn(context, run, position)
 }
 
@@ -136,8 +142,7 @@ function stagedTurn(context: RolloutContext, run: Run, position: RolloutPosition
     isDelayed(context, run)
       ? withAwaited(context, run, positionText(context, run, position))
       : positionText(context, run, position)
-  const isOpen = run.phase === 'filling' || run.phase === 'baking' || run.phase === 'hold'
-  const isAdmitted = isOpen && stage !== null && stage <= run.stage
+  const isAdmitted = isActive(run) && stage !== null && stage <= run.stage
   // Jitter applies only in the node's own stage or the one its weight allows, not to late nodes.
   const isOwn = stage === run.stage
   const hasJitter = isOwn || stageByWeight(context) === run.stage
@@ -146,7 +151,7 @@ function stagedTurn(context: RolloutContext, run: Run, position: RolloutPosition
   const waits = isLater && isReportNeeded(context, run, position)
   const opened = waits ? { ...run, startMs: effectiveStartMs(context, run) } : run
   const isJitterOver =
-    isAdmitted && (!hasJitter || context.wakeup.reached(turnMs(context, opened, run.stage)))
+    isAdmitted && (!hasJitter || context.wakeup.reached(turnMs(context, run.stage, opened.startMs)))
   const isSoloWaitOver = !run.solo || isSoloTurn(context, run, u)
   const isCounted = isOwn && !run.isCatchingUp && !isInQuietPeriod(context, run)
   const isAllowedUnderHold = isCounted && isJitterOver && mayUpgradeUnderHold(context, run)
@@ -204,28 +209,16 @@ interface Switched {
 /** The latest enrolment time and the largest jitter draw among a stage's canaries. */
 function lastSwitched(context: RolloutContext, stage: number): Switched | null {
   const aggregate = context.input.pool.aggregate(context.facts.hex)
-  const byStage = cache.get(aggregate) ?? new Map<number, Switched | null>()
-  cache.set(aggregate, byStage)
-  const cached = byStage.get(stage)
-  if (cached !== undefined) return cached
-  const last = context.input.pool
-    .reporters(context.facts.hex)
-    .filter((reporter) => reporter.arm === 'canary' && reporter.stage === stage)
-    .map((reporter): Switched => ({
-      receivedMs: reporter.receivedMs,
-      delay: delayOf(context, stage, reporter.key)
-    }))
-    .reduce<Switched | null>(mergeLatest, null)
-  byStage.set(stage, last)
-  return last
-}
-
-function mergeLatest(a: Switched | null, b: Switched): Switched {
-  if (a === null) return b
-  return {
-    receivedMs: Math.max(a.receivedMs, b.receivedMs),
-    delay: a.delay > b.delay ? a.delay : b.delay
-  }
+  const byStage = cached(cache, aggregate, () => new Map())
+  return cached(byStage, stage, () => {
+    const canaries = canariesOf(context).filter((reporter) => reporter.stage === stage)
+    if (canaries.length === 0) return null
+    const delays = canaries.map(({ key }) => delayOf(context, stage, key))
+    return {
+      receivedMs: Math.max(...canaries.map(({ receivedMs }) => receivedMs)),
+      delay: delays.reduce((a, b) => (a > b ? a : b))
+    }
+  })
 }
 
 const cache = new WeakMap<Aggregate, Map<number, Switched | null>>()

@@ -1,6 +1,6 @@
 /** Keeps the last regression in traffic, which the next release's analysis would replace. */
 import { alloc } from '../../../core/base/bytes.ts'
-import { isOtaError } from '../../../core/base/errors.ts'
+import { isOtaError, orNull } from '../../../core/base/errors.ts'
 import type { Disk } from '../../../core/base/ports.ts'
 import {
   decodeFailureReport,
@@ -34,11 +34,8 @@ export async function readLastRegression(
   disk: Disk,
   home: string
 ): Promise<ReportedFailure | null> {
-  try {
+  return await orNull(async () => {
     const bytes = await disk.read(pathIn(home))
     return bytes && (decodeFailureReport(bytes).failures[0] ?? null)
-  } catch (error) {
-    if (!isOtaError(error)) throw error
-    return null
-  }
+  })
 }

@@ -1,5 +1,4 @@
 import type { Code } from '../../../core/base/error-codes.ts'
-import type { Clock } from '../../../core/base/ports.ts'
 import { HOUR } from '../../../core/base/units.ts'
 import { isClockOff } from '../../../core/rollout/decide/authority-checks.ts'
 import type { EraFacts } from '../../../core/rollout/decide/input.ts'
@@ -10,16 +9,17 @@ import { dateText, eraPlans, type EraPlan } from '../../../core/rollout/eras/pla
 import { eraBacking, eraBitsOf } from '../../../core/rollout/eras/census-bits.ts'
 import type { GuardResult } from '../release-guards.ts'
 import type { CutoverExecutor } from '../cutover-executor.ts'
-import type { NodeDeps } from '../dependencies.ts'
+import type { NodeDeps, NodePorts } from '../dependencies.ts'
 import type { FailStopQueue } from '../fail-stop-queue.ts'
 import type { EventPublisher } from '../event-publisher.ts'
 import type { EraView } from '../status/views.ts'
 import { erasNote } from '../journal-notes.ts'
 import type { IneligibleRelease } from '../operator/overrides.ts'
 import type { EraMemory } from '../../../core/rollout/eras/memory.ts'
+import { isUp } from '../../../core/cutover/step-builder.ts'
 
 export interface EraControllerDeps {
-  readonly clock: Clock
+  readonly ports: NodePorts
   readonly services: Pick<NodeDeps, 'authority' | 'deployer' | 'pool' | 'gossip' | 'eras'>
   readonly queue: FailStopQueue
   readonly executor: CutoverExecutor
@@ -125,7 +125,7 @@ export class EraController {
 
   /** Persists changes, notifies the app, then stops it if necessary. Must run on the queue. */
   async reconcile(): Promise<void> {
-    const { clock, services, queue, nowMs, onChange } = this.#deps
+    const { ports, services, queue, nowMs, onChange } = this.#deps
     const { trustState } = services.authority
     const before = this.#states
     const plans = trustState.trust === null ? null : eraPlans(trustState)
@@ -150,7 +150,7 @@ export class EraController {
     this.#cancelTimer()
     const waitMs = Math.min(maxIntervalMs, Math.max(1, (step.untilMs ?? Infinity) - nowMs()))
     if (step.untilMs === null && !step.countsOn) return
-    this.#cancelTimer = clock.after(step.countsOn ? counterPollMs : waitMs, () => {
+    this.#cancelTimer = ports.clock.after(step.countsOn ? counterPollMs : waitMs, () => {
       queue.push(async () => {
         const last = this.#states
         await this.reconcile()
@@ -254,10 +254,9 @@ export class EraController {
       events.publish('over', { code: 'ERA_UNSUPPORTED' })
     }
     this.#isStopped = installed !== undefined
-    const status = slots[live]?.status
-    const isUp = status !== undefined && status !== 'down' && status !== 'ending'
+
     const isSame = releases.join() === suspended.join()
-    if (isSame && !(installed !== undefined && isUp)) return
+    if (isSame && !(installed !== undefined && isUp(slots[live]?.status))) return
     // Let the handover finish; its last step triggers another reconcile.
     if (op !== null && ['cutover', 'back', 'committed'].includes(op.state)) return
     await executor.step({ tag: 'suspend', releases })

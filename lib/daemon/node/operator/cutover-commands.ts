@@ -5,23 +5,35 @@ import { OtaError } from '../../../core/base/errors.ts'
 import type { Bytes } from '../../../core/base/bytes.ts'
 import { toZ32 } from '../../../core/trust/z32.ts'
 import type { Code } from '../../../core/base/error-codes.ts'
-import { assertNotSuspended } from '../eras/ports.ts'
 import type { CutoverExecutor } from '../cutover-executor.ts'
 import type { FailStopQueue } from '../fail-stop-queue.ts'
 import { isNotifyOnly, type NodeSnapshot } from '../status/snapshot.ts'
 import { explainRelease } from '../status/why.ts'
 import type { ConditionView, WhyView } from '../status/views.ts'
-import type { RollbackOptions, RollbackResult, ApplyOptions, ApplyResult } from './command-types.ts'
 import type { OperatorSettings } from './operator-settings.ts'
+import type { ApplyOptions } from './overrides.ts'
 
 type Executor = Pick<CutoverExecutor, 'state' | 'dispatch'>
+
+/** `to`: the expected previous release. `acceptLoss`: allow leaving newer data behind. */
+export interface RollbackOptions {
+  readonly to?: string | null
+  readonly acceptLoss?: boolean
+}
+
+/** The z32 ids of both releases, and the state generation left behind, if any. */
+export interface RollbackResult {
+  readonly from: string
+  readonly to: string
+  readonly leaves: string | null
+}
 
 /** Rolls back to the previous version, or throws an error explaining why it cannot. */
 export async function rollBack(
   executor: Executor,
   { to = null, acceptLoss = false }: RollbackOptions
 ): Promise<RollbackResult> {
-  const { pointer, noRollbackTo } = executor.state
+  const { pointer, noRollbackTo, suspended } = executor.state
   const prev = pointer?.prev ?? null
   if (pointer === null || prev === null) {
     throw new OtaError('ROLLBACK_REFUSED', 'there is no previous version to roll back to')
@@ -31,7 +43,10 @@ export async function rollBack(
     const hint = `the previous one is ${prev.release.slice(0, 8)}`
     throw new OtaError('ROLLBACK_REFUSED', text, { hint })
   }
-  assertNotSuspended(executor.state, prev.release)
+  if (suspended.includes(prev.release)) {
+    const text = 'the previous version does not support an era that is in force'
+    throw new OtaError('ERA_UNSUPPORTED', text)
+  }
   if (noRollbackTo.includes(prev.release)) {
     throw new OtaError('ROLLBACK_REFUSED', 'the previous version is below a floor')
   }
@@ -81,6 +96,12 @@ export async function clearQuarantine(executor: Executor, release: string): Prom
   }
   await executor.dispatch({ tag: 'clear', release: name })
   return name
+}
+
+/** The approved release, and a description of what it still waits for. */
+export interface ApplyResult {
+  readonly release: string
+  readonly waits: string | null
 }
 
 interface ApplyDeps {
@@ -148,10 +169,7 @@ const waivedConditions = {
 } as const satisfies Record<string, readonly string[]>
 
 /** Describes what an approved release still waits for; null if it starts once downloaded. */
-function remainingWait(
-  explanation: WhyView,
-  options: { readonly now: boolean; readonly skipWindow: boolean }
-): string | null {
+function remainingWait(explanation: WhyView, options: ApplyOptions): string | null {
   const waived: readonly string[] = [
     ...waivedConditions.always,
     ...(options.now ? waivedConditions.now : []),

@@ -1,7 +1,6 @@
 import { OtaError } from '../../../core/base/errors.ts'
 import { normalizeLine } from '../../../core/base/user-text.ts'
-
-type Labels = Readonly<Record<string, string>>
+import type { Labels } from '../../../core/rollout/plan/selector.ts'
 
 const labelsMax = 32
 const namePattern = /^[a-z0-9][a-z0-9._-]{0,31}$/

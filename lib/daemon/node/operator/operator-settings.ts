@@ -8,18 +8,20 @@ import {
   toggleEntry,
   holdEndMs,
   type IneligibleRelease,
-  type OperatorOverrides
+  type OperatorOverrides,
+  type HoldOptions,
+  type ApplyOptions
 } from './overrides.ts'
 import { updateLabels } from './labels.ts'
 import { overridesNote } from '../journal-notes.ts'
+import type { Labels } from '../../../core/rollout/plan/selector.ts'
 
 export interface OperatorSettingsDeps {
-  readonly deployer: Pick<NodeDeps['deployer'], 'notes' | 'note'>
+  readonly services: Pick<NodeDeps, 'deployer' | 'explainIneligible'>
   readonly queue: FailStopQueue
   readonly executor: CutoverExecutor
   readonly events: EventPublisher
-  /** Describes the unmet requirements of a release that was found ineligible. */
-  readonly explainIneligible: (release: string) => Promise<string>
+
   readonly onChange: () => void
 }
 
@@ -35,7 +37,7 @@ export class OperatorSettings {
 
   constructor(deps: OperatorSettingsDeps) {
     this.#deps = deps
-    this.#overrides = overridesNote.read(deps.deployer.notes)
+    this.#overrides = overridesNote.read(deps.services.deployer.notes)
     deps.events.onEvent((event, facts) => this.#onEvent(event, facts))
   }
 
@@ -66,10 +68,7 @@ export class OperatorSettings {
   }
 
   /** Blocks upgrades until `untilMs` (null: until `unhold`). Returns whether anything changed. */
-  async hold(requested: {
-    readonly untilMs: number | null
-    readonly reason: string
-  }): Promise<boolean> {
+  async hold(requested: HoldOptions): Promise<boolean> {
     const { executor, queue } = this.#deps
     return await queue.add(async () => {
       const before = this.#overrides
@@ -106,10 +105,7 @@ export class OperatorSettings {
   }
 
   /** Records the `now` and `skipWindow` options of `apply`. */
-  async recordApply(
-    release: string,
-    options: { readonly now: boolean; readonly skipWindow: boolean }
-  ): Promise<void> {
+  async recordApply(release: string, options: ApplyOptions): Promise<void> {
     await this.#change((overrides) => ({
       ...overrides,
       now: options.now ? toggleEntry(overrides.now, release, true) : overrides.now,
@@ -120,9 +116,7 @@ export class OperatorSettings {
   }
 
   /** Sets labels; an empty value removes one. Throws `USAGE`. */
-  async label(
-    updates: Readonly<Record<string, string>>
-  ): Promise<Readonly<Record<string, string>>> {
+  async label(updates: Labels): Promise<Labels> {
     const labels = updateLabels(this.#overrides.labels, updates)
     await this.#change((overrides) => ({ ...overrides, labels }))
     return labels
@@ -140,7 +134,7 @@ export class OperatorSettings {
     if (overrides === this.#overrides) return false
     const text = overridesNote.encode(overrides)
     if (text === overridesNote.encode(this.#overrides)) return false
-    await this.#deps.deployer.note(overridesNote.key, text)
+    await this.#deps.services.deployer.note(overridesNote.key, text)
     this.#overrides = overrides
     return true
   }
@@ -150,11 +144,11 @@ export class OperatorSettings {
     const { release, reason } = facts
     if (event !== 'report' || reason !== 'not-eligible' || typeof release !== 'string') return
     if (this.#unfit.some((entry) => entry.release === release)) return
-    const { queue, explainIneligible, onChange } = this.#deps
+    const { queue, services, onChange } = this.#deps
     const text = 'this machine does not meet the requirements in its ota.json'
     this.#unfit = [...this.#unfit, { release, text }]
     queue.push(async () => {
-      const details = await explainIneligible(release)
+      const details = (await services.explainIneligible?.(release)) ?? ''
       const others = this.#unfit.filter((entry) => entry.release !== release)
       this.#unfit = [...others, { release, text: details === '' ? text : details }]
       onChange()

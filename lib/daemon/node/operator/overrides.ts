@@ -4,10 +4,21 @@ import { fromZ32 } from '../../../core/trust/z32.ts'
 import type { NodeOptions } from '../dependencies.ts'
 import type { OperatorPolicy } from '../../../core/rollout/decide/input.ts'
 
+/** The expiry of a hold (null: none) and the operator's reason. */
+export interface HoldOptions {
+  readonly untilMs: number | null
+  readonly reason: string
+}
+
+export interface ApplyOptions {
+  readonly now: boolean
+  readonly skipWindow: boolean
+}
+
 /** The operator's overrides, stored as a journal note so that they survive restarts. */
 export interface OperatorOverrides {
   /** The hold's expiry and reason. `CutoverState.held` says whether it is active. */
-  readonly hold: { readonly untilMs: number | null; readonly reason: string } | null
+  readonly hold: HoldOptions | null
   /** A z32 release id, as are the entries of the lists below. */
   readonly pinned: string | null
   readonly skipped: readonly string[]
@@ -59,7 +70,7 @@ export function buildOperatorPolicy(
 ): OperatorPolicy {
   return {
     windows: options.windows ?? [],
-    zone: options.zone ?? noZone,
+    zone: options.zone ?? (() => null),
     urgentWaits: options.urgentWaits ?? false,
     skipWindow: decodeIds(overrides.skipWindow),
     consent: options.consent ?? 'none',
@@ -76,9 +87,4 @@ export function decodeIds(names: readonly string[]): readonly Bytes[] {
 /** When the active hold expires; null if it is indefinite or there is none. */
 export function holdEndMs({ held }: CutoverState, { hold }: OperatorOverrides): number | null {
   return held ? (hold?.untilMs ?? null) : null
-}
-
-/** Fallback without time zone data, which leaves zoned windows closed. */
-function noZone(): null {
-  return null
 }

@@ -224,9 +224,9 @@ function conditionCodes(snapshot: NodeSnapshot): readonly Code[] {
   }
   const phase = decision?.view.phase
   if (phase === 'halted' || phase === 'pending-halt') codes.push('HALTED')
-  const scheduledRollback = rollbackView(snapshot)
-  if (scheduledRollback !== null && scheduledRollback.why !== 'operator') codes.push('HALTED')
-  const { release } = decision?.view ?? { release: null }
+  const rollback = rollbackView(snapshot)
+  if (rollback !== null && rollback.why !== 'operator') codes.push('HALTED')
+  const release = decision?.view.release ?? null
   const isOpen = phase !== 'completed' && phase !== 'ended' && phase !== 'none'
   if (release !== null && isOpen) {
     const isPaused = refusals(trustState, release).paused.length > 0
@@ -254,11 +254,8 @@ function rollbackView({ state, decision, authorityInput }: NodeSnapshot): Rollba
     return { release: op.release, why: op.reason, atMs: authorityInput.nowMs }
   }
   if (scheduledRollback !== null && scheduledRollback.release === pointer?.release) {
-    return {
-      release: scheduledRollback.release,
-      why: scheduledRollback.why,
-      atMs: scheduledRollback.atMs
-    }
+    const { release, why, atMs } = scheduledRollback
+    return { release, why, atMs }
   }
   const act = decision?.act
   if (act?.tag !== 'rollback' || toZ32(act.release) !== pointer?.release) return null

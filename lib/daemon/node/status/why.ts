@@ -1,8 +1,8 @@
 import { equal, toHex, type Bytes } from '../../../core/base/bytes.ts'
-import { isOtaError } from '../../../core/base/errors.ts'
+import { orNull } from '../../../core/base/errors.ts'
 import { PPM, SECOND } from '../../../core/base/units.ts'
 import { drawPosition } from '../../../core/evidence/draws.ts'
-import { reasonCode } from '../../../core/cutover/failure-reasons.ts'
+import { reasonCode, describeFailureReason } from '../../../core/cutover/failure-reasons.ts'
 import type { Op } from '../../../core/cutover/state.ts'
 import {
   runAuthorityChecks,
@@ -20,9 +20,8 @@ import { drawProof } from '../../../core/trust/queries/draw-proof.ts'
 import { queuedView, queueText } from './queued-release.ts'
 import type { NodeSnapshot } from './snapshot.ts'
 import type { ConditionView, FetchView, PositionView, WhyView } from './views.ts'
-import type { CheckOutcome } from '../../../core/rollout/decide/check-outcome.ts'
 import { artifactsFor } from '../../../core/records/authority/platforms.ts'
-import { describeFailureReason } from '../../../core/cutover/failure-descriptions.ts'
+import { includesId } from '../../../core/rollout/decide/input.ts'
 
 /**
  * Builds the result of `ota-node why`, by default for the next release. For any other release, only
@@ -61,14 +60,11 @@ export function explainRelease(snapshot: NodeSnapshot, requested: Bytes | null):
   }
 }
 
-function hintFor(snapshot: NodeSnapshot, first: ConditionView | null): Pick<WhyView, 'hint'> {
+function hintFor({ gossip }: NodeSnapshot, first: ConditionView | null): Pick<WhyView, 'hint'> {
   if (first?.code === 'TRUST_UNSETTLED') return { hint: checkpointHint }
-  return isWaitingWithoutPeers(snapshot, first) ? { hint: applyHint } : {}
-}
-
-/** A node without peers may wait for its turn forever. */
-function isWaitingWithoutPeers({ gossip }: NodeSnapshot, first: ConditionView | null): boolean {
-  return gossip.peers().length === 0 && first !== null && turnConditions.includes(first.id)
+  // A node without peers may wait for its turn forever.
+  const isStuck = gossip.peers().length === 0 && first !== null && turnConditions.includes(first.id)
+  return isStuck ? { hint: applyHint } : {}
 }
 
 const turnConditions = ['queue', 'place', 'shadow', 'gate', 'jitter']
@@ -182,16 +178,6 @@ function runningText(label: string, conditions: readonly ConditionView[]): strin
     : `${label}, which stays; reinstalling needs more signatures: ${unmet.text}`
 }
 
-/** Null while a draw signer's value is missing and the order is undetermined. */
-function seedOf(known: KnownRelease): Bytes | null {
-  try {
-    return releaseSeed(known)
-  } catch (error) {
-    if (isOtaError(error, 'DRAW_INCOMPLETE')) return null
-    throw error
-  }
-}
-
 /**
  * This node's rollout position and its proof: the draw values determine the seed, and the seed and
  * node key determine the position.
@@ -200,7 +186,8 @@ function positionView(
   { authorityInput, options }: NodeSnapshot,
   known: KnownRelease
 ): PositionView | null {
-  const seed = seedOf(known)
+  // The order is undetermined while a draw signer's value is missing.
+  const seed = orNull(() => releaseSeed(known), 'DRAW_INCOMPLETE')
   if (seed === null) return null
   const u = drawPosition(seed, options.pair.key)
   const proof = drawProof(authorityInput.trustState, known)
@@ -210,16 +197,15 @@ function positionView(
     seed: toHex(seed),
     nodeKey: toZ32(options.pair.key),
     proof:
-      proof === null
-        ? null
-        : proof.named.map(({ label, key, value, index, path, root }) => ({
-            label,
-            key: toZ32(key),
-            value: toHex(value),
-            index,
-            path: path.map(toHex),
-            root: toHex(root)
-          }))
+      proof &&
+      proof.named.map(({ label, key, value, index, path, root }) => ({
+        label,
+        key: toZ32(key),
+        value: toHex(value),
+        index,
+        path: path.map(toHex),
+        root: toHex(root)
+      }))
   }
 }
 
@@ -230,17 +216,11 @@ function staticConditions(
 ): readonly ConditionView[] {
   if (known === null) return []
   const { authorityInput, decision, options, state } = snapshot
-  const halted = decision?.halted.some((other) => equal(other, known.id)) ?? false
+  const halted = includesId(known.id, decision?.halted)
   const context = { first: state.pointer === null, halted }
-  const results = runAuthorityChecks(
-    authorityInput,
-    releaseAuthorization(authorityInput.trustState, known),
-    context
-  )
-  const condition = (id: AuthorityCheckId): ConditionView => ({
-    id,
-    ...(results[id] satisfies CheckOutcome)
-  })
+  const authorization = releaseAuthorization(authorityInput.trustState, known)
+  const results = runAuthorityChecks(authorityInput, authorization, context)
+  const condition = (id: AuthorityCheckId): ConditionView => ({ id, ...results[id] })
   const offered = known.body.artifacts.map(({ platform }) => platform)
   const isOffered = artifactsFor(known.body.artifacts, options.platform).length > 0
   return [
@@ -285,11 +265,8 @@ function barrierConditions(
 function requirementsCondition({ unfit }: NodeSnapshot, { id }: KnownRelease): ConditionView {
   const name = toZ32(id)
   const found = unfit.find(({ release }) => release === name)
-  return {
-    id: 'requirements',
-    ok: found === undefined,
-    text: found?.text ?? 'no known unmet requirements'
-  }
+  const text = found?.text ?? 'no known unmet requirements'
+  return { id: 'requirements', ok: found === undefined, text }
 }
 
 function operatorConditions(
@@ -314,11 +291,8 @@ function orderCondition(
   const running =
     state.pointer && findHeldRelease(authorityInput.trustState, fromZ32(state.pointer.release))
   const isOlder = running ? compareOrder(known.body, running.body) < 0 : false
-  return {
-    id: 'order',
-    ok: !isOlder,
-    text: isOlder ? 'older than the running release' : 'not older'
-  }
+  const text = isOlder ? 'older than the running release' : 'not older'
+  return { id: 'order', ok: !isOlder, text }
 }
 
 function quarantineCondition({ state }: NodeSnapshot, { id }: KnownRelease): ConditionView {

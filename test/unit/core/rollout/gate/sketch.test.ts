@@ -17,6 +17,10 @@ function randomSketch(
   return { sketch, values: values.toSorted((a, b) => a - b) }
 }
 
+function valueAt(sketch: Sketch, quantile: number): number {
+  return Math.floor(2 ** (Number(sketch.quantileLg(quantile)) / 2 ** 32)) - 1
+}
+
 test('quantiles lie within two per cent, and two halves merge to the same sketch', (t) => {
   const { sketch, values } = randomSketch(5_000, 1)
   const halves = [new Sketch(), new Sketch()]
@@ -24,7 +28,7 @@ test('quantiles lie within two per cent, and two halves merge to the same sketch
   halves[0]!.merge(halves[1]!)
   for (const quantile of [500, 900, 950, 990]) {
     const exact = values[Math.floor((values.length * quantile) / 1_000)]!
-    const estimate = sketch.quantile(quantile)!
+    const estimate = valueAt(sketch, quantile)
     t.ok(Math.abs(estimate / exact - 1) < 0.021, `p${quantile / 10}: ${estimate} for ${exact}`)
     t.is(halves[0]!.quantileLg(quantile), sketch.quantileLg(quantile))
   }
@@ -48,10 +52,10 @@ test('too few baseline samples exclude a metric; no new samples count as worst',
   t.is(bucketOf(few, enough, options), undefined)
   t.is(bucketOf(enough, new Sketch(), options), null)
   t.is(bucketOf(enough, enough, options), 0)
-  t.is(new Sketch().quantile(500), null)
+  t.is(new Sketch().quantileLg(500), null)
   for (const bad of [NaN, -1, 1.5, Infinity])
     await t.exception(() => new Sketch().add(bad), /whole number/)
   const zeros = new Sketch()
   zeros.add(0)
-  t.is(zeros.quantile(500), 0, 'a metric that is always zero has a quantile')
+  t.is(valueAt(zeros, 500), 0, 'a metric that is always zero has a quantile')
 })
