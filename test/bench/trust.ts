@@ -7,7 +7,13 @@ import { decodeStatement, type Statement } from '../../lib/core/records/authorit
 import type { TrustState } from '../../lib/core/trust/state/trust-state.ts'
 import { emptyTrustState } from '../../lib/core/trust/state/derive-state.ts'
 import { admit } from '../../lib/core/trust/intake/admit.ts'
-import { foundNetwork, makeRelease, signRelease, testNowMs, wire } from '../support/statements.ts'
+import {
+  foundNetwork,
+  makeRelease,
+  signRelease,
+  testNowMs,
+  wire
+} from '../support/core/statements.ts'
 
 /**
  * Compares statement admission with raw signature verification.

@@ -4,7 +4,7 @@ import type { ChildProcess } from 'node:child_process'
 import type { NodeStatus } from '../../lib/daemon/status/node-status.ts'
 import { start, stop } from './processes.ts'
 import { reservePort } from '../support/ports.ts'
-import { readStatus } from '../support/running-node.ts'
+import { readStatus } from '../support/daemon/running-node.ts'
 
 export interface Member {
   readonly index: number

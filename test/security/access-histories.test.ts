@@ -4,7 +4,7 @@
  */
 import test from 'brittle'
 import { errorMessage } from '../../lib/core/base/errors.ts'
-import { AccessHistory } from '../support/access-history.ts'
+import { AccessHistory } from '../support/core/access-history.ts'
 import { useFastKeyDerivation } from '../support/cli/in-process-cli.ts'
 import { PrivateTeam } from '../support/cli/private-team.ts'
 

@@ -23,7 +23,7 @@ import {
   prose,
   writeTree,
   type Packed
-} from '../support/artifact/trees.ts'
+} from '../support/core/artifact/trees.ts'
 import { codeOf } from '../support/error-code.ts'
 
 type ManifestEntry = readonly [type: number, path: string, body?: string]

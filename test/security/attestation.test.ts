@@ -4,7 +4,7 @@ import { toHex } from '../../lib/core/base/bytes.ts'
 import { DAY, HOUR } from '../../lib/core/base/units.ts'
 import { Pool } from '../../lib/core/evidence/pool.ts'
 import type { Evidence } from '../../lib/core/records/evidence/types.ts'
-import { attest, trustStateWith, forged, applyStatement } from '../support/role-evidence.ts'
+import { attest, trustStateWith, forged, applyStatement } from '../support/core/role-evidence.ts'
 import {
   foundNetwork,
   idOf,
@@ -17,7 +17,7 @@ import {
   signRelease,
   signTrust,
   testNowMs
-} from '../support/statements.ts'
+} from '../support/core/statements.ts'
 
 // Builders 11 to 15 share an organisation; 16 and 17 each have their own.
 const organisations = { 11: 'acme', 12: 'acme', 13: 'acme', 14: 'acme', 15: 'acme', 16: 'bolt' }

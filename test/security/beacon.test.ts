@@ -5,7 +5,7 @@ import { DAY, HOUR, MINUTE } from '../../lib/core/base/units.ts'
 import { Pool } from '../../lib/core/evidence/pool.ts'
 import type { Evidence } from '../../lib/core/records/evidence/types.ts'
 import { authorityDigest } from '../../lib/core/trust/queries/state-digest.ts'
-import { beacon, trustStateWith, forged, applyStatement } from '../support/role-evidence.ts'
+import { beacon, trustStateWith, forged, applyStatement } from '../support/core/role-evidence.ts'
 import {
   foundNetwork,
   idOf,
@@ -17,7 +17,7 @@ import {
   signRelease,
   signTrust,
   testNowMs
-} from '../support/statements.ts'
+} from '../support/core/statements.ts'
 
 // Signers 21 to 23 have the beacon role.
 const beacons = { members: [21, 22, 23] }

@@ -5,7 +5,7 @@ import { DAY, HOUR, MINUTE } from '../../lib/core/base/units.ts'
 import { Pool } from '../../lib/core/evidence/pool.ts'
 import type { Statement } from '../../lib/core/records/authority/statement.ts'
 import type { Evidence } from '../../lib/core/records/evidence/types.ts'
-import { trustStateWith, brake, forged, applyStatement } from '../support/role-evidence.ts'
+import { trustStateWith, brake, forged, applyStatement } from '../support/core/role-evidence.ts'
 import {
   foundNetwork,
   idOf,
@@ -18,7 +18,7 @@ import {
   signRelease,
   signTrust,
   testNowMs
-} from '../support/statements.ts'
+} from '../support/core/statements.ts'
 
 // Any one of signers 1 to 3 can brake.
 const network = foundNetwork()

@@ -5,10 +5,10 @@ import { HOUR, MINUTE } from '../../lib/core/base/units.ts'
 import type { Control } from '../../lib/core/records/authority/control.ts'
 import type { Policy } from '../../lib/core/records/authority/policy.ts'
 import type { Statement } from '../../lib/core/records/authority/statement.ts'
-import { quickPlan, stagesOf } from '../support/rollout/quick-plan.ts'
+import { quickPlan, stagesOf } from '../support/core/rollout/quick-plan.ts'
 import { toZ32 } from '../../lib/core/trust/z32.ts'
-import type { NodeHarness } from '../support/node/node-harness.ts'
-import { TestFleet } from '../support/rollout/test-fleet.ts'
+import type { NodeHarness } from '../support/daemon/node-harness.ts'
+import { SimulatedFleet } from '../support/core/rollout/simulated-fleet.ts'
 import {
   headUnder,
   idOfStatement,
@@ -18,8 +18,8 @@ import {
   signed,
   signTrust,
   testNowMs
-} from '../support/statements.ts'
-import { network, release, runningNode } from '../support/node/upgraded-node.ts'
+} from '../support/core/statements.ts'
+import { network, release, runningNode } from '../support/daemon/upgraded-node.ts'
 
 const first = release(1)
 const second = release(2)
@@ -159,8 +159,8 @@ function stages(nodes: number, overrides: object = {}): Policy {
   return quickPlan(nodes, { stages: stagesOf([25, 50, 100], '10m'), ...overrides })
 }
 
-function createFleet(overrides: object = {}): { fleet: TestFleet; next: Bytes } {
-  const fleet = new TestFleet({ nodes: 100, latencyMs: 5_000 })
+function createFleet(overrides: object = {}): { fleet: SimulatedFleet; next: Bytes } {
+  const fleet = new SimulatedFleet({ nodes: 100, latencyMs: 5_000 })
   fleet.installFirst(stages(100), MINUTE)
   const next = fleet.release(2, stages(100, overrides))
   const isBaking = () => fleet.nodes.every(({ decision }) => decision?.view.phase === 'baking')
@@ -190,7 +190,7 @@ test('S64 a halt rolls back healthy nodes only while few are exposed', (t) => {
   }
 })
 
-const stageOf = (fleet: TestFleet) => fleet.nodes[0]?.decision?.view.stage
+const stageOf = (fleet: SimulatedFleet) => fleet.nodes[0]?.decision?.view.stage
 
 test('S66 a widen skips waiting, never the first bake', (t) => {
   const { fleet, next } = createFleet()

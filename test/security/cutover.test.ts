@@ -14,7 +14,7 @@ import {
   type HostBehavior,
   installed,
   upgrade
-} from '../support/cutover/simulated-host.ts'
+} from '../support/core/cutover/simulated-host.ts'
 
 const plans: readonly HostBehavior[] = [
   {},

@@ -3,7 +3,7 @@ import test from 'brittle'
 import { alloc, concat, toHex, type Bytes } from '../../lib/core/base/bytes.ts'
 import type { Statement } from '../../lib/core/records/authority/statement.ts'
 import { admit } from '../../lib/core/trust/intake/admit.ts'
-import { nodeOf, verdictText } from '../support/authority.ts'
+import { nodeOf, verdictText } from '../support/core/authority.ts'
 import {
   entryOf,
   foundNetwork,
@@ -14,7 +14,7 @@ import {
   testNowMs,
   unsigned,
   wire
-} from '../support/statements.ts'
+} from '../support/core/statements.ts'
 
 const network = foundNetwork()
 

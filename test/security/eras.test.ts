@@ -16,7 +16,7 @@ import { eraReadiness, type EraReport } from '../../lib/core/rollout/eras/fleet-
 import type { Backing } from '../../lib/core/rollout/eras/lock-in.ts'
 import { noEras, stepEras, type EraPhase } from '../../lib/core/rollout/eras/state-machine.ts'
 import { eraPlans, type EraPlan } from '../../lib/core/rollout/eras/plans.ts'
-import { nodeOf } from '../support/authority.ts'
+import { nodeOf } from '../support/core/authority.ts'
 import {
   foundNetwork,
   headUnder,
@@ -24,7 +24,7 @@ import {
   makeTrust,
   signEra,
   testNowMs
-} from '../support/statements.ts'
+} from '../support/core/statements.ts'
 import type { EraMemory } from '../../lib/core/rollout/eras/memory.ts'
 import { codeOf } from '../support/error-code.ts'
 

@@ -20,9 +20,9 @@ import { buildAnchor, proofAt, deriveSeed } from '../../lib/core/trust/draw.ts'
 import { sign } from '../../lib/core/trust/keys.ts'
 import { verifyMembership } from '../../lib/core/trust/membership.ts'
 import { SlotRegistry } from '../../lib/core/trust/slot-registry.ts'
-import { TestFleet } from '../support/rollout/test-fleet.ts'
-import { nodeOf, verdictText } from '../support/authority.ts'
-import { MemoryDisk } from '../support/memory-disk.ts'
+import { SimulatedFleet } from '../support/core/rollout/simulated-fleet.ts'
+import { nodeOf, verdictText } from '../support/core/authority.ts'
+import { MemoryDisk } from '../support/core/memory-disk.ts'
 import {
   drawEntry,
   foundNetwork,
@@ -41,13 +41,13 @@ import {
   signTrust,
   testNowMs,
   unsigned
-} from '../support/statements.ts'
+} from '../support/core/statements.ts'
 
 const network = foundNetwork()
 
 test('S46 a new node installs the newest completed release, or else the first release', (t) => {
   const { policy } = readPolicyFile({ plan: 'small' }, { nodes: 3 })
-  const fleet = new TestFleet({ nodes: 3 })
+  const fleet = new SimulatedFleet({ nodes: 3 })
   const first = fleet.release(1, policy)
   const taken = (): Bytes | null | undefined => {
     const fresh = fleet.addNode()
@@ -69,7 +69,7 @@ test('S46 a new node installs the newest completed release, or else the first re
 
 test('S46 without verdicts a release completes a week after its minimum duration', (t) => {
   const { policy } = readPolicyFile({ plan: 'short' }, { nodes: 400 })
-  const fleet = new TestFleet({ nodes: 1, open: true })
+  const fleet = new SimulatedFleet({ nodes: 1, open: true })
   const first = fleet.release(1, policy)
   fleet.nowMs += 30 * DAY
   const second = fleet.release(2, policy)

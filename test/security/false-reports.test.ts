@@ -21,7 +21,7 @@ import {
   makeRelease,
   signRelease,
   testNowMs
-} from '../support/statements.ts'
+} from '../support/core/statements.ts'
 
 // Evidence is added directly to a pool, without gossip.
 const network = foundNetwork()

@@ -7,9 +7,9 @@ import { feedJunkBlocksMax } from '../../lib/core/base/limits.ts'
 import { KIB, MIB } from '../../lib/core/base/units.ts'
 import { feedKey } from '../../lib/net/feed/core-manager.ts'
 import type { FeedAlarm } from '../../lib/net/feed/signer-feeds/feed-reader.ts'
-import { rogue } from '../support/feed/rogue-feed.ts'
-import { link, openStore, signer, type TestStore } from '../support/feed/stores.ts'
-import { DrivenClock } from '../support/net/clocks.ts'
+import { rogue } from '../support/net/feed/rogue-feed.ts'
+import { link, openStore, signer, type TestStore } from '../support/net/feed/stores.ts'
+import { DrivenClock } from '../support/clocks.ts'
 import { until } from '../support/wait.ts'
 
 const feed: Bytes = feedKey(signer(1).key)

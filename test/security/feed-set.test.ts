@@ -7,8 +7,8 @@ import type { FeedAlarm } from '../../lib/net/feed/signer-feeds/feed-reader.ts'
 import type { ReleaseStore } from '../../lib/net/feed/release-store.ts'
 import { toZ32 } from '../../lib/core/trust/z32.ts'
 import { refusals } from '../../lib/core/trust/queries/release-permission.ts'
-import { rogue } from '../support/feed/rogue-feed.ts'
-import { link, openStore, signer, type TestStore } from '../support/feed/stores.ts'
+import { rogue } from '../support/net/feed/rogue-feed.ts'
+import { link, openStore, signer, type TestStore } from '../support/net/feed/stores.ts'
 import {
   actNetwork,
   actNode,
@@ -18,7 +18,7 @@ import {
   type ActNode
 } from '../support/net/signer-evidence.ts'
 import type { NodeOptions } from '../support/net/test-network.ts'
-import { person, testNowMs } from '../support/statements.ts'
+import { person, testNowMs } from '../support/core/statements.ts'
 import { waitFor } from '../support/wait.ts'
 
 /** A node with gossip and a store, connected as in the daemon. */

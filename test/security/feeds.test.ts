@@ -6,10 +6,10 @@ import { fromText, toHex, toText, type Bytes } from '../../lib/core/base/bytes.t
 import { feedJunkBlocksMax } from '../../lib/core/base/limits.ts'
 import type { Clock } from '../../lib/core/base/ports.ts'
 import { MIB } from '../../lib/core/base/units.ts'
-import { rogue, type Rogue } from '../support/feed/rogue-feed.ts'
+import { rogue, type Rogue } from '../support/net/feed/rogue-feed.ts'
 import { toZ32 } from '../../lib/core/trust/z32.ts'
-import { link, openStore, signer, type TestStore } from '../support/feed/stores.ts'
-import { DrivenClock } from '../support/net/clocks.ts'
+import { link, openStore, signer, type TestStore } from '../support/net/feed/stores.ts'
+import { DrivenClock } from '../support/clocks.ts'
 import { until } from '../support/wait.ts'
 
 interface Reader extends TestStore {

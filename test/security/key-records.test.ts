@@ -20,7 +20,7 @@ import { deriveReaderPair } from '../../lib/core/trust/private/readers.ts'
 import { openRelease } from '../../lib/core/trust/private/release-keys.ts'
 import { openSealed, sealToSigners } from '../../lib/core/trust/private/signer-box.ts'
 import { authorityDigest } from '../../lib/core/trust/queries/state-digest.ts'
-import { nodeOf, verdictText, type TestNode } from '../support/authority.ts'
+import { nodeOf, verdictText, type TestNode } from '../support/core/authority.ts'
 import { refusalOf } from '../support/error-code.ts'
 import {
   inviteFile,
@@ -28,7 +28,7 @@ import {
   privateRelease,
   privateRoles,
   rekey
-} from '../support/private-network.ts'
+} from '../support/core/private-network.ts'
 import {
   idOf,
   keyOf,
@@ -42,7 +42,7 @@ import {
   signTrust,
   wire,
   type TrustSpec
-} from '../support/statements.ts'
+} from '../support/core/statements.ts'
 
 const invite = inviteFile(1)
 

@@ -30,12 +30,12 @@ import { admit, type AdmissionVerdict } from '../../lib/core/trust/intake/admit.
 import { sign, type KeyPair } from '../../lib/core/trust/keys.ts'
 import { verifyMembership } from '../../lib/core/trust/membership.ts'
 import { verifyEvidence } from '../../lib/core/trust/sign.ts'
-import { evidence, tsS } from '../support/records/evidence-samples.ts'
-import { refusals } from '../support/records/invalid-vectors.ts'
+import { evidence, tsS } from '../support/core/records/evidence-samples.ts'
+import { refusals } from '../support/core/records/invalid-vectors.ts'
 import { decodeBody } from '../../lib/core/records/authority/statement-body.ts'
 import { network, samples, startStates, signBytes } from './fuzz/corpus.ts'
-import { MemoryDisk } from '../support/memory-disk.ts'
-import { otherOrder } from '../support/malleable.ts'
+import { MemoryDisk } from '../support/core/memory-disk.ts'
+import { otherOrder } from '../support/core/malleable.ts'
 import {
   idOf,
   keyOf,
@@ -44,7 +44,7 @@ import {
   person,
   testNowMs,
   wire
-} from '../support/statements.ts'
+} from '../support/core/statements.ts'
 import { refusalOf } from '../support/error-code.ts'
 
 const initialState = startStates.find(({ name }) => name === 'trust 1')!.trustState

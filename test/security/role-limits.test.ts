@@ -13,8 +13,8 @@ import { currentGroup } from '../../lib/core/trust/private/current-group.ts'
 import { deriveReaderPair } from '../../lib/core/trust/private/readers.ts'
 import { openRelease } from '../../lib/core/trust/private/release-keys.ts'
 import { openSealed, sealToSigners } from '../../lib/core/trust/private/signer-box.ts'
-import { nodeOf, type TestNode } from '../support/authority.ts'
-import { privateRelease, rekey } from '../support/private-network.ts'
+import { nodeOf, type TestNode } from '../support/core/authority.ts'
+import { privateRelease, rekey } from '../support/core/private-network.ts'
 import {
   foundNetwork,
   idOf,
@@ -32,7 +32,7 @@ import {
   signRevoke,
   signTrust,
   testNowMs
-} from '../support/statements.ts'
+} from '../support/core/statements.ts'
 
 /** Each role has one key of its own, which is enough for its threshold. */
 const keys = { root: 1, release: 2, brake: 3, enrol: 4, beacon: 5, draw: 6, build: 7 }

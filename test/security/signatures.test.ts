@@ -14,8 +14,8 @@ import {
 import { encodeTrust, type Trust } from '../../lib/core/records/authority/trust.ts'
 import { verify } from '../../lib/core/trust/keys.ts'
 import { permission } from '../../lib/core/trust/queries/release-permission.ts'
-import { nodeOf, verdictText } from '../support/authority.ts'
-import { otherSignature, plusOrder } from '../support/malleable.ts'
+import { nodeOf, verdictText } from '../support/core/authority.ts'
+import { otherSignature, plusOrder } from '../support/core/malleable.ts'
 import {
   entryOf,
   foundNetwork,
@@ -34,7 +34,7 @@ import {
   signTrust,
   unsigned,
   wire
-} from '../support/statements.ts'
+} from '../support/core/statements.ts'
 
 // The root and release roles need two of signers 1 to 3. Signer 4 is the enroller.
 const network = foundNetwork()

@@ -18,7 +18,7 @@ import {
   widenedTo
 } from '../../lib/core/trust/queries/release-permission.ts'
 import { signedDateMs } from '../../lib/core/trust/queries/signed-date.ts'
-import { nodeOf, verdictText, type TestNode } from '../support/authority.ts'
+import { nodeOf, verdictText, type TestNode } from '../support/core/authority.ts'
 import {
   drawEntry,
   foundNetwork,
@@ -41,7 +41,7 @@ import {
   testNowMs,
   unsigned,
   wire
-} from '../support/statements.ts'
+} from '../support/core/statements.ts'
 
 // Releases need two of signers 1 to 3. Signer 4 is the enroller.
 const network = foundNetwork()

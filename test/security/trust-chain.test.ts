@@ -9,7 +9,7 @@ import { encodeCanonical, type Statement } from '../../lib/core/records/authorit
 import type { Trust } from '../../lib/core/records/authority/trust.ts'
 import { isTrustExpired, isBelowCheckpoint } from '../../lib/core/trust/state/derive-state.ts'
 import { toZ32 } from '../../lib/core/trust/z32.ts'
-import { bareNode, nodeOf, verdictText, type TestNode } from '../support/authority.ts'
+import { bareNode, nodeOf, verdictText, type TestNode } from '../support/core/authority.ts'
 import {
   entryOf,
   foundNetwork,
@@ -24,7 +24,7 @@ import {
   testNowMs,
   wire,
   type TrustSpec
-} from '../support/statements.ts'
+} from '../support/core/statements.ts'
 
 // By default the root and release roles need two of signers 1 to 3.
 const network = foundNetwork()

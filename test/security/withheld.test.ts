@@ -15,9 +15,9 @@ import {
   type ActNode
 } from '../support/net/signer-evidence.ts'
 import { rejects } from '../support/net/rogue-peer.ts'
-import { fastForwardTimers } from '../support/net/clocks.ts'
-import { nodeOf } from '../support/authority.ts'
-import { idOf, testNowMs } from '../support/statements.ts'
+import { fastForwardTimers } from '../support/clocks.ts'
+import { nodeOf } from '../support/core/authority.ts'
+import { idOf, testNowMs } from '../support/core/statements.ts'
 import { waitFor } from '../support/wait.ts'
 
 /** An authority that serves its initial statements and refuses new ones. */

@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs'
-import { encodeSamples, goldenFiles } from './records/goldens.ts'
-import { refusals } from './records/invalid-vectors.ts'
+import { encodeSamples, goldenFiles } from './core/records/goldens.ts'
+import { refusals } from './core/records/invalid-vectors.ts'
 
 /**
  * Regenerates fixtures/records from the record samples. Run it manually, and only after an

@@ -14,7 +14,7 @@ import { realDisk } from '../../../lib/host/system/disk.ts'
 import { compileLess } from '../../../lib/host/system/v8-flags.ts'
 import type { Artifact } from '../../../lib/core/records/authority/release.ts'
 import { noop } from '../../../lib/core/base/noop.ts'
-import { foundNetwork, testNowMs, wire as bytesOf } from '../../support/statements.ts'
+import { foundNetwork, testNowMs, wire as bytesOf } from '../../support/core/statements.ts'
 
 /**
  * A benchmark node with a real gossip network and store. The seed publishes TREE; the others fetch

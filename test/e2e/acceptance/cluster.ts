@@ -8,7 +8,7 @@ import { stop } from '../../demo/processes.ts'
 import type { Shell } from '../install/shell.ts'
 import { reservePort } from '../../support/ports.ts'
 import { waitFor } from '../../support/wait.ts'
-import { readStatus } from '../../support/running-node.ts'
+import { readStatus } from '../../support/daemon/running-node.ts'
 
 export interface ClusterNode {
   readonly home: string

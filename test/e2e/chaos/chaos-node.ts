@@ -8,7 +8,7 @@ import { httpClientFor } from '../acceptance/clients.ts'
 import { Load } from '../acceptance/load.ts'
 import { lostWrites, Violation, type WriteRange } from './invariants.ts'
 import { signalAll, type Machine } from './machine.ts'
-import { readStatus } from '../../support/running-node.ts'
+import { readStatus } from '../../support/daemon/running-node.ts'
 
 const port = 8080
 const run = promisify(execFile)

@@ -9,8 +9,8 @@ import { requiredVersion } from '../../../lib/core/artifact/required-version.ts'
 import { parseEnvFile } from '../../../lib/host/config/env-file.ts'
 import type { decodeOtaJson } from '../../../lib/core/records/ota-json/decode.ts'
 import { SeededRandom } from '../../../lib/publisher/sim/random.ts'
-import { seedFor } from '../../support/sim/simulation.ts'
-import { disk, writeTree } from '../../support/artifact/trees.ts'
+import { seedFor } from '../../support/publisher/simulation.ts'
+import { disk, writeTree } from '../../support/core/artifact/trees.ts'
 import { featureReleases, load, released, releaseB684761 } from './builds.ts'
 
 test('b684761 accepts a tree unless it requires 0.4.0', { timeout: 300_000 }, async (t) => {

@@ -6,7 +6,7 @@ import { makePatch } from '../../../lib/core/artifact/patch/make-patch.ts'
 import type { unpackPatch } from '../../../lib/core/artifact/unpack-patch.ts'
 import { concat } from '../../../lib/core/base/bytes.ts'
 import { MIB } from '../../../lib/core/base/units.ts'
-import { artifactOf, disk, noise, prose, writeTree } from '../../support/artifact/trees.ts'
+import { artifactOf, disk, noise, prose, writeTree } from '../../support/core/artifact/trees.ts'
 import { load, released, releases } from './builds.ts'
 
 test('a large window and a window per binary', { timeout: 300_000 }, async (t) => {

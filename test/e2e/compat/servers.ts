@@ -5,7 +5,7 @@
 import { execFileSync } from 'node:child_process'
 import * as fs from 'node:fs'
 import { fixturePath, Observations, type Contract } from '../../support/compat/contract.ts'
-import { layoutOf, tarOf, writeFolder } from '../../support/images/synthetic.ts'
+import { layoutOf, tarOf, writeFolder } from '../../support/host/images/synthetic.ts'
 import { hasOwnNetwork } from '../../support/own-network.ts'
 import type { Build, Release } from './builds.ts'
 import type { Archive } from './homes.ts'

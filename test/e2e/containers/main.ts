@@ -2,7 +2,7 @@
 // a systemd unit through `activate`.
 import { spawnSync } from 'node:child_process'
 import { readFlags } from '../../support/flags.ts'
-import { nginxPackages, redisPackages } from '../../support/images/images.ts'
+import { nginxPackages, redisPackages } from '../../support/host/images/images.ts'
 import { hasOwnNetwork, rerunInOwnNetwork } from '../../support/own-network.ts'
 import { distPath } from '../../support/paths.ts'
 import {

@@ -2,7 +2,7 @@
 import { join } from 'node:path'
 import test from 'brittle'
 import { startLoad } from '../../support/host/http-load.ts'
-import { busyboxImage } from '../../support/images/images.ts'
+import { busyboxImage } from '../../support/host/images/images.ts'
 import { enterOwnNetwork } from '../../support/own-network.ts'
 import { describeImage, withCluster } from './site.ts'
 

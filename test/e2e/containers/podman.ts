@@ -3,7 +3,7 @@ import { execFile, execFileSync } from 'node:child_process'
 import * as fs from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { debianWith } from '../../support/images/debian-layers.ts'
+import { debianWith } from '../../support/host/images/debian-layers.ts'
 import { repoRoot } from '../../support/paths.ts'
 import { installPrograms, run } from '../machines/debian.ts'
 

@@ -1,7 +1,7 @@
 /** Unchanged nginx and Redis images, in four versions each. */
 import { createServer } from 'node:http'
-import { nginxImage, redisImage } from '../../support/images/images.ts'
-import { addLayer, writeFiles } from '../../support/images/layout.ts'
+import { nginxImage, redisImage } from '../../support/host/images/images.ts'
+import { addLayer, writeFiles } from '../../support/host/images/layout.ts'
 import { httpClient, redisClient, type Client } from '../acceptance/clients.ts'
 import { describeImage } from './site.ts'
 import { listenOnFreePort } from '../../support/ports.ts'

@@ -10,7 +10,7 @@ import type { TestDaemon } from '../../support/host/test-daemon.ts'
 import { releases } from '../../support/host/test-daemon.ts'
 import { httpGet, startLoad } from '../../support/host/http-load.ts'
 import { makeTree } from '../../support/host/launcher-rig.ts'
-import { launchedHome, openDaemon } from '../../support/host/live-app.ts'
+import { launchedHome, openDaemon } from '../../support/host/test-host.ts'
 
 interface Upgraded {
   readonly daemon: TestDaemon

@@ -5,12 +5,12 @@ import {
   releaseB,
   type SimulatedHost,
   installed
-} from '../../support/cutover/simulated-host.ts'
+} from '../../support/core/cutover/simulated-host.ts'
 import {
   checkFinalState,
   playScenario,
   type UpgradeScenario
-} from '../../support/crash/upgrade-scenarios.ts'
+} from '../../support/core/cutover/upgrade-scenarios.ts'
 
 export interface CrashTally {
   runs: number

@@ -13,7 +13,7 @@ import { decodeJournal } from '../../../lib/core/records/journal.ts'
 import { decodePointer, type Pointer } from '../../../lib/core/records/current-pointer.ts'
 import { releases, type AppName } from '../../support/host/test-daemon.ts'
 import { removeTree } from '../../support/remove-tree.ts'
-import { queryLauncher } from '../../support/running-node.ts'
+import { queryLauncher } from '../../support/daemon/running-node.ts'
 
 /** An upgrade of real programs whose daemon is killed. */
 export interface CrashCase {

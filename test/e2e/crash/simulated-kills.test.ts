@@ -1,7 +1,7 @@
 /** Crash recovery of the cutover state machine on a simulated host. */
 import test from 'brittle'
 import { killEverywhere, countKillPoints, type CrashTally } from './exhaustive-kills.ts'
-import { upgradeScenarios } from '../../support/crash/upgrade-scenarios.ts'
+import { upgradeScenarios } from '../../support/core/cutover/upgrade-scenarios.ts'
 
 test('every scenario reaches its expected end without kills', (t) => {
   for (const scenario of upgradeScenarios) {

@@ -1,6 +1,6 @@
 import { parentPort } from 'node:worker_threads'
 import { killEverywhere, type CrashTally } from './exhaustive-kills.ts'
-import { upgradeScenarios } from '../../support/crash/upgrade-scenarios.ts'
+import { upgradeScenarios } from '../../support/core/cutover/upgrade-scenarios.ts'
 
 // Worker thread that runs the simulated kills while the main thread waits on real daemons.
 const again = [Infinity, ...Array.from({ length: 24 }, (_, point) => point + 1)]

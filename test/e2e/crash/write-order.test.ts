@@ -8,7 +8,7 @@ import type { EdgeLine } from '../../../lib/core/records/journal-line.ts'
 import { decodeJournal } from '../../../lib/core/records/journal.ts'
 import { releases } from '../../support/host/test-daemon.ts'
 import { traceFiles, UnsyncedPaths } from './fs-trace.ts'
-import { launchedHome, openDaemon } from '../../support/host/live-app.ts'
+import { launchedHome, openDaemon } from '../../support/host/test-host.ts'
 
 test('nothing is renamed before it is synced, and nothing is journaled before it is durable', async (t) => {
   const path = await launchedHome(t)

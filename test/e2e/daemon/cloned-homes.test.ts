@@ -6,7 +6,7 @@ import { DAY } from '../../../lib/core/base/units.ts'
 import { realDisk } from '../../../lib/host/system/disk.ts'
 import { readInvite } from '../../../lib/core/trust/z32-file.ts'
 import { toZ32 } from '../../../lib/core/trust/z32.ts'
-import { Site, type SiteNode } from '../../support/damage/site.ts'
+import { Site, type SiteNode } from '../../support/daemon/damage/site.ts'
 import { reservePort } from '../../support/ports.ts'
 
 const options = { timeout: 300_000 }

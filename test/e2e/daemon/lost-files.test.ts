@@ -4,8 +4,8 @@ import { execFileSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { isOtaError } from '../../../lib/core/base/errors.ts'
-import { upgrade } from '../../support/damage/each-file.ts'
-import { Site, type SiteNode } from '../../support/damage/site.ts'
+import { upgrade } from '../../support/daemon/damage/each-file.ts'
+import { Site, type SiteNode } from '../../support/daemon/damage/site.ts'
 import { reservePort } from '../../support/ports.ts'
 
 async function hasAlarm(node: SiteNode, code = 'BAD_TREE'): Promise<boolean> {

@@ -4,7 +4,7 @@ import test from 'brittle'
 import { FailureStore } from '../../../lib/host/deploy/diagnostics/failure-store.ts'
 import { realClock } from '../../../lib/host/system/clock.ts'
 import { realDisk } from '../../../lib/host/system/disk.ts'
-import { Site } from '../../support/damage/site.ts'
+import { Site } from '../../support/daemon/damage/site.ts'
 
 test(
   'a failed first install is retried when its env file changes',

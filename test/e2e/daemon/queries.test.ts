@@ -7,11 +7,11 @@ import test, { type TestContext } from 'brittle'
 import type { TrustDump } from '../../../lib/daemon/trust-dump/types.ts'
 import type { StatusView } from '../../../lib/daemon/node/status/views.ts'
 import { toZ32 } from '../../../lib/core/trust/z32.ts'
-import { LoopbackPublisher } from '../../support/subscribe/loopback-publisher.ts'
+import { LoopbackPublisher } from '../../support/library/loopback-publisher.ts'
 import { runNodeCli, type NodeCliResult } from '../../support/cli/node-cli.ts'
 import { binPath } from '../../support/paths.ts'
 import { until } from '../../support/wait.ts'
-import { readStatus } from '../../support/running-node.ts'
+import { readStatus } from '../../support/daemon/running-node.ts'
 
 const bin = binPath('ota-node')
 const apps = 'fixtures/apps/good'

@@ -4,8 +4,8 @@ import { execFileSync } from 'node:child_process'
 import { statSync } from 'node:fs'
 import { join } from 'node:path'
 import { isOtaError } from '../../../lib/core/base/errors.ts'
-import { upgrade } from '../../support/damage/each-file.ts'
-import { Site, type SiteNode } from '../../support/damage/site.ts'
+import { upgrade } from '../../support/daemon/damage/each-file.ts'
+import { Site, type SiteNode } from '../../support/daemon/damage/site.ts'
 
 /** Shell commands that copy the home `$1` to `$2`. */
 const copies = {

@@ -4,8 +4,8 @@ import { appendFile, mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { environment, start, stop } from '../../demo/processes.ts'
 import { runInProcess } from '../../support/cli/in-process-cli.ts'
-import { chromiumPath, openPage, screenshot } from '../../support/dashboard/browser.ts'
-import { receiveWebhooks } from '../../support/dashboard/webhook-receiver.ts'
+import { chromiumPath, openPage, screenshot } from '../../support/publisher/dashboard/browser.ts'
+import { receiveWebhooks } from '../../support/publisher/dashboard/webhook-receiver.ts'
 import { publishInProcess } from '../../support/fleet/in-process-publisher.ts'
 import {
   createTestFleet,

@@ -1,7 +1,7 @@
 import test from 'brittle'
 import { serveDashboard } from '../../../lib/publisher/dashboard/server.ts'
-import { chromiumPath, openPage, screenshot } from '../../support/dashboard/browser.ts'
-import { makeFleet, makeRow } from '../../support/dashboard/samples.ts'
+import { chromiumPath, openPage, screenshot } from '../../support/publisher/dashboard/browser.ts'
+import { makeFleet, makeRow } from '../../support/publisher/dashboard/samples.ts'
 import { reservePort } from '../../support/ports.ts'
 
 const options = { timeout: 240_000, skip: chromiumPath === undefined }

@@ -9,7 +9,7 @@ import { CommandError, type Shell } from '../install/shell.ts'
 import { Visitors, writeSite } from './site.ts'
 import { formatMinutes, Timeline } from './timeline.ts'
 import { waitFor } from '../../support/wait.ts'
-import { readStatus } from '../../support/running-node.ts'
+import { readStatus } from '../../support/daemon/running-node.ts'
 
 const goodReleaseMsMax = 25 * MINUTE
 /** Longer than the target, so that a slow release is measured and the later steps still run. */

@@ -18,7 +18,7 @@ import type { AppUser } from '../../../lib/host/sandbox/privileges/app-user.ts'
 import { copyNode } from '../../support/host/copy-node.ts'
 import { otherNodes } from '../../support/paths.ts'
 import { TestDaemon } from '../../support/host/test-daemon.ts'
-import { requestApp, local, tryUpgrade } from '../../support/host/live-app.ts'
+import { requestApp, local, tryUpgrade } from '../../support/host/test-host.ts'
 
 const options = { skip: process.getuid?.() !== 0, timeout: 180_000 }
 const first = { name: 'first', uid: 4711, gid: 4712 }

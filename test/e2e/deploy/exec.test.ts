@@ -10,7 +10,7 @@ import { createHome, outputAs } from '../../../lib/host/sandbox/privileges/home-
 import { openNode } from '../../support/host/container-node.ts'
 import { cannotRunContainers } from '../../support/host/image-tree.ts'
 import { makeTree } from '../../support/host/launcher-rig.ts'
-import { local } from '../../support/host/live-app.ts'
+import { local } from '../../support/host/test-host.ts'
 import { TestDaemon } from '../../support/host/test-daemon.ts'
 import { enterOwnNetwork } from '../../support/own-network.ts'
 import { binPath } from '../../support/paths.ts'

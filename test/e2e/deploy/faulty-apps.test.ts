@@ -5,7 +5,7 @@ import { noLocalApp, type LocalApp } from '../../../lib/host/deploy/spec/runspec
 import { findJail } from '../../../lib/host/sandbox/jail/jail.ts'
 import type { Reason } from '../../../lib/core/cutover/failure-reasons.ts'
 import { releases, type AppName } from '../../support/host/test-daemon.ts'
-import { requestApp, tryUpgrade, launchedHome, openDaemon } from '../../support/host/live-app.ts'
+import { requestApp, tryUpgrade, launchedHome, openDaemon } from '../../support/host/test-host.ts'
 
 /**
  * Upgrades to faulty fixture apps. Each must end on the previous version with a specific reason.

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { runningPid } from '../../../lib/host/launcher/pid-files.ts'
 import { httpGet } from '../../support/host/http-load.ts'
 import { skipTest } from '../../support/skip.ts'
-import { launch, openDaemon } from '../../support/host/live-app.ts'
+import { launch, openDaemon } from '../../support/host/test-host.ts'
 
 const daemon = [process.execPath, '-e', 'setInterval(() => {}, 60000)']
 const backoff = { leastMs: 50, mostMs: 100 }

@@ -9,7 +9,7 @@ import {
   tryUpgrade,
   launchedHome,
   openDaemon
-} from '../../support/host/live-app.ts'
+} from '../../support/host/test-host.ts'
 
 const options = { skip }
 const users = { ada: 'Ada', bob: 'Bob', eve: 'Eve', joe: 'Joe' }

@@ -5,7 +5,7 @@ import { noLocalApp } from '../../../lib/host/deploy/spec/runspec.ts'
 import { findJail } from '../../../lib/host/sandbox/jail/jail.ts'
 import { releases, type CustomRelease } from '../../support/host/test-daemon.ts'
 import { makeTree } from '../../support/host/launcher-rig.ts'
-import { requestApp, launchedHome, openDaemon } from '../../support/host/live-app.ts'
+import { requestApp, launchedHome, openDaemon } from '../../support/host/test-host.ts'
 
 const skip = (await findJail()).tag === 'none'
 

@@ -8,7 +8,7 @@ import {
   tryUpgrade,
   launchedHome,
   openDaemon
-} from '../../support/host/live-app.ts'
+} from '../../support/host/test-host.ts'
 
 test('real state goes through three versions, with a restart in between', { skip }, async (t) => {
   const path = await launchedHome(t)

@@ -3,7 +3,7 @@ import test from 'brittle'
 import { isQuarantined } from '../../../lib/core/cutover/quarantine.ts'
 import { releases } from '../../support/host/test-daemon.ts'
 import { skip } from '../../support/host/state-fixture.ts'
-import { requestApp, tryUpgrade, launchedHome, openDaemon } from '../../support/host/live-app.ts'
+import { requestApp, tryUpgrade, launchedHome, openDaemon } from '../../support/host/test-host.ts'
 
 test(
   'a version that loses data is rejected, and the old one keeps serving',

@@ -8,7 +8,7 @@ import { noLocalApp, type LocalApp } from '../../../lib/host/deploy/spec/runspec
 import { httpGet, startLoad } from '../../support/host/http-load.ts'
 import { makeTree } from '../../support/host/launcher-rig.ts'
 import { TestDaemon } from '../../support/host/test-daemon.ts'
-import { launch } from '../../support/host/live-app.ts'
+import { launch } from '../../support/host/test-host.ts'
 
 const slow = { timeout: 180_000 }
 const [first, second] = ['y'.repeat(52), 'z'.repeat(52)]

@@ -11,7 +11,7 @@ import type { TestDaemon } from '../../support/host/test-daemon.ts'
 import { releases } from '../../support/host/test-daemon.ts'
 import { httpGet } from '../../support/host/http-load.ts'
 import { makeTree } from '../../support/host/launcher-rig.ts'
-import { newHome, launch, openDaemon } from '../../support/host/live-app.ts'
+import { newHome, launch, openDaemon } from '../../support/host/test-host.ts'
 
 const plain: LocalApp = { ...noLocalApp, shadow: 'off', phoneHome: 'off' }
 const slow = { timeout: 180_000 }

@@ -7,7 +7,7 @@ import { isQuarantined } from '../../../lib/core/cutover/quarantine.ts'
 import type { CustomRelease } from '../../support/host/test-daemon.ts'
 import { httpGet } from '../../support/host/http-load.ts'
 import { makeTree } from '../../support/host/launcher-rig.ts'
-import { TestHost } from '../../support/host/live-app.ts'
+import { TestHost } from '../../support/host/test-host.ts'
 
 /** Response of `fixtures/apps/tunable`. */
 interface AppStatus {

@@ -3,7 +3,7 @@ import { readdirSync, readFileSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'brittle'
 import { persistTarget } from '../../../lib/core/artifact/symlink-rules.ts'
-import { writeTree } from '../../support/artifact/trees.ts'
+import { writeTree } from '../../support/core/artifact/trees.ts'
 import { inlineOtaJson, serve, ShadowFixture, skip } from '../../support/host/shadow-fixture.ts'
 
 const slow = { skip, timeout: 180_000 }

@@ -12,7 +12,7 @@ import { start } from '../../demo/processes.ts'
 import { InProcessCli, InProcessSigners } from '../../support/cli/in-process-cli.ts'
 import { readExamples } from '../../support/docs/markdown-examples.ts'
 import { createFleetEnvironment } from '../../support/fleet/test-fleet.ts'
-import { noise } from '../../support/artifact/trees.ts'
+import { noise } from '../../support/core/artifact/trees.ts'
 import { distPath, repoRoot } from '../../support/paths.ts'
 import { reservePort } from '../../support/ports.ts'
 

@@ -2,8 +2,8 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'brittle'
-import { immediatePolicy, LoopbackPublisher } from '../../support/subscribe/loopback-publisher.ts'
-import { longBakePolicy } from '../../support/subscribe/updater-helpers.ts'
+import { immediatePolicy, LoopbackPublisher } from '../../support/library/loopback-publisher.ts'
+import { longBakePolicy } from '../../support/library/updater-helpers.ts'
 import { installExample, startExample } from './example-process.ts'
 
 test(

@@ -2,8 +2,8 @@
 // while its code changes.
 import test from 'brittle'
 import createTestnet from '@hyperswarm/testnet'
-import { immediatePolicy, LoopbackPublisher } from '../../support/subscribe/loopback-publisher.ts'
-import { longBakePolicy } from '../../support/subscribe/updater-helpers.ts'
+import { immediatePolicy, LoopbackPublisher } from '../../support/library/loopback-publisher.ts'
+import { longBakePolicy } from '../../support/library/updater-helpers.ts'
 import { installExample, startExample } from './example-process.ts'
 
 const rules = (name: string): string =>

@@ -2,7 +2,7 @@
 import test from 'brittle'
 import { rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { prose } from '../../support/artifact/trees.ts'
+import { prose } from '../../support/core/artifact/trees.ts'
 import type { Member } from '../../demo/fleet.ts'
 import type { Shipped } from '../../demo/releases.ts'
 import {

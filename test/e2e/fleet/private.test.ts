@@ -14,7 +14,7 @@ import {
   secretText,
   unpackIn
 } from '../../support/cli/private-team.ts'
-import { SiteNode } from '../../support/damage/site.ts'
+import { SiteNode } from '../../support/daemon/damage/site.ts'
 import { codeOf } from '../../support/error-code.ts'
 import { reservePort } from '../../support/ports.ts'
 

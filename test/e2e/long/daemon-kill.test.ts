@@ -19,7 +19,7 @@ import {
   until
 } from '../../support/fleet/test-fleet.ts'
 import { binPath } from '../../support/paths.ts'
-import { queryLauncher } from '../../support/running-node.ts'
+import { queryLauncher } from '../../support/daemon/running-node.ts'
 
 /** The transitions of a successful upgrade. */
 const edges = [1, 2, 3, 4, 6, 7, 13, 14, 15, 16, 17, 18] as const

@@ -7,7 +7,7 @@ import {
   replay,
   seedFor,
   createSimulation
-} from '../../support/sim/simulation.ts'
+} from '../../support/publisher/simulation.ts'
 
 test('a good release completes on every node that did not fail', longTimeout, (t) => {
   const seed = seedFor(1)

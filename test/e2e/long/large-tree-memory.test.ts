@@ -2,7 +2,7 @@
 import test, { type TestContext } from 'brittle'
 import { fork, type ChildProcess } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
-import { disk } from '../../support/artifact/trees.ts'
+import { disk } from '../../support/core/artifact/trees.ts'
 import { writeLargeTree } from '../../bench/large/generate-tree.ts'
 import type { JobResult, Job } from '../../bench/large/worker.ts'
 

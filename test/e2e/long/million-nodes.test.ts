@@ -1,6 +1,6 @@
 // Simulates a million nodes to check that a bad release stays in the first cohort.
 import test from 'brittle'
-import { crash, replay, seedFor, createSimulation } from '../../support/sim/simulation.ts'
+import { crash, replay, seedFor, createSimulation } from '../../support/publisher/simulation.ts'
 
 const longTimeout = { timeout: 3_600_000 }
 

@@ -10,7 +10,7 @@ import { evaluateGate, thresholds } from '../../../lib/core/rollout/gate/evaluat
 import { SeededRandom } from '../../../lib/publisher/sim/random.ts'
 import { simEpochMs } from '../../../lib/publisher/sim/network.ts'
 import { Upswell } from '../../bench/gate/analyses.ts'
-import { longTimeout, seedFor, createSimulation } from '../../support/sim/simulation.ts'
+import { longTimeout, seedFor, createSimulation } from '../../support/publisher/simulation.ts'
 
 /** Collects the reports of 1,000 nodes on a good release with background failures. */
 function goodRelease(seed: number, basePpm = 50_000) {

@@ -12,7 +12,7 @@ import {
   replay,
   seedFor,
   createSimulation
-} from '../../support/sim/simulation.ts'
+} from '../../support/publisher/simulation.ts'
 
 function simulate(seed: number) {
   const evidence: string[] = []

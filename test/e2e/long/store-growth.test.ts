@@ -13,9 +13,9 @@ import { verifyTree } from '../../../lib/core/artifact/verify.ts'
 import { equal, type Bytes } from '../../../lib/core/base/bytes.ts'
 import { MIB } from '../../../lib/core/base/units.ts'
 import type { CoreRef } from '../../../lib/core/records/authority/release.ts'
-import { artifactOf, disk, noise, prose, writeTree } from '../../support/artifact/trees.ts'
-import { publish, type Release } from '../../support/feed/releases.ts'
-import { link, openStore, type TestStore } from '../../support/feed/stores.ts'
+import { artifactOf, disk, noise, prose, writeTree } from '../../support/core/artifact/trees.ts'
+import { publish, type Release } from '../../support/net/feed/releases.ts'
+import { link, openStore, type TestStore } from '../../support/net/feed/stores.ts'
 
 const releases = 50
 const packedBytes = 0.75 * MIB

@@ -5,7 +5,7 @@ import { request } from 'node:https'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { setTimeout as delay } from 'node:timers/promises'
-import { writeTree } from '../../support/artifact/trees.ts'
+import { writeTree } from '../../support/core/artifact/trees.ts'
 import { giteaProgram } from './debian.ts'
 
 /** Caddy issues certificates for such a name itself. */

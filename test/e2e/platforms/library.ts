@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { noise, writeTree } from '../../support/artifact/trees.ts'
+import { noise, writeTree } from '../../support/core/artifact/trees.ts'
 import { networkFlags, type Machines } from './signer.ts'
 import { removeTree } from '../../support/remove-tree.ts'
 

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { stop } from '../../demo/processes.ts'
-import { noise, writeTree } from '../../support/artifact/trees.ts'
+import { noise, writeTree } from '../../support/core/artifact/trees.ts'
 import type { Shell } from '../install/shell.ts'
 import { bin, until, withKey, type ForeignNode } from './foreign-node.ts'
 

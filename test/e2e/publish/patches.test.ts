@@ -3,8 +3,8 @@ import test, { type TestContext } from 'brittle'
 import { readdirSync, writeFileSync } from 'node:fs'
 import { readRequest } from '../../../lib/publisher/drafts/request.ts'
 import type { Artifact } from '../../../lib/core/records/authority/release.ts'
-import { disk, prose } from '../../support/artifact/trees.ts'
-import { link as connect, openStore, type TestStore } from '../../support/feed/stores.ts'
+import { disk, prose } from '../../support/core/artifact/trees.ts'
+import { link as connect, openStore, type TestStore } from '../../support/net/feed/stores.ts'
 import {
   InProcessSigners,
   useFastKeyDerivation,

@@ -4,8 +4,8 @@ import { readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { toHex } from '../../../lib/core/base/bytes.ts'
 import { readRequest } from '../../../lib/publisher/drafts/request.ts'
 import type { Artifact } from '../../../lib/core/records/authority/release.ts'
-import { disk, prose } from '../../support/artifact/trees.ts'
-import { link, openStore } from '../../support/feed/stores.ts'
+import { disk, prose } from '../../support/core/artifact/trees.ts'
+import { link, openStore } from '../../support/net/feed/stores.ts'
 import {
   InProcessSigners,
   useFastKeyDerivation,

@@ -4,8 +4,8 @@ import test from 'brittle'
 import { toHex, type Bytes } from '../../../lib/core/base/bytes.ts'
 import { DAY, HOUR, MINUTE } from '../../../lib/core/base/units.ts'
 import type { Policy } from '../../../lib/core/records/authority/policy.ts'
-import { quickPlan, stagesOf } from '../../support/rollout/quick-plan.ts'
-import { TestFleet, type TestFleetNode } from '../../support/rollout/test-fleet.ts'
+import { quickPlan, stagesOf } from '../../support/core/rollout/quick-plan.ts'
+import { SimulatedFleet, type SimulatedNode } from '../../support/core/rollout/simulated-fleet.ts'
 
 /** Three stages with bakes of half an hour. */
 function plan(nodes: number): Policy {
@@ -13,13 +13,13 @@ function plan(nodes: number): Policy {
   return quickPlan(nodes, { stages: stagesOf([40, 70, 100], '30m'), gate })
 }
 
-const phaseOf = (node: TestFleetNode | undefined) => node?.decision?.view.phase
-const stageOf = (node: TestFleetNode | undefined) => node?.decision?.view.stage ?? 0
-const eValue = (node: TestFleetNode | undefined) => node?.decision?.view.e ?? 0
+const phaseOf = (node: SimulatedNode | undefined) => node?.decision?.view.phase
+const stageOf = (node: SimulatedNode | undefined) => node?.decision?.view.stage ?? 0
+const eValue = (node: SimulatedNode | undefined) => node?.decision?.view.e ?? 0
 
 /** Runs 60 nodes until the first stage has upgraded. */
-function startFirstStage(): { fleet: TestFleet; release: Bytes; watcher: TestFleetNode } {
-  const fleet = new TestFleet({ nodes: 60, latencyMs: 30_000 })
+function startFirstStage(): { fleet: SimulatedFleet; release: Bytes; watcher: SimulatedNode } {
+  const fleet = new SimulatedFleet({ nodes: 60, latencyMs: 30_000 })
   fleet.installFirst(plan(60), MINUTE)
   const release = fleet.release(2, plan(60))
   fleet.run(3 * HOUR, () => fleet.nodes.every((node) => phaseOf(node) === 'baking'))
@@ -31,7 +31,7 @@ function startFirstStage(): { fleet: TestFleet; release: Bytes; watcher: TestFle
 }
 
 /** Makes `count` upgraded nodes fail. */
-function fail(fleet: TestFleet, release: Bytes, count: number): void {
+function fail(fleet: SimulatedFleet, release: Bytes, count: number): void {
   const hex = toHex(release)
   const canaries = fleet.nodes.filter(({ running }) => toHex(running!) === hex)
   for (const node of canaries.slice(0, count)) {

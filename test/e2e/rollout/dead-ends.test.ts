@@ -7,24 +7,24 @@ import { readPolicyFile } from '../../../lib/core/rollout/plan/read-policy-file.
 import { assignedNodes } from '../../../lib/core/rollout/stages/stage-size.ts'
 import { toShortZ32 } from '../../../lib/core/trust/z32.ts'
 import {
-  TestFleet,
-  type TestFleetNode,
-  type TestFleetOptions
-} from '../../support/rollout/test-fleet.ts'
-import { longTimeout } from '../../support/sim/simulation.ts'
+  SimulatedFleet,
+  type SimulatedNode,
+  type SimulatedFleetOptions
+} from '../../support/core/rollout/simulated-fleet.ts'
+import { longTimeout } from '../../support/publisher/simulation.ts'
 
 /** A counted fleet that publishes releases with the default plan for its size. */
-class Fleet extends TestFleet {
+class Fleet extends SimulatedFleet {
   #seq = 0
 
-  constructor(options: TestFleetOptions) {
+  constructor(options: SimulatedFleetOptions) {
     super({ latencyMs: 30_000, ...options })
     this.installed(this.publish())
     this.run(2 * MINUTE)
   }
 
   /** Like a daemon, a node decides again after it has published. */
-  override step(node: TestFleetNode): Decision {
+  override step(node: SimulatedNode): Decision {
     const decision = super.step(node)
     if (decision.evidence.length > 0) node.nextMs = Math.min(node.nextMs, this.nowMs + 30_000)
     return decision
@@ -34,7 +34,7 @@ class Fleet extends TestFleet {
     return this.release(++this.#seq, readPolicyFile(file, { nodes }).policy)
   }
 
-  get online(): readonly TestFleetNode[] {
+  get online(): readonly SimulatedNode[] {
     return this.nodes.filter(({ off }) => !off)
   }
 
@@ -42,12 +42,12 @@ class Fleet extends TestFleet {
     return this.online[0]!.decision!.view
   }
 
-  inStage(release: Bytes, stage: number): readonly TestFleetNode[] {
+  inStage(release: Bytes, stage: number): readonly SimulatedNode[] {
     const members = assignedNodes(this, this.pool.rollout(toHex(release))!, stage)!
     return this.nodes.filter((node) => members.some(({ hex }) => hex === node.hex))
   }
 
-  tried(release: Bytes): readonly TestFleetNode[] {
+  tried(release: Bytes): readonly SimulatedNode[] {
     return this.nodes.filter(({ attempts }) => attempts.includes(toHex(release)))
   }
 
@@ -62,12 +62,12 @@ class Fleet extends TestFleet {
   }
 
   /** Whether the status names a node as awaited. */
-  awaits({ key }: TestFleetNode): boolean {
+  awaits({ key }: SimulatedNode): boolean {
     return this.view.awaited?.includes(toShortZ32(key)) ?? false
   }
 }
 
-function retire(nodes: readonly TestFleetNode[]): void {
+function retire(nodes: readonly SimulatedNode[]): void {
   for (const node of nodes) node.off = true
 }
 
@@ -211,7 +211,7 @@ for (const nodes of [1, 2, 3, 20, 60, 200]) {
 
 for (const nodes of [1, 2, 3]) {
   test(`a release without a good report never completes (${nodes} nodes)`, (t) => {
-    const conditions: Record<string, (node: TestFleetNode) => void> = {
+    const conditions: Record<string, (node: SimulatedNode) => void> = {
       held: (node) => (node.self = { hold: true }),
       silent: (node) => (node.mute = true),
       unhealthy: (node) => (node.health = { loopedMs: null, isBad: true })

@@ -5,29 +5,29 @@ import { DAY, HOUR, MINUTE } from '../../../lib/core/base/units.ts'
 import type { Policy, Window } from '../../../lib/core/records/authority/policy.ts'
 import { findOperatorBlock } from '../../../lib/core/rollout/decide/operator-conditions.ts'
 import { readPolicyFile } from '../../../lib/core/rollout/plan/read-policy-file.ts'
-import { quickPlan } from '../../support/rollout/quick-plan.ts'
-import { TestFleet, type TestFleetNode } from '../../support/rollout/test-fleet.ts'
+import { quickPlan } from '../../support/core/rollout/quick-plan.ts'
+import { SimulatedFleet, type SimulatedNode } from '../../support/core/rollout/simulated-fleet.ts'
 import type { OperatorPolicy } from '../../../lib/core/rollout/decide/input.ts'
 
 function plan(nodes: number, overrides: object = {}): Policy {
   return quickPlan(nodes, { fillWithin: '30m', ...overrides })
 }
 
-function createFleet(nodes = 100): { readonly fleet: TestFleet; readonly first: Bytes } {
-  const fleet = new TestFleet({ nodes, latencyMs: 30_000 })
+function createFleet(nodes = 100): { readonly fleet: SimulatedFleet; readonly first: Bytes } {
+  const fleet = new SimulatedFleet({ nodes, latencyMs: 30_000 })
   const first = fleet.installFirst(plan(nodes), MINUTE)
   return { fleet, first }
 }
 
-const runs = (node: TestFleetNode, release: Bytes): boolean =>
+const runs = (node: SimulatedNode, release: Bytes): boolean =>
   node.running !== null && equal(node.running, release)
-const conditionOf = (node: TestFleetNode, id: string) =>
+const conditionOf = (node: SimulatedNode, id: string) =>
   node.decision?.conditions.find((entry) => entry.id === id)
-const enrolments = (node: TestFleetNode, release: Bytes) =>
+const enrolments = (node: SimulatedNode, release: Bytes) =>
   node.memory.runs[toHex(release)]?.enrolments ?? []
 
 /** Finds a node whose stage has not opened yet. */
-function findWaitingNode(fleet: TestFleet, release: Bytes): TestFleetNode {
+function findWaitingNode(fleet: SimulatedFleet, release: Bytes): SimulatedNode {
   fleet.run(2 * HOUR, () => fleet.running(release) > 5)
   const found = fleet.nodes.find((node) => conditionOf(node, 'place')?.ok === false)
   if (found === undefined) throw new Error('no waiting node')
@@ -203,7 +203,7 @@ test('windows and holds are checked again before the handover', (t) => {
 })
 
 test('S50 a returning node installs the barrier release before later ones', (t) => {
-  const fleet = new TestFleet({ nodes: 3, latencyMs: 10_000 })
+  const fleet = new SimulatedFleet({ nodes: 3, latencyMs: 10_000 })
   const small = readPolicyFile({ plan: 'small' }, { nodes: 3 }).policy
   const first = fleet.installFirst(small, MINUTE)
   const everywhere = (release: Bytes) => () => fleet.running(release) === 3

@@ -3,21 +3,21 @@ import test from 'brittle'
 import { toHex, type Bytes } from '../../../lib/core/base/bytes.ts'
 import { DAY, HOUR, MINUTE } from '../../../lib/core/base/units.ts'
 import { readPolicyFile } from '../../../lib/core/rollout/plan/read-policy-file.ts'
-import { longTimeout } from '../../support/sim/simulation.ts'
-import { TestFleet, type TestFleetNode } from '../../support/rollout/test-fleet.ts'
-import { fiveMinutePlan } from '../../support/rollout/quick-plan.ts'
+import { longTimeout } from '../../support/publisher/simulation.ts'
+import { SimulatedFleet, type SimulatedNode } from '../../support/core/rollout/simulated-fleet.ts'
+import { fiveMinutePlan } from '../../support/core/rollout/quick-plan.ts'
 
-function fleet(nodes: number): TestFleet {
-  const testFleet = new TestFleet({ nodes, latencyMs: 10_000 })
+function fleet(nodes: number): SimulatedFleet {
+  const testFleet = new SimulatedFleet({ nodes, latencyMs: 10_000 })
   testFleet.installFirst(fiveMinutePlan(nodes), MINUTE)
   return testFleet
 }
 
 /** Simulates `forMs` of downtime for all nodes except those matching `stays`. */
 function goOffline(
-  testFleet: TestFleet,
+  testFleet: SimulatedFleet,
   forMs: number,
-  stays: (node: TestFleetNode) => boolean = () => false
+  stays: (node: SimulatedNode) => boolean = () => false
 ) {
   testFleet.nowMs += forMs
   for (const node of testFleet.nodes) {
@@ -29,10 +29,10 @@ function goOffline(
   testFleet.wake()
 }
 
-const isUp = ({ index }: TestFleetNode) => index % 2 === 0
+const isUp = ({ index }: SimulatedNode) => index % 2 === 0
 
 /** When each node enrolled first, in ms after `sinceMs`. */
-function enrolled({ published }: TestFleet, sinceMs: number): ReadonlyMap<number, number> {
+function enrolled({ published }: SimulatedFleet, sinceMs: number): ReadonlyMap<number, number> {
   const out = new Map<number, number>()
   for (const { atMs, node, draft } of published) {
     if (draft.body.tag === 'enrol' && !out.has(node)) out.set(node, atMs - sinceMs)
@@ -41,7 +41,7 @@ function enrolled({ published }: TestFleet, sinceMs: number): ReadonlyMap<number
 }
 
 const isCompleted =
-  ({ nodes }: TestFleet, release: Bytes) =>
+  ({ nodes }: SimulatedFleet, release: Bytes) =>
   () =>
     nodes.every(({ memory }) => memory.runs[toHex(release)]?.phase === 'completed')
 
@@ -96,7 +96,7 @@ test('S45 a fleet that was offline for a month still completes a rollout', longT
 
 test('S45 in a small fleet a returning node reports immediately', (t) => {
   const { policy } = readPolicyFile({ plan: 'small' }, { nodes: 1 })
-  const testFleet = new TestFleet({ nodes: 1 })
+  const testFleet = new SimulatedFleet({ nodes: 1 })
   testFleet.installFirst(policy, MINUTE)
   goOffline(testFleet, 300 * DAY)
   const release = testFleet.release(2, policy)

@@ -5,10 +5,10 @@ import { HOUR, MINUTE } from '../../../lib/core/base/units.ts'
 import type { Policy } from '../../../lib/core/records/authority/policy.ts'
 import { readPolicyFile } from '../../../lib/core/rollout/plan/read-policy-file.ts'
 import {
-  TestFleet,
-  type TestFleetNode,
-  type TestFleetOptions
-} from '../../support/rollout/test-fleet.ts'
+  SimulatedFleet,
+  type SimulatedNode,
+  type SimulatedFleetOptions
+} from '../../support/core/rollout/simulated-fleet.ts'
 
 type ShadowResult = 'ok' | 'fail' | 'unable'
 
@@ -29,18 +29,18 @@ function policyWith(shadow: object): Policy {
 }
 
 interface Fixture {
-  readonly fleet: TestFleet
+  readonly fleet: SimulatedFleet
   readonly release: Bytes
 }
 
 /** Creates a fleet on the first release and publishes the second. */
-function setup(shadow: object, options: Partial<TestFleetOptions> = {}): Fixture {
-  const fleet = new TestFleet({ latencyMs: 4_000, nodes, ...options })
+function setup(shadow: object, options: Partial<SimulatedFleetOptions> = {}): Fixture {
+  const fleet = new SimulatedFleet({ latencyMs: 4_000, nodes, ...options })
   fleet.installFirst(policyWith({ policy: 'off' }), MINUTE)
   return { fleet, release: fleet.release(2, policyWith(shadow)) }
 }
 
-const phaseOf = (node: TestFleetNode | undefined) => node?.decision?.view.phase
+const phaseOf = (node: SimulatedNode | undefined) => node?.decision?.view.phase
 
 function shadowLine({ fleet }: Fixture): string {
   const lines = fleet.nodes[0]?.decision?.conditions ?? []
@@ -48,7 +48,7 @@ function shadowLine({ fleet }: Fixture): string {
 }
 
 /** Yields the given shadow results in order, then repeats the last. */
-function shadowResults(...results: readonly ShadowResult[]): (node: TestFleetNode) => ShadowResult {
+function shadowResults(...results: readonly ShadowResult[]): (node: SimulatedNode) => ShadowResult {
   let at = 0
   return () => results[Math.min(at++, results.length - 1)] ?? 'ok'
 }
@@ -102,11 +102,11 @@ test('S115 if no node can run a shadow, a solo canary goes first', (t) => {
   t.ok(shadowLine(fixture).startsWith('unchecked'), 'still marked unchecked')
 })
 
-const tries = (fleet: TestFleet): number =>
+const tries = (fleet: SimulatedFleet): number =>
   fleet.nodes.reduce((all, { attempts }) => all + attempts.length, 0)
 
 /** Makes a node go silent after upgrading. */
-function goSilent(node: TestFleetNode): 'good' {
+function goSilent(node: SimulatedNode): 'good' {
   node.mute = true
   return 'good'
 }

@@ -1,8 +1,8 @@
 /** Tests that a sharp drop in the census holds a rollout. */
 import test from 'brittle'
 import { HOUR, MINUTE } from '../../../lib/core/base/units.ts'
-import { quickPlan, stagesOf } from '../../support/rollout/quick-plan.ts'
-import { TestFleet } from '../../support/rollout/test-fleet.ts'
+import { quickPlan, stagesOf } from '../../support/core/rollout/quick-plan.ts'
+import { SimulatedFleet } from '../../support/core/rollout/simulated-fleet.ts'
 
 const nodes = 120
 
@@ -14,7 +14,7 @@ const policy = quickPlan(nodes, {
 })
 
 test('S63 losing 40 % of the fleet holds the rollout until the nodes return', (t) => {
-  const fleet = new TestFleet({ latencyMs: 10_000, nodes })
+  const fleet = new SimulatedFleet({ latencyMs: 10_000, nodes })
   fleet.installFirst(policy, MINUTE)
   fleet.release(2, policy)
   const reasons = (): readonly string[] => fleet.nodes[0]?.decision?.view.reasons ?? []

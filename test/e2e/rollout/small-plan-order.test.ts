@@ -4,7 +4,7 @@ import type { Bytes } from '../../../lib/core/base/bytes.ts'
 import { MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import type { Policy } from '../../../lib/core/records/authority/policy.ts'
 import { readPolicyFile } from '../../../lib/core/rollout/plan/read-policy-file.ts'
-import { TestFleet } from '../../support/rollout/test-fleet.ts'
+import { SimulatedFleet } from '../../support/core/rollout/simulated-fleet.ts'
 
 /** The small plan with minutes shortened to seconds. */
 function quickPlan(nodes: number): Policy {
@@ -13,7 +13,7 @@ function quickPlan(nodes: number): Policy {
 }
 
 /** The nodes that would upgrade now if the release were staged. */
-function wouldUpgrade(fleet: TestFleet, release: Bytes): readonly number[] {
+function wouldUpgrade(fleet: SimulatedFleet, release: Bytes): readonly number[] {
   return fleet.nodes.flatMap((node) => {
     const input = fleet.inputOf(node)
     const { act } = fleet.decide({ ...input, node: { ...input.node, staged: release } })
@@ -22,7 +22,7 @@ function wouldUpgrade(fleet: TestFleet, release: Bytes): readonly number[] {
 }
 
 test('S112 two nodes never have their turn at once, even with slow downloads', (t) => {
-  const fleet = new TestFleet({ nodes: 4 })
+  const fleet = new SimulatedFleet({ nodes: 4 })
   fleet.installFirst(quickPlan(4), 5 * SECOND)
   const release = fleet.release(2, quickPlan(4))
   const went = new Set<number>()
@@ -40,7 +40,7 @@ test('S112 two nodes never have their turn at once, even with slow downloads', (
 
 test('S112 nodes whose last census showed no release keep their place in the order', (t) => {
   const alone = [0, 1, 2, 3, 4].filter((index) => {
-    const fleet = new TestFleet({ nodes: 5 })
+    const fleet = new SimulatedFleet({ nodes: 5 })
     fleet.run(2 * MINUTE)
     t.is(fleet.pool.members(fleet.nowMs).length, 5)
     for (const node of fleet.nodes) node.mute = true

@@ -8,21 +8,21 @@ import type { Policy } from '../../../lib/core/records/authority/policy.ts'
 import type { Artifact } from '../../../lib/core/records/authority/release.ts'
 import { encodeEvidence, sealEvidence } from '../../../lib/core/records/evidence/envelope.ts'
 import type { EvidenceDraft } from '../../../lib/core/records/evidence/types.ts'
-import { quickPlan, stagesOf } from '../../support/rollout/quick-plan.ts'
-import { makeRelease } from '../../support/statements.ts'
+import { quickPlan, stagesOf } from '../../support/core/rollout/quick-plan.ts'
+import { makeRelease } from '../../support/core/statements.ts'
 import {
-  TestFleet,
-  type TestFleetNode,
-  type TestFleetOptions
-} from '../../support/rollout/test-fleet.ts'
+  SimulatedFleet,
+  type SimulatedNode,
+  type SimulatedFleetOptions
+} from '../../support/core/rollout/simulated-fleet.ts'
 
 function fiveStagePlan(nodes: number, overrides: object = {}): Policy {
   const stages = stagesOf([5, 20, 50, 75, 100], '4m', '8m')
   return quickPlan(nodes, { stages, undoSpread: '1m', fillWithin: '2h', ...overrides })
 }
 
-function createFleet(options: TestFleetOptions): { fleet: TestFleet; first: Bytes } {
-  const fleet = new TestFleet({ latencyMs: 10_000, ...options })
+function createFleet(options: SimulatedFleetOptions): { fleet: SimulatedFleet; first: Bytes } {
+  const fleet = new SimulatedFleet({ latencyMs: 10_000, ...options })
   const first = fleet.installFirst(fiveStagePlan(options.nodes), MINUTE)
   return { fleet, first }
 }
@@ -33,8 +33,8 @@ function goodFirst(count: number): () => 'good' | 'crash' {
   return () => (starts++ < count ? 'good' : 'crash')
 }
 
-const phaseOf = (node: TestFleetNode | undefined) => node?.decision?.view.phase
-const stageOf = (node: TestFleetNode | undefined) => node?.decision?.view.stage ?? 0
+const phaseOf = (node: SimulatedNode | undefined) => node?.decision?.view.phase
+const stageOf = (node: SimulatedNode | undefined) => node?.decision?.view.stage ?? 0
 
 test('two hundred nodes widen stage by stage and complete, the hold-back last', (t) => {
   const { fleet } = createFleet({ nodes: 200 })

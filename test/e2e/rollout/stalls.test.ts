@@ -4,12 +4,12 @@ import { toHex, type Bytes } from '../../../lib/core/base/bytes.ts'
 import { DAY, HOUR, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import type { Decision } from '../../../lib/core/rollout/decide/decision.ts'
 import { assignedNodes } from '../../../lib/core/rollout/stages/stage-size.ts'
-import { quickPlan, stagesOf } from '../../support/rollout/quick-plan.ts'
+import { quickPlan, stagesOf } from '../../support/core/rollout/quick-plan.ts'
 import {
-  TestFleet,
-  type TestFleetNode,
-  type TestFleetOptions
-} from '../../support/rollout/test-fleet.ts'
+  SimulatedFleet,
+  type SimulatedNode,
+  type SimulatedFleetOptions
+} from '../../support/core/rollout/simulated-fleet.ts'
 
 const plans = {
   small: { plan: 'small', stages: undefined },
@@ -23,11 +23,11 @@ const shapes = [
 ] as const
 
 /** A fleet with an open rollout. */
-class Fleet extends TestFleet {
+class Fleet extends SimulatedFleet {
   readonly id: Bytes
   readonly #plan: object
 
-  constructor(options: TestFleetOptions, plan: keyof typeof plans, fields: object = {}) {
+  constructor(options: SimulatedFleetOptions, plan: keyof typeof plans, fields: object = {}) {
     super({ latencyMs: SECOND, ...options })
     this.#plan = plans[plan]
     this.installFirst(quickPlan(options.nodes, this.#plan), MINUTE)
@@ -35,7 +35,7 @@ class Fleet extends TestFleet {
   }
 
   /** Like a daemon, a node decides again after it has published. */
-  override step(node: TestFleetNode): Decision {
+  override step(node: SimulatedNode): Decision {
     const decision = super.step(node)
     if (decision.evidence.length > 0) node.nextMs = Math.min(node.nextMs, this.nowMs + SECOND)
     return decision
@@ -47,12 +47,12 @@ class Fleet extends TestFleet {
     return this.step(this.nodes.find(({ off }) => !off)!).view
   }
 
-  inStage(stage: number): readonly TestFleetNode[] {
+  inStage(stage: number): readonly SimulatedNode[] {
     const members = assignedNodes(this, this.pool.rollout(toHex(this.id))!, stage)!
     return this.nodes.filter((node) => members.some(({ hex }) => hex === node.hex))
   }
 
-  breakHosts(nodes: readonly TestFleetNode[] = this.nodes): void {
+  breakHosts(nodes: readonly SimulatedNode[] = this.nodes): void {
     for (const node of nodes) node.quarantine = [{ release: this.id, why: 'host', retryAtMs: null }]
   }
 
@@ -99,7 +99,7 @@ for (const [plan, nodes] of shapes) {
   })
 
   test(`a rollout past its end time has stalled ${shape}`, (t) => {
-    const end = new TestFleet({ nodes: 0 }).nowMs + 2 * MINUTE
+    const end = new SimulatedFleet({ nodes: 0 }).nowMs + 2 * MINUTE
     const fleet = new Fleet({ nodes }, plan, { end })
     t.is(fleet.after(5 * MINUTE).phase, 'stalled')
     t.ok(fleet.startsNextRelease())
@@ -167,7 +167,11 @@ test('a failed shadow run in a first stage of one node ends in a verdict', (t) =
     ['prefer', 'halted'],
     ['require', 'stalled']
   ] as const) {
-    const options: TestFleetOptions = { nodes: 20, shadows: () => 'fail', behaves: () => 'crash' }
+    const options: SimulatedFleetOptions = {
+      nodes: 20,
+      shadows: () => 'fail',
+      behaves: () => 'crash'
+    }
     const fleet = new Fleet(options, 'staged', {
       stages: stagesOf([10, 100], '6h'),
       jitter: 0,
@@ -182,7 +186,7 @@ test('a failed shadow run in a first stage of one node ends in a verdict', (t) =
 })
 
 test('a solo canary waits for the shadows only while a node can still run one', (t) => {
-  const options: TestFleetOptions = { nodes: 20, shadows: () => 'unable' }
+  const options: SimulatedFleetOptions = { nodes: 20, shadows: () => 'unable' }
   for (const hasSlowNode of [false, true]) {
     const fleet = new Fleet(options, 'staged', { shadow: { policy: 'prefer', wait: '20m' } })
     if (hasSlowNode) fleet.inStage(1)[0]!.self = { level: 'notify' }
@@ -192,7 +196,7 @@ test('a solo canary waits for the shadows only while a node can still run one', 
 })
 
 test('a failed shadow run gives way to the fix at once', (t) => {
-  const options: TestFleetOptions = { nodes: 20, shadows: () => 'fail' }
+  const options: SimulatedFleetOptions = { nodes: 20, shadows: () => 'fail' }
   const fleet = new Fleet(options, 'staged', { shadow: { policy: 'prefer' } })
   for (const node of fleet.inStage(1).slice(1)) node.self = { level: 'notify' }
   t.is(fleet.after(2 * MINUTE).phase, 'shadow')

@@ -5,13 +5,13 @@ import { toHex, type Bytes } from '../../../lib/core/base/bytes.ts'
 import { DAY, HOUR, MINUTE, SECOND } from '../../../lib/core/base/units.ts'
 import type { Policy } from '../../../lib/core/records/authority/policy.ts'
 import type { Decision } from '../../../lib/core/rollout/decide/decision.ts'
-import { quickPlan } from '../../support/rollout/quick-plan.ts'
-import { idOf } from '../../support/statements.ts'
+import { quickPlan } from '../../support/core/rollout/quick-plan.ts'
+import { idOf } from '../../support/core/statements.ts'
 import {
-  TestFleet,
-  type TestFleetNode,
-  type TestFleetOptions
-} from '../../support/rollout/test-fleet.ts'
+  SimulatedFleet,
+  type SimulatedNode,
+  type SimulatedFleetOptions
+} from '../../support/core/rollout/simulated-fleet.ts'
 
 function threeStagePlan(nodes: number, overrides: object = {}): Policy {
   return quickPlan(nodes, { undoSpread: '1m', fillWithin: '30m', ...overrides })
@@ -19,8 +19,11 @@ function threeStagePlan(nodes: number, overrides: object = {}): Policy {
 
 const beacons = { beacon: { members: [21, 22, 23], threshold: 1 } }
 
-function createFleet(options: Partial<TestFleetOptions> = {}): { fleet: TestFleet; first: Bytes } {
-  const fleet = new TestFleet({ nodes: 100, latencyMs: 10_000, ...options })
+function createFleet(options: Partial<SimulatedFleetOptions> = {}): {
+  fleet: SimulatedFleet
+  first: Bytes
+} {
+  const fleet = new SimulatedFleet({ nodes: 100, latencyMs: 10_000, ...options })
   const first = fleet.release(1, threeStagePlan(fleet.nodes.length))
   fleet.installed(first)
   if (options.roles?.beacon !== undefined) fleet.beacon(21, 1)
@@ -28,31 +31,31 @@ function createFleet(options: Partial<TestFleetOptions> = {}): { fleet: TestFlee
   return { fleet, first }
 }
 
-const runOf = (node: TestFleetNode | undefined, release: Bytes) => node?.memory.runs[toHex(release)]
-const phaseOf = (node: TestFleetNode | undefined) => node?.decision?.view.phase
-const stageOf = (node: TestFleetNode | undefined) => node?.decision?.view.stage ?? 0
+const runOf = (node: SimulatedNode | undefined, release: Bytes) => node?.memory.runs[toHex(release)]
+const phaseOf = (node: SimulatedNode | undefined) => node?.decision?.view.phase
+const stageOf = (node: SimulatedNode | undefined) => node?.decision?.view.stage ?? 0
 
 function conditionOf(
-  node: TestFleetNode | undefined,
+  node: SimulatedNode | undefined,
   id: string
 ): Decision['conditions'][number] | undefined {
   return node?.decision?.conditions.find((condition) => condition.id === id)
 }
 
 /** A node that has not switched yet. */
-function waitingNode(fleet: TestFleet, release: Bytes): TestFleetNode {
+function waitingNode(fleet: SimulatedFleet, release: Bytes): SimulatedNode {
   const hex = toHex(release)
   return fleet.nodes.find(({ running }) => running === null || toHex(running) !== hex)!
 }
 
 /** Runs until the first stage is baking on every node. */
-function runUntilBaking(fleet: TestFleet, release: Bytes): void {
+function runUntilBaking(fleet: SimulatedFleet, release: Bytes): void {
   fleet.run(2 * HOUR, () => fleet.nodes.every((node) => phaseOf(node) === 'baking'))
   if (stageOf(fleet.nodes[0]) !== 1) throw new Error(`${phaseOf(fleet.nodes[0])}`)
   if (fleet.running(release) === 0) throw new Error('no node upgraded')
 }
 
-const isCompleted = (fleet: TestFleet) => () =>
+const isCompleted = (fleet: SimulatedFleet) => () =>
   fleet.nodes.every((node) => phaseOf(node) === 'completed')
 
 test('S104 a brake suspends a stage without stalling, and the bake then restarts', (t) => {

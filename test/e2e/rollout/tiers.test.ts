@@ -3,16 +3,16 @@ import test from 'brittle'
 import { toHex } from '../../../lib/core/base/bytes.ts'
 import { DAY, MINUTE } from '../../../lib/core/base/units.ts'
 import { armShares, computeBands, noTiers } from '../../../lib/core/evidence/stage-bands.ts'
-import { quickPlan, stagesOf } from '../../support/rollout/quick-plan.ts'
+import { quickPlan, stagesOf } from '../../support/core/rollout/quick-plan.ts'
 import { compilePlan } from '../../../lib/core/rollout/plan/presets.ts'
-import { TestFleet } from '../../support/rollout/test-fleet.ts'
+import { SimulatedFleet } from '../../support/core/rollout/simulated-fleet.ts'
 
 function plan(overrides: object = {}) {
   return quickPlan(80, { stages: stagesOf([10, 30, 60, 100], '8m', '16m'), ...overrides })
 }
 
 function fleet(lags: readonly (0 | 1 | 2)[], overrides: object = {}) {
-  const testFleet = new TestFleet({ nodes: 80, latencyMs: 10_000, lags })
+  const testFleet = new SimulatedFleet({ nodes: 80, latencyMs: 10_000, lags })
   testFleet.installFirst(plan(), MINUTE)
   const release = testFleet.release(2, plan(overrides))
   const first = new Map<number, number>()

@@ -11,9 +11,9 @@ import { encodeTrust } from '../../../lib/core/records/authority/trust.ts'
 import type { AuthId } from '../../../lib/core/records/frames/authority.ts'
 import { readPolicyFile } from '../../../lib/core/rollout/plan/read-policy-file.ts'
 import { toZ32 } from '../../../lib/core/trust/z32.ts'
-import type { NodeHarness } from '../../support/node/node-harness.ts'
-import { openNode } from '../../support/node/node-harness.ts'
-import { nodeOf, verdictText } from '../../support/authority.ts'
+import type { NodeHarness } from '../../support/daemon/node-harness.ts'
+import { openNode } from '../../support/daemon/node-harness.ts'
+import { nodeOf, verdictText } from '../../support/core/authority.ts'
 import {
   entryOf,
   foundNetwork,
@@ -30,7 +30,7 @@ import {
   testNowMs,
   unsigned,
   wire
-} from '../../support/statements.ts'
+} from '../../support/core/statements.ts'
 import { codeOf } from '../../support/error-code.ts'
 
 const network = foundNetwork()

@@ -13,7 +13,7 @@ import {
   replay,
   seedFor,
   createSimulation
-} from '../../support/sim/simulation.ts'
+} from '../../support/publisher/simulation.ts'
 
 const viewers = 20
 

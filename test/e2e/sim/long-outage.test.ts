@@ -2,7 +2,12 @@
 import test from 'brittle'
 import { HOUR, PPM } from '../../../lib/core/base/units.ts'
 import { simEpochMs } from '../../../lib/publisher/sim/network.ts'
-import { longTimeout, replay, seedFor, createSimulation } from '../../support/sim/simulation.ts'
+import {
+  longTimeout,
+  replay,
+  seedFor,
+  createSimulation
+} from '../../support/publisher/simulation.ts'
 
 test('S45 a fleet that was offline for a month reports after two censuses', longTimeout, (t) => {
   const seed = seedFor(3)

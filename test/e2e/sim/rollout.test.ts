@@ -7,7 +7,7 @@ import {
   replay,
   seedFor,
   createSimulation
-} from '../../support/sim/simulation.ts'
+} from '../../support/publisher/simulation.ts'
 
 test(
   'S68 a crash on every node is halted in the first stage, whatever the size',

@@ -7,7 +7,7 @@ import { realClock } from '../../../lib/host/system/clock.ts'
 import { realRandom } from '../../../lib/host/system/random.ts'
 import { realDisk } from '../../../lib/host/system/disk.ts'
 import { actNetwork, brakeBy } from '../../support/net/signer-evidence.ts'
-import { person, testNowMs } from '../../support/statements.ts'
+import { person, testNowMs } from '../../support/core/statements.ts'
 import type { SwarmMessage, SwarmCommand } from './messages.ts'
 
 /**

@@ -3,15 +3,15 @@ import test from 'brittle'
 import { withGateExtensions } from '../../../lib/core/rollout/plan/gate-extensions.ts'
 import { compilePlan } from '../../../lib/core/rollout/plan/presets.ts'
 import { check } from '../../../lib/library/updater/open.ts'
-import { LoopbackPublisher } from '../../support/subscribe/loopback-publisher.ts'
-import { socketTimeout } from '../../support/subscribe/subscription-helpers.ts'
+import { LoopbackPublisher } from '../../support/library/loopback-publisher.ts'
+import { socketTimeout } from '../../support/library/subscription-helpers.ts'
 import {
   appOptions,
   publishVersion,
   quickSmallPolicy,
   runApp,
   startApp
-} from '../../support/subscribe/updater-helpers.ts'
+} from '../../support/library/updater-helpers.ts'
 
 test('one check is enough to take a turn under the default plan', socketTimeout, async (t) => {
   const publisher = await LoopbackPublisher.create(t)

@@ -17,7 +17,7 @@ import {
   tarOf,
   writeFolder,
   type Member
-} from '../../support/images/synthetic.ts'
+} from '../../support/host/images/synthetic.ts'
 
 const out = { progress: noop, detail: noop, warn: noop, note: noop, id: String }
 const operation = { signal: new AbortController().signal, timeoutMs: null, dryRun: false, out }

@@ -4,10 +4,10 @@ import { mkdirSync, readdirSync } from 'node:fs'
 import { basename } from 'node:path'
 import { pathsInHome } from '../../../lib/publisher/context.ts'
 import { withWorkFolder } from '../../../lib/publisher/work-folder.ts'
-import { disk } from '../../support/artifact/trees.ts'
+import { disk } from '../../support/core/artifact/trees.ts'
 import { InProcessSigners } from '../../support/cli/in-process-cli.ts'
 import { memoryContext } from '../../support/cli/publisher-context.ts'
-import { MemoryDisk } from '../../support/memory-disk.ts'
+import { MemoryDisk } from '../../support/core/memory-disk.ts'
 
 test('pack removes abandoned work folders and keeps those of running commands', async (t) => {
   const signers = new InProcessSigners(await t.tmp())

@@ -3,7 +3,7 @@ import { encodePush } from '../../../lib/core/records/frames/evidence.ts'
 import { FRAME } from '../../../lib/core/records/frames/frame-numbers.ts'
 import { actNetwork, actNode, brakeBy, liveBrakes } from '../../support/net/signer-evidence.ts'
 import { dialAsRogue, greeted, rejects } from '../../support/net/rogue-peer.ts'
-import { person } from '../../support/statements.ts'
+import { person } from '../../support/core/statements.ts'
 import { floods } from './flood.ts'
 import { waitFor } from '../../support/wait.ts'
 

@@ -21,7 +21,7 @@ import {
   makeRelease,
   signRelease,
   testNowMs
-} from '../../support/statements.ts'
+} from '../../support/core/statements.ts'
 import { EventQueue } from '../../bench/scale/event-queue.ts'
 import { clockOf, hubOf, peerOf } from '../../bench/scale/real-gossip.ts'
 

@@ -18,7 +18,7 @@ import {
 } from '../../support/net/signer-evidence.ts'
 import { dialAsRogue, greeted, rejects } from '../../support/net/rogue-peer.ts'
 import { makeNodeWith, pairOf, sameTrustState } from '../../support/net/test-network.ts'
-import { person, testNowMs } from '../../support/statements.ts'
+import { person, testNowMs } from '../../support/core/statements.ts'
 import { waitFor } from '../../support/wait.ts'
 
 const network = actNetwork()

@@ -11,11 +11,11 @@ import { readPolicyFile } from '../../../lib/core/rollout/plan/read-policy-file.
 import type { Policy } from '../../../lib/core/records/authority/policy.ts'
 import type { EvidenceDraft } from '../../../lib/core/records/evidence/types.ts'
 import {
-  TestFleet,
-  type TestFleetNode,
-  type TestFleetOptions
-} from '../../support/rollout/test-fleet.ts'
-import { makeTrust, signTrust, wire } from '../../support/statements.ts'
+  SimulatedFleet,
+  type SimulatedNode,
+  type SimulatedFleetOptions
+} from '../../support/core/rollout/simulated-fleet.ts'
+import { makeTrust, signTrust, wire } from '../../support/core/statements.ts'
 import { rejects } from '../../support/net/rogue-peer.ts'
 import {
   makeNodeWith,
@@ -39,8 +39,11 @@ const policy = (): Policy => {
 const member: PoolMember = { issuedMs: 0, operator: 'one', lag: 0 }
 
 /** Twenty nodes that run the first release, and the second one under way. */
-function fleetWith(options: Partial<TestFleetOptions>): { fleet: TestFleet; release: Bytes } {
-  const fleet = new TestFleet({ nodes: 20, ...options })
+function fleetWith(options: Partial<SimulatedFleetOptions>): {
+  fleet: SimulatedFleet
+  release: Bytes
+} {
+  const fleet = new SimulatedFleet({ nodes: 20, ...options })
   fleet.installFirst(policy(), 5 * SECOND)
   return { fleet, release: fleet.release(2, policy()) }
 }
@@ -51,7 +54,7 @@ class ObserverPool extends Pool {
   withheld: ReadonlySet<string> = new Set()
   ignored = 0
 
-  constructor(fleet: TestFleet, isLiar = false) {
+  constructor(fleet: SimulatedFleet, isLiar = false) {
     const memberOf = (hex: string): PoolMember | null =>
       isLiar || fleet.nodes.some((node) => node.hex === hex) ? member : null
     super(fleet.trustState, { verify: () => true, ...(fleet.options.open ? {} : { memberOf }) })
@@ -72,7 +75,7 @@ type Observer = Node<ObserverPool>
 
 async function join(
   t: TestContext,
-  fleet: TestFleet,
+  fleet: SimulatedFleet,
   { isLiar = false, ...options }: NodeOptions & { readonly isLiar?: boolean } = {}
 ): Promise<Observer> {
   const makePool = (): ObserverPool => new ObserverPool(fleet, isLiar)
@@ -83,7 +86,7 @@ async function join(
 const addressOf = (observer: Observer): string => observer.gossip.address()!
 
 /** Copies the fleet's evidence into a node's pool. */
-function copyEvidence(fleet: TestFleet, { pool }: Observer): void {
+function copyEvidence(fleet: SimulatedFleet, { pool }: Observer): void {
   for (const { members } of fleet.pool.sets()) {
     for (const { wire: item } of members) pool.offer(item, fleet.nowMs)
   }
@@ -91,9 +94,9 @@ function copyEvidence(fleet: TestFleet, { pool }: Observer): void {
 
 /** The node's decisions over `forMs` of simulated time, given only its own pool. */
 function decideOver(
-  fleet: TestFleet,
+  fleet: SimulatedFleet,
   observer: Observer,
-  of: TestFleetNode,
+  of: SimulatedNode,
   forMs: number
 ): readonly Decision[] {
   const decisions: Decision[] = []
@@ -119,7 +122,7 @@ const haltedIn = (decisions: readonly Decision[], release: Bytes): boolean =>
   decisions.some(({ halted }) => halted.some((id) => equal(id, release)))
 
 /** A false outcome report from a key without a slot. */
-function lie(fleet: TestFleet, release: Bytes, number: number, fails: boolean): Bytes {
+function lie(fleet: SimulatedFleet, release: Bytes, number: number, fails: boolean): Bytes {
   const base = { arm: 'canary', stratum: 1, dataMask: 0 } as const
   const outcome = fails
     ? ({ result: 'fail', cause: 'crash-loop', tries: 2 } as const)
@@ -139,7 +142,7 @@ function lie(fleet: TestFleet, release: Bytes, number: number, fails: boolean): 
 const lies = 100
 
 /** Connects a reader to an honest peer and to one that sends false successes and failures. */
-async function deceive(t: TestContext, fleet: TestFleet, release: Bytes): Promise<Observer> {
+async function deceive(t: TestContext, fleet: SimulatedFleet, release: Bytes): Promise<Observer> {
   const honest = await join(t, fleet)
   copyEvidence(fleet, honest)
   const liar = await join(t, fleet, { isLiar: true })

@@ -29,7 +29,7 @@ import {
   testNowMs,
   unsigned,
   type TrustSpec
-} from '../../support/statements.ts'
+} from '../../support/core/statements.ts'
 
 /** A valid statement and its signers. `body` is null for unknown types. */
 export interface Sample {

@@ -23,7 +23,7 @@ import {
   nodePair,
   person,
   testNowMs
-} from '../../support/statements.ts'
+} from '../../support/core/statements.ts'
 import type { FuzzRandom } from './random.ts'
 import { mutateBytes, mutateValue, splice } from './mutate.ts'
 import {

@@ -5,8 +5,8 @@ import { encodeFailureReport } from '../../../lib/core/records/failure-report.ts
 import { boxPairOf } from '../../../lib/core/trust/private/box.ts'
 import { sealToSigners } from '../../../lib/core/trust/private/signer-box.ts'
 import { emptyTrustState } from '../../../lib/core/trust/state/derive-state.ts'
-import { sampleFailure } from '../../support/records/failure-samples.ts'
-import { makeTrust, nodePair, person, testNowMs } from '../../support/statements.ts'
+import { sampleFailure } from '../../support/core/records/failure-samples.ts'
+import { makeTrust, nodePair, person, testNowMs } from '../../support/core/statements.ts'
 import { mutateBytes, mutateValue, splice } from './mutate.ts'
 import type { FuzzRandom } from './random.ts'
 import {

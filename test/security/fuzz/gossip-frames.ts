@@ -4,7 +4,7 @@ import type { Clock } from '../../../lib/core/base/ports.ts'
 import { MINUTE } from '../../../lib/core/base/units.ts'
 import { realClock } from '../../../lib/host/system/clock.ts'
 import { FRAME } from '../../../lib/core/records/frames/frame-numbers.ts'
-import { samples } from '../../support/gossip/frame-vectors.ts'
+import { samples } from '../../support/net/frame-vectors.ts'
 import {
   dialAsRogue,
   greeted,

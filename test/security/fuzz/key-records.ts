@@ -29,8 +29,13 @@ import { openRelease } from '../../../lib/core/trust/private/release-keys.ts'
 import { openSealed, sealToSigners } from '../../../lib/core/trust/private/signer-box.ts'
 import { emptyTrustState } from '../../../lib/core/trust/state/derive-state.ts'
 import type { TrustState } from '../../../lib/core/trust/state/trust-state.ts'
-import { inviteFile, privateNetwork, privateRelease, rekey } from '../../support/private-network.ts'
-import { idOf, keyOf, person, signed, testNowMs } from '../../support/statements.ts'
+import {
+  inviteFile,
+  privateNetwork,
+  privateRelease,
+  rekey
+} from '../../support/core/private-network.ts'
+import { idOf, keyOf, person, signed, testNowMs } from '../../support/core/statements.ts'
 import { mutateBytes, mutateValue } from './mutate.ts'
 import type { FuzzRandom } from './random.ts'
 import { assertSanity, attempt, refusedWith, taken, tryEncode, type Target } from './target.ts'

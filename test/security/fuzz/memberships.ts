@@ -13,7 +13,13 @@ import {
 } from '../../../lib/core/records/authority/membership.ts'
 import { sign, type KeyPair } from '../../../lib/core/trust/keys.ts'
 import { SlotRegistry, type SlotClaimResult } from '../../../lib/core/trust/slot-registry.ts'
-import { keyOf, makeMembership, nodePair, person, testNowMs } from '../../support/statements.ts'
+import {
+  keyOf,
+  makeMembership,
+  nodePair,
+  person,
+  testNowMs
+} from '../../support/core/statements.ts'
 import type { FuzzRandom } from './random.ts'
 import { mutateBytes, mutateValue, splice } from './mutate.ts'
 import {

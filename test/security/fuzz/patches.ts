@@ -17,7 +17,7 @@ import type {
   PackedStream
 } from '../../../lib/core/artifact/patch/stream-descriptor.ts'
 import type { Artifact } from '../../../lib/core/records/authority/release.ts'
-import { MemoryDisk } from '../../support/memory-disk.ts'
+import { MemoryDisk } from '../../support/core/memory-disk.ts'
 import { FuzzRandom } from './random.ts'
 import { mutateBytes, mutateValue, splice } from './mutate.ts'
 import { attempt, assertSanity, type FuzzInput, type Outcome, type Target } from './target.ts'

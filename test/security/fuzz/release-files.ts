@@ -20,7 +20,7 @@ import { readPolicyFile } from '../../../lib/core/rollout/plan/read-policy-file.
 import { checkPolicy } from '../../../lib/core/rollout/plan/validate-policy.ts'
 import { compilePlan } from '../../../lib/core/rollout/plan/presets.ts'
 import { hash } from '../../../lib/core/trust/hash.ts'
-import { MemoryDisk } from '../../support/memory-disk.ts'
+import { MemoryDisk } from '../../support/core/memory-disk.ts'
 import type { FuzzRandom } from './random.ts'
 import { mutateBytes, mutateValue, splice } from './mutate.ts'
 import { attempt, assertSanity, type FuzzInput, type Outcome, type Target } from './target.ts'

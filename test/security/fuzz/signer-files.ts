@@ -20,7 +20,7 @@ import {
 import { formatJoin, parseJoin } from '../../../lib/core/trust/join-string.ts'
 import { sign } from '../../../lib/core/trust/keys.ts'
 import { toZ32 } from '../../../lib/core/trust/z32.ts'
-import { MemoryDisk } from '../../support/memory-disk.ts'
+import { MemoryDisk } from '../../support/core/memory-disk.ts'
 import {
   entryOf,
   idOf,
@@ -28,7 +28,7 @@ import {
   makeAnchor,
   person,
   testNowMs
-} from '../../support/statements.ts'
+} from '../../support/core/statements.ts'
 import type { FuzzRandom } from './random.ts'
 import { invites } from './memberships.ts'
 import { mutateBytes, mutateValue, splice } from './mutate.ts'

@@ -14,7 +14,7 @@ import { runNodeCli, type NodeCliResult } from './node-cli.ts'
 import { repoRoot } from '../paths.ts'
 import { reservePort } from '../ports.ts'
 import { removeTree } from '../remove-tree.ts'
-import { killProcesses } from '../running-node.ts'
+import { killProcesses } from '../daemon/running-node.ts'
 
 /** A single signer of an open network. Releases an app that responds with its label. */
 export class OfflinePublisher {

@@ -3,8 +3,8 @@ import { pathsInHome, type PublisherContext } from '../../../lib/publisher/conte
 import type { SigningKey } from '../../../lib/publisher/keys/key-store.ts'
 import { SimClock } from '../../../lib/publisher/sim/tick-scheduler.ts'
 import { sign } from '../../../lib/core/trust/keys.ts'
-import type { MemoryDisk } from '../memory-disk.ts'
-import { person, testNowMs } from '../statements.ts'
+import type { MemoryDisk } from '../core/memory-disk.ts'
+import { person, testNowMs } from '../core/statements.ts'
 
 /** A publisher context with an in-memory disk and a simulated clock. */
 export function memoryContext(disk: MemoryDisk, clock = new SimClock(testNowMs)): PublisherContext {

@@ -11,8 +11,8 @@ import { socketPath } from '../../../lib/host/launcher/socket-path.ts'
 import type { Release } from '../../../lib/core/records/authority/release.ts'
 import type { Statement } from '../../../lib/core/records/authority/statement.ts'
 import { readPolicyFile } from '../../../lib/core/rollout/plan/read-policy-file.ts'
-import { openNode, type NodeHarness } from '../node/node-harness.ts'
-import { foundNetwork, makeRelease, nodePair, signRelease } from '../statements.ts'
+import { openNode, type NodeHarness } from '../daemon/node-harness.ts'
+import { foundNetwork, makeRelease, nodePair, signRelease } from '../core/statements.ts'
 
 /** An open network signed with test keys. */
 export const network = foundNetwork({ membership: 'open' })

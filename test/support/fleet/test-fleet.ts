@@ -22,7 +22,7 @@ import { repoRoot } from '../paths.ts'
 import { cacheDerivedKeys } from '../key-cache.ts'
 import { removeTree } from '../remove-tree.ts'
 import { waitFor } from '../wait.ts'
-import { killProcesses } from '../running-node.ts'
+import { killProcesses } from '../daemon/running-node.ts'
 
 /** The `small` plan with timings shortened for tests. */
 export const plan = {

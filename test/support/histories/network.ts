@@ -15,8 +15,8 @@ import { hasSettled } from '../../../lib/net/gossip/sync-metrics.ts'
 import { SimClock } from '../../../lib/publisher/sim/tick-scheduler.ts'
 import { SeededRandom } from '../../../lib/publisher/sim/random.ts'
 import { formatJoin } from '../../../lib/core/trust/join-string.ts'
-import { MemoryDisk } from '../memory-disk.ts'
-import { foundNetwork, testNowMs } from '../statements.ts'
+import { MemoryDisk } from '../core/memory-disk.ts'
+import { foundNetwork, testNowMs } from '../core/statements.ts'
 
 export const founded = foundNetwork()
 const latencyMs = 200

@@ -6,7 +6,7 @@ import { failureRows } from '../../../lib/cli/node/views/why.ts'
 import { runtimeFolder } from '../../../lib/host/container/job.ts'
 import { createHome, withHomeAccess } from '../../../lib/host/sandbox/privileges/home-access.ts'
 import { busyboxFiles, writeImageTree } from './image-tree.ts'
-import { local, requestApp, TestHost } from './live-app.ts'
+import { local, requestApp, TestHost } from './test-host.ts'
 import type { CustomRelease } from './test-daemon.ts'
 import { removeTree } from '../remove-tree.ts'
 

@@ -4,9 +4,9 @@ import { chmod, mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { TestContext } from 'brittle'
 import { createServer } from 'node:http'
-import { writeTree } from '../artifact/trees.ts'
+import { writeTree } from '../core/artifact/trees.ts'
 import type { CustomRelease } from './test-daemon.ts'
-import { TestHost } from './live-app.ts'
+import { TestHost } from './test-host.ts'
 import { listenOnFreePort } from '../ports.ts'
 
 export interface DataSample {

@@ -7,7 +7,7 @@ import type { CutoverState } from '../../../lib/core/cutover/state.ts'
 import { noLocalApp, type LocalApp } from '../../../lib/host/deploy/spec/runspec.ts'
 import { inlineOtaJson } from './shadow-fixture.ts'
 import { TestDaemon } from './test-daemon.ts'
-import { launchedHome } from './live-app.ts'
+import { launchedHome } from './test-host.ts'
 
 const [old, next] = ['i'.repeat(52), 'j'.repeat(52)]
 

@@ -14,7 +14,7 @@ import { InstalledFiles, restoreModes } from '../../../lib/host/deploy/repair/in
 import { WrittenFiles } from '../../../lib/host/deploy/trees/written-files.ts'
 import type { AppUser } from '../../../lib/host/sandbox/privileges/app-user.ts'
 import { realClock } from '../../../lib/host/system/clock.ts'
-import { disk, writeTree, type TreeSpec } from '../artifact/trees.ts'
+import { disk, writeTree, type TreeSpec } from '../core/artifact/trees.ts'
 import { runners } from '../../../lib/host/deploy/runners/registry.ts'
 
 export const [a, b, c] = ['a'.repeat(52), 'b'.repeat(52), 'c'.repeat(52)]

@@ -25,7 +25,7 @@ import {
   wire,
   type TestNetwork,
   type TrustSpec
-} from '../statements.ts'
+} from '../core/statements.ts'
 import { makeNodeWith, type Node, type NodeOptions } from './test-network.ts'
 
 /** A test network with brake, build and beacon keys and one release. */

@@ -36,7 +36,7 @@ import { hash } from '../../../lib/core/trust/hash.ts'
 import { keyPairFromSeed, sign, type KeyPair } from '../../../lib/core/trust/keys.ts'
 import { signStatement } from '../../../lib/core/trust/sign.ts'
 
-import { MemoryDisk } from '../memory-disk.ts'
+import { MemoryDisk } from '../core/memory-disk.ts'
 import {
   foundNetwork,
   makeEra,
@@ -46,7 +46,7 @@ import {
   signTrust,
   testNowMs,
   type TrustSpec
-} from '../statements.ts'
+} from '../core/statements.ts'
 
 /** Derives a deterministic key pair from a name. */
 export const pairOf = (name: string): KeyPair => keyPairFromSeed(hash([fromText(name)]))

@@ -4,8 +4,8 @@ import { chmodSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { TestContext } from 'brittle'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { LoopbackPublisher } from '../subscribe/loopback-publisher.ts'
-import { appOptions } from '../subscribe/updater-helpers.ts'
+import type { LoopbackPublisher } from '../library/loopback-publisher.ts'
+import { appOptions } from '../library/updater-helpers.ts'
 
 export const ordinaryUser = process.getuid?.() === 0 ? { uid: 65_534, gid: 65_534 } : {}
 

@@ -8,14 +8,14 @@ import type { StatusView } from '../../../lib/daemon/node/status/views.ts'
 import type { Statement } from '../../../lib/core/records/authority/statement.ts'
 import { toZ32 } from '../../../lib/core/trust/z32.ts'
 import { authorityDigest } from '../../../lib/core/trust/queries/state-digest.ts'
-import { nodeOf } from '../../support/authority.ts'
+import { nodeOf } from '../../support/core/authority.ts'
 import {
   foundNetwork,
   idOf,
   idOfStatement,
   makeRelease,
   signRelease
-} from '../../support/statements.ts'
+} from '../../support/core/statements.ts'
 import { codeOf } from '../../support/error-code.ts'
 
 const network = foundNetwork()

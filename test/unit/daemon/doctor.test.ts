@@ -12,7 +12,7 @@ import { diagnoseMachine, type DoctorPolicy } from '../../../lib/daemon/doctor/m
 import type { Capabilities, CapabilityName } from '../../../lib/host/deploy/host-capabilities.ts'
 import { emptyTrustState } from '../../../lib/core/trust/state/derive-state.ts'
 import { admit } from '../../../lib/core/trust/intake/admit.ts'
-import { foundNetwork, testNowMs } from '../../support/statements.ts'
+import { foundNetwork, testNowMs } from '../../support/core/statements.ts'
 import { runNodeCli } from '../../support/cli/node-cli.ts'
 import type { Finding } from '../../../lib/host/deploy/diagnostics/finding.ts'
 

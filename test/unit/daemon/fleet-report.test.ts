@@ -7,7 +7,7 @@ import { schema } from '../../../lib/host/config/schema.ts'
 import { buildFleetReport, publicName } from '../../../lib/daemon/status/publish-status.ts'
 import { readPolicyFile } from '../../../lib/core/rollout/plan/read-policy-file.ts'
 import { toZ32 } from '../../../lib/core/trust/z32.ts'
-import { openNode } from '../../support/node/node-harness.ts'
+import { openNode } from '../../support/daemon/node-harness.ts'
 import {
   foundNetwork,
   idOfStatement,
@@ -15,7 +15,7 @@ import {
   makeRelease,
   signControl,
   signRelease
-} from '../../support/statements.ts'
+} from '../../support/core/statements.ts'
 
 const network = foundNetwork({ membership: 'open' })
 const { policy } = readPolicyFile({ plan: 'small' }, { nodes: 1 })

@@ -4,7 +4,7 @@ import { alloc, fromText, toText } from '../../../lib/core/base/bytes.ts'
 import { OtaError } from '../../../lib/core/base/errors.ts'
 import type { Log } from '../../../lib/core/base/ports.ts'
 import { openPeerCache } from '../../../lib/net/replica/peer-cache.ts'
-import { MemoryDisk } from '../../support/memory-disk.ts'
+import { MemoryDisk } from '../../support/core/memory-disk.ts'
 
 const path = 'daemon/peers'
 

@@ -13,7 +13,7 @@ import {
   nodePair,
   signRevoke,
   testNowMs
-} from '../../support/statements.ts'
+} from '../../support/core/statements.ts'
 
 const network = foundNetwork()
 const membership = makeMembership({ network: network.id, slot: 3, node: 1 })

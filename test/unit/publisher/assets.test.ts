@@ -9,7 +9,7 @@ import { reviewPlan } from '../../../lib/publisher/plan-review.ts'
 import { suggestOtaJson } from '../../../lib/publisher/release/suggest-ota-json.ts'
 import { decodeOtaJson } from '../../../lib/core/records/ota-json/decode.ts'
 import { compilePlan } from '../../../lib/core/rollout/plan/presets.ts'
-import { disk, writeTree } from '../../support/artifact/trees.ts'
+import { disk, writeTree } from '../../support/core/artifact/trees.ts'
 
 const listen = [{ name: 'http', default: '127.0.0.1:80' }]
 const base = { ota: 1, name: 'a', start: ['a'], state: { class: 'none' }, listen }

@@ -2,7 +2,7 @@
 // admitted releases, and a full disk changes nothing.
 import test, { type TestContext } from 'brittle'
 import { join } from 'node:path'
-import { MemoryDisk } from '../../support/memory-disk.ts'
+import { MemoryDisk } from '../../support/core/memory-disk.ts'
 import { toHex, type Bytes } from '../../../lib/core/base/bytes.ts'
 import { OtaError } from '../../../lib/core/base/errors.ts'
 import { CoreHasher } from '../../../lib/core/artifact/core-hasher.ts'
@@ -11,8 +11,8 @@ import type { BundleStorage } from '../../../lib/net/offline/bundle-storage.ts'
 import { writeBundle, type CoreSource } from '../../../lib/net/feed/bundle/write.ts'
 import type { Artifact } from '../../../lib/core/records/authority/release.ts'
 import type { Statement } from '../../../lib/core/records/authority/statement.ts'
-import { disk, noise } from '../../support/artifact/trees.ts'
-import { bareNode, type TestNode } from '../../support/authority.ts'
+import { disk, noise } from '../../support/core/artifact/trees.ts'
+import { bareNode, type TestNode } from '../../support/core/authority.ts'
 import {
   foundNetwork,
   idOfStatement,
@@ -23,7 +23,7 @@ import {
   signTrust,
   testNowMs,
   wire
-} from '../../support/statements.ts'
+} from '../../support/core/statements.ts'
 import { codeOf } from '../../support/error-code.ts'
 import { Pool } from '../../../lib/core/evidence/pool.ts'
 

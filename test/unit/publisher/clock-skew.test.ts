@@ -5,7 +5,7 @@ import { MINUTE } from '../../../lib/core/base/units.ts'
 import type { PublisherPeer } from '../../../lib/publisher/network/publisher-peer.ts'
 import { waitForPeers } from '../../../lib/publisher/network/broadcast.ts'
 import type { CommandContext } from '../../../lib/cli/shared/program.ts'
-import { MemoryDisk } from '../../support/memory-disk.ts'
+import { MemoryDisk } from '../../support/core/memory-disk.ts'
 import { memoryContext } from '../../support/cli/publisher-context.ts'
 
 /** Waits for peers with these clock skews. Returns the peer count or the error text. */

@@ -22,9 +22,9 @@ import { keyPairFromSeed } from '../../../lib/core/trust/keys.ts'
 import { boxPairOf } from '../../../lib/core/trust/private/box.ts'
 import { sealToSigners } from '../../../lib/core/trust/private/signer-box.ts'
 import { refusalOf } from '../../support/error-code.ts'
-import { sampleFailure } from '../../support/records/failure-samples.ts'
-import { trustStateWith } from '../../support/role-evidence.ts'
-import { foundNetwork, makeTrust, person } from '../../support/statements.ts'
+import { sampleFailure } from '../../support/core/records/failure-samples.ts'
+import { trustStateWith } from '../../support/core/role-evidence.ts'
+import { foundNetwork, makeTrust, person } from '../../support/core/statements.ts'
 
 const fill = (size: number, byte: number) => alloc(size).fill(byte)
 const node = fill(32, 1)

@@ -5,9 +5,9 @@ import { lapsingRevokes, draftRevoke } from '../../../lib/publisher/drafts/revok
 import { findNode, slotsToRevoke } from '../../../lib/publisher/fleet/find-node.ts'
 import { mergeNodes, type KnownNode } from '../../../lib/publisher/fleet/known-nodes.ts'
 import { toZ32 } from '../../../lib/core/trust/z32.ts'
-import { makeReport } from '../../support/dashboard/samples.ts'
+import { makeReport } from '../../support/publisher/dashboard/samples.ts'
 import { refusalOf } from '../../support/error-code.ts'
-import { trustStateWith } from '../../support/role-evidence.ts'
+import { trustStateWith } from '../../support/core/role-evidence.ts'
 import {
   foundNetwork,
   keyOf,
@@ -17,7 +17,7 @@ import {
   nodePair,
   signRevoke,
   testNowMs
-} from '../../support/statements.ts'
+} from '../../support/core/statements.ts'
 
 const network = foundNetwork()
 const invite = nodePair(1_000_001).key

@@ -17,7 +17,7 @@ import { readPolicyFile } from '../../../lib/core/rollout/plan/read-policy-file.
 import { emptyView } from '../../../lib/core/rollout/decide/rollout-view.ts'
 import { toZ32 } from '../../../lib/core/trust/z32.ts'
 import { InProcessSigners, useFastKeyDerivation } from '../../support/cli/in-process-cli.ts'
-import { makeFleet, makeReport, makeRow } from '../../support/dashboard/samples.ts'
+import { makeFleet, makeReport, makeRow } from '../../support/publisher/dashboard/samples.ts'
 
 useFastKeyDerivation()
 

@@ -5,8 +5,8 @@ import { makeInvite, parseLabel } from '../../../lib/publisher/drafts/invite.ts'
 import { draftRevoke } from '../../../lib/publisher/drafts/revoke.ts'
 import { decodeInviteFile } from '../../../lib/core/records/signer-exchange.ts'
 import { verifyMembership } from '../../../lib/core/trust/membership.ts'
-import { trustStateWith } from '../../support/role-evidence.ts'
-import { MemoryDisk } from '../../support/memory-disk.ts'
+import { trustStateWith } from '../../support/core/role-evidence.ts'
+import { MemoryDisk } from '../../support/core/memory-disk.ts'
 import {
   foundNetwork,
   idOf,
@@ -17,7 +17,7 @@ import {
   signed,
   signRevoke,
   testNowMs
-} from '../../support/statements.ts'
+} from '../../support/core/statements.ts'
 import { memoryContext, testSigningKey } from '../../support/cli/publisher-context.ts'
 import { codeOf } from '../../support/error-code.ts'
 

@@ -7,7 +7,7 @@ import {
   type StatusReport
 } from '../../../lib/core/records/status-report.ts'
 import type { TrustState } from '../../../lib/core/trust/state/trust-state.ts'
-import { makeReport } from '../../support/dashboard/samples.ts'
+import { makeReport } from '../../support/publisher/dashboard/samples.ts'
 
 // Only a running release is looked up.
 const trustState = { held: new Map() } as unknown as TrustState

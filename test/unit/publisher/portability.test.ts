@@ -6,7 +6,7 @@ import {
   defaultPlatformWarning,
   executableHint
 } from '../../../lib/publisher/portability.ts'
-import { disk, writeTree } from '../../support/artifact/trees.ts'
+import { disk, writeTree } from '../../support/core/artifact/trees.ts'
 import { codeOf } from '../../support/error-code.ts'
 
 test('a start script whose first line ends in CR LF is refused', async (t) => {

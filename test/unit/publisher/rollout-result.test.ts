@@ -5,12 +5,12 @@ import { rolloutVerdict } from '../../../lib/publisher/release/rollout-result.ts
 import { readPolicyFile } from '../../../lib/core/rollout/plan/read-policy-file.ts'
 import { findHeldRelease } from '../../../lib/core/trust/state/derive-state.ts'
 import { toZ32 } from '../../../lib/core/trust/z32.ts'
-import { makeRow } from '../../support/dashboard/samples.ts'
-import { TestFleet } from '../../support/rollout/test-fleet.ts'
+import { makeRow } from '../../support/publisher/dashboard/samples.ts'
+import { SimulatedFleet } from '../../support/core/rollout/simulated-fleet.ts'
 
 type Status = NonNullable<Parameters<typeof rolloutVerdict>[1]>
 
-const fleet = new TestFleet({ nodes: 0 })
+const fleet = new SimulatedFleet({ nodes: 0 })
 const publish = (seq: number, file: object = {}) => {
   const id = fleet.release(seq, readPolicyFile(file, { nodes: 1 }).policy)
   return findHeldRelease(fleet.trustState, id)!

@@ -5,7 +5,7 @@ import test, { type TestContext } from 'brittle'
 import { fromText } from '../../../lib/core/base/bytes.ts'
 import { suggestOtaJson } from '../../../lib/publisher/release/suggest-ota-json.ts'
 import { decodeOtaJson } from '../../../lib/core/records/ota-json/decode.ts'
-import { disk, writeTree, type TreeSpec } from '../../support/artifact/trees.ts'
+import { disk, writeTree, type TreeSpec } from '../../support/core/artifact/trees.ts'
 
 /** Summarises the suggestion. Without `answers` there is no terminal; all of them must be asked for. */
 async function suggestFor(t: TestContext, folder: string, answers?: readonly string[]) {

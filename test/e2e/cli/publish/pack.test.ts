@@ -14,7 +14,7 @@ import {
 import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { KIB, MIB } from '../../../../lib/core/base/units.ts'
-import { noise, prose } from '../../../support/artifact/trees.ts'
+import { noise, prose } from '../../../support/core/artifact/trees.ts'
 import {
   InProcessSigners,
   useFastKeyDerivation,

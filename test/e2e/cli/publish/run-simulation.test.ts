@@ -2,7 +2,7 @@
 import test from 'brittle'
 import { isOtaError } from '../../../../lib/core/base/errors.ts'
 import { runSimulation } from '../../../../lib/cli/publish/rehearsal/run-simulation.ts'
-import { crash, longTimeout, planFor } from '../../../support/sim/simulation.ts'
+import { crash, longTimeout, planFor } from '../../../support/publisher/simulation.ts'
 
 const nodes = 60
 const fleet = { seed: 4, nodes, policy: planFor(nodes), basePpm: 10_000, effect: crash(20) }

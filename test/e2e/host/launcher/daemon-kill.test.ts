@@ -9,7 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { realDisk } from '../../../../lib/host/system/disk.ts'
 import { decodePointer } from '../../../../lib/core/records/current-pointer.ts'
 import { releases } from '../../../support/host/test-daemon.ts'
-import { queryLauncher } from '../../../support/running-node.ts'
+import { queryLauncher } from '../../../support/daemon/running-node.ts'
 
 /** The edges of a successful upgrade. */
 const edges = '1 2 3 4 6 7 13 14 15 16 17 18'.split(' ')

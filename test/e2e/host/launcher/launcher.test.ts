@@ -16,7 +16,7 @@ import { TestDaemon, releases } from '../../../support/host/test-daemon.ts'
 import { httpGet, startLoad } from '../../../support/host/http-load.ts'
 import { makeTree, openRig } from '../../../support/host/launcher-rig.ts'
 import { listenOnFreePort } from '../../../support/ports.ts'
-import { newHome, launch, openDaemon } from '../../../support/host/live-app.ts'
+import { newHome, launch, openDaemon } from '../../../support/host/test-host.ts'
 
 const idle = [process.execPath, '-e', 'setInterval(() => {}, 60000)']
 

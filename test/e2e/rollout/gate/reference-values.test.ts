@@ -9,8 +9,12 @@ import {
 } from '../../../../lib/core/rollout/gate/quantile-test.ts'
 import { combine } from '../../../../lib/core/rollout/gate/evaluate.ts'
 import { SeededRandom } from '../../../../lib/publisher/sim/random.ts'
-import { bestRho, betaBinomialMixture, mixtureBound } from '../../../support/gate/confseq.ts'
-import { maxSprt } from '../../../support/gate/maxsprt.ts'
+import {
+  bestRho,
+  betaBinomialMixture,
+  mixtureBound
+} from '../../../support/core/rollout/gate/confseq.ts'
+import { maxSprt } from '../../../support/core/rollout/gate/maxsprt.ts'
 
 const near = (a: number, b: number, tolerance: number) => Math.abs(a - b) <= tolerance
 const ln = (lg: bigint) => (Number(lg) / 2 ** 32) * Math.LN2

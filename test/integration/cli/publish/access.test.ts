@@ -26,7 +26,7 @@ import { useFastKeyDerivation, loopback } from '../../../support/cli/in-process-
 import { runNodeCli } from '../../../support/cli/node-cli.ts'
 import { PrivateTeam, secretText } from '../../../support/cli/private-team.ts'
 import { codeOf } from '../../../support/error-code.ts'
-import { nodePair } from '../../../support/statements.ts'
+import { nodePair } from '../../../support/core/statements.ts'
 
 useFastKeyDerivation()
 const slow = { timeout: 240_000 }

@@ -7,7 +7,7 @@ import { thisPlatform } from '../../../../lib/publisher/platform.ts'
 import { suggestOtaJson } from '../../../../lib/publisher/release/suggest-ota-json.ts'
 import { requireAuthority } from '../../../../lib/publisher/trust-store.ts'
 import { admittedReleases } from '../../../../lib/core/trust/state/release-order.ts'
-import { disk, writeTree, type TreeSpec } from '../../../support/artifact/trees.ts'
+import { disk, writeTree, type TreeSpec } from '../../../support/core/artifact/trees.ts'
 import { InProcessSigners, useFastKeyDerivation } from '../../../support/cli/in-process-cli.ts'
 
 useFastKeyDerivation()

@@ -20,7 +20,7 @@ import {
   writeFolder,
   type Member,
   type SyntheticImage
-} from '../../../support/images/synthetic.ts'
+} from '../../../support/host/images/synthetic.ts'
 import { listenOnFreePort } from '../../../support/ports.ts'
 
 useFastKeyDerivation()

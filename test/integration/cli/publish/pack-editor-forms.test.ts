@@ -7,7 +7,7 @@ import { packBuilt } from '../../../../lib/host/builder/build.ts'
 import { openContext } from '../../../../lib/publisher/open-context.ts'
 import { requireAuthority } from '../../../../lib/publisher/trust-store.ts'
 import { admittedReleases } from '../../../../lib/core/trust/state/release-order.ts'
-import { disk, noise, writeTree } from '../../../support/artifact/trees.ts'
+import { disk, noise, writeTree } from '../../../support/core/artifact/trees.ts'
 import {
   InProcessCli,
   InProcessSigners,

@@ -2,7 +2,7 @@
 import { appendFileSync, existsSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import test, { type TestContext } from 'brittle'
 import { KIB } from '../../../../lib/core/base/units.ts'
-import { noise } from '../../../support/artifact/trees.ts'
+import { noise } from '../../../support/core/artifact/trees.ts'
 import { InProcessSigners, useFastKeyDerivation } from '../../../support/cli/in-process-cli.ts'
 
 useFastKeyDerivation()

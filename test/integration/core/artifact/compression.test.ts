@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import test from 'brittle'
 import { compressOnThisThread } from '../../../../lib/core/artifact/compression.ts'
-import { encodeCorpus, type Encoded } from '../../../support/artifact/encoder-corpus.ts'
+import { encodeCorpus, type Encoded } from '../../../support/core/artifact/encoder-corpus.ts'
 import { otherNodes } from '../../../support/paths.ts'
 
 const recorded = JSON.parse(readFileSync('fixtures/encoder/encoder-1.json', 'utf8')) as Encoded
@@ -20,7 +20,7 @@ test(
   { skip: otherNodes.length === 0 },
   (t) => {
     const script = fileURLToPath(
-      new URL('../../../support/artifact/print-encoding.js', import.meta.url)
+      new URL('../../../support/core/artifact/print-encoding.js', import.meta.url)
     )
     for (const node of otherNodes) {
       const found = JSON.parse(execFileSync(node, [script], { encoding: 'utf8' })) as Encoded

@@ -18,8 +18,8 @@ import { ReleaseFetcher } from '../../../../lib/daemon/node/release-fetcher.ts'
 import type { Artifact, CoreRef } from '../../../../lib/core/records/authority/release.ts'
 import type { KnownRelease } from '../../../../lib/core/trust/state/known-statement.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
-import { artifactOf, disk, writeTree } from '../../../support/artifact/trees.ts'
-import { DrivenClock } from '../../../support/net/clocks.ts'
+import { artifactOf, disk, writeTree } from '../../../support/core/artifact/trees.ts'
+import { DrivenClock } from '../../../support/clocks.ts'
 import { codeOf as refusalOf } from '../../../support/error-code.ts'
 
 const id = (n: number): Bytes => new Uint8Array(32).fill(n)

@@ -13,7 +13,7 @@ import { HoldProxy } from '../../../../lib/host/launcher/hold/proxy.ts'
 import { hashOf } from '../../../../lib/host/launcher/measure/route-table.ts'
 import { LauncherRefusal } from '../../../../lib/host/launcher/launcher-client.ts'
 import { realClock } from '../../../../lib/host/system/clock.ts'
-import { disk, writeTree } from '../../../support/artifact/trees.ts'
+import { disk, writeTree } from '../../../support/core/artifact/trees.ts'
 import { listen, RawClient } from '../../../support/host/proxies.ts'
 import { a, b, c, TreeHome } from '../../../support/host/tree-home.ts'
 

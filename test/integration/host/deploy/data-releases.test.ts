@@ -12,7 +12,7 @@ import {
 import { join } from 'node:path'
 import test from 'brittle'
 import { linkedRelease, readDataView } from '../../../../lib/host/deploy/runners/data/data-link.ts'
-import { disk } from '../../../support/artifact/trees.ts'
+import { disk } from '../../../support/core/artifact/trees.ts'
 import { dataId, DataNode } from '../../../support/host/data-node.ts'
 import { releases } from '../../../support/host/test-daemon.ts'
 import { until } from '../../../support/wait.ts'

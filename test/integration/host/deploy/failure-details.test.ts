@@ -8,7 +8,7 @@ import { FailureStore } from '../../../../lib/host/deploy/diagnostics/failure-st
 import { realDisk } from '../../../../lib/host/system/disk.ts'
 import { TestDaemon } from '../../../support/host/test-daemon.ts'
 import { inlineOtaJson, skip } from '../../../support/host/shadow-fixture.ts'
-import { launchedHome } from '../../../support/host/live-app.ts'
+import { launchedHome } from '../../../support/host/test-host.ts'
 
 const timeout = 90_000
 const [old, next] = ['i'.repeat(52), 'j'.repeat(52)]

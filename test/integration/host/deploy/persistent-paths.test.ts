@@ -7,7 +7,7 @@ import { verifyTree } from '../../../../lib/core/artifact/verify.ts'
 import { fromText } from '../../../../lib/core/base/bytes.ts'
 import { newestField } from '../../../../lib/publisher/older-nodes.ts'
 import { decodeOtaJson } from '../../../../lib/core/records/ota-json/decode.ts'
-import { disk, writeTree } from '../../../support/artifact/trees.ts'
+import { disk, writeTree } from '../../../support/core/artifact/trees.ts'
 import { a, b, c, TreeHome } from '../../../support/host/tree-home.ts'
 
 const persist = { folders: ['public/uploads', 'var/data'], files: ['app.db'] }

@@ -16,7 +16,7 @@ import {
 import { realClock } from '../../../../lib/host/system/clock.ts'
 import type { StatusReport } from '../../../../lib/core/records/status-report.ts'
 import { defaultPolicy } from '../../../../lib/core/rollout/plan/defaults.ts'
-import { disk } from '../../../support/artifact/trees.ts'
+import { disk } from '../../../support/core/artifact/trees.ts'
 import { a, b, TreeHome } from '../../../support/host/tree-home.ts'
 import { runners } from '../../../../lib/host/deploy/runners/registry.ts'
 

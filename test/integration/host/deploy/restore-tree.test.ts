@@ -2,7 +2,7 @@ import { chownSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'brittle'
 import { restoreModes, restoreTree } from '../../../../lib/host/deploy/repair/installed-files.ts'
-import { disk, writeTree } from '../../../support/artifact/trees.ts'
+import { disk, writeTree } from '../../../support/core/artifact/trees.ts'
 
 const nobody = 65_534
 

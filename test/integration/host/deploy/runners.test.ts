@@ -9,13 +9,13 @@ import { runners } from '../../../../lib/host/deploy/runners/registry.ts'
 import { mergeRunSpec, noLocalApp } from '../../../../lib/host/deploy/spec/runspec.ts'
 import { skippedShadow } from '../../../../lib/host/deploy/shadow/jail-run.ts'
 import { runHook } from '../../../../lib/host/deploy/state/jailed-hook.ts'
-import { disk as testDisk, writeTree } from '../../../support/artifact/trees.ts'
+import { disk as testDisk, writeTree } from '../../../support/core/artifact/trees.ts'
 import type { TestDaemon } from '../../../support/host/test-daemon.ts'
 import { type CustomRelease } from '../../../support/host/test-daemon.ts'
 import { decodeOtaJson } from '../../../../lib/core/records/ota-json/decode.ts'
 import { fromText } from '../../../../lib/core/base/bytes.ts'
 import { readShadowReport } from '../../../../lib/host/deploy/shadow/report.ts'
-import { TestHost } from '../../../support/host/live-app.ts'
+import { TestHost } from '../../../support/host/test-host.ts'
 
 const slow = { timeout: 120_000 }
 const idOf = (letter: string): string => `${'r'.repeat(51)}${letter}`

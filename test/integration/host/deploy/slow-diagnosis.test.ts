@@ -15,7 +15,7 @@ import { RunnerSet } from '../../../../lib/host/deploy/runner/runner-set.ts'
 import { processRunner } from '../../../../lib/host/deploy/runners/process/process-runner.ts'
 import { noLocalApp } from '../../../../lib/host/deploy/spec/runspec.ts'
 import { SimClock } from '../../../../lib/publisher/sim/tick-scheduler.ts'
-import { disk } from '../../../support/artifact/trees.ts'
+import { disk } from '../../../support/core/artifact/trees.ts'
 import { a as release, TreeHome } from '../../../support/host/tree-home.ts'
 import { until } from '../../../support/wait.ts'
 

@@ -2,13 +2,10 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import test from 'brittle'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { SubscribeOptions } from '../../../../lib/library/subscribe/subscribe-types.ts'
-import type { TreeSpec } from '../../../support/artifact/trees.ts'
-import {
-  immediatePolicy,
-  LoopbackPublisher
-} from '../../../support/subscribe/loopback-publisher.ts'
-import { socketTimeout, subscribeTo } from '../../../support/subscribe/subscription-helpers.ts'
-import { appOptions, longBakePolicy, startApp } from '../../../support/subscribe/updater-helpers.ts'
+import type { TreeSpec } from '../../../support/core/artifact/trees.ts'
+import { immediatePolicy, LoopbackPublisher } from '../../../support/library/loopback-publisher.ts'
+import { socketTimeout, subscribeTo } from '../../../support/library/subscription-helpers.ts'
+import { appOptions, longBakePolicy, startApp } from '../../../support/library/updater-helpers.ts'
 import { codeOf } from '../../../support/error-code.ts'
 
 /** `script` is the validation. */

@@ -1,16 +1,13 @@
 // Tests era and vote events in a subscription.
 import test from 'brittle'
-import { makeEra, signEra } from '../../../support/statements.ts'
-import { testPolicy } from '../../../support/policy.ts'
+import { makeEra, signEra } from '../../../support/core/statements.ts'
+import { testPolicy } from '../../../support/core/policy.ts'
 import {
   subscribeTo,
   nextEvent,
   socketTimeout
-} from '../../../support/subscribe/subscription-helpers.ts'
-import {
-  immediatePolicy,
-  LoopbackPublisher
-} from '../../../support/subscribe/loopback-publisher.ts'
+} from '../../../support/library/subscription-helpers.ts'
+import { immediatePolicy, LoopbackPublisher } from '../../../support/library/loopback-publisher.ts'
 import { codeOf } from '../../../support/error-code.ts'
 
 test('an era is announced, dated, and activated by its counter', socketTimeout, async (t) => {

@@ -1,12 +1,12 @@
 import { mkdirSync, readdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
 import test from 'brittle'
-import { makeArtifact } from '../../../support/statements.ts'
-import { LoopbackPublisher } from '../../../support/subscribe/loopback-publisher.ts'
+import { makeArtifact } from '../../../support/core/statements.ts'
+import { LoopbackPublisher } from '../../../support/library/loopback-publisher.ts'
 import {
   platform,
   socketTimeout,
   subscribeTo
-} from '../../../support/subscribe/subscription-helpers.ts'
+} from '../../../support/library/subscription-helpers.ts'
 import { codeOf } from '../../../support/error-code.ts'
 
 test('fetch follows the umask and replaces only unmodified releases', socketTimeout, async (t) => {

@@ -1,12 +1,9 @@
 import { readdirSync } from 'node:fs'
 import test from 'brittle'
-import { imageOtaJson } from '../../../support/images/synthetic.ts'
-import {
-  immediatePolicy,
-  LoopbackPublisher
-} from '../../../support/subscribe/loopback-publisher.ts'
-import { socketTimeout, subscribeTo } from '../../../support/subscribe/subscription-helpers.ts'
-import { appOptions, longBakePolicy, startApp } from '../../../support/subscribe/updater-helpers.ts'
+import { imageOtaJson } from '../../../support/host/images/synthetic.ts'
+import { immediatePolicy, LoopbackPublisher } from '../../../support/library/loopback-publisher.ts'
+import { socketTimeout, subscribeTo } from '../../../support/library/subscription-helpers.ts'
+import { appOptions, longBakePolicy, startApp } from '../../../support/library/updater-helpers.ts'
 import { codeOf } from '../../../support/error-code.ts'
 
 const site = { 'ota.json': '{ "ota": 1, "name": "web" }', page: 'one' }

@@ -9,11 +9,8 @@ import {
   subscribeTo,
   nextEvent,
   socketTimeout
-} from '../../../support/subscribe/subscription-helpers.ts'
-import {
-  immediatePolicy,
-  LoopbackPublisher
-} from '../../../support/subscribe/loopback-publisher.ts'
+} from '../../../support/library/subscription-helpers.ts'
+import { immediatePolicy, LoopbackPublisher } from '../../../support/library/loopback-publisher.ts'
 import { codeOf } from '../../../support/error-code.ts'
 
 test("a member's failure report reaches the fleet", socketTimeout, async (t) => {

@@ -6,11 +6,8 @@ import {
   subscribeTo,
   nextEvent,
   socketTimeout
-} from '../../../support/subscribe/subscription-helpers.ts'
-import {
-  immediatePolicy,
-  LoopbackPublisher
-} from '../../../support/subscribe/loopback-publisher.ts'
+} from '../../../support/library/subscription-helpers.ts'
+import { immediatePolicy, LoopbackPublisher } from '../../../support/library/loopback-publisher.ts'
 import { codeOf } from '../../../support/error-code.ts'
 
 const size = { type: 'integer', min: 1, max: 9, default: 2 }

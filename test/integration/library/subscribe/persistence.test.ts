@@ -10,16 +10,13 @@ import { realDisk } from '../../../../lib/host/system/disk.ts'
 import { EventStream } from '../../../../lib/library/subscribe/event-stream.ts'
 import { SubscriptionNode } from '../../../../lib/library/subscribe/subscription-node.ts'
 import { SubscriptionStateFile } from '../../../../lib/library/subscribe/state-file.ts'
-import { brake } from '../../../support/role-evidence.ts'
+import { brake } from '../../../support/core/role-evidence.ts'
 import {
   subscribeTo,
   socketTimeout,
   platform
-} from '../../../support/subscribe/subscription-helpers.ts'
-import {
-  immediatePolicy,
-  LoopbackPublisher
-} from '../../../support/subscribe/loopback-publisher.ts'
+} from '../../../support/library/subscription-helpers.ts'
+import { immediatePolicy, LoopbackPublisher } from '../../../support/library/loopback-publisher.ts'
 
 test('no evidence is signed until the decision is on disk', socketTimeout, async (t) => {
   const publisher = await LoopbackPublisher.create(t)

@@ -1,12 +1,12 @@
 import test from 'brittle'
 import type { NodeList } from '../../../../lib/publisher/fleet/types.ts'
 import { InProcessSigners } from '../../../support/cli/in-process-cli.ts'
-import { LoopbackPublisher } from '../../../support/subscribe/loopback-publisher.ts'
+import { LoopbackPublisher } from '../../../support/library/loopback-publisher.ts'
 import {
   nextEvent,
   socketTimeout,
   subscribeTo
-} from '../../../support/subscribe/subscription-helpers.ts'
+} from '../../../support/library/subscription-helpers.ts'
 
 test('ota-publish nodes lists subscribers that share their status', socketTimeout, async (t) => {
   const publisher = await LoopbackPublisher.create(t)

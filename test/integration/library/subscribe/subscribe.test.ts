@@ -10,18 +10,15 @@ import { realRandom } from '../../../../lib/host/system/random.ts'
 import { hash } from '../../../../lib/core/trust/hash.ts'
 import { keyPairFromSeed } from '../../../../lib/core/trust/keys.ts'
 import { subscribe } from '../../../../lib/index.ts'
-import { makeArtifact } from '../../../support/statements.ts'
+import { makeArtifact } from '../../../support/core/statements.ts'
 import {
   subscribeTo,
   nextEvent,
   socketTimeout,
   platform
-} from '../../../support/subscribe/subscription-helpers.ts'
-import {
-  immediatePolicy,
-  LoopbackPublisher
-} from '../../../support/subscribe/loopback-publisher.ts'
-import { longBakePolicy } from '../../../support/subscribe/updater-helpers.ts'
+} from '../../../support/library/subscription-helpers.ts'
+import { immediatePolicy, LoopbackPublisher } from '../../../support/library/loopback-publisher.ts'
+import { longBakePolicy } from '../../../support/library/updater-helpers.ts'
 import { codeOf } from '../../../support/error-code.ts'
 
 /** Creates a swarm owned by the embedding app. */

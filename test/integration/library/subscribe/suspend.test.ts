@@ -4,8 +4,8 @@ import {
   subscribeTo,
   nextEvent,
   socketTimeout
-} from '../../../support/subscribe/subscription-helpers.ts'
-import { LoopbackPublisher } from '../../../support/subscribe/loopback-publisher.ts'
+} from '../../../support/library/subscription-helpers.ts'
+import { LoopbackPublisher } from '../../../support/library/loopback-publisher.ts'
 import { codeOf } from '../../../support/error-code.ts'
 
 test(

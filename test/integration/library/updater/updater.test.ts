@@ -3,15 +3,15 @@ import { join } from 'node:path'
 import test from 'brittle'
 import { check, openUpdater } from '../../../../lib/library/updater/open.ts'
 import type { Updater } from '../../../../lib/library/updater/types.ts'
-import { writeTree } from '../../../support/artifact/trees.ts'
-import { LoopbackPublisher } from '../../../support/subscribe/loopback-publisher.ts'
-import { socketTimeout } from '../../../support/subscribe/subscription-helpers.ts'
+import { writeTree } from '../../../support/core/artifact/trees.ts'
+import { LoopbackPublisher } from '../../../support/library/loopback-publisher.ts'
+import { socketTimeout } from '../../../support/library/subscription-helpers.ts'
 import {
   appOptions,
   publishVersion,
   runApp,
   startApp
-} from '../../../support/subscribe/updater-helpers.ts'
+} from '../../../support/library/updater-helpers.ts'
 import { codeOf } from '../../../support/error-code.ts'
 
 async function nextUpdate(updater: Updater): Promise<[string, boolean]> {

@@ -3,7 +3,7 @@ import test, { type TestContext } from 'brittle'
 import type Corestore from 'corestore'
 import type Hypercore from 'hypercore'
 import { fromText } from '../../../../lib/core/base/bytes.ts'
-import { signer } from '../../../support/feed/stores.ts'
+import { signer } from '../../../support/net/feed/stores.ts'
 import { until } from '../../../support/wait.ts'
 import { open, pipe } from './corestores.ts'
 

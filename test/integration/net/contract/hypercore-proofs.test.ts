@@ -9,7 +9,7 @@ import { MIB } from '../../../../lib/core/base/units.ts'
 import { CoreHasher, leafHash } from '../../../../lib/core/artifact/core-hasher.ts'
 import { CoreMerkleTree } from '../../../../lib/net/feed/mirror/merkle-tree.ts'
 import { encodeCoreTable } from '../../../../lib/core/records/mirror.ts'
-import { noise } from '../../../support/artifact/trees.ts'
+import { noise } from '../../../support/core/artifact/trees.ts'
 
 async function open(t: TestContext): Promise<Corestore> {
   const folder = join(await t.tmp(), 'store')

@@ -12,7 +12,7 @@ import { CoreHasher } from '../../../../lib/core/artifact/core-hasher.ts'
 import { fromHex, toHex, type Bytes } from '../../../../lib/core/base/bytes.ts'
 import { KIB } from '../../../../lib/core/base/units.ts'
 import { CoreManager } from '../../../../lib/net/feed/core-manager.ts'
-import { signer } from '../../../support/feed/stores.ts'
+import { signer } from '../../../support/net/feed/stores.ts'
 import { open, pipe } from './corestores.ts'
 
 /** Block count, tree hash and core key. */

@@ -8,7 +8,7 @@ import { MIB } from '../../../../lib/core/base/units.ts'
 import { ReleaseStore } from '../../../../lib/net/feed/release-store.ts'
 import { realClock } from '../../../../lib/host/system/clock.ts'
 import { realRandom } from '../../../../lib/host/system/random.ts'
-import { artifactOf, disk, noise, writeTree } from '../../../support/artifact/trees.ts'
+import { artifactOf, disk, noise, writeTree } from '../../../support/core/artifact/trees.ts'
 
 /**
  * Runs in a mount namespace where `small` is a 60 MiB disk. Fills it during a fetch, frees it, and

@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import test from 'brittle'
-import { disk } from '../../../support/artifact/trees.ts'
+import { disk } from '../../../support/core/artifact/trees.ts'
 import { skipTest } from '../../../support/skip.ts'
 
 const run = promisify(execFile)

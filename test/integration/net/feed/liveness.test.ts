@@ -12,9 +12,9 @@ import { fromText, toHex } from '../../../../lib/core/base/bytes.ts'
 import { DAY, HOUR, MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import { realRandom } from '../../../../lib/host/system/random.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
-import { DrivenClock } from '../../../support/net/clocks.ts'
-import { MemoryDisk } from '../../../support/memory-disk.ts'
-import { link, openStore, signer } from '../../../support/feed/stores.ts'
+import { DrivenClock } from '../../../support/clocks.ts'
+import { MemoryDisk } from '../../../support/core/memory-disk.ts'
+import { link, openStore, signer } from '../../../support/net/feed/stores.ts'
 import { until } from '../../../support/wait.ts'
 
 const quiet = { elapsedMs: 30 * SECOND, hasPeers: true, hasResponded: false }

@@ -10,8 +10,8 @@ import { realClock } from '../../../../lib/host/system/clock.ts'
 import { realRandom } from '../../../../lib/host/system/random.ts'
 import { coreTableBytes } from '../../../../lib/core/records/mirror.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
-import { disk } from '../../../support/artifact/trees.ts'
-import { release, spec, type Release } from '../../../support/feed/releases.ts'
+import { disk } from '../../../support/core/artifact/trees.ts'
+import { release, spec, type Release } from '../../../support/net/feed/releases.ts'
 import {
   client,
   fetchInto,
@@ -22,7 +22,7 @@ import {
   serve,
   type RequestHandler
 } from './mirror-server.ts'
-import { DrivenClock } from '../../../support/net/clocks.ts'
+import { DrivenClock } from '../../../support/clocks.ts'
 import { until } from '../../../support/wait.ts'
 import { codeOf } from '../../../support/error-code.ts'
 

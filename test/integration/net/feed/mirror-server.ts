@@ -9,9 +9,9 @@ import { MirrorSet } from '../../../../lib/net/feed/mirror/mirror-set.ts'
 import { writeMirror } from '../../../../lib/net/feed/mirror/write.ts'
 import { realClock } from '../../../../lib/host/system/clock.ts'
 import { realRandom } from '../../../../lib/host/system/random.ts'
-import { disk } from '../../../support/artifact/trees.ts'
-import type { Release } from '../../../support/feed/releases.ts'
-import { openStore, type TestStore } from '../../../support/feed/stores.ts'
+import { disk } from '../../../support/core/artifact/trees.ts'
+import type { Release } from '../../../support/net/feed/releases.ts'
+import { openStore, type TestStore } from '../../../support/net/feed/stores.ts'
 import { listenOnFreePort } from '../../../support/ports.ts'
 
 // Requests must reach the test's own servers, whatever proxy the machine uses.

@@ -6,9 +6,9 @@ import { verifyTree } from '../../../../lib/core/artifact/verify.ts'
 import { writeMirror } from '../../../../lib/net/feed/mirror/write.ts'
 import { coreTableBytes } from '../../../../lib/core/records/mirror.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
-import { disk, prose } from '../../../support/artifact/trees.ts'
-import { baseOf, publish, release, spec, type Release } from '../../../support/feed/releases.ts'
-import { link, openStore } from '../../../support/feed/stores.ts'
+import { disk, prose } from '../../../support/core/artifact/trees.ts'
+import { baseOf, publish, release, spec, type Release } from '../../../support/net/feed/releases.ts'
+import { link, openStore } from '../../../support/net/feed/stores.ts'
 import {
   client,
   clientWith,
@@ -18,7 +18,7 @@ import {
   network,
   serve
 } from './mirror-server.ts'
-import { DrivenClock } from '../../../support/net/clocks.ts'
+import { DrivenClock } from '../../../support/clocks.ts'
 
 test('a node without peers fetches from a folder and over HTTP', async (t) => {
   const first = await release(await t.tmp(), spec(1, 100_000))

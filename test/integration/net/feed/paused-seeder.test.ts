@@ -2,10 +2,10 @@
 import test, { type TestContext } from 'brittle'
 import { verifyTree } from '../../../../lib/core/artifact/verify.ts'
 import { SECOND } from '../../../../lib/core/base/units.ts'
-import { disk } from '../../../support/artifact/trees.ts'
-import { baseOf, publish, release, spec } from '../../../support/feed/releases.ts'
-import { link, openStore, swarmEnd } from '../../../support/feed/stores.ts'
-import { DrivenClock } from '../../../support/net/clocks.ts'
+import { disk } from '../../../support/core/artifact/trees.ts'
+import { baseOf, publish, release, spec } from '../../../support/net/feed/releases.ts'
+import { link, openStore, swarmEnd } from '../../../support/net/feed/stores.ts'
+import { DrivenClock } from '../../../support/clocks.ts'
 import { until } from '../../../support/wait.ts'
 
 async function setUp(t: TestContext) {

@@ -6,16 +6,16 @@ import { verifyTree } from '../../../../lib/core/artifact/verify.ts'
 import { noop } from '../../../../lib/core/base/noop.ts'
 import { MINUTE } from '../../../../lib/core/base/units.ts'
 import { SeededRandom } from '../../../../lib/publisher/sim/random.ts'
-import { disk } from '../../../support/artifact/trees.ts'
-import { baseOf, publish, release, spec, type Release } from '../../../support/feed/releases.ts'
+import { disk } from '../../../support/core/artifact/trees.ts'
+import { baseOf, publish, release, spec, type Release } from '../../../support/net/feed/releases.ts'
 import {
   link,
   openStore,
   swarmEnd,
   type Link,
   type TestStore
-} from '../../../support/feed/stores.ts'
-import { DrivenClock } from '../../../support/net/clocks.ts'
+} from '../../../support/net/feed/stores.ts'
+import { DrivenClock } from '../../../support/clocks.ts'
 import { codeOf } from '../../../support/error-code.ts'
 
 const firstSeed = Number(process.env['TEST_SEED'] ?? 1) * 1_000

@@ -17,8 +17,8 @@ import {
   packFolder,
   prose,
   writeTree
-} from '../../../support/artifact/trees.ts'
-import { link, openStore } from '../../../support/feed/stores.ts'
+} from '../../../support/core/artifact/trees.ts'
+import { link, openStore } from '../../../support/net/feed/stores.ts'
 import { codeOf } from '../../../support/error-code.ts'
 
 /** Uses the worker even for small trees. */

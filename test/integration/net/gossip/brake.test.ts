@@ -23,7 +23,7 @@ import {
   pushAllowance,
   rejects
 } from '../../../support/net/rogue-peer.ts'
-import { nodePair, person, testNowMs } from '../../../support/statements.ts'
+import { nodePair, person, testNowMs } from '../../../support/core/statements.ts'
 import { waitFor } from '../../../support/wait.ts'
 
 const { performance } = globalThis

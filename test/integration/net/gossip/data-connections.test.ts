@@ -11,7 +11,7 @@ import type { Peer } from '../../../../lib/net/gossip/peer.ts'
 import { HELLO_FEATURE } from '../../../../lib/core/records/frames/hello.ts'
 import { decodeData } from '../../../../lib/core/records/frames/connection.ts'
 import type { KeyPair } from '../../../../lib/core/trust/keys.ts'
-import { slowedClock, DrivenClock } from '../../../support/net/clocks.ts'
+import { slowedClock, DrivenClock } from '../../../support/clocks.ts'
 import { pairOf } from '../../../support/net/test-network.ts'
 import { waitFor } from '../../../support/wait.ts'
 

@@ -2,10 +2,10 @@
 import test from 'brittle'
 import { verifyTree } from '../../../../lib/core/artifact/verify.ts'
 import { KIB, MIB, MINUTE } from '../../../../lib/core/base/units.ts'
-import { disk } from '../../../support/artifact/trees.ts'
+import { disk } from '../../../support/core/artifact/trees.ts'
 import { bytesOver, createStoreNode, publishNoise, type StoreNode } from './store-node.ts'
 import { makeNetwork } from '../../../support/net/test-network.ts'
-import { DrivenClock } from '../../../support/net/clocks.ts'
+import { DrivenClock } from '../../../support/clocks.ts'
 import { waitFor } from '../../../support/wait.ts'
 
 const timeout = 150_000

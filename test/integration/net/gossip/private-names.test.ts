@@ -11,7 +11,7 @@ import { signerFrame } from '../../../../lib/core/records/frames/signer.ts'
 import { statusWantFrame } from '../../../../lib/core/records/frames/status.ts'
 import { hash } from '../../../../lib/core/trust/hash.ts'
 import { boxPairOf } from '../../../../lib/core/trust/private/box.ts'
-import { makeReport } from '../../../support/dashboard/samples.ts'
+import { makeReport } from '../../../support/publisher/dashboard/samples.ts'
 import { dialAsRogue, hello, rejects } from '../../../support/net/rogue-peer.ts'
 import {
   makeNetwork,

@@ -3,7 +3,7 @@ import { connect, createServer, type Socket } from 'node:net'
 import test from 'brittle'
 import { ReadCoalescer } from '../../../../lib/net/gossip/data/read-coalescer.ts'
 import { listenOnFreePort } from '../../../support/ports.ts'
-import { DrivenClock } from '../../../support/net/clocks.ts'
+import { DrivenClock } from '../../../support/clocks.ts'
 import { waitFor } from '../../../support/wait.ts'
 
 interface Closer {

@@ -9,7 +9,7 @@ import {
   beaconBodyFor
 } from '../../../support/net/signer-evidence.ts'
 import { byes, dialAsRogue, greeted, hello, type Rogue } from '../../../support/net/rogue-peer.ts'
-import { DrivenClock, fastForwardTimers } from '../../../support/net/clocks.ts'
+import { DrivenClock, fastForwardTimers } from '../../../support/clocks.ts'
 import {
   makeNetwork,
   makeNode,

@@ -1,7 +1,7 @@
 import test from 'brittle'
 import { DAY, MINUTE } from '../../../../lib/core/base/units.ts'
 import { FRAME } from '../../../../lib/core/records/frames/frame-numbers.ts'
-import { makeRecord, makeReport } from '../../../support/dashboard/samples.ts'
+import { makeRecord, makeReport } from '../../../support/publisher/dashboard/samples.ts'
 import { dialAsRogue } from '../../../support/net/rogue-peer.ts'
 import {
   makeNetwork,

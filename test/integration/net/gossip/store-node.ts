@@ -2,9 +2,9 @@ import type { TestContext } from 'brittle'
 import { packTree } from '../../../../lib/core/artifact/pack.ts'
 import { MIB } from '../../../../lib/core/base/units.ts'
 import type { Artifact } from '../../../../lib/core/records/authority/release.ts'
-import { artifactOf, disk, noise, writeTree } from '../../../support/artifact/trees.ts'
-import { openStore, type TestStore } from '../../../support/feed/stores.ts'
-import { slowedClock } from '../../../support/net/clocks.ts'
+import { artifactOf, disk, noise, writeTree } from '../../../support/core/artifact/trees.ts'
+import { openStore, type TestStore } from '../../../support/net/feed/stores.ts'
+import { slowedClock } from '../../../support/clocks.ts'
 import {
   makeNode,
   type Node,

@@ -2,7 +2,7 @@
 import createTestnet from '@hyperswarm/testnet'
 import test from 'brittle'
 import { HOUR, MINUTE } from '../../../../lib/core/base/units.ts'
-import { DrivenClock, fastForwardTimers } from '../../../support/net/clocks.ts'
+import { DrivenClock, fastForwardTimers } from '../../../support/clocks.ts'
 import {
   makeNetwork,
   makeNode,

@@ -9,7 +9,7 @@ import {
   person,
   signRelease,
   wire as wireOf
-} from '../../../support/statements.ts'
+} from '../../../support/core/statements.ts'
 import {
   actNetwork,
   actNode,

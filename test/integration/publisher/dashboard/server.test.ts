@@ -6,7 +6,7 @@ import { currentEvents } from '../../../../lib/publisher/dashboard/events.ts'
 import { formatFleetMetrics } from '../../../../lib/publisher/dashboard/metrics.ts'
 import { serveDashboard } from '../../../../lib/publisher/dashboard/server.ts'
 import type { DashboardData } from '../../../../lib/publisher/fleet/types.ts'
-import { makeFleet, makeRow } from '../../../support/dashboard/samples.ts'
+import { makeFleet, makeRow } from '../../../support/publisher/dashboard/samples.ts'
 
 const halted = makeFleet('halted')
 const eventIds = (fleet: DashboardData, before = fleet) =>

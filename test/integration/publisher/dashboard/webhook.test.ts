@@ -10,8 +10,8 @@ import { Webhook, type WebhookOptions } from '../../../../lib/publisher/dashboar
 import { realDisk } from '../../../../lib/host/system/disk.ts'
 import { pathsInHome } from '../../../../lib/publisher/context.ts'
 import { runInProcess } from '../../../support/cli/in-process-cli.ts'
-import { chatServices, type Reply } from '../../../support/dashboard/chat-services.ts'
-import { makeFleet } from '../../../support/dashboard/samples.ts'
+import { chatServices, type Reply } from '../../../support/publisher/dashboard/chat-services.ts'
+import { makeFleet } from '../../../support/publisher/dashboard/samples.ts'
 import { listenOnFreePort } from '../../../support/ports.ts'
 import { waitFor } from '../../../support/wait.ts'
 

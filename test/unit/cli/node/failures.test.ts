@@ -2,7 +2,7 @@
 import test from 'brittle'
 import type { Failure } from '../../../../lib/host/deploy/diagnostics/failure-store.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
-import { idOfStatement } from '../../../support/statements.ts'
+import { idOfStatement } from '../../../support/core/statements.ts'
 import { runNodeCli } from '../../../support/cli/node-cli.ts'
 import { second, serveNode } from '../../../support/cli/served-node.ts'
 

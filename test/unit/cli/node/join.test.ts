@@ -25,7 +25,7 @@ import {
   person,
   wire,
   type TestNetwork
-} from '../../../support/statements.ts'
+} from '../../../support/core/statements.ts'
 
 const network = foundNetwork()
 const other = foundNetwork({ name: 'other' })

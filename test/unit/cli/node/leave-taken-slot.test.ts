@@ -10,7 +10,7 @@ import { realClock } from '../../../../lib/host/system/clock.ts'
 import { realDisk } from '../../../../lib/host/system/disk.ts'
 import { readSlotKeys } from '../../../../lib/net/replica/slot-keys.ts'
 import { SeededRandom } from '../../../../lib/publisher/sim/random.ts'
-import { inviteFile } from '../../../support/private-network.ts'
+import { inviteFile } from '../../../support/core/private-network.ts'
 
 const doubled: SlotView = { slot: 7, invite: '', state: 'doubled', reason: 'two nodes claim it' }
 const revoked: SlotView = {

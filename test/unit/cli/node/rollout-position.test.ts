@@ -19,7 +19,7 @@ import {
   nodePair,
   signRelease,
   testNowMs
-} from '../../../support/statements.ts'
+} from '../../../support/core/statements.ts'
 
 const anchors = [makeAnchor(1), makeAnchor(2)]
 const network = foundNetwork({ roles: { draw: { members: [1, 2] } }, anchors })

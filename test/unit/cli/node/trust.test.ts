@@ -36,7 +36,7 @@ import {
   signTrust,
   testNowMs,
   wire
-} from '../../../support/statements.ts'
+} from '../../../support/core/statements.ts'
 
 const network = foundNetwork()
 const name = toZ32

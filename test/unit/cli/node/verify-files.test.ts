@@ -35,7 +35,7 @@ import {
   signRevoke,
   testNowMs,
   wire
-} from '../../../support/statements.ts'
+} from '../../../support/core/statements.ts'
 
 const roles = { build: { members: [5, 6], threshold: 1 }, beacon: { members: [8], threshold: 1 } }
 const network = foundNetwork({ roles })

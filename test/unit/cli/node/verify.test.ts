@@ -23,7 +23,7 @@ import {
   signTrust,
   unsigned,
   wire
-} from '../../../support/statements.ts'
+} from '../../../support/core/statements.ts'
 
 const network = foundNetwork()
 const second = signTrust(network.id, makeTrust({ version: 2 }), [1, 2, 3])

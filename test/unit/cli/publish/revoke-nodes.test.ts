@@ -6,7 +6,7 @@ import { readInvite } from '../../../../lib/publisher/drafts/invite.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
 import { InProcessSigners, errorOf, hintOf } from '../../../support/cli/in-process-cli.ts'
 import { cacheDerivedKeys } from '../../../support/key-cache.ts'
-import { nodePair } from '../../../support/statements.ts'
+import { nodePair } from '../../../support/core/statements.ts'
 
 test('revoke takes the name or key of a node that is gone', async (t) => {
   cacheDerivedKeys()

@@ -20,8 +20,8 @@ import type { Evidence } from '../../../../lib/core/records/evidence/types.ts'
 import { SimClock } from '../../../../lib/publisher/sim/tick-scheduler.ts'
 import { sign } from '../../../../lib/core/trust/keys.ts'
 import { verifyEvidence } from '../../../../lib/core/trust/sign.ts'
-import { trustStateWith, brake as brakeOf } from '../../../support/role-evidence.ts'
-import { MemoryDisk } from '../../../support/memory-disk.ts'
+import { trustStateWith, brake as brakeOf } from '../../../support/core/role-evidence.ts'
+import { MemoryDisk } from '../../../support/core/memory-disk.ts'
 import {
   foundNetwork,
   idOf,
@@ -34,8 +34,8 @@ import {
   signControl,
   signRelease,
   testNowMs
-} from '../../../support/statements.ts'
-import { testPolicy } from '../../../support/policy.ts'
+} from '../../../support/core/statements.ts'
+import { testPolicy } from '../../../support/core/policy.ts'
 import { memoryContext, testSigningKey } from '../../../support/cli/publisher-context.ts'
 import { codeOf } from '../../../support/error-code.ts'
 

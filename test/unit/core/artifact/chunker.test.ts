@@ -11,7 +11,7 @@ import { scanTree } from '../../../../lib/core/artifact/scan.ts'
 import { concat, copy, equal, type Bytes } from '../../../../lib/core/base/bytes.ts'
 import { chunkBytesMax } from '../../../../lib/core/base/limits.ts'
 import { KIB, MIB } from '../../../../lib/core/base/units.ts'
-import { disk, noise, prose, writeTree } from '../../../support/artifact/trees.ts'
+import { disk, noise, prose, writeTree } from '../../../support/core/artifact/trees.ts'
 
 function cutAll(bytes: Bytes): number[] {
   const sizes: number[] = []

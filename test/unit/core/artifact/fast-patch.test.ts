@@ -22,7 +22,7 @@ import {
   prose,
   writeTree,
   type TreeSpec
-} from '../../../support/artifact/trees.ts'
+} from '../../../support/core/artifact/trees.ts'
 import { applyStreams } from './apply-streams.ts'
 
 async function treeOf(t: TestContext, spec: TreeSpec) {

@@ -8,7 +8,7 @@ import {
   StreamedLiterals
 } from '../../../../lib/core/artifact/patch/literals.ts'
 import { packStream } from '../../../../lib/core/artifact/patch/stream-compression.ts'
-import { noise } from '../../../support/artifact/trees.ts'
+import { noise } from '../../../support/core/artifact/trees.ts'
 import { codeOf } from '../../../support/error-code.ts'
 
 const raw = concat([noise(300 * KIB, 3), new Uint8Array(2 * MIB), noise(300 * KIB, 4)])

@@ -6,7 +6,7 @@ import test, { type TestContext } from 'brittle'
 import * as fc from 'fast-check'
 import { applyExclusions } from '../../../../lib/core/artifact/exclude.ts'
 import { blockingDisk } from '../../../../lib/host/system/blocking-disk.ts'
-import { writeTree } from '../../../support/artifact/trees.ts'
+import { writeTree } from '../../../support/core/artifact/trees.ts'
 
 const names = [
   'a',

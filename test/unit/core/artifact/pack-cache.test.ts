@@ -10,7 +10,7 @@ import { concat, toHex, type Bytes } from '../../../../lib/core/base/bytes.ts'
 import type { Disk } from '../../../../lib/core/base/ports.ts'
 import { KIB, MIB } from '../../../../lib/core/base/units.ts'
 import { CompressPool } from '../../../../lib/host/workers/compress-pool.ts'
-import { disk, noise, prose, writeTree } from '../../../support/artifact/trees.ts'
+import { disk, noise, prose, writeTree } from '../../../support/core/artifact/trees.ts'
 import { codeOf } from '../../../support/error-code.ts'
 
 const large = prose(MIB)

@@ -19,7 +19,7 @@ import {
   prose,
   writeTree,
   type TreeSpec
-} from '../../../support/artifact/trees.ts'
+} from '../../../support/core/artifact/trees.ts'
 
 async function packSpec(t: TestContext, spec: TreeSpec) {
   const folder = await writeTree(join(await t.tmp(), 'tree'), spec)

@@ -15,7 +15,7 @@ import {
   prose,
   writeTree,
   type TreeSpec
-} from '../../../support/artifact/trees.ts'
+} from '../../../support/core/artifact/trees.ts'
 import { codeOf } from '../../../support/error-code.ts'
 
 const spec: TreeSpec = {

@@ -24,7 +24,13 @@ import { compare, concat, fromText, toHex, type Bytes } from '../../../../lib/co
 import { isOtaError } from '../../../../lib/core/base/errors.ts'
 import type { Artifact } from '../../../../lib/core/records/authority/release.ts'
 import { applyStreams } from './apply-streams.ts'
-import { disk, noise, prose, writeTree, type TreeSpec } from '../../../support/artifact/trees.ts'
+import {
+  disk,
+  noise,
+  prose,
+  writeTree,
+  type TreeSpec
+} from '../../../support/core/artifact/trees.ts'
 import { codeOf } from '../../../support/error-code.ts'
 
 const small = fc.uint8Array({ maxLength: 60, max: 3 })

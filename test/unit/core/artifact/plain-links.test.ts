@@ -9,7 +9,7 @@ import { requiredVersion } from '../../../../lib/core/artifact/required-version.
 import { unpackTree } from '../../../../lib/core/artifact/unpack.ts'
 import type { Bytes } from '../../../../lib/core/base/bytes.ts'
 import { errorMessage } from '../../../../lib/core/base/errors.ts'
-import { artifactOf, disk, writeTree, type TreeSpec } from '../../../support/artifact/trees.ts'
+import { artifactOf, disk, writeTree, type TreeSpec } from '../../../support/core/artifact/trees.ts'
 import { makeWritable } from '../../../support/remove-tree.ts'
 
 async function pack(folder: string) {

@@ -10,8 +10,8 @@ import { concat, equal } from '../../../../lib/core/base/bytes.ts'
 import type { Disk } from '../../../../lib/core/base/ports.ts'
 import { KIB } from '../../../../lib/core/base/units.ts'
 import { threadedTreeWork } from '../../../../lib/host/workers/tree-worker.ts'
-import { disk, noise, packFolder, writeTree } from '../../../support/artifact/trees.ts'
-import type { TreeSpec } from '../../../support/artifact/trees.ts'
+import { disk, noise, packFolder, writeTree } from '../../../support/core/artifact/trees.ts'
+import type { TreeSpec } from '../../../support/core/artifact/trees.ts'
 import { codeOf } from '../../../support/error-code.ts'
 
 async function update(top: string, before: TreeSpec, after: TreeSpec) {

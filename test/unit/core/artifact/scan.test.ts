@@ -10,7 +10,7 @@ import {
   packFolder,
   writeTree,
   type TreeSpec
-} from '../../../support/artifact/trees.ts'
+} from '../../../support/core/artifact/trees.ts'
 
 /** Directory order differs from manifest order here: a walk visits `a/…` before `a-…`. */
 function misorderedTree(): TreeSpec {

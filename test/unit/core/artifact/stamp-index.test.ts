@@ -10,7 +10,7 @@ import { toHex, type Bytes } from '../../../../lib/core/base/bytes.ts'
 import type { Disk } from '../../../../lib/core/base/ports.ts'
 import { KIB, MIB } from '../../../../lib/core/base/units.ts'
 import { blockingDisk, stampOf } from '../../../../lib/host/system/blocking-disk.ts'
-import { disk, noise, writeTree } from '../../../support/artifact/trees.ts'
+import { disk, noise, writeTree } from '../../../support/core/artifact/trees.ts'
 
 const fixedMs = 315_532_800_000
 const names = ['a', 'b', 'c', 'd']

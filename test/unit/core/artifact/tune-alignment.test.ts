@@ -10,7 +10,7 @@ import { suffixArray } from '../../../../lib/core/artifact/patch/suffix-array.ts
 import { concat, toHex, type Bytes } from '../../../../lib/core/base/bytes.ts'
 import { KIB } from '../../../../lib/core/base/units.ts'
 import { applyStreams } from './apply-streams.ts'
-import { noise, prose } from '../../../support/artifact/trees.ts'
+import { noise, prose } from '../../../support/core/artifact/trees.ts'
 
 const maxBytes = 64 * KIB
 

@@ -16,7 +16,7 @@ import {
   writeTree,
   type Packed,
   type TreeSpec
-} from '../../../support/artifact/trees.ts'
+} from '../../../support/core/artifact/trees.ts'
 import { codeOf } from '../../../support/error-code.ts'
 
 const spec: TreeSpec = {

@@ -12,7 +12,7 @@ import { OtaError } from '../../../../lib/core/base/errors.ts'
 import type { Disk } from '../../../../lib/core/base/ports.ts'
 import { realDisk } from '../../../../lib/host/system/disk.ts'
 import { windowsDisk } from '../../../../lib/host/system/windows-disk.ts'
-import { disk, packFolder, writeTree, type TreeSpec } from '../../../support/artifact/trees.ts'
+import { disk, packFolder, writeTree, type TreeSpec } from '../../../support/core/artifact/trees.ts'
 import { codeOf } from '../../../support/error-code.ts'
 
 const windows = realDisk({ platform: 'win32' })

@@ -7,7 +7,7 @@ import { compareOrder } from '../../../../lib/core/trust/state/release-order.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
 import { authorityDigest } from '../../../../lib/core/trust/queries/state-digest.ts'
 import { refusals } from '../../../../lib/core/trust/queries/release-permission.ts'
-import { bareNode, nodeOf, type TestNode } from '../../../support/authority.ts'
+import { bareNode, nodeOf, type TestNode } from '../../../support/core/authority.ts'
 import {
   foundNetwork,
   headUnder,
@@ -20,7 +20,7 @@ import {
   signTrust,
   testNowMs,
   wire
-} from '../../../support/statements.ts'
+} from '../../../support/core/statements.ts'
 
 // One signature is a quorum here.
 const singleSigner = { members: [1, 2, 3], threshold: 1 }

@@ -2,7 +2,7 @@ import test from 'brittle'
 import { equal, toHex } from '../../../../lib/core/base/bytes.ts'
 import type { Statement } from '../../../../lib/core/records/authority/statement.ts'
 import type { Trust } from '../../../../lib/core/records/authority/trust.ts'
-import { bareNode, nodeOf, verdictText, type TestNode } from '../../../support/authority.ts'
+import { bareNode, nodeOf, verdictText, type TestNode } from '../../../support/core/authority.ts'
 import {
   foundNetwork,
   headUnder,
@@ -12,7 +12,7 @@ import {
   makeTrust,
   signRelease,
   signTrust
-} from '../../../support/statements.ts'
+} from '../../../support/core/statements.ts'
 
 // Trust forks: two valid successors of one trust (S17). The root threshold is two of three.
 const network = foundNetwork()

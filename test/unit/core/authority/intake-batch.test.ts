@@ -2,7 +2,7 @@
 import test from 'brittle'
 import { isOtaError, OtaError } from '../../../../lib/core/base/errors.ts'
 import { pendingPerKeyMax } from '../../../../lib/core/base/limits.ts'
-import { bareNode, nodeOf, verdictText } from '../../../support/authority.ts'
+import { bareNode, nodeOf, verdictText } from '../../../support/core/authority.ts'
 import {
   foundNetwork,
   headUnder,
@@ -15,7 +15,7 @@ import {
   signRelease,
   signTrust,
   wire
-} from '../../../support/statements.ts'
+} from '../../../support/core/statements.ts'
 
 // Releases need two of signers 1 to 3.
 const network = foundNetwork()

@@ -3,7 +3,7 @@ import test from 'brittle'
 import { Authority } from '../../../../lib/core/authority/authority.ts'
 import type { Statement } from '../../../../lib/core/records/authority/statement.ts'
 import { formatJoin } from '../../../../lib/core/trust/join-string.ts'
-import { MemoryDisk } from '../../../support/memory-disk.ts'
+import { MemoryDisk } from '../../../support/core/memory-disk.ts'
 import {
   foundNetwork,
   headUnder,
@@ -14,7 +14,7 @@ import {
   signTrust,
   testNowMs,
   wire
-} from '../../../support/statements.ts'
+} from '../../../support/core/statements.ts'
 
 const network = foundNetwork()
 

@@ -3,7 +3,7 @@ import { assert, asyncProperty, shuffledSubarray } from 'fast-check'
 import { toHex } from '../../../../lib/core/base/bytes.ts'
 import type { Statement } from '../../../../lib/core/records/authority/statement.ts'
 import { authorityDigest, liveIds } from '../../../../lib/core/trust/queries/state-digest.ts'
-import { bareNode, type TestNode } from '../../../support/authority.ts'
+import { bareNode, type TestNode } from '../../../support/core/authority.ts'
 import {
   foundNetwork,
   headUnder,
@@ -19,7 +19,7 @@ import {
   signRelease,
   signRevoke,
   signTrust
-} from '../../../support/statements.ts'
+} from '../../../support/core/statements.ts'
 
 // Rotations, releases, controls, eras and a revocation, delivered one signature at a time in any
 // order.

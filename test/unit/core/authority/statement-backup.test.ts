@@ -7,7 +7,7 @@ import {
 import { toHex } from '../../../../lib/core/base/bytes.ts'
 import { authorityDigest } from '../../../../lib/core/trust/queries/state-digest.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
-import { MemoryDisk } from '../../../support/memory-disk.ts'
+import { MemoryDisk } from '../../../support/core/memory-disk.ts'
 import {
   foundNetwork,
   idOfStatement,
@@ -19,7 +19,7 @@ import {
   signTrust,
   testNowMs,
   wire
-} from '../../../support/statements.ts'
+} from '../../../support/core/statements.ts'
 
 const network = foundNetwork()
 const release = signRelease(network.id, makeRelease(network.id))

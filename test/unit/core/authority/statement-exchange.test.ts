@@ -6,7 +6,7 @@ import { authIdsMax, authWantMax } from '../../../../lib/core/records/frames/aut
 import { selectIdPage } from '../../../../lib/net/gossip/statement-sync.ts'
 import { findHeldRelease } from '../../../../lib/core/trust/state/derive-state.ts'
 import { permission } from '../../../../lib/core/trust/queries/release-permission.ts'
-import { nodeOf, type TestNode } from '../../../support/authority.ts'
+import { nodeOf, type TestNode } from '../../../support/core/authority.ts'
 import {
   entryOf,
   foundNetwork,
@@ -21,7 +21,7 @@ import {
   signRevoke,
   signTrust,
   wire
-} from '../../../support/statements.ts'
+} from '../../../support/core/statements.ts'
 
 /** Twelve seconds on an idle machine. */
 const slow = { timeout: 300_000 }

@@ -5,7 +5,7 @@ import { isOtaError, OtaError } from '../../../../lib/core/base/errors.ts'
 import { isPeerFault } from '../../../../lib/core/authority/peer-fault.ts'
 import type { AuthId } from '../../../../lib/core/records/frames/authority.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
-import { bareNode, nodeOf, verdictText } from '../../../support/authority.ts'
+import { bareNode, nodeOf, verdictText } from '../../../support/core/authority.ts'
 import {
   foundNetwork,
   idOf,
@@ -19,7 +19,7 @@ import {
   signTrust,
   unsigned,
   wire
-} from '../../../support/statements.ts'
+} from '../../../support/core/statements.ts'
 
 // Releases need two of signers 1 to 3.
 const network = foundNetwork()

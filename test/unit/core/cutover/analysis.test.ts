@@ -6,7 +6,7 @@ import {
   installed,
   upgrade,
   replay
-} from '../../../support/cutover/simulated-host.ts'
+} from '../../../support/core/cutover/simulated-host.ts'
 
 const about = { tag: 'analysis', release: releaseB } as const
 

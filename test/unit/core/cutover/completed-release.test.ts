@@ -11,7 +11,7 @@ import {
   SimulatedHost,
   installed,
   upgrade
-} from '../../../support/cutover/simulated-host.ts'
+} from '../../../support/core/cutover/simulated-host.ts'
 
 type Outcome = 'exit' | 'timeout'
 

@@ -13,7 +13,7 @@ import {
   installed,
   upgrade,
   replay
-} from '../../../support/cutover/simulated-host.ts'
+} from '../../../support/core/cutover/simulated-host.ts'
 
 const overlap = { level: 2 } as const
 const exclusive = { handover: 'exclusive', level: 2 } as const

@@ -5,7 +5,7 @@ import { EDGES } from '../../../../lib/core/cutover/edges/edge-numbers.ts'
 import { loggedTag, type Event } from '../../../../lib/core/cutover/events.ts'
 import { isQuarantined } from '../../../../lib/core/cutover/quarantine.ts'
 import type { HandoverPlan } from '../../../../lib/core/cutover/state.ts'
-import { upgradeScenarios, playScenario } from '../../../support/crash/upgrade-scenarios.ts'
+import { upgradeScenarios, playScenario } from '../../../support/core/cutover/upgrade-scenarios.ts'
 import {
   releaseA,
   releaseB,
@@ -14,7 +14,7 @@ import {
   installed,
   upgrade,
   replay
-} from '../../../support/cutover/simulated-host.ts'
+} from '../../../support/core/cutover/simulated-host.ts'
 import { toText } from '../../../../lib/core/base/bytes.ts'
 
 const withShadow = { shadow: 'prefer', egress: 'prefer' } as const

@@ -6,7 +6,7 @@ import {
   releaseC,
   installed,
   upgrade
-} from '../../../support/cutover/simulated-host.ts'
+} from '../../../support/core/cutover/simulated-host.ts'
 
 test('a suspended app exits, is not restarted, and is replaced by the next release', (t) => {
   const sim = installed(releaseA)

@@ -8,7 +8,12 @@ import {
   encodePointer,
   type Pointer
 } from '../../../../lib/core/records/current-pointer.ts'
-import { releaseA, releaseB, installed, upgrade } from '../../../support/cutover/simulated-host.ts'
+import {
+  releaseA,
+  releaseB,
+  installed,
+  upgrade
+} from '../../../support/core/cutover/simulated-host.ts'
 
 const pointer: Pointer = {
   v: 1,

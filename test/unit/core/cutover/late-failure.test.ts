@@ -10,7 +10,7 @@ import {
   type HostBehavior,
   installed,
   upgrade
-} from '../../../support/cutover/simulated-host.ts'
+} from '../../../support/core/cutover/simulated-host.ts'
 
 /** `releaseB` has passed its trial. */
 function committed(rules: HostBehavior = {}): SimulatedHost {

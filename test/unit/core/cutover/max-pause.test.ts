@@ -8,7 +8,7 @@ import {
   type SimulatedHost,
   installed,
   upgrade
-} from '../../../support/cutover/simulated-host.ts'
+} from '../../../support/core/cutover/simulated-host.ts'
 
 /**
  * Tests `handover.maxPause`, the downtime limit of an exclusive handover, against both the

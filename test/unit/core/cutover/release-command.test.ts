@@ -6,7 +6,7 @@ import {
   type SimulatedHost,
   installed,
   upgrade
-} from '../../../support/cutover/simulated-host.ts'
+} from '../../../support/core/cutover/simulated-host.ts'
 
 const plans = [{}, { handover: 'exclusive' }, { shadow: 'prefer' }] as const
 

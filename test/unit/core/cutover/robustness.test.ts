@@ -8,7 +8,7 @@ import type { CutoverState } from '../../../../lib/core/cutover/state.ts'
 import {
   upgradeScenarios as allStories,
   playScenario as tellStory
-} from '../../../support/crash/upgrade-scenarios.ts'
+} from '../../../support/core/cutover/upgrade-scenarios.ts'
 import {
   Killed,
   releaseA,
@@ -19,7 +19,7 @@ import {
   installed,
   upgrade,
   replay
-} from '../../../support/cutover/simulated-host.ts'
+} from '../../../support/core/cutover/simulated-host.ts'
 
 /** Drives one upgrade to its end. */
 function drive(sim: SimulatedHost, scenario: 'good' | 'fleet-rollback'): void {

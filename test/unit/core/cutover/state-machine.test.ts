@@ -16,7 +16,7 @@ import {
   SimulatedHost,
   installed,
   upgrade
-} from '../../../support/cutover/simulated-host.ts'
+} from '../../../support/core/cutover/simulated-host.ts'
 
 test('a first install passes each stage and commits', (t) => {
   const sim = new SimulatedHost()

@@ -3,8 +3,13 @@ import test from 'brittle'
 import type { Event } from '../../../../lib/core/cutover/events.ts'
 import type { Op, CutoverState } from '../../../../lib/core/cutover/state.ts'
 import { step } from '../../../../lib/core/cutover/state-machine.ts'
-import { upgradeScenarios, playScenario } from '../../../support/crash/upgrade-scenarios.ts'
-import { releaseA, releaseB, releaseC, installed } from '../../../support/cutover/simulated-host.ts'
+import { upgradeScenarios, playScenario } from '../../../support/core/cutover/upgrade-scenarios.ts'
+import {
+  releaseA,
+  releaseB,
+  releaseC,
+  installed
+} from '../../../support/core/cutover/simulated-host.ts'
 
 /** `built` is never entered: building is part of fetching. */
 type StateName = Exclude<Op['state'], 'built'> | 'idle'

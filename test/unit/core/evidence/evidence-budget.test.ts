@@ -18,7 +18,7 @@ import {
   makeRelease,
   signRelease,
   testNowMs
-} from '../../../support/statements.ts'
+} from '../../../support/core/statements.ts'
 
 const network = foundNetwork()
 const nowMs = testNowMs + HOUR

@@ -9,7 +9,12 @@ import type { PoolMember } from '../../../../lib/core/evidence/membership/pool-m
 import { emptyTrustState } from '../../../../lib/core/trust/state/derive-state.ts'
 import { admit } from '../../../../lib/core/trust/intake/admit.ts'
 import { signEvidence } from '../../../../lib/core/trust/sign.ts'
-import { foundNetwork, makeMembership, nodePair, testNowMs } from '../../../support/statements.ts'
+import {
+  foundNetwork,
+  makeMembership,
+  nodePair,
+  testNowMs
+} from '../../../support/core/statements.ts'
 
 const network = foundNetwork()
 const nowMs = testNowMs + HOUR

@@ -29,7 +29,7 @@ import {
   signRelease,
   signRevoke,
   testNowMs
-} from '../../../support/statements.ts'
+} from '../../../support/core/statements.ts'
 
 const network = foundNetwork()
 const nowMs = testNowMs + HOUR

@@ -4,7 +4,7 @@ import { DAY, SECOND } from '../../../../lib/core/base/units.ts'
 import { PresenceStore } from '../../../../lib/core/evidence/presence-store.ts'
 import type { Presence } from '../../../../lib/core/records/evidence/types.ts'
 import { signEvidence } from '../../../../lib/core/trust/sign.ts'
-import { nodePair, testNowMs } from '../../../support/statements.ts'
+import { nodePair, testNowMs } from '../../../support/core/statements.ts'
 
 const pair = nodePair(1)
 const valid = (): boolean => true

@@ -13,7 +13,7 @@ import {
   brake,
   forged,
   applyStatement
-} from '../../../support/role-evidence.ts'
+} from '../../../support/core/role-evidence.ts'
 import {
   foundNetwork,
   idOf,
@@ -25,7 +25,7 @@ import {
   signTrust,
   testNowMs,
   type TrustSpec
-} from '../../../support/statements.ts'
+} from '../../../support/core/statements.ts'
 
 // Roles: signers 1 to 3 brake, 11 to 13 build, 21 to 23 beacon.
 const network = foundNetwork({

@@ -25,7 +25,7 @@ import {
   encodeMirrorIndex,
   type MirrorIndex
 } from '../../../../lib/core/records/mirror.ts'
-import { foundNetwork, makeRelease, signRelease, wire } from '../../../support/statements.ts'
+import { foundNetwork, makeRelease, signRelease, wire } from '../../../support/core/statements.ts'
 import { refusalOf } from '../../../support/error-code.ts'
 
 const bytes32 = fc.uint8Array({ minLength: 32, maxLength: 32 })

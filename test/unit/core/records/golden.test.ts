@@ -25,18 +25,29 @@ import {
   decodeRequest
 } from '../../../../lib/core/records/signer-exchange.ts'
 import { hash } from '../../../../lib/core/trust/hash.ts'
-import { plain } from '../../../support/records/bytes.ts'
-import { certificate, evidence, invite, tsS } from '../../../support/records/evidence-samples.ts'
+import { plain } from '../../../support/core/records/bytes.ts'
+import {
+  certificate,
+  evidence,
+  invite,
+  tsS
+} from '../../../support/core/records/evidence-samples.ts'
 import {
   encodeSamples,
   entries,
   goldenFiles,
   goldens,
   signer
-} from '../../../support/records/goldens.ts'
-import { laxTrust } from '../../../support/records/unchecked-encoder.ts'
-import { refusals } from '../../../support/records/invalid-vectors.ts'
-import { bodies, filled, firstTrust, network, noNetwork } from '../../../support/records/samples.ts'
+} from '../../../support/core/records/goldens.ts'
+import { laxTrust } from '../../../support/core/records/unchecked-encoder.ts'
+import { refusals } from '../../../support/core/records/invalid-vectors.ts'
+import {
+  bodies,
+  filled,
+  firstTrust,
+  network,
+  noNetwork
+} from '../../../support/core/records/samples.ts'
 
 const same = (t: TestContext, a: unknown, b: unknown, message?: string): void =>
   t.alike(plain(a), plain(b), message)

@@ -10,7 +10,7 @@ import {
 import { imageSettings } from '../../../../lib/core/records/image/settings.ts'
 import type { ImageConfig, ImageMetadata } from '../../../../lib/core/records/image/types.ts'
 import { isDataRelease } from '../../../../lib/core/records/ota-json/data-release.ts'
-import { decode, minimal } from '../../../support/records/ota-json-samples.ts'
+import { decode, minimal } from '../../../support/core/records/ota-json-samples.ts'
 import { missingPermissions } from '../../../../lib/core/records/image/isolation.ts'
 
 const config: ImageConfig = {

@@ -11,7 +11,7 @@ import {
   minimal,
   refusedAt,
   type Loose
-} from '../../../support/records/ota-json-samples.ts'
+} from '../../../support/core/records/ota-json-samples.ts'
 
 const data = { ota: 1, name: 'site' }
 

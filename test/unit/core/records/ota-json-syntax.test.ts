@@ -3,7 +3,7 @@ import test from 'brittle'
 import * as fc from 'fast-check'
 import { isOtaError } from '../../../../lib/core/base/errors.ts'
 import { decodeOtaJson } from '../../../../lib/core/records/ota-json/decode.ts'
-import { complete, minimal, refusedAt } from '../../../support/records/ota-json-samples.ts'
+import { complete, minimal, refusedAt } from '../../../support/core/records/ota-json-samples.ts'
 
 test('ota.json is well formed: no duplicate keys; UTF-8; bounded', (t) => {
   const texts = [

@@ -13,7 +13,7 @@ import {
   refusedAt,
   relayed,
   type Loose
-} from '../../../support/records/ota-json-samples.ts'
+} from '../../../support/core/records/ota-json-samples.ts'
 
 test('a program needs four keys, and its defaults are strict', (t) => {
   const ota = decode(minimal)

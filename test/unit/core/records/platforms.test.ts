@@ -1,7 +1,7 @@
 import test from 'brittle'
 import { artifactIndex, artifactsFor } from '../../../../lib/core/records/authority/platforms.ts'
 import { selectArtifact } from '../../../../lib/core/rollout/decide/select-artifact.ts'
-import { makeArtifact } from '../../../support/statements.ts'
+import { makeArtifact } from '../../../support/core/statements.ts'
 
 const portable = makeArtifact(1, 'any')
 const native = makeArtifact(2, 'linux-x64')

@@ -23,7 +23,7 @@ import {
 } from '../../../../lib/core/records/authority/statement.ts'
 import { encodeTrust } from '../../../../lib/core/records/authority/trust.ts'
 import type { Ext } from '../../../../lib/core/records/codec/collections.ts'
-import { plain } from '../../../support/records/bytes.ts'
+import { plain } from '../../../support/core/records/bytes.ts'
 import {
   bodies,
   controls,
@@ -35,7 +35,7 @@ import {
   plainRelease,
   revoke,
   wholeTrust
-} from '../../../support/records/samples.ts'
+} from '../../../support/core/records/samples.ts'
 import { refusalOf } from '../../../support/error-code.ts'
 
 const wire = (body: KnownBody, entries: readonly Entry[] = [], net = network) => {

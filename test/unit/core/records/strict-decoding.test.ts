@@ -30,9 +30,9 @@ import {
   encodeInviteFile,
   encodeRequest
 } from '../../../../lib/core/records/signer-exchange.ts'
-import { goldens, type GoldenFile } from '../../../support/records/goldens.ts'
-import type { Refusal } from '../../../support/records/invalid-vectors.ts'
-import { network } from '../../../support/records/samples.ts'
+import { goldens, type GoldenFile } from '../../../support/core/records/goldens.ts'
+import type { Refusal } from '../../../support/core/records/invalid-vectors.ts'
+import { network } from '../../../support/core/records/samples.ts'
 
 /** Decodes and re-encodes. */
 type RoundTrip = (bytes: Bytes) => Bytes

@@ -8,9 +8,9 @@ import {
   absenceStateAt,
   reportsFromMs
 } from '../../../../lib/core/rollout/reporting/absence.ts'
-import { TestFleet } from '../../../support/rollout/test-fleet.ts'
+import { SimulatedFleet } from '../../../support/core/rollout/simulated-fleet.ts'
 
-const fleet = new TestFleet({ nodes: 1 })
+const fleet = new SimulatedFleet({ nodes: 1 })
 const base = fleet.inputOf(fleet.nodes[0]!)
 const start = Math.ceil(base.nowMs / HOUR) * HOUR
 

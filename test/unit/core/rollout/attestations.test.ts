@@ -4,13 +4,13 @@ import { toHex, type Bytes } from '../../../../lib/core/base/bytes.ts'
 import { DAY, HOUR, MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import type { Decision } from '../../../../lib/core/rollout/decide/decision.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
-import { attest } from '../../../support/role-evidence.ts'
-import { idOf, makeArtifact } from '../../../support/statements.ts'
+import { attest } from '../../../support/core/role-evidence.ts'
+import { idOf, makeArtifact } from '../../../support/core/statements.ts'
 import {
-  TestFleet,
-  type TestFleetNode,
-  type TestFleetOptions
-} from '../../../support/rollout/test-fleet.ts'
+  SimulatedFleet,
+  type SimulatedNode,
+  type SimulatedFleetOptions
+} from '../../../support/core/rollout/simulated-fleet.ts'
 
 const build = { build: { members: [11, 12, 13], threshold: 2 } }
 const artifacts = [makeArtifact(1, 'linux-x64'), makeArtifact(2, 'linux-arm64')]
@@ -20,18 +20,18 @@ function policy(overrides: object = {}) {
 }
 
 interface Fleet {
-  readonly fleet: TestFleet
-  readonly node: TestFleetNode
+  readonly fleet: SimulatedFleet
+  readonly node: SimulatedNode
   readonly first: Bytes
   readonly next: Bytes
 }
 
 /** Three nodes on the first of two releases; the second is not attested yet. */
 function createFleet(
-  options: Partial<TestFleetOptions> = { roles: build },
+  options: Partial<SimulatedFleetOptions> = { roles: build },
   overrides: object = {}
 ): Fleet {
-  const fleet = new TestFleet({ nodes: 3, ...options })
+  const fleet = new SimulatedFleet({ nodes: 3, ...options })
   const first = fleet.release(1, policy(), { artifacts })
   fleet.installed(first)
   fleet.run(5 * SECOND)
@@ -41,7 +41,7 @@ function createFleet(
 
 /** Publishes builder `by`'s attestation for an artifact. Index 0 is the nodes' platform. */
 function publishAttestation(
-  fleet: TestFleet,
+  fleet: SimulatedFleet,
   release: Bytes,
   by: number,
   { index = 0, tree }: { readonly index?: number; readonly tree?: Bytes } = {}
@@ -59,7 +59,7 @@ function publishAttestation(
 }
 
 /** Id of the dispute about an artifact, if there is one. */
-function evidenceIdOf(fleet: TestFleet, release: Bytes, index: number): Bytes {
+function evidenceIdOf(fleet: SimulatedFleet, release: Bytes, index: number): Bytes {
   const { conflicts } = fleet.pool.attestations(toHex(release), index, fleet.nowMs)
   return conflicts[0]?.id ?? idOf(0)
 }
@@ -129,7 +129,7 @@ test('the required count is the maximum of the trust, policy and operator settin
 })
 
 /** The release that a node with nothing installed would fetch. */
-function firstInstallChoice(fleet: TestFleet, node: TestFleetNode): string | null {
+function firstInstallChoice(fleet: SimulatedFleet, node: SimulatedNode): string | null {
   const decision = fleet.decide({
     ...fleet.inputOf(node),
     memory: fleet.nodes[0]!.memory

@@ -8,9 +8,15 @@ import { expectedDuration } from '../../../../lib/core/rollout/plan/duration.ts'
 import { compilePlan, presetFor } from '../../../../lib/core/rollout/plan/presets.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
 import { smallSteps } from '../../../../lib/core/rollout/plan/small-steps.ts'
-import { MeasuringFleet, passesInThreeMinutes } from '../../../support/rollout/measuring-fleet.ts'
-import { stagesOf } from '../../../support/rollout/quick-plan.ts'
-import { TestFleet, type TestFleetOptions } from '../../../support/rollout/test-fleet.ts'
+import {
+  MeasuringFleet,
+  passesInThreeMinutes
+} from '../../../support/core/rollout/measuring-fleet.ts'
+import { stagesOf } from '../../../support/core/rollout/quick-plan.ts'
+import {
+  SimulatedFleet,
+  type SimulatedFleetOptions
+} from '../../../support/core/rollout/simulated-fleet.ts'
 
 const paced = (file: object) => isPaced(readPolicyFile(file, { nodes: 100 }).policy)
 const noTraffic = () => ({ state: 'not-measured' }) as const
@@ -50,7 +56,7 @@ test('measured successes widen a small plan fourfold, up to half the fleet', (t)
   t.is(fleet.running(fleet.id), 20)
 })
 
-function quietFleet(options: TestFleetOptions): MeasuringFleet {
+function quietFleet(options: SimulatedFleetOptions): MeasuringFleet {
   const fleet = new MeasuringFleet(options)
   fleet.analyse = noTraffic
   return fleet
@@ -175,7 +181,7 @@ test('measured nodes make a step safe that their number alone would not', (t) =>
 })
 
 test('held nodes and nodes of another channel do not delay the first turn', (t) => {
-  const fleet = new TestFleet({ nodes: 12 })
+  const fleet = new SimulatedFleet({ nodes: 12 })
   const plan = compilePlan('auto', { nodes: 6 })
   fleet.installed(fleet.release(1, plan))
   const staging = fleet.release(1, plan, { channel: 'staging' })

@@ -6,13 +6,13 @@ import { compilePlan } from '../../../../lib/core/rollout/plan/presets.ts'
 import { takeCensus } from '../../../../lib/core/rollout/reporting/census.ts'
 import { NextWakeup } from '../../../../lib/core/rollout/stages/context.ts'
 import type { DecideInput } from '../../../../lib/core/rollout/decide/input.ts'
-import { TestFleet } from '../../../support/rollout/test-fleet.ts'
+import { SimulatedFleet } from '../../../support/core/rollout/simulated-fleet.ts'
 
 const runCensus = (input: DecideInput) =>
   takeCensus(input, null, { wakeup: new NextWakeup(input.nowMs), newest: null })
 
 test('when the fleet size is unknown, nodes with the lowest tickets report first', (t) => {
-  const fleet = new TestFleet({ nodes: 2_000 })
+  const fleet = new SimulatedFleet({ nodes: 2_000 })
   const delays = fleet.nodes.map((node) => {
     const { memory } = runCensus(fleet.inputOf(node))
     return memory!.dueMs - fleet.nowMs
@@ -26,7 +26,7 @@ test('when the fleet size is unknown, nodes with the lowest tickets report first
 
 const censusCounts = (nodes: number): readonly number[] => {
   const policy = compilePlan('standard', { nodes })
-  const fleet = new TestFleet({ nodes: 30 })
+  const fleet = new SimulatedFleet({ nodes: 30 })
   fleet.installFirst(policy, 2 * MINUTE)
   for (const node of fleet.nodes) node.off = true
   fleet.nowMs += 5 * HOUR
@@ -53,7 +53,7 @@ test('S45 returning nodes skip two censuses, except in a small fleet', (t) => {
 test('a census reports whether the node can migrate its state to the release', (t) => {
   const plan = compilePlan('small', { nodes: 3 })
   const requires = { ...plan.targeting.requires, schemas: [3, 5] }
-  const fleet = new TestFleet({ nodes: 3 })
+  const fleet = new SimulatedFleet({ nodes: 3 })
   fleet.installFirst(plan, MINUTE)
   const id = fleet.release(2, { ...plan, targeting: { ...plan.targeting, requires } })
   const [node] = fleet.nodes

@@ -2,7 +2,7 @@ import test from 'brittle'
 import { toHex } from '../../../../lib/core/base/bytes.ts'
 import { MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import { compilePlan, type Preset } from '../../../../lib/core/rollout/plan/presets.ts'
-import { MeasuringFleet } from '../../../support/rollout/measuring-fleet.ts'
+import { MeasuringFleet } from '../../../support/core/rollout/measuring-fleet.ts'
 
 /** The report numbers that the first stage's controls have published after `forMs`. */
 function controlReports(preset: Preset, forMs: number) {

@@ -6,7 +6,10 @@ import { isOtaError } from '../../../../lib/core/base/errors.ts'
 import { HOUR, MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import type { ControlRestart } from '../../../../lib/core/rollout/decide/input.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
-import { TestFleet, type TestFleetNode } from '../../../support/rollout/test-fleet.ts'
+import {
+  SimulatedFleet,
+  type SimulatedNode
+} from '../../../support/core/rollout/simulated-fleet.ts'
 
 const file = {
   plan: 'custom',
@@ -18,8 +21,8 @@ const file = {
 }
 
 /** Runs 40 nodes until the first stage of the second release opens. */
-function startRollout(prepare: (fleet: TestFleet) => void = () => undefined) {
-  const fleet = new TestFleet({ nodes: 40, latencyMs: 1_000 })
+function startRollout(prepare: (fleet: SimulatedFleet) => void = () => undefined) {
+  const fleet = new SimulatedFleet({ nodes: 40, latencyMs: 1_000 })
   const { policy } = readPolicyFile(file, { nodes: 40 })
   fleet.installed(fleet.release(1, policy))
   prepare(fleet)
@@ -28,11 +31,11 @@ function startRollout(prepare: (fleet: TestFleet) => void = () => undefined) {
   return { fleet, release }
 }
 
-const enrolments = ({ memory }: TestFleetNode, release: Bytes) =>
+const enrolments = ({ memory }: SimulatedNode, release: Bytes) =>
   memory.runs[toHex(release)]?.enrolments ?? []
-const isControl = (node: TestFleetNode, release: Bytes) =>
+const isControl = (node: SimulatedNode, release: Bytes) =>
   enrolments(node, release).some(({ arm }) => arm === 'control')
-const reportsBy = (fleet: TestFleet, { index }: TestFleetNode) =>
+const reportsBy = (fleet: SimulatedFleet, { index }: SimulatedNode) =>
   fleet.published.flatMap(({ node, atMs, draft: { body, stage } }) =>
     node === index && stage === 1 && (body.tag === 'enrol' || body.tag === 'outcome')
       ? [{ atMs, word: body.tag === 'enrol' ? 'enrol' : body.outcome.result }]
@@ -65,7 +68,7 @@ test('a control enrols, restarts and times its checkpoints from the restart', (t
 test('a control restarts once per stage and the rollout completes', (t) => {
   const { fleet, release } = startRollout()
   let restarts = 0
-  const seen = new Map<TestFleetNode, ControlRestart | null>()
+  const seen = new Map<SimulatedNode, ControlRestart | null>()
   fleet.run(6 * HOUR, () => {
     for (const node of fleet.nodes) {
       if (seen.get(node) !== node.restarted && node.restarted !== null) restarts++
@@ -110,7 +113,7 @@ test('a hold, pin, window or pause prevents the restart', (t) => {
   const { fleet, release } = startRollout()
   const control = fleet.nodes.find((node) => isControl(node, release))!
   control.restartMs = Infinity
-  const acts = (self: TestFleetNode['self']) =>
+  const acts = (self: SimulatedNode['self']) =>
     fleet.decide({ ...fleet.inputOf({ ...control, self }), nowMs: fleet.nowMs + SECOND }).act.tag
   t.is(acts({}), 'restart')
   t.is(acts({ hold: true }), 'wait')

@@ -3,20 +3,23 @@ import test from 'brittle'
 import { toHex, type Bytes } from '../../../../lib/core/base/bytes.ts'
 import { HOUR, MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
-import { TestFleet, type TestFleetNode } from '../../../support/rollout/test-fleet.ts'
+import {
+  SimulatedFleet,
+  type SimulatedNode
+} from '../../../support/core/rollout/simulated-fleet.ts'
 
 const small = readPolicyFile({ plan: 'small' }, { nodes: 4 }).policy
 
 function fourNodeFleet(behaves: () => 'good' | 'crash' = () => 'good'): {
-  fleet: TestFleet
+  fleet: SimulatedFleet
   next: Bytes
 } {
-  const fleet = new TestFleet({ nodes: 4, behaves })
+  const fleet = new SimulatedFleet({ nodes: 4, behaves })
   fleet.installFirst(small, 5 * SECOND)
   return { fleet, next: fleet.release(2, small) }
 }
 
-const phaseOf = (node: TestFleetNode | undefined) => node?.decision?.view.phase
+const phaseOf = (node: SimulatedNode | undefined) => node?.decision?.view.phase
 
 test('S104 small plan: a brake stops upgrades, and the step bakes again afterwards', (t) => {
   const { fleet, next } = fourNodeFleet()

@@ -7,8 +7,8 @@ import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-fi
 import type { TrustState } from '../../../../lib/core/trust/state/trust-state.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
 import { signEvidence } from '../../../../lib/core/trust/sign.ts'
-import { person } from '../../../support/statements.ts'
-import { TestFleet } from '../../../support/rollout/test-fleet.ts'
+import { person } from '../../../support/core/statements.ts'
+import { SimulatedFleet } from '../../../support/core/rollout/simulated-fleet.ts'
 
 const auditor = 40
 
@@ -26,7 +26,7 @@ interface EndorseOptions {
 }
 
 function setup() {
-  const fleet = new TestFleet({ nodes: 3 })
+  const fleet = new SimulatedFleet({ nodes: 3 })
   const first = fleet.installFirst(policy(null), 5 * SECOND)
   const release = fleet.release(2, policy(auditor))
   const endorse = (about: Bytes, options: EndorseOptions = {}) => {

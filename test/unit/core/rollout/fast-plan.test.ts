@@ -4,7 +4,7 @@ import { MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import { compilePlan } from '../../../../lib/core/rollout/plan/presets.ts'
 import { minPlanDurationMs } from '../../../../lib/core/rollout/plan/duration.ts'
 import { checkPolicy } from '../../../../lib/core/rollout/plan/validate-policy.ts'
-import { TestFleet } from '../../../support/rollout/test-fleet.ts'
+import { SimulatedFleet } from '../../../support/core/rollout/simulated-fleet.ts'
 
 test('the fast plan is valid and takes minutes at any size', (t) => {
   for (const nodes of [1, 50, 51, 200, 100_000]) {
@@ -16,7 +16,7 @@ test('the fast plan is valid and takes minutes at any size', (t) => {
 
 test('a small fleet completes a release that fixes the one it runs', (t) => {
   const policy = compilePlan('fast', { nodes: 3 })
-  const fleet = new TestFleet({ nodes: 3 })
+  const fleet = new SimulatedFleet({ nodes: 3 })
   const first = fleet.installFirst(policy, 5 * SECOND)
   const fix = fleet.release(2, policy, { fixes: first })
   const isCompleted = (): boolean =>

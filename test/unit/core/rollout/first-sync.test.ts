@@ -2,12 +2,12 @@ import test from 'brittle'
 import { inServiceExtension } from '../../../../lib/core/records/authority/in-service-extension.ts'
 import { decide } from '../../../../lib/core/rollout/decide/decide.ts'
 import { compilePlan } from '../../../../lib/core/rollout/plan/presets.ts'
-import { TestFleet } from '../../../support/rollout/test-fleet.ts'
-import { idOf } from '../../../support/statements.ts'
+import { SimulatedFleet } from '../../../support/core/rollout/simulated-fleet.ts'
+import { idOf } from '../../../support/core/statements.ts'
 
 /** The decision of an empty node that has just received these releases. */
 function decideWith(seqs: readonly number[], isSynced: boolean, missing = '') {
-  const fleet = new TestFleet({ nodes: 3 })
+  const fleet = new SimulatedFleet({ nodes: 3 })
   const completed = missing === 'named' ? [idOf(9)] : []
   const ext = inServiceExtension({ completed, halted: [] })
   for (const seq of seqs) fleet.release(seq, compilePlan('auto', { nodes: 3 }), { ext })

@@ -4,7 +4,10 @@ import test from 'brittle'
 import { toHex, type Bytes } from '../../../../lib/core/base/bytes.ts'
 import { HOUR, MINUTE } from '../../../../lib/core/base/units.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
-import { TestFleet, type TestFleetNode } from '../../../support/rollout/test-fleet.ts'
+import {
+  SimulatedFleet,
+  type SimulatedNode
+} from '../../../support/core/rollout/simulated-fleet.ts'
 
 const file = {
   plan: 'custom',
@@ -15,12 +18,12 @@ const file = {
   gate: { settle: '5s', checkpoints: ['5m', '15m', '1h', '4h', '1d'] }
 }
 
-const armOf = ({ memory }: TestFleetNode, release: Bytes) =>
+const armOf = ({ memory }: SimulatedNode, release: Bytes) =>
   memory.runs[toHex(release)]?.enrolments[0]?.arm ?? null
 
 /** Twenty minutes into the first stage, with one node of either arm. */
 function setupArms() {
-  const fleet = new TestFleet({ nodes: 40, latencyMs: 1_000 })
+  const fleet = new SimulatedFleet({ nodes: 40, latencyMs: 1_000 })
   const { policy } = readPolicyFile(file, { nodes: 40 })
   fleet.installed(fleet.release(1, policy))
   const release = fleet.release(2, policy)
@@ -29,7 +32,7 @@ function setupArms() {
   return { fleet, pair: [of('canary'), of('control')] }
 }
 
-const lastOutcome = (fleet: TestFleet, { index }: TestFleetNode) => {
+const lastOutcome = (fleet: SimulatedFleet, { index }: SimulatedNode) => {
   const sent = fleet.published.findLast(
     ({ node, draft }) => node === index && draft.body.tag === 'outcome'
   )
@@ -64,7 +67,7 @@ test('a crash loop after the trial is reported immediately in both arms', (t) =>
 
 test('bad health is reported only if it persists until the next checkpoint', (t) => {
   const { fleet, pair } = setupArms()
-  const [unhealthy, recovered] = pair as [TestFleetNode, TestFleetNode]
+  const [unhealthy, recovered] = pair as [SimulatedNode, SimulatedNode]
   for (const node of pair) node.health = { loopedMs: null, isBad: true }
   fleet.run(10 * MINUTE)
   t.is(lastOutcome(fleet, unhealthy)?.result, 'ok', 'before the checkpoint')
@@ -78,7 +81,7 @@ test('bad health is reported only if it persists until the next checkpoint', (t)
 })
 
 test('a crash loop from before the stage is not reported', (t) => {
-  const fleet = new TestFleet({ nodes: 40, latencyMs: 1_000 })
+  const fleet = new SimulatedFleet({ nodes: 40, latencyMs: 1_000 })
   const { policy } = readPolicyFile(file, { nodes: 40 })
   fleet.installed(fleet.release(1, policy))
   for (const node of fleet.nodes) node.health = { loopedMs: fleet.nowMs, isBad: false }
@@ -89,7 +92,7 @@ test('a crash loop from before the stage is not reported', (t) => {
 })
 
 test('an already unhealthy node upgrades but joins neither arm', (t) => {
-  const fleet = new TestFleet({ nodes: 40, latencyMs: 1_000 })
+  const fleet = new SimulatedFleet({ nodes: 40, latencyMs: 1_000 })
   const { policy } = readPolicyFile(file, { nodes: 40 })
   fleet.installed(fleet.release(1, policy))
   const unhealthy = fleet.nodes.filter(({ index }) => index % 8 === 0)
@@ -108,7 +111,7 @@ test('an already unhealthy node upgrades but joins neither arm', (t) => {
 })
 
 test('a node that keeps restarting reports no success until it has stayed up', (t) => {
-  const fleet = new TestFleet({ nodes: 2 })
+  const fleet = new SimulatedFleet({ nodes: 2 })
   const { policy } = readPolicyFile({ plan: 'fast' }, { nodes: 2 })
   fleet.installed(fleet.release(1, policy))
   const release = fleet.release(2, policy)

@@ -13,14 +13,20 @@ import type { Release } from '../../../../lib/core/records/authority/release.ts'
 import { outcomesToName, releasesToSeed } from '../../../../lib/core/rollout/decide/in-service.ts'
 import type { Decision } from '../../../../lib/core/rollout/decide/decision.ts'
 import { compilePlan } from '../../../../lib/core/rollout/plan/presets.ts'
-import { quickPlan, stagesOf } from '../../../support/rollout/quick-plan.ts'
-import { TestFleet, type TestFleetNode } from '../../../support/rollout/test-fleet.ts'
-import { makeArtifact } from '../../../support/statements.ts'
+import { quickPlan, stagesOf } from '../../../support/core/rollout/quick-plan.ts'
+import {
+  SimulatedFleet,
+  type SimulatedNode
+} from '../../../support/core/rollout/simulated-fleet.ts'
+import { makeArtifact } from '../../../support/core/statements.ts'
 
 /** Three nodes that have release 2 in service. */
 function createFleet() {
   const bad = new Set<string>()
-  const fleet = new TestFleet({ nodes: 3, behaves: (_, hex) => (bad.has(hex) ? 'crash' : 'good') })
+  const fleet = new SimulatedFleet({
+    nodes: 3,
+    behaves: (_, hex) => (bad.has(hex) ? 'crash' : 'good')
+  })
   let seq = 0
   const publish = (fields: Partial<Release> = {}): Bytes =>
     fleet.release(++seq, compilePlan('auto', { nodes: 3 }), {
@@ -39,7 +45,7 @@ function createFleet() {
 }
 
 /** A pool that knows no member, as after every node was revoked. */
-function restored({ trustState, nowMs }: TestFleet, wires: readonly Bytes[], isSigned = true) {
+function restored({ trustState, nowMs }: SimulatedFleet, wires: readonly Bytes[], isSigned = true) {
   const pool = new Pool(trustState, { verify: () => isSigned, memberOf: () => null })
   pool.restore(
     wires.map((wire) => ({ wire, receivedMs: 0 })),
@@ -87,8 +93,8 @@ test('rollback skips releases that failed or never ran, and ends the live rollou
 
 /** The stage that is reached with 40 nodes that have just joined, and slow older ones. */
 function stageWithNewNodes(older: number): number {
-  class SlowFleet extends TestFleet {
-    override step(node: TestFleetNode): Decision {
+  class SlowFleet extends SimulatedFleet {
+    override step(node: SimulatedNode): Decision {
       const decision = super.step(node)
       if (node.index < older) Object.assign(node, { staged: null, nextMs: this.nowMs + MINUTE })
       return decision

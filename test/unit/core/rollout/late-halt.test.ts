@@ -4,7 +4,7 @@ import { toHex } from '../../../../lib/core/base/bytes.ts'
 import { HOUR, MINUTE } from '../../../../lib/core/base/units.ts'
 import { compilePlan } from '../../../../lib/core/rollout/plan/presets.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
-import { MeasuringFleet } from '../../../support/rollout/measuring-fleet.ts'
+import { MeasuringFleet } from '../../../support/core/rollout/measuring-fleet.ts'
 
 test('a regression confirmed after completion rolls a small fleet back', (t) => {
   const fleet = new MeasuringFleet({ nodes: 5 })

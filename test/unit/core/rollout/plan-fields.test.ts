@@ -7,8 +7,11 @@ import { wireVersions } from '../../../../lib/core/records/frames/version-exchan
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
 import { checkPolicy } from '../../../../lib/core/rollout/plan/validate-policy.ts'
 import { parseSelector } from '../../../../lib/core/rollout/plan/selector.ts'
-import { testNowMs } from '../../../support/statements.ts'
-import { TestFleet, type TestFleetNode } from '../../../support/rollout/test-fleet.ts'
+import { testNowMs } from '../../../support/core/statements.ts'
+import {
+  SimulatedFleet,
+  type SimulatedNode
+} from '../../../support/core/rollout/simulated-fleet.ts'
 
 const fastPlan = {
   plan: 'custom',
@@ -24,9 +27,9 @@ const stages = [25, 50, 100].map((share) => ({ share, bake: '8m' }))
 function createFleet(
   nodes: number,
   overrides: object,
-  prepare: (fleet: TestFleet) => void = () => undefined
+  prepare: (fleet: SimulatedFleet) => void = () => undefined
 ) {
-  const fleet = new TestFleet({ nodes, latencyMs: 10_000 })
+  const fleet = new SimulatedFleet({ nodes, latencyMs: 10_000 })
   const first = fleet.release(1, readPolicyFile({ ...fastPlan, stages }, { nodes }).policy)
   fleet.installed(first)
   prepare(fleet)
@@ -35,12 +38,12 @@ function createFleet(
   return { testFleet: fleet, release: fleet.release(2, readPolicyFile(file, { nodes }).policy) }
 }
 
-const runs = ({ running }: TestFleetNode, release: Bytes) =>
+const runs = ({ running }: SimulatedNode, release: Bytes) =>
   running !== null && equal(running, release)
-const conditionText = (node: TestFleetNode | undefined, id: string) =>
+const conditionText = (node: SimulatedNode | undefined, id: string) =>
   node?.decision?.conditions.find((condition) => condition.id === id)?.text
 
-const isChosen = ({ index }: TestFleetNode) => index % 2 === 0
+const isChosen = ({ index }: SimulatedNode) => index % 2 === 0
 
 test('selectors evaluate label expressions and reject bad syntax', (t) => {
   const node = { site: 'a', rack: '2', platform: 'linux-x64' }
@@ -141,7 +144,7 @@ test('canaries ignore the release window', (t) => {
 test('a release waits for its start time and stops blocking the queue at its end time', (t) => {
   const [startMs, endMs] = [testNowMs + 2 * HOUR, testNowMs + 2 * HOUR + 20 * MINUTE]
   const times: Readonly<Record<string, number>> = { noon: startMs, later: endMs }
-  const fleet = new TestFleet({ nodes: 16, latencyMs: 10_000 })
+  const fleet = new SimulatedFleet({ nodes: 16, latencyMs: 10_000 })
   const planned = (overrides: object) =>
     readPolicyFile({ ...fastPlan, stages, ...overrides }, { nodes: 16 }, undefined, (text) => {
       return times[text] ?? null
@@ -160,7 +163,7 @@ test('a release waits for its start time and stops blocking the queue at its end
 })
 
 test('a notify-only release does not block later ones', (t) => {
-  const fleet = new TestFleet({ nodes: 5, latencyMs: 10_000 })
+  const fleet = new SimulatedFleet({ nodes: 5, latencyMs: 10_000 })
   const planned = readPolicyFile({ ...fastPlan, plan: 'small' }, { nodes: 5 }).policy
   fleet.installed(fleet.release(1, planned))
   const notifyOnly = fleet.release(2, { ...planned, mode: { ...planned.mode, level: 'notify' } })

@@ -2,13 +2,13 @@
 import test from 'brittle'
 import { toHex } from '../../../../lib/core/base/bytes.ts'
 import { HOUR, MINUTE } from '../../../../lib/core/base/units.ts'
-import { longTimeout } from '../../../support/sim/simulation.ts'
-import { TestFleet } from '../../../support/rollout/test-fleet.ts'
-import { fiveMinutePlan } from '../../../support/rollout/quick-plan.ts'
+import { longTimeout } from '../../../support/publisher/simulation.ts'
+import { SimulatedFleet } from '../../../support/core/rollout/simulated-fleet.ts'
+import { fiveMinutePlan } from '../../../support/core/rollout/quick-plan.ts'
 
 test('a lagging node does not alternate between fetching two releases', longTimeout, (t) => {
   const nodes = 60
-  const fleet = new TestFleet({ nodes, latencyMs: 10_000 })
+  const fleet = new SimulatedFleet({ nodes, latencyMs: 10_000 })
   fleet.installFirst(fiveMinutePlan(nodes), MINUTE)
   // The default hold-back of 3 % is empty in one of six fleets of this size.
   const second = fleet.release(2, fiveMinutePlan(nodes, { holdBack: 10 }))

@@ -3,7 +3,7 @@ import test from 'brittle'
 import { HOUR, MINUTE } from '../../../../lib/core/base/units.ts'
 import { withReleaseCommand } from '../../../../lib/core/records/authority/pace-extension.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
-import { TestFleet } from '../../../support/rollout/test-fleet.ts'
+import { SimulatedFleet } from '../../../support/core/rollout/simulated-fleet.ts'
 
 const nodes = 16
 const stages = [50, 100].map((share) => ({ share, bake: '1h' }))
@@ -18,7 +18,7 @@ const plans = [
 
 /** Publishes a release with a command, and runs until a node begins its upgrade. */
 function begin(plan: object, seq = 2) {
-  const fleet = new TestFleet({ nodes, latencyMs: 500 })
+  const fleet = new SimulatedFleet({ nodes, latencyMs: 500 })
   const { policy } = readPolicyFile(plan, { nodes })
   fleet.installFirst(policy, 2 * MINUTE)
   const release = fleet.release(seq, { ...policy, ext: withReleaseCommand(policy.ext) })

@@ -6,7 +6,7 @@ import {
   MeasuringFleet,
   passesInThreeMinutes,
   type Analyse
-} from '../../../support/rollout/measuring-fleet.ts'
+} from '../../../support/core/rollout/measuring-fleet.ts'
 
 const hold = 'memory rose from 50 to 400 MB'
 const leaks: Analyse = (node, ageMs) => ({ ...passesInThreeMinutes(node, ageMs), hold })

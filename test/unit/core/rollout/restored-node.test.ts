@@ -3,7 +3,7 @@ import test from 'brittle'
 import { toHex } from '../../../../lib/core/base/bytes.ts'
 import { HOUR, MINUTE } from '../../../../lib/core/base/units.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
-import { TestFleet } from '../../../support/rollout/test-fleet.ts'
+import { SimulatedFleet } from '../../../support/core/rollout/simulated-fleet.ts'
 
 const gate = { checkpoints: ['10s', '20s', '30s', '4h', '1d'], settle: '2s' }
 const file = { plan: 'small', prefetch: '1s', shadow: { policy: 'off' }, gate }
@@ -16,7 +16,7 @@ for (const [when, attempts] of [
   for (const isNextHour of [false, true]) {
     const hour = isNextHour ? 'in the next census hour' : 'in the same census hour'
     test(`a node restored ${when} its turn, ${hour}, delays nobody`, (t) => {
-      const fleet = new TestFleet({ nodes: 5 })
+      const fleet = new SimulatedFleet({ nodes: 5 })
       const first = fleet.release(1, policy)
       fleet.installed(first)
       // The backup predates this hour's census, so the node signs that again too.

@@ -5,15 +5,18 @@ import { MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import type { Decision } from '../../../../lib/core/rollout/decide/decision.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
 import { assignedNodes } from '../../../../lib/core/rollout/stages/stage-size.ts'
-import { stagesOf } from '../../../support/rollout/quick-plan.ts'
-import { TestFleet, type TestFleetNode } from '../../../support/rollout/test-fleet.ts'
+import { stagesOf } from '../../../support/core/rollout/quick-plan.ts'
+import {
+  SimulatedFleet,
+  type SimulatedNode
+} from '../../../support/core/rollout/simulated-fleet.ts'
 
 const size = 12
 
 /** A fleet under plan `fast`, whose first stage takes `downloadMs` to fetch the release. */
-class Fleet extends TestFleet {
+class Fleet extends SimulatedFleet {
   readonly id
-  readonly canaries: readonly TestFleetNode[] = []
+  readonly canaries: readonly SimulatedNode[] = []
   readonly #fetchedMs: number = 0
 
   constructor(downloadMs: number) {
@@ -27,7 +30,7 @@ class Fleet extends TestFleet {
     this.#fetchedMs = this.nowMs + downloadMs
   }
 
-  override step(node: TestFleetNode): Decision {
+  override step(node: SimulatedNode): Decision {
     const decision = super.step(node)
     if (decision.act.tag === 'fetch' && this.canaries.includes(node)) {
       if (this.nowMs < this.#fetchedMs) node.staged = null

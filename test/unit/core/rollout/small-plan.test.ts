@@ -4,7 +4,10 @@ import { toHex, equal } from '../../../../lib/core/base/bytes.ts'
 import { HOUR, MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import type { Policy } from '../../../../lib/core/records/authority/policy.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
-import { TestFleet, type TestFleetOptions } from '../../../support/rollout/test-fleet.ts'
+import {
+  SimulatedFleet,
+  type SimulatedFleetOptions
+} from '../../../support/core/rollout/simulated-fleet.ts'
 
 /** The small plan with checkpoints shortened to seconds. */
 function quickPlan(nodes: number, overrides: object = {}): Policy {
@@ -21,11 +24,11 @@ function quickPlan(nodes: number, overrides: object = {}): Policy {
 }
 
 /** A fleet running r1, with a complete census. */
-function createFleet(options: TestFleetOptions): {
-  fleet: TestFleet
-  first: ReturnType<TestFleet['release']>
+function createFleet(options: SimulatedFleetOptions): {
+  fleet: SimulatedFleet
+  first: ReturnType<SimulatedFleet['release']>
 } {
-  const fleet = new TestFleet(options)
+  const fleet = new SimulatedFleet(options)
   const first = fleet.installFirst(quickPlan(options.nodes), 5 * SECOND)
   return { fleet, first }
 }
@@ -276,7 +279,7 @@ test('a first install takes the newest completed release and does not enrol', (t
 })
 
 test('the very first release of a network installs everywhere without a rollout', (t) => {
-  const fleet = new TestFleet({ nodes: 3 })
+  const fleet = new SimulatedFleet({ nodes: 3 })
   const first = fleet.release(1, quickPlan(3))
   fleet.run(2 * SECOND)
   t.is(fleet.running(first), 3)

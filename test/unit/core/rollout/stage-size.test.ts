@@ -6,12 +6,12 @@ import { armOf } from '../../../../lib/core/evidence/stage-bands.ts'
 import { drawPosition } from '../../../../lib/core/evidence/draws.ts'
 import { compilePlan } from '../../../../lib/core/rollout/plan/presets.ts'
 import { countAssignedNodes } from '../../../../lib/core/rollout/stages/stage-size.ts'
-import { longTimeout } from '../../../support/sim/simulation.ts'
-import { TestFleet } from '../../../support/rollout/test-fleet.ts'
+import { longTimeout } from '../../../support/publisher/simulation.ts'
+import { SimulatedFleet } from '../../../support/core/rollout/simulated-fleet.ts'
 
 test('the stage size is known unless the census misses too many nodes', longTimeout, (t) => {
   const policy = compilePlan('short', { nodes: 100 })
-  const fleet = new TestFleet({ nodes: 100 })
+  const fleet = new SimulatedFleet({ nodes: 100 })
   fleet.installFirst(policy, 5 * MINUTE)
   const rollout = fleet.pool.rollout(toHex(fleet.release(2, policy)))!
   const { bands, draw } = rollout

@@ -4,14 +4,14 @@ import { toHex } from '../../../../lib/core/base/bytes.ts'
 import { HOUR, MINUTE } from '../../../../lib/core/base/units.ts'
 import type { SelfFacts } from '../../../../lib/core/rollout/decide/input.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
-import { TestFleet } from '../../../support/rollout/test-fleet.ts'
+import { SimulatedFleet } from '../../../support/core/rollout/simulated-fleet.ts'
 
 const file = { plan: 'small', prefetch: '1s', shadow: { policy: 'off' } }
 const { policy } = readPolicyFile(file, { nodes: 5 })
 
 for (const self of [{}, { hold: true }, { level: 'stage' }] satisfies Partial<SelfFacts>[]) {
   test(`a download is not replaced while it runs: ${JSON.stringify(self)}`, (t) => {
-    const fleet = new TestFleet({ nodes: 5 })
+    const fleet = new SimulatedFleet({ nodes: 5 })
     const first = fleet.release(1, policy)
     fleet.installed(first)
     const second = fleet.release(2, policy)

@@ -5,11 +5,11 @@ import { isOtaError } from '../../../../lib/core/base/errors.ts'
 import { MINUTE } from '../../../../lib/core/base/units.ts'
 import { rolloutsOf } from '../../../../lib/core/evidence/rollouts.ts'
 import { strataOf, withStrata } from '../../../../lib/core/records/authority/strata-extension.ts'
-import { quickPlan, quickPlanFile } from '../../../support/rollout/quick-plan.ts'
+import { quickPlan, quickPlanFile } from '../../../support/core/rollout/quick-plan.ts'
 import { checkPolicy } from '../../../../lib/core/rollout/plan/validate-policy.ts'
-import { longTimeout } from '../../../support/sim/simulation.ts'
-import { makeArtifact } from '../../../support/statements.ts'
-import { TestFleet } from '../../../support/rollout/test-fleet.ts'
+import { longTimeout } from '../../../support/publisher/simulation.ts'
+import { makeArtifact } from '../../../support/core/statements.ts'
+import { SimulatedFleet } from '../../../support/core/rollout/simulated-fleet.ts'
 
 function read(strata: unknown, overrides: object = {}) {
   return quickPlan(60, { gate: { ...quickPlanFile.gate, strata }, ...overrides })
@@ -44,7 +44,7 @@ test('strata are signed as label selectors, and invalid ones are rejected', (t) 
 })
 
 test('each stratum is counted separately, with unlabelled nodes in their own', longTimeout, (t) => {
-  const fleet = new TestFleet({ nodes: 60, latencyMs: 10_000 })
+  const fleet = new SimulatedFleet({ nodes: 60, latencyMs: 10_000 })
   fleet.installed(fleet.release(1, read([])))
   for (const node of fleet.nodes) {
     const site = ['a', 'b', 'c'][node.index % 3]
@@ -66,7 +66,7 @@ test('each stratum is counted separately, with unlabelled nodes in their own', l
 })
 
 function strataFor(platforms: number): number | undefined {
-  const fleet = new TestFleet({ nodes: 1 })
+  const fleet = new SimulatedFleet({ nodes: 1 })
   const artifacts = Array.from({ length: platforms }, (_, i) => makeArtifact(i + 1, `os-${i}`))
   const id = fleet.release(1, read(['a = 1', 'a = 2', 'a = 3']), { artifacts })
   return rolloutsOf(fleet.trustState).get(toHex(id))?.strata.length

@@ -10,10 +10,10 @@ import type { Evidence, Vote } from '../../../../lib/core/records/evidence/types
 import { voteResult } from '../../../../lib/core/rollout/approval/vote-result.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
 import {
-  TestFleet,
-  type TestFleetNode,
-  type TestFleetOptions
-} from '../../../support/rollout/test-fleet.ts'
+  SimulatedFleet,
+  type SimulatedNode,
+  type SimulatedFleetOptions
+} from '../../../support/core/rollout/simulated-fleet.ts'
 
 const votes = { need: 50, against: '20.1%', turnout: 60, within: '4h', of: 5 }
 
@@ -22,13 +22,13 @@ function policy(overrides: object = { votes }) {
 }
 
 interface Fixture {
-  readonly fleet: TestFleet
+  readonly fleet: SimulatedFleet
   readonly release: Bytes
 }
 
 /** Five nodes with a vote each run the first release; the second one asks for their votes. */
-function setup(terms: object = { votes }, options: Partial<TestFleetOptions> = {}): Fixture {
-  const fleet = new TestFleet({ nodes: 0, ...options })
+function setup(terms: object = { votes }, options: Partial<SimulatedFleetOptions> = {}): Fixture {
+  const fleet = new SimulatedFleet({ nodes: 0, ...options })
   for (let i = 0; i < 5; i++) fleet.addNode({ mayVote: true, operator: `o${i % 2}` })
   fleet.installFirst(policy({}), 5 * SECOND)
   return { fleet, release: fleet.release(2, policy(terms)) }
@@ -38,7 +38,7 @@ type Choice = Vote['choice']
 
 function ballot(
   { fleet, release }: Fixture,
-  node: TestFleetNode,
+  node: SimulatedNode,
   choice: Choice,
   { seq = 1, resume = 0, atMs = fleet.nowMs, reason = '' } = {}
 ): Evidence {
@@ -173,7 +173,7 @@ test('S60 only established members with voting rights count, once each', (t) => 
 })
 
 test('S60 with five voting operators, each is capped at a fifth', (t) => {
-  const fleet = new TestFleet({ nodes: 0 })
+  const fleet = new SimulatedFleet({ nodes: 0 })
   for (let i = 0; i < 14; i++) {
     fleet.addNode({ mayVote: true, operator: i < 10 ? 'big' : `small${i}` })
   }

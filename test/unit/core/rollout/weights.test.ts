@@ -12,16 +12,16 @@ import {
   isHeavy,
   totalWeight
 } from '../../../../lib/core/evidence/weight-delays.ts'
-import { quickPlan, stagesOf } from '../../../support/rollout/quick-plan.ts'
+import { quickPlan, stagesOf } from '../../../support/core/rollout/quick-plan.ts'
 import { compilePlan } from '../../../../lib/core/rollout/plan/presets.ts'
 import { hash } from '../../../../lib/core/trust/hash.ts'
-import { longTimeout } from '../../../support/sim/simulation.ts'
-import { TestFleet } from '../../../support/rollout/test-fleet.ts'
+import { longTimeout } from '../../../support/publisher/simulation.ts'
+import { SimulatedFleet } from '../../../support/core/rollout/simulated-fleet.ts'
 
 const plan = quickPlan(80, { stages: stagesOf([10, 30, 60, 100], '8m', '16m') })
 
 function rolloutOf(): Rollout {
-  const fleet = new TestFleet({ nodes: 1 })
+  const fleet = new SimulatedFleet({ nodes: 1 })
   const id = fleet.release(1, compilePlan('standard', { nodes: 400 }))
   const rollout = rolloutsOf(fleet.trustState).get(toHex(id))
   if (rollout === undefined) throw new Error('a release has a rollout')
@@ -97,7 +97,7 @@ test('equal weights defer no node, and input order does not matter', (t) => {
 
 test('nodes with half of the fleet weight are deferred and report the reason', longTimeout, (t) => {
   const weights = Array.from({ length: 20 }, (_, i) => (i === 5 ? 19 : 1))
-  const fleet = new TestFleet({ nodes: 80, latencyMs: 10_000, weights })
+  const fleet = new SimulatedFleet({ nodes: 80, latencyMs: 10_000, weights })
   fleet.installFirst(plan, MINUTE)
   const release = fleet.release(2, plan)
   const heavies = fleet.nodes.filter(({ index }) => index % 20 === 5)

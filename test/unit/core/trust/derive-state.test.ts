@@ -36,8 +36,8 @@ import {
   testNowMs,
   unsigned,
   type TrustSpec
-} from '../../../support/statements.ts'
-import { testPolicy } from '../../../support/policy.ts'
+} from '../../../support/core/statements.ts'
+import { testPolicy } from '../../../support/core/policy.ts'
 
 // Compares incremental admission with full derivation over rotations, forks, epochs, conflicting
 // releases, controls and drafts.

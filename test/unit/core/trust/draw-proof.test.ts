@@ -19,8 +19,8 @@ import {
   signRelease,
   signTrust,
   unsigned
-} from '../../../support/statements.ts'
-import { applyStatement } from '../../../support/role-evidence.ts'
+} from '../../../support/core/statements.ts'
+import { applyStatement } from '../../../support/core/role-evidence.ts'
 
 // Signers 1 and 2 are draw signers. Releases need two of signers 1 to 3.
 const anchors = [makeAnchor(1), makeAnchor(2)]

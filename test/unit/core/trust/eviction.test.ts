@@ -43,7 +43,7 @@ import {
   signRevoke,
   signTrust,
   testNowMs
-} from '../../../support/statements.ts'
+} from '../../../support/core/statements.ts'
 
 // One signature is a quorum here: these tests sign thousands of statements.
 const singleSigner = { members: [1, 2, 3], threshold: 1 }

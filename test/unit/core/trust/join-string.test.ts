@@ -3,7 +3,7 @@ import { toHex } from '../../../../lib/core/base/bytes.ts'
 import { isOtaError } from '../../../../lib/core/base/errors.ts'
 import { formatJoin, parseJoin } from '../../../../lib/core/trust/join-string.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
-import { idOf } from '../../../support/statements.ts'
+import { idOf } from '../../../support/core/statements.ts'
 
 test('a join string holds the network id and an optional checkpoint', (t) => {
   const network = idOf(1)

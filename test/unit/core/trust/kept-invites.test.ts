@@ -8,8 +8,8 @@ import { revokedClaimsExtension } from '../../../../lib/core/records/authority/r
 import { decodeTrust, encodeTrust } from '../../../../lib/core/records/authority/trust.ts'
 import type { Ext } from '../../../../lib/core/records/codec/collections.ts'
 import { isInviteOf } from '../../../../lib/core/trust/revocations.ts'
-import { trustStateWith } from '../../../support/role-evidence.ts'
-import { foundNetwork, idOf, keyOf, makeTrust } from '../../../support/statements.ts'
+import { trustStateWith } from '../../../support/core/role-evidence.ts'
+import { foundNetwork, idOf, keyOf, makeTrust } from '../../../support/core/statements.ts'
 
 const shown = (ext: readonly Ext[]) => ext.map(({ tag, bytes }) => [tag, toHex(bytes)])
 

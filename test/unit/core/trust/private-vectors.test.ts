@@ -27,7 +27,7 @@ import {
 import { deriveReaderPair } from '../../../../lib/core/trust/private/readers.ts'
 import { openGroupSecrets, sealRecord } from '../../../../lib/core/trust/private/record-boxes.ts'
 import { openSealed } from '../../../../lib/core/trust/private/signer-box.ts'
-import { inviteFile } from '../../../support/private-network.ts'
+import { inviteFile } from '../../../support/core/private-network.ts'
 import type { CoreRef } from '../../../../lib/core/records/authority/release.ts'
 
 type Hex<K extends string> = Readonly<Record<K, string>>

@@ -6,7 +6,7 @@ import { buildAnchor, proofAt } from '../../../../lib/core/trust/draw.ts'
 import { hash } from '../../../../lib/core/trust/hash.ts'
 import { keyPairFromSeed, sign, verify } from '../../../../lib/core/trust/keys.ts'
 import { openSecret, sealSecret, wipe } from '../../../../lib/core/trust/secretbox.ts'
-import { keyOf } from '../../../support/statements.ts'
+import { keyOf } from '../../../support/core/statements.ts'
 
 const cost = { ops: 1, memory: 8_192 }
 const options = {

@@ -9,14 +9,14 @@ import type { Membership } from '../../../../lib/core/records/authority/membersh
 import { SeededRandom } from '../../../../lib/publisher/sim/random.ts'
 import { SlotRegistry } from '../../../../lib/core/trust/slot-registry.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
-import { trustStateWith } from '../../../support/role-evidence.ts'
+import { trustStateWith } from '../../../support/core/role-evidence.ts'
 import {
   foundNetwork,
   makeMembership,
   nodePair,
   signed,
   testNowMs
-} from '../../../support/statements.ts'
+} from '../../../support/core/statements.ts'
 
 const network = foundNetwork()
 const state = trustStateWith(network)

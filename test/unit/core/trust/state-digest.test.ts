@@ -15,8 +15,8 @@ import {
   signControl,
   signRelease,
   signRevoke
-} from '../../../support/statements.ts'
-import { applyStatement } from '../../../support/role-evidence.ts'
+} from '../../../support/core/statements.ts'
+import { applyStatement } from '../../../support/core/role-evidence.ts'
 
 const network = foundNetwork()
 const empty = emptyTrustState(network.id)

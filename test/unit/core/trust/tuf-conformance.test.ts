@@ -11,7 +11,7 @@ import { verifyMembership } from '../../../../lib/core/trust/membership.ts'
 import { SlotRegistry } from '../../../../lib/core/trust/slot-registry.ts'
 import { permission } from '../../../../lib/core/trust/queries/release-permission.ts'
 import { signedDateMs } from '../../../../lib/core/trust/queries/signed-date.ts'
-import { bareNode, nodeOf, verdictText } from '../../../support/authority.ts'
+import { bareNode, nodeOf, verdictText } from '../../../support/core/authority.ts'
 import {
   foundNetwork,
   headUnder,
@@ -27,8 +27,8 @@ import {
   signTrust,
   testNowMs,
   type TrustSpec
-} from '../../../support/statements.ts'
-import { applyStatement } from '../../../support/role-evidence.ts'
+} from '../../../support/core/statements.ts'
+import { applyStatement } from '../../../support/core/role-evidence.ts'
 
 // Equivalents of the TUF conformance cases other than rotation, named after the originals.
 const network = foundNetwork()

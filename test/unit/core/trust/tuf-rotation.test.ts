@@ -13,7 +13,7 @@ import {
   signRelease,
   signTrust,
   testNowMs
-} from '../../../support/statements.ts'
+} from '../../../support/core/statements.ts'
 
 // Rotation cases from the TUF conformance suite, written `[keys]threshold:signers` per version.
 // Omitted keys are unchanged. Key n is signer n + 1. Version 1 is signed by all its keys.

@@ -20,8 +20,8 @@ import {
   signTrust,
   unsigned,
   wire
-} from '../../../support/statements.ts'
-import { applyStatement } from '../../../support/role-evidence.ts'
+} from '../../../support/core/statements.ts'
+import { applyStatement } from '../../../support/core/role-evidence.ts'
 
 // Releases need two of signers 1 to 3.
 const network = foundNetwork()

@@ -6,7 +6,7 @@ import type { Statement } from '../../../../lib/core/records/authority/statement
 import type { Evidence } from '../../../../lib/core/records/evidence/types.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
-import { attest, beacon, brake } from '../../../support/role-evidence.ts'
+import { attest, beacon, brake } from '../../../support/core/role-evidence.ts'
 import {
   foundNetwork,
   idOf,
@@ -15,8 +15,8 @@ import {
   makeRelease,
   signRelease,
   testNowMs
-} from '../../../support/statements.ts'
-import { openNode, type NodeHarness } from '../../../support/node/node-harness.ts'
+} from '../../../support/core/statements.ts'
+import { openNode, type NodeHarness } from '../../../support/daemon/node-harness.ts'
 
 const network = foundNetwork({
   membership: 'open',

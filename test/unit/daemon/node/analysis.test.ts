@@ -8,14 +8,14 @@ import type { RouteCounts, TrafficPort } from '../../../../lib/core/records/meas
 import { addRouteCounts, emptyRoute } from '../../../../lib/core/rollout/analysis/sample.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
-import { route, scale } from '../../../support/analysis.ts'
-import { NodeHarness } from '../../../support/node/node-harness.ts'
+import { route, scale } from '../../../support/core/analysis.ts'
+import { NodeHarness } from '../../../support/daemon/node-harness.ts'
 import {
   foundNetwork,
   idOfStatement,
   makeRelease,
   signRelease
-} from '../../../support/statements.ts'
+} from '../../../support/core/statements.ts'
 
 const network = foundNetwork({ membership: 'open' })
 const { policy } = readPolicyFile({}, { nodes: 1 })

@@ -17,19 +17,19 @@ import type { DecideInput, SelfFacts } from '../../../../lib/core/rollout/decide
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
 import { wireVersions } from '../../../../lib/core/records/frames/version-exchange.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
-import { nodePair } from '../../../support/statements.ts'
-import { TestFleet } from '../../../support/rollout/test-fleet.ts'
+import { nodePair } from '../../../support/core/statements.ts'
+import { SimulatedFleet } from '../../../support/core/rollout/simulated-fleet.ts'
 
 const policy = readPolicyFile({ plan: 'small' }, { nodes: 3 }).policy
 const noTraffic = { connections: 0, lost: 0 } as never
 
 /** Three nodes on the first of two releases. */
 function createFleet(): {
-  readonly testFleet: TestFleet
+  readonly testFleet: SimulatedFleet
   readonly first: Bytes
   readonly next: Bytes
 } {
-  const fleet = new TestFleet({ nodes: 3 })
+  const fleet = new SimulatedFleet({ nodes: 3 })
   const first = fleet.installFirst(policy, 5 * SECOND)
   return { testFleet: fleet, first, next: fleet.release(2, policy) }
 }
@@ -44,7 +44,7 @@ interface Overrides {
 }
 
 /** The status snapshot of the first node. */
-function snapshotOf(fleet: TestFleet, overrides: Overrides = {}): NodeSnapshot {
+function snapshotOf(fleet: SimulatedFleet, overrides: Overrides = {}): NodeSnapshot {
   const base = fleet.inputOf(fleet.nodes[0]!)
   const nowMs = overrides.nowMs ?? base.nowMs
   const self = { ...base.self, ...overrides.self }
@@ -156,7 +156,7 @@ test('a blocked release is refused with the code of the reason', (t) => {
 
 test('S79 a daemon outside the protocol range of its network is blocked', (t) => {
   const gone = wireVersions.high + 1
-  const fleet = new TestFleet({ nodes: 3, trust: { protoLow: gone, protoHigh: gone } })
+  const fleet = new SimulatedFleet({ nodes: 3, trust: { protoLow: gone, protoHigh: gone } })
   const next = fleet.release(1, policy)
   const snapshot = snapshotOf(fleet)
   t.is(codeFor(snapshot, next), 'PROTOCOL_RANGE')
@@ -167,7 +167,7 @@ test('S79 a daemon outside the protocol range of its network is blocked', (t) =>
 })
 
 test('a first install waits until sources agree on the newest trust (TRUST_UNSETTLED)', (t) => {
-  const fleet = new TestFleet({ nodes: 3 })
+  const fleet = new SimulatedFleet({ nodes: 3 })
   const next = fleet.release(1, policy)
   const fresh = { node: { running: null }, network: { trustSettled: false } }
   t.is(codeFor(snapshotOf(fleet, fresh), next), 'TRUST_UNSETTLED')

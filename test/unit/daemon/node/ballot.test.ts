@@ -14,7 +14,7 @@ import type { Policy } from '../../../../lib/core/records/authority/policy.ts'
 import type { Evidence } from '../../../../lib/core/records/evidence/types.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
 import { signEvidence } from '../../../../lib/core/trust/sign.ts'
-import { trustStateWith } from '../../../support/role-evidence.ts'
+import { trustStateWith } from '../../../support/core/role-evidence.ts'
 import {
   foundNetwork,
   idOf,
@@ -23,7 +23,7 @@ import {
   person,
   signRelease,
   testNowMs
-} from '../../../support/statements.ts'
+} from '../../../support/core/statements.ts'
 import { codeOf } from '../../../support/error-code.ts'
 
 const node = person(30)

@@ -11,8 +11,8 @@ import {
   idOfStatement,
   makeRelease,
   signRelease
-} from '../../../support/statements.ts'
-import { openNode } from '../../../support/node/node-harness.ts'
+} from '../../../support/core/statements.ts'
+import { openNode } from '../../../support/daemon/node-harness.ts'
 
 const network = foundNetwork({ membership: 'open' })
 const release = signRelease(network.id, makeRelease(network.id))

@@ -13,8 +13,8 @@ import {
   makeRelease,
   nodePair,
   signRelease
-} from '../../../support/statements.ts'
-import { openNode, type NodeHarness } from '../../../support/node/node-harness.ts'
+} from '../../../support/core/statements.ts'
+import { openNode, type NodeHarness } from '../../../support/daemon/node-harness.ts'
 
 const network = foundNetwork({ membership: 'open' })
 const small = readPolicyFile({ plan: 'small' }, { nodes: 1 }).policy

@@ -23,9 +23,9 @@ import {
   signControl,
   signRelease,
   testNowMs
-} from '../../../support/statements.ts'
-import { SimulatedHost, installed, upgrade } from '../../../support/cutover/simulated-host.ts'
-import { admitAll } from '../../../support/role-evidence.ts'
+} from '../../../support/core/statements.ts'
+import { SimulatedHost, installed, upgrade } from '../../../support/core/cutover/simulated-host.ts'
+import { admitAll } from '../../../support/core/role-evidence.ts'
 
 const network = foundNetwork()
 

@@ -17,8 +17,8 @@ import {
   signEra,
   signRelease,
   testNowMs
-} from '../../../support/statements.ts'
-import { openNode, type NodeHarness } from '../../../support/node/node-harness.ts'
+} from '../../../support/core/statements.ts'
+import { openNode, type NodeHarness } from '../../../support/daemon/node-harness.ts'
 
 const network = foundNetwork({ membership: 'open' })
 const { policy } = readPolicyFile({ plan: 'small' }, { nodes: 1 })

@@ -14,13 +14,13 @@ import {
   nodePair,
   signEra,
   testNowMs
-} from '../../../support/statements.ts'
+} from '../../../support/core/statements.ts'
 import {
   type NodeHarnessOptions,
   openNode,
   type NodeHarness
-} from '../../../support/node/node-harness.ts'
-import { network, release, runningNode } from '../../../support/node/upgraded-node.ts'
+} from '../../../support/daemon/node-harness.ts'
+import { network, release, runningNode } from '../../../support/daemon/upgraded-node.ts'
 
 const first = release(1)
 const second = release(2)

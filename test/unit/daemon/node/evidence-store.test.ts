@@ -5,8 +5,8 @@ import { OtaError } from '../../../../lib/core/base/errors.ts'
 import { DAY, HOUR, MINUTE } from '../../../../lib/core/base/units.ts'
 import { Pool } from '../../../../lib/core/evidence/pool.ts'
 import { EvidenceStore } from '../../../../lib/net/replica/evidence-store.ts'
-import { attest, beacon, trustStateWith, brake } from '../../../support/role-evidence.ts'
-import { MemoryDisk } from '../../../support/memory-disk.ts'
+import { attest, beacon, trustStateWith, brake } from '../../../support/core/role-evidence.ts'
+import { MemoryDisk } from '../../../support/core/memory-disk.ts'
 import {
   foundNetwork,
   idOfStatement,
@@ -14,7 +14,7 @@ import {
   makeRelease,
   signRelease,
   testNowMs
-} from '../../../support/statements.ts'
+} from '../../../support/core/statements.ts'
 
 const network = foundNetwork({
   roles: { build: { members: [11] }, beacon: { members: [21] } }

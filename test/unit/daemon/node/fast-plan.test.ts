@@ -19,14 +19,14 @@ import {
   installed,
   upgrade,
   replay
-} from '../../../support/cutover/simulated-host.ts'
+} from '../../../support/core/cutover/simulated-host.ts'
 import {
   foundNetwork,
   idOfStatement,
   makeRelease,
   signRelease,
   testNowMs
-} from '../../../support/statements.ts'
+} from '../../../support/core/statements.ts'
 
 const fast = { plan: 'fast' }
 const policyOf = (plan: object) => readPolicyFile(plan, { nodes: 3 }).policy

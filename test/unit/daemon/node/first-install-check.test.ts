@@ -12,8 +12,8 @@ import {
   idOfStatement,
   makeTrust,
   signTrust
-} from '../../../support/statements.ts'
-import { admitAll } from '../../../support/role-evidence.ts'
+} from '../../../support/core/statements.ts'
+import { admitAll } from '../../../support/core/role-evidence.ts'
 
 const network = foundNetwork()
 const second = signTrust(network.id, makeTrust({ version: 2 }), [1, 2])

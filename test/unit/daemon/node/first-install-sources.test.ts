@@ -2,14 +2,14 @@ import test, { type TestContext } from 'brittle'
 import { OtaError } from '../../../../lib/core/base/errors.ts'
 import { MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import type { PeerView } from '../../../../lib/net/gossip/options.ts'
-import { type NodeHarness, openNode } from '../../../support/node/node-harness.ts'
-import { advance, nameOf, network, releaseOf } from '../../../support/node/upgraded-node.ts'
+import { type NodeHarness, openNode } from '../../../support/daemon/node-harness.ts'
+import { advance, nameOf, network, releaseOf } from '../../../support/daemon/upgraded-node.ts'
 import {
   idOfStatement,
   makeArtifact,
   makeControl,
   signControl
-} from '../../../support/statements.ts'
+} from '../../../support/core/statements.ts'
 
 const peer = { trustVersion: 1, skewMs: 0 } as PeerView
 

@@ -1,7 +1,7 @@
 import test from 'brittle'
 import { DAY, HOUR, MINUTE } from '../../../../lib/core/base/units.ts'
-import { nameOf, releaseOf, upgradedNode, network } from '../../../support/node/upgraded-node.ts'
-import { openNode } from '../../../support/node/node-harness.ts'
+import { nameOf, releaseOf, upgradedNode, network } from '../../../support/daemon/upgraded-node.ts'
+import { openNode } from '../../../support/daemon/node-harness.ts'
 
 test("a node without its release's statement takes only the newest release", async (t) => {
   const before = await upgradedNode(t, 2)

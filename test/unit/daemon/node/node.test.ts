@@ -12,10 +12,10 @@ import {
   signControl,
   signTrust,
   wire
-} from '../../../support/statements.ts'
-import { settle, openNode, type NodeHarness } from '../../../support/node/node-harness.ts'
+} from '../../../support/core/statements.ts'
+import { settle, openNode, type NodeHarness } from '../../../support/daemon/node-harness.ts'
 import { codeOf } from '../../../support/error-code.ts'
-import { network, release, runningNode } from '../../../support/node/upgraded-node.ts'
+import { network, release, runningNode } from '../../../support/daemon/upgraded-node.ts'
 
 const first = release(1)
 const second = release(2)

@@ -6,10 +6,10 @@ import type { NodeOptions } from '../../../../lib/daemon/node/dependencies.ts'
 import type { Window } from '../../../../lib/core/records/authority/policy.ts'
 import type { Statement } from '../../../../lib/core/records/authority/statement.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
-import { idOfStatement, testNowMs } from '../../../support/statements.ts'
-import { openNode, type NodeHarness } from '../../../support/node/node-harness.ts'
+import { idOfStatement, testNowMs } from '../../../support/core/statements.ts'
+import { openNode, type NodeHarness } from '../../../support/daemon/node-harness.ts'
 import { codeOf } from '../../../support/error-code.ts'
-import { network, release, runningNode } from '../../../support/node/upgraded-node.ts'
+import { network, release, runningNode } from '../../../support/daemon/upgraded-node.ts'
 
 const [first, second] = [release(1), release(2)]
 /** Supersedes `second`, so it does not queue behind it. */

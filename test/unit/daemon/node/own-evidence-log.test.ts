@@ -7,8 +7,8 @@ import { OtaError } from '../../../../lib/core/base/errors.ts'
 import { OwnEvidenceLog } from '../../../../lib/core/authority/own-evidence-log.ts'
 import type { Evidence, EvidenceDraft } from '../../../../lib/core/records/evidence/types.ts'
 import { verifyEvidence } from '../../../../lib/core/trust/sign.ts'
-import { MemoryDisk } from '../../../support/memory-disk.ts'
-import { idOf, nodePair } from '../../../support/statements.ts'
+import { MemoryDisk } from '../../../support/core/memory-disk.ts'
+import { idOf, nodePair } from '../../../support/core/statements.ts'
 
 const path = 'home/daemon/said'
 const identity = { network: idOf(1), pair: nodePair(1) }

@@ -16,7 +16,7 @@ import {
   type SimulatedHost,
   type HostBehavior,
   installed
-} from '../../../support/cutover/simulated-host.ts'
+} from '../../../support/core/cutover/simulated-host.ts'
 
 const initial: PersistedState = {
   treatment: null,

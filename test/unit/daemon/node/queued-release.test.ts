@@ -8,8 +8,8 @@ import {
   idOfStatement,
   makeRelease,
   signRelease
-} from '../../../support/statements.ts'
-import { openNode } from '../../../support/node/node-harness.ts'
+} from '../../../support/core/statements.ts'
+import { openNode } from '../../../support/daemon/node-harness.ts'
 
 const network = foundNetwork({ membership: 'open' })
 const { policy } = readPolicyFile({ plan: 'small' }, { nodes: 1 })

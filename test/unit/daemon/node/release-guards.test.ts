@@ -24,8 +24,8 @@ import {
   signRelease,
   signTrust,
   testNowMs
-} from '../../../support/statements.ts'
-import { admitAll } from '../../../support/role-evidence.ts'
+} from '../../../support/core/statements.ts'
+import { admitAll } from '../../../support/core/role-evidence.ts'
 
 const network = foundNetwork()
 const first = signRelease(network.id, makeRelease(network.id))

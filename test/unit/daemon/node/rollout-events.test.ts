@@ -10,8 +10,8 @@ import {
   releaseA,
   SimulatedHost as Machine,
   upgrade
-} from '../../../support/cutover/simulated-host.ts'
-import { TestFleet } from '../../../support/rollout/test-fleet.ts'
+} from '../../../support/core/cutover/simulated-host.ts'
+import { SimulatedFleet } from '../../../support/core/rollout/simulated-fleet.ts'
 
 /** Codes of the alarms raised on a simulated host. */
 function alarms({ done }: Machine): readonly string[] {
@@ -48,7 +48,7 @@ test('a scheduled rollback without a rollback target raises NOTHING_PERMITTED', 
 })
 
 test('a stage, a halt and a completion are each published once', (t) => {
-  const fleet = new TestFleet({ nodes: 3 })
+  const fleet = new SimulatedFleet({ nodes: 3 })
   const { policy } = readPolicyFile({ plan: 'small' }, { nodes: 3 })
   const first = fleet.release(1, policy)
   fleet.installed(first)

@@ -16,8 +16,8 @@ import {
   makeRelease,
   nodePair,
   signRelease
-} from '../../../support/statements.ts'
-import { openNode } from '../../../support/node/node-harness.ts'
+} from '../../../support/core/statements.ts'
+import { openNode } from '../../../support/daemon/node-harness.ts'
 
 const anchors = [makeAnchor(1), makeAnchor(2)]
 const network = foundNetwork({

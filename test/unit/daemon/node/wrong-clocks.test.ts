@@ -2,15 +2,20 @@
 import test, { type TestContext } from 'brittle'
 import { DAY, HOUR, MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import type { PeerView } from '../../../../lib/net/gossip/options.ts'
-import { type NodeHarness, openNode } from '../../../support/node/node-harness.ts'
+import { type NodeHarness, openNode } from '../../../support/daemon/node-harness.ts'
 import {
   advance,
   nameOf,
   network,
   releaseOf,
   upgradedNode
-} from '../../../support/node/upgraded-node.ts'
-import { idOfStatement, makeControl, signControl, testNowMs } from '../../../support/statements.ts'
+} from '../../../support/daemon/upgraded-node.ts'
+import {
+  idOfStatement,
+  makeControl,
+  signControl,
+  testNowMs
+} from '../../../support/core/statements.ts'
 
 const errors = {
   'back to 1970': -testNowMs,

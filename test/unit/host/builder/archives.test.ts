@@ -9,7 +9,7 @@ import { errorMessage } from '../../../../lib/core/base/errors.ts'
 import { DAY } from '../../../../lib/core/base/units.ts'
 import { markStagedInput } from '../../../../lib/host/builder/staged-inputs.ts'
 import { unpackInput } from '../../../../lib/host/builder/unpack-input.ts'
-import { disk, prose, writeTree, type TreeSpec } from '../../../support/artifact/trees.ts'
+import { disk, prose, writeTree, type TreeSpec } from '../../../support/core/artifact/trees.ts'
 
 const otaJson = (...start: string[]) =>
   JSON.stringify({

@@ -7,7 +7,7 @@ import type { Disk } from '../../../../lib/core/base/ports.ts'
 import { KIB } from '../../../../lib/core/base/units.ts'
 import { blockingDisk } from '../../../../lib/host/system/blocking-disk.ts'
 import { realDisk } from '../../../../lib/host/system/disk.ts'
-import { noise, packFolder, writeTree } from '../../../support/artifact/trees.ts'
+import { noise, packFolder, writeTree } from '../../../support/core/artifact/trees.ts'
 
 /** An operation's result or error, in comparable form. */
 async function settle(call: Promise<unknown>): Promise<unknown> {

@@ -4,7 +4,7 @@ import test from 'brittle'
 import { packTree } from '../../../../lib/core/artifact/pack.ts'
 import { unpackTree } from '../../../../lib/core/artifact/unpack.ts'
 import { realDisk } from '../../../../lib/host/system/disk.ts'
-import { packFolder, writeTree } from '../../../support/artifact/trees.ts'
+import { packFolder, writeTree } from '../../../support/core/artifact/trees.ts'
 import { codeOf } from '../../../support/error-code.ts'
 
 async function verified(top: string, mode: number): Promise<string> {

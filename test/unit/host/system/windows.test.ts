@@ -11,7 +11,7 @@ import { userFolders } from '../../../../lib/host/system/user-folders.ts'
 import { windowsDisk } from '../../../../lib/host/system/windows-disk.ts'
 import { splitCommand } from '../../../../lib/publisher/signer/split-command.ts'
 import { VersionStore } from '../../../../lib/library/updater/version-store.ts'
-import { MemoryDisk } from '../../../support/memory-disk.ts'
+import { MemoryDisk } from '../../../support/core/memory-disk.ts'
 
 const text = fromText('text')
 

@@ -3,10 +3,10 @@ import test from 'brittle'
 import { HOUR } from '../../../../lib/core/base/units.ts'
 import { connect, type NodeStatus, type NodeWhy } from '../../../../lib/index.ts'
 import type { StatusView, WhyView } from '../../../../lib/daemon/node/status/views.ts'
-import { idOfStatement } from '../../../support/statements.ts'
+import { idOfStatement } from '../../../support/core/statements.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
 import { second, serveNode } from '../../../support/cli/served-node.ts'
-import { socketTimeout, nextEvent } from '../../../support/subscribe/subscription-helpers.ts'
+import { socketTimeout, nextEvent } from '../../../support/library/subscription-helpers.ts'
 import { codeOf } from '../../../support/error-code.ts'
 
 /** Compile-time check that the daemon's responses satisfy the public types. */

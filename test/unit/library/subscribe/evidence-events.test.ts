@@ -13,7 +13,7 @@ import type { TrustState } from '../../../../lib/core/trust/state/trust-state.ts
 import { admittedReleases } from '../../../../lib/core/trust/state/release-order.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
 import { signEvidence } from '../../../../lib/core/trust/sign.ts'
-import { nodeOf } from '../../../support/authority.ts'
+import { nodeOf } from '../../../support/core/authority.ts'
 import {
   foundNetwork,
   idOf,
@@ -23,7 +23,7 @@ import {
   person,
   signRelease,
   testNowMs
-} from '../../../support/statements.ts'
+} from '../../../support/core/statements.ts'
 
 const roles = { build: { members: [5, 6], threshold: 1 }, beacon: { members: [8], threshold: 1 } }
 const network = foundNetwork({ roles })

@@ -6,8 +6,8 @@ import { toZ32 } from '../../../../lib/core/trust/z32.ts'
 import { openIdentity } from '../../../../lib/net/replica/identity.ts'
 import { SubscriptionStateFile } from '../../../../lib/library/subscribe/state-file.ts'
 import { realRandom } from '../../../../lib/host/system/random.ts'
-import { MemoryDisk } from '../../../support/memory-disk.ts'
-import { idOf } from '../../../support/statements.ts'
+import { MemoryDisk } from '../../../support/core/memory-disk.ts'
+import { idOf } from '../../../support/core/statements.ts'
 
 const silent = (): void => {}
 const raw = { format: 'raw' } as const

@@ -5,7 +5,7 @@ import { newRun } from '../../../../lib/core/rollout/stages/context.ts'
 import { SimClock } from '../../../../lib/publisher/sim/tick-scheduler.ts'
 import type { SubscriptionState } from '../../../../lib/library/subscribe/state-file.ts'
 import { subscriptionTime } from '../../../../lib/library/subscribe/subscription-node.ts'
-import { testNowMs } from '../../../support/statements.ts'
+import { testNowMs } from '../../../support/core/statements.ts'
 
 /** A subscription that stored a trial, a rollout and an abort at `testNowMs`. */
 function open(startMs: number) {

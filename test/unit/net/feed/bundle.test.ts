@@ -18,8 +18,8 @@ import {
   encodeFrameHead
 } from '../../../../lib/core/records/bundle.ts'
 import { hash } from '../../../../lib/core/trust/hash.ts'
-import { disk, noise } from '../../../support/artifact/trees.ts'
-import { foundNetwork, makeRelease, signRelease, wire } from '../../../support/statements.ts'
+import { disk, noise } from '../../../support/core/artifact/trees.ts'
+import { foundNetwork, makeRelease, signRelease, wire } from '../../../support/core/statements.ts'
 import { codeOf } from '../../../support/error-code.ts'
 
 const network = foundNetwork()

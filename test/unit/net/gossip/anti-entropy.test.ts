@@ -11,7 +11,7 @@ import type { SetRef } from '../../../../lib/core/records/frames/set-ref.ts'
 import { decodeIds } from '../../../../lib/core/records/frames/anti-entropy.ts'
 import { SeededRandom } from '../../../../lib/publisher/sim/random.ts'
 import { hash } from '../../../../lib/core/trust/hash.ts'
-import { DrivenClock } from '../../../support/net/clocks.ts'
+import { DrivenClock } from '../../../support/clocks.ts'
 
 const ref: SetRef = { type: 0, subject: alloc(8), a: 0, b: 0, c: 0 }
 const members = Array.from({ length: 4_096 }, (_, number) => {

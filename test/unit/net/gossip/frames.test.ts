@@ -9,7 +9,7 @@ import { decodeExchange } from '../../../../lib/core/records/frames/connection.t
 import { fromSetKey, setKey } from '../../../../lib/core/records/frames/set-ref.ts'
 import { decodeSums } from '../../../../lib/core/records/frames/anti-entropy.ts'
 
-import { samples, set } from '../../../support/gossip/frame-vectors.ts'
+import { samples, set } from '../../../support/net/frame-vectors.ts'
 
 test('every frame matches its test vector and round-trips', (t) => {
   for (const { name, bytes, roundTrip, golden } of samples) {

@@ -12,7 +12,7 @@ import { VersionExchange } from '../../../../lib/net/gossip/versions/version-exc
 import { decodeHave } from '../../../../lib/core/records/frames/evidence.ts'
 import { FRAME } from '../../../../lib/core/records/frames/frame-numbers.ts'
 import { SeededRandom } from '../../../../lib/publisher/sim/random.ts'
-import { DrivenClock } from '../../../support/net/clocks.ts'
+import { DrivenClock } from '../../../support/clocks.ts'
 
 const scaled = (ms: number): number => scaleInterval(ms, SECOND)
 

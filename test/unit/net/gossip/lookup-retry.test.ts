@@ -2,7 +2,7 @@ import test from 'brittle'
 import { HOUR, MINUTE, SECOND } from '../../../../lib/core/base/units.ts'
 import { LookupRetry } from '../../../../lib/net/gossip/discovery/swarm-maintenance.ts'
 import { SeededRandom } from '../../../../lib/publisher/sim/random.ts'
-import { DrivenClock } from '../../../support/net/clocks.ts'
+import { DrivenClock } from '../../../support/clocks.ts'
 
 /** A node that started an hour ago, with the lookups since then not counted. */
 async function setUp(peers: number) {

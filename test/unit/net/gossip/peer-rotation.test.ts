@@ -6,7 +6,7 @@ import { SwarmMaintenance } from '../../../../lib/net/gossip/discovery/swarm-mai
 import { pickPeerToRotate } from '../../../../lib/net/gossip/connection-manager.ts'
 import { SeededRandom } from '../../../../lib/publisher/sim/random.ts'
 import { noop } from '../../../../lib/core/base/noop.ts'
-import { DrivenClock } from '../../../support/net/clocks.ts'
+import { DrivenClock } from '../../../support/clocks.ts'
 
 const peer = (name: number, more: { outbound?: boolean; ready?: boolean; member?: true } = {}) => ({
   name,

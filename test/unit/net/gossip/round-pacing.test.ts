@@ -7,7 +7,7 @@ import { AntiEntropy, summarizeSet } from '../../../../lib/net/gossip/evidence/a
 import type { Broadcast } from '../../../../lib/net/gossip/evidence/broadcast.ts'
 import type { Peer } from '../../../../lib/net/gossip/peer.ts'
 import { SeededRandom } from '../../../../lib/publisher/sim/random.ts'
-import { DrivenClock } from '../../../support/net/clocks.ts'
+import { DrivenClock } from '../../../support/clocks.ts'
 
 const viewOf = (...bytes: number[]): SetView => ({
   ref: { type: 0, subject: alloc(8), a: 0, b: 0, c: 0 },

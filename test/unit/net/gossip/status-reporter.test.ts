@@ -4,8 +4,8 @@ import { noop } from '../../../../lib/core/base/noop.ts'
 import { SECOND } from '../../../../lib/core/base/units.ts'
 import { StatusReporter } from '../../../../lib/net/gossip/status/status-reporter.ts'
 import { SimClock } from '../../../../lib/publisher/sim/tick-scheduler.ts'
-import { makeReport } from '../../../support/dashboard/samples.ts'
-import { idOf, nodePair, testNowMs } from '../../../support/statements.ts'
+import { makeReport } from '../../../support/publisher/dashboard/samples.ts'
+import { idOf, nodePair, testNowMs } from '../../../support/core/statements.ts'
 
 test('two clones detect each other although their records cross', async (t) => {
   const clock = new SimClock(testNowMs)

@@ -7,8 +7,8 @@ import {
   decodeStatusReport,
   encodeStatusReport
 } from '../../../../lib/core/records/status-report.ts'
-import { makeRecord, makeReport } from '../../../support/dashboard/samples.ts'
-import { DrivenClock } from '../../../support/net/clocks.ts'
+import { makeRecord, makeReport } from '../../../support/publisher/dashboard/samples.ts'
+import { DrivenClock } from '../../../support/clocks.ts'
 
 const records = Array.from({ length: 1_500 }, (_, index) => makeRecord(`web-${index}`))
 const names = (table: StatusTable) =>

@@ -4,7 +4,7 @@ import { noop } from '../../../../lib/core/base/noop.ts'
 import type { GossipContext } from '../../../../lib/net/gossip/context.ts'
 import { WantList } from '../../../../lib/net/gossip/evidence/want-list.ts'
 import type { Peer } from '../../../../lib/net/gossip/peer.ts'
-import { DrivenClock } from '../../../support/net/clocks.ts'
+import { DrivenClock } from '../../../support/clocks.ts'
 
 const set = { type: 32, subject: alloc(8), a: 0, b: 0, c: 0 }
 const [first, second] = [alloc(8).fill(1), alloc(8).fill(2)]

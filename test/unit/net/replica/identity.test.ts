@@ -20,8 +20,14 @@ import { formatJoin } from '../../../../lib/core/trust/join-string.ts'
 import { sign } from '../../../../lib/core/trust/keys.ts'
 import { verifyMembership } from '../../../../lib/core/trust/membership.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
-import { MemoryDisk } from '../../../support/memory-disk.ts'
-import { foundNetwork, keyOf, nodePair, person, testNowMs } from '../../../support/statements.ts'
+import { MemoryDisk } from '../../../support/core/memory-disk.ts'
+import {
+  foundNetwork,
+  keyOf,
+  nodePair,
+  person,
+  testNowMs
+} from '../../../support/core/statements.ts'
 
 const network = foundNetwork()
 const folder = 'home/daemon/keys'

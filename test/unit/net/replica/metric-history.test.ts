@@ -3,7 +3,7 @@ import test from 'brittle'
 import { HOUR, MINUTE } from '../../../../lib/core/base/units.ts'
 import { MetricHistory } from '../../../../lib/net/replica/metric-history.ts'
 import type { MetricSpec } from '../../../../lib/core/rollout/plan/gate-extensions.ts'
-import { MemoryDisk } from '../../../support/memory-disk.ts'
+import { MemoryDisk } from '../../../support/core/memory-disk.ts'
 
 const p95: MetricSpec = { name: 'p95', kind: 'latency', margin: 100, bad: 'up', denMin: 100 }
 const errors: MetricSpec = { name: 'errors', kind: 'rate', margin: 100, bad: 'up', denMin: 100 }

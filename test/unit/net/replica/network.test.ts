@@ -2,8 +2,8 @@ import test from 'brittle'
 import { MINUTE } from '../../../../lib/core/base/units.ts'
 import { gossipSettleMs } from '../../../../lib/net/replica/network.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
-import { openNode } from '../../../support/node/node-harness.ts'
-import { foundNetwork, makeRelease, signRelease } from '../../../support/statements.ts'
+import { openNode } from '../../../support/daemon/node-harness.ts'
+import { foundNetwork, makeRelease, signRelease } from '../../../support/core/statements.ts'
 
 test('a publisher gossips at the pace of its fastest channel', async (t) => {
   const network = foundNetwork({})

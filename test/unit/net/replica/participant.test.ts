@@ -8,10 +8,10 @@ import { Participant } from '../../../../lib/net/replica/participant.ts'
 import type { VoteChoice } from '../../../../lib/core/rollout/approval/draft-vote.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
 import { toZ32 } from '../../../../lib/core/trust/z32.ts'
-import { openNode } from '../../../support/node/node-harness.ts'
-import { trustStateWith } from '../../../support/role-evidence.ts'
-import { TestFleet } from '../../../support/rollout/test-fleet.ts'
-import { MemoryDisk } from '../../../support/memory-disk.ts'
+import { openNode } from '../../../support/daemon/node-harness.ts'
+import { trustStateWith } from '../../../support/core/role-evidence.ts'
+import { SimulatedFleet } from '../../../support/core/rollout/simulated-fleet.ts'
+import { MemoryDisk } from '../../../support/core/memory-disk.ts'
 import {
   foundNetwork,
   idOfStatement,
@@ -19,7 +19,7 @@ import {
   person,
   signRelease,
   testNowMs
-} from '../../../support/statements.ts'
+} from '../../../support/core/statements.ts'
 import { codeOf } from '../../../support/error-code.ts'
 
 const network = foundNetwork({ issuedMs: testNowMs - 900 * HOUR })
@@ -75,7 +75,7 @@ test('evidence signed after a partial write survives a restart', async (t) => {
 })
 
 test('a decision that waits for a sync starts one, at most every ten seconds', async (t) => {
-  const fleet = new TestFleet({ nodes: 3, latencyMs: 25 * SECOND })
+  const fleet = new SimulatedFleet({ nodes: 3, latencyMs: 25 * SECOND })
   const small = readPolicyFile({ plan: 'small' }, { nodes: 3 }).policy
   fleet.installed(fleet.release(1, small))
   fleet.release(2, small)

@@ -4,9 +4,9 @@ import { noop } from '../../../../lib/core/base/noop.ts'
 import { Pool } from '../../../../lib/core/evidence/pool.ts'
 import { Replication, trackAuthority } from '../../../../lib/net/replica/replication.ts'
 import { SimClock } from '../../../../lib/publisher/sim/tick-scheduler.ts'
-import { FakeStore } from '../../../support/node/fake-store.ts'
-import { brake, forged } from '../../../support/role-evidence.ts'
-import { nodeOf } from '../../../support/authority.ts'
+import { FakeStore } from '../../../support/daemon/fake-store.ts'
+import { brake, forged } from '../../../support/core/role-evidence.ts'
+import { nodeOf } from '../../../support/core/authority.ts'
 import {
   foundNetwork,
   idOf,
@@ -15,7 +15,7 @@ import {
   signRelease,
   testNowMs,
   wire
-} from '../../../support/statements.ts'
+} from '../../../support/core/statements.ts'
 
 test('feed blocks deliver statements and evidence, and invalid ones are refused', async (t) => {
   const network = foundNetwork()

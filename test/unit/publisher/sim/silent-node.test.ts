@@ -1,7 +1,12 @@
 // A live node that never reports an outcome must not block a small fleet indefinitely.
 import test from 'brittle'
 import { DAY } from '../../../../lib/core/base/units.ts'
-import { longTimeout, replay, seedFor, createSimulation } from '../../../support/sim/simulation.ts'
+import {
+  longTimeout,
+  replay,
+  seedFor,
+  createSimulation
+} from '../../../support/publisher/simulation.ts'
 
 test('a small fleet completes one day after the last report of a silent node', longTimeout, (t) => {
   const seed = seedFor(1)

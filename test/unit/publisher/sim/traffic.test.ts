@@ -1,7 +1,7 @@
 import test from 'brittle'
 import { HOUR } from '../../../../lib/core/base/units.ts'
 import { readPolicyFile } from '../../../../lib/core/rollout/plan/read-policy-file.ts'
-import { createSimulation, longTimeout } from '../../../support/sim/simulation.ts'
+import { createSimulation, longTimeout } from '../../../support/publisher/simulation.ts'
 
 const base = { seed: 1, nodes: 5, basePpm: 0, requestRate: 10 }
 const errors = { tag: 'errors', times: 5 } as const

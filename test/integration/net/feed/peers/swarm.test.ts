@@ -5,8 +5,8 @@ import { verifyTree } from '../../../../../lib/core/artifact/verify.ts'
 import { fetchPeersMax } from '../../../../../lib/core/base/limits.ts'
 import { KIB, MIB } from '../../../../../lib/core/base/units.ts'
 import type { DownloadProgress } from '../../../../../lib/net/feed/download/progress.ts'
-import { artifactOf, disk, noise, writeTree } from '../../../../support/artifact/trees.ts'
-import { link, openStore, type Link, type TestStore } from '../../../../support/feed/stores.ts'
+import { artifactOf, disk, noise, writeTree } from '../../../../support/core/artifact/trees.ts'
+import { link, openStore, type Link, type TestStore } from '../../../../support/net/feed/stores.ts'
 
 /** Allows for many stores in one process on a busy machine. */
 const timeout = 150_000

@@ -1,7 +1,7 @@
 import test from 'brittle'
 import { MINUTE } from '../../../../../lib/core/base/units.ts'
 import * as json from '../../../../../lib/core/records/json-format.ts'
-import { AnalysedNode, daemonFormat, route } from '../../../../support/analysis.ts'
+import { AnalysedNode, daemonFormat, route } from '../../../../support/core/analysis.ts'
 
 const sample = (requests: number, errors: number) => {
   return { requests, errors, latency: route(requests).latency, metrics: {} }

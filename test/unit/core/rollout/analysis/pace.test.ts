@@ -1,6 +1,6 @@
 import test from 'brittle'
 import { HOUR, MINUTE } from '../../../../../lib/core/base/units.ts'
-import { AnalysedNode, route } from '../../../../support/analysis.ts'
+import { AnalysedNode, route } from '../../../../support/core/analysis.ts'
 
 const traffic = (successes: number, failures = 0) => ({
   routes: { 'GET /': route(successes, 40, { failures }) }

@@ -2,7 +2,7 @@ import test from 'brittle'
 import { HOUR, MINUTE } from '../../../../../lib/core/base/units.ts'
 import { analysisSettings } from '../../../../../lib/core/rollout/analysis/settings.ts'
 import { compilePlan } from '../../../../../lib/core/rollout/plan/presets.ts'
-import { AnalysedNode, route, type Behaviour } from '../../../../support/analysis.ts'
+import { AnalysedNode, route, type Behaviour } from '../../../../support/core/analysis.ts'
 
 const web = (usage: Behaviour['usage'] = {}, requests = 100): Behaviour => ({
   routes: { 'GET /': route(requests) },

@@ -2,7 +2,7 @@ import test from 'brittle'
 import { MINUTE } from '../../../../../lib/core/base/units.ts'
 import { unmatchedRoute } from '../../../../../lib/core/records/measurement.ts'
 import { emptySample } from '../../../../../lib/core/rollout/analysis/sample.ts'
-import { AnalysedNode, route, type Behaviour } from '../../../../support/analysis.ts'
+import { AnalysedNode, route, type Behaviour } from '../../../../support/core/analysis.ts'
 
 type Routes = NonNullable<Behaviour['routes']>
 

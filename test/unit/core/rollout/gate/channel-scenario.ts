@@ -1,9 +1,9 @@
 import { toHex, type Bytes } from '../../../../../lib/core/base/bytes.ts'
 import { DAY, HOUR, MINUTE, SECOND } from '../../../../../lib/core/base/units.ts'
-import { quickPlan, stagesOf } from '../../../../support/rollout/quick-plan.ts'
+import { quickPlan, stagesOf } from '../../../../support/core/rollout/quick-plan.ts'
 import { channelReleases } from '../../../../../lib/core/rollout/decide/release-facts.ts'
 import { rolloutStatus } from '../../../../../lib/core/rollout/decide/release-queue.ts'
-import { TestFleet } from '../../../../support/rollout/test-fleet.ts'
+import { SimulatedFleet } from '../../../../support/core/rollout/simulated-fleet.ts'
 
 export interface ChannelStep {
   /** A signer action or fleet event. */
@@ -35,7 +35,7 @@ const policy = quickPlan(nodes, {
 
 /** Runs a scenario of successive releases on one channel against a simulated fleet. */
 export class ChannelRunner {
-  readonly #fleet: TestFleet
+  readonly #fleet: SimulatedFleet
   readonly #names = new Map<string, Bytes>()
   readonly #crashes: Set<string>
 
@@ -45,7 +45,7 @@ export class ChannelRunner {
       const [name = ''] = [...this.#names].find(([, id]) => toHex(id) === release) ?? []
       return this.#crashes.has(name) ? 'crash' : 'good'
     }
-    this.#fleet = new TestFleet({ nodes, latencyMs: 5_000, behaves })
+    this.#fleet = new SimulatedFleet({ nodes, latencyMs: 5_000, behaves })
     this.#fleet.installFirst(policy, MINUTE)
   }
 

@@ -15,7 +15,7 @@ import {
   HaveBatcher,
   type BlockRun
 } from '../../../../../lib/net/feed/peers/have-batcher.ts'
-import { DrivenClock } from '../../../../support/net/clocks.ts'
+import { DrivenClock } from '../../../../support/clocks.ts'
 
 const blocks = Array.from({ length: 300 }, (_, i) => i)
 

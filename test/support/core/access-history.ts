@@ -1,0 +1,395 @@
+/**
+ * Plays a random history of a private network through the command line, and checks who can read.
+ */
+import { readFileSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { fromText, toHex, type Bytes } from '../../../lib/core/base/bytes.ts'
+import { unlockKey } from '../../../lib/publisher/keys/key-store.ts'
+import { readerPairOf } from '../../../lib/publisher/keys/reader-key.ts'
+import { openContext } from '../../../lib/publisher/open-context.ts'
+import { requireAuthority } from '../../../lib/publisher/trust-store.ts'
+import type { KeyRecord } from '../../../lib/core/records/authority/key-record.ts'
+import {
+  decodeMembership,
+  type Membership
+} from '../../../lib/core/records/authority/membership.ts'
+import { envelopeOf } from '../../../lib/core/records/authority/privacy.ts'
+import { decodeInviteFile, type InviteFile } from '../../../lib/core/records/signer-exchange.ts'
+import { SeededRandom } from '../../../lib/publisher/sim/random.ts'
+import { claimSlot } from '../../../lib/core/trust/invites.ts'
+import { verifyMembership } from '../../../lib/core/trust/membership.ts'
+import { boxPairFromSeed, openBox, type BoxPair } from '../../../lib/core/trust/private/box.ts'
+import { heldRecords } from '../../../lib/core/trust/private/held-records.ts'
+import {
+  deriveSlotKeys,
+  nodeSeed,
+  pathTo,
+  type SlotKeys
+} from '../../../lib/core/trust/private/key-tree.ts'
+import { split } from '../../../lib/core/trust/private/record-boxes.ts'
+import { openRelease } from '../../../lib/core/trust/private/release-keys.ts'
+import type { TrustState } from '../../../lib/core/trust/state/trust-state.ts'
+import { toZ32, tryDecodeZ32 } from '../../../lib/core/trust/z32.ts'
+import type { PrivateTeam } from '../cli/private-team.ts'
+import { nodePair } from './statements.ts'
+import { loopback } from '../cli/in-process-cli.ts'
+
+const slots = 8
+const treeNodes = [...new Set(Array.from({ length: slots }, (_, slot) => pathTo(slot)).flat())]
+
+interface Party {
+  readonly name: string
+  /** Every key that it has ever held or been able to derive, by public key. */
+  readonly keys: Map<string, BoxPair>
+  /** The pairs of a key and a record that it has tried. */
+  readonly tried: Set<string>
+  /** How many releases existed when it was removed; null while it is not. */
+  outAt: number | null
+}
+
+interface Invite {
+  readonly file: InviteFile
+  readonly path: string
+  /** The label of the enrol key with which it ends; null once a rotation has kept it. */
+  signer: string | null
+  used: number
+}
+
+interface Machine extends Party {
+  invite: Invite
+  slotKeys: SlotKeys
+  membership: Membership
+}
+
+export class AccessHistory {
+  readonly log: string[] = []
+  /** The situations that occurred, so that an empty history cannot pass. */
+  readonly reached = new Set<string>()
+  readonly #team: PrivateTeam
+  readonly #random: SeededRandom
+  readonly #records = new Map<string, KeyRecord>()
+  readonly #releases: { readonly group: string; readonly isWarned: boolean }[] = []
+  readonly #machines: Machine[] = []
+  readonly #signers: Party[] = []
+  #invites: Invite[] = []
+  /** The first one is also the only root and release key. */
+  #enrollers = ['me']
+  /** Keys that are deleted at the next rekey. */
+  #rotated: string[] = []
+  #isStale = false
+  #count = 0
+  #state!: TrustState
+
+  constructor(team: PrivateTeam, seed: number) {
+    this.#team = team
+    this.#random = new SeededRandom(seed)
+  }
+
+  /** Throws if a rule is broken. */
+  async play(length: number): Promise<void> {
+    await this.#run('init', '--name', 'demo', '--solo', '--private', ...loopback)
+    await this.#addSigner('me')
+    const steps = {
+      invite: () => this.#invite(),
+      enrol: () => this.#enrol(),
+      revoke: () => this.#revoke(),
+      replace: () => this.#replace(),
+      addEnroller: () => this.#addEnroller(),
+      removeEnroller: () => this.#removeEnroller(),
+      rotate: () => this.#rotate(),
+      rekey: () => this.#rekey(),
+      release: () => this.#release(),
+      rollback: () => this.#publish('rollback'),
+      promote: () => this.#promote()
+    }
+    type Name = keyof typeof steps
+    const all = Object.keys(steps) as Name[]
+    const mix: Name[] = [...all, ...all.filter(() => this.#random.next() < 0.5), 'enrol', 'release']
+    const start: Name[] = ['invite', 'enrol', 'enrol', 'release']
+    if (this.#random.next() < 0.5) start.push('addEnroller')
+    const drawn = Array.from({ length }, () => this.#pick(mix)!)
+    for (const name of [...start, ...drawn, 'release'] as const) {
+      await steps[name]()
+      this.#check()
+    }
+  }
+
+  async #invite(): Promise<Invite> {
+    if (this.#isStale) await this.#rekey()
+    const [signer, path] = [
+      this.#pick(this.#enrollers)!,
+      this.#team.file(`${this.#count++}.invite`)
+    ]
+    await this.#run('invite', '--slots', String(slots), '-o', path, '--key', signer, '--alone')
+    const file = decodeInviteFile(tryDecodeZ32(readFileSync(path, 'utf8'))!)
+    const invite = { file, path, signer, used: 0 }
+    this.#invites.push(invite)
+    return invite
+  }
+
+  #enrol(): void {
+    const invite = this.#pick(this.#invites.filter(({ used }) => used < slots))
+    if (invite === undefined) return
+    const party = newParty(`machine ${this.#count++}`)
+    this.#machines.push({ ...party, ...this.#claim(party, invite) })
+  }
+
+  #claim(party: Party, invite: Invite): Omit<Machine, keyof Party> {
+    const slot = invite.used++
+    const slotKeys = deriveSlotKeys(invite.file, slot)
+    for (const seed of slotKeys.seeds) learn(party, boxPairFromSeed(seed))
+    const options = { pair: nodePair(this.#count), slot, nowMs: Date.now() }
+    this.log.push(`${party.name} claims ${invite.path}:${slot}`)
+    const membership = decodeMembership(claimSlot(invite.file, this.#random, options))
+    return { invite, slotKeys, membership }
+  }
+
+  async #revoke(): Promise<void> {
+    const machine = this.#pick(this.#members())
+    if (machine === undefined) return
+    await this.#revokeAs(`${machine.invite.path}:${machine.slotKeys.slot}`)
+    machine.outAt = this.#releases.length
+    this.reached.add('revoked')
+  }
+
+  async #revokeAs(...targets: string[]): Promise<void> {
+    if (this.#isStale) await this.#rekey()
+    await this.#run('revoke', ...targets, '--key', this.#pick(this.#enrollers)!, '--alone')
+  }
+
+  /** Moves every member to new invites, and revokes the old ones. */
+  async #replace(): Promise<void> {
+    const old = this.#invites
+    this.#invites = []
+    let next = await this.#invite()
+    for (const machine of this.#members()) {
+      if (next.used === slots) next = await this.#invite()
+      Object.assign(machine, this.#claim(machine, next))
+    }
+    if (old.length > 0) await this.#revokeAs(...old.map(({ path }) => path))
+  }
+
+  async #addEnroller(): Promise<void> {
+    if (this.#isStale) await this.#rekey()
+    const label = await this.#newKey()
+    await this.#changeTrust(['propose', '--add', `enrol=file:${label}.card`], [])
+    await this.#rekey()
+    this.#enrollers.push(label)
+  }
+
+  async #removeEnroller(): Promise<void> {
+    const label = this.#pick(this.#enrollers.slice(1))
+    if (label === undefined) return
+    if (this.#isStale) await this.#rekey()
+    const said = await this.#changeTrust(['revoke', label], [])
+    this.#enrollers = this.#enrollers.filter((other) => other !== label)
+    this.#deleteKey(label)
+    this.#signer(label).outAt = this.#releases.length
+    for (const machine of this.#members().filter(({ invite }) => invite.signer === label)) {
+      check(/until they join with a new invite/.test(said), 'nothing said that an invite ends')
+      machine.outAt = this.#releases.length
+    }
+    this.#invites = this.#invites.filter(({ signer }) => signer !== label)
+    await this.#repeatRevocations(said)
+    this.reached.add('enroller removed')
+  }
+
+  async #rotate(): Promise<void> {
+    const [old = '', ...others] = this.#enrollers
+    const label = await this.#newKey()
+    const isPlanned = this.#random.next() < 0.4
+    const args = ['rotate', '--drop', old, '--add', `file:${label}.card`]
+    if (isPlanned) args.push('--planned')
+    const isOneStep = !this.#isStale && this.#random.next() < 0.5
+    const said = isOneStep
+      ? await this.#run('trust', ...args, '-o', 'file:t.req', '--alone')
+      : await this.#changeTrust(args, [label])
+    if (this.#invites.length > 0)
+      check(/can read later releases/.test(said), 'nothing said that the old key still reads')
+    if (!isPlanned) this.#signer(old).outAt = this.#releases.length
+    for (const invite of this.#invites) if (invite.signer === old) invite.signer = null
+    this.#enrollers = [label, ...others]
+    if (isOneStep) this.#deleteKey(old)
+    else this.#rotated.push(old)
+    await this.#repeatRevocations(said)
+    this.reached.add(isPlanned ? 'planned rotation' : 'rotation')
+  }
+
+  /** Does what the warning about revocations that end with their key says. */
+  async #repeatRevocations(said: string): Promise<void> {
+    const targets = /ota-publish revoke (.+) --home \S+ --key OTHER/.exec(said)?.[1]?.split(' ')
+    if (targets !== undefined) await this.#revokeAs(...targets)
+  }
+
+  /** Returns what was printed before the first signature. */
+  async #changeTrust(args: string[], added: string[]): Promise<string> {
+    const said = await this.#run('trust', ...args, '-o', 'file:t.req')
+    const jobs = [this.#enrollers[0]!, ...added].map((label) => ['file:t.req', label] as const)
+    const releases = added.length > 0 ? this.#state.releases.map(({ id }) => toZ32(id)) : []
+    const answers: string[] = []
+    for (const [request, label] of [...jobs, ...releases.map((id) => [id, added[0]!] as const)]) {
+      answers.push(`file:${this.#count++}.sig`)
+      await this.#run('sign', request, '--key', label, '-o', answers.at(-1)!)
+    }
+    await this.#run('trust', 'commit', 'file:t.req', ...answers, '--alone')
+    this.#isStale = true
+    return said
+  }
+
+  async #rekey(): Promise<void> {
+    const rekey = (label: string) => this.#run('rekey', '--key', label, '--alone')
+    // A key that has the invites only from a removed enroller must not believe them, and says so.
+    await rekey(this.#pick(this.#enrollers)!).catch(async (error: unknown) => {
+      if (!String(error).includes('an earlier enroller runs')) throw error
+      await rekey(this.#enrollers[0]!)
+    })
+    for (const label of this.#rotated.splice(0)) this.#deleteKey(label)
+    this.#isStale = false
+  }
+
+  async #release(...flags: string[]): Promise<void> {
+    this.#team.writeSite(String(this.#count++), 1)
+    await this.#publish('release', 'file:site', '--plan', 'fast', ...flags)
+  }
+
+  async #promote(): Promise<void> {
+    await this.#release('--channel', 'staging')
+    if (this.#random.next() < 0.5) await this.#revoke()
+    const staged = this.#state.releases.find(({ body }) => body.channel === 'staging')!
+    await this.#publish('promote', toZ32(staged.id), '--plan', 'fast')
+  }
+
+  async #publish(command: string, ...args: string[]): Promise<void> {
+    if (command === 'rollback') {
+      const [, earlier] = this.#state.releases.filter(({ body }) => body.channel === 'stable')
+      if (earlier === undefined) return
+      args.push('--to', toZ32(earlier.id), '--force')
+    }
+    const known = new Set(this.#state.releases.map(({ id }) => toHex(id)))
+    const publish = () => this.#run(command, ...args, '--key', this.#enrollers[0]!, '--alone')
+    // Before a rekey, a release may be refused, but one that is accepted must be safe.
+    const said = await publish().catch(async (error: unknown) => {
+      if (!this.#isStale || !String(error).includes('STALE_KEYS')) throw error
+      await this.#rekey()
+      return await publish()
+    })
+    const { body } = this.#state.releases.find(({ id }) => !known.has(toHex(id)))!
+    const isWarned = /removed key .* until you replace invite/.test(said)
+    const group = toHex(envelopeOf(body)!.group)
+    this.#releases.push({ group, isWarned })
+    const removed = this.#signers.filter(({ outAt }) => outAt !== null)
+    if (isWarned)
+      check(
+        removed.some((party) => this.#opens(party, group)),
+        'a needless warning'
+      )
+    if (removed.length > 0) this.reached.add(isWarned ? 'warned' : 'safe after a removal')
+    this.reached.add(command)
+  }
+
+  #check(): void {
+    const state = this.#state
+    for (const party of [...this.#signers, ...this.#machines]) {
+      const later = party.outAt === null ? [] : this.#releases.slice(party.outAt)
+      // A warning excuses a removed signer, and never a machine.
+      const barred = later.filter(({ isWarned }) => !isWarned || 'slotKeys' in party)
+      const opened = barred.some(({ group }) => this.#opens(party, group))
+      check(!opened, `${party.name} opens a release that was published after its removal`)
+    }
+    // A new machine receives only the statements that are in force.
+    const held = new Map([...state.held].filter(([, { status }]) => status.tag === 'admitted'))
+    for (const { name, outAt, membership, slotKeys } of this.#machines) {
+      const isMember = verifyMembership(state, membership, Date.now()).tag === 'member'
+      check(isMember === (outAt === null), `${name} ${isMember ? 'is still' : 'is not'} a member`)
+      if (outAt !== null) continue
+      const view = this.#isStale ? state : { ...state, held }
+      const reads = state.releases.every(({ body }) => openRelease(view, body, slotKeys) !== null)
+      check(reads, `${name} cannot open a release`)
+    }
+    for (const label of this.#isStale ? [] : this.#enrollers) {
+      const groups = state.releases.map(({ body }) => toHex(envelopeOf(body)!.group))
+      const reads = groups.every((group) => this.#opens(this.#signer(label), group))
+      check(reads, `${label} cannot open a release`)
+    }
+  }
+
+  /** Tries each of the party's keys on each box of each record that was ever published. */
+  #opens(party: Party, group: string): boolean {
+    for (const [name, pair] of party.keys) {
+      for (const [digest, record] of this.#records) {
+        if (party.tried.has(name + digest)) continue
+        party.tried.add(name + digest)
+        const open = (bytes: Bytes, nonce: number) =>
+          split(openBox(bytes, nonce, record.sender, pair))
+        const boxes = [
+          ...record.signers.map(({ box }) => box),
+          ...record.invites.flatMap((entry) => entry.boxes)
+        ]
+        const trees = record.enrollers.flatMap(({ box }) => open(box, 1))
+        const seeds = trees.flatMap((tree) => treeNodes.map((node) => nodeSeed(tree, node)))
+        for (const seed of [
+          ...boxes.flatMap((box) => open(box, 0)),
+          ...open(record.earlier, 2),
+          ...seeds
+        ])
+          learn(party, boxPairFromSeed(seed))
+      }
+    }
+    return party.keys.has(group)
+  }
+
+  async #newKey(): Promise<string> {
+    const label = `key${this.#count++}`
+    await this.#run('keys', 'new', '--label', label, '-o', `file:${label}.card`)
+    await this.#addSigner(label)
+    return label
+  }
+
+  async #addSigner(label: string): Promise<void> {
+    const { home, passphrase } = this.#team.person('a')
+    const key = await unlockKey(openContext(home, {}), label, fromText(passphrase))
+    const party = newParty(label)
+    learn(party, await readerPairOf(this.#state.trust!.body, key))
+    this.#signers.push(party)
+  }
+
+  #deleteKey(label: string): void {
+    rmSync(join(this.#team.person('a').home, 'keys', `${label}.key`))
+  }
+
+  /** Returns the warnings. */
+  async #run(...args: string[]): Promise<string> {
+    this.log.push(args.join(' '))
+    const { exit, stdout, stderr } = await this.#team.run('a', ...args, '-y', '--json')
+    if (exit !== 0) throw new Error(`${stderr}${stdout}`)
+    const publisher = openContext(this.#team.person('a').home, {})
+    this.#state = (await requireAuthority(publisher)).trustState
+    for (const { digest, read } of heldRecords(this.#state))
+      this.#records.set(toHex(digest), read()!)
+    return stderr
+  }
+
+  #members(): readonly Machine[] {
+    return this.#machines.filter(({ outAt }) => outAt === null)
+  }
+
+  #signer(label: string): Party {
+    return this.#signers.find(({ name }) => name === label)!
+  }
+
+  #pick<T>(values: readonly T[]): T | undefined {
+    return values[Math.floor(this.#random.next() * values.length)]
+  }
+}
+
+function newParty(name: string): Party {
+  return { name, keys: new Map(), tried: new Set(), outAt: null }
+}
+
+function learn({ keys }: Party, pair: BoxPair): void {
+  if (!keys.has(toHex(pair.key))) keys.set(toHex(pair.key), pair)
+}
+
+function check(holds: boolean, violation: string): void {
+  if (!holds) throw new Error(violation)
+}

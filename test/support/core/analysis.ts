@@ -1,0 +1,137 @@
+/** Drives one node's canary analysis with chosen windows. */
+import { assert } from '../../../lib/core/base/assert.ts'
+import { SECOND } from '../../../lib/core/base/units.ts'
+import { withPace } from '../../../lib/core/records/authority/pace-extension.ts'
+import * as json from '../../../lib/core/records/json-format.ts'
+import { latencyBucket, type RouteCounts } from '../../../lib/core/records/measurement.ts'
+import {
+  noPrecedent,
+  type Analysis,
+  type Precedent
+} from '../../../lib/core/rollout/analysis/analysis.ts'
+import * as driver from '../../../lib/core/rollout/analysis/driver.ts'
+import { canaryFormat } from '../../../lib/core/rollout/analysis/format.ts'
+import type { Usage } from '../../../lib/core/rollout/analysis/resources.ts'
+import {
+  emptyRoute,
+  emptySample,
+  sampleBetween,
+  type Sample
+} from '../../../lib/core/rollout/analysis/sample.ts'
+import {
+  analysisSettings,
+  type AnalysisSettings
+} from '../../../lib/core/rollout/analysis/settings.ts'
+import type { AnalysisView } from '../../../lib/core/rollout/analysis/types.ts'
+import { analysisView } from '../../../lib/core/rollout/analysis/view.ts'
+import { readPolicyFile } from '../../../lib/core/rollout/plan/read-policy-file.ts'
+
+export const daemonFormat = canaryFormat({ attempt: 'record', id: 'handovers' })
+
+/** `successes` that take `ms` each, and other outcomes. */
+export function route(successes: number, ms = 40, others: Partial<RouteCounts> = {}): RouteCounts {
+  const latency = [...Array.from({ length: latencyBucket(ms) }, () => 0), successes]
+  return { ...emptyRoute, successes, latency, ...others }
+}
+
+/** What a version does in each ten seconds. */
+export interface Behaviour {
+  readonly routes?: Readonly<Record<string, RouteCounts>>
+  readonly sample?: Sample
+  readonly usage?: Partial<Usage>
+}
+
+export class AnalysedNode {
+  canary = driver.emptyCanary
+  nowMs = 0
+  readonly #settings: AnalysisSettings
+  #running = 'old'
+  #upgrades = 0
+
+  constructor({ isPaced = false, plan = {} } = {}) {
+    const { policy } = readPolicyFile({ plan: 'small', ...plan }, { nodes: 3 })
+    this.#settings = analysisSettings(isPaced ? { ...policy, ext: withPace(policy.ext) } : policy)
+  }
+
+  get analysis(): Analysis {
+    assert(this.canary.attempt !== null, 'an attempt has begun')
+    return this.canary.attempt.analysis
+  }
+
+  get view(): AnalysisView {
+    return analysisView('new', this.analysis)
+  }
+
+  upgrade({ isFirstStage = true, isFirstNode = isFirstStage }: Partial<Precedent> = {}): this {
+    const id = ++this.#upgrades
+    const upgrade = { release: 'new', previous: 'old', id, settings: this.#settings }
+    return this.#follow({
+      running: 'new',
+      upgrade,
+      precedent: () => ({ isFirstStage, isFirstNode })
+    })
+  }
+
+  rollBack(running = 'old'): this {
+    return this.#follow({ running, upgrade: null, precedent: () => noPrecedent })
+  }
+
+  /** Serves until the state or the hold changes, or for `forMs`, and then restarts the daemon. */
+  serve(behaviour: Behaviour, forMs = 2 * 3_600 * SECOND): this {
+    const milestone = (): string => {
+      const analysis = this.canary.attempt?.analysis
+      return `${analysis?.state} ${typeof analysis?.resources?.hold}`
+    }
+    const [first, untilMs] = [milestone(), this.nowMs + forMs]
+    while (this.nowMs < untilMs && milestone() === first) this.#step(behaviour)
+    this.canary = json.parse(daemonFormat, json.stringify(daemonFormat, this.canary), 'the file')
+    return this
+  }
+
+  #step({ routes = {}, sample, usage }: Behaviour): void {
+    const { attempt } = this.canary
+    const durationMs = (attempt && driver.nextWindowMs(attempt.analysis, this.#settings)) ?? 10_000
+    const times = durationMs / 10_000
+    const scaled = Object.entries(routes).map(
+      ([name, counts]) => [name, scale(counts, times)] as const
+    )
+    const counters = { http: null, metrics: {}, routes: Object.fromEntries(scaled) }
+    const served =
+      sample ?? (scaled.length > 0 ? sampleBetween(null, counters, durationMs) : emptySample)
+    const used = usage && {
+      durationMs,
+      requests: served.requests,
+      cpuMs: times * (usage.cpuMs ?? 0),
+      errorLines: times * (usage.errorLines ?? 0),
+      memoryBytes: usage.memoryBytes ?? 5e7
+    }
+    const window = {
+      durationMs,
+      samples: new Map([[this.#running, served]]),
+      usage: new Map(used ? [[this.#running, used]] : [])
+    }
+    this.nowMs += durationMs
+    this.canary = {
+      ...driver.recordWindow(this.canary, window, this.nowMs),
+      attempt: attempt && driver.observeTraffic(attempt, window, this.#settings)
+    }
+  }
+
+  #follow(installation: driver.Installation): this {
+    this.#running = installation.running ?? ''
+    this.canary = { ...this.canary, attempt: driver.followInstallation(this.canary, installation) }
+    this.nowMs = 0
+    return this
+  }
+}
+
+export function scale(counts: RouteCounts, times: number): RouteCounts {
+  return {
+    successes: times * counts.successes,
+    failures: times * counts.failures,
+    refusals: times * counts.refusals,
+    unanswered: times * counts.unanswered,
+    late: times * counts.late,
+    latency: counts.latency.map((count) => times * count)
+  }
+}
