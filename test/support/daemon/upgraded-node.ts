@@ -16,7 +16,7 @@ import {
 import { openNode, type NodeHarness, type NodeHarnessOptions } from './node-harness.ts'
 
 export const network = foundNetwork({ membership: 'open' })
-export const { policy } = readPolicyFile({ plan: 'small' }, { nodes: 1 })
+const { policy } = readPolicyFile({ plan: 'small' }, { nodes: 1 })
 
 export function release(seq: number, fields: Partial<Release> = {}): Statement {
   const body = makeRelease(network.id, { seq, label: `${seq}.0.0`, policy, ...fields })
