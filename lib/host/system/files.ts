@@ -4,7 +4,11 @@ import { access, open, type FileHandle } from 'node:fs/promises'
 import { errnoOf } from './system-errors.ts'
 
 /** Keeps a file open during `use`. A new file gets mode 0600. */
-export async function withFile<T>(path: string, flags: string | number, use: (file: FileHandle) => Promise<T>): Promise<T> {
+export async function withFile<T>(
+  path: string,
+  flags: string | number,
+  use: (file: FileHandle) => Promise<T>
+): Promise<T> {
   const file = await open(path, flags, 0o600)
   try {
     return await use(file)
@@ -13,7 +17,11 @@ export async function withFile<T>(path: string, flags: string | number, use: (fi
   }
 }
 
-export function withFileSync<T>(path: string | Buffer, flags: string | number, use: (fd: number) => T): T {
+export function withFileSync<T>(
+  path: string | Buffer,
+  flags: string | number,
+  use: (fd: number) => T
+): T {
   const fd = openSync(path, flags, 0o600)
   try {
     return use(fd)
@@ -33,7 +41,10 @@ export function syncPathSync(path: string): void {
 
 /** `mode` is `R_OK`, `W_OK` or `X_OK`; by default, the path only has to exist. */
 export async function isAccessible(path: string, mode?: number): Promise<boolean> {
-  return await access(path, mode).then(() => true, () => false)
+  return await access(path, mode).then(
+    () => true,
+    () => false
+  )
 }
 
 /** Null on `ENOENT`. */

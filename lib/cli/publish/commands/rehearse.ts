@@ -131,13 +131,16 @@ function reportRun({ out }: CommandContext, result: SimulationResult, runs: numb
       ...adoptionChart(result)
     )
   }
-  const data = {
-    ...facts,
-    shadows: { ...result.shadows },
-    curve: curve.map((point) => ({ ...point })),
-    exposedPpm: Math.round((result.exposed * PPM) / result.nodes)
-  }
-  out.result('run', data, lines)
+  out.result(
+    'run',
+    {
+      ...facts,
+      shadows: { ...result.shadows },
+      curve: curve.map((point) => ({ ...point })),
+      exposedPpm: Math.round((result.exposed * PPM) / result.nodes)
+    },
+    lines
+  )
   if (runs > 1) return
   for (const moment of moments) out.result('moment', { ...moment }, null)
 }

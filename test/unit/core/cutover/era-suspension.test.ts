@@ -25,7 +25,7 @@ test('a suspended app exits, is not restarted, and is replaced by the next relea
   t.is(sim.pointer?.release, releaseB)
 })
 
-test('an resumed release is started again', (t) => {
+test('a resumed release is started again', (t) => {
   const sim = installed(releaseA)
   sim.dispatch({ tag: 'suspend', releases: [releaseA] })
   sim.dispatch({ tag: 'suspend', releases: [] })
