@@ -6,7 +6,7 @@ import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { hashFile } from '../../core/artifact/scan.ts'
 import { fromText, toHex } from '../../core/base/bytes.ts'
-import { isOtaError, OtaError } from '../../core/base/errors.ts'
+import { OtaError, orNull } from '../../core/base/errors.ts'
 import { otaJsonBytesMax } from '../../core/base/limits.ts'
 import type { Disk } from '../../core/base/ports.ts'
 import { decodeOtaJson } from '../../core/records/ota-json/decode.ts'
@@ -97,16 +97,13 @@ async function findSidecars(disk: Disk, folder: string): Promise<Sidecars> {
     if (path !== null && (await disk.stat(path))?.type === 'file') files.push({ name, path })
   }
   if (files[0]?.name !== 'ota.json') return noSidecars
-  try {
-    const ota = decodeOtaJson((await disk.read(files[0].path, otaJsonBytesMax)) ?? fromText(''))
-    const commands = [ota.start, ota.validate?.run ?? [], ota.activate?.run ?? []]
-    const words = [...commands.flat(), ...ota.env.values()]
-    return { files, words, isData: isDataRelease(ota) }
-  } catch (error) {
-    // Packing reports the problem, if the file is used.
-    if (isOtaError(error)) return { ...noSidecars, files }
-    throw error
-  }
+  const { path } = files[0]
+  const read = async () => decodeOtaJson((await disk.read(path, otaJsonBytesMax)) ?? fromText(''))
+  const ota = await orNull(read)
+  // Packing reports the problem, if the file is used.
+  if (ota === null) return { ...noSidecars, files }
+  const commands = [ota.start, ota.validate?.run ?? [], ota.activate?.run ?? []]
+  return { files, words: [...commands.flat(), ...ota.env.values()], isData: isDataRelease(ota) }
 }
 
 async function stage(

@@ -1,5 +1,5 @@
 import { toText } from '../../core/base/bytes.ts'
-import { isOtaError, OtaError } from '../../core/base/errors.ts'
+import { isOtaError, OtaError, attempt } from '../../core/base/errors.ts'
 import type { Disk } from '../../core/base/ports.ts'
 import { GIB, MINUTE, MIB } from '../../core/base/units.ts'
 import { runJailed, type Jail } from '../sandbox/jail/jail.ts'
@@ -55,15 +55,11 @@ export async function runInWorkspace(
  */
 export async function removeWorkspace(workspace: BuildWorkspace): Promise<void> {
   const { disk, folder } = workspace
-  try {
-    await disk.remove(folder)
-  } catch (error) {
-    if (!isOtaError(error)) throw error
-    const argv = ['sh', '-c', 'chmod -R u+rwx tree; rm -rf tree/*']
-    const writable = [{ path: folder, at: buildMountPoint }]
-    await runInWorkspace({ ...workspace, signal: undefined }, { argv, env: new Map(), writable })
-    await disk.remove(folder)
-  }
+  if (!isOtaError(await attempt(() => disk.remove(folder)))) return
+  const argv = ['sh', '-c', 'chmod -R u+rwx tree; rm -rf tree/*']
+  const writable = [{ path: folder, at: buildMountPoint }]
+  await runInWorkspace({ ...workspace, signal: undefined }, { argv, env: new Map(), writable })
+  await disk.remove(folder)
 }
 
 /** Skips npm's leading lines, which hold only an error code. */

@@ -38,18 +38,18 @@ export async function readConfigFiles(
 ): Promise<{ readonly sources: readonly ConfigSource[]; readonly broken: readonly ConfigError[] }> {
   const sources: ConfigSource[] = []
   const broken: ConfigError[] = []
-  const addFile = (path: string, bytes: Bytes): void => {
+  const addFile = async (path: string): Promise<boolean> => {
+    const bytes = await defaultIfMissing(null, () => readBounded(path, userFileBytesMax))
+    if (bytes === null) return false
     const parsed = parseFile(bytes, path)
     if ('key' in parsed) broken.push(parsed)
     else sources.push(parsed)
+    return true
   }
-  const main = await readBytes(file)
-  if (main === null && required) throw new OtaError('CONFIG_INVALID', `there is no file ${file}`)
-  if (main !== null) addFile(file, main)
-  for (const name of await listDropIns(`${file}.d`)) {
-    const path = join(`${file}.d`, name)
-    const bytes = await readBytes(path)
-    if (bytes !== null) addFile(path, bytes)
+  const exists = await addFile(file)
+  if (!exists && required) throw new OtaError('CONFIG_INVALID', `there is no file ${file}`)
+  for (const name of await listDropIns(file)) {
+    if (dropInName.test(name)) await addFile(join(`${file}.d`, name))
   }
   return { sources, broken }
 }
@@ -59,20 +59,13 @@ const hiddenOrBackup = /^[.#]|~$|\.(?:bak|old|orig|disabled|dpkg-\w+|rpm\w+)$/
 
 /** One warning for each file in `FILE.d` that is not read because of its name. */
 export async function dropInWarnings(file: string): Promise<readonly string[]> {
-  const names = await defaultIfMissing<string[]>([], () => readdir(`${file}.d`))
-  return names
+  return (await listDropIns(file))
     .filter((name) => !dropInName.test(name) && !hiddenOrBackup.test(name))
-    .toSorted()
     .map((name) => `${join(`${file}.d`, name)} is ignored: drop-ins must be named NN-NAME.toml`)
 }
 
-async function listDropIns(folder: string): Promise<string[]> {
-  const names = await defaultIfMissing([], () => readdir(folder))
-  return names.filter((name) => dropInName.test(name)).toSorted()
-}
-
-async function readBytes(path: string): Promise<Bytes | null> {
-  return await defaultIfMissing(null, () => readBounded(path, userFileBytesMax))
+async function listDropIns(file: string): Promise<string[]> {
+  return (await defaultIfMissing<string[]>([], () => readdir(`${file}.d`))).toSorted()
 }
 
 async function defaultIfMissing<T>(value: T, read: () => Promise<T>): Promise<T> {

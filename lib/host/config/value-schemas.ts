@@ -1,6 +1,6 @@
 /** Schemas for individual configuration values. */
 import * as v from 'valibot'
-import { isOtaError } from '../../core/base/errors.ts'
+import { isOtaError, attempt } from '../../core/base/errors.ts'
 import { DAY, HOUR, MINUTE, SECOND } from '../../core/base/units.ts'
 import type { Window } from '../../core/records/authority/policy.ts'
 import { parseMirrorLocation } from '../../core/records/mirror-location.ts'
@@ -17,16 +17,11 @@ function parsedString<T>(parse: (text: string) => T, expectation?: string) {
   return v.pipe(
     v.string(expectation),
     v.rawTransform(({ dataset, addIssue, NEVER }): T => {
-      try {
-        return parse(dataset.value)
-      } catch (error) {
-        if (!isOtaError(error)) throw error
-        const { message } = error
-        addIssue({
-          message: expectation === undefined ? message : `${expectation}, got "${dataset.value}"`
-        })
-        return NEVER
-      }
+      const parsed = attempt(() => parse(dataset.value))
+      if (!isOtaError(parsed)) return parsed
+      const expected = expectation && `${expectation}, got "${dataset.value}"`
+      addIssue({ message: expected ?? parsed.message })
+      return NEVER
     })
   )
 }

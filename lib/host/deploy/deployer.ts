@@ -42,6 +42,7 @@ import type { Freezer } from './snapshot/take-snapshot.ts'
 import { Migrator, type StateCommand } from './state/migrator.ts'
 import type { RunnerSet } from './runner/runner-set.ts'
 import type { RehearsalOptions } from './shadow/options.ts'
+import type { HomeContext } from './spec/installation.ts'
 
 /**
  * Carries out cutover commands on this host. Owns the home's lock, journal, pointer and version
@@ -94,7 +95,7 @@ export class Deployer extends Resource {
     const renews = (): boolean => this.#renews
     this.#files = new FileExecutor(disk, this.home, { ...options, renews, log, failures })
     const parts = this.#parts()
-    this.traffic = new AppMeasurements(clock, disk, log, {
+    this.traffic = new AppMeasurements({
       ...parts,
       measuredPid: (slot, view) => this.#processes?.measuredPid(slot, view) ?? null
     })
@@ -248,7 +249,7 @@ export class Deployer extends Resource {
     if (!isRunning) await applyOwnership(path, user, this.#log, runnerFolders)
     // An older launcher lacks `renew`.
     this.#renews = view.renews === true
-    const processes = new ProcessExecutor(this.#clock, this.#disk, this.#log, {
+    const processes = new ProcessExecutor({
       ...this.#parts(),
       client,
       verify: async (release) =>
@@ -393,11 +394,7 @@ export class Deployer extends Resource {
   }
 }
 
-interface JobParts extends Pick<DeployerOptions, 'capabilities' | 'local'> {
-  readonly clock: Clock
-  readonly disk: Disk
-  readonly log: Log
-  readonly home: Home
+interface JobParts extends HomeContext, Pick<DeployerOptions, 'capabilities' | 'local'> {
   readonly runners: RunnerSet
   readonly files: FileExecutor
   readonly failures: FailureStore
@@ -457,15 +454,11 @@ class BackgroundJobs {
   readonly #queue = new SerialQueue()
 
   constructor(parts: JobParts) {
-    const { clock, disk, log, home, runners, failures, local, verify, emit } = parts
-    const common = { ...(parts.capabilities ?? shadowCapabilities()), home, verify, failures }
+    const { runners, emit } = parts
+    const common = { ...parts, ...(parts.capabilities ?? shadowCapabilities()) }
     this.#parts = parts
-    this.#migrator = new Migrator(clock, disk, log, {
-      ...common,
-      local,
-      sandboxOf: (spec) => runners.programOf(spec)
-    })
-    this.#rehearsal = new Rehearsal(clock, disk, log, {
+    this.#migrator = new Migrator({ ...common, sandboxOf: (spec) => runners.programOf(spec) })
+    this.#rehearsal = new Rehearsal({
       ...common,
       state: this.#migrator,
       sandboxOf: (spec) => runners.find(spec)?.program,

@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import type { Clock, Log, Disk } from '../../core/base/ports.ts'
+import type { Log, Disk } from '../../core/base/ports.ts'
 import { recover, type RecoveryInput } from '../../core/cutover/recover.ts'
 import type { Step } from '../../core/cutover/step-builder.ts'
 import { alloc } from '../../core/base/bytes.ts'
@@ -12,14 +12,12 @@ import type { LauncherView } from '../launcher/types.ts'
 import type { DeployerOptions } from './deployer-options.ts'
 import type { JournalFile } from './home/journal-file.ts'
 import type { SlotDispatcher } from './slot-dispatcher.ts'
-import type { Site } from './spec/installation.ts'
+import type { HomeContext } from './spec/installation.ts'
 import { recoveredSlot } from './supervisor/app-process.ts'
 import type { Generations } from './home/generations.ts'
 import type { Home } from './home/home.ts'
 
-interface RecoveryDeps extends Site, Pick<DeployerOptions, 'suspended'> {
-  readonly clock: Clock
-  readonly log: Log
+interface RecoveryDeps extends HomeContext, Pick<DeployerOptions, 'suspended'> {
   readonly slots: SlotDispatcher
 }
 

@@ -1,7 +1,6 @@
 import { join } from 'node:path'
 import { compareText } from '../../core/base/bytes.ts'
 import { isOtaError, orNull, attempt } from '../../core/base/errors.ts'
-import type { Clock, Log } from '../../core/base/ports.ts'
 import { SECOND } from '../../core/base/units.ts'
 import { mayApplySettings } from '../../core/cutover/edges/new-settings.ts'
 import { isSettingsHandover } from '../../core/cutover/edges/operation.ts'
@@ -11,7 +10,7 @@ import type { JournalDraft } from '../../core/records/journal-line.ts'
 import type { Failure, FailureStore } from './diagnostics/failure-store.ts'
 import type { FileExecutor } from './install/file-executor.ts'
 import type { RunnerSet } from './runner/runner-set.ts'
-import type { Site } from './spec/installation.ts'
+import type { HomeContext } from './spec/installation.ts'
 import type { RunSpec } from './spec/runspec-format.ts'
 import { readRunSpec, writeRunSpec } from './spec/runspec.ts'
 
@@ -33,9 +32,7 @@ export interface SettingsView {
 const applied: SettingsView = { state: 'applied' }
 const needsRestart: SettingsView = { state: 'restart', fault: 'the change needs a restart' }
 
-export interface SettingsHandoverDeps extends Site {
-  readonly clock: Clock
-  readonly log: Log
+export interface SettingsHandoverDeps extends HomeContext {
   readonly files: Pick<FileExecutor, 'currentSpec' | 'reapplyConfig'>
   readonly failures: FailureStore
   readonly runners: RunnerSet

@@ -2,9 +2,9 @@
  * `assets/index.json`: the front-end files of recent releases, which the daemon writes and the
  * proxies read. It is declared without a schema library, because the launcher loads no packages.
  */
-import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { errnoOf } from '../system/system-errors.ts'
+import { readOrNull } from '../system/files.ts'
+import { parseObject } from './json-lines.ts'
 
 export interface ReleaseAssets {
   readonly release: string
@@ -34,13 +34,9 @@ export function encodeAssetIndex(index: readonly ReleaseAssets[]): string {
 
 /** Oldest first. What is missing or damaged is left out, and the daemon writes it again. */
 export function readAssetIndex(folder: string): readonly ReleaseAssets[] {
-  try {
-    const { v, releases } = Object(JSON.parse(readFileSync(join(folder, assetIndexFile), 'utf8')))
-    return v === 1 && Array.isArray(releases) ? releases.filter(isReleaseAssets) : []
-  } catch (error) {
-    if (error instanceof SyntaxError || errnoOf(error) !== null) return []
-    throw error
-  }
+  const text = readOrNull(join(folder, assetIndexFile))?.toString()
+  const { v, releases } = parseObject(text ?? '') ?? {}
+  return v === 1 && Array.isArray(releases) ? releases.filter(isReleaseAssets) : []
 }
 
 function isReleaseAssets(value: unknown): value is ReleaseAssets {

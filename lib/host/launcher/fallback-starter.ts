@@ -62,7 +62,10 @@ export class FallbackStarter {
     if (this.#isDisabled) return false
     this.disable()
     const { home, log, start } = this.#deps
-    const app = await this.#load()
+    // A file that is truncated, or was written by another version, counts as missing.
+    const app = await readFile(this.#path, 'utf8')
+      .then(decodeAppFile)
+      .catch(() => null)
     const pointer = readPointer(home)
     const isInstalled = pointer?.release === app?.order.release && pointer?.gen === app?.order.gen
     if (app === null || pointer?.phase !== 'committed' || !isInstalled) return false
@@ -102,18 +105,6 @@ export class FallbackStarter {
       // Without the file, starting the app just needs a daemon.
       if (!isSystemError(error)) throw error
     })
-  }
-
-  async #load(): Promise<SavedApp | null> {
-    const text = await readFile(this.#path, 'utf8').catch(() => null)
-    if (text === null) return null
-    try {
-      return decodeAppFile(text)
-    } catch (error) {
-      // Truncated, or written by another version: treat as missing.
-      if (error instanceof Error) return null
-      throw error
-    }
   }
 }
 

@@ -1,6 +1,6 @@
 /** Small operations on files that need no `Disk`. They throw system errors. */
 import { closeSync, fsyncSync, openSync, readFileSync } from 'node:fs'
-import { access, open, type FileHandle } from 'node:fs/promises'
+import { access, open, statfs, type FileHandle } from 'node:fs/promises'
 import { errnoOf } from './system-errors.ts'
 
 /** Keeps a file open during `use`. A new file gets mode 0600. */
@@ -45,6 +45,12 @@ export async function isAccessible(path: string, mode?: number): Promise<boolean
     () => true,
     () => false
   )
+}
+
+/** Free bytes on the folder's file system. */
+export async function freeDiskBytes(folder: string): Promise<number> {
+  const { bavail, bsize } = await statfs(folder)
+  return bavail * bsize
 }
 
 /** Null on `ENOENT`. */

@@ -93,7 +93,10 @@ export class LauncherRig {
           noop
         )
         this.#client = opened.client
-        const processes = new ProcessExecutor(this.#clock, realDisk(), this.#log, {
+        const processes = new ProcessExecutor({
+          clock: this.#clock,
+          disk: realDisk(),
+          log: this.#log,
           home: this.home,
           runners,
           client: opened.client,

@@ -110,7 +110,10 @@ export class ShadowFixture {
   rehearsal(options: Options = {}): Rehearsal {
     const log = (event: string, facts: LogFacts = {}): void =>
       void this.logged.push({ event, facts })
-    return new Rehearsal(realClock(), this.disk, log, {
+    return new Rehearsal({
+      clock: realClock(),
+      disk: this.disk,
+      log,
       home: this.home,
       state: { rehearse: async (op) => await Promise.resolve({ tag: 'rehearsed', op }) },
       verify: async () => await Promise.resolve(null),

@@ -53,7 +53,10 @@ export class StateFixture {
       release: (name) => this.#facts.get(name) ?? null
     })
     const log = (event: string, facts: Facts = {}): void => void this.logged.push({ event, facts })
-    this.state = new Migrator(realClock(), disk, log, {
+    this.state = new Migrator({
+      clock: realClock(),
+      disk,
+      log,
       home: this.home,
       local: () => this.local,
       sandboxOf: (spec) => runners.programOf(spec),

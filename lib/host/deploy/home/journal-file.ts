@@ -13,32 +13,32 @@ const notePartBytes = 2_000
 /** Keyed texts that other modules persist in the journal. */
 export type Notes = readonly (readonly [key: string, text: string])[]
 
+type Decoded = ReturnType<typeof decodeJournal>
+
 /** The append-only `journal` file. Every line is fsynced before it takes effect. */
 export class JournalFile {
   readonly #disk: Disk
   readonly #folder: string
   readonly #nowMs: () => number
-  readonly #notes = new Map<string, string>()
-  #lines: readonly JournalDraft[]
+  readonly #notes: Map<string, string>
   #seq: number
   #bytes: number
+  /** The lines read when the file was opened. */
+  readonly lines: readonly JournalDraft[]
   readonly fault: CutoverState['fault']
   /** The time of the last line read when the file was opened, or 0. */
   readonly lastMs: number
 
-  private constructor(
-    deps: { readonly disk: Disk; readonly folder: string; readonly nowMs: () => number },
-    found: ReturnType<typeof decodeJournal>
-  ) {
-    this.#disk = deps.disk
-    this.#folder = deps.folder
-    this.#nowMs = deps.nowMs
-    this.#lines = found.lines
+  private constructor(disk: Disk, folder: string, nowMs: () => number, found: Decoded) {
+    this.#disk = disk
+    this.#folder = folder
+    this.#nowMs = nowMs
+    this.lines = found.lines
     this.#seq = found.lines.at(-1)?.seq ?? 0
     this.#bytes = found.goodBytes
     this.fault = found.fault
     this.lastMs = found.lines.at(-1)?.ts ?? 0
-    for (const [key, text] of readNotes(found.lines)) this.#notes.set(key, text)
+    this.#notes = readNotes(found.lines)
   }
 
   /** Reads `folder/journal`, truncates a torn write and creates the reserve file if missing. */
@@ -47,14 +47,9 @@ export class JournalFile {
     const bytes = (await disk.read(`${folder}/journal`)) ?? alloc(0)
     const found = decodeJournal(bytes)
     if (found.torn) await disk.truncate(`${folder}/journal`, found.goodBytes)
-    const file = new JournalFile({ disk, folder, nowMs }, found)
+    const file = new JournalFile(disk, folder, nowMs, found)
     await file.#ensureReserve()
     return file
-  }
-
-  /** The lines read when the file was opened. */
-  get lines(): readonly JournalDraft[] {
-    return this.#lines
   }
 
   get notes(): ReadonlyMap<string, string> {
@@ -138,7 +133,7 @@ export function noteLines(key: string, text: string): readonly JournalDraft[] {
 }
 
 /** The newest complete text of each key. An incomplete set of parts is ignored. */
-function readNotes(lines: readonly JournalDraft[]): ReadonlyMap<string, string> {
+function readNotes(lines: readonly JournalDraft[]): Map<string, string> {
   const complete = new Map<string, string>()
   let partial = { key: '', parts: 0, next: 0, text: '' }
   for (const line of lines) {

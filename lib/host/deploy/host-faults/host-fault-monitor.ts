@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { isOtaError } from '../../../core/base/errors.ts'
 import { noop } from '../../../core/base/noop.ts'
-import type { Log, Clock, Disk } from '../../../core/base/ports.ts'
+import type { Clock } from '../../../core/base/ports.ts'
 import { SerialQueue } from '../../../core/base/queue.ts'
 import { inBackground } from '../../../core/base/resource.ts'
 import { HOUR, MINUTE, SECOND } from '../../../core/base/units.ts'
@@ -19,13 +19,13 @@ import type { Failure, FailureInput, FailureStore } from '../diagnostics/failure
 import { reportsMissingService } from '../requirements/error-hints.ts'
 import type { HostFault, Requirement } from '../requirements/requirement.ts'
 import { readOtaJson, type LocalApp } from '../spec/runspec.ts'
-import type { Home, AppPaths } from '../home/home.ts'
+import type { AppPaths } from '../home/home.ts'
 import { checkRequirement } from '../requirements/check-requirement.ts'
 import { hintOf, programSuspects, type FailedStage } from '../requirements/suspects.ts'
-import { installationOf, readInstallation } from '../spec/installation.ts'
+import { installationOf, readInstallation, type HomeContext } from '../spec/installation.ts'
 import type { RunnerSet } from '../runner/runner-set.ts'
-import { freeDiskBytes } from '../state/disk-guard.ts'
 import { measureState } from '../home/walk.ts'
+import { freeDiskBytes } from '../../system/files.ts'
 
 const pollMs = 5 * SECOND
 /** A check can hang on a network mount, and must not hold up a rollback for long. */
@@ -39,7 +39,6 @@ const promptRetries = 3
 const retryBackoff = { leastMs: MINUTE, mostMs: 6 * HOUR }
 
 export interface HostFaultMonitorDeps extends DiagnosisDeps {
-  readonly log: Log
   readonly failures: FailureStore
   readonly state: () => CutoverState
   readonly emit: (event: Event) => void
@@ -293,10 +292,7 @@ function pairOf({ op, pointer }: CutoverState, release: string): Pair | null {
   return [pointer, next, op?.from, pointer?.prev].find((pair) => pair?.release === release) ?? null
 }
 
-interface DiagnosisDeps {
-  readonly clock: Clock
-  readonly disk: Disk
-  readonly home: Home
+interface DiagnosisDeps extends HomeContext {
   readonly local: () => LocalApp
   readonly runners: RunnerSet
 }

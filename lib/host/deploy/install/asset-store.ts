@@ -4,7 +4,6 @@ import { hashFile } from '../../../core/artifact/scan.ts'
 import { equal, fromText, toHex } from '../../../core/base/bytes.ts'
 import { isOtaError, orNull } from '../../../core/base/errors.ts'
 import { noop } from '../../../core/base/noop.ts'
-import type { Clock, Disk, Log } from '../../../core/base/ports.ts'
 import { SerialQueue } from '../../../core/base/queue.ts'
 import { inBackground } from '../../../core/base/resource.ts'
 import { DAY, HOUR } from '../../../core/base/units.ts'
@@ -18,9 +17,9 @@ import {
 import { LauncherRefusal, type LauncherClient } from '../../launcher/launcher-client.ts'
 import { hashedName } from '../../launcher/measure/path-segments.ts'
 import type { AssetFolder } from '../../../core/records/ota-json/types.ts'
-import type { Home } from '../home/home.ts'
 import { readOtaJson } from '../spec/runspec.ts'
 import type { InstalledTrees } from '../trees/installed-trees.ts'
+import type { HomeContext } from '../spec/installation.ts'
 
 /** Other nodes can still run a release that this one has removed, such as a superseded one. */
 const retentionMs = DAY
@@ -28,11 +27,7 @@ const removedMax = 5
 const oldLauncher =
   'the launcher is too old to serve the assets of other releases: update the package and restart ota-node'
 
-export interface AssetStoreDeps {
-  readonly clock: Clock
-  readonly disk: Disk
-  readonly log: Log
-  readonly home: Home
+export interface AssetStoreDeps extends HomeContext {
   readonly trees: Pick<InstalledTrees, 'list' | 'manifests'>
   readonly launcher: () => Pick<LauncherClient, 'request'>
 }

@@ -25,7 +25,7 @@ import {
   type HostFacts,
   type LocalApp
 } from '../spec/runspec.ts'
-import { hookFailure, runLocalHook } from '../state/local-hook.ts'
+import { runLocalHook } from '../state/local-hook.ts'
 import { planHandover } from '../state/handover-plan.ts'
 import type { RunSpec } from '../spec/runspec-format.ts'
 import { journalReasonOf } from '../diagnostics/journal-reason.ts'
@@ -53,8 +53,10 @@ export type FileCommand = Extract<
 
 export interface FileExecutorOptions {
   readonly runners: RunnerSet
+  /** Read at each `prepare`, so that config changes apply. */
   readonly local: () => LocalApp
   readonly facts: HostFacts
+  /** The artifact of a release for this platform, null if there is none or it is unknown. */
   readonly release: (name: string) => ReleaseFacts | null
   /** Whether the launcher supports `renew`; false by default. */
   readonly renews?: () => boolean
@@ -334,17 +336,9 @@ export class FileExecutor {
   /** Runs the operator's hook and returns whether it succeeded. */
   async #runHook(when: 'before' | 'after', pointer: Pointer): Promise<boolean> {
     const { op, release, gen, prev } = pointer
-    const env = {
-      OTA_OP: String(op),
-      OTA_RELEASE: release,
-      OTA_FROM_RELEASE: prev?.release ?? '',
-      OTA_STATE_DIR: this.#home.gens.path(prev?.gen ?? gen)
-    }
-    const failed = await runLocalHook(this.#options.local().hooks, when, env)
-    if (failed === null) return true
-    this.#options.log?.('hook-failed', { when, ...failed })
-    this.#options.failures?.record(hookFailure(release, when, failed))
-    return false
+    const state = this.#home.gens.path(prev?.gen ?? gen)
+    const change = { op, release, from: prev?.release ?? '', state }
+    return await runLocalHook(this.#options, when, change)
   }
 
   #expected(release: string): ReleaseFacts {

@@ -1,6 +1,5 @@
 import { join } from 'node:path'
 import { noop } from '../../../core/base/noop.ts'
-import type { Clock, Disk, Log } from '../../../core/base/ports.ts'
 import { SerialQueue } from '../../../core/base/queue.ts'
 import { sleep } from '../../../core/base/sleep.ts'
 import { MINUTE, SECOND } from '../../../core/base/units.ts'
@@ -15,20 +14,15 @@ import type { Hook } from '../../../core/records/ota-json/types.ts'
 import { readOtaJson } from '../spec/runspec.ts'
 import type { FailureRecorder } from '../diagnostics/failure-store.ts'
 import type { FileExecutor, ReleaseFacts } from './file-executor.ts'
-import type { Home } from '../home/home.ts'
 import { journalReasonOf } from '../diagnostics/journal-reason.ts'
 import type { RunnerSet } from '../runner/runner-set.ts'
-import { readInstallation } from '../spec/installation.ts'
+import { readInstallation, type HomeContext } from '../spec/installation.ts'
 import { describeExit } from '../../system/run-bounded.ts'
 import { attempt } from '../../../core/base/errors.ts'
 
 export type RunReleaseCommand = Extract<Command, { tag: 'release-command' }>
 
-export interface ReleaseCommandDeps {
-  readonly clock: Clock
-  readonly disk: Disk
-  readonly log: Log
-  readonly home: Home
+export interface ReleaseCommandDeps extends HomeContext {
   readonly files: Pick<FileExecutor, 'verifyInstalled' | 'reapplyConfig' | 'prepareToRun'>
   readonly failures: FailureRecorder
   readonly runners: RunnerSet

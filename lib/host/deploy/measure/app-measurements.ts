@@ -1,6 +1,5 @@
 import { isOtaError } from '../../../core/base/errors.ts'
 import { inBackground } from '../../../core/base/resource.ts'
-import type { Clock, Disk, Log } from '../../../core/base/ports.ts'
 import type {
   AppMeasurement,
   Measurements,
@@ -18,14 +17,13 @@ import { listPids, readStat, readStatus } from '../../system/proc.ts'
 import type { MetricListener } from '../supervisor/process-executor.ts'
 import { readOtaJson, readRunSpec } from '../spec/runspec.ts'
 import type { ExternalApp } from '../runner/runner.ts'
-import type { Home } from '../home/home.ts'
 import type { MetricScraper } from './metric-scraper.ts'
 import { withInheritedHeaders } from '../../../core/records/ota-json/probes.ts'
+import type { HomeContext } from '../spec/installation.ts'
 
 type Launcher = Pick<LauncherClient, 'view' | 'request'>
 
-interface MeasurementSources {
-  readonly home: Home
+interface MeasurementDeps extends HomeContext {
   readonly launcher: () => Launcher
   /** The leader of the process group to measure; by default the slot's own process. */
   readonly measuredPid?: (slot: 'a' | 'b', view: SlotView) => number | null
@@ -46,10 +44,7 @@ const unmeasuredApp = {
 
 /** Combines the launcher's request counts with resource usage and the app's own metrics. */
 export class AppMeasurements implements TrafficPort {
-  readonly #clock: Clock
-  readonly #disk: Disk
-  readonly #log: Log
-  readonly #sources: MeasurementSources
+  readonly #deps: MeasurementDeps
   /** Part of every series, because CPU and metric totals do not survive the daemon. */
   readonly #startedMs: number
   readonly #usage = new Map<'a' | 'b', { series: string; usage: ResourceUsage }>()
@@ -60,16 +55,13 @@ export class AppMeasurements implements TrafficPort {
   #externalCount = 0
   #isClosed = false
 
-  constructor(clock: Clock, disk: Disk, log: Log, sources: MeasurementSources) {
-    this.#clock = clock
-    this.#disk = disk
-    this.#log = log
-    this.#sources = sources
-    this.#startedMs = clock.wallMs()
+  constructor(deps: MeasurementDeps) {
+    this.#deps = deps
+    this.#startedMs = deps.clock.wallMs()
   }
 
   readonly addMetric: MetricListener = ({ release, name, value }) => {
-    this.#sources.onMetric?.({ release, name, value })
+    this.#deps.onMetric?.({ release, name, value })
     const totals = this.#metrics.get(release) ?? new Map<string, MetricTotals>()
     if (!totals.has(name) && totals.size >= namesMax) return
     const { count = 0, sum = 0, sumOfSquares = 0 } = totals.get(name) ?? {}
@@ -105,7 +97,7 @@ export class AppMeasurements implements TrafficPort {
   }
 
   async split(split: TrafficSplit | null): Promise<boolean> {
-    const reply = await unlessRefused(this.#sources.launcher().request('split', { split }))
+    const reply = await unlessRefused(this.#deps.launcher().request('split', { split }))
     return reply?.['applied'] === true
   }
 
@@ -127,19 +119,19 @@ export class AppMeasurements implements TrafficPort {
   }
 
   async #startScraper(slot: 'a' | 'b'): Promise<void> {
-    const { home } = this.#sources
+    const { disk, home } = this.#deps
     const { release = '', pid = null } = (await this.#view())?.slots[slot] ?? {}
     if (pid === null) return
     const endpoint = await this.#endpointOf(release)
     if (endpoint === null) return
-    const { listen } = await readRunSpec(this.#disk, home.runSpec(release))
+    const { listen } = await readRunSpec(disk, home.runSpec(release))
     const { MetricScraper, locateProcess } = await import('./metric-scraper.ts')
     if (this.#isClosed || this.#scrapers.get(slot)?.pid === pid) return
     this.#scrapers.get(slot)?.scraper.stop()
     const entry = listen.find(({ name }) => name === endpoint.listen)
     const locate = async () => locateProcess(await this.#view(), { slot, pid }, entry)
-    const options = { slot, endpoint, locate, onMetric: this.addMetric }
-    this.#scrapers.set(slot, { pid, scraper: new MetricScraper(this.#clock, this.#log, options) })
+    const options = { ...this.#deps, slot, endpoint, locate, onMetric: this.addMetric }
+    this.#scrapers.set(slot, { pid, scraper: new MetricScraper(options) })
   }
 
   async #scrapeExternal({ slot, release, addresses }: ExternalApp, signal: AbortSignal) {
@@ -149,30 +141,31 @@ export class AppMeasurements implements TrafficPort {
     const { MetricScraper } = await import('./metric-scraper.ts')
     if (signal.aborted) return
     const locate = async () => ({ release, address })
-    const options = { slot, endpoint, locate, onMetric: this.addMetric }
-    const scraper = new MetricScraper(this.#clock, this.#log, options)
+    const options = { ...this.#deps, slot, endpoint, locate, onMetric: this.addMetric }
+    const scraper = new MetricScraper(options)
     signal.addEventListener('abort', () => scraper.stop())
   }
 
   async #endpointOf(release: string): Promise<MetricsEndpoint | null> {
-    const { metrics, health } = await readOtaJson(this.#disk, this.#sources.home.tree(release))
+    const { disk, home } = this.#deps
+    const { metrics, health } = await readOtaJson(disk, home.tree(release))
     return metrics === undefined ? null : withInheritedHeaders(metrics, health.probe)
   }
 
   #onScrapeError(slot: 'a' | 'b', error: unknown): void {
-    if (isOtaError(error)) this.#log('metrics-not-read', { slot, message: error.message })
+    if (isOtaError(error)) this.#deps.log('metrics-not-read', { slot, message: error.message })
     else inBackground(error)
   }
 
   async #view(): Promise<LauncherView | null> {
-    return await unlessRefused(this.#sources.launcher().view())
+    return await unlessRefused(this.#deps.launcher().view())
   }
 
   /** Null if the launcher does not answer. Empty if the slot has changed since the view. */
   async #routes(slot: 'a' | 'b', generation: number | undefined): Promise<RouteTotals | null> {
     const routes: (readonly [string, RouteCounts])[] = []
     for (let after: number | null = 0; after !== null;) {
-      const reply = await unlessRefused(this.#sources.launcher().request('routes', { slot, after }))
+      const reply = await unlessRefused(this.#deps.launcher().request('routes', { slot, after }))
       if (reply === null) return null
       if (reply['generation'] !== generation) return {}
       // The launcher's responses are trusted.
@@ -189,14 +182,14 @@ export class AppMeasurements implements TrafficPort {
     const running = view.slots[slot]
     if (running === null) return null
     const { release } = running
-    const { measuredPid } = this.#sources
+    const { measuredPid } = this.#deps
     const pid = measuredPid === undefined ? running.pid : measuredPid(slot, running)
     const { generation, ...counts } = view.requests?.[slot] ?? oldLauncher
     const series = [this.#startedMs, slot, generation, release].join(':')
     const known = this.#usage.get(slot)
     const usage = known?.series === series ? known.usage : new ResourceUsage()
     this.#usage.set(slot, { series, usage })
-    const used = pid === null ? null : usage.read(pid, this.#clock.steadyMs())
+    const used = pid === null ? null : usage.read(pid, this.#deps.clock.steadyMs())
     return {
       slot,
       release,

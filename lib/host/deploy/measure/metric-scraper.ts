@@ -1,6 +1,5 @@
 import { get, type IncomingMessage } from 'node:http'
 import { connect } from 'node:net'
-import type { Clock, Log } from '../../../core/base/ports.ts'
 import { inBackground } from '../../../core/base/resource.ts'
 import type { MetricsEndpoint } from '../../../core/records/ota-json/types.ts'
 import {
@@ -18,6 +17,7 @@ import { toLoopback } from '../supervisor/app-process.ts'
 import type { MetricListener } from '../supervisor/process-executor.ts'
 import type { RunSpec } from '../spec/runspec-format.ts'
 import type { ProxyProtocol } from '../../../core/records/ota-json/probes.ts'
+import type { HomeContext } from '../spec/installation.ts'
 
 /** Where to scrape now. `shared`: an answer could be another version's. */
 export type ScrapeTarget =
@@ -30,7 +30,7 @@ export type ScrapeTarget =
   | 'shared'
   | 'gone'
 
-interface ScraperOptions {
+interface ScraperOptions extends Pick<HomeContext, 'clock' | 'log'> {
   readonly slot: 'a' | 'b'
   readonly endpoint: MetricsEndpoint
   readonly locate: () => Promise<ScrapeTarget>
@@ -39,17 +39,13 @@ interface ScraperOptions {
 
 /** Turns the Prometheus endpoint of one version into readings, until that is gone. */
 export class MetricScraper {
-  readonly #clock: Clock
-  readonly #log: Log
   readonly #options: ScraperOptions
   readonly #previous = new Map<string, Scraped>()
   #problem: string | null = null
   #cancel: () => void = () => undefined
   #isStopped = false
 
-  constructor(clock: Clock, log: Log, options: ScraperOptions) {
-    this.#clock = clock
-    this.#log = log
+  constructor(options: ScraperOptions) {
     this.#options = options
     this.#schedule()
   }
@@ -61,13 +57,14 @@ export class MetricScraper {
 
   #schedule(): void {
     if (this.#isStopped) return
-    this.#cancel = this.#clock.after(this.#options.endpoint.intervalMs, () => {
+    const { clock, endpoint } = this.#options
+    this.#cancel = clock.after(endpoint.intervalMs, () => {
       this.#poll().then(() => this.#schedule(), inBackground)
     })
   }
 
   async #poll(): Promise<void> {
-    const { slot, endpoint, locate } = this.#options
+    const { log, slot, endpoint, locate } = this.#options
     const target = await locate()
     if (target === 'gone') this.stop()
     if (target === 'shared') this.#previous.clear()
@@ -79,7 +76,7 @@ export class MetricScraper {
       (error: Error) => error.message
     )
     if (problem !== null && problem !== this.#problem && !this.#isStopped) {
-      this.#log('metrics-not-read', { slot, message: `GET ${address}${endpoint.path}: ${problem}` })
+      log('metrics-not-read', { slot, message: `GET ${address}${endpoint.path}: ${problem}` })
     }
     this.#problem = problem
   }
@@ -91,7 +88,7 @@ export class MetricScraper {
     const missing: string[] = []
     for (const metric of this.#options.endpoint.read) {
       const { name } = metric
-      const scraped = scrape(lines, metric, this.#clock.steadyMs())
+      const scraped = scrape(lines, metric, this.#options.clock.steadyMs())
       const value = readingOf(metric, scraped, this.#previous.get(name))
       if (value !== null) this.#options.onMetric({ release, name, value })
       if (isPresent(scraped)) this.#previous.set(name, scraped)

@@ -1,22 +1,17 @@
 import { join } from 'node:path'
 import { isOtaError } from '../../../core/base/errors.ts'
 import { noop } from '../../../core/base/noop.ts'
-import type { Clock, Disk, Log } from '../../../core/base/ports.ts'
 import { inBackground } from '../../../core/base/resource.ts'
 import { sleep } from '../../../core/base/sleep.ts'
 import { MINUTE } from '../../../core/base/units.ts'
 import { backoffMs } from '../../../core/cutover/restart-backoff.ts'
 import type { InstalledFiles } from './installed-files.ts'
-import type { Home } from '../home/home.ts'
+import type { HomeContext } from '../spec/installation.ts'
 
 /** Puts a verified copy of a release's tree at `into`. */
 export type TreeSource = (release: string, into: string, signal: AbortSignal) => Promise<void>
 
-interface TreeRepairDeps {
-  readonly clock: Clock
-  readonly disk: Disk
-  readonly log: Log
-  readonly home: Home
+interface TreeRepairDeps extends HomeContext {
   readonly files: InstalledFiles
   readonly source: TreeSource
   /** Whether the release is still installed, kept for a rollback or being installed. */

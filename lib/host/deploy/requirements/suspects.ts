@@ -9,15 +9,10 @@ import { findErrorHint, type ErrorHint } from './error-hints.ts'
 import { type Requirement, type RequirementOf } from './requirement.ts'
 import type { Installation } from '../spec/installation.ts'
 import { isWithin } from '../../../core/records/build-recipe.ts'
+import type { Failure } from '../diagnostics/failure-store.ts'
 
 /** The parts of a recorded failure that can point to its cause. */
-export interface Symptoms {
-  readonly message: string
-  readonly output: string
-  readonly probe: string | null
-  readonly exitCode: number | null
-  readonly errno: string | null
-}
+export type Symptoms = Pick<Failure, 'message' | 'output' | 'probe' | 'exitCode' | 'errno'>
 
 /** What failed: the live release, its shadow, or one of its state hooks. */
 export type FailedStage = 'app' | 'shadow' | 'migrate' | 'check'

@@ -1,5 +1,4 @@
 /** The interface between the deployer and each kind of release. See ../README.md. */
-import type { Clock, Log } from '../../../core/base/ports.ts'
 import type { Command } from '../../../core/cutover/commands.ts'
 import type { Event } from '../../../core/cutover/events.ts'
 import type { Reason } from '../../../core/cutover/failure-reasons.ts'
@@ -14,7 +13,7 @@ import type { Finding } from '../diagnostics/finding.ts'
 import type { HostFault, Requirement } from '../requirements/requirement.ts'
 import type { FailedStage, Symptoms } from '../requirements/suspects.ts'
 import type { ShadowSandbox } from '../shadow/options.ts'
-import type { Installation, Site } from '../spec/installation.ts'
+import type { Installation, Site, HomeContext } from '../spec/installation.ts'
 import type { RunSpec } from '../spec/runspec-format.ts'
 import type { Candidate, LocalApp } from '../spec/runspec.ts'
 import type { HookSandbox } from '../state/jailed-hook.ts'
@@ -112,9 +111,7 @@ export interface Program extends ShadowSandbox, HookSandbox {
 }
 
 /** What a deployer provides to a runner's service. */
-export interface RunnerContext extends Site {
-  readonly clock: Clock
-  readonly log: Log
+export interface RunnerContext extends HomeContext {
   readonly failures: FailureRecorder
   readonly emit: (event: Event) => void
   /** Runs a task in order with the cutover's commands. */

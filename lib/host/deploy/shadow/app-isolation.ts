@@ -5,6 +5,7 @@ import { startProcess, type Started, type StartOptions } from '../../launcher/st
 import { runBounded, type CommandResult, type RunBounds } from '../../system/run-bounded.ts'
 import type { ShadowJob } from './messages.ts'
 import { behindWrappers, type Command } from '../../sandbox/privileges/app-environment.ts'
+import { unlessUnreadable } from '../../system/files.ts'
 
 export interface AppIsolation {
   /** The program's name if it is missing, as an operator's command may be; otherwise null. */
@@ -48,10 +49,5 @@ function confine({ argv, env }: Command, { nofile }: ShadowJob['limits']): Comma
 }
 
 function isProgram(path: string): boolean {
-  try {
-    accessSync(path, constants.X_OK)
-    return true
-  } catch {
-    return false
-  }
+  return unlessUnreadable(() => accessSync(path, constants.X_OK)) !== null
 }

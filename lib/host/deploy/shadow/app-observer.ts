@@ -1,5 +1,6 @@
 import type { ChildProcess } from 'node:child_process'
-import type { Socket } from 'node:net'
+import { Socket } from 'node:net'
+import { createInterface } from 'node:readline'
 import { SECOND } from '../../../core/base/units.ts'
 import type { ProcessExit } from '../../system/run-bounded.ts'
 import { openOutputPipes, type OutputPipes } from '../../system/output-pipes.ts'
@@ -18,6 +19,8 @@ import {
   readStatus,
   readWrittenBytes
 } from '../../system/proc.ts'
+import { splitAddress } from '../../launcher/listening-sockets.ts'
+import type { Destination } from '../../sandbox/egress/destination.ts'
 import { probeEnvironment } from '../spec/environment.ts'
 import {
   commandFailure,
@@ -38,8 +41,6 @@ import {
   type ObserverMessage,
   type Meters
 } from './messages.ts'
-import { splitAddress } from '../../launcher/listening-sockets.ts'
-import type { Destination } from '../../sandbox/egress/destination.ts'
 
 const pollMs = 100
 const meterMs = 500
@@ -53,7 +54,7 @@ const failed = (reason: ObserverReason, why: string): Outcome => ({ answer: 'fai
 const unavailable = (why: string): Outcome => ({ answer: 'unavailable', reason: null, why })
 
 /** Runs inside the jail: starts the app, observes it for the window and reports the result. */
-export class AppObserver {
+class AppObserver {
   readonly #job: ShadowJob
   readonly #app: AppIsolation
   readonly #send: (message: ObserverMessage) => void
@@ -427,4 +428,24 @@ class ServiceWait {
     const limitMs = this.#isRetrying ? patienceMs.retrying : patienceMs.silent
     return this.#firstMs !== null && nowMs - this.#firstMs >= limitMs
   }
+}
+
+/** Reads a job from descriptor 4 and reports there, ending with the result. Then exits. */
+// oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- each runner extends the job
+export function serveObserver<Job extends ShadowJob>(isolate: (job: Job) => AppIsolation): void {
+  const channel = new Socket({ fd: 4 })
+  const send = (message: ObserverMessage): void => void channel.write(encode(message))
+  channel.on('error', () => process.exit(1))
+  createInterface({ input: channel }).once('line', (line) => {
+    // Written by the daemon that started this process.
+    const job = JSON.parse(line) as Job
+    send({ tag: 'up' })
+    void new AppObserver(job, isolate(job), send).run().then((end) => {
+      channel.end(encode({ tag: 'end', end }), () => process.exit(0))
+    })
+  })
+}
+
+function encode(message: ObserverMessage): string {
+  return `${JSON.stringify(message)}\n`
 }

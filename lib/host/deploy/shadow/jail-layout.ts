@@ -13,7 +13,6 @@ import type { Decoy, EgressMonitorOptions } from '../../sandbox/egress/monitor.t
 import { readProc } from '../../system/proc.ts'
 import type { Installation } from '../spec/installation.ts'
 import type { ShadowJob } from './messages.ts'
-import type { RunSpec } from '../spec/runspec-format.ts'
 import type { Owner } from '../home/walk.ts'
 import { expandEnv } from '../../launcher/ports.ts'
 import { isWithin } from '../../../core/records/build-recipe.ts'
@@ -42,12 +41,7 @@ export type StateMount =
 
 export interface Staging {
   readonly app: Installation
-  readonly spec: RunSpec
-  readonly gen: string
-  readonly tree: string
   readonly config: string | null
-  /** The parameters file; null if the release has none. */
-  readonly params: string | null
   readonly state: StateMount
   /** The folder that stands in for `persist/`, if the release has persistent paths. */
   readonly persist?: string | null
@@ -68,7 +62,7 @@ export interface Staged {
 
 /** Creates the needed files in `scratch` and describes the jail. */
 export async function stageShadow(staging: Staging, system: SystemMounts): Promise<Staged> {
-  const { scratch, state, decoy, config, params, watch, persist = null } = staging
+  const { app, scratch, state, decoy, config, watch, persist = null } = staging
   await fs.mkdir(scratch, { recursive: true, mode: 0o700 })
   const node = await nodeMounts()
   const decoys = watch === null ? [] : decoysFor(staging, system)
@@ -81,9 +75,9 @@ export async function stageShadow(staging: Staging, system: SystemMounts): Promi
     ...(decoy === null ? [] : [decoy])
   ]
   const mounted = [
-    { path: staging.tree, at: jailPaths.tree },
+    { path: app.paths.tree, at: jailPaths.tree },
     ...(config === null ? [] : [{ path: config, at: jailPaths.config }]),
-    ...(params === null ? [] : [{ path: params, at: jailPaths.params }]),
+    ...(app.spec.params ? [{ path: app.paths.params, at: jailPaths.params }] : []),
     ...(state.tag === 'live' ? [{ path: state.path, at: jailPaths.state }] : [])
   ]
   const job = {
@@ -110,11 +104,11 @@ export async function stageShadow(staging: Staging, system: SystemMounts): Promi
 }
 
 function processJob(staging: Staging, path: string, decoys: readonly Decoy[]): ShadowJob {
-  const { spec, state } = staging
+  const { spec } = staging.app
   const fill = pathExpander(jailPaths)
   const env = environment(jailPaths, spec)
   const readOnly: Readonly<Record<string, string>> =
-    state.tag === 'live' ? { OTA_STATE_RO: '1' } : {}
+    staging.state.tag === 'live' ? { OTA_STATE_RO: '1' } : {}
   const command = {
     argv: spec.argv.map(fill),
     env: { ...env, PATH: path, ...expandEnv(spec.env, fill), ...readOnly },
@@ -129,7 +123,7 @@ interface ShadowCommand extends Pick<ShadowJob, 'argv' | 'env' | 'cwd'> {
 }
 
 export function observerJob(
-  { spec, gen, watch, isOptional = false }: Staging,
+  { app: { spec, gen }, watch, isOptional = false }: Staging,
   { argv, env, cwd, fill }: ShadowCommand,
   decoys: readonly Decoy[]
 ): ShadowJob {

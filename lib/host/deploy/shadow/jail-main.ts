@@ -1,5 +1,5 @@
 /** Entry point of a shadow's jail. Everything in the jail exits with it. */
 import { processIsolation } from './app-isolation.ts'
-import { serveObserver } from './serve-observer.ts'
+import { serveObserver } from './app-observer.ts'
 
 serveObserver(processIsolation)

@@ -1,13 +1,12 @@
 import type { Event } from '../../../core/cutover/events.ts'
 import type { Reason } from '../../../core/cutover/failure-reasons.ts'
 import type { FailureRecorder } from '../diagnostics/failure-store.ts'
-import type { Home } from '../home/home.ts'
 import type { Jail, JailLookup } from '../../sandbox/jail/jail.ts'
 import type { CommandResult } from '../../system/run-bounded.ts'
 import type { Argv } from '../../../core/records/ota-json/types.ts'
 import type { Freezer } from '../snapshot/take-snapshot.ts'
 import type { Migrator } from '../state/migrator.ts'
-import type { Installation } from '../spec/installation.ts'
+import type { Installation, HomeContext } from '../spec/installation.ts'
 import type { RunSpec } from '../spec/runspec-format.ts'
 import type { Staging } from './jail-layout.ts'
 import type { JailRunResult, ShadowRunOptions } from './jail-run.ts'
@@ -33,8 +32,7 @@ export interface ShadowSandbox {
   readonly hiddenDependency?: (app: Installation, end: JailRunResult) => Promise<string | null>
 }
 
-export interface RehearsalOptions {
-  readonly home: Home
+export interface RehearsalOptions extends HomeContext {
   /** Undefined for a release that has no program. */
   readonly sandboxOf: (spec: RunSpec) => ShadowSandbox | undefined
   readonly failures?: FailureRecorder

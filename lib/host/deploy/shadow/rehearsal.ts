@@ -1,5 +1,4 @@
 import { join } from 'node:path'
-import type { Clock, Disk, Log } from '../../../core/base/ports.ts'
 import { SerialQueue } from '../../../core/base/queue.ts'
 import type { Command } from '../../../core/cutover/commands.ts'
 import type { Event } from '../../../core/cutover/events.ts'
@@ -36,19 +35,13 @@ interface RunningShadow {
  * runs the shadow. Every command can be repeated, and `end-shadow` cleans up.
  */
 export class Rehearsal {
-  readonly #clock: Clock
-  readonly #disk: Disk
-  readonly #log: Log
-  readonly #options: RehearsalOptions
+  readonly #deps: RehearsalOptions
   #snapshotState: (PreparedState & { readonly op: number }) | null = null
   #shadowing: RunningShadow | null = null
   readonly #queue = new SerialQueue()
 
-  constructor(clock: Clock, disk: Disk, log: Log, options: RehearsalOptions) {
-    this.#clock = clock
-    this.#disk = disk
-    this.#log = log
-    this.#options = options
+  constructor(deps: RehearsalOptions) {
+    this.#deps = deps
   }
 
   /**
@@ -87,8 +80,8 @@ export class Rehearsal {
       const reason = journalReasonOf(error)
       if (reason === null || command.tag === 'end-shadow') throw error
       const message = error instanceof Error ? error.message : reason
-      this.#options.failures?.record({ release: command.release, source: 'shadow', message })
-      this.#log('rehearsal-failed', { op: command.op, what: command.tag, reason })
+      this.#deps.failures?.record({ release: command.release, source: 'shadow', message })
+      this.#deps.log('rehearsal-failed', { op: command.op, what: command.tag, reason })
       return { tag: 'failed', op: command.op, reason }
     }
   }
@@ -96,8 +89,8 @@ export class Rehearsal {
   async #drop(op: number | null): Promise<void> {
     await this.#stop(op)
     if (op === null || this.#snapshotState?.op === op) this.#snapshotState = null
-    const { home } = this.#options
-    await this.#disk.remove(op === null ? join(home.path, 'snapshots') : home.snapshots(op))
+    const { disk, home } = this.#deps
+    await disk.remove(op === null ? join(home.path, 'snapshots') : home.snapshots(op))
   }
 
   async #stop(op: number | null): Promise<void> {
@@ -111,21 +104,15 @@ export class Rehearsal {
     if (this.#snapshotState?.op === op) return { tag: 'snapshot-taken', op }
     // Remove the leftovers of other ops.
     await this.#drop(null)
-    const { home, sandboxOf, app } = this.#options
-    const folder = home.snapshots(op)
-    await this.#disk.makeFolder(folder, 0o700)
-    const prepared = await prepareShadowState(
-      { clock: this.#clock, disk: this.#disk, home, sandboxOf, app: app() },
-      { release, from, folder, jail: this.#options.jail }
-    )
+    const prepared = await prepareShadowState(this.#deps, { op, release, from })
     if (prepared.tag === 'unavailable') {
-      this.#log('snapshot-unavailable', { op, why: prepared.why })
+      this.#deps.log('snapshot-unavailable', { op, why: prepared.why })
       await this.#drop(op)
       await this.#saveSkipped({ op, release }, prepared.why)
       return { tag: 'unavailable', op, what: 'snapshot' }
     }
     const { how, consistency, bytes, ms } = prepared.facts
-    this.#log('snapshot', { op, how, consistency: consistency ?? 'none', bytes, ms })
+    this.#deps.log('snapshot', { op, how, consistency: consistency ?? 'none', bytes, ms })
     this.#snapshotState = { ...prepared, op }
     return { tag: 'snapshot-taken', op }
   }
@@ -136,9 +123,9 @@ export class Rehearsal {
     const { copy } = prepared
     // State that is not copied is not migrated.
     if (from === null || copy === null) return { tag: 'rehearsed', op }
-    const event = await this.#options.state.rehearse(op, release, from, copy)
-    const migrated = this.#options.home.rehearsed(op)
-    if ((await this.#disk.stat(migrated))?.type === 'folder') {
+    const event = await this.#deps.state.rehearse(op, release, from, copy)
+    const migrated = this.#deps.home.rehearsed(op)
+    if ((await this.#deps.disk.stat(migrated))?.type === 'folder') {
       this.#snapshotState = { ...prepared, state: { tag: 'folder', path: migrated } }
     }
     return event
@@ -165,11 +152,10 @@ export class Rehearsal {
 
   async #runShadow(command: CommandOf<'shadow'>, signal: AbortSignal): Promise<Event | null> {
     const { op, release } = command
-    const failure = await this.#options.verify(release)
+    const failure = await this.#deps.verify(release)
     if (failure !== null) return { tag: 'failed', op, reason: failure }
-    const deps = { ...this.#options, clock: this.#clock, disk: this.#disk, log: this.#log }
     const prepared = this.#stateFor(op)
-    const result = await new ShadowRunner(deps, command, signal).evaluate(prepared)
+    const result = await new ShadowRunner(this.#deps, command, signal).evaluate(prepared)
     if (signal.aborted) return null
     await this.#saveReport(command, result)
     return resultEvent(op, result.verdict, result.end.readyMs)
@@ -178,7 +164,7 @@ export class Rehearsal {
   /** Records why no shadow ran. A full disk is a likely cause, so the write may fail too. */
   async #saveSkipped(subject: Pick<ShadowReport, 'op' | 'release'>, why: string): Promise<void> {
     await orNull(async () => {
-      const spec = await readRunSpec(this.#disk, this.#options.home.runSpec(subject.release))
+      const spec = await readRunSpec(this.#deps.disk, this.#deps.home.runSpec(subject.release))
       const end = skippedShadow(why)
       const verdict = evaluateShadow(end, { ...spec, shadow: spec.shadow.policy, before: [] })
       await this.#saveReport(subject, { end, verdict, prepared: null })
@@ -194,20 +180,20 @@ export class Rehearsal {
     { op, release }: Pick<ShadowReport, 'op' | 'release'>,
     { end, verdict, prepared }: ShadowResult
   ): Promise<void> {
+    const { clock, disk, log, home, failures } = this.#deps
     const { meters, readyMs, selfCheck, written, seen, output } = end
     const facts = { meters, readyMs, selfCheck, written, seen, output, probe: end.probe ?? null }
-    const header = { v: 1, release, op, atMs: this.#clock.wallMs() } as const
+    const header = { v: 1, release, op, atMs: clock.wallMs() } as const
     const { egress: phoneHome, shadow, inconclusive, why } = verdict
     const state = prepared?.facts ?? null
     const report: ShadowReport = { ...header, ...verdict, phoneHome, ...facts, state }
-    if (written.length > 0) this.#log('shadow-write', { op, release, paths: written.join(' ') })
-    this.#log('shadowed', { op, release, shadow, phoneHome, inconclusive, why: why.join('; ') })
+    if (written.length > 0) log('shadow-write', { op, release, paths: written.join(' ') })
+    log('shadowed', { op, release, shadow, phoneHome, inconclusive, why: why.join('; ') })
     if (verdict.reason !== null) {
-      this.#options.failures?.record({ ...end, release, source: 'shadow', message: why.join('; ') })
+      failures?.record({ ...end, release, source: 'shadow', message: why.join('; ') })
     }
-    const home = this.#options.home.path
-    await saveShadowReport(this.#disk, home, report)
-    await pruneShadowReports(this.#disk, home, await this.#disk.list(join(home, 'versions')))
+    await saveShadowReport(disk, home.path, report)
+    await pruneShadowReports(disk, home.path, await disk.list(join(home.path, 'versions')))
   }
 }
 

@@ -1,8 +1,7 @@
 import * as fs from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
-import { isOtaError } from '../../../core/base/errors.ts'
-import type { Clock, Disk, Log } from '../../../core/base/ports.ts'
+import { isOtaError, attempt } from '../../../core/base/errors.ts'
 import type { Command } from '../../../core/cutover/commands.ts'
 import { lacksMemory } from '../requirements/memory-check.ts'
 import { readOtaJson, readRunSpec } from '../spec/runspec.ts'
@@ -26,19 +25,14 @@ export interface ShadowResult {
 }
 
 type ShadowCommand = Extract<Command, { tag: 'shadow' }>
-type RunnerDeps = RehearsalOptions & {
-  readonly clock: Clock
-  readonly disk: Disk
-  readonly log: Log
-}
 
 /** Runs a release in the jail and, if it fails there, the running version as a baseline. */
 export class ShadowRunner {
-  readonly #deps: RunnerDeps
+  readonly #deps: RehearsalOptions
   readonly #command: ShadowCommand
   readonly #signal: AbortSignal
 
-  constructor(deps: RunnerDeps, command: ShadowCommand, signal: AbortSignal) {
+  constructor(deps: RehearsalOptions, command: ShadowCommand, signal: AbortSignal) {
     this.#deps = deps
     this.#command = command
     this.#signal = signal
@@ -110,28 +104,21 @@ export class ShadowRunner {
   async #baseline(release: string, windowMs: number, writable: boolean): Promise<JailRunResult> {
     const { disk, home, log } = this.#deps
     log('shadow-baseline', { op: this.#command.op, release })
-    try {
+    const end = await attempt(async () => {
       const spec = await readRunSpec(disk, home.runSpec(release))
       const state = await this.#freshState(release, writable)
       return await this.#run({ ...spec, shadow: { ...spec.shadow, windowMs } }, state, 'baseline')
-    } catch (error) {
-      if (!isOtaError(error)) throw error
-      return skippedShadow(error.message)
-    }
+    })
+    return isOtaError(end) ? skippedShadow(end.message) : end
   }
 
   /** Replaces all copies of this operation, so that a second run needs no more disk space. */
   async #freshState(release: string, writable: boolean): Promise<PreparedState | null> {
     if (this.#signal.aborted) return null
-    const { clock, disk, home, app, jail, sandboxOf } = this.#deps
+    const { disk, home } = this.#deps
     const { op, from } = this.#command
-    const folder = home.snapshots(op)
-    await disk.remove(folder)
-    await disk.makeFolder(folder, 0o700)
-    const prepared = await prepareShadowState(
-      { clock, disk, home, sandboxOf, app: app() },
-      { release, from, folder, jail, writable }
-    )
+    await disk.remove(home.snapshots(op))
+    const prepared = await prepareShadowState(this.#deps, { op, release, from, writable })
     return prepared.tag === 'shown' ? prepared : null
   }
 
@@ -158,11 +145,7 @@ export class ShadowRunner {
     }
     const staging: Staging = {
       app: installationOf(this.#deps, spec, gen),
-      spec,
-      gen,
-      tree: places.tree,
       config: await this.#config(places.config, folder, found.jail.path),
-      params: spec.params ? places.params : null,
       state: prepared.state,
       persist: await this.#persist(places.tree, folder),
       decoy,

@@ -1,21 +1,19 @@
 import * as fs from 'node:fs/promises'
 import { join } from 'node:path'
-import type { Clock, Disk } from '../../../core/base/ports.ts'
 import { MIB } from '../../../core/base/units.ts'
-import type { OtaJson } from '../../../core/records/ota-json/types.ts'
 import type { Pair } from '../../../core/records/current-pointer.ts'
 import { readOtaJson } from '../spec/runspec.ts'
 import { onDisk } from '../../system/system-errors.ts'
-import type { AppPaths, Home } from '../home/home.ts'
+import type { AppPaths } from '../home/home.ts'
 import type { CommandResult } from '../../system/run-bounded.ts'
 import { readInstallation } from '../spec/installation.ts'
 import type { RehearsalOptions, SnapshotHookJob } from './options.ts'
-import type { Jail, JailLookup } from '../../sandbox/jail/jail.ts'
+import type { Jail } from '../../sandbox/jail/jail.ts'
 import { nodeMounts } from '../../sandbox/jail/node-mounts.ts'
 import { runJailSession } from '../../sandbox/jail/session.ts'
 import { planCopy } from '../snapshot/copy-plan.ts'
-import { chownCopyForJail } from '../snapshot/jail-owner.ts'
-import { takeSnapshot, type Freezer, type Snapshot } from '../snapshot/take-snapshot.ts'
+import { chownCopyForJail } from '../snapshot/copy-state.ts'
+import { takeSnapshot, type Snapshot } from '../snapshot/take-snapshot.ts'
 import { interpretHookExit } from '../state/hook-verdict.ts'
 import type { ShadowStateInfo } from './report.ts'
 import type { StateMount } from './jail-layout.ts'
@@ -32,42 +30,40 @@ type StateResult =
   | ({ readonly tag: 'shown' } & PreparedState)
   | { readonly tag: 'unavailable'; readonly why: string }
 
-export interface ShadowStateDeps extends Pick<RehearsalOptions, 'sandboxOf'> {
-  readonly clock: Clock
-  readonly disk: Disk
-  readonly home: Home
-  /** Null: the app does not run. */
-  readonly app: Freezer | null
-}
-
-export interface ShadowStateRequest {
+interface ShadowStateRequest {
+  readonly op: number
   readonly release: string
   readonly from: Pair | null
-  /** The op's private folder. */
-  readonly folder: string
   /** Copy append-only state too, instead of mounting it read-only. */
   readonly writable?: boolean
-  readonly jail: () => Promise<JailLookup>
 }
 
 const hookMs = 600_000
 
 /** Prepares the state according to its class, or explains why that is impossible. */
 export async function prepareShadowState(
-  deps: ShadowStateDeps,
+  deps: RehearsalOptions,
   request: ShadowStateRequest
 ): Promise<StateResult> {
   const { disk, home } = deps
-  const { from, release } = request
+  const { op, from, release } = request
+  const folder = home.snapshots(op)
+  await disk.makeFolder(folder, 0o700)
+  const app = deps.app()
   const after = await readOtaJson(disk, home.tree(release))
-  if (from === null || after.state.class === 'none') return await emptyState(request.folder)
+  if (from === null || after.state.class === 'none') return await emptyState(folder)
   const live = home.places(from.release, from.gen).state
   const { spec } = await readInstallation(deps, { release, gen: from.gen })
   const needsCopy = deps.sandboxOf(spec)?.needsCopy === true
   const isLive = after.state.class === 'append-only' && request.writable !== true && !needsCopy
   if (isLive) return await mountLive(live)
-  const before = await readOtaJson(disk, home.tree(from.release))
-  const found = await snapshot(deps, request, { live, before, needsCopy })
+  // The running version defines how its state is copied.
+  const asked = (await readOtaJson(disk, home.tree(from.release))).state.snapshot
+  const into = join(folder, 'copy')
+  const methods = needsCopy && ({ methods: ['reflink', 'copy'] } as const)
+  const found = await (typeof asked === 'string'
+    ? takeSnapshot(deps.clock, live, into, { asked, ...methods, app })
+    : snapshotWithHook(deps, from, asked, join(into, 'state')))
   if (found.tag === 'unavailable') return found
   const { copy, consistency, ms } = found
   const { how, bytes, excluded, path, layer } = copy
@@ -104,40 +100,17 @@ async function emptyState(folder: string): Promise<StateResult> {
   return { tag: 'shown', state: { tag: 'folder', path }, copy: null, facts }
 }
 
-interface SnapshotSource {
-  readonly live: string
-  /** The running version, which defines how its state is copied. */
-  readonly before: OtaJson
-  readonly needsCopy: boolean
-}
-
-async function snapshot(
-  deps: ShadowStateDeps,
-  request: ShadowStateRequest,
-  source: SnapshotSource
-): Promise<Snapshot> {
-  const { clock, app } = deps
-  const { live, before, needsCopy } = source
-  const into = join(request.folder, 'copy')
-  const mode = before.state.snapshot
-  if (typeof mode !== 'string') return await snapshotWithHook(deps, request, source)
-  return await takeSnapshot(clock, live, into, {
-    asked: mode,
-    ...(needsCopy && { methods: ['reflink', 'copy'] }),
-    app
-  })
-}
-
 /**
  * Runs the running version's `state.snapshot` hook in a jail. It reads `OTA_STATE_DIR` and writes a
  * copy to `OTA_STATE_COPY`.
  */
 async function snapshotWithHook(
-  deps: ShadowStateDeps,
-  { from, folder, jail }: ShadowStateRequest,
-  { before }: SnapshotSource
+  deps: RehearsalOptions,
+  from: Pair,
+  run: SnapshotHookJob['run'],
+  path: string
 ): Promise<Snapshot> {
-  const { clock } = deps
+  const { clock, jail } = deps
   const start = clock.steadyMs()
   const done = (): { consistency: 'crash'; ms: number } => ({
     consistency: 'crash',
@@ -145,10 +118,7 @@ async function snapshotWithHook(
   })
   const unavailable = (why: string): Snapshot => ({ tag: 'unavailable', why, ...done() })
   const found = await jail()
-  const run = before.state.snapshot
   if (found.tag === 'none') return unavailable(`there is no jail for the hook: ${found.why}`)
-  if (typeof run === 'string' || from === null) return unavailable('there is no hook')
-  const path = join(folder, 'copy', 'state')
   await onDisk('make folder', path, async () => await fs.mkdir(path, { recursive: true }))
   const app = await readInstallation(deps, from)
   const hook = { run, into: path, timeMs: hookMs }

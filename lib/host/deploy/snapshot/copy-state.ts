@@ -6,10 +6,11 @@ import { isOtaError, OtaError } from '../../../core/base/errors.ts'
 import { formatSize } from '../../../core/base/units.ts'
 import { onDisk } from '../../system/system-errors.ts'
 import { jailUser } from '../../sandbox/jail/job.ts'
-import { walkState, type StateEntry } from '../home/walk.ts'
+import { unlessGone, freeDiskBytes } from '../../system/files.ts'
+import { walkState, isInAny, type StateEntry } from '../home/walk.ts'
+import type { Home } from '../home/home.ts'
 import { canOverlay, canReflink } from './filesystem-support.ts'
 import { isExcluded, planCopy, type CopyPlan } from './copy-plan.ts'
-import { unlessGone } from '../../system/files.ts'
 
 /** In the order in which they are tried. */
 const copyMethods = ['reflink', 'overlay', 'copy'] as const
@@ -30,12 +31,8 @@ export interface CopyOptions {
 }
 
 /** A writable copy that never affects its source. */
-export type StateCopy = {
+export interface StateCopy extends Omit<CopyPlan, 'fault'> {
   readonly how: CopyMethod
-  readonly bytes: number
-  readonly files: number
-  /** Corestore folders that were left out. */
-  readonly excluded: readonly string[]
   /** The folder with the copy; for `overlay` the source itself, which must only be read. */
   readonly path: string
   /** For `overlay`: what the jail needs to mount it. */
@@ -117,11 +114,10 @@ async function findObstacle(
       if (plan.bytes > (options.maxBytes ?? Infinity)) {
         return `it has ${plan.bytes} bytes, at most ${options.maxBytes} are copied`
       }
-      const { bavail, bsize } = await fs.statfs(into)
+      const have = await freeDiskBytes(into)
       const need = Math.ceil(plan.bytes * spaceFactor)
-      if (bavail * bsize >= need) return null
-      const have = formatSize(bavail * bsize)
-      return `it needs ${formatSize(need)} of free disk, "${into}" has ${have}`
+      if (have >= need) return null
+      return `it needs ${formatSize(need)} of free disk, "${into}" has ${formatSize(have)}`
     }
     default:
       return 'unknown copy method'
@@ -185,4 +181,12 @@ async function remove(folder: string): Promise<void> {
 
 export function unavailable(why: string): CopyResult {
   return { tag: 'unavailable', why }
+}
+
+/** Gives a private copy of the state to the jail user. A runner's own folders keep their owners. */
+export async function chownCopyForJail(copy: string, { runnerFolders }: Home): Promise<void> {
+  const id = Number(jailUser)
+  await walkState(copy, async ({ path }) => {
+    if (!isInAny(runnerFolders, path)) await fs.lchown(join(copy, path), id, id)
+  })
 }

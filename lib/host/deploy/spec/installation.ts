@@ -1,4 +1,4 @@
-import type { Disk } from '../../../core/base/ports.ts'
+import type { Disk, Clock, Log } from '../../../core/base/ports.ts'
 import type { Pair } from '../../../core/records/current-pointer.ts'
 import type { AppPaths, Home } from '../home/home.ts'
 import type { RunSpec } from './runspec-format.ts'
@@ -8,6 +8,12 @@ import { readRunSpec } from './runspec.ts'
 export interface Site {
   readonly disk: Disk
   readonly home: Home
+}
+
+/** What the components of a running deployer share. */
+export interface HomeContext extends Site {
+  readonly clock: Clock
+  readonly log: Log
 }
 
 /** A release as it is installed on this node. */

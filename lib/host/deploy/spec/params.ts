@@ -1,6 +1,6 @@
 /** Resolves, writes and compares the parameters of installed releases. */
 import { join } from 'node:path'
-import { isOtaError, OtaError } from '../../../core/base/errors.ts'
+import { isOtaError, OtaError, attempt } from '../../../core/base/errors.ts'
 import type { Disk } from '../../../core/base/ports.ts'
 import { manifestsEqualExcept } from '../../../core/artifact/manifest.ts'
 import { scanTree } from '../../../core/artifact/scan.ts'
@@ -14,7 +14,7 @@ import {
 } from '../../../core/records/ota-json/params.ts'
 import type { OtaJson, ParamValues, Restart } from '../../../core/records/ota-json/types.ts'
 import type { Home } from '../home/home.ts'
-import { readOtaJson } from './runspec.ts'
+import { readOtaJson, readSignedFile } from './runspec.ts'
 
 const paramsMode = 0o444
 
@@ -34,10 +34,14 @@ export async function resolveParams(
   home: Home,
   { release, ota, from }: Incoming
 ): Promise<ParamValues> {
-  const own = await ownParams(disk, home.tree(release))
-  return own === null
-    ? await inheritedParams(disk, home, { ota, from })
-    : decodeParams(own, ota.params)
+  const own = await readSignedFile(disk, join(home.tree(release), 'params.json'))
+  if (own !== null) return decodeParams(own, ota.params)
+  const stored = from === null ? null : await disk.read(home.params(from))
+  const inherited = attempt(() => keepParams(stored, ota.params), 'BAD_TREE')
+  if (!isOtaError(inherited)) return inherited
+  throw new OtaError('NOT_ELIGIBLE', `parameters in force do not fit: ${inherited.message}`, {
+    hint: 'publish a release that sets them in its params.json'
+  })
 }
 
 /** Writes the file that the app reads its parameters from. Throws like `resolveParams`. */
@@ -87,26 +91,4 @@ export async function isSameCode(disk: Disk, home: Home, { from, to }: Change): 
   if (!sameProgram(await readOtaJson(disk, oldTree), await readOtaJson(disk, newTree))) return false
   const trees = [await scanTree(disk, oldTree), await scanTree(disk, newTree)] as const
   return manifestsEqualExcept(...trees, ['ota.json', 'params.json'])
-}
-
-async function ownParams(disk: Disk, tree: string): Promise<Uint8Array | null> {
-  const path = join(tree, 'params.json')
-  // Signers review the file of this name, so a symlink does not count.
-  return (await disk.stat(path))?.type === 'file' ? await disk.read(path) : null
-}
-
-async function inheritedParams(
-  disk: Disk,
-  home: Home,
-  { ota, from }: { readonly ota: OtaJson; readonly from: string | null }
-): Promise<ParamValues> {
-  const stored = from === null ? null : await disk.read(home.params(from))
-  try {
-    return keepParams(stored, ota.params)
-  } catch (error) {
-    if (!isOtaError(error, 'BAD_TREE')) throw error
-    throw new OtaError('NOT_ELIGIBLE', `parameters in force do not fit: ${error.message}`, {
-      hint: 'publish a release that sets them in its params.json'
-    })
-  }
 }

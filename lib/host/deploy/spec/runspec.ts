@@ -226,12 +226,14 @@ function stricter(signed: CheckRequirement, local: CheckRequirement | null): Che
   return ranks[Math.max(ranks.indexOf(signed), ranks.indexOf(local))] ?? 'require'
 }
 
+/** Null unless it is a regular file. Signers review the file of that name, not a link's target. */
+export async function readSignedFile(disk: Disk, path: string): Promise<Uint8Array | null> {
+  return (await disk.stat(path))?.type === 'file' ? await disk.read(path) : null
+}
+
 /** Reads `ota.json` of a placed tree; `BAD_TREE` if it is missing or breaks a rule. */
 export async function readOtaJson(disk: Disk, tree: string): Promise<OtaJson> {
-  const path = join(tree, 'ota.json')
-  // Signers review the file of this name, so a symlink does not count.
-  const isFile = (await disk.stat(path))?.type === 'file'
-  const bytes = isFile ? await disk.read(path) : null
+  const bytes = await readSignedFile(disk, join(tree, 'ota.json'))
   if (bytes === null) throw new OtaError('BAD_TREE', `"${tree}" has no ota.json`)
   return decodeOtaJson(bytes)
 }

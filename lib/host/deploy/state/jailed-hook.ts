@@ -10,7 +10,7 @@ import { runJailed, type Jail } from '../../sandbox/jail/jail.ts'
 import type { JailLimits, Mount } from '../../sandbox/jail/job.ts'
 import { nodeMounts } from '../../sandbox/jail/node-mounts.ts'
 import { interpretHookExit, type HookVerdict } from './hook-verdict.ts'
-import { DiskGuard } from './disk-guard.ts'
+import { guardDisk, type DiskSpace } from './disk-guard.ts'
 import type { Installation } from '../spec/installation.ts'
 
 /** One run of a release's migration or check hook. */
@@ -36,8 +36,7 @@ export interface HookOutcome {
   readonly exitCode?: number | null
   /** The end of its output. */
   readonly output: string
-  /** The disk space status; see `DiskGuard`. */
-  readonly space: 'enough' | 'over' | 'none'
+  readonly space: DiskSpace
 }
 
 /** Runs the `migrate` and `check` hooks of one kind of release. */
@@ -106,34 +105,22 @@ export async function superviseHook(
     await fs.rm(path, { recursive: true, force: true })
     await fs.mkdir(path, { mode: 0o700 })
   })
-  const result = { path, at: '/result' }
   const env = { ...hookEnv, ...job.env }
-  const guard = new DiskGuard(clock, Object.values(job.writes)[0] ?? path, job.app.spec.limits.disk)
+  const folder = Object.values(job.writes)[0] ?? path
   try {
-    const ran = await guard.during(
-      async (signal) => await start({ result, env, signal }),
-      job.signal
+    const { result: ran, space } = await guardDisk(
+      clock,
+      { folder, limit: job.app.spec.limits.disk, signal: job.signal },
+      async (signal) => await start({ result: { path, at: '/result' }, env, signal })
     )
-    if (ran === null) return { verdict: outOfSpace, result: null, output: '', space: guard.space }
-    return await outcomeOf(job, ran, { file: join(path, 'result.json'), space: guard.space })
+    if (ran === null) return { verdict: outOfSpace, result: null, output: '', space }
+    const result = job.requiresResult ? await readResult(join(path, 'result.json')) : null
+    const hasResult = job.requiresResult ? result !== null : null
+    const verdict = interpretHookExit({ ...ran.end, hasResult })
+    const output = ran.output.split('\n').slice(-20).join('\n').slice(-2_048)
+    return { verdict, result, exitCode: ran.end.exit, output, space }
   } finally {
     await fs.rm(path, { recursive: true, force: true })
-  }
-}
-
-async function outcomeOf(
-  job: HookJob,
-  { end, output }: CommandResult,
-  at: { readonly file: string; readonly space: HookOutcome['space'] }
-): Promise<HookOutcome> {
-  const result = job.requiresResult ? await readResult(at.file) : null
-  const hasResult = job.requiresResult ? result !== null : null
-  return {
-    verdict: interpretHookExit({ ...end, hasResult }),
-    result,
-    exitCode: end.exit,
-    output: output.split('\n').slice(-20).join('\n').slice(-2_048),
-    space: at.space
   }
 }
 

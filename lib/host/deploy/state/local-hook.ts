@@ -1,42 +1,50 @@
-import type { LocalHooks } from '../spec/runspec.ts'
+import type { LocalApp } from '../spec/runspec.ts'
 import { systemPath } from '../../sandbox/jail/system-mounts.ts'
 import { runBounded } from '../../system/run-bounded.ts'
-import type { FailureInput } from '../diagnostics/failure-store.ts'
+import type { FailureRecorder } from '../diagnostics/failure-store.ts'
 import { interpretHookExit } from './hook-verdict.ts'
+import type { Log } from '../../../core/base/ports.ts'
 
-/** The result of a failed operator hook. Its fields are logged as they are. */
-export interface LocalHookFailure {
-  readonly tag: 'retry' | 'failed'
-  readonly text: string
-  readonly output: string
-  readonly exitCode: number | null
+interface LocalHookDeps {
+  readonly local: () => LocalApp
+  readonly log?: Log
+  readonly failures?: FailureRecorder
+}
+
+interface VersionChange {
+  readonly op: number
+  readonly release: string
+  /** Empty for a first install. */
+  readonly from: string
+  /** The folder of the state before the change. */
+  readonly state: string
 }
 
 /**
- * Runs the operator's hook outside the jail, with a clean environment. Returns null if it succeeded
- * or is not configured.
+ * Runs the operator's hook outside the jail, with a clean environment. Records a failure. Returns
+ * true if it succeeded or is not configured.
  */
 export async function runLocalHook(
-  hooks: LocalHooks,
+  { local, log, failures }: LocalHookDeps,
   when: 'before' | 'after',
-  env: Readonly<Record<string, string>>
-): Promise<LocalHookFailure | null> {
+  { op, release, from, state }: VersionChange
+): Promise<boolean> {
+  const { hooks } = local()
   const argv = hooks[when]
-  if (argv === null) return null
+  if (argv === null) return true
   const { LANG = 'C.UTF-8' } = process.env
+  const env = { OTA_OP: String(op), OTA_RELEASE: release, OTA_FROM_RELEASE: from }
   const { end, output } = await runBounded(argv, {
     cwd: '/',
-    env: { PATH: systemPath, LANG, ...env },
+    env: { PATH: systemPath, LANG, ...env, OTA_STATE_DIR: state },
     timeMs: hooks.timeoutMs
   })
   const verdict = interpretHookExit(end, hooks.dialect)
-  if (verdict.tag === 'done' || verdict.tag === 'absent') return null
+  if (verdict.tag === 'done' || verdict.tag === 'absent') return true
   const text = verdict.tag === 'retry' ? 'asked to be retried later' : verdict.text
-  return { tag: verdict.tag, text, output, exitCode: end.exit }
-}
-
-/** A failed hook as `status` and `why` show it. */
-export function hookFailure(release: string, when: string, hook: LocalHookFailure): FailureInput {
-  const { text, output, exitCode } = hook
-  return { release, source: 'hook', message: `[hooks] ${when}: ${text}`, exitCode, output }
+  const exitCode = end.exit
+  log?.('hook-failed', { when, tag: verdict.tag, text, output, exitCode })
+  const message = `[hooks] ${when}: ${text}`
+  failures?.record({ release, source: 'hook', message, exitCode, output })
+  return false
 }

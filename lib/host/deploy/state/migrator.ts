@@ -1,7 +1,6 @@
 import { mkdir, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { isOtaError } from '../../../core/base/errors.ts'
-import type { Clock, Disk, Log } from '../../../core/base/ports.ts'
 import type { Command } from '../../../core/cutover/commands.ts'
 import type { Event } from '../../../core/cutover/events.ts'
 import type { Reason } from '../../../core/cutover/failure-reasons.ts'
@@ -9,10 +8,9 @@ import type { Pair } from '../../../core/records/current-pointer.ts'
 import { readOtaJson, type LocalApp } from '../spec/runspec.ts'
 import type { FailureRecorder } from '../diagnostics/failure-store.ts'
 import { onDisk } from '../../system/system-errors.ts'
-import type { Home } from '../home/home.ts'
 import type { Jail, JailLookup } from '../../sandbox/jail/jail.ts'
 import type { HookOutcome } from './jailed-hook.ts'
-import { hookFailure, runLocalHook } from './local-hook.ts'
+import { runLocalHook } from './local-hook.ts'
 import {
   runTransition,
   type InstalledVersion,
@@ -22,12 +20,11 @@ import {
 } from './transition.ts'
 import { firstDifference } from '../home/walk.ts'
 import { journalReasonOf } from '../diagnostics/journal-reason.ts'
-import { readInstallation } from '../spec/installation.ts'
+import { readInstallation, type HomeContext } from '../spec/installation.ts'
 
 export type StateCommand = Extract<Command, { tag: 'migrate' | 'down' }>
 
-export interface MigratorDeps extends Pick<TransitionDeps, 'sandboxOf'> {
-  readonly home: Home
+export interface MigratorDeps extends HomeContext, Pick<TransitionDeps, 'sandboxOf'> {
   readonly failures?: FailureRecorder
   readonly local: () => LocalApp
   /** Called for each job, since a jail may become available later. */
@@ -49,15 +46,9 @@ type Direction = Pick<StateTransition, 'down' | 'before' | 'after'>
  * It never modifies the generation that `current` names.
  */
 export class Migrator {
-  readonly #clock: Clock
-  readonly #disk: Disk
-  readonly #log: Log
   readonly #deps: MigratorDeps
 
-  constructor(clock: Clock, disk: Disk, log: Log, deps: MigratorDeps) {
-    this.#clock = clock
-    this.#disk = disk
-    this.#log = log
+  constructor(deps: MigratorDeps) {
     this.#deps = deps
   }
 
@@ -95,7 +86,7 @@ export class Migrator {
     const reason = journalReasonOf(error)
     if (reason === null) throw error
     const message = isOtaError(error) ? error.message : ''
-    this.#log('state-not-moved', { reason, text: message })
+    this.#deps.log('state-not-moved', { reason, text: message })
     this.#deps.failures?.record({ release, source: 'install', message })
     return reason
   }
@@ -111,7 +102,7 @@ export class Migrator {
     if (jail === null) return { tag: 'unavailable', op, what: 'rehearse' }
     const damage = await this.#deps.verify(release)
     if (damage !== null) return { tag: 'failed', op, reason: damage }
-    const startMs = this.#clock.steadyMs()
+    const startMs = this.#deps.clock.steadyMs()
     const made = this.#deps.home.rehearsed(op)
     const scratch = this.#deps.home.stateWork(op)
     const transition = { down: false, before, after, old: copy, scratch }
@@ -120,8 +111,8 @@ export class Migrator {
       made: migrates ? await recreateFolder(made) : null
     })
     if (result.tag !== 'done') return eventOf(result)
-    const pauseMs = Math.round(this.#clock.steadyMs() - startMs)
-    this.#log('rehearsed', { op, ms: pauseMs })
+    const pauseMs = Math.round(this.#deps.clock.steadyMs() - startMs)
+    this.#deps.log('rehearsed', { op, ms: pauseMs })
     if (!migrates) return rehearsed
     const secondOutput = `${made}.again`
     try {
@@ -132,7 +123,7 @@ export class Migrator {
       if (second.tag !== 'done') return eventOf(second)
       const path = await firstDifference(made, secondOutput)
       if (path === null) return { ...rehearsed, pauseMs }
-      this.#log('state-not-moved', { reason: 'migrate', text: 'a second run differs', path })
+      this.#deps.log('state-not-moved', { reason: 'migrate', text: 'a second run differs', path })
       const text = `a second run differs at "${path}"`
       this.#deps.failures?.record({ release, source: 'hook', message: `migrate: ${text}` })
       return { tag: 'failed', op, reason: 'migrate' }
@@ -151,7 +142,8 @@ export class Migrator {
     await home.preflight({ bytes: 0, state: await home.stateSize(from.gen) })
     const damage = await verify(release)
     if (damage !== null) return failed(damage)
-    if (!(await this.#runBeforeHook({ op, release, from }))) return failed('hook')
+    const change = { op, release, from: from.release, state: home.gens.path(from.gen) }
+    if (!(await runLocalHook(this.#deps, 'before', change))) return failed('hook')
     return await this.#createGeneration(jail, {
       op,
       release,
@@ -202,7 +194,7 @@ export class Migrator {
       await gens.seal(gen, result.digest)
     } catch (error) {
       if (!isOtaError(error, 'BAD_TREE')) throw error
-      this.#log('state-not-moved', { reason: 'migrate', text: error.message })
+      this.#deps.log('state-not-moved', { reason: 'migrate', text: error.message })
       this.#deps.failures?.record({ release, source: 'hook', message: error.message })
       return { tag: 'failed', op, reason: 'migrate' }
     }
@@ -216,10 +208,7 @@ export class Migrator {
   ): Promise<TransitionResult> {
     const hooks: HookOutcome[] = []
     const onHook = (outcome: HookOutcome): void => void hooks.push(outcome)
-    const result = await runTransition(
-      { clock: this.#clock, log: this.#log, jail, sandboxOf: this.#deps.sandboxOf, onHook },
-      transition
-    )
+    const result = await runTransition({ ...this.#deps, jail, onHook }, transition)
     if (result.tag === 'done') return result
     const message = result.tag === 'retry' ? 'asked to be retried (exit code 75)' : result.text
     const { exitCode, output } = hooks.at(-1) ?? {}
@@ -228,30 +217,15 @@ export class Migrator {
   }
 
   async #version(release: string): Promise<InstalledVersion> {
-    const { home } = this.#deps
-    const ota = await readOtaJson(this.#disk, home.tree(release))
-    return { ota, app: await readInstallation({ disk: this.#disk, home }, { release, gen: '' }) }
+    const { disk, home } = this.#deps
+    const ota = await readOtaJson(disk, home.tree(release))
+    return { ota, app: await readInstallation(this.#deps, { release, gen: '' }) }
   }
 
   async #jail(): Promise<Jail | null> {
     const found = await this.#deps.jail()
-    if (found.tag === 'none') this.#log('no-jail', { why: found.why })
+    if (found.tag === 'none') this.#deps.log('no-jail', { why: found.why })
     return found.tag === 'none' ? null : found.jail
-  }
-
-  /** Runs the operator's `before` hook and returns whether it succeeded. */
-  async #runBeforeHook({ op, release, from }: MigrationRequest): Promise<boolean> {
-    const { home, local } = this.#deps
-    const env = { OTA_OP: String(op), OTA_RELEASE: release, OTA_FROM_RELEASE: from.release }
-    const paths = home.places(release, from.gen)
-    const failure = await runLocalHook(local().hooks, 'before', {
-      ...env,
-      OTA_STATE_DIR: paths.state
-    })
-    if (failure === null) return true
-    this.#log('hook-failed', { when: 'before', ...failure })
-    this.#deps.failures?.record(hookFailure(release, 'before', failure))
-    return false
   }
 }
 

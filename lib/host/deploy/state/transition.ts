@@ -11,12 +11,11 @@ import type { OtaJson, Hook, StateRules } from '../../../core/records/ota-json/t
 import { onDisk } from '../../system/system-errors.ts'
 import type { Jail } from '../../sandbox/jail/jail.ts'
 import { jailUser } from '../../sandbox/jail/job.ts'
-import { copyState } from '../snapshot/copy-state.ts'
-import { chownCopyForJail } from '../snapshot/jail-owner.ts'
+import { copyState, chownCopyForJail } from '../snapshot/copy-state.ts'
 import type { Installation } from '../spec/installation.ts'
 import type { RunSpec } from '../spec/runspec-format.ts'
 import type { HookJob, HookOutcome, HookSandbox } from './jailed-hook.ts'
-import { freeDiskBytes } from './disk-guard.ts'
+import { freeDiskBytes } from '../../system/files.ts'
 
 export interface InstalledVersion {
   readonly ota: OtaJson

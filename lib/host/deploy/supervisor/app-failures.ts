@@ -1,30 +1,26 @@
 import { join } from 'node:path'
 import { toText } from '../../../core/base/bytes.ts'
 import { isOtaError } from '../../../core/base/errors.ts'
-import type { Disk } from '../../../core/base/ports.ts'
 import type { SlotName } from '../../../core/cutover/state.ts'
 import { LauncherRefusal, type LauncherClient } from '../../launcher/launcher-client.ts'
 import type { HealthChange } from '../health/health-monitor.ts'
 import type { AppProcess } from './app-process.ts'
-import type { Home } from '../home/home.ts'
 import type { LauncherEvent } from '../../launcher/types.ts'
 import type { FailureInput, FailureRecorder } from '../diagnostics/failure-store.ts'
+import type { Site } from '../spec/installation.ts'
 
 const tailBytes = 2_048
 
-interface AppFailureDeps {
-  readonly home: Pick<Home, 'path'>
+interface AppFailureDeps extends Site {
   readonly client: Pick<LauncherClient, 'view'>
   readonly failures?: FailureRecorder
 }
 
 /** Records why a live app process failed, with its last output. */
 export class AppFailures {
-  readonly #disk: Disk
   readonly #deps: AppFailureDeps
 
-  constructor(disk: Disk, deps: AppFailureDeps) {
-    this.#disk = disk
+  constructor(deps: AppFailureDeps) {
     this.#deps = deps
   }
 
@@ -68,14 +64,14 @@ export class AppFailures {
   }
 
   async #lastOutput(slot: SlotName | null): Promise<string> {
+    const { disk, home, client } = this.#deps
     try {
-      const output =
-        slot === null ? undefined : (await this.#deps.client.view()).slots[slot]?.output
+      const output = slot === null ? undefined : (await client.view()).slots[slot]?.output
       if (output !== undefined) return output
       // An older launcher has only the log that both versions share.
-      const path = join(this.#deps.home.path, 'log', 'app.log')
-      const size = (await this.#disk.stat(path))?.size ?? 0
-      return toText(await this.#disk.readAt(path, Math.max(0, size - tailBytes), tailBytes))
+      const path = join(home.path, 'log', 'app.log')
+      const size = (await disk.stat(path))?.size ?? 0
+      return toText(await disk.readAt(path, Math.max(0, size - tailBytes), tailBytes))
     } catch (error) {
       if (error instanceof LauncherRefusal || isOtaError(error)) return ''
       throw error

@@ -1,10 +1,8 @@
-import type { Clock, Disk, Log } from '../../../core/base/ports.ts'
 import { inBackground } from '../../../core/base/resource.ts'
 import { SerialQueue } from '../../../core/base/queue.ts'
 import type { Command } from '../../../core/cutover/commands.ts'
 import type { Event } from '../../../core/cutover/events.ts'
 import type { SlotName } from '../../../core/cutover/state.ts'
-import type { Home } from '../home/home.ts'
 import type { SpawnOrder } from '../../launcher/types.ts'
 import { LauncherRefusal, type LauncherClient } from '../../launcher/launcher-client.ts'
 import type { AppControl } from './control.ts'
@@ -13,13 +11,13 @@ import type { AppProcess } from './app-process.ts'
 import { readRunSpec } from '../spec/runspec.ts'
 import type { RunSpec } from '../spec/runspec-format.ts'
 import { isOtaError } from '../../../core/base/errors.ts'
+import type { HomeContext } from '../spec/installation.ts'
 
 const superseded = 'superseded by a newer update'
 
 type UpdateParamsCommand = Extract<Command, { tag: 'update-params' }>
 
-export interface ParamsUpdaterDeps {
-  readonly home: Home
+export interface ParamsUpdaterDeps extends HomeContext {
   readonly client: LauncherClient
   readonly control: AppControl
   readonly emit: (event: Event) => void
@@ -29,9 +27,6 @@ export interface ParamsUpdaterDeps {
 
 /** Gives a process new parameters while it runs. */
 export class ParamsUpdater {
-  readonly #clock: Clock
-  readonly #disk: Disk
-  readonly #log: Log
   readonly #deps: ParamsUpdaterDeps
   #closed = false
   /** Sequence number of the latest command; results of earlier ones are dropped. */
@@ -39,10 +34,7 @@ export class ParamsUpdater {
   readonly #queue = new SerialQueue()
   #stopWaiting: () => void = () => undefined
 
-  constructor(clock: Clock, disk: Disk, log: Log, deps: ParamsUpdaterDeps) {
-    this.#clock = clock
-    this.#disk = disk
-    this.#log = log
+  constructor(deps: ParamsUpdaterDeps) {
     this.#deps = deps
   }
 
@@ -56,8 +48,8 @@ export class ParamsUpdater {
     const answer = async (): Promise<void> => {
       const reason = await applied
       if (this.#closed || number !== this.#newest) return
-      if (reason !== null) this.#log('params-refused', { slot, release, reason })
-      else this.#log('params-in-use', { slot, release })
+      if (reason !== null) this.#deps.log('params-refused', { slot, release, reason })
+      else this.#deps.log('params-in-use', { slot, release })
       this.#deps.emit({ tag: reason === null ? 'primary' : 'refused', slot })
     }
     answer().catch(inBackground)
@@ -72,10 +64,10 @@ export class ParamsUpdater {
     { slot, release, gen, before }: UpdateParamsCommand,
     number: number
   ): Promise<string | null> {
-    const { home, client, control, orderOf, running } = this.#deps
+    const { disk, home, client, control, orderOf, running } = this.#deps
     const process = running(slot)
     if (process === null) return 'the app is not running'
-    const spec = await readRunSpec(this.#disk, home.runSpec(release))
+    const spec = await readRunSpec(disk, home.runSpec(release))
     try {
       // Done first, so that a restart by the launcher runs the release in the pointer.
       await client.request('renew', { slot, run: await orderOf(slot, spec, gen) })
@@ -86,7 +78,7 @@ export class ParamsUpdater {
     process.spec = spec
     const reason = await control.params(slot, home.params(release))
     if (reason !== null) return reason
-    const restart = await restartForParams(this.#disk, home, { from: before, to: release })
+    const restart = await restartForParams(disk, home, { from: before, to: release })
     if (restart === 'all') return 'the change requires a full restart'
     if (restart !== 'nothing') {
       const failure = await control.restart(slot, restart, spec.startTimeoutMs)
@@ -97,6 +89,7 @@ export class ParamsUpdater {
 
   /** An unhealthy app gets the start timeout to recover. */
   async #waitUntilHealthy(process: AppProcess): Promise<string | null> {
+    const { clock } = this.#deps
     if (process.isHealthy()) return null
     return await new Promise((resolve) => {
       const end = (reason: string | null): void => {
@@ -106,7 +99,7 @@ export class ParamsUpdater {
         resolve(reason)
       }
       const { startTimeoutMs } = process.spec
-      const cancel = this.#clock.after(startTimeoutMs, () => end('the app did not become healthy'))
+      const cancel = clock.after(startTimeoutMs, () => end('the app did not become healthy'))
       process.onHealthy = () => end(null)
       this.#stopWaiting = () => end(superseded)
     })

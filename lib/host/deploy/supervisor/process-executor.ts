@@ -1,6 +1,5 @@
 import { unreachable } from '../../../core/base/assert.ts'
 import { isOtaError } from '../../../core/base/errors.ts'
-import type { Clock, Disk, Log } from '../../../core/base/ports.ts'
 import type { Command } from '../../../core/cutover/commands.ts'
 import type { Event } from '../../../core/cutover/events.ts'
 import type { Reason } from '../../../core/cutover/failure-reasons.ts'
@@ -16,17 +15,15 @@ import type { LauncherEvent, LauncherView, SlotView, SpawnOrder } from '../../la
 import { applyAppMessage, emptyAppReport, type AppMessage } from '../../launcher/app-messages.ts'
 import type { CommandResult } from '../../system/run-bounded.ts'
 import type { FailureRecorder } from '../diagnostics/failure-store.ts'
-import type { Home } from '../home/home.ts'
 import { readRunSpec } from '../spec/runspec.ts'
 import type { RunSpec } from '../spec/runspec-format.ts'
 import { journalReasonOf } from '../diagnostics/journal-reason.ts'
 import type { RunningApp, SlotCommand, StartCommand, CommandBounds } from '../runner/runner.ts'
 import type { RunnerSet } from '../runner/runner-set.ts'
 import { everyPeer, everyPeerWarning, trustsEveryPeer } from '../spec/default-proxies.ts'
-import { installationOf, type Installation } from '../spec/installation.ts'
+import { installationOf, type Installation, type HomeContext } from '../spec/installation.ts'
 import { spawnOrder } from '../spec/environment.ts'
-import { HealthMonitor, type HealthChange } from '../health/health-monitor.ts'
-import type { ProbeTarget } from '../health/health-probe.ts'
+import { HealthMonitor } from '../health/health-monitor.ts'
 import { AppFailures } from './app-failures.ts'
 import { Activator } from './activator.ts'
 import { AppControl } from './control.ts'
@@ -49,8 +46,7 @@ export type ProcessCommand =
   | SlotCommand
   | Extract<Command, { tag: 'start' | 'route' | 'arm' | 'disarm' }>
 
-export interface ProcessExecutorDeps {
-  readonly home: Home
+export interface ProcessExecutorDeps extends HomeContext {
   readonly runners: RunnerSet
   readonly client: LauncherClient
   readonly failures?: FailureRecorder
@@ -68,11 +64,10 @@ export type MetricListener = (reading: {
   readonly value: number
 }) => void
 
+const responsibilityBounds: CommandBounds = { timeMs: 10_000, isLiteral: true }
+
 /** Executes the process commands of a cutover and turns process changes into events. */
 export class ProcessExecutor {
-  readonly #clock: Clock
-  readonly #disk: Disk
-  readonly #log: Log
   readonly #deps: ProcessExecutorDeps
   readonly #failures: AppFailures
   readonly #activator: Activator
@@ -82,16 +77,13 @@ export class ProcessExecutor {
   /** Talks with apps of level 2. */
   readonly control: AppControl
 
-  constructor(clock: Clock, disk: Disk, log: Log, deps: ProcessExecutorDeps) {
-    this.#clock = clock
-    this.#disk = disk
-    this.#log = log
+  constructor(deps: ProcessExecutorDeps) {
     this.#deps = deps
-    this.#failures = new AppFailures(disk, deps)
-    this.control = new AppControl(clock, deps.client)
-    this.listeners = new Listeners(deps.client, log)
-    this.#activator = new Activator(clock, log, this.control, deps.emit)
-    this.#paramsUpdater = new ParamsUpdater(clock, disk, log, {
+    this.#failures = new AppFailures(deps)
+    this.control = new AppControl(deps.clock, deps.client)
+    this.listeners = new Listeners(deps.client, deps.log)
+    this.#activator = new Activator(deps.clock, deps.log, this.control, deps.emit)
+    this.#paramsUpdater = new ParamsUpdater({
       ...deps,
       control: this.control,
       running: (slot) => this.#running[slot],
@@ -101,11 +93,12 @@ export class ProcessExecutor {
 
   /** Adopts the processes that the launcher already runs. */
   async adopt(view: LauncherView): Promise<void> {
+    const { disk, home } = this.#deps
     this.listeners.adopt(view.listens)
     for (const name of ['a', 'b'] as const) {
       const slot = view.slots[name]
       if (slot === null || slot.status === 'down') continue
-      this.#track(name, slot, await readRunSpec(this.#disk, this.#deps.home.runSpec(slot.release)))
+      this.#track(name, slot, await readRunSpec(disk, home.runSpec(slot.release)))
     }
   }
 
@@ -195,21 +188,21 @@ export class ProcessExecutor {
         stopMonitors(this.#running[slot])
         this.control.lost(slot)
         this.#running[slot] = null
-        this.#log('app-ended', { slot, lost: event.lost })
+        this.#deps.log('app-ended', { slot, lost: event.lost })
         this.#deps.emit({ tag: 'ended', slot })
         break
       case 'took-back':
-        this.#log('took-back', { slot, to: event.to })
+        this.#deps.log('took-back', { slot, to: event.to })
         break
       case 'said':
         this.#onAppMessage(slot, event.said)
         break
       case 'watchdog':
-        this.#log('watchdog-missed', { slot })
+        this.#deps.log('watchdog-missed', { slot })
         this.#deps.emit({ tag: 'watchdog', slot })
         break
       case 'stream-closed':
-        this.#log('control-stream-closed', { slot })
+        this.#deps.log('control-stream-closed', { slot })
         this.control.lost(slot)
         break
       default:
@@ -238,7 +231,7 @@ export class ProcessExecutor {
     const isFull = this.#running[slot]?.memoryMonitor?.isFull === true
     stopMonitors(this.#running[slot])
     this.control.lost(slot)
-    this.#log('app-exited', { slot, code, signal, restarting, oom, isFull })
+    this.#deps.log('app-exited', { slot, code, signal, restarting, oom, isFull })
     if (oom === 'own' || isFull) this.#deps.emit({ tag: 'over-limit', slot })
     else if (oom === 'machine') this.#deps.emit({ tag: 'starved', slot })
     this.#deps.emit({ tag: 'exited', slot, restarting })
@@ -249,7 +242,7 @@ export class ProcessExecutor {
     const limit = running?.spec.limits.memory ?? null
     if (running === null || limit === null) return
     const { intervalMs } = running.spec
-    running.memoryMonitor = new MemoryMonitor(this.#clock, { pid, limit, intervalMs })
+    running.memoryMonitor = new MemoryMonitor(this.#deps.clock, { pid, limit, intervalMs })
   }
 
   #onAppMessage(slot: SlotName, message: AppMessage): void {
@@ -281,7 +274,7 @@ export class ProcessExecutor {
     try {
       if (restart) await this.#deps.reapplyConfig?.(release)
       else this.#deps.failures?.clear(release)
-      const spec = await readRunSpec(this.#disk, this.#deps.home.runSpec(release))
+      const spec = await readRunSpec(this.#deps.disk, this.#deps.home.runSpec(release))
       this.#running[slot] = createAppProcess(spec, gen, { waits: mode === 'wait' })
       const run = await this.#spawnOrder(spec, command)
       await this.listeners.open(spec)
@@ -300,7 +293,7 @@ export class ProcessExecutor {
       // The launcher is gone and the daemon is about to exit; the release is not at fault.
       if (error.errno === 'EPIPE') return
       this.#failures.onStartError(release, error)
-      this.#log('start-refused', { slot, errno: error.errno, message: error.message })
+      this.#deps.log('start-refused', { slot, errno: error.errno, message: error.message })
       const isPort = error.errno === 'EADDRINUSE' || error.errno === 'EADDRNOTAVAIL'
       fail(isPort ? 'port' : error.errno === 'EACCES' ? 'denied' : 'unavailable')
     }
@@ -310,13 +303,13 @@ export class ProcessExecutor {
     spec: RunSpec,
     { slot, gen, mode }: Pick<StartCommand, 'slot' | 'gen' | 'mode'>
   ): Promise<SpawnOrder> {
-    const { home, runners, failures } = this.#deps
-    const app = installationOf({ disk: this.#disk, home }, spec, gen)
+    const { runners, failures } = this.#deps
+    const app = installationOf(this.#deps, spec, gen)
     let order = launchOrder(app, mode)
     if (await trustsEveryPeer(app, spec)) {
       order = { ...order, trustedProxies: everyPeer }
       const { text, next } = everyPeerWarning
-      this.#log('every-proxy-trusted', { text: `${text}; ${next}` })
+      this.#deps.log('every-proxy-trusted', { text: `${text}; ${next}` })
     }
     try {
       return await runners.programOf(spec).spawnOrder(app, order, slot)
@@ -332,8 +325,7 @@ export class ProcessExecutor {
     { spec, gen }: AppProcess,
     { pid, ports }: Pick<SlotView, 'pid' | 'ports'>
   ): RunningApp {
-    const site = { disk: this.#disk, home: this.#deps.home }
-    return { ...installationOf(site, spec, gen), slot, pid, ports }
+    return { ...installationOf(this.#deps, spec, gen), slot, pid, ports }
   }
 
   #end(slot: SlotName, drain: boolean): void {
@@ -347,22 +339,36 @@ export class ProcessExecutor {
     this.#deps.client.notify('end', { slot, drain: drain ? limits : null, graceMs })
   }
 
+  /** Replaces any earlier monitors of the process. */
   #probe(slot: SlotName, view: Pick<SlotView, 'pid' | 'host' | 'ports'>): void {
+    const { clock, runners, emit } = this.#deps
     const running = this.#running[slot]
     if (running === null) return
     const { spec } = running
     const app = this.#runningApp(slot, running, view)
-    startMonitors(this.#clock, running, {
+    const exec = async (argv: Argv, bounds: CommandBounds): Promise<CommandResult> =>
+      await runners.programOf(spec).exec(app, argv, bounds)
+    stopMonitors(running)
+    const target = {
       addresses: this.listeners.addressesOf(spec, view),
       isOwn: async () => await this.listeners.isOwn(slot),
-      exec: async (argv, bounds) =>
-        await this.#deps.runners.programOf(spec).exec(app, argv, bounds),
-      onChange: (tag) => {
-        this.#failures.onProbe(slot, tag, running)
-        if (tag === 'healthy') this.listeners.checkPrivatePorts(spec.release, view)
-        this.#deps.emit({ tag, slot })
-      }
+      startedMs: clock.steadyMs(),
+      run: async (argv: Argv, timeMs: number) => await exec(argv, { timeMs }),
+      gate: () => gateOf(running)
+    }
+    running.prober = new HealthMonitor(clock, spec, target, (tag) => {
+      this.#failures.onProbe(slot, tag, running)
+      if (tag === 'healthy') this.listeners.checkPrivatePorts(spec.release, view)
+      emit({ tag, slot })
+      running.wasHealthy ||= tag === 'healthy'
+      if (tag === 'healthy') running.onHealthy?.()
     })
+    running.prober.start()
+    const { responsibility } = spec
+    if (typeof responsibility !== 'object') return
+    const query = async () => await exec(responsibility, responsibilityBounds)
+    const last = running.responsibilityProbe?.value
+    running.responsibilityProbe = new ResponsibilityProbe(clock, query, last)
   }
 
   /** Blames the release unless the host lacks something or the operator overrode the command. */
@@ -380,42 +386,6 @@ function launchOrder({ spec, gen, paths }: Installation, mode: 'live' | 'wait'):
   const sockets = passes ? listen.map(({ name, spares }) => ({ name, spares })) : []
   const pass = { level, mode, sockets, watchdogMs }
   return { ...spawnOrder(spec, gen, paths), hold, pass, limits, trustedProxies }
-}
-
-const responsibilityBounds: CommandBounds = { timeMs: 10_000, isLiteral: true }
-
-interface MonitorOptions extends Pick<ProbeTarget, 'addresses' | 'isOwn'> {
-  /** Runs a command beside the process. */
-  readonly exec: (argv: Argv, bounds: CommandBounds) => Promise<CommandResult>
-  readonly onChange: (change: HealthChange) => void
-}
-
-/** Replaces any earlier monitors of the process. */
-function startMonitors(
-  clock: Clock,
-  running: AppProcess,
-  { addresses, isOwn, exec, onChange }: MonitorOptions
-): void {
-  stopMonitors(running)
-  const { spec } = running
-  const target = {
-    addresses,
-    isOwn,
-    startedMs: clock.steadyMs(),
-    run: async (argv: Argv, timeMs: number) => await exec(argv, { timeMs }),
-    gate: () => gateOf(running)
-  }
-  running.prober = new HealthMonitor(clock, spec, target, (change) => {
-    onChange(change)
-    running.wasHealthy ||= change === 'healthy'
-    if (change === 'healthy') running.onHealthy?.()
-  })
-  running.prober.start()
-  const { responsibility } = spec
-  if (typeof responsibility !== 'object') return
-  const query = async (): Promise<CommandResult> => await exec(responsibility, responsibilityBounds)
-  const last = running.responsibilityProbe?.value
-  running.responsibilityProbe = new ResponsibilityProbe(clock, query, last)
 }
 
 function stopMonitors(running: AppProcess | null): void {

@@ -1,20 +1,15 @@
 import { join, relative } from 'node:path'
 import { isOtaError } from '../../../core/base/errors.ts'
 import { noop } from '../../../core/base/noop.ts'
-import type { Clock, Disk, Log } from '../../../core/base/ports.ts'
 import { SerialQueue } from '../../../core/base/queue.ts'
 import { inBackground } from '../../../core/base/resource.ts'
 import { SECOND } from '../../../core/base/units.ts'
-import type { Home } from '../home/home.ts'
 import { rescuedFolder } from './rescue.ts'
 import type { InstalledTrees } from './installed-trees.ts'
 import type { PersistentPaths } from './persistent-paths.ts'
+import type { HomeContext } from '../spec/installation.ts'
 
-export interface WrittenFilesDeps {
-  readonly clock: Clock
-  readonly disk: Disk
-  readonly log: Log
-  readonly home: Home
+export interface WrittenFilesDeps extends HomeContext {
   readonly files: { readonly trees: InstalledTrees; readonly persistent: PersistentPaths }
 }
 

@@ -1,6 +1,8 @@
 import { lstatSync, readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { decodeLossy } from '../../../core/base/user-text.ts'
+import { unlessUnreadable } from '../../system/files.ts'
+import { parseObject } from '../json-lines.ts'
 
 /**
  * The script in a tree's `["node", SCRIPT]` start command; null for any other command or a file
@@ -14,15 +16,9 @@ export function findDaemonScript(tree: string): string | null {
 }
 
 function startOf(tree: string): readonly string[] {
-  try {
-    const value: unknown = JSON.parse(decodeLossy(readFileSync(join(tree, 'ota.json'))))
-    const start = typeof value === 'object' && value !== null && 'start' in value && value.start
-    return Array.isArray(start) ? start.map(String) : []
-  } catch (error) {
-    // Missing, unreadable or invalid.
-    if (error instanceof Error) return []
-    throw error
-  }
+  const text = unlessUnreadable(() => decodeLossy(readFileSync(join(tree, 'ota.json'))))
+  const start = parseObject(text ?? '')?.['start']
+  return Array.isArray(start) ? start.map(String) : []
 }
 
 function isFile(path: string): boolean {

@@ -240,12 +240,8 @@ const filter = [
 
 /** Null if `koffi` is missing or does not support this host. */
 export async function loadSyscalls(): Promise<Syscalls | null> {
-  try {
-    return await bindSyscalls()
-  } catch {
-    // The caller falls back to counting packets.
-    return null
-  }
+  // The caller falls back to counting packets.
+  return await bindSyscalls().catch(() => null)
 }
 
 async function bindSyscalls(): Promise<Syscalls> {

@@ -1,7 +1,7 @@
 /** Finds a working sandbox and runs programs in it. */
 import { assert } from '../../../core/base/assert.ts'
 import { toText } from '../../../core/base/bytes.ts'
-import { isOtaError, OtaError } from '../../../core/base/errors.ts'
+import { isOtaError, attempt } from '../../../core/base/errors.ts'
 import { MIB, SECOND } from '../../../core/base/units.ts'
 import { errnoOf } from '../../system/system-errors.ts'
 import { listPids, readStatus } from '../../system/proc.ts'
@@ -82,20 +82,11 @@ function countingModes(): readonly Pick<Jail, 'hasOwnProcessLimit'>[] {
 
 /** Returns the failure reason, or null. */
 async function tryJail(jail: Jail): Promise<string | null> {
-  try {
-    const end = await runJailed(jail, {
-      argv: ['sh', '-c', probe],
-      cwd: '/tmp',
-      readOnly: [],
-      writable: [],
-      env: new Map(),
-      limits: probeLimits
-    })
-    return end.exit === 0 ? null : 'the isolation check failed'
-  } catch (error) {
-    if (error instanceof OtaError) return error.message
-    throw error
-  }
+  const argv = ['sh', '-c', probe]
+  const job = { argv, cwd: '/tmp', readOnly: [], writable: [], env: new Map<string, string>() }
+  const end = await attempt(() => runJailed(jail, { ...job, limits: probeLimits }))
+  if (isOtaError(end)) return end.message
+  return end.exit === 0 ? null : 'the isolation check failed'
 }
 
 /**

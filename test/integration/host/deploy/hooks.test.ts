@@ -10,6 +10,8 @@ import { interpretHookExit } from '../../../../lib/host/deploy/state/hook-verdic
 import { runLocalHook } from '../../../../lib/host/deploy/state/local-hook.ts'
 import { StateFixture, release1, release2 } from '../../../support/host/state-fixture.ts'
 import type { ProcessExit } from '../../../../lib/host/system/run-bounded.ts'
+import type { Log } from '../../../../lib/core/base/ports.ts'
+import type { Facts } from '../../../../lib/core/base/errors.ts'
 
 const ended: ProcessExit = {
   exit: 0,
@@ -84,30 +86,40 @@ const hooks = (script: string, more: Partial<LocalApp['hooks']> = {}): LocalApp[
 
 test('an operator hook has time and output limits, and its children are killed', async (t) => {
   const folder = await t.tmp()
-  const run = async (config: LocalApp['hooks']) =>
-    await runLocalHook(config, 'before', { AT: folder })
-  t.is(await run(hooks('test -n "$AT" && test -z "$OTA_SECRET"')), null)
-  t.is((await run(hooks('exit 75')))?.tag, 'retry')
-  t.is((await run(hooks('exit 21', { dialect: 'mender' })))?.tag, 'retry')
+  /** The logged failure, or null. */
+  const run = async (config: LocalApp['hooks']): Promise<Facts | null> => {
+    const logged: Facts[] = []
+    const local = (): LocalApp => ({ ...noLocalApp, hooks: config })
+    const log: Log = (_event, facts = {}) => void logged.push(facts)
+    const change = { op: 1, release: release2, from: release1, state: folder }
+    t.is(await runLocalHook({ local, log }, 'before', change), logged.length === 0)
+    return logged[0] ?? null
+  }
+  t.is(await run(hooks('test -n "$OTA_STATE_DIR" && test -z "$OTA_SECRET"')), null)
+  t.is((await run(hooks('exit 75')))?.['tag'], 'retry')
+  t.is((await run(hooks('exit 21', { dialect: 'mender' })))?.['tag'], 'retry')
   t.is(await run(hooks('exit 1', { dialect: 'cosmovisor' })), null, 'there is no such hook')
   for (const code of [1, 2, 30, 31, 126, 127]) {
     const failure = await run(hooks(`echo why; exit ${code}`))
     t.alike(
-      [failure?.tag, failure?.text, failure?.output],
+      [failure?.['tag'], failure?.['text'], failure?.['output']],
       ['failed', `exited with code ${code}`, 'why\n']
     )
   }
-  t.is((await run(hooks('kill -9 $$')))?.text, 'killed by SIGKILL')
-  t.is((await run({ ...hooks(''), before: ['/no/such/program'] }))?.text, 'exited with code 127')
+  t.is((await run(hooks('kill -9 $$')))?.['text'], 'killed by SIGKILL')
+  t.is(
+    (await run({ ...hooks(''), before: ['/no/such/program'] }))?.['text'],
+    'exited with code 127'
+  )
   const flood = await run(hooks('head -c 1073741824 /dev/zero'))
-  t.is(flood?.text, 'exceeded the output limit')
-  const hangs = 'sleep 600 & echo $! > "$AT/pid"; wait'
+  t.is(flood?.['text'], 'exceeded the output limit')
+  const hangs = 'sleep 600 & echo $! > "$OTA_STATE_DIR/pid"; wait'
   // Long enough for the shell to start its child on a busy machine.
-  t.is((await run(hooks(hangs, { timeoutMs: 6_000 })))?.text, 'timed out')
+  t.is((await run(hooks(hangs, { timeoutMs: 6_000 })))?.['text'], 'timed out')
   const pid = Number(readFileSync(join(folder, 'pid'), 'utf8'))
   // The kill may take a moment on a busy machine. Without it, the test times out.
   while (isRunning(pid)) await sleep(20)
-  t.is(await runLocalHook(noLocalApp.hooks, 'before', {}), null, 'no hook configured')
+  t.is(await run(noLocalApp.hooks), null, 'no hook configured')
 })
 
 /** Treats zombies as stopped. */

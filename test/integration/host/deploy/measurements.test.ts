@@ -31,7 +31,7 @@ async function setUp(t: TestContext, overrides: OtaOverrides) {
   const logs: string[] = []
   const log = (_: string, facts?: object): void => void logs.push(JSON.stringify(facts))
   const sources = { home: rig.home, launcher: () => rig.client }
-  const traffic = new AppMeasurements(realClock(), realDisk(), log, sources)
+  const traffic = new AppMeasurements({ clock: realClock(), disk: realDisk(), log, ...sources })
   t.teardown(async () => {
     traffic.close()
     await rig.close()
@@ -108,7 +108,10 @@ test('metrics are scraped and requests counted with the PROXY protocol', async (
     view: () => Promise.resolve(oldView),
     request: async () => await rig.client.request('unknown')
   }
-  const behindOld = new AppMeasurements(realClock(), realDisk(), () => undefined, {
+  const behindOld = new AppMeasurements({
+    clock: realClock(),
+    disk: realDisk(),
+    log: () => undefined,
     home: rig.home,
     launcher: () => old
   })

@@ -10,7 +10,7 @@ import { isReservedMount } from '../../../../core/records/ota-json/image-section
 import { pathExpander } from '../../spec/environment.ts'
 import type { Site } from '../../spec/installation.ts'
 import type { RunSpec } from '../../spec/runspec-format.ts'
-import { mergeRunSpec, type Candidate, type LocalApp } from '../../spec/runspec.ts'
+import { mergeRunSpec, type Candidate, type LocalApp, readSignedFile } from '../../spec/runspec.ts'
 import type { OtaJson } from '../../../../core/records/ota-json/types.ts'
 import type { Isolation } from '../../../../core/records/image/isolation.ts'
 import { hostNames } from '../../../../core/base/container-addresses.ts'
@@ -108,8 +108,7 @@ export function settingsOf({ runnerSettings, release }: RunSpec): ContainerSetti
 }
 
 async function readImageConfig({ disk, home }: Site, release: string): Promise<ImageConfig> {
-  const path = join(home.tree(release), imageMetadataFile)
-  const bytes = (await disk.stat(path))?.type === 'file' ? await disk.read(path) : null
+  const bytes = await readSignedFile(disk, join(home.tree(release), imageMetadataFile))
   if (bytes === null) throw new OtaError('BAD_TREE', `the release has no ${imageMetadataFile}`)
   return decodeImageMetadata(bytes).config
 }

@@ -2,7 +2,7 @@
 import { readlinkSync } from 'node:fs'
 import { containerCommand, execInContainer } from '../../../container/command.ts'
 import { startProcess } from '../../../launcher/start-process.ts'
-import { serveObserver } from '../../shadow/serve-observer.ts'
+import { serveObserver } from '../../shadow/app-observer.ts'
 import type { ContainerShadowJob } from './shadow.ts'
 import { unlessUnreadable } from '../../../system/files.ts'
 

@@ -2,18 +2,23 @@
 import { homedir } from 'node:os'
 import { dirname, join } from 'node:path'
 import type { Reason } from '../../../../core/cutover/failure-reasons.ts'
+import {
+  activateText,
+  allowActivateFlag
+} from '../../../../core/records/ota-json/activate-section.ts'
+import type { Activate } from '../../../../core/records/ota-json/types.ts'
 import { removePidFile, runningPid, writePidFile } from '../../../launcher/pid-files.ts'
 import { appPath } from '../../../sandbox/jail/app-node.ts'
 import { runBounded, describeExit } from '../../../system/run-bounded.ts'
 import { signalGroup } from '../../../system/signal-group.ts'
-import { activateText } from '../../../../core/records/ota-json/activate-section.ts'
-import type { Activate } from '../../../../core/records/ota-json/types.ts'
 import type { FailureInput } from '../../diagnostics/failure-store.ts'
-import { checkPrivilege } from './check-privilege.ts'
 import type { RunnerContext } from '../../runner/runner.ts'
 import { environment, pathExpander, spawnOrder } from '../../spec/environment.ts'
 import type { Installation } from '../../spec/installation.ts'
-import { permissionFor } from './service-settings.ts'
+import type { Home } from '../../home/home.ts'
+import type { HostFault } from '../../requirements/requirement.ts'
+import type { LocalApp } from '../../spec/runspec.ts'
+import { permissionFor } from './data-spec.ts'
 
 /** Why a release cannot be used. */
 export type Refusal = Omit<FailureInput, 'release' | 'source'> & { readonly reason: Reason }
@@ -106,4 +111,22 @@ function privilegeHint({ home }: Deps, { privileged }: Activate, isAllowed: bool
   if (isAllowed || (process.getuid?.() ?? 0) === 0) return ''
   const file = join(home.path, 'ota-node.toml')
   return `; if it needs root, run the node as root, or use sudo and list the command under [app] allowActivate in ${file}`
+}
+
+/** Without an app user, every command of a release has those privileges anyway. */
+export function checkPrivilege(
+  command: string,
+  { user, path: home }: Home,
+  { allowActivate: allowed = [] }: LocalApp
+): Omit<HostFault, 'requirement'> | null {
+  if (user === null || allowed.includes(command)) return null
+  // The setting is replaced as a whole, and a rollback needs the previous release's command.
+  const all = [...allowed, command]
+  const setup = `ota-node setup --home ${home} ${all.map(allowActivateFlag).join(' ')}`
+  const line = `allowActivate = ${JSON.stringify(all)}`
+  return {
+    reason: 'denied',
+    text: `the activate command needs root, but releases run as ${user.name} here`,
+    remedy: `to allow it, run: ${setup} (or put ${line} under [app] in ${join(home, 'ota-node.toml')} and restart the node)`
+  }
 }

@@ -10,8 +10,7 @@ import * as json from '../../../../core/records/json-format.ts'
 import type { RunnerContext } from '../../runner/runner.ts'
 import { installationOf, type Installation } from '../../spec/installation.ts'
 import { runActivate, type ActivateResult } from './activate-command.ts'
-import { readDataSpec } from './data-spec.ts'
-import { serviceSettingsOf } from './service-settings.ts'
+import { readDataSpec, serviceSettingsOf } from './data-spec.ts'
 
 /** They outlast the 10 s for which systemd refuses to start a unit that has crashed repeatedly. */
 const retryDelaysMs = [SECOND, 2 * SECOND, 4 * SECOND, 8 * SECOND]

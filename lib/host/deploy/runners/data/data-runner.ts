@@ -33,11 +33,15 @@ import { spawnOrder } from '../../spec/environment.ts'
 import { Activation } from './activation.ts'
 import { DataKeeper } from './data-keeper.ts'
 import { readDataView, checkLinkIsFree, type DataView } from './data-link.ts'
-import { isDataSpec, readDataSpec } from './data-spec.ts'
+import {
+  isDataSpec,
+  readDataSpec,
+  permissionFor,
+  serviceSettingsOf,
+  serviceSpec
+} from './data-spec.ts'
 import { ManagedService, type ServiceView, type ManagedServiceDeps } from './managed-service.ts'
-import { permissionFor, serviceSettingsOf, serviceSpec } from './service-settings.ts'
-import { checkPrivilege } from './check-privilege.ts'
-import { refuseActivate, type Refusal } from './activate-command.ts'
+import { checkPrivilege, refuseActivate, type Refusal } from './activate-command.ts'
 
 /** Checks a new release before the switch. Records a failure, and returns its reason or null. */
 async function validateRelease(

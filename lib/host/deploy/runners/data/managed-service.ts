@@ -6,8 +6,7 @@ import { pathExpander, spawnOrder } from '../../spec/environment.ts'
 import type { Installation } from '../../spec/installation.ts'
 import type { Activation } from './activation.ts'
 import type { DataKeeper } from './data-keeper.ts'
-import { readDataSpec } from './data-spec.ts'
-import { serviceSettingsOf, type ServiceSettings } from './service-settings.ts'
+import { readDataSpec, serviceSettingsOf, type ServiceSettings } from './data-spec.ts'
 
 /** A service that has its own manager, in the node's status. */
 export interface ServiceView {
